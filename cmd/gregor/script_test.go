@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/rogpeppe/go-internal/testscript"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
@@ -33,7 +35,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:   "testdata/script",
 		Setup: setup,
-		Cmds:  map[string]func(*testscript.TestScript, bool, []string){"listening": listening, "http": httpGet, "flip": flip, "undecided": undecided},
+		Cmds:  map[string]func(*testscript.TestScript, bool, []string){"listening": listening, "http": httpGet, "flip": flip, "undecided": undecided, "joined": joined},
 	})
 }
 
@@ -59,6 +61,28 @@ func setup(env *testscript.Env) error {
 	env.Setenv("FREE", ln.Addr().String())
 	env.Setenv("GREGOR_BROKER", b.Addr())
 	return ln.Close()
+}
+
+// joined waits until a group of the script's broker has a member: a program that a script started has got so far.
+func joined(ts *testscript.TestScript, neg bool, args []string) {
+	if neg || len(args) != 1 {
+		ts.Fatalf("usage: joined group")
+	}
+	cl, err := kgo.NewClient(kgo.SeedBrokers(ts.Getenv("GREGOR_BROKER")))
+	ts.Check(err)
+	defer cl.Close()
+	deadline := time.Now().Add(30 * time.Second)
+	for {
+		groups, err := kadm.NewClient(cl).DescribeGroups(context.Background(), args[0])
+		ts.Check(err)
+		if len(groups[args[0]].Members) > 0 {
+			return
+		}
+		if time.Now().After(deadline) {
+			ts.Fatalf("nobody joined group %s", args[0])
+		}
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // listening waits until somebody listens on an address; with ! it fails if somebody does.
