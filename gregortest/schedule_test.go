@@ -35,9 +35,6 @@ func TestRandomSchedules(t *testing.T) {
 	for i := range count {
 		seed := *scheduleSeed + uint64(i)
 		synctest.Test(t, func(t *testing.T) { newSchedule(t, seed).run() })
-		if t.Failed() {
-			t.Fatalf("run it again with -run %s -schedules=1 -schedule=%d", t.Name(), seed)
-		}
 	}
 	t.Logf("%d schedules in %v", count, time.Since(began).Round(time.Millisecond))
 }
@@ -45,6 +42,7 @@ func TestRandomSchedules(t *testing.T) {
 // A schedule is one random history of one broker.
 type schedule struct {
 	t       *testing.T
+	seed    uint64
 	rng     *rand.Rand
 	cluster *gregortest.Cluster
 	node    *gregortest.Node
@@ -76,7 +74,7 @@ const (
 
 func newSchedule(t *testing.T, seed uint64) *schedule {
 	quiet := func(o *gregor.Options) { o.Logger = slog.New(slog.DiscardHandler) } // there will be complaints
-	s := &schedule{t: t, rng: rand.New(rand.NewPCG(seed, 10)), cluster: gregortest.NewCluster(t, 1, quiet, gregortest.Seed(seed))}
+	s := &schedule{t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 10)), cluster: gregortest.NewCluster(t, 1, quiet, gregortest.Seed(seed))}
 	s.node = s.cluster.Node(1)
 	s.topics = []*sentTo{{name: "flushed", flushed: true}, {name: "plain"}}
 	createIn(t, s.cluster, "flushed", "flush.messages", "1", "internal.segment.bytes", "2000")
@@ -90,6 +88,7 @@ func (s *schedule) run() {
 	defer func() {
 		if s.t.Failed() {
 			s.t.Logf("history: %q", s.history)
+			s.t.Logf("run it again with -run %s -schedules=1 -schedule=%d", s.t.Name(), s.seed)
 		}
 	}()
 	for range 3 + s.rng.IntN(4) {
