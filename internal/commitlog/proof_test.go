@@ -347,3 +347,30 @@ func TestLastBaseOffsetTurned(t *testing.T) {
 		}
 	}
 }
+
+// The offsets that are missing in front of the last batch are those of a damaged one, of which the time index has the
+// same timestamp: no bit has turned, and the last batch is served at every start.
+func TestLastBatchBehindDamage(t *testing.T) {
+	mem := vfs.NewMem()
+	o := testOptions(mem)
+	l := openLog(t, o)
+	mustAppend(t, l, spec{records: 4, timestamp: 1000}.build(t))
+	mustAppend(t, l, spec{records: 1, timestamp: 2000}.build(t))
+	last := len(contentsOf(t, mem, logName(0)))
+	mustAppend(t, l, spec{records: 1, timestamp: 2000}.build(t))
+	must(t, l.Close())
+	b := contentsOf(t, mem, logName(0))
+	b[last-1] ^= 1
+	must(t, writeFile(mem, dir+logName(0), b))
+	for start := range 2 {
+		l = openLog(t, o)
+		l.SetHighWatermark(6)
+		if _, err := l.Read(4, 1000, ReadUncommitted, segment.WholeFirst); !errors.Is(err, record.ErrCorrupt) {
+			t.Errorf("start %d: read at 4: %v", start, err)
+		}
+		if _, err := l.Read(5, 1000, ReadUncommitted, segment.WholeFirst); err != nil {
+			t.Errorf("start %d: read at 5: %v", start, err)
+		}
+		must(t, l.Close())
+	}
+}

@@ -199,7 +199,7 @@ func (r *recovery) recoverSegment(i int, count *recoveryCount) (cut int64, err e
 		b := found.Batch
 		last := found.Position+int64(b.Size()) == size
 		if last && i+1 == len(r.segments) {
-			if turned, err := r.isTurned(s, found); turned || err != nil {
+			if turned, err := r.isTurned(s, found, lost.next); turned || err != nil {
 				r.turned = b.BaseOffset()
 				return cmp.Or(err, errTurned)
 			}
@@ -280,8 +280,8 @@ const turnedMin = 1 << 16
 // isTurned reports whether one bit of the base offset of the last batch, which has no checksum, leads it
 // far away from where everything that is known says that the log ended, and where the batch in front of it
 // does. A truncation inside of a batch, and compaction of what a follower gets, leave short gaps: there an index has to
-// know the batch as the one that follows, which then proves where the log ended.
-func (r *recovery) isTurned(s *segment.Segment, found segment.Located) (bool, error) {
+// know the batch as the one that follows, which then proves where the log ended. The good batches in front of it end at the position good.
+func (r *recovery) isTurned(s *segment.Segment, found segment.Located, good int64) (bool, error) {
 	b := found.Batch
 	away := b.BaseOffset() - r.end
 	if b.Magic() < 2 && b.Codec() != record.None || away <= 0 || bits.OnesCount64(uint64(b.BaseOffset()^r.end)) != 1 {
@@ -291,6 +291,9 @@ func (r *recovery) isTurned(s *segment.Segment, found segment.Located) (bool, er
 	if away >= turnedMin {
 		known := slices.Max(r.claims[:])
 		return known > r.end && known <= end, nil
+	}
+	if good < found.Position {
+		return false, nil // the damage in front of it had these offsets, and an index may well know them
 	}
 	indexed, err := s.IndexedAs(found.Position, r.end, end-1, b.MaxTimestamp())
 	if indexed {
