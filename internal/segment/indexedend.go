@@ -11,7 +11,8 @@ import (
 // bound, the base of the next segment, or math.MaxInt64. A file may be another log's, or have a bit
 // turned round, so that an entry counts only
 //
-//   - with both of its fields: a position, or a timestamp, behind all of the file as well as the offset,
+//   - with both of its fields: a position, or a timestamp, behind all of the file as well as the offset, and so
+//     with every entry in front of it of which one field is,
 //   - and if something else speaks for it: its offset is in the gap behind a batch and in front of the next
 //     segment, bad bytes are at the end, the other index leads there, or an entry of the same index leads
 //     to its batch.
@@ -117,10 +118,10 @@ func (w *IndexWitness) pass(l Located) {
 // end returns what is believed once all of a file has been passed.
 func (w *IndexWitness) end(size, bound int64) int64 {
 	offset, time := w.offset(w.next), w.time(w.next)
-	if offset > bound || offset > 0 && int64(w.offsets[len(w.offsets)-1].position) < w.position {
+	if offset > bound || offset > 0 && (int64(w.offsets[0].position) < w.position || w.base+int64(w.offsets[0].offset) < w.next) {
 		offset = 0
 	}
-	if time > bound || time > 0 && w.times[len(w.times)-1].timestamp <= w.largest {
+	if time > bound || time > 0 && w.times[0].timestamp <= w.largest {
 		time = 0
 	}
 	if w.position < size || bound < math.MaxInt64 && w.position > 0 || offset > 0 && time > 0 {

@@ -77,6 +77,16 @@ func TestIndexedEnd(t *testing.T) {
 	inFront(last, "time index too far", first(10), index, times, last)
 	inFront(last-1, "both too far", first(10), index, times, 0)
 
+	// Another log's index has an offset or a timestamp of this file in an entry that leads behind it.
+	foreign := bytes.Clone(index[len(index)-2*offsetEntrySize:])
+	binary.BigEndian.PutUint32(foreign, 19)
+	inFront(end, "another log's index", first(10), foreign, nil, 0)
+	binary.BigEndian.PutUint32(foreign, 20)
+	inFront(end, "the first offset that is missing", first(10), foreign, nil, last)
+	foreign = bytes.Clone(times[len(times)-2*timeEntrySize:])
+	copy(foreign, times[:8])
+	inFront(end, "another log's time index", first(10), nil, foreign, 0)
+
 	// No bit of an index, of its last entries most of all, leads further than the log goes.
 	for at := len(index) - 2*offsetEntrySize; at < len(index); at++ {
 		for bit := range 8 {
