@@ -232,6 +232,7 @@ func (j *judgement) records(id topic.Partition, want, have *PartitionReading, lo
 			j.object(Wrong, "%v: offset %d comes after %d", id, r.Offset, last)
 		}
 		last = r.Offset
+		r.Offset = j.scope.Shifted[id].written(r.Offset)
 		if w, ok := truth[r.Offset]; ok && w.Digest == r.Digest || r.Offset < want.Start && j.scope.Starts[id] {
 			continue
 		}
@@ -251,6 +252,7 @@ func (j *judgement) records(id topic.Partition, want, have *PartitionReading, lo
 func (j *judgement) committed(id topic.Partition, want, have *PartitionReading, lost stretches) {
 	got, truth, all := byOffset(have.Committed), byOffset(want.Committed), byOffset(want.Uncommitted)
 	for _, r := range have.Committed {
+		r.Offset = j.scope.Shifted[id].written(r.Offset)
 		if w, ok := truth[r.Offset]; ok && w.Digest == r.Digest || r.Offset < want.Start && j.scope.Starts[id] {
 			continue
 		}

@@ -75,8 +75,9 @@ func indexedEnd(t *Tree, name string) int64 {
 // nextBase is the offset in the name of the segment behind one.
 func nextBase(t *Tree, name string) int64 {
 	next := int64(math.MaxInt64)
+	dir := path.Dir(name) + "/"
 	for other := range t.Files {
-		if path.Dir(other) == path.Dir(name) && kindOf(other) == LogFile && offsetIn(other) > offsetIn(name) {
+		if strings.HasPrefix(other, dir) && kindOf(other) == LogFile && offsetIn(other) > offsetIn(name) {
 			next = min(next, offsetIn(other))
 		}
 	}

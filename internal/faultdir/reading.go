@@ -49,7 +49,7 @@ func (e FetchError) String() string { return fmt.Sprintf("%s at %d", e.What, e.O
 type Record struct {
 	Offset    int64
 	Timestamp int64
-	Digest    uint64 // of all that it is
+	Digest    uint64 // of all that it is but its offset
 	Producer  int64  // of a transactional record or a marker, else -1
 	Control   int16  // the type of a marker, else -1
 }
@@ -339,11 +339,18 @@ func (c *cursor) note(format string, args ...any) {
 
 func digest(r record.Record) uint64 {
 	h := fnv.New64a()
+	var scratch [binary.MaxVarintLen64]byte
+	putNumber := func(n int64) { h.Write(binary.AppendVarint(scratch[:0], n)) }
 	put := func(b []byte) {
-		fmt.Fprintf(h, "%d %t ", len(b), b == nil)
+		if b == nil {
+			putNumber(-1)
+			return
+		}
+		putNumber(int64(len(b)))
 		h.Write(b)
 	}
-	fmt.Fprintf(h, "%d %d %v ", r.Offset, r.Timestamp, r.TimestampType)
+	putNumber(r.Timestamp)
+	putNumber(int64(r.TimestampType))
 	put(r.Key)
 	put(r.Value)
 	for _, header := range r.Headers {

@@ -199,6 +199,7 @@ func (s *Subject) Run(faults ...Fault) (*Result, error) {
 func (s *Scope) merge(o *Scope) {
 	s.Refusal = s.Refusal || o.Refusal
 	s.Proven = o.Proven
+	maps.Copy(s.Shifted, o.Shifted)
 	for p := range o.Touched {
 		s.Touched[p] = true
 		s.Lost[p] = append(s.Lost[p], o.Lost[p]...)

@@ -25,6 +25,7 @@ type Scope struct {
 	Foreign     map[topic.Partition]bool      // it has a whole .log file of another: nothing in it says whose it is
 	Gaps        map[topic.Partition]bool      // an index says that an empty segment had records
 	Returned    map[topic.Partition]bool      // it has records again that compaction has removed
+	Shifted     map[topic.Partition]shift     // a batch of it has other offsets, and nothing knows better
 	Refusal     bool                          // a start may be refused
 	Apart       map[topic.Partition]bool      // it may be left alone: nobody knows whether files or directories changed places
 	Silent      bool                          // nothing that is left contradicts it
@@ -32,7 +33,7 @@ type Scope struct {
 
 // scopeOf tells what a fault may cost. before and after are the trees without and with it.
 func scopeOf(f Fault, before, after *Tree) *Scope {
-	s := &Scope{Kind: kindOfPath(f.Path, before), Touched: map[topic.Partition]bool{}, Lost: map[topic.Partition]stretches{}, Starts: map[topic.Partition]bool{}, Epochs: map[topic.Partition]bool{}, OtherEpochs: map[topic.Partition]bool{}, Apart: map[topic.Partition]bool{}, Longer: map[topic.Partition]bool{}, Foreign: map[topic.Partition]bool{}, Gaps: map[topic.Partition]bool{}, Returned: map[topic.Partition]bool{}}
+	s := &Scope{Kind: kindOfPath(f.Path, before), Touched: map[topic.Partition]bool{}, Lost: map[topic.Partition]stretches{}, Starts: map[topic.Partition]bool{}, Epochs: map[topic.Partition]bool{}, OtherEpochs: map[topic.Partition]bool{}, Apart: map[topic.Partition]bool{}, Longer: map[topic.Partition]bool{}, Foreign: map[topic.Partition]bool{}, Gaps: map[topic.Partition]bool{}, Returned: map[topic.Partition]bool{}, Shifted: map[topic.Partition]shift{}}
 	s.Refusal = s.Kind.identity()
 	s.Proven = proofs(after)
 	was := proofs(before)
@@ -108,6 +109,9 @@ func (s *Scope) file(name string, kind Kind, before, after *Tree) {
 	}
 	s.Touched[p] = true
 	old, now := before.Files[name].Data, after.Files[name].Data
+	if moved, ok := shiftIn(name, before, after); ok {
+		s.Shifted[p], s.Silent = moved, true
+	}
 	whole := kind == Missing || kind == Swapped
 	s.Proven[p] = max(s.Proven[p], indexedEnd(after, name))
 	for _, b := range spansOf(old, max(offsetIn(name), 0)) {
