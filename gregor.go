@@ -152,6 +152,9 @@ func (o Options) overrides() []string {
 // Addr is the host:port the broker listens on.
 func (b *Broker) Addr() string { return b.b.Addr() }
 
+// ServesClients is false for process.roles=controller: then Addr is that of the controller listener.
+func (b *Broker) ServesClients() bool { return b.b.API() != nil }
+
 // AdvertisedAddr is the host:port that clients are told.
 func (b *Broker) AdvertisedAddr() string { return b.b.AdvertisedAddr() }
 

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -25,6 +26,8 @@ type Cluster struct {
 	network memnet.Network
 	clients *memnet.Host
 	nodes   []*Node
+	voters  []string // controller.quorum.voters
+	options []Option
 }
 
 // NewCluster starts n brokers, which live as long as the test. Each is a controller too, and votes on the metadata. The
@@ -36,31 +39,52 @@ func NewCluster(tb testing.TB, n int, options ...Option) *Cluster {
 		tb.Fatalf("gregortest.NewCluster: %d brokers: want at least one", n)
 	}
 	tb.Cleanup(record.ForgetZstd) // behind the stop of all nodes
-	c := &Cluster{}
+	c := &Cluster{options: options}
 	c.clients = c.network.AddHost("clients")
-	var voters []string
-	for id := 1; id <= n; id++ {
-		b := &Node{tb: tb, id: id, host: c.network.AddHost(fmt.Sprintf("broker%d", id)), disk: vfs.NewMem()}
-		voters = append(voters, fmt.Sprintf("%d@%s", id, b.address(controllerPort)))
-		c.nodes = append(c.nodes, b)
+	for range n {
+		b := c.addNode(tb)
+		c.voters = append(c.voters, fmt.Sprintf("%d@%s", b.id, b.address(controllerPort)))
 	}
 	for _, b := range c.nodes {
-		b.options = append([]Option{DataDir("/data")}, b.settings(voters)...)
+		if n > 1 {
+			b.options = append(b.options, c.roles("broker,controller")...)
+			b.options = append(b.options, Set("listeners=PLAINTEXT://"+b.addr()+",CONTROLLER://"+b.address(controllerPort)))
+		}
 		b.options = append(b.options, options...)
-		tb.Cleanup(b.Stop)
 	}
 	c.Start()
 	return c
 }
 
-// settings are those that make a node one of the cluster.
-func (n *Node) settings(voters []string) []Option {
-	set := []Option{Set(fmt.Sprintf("node.id=%d", n.id)), Set("listeners=PLAINTEXT://" + n.addr())}
-	if len(voters) > 1 {
-		set = append(set, Set("gregor.preview.cluster=true"), Set("process.roles=broker,controller"), Set("controller.quorum.voters="+strings.Join(voters, ",")),
-			Set("controller.listener.names=CONTROLLER"), Set("listeners=PLAINTEXT://"+n.addr()+",CONTROLLER://"+n.address(controllerPort)))
+// addNode makes the machine of the next node, which knows of no other yet.
+func (c *Cluster) addNode(tb testing.TB) *Node {
+	id := len(c.nodes) + 1
+	n := &Node{tb: tb, id: id, host: c.network.AddHost(fmt.Sprintf("broker%d", id)), disk: vfs.NewMem()}
+	n.options = []Option{DataDir("/data"), Set(fmt.Sprintf("node.id=%d", id)), Set("listeners=PLAINTEXT://" + n.addr())}
+	c.nodes = append(c.nodes, n)
+	tb.Cleanup(n.Stop)
+	return n
+}
+
+// roles are the settings that make a node one of several.
+func (c *Cluster) roles(roles string) []Option {
+	return []Option{
+		Set("gregor.preview.cluster=true"), Set("process.roles=" + roles),
+		Set("controller.quorum.voters=" + strings.Join(c.voters, ",")), Set("controller.listener.names=CONTROLLER"),
 	}
-	return set
+}
+
+// AddBroker starts a further broker of a cluster of several, with the next node id and the cluster's options. It has no vote.
+func (c *Cluster) AddBroker() *Node {
+	tb := c.nodes[0].tb
+	tb.Helper()
+	if len(c.voters) < 2 {
+		tb.Fatal("gregortest: the only node of a cluster listens for no others: want NewCluster with two or more")
+	}
+	n := c.addNode(tb)
+	n.options = slices.Concat(n.options, c.roles("broker"), c.options)
+	n.Start()
+	return n
 }
 
 // Start starts all brokers that do not run, at the same time: those of a new cluster wait for each other.

@@ -21,7 +21,7 @@ const closeTimeout = 10 * time.Second
 
 func serveCommand() *cobra.Command {
 	var o gregor.Options
-	var level string
+	var level, join string
 	var nodes int
 	cmd := &cobra.Command{
 		Use:   "serve",
@@ -34,12 +34,16 @@ node's alone, or has lost metadata, is refused, before anything is written; the 
 is wrong and which of the last three flags goes on all the same.
 
 --cluster N runs N brokers of one cluster in this process, for trying out: node 1 to N keep their data in
-the folders 1 to N of the data directory and listen on ports that follow each other.`,
+the folders 1 to N of the data directory and listen on ports that follow each other.
+
+--join makes this broker a further one of a running cluster, gregor's or Apache Kafka's, likewise for
+trying out. It wants a node.id that no other node has.`,
 		Args: cobra.NoArgs,
 		Example: `  gregor serve
   gregor serve --data /var/lib/gregor --listen 0.0.0.0:9092 --advertise broker.example:9092
   gregor serve --config server.properties --set num.partitions=4
-  gregor serve --cluster 3`,
+  gregor serve --cluster 3
+  gregor serve --join 127.0.0.1:9095 --set node.id=4 --listen 127.0.0.1:9098 --data gregor-data/4`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			started := time.Now()
 			if err := logTo(cmd.ErrOrStderr(), level, &o); err != nil {
@@ -52,6 +56,9 @@ the folders 1 to N of the data directory and listen on ports that follow each ot
 					return err
 				}
 				return serveCluster(cmd.Context(), cmd.OutOrStdout(), options, started)
+			}
+			if join != "" {
+				o.Set = append(o.Set, "gregor.preview.cluster=true", "process.roles=broker", "controller.quorum.bootstrap.servers="+join)
 			}
 			b, err := start(cmd.Context(), o)
 			if err != nil {
@@ -68,6 +75,8 @@ the folders 1 to N of the data directory and listen on ports that follow each ot
 	f.StringVarP(&o.Listen, "listen", "l", "", "host:port to listen on (listeners); default 127.0.0.1:9092, port 0 for a free one")
 	f.StringVarP(&o.Advertise, "advertise", "a", "", "host:port that clients are told to connect to (advertised.listeners)")
 	f.IntVar(&nodes, "cluster", 0, "run so many brokers of one cluster, for trying out; they take twice as many ports")
+	f.StringVar(&join, "join", "", "host:port of a controller of the cluster to be a broker of, or several with commas (controller.quorum.bootstrap.servers)")
+	cmd.MarkFlagsMutuallyExclusive("cluster", "join")
 	f.StringVar(&o.HTTP, "http", "", "host:port of /metrics and /health (gregor.http.listener); default none")
 	f.BoolVar(&o.TakeOverAsOnlyVoter, "take-over-as-only-voter", false, "decide alone from now on although the cluster has other voters, which must never come back")
 	f.BoolVar(&o.AcceptMetadataLoss, "accept-metadata-loss", false, "start with what is left of the metadata log; partitions that it does not know stay where they are, unserved")
@@ -121,6 +130,11 @@ func waitAndClose(ctx context.Context, b *gregor.Broker) error {
 }
 
 func banner(out io.Writer, b *gregor.Broker, took time.Duration) {
+	if !b.ServesClients() {
+		fmt.Fprintf(out, "gregor %s is ready (%d ms)\n  data     %s   (cluster %s, node %d)\n  brokers  %s   (a controller only)\n%s",
+			version(), took.Milliseconds(), strings.Join(b.DataDirs(), ", "), b.ClusterID(), b.NodeID(), b.Addr(), metricsLine(b))
+		return
+	}
 	me := invocation()
 	at := ""
 	if b.AdvertisedAddr() != "127.0.0.1:9092" {

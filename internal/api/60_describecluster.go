@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,20 +16,12 @@ const (
 
 // describeCluster lists the brokers as Metadata does, fenced ones too when asked.
 func (s *Server) describeCluster(_ context.Context, r *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
-	resp := kmsg.NewPtrDescribeClusterResponse()
-	resp.ControllerID = -1
-	if r.Version >= 1 && req.EndpointType != endpointsOfBrokers {
-		refused := kerr.UnsupportedEndpointType
-		if req.EndpointType == endpointsOfControllers {
-			refused = kerr.MismatchedEndpointType
-		}
-		resp.ErrorCode, resp.ErrorMessage = refused.Code, kmsg.StringPtr("this listener is for brokers: want endpoint type 1")
+	resp := s.clusterOf(req, endpointsOfBrokers, "this listener is for brokers: want endpoint type 1")
+	if resp.ErrorCode != 0 {
 		return resp, nil
 	}
 	img := s.Metadata()
-	resp.ClusterID = s.ClusterID
 	resp.ControllerID = s.controllerID(img)
-	resp.ClusterAuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
 	for _, b := range img.Brokers() {
 		host, port, ok := endpoint(b, r.Listener)
 		if !ok || b.Fenced && !req.IncludeFencedBrokers {
@@ -39,4 +32,56 @@ func (s *Server) describeCluster(_ context.Context, r *Request, req *kmsg.Descri
 		resp.Brokers = append(resp.Brokers, broker)
 	}
 	return resp, nil
+}
+
+// describeControllers is DescribeCluster on a controller listener: it lists the voters.
+func (s *Server) describeControllers(_ context.Context, _ *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+	resp := s.clusterOf(req, endpointsOfControllers, "this listener is for controllers: want endpoint type 2")
+	if resp.ErrorCode != 0 {
+		return resp, nil
+	}
+	resp.ControllerID = s.Quorum.Leader().ID
+	for _, v := range s.Quorum.Voters() {
+		if host, port, ok := splitAddress(v.Address); ok {
+			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: v.ID, Host: host, Port: int32(port)})
+		}
+	}
+	return resp, nil
+}
+
+// clusterOf begins the answer of a listener that has endpoints of one type, or refuses.
+func (s *Server) clusterOf(req *kmsg.DescribeClusterRequest, endpointType int8, refusal string) *kmsg.DescribeClusterResponse {
+	resp := kmsg.NewPtrDescribeClusterResponse()
+	resp.ControllerID = -1
+	switch req.EndpointType { // of brokers in version 0
+	case endpointType:
+		resp.ClusterID, resp.EndpointType = s.ClusterID, endpointType
+		resp.ClusterAuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
+	case endpointsOfBrokers, endpointsOfControllers:
+		resp.ErrorCode, resp.ErrorMessage = kerr.MismatchedEndpointType.Code, &refusal
+	default:
+		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedEndpointType.Code, &refusal
+	}
+	return resp
+}
+
+// ErrNoControllerListener says that a broker has answered where a controller was expected.
+var ErrNoControllerListener = errors.New("this is a listener for clients: want one that controller.listener.names of a controller names")
+
+// ClusterAt asks a controller for the id of its cluster, and those of the controllers.
+func (m *MetadataSource) ClusterAt(ctx context.Context, address string) (id string, controllers []int32, err error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.EndpointType = endpointsOfControllers
+	answer, err := m.Ask(ctx, address, req, 2)
+	if err != nil {
+		return "", nil, err
+	}
+	resp := answer.(*kmsg.DescribeClusterResponse)
+	if resp.ErrorCode == kerr.MismatchedEndpointType.Code {
+		return "", nil, ErrNoControllerListener
+	}
+	for _, c := range resp.Brokers {
+		controllers = append(controllers, c.NodeID)
+	}
+	return resp.ClusterID, controllers, kerr.ErrorForCode(resp.ErrorCode)
 }

@@ -53,9 +53,9 @@ func registrationRequest(r *controller.Registration, clusterID string) *kmsg.Bro
 		l.Name, l.Host, l.Port, l.SecurityProtocol = e.Name, e.Host, e.Port, e.SecurityProtocol
 		req.Listeners = append(req.Listeners, l)
 	}
-	for _, f := range supportedFeatures {
+	for _, f := range r.Features {
 		feature := kmsg.NewBrokerRegistrationRequestFeature()
-		feature.Name, feature.MinSupportedVersion, feature.MaxSupportedVersion = f.name, f.min, f.max
+		feature.Name, feature.MinSupportedVersion, feature.MaxSupportedVersion = f.Name, f.MinSupportedVersion, f.MaxSupportedVersion
 		req.Features = append(req.Features, feature)
 	}
 	for _, dir := range r.LogDirs {

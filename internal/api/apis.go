@@ -41,8 +41,10 @@ func (s *Server) table() []api {
 		{key: int16(kmsg.OffsetDelete), min: 0, max: 0, handle: handle(s, s.offsetDelete)},
 		{key: int16(kmsg.DescribeClientQuotas), min: 0, max: 1, handle: handle(s, s.describeClientQuotas)},
 		{key: int16(kmsg.DescribeUserSCRAMCredentials), min: 0, max: 0, handle: handle(s, s.describeUserSCRAM)},
+		{key: int16(kmsg.DescribeQuorum), min: 0, max: 2, forwarded: true, handle: handle(s, s.describeQuorum)},
 		{key: int16(kmsg.DescribeCluster), min: 0, max: 2, handle: handle(s, s.describeCluster)},
 		{key: int16(kmsg.DescribeProducers), min: 0, max: 0, handle: handle(s, s.describeProducers)},
+		{key: int16(kmsg.UnregisterBroker), min: 0, max: 0, forwarded: true, handle: handle(s, s.unregisterBroker)},
 		{key: int16(kmsg.GetTelemetrySubscriptions), min: 0, max: 0, unlisted: true, handle: handle(s, s.getTelemetrySubscriptions)},
 		{key: int16(kmsg.PushTelemetry), min: 0, max: 0, unlisted: true, handle: handle(s, s.pushTelemetry)},
 		{key: int16(kmsg.ListConfigResources), min: 0, max: 1, handle: handle(s, s.listConfigResources)},
@@ -54,6 +56,9 @@ func (s *Server) table() []api {
 func (s *Server) controllerTable() []api {
 	table := []api{
 		{key: apiVersionsKey, min: 0, max: 5, handle: handle(s, s.apiVersions)},
+		{key: int16(kmsg.Fetch), min: 13, max: 18, handle: handle(s, s.fetchMetadata)},
+		{key: int16(kmsg.FetchSnapshot), min: 0, max: 1, handle: handle(s, s.fetchSnapshot)},
+		{key: int16(kmsg.DescribeCluster), min: 0, max: 2, handle: handle(s, s.describeControllers)},
 		{key: int16(kmsg.Envelope), min: 0, max: 0, handle: handle(s, s.envelope)},
 		{key: int16(kmsg.AlterPartition), min: 2, max: 3, handle: handle(s, s.alterPartition)},
 		{key: int16(kmsg.BrokerRegistration), min: 0, max: 4, handle: handle(s, s.brokerRegistration)},

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -57,6 +58,13 @@ var codes = []struct {
 	{replica.ErrSessionNotFound, kerr.FetchSessionIDNotFound, nil},
 	{replica.ErrSessionEpoch, kerr.InvalidFetchSessionEpoch, nil},
 	{replica.ErrSessionTopicID, kerr.FetchSessionTopicIDError, nil},
+
+	{quorum.ErrNotLeader, kerr.NotLeaderForPartition, nil},
+	{quorum.ErrFencedEpoch, kerr.FencedLeaderEpoch, nil},
+	{quorum.ErrUnknownEpoch, kerr.UnknownLeaderEpoch, nil},
+	{quorum.ErrSnapshotNotFound, kerr.SnapshotNotFound, nil},
+	{quorum.ErrPositionOutOfRange, kerr.PositionOutOfRange, nil},
+	{quorum.ErrOtherCluster, kerr.InconsistentClusterID, nil},
 
 	{coordinator.ErrNotCoordinator, kerr.NotCoordinator, nil},
 	{coordinator.ErrLoading, kerr.CoordinatorLoadInProgress, nil},

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -213,7 +214,8 @@ func TestClusterController(t *testing.T) {
 	c := &ClusterController{Active: to, ClusterID: leader.ClusterID, BrokerEpoch: func() int64 { return 0 }}
 	self := leader.Metadata().Broker(leader.NodeID)
 	epoch, err := c.RegisterBroker(t.Context(), controller.Registration{
-		ID: 7, IncarnationID: self.IncarnationID, Endpoints: self.Endpoints, LogDirs: nil, PreviousEpoch: -1,
+		Features: metadata.BrokerFeatures(),
+		ID:       7, IncarnationID: self.IncarnationID, Endpoints: self.Endpoints, LogDirs: nil, PreviousEpoch: -1,
 	})
 	if controller.KindOf(err) != controller.InvalidRegistration {
 		t.Errorf("no directory: epoch %d, %v", epoch, err)
@@ -221,7 +223,8 @@ func TestClusterController(t *testing.T) {
 	dirs := []uuid.UUID{{1: 7}}
 	rack := "r1"
 	epoch, err = c.RegisterBroker(t.Context(), controller.Registration{
-		ID: 7, IncarnationID: self.IncarnationID, Endpoints: self.Endpoints, LogDirs: dirs, Rack: &rack, PreviousEpoch: -1,
+		Features: metadata.BrokerFeatures(),
+		ID:       7, IncarnationID: self.IncarnationID, Endpoints: self.Endpoints, LogDirs: dirs, Rack: &rack, PreviousEpoch: -1,
 	})
 	if got := leader.Metadata().Broker(7); err != nil || got == nil || got.Epoch != epoch || *got.Rack != rack || got.LogDirs[0] != dirs[0] {
 		t.Errorf("epoch %d, %v: %+v", epoch, err, got)

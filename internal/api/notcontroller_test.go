@@ -49,6 +49,8 @@ func (e *elsewhere) AlterReassignments(context.Context, []controller.Reassignmen
 	return nil, e.refuse()
 }
 
+func (e *elsewhere) UnregisterBroker(context.Context, int32) error { return e.refuse() }
+
 func (e *elsewhere) AllocateProducerIDs(context.Context, int32, int64) (int64, int, error) {
 	return 0, 0, e.refuse()
 }

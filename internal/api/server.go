@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -36,6 +37,7 @@ type Deps struct {
 	Active     ActiveController // nil: this node's, always
 	Brokers    BrokerController // of controller listeners only, as the next
 	Partitions PartitionController
+	Quorum     *quorum.Quorum
 	Logs       *logdir.Manager
 	Replicas   *replica.Manager
 	Sessions   *replica.Sessions // of fetches
@@ -54,6 +56,7 @@ type Controller interface {
 	ElectLeaders(ctx context.Context, kind controller.ElectionType, partitions []topic.Partition) ([]controller.ElectedLeader, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterConfigs(ctx context.Context, resources []controller.AlterConfig, validateOnly bool) ([]error, error)
+	UnregisterBroker(ctx context.Context, broker int32) error
 	AllocateProducerIDs(ctx context.Context, broker int32, brokerEpoch int64) (first int64, count int, err error)
 }
 

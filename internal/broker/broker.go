@@ -53,7 +53,7 @@ type Broker struct {
 	cleaner     *cleaner.Manager
 	logs        *logdir.Manager
 	quorum      *quorum.Quorum
-	voter       *voter     // nil: this node decides alone
+	member      *member    // nil: this node decides alone
 	lifecycle   *lifecycle // nil: likewise
 	verdict     ownership.Verdict
 	frozen      atomic.Pointer[error] // why the metadata does not go on
@@ -67,7 +67,8 @@ type Broker struct {
 
 	started []part // what has started, in order
 
-	done     chan struct{} // closed when the broker cannot go on
+	done     chan struct{}      // closed when the broker cannot go on
+	endStart context.CancelFunc // nothing is waited for then
 	failOnce sync.Once
 	failure  error
 }
@@ -76,11 +77,19 @@ type Broker struct {
 func Start(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{logger: o.Logger, world: o.World.complete(), done: make(chan struct{})}
 	b.setState(web.Starting)
-	steps := []func(context.Context, *config.Broker) error{
-		b.divideDescriptors, b.bind, b.serveControllers, b.openLogDirs, b.serveWeb, b.startQuorum, b.makeReplicas, b.register, b.loadLogs, b.follow, b.enterService, b.serve,
+	ctx, b.endStart = context.WithCancel(ctx)
+	defer b.endStart()
+	steps := []func(context.Context, *config.Broker) error{b.divideDescriptors, b.bind, b.becomeMember, b.openLogDirs, b.serveWeb, b.startQuorum}
+	if o.Config.IsBroker() {
+		steps = append(steps, b.makeReplicas, b.register, b.loadLogs, b.follow, b.enterService, b.serve)
+	} else {
+		steps = append(steps, b.controlOnly)
 	}
 	for _, step := range steps {
 		if err := step(ctx, o.Config); err != nil {
+			if b.fail(err); errors.Is(err, context.Canceled) {
+				err = b.failure // which may be what has ended the start
+			}
 			stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
 			defer cancel()
 			return nil, errors.Join(err, b.stop(stopping))
@@ -102,6 +111,7 @@ func (b *Broker) fail(reason error) {
 	b.failOnce.Do(func() {
 		b.failure = reason
 		close(b.done)
+		b.endStart()
 	})
 }
 
@@ -130,7 +140,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc.OnMoved = func(p topic.Partition, topicID, dirID uuid.UUID) { b.directories.assigned(p, topicID, dirID) }
 	b.makeCleaner(c)
 	lc.Cleaner = b.cleaner
-	lc.NewClusterID = func() (string, error) { return b.clusterID(ctx) }
+	lc.NewClusterID = func() (string, error) { return b.clusterID(ctx, c) }
 	lc.Judge = func(found logdir.Evidence) error { return b.judge(c, found) }
 	lc.Registered = b.registeredDirs
 	var err error
@@ -147,7 +157,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	return nil
 }
 
-// startQuorum makes this node the leader of the metadata log that judge has read, or one of those who vote on it.
+// startQuorum makes this node the leader of the metadata log that judge has read, or one of those who vote on it or copy it.
 func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	if err := b.takePossession(); err != nil {
 		return err
@@ -162,7 +172,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	}
 	b.settings.load(q.Image())
 	control := controller.New(controller.Options{
-		Quorum: q, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.voter.sessionTimeout(),
+		Quorum: q, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
 		Rules: controller.Rules{TopicDefaults: b.settings.topicDefaults, ValidateConfigs: b.settings.validate, ListConfig: b.settings.listConfig, Topics: b.settings.topicRules},
 	})
@@ -171,8 +181,8 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 		return nil
 	})
 	b.controller = control
-	if b.voter != nil {
-		b.controller = b.vote(control)
+	if b.member != nil {
+		b.controller = b.takePart(control)
 	}
 	return nil
 }
@@ -218,6 +228,7 @@ func (b *Broker) partitionChanged(p topic.Partition, s *replica.PartitionState) 
 // register makes this start of the broker known in the metadata.
 func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.world.Random("incarnations")), PreviousEpoch: b.logs.PreviousBrokerEpoch()}
+	r.Features = metadata.BrokerFeatures()
 	for _, l := range b.listeners {
 		r.Endpoints = append(r.Endpoints, l.endpoint)
 	}
@@ -371,13 +382,13 @@ func (b *Broker) newAPI() *api.Server {
 	d := api.Deps{
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(),
 		Config: b.settings.now, Metadata: b.replicas.Image, Random: b.world.Random("client instances"), Logger: b.logger,
-		Controller: b.controller, Logs: b.logs, Replicas: b.replicas, Groups: b.groups,
+		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups,
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.world.Random("fetch sessions"),
 		}),
 	}
-	if b.voter != nil {
-		d.Active = b.voter
+	if b.member != nil {
+		d.Active = b.member
 	}
 	return api.New(d)
 }
@@ -391,7 +402,7 @@ func (b *Broker) Quorum() *quorum.Quorum { return b.quorum }
 // Web answers what is asked over HTTP.
 func (b *Broker) Web() *web.Server { return b.web }
 
-// Addr is the host:port of the first listener for clients.
+// Addr is the host:port of the first listener for clients; on a node that is no broker, of the first for controllers.
 func (b *Broker) Addr() string { return b.listeners[0].socket.Addr().String() }
 
 // AdvertisedAddr is the host:port that clients of the first listener are told.

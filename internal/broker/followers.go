@@ -17,7 +17,7 @@ import (
 
 // followOptions are how this broker fetches from the leaders of partitions that it follows, which it does in a cluster.
 func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
-	if b.voter == nil {
+	if b.member == nil {
 		return replica.FollowOptions{}
 	}
 	return replica.FollowOptions{

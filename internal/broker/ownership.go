@@ -20,7 +20,7 @@ func (b *Broker) judge(c *config.Broker, found logdir.Evidence) error {
 	q, err := quorum.Read(quorum.Options{
 		FS: b.fs, Dir: metadataDir(c), NodeID: found.NodeID, ClusterID: found.ClusterID, Logger: b.logger,
 		OnFailure: func(err error) { b.fail(fmt.Errorf("the metadata log failed: %w", err)) },
-		OnBroken:  b.freeze, Peers: b.voter.peers(c),
+		OnBroken:  b.freeze, Peers: b.member.peers(c, found.ClusterID),
 	})
 	if err != nil {
 		return err
@@ -30,9 +30,9 @@ func (b *Broker) judge(c *config.Broker, found logdir.Evidence) error {
 	if err != nil {
 		return err
 	}
-	if b.voter != nil {
-		b.voter.found, e.Partial = found, true
-		b.voter.cluster.Store(&found.ClusterID)
+	if b.member != nil {
+		b.member.found, e.Partial = found, true
+		b.member.cluster.Store(&found.ClusterID)
 	}
 	return b.decide(c, e)
 }
@@ -60,7 +60,7 @@ func (b *Broker) decide(c *config.Broker, e ownership.Evidence) error {
 func (b *Broker) gather(c *config.Broker, found logdir.Evidence, q *quorum.Quorum) (ownership.Evidence, error) {
 	e := ownership.Evidence{
 		Roles: c.List("process.roles"), QuorumVoters: c.List("controller.quorum.voters"), BootstrapServers: c.List("controller.quorum.bootstrap.servers"),
-		Several: b.voter != nil, Logs: found, Metadata: q.Evidence(), Image: q.Image(),
+		Several: c.Membership() == config.Votes, Observes: c.Membership() == config.Observes, Logs: found, Metadata: q.Evidence(), Image: q.Image(),
 	}
 	for _, d := range found.Dirs {
 		if path, ok := quorum.Dir(b.fs, d.Path); ok && path != e.Metadata.Dir {

@@ -62,8 +62,8 @@ func (b *Broker) checkStatic() error {
 	if b.IsSet("node.id") && b.IsSet("broker.id") && node != broker {
 		return fmt.Errorf("node.id=%d and broker.id=%d: want the same number; one of them is enough", node, broker)
 	}
-	if roles := b.List("process.roles"); len(roles) > 0 && !slices.Contains(roles, "broker") {
-		return fmt.Errorf("process.roles=%s: gregor serves brokers; want broker, or broker,controller", roles[0])
+	if !b.IsBroker() && b.Membership() != Votes {
+		return fmt.Errorf("process.roles=controller: want broker, or broker,controller, unless gregor.preview.cluster is true and node.id is one of controller.quorum.voters")
 	}
 	if len(b.LogDirs()) == 0 || slices.Contains(b.LogDirs(), "") {
 		return fmt.Errorf("log.dirs is empty: want at least one directory, and no empty item")

@@ -119,7 +119,13 @@ func TestParseErrors(t *testing.T) {
 	f("log.retention.minutes=0", "log.retention.minutes=0: want -1 (no limit, as all below) or at least 1")
 	f("log.roll.ms=0", "log.roll.ms=0: want at least 1")
 	f("node.id=1\nbroker.id=2", "node.id=1 and broker.id=2: want the same number; one of them is enough")
-	f("process.roles=controller", "process.roles=controller: gregor serves brokers; want broker, or broker,controller")
+	f("process.roles=controller", "process.roles=controller: want broker, or broker,controller, unless gregor.preview.cluster is true and node.id is one of controller.quorum.voters")
+	const voter = "gregor.preview.cluster=true\ncontroller.quorum.voters=1@a:1\ncontroller.listener.names=C\n"
+	f(voter, "node.id is not set: a broker that joins a cluster wants a number that no other node of it has")
+	f(voter+"node.id=2\ncontroller.quorum.bootstrap.servers=a", `controller.quorum.bootstrap.servers: "a": want host:port`)
+	f(voter+"node.id=2\nlistener.security.protocol.map=C:SSL,PLAINTEXT:PLAINTEXT", "controller.listener.names: listener C uses SSL, which gregor does not speak yet: want PLAINTEXT")
+	f(voter+"node.id=1\nprocess.roles=controller\nlisteners=C://a:1,PLAINTEXT://a:2",
+		"listeners=C://a:1,PLAINTEXT://a:2: process.roles=controller serves no clients: want only listeners that controller.listener.names names")
 	f("log.dirs=/a,,/b", "log.dirs is empty: want at least one directory, and no empty item")
 	f("log.cleaner.threads=128", "log.cleaner.dedupe.buffer.size=134217728: want more than 1 MiB for each of log.cleaner.threads, which is 128")
 	f("log.cleaner.io.buffer.load.factor=0", "log.cleaner.io.buffer.load.factor=0.0: want above 0, at most 1")

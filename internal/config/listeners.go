@@ -50,7 +50,10 @@ func (b *Broker) Listeners() ([]Listener, error) {
 			clients++
 		}
 	}
-	if clients == 0 {
+	if clients > 0 && !b.IsBroker() {
+		return nil, fmt.Errorf("listeners=%s: process.roles=controller serves no clients: want only listeners that controller.listener.names names", strings.Join(b.List("listeners"), ","))
+	}
+	if clients == 0 && b.IsBroker() {
 		return nil, fmt.Errorf("listeners=%s: want at least one listener for clients, not named by controller.listener.names", strings.Join(b.List("listeners"), ","))
 	}
 	return listeners, b.advertise(listeners)

@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -42,7 +44,7 @@ func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch 
 // same.) What an earlier life of it led others lead.
 func (s *sessions) register(img *metadata.Image, r Registration, g given) ([]metadata.Record, int64, error) {
 	s.enter(img, g)
-	if err := checkRegistration(img, r); err != nil {
+	if err := cmp.Or(checkRegistration(img, r), checkFeatures(img, r)); err != nil {
 		return nil, -1, err
 	}
 	if old := img.Broker(r.ID); old != nil && s.valid(old, g.now) && !old.InControlledShutdown && isOther(old, r) {
@@ -158,6 +160,42 @@ func checkRegistration(img *metadata.Image, r Registration) error {
 		seen[dir] = true
 	}
 	return checkForeignDirs(img, r, seen)
+}
+
+// checkFeatures refuses a broker that lacks a level which the cluster has. Of a feature that it does not name it has level 0.
+func checkFeatures(img *metadata.Image, r Registration) error {
+	for _, name := range slices.Sorted(maps.Keys(img.Features())) {
+		var has metadata.BrokerFeature
+		if i := slices.IndexFunc(r.Features, func(f metadata.BrokerFeature) bool { return f.Name == name }); i >= 0 {
+			has = r.Features[i]
+		}
+		if level := img.Feature(name); level < has.MinSupportedVersion || level > has.MaxSupportedVersion {
+			return refuse(UnsupportedVersion, "the cluster has %s %d, broker %d supports %d to %d", name, level, r.ID, has.MinSupportedVersion, has.MaxSupportedVersion)
+		}
+	}
+	return nil
+}
+
+// UnregisterBroker makes the cluster forget a broker: it leads nothing, and is eligible for nothing. Its replicas stay
+// assigned to its id. One that still runs is out of service until it starts again.
+func (c *Controller) UnregisterBroker(ctx context.Context, broker int32) error {
+	_, err := decide(ctx, c, false, func(img *metadata.Image, g given) ([]metadata.Record, struct{}, error) {
+		records, err := unregisterBroker(img, broker, &g.Rules)
+		return records, struct{}{}, err
+	})
+	return err
+}
+
+func unregisterBroker(img *metadata.Image, id int32, rules *Rules) ([]metadata.Record, error) {
+	b := img.Broker(id)
+	if b == nil {
+		return nil, refuse(BrokerIDNotRegistered, "broker %d is not registered", id)
+	}
+	changes := newPartitionChanges(img, rules, &metadata.Broker{ID: id, Fenced: true})
+	records := changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		return changes.returned(t, p, Registration{ID: id}, true) // whoever comes with its id has nothing of it
+	})
+	return append(records, &metadata.UnregisterBrokerRecord{BrokerID: id, BrokerEpoch: b.Epoch}), nil
 }
 
 // checkForeignDirs refuses a directory that another broker has.

@@ -190,7 +190,7 @@ func dirID(n int) uuid.UUID { return uuid.UUID{0: 9, 15: byte(n)} }
 
 // register broker=1 [rack=a] [dirs=2] [without=0] [clean]
 func (s *script) register(t *testing.T, d *datadriven.TestData) (string, error) {
-	r := Registration{IncarnationID: uuid.New(), PreviousEpoch: -1, Endpoints: []metadata.BrokerEndpoint{{Name: "PLAINTEXT", Host: "h", Port: 9092}}}
+	r := Registration{Features: metadata.BrokerFeatures(), IncarnationID: uuid.New(), PreviousEpoch: -1, Endpoints: []metadata.BrokerEndpoint{{Name: "PLAINTEXT", Host: "h", Port: 9092}}}
 	var id int
 	dirs := 1
 	d.ScanArgs(t, "broker", &id)
@@ -482,7 +482,7 @@ func TestRegisterElects(t *testing.T) {
 
 func registration(id int32) Registration {
 	return Registration{
-		ID: id, IncarnationID: uuid.New(), PreviousEpoch: -1, LogDirs: []uuid.UUID{dirID(int(10 * id))},
+		ID: id, IncarnationID: uuid.New(), PreviousEpoch: -1, Features: metadata.BrokerFeatures(), LogDirs: []uuid.UUID{dirID(int(10 * id))},
 		Endpoints: []metadata.BrokerEndpoint{{Name: "PLAINTEXT", Host: "h", Port: 9092}},
 	}
 }
@@ -507,6 +507,26 @@ func TestRegistrationRefused(t *testing.T) {
 	f("reserved directory", func(r *Registration) { r.LogDirs = []uuid.UUID{uuid.Lost} })
 	f("directory twice", func(r *Registration) { r.LogDirs = append(r.LogDirs, r.LogDirs[0]) })
 	f("directory of another broker", func(r *Registration) { r.LogDirs = registration(2).LogDirs })
+}
+
+// A broker has to have each level that the cluster has.
+func TestCheckFeatures(t *testing.T) {
+	img, _, err := metadata.NewImage("c").Apply([]metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: 21}}, 0, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	f := func(name string, least, most int16, want Kind) {
+		t.Helper()
+		r := registration(1)
+		r.Features = []metadata.BrokerFeature{{Name: name, MinSupportedVersion: least, MaxSupportedVersion: most}}
+		if err := checkFeatures(img, r); KindOf(err) != want {
+			t.Errorf("%v: got %v, want %q", r.Features, err, want)
+		}
+	}
+	f(metadata.MetadataVersion, 21, 21, "")
+	f(metadata.MetadataVersion, 7, 20, UnsupportedVersion)
+	f(metadata.MetadataVersion, 22, 33, UnsupportedVersion)
+	f("group.version", 0, 33, UnsupportedVersion)
 }
 
 // Placement spreads leaders and followers evenly and prefers different racks.

@@ -12,6 +12,7 @@ type Kind string
 const (
 	UnknownTopicOrPartition     Kind = "UNKNOWN_TOPIC_OR_PARTITION"
 	InvalidTopic                Kind = "INVALID_TOPIC_EXCEPTION"
+	UnsupportedVersion          Kind = "UNSUPPORTED_VERSION"
 	TopicAlreadyExists          Kind = "TOPIC_ALREADY_EXISTS"
 	InvalidPartitions           Kind = "INVALID_PARTITIONS"
 	InvalidReplicationFactor    Kind = "INVALID_REPLICATION_FACTOR"

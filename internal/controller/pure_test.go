@@ -128,7 +128,7 @@ func (h *history) dirs(broker int32) (dirs []uuid.UUID) {
 
 func (h *history) register() decision[any] {
 	id, epoch := h.broker()
-	r := Registration{ID: id, IncarnationID: uuid.UUID{0: 5, 1: byte(h.random.Uint32())}, PreviousEpoch: epoch, LogDirs: h.dirs(id)}
+	r := Registration{ID: id, Features: metadata.BrokerFeatures(), IncarnationID: uuid.UUID{0: 5, 1: byte(h.random.Uint32())}, PreviousEpoch: epoch, LogDirs: h.dirs(id)}
 	for _, name := range []string{"PLAINTEXT", "INTERNAL", "CONTROLLER"}[h.random.IntN(3):] {
 		r.Endpoints = append(r.Endpoints, metadata.BrokerEndpoint{Name: name, Host: "h", Port: 9092})
 	}

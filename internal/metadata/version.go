@@ -66,3 +66,18 @@ func registrationChangeVersion(r *BrokerRegistrationChangeRecord) int16 {
 	}
 	return 0
 }
+
+// BrokerFeatures are what a broker registers with: the features of Apache Kafka 4.4, at whose levels it can follow the
+// metadata log and copy partitions. Controllers refuse a broker that lacks a finalized level, and a level that a broker
+// lacks. What clients are offered is another matter: see ApiVersions.
+func BrokerFeatures() []BrokerFeature {
+	return []BrokerFeature{
+		{Name: "eligible.leader.replicas.version", MaxSupportedVersion: 1},
+		{Name: "group.version", MaxSupportedVersion: 1},
+		{Name: "kraft.version", MaxSupportedVersion: 1},
+		{Name: MetadataVersion, MinSupportedVersion: LevelMin, MaxSupportedVersion: LevelCurrent},
+		{Name: "share.version", MaxSupportedVersion: 2},
+		{Name: "streams.version", MaxSupportedVersion: 1},
+		{Name: "transaction.version", MaxSupportedVersion: 2},
+	}
+}

@@ -134,6 +134,13 @@ func TestJudge(t *testing.T) {
 			e.Several, e.Metadata.Claims = true, []quorum.Claim{{Path: "d/q", Says: "epoch 5", Voters: claimed, Leader: 2}}
 		}
 	}
+	observes := func(claimed ...int32) func(*Evidence) {
+		return func(e *Evidence) {
+			several(claimed...)(e)
+			e.Several, e.Observes = false, true
+		}
+	}
+	f("a broker that follows others", observes(2, 3, 4), "")
 	f("one of three, new", several(), "")
 	f("one of three", several(3, 1, 2), "")
 	f("was alone", several(1), takeOverFlag, "d/q: epoch 5: the voters are 1, but controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093")

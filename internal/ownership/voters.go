@@ -14,6 +14,9 @@ func voterRefusals(e *Evidence) []error {
 	if e.Several {
 		return differentVoters(e)
 	}
+	if e.Observes {
+		return lostVote(e)
+	}
 	refusals := configRefusals(e)
 	for _, c := range e.Metadata.Claims {
 		if why := refuseClaim(c, e.Logs.NodeID); why != "" {
@@ -40,6 +43,17 @@ func differentVoters(e *Evidence) (refusals []error) {
 			refusals = append(refusals, fmt.Errorf("%w: %s: %s: the voters are %s, but controller.quorum.voters=%s; the file must name those who have the log. "+
 				"If the others of them are gone for good, this node can decide alone from now on with %s",
 				ErrRefused, c.Path, c.Says, ids(c.Voters), strings.Join(e.QuorumVoters, ","), takeOverFlag))
+		}
+	}
+	return refusals
+}
+
+// lostVote are the claims that this node votes. The others count on what it has stored, and an observer may cut that off.
+func lostVote(e *Evidence) (refusals []error) {
+	for _, c := range e.Metadata.Claims {
+		if slices.Contains(c.Voters, e.Logs.NodeID) {
+			refusals = append(refusals, fmt.Errorf("%w: %s: %s: this node, node.id=%d, is a voter, and is configured as a broker that follows others; "+
+				"configure it as the voter that it is, or give it empty log directories", ErrRefused, c.Path, c.Says, e.Logs.NodeID))
 		}
 	}
 	return refusals

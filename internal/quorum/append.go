@@ -102,14 +102,14 @@ func (l *metadataLog) leaderChangeLocked(log *raft.Log) leaderChange {
 	return c
 }
 
-// write makes a batch durable, and an entry. Nobody else adds to the log meanwhile, or takes from its
+// write makes batches durable, and entries. Nobody else adds to the log meanwhile, or takes from its
 // end.
-func (l *metadataLog) write(batch record.Batch) error {
-	s, err := l.writable(batch.BaseOffset())
+func (l *metadataLog) write(batches []byte) error {
+	s, err := l.writable(record.Batch(batches).BaseOffset())
 	if err != nil {
 		return err
 	}
-	if _, err := s.file.WriteAt(batch, s.size); err != nil {
+	if _, err := s.file.WriteAt(batches, s.size); err != nil {
 		return err
 	}
 	if err := s.file.Sync(); err != nil {
@@ -117,11 +117,16 @@ func (l *metadataLog) write(batch record.Batch) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.noteControlLocked(batch); err != nil {
-		return err
+	for batch, err := range record.Batches(batches) {
+		if err == nil {
+			err = l.noteControlLocked(batch)
+		}
+		if err != nil {
+			return err
+		}
+		l.addLocked(s, batch, s.size)
+		s.size += int64(batch.Size())
 	}
-	l.addLocked(s, batch, s.size)
-	s.size += int64(batch.Size())
 	l.mu.lost = 0
 	return nil
 }

@@ -59,19 +59,24 @@ func (q *Quorum) formatted() ([]metadata.Record, error) {
 // would make again or miss: partition.metadata, the bootstrap checkpoint of a new log, and
 // leader-epoch-checkpoint. An error is logged: the log is sound.
 func (q *Quorum) writeCompanions() {
-	warn := func(path string, err error) {
-		if err != nil {
-			q.opts.Logger.Warn("cannot write a file beside the metadata log", "file", path, "err", err)
-		}
-	}
 	if path := filepath.Join(q.dir, checkpoint.PartitionMetadataFile); !q.exists(path) {
-		warn(path, checkpoint.WritePartitionMetadata(q.opts.FS, path, metadataTopicID))
+		q.warnUnwritten(path, checkpoint.WritePartitionMetadata(q.opts.FS, path, metadataTopicID))
 	}
 	if path := q.snapshots.path(bootstrapID); q.isNew && !q.exists(path) && !q.exists(filepath.Join(q.opts.Dir, checkpoint.BootstrapSnapshot)) {
-		warn(path, q.writeBootstrap(path))
+		q.warnUnwritten(path, q.writeBootstrap(path))
 	}
+	q.noteEpochs()
+}
+
+func (q *Quorum) noteEpochs() {
 	path := filepath.Join(q.dir, checkpoint.LeaderEpochs)
-	warn(path, q.writeEpochs(path))
+	q.warnUnwritten(path, q.writeEpochs(path))
+}
+
+func (q *Quorum) warnUnwritten(path string, err error) {
+	if err != nil {
+		q.opts.Logger.Warn("cannot write a file beside the metadata log", "file", path, "err", err)
+	}
 }
 
 func (q *Quorum) exists(path string) bool {

@@ -19,8 +19,9 @@
 //	bootstrap configuration       00000000000000000000-0000000000.checkpoint, currentVoters
 //
 // An entry's bytes are made once, by the leader, and all voters have the same (doc/decisions/0014).
-// Voters reach each other by connections that begin with a Hello (Options.Peers). One voter is all
-// that the rest of gregor makes of it yet; tests in this package have three.
+// Voters reach each other by connections that begin with a Hello (Options.Peers). A node that does
+// not vote is an observer: it copies the log by Kafka's Fetch and FetchSnapshot (Peers.Source), which
+// the leader answers for Kafka's brokers, too (doc/decisions/0021).
 //
 // So one proposal is one write and one sync, what is committed cannot be there twice or in one
 // place only, and a directory may pass from Kafka to gregor and back. doc/decisions has what
@@ -43,7 +44,7 @@
 //   - A batch is written and synced before raft counts it as stored. A lone voter commits what
 //     it has stored.
 //   - At most one batch is unsynced at any time, so a torn tail is part of one batch. A good
-//     batch behind a bad one is corruption, and Open refuses.
+//     batch behind a bad one is corruption, and Open refuses. An observer cuts both, and fetches them again.
 //   - Anchors agree. Without one, a batch at offset o in the front of the log is numbered o+1, which
 //     no index exceeds.
 //   - A follower stores what the leader made if it is what comes next to the byte, offset included.

@@ -19,6 +19,7 @@ type stateMachine struct {
 	now   func() time.Time
 	image atomic.Pointer[metadata.Image]
 	publisher
+	news broadcast // for observers: something is committed, or the leadership has changed
 
 	// applied is called with the index of each batch after it was published, onBroken once with the
 	// error of a batch that could not be applied.
@@ -42,6 +43,7 @@ func (m *stateMachine) Apply(log *raft.Log) any {
 		m.applied(log.Index)
 		return nil
 	}
+	m.news.wake()
 	p := &publication{done: make(chan struct{})}
 	m.hand(func() {
 		if p.err = m.apply(record.Batch(log.Data)); p.err == nil {

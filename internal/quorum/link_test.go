@@ -315,8 +315,8 @@ func TestRefusalIsLoggedOnce(t *testing.T) {
 			n.start(c)
 		}
 		c.await("a leader of the other two", func() bool {
-			a, _ := nodes[1].q.Leader()
-			b, _ := nodes[2].q.Leader()
+			a := nodes[1].q.Leader().ID
+			b := nodes[2].q.Leader().ID
 			return a == b && a != nobody
 		})
 		time.Sleep(time.Minute)
@@ -326,7 +326,7 @@ func TestRefusalIsLoggedOnce(t *testing.T) {
 		if lines := strings.Count(log.String(), "\n"); lines > 12 {
 			t.Errorf("%d lines in a minute:\n%s", lines, log.String())
 		}
-		if id, _ := nodes[3].q.Leader(); id != nobody {
+		if id := nodes[3].q.Leader().ID; id != nobody {
 			t.Errorf("the node of another cluster follows %d", id)
 		}
 	})

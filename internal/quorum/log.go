@@ -29,6 +29,10 @@ type metadataLog struct {
 	logger *slog.Logger
 	fail   *failure
 
+	// copied: it is an observer's. Its indexes mean nothing to others, so that anchors are neither believed nor
+	// written, and what a crash tears the leader has.
+	copied bool
+
 	newBytes atomic.Int64 // written since the last snapshot
 
 	// segmentBytes is the size from which on the next batch begins a segment.

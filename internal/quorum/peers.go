@@ -22,6 +22,11 @@ type Peers struct {
 	// node may be one. A log that says who votes overrules them.
 	Voters []Voter
 
+	// Source makes this node an observer, which asks Bootstrap (host:port; controller.quorum.bootstrap.servers) and
+	// Voters for the leader. One of the two has somebody.
+	Source    Source
+	Bootstrap []string
+
 	DirectoryID uuid.UUID // of this node's metadata directory
 
 	// Dial connects to the controller listener of another voter and logs in, as far as that asks for it.
@@ -112,16 +117,18 @@ func (q *Quorum) connect(p *peers) raft.Transport {
 	q.state.silence = func() { q.link.Close() }
 	return &networkTransport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: q.link, MaxPool: 3, Timeout: p.RequestTimeout,
-		Logger: hclog.NewNullLogger(), // what fails raft says, too, and it says who
-	}), q.link, p.RequestTimeout}
+		MaxRPCsInFlight: 1,                     // no pipelines: every answer passes AppendEntries
+		Logger:          hclog.NewNullLogger(), // what fails raft says, too, and it says who
+	}), q.link, p.RequestTimeout, q.replicated}
 }
 
 // A networkTransport is raft's, which forgets its idle connections when it is closed, and does not make a voter wait
 // that is back.
 type networkTransport struct {
 	*raft.NetworkTransport
-	link    *link
-	timeout time.Duration
+	link       *link
+	timeout    time.Duration
+	replicated func(voter raft.ServerAddress, index uint64)
 }
 
 // reachPause is between attempts to reach a voter that did not answer.
@@ -131,8 +138,12 @@ const reachPause = 250 * time.Millisecond
 // is closed: with each failure raft waits twice as long, up to ten seconds, and a voter that was away would wait for that.
 func (t *networkTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-	if err != nil && !isHeartbeat(args) { // heartbeats have a limit of their own
+	switch {
+	case isHeartbeat(args): // they have a limit of their own, and say nothing of the log
+	case err != nil:
 		t.awaitReachable(target)
+	case resp.Success:
+		t.replicated(target, args.PrevLogEntry+uint64(len(args.Entries)))
 	}
 	return err
 }
@@ -215,12 +226,6 @@ func (q *Quorum) locate(id int32) (address string, directory uuid.UUID, err erro
 	return "", uuid.Zero, fmt.Errorf("nothing says where voter %d is", id)
 }
 
-// Address returns the host:port of a voter's controller listener.
-func (q *Quorum) Address(id int32) (string, error) {
-	address, _, err := q.locate(id)
-	return address, err
-}
-
 func (q *Quorum) identity() Identity {
 	return Identity{NodeID: q.opts.NodeID, DirectoryID: q.opts.peers.DirectoryID}
 }
@@ -272,6 +277,8 @@ func (q *Quorum) ServeVoter(ctx context.Context, nc net.Conn) { q.link.serve(ctx
 // earlier epochs is applied, which a barrier is the proof of.
 func (q *Quorum) lead(leads bool) {
 	q.leads.Store(false)
+	q.progress.reset()
+	defer q.machine.news.wake()
 	if !leads {
 		return
 	}
@@ -294,14 +301,21 @@ func (q *Quorum) Leads() bool { return q.opts.peers == nil || q.leads.Load() }
 // Leader returns who leads, -1 when that is not known, and the newest epoch, which is on disk: both may
 // be told to others. raft forgets a leader before it takes a newer term, so that a leader that is seen
 // while the epoch stays is that epoch's.
-func (q *Quorum) Leader() (id, epoch int32) {
-	epoch = q.state.epoch()
+func (q *Quorum) Leader() LeaderAndEpoch {
+	if q.observer != nil {
+		return *q.observer.leader.Load()
+	}
+	epoch := q.state.epoch()
 	address, _ := q.raft.LeaderWithID()
 	id, err := parseAddress(address)
 	if now := q.state.epoch(); err != nil || now != epoch {
-		return nobody, now
+		return LeaderAndEpoch{ID: nobody, Epoch: now}
 	}
-	return id, epoch
+	l := LeaderAndEpoch{ID: id, Epoch: epoch}
+	if q.opts.peers != nil {
+		l.Address, _, _ = q.locate(id)
+	}
+	return l
 }
 
 // introduce says what VotersRecord is to have of a voter that is about to join.

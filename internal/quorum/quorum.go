@@ -57,7 +57,8 @@ const electionWait = 30 * time.Second
 
 const defaultSnapshotBytes = 1 << 20
 
-// A Quorum is a quorum of one: it holds the metadata log and the Image that it adds up to.
+// A Quorum is this node's part in it, as the only voter, one of several, or an observer: it holds the
+// metadata log and the Image that it adds up to.
 // Its methods may be called concurrently.
 type Quorum struct {
 	opts      Options
@@ -66,11 +67,13 @@ type Quorum struct {
 	state     *quorumState
 	snapshots *snapshotStore
 	machine   *stateMachine
-	raft      *raft.Raft
+	raft      *raft.Raft // nil on an observer
+	observer  *observer  // nil on a voter
+	progress  progress
 	link      *link    // to the other voters, nil when there are none
 	refusals  sync.Map // int32 of a voter -> the reason that it gave last, a string
 	fail      *failure
-	isNew     bool // the log was empty when Read found it
+	isNew     bool // the log was empty when Read found it, and this node may be the one to begin it
 	started   bool // Start has begun
 	evidence  Evidence
 
@@ -133,6 +136,7 @@ func Read(o Options) (*Quorum, error) {
 		proposals: newProposals(),
 		notify:    make(chan bool, 8), wake: make(chan struct{}, 1), stop: make(chan struct{}), caughtUp: make(chan struct{}),
 	}
+	q.progress.reset()
 	if err := q.load(); err != nil {
 		return nil, errors.Join(err, q.close())
 	}
@@ -152,6 +156,10 @@ func (q *Quorum) Start() error {
 	go q.machine.run()
 	q.started = true
 	q.completing.Go(q.completeProposals)
+	if q.log.copied {
+		q.observe()
+		return nil
+	}
 	if q.opts.peers != nil {
 		return q.join()
 	}
@@ -181,7 +189,7 @@ func (q *Quorum) load() error {
 	q.machine.image.Store(metadata.NewImage(o.ClusterID))
 	q.log = &metadataLog{
 		fs: o.FS, dir: q.dir, nodeID: o.NodeID, static: o.static(), ballot: o.ballot(),
-		now: o.Now, logger: o.Logger, fail: q.fail, segmentBytes: o.SnapshotBytes,
+		now: o.Now, logger: o.Logger, fail: q.fail, segmentBytes: o.SnapshotBytes, copied: o.peers != nil && o.peers.Source != nil,
 	}
 	q.snapshots = &snapshotStore{
 		fs: o.FS, dir: q.dir, static: o.static(), log: q.log, fail: q.fail, current: q.currentSnapshot, taken: q.snapshotTaken,
@@ -194,7 +202,7 @@ func (q *Quorum) load() error {
 	if err := q.loadLog(snapshot); err != nil {
 		return err
 	}
-	q.isNew = q.log.NextOffset() == 0
+	q.isNew = q.log.NextOffset() == 0 && !q.log.copied
 	if o.peers == nil {
 		if err := q.replay(); err != nil {
 			return err
@@ -275,7 +283,7 @@ func (q *Quorum) loadReceived(id *snapshotID, err error) (c checkpointData, _ er
 	}
 	path := q.snapshots.path(*id) + checkpoint.ReceivedSuffix
 	c, err = q.loadCheckpoint(path, *id)
-	if err == nil && (c.place.index == 0 || c.place.endOffset != id.endOffset) {
+	if err == nil && !q.log.copied && (c.place.index == 0 || c.place.endOffset != id.endOffset) {
 		err = &CorruptError{Path: path, Position: -1, Offset: -1, Err: errors.New("it does not say where in the log it belongs")}
 	}
 	q.mu.snapshot.received = true
@@ -285,6 +293,9 @@ func (q *Quorum) loadReceived(id *snapshotID, err error) (c checkpointData, _ er
 // loadCheckpoint makes a checkpoint the Image and the snapshot.
 func (q *Quorum) loadCheckpoint(path string, id snapshotID) (checkpointData, error) {
 	c, size, err := q.readCheckpoint(path)
+	if q.log.copied {
+		c.place = place{}
+	}
 	if err == nil {
 		err = q.machine.load(c, id)
 	}
@@ -475,20 +486,36 @@ func (q *Quorum) run() {
 			q.maybeSnapshot()
 		case <-failed:
 			failed = nil
-			if q.opts.OnFailure != nil {
-				q.opts.OnFailure(fmt.Errorf("metadata log: %w", q.fail.get()))
-			}
+			q.reportFailure()
 		}
 	}
+}
+
+func (q *Quorum) reportFailure() {
+	if q.opts.OnFailure != nil {
+		q.opts.OnFailure(fmt.Errorf("metadata log: %w", q.fail.get()))
+	}
+}
+
+// tidy brings the files beside the log up to date when its front has gone.
+func (q *Quorum) tidy() error {
+	return errors.Join(q.snapshots.prune(), q.writeEpochs(filepath.Join(q.dir, checkpoint.LeaderEpochs)))
+}
+
+func (q *Quorum) takeSnapshot() error {
+	if q.observer != nil {
+		return q.observer.snapshot()
+	}
+	return q.raft.Snapshot().Error()
 }
 
 func (q *Quorum) maybeSnapshot() {
 	if q.machine.transactionOpen() {
 		return // the next batch asks again
 	}
-	err := q.raft.Snapshot().Error()
+	err := q.takeSnapshot()
 	if err == nil {
-		err = errors.Join(q.snapshots.prune(), q.writeEpochs(filepath.Join(q.dir, checkpoint.LeaderEpochs)))
+		err = q.tidy()
 	}
 	if err != nil && !errors.Is(err, raft.ErrRaftShutdown) && !errors.Is(err, raft.ErrNothingNewToSnapshot) {
 		q.opts.Logger.Error("cannot take a snapshot of the metadata", "err", err)
@@ -530,13 +557,20 @@ func (q *Quorum) close() error {
 		q.handOver()
 		err = q.raft.Shutdown().Error()
 	}
+	if q.observer != nil {
+		q.observer.cancel()
+		q.done.Wait() // before the publisher, for which a snapshot waits
+	}
 	if q.started {
 		q.machine.close()
 	}
 	q.done.Wait()
 	if q.log != nil {
-		if q.raft != nil && q.fail.get() == nil {
+		if (q.raft != nil || q.observer != nil) && q.fail.get() == nil {
 			q.writeEnd()
+			if q.opts.peers != nil {
+				q.noteEpochs() // those that have begun since the start
+			}
 		}
 		err = errors.Join(err, q.log.close())
 	}

@@ -145,6 +145,18 @@ func (s *quorumState) writeLocked(data quorumStateData) error {
 	return nil
 }
 
+// follow notes whom an observer follows.
+func (s *quorumState) follow(l LeaderAndEpoch) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	data := s.data
+	if len(data.CurrentVoters) == 0 { // Kafka reads no version 0 without them
+		data = quorumStateData{DataVersion: 1}
+	}
+	data.LeaderEpoch, data.LeaderID, data.VotedID = l.Epoch, l.ID, nobody
+	return s.writeLocked(data)
+}
+
 // voteLocked returns who has this node's vote in the current epoch.
 func (s *quorumState) voteLocked() int32 {
 	if s.data.VotedID != nobody {

@@ -270,6 +270,8 @@ var errNumbering = errors.New("raft's numbering of the metadata log contradicts 
 // anchorLocked takes the index that the next entry says it has, 0 if it does not say.
 func (l *metadataLog) anchorLocked(index, offset int64) error {
 	switch next := l.nextIndexLocked(); {
+	case l.copied:
+		return nil
 	case index == 0 || uint64(index) == next:
 		l.mu.anchored = l.mu.anchored || index != 0
 		return nil
@@ -318,13 +320,14 @@ func (l *metadataLog) anchor(s snapshot) (snapshot, error) {
 }
 
 // noteTail notes what a crash left of the last write, for mendFiles to cut. A good batch in it was
-// written after a bad one was synced: then the bytes have changed since, and nothing is cut.
+// written after a bad one was synced: then the bytes have changed since, and nothing is cut. An observer
+// syncs many batches at once.
 func (l *metadataLog) noteTail(s *logSegment, size int64, why *CorruptError) error {
 	tail := make([]byte, min(size-s.size, batchSizeMax))
 	if _, err := s.file.ReadAt(tail, s.size); err != nil && err != io.EOF {
 		return err
 	}
-	if at, ok := findBatch(tail, l.mu.nextOffset); ok {
+	if at, ok := findBatch(tail, l.mu.nextOffset); ok && !l.copied {
 		return &CorruptError{why.Path, why.Position, why.Offset, fmt.Errorf("%w; a good batch follows at byte %d", why.Err, s.size+int64(at))}
 	}
 	l.mu.torn = &tornTail{s, size, why}

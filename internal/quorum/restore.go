@@ -21,10 +21,14 @@ func (m *stateMachine) Restore(r io.ReadCloser) error {
 	if err != nil {
 		return err
 	}
+	m.restore(img)
+	return nil
+}
+
+func (m *stateMachine) restore(img *metadata.Image) {
 	m.hand(func() {
 		before := m.image.Load()
 		m.replace(img)
 		m.tell(img, metadata.Diff(before, img))
 	})
-	return nil
 }

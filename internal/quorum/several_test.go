@@ -135,7 +135,8 @@ func (c *cluster) leader() (leader int32) {
 			if n.q == nil {
 				continue
 			}
-			id, e := n.q.Leader()
+			told := n.q.Leader()
+			id, e := told.ID, told.Epoch
 			if leader == nobody {
 				leader, epoch = id, e
 			}

@@ -27,12 +27,21 @@ type snapshotSink struct {
 
 // Create implements raft.SnapshotStore.
 func (s *snapshotStore) Create(_ raft.SnapshotVersion, index, term uint64, voters raft.Configuration, _ uint64, _ raft.Transport) (raft.SnapshotSink, error) {
+	sink, err := s.create(index, term)
+	if err != nil {
+		return nil, err
+	}
+	sink.voters = voters
+	return sink, nil
+}
+
+func (s *snapshotStore) create(index, term uint64) (*snapshotSink, error) {
 	path := filepath.Join(s.dir, fmt.Sprintf("%v-raft%s%s", snapshotID{int64(index), int32(term)}, checkpoint.SnapshotSuffix, checkpoint.PartSuffix))
 	file, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o400)
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotSink{store: s, index: index, term: term, voters: voters, path: path, file: file}, nil
+	return &snapshotSink{store: s, index: index, term: term, path: path, file: file}, nil
 }
 
 // take places the snapshot as one that this node takes, and returns what it is to say besides the image.
@@ -44,7 +53,10 @@ func (s *snapshotSink) take() (c checkpointData, err error) {
 		return c, fmt.Errorf("snapshot at index %d has term %d, its batch epoch %d", s.index, s.term, s.snap.id.epoch)
 	}
 	c.epoch = s.snap.id.epoch // of a barrier too, which the image does not see
-	c.kraftVersion, c.voters, c.place = s.snap.kraft.version, s.snap.kraft.voters, s.snap.place()
+	c.kraftVersion, c.voters = s.snap.kraft.version, s.snap.kraft.voters
+	if !s.store.log.copied {
+		c.place = s.snap.place()
+	}
 	return c, nil
 }
 

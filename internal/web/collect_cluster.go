@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
-	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/quorum"
 )
 
 // groupsPatience is how long a scrape waits for coordinators that wait for the disk.
@@ -29,6 +29,10 @@ var (
 	fencedBrokers     = gauge(controllerMetrics+"fencedbrokercount", "Brokers that are registered and do not serve.")
 	metadataOffset    = gauge("gregor_metadata_offset", "Last record of the cluster's metadata that this broker has.")
 
+	quorumLeader = gauge("kafka_server_raft_metrics_current_leader", "Node that leads the metadata log, -1 when this one knows of none.")
+	quorumEpoch  = gauge("kafka_server_raft_metrics_current_epoch", "Epoch of the metadata log: it grows with each election.")
+	quorumLogEnd = gauge("kafka_server_raft_metrics_log_end_offset", "Where this node's copy of the metadata log ends.")
+
 	groupCount    = gauge(groupMetrics+"numgroups", "Groups that this broker coordinates.")
 	groupOffsets  = gauge(groupMetrics+"numoffsets", "Committed offsets of these groups.")
 	groupsByState = [group.Dead + 1]*metrics.Family{
@@ -47,10 +51,10 @@ func stateFamily(s group.State) *metrics.Family {
 	return gauge(groupMetrics+"numgroups"+strings.ToLower(s.String()), "Groups in the state "+s.String()+".")
 }
 
-// Cluster collects what the metadata says. A broker alone is its controller.
-func Cluster(nodeID int32, image func() *metadata.Image) Collector {
+// Cluster collects what the metadata says, and who leads its log.
+func Cluster(nodeID int32, q *quorum.Quorum) Collector {
 	return func(w *metrics.Writer) {
-		img := image()
+		img, leader := q.Image(), q.Leader()
 		var offline, imbalanced, moving, active, fenced int64
 		for t := range img.Topics() {
 			for _, p := range t.Partitions {
@@ -63,7 +67,7 @@ func Cluster(nodeID int32, image func() *metadata.Image) Collector {
 			active += number(b.Active())
 			fenced += number(b.Fenced)
 		}
-		w.Single(activeController, 1)
+		w.Single(activeController, number(q.Leads()))
 		w.Single(topicCount, int64(img.NumTopics()))
 		w.Single(globalPartitions, int64(img.NumPartitions()))
 		w.Single(offlinePartitions, offline)
@@ -72,6 +76,9 @@ func Cluster(nodeID int32, image func() *metadata.Image) Collector {
 		w.Single(activeBrokers, active)
 		w.Single(fencedBrokers, fenced)
 		w.Single(metadataOffset, img.Offset)
+		w.Single(quorumLeader, int64(leader.ID))
+		w.Single(quorumEpoch, int64(leader.Epoch))
+		w.Single(quorumLogEnd, q.NextOffset())
 	}
 }
 

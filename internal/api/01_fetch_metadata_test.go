@@ -1,0 +1,95 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"math"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// sourceOver is a MetadataSource whose requests go a way, in a version at most.
+func sourceOver(to *way, version int16) *MetadataSource {
+	return &MetadataSource{ClusterID: to.to.ClusterID, Ask: func(ctx context.Context, _ string, req kmsg.Request, max int16) (kmsg.Response, error) {
+		return to.Ask(ctx, req, min(max, version))
+	}}
+}
+
+// An observer gets over the wire what the quorum says, in every version, and sends no tag before its time.
+func TestFetchMetadata(t *testing.T) {
+	leader, _, to := twoNodes(t)
+	for version := int16(13); version <= 18; version++ {
+		source := sourceOver(to, version)
+		r := quorum.FetchRequest{Replica: quorum.Identity{NodeID: int32(version), DirectoryID: uuid.UUID{1}}}
+		a, err := source.Fetch(t.Context(), "", r)
+		if !errors.Is(err, kerr.FencedLeaderEpoch) || a.Leader != leader.Quorum.Leader() {
+			t.Fatalf("version %d, of no epoch: %+v, %v", version, a, err)
+		}
+		sent := to.last.(observerFetch)
+		if p := sent.Topics[0].Partitions[0]; (p.HighWatermark == math.MaxInt64) != (version < 18) ||
+			(p.ReplicaDirectoryID == uuid.Zero) != (version < 17) || (sent.ReplicaState.ID == -1) != (version < 15) {
+			t.Errorf("version %d: %+v", version, sent.FetchRequest)
+		}
+		r.Epoch = a.Leader.Epoch
+		if a, err = source.Fetch(t.Context(), "", r); err != nil || len(a.Batches) == 0 || a.HighWatermark <= 0 || a.Diverging != nil || a.Snapshot != nil {
+			t.Errorf("version %d: %+v, %v", version, a, err)
+		}
+		r.From.Offset = 1
+		if a, err = source.Fetch(t.Context(), "", r); err != nil || !cmp.Equal(a.Diverging, &quorum.OffsetAndEpoch{}) {
+			t.Errorf("version %d, behind the end of epoch 0: %+v, %v", version, a, err)
+		}
+	}
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: topic.ClusterMetadata, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
+	p := ask[kmsg.DescribeQuorumResponse](t, leader, 2, req).Topics[0].Partitions[0]
+	if p.LeaderID != leader.NodeID || len(p.CurrentVoters) != 1 || len(p.Observers) != 6 || p.Observers[0].ReplicaID != 13 || p.Observers[0].LastCaughtUpTimestamp != -1 {
+		t.Errorf("DescribeQuorum: %+v", p)
+	}
+	req.Topics[0].Topic = "orders"
+	if p := ask[kmsg.DescribeQuorumResponse](t, leader, 2, req).Topics[0].Partitions[0]; p.ErrorCode != kerr.UnknownTopicOrPartition.Code {
+		t.Errorf("DescribeQuorum of a topic: %+v", p)
+	}
+}
+
+func TestObserversAreRefused(t *testing.T) {
+	leader, _, to := twoNodes(t)
+	source, epoch := sourceOver(to, 18), leader.Quorum.Leader().Epoch
+	for _, from := range []quorum.OffsetAndEpoch{{Offset: -1}, {Epoch: -1}, {Epoch: epoch + 1}} {
+		if _, err := source.Fetch(t.Context(), "", quorum.FetchRequest{Epoch: epoch, From: from}); !errors.Is(err, kerr.InvalidRequest) {
+			t.Errorf("from %v: %v", from, err)
+		}
+	}
+	for _, code := range []int16{
+		ask[kmsg.FetchResponse](t, to.to, 18, kmsg.NewPtrFetchRequest()).ErrorCode,
+		ask[kmsg.FetchSnapshotResponse](t, to.to, 1, kmsg.NewPtrFetchSnapshotRequest()).ErrorCode,
+		ask[kmsg.DescribeQuorumResponse](t, to.to, 2, kmsg.NewPtrDescribeQuorumRequest()).ErrorCode,
+	} {
+		if code != kerr.InvalidRequest.Code {
+			t.Errorf("a request without a partition: error %d", code)
+		}
+	}
+	if _, err := source.FetchSnapshot(t.Context(), "", quorum.SnapshotRequest{Epoch: epoch}); !errors.Is(err, kerr.SnapshotNotFound) {
+		t.Errorf("no snapshot: %v", err)
+	}
+	source.ClusterID = "another"
+	if _, err := source.Fetch(t.Context(), "", quorum.FetchRequest{Epoch: epoch}); err != quorum.ErrOtherCluster {
+		t.Errorf("Fetch of another cluster: %v", err)
+	}
+	if _, err := source.FetchSnapshot(t.Context(), "", quorum.SnapshotRequest{Epoch: epoch}); !errors.Is(err, kerr.InconsistentClusterID) {
+		t.Errorf("FetchSnapshot of another cluster: %v", err)
+	}
+	if id, _, err := source.ClusterAt(t.Context(), ""); id != leader.ClusterID || err != nil {
+		t.Errorf("the controller is of cluster %q, %v", id, err)
+	}
+	to.to = leader
+	if _, _, err := source.ClusterAt(t.Context(), ""); err != ErrNoControllerListener {
+		t.Errorf("a listener for clients: %v", err)
+	}
+}

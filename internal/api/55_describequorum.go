@@ -1,0 +1,50 @@
+package api
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/quorum"
+)
+
+// describeQuorum says who leads the metadata log, and how far voters and observers have come. (KIP-595, KIP-836)
+func (s *Server) describeQuorum(_ context.Context, _ *Request, req *kmsg.DescribeQuorumRequest) (*kmsg.DescribeQuorumResponse, error) {
+	resp := kmsg.NewPtrDescribeQuorumResponse()
+	if len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1 {
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, kmsg.StringPtr("want one partition, that of the metadata log")
+		return resp, nil
+	}
+	p := kmsg.NewDescribeQuorumResponseTopicPartition()
+	p.Partition = req.Topics[0].Partitions[0].Partition
+	var d quorum.Description
+	err := checkMetadataPartition(req.Topics[0].Topic, p.Partition)
+	if err == nil {
+		d, err = s.Quorum.Describe()
+	}
+	p.ErrorCode, p.ErrorMessage = code(err), message(err)
+	p.LeaderID, p.LeaderEpoch, p.HighWatermark = d.Leader.ID, d.Leader.Epoch, d.HighWatermark
+	p.CurrentVoters, p.Observers = replicaStates(d.Voters), replicaStates(d.Observers)
+	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: req.Topics[0].Topic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
+	names := s.Config().List("controller.listener.names") // voters are reached by the first
+	for _, v := range s.Quorum.Voters() {
+		if host, port, ok := splitAddress(v.Address); ok && len(names) > 0 {
+			listener := kmsg.DescribeQuorumResponseNodeListener{Name: names[0], Host: host, Port: port}
+			resp.Nodes = append(resp.Nodes, kmsg.DescribeQuorumResponseNode{NodeID: v.ID, Listeners: []kmsg.DescribeQuorumResponseNodeListener{listener}})
+		}
+	}
+	return resp, nil
+}
+
+func replicaStates(list []quorum.ReplicaState) (states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {
+	ms := func(t time.Time) int64 { return max(t.UnixMilli(), -1) } // never is -1
+	for _, r := range list {
+		states = append(states, kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
+			ReplicaID: r.NodeID, ReplicaDirectoryID: r.DirectoryID, LogEndOffset: r.LogEndOffset,
+			LastFetchTimestamp: ms(r.LastFetch), LastCaughtUpTimestamp: ms(r.LastCaughtUp),
+		})
+	}
+	return states
+}

@@ -1,0 +1,79 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// fetchSnapshot gives an observer a piece of a snapshot of the metadata log. (KIP-630)
+func (s *Server) fetchSnapshot(_ context.Context, r *Request, req *kmsg.FetchSnapshotRequest) (*kmsg.FetchSnapshotResponse, error) {
+	resp := kmsg.NewPtrFetchSnapshotResponse()
+	switch {
+	case req.ClusterID != nil && *req.ClusterID != s.ClusterID:
+		resp.ErrorCode = code(quorum.ErrOtherCluster)
+		return resp, nil
+	case len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1:
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		return resp, nil
+	}
+	name, asked := req.Topics[0].Topic, &req.Topics[0].Partitions[0]
+	var a quorum.SnapshotAnswer
+	err := checkMetadataPartition(name, asked.Partition)
+	if err == nil {
+		a, err = s.Quorum.FetchSnapshot(quorum.SnapshotRequest{
+			Replica: req.ReplicaID, Epoch: asked.CurrentLeaderEpoch, Position: asked.Position, MaxBytes: int(req.MaxBytes),
+			Snapshot: quorum.OffsetAndEpoch{Offset: asked.SnapshotID.EndOffset, Epoch: asked.SnapshotID.Epoch},
+		})
+	}
+	p := kmsg.NewFetchSnapshotResponseTopicPartition()
+	p.Partition, p.ErrorCode, p.Size, p.Position, p.Bytes = asked.Partition, code(err), a.Size, asked.Position, a.Bytes
+	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = asked.SnapshotID.EndOffset, asked.SnapshotID.Epoch
+	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = a.Leader.ID, a.Leader.Epoch
+	resp.Topics = []kmsg.FetchSnapshotResponseTopic{{Topic: name, Partitions: []kmsg.FetchSnapshotResponseTopicPartition{p}}}
+	if host, port, ok := splitAddress(a.Leader.Address); ok && r.Version >= 1 {
+		resp.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{{NodeID: a.Leader.ID, Host: host, Port: port}}
+	}
+	return resp, nil
+}
+
+// checkMetadataPartition refuses every partition but the metadata log.
+func checkMetadataPartition(name string, partition int32) error {
+	if name != topic.ClusterMetadata || partition != 0 {
+		return refuse(kerr.UnknownTopicOrPartition, "the quorum has partition 0 of "+topic.ClusterMetadata+" only")
+	}
+	return nil
+}
+
+// FetchSnapshot implements quorum.Source. Who leads the next Fetch finds out: Kafka cannot say it with a refusal.
+func (m *MetadataSource) FetchSnapshot(ctx context.Context, address string, r quorum.SnapshotRequest) (a quorum.SnapshotAnswer, err error) {
+	asked := kmsg.NewFetchSnapshotRequestTopicPartition()
+	asked.CurrentLeaderEpoch, asked.Position = r.Epoch, r.Position
+	asked.SnapshotID.EndOffset, asked.SnapshotID.Epoch = r.Snapshot.Offset, r.Snapshot.Epoch
+	req := kmsg.NewPtrFetchSnapshotRequest()
+	req.ClusterID, req.ReplicaID, req.MaxBytes = &m.ClusterID, r.Replica, int32(r.MaxBytes)
+	req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: topic.ClusterMetadata, Partitions: []kmsg.FetchSnapshotRequestTopicPartition{asked}}}
+	answer, err := m.Ask(ctx, address, req, 1)
+	if err != nil {
+		return a, err
+	}
+	resp := answer.(*kmsg.FetchSnapshotResponse)
+	switch {
+	case resp.ErrorCode != 0:
+		return a, kerr.ErrorForCode(resp.ErrorCode)
+	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
+		return a, errOtherAnswer
+	}
+	p := &resp.Topics[0].Partitions[0]
+	switch {
+	case p.ErrorCode != 0:
+		return a, kerr.ErrorForCode(p.ErrorCode)
+	case p.Position != r.Position || p.SnapshotID.EndOffset != r.Snapshot.Offset || p.SnapshotID.Epoch != r.Snapshot.Epoch:
+		return a, errOtherAnswer
+	}
+	return quorum.SnapshotAnswer{Size: p.Size, Bytes: p.Bytes}, nil
+}

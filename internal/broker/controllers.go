@@ -1,0 +1,61 @@
+package broker
+
+import (
+	"context"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/peer"
+)
+
+// A controllerChannel is the connections to one controller at a time: one for each API, so that no heartbeat waits behind
+// what a client has asked for. (Kafka class NodeToControllerChannelManager.)
+type controllerChannel struct {
+	network  Network
+	clientID string
+	timeout  time.Duration // of a request
+
+	// mu is not held while a connection is used.
+	mu struct {
+		sync.Mutex
+		address string
+		clients map[int16]*peer.Client
+	}
+}
+
+// ask sends a request to a controller. What was asked of another one is given up: this one decides it, or nobody.
+func (c *controllerChannel) ask(ctx context.Context, address string, req kmsg.Request, max int16) (kmsg.Response, error) {
+	return c.client(address, req.Key()).Request(ctx, req, max)
+}
+
+func (c *controllerChannel) client(address string, key int16) *peer.Client {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.mu.address != address {
+		c.turnLocked(address)
+	}
+	if c.mu.clients[key] == nil {
+		c.mu.clients[key] = peer.New(peer.Options{
+			Dial:     func(ctx context.Context) (net.Conn, error) { return c.network.Dial(ctx, "tcp", address) },
+			ClientID: c.clientID, Timeout: c.timeout,
+		})
+	}
+	return c.mu.clients[key]
+}
+
+func (c *controllerChannel) turnLocked(address string) {
+	for _, client := range c.mu.clients {
+		client.Close()
+	}
+	c.mu.address, c.mu.clients = address, map[int16]*peer.Client{}
+}
+
+func (c *controllerChannel) close(context.Context) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.turnLocked("")
+	return nil
+}

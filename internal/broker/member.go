@@ -1,0 +1,363 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/web"
+	"github.com/gregor-kafka/gregor/internal/wire"
+)
+
+// A member is what a node of several is besides a broker: it knows who leads the quorum and asks that one, and if it
+// votes it listens for the others.
+type member struct {
+	node      int32
+	observes  bool           // it has no vote
+	voters    []quorum.Voter // controller.quorum.voters
+	bootstrap []string       // controller.quorum.bootstrap.servers
+	network   Network
+	timeout   time.Duration // controller.quorum.request.timeout.ms: of requests for the metadata log
+	session   time.Duration // broker.session.timeout.ms
+
+	active  *controllerChannel // to the active controller
+	fetches *controllerChannel // an observer's, to whoever may lead
+
+	sockets []listener                 // controller listeners
+	cluster atomic.Pointer[string]     // its id, "" while this node is new, nil until it knows whether it is
+	serving atomic.Pointer[api.Server] // of the controller listeners; nil until the broker has one
+
+	found  logdir.Evidence // what judge was shown: partitions are judged again with the metadata of the others
+	joined chan struct{}   // closed when quorum is set
+	quorum *quorum.Quorum
+}
+
+// newMember returns nil for a node that decides alone.
+func newMember(c *config.Broker, network Network) (*member, error) {
+	listed, err := c.QuorumVoters()
+	if err != nil || c.Membership() == config.Alone {
+		return nil, err
+	}
+	m := &member{
+		node: int32(c.Int("node.id")), observes: c.Membership() == config.Observes, bootstrap: c.List("controller.quorum.bootstrap.servers"),
+		network: network, timeout: c.Milliseconds("controller.quorum.request.timeout.ms"), session: c.Milliseconds("broker.session.timeout.ms"),
+		joined: make(chan struct{}),
+	}
+	timeout := c.Milliseconds("controller.socket.timeout.ms")
+	m.active = &controllerChannel{network: network, clientID: fmt.Sprintf("broker-%d", m.node), timeout: timeout}
+	m.fetches = &controllerChannel{network: network, clientID: fmt.Sprintf("raft-client-%d", m.node), timeout: timeout}
+	for _, l := range listed {
+		m.voters = append(m.voters, quorum.Voter{ID: l.ID, Address: l.Addr()})
+	}
+	return m, nil
+}
+
+// sessionTimeout is that of brokers, 0 for the only one.
+func (m *member) sessionTimeout() time.Duration {
+	if m == nil {
+		return 0
+	}
+	return m.session
+}
+
+// balanceInterval is how often leaders are balanced, 0 for never.
+func balanceInterval(c *config.Broker) time.Duration {
+	if !c.Bool("auto.leader.rebalance.enable") {
+		return 0
+	}
+	seconds := min(c.Long("leader.imbalance.check.interval.seconds"), math.MaxInt64/int64(time.Second))
+	return time.Duration(seconds) * time.Second
+}
+
+// peers are what the quorum needs to know.
+func (m *member) peers(c *config.Broker, clusterID string) *quorum.Peers {
+	if m == nil {
+		return nil
+	}
+	p := &quorum.Peers{
+		Voters: m.voters, Dial: m.dial, RequestTimeout: m.timeout,
+		SilenceMax: c.Milliseconds("controller.quorum.election.timeout.ms"),
+	}
+	if m.observes {
+		p.Source, p.Bootstrap = &api.MetadataSource{ClusterID: clusterID, Ask: m.fetches.ask}, m.bootstrap
+	}
+	return p
+}
+
+func (m *member) dial(ctx context.Context, address string) (net.Conn, error) {
+	return m.network.Dial(ctx, "tcp", address)
+}
+
+// becomeMember makes this node one of several, if it is to be.
+func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error) {
+	if b.member, err = newMember(c, b.world.Network); b.member == nil {
+		return err
+	}
+	if b.member.observes {
+		b.onStop("connections to the voters", b.member.fetches.close)
+		return nil
+	}
+	return b.serveControllers(ctx, c)
+}
+
+// serveControllers listens for other voters before there is anything to tell them but whether this node is new.
+func (b *Broker) serveControllers(ctx context.Context, c *config.Broker) (err error) {
+	m := b.member
+	if m.sockets, err = listen(ctx, b.world.Network, c, true); err != nil {
+		return err
+	}
+	b.onStop("controller listeners", func(context.Context) error {
+		closeAll(m.sockets)
+		return nil
+	})
+	server := wire.NewServer(wire.Config{
+		Handler: m, MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: b.logger,
+	})
+	b.onStop("controller connections", server.Shutdown)
+	for _, l := range m.sockets {
+		server.Serve(l.name, l.socket)
+	}
+	return nil
+}
+
+var errNotReady = errors.New("this node is starting")
+
+// Handle implements wire.Handler for the controller listeners.
+func (m *member) Handle(ctx context.Context, r *wire.Request, w *wire.Response) error {
+	switch r.Key {
+	case quorum.ClusterKey:
+		id := m.cluster.Load()
+		if id == nil {
+			return errNotReady // "new" might be wrong, and make another cluster
+		}
+		w.Buf = quorum.AppendClusterAnswer(w.Buf, *id)
+		return nil
+	case quorum.HelloKey:
+		return m.greet(ctx, r, w)
+	}
+	if s := m.serving.Load(); s != nil {
+		return s.Handle(ctx, r, w)
+	}
+	return errNotReady
+}
+
+// greet answers another voter, which waits until this one can.
+func (m *member) greet(ctx context.Context, r *wire.Request, w *wire.Response) error {
+	hello, err := quorum.ParseHello(r.Body)
+	if err != nil {
+		return err
+	}
+	select {
+	case <-m.joined:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	refusal := m.quorum.Greet(hello)
+	w.Buf = quorum.AppendHelloAnswer(w.Buf, refusal)
+	if refusal == nil {
+		w.TakeOver(m.quorum.ServeVoter)
+	}
+	return nil
+}
+
+// clusterID returns the id that this node has from now on, if it is new: the other voters' or a new one.
+func (b *Broker) clusterID(ctx context.Context, c *config.Broker) (string, error) {
+	newID := func() string { return uuid.From(b.world.Random("cluster id")).String() }
+	if b.member == nil {
+		return newID(), nil
+	}
+	if b.member.observes {
+		ctx, cancel := context.WithTimeout(ctx, c.Milliseconds("initial.broker.registration.timeout.ms"))
+		defer cancel()
+		return b.member.askForCluster(ctx, b.logger)
+	}
+	f := quorum.Founding{
+		NodeID: b.member.node, Voters: b.member.voters, Dial: b.member.dial, NewID: newID, RequestTimeout: b.member.timeout, Logger: b.logger,
+	}
+	b.member.cluster.Store(new(string))
+	id, err := f.Agree(ctx)
+	if err == nil {
+		b.member.cluster.Store(&id)
+	}
+	return id, err
+}
+
+// clusterPause is waited for between two controllers that do not say of which cluster they are.
+const clusterPause = 100 * time.Millisecond
+
+// askForCluster returns the id of the controllers' cluster, so that a further broker needs no step before its first start.
+func (m *member) askForCluster(ctx context.Context, logger *slog.Logger) (string, error) {
+	source, addresses := api.MetadataSource{Ask: m.fetches.ask}, slices.Clone(m.bootstrap)
+	for _, v := range m.voters {
+		addresses = append(addresses, v.Address)
+	}
+	for turn := 0; ; turn++ {
+		address := addresses[turn%len(addresses)]
+		within, cancel := context.WithTimeout(ctx, m.timeout)
+		id, voters, err := source.ClusterAt(within, address)
+		cancel()
+		switch {
+		case slices.Contains(voters, m.node):
+			return "", fmt.Errorf("node.id=%d is that of a voter, says %s: want a number that no other node has", m.node, address)
+		case err == nil:
+			return id, nil
+		case errors.Is(err, api.ErrNoControllerListener):
+			return "", fmt.Errorf("%s: %w", address, err)
+		case turn == len(addresses):
+			logger.Warn("this node is new, and waits for a controller to know in which cluster it is", "controllers", addresses, "err", err)
+		}
+		select {
+		case <-time.After(clusterPause):
+		case <-ctx.Done():
+			return "", fmt.Errorf("this node is new, and none of the controllers %v says in which cluster it is: %w", addresses, err)
+		}
+	}
+}
+
+// takePart begins to answer on the controller listeners, if there are any. It returns what decides for this broker.
+func (b *Broker) takePart(own *controller.Controller) metadataController {
+	m := b.member
+	clusterID := b.logs.ClusterID()
+	m.quorum = b.quorum
+	close(m.joined)
+	m.serving.Store(api.NewOfControllers(api.Deps{
+		NodeID: m.node, ClusterID: clusterID, Config: b.settings.now, Metadata: b.quorum.Image, Logger: b.logger,
+		Controller: own, Active: m, Brokers: own, Partitions: own, Quorum: b.quorum,
+	}))
+	b.onStop("connection to the controller", m.active.close)
+	return &clusterNode{b, &api.ClusterController{Controller: own, Active: m, ClusterID: clusterID, NodeID: m.node, BrokerEpoch: func() int64 { return b.lifecycle.epoch }}}
+}
+
+// A clusterNode asks the active controller of several. What there is to say of log directories heartbeats say.
+type clusterNode struct {
+	b *Broker
+	*api.ClusterController
+}
+
+// DirectoriesOffline implements directoryController.
+func (n *clusterNode) DirectoriesOffline(ctx context.Context, _ int32, _ int64, dirs []uuid.UUID) error {
+	return n.b.lifecycle.directoriesOffline(ctx, dirs)
+}
+
+// CordonDirectories implements directoryController.
+func (n *clusterNode) CordonDirectories(ctx context.Context, _ int32, _ int64, dirs []uuid.UUID) error {
+	return n.b.lifecycle.cordonDirectories(ctx, dirs)
+}
+
+// startHeartbeats begins to tell the controller of several that this broker is there.
+func (b *Broker) startHeartbeats(c *config.Broker, epoch int64) {
+	if b.member == nil {
+		return
+	}
+	b.lifecycle = &lifecycle{
+		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), epoch: epoch, logger: b.logger,
+		interval: c.Milliseconds("broker.heartbeat.interval.ms"), timeout: c.Milliseconds("broker.session.timeout.ms") / 2,
+	}
+	b.lifecycle.start()
+	b.onStop("heartbeats", b.lifecycle.close)
+}
+
+// enterService waits until the controller of several has put this broker into service, and it knows that itself.
+func (b *Broker) enterService(ctx context.Context, _ *config.Broker) error {
+	if b.member == nil {
+		return nil
+	}
+	if err := b.lifecycle.serve(ctx); err != nil {
+		return fmt.Errorf("the controller does not put this broker into service: %w", err)
+	}
+	return b.awaitImage(ctx, func(img *metadata.Image) bool { return img.Broker(b.logs.NodeID()).Active() })
+}
+
+// leaveServiceOnStop has others lead before this broker stops, if there are others.
+func (b *Broker) leaveServiceOnStop(c *config.Broker) {
+	if b.member == nil || !c.Bool("controlled.shutdown.enable") {
+		return
+	}
+	b.onStop("controlled shutdown", func(ctx context.Context) error {
+		if err := b.lifecycle.shutDown(ctx); err != nil {
+			b.logger.Warn("this broker stops without the controller: others find out when they do not hear of it", "err", err)
+		}
+		return nil
+	})
+}
+
+// catchUp waits until this node has the metadata with its own registration, and judges the partitions in its
+// directories by that.
+func (b *Broker) catchUp(ctx context.Context, c *config.Broker, epoch int64) error {
+	if b.member == nil {
+		return nil
+	}
+	if err := b.awaitImage(ctx, func(img *metadata.Image) bool {
+		self := img.Broker(b.logs.NodeID())
+		return self != nil && self.Epoch >= epoch
+	}); err != nil {
+		return fmt.Errorf("the metadata with this node's registration: %w", err)
+	}
+	b.settings.load(b.quorum.Image())
+	e, err := b.gather(c, b.member.found, b.quorum)
+	if err != nil {
+		return err
+	}
+	b.member.found = logdir.Evidence{}
+	if img := b.quorum.Image(); img.Feature("transaction.version") > 0 || img.Feature("group.version") > 0 {
+		b.logger.Warn("the cluster offers transactions and new groups, this broker does not: it must not lead partitions that they use, __transaction_state and __consumer_offsets among them")
+	}
+	return b.decide(c, e)
+}
+
+// awaitImage waits until the metadata is as it is to be.
+func (b *Broker) awaitImage(ctx context.Context, done func(*metadata.Image) bool) error {
+	for !done(b.quorum.Image()) {
+		select {
+		case <-time.After(imagePause):
+		case <-b.done:
+			return b.failure
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// imagePause is waited for between two looks at the metadata.
+const imagePause = 5 * time.Millisecond
+
+// Leads implements api.ActiveController.
+func (m *member) Leads() bool { return m.quorum.Leads() }
+
+// Ask implements api.ActiveController.
+func (m *member) Ask(ctx context.Context, req kmsg.Request, max int16) (kmsg.Response, error) {
+	leader := m.quorum.Leader()
+	if leader.Address == "" || leader.ID == m.node {
+		return nil, api.ErrNoController
+	}
+	return m.active.ask(ctx, leader.Address, req, max)
+}
+
+// controlOnly is the last step of a node that is no broker: it has no partitions and no clients.
+func (b *Broker) controlOnly(context.Context, *config.Broker) error {
+	b.listeners = b.member.sockets
+	b.quorum.Subscribe(func(img *metadata.Image, d *metadata.Delta) {
+		if slices.ContainsFunc(d.Configs, b.settings.concerns) {
+			b.settings.load(img)
+		}
+	})
+	b.web.Collect(web.Requests(b.member.serving.Load()), web.Cluster(b.logs.NodeID(), b.quorum))
+	b.setState(web.Running)
+	return nil
+}

@@ -1,0 +1,299 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// A direct is a Source that calls a leader, for a few bytes at a time.
+type direct struct{ q *Quorum }
+
+func (d direct) Fetch(ctx context.Context, _ string, r FetchRequest) (FetchAnswer, error) {
+	r.MaxBytes = 1500
+	return d.q.Fetch(ctx, r)
+}
+
+func (d direct) FetchSnapshot(_ context.Context, _ string, r SnapshotRequest) (SnapshotAnswer, error) {
+	r.MaxBytes = 1500
+	return d.q.FetchSnapshot(r)
+}
+
+func openObserver(t *testing.T, fsys vfs.FS, dir string, source Source) *Quorum {
+	t.Helper()
+	o := options(fsys, dir)
+	o.NodeID, o.SnapshotBytes, o.Peers = 7, 2<<10, &Peers{Source: source, Bootstrap: []string{"a:1", "b:1"}}
+	return mustOpen(t, o)
+}
+
+func openLeader(t *testing.T, fsys vfs.FS, dir string) *Quorum {
+	t.Helper()
+	o := options(fsys, dir)
+	o.SnapshotBytes = 4 << 10
+	return mustOpen(t, o)
+}
+
+func proposeTopics(t *testing.T, q *Quorum, from, to int) {
+	t.Helper()
+	for n := from; n < to; n++ {
+		mustPropose(t, q, topicRecords(n)...)
+		synctest.Wait()
+	}
+}
+
+func wantCaughtUp(t *testing.T, observer, leader *Quorum) {
+	t.Helper()
+	time.Sleep(time.Second) // of the bubble's time
+	if !slices.Equal(stateOf(observer.Image()), stateOf(leader.Image())) || observer.NextOffset() != leader.NextOffset() {
+		t.Fatalf("the observer has %d topics up to %d, the leader %d up to %d; %v",
+			observer.Image().NumTopics(), observer.NextOffset(), leader.Image().NumTopics(), leader.NextOffset(), observer.fail.get())
+	}
+}
+
+// An observer copies batches, takes snapshots of its own, and gets the leader's when it was away. After a loss of
+// power at any point of that it starts, has nothing that says that metadata is missing, and catches up.
+func TestObserverCrash(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, dir := memDir(t)
+		leader := openLeader(t, disk, dir)
+		fsys, _ := memDir(t)
+		var mu sync.Mutex
+		var crashed []*vfs.Mem
+		rng := rand.New(rand.NewPCG(1, 2))
+		fsys.SetHook(func(op vfs.Op) error {
+			mu.Lock()
+			defer mu.Unlock()
+			if op.Kind.Changes() {
+				crashed = append(crashed, fsys.CrashClone(rng))
+			}
+			return nil
+		})
+		proposeTopics(t, leader, 0, 10)
+		observer := openObserver(t, fsys, dir, direct{leader})
+		wantCaughtUp(t, observer, leader)
+		proposeTopics(t, leader, 10, 40)
+		wantCaughtUp(t, observer, leader)
+		if observer.log.start() == 0 {
+			t.Error("the observer's log has not lost its front")
+		}
+		mustClose(t, observer)
+		proposeTopics(t, leader, 40, 120)
+		mustClose(t, leader)
+		leader = openLeader(t, disk, dir)
+		defer mustClose(t, leader)
+		observer = openObserver(t, fsys, dir, direct{leader})
+		wantCaughtUp(t, observer, leader)
+		mustClose(t, observer)
+		for i, clone := range crashed {
+			observer := openObserver(t, clone, dir, direct{leader})
+			if proofs := observer.Evidence().Proofs; len(proofs) > 0 {
+				t.Errorf("crash %d: %v", i, proofs)
+			}
+			wantCaughtUp(t, observer, leader)
+			mustClose(t, observer)
+		}
+	})
+}
+
+// A script is a Source whose answers a test gives, as Kafka's leaders may, or worse.
+type script struct {
+	answers  chan FetchAnswer
+	address  string // and the request that waits
+	asked    FetchRequest
+	snapshot []byte
+}
+
+func (s *script) Fetch(ctx context.Context, address string, r FetchRequest) (FetchAnswer, error) {
+	s.address, s.asked = address, r
+	select {
+	case a := <-s.answers:
+		return a, nil
+	case <-ctx.Done():
+		return FetchAnswer{}, ctx.Err()
+	}
+}
+
+func (s *script) FetchSnapshot(context.Context, string, SnapshotRequest) (SnapshotAnswer, error) {
+	return SnapshotAnswer{Size: int64(len(s.snapshot)), Bytes: s.snapshot}, nil
+}
+
+func TestObserverOfKafka(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys, dir := memDir(t)
+		s := &script{answers: make(chan FetchAnswer)}
+		q := openObserver(t, fsys, dir, s)
+		defer mustClose(t, q)
+		size := int64(len(topicRecords(0)))
+		batch := func(n int64, epoch int32) []byte {
+			b := mustBatch(t, epoch, topicRecords(int(n)))
+			record.Batch(b).SetBaseOffset(n * size)
+			return b
+		}
+		leader := LeaderAndEpoch{1, 1, "one:1"}
+		f := func(what string, a FetchAnswer, stored int64, applied int) {
+			t.Helper()
+			a.Leader = leader
+			s.answers <- a
+			time.Sleep(2 * observerBackoff)
+			synctest.Wait()
+			if s.asked.From.Offset != stored*size || q.Image().NumTopics() != applied || q.fail.get() != nil {
+				t.Fatalf("%s: asks from %v with %d topics, want %d with %d; %v", what, s.asked.From, q.Image().NumTopics(), stored*size, applied, q.fail.get())
+			}
+		}
+		f("of an epoch that was not asked for", FetchAnswer{Batches: batch(0, 1)}, 0, 0)
+		if s.address != "one:1" || s.asked.Epoch != 1 || q.Leader() != leader {
+			t.Errorf("asks %s in epoch %d, follows %v", s.address, s.asked.Epoch, q.Leader())
+		}
+		f("no high watermark, the last batch cut", FetchAnswer{HighWatermark: -1, Batches: slices.Concat(batch(0, 1), batch(1, 1), batch(2, 1)[:70])}, 2, 0)
+		f("above the high watermark", FetchAnswer{HighWatermark: 2*size - 1, Batches: batch(2, 1)}, 3, 1)
+		f("a gap", FetchAnswer{HighWatermark: 99, Batches: batch(4, 1)}, 3, 1)
+		f("a later epoch than the leader's", FetchAnswer{HighWatermark: 99, Batches: batch(3, 2)}, 3, 1)
+		spoilt := batch(3, 1)
+		spoilt[70] ^= 1
+		f("a wrong checksum", FetchAnswer{HighWatermark: 99, Batches: spoilt}, 3, 1)
+		leader = LeaderAndEpoch{2, 3, "two:1"}
+		f("another leader", FetchAnswer{}, 3, 1)
+		f("parting behind the end", FetchAnswer{Diverging: &OffsetAndEpoch{3 * size, 1}}, 3, 1)
+		f("parting", FetchAnswer{HighWatermark: 99, Diverging: &OffsetAndEpoch{size, 1}}, 1, 1)
+		f("going on", FetchAnswer{HighWatermark: 99, Batches: batch(1, 3)}, 2, 2)
+
+		var file strings.Builder
+		if err := writeCheckpoint(&file, checkpointData{}, slices.Values(topicRecords(9)), 0, 3, 0); err != nil {
+			t.Fatal(err)
+		}
+		s.snapshot = []byte(file.String())[:file.Len()-1]
+		f("a snapshot that is cut", FetchAnswer{Snapshot: &OffsetAndEpoch{9 * size, 3}}, 2, 2)
+		s.snapshot = []byte(file.String())
+		f("a snapshot of what is applied", FetchAnswer{Snapshot: &OffsetAndEpoch{2 * size, 3}}, 2, 2)
+		f("a snapshot of an epoch to come", FetchAnswer{Snapshot: &OffsetAndEpoch{9 * size, 4}}, 2, 2)
+		f("a snapshot", FetchAnswer{Snapshot: &OffsetAndEpoch{9 * size, 3}}, 9, 1)
+		if got := names(t, fsys, dir, checkpoint.SnapshotSuffix); len(got) != 1 || s.asked.From.Epoch != 3 {
+			t.Errorf("snapshots %v, asks from %v", got, s.asked.From)
+		}
+
+		s.answers <- FetchAnswer{Leader: leader, Diverging: &OffsetAndEpoch{8 * size, 3}}
+		synctest.Wait()
+		if err := q.fail.get(); err == nil || !strings.Contains(err.Error(), "lost metadata") || q.NextOffset() != 9*size {
+			t.Errorf("parting below what was committed: %v, the log ends at %d", err, q.NextOffset())
+		}
+	})
+}
+
+func TestFetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, dir := memDir(t)
+		q := openLeader(t, disk, dir)
+		proposeTopics(t, q, 0, 30)
+		first := OffsetAndEpoch{q.NextOffset(), 1}
+		mustClose(t, q)
+		q = openLeader(t, disk, dir)
+		defer mustClose(t, q)
+		proposeTopics(t, q, 30, 31)
+		snapshot, end := q.currentSnapshot().id.end(), OffsetAndEpoch{q.NextOffset(), 2}
+		type outcome struct {
+			err                 error
+			batches             int
+			diverging, snapshot OffsetAndEpoch
+			waited              time.Duration
+		}
+		f := func(r FetchRequest, want outcome) {
+			t.Helper()
+			began := time.Now()
+			r.MaxWait = time.Minute
+			a, err := q.Fetch(t.Context(), r)
+			got := outcome{err: err, waited: time.Since(began)}
+			for range record.Batches(a.Batches) {
+				got.batches++
+			}
+			if a.Diverging != nil {
+				got.diverging = *a.Diverging
+			}
+			if a.Snapshot != nil {
+				got.snapshot = *a.Snapshot
+			}
+			if got != want || a.Leader.Epoch != 2 || (err != nil) != (a.HighWatermark == -1) {
+				t.Errorf("%+v: got %+v from %v up to %d, want %+v", r, got, a.Leader, a.HighWatermark, want)
+			}
+		}
+		f(FetchRequest{Epoch: 1}, outcome{err: ErrFencedEpoch})
+		f(FetchRequest{Epoch: 3}, outcome{err: ErrUnknownEpoch})
+		f(FetchRequest{Epoch: 2}, outcome{snapshot: snapshot})
+		f(FetchRequest{Epoch: 2, From: OffsetAndEpoch{snapshot.Offset - 1, 1}}, outcome{snapshot: snapshot})
+		f(FetchRequest{Epoch: 2, From: snapshot}, outcome{batches: 1})
+		f(FetchRequest{Epoch: 2, From: first, MaxBytes: math.MaxInt}, outcome{batches: 2})
+		f(FetchRequest{Epoch: 2, From: OffsetAndEpoch{first.Offset + 1, 1}}, outcome{diverging: first})
+		f(FetchRequest{Epoch: 2, From: OffsetAndEpoch{end.Offset + 1, 2}}, outcome{diverging: end})
+		f(FetchRequest{Epoch: 2, From: end, HighWatermark: end.Offset - 1}, outcome{})
+		f(FetchRequest{Epoch: 2, From: end, HighWatermark: end.Offset}, outcome{waited: time.Minute})
+		time.AfterFunc(time.Second, func() { mustPropose(t, q, topicRecords(31)...) })
+		f(FetchRequest{Epoch: 2, From: end, HighWatermark: math.MaxInt64}, outcome{batches: 1, waited: time.Second})
+
+		for r, want := range map[SnapshotRequest]error{
+			{Epoch: 1, Snapshot: snapshot}:               ErrFencedEpoch,
+			{Epoch: 2}:                                   ErrSnapshotNotFound,
+			{Epoch: 2, Snapshot: end}:                    ErrSnapshotNotFound,
+			{Epoch: 2, Snapshot: snapshot, Position: -1}: ErrPositionOutOfRange,
+			{Epoch: 2, Snapshot: snapshot, Position: q.currentSnapshot().size}: ErrPositionOutOfRange,
+			{Epoch: 2, Snapshot: snapshot, MaxBytes: -1}:                       nil,
+		} {
+			if _, err := q.FetchSnapshot(r); !errors.Is(err, want) {
+				t.Errorf("%+v: got %v, want %v", r, err, want)
+			}
+		}
+
+		d, err := q.Describe()
+		if err != nil || len(d.Observers) != 1 || d.Observers[0].LogEndOffset != end.Offset || time.Since(d.Observers[0].LastCaughtUp) != time.Second {
+			t.Errorf("got %+v, %v", d, err)
+		}
+		time.Sleep(observerSilenceMax + 1)
+		if d, _ := q.Describe(); len(d.Observers) != 0 {
+			t.Errorf("after their silence: %+v", d.Observers)
+		}
+	})
+}
+
+// What a leader that is cut off has stored no observer gets; a follower names the leader.
+func TestFetchIsOfWhatIsCommitted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1, 2, 3)
+		c.start(1, 2, 3)
+		defer c.stop()
+		id := c.leader()
+		q := c.nodes[id].q
+		r := FetchRequest{Epoch: q.Leader().Epoch, From: q.committed()}
+		if a, err := c.nodes[id%3+1].q.Fetch(t.Context(), r); err != ErrNotLeader || a.Leader.ID != id {
+			t.Errorf("a follower: %+v, %v", a, err)
+		}
+		c.isolate(id)
+		if _, err := q.Propose(t.Context(), q.Tail(), topicRecords(1)); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if a, err := q.Fetch(t.Context(), r); err != nil || len(a.Batches) > 0 || a.HighWatermark != r.From.Offset || q.NextOffset() == r.From.Offset {
+			t.Errorf("got %+v, %v of a log that ends at %d", a, err, q.NextOffset())
+		}
+	})
+}
+
+func FuzzContinuation(f *testing.F) {
+	seed := mustBatch(f, 1, topicRecords(1))
+	record.Batch(seed).SetBaseOffset(0)
+	f.Add(slices.Concat(seed, seed[:20]))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		taken, _ := continuation(b, OffsetAndEpoch{}, 1)
+		if used, _, bad := walkBuffer(taken, record.Batch.Verify); used != len(taken) || bad != nil {
+			t.Errorf("a start would read %d of %d bytes: %v", used, len(taken), bad)
+		}
+	})
+}
