@@ -48,13 +48,13 @@ free_port() {
   python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'
 }
 
-# await SECONDS CMD...: until CMD succeeds.
+# await SECONDS CMD...: until CMD succeeds, every POLL seconds.
 await() {
   local end=$((SECONDS + $1))
   shift
   until "$@" >/dev/null 2>&1; do
     [ $SECONDS -lt $end ] || { echo "gave up waiting for: $*"; return 1; }
-    sleep 0.1
+    sleep "${POLL:-0.1}"
   done
 }
 
@@ -80,15 +80,21 @@ new_real_kafka() {
   rm -rf "$REAL_DIR" && mkdir -p "$REAL_DIR" || return 1
   sed "s|PORT|$REAL_PORT|g; s|CONTROLLER_AT|$REAL_CONTROLLER|g; s|DIR|$REAL_DIR/data|g" java/server.properties >"$REAL_DIR/server.properties"
   printf '%s\n' "$@" >>"$REAL_DIR/server.properties"
-  kafka kafka.tools.StorageTool format -t MkU3OEVBNTcwNTJENDM2Qk -c "$REAL_DIR/server.properties" >>"$LOG" 2>&1 ||
-    kafka org.apache.kafka.tools.StorageTool format -t MkU3OEVBNTcwNTJENDM2Qk -c "$REAL_DIR/server.properties" >>"$LOG" 2>&1
+  format_storage "$REAL_DIR/server.properties"
+}
+format_storage() { # CONFIG [FLAGS...]
+  kafka kafka.tools.StorageTool format -t MkU3OEVBNTcwNTJENDM2Qk -c "$@" >>"$LOG" 2>&1 ||
+    kafka org.apache.kafka.tools.StorageTool format -t MkU3OEVBNTcwNTJENDM2Qk -c "$@" >>"$LOG" 2>&1
+}
+start_kafka() { # CONFIG; $! is the process
+  java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$PWD/java/log4j2.xml" -cp "$JARS/*" \
+    kafka.Kafka "$1" >>"$LOG" 2>&1 &
+  PIDS+=($!)
 }
 real_kafka() { # up | down
   if [ "$1" = down ]; then stop "$KAFKA_PID"; return; fi
-  java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$PWD/java/log4j2.xml" -cp "$JARS/*" \
-    kafka.Kafka "$REAL_DIR/server.properties" >>"$LOG" 2>&1 &
+  start_kafka "$REAL_DIR/server.properties"
   KAFKA_PID=$!
-  PIDS+=("$KAFKA_PID")
   await 150 "$GREGOR" topics list -b "127.0.0.1:$REAL_PORT"
 }
 

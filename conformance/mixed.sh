@@ -1,0 +1,161 @@
+# Brokers of gregor and of Apache Kafka in one cluster, under a controller of either; sourced by run.
+# Node 9 is the controller, 1 to 3 are brokers. A node's server.properties is the same whoever runs it.
+
+declare -A NODE_PID NODE_PORT
+
+# new_node ID ROLE [KEY=VALUE...]
+new_node() {
+  local id=$1 role=$2 listener=PLAINTEXT
+  shift 2
+  [ "$role" = broker ] || listener=CONTROLLER
+  printf '%s\n' "node.id=$id" "process.roles=$role" "listeners=$listener://127.0.0.1:${NODE_PORT[$id]}" "log.dirs=$MIXED/$id" \
+    controller.listener.names=CONTROLLER broker.session.timeout.ms=6000 broker.heartbeat.interval.ms=500 \
+    group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=3 log.cleaner.dedupe.buffer.size=4000000 \
+    gregor.preview.cluster=true "$@" >"$MIXED/$id.properties"
+}
+
+# format_node ID [FLAGS...]: what Kafka needs before a first start.
+format_node() { format_storage "$MIXED/$1.properties" "${@:2}"; }
+
+# start_node ID gregor|kafka
+start_node() {
+  if [ "$2" = gregor ]; then
+    "$GREGOR" serve --config "$MIXED/$1.properties" >>"$LOG" 2>&1 &
+    PIDS+=($!)
+  else
+    start_kafka "$MIXED/$1.properties"
+  fi
+  NODE_PID[$1]=$!
+}
+
+at() { echo "127.0.0.1:${NODE_PORT[$1]}"; }
+
+# holds NODE EXPRESSION: of each partition p of the topic, as a node knows it; ids() makes numbers of its replicas or isrs.
+holds() {
+  kcat -b "$(at "$1")" -L -J -t mixed -X allow.auto.create.topics=false | python3 -c '
+import json, sys
+ids = lambda nodes: sorted(n["id"] for n in nodes)
+partitions = json.load(sys.stdin)["topics"][0]["partitions"]
+sys.exit(not partitions or not all('"$2"' for p in partitions))'
+}
+
+# in_sync IDS: all brokers serve, and know these as the replicas, and as in sync.
+in_sync() {
+  local id
+  for id in 1 2 3; do await 150 holds $id "ids(p['isrs']) == ids(p['replicas']) == [$1]" || return 1; done
+}
+
+begin_cluster() { # MOST OTHER: who runs the controller and brokers 1 and 2, and who broker 3
+  local id quorum first=()
+  MIXED=$WORK/mixed-$1
+  rm -rf "$MIXED" && mkdir -p "$MIXED" || return 1
+  for id in 1 2 3 9; do NODE_PORT[$id]=$(free_port); done
+  quorum=controller.quorum.voters=9@$(at 9)
+  [ "$1" = gregor ] || quorum=controller.quorum.bootstrap.servers=$(at 9) first=(--standalone)
+  new_node 9 controller "$quorum" metadata.log.max.record.bytes.between.snapshots=2000
+  format_node 9 "${first[@]}" && start_node 9 "$1" || return 1 # gregor too: with the features of this release of Kafka
+  for id in 1 2 3; do new_node $id broker "$quorum"; done
+  for id in 1 2; do join_node $id "$1" || return 1; done
+  [ "$1" = kafka ] || grow_metadata || return 1
+  await 60 has_snapshot 9 && join_node 3 "$2" && has_snapshot 3
+}
+
+join_node() {
+  [ "$2" = gregor ] || format_node "$1" || return 1
+  start_node "$1" "$2"
+  await 150 "$GREGOR" topics list -b "$(at "$1")"
+}
+
+has_snapshot() { ls "$MIXED/$1"/__cluster_metadata-0/*[1-9]*-*.checkpoint; }
+
+# grow_metadata: by more than the mebibyte after which gregor takes a snapshot.
+grow_metadata() {
+  "$GREGOR" topics create filler-{1..50} -b "$(at 1)" -c "leader.replication.throttled.replicas=$(seq -s, -f '%g:1' 4000)"
+}
+
+begin_load() {
+  kafka org.apache.kafka.tools.TopicCommand --bootstrap-server "$(at 3)" --create --topic mixed \
+    --replica-assignment 1:2:3,2:3:1,3:1:2 --config min.insync.replicas=2 && in_sync 1,2,3 || return 1
+  python3 -u -c '
+import itertools, os, sys, time
+for n in itertools.takewhile(lambda _: not os.path.exists(sys.argv[1]), itertools.count()):
+    print("%d:%0200d" % (n, n))
+    time.sleep(0.02)' "$MIXED/enough" | tee "$MIXED/sent" |
+    kcat -P -E -K: -t mixed -z lz4 -X enable.idempotence=true -b "$(at 1),$(at 2),$(at 3)" &
+  LOAD_PID=$!
+  PIDS+=("$LOAD_PID")
+}
+
+# replace_node ID SIGNAL gregor|kafka: broker 2 sees it go; then it is back, in sync, and leads.
+replace_node() {
+  stop "${NODE_PID[$1]}" "$2"
+  await 60 holds 2 "$1 not in ids(p['isrs']) and p['leader'] > 0" && start_node "$1" "$3" && in_sync 1,2,3 &&
+    kafka org.apache.kafka.tools.LeaderElectionCommand --bootstrap-server "$(at "$1")" --election-type preferred --all-topic-partitions &&
+    await 60 holds "$1" "p['leader'] == p['replicas'][0]['id']"
+}
+
+restart_controller() {
+  stop "${NODE_PID[9]}" -KILL
+  start_node 9 "$1"
+  await 150 quorum_has_all
+}
+
+quorum_has_all() {
+  [ "$(kafka org.apache.kafka.tools.MetadataQuorumCommand --bootstrap-server "$(at 3)" describe --replication |
+    awk 'NR > 1 { print $1, $NF }' | sort | xargs)" = "1 Observer 2 Observer 3 Observer 9 Leader" ]
+}
+
+move_to() { # IDS
+  printf '{"version": 1, "partitions": [%s]}' "$(seq -s, -f "{\"topic\": \"mixed\", \"partition\": %g, \"replicas\": [$1]}" 0 2)" >"$MIXED/move.json"
+  kafka org.apache.kafka.tools.reassign.ReassignPartitionsCommand --bootstrap-server "$(at 3)" --execute --reassignment-json-file "$MIXED/move.json" &&
+    in_sync "$1"
+}
+
+# all_arrived: once, and in each partition in order.
+all_arrived() {
+  touch "$MIXED/enough"
+  wait "$LOAD_PID" && [ -s "$MIXED/sent" ] || return 1
+  timeout 120 kcat -b "$(at 1)" -G mixed -X auto.offset.reset=earliest -e -f '%p %k:%s\n' mixed >"$MIXED/read" &&
+    cut -d' ' -f2 "$MIXED/read" | sort -n | cmp - "$MIXED/sent" && sort -s -k1,1n "$MIXED/read" | sort -c -k1,1n -k2,2n
+}
+
+replicas_are_equal() {
+  local p id
+  for p in 0 1 2; do
+    for id in 2 3; do cmp <(cat "$MIXED/1/mixed-$p"/*.log) <(cat "$MIXED/$id/mixed-$p"/*.log) || return 1; done
+  done
+}
+
+forget_node() {
+  stop "${NODE_PID[$1]}"
+  kafka org.apache.kafka.tools.ClusterTool unregister --bootstrap-server "$(at 1)" --id "$1" &&
+    "$GREGOR" dump --cluster-metadata-decoder "$MIXED/9/__cluster_metadata-0"/*.log | grep UNREGISTER_BROKER_RECORD
+}
+
+end_cluster() {
+  local id
+  touch "$MIXED/enough"
+  for id in 1 2 3 9; do stop "${NODE_PID[$id]:-}"; done
+  NODE_PID=()
+  for id in 1 2 3 9; do "$GREGOR" check "$MIXED/$id" || return 1; done
+}
+
+mixed_cluster() {
+  local most=$1 other=$2 failed=$FAILED POLL=0.5
+  next() { [ "$FAILED" -gt "$failed" ] || check "under $most: $1" "${@:2}"; } # each builds on those before
+  next "a broker of $other joins by a snapshot" begin_cluster "$most" "$other"
+  next "a topic has replicas on both" begin_load
+  next "a broker of $most is killed under load" replace_node 1 -KILL "$most"
+  next "the broker of $other is killed under load" replace_node 3 -KILL "$other"
+  next "the controller is killed; kafka-metadata-quorum sees everybody again" restart_controller "$most"
+  next "$other takes over a broker's directory in place" replace_node 1 -TERM "$other"
+  next "all replicas move to $other" move_to 1,3
+  next "$most takes the directory back" eval "move_to 1,2,3 && replace_node 1 -TERM $most"
+  next "a group reads every record, once and in order" all_arrived
+  next "the replicas have the same bytes" await 30 replicas_are_equal
+  next "kafka-cluster unregisters a broker" forget_node 3
+  check "under $most: gregor check finds nothing in any directory" end_cluster
+}
+
+mixed_cluster kafka gregor
+mixed_cluster gregor kafka
