@@ -1,8 +1,10 @@
 package gregortest_test
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -77,6 +79,30 @@ func TestReplicasOutliveNodes(t *testing.T) {
 		for node := int32(1); node <= 3; node++ {
 			if got := logEnd(t, c, "t", node); got != int64(len(want)) {
 				t.Errorf("the log on %d ends at %d, want %d", node, got, len(want))
+			}
+		}
+	})
+}
+
+// When a partition has another leader, acks=all goes on as soon as all know: its followers wait neither for the end of a
+// fetch for other partitions, nor a second because they knew before the leader.
+func TestFollowersTurnAtOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := gregortest.NewCluster(t, 3)
+		orders := [][]int32{{2, 3, 1}, {3, 1, 2}, {1, 2, 3}}
+		for _, order := range orders {
+			createReplicatedOn(t, c, fmt.Sprint("idle", order[0]), order...)
+		}
+		createReplicatedOn(t, c, "t", 1, 2, 3)
+		for _, order := range slices.Repeat(orders, 3) {
+			time.Sleep(1100 * time.Millisecond)
+			if err := errors.Join(reassign(t, c, 1, "t", order), elect(t, c, 1, 0, "t")); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(250 * time.Millisecond) // raft tells the other voters of a commit within 100 ms
+			began := time.Now()
+			if produceTo(t, c, "t", "x"); time.Since(began) > 50*time.Millisecond { // of the bubble's time
+				t.Errorf("led by %d: acknowledged after %v", order[0], time.Since(began))
 			}
 		}
 	})

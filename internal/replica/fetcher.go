@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -38,6 +39,7 @@ type fetcher struct {
 	mu struct {
 		sync.Mutex
 		changes []followChange
+		giveUp  context.CancelFunc // of the round that has not seen them
 	}
 
 	// What follows is the goroutine's.
@@ -45,7 +47,8 @@ type fetcher struct {
 	session  clientSession
 	query    LeaderFetch
 	asks     []AskedPartition
-	told     string // the error of the leader that was logged last
+	told     string    // the error of the leader that was logged last
+	failing  time.Time // since when fetches come to nothing
 }
 
 // A followChange says that a partition is followed in a leader epoch, or not any more.
@@ -69,10 +72,14 @@ func newFetcher(m *Manager, key fetcherKey) *fetcher {
 	return f
 }
 
-// change tells the goroutine.
+// change tells the goroutine. Producers of a partition that has another leader wait for its followers, so a fetch that
+// waits at the leader without it is given up. That costs the connection and the session, which a new partition is not worth.
 func (f *fetcher) change(c followChange) {
 	f.mu.Lock()
 	f.mu.changes = append(f.mu.changes, c)
+	if !c.ends && c.epoch > 0 && f.mu.giveUp != nil {
+		f.mu.giveUp()
+	}
 	f.mu.Unlock()
 	select {
 	case f.wake <- struct{}{}:
@@ -83,16 +90,18 @@ func (f *fetcher) change(c followChange) {
 func (f *fetcher) run() {
 	defer f.leader.Close()
 	for f.life.Err() == nil {
-		f.takeChanges()
+		round, giveUp := context.WithCancel(f.life)
+		f.takeChanges(giveUp)
 		f.begin()
-		f.fetch()
+		f.fetch(round)
+		giveUp()
 	}
 }
 
-func (f *fetcher) takeChanges() {
+func (f *fetcher) takeChanges(giveUp context.CancelFunc) {
 	f.mu.Lock()
 	changes := f.mu.changes
-	f.mu.changes = nil
+	f.mu.changes, f.mu.giveUp = nil, giveUp
 	f.mu.Unlock()
 	for _, c := range changes {
 		id := c.p.PartitionID()
@@ -118,12 +127,14 @@ func (f *fetcher) begin() {
 		if err == nil && w.phase == phaseTruncating {
 			err = w.p.truncateToHighWatermark(&w.followed)
 		}
-		f.note(w, err)
+		if err != nil { // that it can begin does not say that it follows
+			f.note(w, err)
+		}
 	}
 }
 
 // fetch asks the leader once, or waits until there is something to ask for.
-func (f *fetcher) fetch() {
+func (f *fetcher) fetch(round context.Context) {
 	now := time.Now()
 	asks, next := f.list(now.UnixMilli())
 	if len(asks) == 0 {
@@ -131,26 +142,27 @@ func (f *fetcher) fetch() {
 		return
 	}
 	f.prepare(asks)
+	f.query.MaxWait = min(f.query.MaxWait, time.Duration(max(next-now.UnixMilli(), 1))*time.Millisecond)
 	asked := f.session.known // whatever becomes of the session
-	a, err := f.leader.Fetch(f.life, &f.query)
+	a, err := f.leader.Fetch(round, &f.query)
 	switch {
 	case err != nil:
 		f.session.failed()
-		f.pause(err)
+		f.pause(round, err)
 		return
 	case !f.session.answered(a):
 		if f.query.SessionEpoch == InitialEpoch {
-			f.pause(a.Err)
+			f.pause(round, a.Err)
 		}
 		return
 	}
-	f.told = ""
+	f.told, f.failing = "", time.Time{}
 	for i := range a.Partitions {
 		f.take(&a.Partitions[i], asked)
 	}
 }
 
-// list returns what to ask for, and when there is more if that is nothing.
+// list returns what to ask for, and when there is more.
 func (f *fetcher) list(nowMs int64) (asks []AskedPartition, nextMs int64) {
 	asks, nextMs = f.asks[:0], nowMs+time.Hour.Milliseconds()
 	for id, w := range f.followed {
@@ -183,21 +195,31 @@ func (f *fetcher) sleep(ms int64) {
 	}
 }
 
-// pause waits after a fetch that came to nothing, for replica.fetch.backoff.ms.
-func (f *fetcher) pause(err error) {
-	if f.life.Err() != nil {
+// pause waits after a fetch that came to nothing.
+func (f *fetcher) pause(round context.Context, err error) {
+	if round.Err() != nil {
 		return
 	}
+	f.failing = cmp.Or(f.failing, time.Now())
 	if err != nil && err.Error() != f.told {
 		f.told = err.Error()
 		f.m.o.Logger.Warn("cannot fetch from a leader", "leader", f.key.leader, "fetcher", f.key.index, "err", err)
 	}
-	timer := time.NewTimer(f.m.o.Follow.Backoff)
+	timer := time.NewTimer(f.backoff(time.Since(f.failing)))
 	defer timer.Stop()
 	select {
 	case <-timer.C:
-	case <-f.life.Done():
+	case <-round.Done():
 	}
+}
+
+// backoffMin is waited for after a first failure.
+const backoffMin = 10 * time.Millisecond
+
+// backoff is as long as something has failed, up to replica.fetch.backoff.ms, which Kafka waits at once: most often the
+// leader learns of its election a moment later than this broker, and acks=all waits meanwhile.
+func (f *fetcher) backoff(failing time.Duration) time.Duration {
+	return min(max(failing, backoffMin), f.m.o.Follow.Backoff)
 }
 
 // take does what the answer about one partition asks for.
@@ -241,7 +263,8 @@ func (f *fetcher) note(w *followedPartition, err error) {
 		return
 	}
 	now := time.Now()
-	w.beginAnew(now.Add(f.m.o.Follow.Backoff).UnixMilli())
+	w.failing = cmp.Or(w.failing, now)
+	w.beginAnew(now.Add(f.backoff(now.Sub(w.failing))).UnixMilli())
 	if f.life.Err() == nil && w.isNews(err, now) {
 		f.m.o.Logger.Warn("partition does not follow", "partition", w.p.ID(), "leader", f.key.leader, "leader epoch", w.LeaderEpoch, "err", err)
 	}
@@ -253,9 +276,6 @@ const passingMax = 5 * time.Second
 // isNews reports whether an error is to be logged: not twice the same, and what one of the two brokers says while it has
 // metadata that the other has not only when that lasts.
 func (w *followedPartition) isNews(err error, now time.Time) bool {
-	if w.failing.IsZero() {
-		w.failing = now
-	}
 	text := err.Error()
 	switch {
 	case errors.Is(err, errNotFollowing), text == w.told:

@@ -102,8 +102,8 @@ func TestOldLeaderTruncates(t *testing.T) {
 
 // What passes by itself is not logged, unless it does not pass; the rest is, once.
 func TestFollowerComplains(t *testing.T) {
-	var w followedPartition
 	at := time.UnixMilli(1_700_000_000_000)
+	w := followedPartition{failing: at}
 	f := func(what string, err error, after time.Duration, want bool) {
 		t.Helper()
 		at = at.Add(after)
@@ -116,7 +116,7 @@ func TestFollowerComplains(t *testing.T) {
 	f("too long", ErrUnknownTopicID, 1, true)
 	f("again", ErrUnknownTopicID, time.Minute, false)
 	f("another thing", ErrNotLeaderOrFollower, 0, true)
-	w = followedPartition{}
+	w = followedPartition{failing: at}
 	f("a disk", errors.New("disk"), 0, true)
 	f("the same", errors.New("disk"), time.Second, false)
 	f("given up by itself", errNotFollowing, time.Hour, false)
