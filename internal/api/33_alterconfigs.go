@@ -75,12 +75,12 @@ func (a *alteration) answer() (int16, *string) {
 }
 
 // checkAlterable refuses bad names, and those of other brokers, whose keys only they can
-// check.
+// check in full. To a controller listener they send these on themselves.
 func (s *Server) checkAlterable(r metadata.ConfigResource) error {
 	switch {
 	case r.Type == metadata.ResourceBrokerLogger:
 		return refuse(kerr.InvalidConfig, "gregor has no loggers whose level can be changed")
-	case r.Type == metadata.ResourceBroker && r.Name != "":
+	case r.Type == metadata.ResourceBroker && r.Name != "" && s.Brokers == nil:
 		return s.checkOwnID(r.Name)
 	case r.Type == metadata.ResourceTopic && r.Name == "":
 		return refuse(kerr.InvalidRequest, "topics have no cluster-wide default: name a topic")

@@ -62,6 +62,9 @@ func (s *settings) validate(r metadata.ConfigResource, configs map[string]string
 	case metadata.ResourceTopic:
 		return s.now().ValidateTopic(configs)
 	case metadata.ResourceBroker:
+		if !s.concerns(r) {
+			return config.ValidateEachDynamic(configs, true) // what does not go with its own file that broker leaves out, and says so
+		}
 		return s.now().ValidateDynamic(configs, r.Name != "")
 	case metadata.ResourceGroup:
 		return s.now().ValidateGroup(configs)

@@ -26,6 +26,24 @@ func (e *PerBrokerError) Error() string { return fmt.Sprintf("%s: want %s", e.Ke
 // ValidateDynamic checks the dynamic values of one broker (node) or of all: *ValueError,
 // *ReadOnlyError or *PerBrokerError. As in Kafka, keys that nobody knows pass: plug-ins may.
 func (b *Broker) ValidateDynamic(values map[string]string, node bool) error {
+	if err := ValidateEachDynamic(values, node); err != nil {
+		return err
+	}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if err := b.checkPool(name, values[name]); err != nil {
+			return err
+		}
+	}
+	next := &Broker{static: b.static, cluster: b.cluster, node: values}
+	if !node {
+		next.cluster, next.node = values, b.node
+	}
+	next.resolveTopics()
+	return next.checkTogether()
+}
+
+// ValidateEachDynamic is the part of ValidateDynamic that needs no server.properties: all that can be said of another broker.
+func ValidateEachDynamic(values map[string]string, node bool) error {
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		k, ok := Lookup(ScopeBroker, name)
 		if !ok || k.Old() {
@@ -37,16 +55,8 @@ func (b *Broker) ValidateDynamic(values map[string]string, node bool) error {
 		if err := k.checkNewOfBroker(values[name]); err != nil {
 			return err
 		}
-		if err := b.checkPool(name, values[name]); err != nil {
-			return err
-		}
 	}
-	next := &Broker{static: b.static, cluster: b.cluster, node: values}
-	if !node {
-		next.cluster, next.node = values, b.node
-	}
-	next.resolveTopics()
-	return next.checkTogether()
+	return nil
 }
 
 // pools are the sizes of thread pools.
