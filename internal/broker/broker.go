@@ -286,6 +286,7 @@ func belongs(img *metadata.Image, nodeID int32, p topic.Partition) bool {
 
 // follow applies the image and, from then on, every change of it.
 func (b *Broker) follow(context.Context, *config.Broker) error {
+	b.throttleReplicas()
 	b.quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) { b.apply(d) })
 	b.replicas.Start()
 	b.onStop("followers", func(context.Context) error {
@@ -333,6 +334,7 @@ func (b *Broker) reconfigure(img *metadata.Image) {
 			b.configureTopic(img, t)
 		}
 	}
+	b.throttleReplicas()
 	b.cleaner.Reconfigure(cleaner.BrokerConfig(now))
 	b.reconfigureLogs()
 	if l := b.limiter.Load(); l != nil && limitsDiffer(before, now) {

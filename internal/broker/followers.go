@@ -32,6 +32,12 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 }
 
+// throttleReplicas puts the rates of replication in force.
+func (b *Broker) throttleReplicas() {
+	c := b.settings.now()
+	b.replicas.SetThrottles(c.Long("leader.replication.throttled.rate"), c.Long("follower.replication.throttled.rate"))
+}
+
 // alterPartition is how leaders ask for other replicas in sync, nil on the only node.
 func (b *Broker) alterPartition() func(context.Context, []replica.ISRRequest) ([]replica.ISRAnswer, error) {
 	if node, ok := b.controller.(*clusterNode); ok {

@@ -80,6 +80,18 @@ type FetchResult struct {
 // more, something else happens to one of them, MaxWait is over or ctx ends. The results
 // are then in the elements of parts; their slices belong to the caller.
 func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPartition) error {
+	if req.Follower == nil {
+		return m.fetch(ctx, req, parts)
+	}
+	if debt := m.leaderQuota.Debt(); debt > 0 {
+		req.MaxWait = min(req.MaxWait, debt) // then throttled partitions have something
+	}
+	err := m.fetch(ctx, req, parts)
+	m.chargeLeaderQuota(req.Follower.ID, parts)
+	return err
+}
+
+func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPartition) error {
 	for _, f := range parts {
 		m.resolve(req, f)
 	}
@@ -236,6 +248,9 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	if err != nil || r.Diverging || r.Elsewhere {
 		r.Err = err
 		return
+	}
+	if req.Follower != nil && p.throttlesFollower(req.Follower.ID) && p.topic.manager.leaderQuota.Debt() > 0 {
+		maxBytes, first = 0, segment.CutFirst
 	}
 	r.Read, r.Err = log.Read(f.Offset, maxBytes, req.Isolation, first)
 	if r.Read.Slice.FirstBatchIncomplete() {

@@ -165,8 +165,11 @@ func (f *fetcher) fetch(round context.Context) {
 // list returns what to ask for, and when there is more.
 func (f *fetcher) list(nowMs int64) (asks []AskedPartition, nextMs int64) {
 	asks, nextMs = f.asks[:0], nowMs+time.Hour.Milliseconds()
+	debt := f.m.followerQuota.Debt().Milliseconds()
 	for id, w := range f.followed {
 		switch {
+		case debt > 0 && w.p.throttlesItself():
+			nextMs = min(nextMs, nowMs+debt)
 		case w.asks(nowMs):
 			asks = append(asks, AskedPartition{PartitionID: id, Offset: w.Offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: w.LastEpoch})
 		case w.phase != phaseFailed:
@@ -231,6 +234,9 @@ func (f *fetcher) take(a *AnsweredPartition, asked map[PartitionID]AskedPartitio
 	}
 	switch w.answered(ask.LeaderEpoch, ask.Offset, a.Err, a.Diverging != nil) {
 	case stepAppend:
+		if w.p.throttlesItself() {
+			f.m.followerQuota.Charge(len(a.Records))
+		}
 		f.note(w, w.p.take(&w.followed, a))
 	case stepTruncate:
 		f.session.failed() // the leader has told its watermarks, and they were of no use yet

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/purgatory"
+	"github.com/gregor-kafka/gregor/internal/throttle"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -64,6 +65,8 @@ type Manager struct {
 	isrs       isrSender
 	alter      func(p *Partition, c *ISRChange) // isrs.send; nil: the ISR is what the metadata says
 	shrinking  sync.WaitGroup
+
+	leaderQuota, followerQuota throttle.Throttler
 
 	gone           TopicStats // of topics that were deleted
 	delayedFetches atomic.Int32

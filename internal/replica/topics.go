@@ -19,6 +19,8 @@ type Topic struct {
 
 	manager    *Manager
 	partitions atomic.Pointer[[]*Partition] // by number; nil for those that are elsewhere
+
+	leaderThrottled, followerThrottled atomic.Pointer[throttledReplicas] // as they were read last
 }
 
 // Partition returns a hosted partition, or nil.

@@ -68,6 +68,15 @@ func (t *Throttler) Use(ctx context.Context, bytes int) error {
 	}
 }
 
+// Charge counts bytes of somebody who does not wait, but does other things while there is a Debt.
+func (t *Throttler) Charge(bytes int) { t.charge(bytes) }
+
+// Debt returns how long it takes until all that was used is paid for.
+func (t *Throttler) Debt() time.Duration {
+	wait, _ := t.until(t.charge(0))
+	return wait
+}
+
 // charge adds bytes to what is used, and returns how much has to be paid for until they are.
 func (t *Throttler) charge(bytes int) (goal float64) {
 	t.mu.Lock()

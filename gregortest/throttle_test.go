@@ -1,0 +1,45 @@
+package gregortest_test
+
+import (
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/gregortest"
+)
+
+// A hundred batches of 10 KB are copied from broker 1 to broker 3 at 100 KB a second if the topic names the right replica.
+// Broker 2, which is in sync, is not held back. All times are the bubble's.
+func TestThrottledReplicas(t *testing.T) {
+	f := func(side, replicas string, want time.Duration) {
+		synctest.Test(t, func(t *testing.T) {
+			c := gregortest.NewCluster(t, 3, gregortest.Set("replica.fetch.max.bytes=20200"))
+			createReplicatedOn(t, c, "t", 1, 2)
+			client := connectTo(t, c, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+			admin, key := kadm.NewClient(client), side+".replication.throttled."
+			_, rateErr := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Name: key + "rate", Value: new("100000")}}, 1, 2, 3)
+			_, err := admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: key + "replicas", Value: &replicas}}, "t")
+			time.Sleep(time.Second)
+			began := time.Now()
+			for range 100 {
+				err = errors.Join(err, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 10_000)}).FirstErr())
+			}
+			if err := errors.Join(rateErr, err, reassign(t, c, 1, "t", []int32{1, 2, 3})); err != nil {
+				t.Fatal(err)
+			}
+			awaitReassigned(t, c, 1, time.Minute)
+			if took := time.Since(began); (took - want).Abs() > time.Second {
+				t.Errorf("%sreplicas=%s: copied in %v, want %v", key, replicas, took, want)
+			}
+		})
+	}
+	f("leader", "*", 10*time.Second)
+	f("leader", "1:2, 0:1", 10*time.Second)
+	f("leader", "0:3,1:1", 0)
+	f("follower", "0:2,0:3", 10*time.Second)
+	f("follower", "0:1,0:2", 0)
+}

@@ -1,0 +1,71 @@
+package replica
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+)
+
+// SetThrottles limits the bytes a second that this broker sends to followers, and fetches from leaders, of replicas that are
+// not in sync and that their topics name as throttled (KIP-73; Kafka class ReplicationQuotaManager). Replicas in sync are
+// neither held back nor counted.
+func (m *Manager) SetThrottles(leader, follower int64) {
+	m.leaderQuota.SetRate(float64(max(leader, 1))) // 0 would be no limit
+	m.followerQuota.SetRate(float64(max(follower, 1)))
+}
+
+// throttlesFollower reports whether what a follower gets of the partition is held to this leader's quota.
+func (p *Partition) throttlesFollower(id int32) bool {
+	return p.throttles(id, "leader.replication.throttled.replicas", &p.topic.leaderThrottled)
+}
+
+// throttlesItself reports whether what this broker fetches of the partition is held to its quota.
+func (p *Partition) throttlesItself() bool {
+	return p.throttles(p.topic.manager.o.NodeID, "follower.replication.throttled.replicas", &p.topic.followerThrottled)
+}
+
+func (p *Partition) throttles(follower int32, key string, parsed *atomic.Pointer[throttledReplicas]) bool {
+	if slices.Contains(p.State().ISR, follower) {
+		return false
+	}
+	m := p.topic.manager
+	text := m.Image().TopicConfigs(p.topic.Name)[key]
+	if text == "" {
+		return false
+	}
+	list := parsed.Load()
+	if list == nil || list.text != text {
+		list = parseThrottled(text, m.o.NodeID)
+		parsed.Store(list)
+	}
+	return list.all || list.partitions[p.ID().Partition]
+}
+
+// throttledReplicas are the partitions that a topic's list names for this broker.
+type throttledReplicas struct {
+	text       string
+	all        bool
+	partitions map[int32]bool
+}
+
+// parseThrottled reads * or partition:broker,...
+func parseThrottled(text string, node int32) *throttledReplicas {
+	list := &throttledReplicas{text: text, all: strings.TrimSpace(text) == "*", partitions: map[int32]bool{}}
+	for item := range strings.SplitSeq(text, ",") {
+		partition, broker, _ := strings.Cut(strings.TrimSpace(item), ":")
+		if n, err := strconv.ParseInt(partition, 10, 32); err == nil && broker == strconv.Itoa(int(node)) {
+			list.partitions[int32(n)] = true
+		}
+	}
+	return list
+}
+
+// chargeLeaderQuota counts what a follower gets of throttled partitions.
+func (m *Manager) chargeLeaderQuota(follower int32, parts []*FetchPartition) {
+	for _, f := range parts {
+		if size := f.Result.Read.Slice.Size(); size > 0 && f.partition.throttlesFollower(follower) {
+			m.leaderQuota.Charge(size)
+		}
+	}
+}
