@@ -107,8 +107,14 @@ quorum_has_all() {
 
 move_to() { # IDS
   printf '{"version": 1, "partitions": [%s]}' "$(seq -s, -f "{\"topic\": \"mixed\", \"partition\": %g, \"replicas\": [$1]}" 0 2)" >"$MIXED/move.json"
-  kafka org.apache.kafka.tools.reassign.ReassignPartitionsCommand --bootstrap-server "$(at 3)" --execute --reassignment-json-file "$MIXED/move.json" &&
+  kafka org.apache.kafka.tools.reassign.ReassignPartitionsCommand --bootstrap-server "$(at 3)" --execute --throttle 200000 \
+    --reassignment-json-file "$MIXED/move.json" &&
     in_sync "$1"
+}
+
+all_is_well() {
+  "$GREGOR" topics describe mixed -b "$(at 1)" | grep throttled && "$GREGOR" cluster finish -b "$(at 1)" &&
+    await 30 eval '! "$GREGOR" topics describe mixed -b "$(at 1)" | grep throttled' && await 30 "$GREGOR" cluster health -b "$(at 1)"
 }
 
 # all_arrived: once, and in each partition in order.
@@ -151,6 +157,7 @@ mixed_cluster() {
   next "$other takes over a broker's directory in place" replace_node 1 -TERM "$other"
   next "all replicas move to $other" move_to 1,3
   next "$most takes the directory back" eval "move_to 1,2,3 && replace_node 1 -TERM $most"
+  next "gregor cluster takes the throttles away, and finds all well" all_is_well
   next "a group reads every record, once and in order" all_arrived
   next "the replicas have the same bytes" await 30 replicas_are_equal
   next "kafka-cluster unregisters a broker" forget_node 3

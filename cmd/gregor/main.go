@@ -61,6 +61,7 @@ files, the same names.
   gregor consume greetings --from beginning
 
   gregor explain orders                          why a compacted topic keeps what it keeps
+  gregor cluster health                          what is wrong with brokers, voters and replicas
 
   gregor check gregor-data                       what is wrong in a log directory, without a broker
   gregor dump gregor-data/greetings-0            what is in it`,
@@ -69,7 +70,7 @@ files, the same names.
 		SilenceErrors: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return notDoneError{err} })
-	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), explainCommand(), dumpCommand(), checkCommand(), versionCommand())
+	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), explainCommand(), dumpCommand(), checkCommand(), versionCommand())
 	return root
 }
 

@@ -1,0 +1,70 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-kafka/gregor/internal/client"
+)
+
+// A clusterJob is what a subcommand does with a cluster.
+type clusterJob func(*client.Cluster, context.Context) error
+
+func clusterCommand() *cobra.Command {
+	var brokers []string
+	cmd := &cobra.Command{Use: "cluster", Short: "Describe a cluster, gregor's or Kafka's, and move replicas in it"}
+	brokersFlag(cmd, &brokers)
+	add := func(use, short string, job clusterJob) *cobra.Command {
+		sub := &cobra.Command{Use: use, Short: short, Args: usage(cobra.NoArgs)}
+		sub.RunE = func(*cobra.Command, []string) error { return job.run(sub, brokers) }
+		cmd.AddCommand(sub)
+		return sub
+	}
+	add("describe", "Show the nodes, what they have and what they lead", (*client.Cluster).Describe)
+	add("health", "Say what is wrong; exit code 0 nothing, 1 something, 2 not found out", (*client.Cluster).Health)
+	add("finish", "Wait for moves under way, and take all throttles of replication away", (*client.Cluster).Finish)
+
+	var o client.MoveOptions
+	var leaving []int32
+	rebalance := add("rebalance", "Give all brokers about as many replicas, and as many to lead",
+		func(c *client.Cluster, ctx context.Context) error { return c.Rebalance(ctx, o) })
+	drain := add("drain NODE...", "Move all replicas away from brokers, which may be down",
+		func(c *client.Cluster, ctx context.Context) error { return c.Drain(ctx, leaving, o) })
+	drain.Example = "  gregor cluster drain 3\n  gregor cluster drain 3 --execute --throttle 50000000"
+	drain.Args = usage(cobra.MatchAll(cobra.MinimumNArgs(1), nodeIDs(&leaving)))
+	for _, sub := range []*cobra.Command{rebalance, drain} {
+		sub.Flags().BoolVar(&o.Execute, "execute", false, "carry the plan out and wait for its end; without this it is only shown")
+		sub.Flags().Uint64Var(&o.Throttle, "throttle", 0, "bytes a second that each broker sends, and fetches, for the moves; default no limit")
+	}
+	return cmd
+}
+
+func (job clusterJob) run(cmd *cobra.Command, brokers []string) error {
+	c, err := client.NewCluster(cmd.Context(), brokers, cmd.OutOrStdout())
+	if err != nil {
+		return notDoneError{err}
+	}
+	defer c.Close()
+	if err = job(c, cmd.Context()); err != nil && !errors.Is(err, client.ErrUnhealthy) {
+		return notDoneError{err}
+	}
+	return err
+}
+
+// nodeIDs reads the arguments into ids.
+func nodeIDs(ids *[]int32) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		for _, arg := range args {
+			id, err := strconv.ParseUint(arg, 10, 31)
+			if err != nil {
+				return fmt.Errorf("%q: want a node id", arg)
+			}
+			*ids = append(*ids, int32(id))
+		}
+		return nil
+	}
+}

@@ -1,0 +1,63 @@
+package main
+
+import (
+	"context"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor"
+)
+
+// A broker is drained under a throttle, and gets its share back.
+func TestClusterCommand(t *testing.T) {
+	options, err := clusterOptions(gregor.Options{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}, 3)
+	if err != nil {
+		t.Fatal(err)
+	}
+	brokers, err := startCluster(t.Context(), options)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer closeCluster(context.Background(), brokers)
+	says := func(node int, line, want string) (string, bool) {
+		var out strings.Builder
+		cmd := rootCommand()
+		cmd.SetArgs(append(strings.Fields(line), "-b", brokers[node].Addr()))
+		cmd.SetOut(&out)
+		if err := cmd.ExecuteContext(t.Context()); err != nil {
+			out.WriteString("error: " + err.Error())
+		}
+		return out.String(), regexp.MustCompile(want).MatchString(out.String())
+	}
+	f := func(line, want string) {
+		t.Helper()
+		if got, ok := says(0, line, want); !ok {
+			t.Fatalf("%s: got\n%s\nwant %s", line, got, want)
+		}
+	}
+	soon := func(line, want string) { // brokers learn a moment after the controller
+		t.Helper()
+		for node, began := 0, time.Now(); node < len(brokers); time.Sleep(100 * time.Millisecond) {
+			if got, ok := says(node, line, want); ok {
+				node++
+			} else if time.Since(began) > time.Minute {
+				t.Fatalf("%s: got\n%s\nwant %s", line, got, want)
+			}
+		}
+	}
+	f("topics create t -p 6 -r 2", "created")
+	soon("cluster health", "^healthy: 3 brokers, 3 voters, 6 partitions")
+	f("cluster drain x", `"x": want a node id`)
+	f("cluster drain 7", `no node 7 .* \[1 2 3\]`)
+	f("cluster drain 2 3", "add a broker first")
+	f("cluster drain 3", "replicas are copied\nthis is the plan")
+	f("cluster drain 3 --execute --throttle 1000000", "all partitions have their replicas\n$")
+	soon("cluster describe", `\n  3 .* (voter|controller) +0 +0 +0\n$`)
+	soon("topics describe t", "replication factor 2\n") // and no throttle
+	f("cluster rebalance --execute", "(?s)4 replicas are copied.*have their replicas\n$")
+	soon("cluster describe", `(.* 4 +4 +[123]\n){3}$`)
+	f("cluster rebalance", "^nothing to move\n$")
+	f("cluster finish", "^all partitions have their replicas\n$")
+}
