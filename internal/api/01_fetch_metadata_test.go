@@ -93,3 +93,19 @@ func TestObserversAreRefused(t *testing.T) {
 		t.Errorf("a listener for clients: %v", err)
 	}
 }
+
+// Answers without the partition that was asked for are errors.
+func TestObserverGetsOtherAnswers(t *testing.T) {
+	for topics := range 3 {
+		source := MetadataSource{Ask: func(_ context.Context, _ string, req kmsg.Request, _ int16) (kmsg.Response, error) {
+			if req.Key() == int16(kmsg.Fetch) {
+				return &kmsg.FetchResponse{Topics: make([]kmsg.FetchResponseTopic, topics)}, nil
+			}
+			return &kmsg.FetchSnapshotResponse{Topics: make([]kmsg.FetchSnapshotResponseTopic, topics)}, nil
+		}}
+		_, fetchErr := source.Fetch(t.Context(), "", quorum.FetchRequest{})
+		if _, err := source.FetchSnapshot(t.Context(), "", quorum.SnapshotRequest{}); err != errOtherAnswer || fetchErr != errOtherAnswer {
+			t.Errorf("%d topics: %v, %v", topics, fetchErr, err)
+		}
+	}
+}

@@ -192,6 +192,7 @@ func TestEnvelope(t *testing.T) {
 	}
 	deletion := inner(kmsg.DeleteTopics, 3, "\x00\x00\x00\x00\x00\x00\x00\x00")
 	f("a deletion", nil, deletion, 0)
+	f("the oldest version", nil, inner(kmsg.DeleteTopics, 0, "\x00\x00\x00\x00\x00\x00\x00\x00"), 0)
 	f("the controller has another node", notLeading(), deletion, kerr.NotController.Code)
 	f("nothing", nil, nil, kerr.InvalidRequest.Code)
 	f("what clients do not ask the controller", nil, inner(kmsg.ApiVersions, 0, ""), kerr.InvalidRequest.Code)

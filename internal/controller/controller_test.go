@@ -581,3 +581,13 @@ func BenchmarkCreateTopics(b *testing.B) {
 		}
 	}
 }
+
+// Only of a broker with one directory is it known where a replica is that has none yet.
+func TestOnlyChoice(t *testing.T) {
+	p := &metadata.Partition{Replicas: []int32{1}}
+	two := registration(1)
+	two.LogDirs = append(two.LogDirs, dirID(11))
+	if onlyChoice(p, registration(1)) == nil || onlyChoice(p, registration(2)) != nil || onlyChoice(p, two) != nil {
+		t.Errorf("got %v; of another broker %v; of two %v", onlyChoice(p, registration(1)), onlyChoice(p, registration(2)), onlyChoice(p, two))
+	}
+}

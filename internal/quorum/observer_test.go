@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -125,7 +126,7 @@ func (s *script) Fetch(ctx context.Context, address string, r FetchRequest) (Fet
 }
 
 func (s *script) FetchSnapshot(context.Context, string, SnapshotRequest) (SnapshotAnswer, error) {
-	return SnapshotAnswer{Size: int64(len(s.snapshot)), Bytes: s.snapshot}, nil
+	return SnapshotAnswer{Size: max(1, int64(len(s.snapshot))), Bytes: s.snapshot}, nil
 }
 
 func TestObserverOfKafka(t *testing.T) {
@@ -158,16 +159,26 @@ func TestObserverOfKafka(t *testing.T) {
 		f("no high watermark, the last batch cut", FetchAnswer{HighWatermark: -1, Batches: slices.Concat(batch(0, 1), batch(1, 1), batch(2, 1)[:70])}, 2, 0)
 		f("above the high watermark", FetchAnswer{HighWatermark: 2*size - 1, Batches: batch(2, 1)}, 3, 1)
 		f("a gap", FetchAnswer{HighWatermark: 99, Batches: batch(4, 1)}, 3, 1)
+		if s.address == leader.Address {
+			t.Error("after a bad answer of the leader nobody else is asked who leads")
+		}
 		f("a later epoch than the leader's", FetchAnswer{HighWatermark: 99, Batches: batch(3, 2)}, 3, 1)
 		spoilt := batch(3, 1)
 		spoilt[70] ^= 1
 		f("a wrong checksum", FetchAnswer{HighWatermark: 99, Batches: spoilt}, 3, 1)
+		leader = LeaderAndEpoch{nobody, 2, ""}
+		f("an election", FetchAnswer{}, 3, 1)
+		state, err := openQuorumState(fsys, logDir(dir), q.log, 0)
+		if err != nil || q.Leader() != leader || state.found.LeaderEpoch != 2 || state.found.DataVersion != 1 {
+			t.Errorf("follows %v, the file says %+v, %v", q.Leader(), state.found, err)
+		}
 		leader = LeaderAndEpoch{2, 3, "two:1"}
 		f("another leader", FetchAnswer{}, 3, 1)
 		f("parting behind the end", FetchAnswer{Diverging: &OffsetAndEpoch{3 * size, 1}}, 3, 1)
 		f("parting", FetchAnswer{HighWatermark: 99, Diverging: &OffsetAndEpoch{size, 1}}, 1, 1)
 		f("going on", FetchAnswer{HighWatermark: 99, Batches: batch(1, 3)}, 2, 2)
 
+		f("a snapshot of which nothing comes", FetchAnswer{Snapshot: &OffsetAndEpoch{9 * size, 3}}, 2, 2)
 		var file strings.Builder
 		if err := writeCheckpoint(&file, checkpointData{}, slices.Values(topicRecords(9)), 0, 3, 0); err != nil {
 			t.Fatal(err)
@@ -282,6 +293,30 @@ func TestFetchIsOfWhatIsCommitted(t *testing.T) {
 		synctest.Wait()
 		if a, err := q.Fetch(t.Context(), r); err != nil || len(a.Batches) > 0 || a.HighWatermark != r.From.Offset || q.NextOffset() == r.From.Offset {
 			t.Errorf("got %+v, %v of a log that ends at %d", a, err, q.NextOffset())
+		}
+	})
+}
+
+// The log says where voters are; an observer that stops has noted the epochs that it has copied.
+func TestObserverLearnsVoters(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fsys, dir := memDir(t)
+		s := &script{answers: make(chan FetchAnswer)}
+		q := openObserver(t, fsys, dir, s)
+		voters := &metadata.VotersRecord{Voters: []metadata.VotersRecordVoter{voterRecord(1, 1), voterRecord(2, 2)}}
+		voters.Voters[1].Endpoints[0].Host, voters.Voters[1].Endpoints[0].Port = "two", 1
+		batch, err := controlBatch(4, 0, controlRecord{record.ControlKRaftVoters, voters})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, batches := range [][]byte{nil, batch, nil} {
+			s.answers <- FetchAnswer{Leader: LeaderAndEpoch{ID: 2, Epoch: 4}, Batches: batches}
+		}
+		synctest.Wait()
+		mustClose(t, q)
+		epochs, err := checkpoint.ReadEpochs(fsys, logDir(dir)+"/"+checkpoint.LeaderEpochs)
+		if q.Leader().Address != "two:1" || !slices.Equal(epochs, []checkpoint.EpochEntry{{Epoch: 4}}) {
+			t.Errorf("follows %v; epochs %v, %v", q.Leader(), epochs, err)
 		}
 	})
 }

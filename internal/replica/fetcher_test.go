@@ -121,3 +121,21 @@ func TestFollowerComplains(t *testing.T) {
 	f("the same", errors.New("disk"), time.Second, false)
 	f("given up by itself", errNotFollowing, time.Hour, false)
 }
+
+// An answer that comes late is not appended to a partition that leads by now, or follows another leader.
+func TestOnlyFollowersFollow(t *testing.T) {
+	inHall(t, 2, func(t *testing.T, h *hall) {
+		h.create("t", 1, 1)
+		time.Sleep(time.Second)
+		f := func(node, epoch int32, want error) {
+			t.Helper()
+			p := h.nodes[node].now().topics.find([]byte("t")).Partition(0)
+			if err := p.take(&followed{LeaderEpoch: epoch}, &AnsweredPartition{}); err != want {
+				t.Errorf("broker %d in epoch %d: got %v, want %v", node, epoch, err, want)
+			}
+		}
+		f(1, 0, errNotFollowing)
+		f(2, 1, errNotFollowing)
+		f(2, 0, nil)
+	})
+}

@@ -3,6 +3,7 @@ package wire
 import (
 	"bytes"
 	"context"
+	"io"
 	"net"
 	"os"
 	"testing"
@@ -113,6 +114,28 @@ func TestSliceIsCut(t *testing.T) {
 				t.Errorf("on disk %v, %d bytes: got %v", onDisk, size, err)
 			}
 		}
+	}
+}
+
+// A client that goes away in the middle of a file ends the sending of it.
+func TestClientLeavesInSlice(t *testing.T) {
+	const size = 16 << 20 // more than sockets hold
+	log := logOf(t, true, size)
+	ended := make(chan struct{})
+	_, addr := startServer(t, Config{SendBufferBytes: 64 << 10, Handler: handlerFunc(func(ctx context.Context, _ *Request, w *Response) error {
+		context.AfterFunc(ctx, func() { close(ended) })
+		return w.AppendSlice(sliceOf(t, log, size))
+	})})
+	c := dial(t, addr)
+	c.Write(frame(1, nil))
+	if _, err := io.CopyN(io.Discard, c, 1000); err != nil {
+		t.Fatal(err)
+	}
+	c.Close()
+	select {
+	case <-ended:
+	case <-time.After(30 * time.Second):
+		t.Fatal("the connection goes on")
 	}
 }
 
