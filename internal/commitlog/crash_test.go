@@ -40,15 +40,25 @@ func TestCrash(t *testing.T) {
 	if seed == 0 {
 		seed = rand.Uint64()
 	}
-	for done := 0; done < *crashes && !t.Failed(); seed++ {
-		w := newCrashWorld(t, seed)
-		for range 20 {
-			w.live()
-			w.crashAndOpen()
-			done++
-			if t.Failed() {
-				t.Fatal(w.lastOps())
-			}
+	for done := 0; done < *crashes; done += crashesPerRun {
+		newCrashWorld(t, seed).run()
+		seed++
+	}
+}
+
+// Runs that have failed once.
+func TestCrashAgain(t *testing.T) {
+	newCrashWorld(t, 7365964219498148798).run() // the offset index knows a batch that was cut off, and another has its place
+}
+
+const crashesPerRun = 20
+
+func (w *crashWorld) run() {
+	for range crashesPerRun {
+		w.live()
+		w.crashAndOpen()
+		if w.t.Failed() {
+			w.t.Fatal(w.lastOps())
 		}
 	}
 }

@@ -279,7 +279,7 @@ const turnedMin = 1 << 16
 
 // isTurned reports whether one bit of the base offset of the last batch, which has no checksum, leads it
 // far away from where everything that is known says that the log ended, and where the batch in front of it
-// does. A truncation inside of a batch, and compaction of what a follower gets, leave short gaps: there an index has to
+// does. A truncation inside of a batch, and compaction of what a follower gets, leave short gaps: there the time index has to
 // know the batch as the one that follows, which then proves where the log ended. The good batches in front of it end at the position good.
 func (r *recovery) isTurned(s *segment.Segment, found segment.Located, good int64) (bool, error) {
 	b := found.Batch
@@ -295,7 +295,7 @@ func (r *recovery) isTurned(s *segment.Segment, found segment.Located, good int6
 	if good < found.Position {
 		return false, nil // the damage in front of it had these offsets, and an index may well know them
 	}
-	indexed, err := s.IndexedAs(found.Position, r.end, end-1, b.MaxTimestamp())
+	indexed, err := s.IndexedAs(r.end, end-1, b.MaxTimestamp())
 	if indexed {
 		r.claims[bySegment] = max(r.claims[bySegment], end)
 	}

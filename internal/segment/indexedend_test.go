@@ -119,21 +119,17 @@ func TestEnd(t *testing.T) {
 	f("a few bytes", 102, len(two), two, []byte{0, 0, 0})
 }
 
-// An entry speaks of a batch with its place or its timestamp, and one of its offsets.
+// An entry speaks of a batch with its timestamp and one of its offsets.
 func TestIndexedAs(t *testing.T) {
 	s := create(t, newFS(t), 0, smallConfig())
 	fill(t, s, 40)
 	must(t, s.Seal())
 	w, err := s.IndexWitness()
 	must(t, err)
-	f := func(position, offset, timestamp int64) {
-		t.Helper()
-		for away, want := range map[int64]bool{-1: false, 0: true, 1: false} {
-			if got, err := s.IndexedAs(position, offset+away, offset+away, timestamp); got != want || err != nil {
-				t.Errorf("byte %d, time %d, offset %d%+d: got %t, %v", position, timestamp, offset, away, got, err)
-			}
+	for away, want := range map[[2]int64]bool{{-1, 0}: false, {0, 0}: true, {1, 0}: false, {0, 1}: false} {
+		offset := int64(w.times[0].offset) + away[0]
+		if got, err := s.IndexedAs(offset, offset, w.times[0].timestamp+away[1]); got != want || err != nil {
+			t.Errorf("offset and time %+d: got %t, %v", away, got, err)
 		}
 	}
-	f(int64(w.offsets[0].position), int64(w.offsets[0].offset), -1)
-	f(-1, int64(w.times[0].offset), w.times[0].timestamp)
 }

@@ -48,13 +48,13 @@ func (s *Segment) Indexed() (position, offset int64, err error) {
 	return position, offset, errors.Join(err, timesErr)
 }
 
-// IndexedAs reports whether an index has an entry of a batch at a position that has other offsets than the batch itself
-// says, whose base has no checksum: first to last, with its largest timestamp.
-func (s *Segment) IndexedAs(position, first, last, timestamp int64) (bool, error) {
-	offsets, _, _, err := offsetLayout.load(s, func(offsetEntry) bool { return true })
-	times, _, _, timesErr := timeLayout.load(s, func(timeEntry) bool { return true })
-	within := func(offset int32) bool { return s.base+int64(offset) >= first && s.base+int64(offset) <= last }
-	found := slices.ContainsFunc(offsets, func(e offsetEntry) bool { return int64(e.position) == position && within(e.offset) }) ||
-		slices.ContainsFunc(times, func(e timeEntry) bool { return e.timestamp == timestamp && within(e.offset) })
-	return found, errors.Join(err, timesErr)
+// IndexedAs reports whether the time index has an entry of a batch that has other offsets than the batch itself says, whose
+// base has no checksum: first to last, with its largest timestamp. The offset index is not asked: after a crash it may
+// have entries of what was cut off, and nothing in them tells that from the batch that has taken its place.
+func (s *Segment) IndexedAs(first, last, timestamp int64) (bool, error) {
+	times, _, _, err := timeLayout.load(s, func(timeEntry) bool { return true })
+	return slices.ContainsFunc(times, func(e timeEntry) bool {
+		offset := s.base + int64(e.offset)
+		return e.timestamp == timestamp && offset >= first && offset <= last
+	}), err
 }
