@@ -374,3 +374,21 @@ func TestLastBatchBehindDamage(t *testing.T) {
 		must(t, l.Close())
 	}
 }
+
+// A last batch behind a gap is served although a crash has torn its entry of the time index, whose offset is zeros then.
+func TestLastBatchBehindGap(t *testing.T) {
+	for records := 1; records <= 3; records++ {
+		mem := vfs.NewMem()
+		l := openLog(t, testOptions(mem))
+		b := record.Batch(spec{records: records, timestamp: 1000}.build(t))
+		b.SetBaseOffset(1)
+		b.SetLeaderEpoch(0)
+		_, err := l.AppendAsFollower(b, 0)
+		must(t, errors.Join(err, l.Close()))
+		name := segment.Name(0, segment.TimeIndexFile, "")
+		must(t, writeFile(mem, dir+name, append(contentsOf(t, mem, name)[:8], 0, 0, 0, 0)))
+		if l = openLog(t, testOptions(mem)); len(l.Quarantine()) > 0 || l.Offsets().End != b.NextOffset() {
+			t.Errorf("%d records: the log ends at %d, with %v", records, l.Offsets().End, l.Quarantine())
+		}
+	}
+}

@@ -295,7 +295,7 @@ func (r *recovery) isTurned(s *segment.Segment, found segment.Located, good int6
 	if good < found.Position {
 		return false, nil // the damage in front of it had these offsets, and an index may well know them
 	}
-	indexed, err := s.IndexedAs(r.end, end-1, b.MaxTimestamp())
+	indexed, err := s.IndexedAs(end-1, b.MaxTimestamp())
 	if indexed {
 		r.claims[bySegment] = max(r.claims[bySegment], end)
 	}

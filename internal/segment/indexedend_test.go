@@ -119,7 +119,7 @@ func TestEnd(t *testing.T) {
 	f("a few bytes", 102, len(two), two, []byte{0, 0, 0})
 }
 
-// An entry speaks of a batch with its timestamp and one of its offsets.
+// An entry speaks of a batch with its timestamp and its last offset.
 func TestIndexedAs(t *testing.T) {
 	s := create(t, newFS(t), 0, smallConfig())
 	fill(t, s, 40)
@@ -128,7 +128,7 @@ func TestIndexedAs(t *testing.T) {
 	must(t, err)
 	for away, want := range map[[2]int64]bool{{-1, 0}: false, {0, 0}: true, {1, 0}: false, {0, 1}: false} {
 		offset := int64(w.times[0].offset) + away[0]
-		if got, err := s.IndexedAs(offset, offset, w.times[0].timestamp+away[1]); got != want || err != nil {
+		if got, err := s.IndexedAs(offset, w.times[0].timestamp+away[1]); got != want || err != nil {
 			t.Errorf("offset and time %+d: got %t, %v", away, got, err)
 		}
 	}

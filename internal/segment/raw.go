@@ -49,12 +49,11 @@ func (s *Segment) Indexed() (position, offset int64, err error) {
 }
 
 // IndexedAs reports whether the time index has an entry of a batch that has other offsets than the batch itself says, whose
-// base has no checksum: first to last, with its largest timestamp. The offset index is not asked: after a crash it may
+// base has no checksum: its last offset, with its largest timestamp. The offset index is not asked: after a crash it may
 // have entries of what was cut off, and nothing in them tells that from the batch that has taken its place.
-func (s *Segment) IndexedAs(first, last, timestamp int64) (bool, error) {
+func (s *Segment) IndexedAs(last, timestamp int64) (bool, error) {
 	times, _, _, err := timeLayout.load(s, func(timeEntry) bool { return true })
 	return slices.ContainsFunc(times, func(e timeEntry) bool {
-		offset := s.base + int64(e.offset)
-		return e.timestamp == timestamp && offset >= first && offset <= last
+		return e.timestamp == timestamp && s.base+int64(e.offset) == last && e.offset != 0 // which an entry has that a crash tore
 	}), err
 }
