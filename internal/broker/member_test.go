@@ -11,7 +11,7 @@ import (
 // A voter says that it is new when it knows that, not before: who counts new ones may make a cluster beside the one that
 // is there.
 func TestVoterSaysItsCluster(t *testing.T) {
-	v := &voter{}
+	v := &member{}
 	ask := func() (string, error) {
 		w := new(wire.Response)
 		err := v.Handle(t.Context(), &wire.Request{Key: quorum.ClusterKey}, w)
