@@ -186,7 +186,7 @@ func TestHealthBeforeLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &Broker{logger: slog.New(slog.DiscardHandler), world: World{}.complete(), done: make(chan struct{})}
+	b := &Broker{logger: slog.New(slog.DiscardHandler), world: World{}.complete(), done: make(chan struct{}), endStart: func() {}}
 	for _, step := range []func(context.Context, *config.Broker) error{b.divideDescriptors, b.bind, b.openLogDirs, b.serveWeb} {
 		if err := step(t.Context(), c); err != nil {
 			t.Fatal(err)
