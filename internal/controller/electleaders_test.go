@@ -2,6 +2,7 @@ package controller
 
 import (
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -143,25 +144,25 @@ func TestChores(t *testing.T) {
 		f.apply([]metadata.Record{r}, nil)
 		q := &fakeQuorum{tail: quorum.Tail{Image: f.img, NextOffset: f.img.Offset + 1}, commit: make(chan error), asked: make(chan struct{}, 10000)}
 		close(q.commit)
-		leads := false
-		c := New(Options{Quorum: q, Rules: testRules(), Leads: func() bool { return leads }, SessionTimeout: 8 * time.Second, BalanceInterval: time.Minute, UncleanInterval: time.Hour})
+		var leads atomic.Bool
+		c := New(Options{Quorum: q, Rules: testRules(), Leads: leads.Load, SessionTimeout: 8 * time.Second, BalanceInterval: time.Minute, UncleanInterval: time.Hour})
 		defer c.Close()
 		led := func(want int32) {
 			t.Helper()
 			synctest.Wait()
-			if got := q.tail.Image.Topic("t").Partitions[0].Leader; got != want {
+			if got := q.Tail().Image.Topic("t").Partitions[0].Leader; got != want {
 				t.Errorf("after %v it is led by %d, want %d", time.Since(f.now), got, want)
 			}
 		}
 		time.Sleep(3 * time.Minute)
 		led(2)
-		leads = true
+		leads.Store(true)
 		keep := time.NewTicker(4 * time.Second)
 		defer keep.Stop()
 		for range 14 {
 			<-keep.C
 			for id := int32(1); id <= 2; id++ {
-				if _, err := c.Heartbeat(t.Context(), Heartbeat{Broker: id, BrokerEpoch: q.tail.Image.Broker(id).Epoch, MetadataOffset: 1 << 40}); err != nil {
+				if _, err := c.Heartbeat(t.Context(), Heartbeat{Broker: id, BrokerEpoch: q.Tail().Image.Broker(id).Epoch, MetadataOffset: 1 << 40}); err != nil {
 					t.Error(err)
 				}
 			}

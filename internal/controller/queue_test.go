@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +14,7 @@ import (
 
 // A fakeQuorum proposes at once and commits when it is told.
 type fakeQuorum struct {
+	mu       sync.Mutex // of tail, which chores change at their own time
 	tail     quorum.Tail
 	stale    int           // so many proposals come too late
 	refusal  error         // of every proposal
@@ -41,10 +43,16 @@ func behind(tail quorum.Tail, records []metadata.Record) (quorum.Tail, error) {
 	return quorum.Tail{Image: img, NextOffset: next}, err
 }
 
-func (q *fakeQuorum) Tail() quorum.Tail { return q.tail }
+func (q *fakeQuorum) Tail() quorum.Tail {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.tail
+}
 
 func (q *fakeQuorum) Propose(_ context.Context, tail quorum.Tail, records []metadata.Record) (func(context.Context) error, error) {
 	q.asked <- struct{}{}
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	if q.refusal != nil {
 		return nil, q.refusal
 	}
