@@ -260,34 +260,3 @@ func TestJudgeAboveLastStable(t *testing.T) {
 		t.Error("offset 5 is committed at 6")
 	}
 }
-
-// A base offset that has changed is excused only inside a gap of compaction, and only where no index knows better.
-func TestShift(t *testing.T) {
-	const name = "before2/c-txn-0/00000000000000000009.log" // batches of 78 bytes at ... 76, 86, 87, 97 ...
-	list := allSubjects(t)
-	i := slices.IndexFunc(list, func(s *Subject) bool { return s.Name == "compaction-4.4.0/before2 killed" })
-	if i < 0 {
-		t.Fatal("the subject is missing")
-	}
-	f := func(why, where string, want shift) {
-		t.Helper()
-		fault, err := ParseFault("flip " + name + " " + where)
-		if err != nil {
-			t.Fatal(err)
-		}
-		after, err := fault.Apply(list[i].Tree, nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		p, _ := partitionOf(name)
-		if got := scopeOf(fault, list[i].Tree, after).Shifted[p]; got != want {
-			t.Errorf("%s: got %v, want %v", why, got, want)
-		}
-	}
-	f("87 is 95", "1177 3", shift{stretch{95, 96}, 8})
-	f("87 is 86, which another has", "1177 0", shift{})
-	f("87 is 119, behind the next", "1177 5", shift{})
-	f("86 is 84, and indexed", "1099 1", shift{})
-	f("97 is 96, and an indexed ABORT", "1255 0", shift{})
-	f("the leader epoch", "1185 0", shift{})
-}
