@@ -78,6 +78,11 @@ func (l *Log) resetProducersLocked(next *Offsets, ongoing []segment.OpenTxn) err
 		l.mu.producers = newProducerState(next.End)
 		return nil
 	}
+	return l.rebuildProducersLocked(next, ongoing)
+}
+
+// rebuildProducersLocked makes the producer state what the newest snapshot and the batches behind it say.
+func (l *Log) rebuildProducersLocked(next *Offsets, ongoing []segment.OpenTxn) error {
 	state, err := l.replayProducers(next.segments, next.LogStart, next.End)
 	if err != nil {
 		return err

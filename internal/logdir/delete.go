@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -121,6 +122,17 @@ func (m *Manager) TruncateTo(p topic.Partition, offset int64) error {
 // TruncateFullyAndStartAt empties a log, to go on at an offset.
 func (m *Manager) TruncateFullyAndStartAt(p topic.Partition, offset int64) error {
 	return m.truncate(p, offset, 0, func(e entry) error { return e.log.TruncateFullyAndStartAt(offset) })
+}
+
+// Mend is commitlog.Log.Mend, with the cleaner kept off.
+func (m *Manager) Mend(p topic.Partition, base int64, source commitlog.MendSource) error {
+	m.cfg.Cleaner.Pause(p)
+	defer m.cfg.Cleaner.Resume(p)
+	e, ok := m.places.entry(p)
+	if !ok {
+		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)
+	}
+	return e.log.Mend(base, source)
 }
 
 // truncate lowers what the checkpoints say to where records stay, before any goes.
