@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"math"
 	"net"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +23,9 @@ type Options struct {
 	ClientID  string
 	Timeout   time.Duration // of a request with its answer and the connection it may need; 0: none but the caller's
 	AnswerMax int           // bytes of an answer, 64 MiB when 0
+
+	// Reuse keeps the memory of a request and its answer for the next: bytes in an answer are good until then only.
+	Reuse bool
 }
 
 // defaultAnswerMax bounds what the other side can make us allocate.
@@ -38,6 +43,8 @@ type Client struct {
 	nc          net.Conn // nil: not connected
 	versions    map[int16]versionRange
 	correlation int32
+	in          *bufio.Reader // of nc
+	buf         []byte        // see Options.Reuse
 }
 
 // A versionRange is what the other side serves of an API.
@@ -111,7 +118,7 @@ func (c *Client) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.nc = nc
+	c.nc, c.in = nc, bufio.NewReaderSize(nc, 1<<10)
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 0 // the answer to which nobody can misread
 	resp, err := c.roundTrip(ctx, req)
@@ -142,10 +149,14 @@ func (c *Client) roundTrip(ctx context.Context, req kmsg.Request) (kmsg.Response
 
 func (c *Client) exchange(req kmsg.Request) (kmsg.Response, error) {
 	c.correlation++
-	if _, err := c.nc.Write(c.formatter.AppendRequest(nil, req, c.correlation)); err != nil {
+	frame := c.formatter.AppendRequest(c.buf[:0], req, c.correlation)
+	if _, err := c.nc.Write(frame); err != nil {
 		return nil, err
 	}
-	body, err := c.readAnswer()
+	body, err := c.readAnswer(frame[:0])
+	if c.o.Reuse {
+		c.buf = body
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -162,9 +173,9 @@ func (c *Client) exchange(req kmsg.Request) (kmsg.Response, error) {
 }
 
 // readAnswer reads a frame and checks whose answer it is.
-func (c *Client) readAnswer() ([]byte, error) {
+func (c *Client) readAnswer(buf []byte) ([]byte, error) {
 	var head [8]byte
-	if _, err := io.ReadFull(c.nc, head[:]); err != nil {
+	if _, err := io.ReadFull(c.in, head[:]); err != nil {
 		return nil, err
 	}
 	size := int(int32(binary.BigEndian.Uint32(head[:])))
@@ -174,17 +185,16 @@ func (c *Client) readAnswer() ([]byte, error) {
 	if got := int32(binary.BigEndian.Uint32(head[4:])); got != c.correlation {
 		return nil, fmt.Errorf("the answer is to request %d, not to %d", got, c.correlation)
 	}
-	return readBody(c.nc, size-4)
+	return readBody(c.in, buf, size-4)
 }
 
 // bodyStep is how much of an answer is allocated before its bytes have come.
 const bodyStep = 1 << 20
 
-func readBody(r io.Reader, size int) ([]byte, error) {
-	body := make([]byte, 0, min(size, bodyStep))
+func readBody(r io.Reader, body []byte, size int) ([]byte, error) {
 	for len(body) < size {
 		n := min(size-len(body), bodyStep)
-		body = append(body, make([]byte, n)...)
+		body = slices.Grow(body, n)[:len(body)+n]
 		if _, err := io.ReadFull(r, body[len(body)-n:]); err != nil {
 			return nil, err
 		}
