@@ -38,3 +38,8 @@ models: ## random histories of a log that is compacted, against a model (CHECKS=
 faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 SUBJECT=kraft FILES=.log,.index; FAULT='...' makes one again)
 	go test ./internal/faultdir -run='^TestFaults$$' -count=1 -v -timeout=24h -faults.count=$(or $(COUNT),1000) -faults.seed=$(or $(SEED),1) \
 		-faults.atonce=$(or $(ATONCE),1) -faults.subject='$(SUBJECT)' -faults.files='$(FILES)' -faults.one='$(FAULT)'
+
+# Whole clusters through faults: an hour on one core. Then the faults that are planted in the source.
+.PHONY: sim
+sim:
+	go test ./internal/sim -v -timeout 0 -seeds 10000 -planted

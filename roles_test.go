@@ -17,7 +17,7 @@ func TestRoles(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		host := new(memnet.Network).AddHost("h")
 		start := func(disk vfs.FS, set ...string) (*gregor.Broker, error) {
-			set = append([]string{"gregor.preview.cluster=true", "controller.listener.names=C"}, set...)
+			set = append([]string{"controller.listener.names=C"}, set...)
 			return gregor.Start(t.Context(), gregor.Options{FS: disk, Network: host, DataDir: "/data", Set: set})
 		}
 		controller := func(disk vfs.FS) (*gregor.Broker, error) {

@@ -11,7 +11,7 @@ new_node() {
   printf '%s\n' "node.id=$id" "process.roles=$role" "listeners=$listener://127.0.0.1:${NODE_PORT[$id]}" "log.dirs=$MIXED/$id" \
     controller.listener.names=CONTROLLER broker.session.timeout.ms=6000 broker.heartbeat.interval.ms=500 \
     group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=3 log.cleaner.dedupe.buffer.size=4000000 \
-    gregor.preview.cluster=true "$@" >"$MIXED/$id.properties"
+    "$@" >"$MIXED/$id.properties"
 }
 
 # format_node ID [FLAGS...]: what Kafka needs before a first start.
@@ -46,17 +46,16 @@ in_sync() {
 }
 
 begin_cluster() { # MOST OTHER: who runs the controller and brokers 1 and 2, and who broker 3
-  local id quorum first=()
+  local id quorum
   MIXED=$WORK/mixed-$1
   rm -rf "$MIXED" && mkdir -p "$MIXED" || return 1
-  for id in 1 2 3 9; do NODE_PORT[$id]=$(free_port); done
-  quorum=controller.quorum.voters=9@$(at 9)
-  [ "$1" = gregor ] || quorum=controller.quorum.bootstrap.servers=$(at 9) first=(--standalone)
+  for id in 1 2 3 8 9; do NODE_PORT[$id]=$(free_port); done
+  quorum=controller.quorum.bootstrap.servers=$(at 9)
   new_node 9 controller "$quorum" metadata.log.max.record.bytes.between.snapshots=2000
-  format_node 9 "${first[@]}" && start_node 9 "$1" || return 1 # gregor too: with the features of this release of Kafka
+  format_node 9 --standalone && start_node 9 "$1" || return 1 # gregor too: with the features of this release of Kafka
   for id in 1 2 3; do new_node $id broker "$quorum"; done
   for id in 1 2; do join_node $id "$1" || return 1; done
-  [ "$1" = kafka ] || grow_metadata || return 1
+  [ "$1" = kafka ] || "$GREGOR" topics create filler-{1..20} -b "$(at 1)" || return 1 # gregor's log does not grow by itself
   await 60 has_snapshot 9 && join_node 3 "$2" && has_snapshot 3
 }
 
@@ -67,11 +66,6 @@ join_node() {
 }
 
 has_snapshot() { ls "$MIXED/$1"/__cluster_metadata-0/*[1-9]*-*.checkpoint; }
-
-# grow_metadata: by more than the mebibyte after which gregor takes a snapshot.
-grow_metadata() {
-  "$GREGOR" topics create filler-{1..50} -b "$(at 1)" -c "leader.replication.throttled.replicas=$(seq -s, -f '%g:1' 4000)"
-}
 
 begin_load() {
   kafka org.apache.kafka.tools.TopicCommand --bootstrap-server "$(at 3)" --create --topic mixed \
@@ -132,6 +126,42 @@ replicas_are_equal() {
   done
 }
 
+replicas_are_verified() {
+  kafka org.apache.kafka.tools.LogDirsCommand --bootstrap-server "$(at 1)" --describe --topic-list mixed | grep -o '"mixed-[012]"' | wc -l | grep -x 9 || return 1
+  timeout 12 java -Xmx256m -cp "$JARS/*" org.apache.kafka.tools.ReplicaVerificationTool --broker-list "$(at 1)" --topics-include mixed \
+    --time -2 --report-interval-ms 500 >"$MIXED/verified"
+  grep 'max lag is 0' "$MIXED/verified" && ! grep -i "doesn't match" "$MIXED/verified"
+}
+
+features() { kafka org.apache.kafka.tools.FeatureCommand --bootstrap-server "$(at "$1")" "${@:2}"; }
+
+change_features() {
+  local elr=eligible.leader.replicas.version
+  features 1 describe | grep 'kraft.version.*FinalizedVersionLevel: 1' && ! features 1 downgrade --metadata 3.3-IV3 || return 1
+  features 3 describe | grep "$elr" || return 0 # Kafka 3.9 has none to switch
+  features 3 disable --feature $elr && features 1 describe | grep "$elr.*FinalizedVersionLevel: 0" && features 1 upgrade --feature $elr=1
+}
+
+# change_voters: a second controller of gregor gets a vote, leads while the first has none, and loses it.
+change_voters() {
+  local tool=(kafka org.apache.kafka.tools.MetadataQuorumCommand --bootstrap-server "$(at 1)")
+  new_node 8 controller "controller.quorum.bootstrap.servers=$(at 9)"
+  start_node 8 gregor
+  await 30 test -f "$MIXED/8/meta.properties" && await 60 "${tool[@]}" --command-config "$MIXED/8.properties" add-controller &&
+    "$GREGOR" cluster remove-voter 9 -b "$(at 1)" && await 60 "$GREGOR" topics create under-8 -b "$(at 3)" &&
+    await 60 "$GREGOR" cluster add-voter 9 -b "$(at 1)" &&
+    "${tool[@]}" remove-controller -i 8 --controller-directory-id="$(sed -n 's/^directory.id=//p' "$MIXED/8/meta.properties")" &&
+    await 60 "$GREGOR" cluster health -b "$(at 3)"
+}
+
+# replace_controller: its directory goes to the other side, while the brokers run.
+replace_controller() {
+  stop "${NODE_PID[8]:-}"
+  stop "${NODE_PID[9]}"
+  start_node 9 "$1"
+  await 150 quorum_has_all
+}
+
 forget_node() {
   stop "${NODE_PID[$1]}"
   kafka org.apache.kafka.tools.ClusterTool unregister --bootstrap-server "$(at 1)" --id "$1" &&
@@ -141,7 +171,7 @@ forget_node() {
 end_cluster() {
   local id
   touch "$MIXED/enough"
-  for id in 1 2 3 9; do stop "${NODE_PID[$id]:-}"; done
+  for id in 1 2 3 8 9; do stop "${NODE_PID[$id]:-}"; done
   NODE_PID=()
   for id in 1 2 3 9; do "$GREGOR" check "$MIXED/$id" || return 1; done
 }
@@ -154,12 +184,16 @@ mixed_cluster() {
   next "a broker of $most is killed under load" replace_node 1 -KILL "$most"
   next "the broker of $other is killed under load" replace_node 3 -KILL "$other"
   next "the controller is killed; kafka-metadata-quorum sees everybody again" restart_controller "$most"
+  [ "$most" = kafka ] || next "kafka-features changes a feature" change_features
+  [ "$most" = kafka ] || next "kafka-metadata-quorum adds and removes a voter" change_voters
   next "$other takes over a broker's directory in place" replace_node 1 -TERM "$other"
   next "all replicas move to $other" move_to 1,3
+  next "$other takes over the controller's directory, and gives it back" eval "replace_controller $other && replace_controller $most"
   next "$most takes the directory back" eval "move_to 1,2,3 && replace_node 1 -TERM $most"
   next "gregor cluster takes the throttles away, and finds all well" all_is_well
   next "a group reads every record, once and in order" all_arrived
   next "the replicas have the same bytes" await 30 replicas_are_equal
+  [ "$most" = kafka ] || next "kafka-log-dirs and kafka-replica-verification see them" replicas_are_verified
   next "kafka-cluster unregisters a broker" forget_node 3
   check "under $most: gregor check finds nothing in any directory" end_cluster
 }

@@ -32,7 +32,7 @@ type Cluster struct {
 
 // NewCluster starts n brokers, which live as long as the test. Each is a controller too, and votes on the metadata. The
 // options are those of every broker; DataDir is a path on its own disk. Of several brokers replicas follow, leaders and the
-// controller fail over; what a cluster of Kafka has besides is not all there yet.
+// controller fail over.
 func NewCluster(tb testing.TB, n int, options ...Option) *Cluster {
 	tb.Helper()
 	if n < 1 {
@@ -69,7 +69,7 @@ func (c *Cluster) addNode(tb testing.TB) *Node {
 // roles are the settings that make a node one of several.
 func (c *Cluster) roles(roles string) []Option {
 	return []Option{
-		Set("gregor.preview.cluster=true"), Set("process.roles=" + roles),
+		Set("process.roles=" + roles),
 		Set("controller.quorum.voters=" + strings.Join(c.voters, ",")), Set("controller.listener.names=CONTROLLER"),
 	}
 }

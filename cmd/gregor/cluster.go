@@ -16,7 +16,7 @@ type clusterJob func(*client.Cluster, context.Context) error
 
 func clusterCommand() *cobra.Command {
 	var brokers []string
-	cmd := &cobra.Command{Use: "cluster", Short: "Describe a cluster, gregor's or Kafka's, and move replicas in it"}
+	cmd := &cobra.Command{Use: "cluster", Short: "Describe a cluster, gregor's or Kafka's, move replicas in it, change its voters"}
 	brokersFlag(cmd, &brokers)
 	add := func(use, short string, job clusterJob) *cobra.Command {
 		sub := &cobra.Command{Use: use, Short: short, Args: usage(cobra.NoArgs)}
@@ -27,6 +27,17 @@ func clusterCommand() *cobra.Command {
 	add("describe", "Show the nodes, what they have and what they lead", (*client.Cluster).Describe)
 	add("health", "Say what is wrong; exit code 0 nothing, 1 something, 2 not found out", (*client.Cluster).Health)
 	add("finish", "Wait for moves under way, and take all throttles of replication away", (*client.Cluster).Finish)
+
+	var voter []int32
+	var listener string
+	oneNode := usage(cobra.MatchAll(cobra.ExactArgs(1), nodeIDs(&voter)))
+	add("dynamic-voters", "Let the metadata log say who votes, for good; clusters that gregor has begun do", (*client.Cluster).DynamicVoters)
+	add("remove-voter NODE", "Take the vote of a controller away, which may be down",
+		func(c *client.Cluster, ctx context.Context) error { return c.RemoveVoter(ctx, voter[0]) }).Args = oneNode
+	addVoter := add("add-voter NODE", "Give a vote to a controller that runs without one",
+		func(c *client.Cluster, ctx context.Context) error { return c.AddVoter(ctx, voter[0], listener) })
+	addVoter.Args = oneNode
+	addVoter.Flags().StringVar(&listener, "listener", "", "NAME://host:port of its controller listener; only Kafka's controllers have to be told")
 
 	var o client.MoveOptions
 	var leaving []int32

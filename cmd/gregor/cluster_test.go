@@ -60,4 +60,12 @@ func TestClusterCommand(t *testing.T) {
 	soon("cluster describe", `(.* 4 +4 +[123]\n){3}$`)
 	f("cluster rebalance", "^nothing to move\n$")
 	f("cluster finish", "^all partitions have their replicas\n$")
+	f("cluster dynamic-voters", "^voters can be added")
+	f("cluster add-voter 3", "node 3 is a voter")
+	f("cluster add-voter 7", "node 7 does not follow")
+	f("cluster add-voter 7 --listener x", "want NAME://host:port")
+	f("cluster remove-voter 7", "node 7 is no voter")
+	f("cluster remove-voter 3", "voters left: 2")
+	soon("cluster add-voter 3", "is one of 3 voters|is a voter")
+	soon("cluster health", "^healthy: 3 brokers, 3 voters")
 }

@@ -36,14 +36,14 @@ is wrong and which of the last three flags goes on all the same.
 --cluster N runs N brokers of one cluster in this process, for trying out: node 1 to N keep their data in
 the folders 1 to N of the data directory and listen on ports that follow each other.
 
---join makes this broker a further one of a running cluster, gregor's or Apache Kafka's, likewise for
-trying out. It wants a node.id that no other node has.`,
+--join makes this broker a further one of a running cluster, gregor's or Apache Kafka's. Without a node.id it
+draws one, and keeps it.`,
 		Args: cobra.NoArgs,
 		Example: `  gregor serve
   gregor serve --data /var/lib/gregor --listen 0.0.0.0:9092 --advertise broker.example:9092
   gregor serve --config server.properties --set num.partitions=4
   gregor serve --cluster 3
-  gregor serve --join 127.0.0.1:9095 --set node.id=4 --listen 127.0.0.1:9098 --data gregor-data/4`,
+  gregor serve --join 127.0.0.1:9095 --listen 127.0.0.1:9098 --data gregor-data/4`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			started := time.Now()
 			if err := logTo(cmd.ErrOrStderr(), level, &o); err != nil {
@@ -58,7 +58,7 @@ trying out. It wants a node.id that no other node has.`,
 				return serveCluster(cmd.Context(), cmd.OutOrStdout(), options, started)
 			}
 			if join != "" {
-				o.Set = append(o.Set, "gregor.preview.cluster=true", "process.roles=broker", "controller.quorum.bootstrap.servers="+join)
+				o.Set = append(o.Set, "process.roles=broker", "controller.quorum.bootstrap.servers="+join)
 			}
 			b, err := start(cmd.Context(), o)
 			if err != nil {

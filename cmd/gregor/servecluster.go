@@ -61,7 +61,7 @@ func clusterOptions(o gregor.Options, n int) ([]gregor.Options, error) {
 func clusterSettings(n int) []string {
 	replicas := strconv.Itoa(min(n, 3))
 	return []string{
-		"gregor.preview.cluster=true", "process.roles=broker,controller", "controller.listener.names=CONTROLLER",
+		"process.roles=broker,controller", "controller.listener.names=CONTROLLER",
 		"default.replication.factor=" + replicas, "offsets.topic.replication.factor=" + replicas, "transaction.state.log.replication.factor=" + replicas,
 	}
 }

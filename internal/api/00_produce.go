@@ -59,6 +59,7 @@ type produceTopic struct {
 // A produceWait is a partition whose records are in the log and that cannot be acknowledged
 // yet.
 type produceWait struct {
+	tenure   replica.Tenure
 	mark     int // of the error code in the answer
 	p        *replica.Partition
 	flushTo  int64 // records below it have to be on disk; 0: no matter
@@ -227,7 +228,7 @@ func (p *produceWork) readSet(d *wire.Decoder) (i int32, set []byte) {
 func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
 	w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(i))
 	mark := w.Mark()
-	info, replicated, err := p.appendOnce(i, set)
+	info, to, err := p.appendOnce(i, set)
 	if p.topic.hosted != nil {
 		countProduced(&p.topic.hosted.Stats, len(set), info, err)
 	}
@@ -253,17 +254,17 @@ func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
 	case p.version >= 8:
 		w.Buf = append(w.Buf, 0, 0, 0, 0, 0xff, 0xff)
 	}
-	p.maybeWait(mark, replicated, info)
+	p.maybeWait(mark, to, info)
 }
 
 // maybeWait notes what the acknowledgement of an append has to wait for.
-func (p *produceWork) maybeWait(mark int, partition *replica.Partition, info commitlog.AppendInfo) {
-	wait := produceWait{mark: mark, p: partition}
+func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendInfo) {
+	wait := produceWait{mark: mark, p: to.partition, tenure: to.tenure}
 	if p.acks != 0 {
 		wait.flushTo = info.FlushTo
 	}
 	if p.acks == -1 {
-		if done, err := partition.Committed(info.LastOffset + 1); !done || err != nil {
+		if done, err := to.partition.Committed(to.tenure, info.LastOffset+1); !done || err != nil {
 			wait.required = info.LastOffset + 1
 		}
 	}
@@ -273,36 +274,43 @@ func (p *produceWork) maybeWait(mark int, partition *replica.Partition, info com
 }
 
 // appendOnce appends a record set, unless that was done ahead.
-func (p *produceWork) appendOnce(i int32, set []byte) (commitlog.AppendInfo, *replica.Partition, error) {
+func (p *produceWork) appendOnce(i int32, set []byte) (commitlog.AppendInfo, appendedTo, error) {
 	if p.place < len(p.ahead) && p.ahead[p.place].done {
 		r := &p.ahead[p.place]
-		return r.info, r.partition, r.err
+		return r.info, r.to, r.err
 	}
 	return p.append(&p.topic, i, set, p.place == 0)
 }
 
+// appendedTo is where a record set went.
+type appendedTo struct {
+	partition *replica.Partition
+	tenure    replica.Tenure
+}
+
 // append appends a record set, if the time of the request allows; the first one always.
-func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (info commitlog.AppendInfo, partition *replica.Partition, err error) {
+func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (info commitlog.AppendInfo, to appendedTo, err error) {
 	if p.acks < -1 || p.acks > 1 {
-		return info, nil, kerr.InvalidRequiredAcks
+		return info, to, kerr.InvalidRequiredAcks
 	}
-	partition, err = p.find(t, i)
+	partition, err := p.find(t, i)
 	if err != nil {
-		return info, nil, err
+		return info, to, err
 	}
 	if topic.IsInternal(partition.ID().Topic) && !p.internal {
-		return info, nil, errInternalTopic
+		return info, to, errInternalTopic
 	}
 	if err := p.checkSet(set, partition); err != nil {
-		return info, nil, err
+		return info, to, err
 	}
 	if !first && p.isLate() {
-		return info, nil, errNotBegun
+		return info, to, errNotBegun
 	}
+	to = appendedTo{partition, partition.Tenure()}
 	info, err = partition.Append(set, replica.AppendOptions{
 		Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch,
 	})
-	return info, partition, err
+	return info, to, err
 }
 
 // isLate reports whether the client does not wait for the answer any more. Kafka appends all the
@@ -487,7 +495,7 @@ func (wait *produceWait) wait(ctx context.Context, deadline time.Time) error {
 		}
 	}
 	if wait.required > 0 {
-		return wait.p.AwaitCommitted(ctx, wait.required, deadline)
+		return wait.p.AwaitCommitted(ctx, wait.tenure, wait.required, deadline)
 	}
 	return nil
 }

@@ -299,13 +299,12 @@ func (f *fetchWork) close() {
 	}
 }
 
-// limit applies the broker's bounds to the request's. A follower sees the whole log and has no bounds but its own.
+// limit applies the broker's bounds to the request's. A follower sees the whole log.
 func (f *fetchWork) limit() {
 	if f.follower.ID >= 0 {
 		f.req.Follower, f.req.Isolation = &f.follower, commitlog.ReadLogEnd
-	} else {
-		f.req.MaxBytes = min(f.req.MaxBytes, f.s.fetchMaxBytes)
 	}
+	f.req.MaxBytes = min(f.req.MaxBytes, f.s.fetchMaxBytes)
 	f.req.MinBytes = min(f.req.MinBytes, f.req.MaxBytes)
 }
 

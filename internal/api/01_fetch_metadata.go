@@ -19,7 +19,7 @@ import (
 func (s *Server) fetchMetadata(ctx context.Context, r *Request, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
 	resp := kmsg.NewPtrFetchResponse()
 	switch {
-	case req.ClusterID != nil && *req.ClusterID != s.ClusterID:
+	case s.checkCluster(req.ClusterID) != nil:
 		resp.ErrorCode = code(quorum.ErrOtherCluster)
 		return resp, nil
 	case !asksForMetadata(req):
@@ -37,7 +37,7 @@ func (s *Server) fetchMetadata(ctx context.Context, r *Request, req *kmsg.FetchR
 		MaxBytes: int(req.MaxBytes), MaxWait: time.Duration(req.MaxWaitMillis) * time.Millisecond,
 	})
 	resp.Topics = []kmsg.FetchResponseTopic{{TopicID: uuid.Metadata, Partitions: []kmsg.FetchResponseTopicPartition{fetchedMetadata(&a, err)}}}
-	if host, port, ok := splitAddress(a.Leader.Address); ok && r.Version >= 16 {
+	if host, port, ok := quorum.SplitAddress(a.Leader.Address); ok && r.Version >= 16 {
 		resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: a.Leader.ID, Host: host, Port: int32(port)}}
 	}
 	return resp, nil
@@ -66,12 +66,6 @@ func fetchedMetadata(a *quorum.FetchAnswer, err error) kmsg.FetchResponseTopicPa
 		p.RecordBatches = a.Batches
 	}
 	return p
-}
-
-func splitAddress(address string) (host string, port uint16, ok bool) {
-	host, text, err := net.SplitHostPort(address)
-	n, portErr := strconv.ParseUint(text, 10, 16)
-	return host, uint16(n), err == nil && portErr == nil
 }
 
 // A MetadataSource is a quorum.Source by Kafka's requests.

@@ -37,7 +37,7 @@ func (s *Server) apiVersions(_ context.Context, r *Request, req *kmsg.ApiVersion
 			resp.ApiKeys = append(resp.ApiKeys, key)
 		}
 	}
-	s.addFeatures(resp)
+	s.addFeatures(resp, r.Version)
 	return resp, nil
 }
 
@@ -58,26 +58,21 @@ func (s *Server) misrouted(version int16, req *kmsg.ApiVersionsRequest) int16 {
 	return 0
 }
 
-// supportedFeatures are the features (KIP-584) whose levels this broker understands. What a
-// cluster of Kafka's has finalized beyond them is not told: clients would use it.
-var supportedFeatures = []struct {
-	name     string
-	min, max int16
-}{
-	{metadata.MetadataVersion, metadata.LevelMin, metadata.LevelCurrent},
-}
-
-func (s *Server) addFeatures(resp *kmsg.ApiVersionsResponse) {
+// addFeatures tells of the features (KIP-584) that are served. What a cluster of Kafka's has finalized beyond them clients would use.
+func (s *Server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	img := s.Metadata()
 	resp.FinalizedFeaturesEpoch = max(img.Offset, 0) // Java ignores the features of a negative one
-	for _, f := range supportedFeatures {
-		supported := kmsg.NewApiVersionsResponseSupportedFeature()
-		supported.Name, supported.MinVersion, supported.MaxVersion = f.name, f.min, f.max
-		resp.SupportedFeatures = append(resp.SupportedFeatures, supported)
-		if level := img.Feature(f.name); level > 0 {
-			finalized := kmsg.NewApiVersionsResponseFinalizedFeature()
-			finalized.Name, finalized.MinVersionLevel, finalized.MaxVersionLevel = f.name, level, level
-			resp.FinalizedFeatures = append(resp.FinalizedFeatures, finalized)
+	for _, f := range metadata.ServedFeatures() {
+		if f.MinSupportedVersion > 0 || version >= 4 { // older clients fail at a range from 0 (KAFKA-17011)
+			resp.SupportedFeatures = append(resp.SupportedFeatures,
+				kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.MinSupportedVersion, MaxVersion: f.MaxSupportedVersion})
+		}
+		level := img.Feature(f.Name)
+		if f.Name == metadata.KRaftVersion {
+			level = s.Quorum.KRaftVersion()
+		}
+		if level > 0 {
+			resp.FinalizedFeatures = append(resp.FinalizedFeatures, kmsg.ApiVersionsResponseFinalizedFeature{Name: f.Name, MinVersionLevel: level, MaxVersionLevel: level})
 		}
 	}
 }

@@ -30,7 +30,7 @@ func (s *Server) describeQuorum(_ context.Context, _ *Request, req *kmsg.Describ
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: req.Topics[0].Topic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
 	names := s.Config().List("controller.listener.names") // voters are reached by the first
 	for _, v := range s.Quorum.Voters() {
-		if host, port, ok := splitAddress(v.Address); ok && len(names) > 0 {
+		if host, port, ok := quorum.SplitAddress(v.Address); ok && len(names) > 0 {
 			listener := kmsg.DescribeQuorumResponseNodeListener{Name: names[0], Host: host, Port: port}
 			resp.Nodes = append(resp.Nodes, kmsg.DescribeQuorumResponseNode{NodeID: v.ID, Listeners: []kmsg.DescribeQuorumResponseNodeListener{listener}})
 		}

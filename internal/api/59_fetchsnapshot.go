@@ -14,7 +14,7 @@ import (
 func (s *Server) fetchSnapshot(_ context.Context, r *Request, req *kmsg.FetchSnapshotRequest) (*kmsg.FetchSnapshotResponse, error) {
 	resp := kmsg.NewPtrFetchSnapshotResponse()
 	switch {
-	case req.ClusterID != nil && *req.ClusterID != s.ClusterID:
+	case s.checkCluster(req.ClusterID) != nil:
 		resp.ErrorCode = code(quorum.ErrOtherCluster)
 		return resp, nil
 	case len(req.Topics) != 1 || len(req.Topics[0].Partitions) != 1:
@@ -35,7 +35,7 @@ func (s *Server) fetchSnapshot(_ context.Context, r *Request, req *kmsg.FetchSna
 	p.SnapshotID.EndOffset, p.SnapshotID.Epoch = asked.SnapshotID.EndOffset, asked.SnapshotID.Epoch
 	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = a.Leader.ID, a.Leader.Epoch
 	resp.Topics = []kmsg.FetchSnapshotResponseTopic{{Topic: name, Partitions: []kmsg.FetchSnapshotResponseTopicPartition{p}}}
-	if host, port, ok := splitAddress(a.Leader.Address); ok && r.Version >= 1 {
+	if host, port, ok := quorum.SplitAddress(a.Leader.Address); ok && r.Version >= 1 {
 		resp.NodeEndpoints = []kmsg.FetchSnapshotResponseNodeEndpoint{{NodeID: a.Leader.ID, Host: host, Port: port}}
 	}
 	return resp, nil

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/quorum"
 )
 
 // Endpoint types of DescribeCluster (KIP-919).
@@ -42,7 +44,7 @@ func (s *Server) describeControllers(_ context.Context, _ *Request, req *kmsg.De
 	}
 	resp.ControllerID = s.Quorum.Leader().ID
 	for _, v := range s.Quorum.Voters() {
-		if host, port, ok := splitAddress(v.Address); ok {
+		if host, port, ok := quorum.SplitAddress(v.Address); ok {
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: v.ID, Host: host, Port: int32(port)})
 		}
 	}

@@ -24,7 +24,7 @@ func (s *Server) brokerRegistration(ctx context.Context, _ *Request, req *kmsg.B
 	resp.ErrorCode = code(err)
 	if err == nil {
 		resp.BrokerEpoch = epoch
-	} else {
+	} else if controller.KindOf(err) != controller.NotController {
 		s.Logger.Warn("a broker is not registered", "broker", req.BrokerID, "err", err)
 	}
 	return resp, nil

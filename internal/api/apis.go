@@ -42,6 +42,7 @@ func (s *Server) table() []api {
 		{key: int16(kmsg.DescribeClientQuotas), min: 0, max: 1, handle: handle(s, s.describeClientQuotas)},
 		{key: int16(kmsg.DescribeUserSCRAMCredentials), min: 0, max: 0, handle: handle(s, s.describeUserSCRAM)},
 		{key: int16(kmsg.DescribeQuorum), min: 0, max: 2, forwarded: true, handle: handle(s, s.describeQuorum)},
+		{key: int16(kmsg.UpdateFeatures), min: 0, max: 2, forwarded: true, handle: handle(s, s.updateFeatures)},
 		{key: int16(kmsg.DescribeCluster), min: 0, max: 2, handle: handle(s, s.describeCluster)},
 		{key: int16(kmsg.DescribeProducers), min: 0, max: 0, handle: handle(s, s.describeProducers)},
 		{key: int16(kmsg.UnregisterBroker), min: 0, max: 0, forwarded: true, handle: handle(s, s.unregisterBroker)},
@@ -49,6 +50,9 @@ func (s *Server) table() []api {
 		{key: int16(kmsg.PushTelemetry), min: 0, max: 0, unlisted: true, handle: handle(s, s.pushTelemetry)},
 		{key: int16(kmsg.ListConfigResources), min: 0, max: 1, handle: handle(s, s.listConfigResources)},
 		{key: int16(kmsg.DescribeTopicPartitions), min: 0, max: 0, handle: handle(s, s.describeTopicPartitions)},
+		{key: int16(kmsg.AddRaftVoter), min: 0, max: 1, forwarded: true, handle: handle(s, s.addRaftVoter)},
+		{key: int16(kmsg.RemoveRaftVoter), min: 0, max: 0, forwarded: true, handle: handle(s, s.removeRaftVoter)},
+		{key: int16(kmsg.UnregisterController), min: 0, max: 0, forwarded: true, handle: handle(s, s.unregisterController)},
 	}
 }
 
@@ -65,6 +69,8 @@ func (s *Server) controllerTable() []api {
 		{key: int16(kmsg.BrokerHeartbeat), min: 0, max: 2, handle: handle(s, s.brokerHeartbeat)},
 		{key: int16(kmsg.AllocateProducerIDs), min: 0, max: 0, handle: handle(s, s.allocateProducerIDs)},
 		{key: int16(kmsg.AssignReplicasToDirs), min: 0, max: 0, handle: handle(s, s.assignReplicasToDirs)},
+		{key: int16(kmsg.ControllerRegistration), min: 0, max: 0, handle: handle(s, s.controllerRegistration)},
+		{key: int16(kmsg.UpdateRaftVoter), min: 0, max: 0, handle: handle(s, s.updateRaftVoter)},
 	}
 	for _, a := range s.table() {
 		if a.forwarded {

@@ -75,8 +75,11 @@ const registerPause = 100 * time.Millisecond
 func (c *ClusterController) RegisterBroker(ctx context.Context, r controller.Registration) (epoch int64, err error) {
 	for {
 		epoch, err = c.tryToRegister(ctx, r)
+		pause := registerPause
 		switch controller.KindOf(err) {
-		case "", controller.NotController, controller.DuplicateBrokerRegistration: // which ends with a session
+		case controller.DuplicateBrokerRegistration: // which ends with a session
+			pause = time.Second
+		case "", controller.NotController:
 			if err == nil {
 				return epoch, nil
 			}
@@ -86,7 +89,7 @@ func (c *ClusterController) RegisterBroker(ctx context.Context, r controller.Reg
 		select {
 		case <-ctx.Done():
 			return -1, fmt.Errorf("%w (last: %w)", ctx.Err(), err)
-		case <-time.After(registerPause):
+		case <-time.After(pause):
 		}
 	}
 }

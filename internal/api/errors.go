@@ -65,6 +65,11 @@ var codes = []struct {
 	{quorum.ErrSnapshotNotFound, kerr.SnapshotNotFound, nil},
 	{quorum.ErrPositionOutOfRange, kerr.PositionOutOfRange, nil},
 	{quorum.ErrOtherCluster, kerr.InconsistentClusterID, nil},
+	{quorum.ErrStaticVoters, kerr.UnsupportedVersion, nil},
+	{quorum.ErrDuplicateVoter, kerr.DuplicateVoter, nil},
+	{quorum.ErrVoterNotFound, kerr.VoterNotFound, nil},
+	{quorum.ErrInvalidVoter, kerr.InvalidRequest, nil},
+	{quorum.ErrVotersNotReady, kerr.RequestTimedOut, nil},
 
 	{coordinator.ErrNotCoordinator, kerr.NotCoordinator, nil},
 	{coordinator.ErrLoading, kerr.CoordinatorLoadInProgress, nil},

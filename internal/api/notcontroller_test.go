@@ -174,3 +174,9 @@ func TestProducerIDs(t *testing.T) {
 		}
 	})
 }
+
+func (e *elsewhere) UnregisterController(context.Context, int32) error { return e.refuse() }
+
+func (e *elsewhere) UpdateFeatures(context.Context, []controller.FeatureUpdate, controller.Voters, bool) error {
+	return e.refuse()
+}

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
-	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -16,10 +15,10 @@ import (
 
 // An aheadResult is what became of a record set that was appended before its turn.
 type aheadResult struct {
-	done      bool // false: its turn is still to come
-	info      commitlog.AppendInfo
-	partition *replica.Partition
-	err       error
+	done bool // false: its turn is still to come
+	info commitlog.AppendInfo
+	to   appendedTo
+	err  error
 }
 
 // An aheadSet is a record set that is appended before its turn.
@@ -75,7 +74,7 @@ func (p *produceWork) appendAhead(d wire.Decoder, partitions, topics int) {
 	p.s.beside(len(sets), func(n int) {
 		s := &sets[n]
 		r := &p.ahead[s.place]
-		r.info, r.partition, r.err = p.append(&s.topic, s.partition, s.set, n == 0)
+		r.info, r.to, r.err = p.append(&s.topic, s.partition, s.set, n == 0)
 		r.done = true
 	})
 }

@@ -57,12 +57,15 @@ type Controller interface {
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterConfigs(ctx context.Context, resources []controller.AlterConfig, validateOnly bool) ([]error, error)
 	UnregisterBroker(ctx context.Context, broker int32) error
+	UnregisterController(ctx context.Context, id int32) error
+	UpdateFeatures(ctx context.Context, updates []controller.FeatureUpdate, voters controller.Voters, validateOnly bool) error
 	AllocateProducerIDs(ctx context.Context, broker int32, brokerEpoch int64) (first int64, count int, err error)
 }
 
-// A BrokerController decides what brokers ask for themselves. Controller listeners serve it.
+// A BrokerController decides what nodes ask for themselves. Controller listeners serve it.
 type BrokerController interface {
 	RegisterBroker(ctx context.Context, r controller.Registration) (epoch int64, err error)
+	RegisterController(ctx context.Context, r *metadata.RegisterControllerRecord) error
 	Heartbeat(ctx context.Context, h controller.Heartbeat) (controller.HeartbeatAnswer, error)
 	AssignDirectories(ctx context.Context, broker int32, brokerEpoch int64, list []controller.DirectoryAssignment) ([]error, error)
 }

@@ -33,10 +33,10 @@ var order = [][]string{
 	{"internal/api"},
 	{"internal/web"},
 	{"internal/broker"},
-	{"internal/faultdir"}, // only tests run it
-	{"record"},            // public, on top of internal/record
-	{"segment"},           // public, on top of internal/segment
-	{".", "gregortest"},   // "." is the package gregor itself
+	{"internal/faultdir", "internal/sim"}, // only tests run them
+	{"record"},                            // public, on top of internal/record
+	{"segment"},                           // public, on top of internal/segment
+	{".", "gregortest"},                   // "." is the package gregor itself
 	{"cmd", "conformance", "bench", "doc/examples"},
 }
 
@@ -72,12 +72,12 @@ var importers = map[string][]string{
 }
 
 // knowsCodes lists the packages that know the protocol's error codes: the one that answers, and clients.
-var knowsCodes = []string{"internal/api", "internal/leader", "internal/client", "internal/faultdir", "conformance", "bench"}
+var knowsCodes = []string{"internal/api", "internal/leader", "internal/client", "internal/faultdir", "internal/sim", "conformance", "bench"}
 
 // speaksKafka lists the packages that know the protocol's structs.
 var speaksKafka = []string{
 	"internal/peer", "internal/leader", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker",
-	"internal/client", "internal/faultdir", ".", "gregortest", "cmd", "conformance", "bench",
+	"internal/client", "internal/faultdir", "internal/sim", ".", "gregortest", "cmd", "conformance", "bench",
 }
 
 func TestImports(t *testing.T) {

@@ -77,6 +77,7 @@ type Broker struct {
 func Start(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{logger: o.Logger, world: o.World.complete(), done: make(chan struct{})}
 	b.setState(web.Starting)
+	o.Config = withNodeID(o.Config, b.world)
 	ctx, b.endStart = context.WithCancel(ctx)
 	defer b.endStart()
 	steps := []func(context.Context, *config.Broker) error{b.divideDescriptors, b.bind, b.becomeMember, b.openLogDirs, b.serveWeb, b.startQuorum}
@@ -133,7 +134,7 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc := logdir.BrokerConfig(c)
 	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.caches, b.world.Random("log directories"), b.logger
-	lc.OnDirFailure = b.dirFailed
+	lc.Now, lc.OnDirFailure = b.world.Now, b.dirFailed
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)
 	}
@@ -158,7 +159,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 }
 
 // startQuorum makes this node the leader of the metadata log that judge has read, or one of those who vote on it or copy it.
-func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
+func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	if err := b.takePossession(); err != nil {
 		return err
 	}
@@ -172,7 +173,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	}
 	b.settings.load(q.Image())
 	control := controller.New(controller.Options{
-		Quorum: q, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
+		Quorum: q, Now: b.world.Now, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
 		Rules: controller.Rules{TopicDefaults: b.settings.topicDefaults, ValidateConfigs: b.settings.validate, ListConfig: b.settings.listConfig, Topics: b.settings.topicRules},
 	})
@@ -182,9 +183,9 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	})
 	b.controller = control
 	if b.member != nil {
-		b.controller = b.takePart(control)
+		b.controller = b.takePart(c, control)
 	}
-	return nil
+	return b.forgetLostVoters(ctx)
 }
 
 // metadataDir is the log directory that holds __cluster_metadata-0.
@@ -229,6 +230,9 @@ func (b *Broker) partitionChanged(p topic.Partition, s *replica.PartitionState) 
 func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.world.Random("incarnations")), PreviousEpoch: b.logs.PreviousBrokerEpoch()}
 	r.Features = metadata.BrokerFeatures()
+	if b.member != nil && b.isAlone() {
+		r.Alone, b.member.alone = true, true
+	}
 	for _, l := range b.listeners {
 		r.Endpoints = append(r.Endpoints, l.endpoint)
 	}
@@ -242,12 +246,11 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	}
 	within, cancel := context.WithTimeout(ctx, c.Milliseconds("initial.broker.registration.timeout.ms"))
 	defer cancel()
-	epoch, err := b.controller.RegisterBroker(within, r)
+	epoch, err := b.registerAs(within, r)
 	if err != nil {
 		return fmt.Errorf("registration: %w", err)
 	}
-	b.logs.SetBrokerEpoch(epoch)
-	b.startHeartbeats(c, epoch)
+	b.startHeartbeats(c, r, epoch)
 	if err := b.catchUp(ctx, c, epoch); err != nil {
 		return err
 	}
@@ -258,6 +261,13 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	b.directories.start()
 	b.onStop("reports of directories", b.directories.close)
 	return nil
+}
+
+func (b *Broker) registerAs(ctx context.Context, r controller.Registration) (epoch int64, err error) {
+	if epoch, err = b.controller.RegisterBroker(ctx, r); err == nil {
+		b.logs.SetBrokerEpoch(epoch)
+	}
+	return epoch, err
 }
 
 func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
@@ -382,7 +392,7 @@ func socketBuffer(c *config.Broker, key string) int {
 
 func (b *Broker) newAPI() *api.Server {
 	d := api.Deps{
-		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(),
+		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.world.Now,
 		Config: b.settings.now, Metadata: b.replicas.Image, Random: b.world.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups,
 		Sessions: replica.NewSessions(replica.SessionOptions{

@@ -22,7 +22,7 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 	return replica.FollowOptions{
 		Leader:            func(id int32, fetcher int) replica.Leader { return b.leader(c, id, fetcher) },
-		BrokerEpoch:       func() int64 { return b.directories.epoch },
+		BrokerEpoch:       func() int64 { return b.lifecycle.epoch.Load() },
 		FetchersPerLeader: c.Int("num.replica.fetchers"),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),
 		MinBytes:          c.Int("replica.fetch.min.bytes"),
@@ -56,6 +56,7 @@ func (b *Broker) leader(c *config.Broker, id int32, fetcher int) replica.Leader 
 			}
 			return b.world.Network.Dial(ctx, "tcp", address)
 		},
+		Reuse:     true,
 		ClientID:  fmt.Sprintf("broker-%d-fetcher-%d", b.logs.NodeID(), fetcher),
 		Timeout:   c.Milliseconds("replica.socket.timeout.ms"),
 		AnswerMax: c.Int("replica.fetch.response.max.bytes") + c.Int("socket.request.max.bytes"), // one batch may be larger than what is asked for

@@ -29,6 +29,7 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 	if err != nil {
 		return -1, err
 	}
+	tenure := partition.Tenure()
 	info, err := partition.Append(batch, replica.AppendOptions{Origin: record.Coordinator, AllInSync: true, LeaderEpoch: epoch})
 	if err != nil {
 		return -1, uncertain(err)
@@ -42,7 +43,7 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 			return -1, errors.Join(coordinator.ErrUncertain, err)
 		}
 	}
-	if err := partition.AwaitCommitted(ctx, info.LastOffset+1, time.Now().Add(l.timeout())); err != nil {
+	if err := partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, time.Now().Add(l.timeout())); err != nil {
 		return -1, errors.Join(coordinator.ErrUncertain, err)
 	}
 	return info.FirstOffset, nil
@@ -71,7 +72,7 @@ func (l *coordinatorLog) AwaitCommitted(ctx context.Context, p topic.Partition) 
 	if err != nil {
 		return err
 	}
-	return partition.AwaitCommitted(ctx, log.Offsets().End, time.Now().Add(math.MaxInt64))
+	return partition.AwaitCommitted(ctx, partition.Tenure(), log.Offsets().End, time.Now().Add(math.MaxInt64))
 }
 
 func (l *coordinatorLog) Replay(ctx context.Context, p topic.Partition, visit func(record.Batch) error) error {

@@ -201,3 +201,7 @@ func breakBatch(t *testing.T, fsys vfs.FS, path string, i, count int) {
 		t.Fatal(err)
 	}
 }
+
+func (l oneLog) Mend(_ topic.Partition, base int64, source commitlog.MendSource) error {
+	return l.log.Mend(base, source)
+}

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
@@ -20,9 +21,10 @@ type lifecycle struct {
 	heartbeat func(context.Context, controller.Heartbeat) (controller.HeartbeatAnswer, error)
 	image     func() *metadata.Image
 	broker    int32
-	epoch     int64
-	interval  time.Duration // broker.heartbeat.interval.ms
-	timeout   time.Duration // of one heartbeat
+	epoch     atomic.Int64
+	register  func(context.Context) (epoch int64, err error) // again
+	interval  time.Duration                                  // broker.heartbeat.interval.ms
+	timeout   time.Duration                                  // of one heartbeat
 	logger    *slog.Logger
 
 	turn   chan struct{} // holds one: heartbeats go one at a time
@@ -68,10 +70,28 @@ func (l *lifecycle) run(ctx context.Context) {
 		case <-timer.C:
 		case <-l.wake:
 		}
-		if err := l.beat(ctx); ctx.Err() == nil {
+		err := l.beat(ctx)
+		if ctx.Err() == nil {
 			l.note(err)
 		}
-		timer.Reset(l.interval)
+		if timer.Reset(l.interval); err != nil {
+			timer.Reset(min(l.interval, beatAgain))
+		}
+	}
+}
+
+// beatAgain is waited for after a heartbeat without an answer: the next controller gives a broker one session to find it.
+const beatAgain = 200 * time.Millisecond
+
+// reclaim registers again if somebody has taken this broker's place: the registration of its last life, which was under way when
+// that was killed, may arrive after its own. A broker that was unregistered stays so.
+func (l *lifecycle) reclaim(ctx context.Context) {
+	if b := l.image().Broker(l.broker); b == nil || b.Epoch <= l.epoch.Load() {
+		return
+	}
+	if epoch, err := l.register(ctx); err == nil {
+		l.logger.Warn("another process had registered with this node.id, and this broker has registered again", "broker epoch", epoch)
+		l.epoch.Store(epoch)
 	}
 }
 
@@ -100,6 +120,9 @@ func (l *lifecycle) beat(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
 	a, err := l.heartbeat(ctx, l.next())
+	if controller.KindOf(err) == controller.StaleBrokerEpoch {
+		l.reclaim(ctx)
+	}
 	if err != nil {
 		return err
 	}
@@ -116,7 +139,7 @@ func (l *lifecycle) next() controller.Heartbeat {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := controller.Heartbeat{
-		Broker: l.broker, BrokerEpoch: l.epoch, MetadataOffset: img.Offset, WantFence: !l.mu.ready, WantShutdown: l.mu.stopping,
+		Broker: l.broker, BrokerEpoch: l.epoch.Load(), MetadataOffset: img.Offset, WantFence: !l.mu.ready, WantShutdown: l.mu.stopping,
 		OfflineDirs: slices.Clone(l.mu.offline),
 	}
 	if metadata.TellsCordoned(img.Feature(metadata.MetadataVersion)) {

@@ -7,18 +7,22 @@ import (
 	"log/slog"
 	"math"
 	"net"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -28,7 +32,7 @@ import (
 // votes it listens for the others.
 type member struct {
 	node      int32
-	observes  bool           // it has no vote
+	observes  bool           // it is no controller
 	voters    []quorum.Voter // controller.quorum.voters
 	bootstrap []string       // controller.quorum.bootstrap.servers
 	network   Network
@@ -36,12 +40,14 @@ type member struct {
 	session   time.Duration // broker.session.timeout.ms
 
 	active  *controllerChannel // to the active controller
-	fetches *controllerChannel // an observer's, to whoever may lead
+	fetches *controllerChannel // to whoever may lead
 
 	sockets []listener                 // controller listeners
 	cluster atomic.Pointer[string]     // its id, "" while this node is new, nil until it knows whether it is
 	serving atomic.Pointer[api.Server] // of the controller listeners; nil until the broker has one
 
+	begun  func() bool     // quorum.Begun
+	alone  bool            // controller.Registration.Alone
 	found  logdir.Evidence // what judge was shown: partitions are judged again with the metadata of the others
 	joined chan struct{}   // closed when quorum is set
 	quorum *quorum.Quorum
@@ -85,18 +91,41 @@ func balanceInterval(c *config.Broker) time.Duration {
 }
 
 // peers are what the quorum needs to know.
-func (m *member) peers(c *config.Broker, clusterID string) *quorum.Peers {
+func (m *member) peers(c *config.Broker, found *logdir.Evidence) *quorum.Peers {
 	if m == nil {
 		return nil
 	}
 	p := &quorum.Peers{
-		Voters: m.voters, Dial: m.dial, RequestTimeout: m.timeout,
-		SilenceMax: c.Milliseconds("controller.quorum.election.timeout.ms"),
+		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, RequestTimeout: m.timeout,
+		SilenceMax: c.Milliseconds("controller.quorum.election.timeout.ms"), TakeOver: c.Bool("gregor.take.over.as.only.voter"),
 	}
 	if m.observes {
-		p.Source, p.Bootstrap = &api.MetadataSource{ClusterID: clusterID, Ask: m.fetches.ask}, m.bootstrap
+		p.Source = &api.MetadataSource{ClusterID: found.ClusterID, Ask: m.fetches.ask}
+		return p
+	}
+	p.Endpoints, p.FirstRecords = m.endpoints(c), controller.ELRRecords(c.Int("min.insync.replicas"))
+	for _, d := range found.Dirs {
+		if filepath.Clean(d.Path) == filepath.Clean(metadataDir(c)) {
+			p.DirectoryID = d.Meta.DirectoryID
+		}
 	}
 	return p
+}
+
+// endpoints are where others reach this controller, in the order of controller.listener.names. Of the first the list of voters knows best.
+func (m *member) endpoints(c *config.Broker) (list []metadata.Endpoint) {
+	for _, name := range c.List("controller.listener.names") {
+		if i := slices.IndexFunc(m.sockets, func(l listener) bool { return strings.EqualFold(l.name, name) }); i >= 0 {
+			e := m.sockets[i].endpoint
+			list = append(list, metadata.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
+		}
+	}
+	for _, v := range m.voters {
+		if v.ID == m.node {
+			list[0].Host, list[0].Port, _ = quorum.SplitAddress(v.Address)
+		}
+	}
+	return list
 }
 
 func (m *member) dial(ctx context.Context, address string) (net.Conn, error) {
@@ -108,11 +137,39 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 	if b.member, err = newMember(c, b.world.Network); b.member == nil {
 		return err
 	}
-	if b.member.observes {
-		b.onStop("connections to the voters", b.member.fetches.close)
+	m := b.member
+	b.onStop("connections to the voters", m.fetches.close)
+	if m.observes {
 		return nil
 	}
-	return b.serveControllers(ctx, c)
+	m.begun = func() bool { return quorum.Begun(b.fs, metadataDir(c)) }
+	if err := b.serveControllers(ctx, c); err != nil || len(m.voters) > 0 || m.begun() {
+		return err
+	}
+	m.voters, err = b.founding().Meet(ctx, m.bootstrap)
+	return err
+}
+
+func (b *Broker) founding() *quorum.Founding {
+	m := b.member
+	return &quorum.Founding{NodeID: m.node, Voters: m.voters, Dial: m.dial, NewID: b.newClusterID, RequestTimeout: m.timeout, Logger: b.logger}
+}
+
+func (b *Broker) newClusterID() string { return uuid.From(b.world.Random("cluster id")).String() }
+
+// Bounds of the node ids that brokers draw: above those that people give, and so many that no two draw the same.
+const drawnIDMin, drawnIDs = 1_000_000, 9_000_000
+
+// withNodeID gives a further broker that has no node.id that of its directory, or draws one.
+func withNodeID(c *config.Broker, w World) *config.Broker {
+	if c.Membership() != config.Observes || c.IsSet("node.id") || c.IsSet("broker.id") {
+		return c
+	}
+	meta, err := checkpoint.ReadMetaProperties(w.fileSystem(func() {}), filepath.Join(metadataDir(c), checkpoint.MetaPropertyFile))
+	if err != nil || meta.NodeID == checkpoint.NoNode { // what is wrong with the file package logdir says
+		meta.NodeID = drawnIDMin + int32(random.Uint64(w.Random("node id"))%drawnIDs)
+	}
+	return c.WithNodeID(meta.NodeID)
 }
 
 // serveControllers listens for other voters before there is anything to tell them but whether this node is new.
@@ -147,6 +204,9 @@ func (m *member) Handle(ctx context.Context, r *wire.Request, w *wire.Response) 
 		}
 		w.Buf = quorum.AppendClusterAnswer(w.Buf, *id)
 		return nil
+	case quorum.WhoKey:
+		w.Buf = quorum.AppendWhoAnswer(w.Buf, m.node, m.begun())
+		return nil
 	case quorum.HelloKey:
 		return m.greet(ctx, r, w)
 	}
@@ -177,20 +237,16 @@ func (m *member) greet(ctx context.Context, r *wire.Request, w *wire.Response) e
 
 // clusterID returns the id that this node has from now on, if it is new: the other voters' or a new one.
 func (b *Broker) clusterID(ctx context.Context, c *config.Broker) (string, error) {
-	newID := func() string { return uuid.From(b.world.Random("cluster id")).String() }
 	if b.member == nil {
-		return newID(), nil
+		return b.newClusterID(), nil
 	}
-	if b.member.observes {
+	if !slices.ContainsFunc(b.member.voters, func(v quorum.Voter) bool { return v.ID == b.member.node }) {
 		ctx, cancel := context.WithTimeout(ctx, c.Milliseconds("initial.broker.registration.timeout.ms"))
 		defer cancel()
 		return b.member.askForCluster(ctx, b.logger)
 	}
-	f := quorum.Founding{
-		NodeID: b.member.node, Voters: b.member.voters, Dial: b.member.dial, NewID: newID, RequestTimeout: b.member.timeout, Logger: b.logger,
-	}
 	b.member.cluster.Store(new(string))
-	id, err := f.Agree(ctx)
+	id, err := b.founding().Agree(ctx)
 	if err == nil {
 		b.member.cluster.Store(&id)
 	}
@@ -212,7 +268,7 @@ func (m *member) askForCluster(ctx context.Context, logger *slog.Logger) (string
 		id, voters, err := source.ClusterAt(within, address)
 		cancel()
 		switch {
-		case slices.Contains(voters, m.node):
+		case m.observes && slices.Contains(voters, m.node):
 			return "", fmt.Errorf("node.id=%d is that of a voter, says %s: want a number that no other node has", m.node, address)
 		case err == nil:
 			return id, nil
@@ -230,23 +286,31 @@ func (m *member) askForCluster(ctx context.Context, logger *slog.Logger) (string
 }
 
 // takePart begins to answer on the controller listeners, if there are any. It returns what decides for this broker.
-func (b *Broker) takePart(own *controller.Controller) metadataController {
+func (b *Broker) takePart(c *config.Broker, own *controller.Controller) metadataController {
 	m := b.member
 	clusterID := b.logs.ClusterID()
 	m.quorum = b.quorum
 	close(m.joined)
-	m.serving.Store(api.NewOfControllers(api.Deps{
-		NodeID: m.node, ClusterID: clusterID, Config: b.settings.now, Metadata: b.quorum.Image, Logger: b.logger,
-		Controller: own, Active: m, Brokers: own, Partitions: own, Quorum: b.quorum,
-	}))
+	if !m.observes {
+		m.serving.Store(api.NewOfControllers(api.Deps{
+			NodeID: m.node, ClusterID: clusterID, Config: b.settings.now, Metadata: b.quorum.Image, Logger: b.logger,
+			Controller: own, Active: m, Brokers: own, Partitions: own, Quorum: b.quorum,
+		}))
+		b.keepSeat(c)
+	}
 	b.onStop("connection to the controller", m.active.close)
-	return &clusterNode{b, &api.ClusterController{Controller: own, Active: m, ClusterID: clusterID, NodeID: m.node, BrokerEpoch: func() int64 { return b.lifecycle.epoch }}}
+	return &clusterNode{b, &api.ClusterController{Controller: own, Active: m, ClusterID: clusterID, NodeID: m.node, BrokerEpoch: func() int64 { return b.lifecycle.epoch.Load() }}}
 }
 
 // A clusterNode asks the active controller of several. What there is to say of log directories heartbeats say.
 type clusterNode struct {
 	b *Broker
 	*api.ClusterController
+}
+
+// AssignDirectories implements directoryController.
+func (n *clusterNode) AssignDirectories(ctx context.Context, broker int32, _ int64, list []controller.DirectoryAssignment) ([]error, error) {
+	return n.ClusterController.AssignDirectories(ctx, broker, n.BrokerEpoch(), list)
 }
 
 // DirectoriesOffline implements directoryController.
@@ -260,21 +324,25 @@ func (n *clusterNode) CordonDirectories(ctx context.Context, _ int32, _ int64, d
 }
 
 // startHeartbeats begins to tell the controller of several that this broker is there.
-func (b *Broker) startHeartbeats(c *config.Broker, epoch int64) {
+func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, epoch int64) {
 	if b.member == nil {
 		return
 	}
 	b.lifecycle = &lifecycle{
-		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), epoch: epoch, logger: b.logger,
+		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
 		interval: c.Milliseconds("broker.heartbeat.interval.ms"), timeout: c.Milliseconds("broker.session.timeout.ms") / 2,
 	}
+	r.Alone, r.PreviousEpoch = false, -1
+	b.lifecycle.register = func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) }
+	b.lifecycle.epoch.Store(epoch)
+	b.lifecycle.mu.ready = b.member.alone
 	b.lifecycle.start()
 	b.onStop("heartbeats", b.lifecycle.close)
 }
 
 // enterService waits until the controller of several has put this broker into service, and it knows that itself.
 func (b *Broker) enterService(ctx context.Context, _ *config.Broker) error {
-	if b.member == nil {
+	if b.member == nil || b.member.alone {
 		return nil
 	}
 	if err := b.lifecycle.serve(ctx); err != nil {
@@ -289,6 +357,9 @@ func (b *Broker) leaveServiceOnStop(c *config.Broker) {
 		return
 	}
 	b.onStop("controlled shutdown", func(ctx context.Context) error {
+		if b.isAlone() {
+			return nil
+		}
 		if err := b.lifecycle.shutDown(ctx); err != nil {
 			b.logger.Warn("this broker stops without the controller: others find out when they do not hear of it", "err", err)
 		}
@@ -296,10 +367,16 @@ func (b *Broker) leaveServiceOnStop(c *config.Broker) {
 	})
 }
 
+// isAlone reports whether the cluster has no other node.
+func (b *Broker) isAlone() bool {
+	return b.quorum.Sole() && len(b.quorum.Voters()) <= 1 &&
+		!slices.ContainsFunc(b.quorum.Image().Brokers(), func(o *metadata.Broker) bool { return o.ID != b.logs.NodeID() })
+}
+
 // catchUp waits until this node has the metadata with its own registration, and judges the partitions in its
 // directories by that.
 func (b *Broker) catchUp(ctx context.Context, c *config.Broker, epoch int64) error {
-	if b.member == nil {
+	if b.quorum.Sole() {
 		return nil
 	}
 	if err := b.awaitImage(ctx, func(img *metadata.Image) bool {
@@ -325,8 +402,6 @@ func (b *Broker) awaitImage(ctx context.Context, done func(*metadata.Image) bool
 	for !done(b.quorum.Image()) {
 		select {
 		case <-time.After(imagePause):
-		case <-b.done:
-			return b.failure
 		case <-ctx.Done():
 			return ctx.Err()
 		}
@@ -346,7 +421,25 @@ func (m *member) Ask(ctx context.Context, req kmsg.Request, max int16) (kmsg.Res
 	if leader.Address == "" || leader.ID == m.node {
 		return nil, api.ErrNoController
 	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer time.AfterFunc(leaderPause, func() { m.watchLeader(ctx, leader, cancel) }).Stop()
 	return m.active.ask(ctx, leader.Address, req, max)
+}
+
+// leaderPause is between two looks at who leads, while a request has no answer.
+const leaderPause = 100 * time.Millisecond
+
+// watchLeader gives a request up when another controller leads: one that is cut off says nothing.
+func (m *member) watchLeader(ctx context.Context, asked quorum.LeaderAndEpoch, giveUp func()) {
+	for l := asked; l.ID < 0 || l.ID == asked.ID; l = m.quorum.Leader() {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(leaderPause):
+		}
+	}
+	giveUp()
 }
 
 // controlOnly is the last step of a node that is no broker: it has no partitions and no clients.

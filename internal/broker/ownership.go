@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -19,8 +20,9 @@ import (
 func (b *Broker) judge(c *config.Broker, found logdir.Evidence) error {
 	q, err := quorum.Read(quorum.Options{
 		FS: b.fs, Dir: metadataDir(c), NodeID: found.NodeID, ClusterID: found.ClusterID, Logger: b.logger,
+		Now: b.world.Now, SnapshotBytes: snapshotBytes(c),
 		OnFailure: func(err error) { b.fail(fmt.Errorf("the metadata log failed: %w", err)) },
-		OnBroken:  b.freeze, Peers: b.member.peers(c, found.ClusterID),
+		OnBroken:  b.freeze, Peers: b.member.peers(c, &found),
 	})
 	if err != nil {
 		return err
@@ -31,10 +33,20 @@ func (b *Broker) judge(c *config.Broker, found logdir.Evidence) error {
 		return err
 	}
 	if b.member != nil {
-		b.member.found, e.Partial = found, true
+		if e.Partial = !q.Sole(); e.Partial {
+			b.member.found = found
+		}
 		b.member.cluster.Store(&found.ClusterID)
 	}
 	return b.decide(c, e)
+}
+
+// snapshotBytes is 0 unless it is set: behind Kafka's default of 20 MiB a start would have much to read.
+func snapshotBytes(c *config.Broker) int64 {
+	if !c.IsSet("metadata.log.max.record.bytes.between.snapshots") {
+		return 0
+	}
+	return c.Long("metadata.log.max.record.bytes.between.snapshots")
 }
 
 // registeredDirs returns the log directories that the metadata has of a broker.
@@ -60,7 +72,8 @@ func (b *Broker) decide(c *config.Broker, e ownership.Evidence) error {
 func (b *Broker) gather(c *config.Broker, found logdir.Evidence, q *quorum.Quorum) (ownership.Evidence, error) {
 	e := ownership.Evidence{
 		Roles: c.List("process.roles"), QuorumVoters: c.List("controller.quorum.voters"), BootstrapServers: c.List("controller.quorum.bootstrap.servers"),
-		Several: c.Membership() == config.Votes, Observes: c.Membership() == config.Observes, Logs: found, Metadata: q.Evidence(), Image: q.Image(),
+		Several: c.Membership() == config.Votes && !c.Bool("gregor.take.over.as.only.voter"), Sole: q.Sole(),
+		Observes: c.Membership() == config.Observes, Logs: found, Metadata: q.Evidence(), Image: q.Image(),
 	}
 	for _, d := range found.Dirs {
 		if path, ok := quorum.Dir(b.fs, d.Path); ok && path != e.Metadata.Dir {
@@ -121,6 +134,23 @@ func (b *Broker) takePossession() error {
 	if b.verdict.TakeOver {
 		b.logger.Warn("this node decides alone from now on, as it was told", "node", b.logs.NodeID())
 		b.quorum.TakeOver(b.logs.MetadataDirectoryID())
+	}
+	return nil
+}
+
+// forgetLostVoters unregisters the brokers of those from whom this node has taken over. Else its own new life would take it out of the
+// replicas in sync in their favour.
+func (b *Broker) forgetLostVoters(ctx context.Context) error {
+	if !b.verdict.TakeOver || b.member == nil {
+		return nil
+	}
+	for _, other := range b.quorum.Image().Brokers() {
+		voted := slices.ContainsFunc(b.quorum.Evidence().Claims, func(c quorum.Claim) bool { return slices.Contains(c.Voters, other.ID) })
+		if voted && other.ID != b.logs.NodeID() {
+			if err := b.controller.UnregisterBroker(ctx, other.ID); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -15,8 +16,8 @@ import (
 )
 
 // A World is what a broker needs of the machine that it runs on. Brokers of one process share what
-// their worlds share, and nothing else. What is nil is the host's. Time is not in it: in a bubble of
-// testing/synctest a broker has the bubble's.
+// their worlds share, and nothing else. What is nil is the host's. In a bubble of
+// testing/synctest a broker has the bubble's time.
 type World struct {
 	FS      vfs.FS // of the log directories; gregor.sock is in the host's only
 	Network Network
@@ -26,6 +27,8 @@ type World struct {
 	// starts next in this world. It never fails, and many read it at once. (random.Seeded)
 	Random func(purpose string) io.Reader
 
+	// Now is the clock of timestamps, retention and the sessions of brokers. Timers do not go by it.
+	Now func() time.Time
 	// Descriptors returns how many descriptors the broker may have, files and connections together.
 	Descriptors func() (int, error)
 }

@@ -63,7 +63,7 @@ func (b *Broker) checkStatic() error {
 		return fmt.Errorf("node.id=%d and broker.id=%d: want the same number; one of them is enough", node, broker)
 	}
 	if !b.IsBroker() && b.Membership() != Votes {
-		return fmt.Errorf("process.roles=controller: want broker, or broker,controller, unless gregor.preview.cluster is true and node.id is one of controller.quorum.voters")
+		return fmt.Errorf("process.roles=controller: want a listener that controller.listener.names names, and controller.quorum.voters or controller.quorum.bootstrap.servers")
 	}
 	if len(b.LogDirs()) == 0 || slices.Contains(b.LogDirs(), "") {
 		return fmt.Errorf("log.dirs is empty: want at least one directory, and no empty item")

@@ -119,9 +119,9 @@ func TestParseErrors(t *testing.T) {
 	f("log.retention.minutes=0", "log.retention.minutes=0: want -1 (no limit, as all below) or at least 1")
 	f("log.roll.ms=0", "log.roll.ms=0: want at least 1")
 	f("node.id=1\nbroker.id=2", "node.id=1 and broker.id=2: want the same number; one of them is enough")
-	f("process.roles=controller", "process.roles=controller: want broker, or broker,controller, unless gregor.preview.cluster is true and node.id is one of controller.quorum.voters")
-	const voter = "gregor.preview.cluster=true\ncontroller.quorum.voters=1@a:1\ncontroller.listener.names=C\n"
-	f(voter, "node.id is not set: a broker that joins a cluster wants a number that no other node of it has")
+	f("process.roles=controller", "process.roles=controller: want a listener that controller.listener.names names, and controller.quorum.voters or controller.quorum.bootstrap.servers")
+	const voter = "controller.quorum.voters=1@a:1\ncontroller.listener.names=C\n"
+	f(voter+"process.roles=controller\nlisteners=C://a:1", "node.id is not set: a controller wants a number that no other node of its cluster has")
 	f(voter+"node.id=2\ncontroller.quorum.bootstrap.servers=a", `controller.quorum.bootstrap.servers: "a": want host:port`)
 	f(voter+"node.id=2\nlistener.security.protocol.map=C:SSL,PLAINTEXT:PLAINTEXT", "controller.listener.names: listener C uses SSL, which gregor does not speak yet: want PLAINTEXT")
 	f(voter+"node.id=1\nprocess.roles=controller\nlisteners=C://a:1,PLAINTEXT://a:2",

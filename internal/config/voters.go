@@ -46,25 +46,28 @@ type Membership int
 // The parts.
 const (
 	Alone    Membership = iota // it decides, and listens for no other node
-	Votes                      // it is one of controller.quorum.voters
+	Votes                      // it is a controller beside others: it has a vote, or can be given one
 	Observes                   // it is a broker that follows the voters
 )
 
-// Membership is Alone unless gregor.preview.cluster is true: until issue 11 is done nobody gets a cluster who has not asked
-// for it by name. What is Alone here and names other nodes package ownership refuses.
+// Membership is Alone for a node that names no controllers, and for a controller that no other node could reach. What is Alone here
+// and names other nodes package ownership refuses.
 func (b *Broker) Membership() Membership {
+	named := max(len(b.List("controller.quorum.voters")), len(b.List("controller.quorum.bootstrap.servers")))
+	takesOver := b.Bool("gregor.take.over.as.only.voter")
 	switch {
-	case !b.Bool("gregor.preview.cluster") || b.Bool("gregor.take.over.as.only.voter"):
+	case named == 0:
 		return Alone
-	case b.isVoter():
-		return Votes
-	case slices.Contains(b.List("process.roles"), "controller"):
-		return Alone
-	case len(b.List("controller.quorum.voters"))+len(b.List("controller.quorum.bootstrap.servers")) > 0:
+	case !b.isVoter() && !slices.Contains(b.List("process.roles"), "controller") && !takesOver:
 		return Observes
+	case b.checkReachable() != nil, (named == 1 || takesOver) && b.IsBroker() && b.checkControllerProtocols() != nil:
+		return Alone
 	}
-	return Alone
+	return Votes
 }
+
+// WantsVote reports whether this controller asks for a vote if it has none.
+func (b *Broker) WantsVote() bool { return b.isVoter() || b.Bool("controller.quorum.auto.join.enable") }
 
 func (b *Broker) isVoter() bool {
 	voters, _ := b.QuorumVoters() // checkVoters says what is wrong
@@ -83,11 +86,8 @@ func (b *Broker) checkVoters() error {
 	if err != nil {
 		return err
 	}
-	switch b.Membership() {
-	case Observes:
-		return cmp.Or(b.checkObserver(), b.checkControllerProtocols())
-	case Votes:
-		return cmp.Or(b.checkReachable(), b.checkControllerProtocols())
+	if b.Membership() != Alone {
+		return cmp.Or(b.checkBootstrap(), b.checkControllerProtocols())
 	}
 	if len(voters) > 1 && b.isVoter() {
 		return b.checkReachable()
@@ -97,22 +97,25 @@ func (b *Broker) checkVoters() error {
 
 func (b *Broker) checkReachable() error {
 	listeners, err := b.Listeners()
-	if err == nil && !slices.ContainsFunc(listeners, func(l Listener) bool { return l.Controller }) {
+	if err != nil {
+		return nil // checkStatic says what is wrong
+	}
+	if !slices.ContainsFunc(listeners, func(l Listener) bool { return l.Controller }) {
 		err = fmt.Errorf("controller.quorum.voters=%s: the other voters have to reach node.id=%d: want a listener in listeners that controller.listener.names names",
 			strings.Join(b.List("controller.quorum.voters"), ","), b.Int("node.id"))
 	}
 	return err
 }
 
-func (b *Broker) checkObserver() error {
+func (b *Broker) checkBootstrap() error {
 	const key = "controller.quorum.bootstrap.servers"
 	for _, address := range b.List(key) {
 		if host, port, err := parseHostPort(address); err != nil || host == "" || port == 0 {
 			return fmt.Errorf("%s: %q: want host:port", key, address)
 		}
 	}
-	if !b.IsSet("node.id") {
-		return errors.New("node.id is not set: a broker that joins a cluster wants a number that no other node of it has")
+	if b.Membership() == Votes && !b.IsSet("node.id") && !b.IsSet("broker.id") {
+		return errors.New("node.id is not set: a controller wants a number that no other node of its cluster has")
 	}
 	return nil
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -23,6 +24,8 @@ type Registration struct {
 	// PreviousEpoch is the broker epoch of the life that ended with a clean stop of all log
 	// directories, -1 when unknown (file .kafka_cleanshutdown).
 	PreviousEpoch int64
+	// Alone says that it is the broker of the only voter, and that there is no other: it has all metadata, and nobody to wait for.
+	Alone bool
 }
 
 // RegisterBroker registers a broker and lets it take part at once: it has all the metadata that
@@ -44,16 +47,28 @@ func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch 
 // same.) What an earlier life of it led others lead.
 func (s *sessions) register(img *metadata.Image, r Registration, g given) ([]metadata.Record, int64, error) {
 	s.enter(img, g)
+	if r.Alone {
+		s.hear(&Heartbeat{Broker: r.ID, BrokerEpoch: g.nextOffset}, g.now)
+		return registerBroker(img, r, g.nextOffset, &g.Rules)
+	}
 	if err := cmp.Or(checkRegistration(img, r), checkFeatures(img, r)); err != nil {
 		return nil, -1, err
 	}
-	if old := img.Broker(r.ID); old != nil && s.valid(old, g.now) && !old.InControlledShutdown && isOther(old, r) {
+	old := img.Broker(r.ID)
+	if old != nil && old.IncarnationID == r.IncarnationID { // it asks again, or the first request comes late: its life goes on
+		if len(old.LogDirs) > 0 {
+			return nil, old.Epoch, nil
+		}
+		same := registrationRecord(r, old.Epoch)
+		same.Fenced, same.InControlledShutdown = old.Fenced, old.InControlledShutdown
+		return []metadata.Record{same}, old.Epoch, nil // a metadata.version of before had no place for its directories
+	}
+	if old != nil && s.valid(old, g.now) && !old.InControlledShutdown && isOther(old, r) {
 		return nil, -1, refuse(DuplicateBrokerRegistration, "broker %d is registered and was heard of within %v", r.ID, s.timeout)
 	}
 	delete(s.known, r.ID)
 	registered := registrationRecord(r, g.nextOffset)
 	changes := newPartitionChanges(img, &g.Rules, brokerOf(registered))
-	old := img.Broker(r.ID)
 	unclean := old == nil || old.Epoch != r.PreviousEpoch
 	return append([]metadata.Record{registered}, changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		return changes.returned(t, p, r, unclean)
@@ -78,7 +93,7 @@ func (s *partitionChanges) returned(t *metadata.Topic, p *metadata.Partition, r 
 
 // isOther reports whether a registration is that of another broker than the one that is registered.
 func isOther(old *metadata.Broker, r Registration) bool {
-	return old.IncarnationID != r.IncarnationID && !slices.ContainsFunc(r.LogDirs, func(dir uuid.UUID) bool { return slices.Contains(old.LogDirs, dir) })
+	return !slices.ContainsFunc(r.LogDirs, func(dir uuid.UUID) bool { return slices.Contains(old.LogDirs, dir) })
 }
 
 func registrationRecord(r Registration, epoch int64) *metadata.RegisterBrokerRecord {
@@ -162,15 +177,11 @@ func checkRegistration(img *metadata.Image, r Registration) error {
 	return checkForeignDirs(img, r, seen)
 }
 
-// checkFeatures refuses a broker that lacks a level which the cluster has. Of a feature that it does not name it has level 0.
+// checkFeatures refuses a broker that lacks a level which the cluster has.
 func checkFeatures(img *metadata.Image, r Registration) error {
 	for _, name := range slices.Sorted(maps.Keys(img.Features())) {
-		var has metadata.BrokerFeature
-		if i := slices.IndexFunc(r.Features, func(f metadata.BrokerFeature) bool { return f.Name == name }); i >= 0 {
-			has = r.Features[i]
-		}
-		if level := img.Feature(name); level < has.MinSupportedVersion || level > has.MaxSupportedVersion {
-			return refuse(UnsupportedVersion, "the cluster has %s %d, broker %d supports %d to %d", name, level, r.ID, has.MinSupportedVersion, has.MaxSupportedVersion)
+		if why := lacks(fmt.Sprintf("broker %d", r.ID), r.Features, name, img.Feature(name)); why != "" {
+			return refuse(UnsupportedVersion, "the cluster has %s %d, %s", name, img.Feature(name), why)
 		}
 	}
 	return nil

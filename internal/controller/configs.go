@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -70,7 +71,7 @@ func configuredPartitions(img *metadata.Image, configs []metadata.Record, rules 
 	topics, all := map[string]bool{}, false
 	for _, r := range configs {
 		switch c := r.(*metadata.ConfigRecord); {
-		case c.Name != "min.insync.replicas" && c.Name != "unclean.leader.election.enable":
+		case c.Name != minISRKey && c.Name != "unclean.leader.election.enable":
 		case c.ResourceType == metadata.ResourceTopic:
 			topics[c.ResourceName] = true
 		default:
@@ -120,7 +121,7 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 			return nil, err
 		}
 	}
-	if err := rules.validate(r.Resource, after); err != nil {
+	if err := cmp.Or(rules.validate(r.Resource, after), checkMinISR(img, r.Resource, after)); err != nil {
 		return nil, err
 	}
 	if r.Replace {

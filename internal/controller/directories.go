@@ -70,6 +70,9 @@ func (s *partitionChanges) assign(t *metadata.Topic, p *metadata.Partition, brok
 	if !s.img.Broker(broker).Serves(dir) {
 		c.without(broker)
 	}
+	if was, _ := p.Directory(broker); !s.img.Broker(broker).Serves(was) && len(p.Replicas) > 1 { // it begins anew on another disk
+		c.lastKnown = exclude(c.lastKnown, []int32{broker})
+	}
 	return c
 }
 

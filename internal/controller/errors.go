@@ -34,6 +34,7 @@ const (
 	UnknownTopicID              Kind = "UNKNOWN_TOPIC_ID"
 	DuplicateBrokerRegistration Kind = "DUPLICATE_BROKER_REGISTRATION"
 	BrokerIDNotRegistered       Kind = "BROKER_ID_NOT_REGISTERED"
+	ControllerIDNotRegistered   Kind = "CONTROLLER_ID_NOT_REGISTERED"
 	InvalidRegistration         Kind = "INVALID_REGISTRATION"
 )
 

@@ -59,7 +59,7 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g given) ([]meta
 			records, a.Fenced = unfence(img, b, &g.Rules), false
 		}
 	case b.InControlledShutdown:
-		if a.Shutdown = s.mayStop(img, b, g); a.Shutdown {
+		if a.Shutdown = s.mayStop(img, b); a.Shutdown {
 			records, a.Fenced = fence(img, b, &g.Rules), true
 		}
 	case h.WantFence, h.WantShutdown && !leads(img, b.ID):
@@ -80,9 +80,9 @@ func (s *sessions) setShutdown(id int32, at int64) {
 
 // mayStop reports whether a broker in controlled shutdown leads nothing and whoever may lead knows that. One whose
 // shutdown began under another controller counts from now on.
-func (s *sessions) mayStop(img *metadata.Image, b *metadata.Broker, g given) bool {
+func (s *sessions) mayStop(img *metadata.Image, b *metadata.Broker) bool {
 	if s.known[b.ID].shutdownAt == 0 {
-		s.setShutdown(b.ID, g.nextOffset)
+		s.setShutdown(b.ID, img.Offset+1)
 	}
 	return !leads(img, b.ID) && s.known[b.ID].shutdownAt-1 <= s.lowestOffset(img)
 }

@@ -57,7 +57,7 @@ func (m *fleetModel) follow(t *testing.T, before, after *metadata.Image) {
 					t.Fatalf("%s: %s: in sync %v, eligible %v, replicas %v", m.name, at, p.ISR, p.ELR, p.Replicas)
 				}
 			}
-			if len(p.ELR) > 0 && after.Feature(elrFeature) == 0 {
+			if len(p.ELR) > 0 && after.Feature(metadata.ELRVersion) == 0 {
 				t.Fatalf("%s: %s: eligible are %v without the feature", m.name, at, p.ELR)
 			}
 			if len(p.LastKnownELR) > 0 && p.Leader != metadata.NoLeader {
@@ -115,7 +115,7 @@ func newFleetHistory(t *testing.T, number uint64) *fleetHistory {
 	h.model = &fleetModel{name: fmt.Sprintf("history %d, elr %t, unclean %t", number, h.elr, h.unclean), logs: map[topic.Partition]*modelLog{}}
 	features := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.LevelCurrent}}
 	if h.elr {
-		features = append(features, &metadata.FeatureLevelRecord{Name: elrFeature, FeatureLevel: 1})
+		features = append(features, &metadata.FeatureLevelRecord{Name: metadata.ELRVersion, FeatureLevel: 1})
 	}
 	h.apply(features, nil)
 	h.inService(1, 2, 3, 4)

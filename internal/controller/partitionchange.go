@@ -8,10 +8,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-// elrFeature says that a partition may have no replica in sync, and that those that may be elected
-// all the same are kept in a list (KIP-966).
-const elrFeature = "eligible.leader.replicas.version"
-
 // TopicRules are what decisions on partitions go by of a topic's configuration as it is in force.
 type TopicRules struct {
 	MinISR  int  // min.insync.replicas
@@ -51,7 +47,7 @@ type partitionChanges struct {
 
 func newPartitionChanges(img *metadata.Image, rules *Rules, after *metadata.Broker) *partitionChanges {
 	return &partitionChanges{
-		img: img, rules: rules.Topics(img), after: after, elr: img.Feature(elrFeature) > 0,
+		img: img, rules: rules.Topics(img), after: after, elr: img.Feature(metadata.ELRVersion) > 0,
 		epochByShrink: metadata.NewEpochByShrink(img.Feature(metadata.MetadataVersion)),
 	}
 }
@@ -67,7 +63,7 @@ func (s *partitionChanges) broker(id int32) *metadata.Broker {
 func (s *partitionChanges) of(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 	rules := s.rules(t.Name)
 	return &partitionChange{
-		set: s, before: p, rules: rules, election: rules.usual(), recovery: p.RecoveryState,
+		set: s, before: p, rules: rules, election: rules.usual(), recovery: p.RecoveryState, lastKnown: p.LastKnownELR,
 		first: p.Leader, lost: metadata.NoLeader, isr: p.ISR, replicas: p.Replicas, adding: p.AddingReplicas, removing: p.RemovingReplicas,
 	}
 }
@@ -79,12 +75,13 @@ type partitionChange struct {
 	before *metadata.Partition
 	rules  TopicRules
 
-	election election
-	newEpoch bool  // of the leader, although it stays
-	first    int32 // leads if it may, before anybody is elected: the leader there is
-	isr      []int32
-	lost     int32 // the broker that is back with a log that may have lost its end (KIP-966), or NoLeader
-	recovery int8
+	election  election
+	newEpoch  bool  // of the leader, although it stays
+	first     int32 // leads if it may, before anybody is elected: the leader there is
+	isr       []int32
+	lost      int32 // the broker that is back with a log that may have lost its end (KIP-966), or NoLeader
+	recovery  int8
+	lastKnown []int32 // see lastKnownLeader
 
 	replicas, adding, removing []int32
 	moved                      *uuid.UUID // the directory of movedOn's replica, nil: as before
@@ -154,7 +151,7 @@ func (c *partitionChange) lastKnownLeader(after *metadata.Partition) []int32 {
 	case len(after.ISR) == 0 && c.before.Leader != metadata.NoLeader:
 		return []int32{c.before.Leader}
 	}
-	return c.before.LastKnownELR
+	return c.lastKnown
 }
 
 // elect returns who leads, or NoLeader. Unclean says that it may lack committed records.
@@ -172,7 +169,7 @@ func (c *partitionChange) elect(after *metadata.Partition) (leader int32, unclea
 	if i := slices.IndexFunc(after.Replicas, clean); i >= 0 {
 		return after.Replicas[i], false
 	}
-	if last := c.before.LastKnownELR; c.set.elr && len(after.ISR) == 0 && len(after.ELR) == 0 && len(last) == 1 && c.mayLead(last[0]) {
+	if last := c.lastKnown; c.set.elr && len(after.ISR) == 0 && len(after.ELR) == 0 && len(last) == 1 && c.mayLead(last[0]) {
 		return last[0], true
 	}
 	if i := slices.IndexFunc(after.Replicas, c.mayLead); c.election == electUnclean && i >= 0 {

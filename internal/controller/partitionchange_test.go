@@ -29,7 +29,7 @@ func (c *changeCase) decide(t *testing.T) (string, *metadata.PartitionChangeReco
 		records = append(records, &metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: c.level})
 	}
 	if c.elr {
-		records = append(records, &metadata.FeatureLevelRecord{Name: elrFeature, FeatureLevel: 1})
+		records = append(records, &metadata.FeatureLevelRecord{Name: metadata.ELRVersion, FeatureLevel: 1})
 	}
 	img, _, err := metadata.NewImage("c").Apply(records, 9, 1)
 	if err != nil {

@@ -54,7 +54,7 @@ func (f *fleet) apply(records []metadata.Record, err error) error {
 
 func (f *fleet) checkPartition(name string, before *metadata.Topic, n int, p *metadata.Partition, img *metadata.Image) {
 	f.t.Helper()
-	if len(p.ISR) == 0 && img.Feature(elrFeature) == 0 || slices.ContainsFunc(p.ISR, func(id int32) bool { return !slices.Contains(p.Replicas, id) }) {
+	if len(p.ISR) == 0 && img.Feature(metadata.ELRVersion) == 0 || slices.ContainsFunc(p.ISR, func(id int32) bool { return !slices.Contains(p.Replicas, id) }) {
 		f.t.Errorf("%s: in sync are %v of %v", name, p.ISR, p.Replicas)
 	}
 	if p.Leader != metadata.NoLeader && (!slices.Contains(p.ISR, p.Leader) || !img.Broker(p.Leader).Active()) {

@@ -248,3 +248,6 @@ func (i *Image) Scram() map[ScramKey]*UserScramCredentialRecord { return i.scram
 
 // DelegationTokens returns the tokens by id.
 func (i *Image) DelegationTokens() map[string]*DelegationTokenRecord { return i.tokens }
+
+// Controllers returns the registered controllers by their ids.
+func (i *Image) Controllers() map[int32]*RegisterControllerRecord { return i.controllers }

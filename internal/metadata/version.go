@@ -1,12 +1,16 @@
 package metadata
 
+import "slices"
+
 // Levels of the feature metadata.version at which the format of a record changes, under
 // Kafka's names (class org.apache.kafka.server.common.MetadataVersion).
 const (
 	Level3_3IV3 = 7  // in controlled shutdown
 	Level3_4IV0 = 8  // migration from ZooKeeper
 	Level3_6IV0 = 12 // the replicas in sync shrink without a new leader epoch
+	Level3_7IV0 = 15 // controllers register
 	Level3_7IV2 = 17 // log directories of replicas
+	Level3_9IV0 = 21 // voters in the log
 	Level4_0IV1 = 23 // eligible leader replicas
 	Level4_3IV0 = 30 // cordoned log directories
 	Level4_4    = 33 // the level of Apache Kafka 4.4.0
@@ -17,6 +21,28 @@ const (
 
 // MetadataVersion is the name of the feature that fixes the format of the records.
 const MetadataVersion = "metadata.version"
+
+// Features beside it that gregor acts on.
+const (
+	// ELRVersion says that a partition may have no replica in sync, and that those that may be elected all the same are kept in
+	// a list (KIP-966).
+	ELRVersion = "eligible.leader.replicas.version"
+	// KRaftVersion says that the log names the voters (KIP-853). Its level is in control records, not in the Image.
+	KRaftVersion = "kraft.version"
+)
+
+// ServedFeatures are those of BrokerFeatures that gregor does the work of. Clients are told of no others, and no others are switched on.
+func ServedFeatures() []BrokerFeature {
+	return slices.DeleteFunc(BrokerFeatures(), func(f BrokerFeature) bool {
+		return !slices.Contains([]string{ELRVersion, KRaftVersion, MetadataVersion}, f.Name)
+	})
+}
+
+// RecordsDiffer reports whether a level of metadata.version has records that a lower one cannot hold.
+func RecordsDiffer(lower, level int16) bool {
+	changes := []int16{Level3_4IV0, 11, 13, 14, Level3_7IV0, Level3_7IV2, Level4_0IV1, Level4_3IV0, 32, Level4_4}
+	return slices.ContainsFunc(changes, func(at int16) bool { return lower < at && at <= level })
+}
 
 // TellsCordoned reports whether a cluster at a level can note which log directories are cordoned.
 func TellsCordoned(level int16) bool { return level == 0 || level >= Level4_3IV0 }
@@ -72,9 +98,9 @@ func registrationChangeVersion(r *BrokerRegistrationChangeRecord) int16 {
 // lacks. What clients are offered is another matter: see ApiVersions.
 func BrokerFeatures() []BrokerFeature {
 	return []BrokerFeature{
-		{Name: "eligible.leader.replicas.version", MaxSupportedVersion: 1},
+		{Name: ELRVersion, MaxSupportedVersion: 1},
 		{Name: "group.version", MaxSupportedVersion: 1},
-		{Name: "kraft.version", MaxSupportedVersion: 1},
+		{Name: KRaftVersion, MaxSupportedVersion: 1},
 		{Name: MetadataVersion, MinSupportedVersion: LevelMin, MaxSupportedVersion: LevelCurrent},
 		{Name: "share.version", MaxSupportedVersion: 2},
 		{Name: "streams.version", MaxSupportedVersion: 1},

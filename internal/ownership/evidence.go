@@ -21,6 +21,8 @@ type Evidence struct {
 
 	// Several: this node is to vote beside the others that QuorumVoters names.
 	Several bool
+	// Sole: no other node has a vote, by the log or else by the configuration.
+	Sole bool
 	// Observes: this node is to copy the metadata log, and has no vote.
 	Observes bool
 	// Partial: the other voters may have committed what is not in Image. Partitions are judged when it is.

@@ -24,7 +24,7 @@ func voterRefusals(e *Evidence) []error {
 		}
 	}
 	if len(refusals) > 0 {
-		refusals[0] = fmt.Errorf("%w; gregor would decide alone from then on, and fork the cluster. Start the node with Kafka, or, if the others are gone for good, with %s",
+		refusals[0] = fmt.Errorf("%w; gregor would decide alone from then on, and fork the cluster. Start the node with its server.properties, or, if the others are gone for good, with %s",
 			refusals[0], takeOverFlag)
 	}
 	return refusals
@@ -33,7 +33,16 @@ func voterRefusals(e *Evidence) []error {
 // differentVoters are the claims that others vote than the configuration file says. Those who have the log
 // could decide without the new ones, and the new ones without the log.
 func differentVoters(e *Evidence) (refusals []error) {
+	if e.Metadata.Dynamic {
+		return nil
+	}
 	var configured []int32
+	if len(e.QuorumVoters) == 0 {
+		if !e.Sole {
+			return lostVote(e)
+		}
+		configured = []int32{e.Logs.NodeID}
+	}
 	for _, voter := range e.QuorumVoters {
 		configured = append(configured, voterID(voter))
 	}
@@ -52,7 +61,7 @@ func differentVoters(e *Evidence) (refusals []error) {
 func lostVote(e *Evidence) (refusals []error) {
 	for _, c := range e.Metadata.Claims {
 		if slices.Contains(c.Voters, e.Logs.NodeID) {
-			refusals = append(refusals, fmt.Errorf("%w: %s: %s: this node, node.id=%d, is a voter, and is configured as a broker that follows others; "+
+			refusals = append(refusals, fmt.Errorf("%w: %s: %s: this node, node.id=%d, is a voter, and is configured as a node that follows others; "+
 				"configure it as the voter that it is, or give it empty log directories", ErrRefused, c.Path, c.Says, e.Logs.NodeID))
 		}
 	}

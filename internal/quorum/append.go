@@ -73,12 +73,12 @@ func (l *metadataLog) makeLocked(log *raft.Log, offset int64) (batch record.Batc
 	case raft.LogBarrier:
 		batch, err = noOp(now)
 	case raft.LogNoop:
-		batch, err = l.leaderChangeLocked(log).batch(int32(log.Term), now)
+		batch, err = l.leaderChangeLocked(log, offset).batch(int32(log.Term), now)
 	case raft.LogConfiguration:
 		var voters *metadata.VotersRecord
 		voters, err = recordOf(raft.DecodeConfiguration(log.Data), l.mu.kraft.newest().voters, l.mu.joining)
 		if err == nil {
-			batch, err = controlBatch(int32(log.Term), now, controlRecord{record.ControlKRaftVoters, voters})
+			batch, err = controlBatch(int32(log.Term), now, votersRecords(voters, l.mu.kraft.newest().level() == 0)...)
 		}
 	default:
 		err = fmt.Errorf("entry of type %v has no place in the metadata log", log.Type)
@@ -92,14 +92,25 @@ func (l *metadataLog) makeLocked(log *raft.Log, offset int64) (batch record.Batc
 }
 
 // leaderChangeLocked is what this node says when it begins to lead.
-func (l *metadataLog) leaderChangeLocked(log *raft.Log) leaderChange {
+func (l *metadataLog) leaderChangeLocked(log *raft.Log, offset int64) leaderChange {
 	c := leaderChange{leader: l.nodeID, index: log.Index, kraft: l.mu.kraft.newest()}
 	c.voters = idsOf(c.kraft.configuration(l.static))
 	c.granting = l.ballot.granted(log.Term, l.nodeID)
-	if sole := l.mu.soleVoter; sole != nil {
-		c.records = append(c.records, controlRecord{record.ControlKRaftVoters, sole})
+	switch {
+	case l.mu.soleVoter != nil:
+		c.records = votersRecords(l.mu.soleVoter, offset == 0)
+	case offset == 0 && l.founding != nil:
+		c.records = votersRecords(l.founding, true)
 	}
 	return c
+}
+
+// votersRecords say who votes; the first of a log say before that that the log does so.
+func votersRecords(voters *metadata.VotersRecord, first bool) (records []controlRecord) {
+	if first {
+		records = append(records, controlRecord{record.ControlKRaftVersion, &metadata.KRaftVersionRecord{KRaftVersion: 1}})
+	}
+	return append(records, controlRecord{record.ControlKRaftVoters, voters})
 }
 
 // write makes batches durable, and entries. Nobody else adds to the log meanwhile, or takes from its

@@ -17,8 +17,12 @@ import (
 var metadataTopicID = uuid.Metadata
 
 // firstRecords are those of a cluster that no storage tool has formatted.
-func firstRecords() []metadata.Record {
-	return []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.LevelCurrent}}
+func (q *Quorum) firstRecords() []metadata.Record {
+	records := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.LevelCurrent}}
+	if p := q.opts.peers; p != nil {
+		records = append(records, p.FirstRecords...)
+	}
+	return records
 }
 
 // bootstrap returns the first records of a cluster, as one transaction: those that Kafka's
@@ -29,7 +33,7 @@ func (q *Quorum) bootstrap() ([]metadata.Record, error) {
 		return nil, err
 	}
 	if records == nil {
-		records = firstRecords()
+		records = q.firstRecords()
 	}
 	name := "Bootstrap records"
 	return slices.Concat(
@@ -87,7 +91,7 @@ func (q *Quorum) exists(path string) bool {
 func (q *Quorum) writeBootstrap(path string) error {
 	var b bytes.Buffer
 	now := q.opts.Now().UnixMilli()
-	if err := writeCheckpoint(&b, checkpointData{timestamp: now}, slices.Values(firstRecords()), metadata.LevelCurrent, 0, now); err != nil {
+	if err := writeCheckpoint(&b, checkpointData{timestamp: now}, slices.Values(q.firstRecords()), metadata.LevelCurrent, 0, now); err != nil {
 		return err
 	}
 	return vfs.WriteFileAtomic(q.opts.FS, path, b.Bytes())

@@ -89,6 +89,12 @@ func (p *progress) voter(id int32) ReplicaState {
 	return ReplicaState{LogEndOffset: -1}
 }
 
+func (p *progress) observer(who Identity) ReplicaState {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.observers[who]
+}
+
 func (p *progress) listObservers(now time.Time) []ReplicaState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +135,10 @@ func (q *Quorum) Describe() (Description, error) {
 		s.Identity = Identity{id, directoryIn(q.log.voters(), id)}
 		d.Voters = append(d.Voters, s)
 	}
-	d.Observers = q.progress.listObservers(now)
+	d.Observers = slices.DeleteFunc(q.progress.listObservers(now), func(s ReplicaState) bool {
+		voter, ok := q.Seat(s.NodeID)
+		return ok && voter.Identity == s.Identity
+	})
 	return d, nil
 }
 

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -25,6 +26,8 @@ type Evidence struct {
 
 	Proofs []Proof // of files that know more than the log has
 	Claims []Claim
+	// Dynamic: the log says who votes, whatever a configuration file does (kraft.version 1).
+	Dynamic bool
 }
 
 // A Proof is a file that can only be there, or say what it says, if the log reached an offset.
@@ -74,7 +77,7 @@ func (q *Quorum) gather() (Evidence, error) {
 	if l.torn != nil {
 		e.Torn = l.torn.size - l.torn.segment.size
 	}
-	e.Claims = q.claims()
+	e.Claims, e.Dynamic = q.claims(), q.log.voters() != nil
 	proofs, err := q.proofs()
 	for _, p := range proofs {
 		if p.End > e.End {
@@ -225,14 +228,10 @@ func (q *Quorum) TakeOver(directory uuid.UUID) {
 	if voters == nil {
 		return // voters from the configuration: Start writes quorum-state
 	}
-	sole := &metadata.VotersRecord{Voters: []metadata.VotersRecordVoter{{
-		VoterID: q.opts.NodeID, VoterDirectoryID: directory, KRaftVersionFeature: metadata.KRaftVersionFeature{MaxSupportedVersion: 1},
-	}}}
-	for _, v := range voters.Voters {
-		if v.VoterID == q.opts.NodeID {
-			sole.Voters[0] = v
-		}
-	}
+	seat, _ := seatIn(voters, q.opts.NodeID)
+	seat.Identity = Identity{q.opts.NodeID, cmp.Or(seat.DirectoryID, directory)}
+	sole := &metadata.VotersRecord{Voters: []metadata.VotersRecordVoter{seat.record()}}
+	q.tookOver.Store(q.mu.snapshot.id != bootstrapID)
 	q.mu.snapshot.kraft.voters = sole
 	q.log.appoint(sole)
 }

@@ -1,12 +1,20 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
+	"path/filepath"
 	"slices"
+	"sync"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // A Founding is how nodes that are new and name each other as voters come to be one cluster, with no step
@@ -96,13 +104,76 @@ func (f *Founding) askOne(ctx context.Context, v Voter) (id string, err error) {
 	if v.ID == f.NodeID {
 		return "", nil
 	}
+	return f.question(ctx, v.Address, ClusterKey)
+}
+
+func (f *Founding) question(ctx context.Context, address string, key uint16) (answer string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, f.RequestTimeout)
 	defer cancel()
-	nc, err := f.Dial(ctx, v.Address)
+	nc, err := f.Dial(ctx, address)
 	if err != nil {
 		return "", err
 	}
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })()
-	return roundTrip(nc, ClusterKey, nil)
+	return roundTrip(nc, key, nil)
+}
+
+// Meet finds out who the controllers at some addresses are (controller.quorum.bootstrap.servers). If all are there and new,
+// and this node is one of them, they are the first voters. Else there are none to know yet: the log will tell.
+func (f *Founding) Meet(ctx context.Context, addresses []string) ([]Voter, error) {
+	for turn := 0; ; turn++ {
+		switch met, begun := f.meetOnce(ctx, addresses); {
+		case begun:
+			return nil, nil
+		case len(met) == len(addresses) && slices.ContainsFunc(met, func(v Voter) bool { return v.ID == f.NodeID }):
+			slices.SortStableFunc(met, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
+			return slices.CompactFunc(met, func(a, b Voter) bool { return a.ID == b.ID }), nil
+		case turn == int(complaintPause/foundingPause):
+			f.Logger.Warn("this controller is new, and waits for one that knows the cluster, or for all to begin it", "controllers", addresses, "there and new", met)
+		}
+		select {
+		case <-time.After(foundingPause):
+		case <-ctx.Done():
+			return nil, fmt.Errorf("this controller is new, and of %v all must be there and new, or one know the cluster: %w", addresses, ctx.Err())
+		}
+	}
+}
+
+const whoFormat = "%d %t"
+
+// meetOnce returns who answers, and whether the cluster of one of them has begun.
+func (f *Founding) meetOnce(ctx context.Context, addresses []string) (met []Voter, begun bool) {
+	answers := make([]string, len(addresses))
+	var asking sync.WaitGroup
+	for i, address := range addresses {
+		asking.Go(func() { answers[i], _ = f.question(ctx, address, WhoKey) }) // who is not there says nothing
+	}
+	asking.Wait()
+	for i, answer := range answers {
+		v, has := Voter{Address: addresses[i]}, false
+		if _, err := fmt.Sscanf(answer, whoFormat, &v.ID, &has); err == nil {
+			met, begun = append(met, v), begun || has
+		}
+	}
+	return met, begun
+}
+
+// AppendWhoAnswer appends the answer to WhoKey.
+func AppendWhoAnswer(b []byte, node int32, begun bool) []byte {
+	return appendString(b, fmt.Sprintf(whoFormat, node, begun))
+}
+
+// Begun reports whether a log directory has metadata, or the voters that a storage tool has named.
+func Begun(fsys vfs.FS, dir string) bool {
+	path, found := Dir(fsys, dir)
+	if found {
+		return true
+	}
+	b, err := vfs.ReadFile(fsys, filepath.Join(path, bootstrapID.String()+checkpoint.SnapshotSuffix), checkpointSizeMax)
+	if err != nil {
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	c, err := readCheckpoint(b)
+	return err != nil || c.voters != nil
 }

@@ -18,6 +18,8 @@ const (
 	// ClusterKey is that of the question in which cluster a voter is, by one that is in none yet. It has no
 	// body; the answer is a string.
 	ClusterKey = 26483
+	// WhoKey is that of the question which node a controller is, and whether its cluster has begun. Likewise.
+	WhoKey = 26484
 )
 
 // A Hello is the first that a voter says to another: in which cluster it is, who it is, whom it wants,

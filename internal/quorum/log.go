@@ -20,14 +20,15 @@ import (
 // A metadataLog is __cluster_metadata-0 as raft's log store: an entry is a batch. All methods
 // may be called concurrently.
 type metadataLog struct {
-	fs     vfs.FS
-	dir    string
-	nodeID int32
-	static raft.Configuration // the voters that the configuration file names
-	ballot *ballot
-	now    func() time.Time
-	logger *slog.Logger
-	fail   *failure
+	fs       vfs.FS
+	dir      string
+	nodeID   int32
+	static   raft.Configuration     // the voters that the configuration file names
+	founding *metadata.VotersRecord // go into the first batch, if this node makes it; may be nil
+	ballot   *ballot
+	now      func() time.Time
+	logger   *slog.Logger
+	fail     *failure
 
 	// copied: it is an observer's. Its indexes mean nothing to others, so that anchors are neither believed nor
 	// written, and what a crash tears the leader has.

@@ -126,12 +126,7 @@ func (o *observer) step(ctx context.Context) error {
 
 // askAnother turns to the next of those who may know the leader.
 func (o *observer) askAnother() {
-	all := slices.Clone(o.q.opts.peers.Bootstrap)
-	for _, v := range o.q.Voters() {
-		if !slices.Contains(all, v.Address) {
-			all = append(all, v.Address)
-		}
-	}
+	all := o.q.Addresses()
 	o.address = all[o.turn%len(all)]
 	o.turn++
 }

@@ -1,14 +1,14 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"net"
-	"strconv"
+	"slices"
 	"time"
 
-	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -28,6 +28,12 @@ type Peers struct {
 	Bootstrap []string
 
 	DirectoryID uuid.UUID // of this node's metadata directory
+	// Endpoints are where others reach this controller. Without any, voters do not go into a new log.
+	Endpoints []metadata.Endpoint
+	// TakeOver says that the caller is going to make this node the only voter, unless it is.
+	TakeOver bool
+	// FirstRecords follow the metadata.version of a cluster that this node begins.
+	FirstRecords []metadata.Record
 
 	// Dial connects to the controller listener of another voter and logs in, as far as that asks for it.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
@@ -77,7 +83,7 @@ type peers struct {
 
 // static returns the voters that the configuration file names.
 func (o *Options) static() raft.Configuration {
-	if o.peers == nil {
+	if o.peers == nil || o.peers.TakeOver {
 		return configurationOf([]int32{o.NodeID})
 	}
 	return configurationOf(o.peers.voters)
@@ -98,12 +104,19 @@ func (q *Quorum) join() (err error) {
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = p.heartbeat, p.heartbeat, p.heartbeat/2
 	conf.TrailingLogs = p.trailing
 	conf.ShutdownOnRemove = false
-	transport := p.transport
-	if transport == nil {
-		transport = q.connect(p)
+	conf.CommitTimeout = p.heartbeat / 4
+	if q.isNew {
+		if q.log.founding, err = q.foundingVoters(); err != nil {
+			return err
+		}
 	}
-	if q.raft, err = raft.NewRaft(conf, q.machine, q.log, q.state, q.snapshots, countedTransport{transport, &p.counted}); err != nil {
+	if err := q.startRaft(conf); err != nil {
 		return err
+	}
+	if q.sole {
+		if err := q.leadAtOnce(); err != nil {
+			return err
+		}
 	}
 	q.log.forgetData()
 	q.done.Add(1)
@@ -111,81 +124,45 @@ func (q *Quorum) join() (err error) {
 	return nil
 }
 
-// connect makes the transport over connections.
-func (q *Quorum) connect(p *peers) raft.Transport {
-	q.link = newLink(q.opts.NodeID, q.dial)
-	q.state.silence = func() { q.link.Close() }
-	return &networkTransport{raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
-		Stream: q.link, MaxPool: 3, Timeout: p.RequestTimeout,
-		MaxRPCsInFlight: 1,                     // no pipelines: every answer passes AppendEntries
-		Logger:          hclog.NewNullLogger(), // what fails raft says, too, and it says who
-	}), q.link, p.RequestTimeout, q.replicated}
-}
-
-// A networkTransport is raft's, which forgets its idle connections when it is closed, and does not make a voter wait
-// that is back.
-type networkTransport struct {
-	*raft.NetworkTransport
-	link       *link
-	timeout    time.Duration
-	replicated func(voter raft.ServerAddress, index uint64)
-}
-
-// reachPause is between attempts to reach a voter that did not answer.
-const reachPause = 250 * time.Millisecond
-
-// AppendEntries implements raft.Transport. After a failure it returns when the voter can be reached again, or the link
-// is closed: with each failure raft waits twice as long, up to ten seconds, and a voter that was away would wait for that.
-func (t *networkTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	err := t.NetworkTransport.AppendEntries(id, target, args, resp)
-	switch {
-	case isHeartbeat(args): // they have a limit of their own, and say nothing of the log
-	case err != nil:
-		t.awaitReachable(target)
-	case resp.Success:
-		t.replicated(target, args.PrevLogEntry+uint64(len(args.Entries)))
+func (q *Quorum) startRaft(conf *raft.Config) (err error) {
+	p := q.opts.peers
+	transport := p.transport
+	if transport == nil {
+		t := q.connect()
+		defer close(t.ready)
+		transport, q.state.replaced = t, q.replaced
 	}
+	q.raft, err = raft.NewRaft(conf, q.machine, q.log, q.state, q.snapshots, countedTransport{transport, &p.counted})
 	return err
 }
 
-func isHeartbeat(r *raft.AppendEntriesRequest) bool {
-	return r.PrevLogEntry == 0 && r.PrevLogTerm == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
-}
-
-func (t *networkTransport) awaitReachable(target raft.ServerAddress) {
-	for {
-		select {
-		case <-t.link.life.Done():
-			return
-		case <-time.After(reachPause):
-		}
-		if nc, err := t.link.Dial(target, t.timeout); err == nil {
-			nc.Close()
-			return
-		}
+// leadAtOnce elects the only voter: a follower whose timeout is made shorter looks for its leader at once.
+func (q *Quorum) leadAtOnce() error {
+	conf := q.raft.ReloadableConfig()
+	conf.HeartbeatTimeout--
+	if err := cmp.Or(q.raft.ReloadConfig(conf), q.awaitElection()); err != nil {
+		return err
 	}
-}
-
-// Close implements raft.WithClose.
-func (t *networkTransport) Close() error {
-	err := t.NetworkTransport.Close()
-	t.CloseStreams()
-	return err
+	return q.lead(true)
 }
 
 // dial connects to another voter and says hello.
 func (q *Quorum) dial(ctx context.Context, id int32) (net.Conn, error) {
-	p := q.opts.peers
 	address, directory, err := q.locate(id)
 	if err != nil {
 		return nil, err
 	}
-	nc, err := p.Dial(ctx, address)
+	return q.greeted(ctx, address, Identity{id, directory})
+}
+
+// greeted returns a connection on which a controller has agreed to be who it is taken for.
+func (q *Quorum) greeted(ctx context.Context, address string, to Identity) (net.Conn, error) {
+	nc, err := q.opts.peers.Dial(ctx, address)
 	if err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
-	err = exchange(nc, Hello{ClusterID: q.opts.ClusterID, From: q.identity(), To: Identity{id, directory}, anchor: q.anchor()})
+	err = exchange(nc, Hello{ClusterID: q.opts.ClusterID, From: q.identity(), To: to, anchor: q.anchor()})
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
@@ -208,23 +185,27 @@ func (q *Quorum) noteRefusal(err error) {
 	}
 }
 
-// locate returns where a voter is: what the log says of it, or the configuration file.
+// locate returns where a voter is: what the configuration file says, whose author knows the way from here, or the log.
 func (q *Quorum) locate(id int32) (address string, directory uuid.UUID, err error) {
-	if r := q.log.voters(); r != nil {
-		for _, v := range r.Voters {
-			if v.VoterID == id && len(v.Endpoints) > 0 {
-				e := v.Endpoints[0]
-				return net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))), v.VoterDirectoryID, nil
-			}
-		}
+	seat, votes := q.Seat(id)
+	address = seat.address()
+	if heard := q.heard.Load(); address == "" && heard != nil && heard.ID == id {
+		address = heard.Address
 	}
-	for _, v := range q.opts.peers.Voters {
-		if v.ID == id {
-			return v.Address, uuid.Zero, nil
-		}
+	if address == "" && id == q.opts.NodeID {
+		address = q.OwnSeat().address()
 	}
-	return "", uuid.Zero, fmt.Errorf("nothing says where voter %d is", id)
+	if i := slices.IndexFunc(q.opts.peers.Voters, func(v Voter) bool { return v.ID == id }); i >= 0 {
+		address = q.opts.peers.Voters[i].Address
+	}
+	if address == "" || !votes && q.log.voters() != nil {
+		return "", uuid.Zero, fmt.Errorf("nothing says where voter %d is", id)
+	}
+	return address, seat.DirectoryID, nil
 }
+
+// NoteLeader tells where the leader has been found, for when neither log nor configuration file says that.
+func (q *Quorum) NoteLeader(l LeaderAndEpoch) { q.heard.Store(&l) }
 
 func (q *Quorum) identity() Identity {
 	return Identity{NodeID: q.opts.NodeID, DirectoryID: q.opts.peers.DirectoryID}
@@ -275,25 +256,31 @@ func (q *Quorum) ServeVoter(ctx context.Context, nc net.Conn) { q.link.serve(ctx
 
 // lead completes what the leader before left undone, before anybody may propose: what is committed of
 // earlier epochs is applied, which a barrier is the proof of.
-func (q *Quorum) lead(leads bool) {
+func (q *Quorum) lead(leads bool) error {
 	q.leads.Store(false)
 	q.progress.reset()
 	defer q.machine.news.wake()
 	if !leads {
-		return
+		return nil
 	}
 	epoch := q.raft.CurrentTerm()
 	if err := q.raft.Barrier(0).Error(); err != nil || q.raft.CurrentTerm() != epoch {
-		return // of a leadership that was lost
+		return q.explain(cmp.Or(err, ErrNotLeader))
 	}
 	q.machine.flush() // raft has only handed it over
 	q.beginEpoch(int32(epoch))
 	if err := q.complete(context.Background()); err != nil {
-		q.opts.Logger.Error("cannot begin to lead the metadata log", "err", err)
-		return
+		return err
+	}
+	if heard := q.raft.LastContact(); !heard.IsZero() {
+		q.leaderless.Store(int64(time.Since(heard)))
 	}
 	q.leads.Store(true)
+	return nil
 }
+
+// ElectionTime is how long this node had not heard of a leader when it last became one.
+func (q *Quorum) ElectionTime() time.Duration { return time.Duration(q.leaderless.Load()) }
 
 // Leads reports whether this node may propose. The only voter always may.
 func (q *Quorum) Leads() bool { return q.opts.peers == nil || q.leads.Load() }
@@ -316,11 +303,4 @@ func (q *Quorum) Leader() LeaderAndEpoch {
 		l.Address, _, _ = q.locate(id)
 	}
 	return l
-}
-
-// introduce says what VotersRecord is to have of a voter that is about to join.
-func (l *metadataLog) introduce(v metadata.VotersRecordVoter) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.joining = append(l.mu.joining, v)
 }

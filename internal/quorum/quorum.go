@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"math"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -70,8 +71,11 @@ type Quorum struct {
 	raft      *raft.Raft // nil on an observer
 	observer  *observer  // nil on a voter
 	progress  progress
-	link      *link    // to the other voters, nil when there are none
-	refusals  sync.Map // int32 of a voter -> the reason that it gave last, a string
+	learners  learners
+	changing  chan struct{} // holds one while the voters are being changed
+	sole      bool          // see Sole
+	link      *link         // to the other voters, nil when there are none
+	refusals  sync.Map      // int32 of a voter -> the reason that it gave last, a string
 	fail      *failure
 	isNew     bool // the log was empty when Read found it, and this node may be the one to begin it
 	started   bool // Start has begun
@@ -80,9 +84,12 @@ type Quorum struct {
 	notify     chan bool     // raft: leadership gained or lost
 	wake       chan struct{} // a snapshot is due
 	stop       chan struct{}
-	done       sync.WaitGroup // the goroutine run
-	completing sync.WaitGroup // the goroutine of completeProposals
-	leads      atomic.Bool    // what the leader before left undone is done
+	done       sync.WaitGroup                 // the goroutine run
+	completing sync.WaitGroup                 // the goroutine of completeProposals
+	tookOver   atomic.Bool                    // the newest snapshot names voters that are none: nobody can be sent it
+	heard      atomic.Pointer[LeaderAndEpoch] // see NoteLeader
+	leaderless atomic.Int64                   // see ElectionTime
+	leads      atomic.Bool                    // what the leader before left undone is done
 
 	proposals proposals
 
@@ -133,8 +140,8 @@ func Read(o Options) (*Quorum, error) {
 	}
 	q := &Quorum{
 		opts: o, dir: logDir(o.Dir), fail: newFailure(),
-		proposals: newProposals(),
-		notify:    make(chan bool, 8), wake: make(chan struct{}, 1), stop: make(chan struct{}), caughtUp: make(chan struct{}),
+		proposals: newProposals(), learners: learners{seats: map[Identity]Seat{}}, changing: make(chan struct{}, 1),
+		notify: make(chan bool, 8), wake: make(chan struct{}, 1), stop: make(chan struct{}), caughtUp: make(chan struct{}),
 	}
 	q.progress.reset()
 	if err := q.load(); err != nil {
@@ -203,16 +210,26 @@ func (q *Quorum) load() error {
 		return err
 	}
 	q.isNew = q.log.NextOffset() == 0 && !q.log.copied
-	if o.peers == nil {
-		if err := q.replay(); err != nil {
-			return err
-		}
+	if led := q.log.mu.leader.voters; len(q.log.static.Servers) == 0 && !q.log.copied && q.log.voters() == nil && slices.Equal(led, []int32{o.NodeID}) {
+		q.log.static = configurationOf(led) // it has decided alone, and no file says who else votes
+		q.snapshots.static = q.log.static
 	}
 	if err := q.openState(); err != nil {
 		return err
 	}
+	if q.sole = q.votesAlone() && (o.peers == nil || o.peers.TakeOver || !q.replaced() || q.state.found.LeaderID == o.NodeID); q.sole {
+		if err := q.replay(); err != nil {
+			return err
+		}
+	}
 	q.evidence, err = q.gather()
 	return err
+}
+
+// votesAlone reports whether no other node id has a vote, or is to have one.
+func (q *Quorum) votesAlone() bool {
+	p := q.opts.peers
+	return p == nil || p.TakeOver || slices.Equal(idsOf(q.log.configuration()), []int32{q.opts.NodeID}) && !q.log.copied
 }
 
 // loadLog reads the log behind the snapshot.
@@ -247,7 +264,7 @@ func (q *Quorum) openState() (err error) {
 	o := &q.opts
 	epoch := max(q.log.lastEpoch(), q.mu.snapshot.id.epoch)
 	q.state, err = openQuorumState(o.FS, q.dir, q.log, epoch)
-	if errors.Is(err, ErrCorrupt) && q.log.mu.leader.offset >= 0 && o.peers == nil {
+	if errors.Is(err, ErrCorrupt) && q.log.mu.leader.offset >= 0 && q.votesAlone() {
 		o.Logger.Error("quorum-state is damaged, and written anew", "err", err)
 		q.state, err = newQuorumState(o.FS, q.dir, q.log, epoch), nil
 	}
@@ -373,14 +390,22 @@ func (q *Quorum) elect() error {
 		return err
 	}
 	transport.electNow(conf.LocalID)
+	if err := q.awaitElection(); err != nil {
+		return err
+	}
+	if err := q.raft.VerifyLeader().Error(); err != nil { // the term's first batch is written
+		return q.explain(err)
+	}
+	q.beginEpoch(int32(q.raft.CurrentTerm()))
+	return nil
+}
+
+// awaitElection waits until the only voter has elected itself.
+func (q *Quorum) awaitElection() error {
 	timer := time.NewTimer(electionWait)
 	defer timer.Stop()
 	select {
 	case <-q.notify:
-		if err := q.raft.VerifyLeader().Error(); err != nil { // the term's first batch is written
-			return q.explain(err)
-		}
-		q.beginEpoch(int32(q.raft.CurrentTerm()))
 		return nil
 	case <-q.fail.done:
 		return q.fail.get()
@@ -447,7 +472,7 @@ func (q *Quorum) applied(index uint64) {
 	q.mu.Lock()
 	due := q.log.bytesSinceSnapshot() > max(q.opts.SnapshotBytes, q.mu.snapshot.size)
 	q.mu.Unlock()
-	if due {
+	if due || index > q.machine.replayed && q.tookOver.Swap(false) {
 		select {
 		case q.wake <- struct{}{}:
 		default: // already awake
@@ -479,8 +504,11 @@ func (q *Quorum) run() {
 		case <-q.stop:
 			return
 		case leads := <-q.notify: // a lone voter loses its leadership only to a failure
-			if q.opts.peers != nil {
-				q.lead(leads)
+			if q.opts.peers == nil {
+				continue
+			}
+			if err := q.lead(leads); err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrClosed) {
+				q.opts.Logger.Error("cannot begin to lead the metadata log", "err", err)
 			}
 		case <-q.wake:
 			q.maybeSnapshot()
@@ -540,7 +568,7 @@ func (q *Quorum) handOver() {
 	if q.link == nil {
 		return
 	}
-	if q.raft.State() == raft.Leader && q.fail.get() == nil {
+	if q.raft.State() == raft.Leader && q.fail.get() == nil && !q.state.alone() {
 		if err := q.raft.LeadershipTransfer().Error(); err != nil {
 			q.opts.Logger.Info("nobody takes the leadership over, it is free after the election timeout", "err", err)
 		}
@@ -550,6 +578,7 @@ func (q *Quorum) handOver() {
 
 func (q *Quorum) close() error {
 	close(q.stop)
+	q.changing <- struct{}{} // for good
 	q.closeProposals()
 	q.completing.Wait() // before raft: it forgets those of its queue when it ends
 	var err error

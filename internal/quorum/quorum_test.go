@@ -472,6 +472,30 @@ func BenchmarkOpen(b *testing.B) {
 	}
 }
 
+// BenchmarkReadSnapshot loads 100,000 partitions of three replicas, ten to a topic.
+func BenchmarkReadSnapshot(b *testing.B) {
+	o := options(vfs.OS, b.TempDir())
+	q := mustOpen(b, o)
+	var records []metadata.Record
+	for n := range 10_000 {
+		t, replicas := topicRecords(n)[0].(*metadata.TopicRecord), []int32{1, 2, 3}
+		records = append(records, t)
+		for p := range int32(10) {
+			records = append(records, &metadata.PartitionRecord{TopicID: t.TopicID, PartitionID: p, Replicas: replicas, ISR: replicas, Leader: 1, Directories: make([]uuid.UUID, 3)})
+		}
+	}
+	mustPropose(b, q, records...)
+	q.maybeSnapshot()
+	mustClose(b, q)
+	for b.Loop() {
+		q, err := Read(o)
+		if err != nil || q.Image().NumPartitions() != 100_000 || q.currentSnapshot().id == bootstrapID {
+			b.Fatal("not loaded from a snapshot: ", err)
+		}
+		mustClose(b, q)
+	}
+}
+
 func BenchmarkPropose(b *testing.B) {
 	q := mustOpen(b, options(vfs.OS, b.TempDir()))
 	value := "1"

@@ -53,6 +53,8 @@ type quorumState struct {
 
 	// silence cuts this node off from the other voters; nil where there are none.
 	silence func()
+	// replaced reports that this node is not the voter that raft takes it for; may be nil.
+	replaced func() bool
 
 	mu   sync.Mutex
 	data quorumStateData // as in the file, but for an epoch without a vote
@@ -123,7 +125,7 @@ func parseQuorumState(b []byte) (d quorumStateData, err error) {
 
 // writeLocked makes data the content of the file.
 func (s *quorumState) writeLocked(data quorumStateData) error {
-	if s.log.level() > 0 && !s.alone() {
+	if s.log.level() > 0 && !s.alone() || len(s.log.static.Servers) == 0 { // Kafka reads no version 0 without voters
 		data.DataVersion, data.ClusterID, data.AppliedOffset, data.CurrentVoters = 1, nil, nil, nil
 	}
 	if data.DataVersion == 1 {
@@ -150,9 +152,6 @@ func (s *quorumState) follow(l LeaderAndEpoch) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	data := s.data
-	if len(data.CurrentVoters) == 0 { // Kafka reads no version 0 without them
-		data = quorumStateData{DataVersion: 1}
-	}
 	data.LeaderEpoch, data.LeaderID, data.VotedID = l.Epoch, l.ID, nobody
 	return s.writeLocked(data)
 }
@@ -234,6 +233,9 @@ func (s *quorumState) Set(key, value []byte) error {
 	id, err := parseAddress(raft.ServerAddress(value))
 	if string(key) != keyLastVoteCand || err != nil {
 		return fmt.Errorf("raft sets %s to %q", key, value)
+	}
+	if id == s.nodeID && s.replaced != nil && s.replaced() {
+		return errAbstains
 	}
 	if id == s.voteLocked() {
 		return nil

@@ -473,7 +473,7 @@ func formatVoters(t *testing.T, n *voterNode, ids ...int32) {
 		c.voters.Voters = append(c.voters.Voters, voterRecord(id, 1))
 	}
 	var b bytes.Buffer
-	err := writeCheckpoint(&b, c, slices.Values(firstRecords()), metadata.LevelCurrent, 0, 1)
+	err := writeCheckpoint(&b, c, slices.Values(new(Quorum).firstRecords()), metadata.LevelCurrent, 0, 1)
 	if err := errors.Join(err, vfs.MkdirAll(n.fs, logDir(n.dir), 0o755), n.fs.SyncDir(n.dir)); err != nil {
 		t.Fatal(err)
 	}

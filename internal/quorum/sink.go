@@ -112,7 +112,7 @@ func (s *snapshotSink) receive() error {
 	switch {
 	case snap.index != s.index || uint64(c.epoch) != s.term || int64(snap.index) > snap.id.endOffset:
 		return fmt.Errorf("the leader's snapshot is of index %d and term %d and ends at offset %d, raft says index %d and term %d", snap.index, c.epoch, snap.id.endOffset, s.index, s.term)
-	case !sameVoters(snap.kraft.configuration(s.store.static), s.voters):
+	case snap.kraft.voters != nil && !sameVoters(snap.kraft.configuration(s.store.static), s.voters):
 		return fmt.Errorf("the leader's snapshot has the voters %v, raft says %v", snap.kraft.configuration(s.store.static).Servers, s.voters.Servers)
 	case s.store.log.has(s.index, s.term) || s.store.current().index >= s.index:
 		return fmt.Errorf("the leader's snapshot is of index %d, which is here", s.index)

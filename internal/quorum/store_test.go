@@ -144,7 +144,7 @@ func TestEntries(t *testing.T) {
 	f(raft.LogNoop, raft.LogNoop, record.ControlLeaderChange)
 	f(raft.LogCommand, raft.LogCommand)
 	f(raft.LogBarrier, raft.LogCommand)
-	f(raft.LogConfiguration, raft.LogConfiguration, record.ControlKRaftVoters)
+	f(raft.LogConfiguration, raft.LogConfiguration, record.ControlKRaftVersion, record.ControlKRaftVoters)
 	f(raft.LogCommand, raft.LogCommand)
 	if a, b := leader.bytes(t), follower.bytes(t); !bytes.Equal(a, b) || len(a) == 0 {
 		t.Errorf("%d bytes at the leader, %d others at the follower", len(a), len(b))

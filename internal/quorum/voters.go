@@ -162,13 +162,6 @@ func recordOf(c raft.Configuration, before *metadata.VotersRecord, joining []met
 
 // directoryIn returns the id of a voter's metadata directory, which is part of who it is.
 func directoryIn(r *metadata.VotersRecord, id int32) uuid.UUID {
-	if r == nil {
-		return uuid.Zero
-	}
-	for _, v := range r.Voters {
-		if v.VoterID == id {
-			return v.VoterDirectoryID
-		}
-	}
-	return uuid.Zero
+	s, _ := seatIn(r, id)
+	return s.DirectoryID
 }

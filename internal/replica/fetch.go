@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
@@ -210,11 +211,17 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, an
 // note tells the partition where the follower is, unless the read says that it is elsewhere.
 func (f *FetchPartition) note(from Follower) {
 	r := &f.Result
-	if r.Err != nil || r.Diverging {
+	var end int64
+	switch {
+	case r.Err == nil && !r.Diverging:
+		end = r.Read.Offsets.End
+	case errors.Is(r.Err, segment.ErrCorrupt): // of our log: the follower is where it says
+		end = f.partition.log.Load().Offsets().End
+	default:
 		return
 	}
 	fetch := FollowerFetch{Follower: from, Offset: f.Offset, LogStart: f.LogStart}
-	if err := f.partition.fetched(fetch, f.LeaderEpoch, r.Read.Offsets.End); err != nil {
+	if err := f.partition.fetched(fetch, f.LeaderEpoch, end); err != nil {
 		r.Read.Slice.Release()
 		*r = FetchResult{Err: err}
 	}
@@ -253,6 +260,11 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		maxBytes, first = 0, segment.CutFirst
 	}
 	r.Read, r.Err = log.Read(f.Offset, maxBytes, req.Isolation, first)
+	if r.Err != nil && req.Follower != nil {
+		if end, lost := p.lostEverywhere(r.Err); lost {
+			r.Read, r.Err = log.Read(end, maxBytes, req.Isolation, first)
+		}
+	}
 	if r.Read.Slice.FirstBatchIncomplete() {
 		// A piece of a batch is of no use to anybody: the next fetch has it first.
 		r.Read.Slice.Release()

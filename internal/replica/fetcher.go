@@ -118,7 +118,7 @@ func (f *fetcher) takeChanges(giveUp context.CancelFunc) {
 
 // begin finds out where partitions begin that are new, and cuts those of which too little is known.
 func (f *fetcher) begin() {
-	now := time.Now().UnixMilli()
+	now := f.m.nowMs()
 	for _, w := range f.followed {
 		if w.phase > phaseTruncating || now < w.WaitUntilMs {
 			continue
@@ -135,14 +135,14 @@ func (f *fetcher) begin() {
 
 // fetch asks the leader once, or waits until there is something to ask for.
 func (f *fetcher) fetch(round context.Context) {
-	now := time.Now()
-	asks, next := f.list(now.UnixMilli())
+	now := f.m.nowMs()
+	asks, next := f.list(now)
 	if len(asks) == 0 {
-		f.sleep(next - now.UnixMilli())
+		f.sleep(next - now)
 		return
 	}
 	f.prepare(asks)
-	f.query.MaxWait = min(f.query.MaxWait, time.Duration(max(next-now.UnixMilli(), 1))*time.Millisecond)
+	f.query.MaxWait = min(f.query.MaxWait, time.Duration(max(next-now, 1))*time.Millisecond)
 	asked := f.session.known // whatever becomes of the session
 	a, err := f.leader.Fetch(round, &f.query)
 	switch {
@@ -270,7 +270,7 @@ func (f *fetcher) note(w *followedPartition, err error) {
 	}
 	now := time.Now()
 	w.failing = cmp.Or(w.failing, now)
-	w.beginAnew(now.Add(f.backoff(now.Sub(w.failing))).UnixMilli())
+	w.beginAnew(f.m.nowMs() + f.backoff(now.Sub(w.failing)).Milliseconds())
 	if f.life.Err() == nil && w.isNews(err, now) {
 		f.m.o.Logger.Warn("partition does not follow", "partition", w.p.ID(), "leader", f.key.leader, "leader epoch", w.LeaderEpoch, "err", err)
 	}

@@ -9,6 +9,7 @@ import (
 // A leadership is what the leader of one epoch knows of its followers. It changes with their fetches.
 type leadership struct {
 	epochStart int64 // our log's end when the epoch began
+	sinceMs    int64 // when that was
 	followers  []ReplicaState
 }
 
@@ -147,11 +148,11 @@ func (s *PartitionState) keepsPending(old *PartitionState) bool {
 func (s *PartitionState) lead(next *PartitionState, local int32, v *View) *leadership {
 	led := s != nil && s.Leading
 	newEpoch := s == nil || next.LeaderEpoch > s.LeaderEpoch
-	l := &leadership{epochStart: v.End, followers: make([]ReplicaState, 0, len(next.Replicas())-1)}
+	l := &leadership{epochStart: v.End, sinceMs: v.NowMs, followers: make([]ReplicaState, 0, len(next.Replicas())-1)}
 	switch {
 	case newEpoch:
 	case s.leadership != nil:
-		l.epochStart = s.leadership.epochStart
+		l.epochStart, l.sinceMs = s.leadership.epochStart, s.leadership.sinceMs
 	default: // we led without followers: all up to the high watermark is there to be had
 		l.epochStart = v.HW
 	}

@@ -364,7 +364,7 @@ func (n *hallNode) append(t testing.TB, i int32, values ...string) error {
 		if err != nil {
 			return err
 		}
-		if err := p.AwaitCommitted(t.Context(), info.LastOffset+1, time.Now().Add(time.Minute)); err != nil {
+		if err := p.AwaitCommitted(t.Context(), p.Tenure(), info.LastOffset+1, time.Now().Add(time.Minute)); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -86,7 +87,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 		p.log.Store(log)
 		return p, nil
 	}
-	dir, _ := mp.Directory(m.o.NodeID)
+	dir := m.directoryFor(mp)
 	isNew := mp.PartitionEpoch == 0
 	create := func() (*commitlog.Log, error) {
 		return m.o.Logs.Create(id, t.ID, m.o.LogConfig(t.Name), dir, isNew)
@@ -99,4 +100,16 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 		p.late = &lateLog{create: create}
 	}
 	return p, err
+}
+
+// directoryFor returns where a log is to be created. One whose disk has been replaced goes anywhere and is filled by the others, unless
+// they count on it: then it stays offline.
+func (m *Manager) directoryFor(mp *metadata.Partition) uuid.UUID {
+	self := m.o.NodeID
+	dir, _ := mp.Directory(self)
+	countedOn := len(mp.Replicas) == 1 || slices.Contains(mp.ISR, self) || slices.Contains(mp.ELR, self)
+	if b := m.Image().Broker(self); b != nil && !b.Serves(dir) && !countedOn {
+		return uuid.Unassigned
+	}
+	return dir
 }

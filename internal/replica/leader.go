@@ -12,7 +12,8 @@ func (p *Partition) fetched(f FollowerFetch, epoch int32, end int64) error {
 		return err
 	}
 	low, changed, c, err := p.noteFetch(log, s, f, end)
-	moved := changed && p.advance(log, s)
+	// Without a change, too: a follower out of sync holds the high watermark back only as long as it keeps up.
+	moved := (changed || f.Offset > log.Offsets().HighWatermark) && p.advance(log, s)
 	p.mu.RUnlock()
 	if low || moved {
 		p.wakeAll()
@@ -54,6 +55,9 @@ func (p *Partition) alter(c *ISRChange) {
 // Answered takes over the controller's answer to c. again says that the answer was neither yes nor no and that the
 // caller has to ask again, after a pause.
 func (p *Partition) Answered(c *ISRChange, a *ISRAnswer) (again bool) {
+	if a.Err != nil {
+		p.topic.manager.events[FailedISRUpdates].Add(1)
+	}
 	p.change(func(s *PartitionState) (next *PartitionState) {
 		next, again = s.Answered(c, a)
 		return next

@@ -78,7 +78,7 @@ func TestFollowersMoveTheHighWatermark(t *testing.T) {
 	b.follow(3, 1, nil)
 	wantHighWatermark(t, p, 1)
 	done := make(chan error)
-	go func() { done <- p.AwaitCommitted(t.Context(), 2, time.Now().Add(time.Minute)) }()
+	go func() { done <- p.AwaitCommitted(t.Context(), p.Tenure(), 2, time.Now().Add(time.Minute)) }()
 	for p.produces.Len() == 0 {
 		runtime.Gosched()
 	}

@@ -30,6 +30,8 @@ type Logs interface {
 	// under way of a log lose the same.
 	TruncateTo(p topic.Partition, offset int64) error
 	TruncateFullyAndStartAt(p topic.Partition, offset int64) error
+	// Mend writes a damaged segment anew.
+	Mend(p topic.Partition, base int64, source commitlog.MendSource) error
 }
 
 // Options are what a Manager works with.
@@ -64,7 +66,9 @@ type Manager struct {
 	fetchers   fetchers
 	isrs       isrSender
 	alter      func(p *Partition, c *ISRChange) // isrs.send; nil: the ISR is what the metadata says
-	shrinking  sync.WaitGroup
+	began      time.Time
+	events     [NumEvents]atomic.Int64
+	chores     sync.WaitGroup
 
 	leaderQuota, followerQuota throttle.Throttler
 
@@ -84,7 +88,7 @@ func NewManager(o Options) *Manager {
 	if o.LagTimeMaxMs == 0 {
 		o.LagTimeMaxMs = 30_000
 	}
-	m := &Manager{o: o}
+	m := &Manager{o: o, began: time.Now()}
 	m.topics.init()
 	m.fetchers.m = m
 	m.isrs.init(m)
@@ -96,18 +100,25 @@ func NewManager(o Options) *Manager {
 	return m
 }
 
-// Start begins to look for followers that lag, twice in replica.lag.time.max.ms.
+// Start begins to look for followers that lag, twice in replica.lag.time.max.ms, and for damage that other replicas can heal.
 func (m *Manager) Start() {
-	if m.alter == nil {
-		return
+	if m.alter != nil {
+		m.every(time.Duration(m.o.LagTimeMaxMs)*time.Millisecond/2, func(context.Context) { m.ShrinkISRs() })
 	}
-	m.shrinking.Go(func() {
-		ticker := time.NewTicker(time.Duration(m.o.LagTimeMaxMs) * time.Millisecond / 2)
+	if m.o.Follow.Leader != nil {
+		m.every(healPause, (&healer{m: m}).round)
+	}
+}
+
+// every does something again and again until Close.
+func (m *Manager) every(pause time.Duration, do func(context.Context)) {
+	m.chores.Go(func() {
+		ticker := time.NewTicker(pause)
 		defer ticker.Stop()
 		for {
 			select {
 			case <-ticker.C:
-				m.ShrinkISRs()
+				do(m.isrs.life)
 			case <-m.isrs.life.Done():
 				return
 			}
@@ -115,11 +126,14 @@ func (m *Manager) Start() {
 	})
 }
 
+// nowMs is the time by which lags and pauses are measured. It does not jump when somebody sets the host's clock.
+func (m *Manager) nowMs() int64 { return m.began.UnixMilli() + time.Since(m.began).Milliseconds() }
+
 // Close ends what runs between replicas and waits for it. Partitions go on serving.
 func (m *Manager) Close() {
 	m.fetchers.close()
 	m.isrs.close()
-	m.shrinking.Wait()
+	m.chores.Wait()
 }
 
 // Image returns the metadata that the partitions are in accordance with, or will be in a
@@ -169,6 +183,7 @@ func missing(t *metadata.Topic, partition int32, unknown error) error {
 func (m *Manager) Apply(d *metadata.Delta) error {
 	gone := m.deleteTopics(d.DeletedTopics)
 	m.image.Store(d.After)
+	m.countElections(d)
 	errs := []error{m.deleteLogs(gone)}
 	var changed []*Partition
 	for _, c := range m.prepare(d.ChangedTopics) {

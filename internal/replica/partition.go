@@ -17,8 +17,9 @@ import (
 // A Partition is our replica of a partition: the shell around a PartitionState and a log. All methods may be called
 // concurrently.
 type Partition struct {
-	topic *Topic
-	index int32
+	topic  *Topic
+	index  int32
+	tenure atomic.Uint32
 	// log is nil when its directory was offline when the partition came. A move to another
 	// directory replaces it, with mu held for writing.
 	log atomic.Pointer[commitlog.Log]
@@ -119,7 +120,7 @@ func (p *Partition) view(s *PartitionState, log *commitlog.Log, o *commitlog.Off
 func (p *Partition) wideView(log *commitlog.Log, o *commitlog.Offsets) View {
 	m := p.topic.manager
 	return View{
-		NowMs: time.Now().UnixMilli(), LagTimeMaxMs: m.o.LagTimeMaxMs, Brokers: m.Image(),
+		NowMs: m.nowMs(), LagTimeMaxMs: m.o.LagTimeMaxMs, Brokers: m.Image(),
 		MinISR: log.MinInsyncReplicas(), LogStart: o.LogStart, HW: o.HighWatermark, End: o.End,
 	}
 }
@@ -200,21 +201,31 @@ func (p *Partition) wakeAll() {
 	p.produces.WakeAll()
 }
 
+// A Tenure is a stretch of time in which this broker has not ceased to lead a partition. In a later one the offsets of an append may
+// be those of other records.
+type Tenure uint32
+
+// Tenure returns the present one. Who is going to wait for a commit asks for it before the append.
+func (p *Partition) Tenure() Tenure { return Tenure(p.tenure.Load()) }
+
 // Committed reports whether the records below offset are on all in-sync replicas. With
 // done false it is too early to tell.
-func (p *Partition) Committed(offset int64) (done bool, err error) {
+func (p *Partition) Committed(in Tenure, offset int64) (done bool, err error) {
 	log, s, err := p.hosted()
 	if err != nil {
 		return true, err
 	}
 	v := p.view(s, log, log.Offsets())
+	if p.Tenure() != in {
+		return true, ErrNotLeaderOrFollower
+	}
 	return s.CheckCommitted(offset, &v)
 }
 
 // AwaitCommitted waits until Committed is done, until the deadline or the end of ctx; the
 // last two are ErrTimedOut.
-func (p *Partition) AwaitCommitted(ctx context.Context, offset int64, deadline time.Time) error {
-	return p.await(ctx, deadline, func() (bool, error) { return p.Committed(offset) })
+func (p *Partition) AwaitCommitted(ctx context.Context, in Tenure, offset int64, deadline time.Time) error {
+	return p.await(ctx, deadline, func() (bool, error) { return p.Committed(in, offset) })
 }
 
 // await waits until done says so. It looks again whenever a watermark moves or the state changes.
@@ -270,12 +281,27 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	}
 	p.enter(p.log.Load(), s)
 	p.state.Store(s)
+	if old != nil && old.Leading {
+		p.noteLed(old, s)
+	}
 	if log, s, err := p.leading(NoEpoch); err == nil {
 		p.advance(log, s)
 	}
 	p.mu.Unlock()
 	p.wakeAll()
 	return true
+}
+
+// noteLed counts what has become of a partition that this broker led.
+func (p *Partition) noteLed(old, s *PartitionState) {
+	switch events := &p.topic.manager.events; {
+	case !s.Leading:
+		p.tenure.Add(1)
+	case len(s.ISR) < len(old.ISR):
+		events[ISRShrinks].Add(1)
+	case len(s.ISR) > len(old.ISR):
+		events[ISRExpands].Add(1)
+	}
 }
 
 // enter tells the log in which epoch this broker leads, before anybody asks it as the leader.

@@ -146,7 +146,7 @@ func TestAppendMovesHighWatermark(t *testing.T) {
 	if hw := log.Offsets().HighWatermark; info.LastOffset != 1 || hw != 2 {
 		t.Errorf("got last offset %d and high watermark %d, want 1 and 2", info.LastOffset, hw)
 	}
-	if done, err := p.Committed(2); !done || err != nil {
+	if done, err := p.Committed(p.Tenure(), 2); !done || err != nil {
 		t.Errorf("Committed = %t, %v", done, err)
 	}
 }
@@ -163,10 +163,10 @@ func TestTooFewInSync(t *testing.T) {
 	if _, err := p.Append(set(t, "a"), client); err != nil {
 		t.Fatal(err)
 	}
-	if done, _ := p.Committed(1); done {
+	if done, _ := p.Committed(p.Tenure(), 1); done {
 		t.Error("the record counts as committed")
 	}
-	wantError(t, p.AwaitCommitted(t.Context(), 1, time.Now().Add(time.Millisecond)), ErrTimedOut)
+	wantError(t, p.AwaitCommitted(t.Context(), p.Tenure(), 1, time.Now().Add(time.Millisecond)), ErrTimedOut)
 }
 
 // min.insync.replicas counts for no more than the replicas that there are.
@@ -192,7 +192,7 @@ func TestAwaitCommitted(t *testing.T) {
 			t.Fatal(err)
 		}
 		result := make(chan error)
-		go func() { result <- p.AwaitCommitted(t.Context(), 1, time.Now().Add(time.Minute)) }()
+		go func() { result <- p.AwaitCommitted(t.Context(), p.Tenure(), 1, time.Now().Add(time.Minute)) }()
 		for p.produces.Len() == 0 {
 			runtime.Gosched()
 		}

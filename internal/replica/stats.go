@@ -2,7 +2,11 @@ package replica
 
 import (
 	"iter"
+	"slices"
 	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // A TopicStat is something that is counted for each topic.
@@ -62,4 +66,66 @@ func (m *Manager) DelayedFetches() int { return int(m.delayedFetches.Load()) }
 func (m *Manager) DelayedProduces() (n int) {
 	m.Partitions(func(p *Partition) { n += p.produces.Len() })
 	return max(0, n-int(m.delayedDeletes.Load())) // which wait on the same lists
+}
+
+// An Event is something that is counted for the broker.
+type Event int
+
+// What is counted: the first three of partitions that this broker leads, elections of all in the cluster.
+const (
+	ISRShrinks Event = iota
+	ISRExpands
+	FailedISRUpdates
+	LeaderElections
+	UncleanLeaderElections
+	SegmentsHealed
+	NumEvents
+)
+
+// Count returns how often something has happened since the start.
+func (m *Manager) Count(e Event) int64 { return m.events[e].Load() }
+
+func (m *Manager) countElections(d *metadata.Delta) {
+	for _, t := range d.ChangedTopics {
+		for _, c := range t.Partitions() {
+			if leader := c.New.Leader; c.Old != nil && leader != c.Old.Leader && leader != metadata.NoLeader {
+				m.events[LeaderElections].Add(1)
+				if !slices.Contains(c.Old.ISR, leader) && !slices.Contains(c.Old.ELR, leader) && c.New.RecoveryState == metadata.Recovering {
+					m.events[UncleanLeaderElections].Add(1)
+				}
+			}
+		}
+	}
+}
+
+// A Lag is how far a follower is behind this broker.
+type Lag struct {
+	Records int64         // in all partitions together
+	Time    time.Duration // since it had all, or since this broker leads, in the worst partition
+}
+
+// Lags returns those of all who follow this broker, by their ids. Who has not fetched lacks all, or, if in sync, what is not committed.
+func (m *Manager) Lags() map[int32]Lag {
+	lags := map[int32]Lag{}
+	m.Partitions(func(p *Partition) {
+		p.followers.Lock()
+		defer p.followers.Unlock()
+		log, s := p.log.Load(), p.State()
+		if log == nil || s.leadership == nil {
+			return
+		}
+		v := p.wideView(log, log.Offsets())
+		for _, r := range s.leadership.followers {
+			lag, has := lags[r.ID], max(r.LogEnd, v.LogStart)
+			if slices.Contains(s.ISR, r.ID) {
+				has = max(has, v.HW)
+			}
+			if has < v.End {
+				lag.Records += v.End - has
+				lag.Time = max(lag.Time, time.Duration(v.NowMs-max(r.CaughtUpMs, s.leadership.sinceMs))*time.Millisecond)
+			}
+			lags[r.ID] = lag
+		}
+	})
+	return lags
 }

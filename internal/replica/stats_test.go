@@ -74,7 +74,7 @@ func TestDelayed(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error)
-	go func() { done <- p.AwaitCommitted(ctx, 1, time.Now().Add(time.Minute)) }()
+	go func() { done <- p.AwaitCommitted(ctx, p.Tenure(), 1, time.Now().Add(time.Minute)) }()
 	go func() {
 		f := &FetchPartition{Name: []byte("t"), LeaderEpoch: NoEpoch, LastFetchedEpoch: -1, MaxBytes: 1000}
 		done <- b.Fetch(ctx, &FetchRequest{MinBytes: 1, MaxBytes: 1000, MaxWait: time.Minute}, []*FetchPartition{f})

@@ -31,6 +31,7 @@ var (
 
 	quorumLeader = gauge("kafka_server_raft_metrics_current_leader", "Node that leads the metadata log, -1 when this one knows of none.")
 	quorumEpoch  = gauge("kafka_server_raft_metrics_current_epoch", "Epoch of the metadata log: it grows with each election.")
+	electionTime = gauge("gregor_quorum_election_seconds", "Time without a controller before this node last became it.")
 	quorumLogEnd = gauge("kafka_server_raft_metrics_log_end_offset", "Where this node's copy of the metadata log ends.")
 
 	groupCount    = gauge(groupMetrics+"numgroups", "Groups that this broker coordinates.")
@@ -79,6 +80,8 @@ func Cluster(nodeID int32, q *quorum.Quorum) Collector {
 		w.Single(quorumLeader, int64(leader.ID))
 		w.Single(quorumEpoch, int64(leader.Epoch))
 		w.Single(quorumLogEnd, q.NextOffset())
+		w.Begin(electionTime)
+		w.Float(q.ElectionTime().Seconds())
 	}
 }
 

@@ -1,6 +1,10 @@
 package web
 
 import (
+	"maps"
+	"slices"
+	"strconv"
+
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -28,6 +32,17 @@ var (
 		"1 for a partition led here with fewer replicas in sync than min.insync.replicas.", "topic", "partition")
 	partitionAtMinISR = gauge("kafka_cluster_partition_atminisr",
 		"1 for a partition led here with just min.insync.replicas in sync.", "topic", "partition")
+
+	replicaEvents = [replica.NumEvents]*metrics.Family{
+		replica.ISRShrinks:             counter("kafka_server_replicamanager_isrshrinks_total", "Times that replicas fell out of sync with a partition led here."),
+		replica.ISRExpands:             counter("kafka_server_replicamanager_isrexpands_total", "Times that replicas came in sync with a partition led here."),
+		replica.FailedISRUpdates:       counter("kafka_server_replicamanager_failedisrupdates_total", "Requests for either that the controller refused or did not answer."),
+		replica.LeaderElections:        counter("gregor_leader_elections_total", "Times that a partition of the cluster got another leader."),
+		replica.UncleanLeaderElections: counter("kafka_controller_controllerstats_uncleanleaderelections_total", "Those of them in which it may have lacked committed records."),
+		replica.SegmentsHealed:         counter("gregor_segments_healed_total", "Damaged segments that were written anew with the batches of other replicas."),
+	}
+	lagRecords = gauge("gregor_follower_lag_records", "Records of the partitions led here that a follower lacks.", "follower")
+	lagSeconds = gauge("gregor_follower_lag_seconds", "Time since a follower had all records, in the worst partition led here.", "follower")
 
 	purgatorySize = gauge("kafka_server_delayedoperationpurgatory_purgatorysize",
 		"Waiting requests, each partition that one waits for counted.", "delayedoperation")
@@ -74,6 +89,7 @@ func Replicas(m *replica.Manager, sessions *replica.Sessions) Collector {
 		writeReplicaCounts(w, states)
 		writePartitions(w, states[:min(len(states), partitionsMax)])
 		writeTopics(w, m)
+		writeReplication(w, m)
 		writePurgatory(w, m, states)
 		stats := sessions.Stats()
 		w.Single(sessionCount, int64(stats.Sessions))
@@ -125,4 +141,20 @@ func writePurgatory(w *metrics.Writer, m *replica.Manager, states []replicaState
 	w.Begin(purgatoryOperations)
 	w.Int(int64(m.DelayedFetches()), "Fetch")
 	w.Int(produces, "Produce")
+}
+
+func writeReplication(w *metrics.Writer, m *replica.Manager) {
+	for event, family := range replicaEvents {
+		w.Single(family, m.Count(replica.Event(event)))
+	}
+	lags := m.Lags()
+	followers := slices.Sorted(maps.Keys(lags))
+	w.Begin(lagRecords)
+	for _, id := range followers {
+		w.Int(lags[id].Records, strconv.Itoa(int(id)))
+	}
+	w.Begin(lagSeconds)
+	for _, id := range followers {
+		w.Float(lags[id].Time.Seconds(), strconv.Itoa(int(id)))
+	}
 }

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// Upgrade types of UpdateFeatures; between them is the safe downgrade.
+const (
+	featureUpgrade         = 1
+	featureUnsafeDowngrade = 3
+)
+
+// updateFeatures changes the levels of features, all or none. (KIP-584)
+func (s *Server) updateFeatures(ctx context.Context, _ *Request, req *kmsg.UpdateFeaturesRequest) (*kmsg.UpdateFeaturesResponse, error) {
+	err := s.changeFeatures(ctx, req)
+	resp := kmsg.NewPtrUpdateFeaturesResponse()
+	resp.ErrorCode, resp.ErrorMessage = code(err), message(err)
+	for _, u := range req.FeatureUpdates {
+		resp.Results = append(resp.Results, kmsg.UpdateFeaturesResponseResult{Feature: u.Feature, ErrorCode: resp.ErrorCode})
+	}
+	return resp, nil
+}
+
+func (s *Server) changeFeatures(ctx context.Context, req *kmsg.UpdateFeaturesRequest) error {
+	voters := controller.Voters{KRaftVersion: s.Quorum.KRaftVersion()}
+	for _, v := range s.Quorum.Voters() {
+		if v.ID != s.NodeID {
+			voters.IDs = append(voters.IDs, v.ID)
+		}
+	}
+	var updates []controller.FeatureUpdate
+	dynamic := false
+	for _, u := range req.FeatureUpdates {
+		if req.Version > 0 && (u.UpgradeType < featureUpgrade || u.UpgradeType > featureUnsafeDowngrade) {
+			return refuse(kerr.InvalidUpdateVersion, fmt.Sprintf("upgrade type %d: want 1 (up), 2 or 3 (down)", u.UpgradeType))
+		}
+		updates = append(updates, controller.FeatureUpdate{Name: u.Feature, Level: u.MaxVersionLevel, Downgrade: u.AllowDowngrade || u.UpgradeType > featureUpgrade})
+		dynamic = dynamic || u.Feature == metadata.KRaftVersion && u.MaxVersionLevel > voters.KRaftVersion
+	}
+	if dynamic && s.Active == nil {
+		return refuse(kerr.InvalidUpdateVersion, "kraft.version 1 is for nodes with a controller listener")
+	}
+	if err := s.Controller.UpdateFeatures(ctx, updates, voters, req.ValidateOnly); err != nil || !dynamic || req.ValidateOnly {
+		return err
+	}
+	return s.Quorum.UpgradeVoters(ctx)
+}

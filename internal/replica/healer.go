@@ -1,0 +1,120 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/commitlog"
+	"github.com/gregor-kafka/gregor/internal/segment"
+)
+
+// Damage is looked for every healPause. A segment that could not be mended rests as long as that has been so, healRestMax at most.
+const (
+	healPause   = 2 * time.Second
+	healRestMax = 10 * time.Minute
+)
+
+// healerIndex is the healer's in place of the number of a fetcher.
+const healerIndex = -1
+
+// A healer mends what is in quarantine in this broker's replicas, a leader's too, with the batches of other replicas in sync. It reads
+// them as a consumer does (KIP-392), so they may be Kafka's. One goroutine uses it.
+type healer struct {
+	m      *Manager
+	failed map[damagedSegment]healAttempts
+}
+
+type damagedSegment struct {
+	p    *Partition
+	base int64
+}
+
+type healAttempts struct{ first, next time.Time }
+
+func (h *healer) round(ctx context.Context) {
+	before := h.failed
+	h.failed = map[damagedSegment]healAttempts{}
+	h.m.Partitions(func(p *Partition) {
+		log, s, err := p.hosted()
+		if err != nil || len(s.Replicas()) < 2 {
+			return
+		}
+		for _, d := range slices.CompactFunc(log.Quarantine(), func(a, b commitlog.Quarantined) bool { return a.Segment == b.Segment }) {
+			if at := (damagedSegment{p, d.Segment}); d.End <= log.Offsets().HighWatermark && ctx.Err() == nil {
+				h.attempt(ctx, at, before[at])
+			}
+		}
+	})
+}
+
+func (h *healer) attempt(ctx context.Context, at damagedSegment, tried healAttempts) {
+	if time.Now().Before(tried.next) {
+		h.failed[at] = tried
+		return
+	}
+	err := h.m.mend(ctx, at.p, at.base)
+	switch {
+	case err == nil:
+		h.m.events[SegmentsHealed].Add(1)
+		h.m.o.Logger.Warn("a damaged segment is healed from other replicas", "partition", at.p.ID(), "segment", at.base)
+		return
+	case tried.first.IsZero():
+		tried.first = time.Now()
+		h.m.o.Logger.Warn("a damaged segment cannot be healed yet", "partition", at.p.ID(), "segment", at.base, "err", err)
+	}
+	tried.next = time.Now().Add(min(time.Since(tried.first), healRestMax))
+	h.failed[at] = tried
+}
+
+// mend takes each stretch from the first replica in sync that has it.
+func (m *Manager) mend(ctx context.Context, p *Partition, base int64) error {
+	s := p.State()
+	var others []Leader
+	for _, id := range s.ISR {
+		if id != m.o.NodeID {
+			other := m.o.Follow.Leader(id, healerIndex)
+			defer other.Close()
+			others = append(others, other)
+		}
+	}
+	if len(others) == 0 {
+		return errors.New("no other replica is in sync")
+	}
+	return m.o.Logs.Mend(p.ID(), base, func(offset int64) (set []byte, err error) {
+		for _, other := range others {
+			asked := AskedPartition{PartitionID: p.PartitionID(), Offset: offset, LogStart: -1, LeaderEpoch: s.LeaderEpoch, LastEpoch: -1}
+			if set, err = consume(ctx, other, asked, m.o.Follow.PartitionMaxBytes); err == nil && len(set) > 0 {
+				break
+			}
+		}
+		return set, err
+	})
+}
+
+func consume(ctx context.Context, from Leader, asked AskedPartition, maxBytes int) ([]byte, error) {
+	a, err := from.Fetch(ctx, &LeaderFetch{
+		Follower: Follower{ID: -1, BrokerEpoch: NoBrokerEpoch}, MaxBytes: maxBytes, PartitionMax: maxBytes, SessionEpoch: FinalEpoch, Partitions: []AskedPartition{asked},
+	})
+	if err != nil {
+		return nil, err
+	}
+	if len(a.Partitions) != 1 {
+		return nil, a.Err
+	}
+	return a.Partitions[0].Records, a.Partitions[0].Err
+}
+
+// lostEverywhere reports whether a follower's read has met damage that no follower has got past, and where that ends. They go on
+// behind it then: else none would ever be in sync.
+func (p *Partition) lostEverywhere(err error) (end int64, lost bool) {
+	damage, ok := errors.AsType[*segment.CorruptError](err)
+	if !ok || damage.End == 0 {
+		return 0, false
+	}
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	l := p.State().leadership
+	return damage.End, l != nil && !slices.ContainsFunc(l.followers, func(r ReplicaState) bool { return r.LogEnd < 0 || r.LogEnd >= damage.End })
+}

@@ -1,0 +1,217 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/memnet"
+	"github.com/gregor-kafka/gregor/internal/random"
+)
+
+// What is simulated.
+const (
+	topicName  = "t"
+	partitions = 3
+	lagMax     = 2 * time.Second // replica.lag.time.max.ms
+
+	troubled = time.Minute
+	tick     = 25 * time.Millisecond
+
+	// Behind the last fault, every partition takes records again within ledWithin, and all replicas are equal within wholeWithin.
+	ledWithin   = 20 * time.Second
+	wholeWithin = 40 * time.Second
+)
+
+// A Result is what a run has come to.
+type Result struct {
+	Objection    error          // the first; nil: none
+	Faults       map[string]int // how often each has happened
+	Acknowledged int            // records
+	Virtual      time.Duration
+	Led          time.Duration // from the last fault until every partition had taken a record
+}
+
+// A simulation is one run. Its fields are of the goroutine of Run, unless they say otherwise.
+type simulation struct {
+	rng     *rand.Rand
+	streams *random.Seeded
+	logger  *slog.Logger
+	network memnet.Network
+	clients *memnet.Host
+	nodes   []*node
+	judge   *judge
+	heard   overheard
+
+	life    context.Context // of clients
+	running sync.WaitGroup  // all goroutines
+	agenda  []appointment
+	exposed bool // a disk has lost data, and the cluster has not been whole since
+	faults  map[string]int
+
+	votersChanged time.Time // when that was last asked for
+}
+
+type appointment struct {
+	at time.Time
+	do func()
+}
+
+// Run simulates a seed; what brokers log and what is done to them goes to history. It is called in a bubble of testing/synctest.
+func Run(seed uint64, history *slog.Logger) Result {
+	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, judge: newJudge(), faults: map[string]int{}}
+	var end context.CancelFunc
+	s.life, end = context.WithCancel(context.Background())
+	began := time.Now()
+	s.build()
+	led := s.run()
+	r := Result{Faults: s.faults, Virtual: time.Since(began), Led: led, Objection: s.judge.verdict(), Acknowledged: s.judge.acknowledged()}
+	end()
+	for _, n := range s.nodes {
+		n.kill()
+	}
+	s.network.Heal()
+	s.running.Wait()
+	return r
+}
+
+// build makes three nodes that vote, and for half of the seeds a fourth that does not: a broker, or a controller too.
+func (s *simulation) build() {
+	s.clients = s.network.AddHost("clients")
+	roles := []string{bothRoles, bothRoles, bothRoles}
+	if s.rng.IntN(2) == 0 {
+		roles = append(roles, pick(s.rng, []string{"broker", bothRoles}))
+	}
+	static := s.rng.IntN(2) == 0
+	for i, r := range roles {
+		s.nodes = append(s.nodes, newNode(s, int32(i+1), r, static))
+	}
+	for _, from := range s.nodes {
+		for _, to := range s.others(from) {
+			s.delay(from, to, usualDelay)
+		}
+		from.start()
+	}
+}
+
+func (s *simulation) run() (led time.Duration) {
+	if !s.await("the start", ledWithin, s.allServe) {
+		return 0
+	}
+	s.running.Go(s.createTopic)
+	if !s.await("the topic", ledWithin, s.whole) {
+		return 0
+	}
+	producing, stop := context.WithCancel(s.life)
+	defer stop()
+	s.startClients(producing)
+	for until := time.Now().Add(troubled); time.Now().Before(until) && s.judge.verdict() == nil; s.step() {
+		s.maybeFault()
+	}
+	s.logger.Info("all is healed")
+	s.keep(func(appointment) bool { return true })
+	healed := time.Now()
+	s.await("service after the last fault", ledWithin, func() error { return s.judge.servedSince(healed) })
+	led = time.Since(healed)
+	stop()
+	if s.await("the end", wholeWithin, s.settled) {
+		s.judge.last(s.nodes)
+	}
+	return led
+}
+
+// step lets a tick pass, and the judge look.
+func (s *simulation) step() {
+	time.Sleep(tick)
+	synctest.Wait()
+	s.judge.look(s.nodes, s.logger)
+	s.exposed = s.exposed && s.whole() != nil
+	s.keep(func(a appointment) bool { return !a.at.After(time.Now()) })
+	for _, n := range s.nodes {
+		n.supervise()
+	}
+}
+
+func (s *simulation) later(d time.Duration, do func()) {
+	s.agenda = append(s.agenda, appointment{time.Now().Add(d), do})
+}
+
+// keep keeps the appointments that are due.
+func (s *simulation) keep(due func(appointment) bool) {
+	s.agenda = slices.DeleteFunc(s.agenda, func(a appointment) bool {
+		if !due(a) {
+			return false
+		}
+		a.do()
+		return true
+	})
+}
+
+// await reports whether something has come about in time, and nothing was objected to.
+func (s *simulation) await(what string, within time.Duration, lacks func() error) bool {
+	for until := time.Now().Add(within); s.judge.verdict() == nil; {
+		s.step()
+		err := lacks()
+		if err == nil {
+			return true
+		}
+		if time.Now().After(until) {
+			s.judge.object("%s, after %v: %v", what, within, err)
+		}
+	}
+	return false
+}
+
+func (s *simulation) allServe() error {
+	for _, n := range s.nodes {
+		if n.broker() == nil || n.process.stopping {
+			return fmt.Errorf("node %d does not serve", n.id)
+		}
+	}
+	return nil
+}
+
+// whole says what the cluster lacks of all its redundancy.
+func (s *simulation) whole() error {
+	if err := s.allServe(); err != nil {
+		return err
+	}
+	for _, n := range s.nodes {
+		if err := n.whole(s.nodes); err != nil {
+			return fmt.Errorf("node %d: %w", n.id, err)
+		}
+	}
+	return nil
+}
+
+// settled is whole, with all replicas beginning and ending alike.
+func (s *simulation) settled() error {
+	if err := s.whole(); err != nil {
+		return err
+	}
+	for p := range int32(partitions) {
+		all := replicasOf(s.nodes, p)
+		for _, r := range all {
+			if a, b := all[0].log.Offsets(), r.log.Offsets(); a.End != b.End || b.HighWatermark != b.End || r.state.Leading && lowestStart(all) < b.LogStart {
+				return fmt.Errorf("partition %d: %v", p, all)
+			}
+		}
+	}
+	return nil
+}
+
+func (s *simulation) others(n *node) []*node {
+	return slices.DeleteFunc(slices.Clone(s.nodes), func(o *node) bool { return o == n })
+}
+
+// fork returns randomness for another goroutine.
+func (s *simulation) fork() *rand.Rand { return rand.New(rand.NewPCG(s.rng.Uint64(), 0)) }
+
+func pick[T any](rng *rand.Rand, of []T) T { return of[rng.IntN(len(of))] }
+
+func upTo(rng *rand.Rand, d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }

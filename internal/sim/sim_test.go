@@ -1,0 +1,42 @@
+package sim
+
+import (
+	"bytes"
+	"flag"
+	"log/slog"
+	"runtime/debug"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+var (
+	first   = flag.Uint64("first", 1, "the first seed")
+	seeds   = flag.Uint64("seeds", 20, "how many seeds")
+	history = flag.Bool("history", false, "print what has happened in a run that is objected to")
+	most    = flag.Int("objections", 1, "after how many objections to stop")
+)
+
+func TestSeeds(t *testing.T) {
+	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	sum, objections, began := Result{Faults: map[string]int{}}, 0, time.Now()
+	for seed := *first; seed < *first+*seeds && objections < *most; seed++ {
+		var r Result
+		var lines bytes.Buffer
+		logger := slog.New(slog.DiscardHandler)
+		if *history {
+			logger = slog.New(slog.NewTextHandler(&lines, nil))
+		}
+		synctest.Test(t, func(*testing.T) { r = Run(seed, logger) })
+		if r.Objection != nil {
+			objections++
+			t.Errorf("seed %d: %v\n%s", seed, r.Objection, &lines)
+		}
+		sum.Acknowledged, sum.Virtual, sum.Led = sum.Acknowledged+r.Acknowledged, sum.Virtual+r.Virtual, max(sum.Led, r.Led)
+		for name, n := range r.Faults {
+			sum.Faults[name] += n
+		}
+	}
+	t.Logf("%v in %v, %d records acknowledged, all partitions served %v after the last fault at the latest\n%v",
+		sum.Virtual.Round(time.Second), time.Since(began).Round(time.Millisecond), sum.Acknowledged, sum.Led, sum.Faults)
+}

@@ -1,0 +1,196 @@
+package gregor_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"net"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/memnet"
+	"github.com/gregor-kafka/gregor/internal/peer"
+	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// A lab is nodes in memory, configured as an operator would: node 2 is n2, with clients on 9092 and controllers on 9093.
+type lab struct {
+	*testing.T
+	hosts   [6]*memnet.Host // 0: of clients
+	disks   [6]*vfs.Mem
+	brokers [6]*gregor.Broker
+}
+
+const threeVoters = "controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093"
+
+func inLab(t *testing.T, test func(*lab)) {
+	synctest.Test(t, func(t *testing.T) {
+		l, network := &lab{T: t}, new(memnet.Network)
+		for id := range l.hosts {
+			l.hosts[id], l.disks[id] = network.AddHost(fmt.Sprintf("n%d", id)), vfs.NewMem()
+		}
+		defer l.stop(5, 4, 3, 2, 1)
+		test(l)
+	})
+}
+
+func (l *lab) must(err error) {
+	l.Helper()
+	if err != nil {
+		l.Fatal(err)
+	}
+}
+
+// try starts nodes at the same time, with settings that spaces part.
+func (l *lab) try(settings string, ids ...int) error {
+	errs := make([]error, len(ids))
+	var starting sync.WaitGroup
+	for i, id := range ids {
+		set := fmt.Sprintf("node.id=%d log.dirs=/data%[1]d process.roles=broker,controller controller.listener.names=C listeners=PLAINTEXT://n%[1]d:9092,C://n%[1]d:9093 ", id)
+		starting.Go(func() {
+			l.brokers[id], errs[i] = gregor.Start(l.Context(), gregor.Options{
+				FS: l.disks[id], Network: l.hosts[id], Set: strings.Fields(set + settings),
+				Logger: slog.New(slog.NewTextHandler(l.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", id),
+			})
+		})
+	}
+	starting.Wait()
+	return errors.Join(errs...)
+}
+
+// start starts nodes, and gives them time to settle.
+func (l *lab) start(settings string, ids ...int) {
+	l.Helper()
+	l.must(l.try(settings, ids...))
+	time.Sleep(15 * time.Second)
+}
+
+func (l *lab) stop(ids ...int) {
+	for _, id := range ids {
+		if b := l.brokers[id]; b != nil {
+			l.brokers[id] = nil
+			if err := b.Close(context.Background()); err != nil {
+				l.Error(err)
+			}
+		}
+	}
+}
+
+// lose ends nodes without a word, and gives them new disks. They were started with controlled.shutdown.enable=false.
+func (l *lab) lose(ids ...int) {
+	l.stop(ids...)
+	for _, id := range ids {
+		l.disks[id] = vfs.NewMem()
+	}
+}
+
+// ask sends a request in a version.
+func ask[A kmsg.Response](l *lab, node, port int, version int16, req kmsg.Request) A {
+	l.Helper()
+	c := peer.New(peer.Options{Dial: func(ctx context.Context) (net.Conn, error) {
+		return l.hosts[0].Dial(ctx, "tcp", fmt.Sprintf("n%d:%d", node, port))
+	}})
+	defer c.Close()
+	resp, err := c.Request(l.Context(), req, version)
+	l.must(err)
+	return resp.(A)
+}
+
+func (l *lab) want(what string, got, want any) {
+	l.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		l.Fatalf("%s: got %v, want %v", what, got, want)
+	}
+}
+
+func (l *lab) wantCode(what string, code int16, want error) {
+	l.Helper()
+	l.want(what, kerr.ErrorForCode(code), want)
+}
+
+func (l *lab) quorum(node int) kmsg.DescribeQuorumResponseTopicPartition {
+	l.Helper()
+	req := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}}
+	return ask[*kmsg.DescribeQuorumResponse](l, node, 9092, 2, req).Topics[0].Partitions[0]
+}
+
+// voters returns those that have all of the log.
+func (l *lab) voters(node int) (ids []int32) {
+	l.Helper()
+	time.Sleep(5 * time.Second)
+	q := l.quorum(node)
+	for _, v := range q.CurrentVoters {
+		l.want(fmt.Sprint("the log end of voter ", v.ReplicaID), v.LogEndOffset, q.HighWatermark)
+		ids = append(ids, v.ReplicaID)
+	}
+	return slices.Sorted(slices.Values(ids))
+}
+
+func (l *lab) directory(node int) uuid.UUID {
+	meta, err := checkpoint.ReadMetaProperties(l.disks[node], fmt.Sprintf("/data%d/meta.properties", node))
+	l.must(err)
+	return meta.DirectoryID
+}
+
+// create makes topic t, of one partition and three batches.
+func (l *lab) create(replicas ...int32) {
+	l.Helper()
+	req := &kmsg.CreateTopicsRequest{TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{
+		Topic: "t", NumPartitions: -1, ReplicationFactor: -1, ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: replicas}},
+	}}}
+	l.wantCode("creation", ask[*kmsg.CreateTopicsResponse](l, 1, 9092, 7, req).Topics[0].ErrorCode, nil)
+	time.Sleep(time.Second)
+	for range 3 {
+		l.wantCode("produce", l.produce(int(replicas[0])), nil)
+	}
+	time.Sleep(time.Second)
+}
+
+func (l *lab) produce(node int) int16 {
+	b := record.NewBuilder(record.BuilderOptions{})
+	l.must(b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: make([]byte, 1000)}))
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 5000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}}}}}
+	return ask[*kmsg.ProduceResponse](l, node, 9092, 9, req).Topics[0].Partitions[0].ErrorCode
+}
+
+func fetchOf(p topic.Partition, offset int64) *kmsg.FetchRequest {
+	asked, req := kmsg.NewFetchRequestTopicPartition(), kmsg.NewPtrFetchRequest()
+	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = p.Partition, offset, math.MaxInt32
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+	return req
+}
+
+// read returns the batches that a node serves of a partition, up to the first that it does not.
+func (l *lab) read(node int, p topic.Partition) (batches []record.Batch) {
+	for at := int64(0); ; {
+		set := ask[*kmsg.FetchResponse](l, node, 9092, 12, fetchOf(p, at)).Topics[0].Partitions[0].RecordBatches
+		if len(set) == 0 {
+			return batches
+		}
+		for b, err := range record.Batches(set) {
+			l.must(err)
+			l.must(b.Verify())
+			batches, at = append(batches, b), b.NextOffset()
+		}
+	}
+}
+
+var t0 = topic.Partition{Topic: "t"}
+
+func (l *lab) topic(node int, name string) kmsg.MetadataResponseTopic {
+	return ask[*kmsg.MetadataResponse](l, node, 9092, 12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}}).Topics[0]
+}
