@@ -1,7 +1,7 @@
 # The few commands of daily work. CI calls .ci/run, which calls the same things.
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: build test race lint bench generate conformance fuzz crash faults models
+.PHONY: build test race lint bench generate conformance fuzz crash faults models sim
 
 build: ## one static binary
 	CGO_ENABLED=0 go build -trimpath -ldflags=-s -o gregor ./cmd/gregor
@@ -39,7 +39,5 @@ faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 SUBJECT=kraft 
 	go test ./internal/faultdir -run='^TestFaults$$' -count=1 -v -timeout=24h -faults.count=$(or $(COUNT),1000) -faults.seed=$(or $(SEED),1) \
 		-faults.atonce=$(or $(ATONCE),1) -faults.subject='$(SUBJECT)' -faults.files='$(FILES)' -faults.one='$(FAULT)'
 
-# Whole clusters through faults: an hour on one core. Then the faults that are planted in the source.
-.PHONY: sim
-sim:
-	go test ./internal/sim -v -timeout 0 -seeds 10000 -planted
+sim: ## whole clusters through faults, an hour on one core (COUNT=10000 SEED=1); and the faults that are planted in the source
+	go test ./internal/sim -v -timeout=0 -planted -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1)

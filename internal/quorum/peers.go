@@ -263,6 +263,12 @@ func (q *Quorum) lead(leads bool) error {
 	if !leads {
 		return nil
 	}
+	select {
+	case q.changing <- struct{}{}:
+		defer func() { <-q.changing }()
+	case <-q.stop:
+		return ErrClosed
+	}
 	epoch := q.raft.CurrentTerm()
 	if err := q.raft.Barrier(0).Error(); err != nil || q.raft.CurrentTerm() != epoch {
 		return q.explain(cmp.Or(err, ErrNotLeader))

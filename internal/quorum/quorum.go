@@ -72,7 +72,7 @@ type Quorum struct {
 	observer  *observer  // nil on a voter
 	progress  progress
 	learners  learners
-	changing  chan struct{} // holds one while the voters are being changed
+	changing  chan struct{} // holds one while the voters are changed or a leadership begins: raft forgets such requests when it ends
 	sole      bool          // see Sole
 	link      *link         // to the other voters, nil when there are none
 	refusals  sync.Map      // int32 of a voter -> the reason that it gave last, a string
