@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"net"
 	"strconv"
 
@@ -36,10 +37,16 @@ func (s *Server) addRaftVoter(ctx context.Context, _ *Request, req *kmsg.AddRaft
 }
 
 // removeRaftVoter takes a vote away.
-func (s *Server) removeRaftVoter(ctx context.Context, _ *Request, req *kmsg.RemoveRaftVoterRequest) (*kmsg.RemoveRaftVoterResponse, error) {
+func (s *Server) removeRaftVoter(ctx context.Context, r *Request, req *kmsg.RemoveRaftVoterRequest) (*kmsg.RemoveRaftVoterResponse, error) {
 	err := s.checkCluster(req.ClusterID)
 	if err == nil {
 		err = s.Quorum.RemoveVoter(ctx, quorum.Identity{NodeID: req.VoterID, DirectoryID: req.VoterDirectoryID})
+	}
+	if errors.Is(err, quorum.ErrNotLeader) && req.VoterID == s.NodeID { // it has handed over, and the next leader is to do it
+		if body, err := sendOn(ctx, s.Active, r); err == nil {
+			resp := kmsg.NewPtrRemoveRaftVoterResponse()
+			return resp, resp.ReadFrom(body)
+		}
 	}
 	return &kmsg.RemoveRaftVoterResponse{ErrorCode: code(err), ErrorMessage: message(err)}, nil
 }

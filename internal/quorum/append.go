@@ -93,8 +93,8 @@ func (l *metadataLog) makeLocked(log *raft.Log, offset int64) (batch record.Batc
 
 // leaderChangeLocked is what this node says when it begins to lead.
 func (l *metadataLog) leaderChangeLocked(log *raft.Log, offset int64) leaderChange {
-	c := leaderChange{leader: l.nodeID, index: log.Index, kraft: l.mu.kraft.newest()}
-	c.voters = idsOf(c.kraft.configuration(l.static))
+	c := leaderChange{leader: l.nodeID, index: log.Index}
+	c.voters = idsOf(l.mu.kraft.newest().configuration(l.static))
 	c.granting = l.ballot.granted(log.Term, l.nodeID)
 	switch {
 	case l.mu.soleVoter != nil:

@@ -13,14 +13,6 @@ type controlRecord struct {
 	value metadata.ControlRecord
 }
 
-// version is the one that the value is written in.
-func (r controlRecord) version() int16 {
-	if m, ok := r.value.(*metadata.LeaderChangeMessage); ok {
-		return m.Version
-	}
-	return 0
-}
-
 // proposedBatch makes a batch of metadata records that were decided in an epoch. Its place is yet to be
 // given to it.
 func proposedBatch(records []metadata.Record, level int16, epoch int32, timestamp int64) (record.Batch, error) {
@@ -49,7 +41,7 @@ func dataBatch(records []metadata.Record, level int16, epoch int32, timestamp in
 func controlBatch(epoch int32, timestamp int64, records ...controlRecord) ([]byte, error) {
 	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: new(epoch), Control: true})
 	for i, r := range records {
-		value := metadata.AppendControl(nil, r.value, r.version())
+		value := metadata.AppendControl(nil, r.value, 0)
 		if err := b.Append(record.Record{Offset: int64(i), Timestamp: timestamp, Key: record.ControlKey(r.kind), Value: value}); err != nil {
 			return nil, err
 		}
@@ -110,23 +102,23 @@ func decodeControl(b record.Batch) ([]controlRecord, error) {
 // A leaderChange is what a new leader writes first.
 type leaderChange struct {
 	leader   int32
-	index    uint64  // raft's, of the batch: an anchor of the numbering
-	voters   []int32 // all of them
-	granting []int32 // who voted for the leader
-	kraft    kraftState
+	index    uint64          // raft's, of the batch: an anchor of the numbering
+	voters   []int32         // all of them
+	granting []int32         // who voted for the leader
 	records  []controlRecord // that go into the same batch
 }
 
-// batch makes it, with base offset 0. Directory ids are part of it where voters are in the log.
+// batch makes it, with base offset 0. It has no directory ids: Kafka's schema knows a version 1 with them, but Kafka reads every
+// LeaderChange as version 0, and ends at one that is not.
 func (c leaderChange) batch(epoch int32, timestamp int64) ([]byte, error) {
 	list := func(ids []int32) (voters []metadata.Voter) {
 		for _, id := range ids {
-			voters = append(voters, metadata.Voter{VoterID: id, VoterDirectoryID: directoryIn(c.kraft.voters, id)})
+			voters = append(voters, metadata.Voter{VoterID: id})
 		}
 		return voters
 	}
 	message := &metadata.LeaderChangeMessage{
-		Version: min(c.kraft.level(), 1), LeaderID: c.leader, Voters: list(c.voters), GrantingVoters: list(c.granting), RaftIndex: int64(c.index),
+		LeaderID: c.leader, Voters: list(c.voters), GrantingVoters: list(c.granting), RaftIndex: int64(c.index),
 	}
 	return controlBatch(epoch, timestamp, append([]controlRecord{{record.ControlLeaderChange, message}}, c.records...)...)
 }

@@ -156,7 +156,7 @@ func (q *Quorum) AddVoter(ctx context.Context, s Seat) error {
 }
 
 // RemoveVoter takes a vote away, unless those who are left could not decide, and returns when that is committed. A leader
-// that goes resigns then.
+// that is to go hands over instead, and says ErrNotLeader: if it had that entry alone it could neither be elected nor vote for another.
 func (q *Quorum) RemoveVoter(ctx context.Context, who Identity) error {
 	return q.changeVoters(ctx, func() error {
 		left := slices.DeleteFunc(idsOf(q.log.configuration()), func(id int32) bool { return id == who.NodeID })
@@ -170,10 +170,20 @@ func (q *Quorum) RemoveVoter(ctx context.Context, who Identity) error {
 			return fmt.Errorf("%w that can go: %v is the last", ErrVoterNotFound, who)
 		case len(there) <= len(left)/2:
 			return fmt.Errorf("%w: of %v, who would be left, only %v answer", ErrVotersNotReady, left, there)
+		case who.NodeID == q.opts.NodeID:
+			return q.resign()
 		}
 		q.log.introduce()
 		return q.raft.RemoveServer(raft.ServerID(addressOf(who.NodeID)), 0, q.opts.peers.RequestTimeout).Error()
 	})
+}
+
+func (q *Quorum) resign() error {
+	if err := q.raft.LeadershipTransfer().Error(); err != nil {
+		return fmt.Errorf("%w: %w", ErrVotersNotReady, err)
+	}
+	q.leads.Store(false) // raft tells of it in a moment
+	return ErrNotLeader
 }
 
 // UpdateVoter hears a controller say who and where it is. Of a voter that goes into the log. Any other is ErrVoterNotFound, and
