@@ -63,9 +63,7 @@ func (m *stateMachine) apply(batch record.Batch) error {
 	img, delta, err := m.next(batch)
 	if err != nil {
 		err = fmt.Errorf("metadata batch at offset %d: %w", batch.BaseOffset(), err)
-		m.mu.Lock()
-		m.mu.broken = err
-		m.mu.Unlock()
+		m.setBroken(err)
 		m.onBroken(err)
 		return err
 	}
@@ -74,6 +72,12 @@ func (m *stateMachine) apply(batch record.Batch) error {
 		m.tell(img, delta)
 	}
 	return nil
+}
+
+func (m *stateMachine) setBroken(err error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.mu.broken = err
 }
 
 // broken returns why nothing is applied any more, or nil.

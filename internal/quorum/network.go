@@ -3,6 +3,7 @@ package quorum
 import (
 	"context"
 	"errors"
+	"io"
 	"os"
 	"slices"
 	"sync"
@@ -16,7 +17,11 @@ import (
 func (q *Quorum) connect() *networkTransport {
 	q.link = newLink(q.opts.NodeID, q.dial)
 	q.state.silence = func() { q.link.Close() }
-	return &networkTransport{NetworkTransport: q.transportOver(q.link), q: q, ready: make(chan struct{}), stored: map[raft.ServerAddress]chan stored{}}
+	t := &networkTransport{
+		NetworkTransport: q.transportOver(q.link), q: q, ready: make(chan struct{}), requests: make(chan raft.RPC), stored: map[raft.ServerAddress]chan stored{},
+	}
+	q.done.Go(t.receive)
+	return t
 }
 
 func (q *Quorum) transportOver(l *link) *raft.NetworkTransport {
@@ -31,8 +36,9 @@ func (q *Quorum) transportOver(l *link) *raft.NetworkTransport {
 // that is back, and tells of commits at once.
 type networkTransport struct {
 	*raft.NetworkTransport
-	q     *Quorum
-	ready chan struct{} // closed when q has its raft
+	q        *Quorum
+	ready    chan struct{} // closed when q has its raft
+	requests chan raft.RPC // for raft
 
 	mu     sync.Mutex
 	stored map[raft.ServerAddress]chan stored // of each voter's goroutine tellCommits; holds the newest
@@ -132,6 +138,49 @@ func (t *networkTransport) tellCommits(target raft.ServerAddress, newest <-chan 
 			return
 		}
 	}
+}
+
+// Consumer implements raft.Transport.
+func (t *networkTransport) Consumer() <-chan raft.RPC { return t.requests }
+
+// receive passes the requests of others on to raft.
+func (t *networkTransport) receive() {
+	for over := t.q.link.life.Done(); ; {
+		select {
+		case <-over:
+			return
+		case rpc := <-t.NetworkTransport.Consumer():
+			if t.q.hasAlready(rpc) {
+				continue
+			}
+			select {
+			case t.requests <- rpc:
+			case <-over:
+			}
+		}
+	}
+}
+
+// hasAlready deals with what a leader sends again, because an answer was lost, and that is in a snapshot here by now: raft would refuse
+// it for ever. It reports whether it has answered.
+func (q *Quorum) hasAlready(rpc raft.RPC) bool {
+	s := q.currentSnapshot()
+	switch r := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		if r.PrevLogEntry < s.index && !isHeartbeat(r) { // what is committed every leader has
+			r.Entries = r.Entries[min(s.index-r.PrevLogEntry, uint64(len(r.Entries))):]
+			r.PrevLogEntry, r.PrevLogTerm = s.index, uint64(s.id.epoch)
+		}
+	case *raft.InstallSnapshotRequest:
+		if r.LastLogIndex <= s.index || q.log.has(r.LastLogIndex, r.LastLogTerm) {
+			q.done.Go(func() {
+				_, err := io.Copy(io.Discard, rpc.Reader)
+				rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: q.header(), Term: uint64(q.state.epoch()), Success: true}, err)
+			})
+			return true
+		}
+	}
+	return false
 }
 
 // RequestPreVote implements raft.WithPreVote.

@@ -132,7 +132,30 @@ func (q *Quorum) startRaft(conf *raft.Config) (err error) {
 		defer close(t.ready)
 		transport, q.state.replaced = t, q.replaced
 	}
-	q.raft, err = raft.NewRaft(conf, q.machine, q.log, q.state, q.snapshots, countedTransport{transport, &p.counted})
+	q.raft, err = raft.NewRaft(conf, q.machine, sharedLog{q.log, q}, q.state, q.snapshots, countedTransport{transport, &p.counted})
+	return err
+}
+
+// A sharedLog is the log of one of several voters. It knows the term of the snapshot's last entry, which a follower compares when the entry
+// behind it is not the leader's. No leader sends that stand-in: it lacks the entry before it.
+type sharedLog struct {
+	*metadataLog
+	q *Quorum
+}
+
+// GetLog implements raft.LogStore.
+func (l sharedLog) GetLog(index uint64, log *raft.Log) error {
+	err := l.metadataLog.GetLog(index, log)
+	if s := l.q.currentSnapshot(); errors.Is(err, raft.ErrLogNotFound) && index == s.index && index > 1 {
+		*log, err = raft.Log{Index: index, Term: uint64(s.id.epoch), Type: raft.LogNoop}, nil
+	}
+	if err != nil && !errors.Is(err, raft.ErrLogNotFound) && l.q.link != nil {
+		// raft would end the process with a panic. Instead nothing is written, sent or applied from here on, and the broker ends.
+		l.fail.set(err)
+		l.q.link.Close()
+		l.q.machine.setBroken(err)
+		*log, err = raft.Log{Index: index, Type: raft.LogNoop}, nil
+	}
 	return err
 }
 

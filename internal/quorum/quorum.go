@@ -568,7 +568,7 @@ func (q *Quorum) handOver() {
 	if q.link == nil {
 		return
 	}
-	if q.raft.State() == raft.Leader && q.fail.get() == nil && !q.state.alone() {
+	if q.raft != nil && q.raft.State() == raft.Leader && q.fail.get() == nil && !q.state.alone() {
 		if err := q.raft.LeadershipTransfer().Error(); err != nil {
 			q.opts.Logger.Info("nobody takes the leadership over, it is free after the election timeout", "err", err)
 		}
@@ -582,8 +582,7 @@ func (q *Quorum) close() error {
 	q.closeProposals()
 	q.completing.Wait() // before raft: it forgets those of its queue when it ends
 	var err error
-	if q.raft != nil {
-		q.handOver()
+	if q.handOver(); q.raft != nil {
 		err = q.raft.Shutdown().Error()
 	}
 	if q.observer != nil {

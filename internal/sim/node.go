@@ -62,7 +62,7 @@ func newNode(s *simulation, id int32, roles string, static bool) *node {
 	var err error
 	n.config, _, err = config.Parse(nil, "", []string{
 		fmt.Sprintf("node.id=%d", id), "process.roles=" + roles, "listeners=" + listeners, "controller.listener.names=C", "log.dirs=/data",
-		"controller.quorum." + quorum, "controller.quorum.auto.join.enable=true", "metadata.log.max.record.bytes.between.snapshots=3000",
+		"controller.quorum." + quorum, "controller.quorum.auto.join.enable=true", fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", 1+s.rng.IntN(4000)),
 		"min.insync.replicas=2", fmt.Sprintf("replica.lag.time.max.ms=%d", lagMax.Milliseconds()), "replica.socket.timeout.ms=5000",
 		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500", "initial.broker.registration.timeout.ms=200000",
 		"log.roll.ms=15000", "log.cleaner.threads=0",
