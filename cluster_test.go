@@ -3,7 +3,9 @@ package gregor_test
 import (
 	"errors"
 	"fmt"
+	"io"
 	"math"
+	"net/http"
 	"os"
 	"reflect"
 	"slices"
@@ -258,5 +260,50 @@ func TestForgedNodes(t *testing.T) {
 			l.Errorf("a follower that asks for 2 GiB gets %d bytes, want fetch.max.bytes at most", size)
 		}
 		l.want("the end of the metadata", l.quorum(1).HighWatermark, before.HighWatermark)
+	})
+}
+
+// metric returns the value of a sample of a node that has gregor.http.listener=:80.
+func (l *lab) metric(node int, sample string) float64 {
+	l.Helper()
+	client := http.Client{Transport: &http.Transport{DialContext: l.hosts[0].Dial, DisableKeepAlives: true}}
+	resp, err := client.Get(fmt.Sprintf("http://n%d/metrics", node))
+	l.must(err)
+	defer resp.Body.Close()
+	text, err := io.ReadAll(resp.Body)
+	l.must(err)
+	_, rest, _ := strings.Cut(string(text), "\n"+sample+" ")
+	var value float64
+	_, err = fmt.Sscan(rest, &value)
+	l.must(err)
+	return value
+}
+
+func TestReplicationIsWatched(t *testing.T) {
+	inLab(t, func(l *lab) {
+		const file = threeVoters + " gregor.http.listener=0.0.0.0:80"
+		l.start(file, 1, 2, 3)
+		l.create(1, 2, 3)
+		const fetched = `kafka_server_brokertopicmetrics_totalfetchrequests_total{topic="t"}`
+		before := l.metric(1, fetched)
+		time.Sleep(time.Minute + 1250*time.Millisecond)
+		l.want("a partition at rest is read in few of 240 fetches", l.metric(1, fetched)-before < 40, true)
+		began := time.Now()
+		l.wantCode("produce", l.produce(1), nil)
+		l.want("the time that acks=all waits for followers at rest", time.Since(began), "0s")
+
+		l.stop(3)
+		l.produce(1)
+		l.produce(1)
+		time.Sleep(time.Minute)
+		l.want("records", l.metric(1, `gregor_follower_lag_records{follower="3"}`), 2)
+		l.want("minutes", int(l.metric(1, `gregor_follower_lag_seconds{follower="3"}`)/60), 1)
+		l.want("of the other", l.metric(1, `gregor_follower_lag_seconds{follower="2"}`), 0)
+		l.start(file, 3)
+		l.want("shrinks", l.metric(1, "kafka_server_replicamanager_isrshrinks_total"), 1)
+		l.want("expands", l.metric(1, "kafka_server_replicamanager_isrexpands_total"), 1)
+		l.stop(1)
+		l.want("elections", l.metric(2, "gregor_leader_elections_total"), 1)
+		l.want("unclean ones", l.metric(2, "kafka_controller_controllerstats_uncleanleaderelections_total"), 0)
 	})
 }

@@ -86,9 +86,13 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	return nil
 }
 
-func (f *fetchWork) fetch(ctx context.Context) error {
+func (f *fetchWork) fetch(ctx context.Context) (err error) {
 	if f.version < 4 {
 		return f.fetchOld(ctx)
+	}
+	if f.incremental && f.req.Follower != nil {
+		f.refs, err = f.s.Replicas.FetchFollowing(ctx, &f.req, f.session, f.refs)
+		return err
 	}
 	return f.s.Replicas.Fetch(ctx, &f.req, f.refs)
 }

@@ -36,7 +36,7 @@ func (f *fetchWork) writeHead(w *wire.Response, code int16, sessionID int32) {
 // write writes the answer. Partitions of one topic that follow each other share its entry.
 func (f *fetchWork) write(w *wire.Response) {
 	sessionID := int32(0)
-	if f.session != nil && len(f.refs) > 0 {
+	if f.session != nil && f.session.Len() > 0 {
 		sessionID = f.session.ID
 	}
 	f.choose()

@@ -15,6 +15,14 @@ type clientSession struct {
 
 // next takes over what the follower wants to ask for, and makes q tell the leader what it does not know.
 func (s *clientSession) next(asks []AskedPartition, q *LeaderFetch) {
+	if s.amend(asks, q); len(s.known) > len(asks) {
+		s.forget(asks, q)
+	}
+	slices.SortFunc(q.Forgotten, PartitionID.compare)
+}
+
+// amend is next for some partitions: the others are asked for as before.
+func (s *clientSession) amend(asks []AskedPartition, q *LeaderFetch) {
 	q.SessionID, q.SessionEpoch = s.id, s.epoch
 	q.Partitions, q.Forgotten = q.Partitions[:0], q.Forgotten[:0]
 	if s.epoch == InitialEpoch {
@@ -26,11 +34,7 @@ func (s *clientSession) next(asks []AskedPartition, q *LeaderFetch) {
 			s.known[a.PartitionID] = a
 		}
 	}
-	if len(s.known) > len(asks) {
-		s.forget(asks, q)
-	}
 	slices.SortFunc(q.Partitions, func(a, b AskedPartition) int { return a.compare(b.PartitionID) })
-	slices.SortFunc(q.Forgotten, PartitionID.compare)
 }
 
 // forget tells the leader what is not asked for any more.

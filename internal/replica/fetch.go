@@ -27,7 +27,8 @@ type FetchRequest struct {
 	// Output, if not nil, is flushed once before the fetch waits. An error ends the fetch.
 	Output interface{ Flush() error }
 
-	last *Topic // that was found: a good guess for the next partition, or the next fetch
+	roused *roused // of a session with partitions at rest: any ends the wait
+	last   *Topic  // that was found: a good guess for the next partition, or the next fetch
 }
 
 // Reset makes a request anew for another use, which may find the same topic.
@@ -97,7 +98,7 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 		m.resolve(req, f)
 	}
 	bytes, answer := read(req, parts, true)
-	if answer || bytes >= req.MinBytes || req.MaxWait <= 0 || len(parts) == 0 {
+	if answer || bytes >= req.MinBytes || req.MaxWait <= 0 || len(parts) == 0 && req.roused == nil {
 		return nil
 	}
 	if req.Output != nil {
@@ -110,7 +111,10 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	defer m.delayedFetches.Add(-1)
 	deadline := time.Now().Add(req.MaxWait)
 	op := m.operations.Get().(*purgatory.Operation)
-	op.Start(len(parts))
+	op.Start(len(parts) + 1)
+	if req.roused != nil {
+		op.Watch(&req.roused.alarm)
+	}
 	for _, p := range parts {
 		op.Watch(&p.partition.fetches)
 	}
@@ -119,7 +123,7 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	for reason := purgatory.Signalled; ; {
 		Release(parts)
 		bytes, answer = read(req, parts, false)
-		if answer || bytes >= req.MinBytes || reason != purgatory.Signalled {
+		if answer || bytes >= req.MinBytes || reason != purgatory.Signalled || req.roused.any() {
 			return nil
 		}
 		op.Expect(int64(req.MinBytes - bytes))

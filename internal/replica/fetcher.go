@@ -47,8 +47,10 @@ type fetcher struct {
 	session  clientSession
 	query    LeaderFetch
 	asks     []AskedPartition
-	told     string    // the error of the leader that was logged last
-	failing  time.Time // since when fetches come to nothing
+	// steady: all partitions are asked for, and nothing has happened since but that some have gone on, which are in asks.
+	steady  bool
+	told    string    // the error of the leader that was logged last
+	failing time.Time // since when fetches come to nothing
 }
 
 // A followChange says that a partition is followed in a leader epoch, or not any more.
@@ -92,7 +94,6 @@ func (f *fetcher) run() {
 	for f.life.Err() == nil {
 		round, giveUp := context.WithCancel(f.life)
 		f.takeChanges(giveUp)
-		f.begin()
 		f.fetch(round)
 		giveUp()
 	}
@@ -104,6 +105,7 @@ func (f *fetcher) takeChanges(giveUp context.CancelFunc) {
 	f.mu.changes, f.mu.giveUp = nil, giveUp
 	f.mu.Unlock()
 	for _, c := range changes {
+		f.steady = false
 		id := c.p.PartitionID()
 		if _, ok := f.session.known[id]; ok { // what was answered last may have come to nothing, and nobody would say it again
 			f.session.failed()
@@ -135,14 +137,9 @@ func (f *fetcher) begin() {
 
 // fetch asks the leader once, or waits until there is something to ask for.
 func (f *fetcher) fetch(round context.Context) {
-	now := f.m.nowMs()
-	asks, next := f.list(now)
-	if len(asks) == 0 {
-		f.sleep(next - now)
+	if !f.prepare() {
 		return
 	}
-	f.prepare(asks)
-	f.query.MaxWait = min(f.query.MaxWait, time.Duration(max(next-now, 1))*time.Millisecond)
 	asked := f.session.known // whatever becomes of the session
 	a, err := f.leader.Fetch(round, &f.query)
 	switch {
@@ -156,7 +153,7 @@ func (f *fetcher) fetch(round context.Context) {
 		}
 		return
 	}
-	f.told, f.failing = "", time.Time{}
+	f.told, f.failing, f.asks = "", time.Time{}, f.asks[:0]
 	for i := range a.Partitions {
 		f.take(&a.Partitions[i], asked)
 	}
@@ -166,12 +163,12 @@ func (f *fetcher) fetch(round context.Context) {
 func (f *fetcher) list(nowMs int64) (asks []AskedPartition, nextMs int64) {
 	asks, nextMs = f.asks[:0], nowMs+time.Hour.Milliseconds()
 	debt := f.m.followerQuota.Debt().Milliseconds()
-	for id, w := range f.followed {
+	for _, w := range f.followed {
 		switch {
 		case debt > 0 && w.p.throttlesItself():
 			nextMs = min(nextMs, nowMs+debt)
 		case w.asks(nowMs):
-			asks = append(asks, AskedPartition{PartitionID: id, Offset: w.Offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: w.LastEpoch})
+			asks = append(asks, w.ask())
 		case w.phase != phaseFailed:
 			nextMs = min(nextMs, w.WaitUntilMs)
 		}
@@ -180,11 +177,29 @@ func (f *fetcher) list(nowMs int64) (asks []AskedPartition, nextMs int64) {
 	return asks, nextMs
 }
 
-func (f *fetcher) prepare(asks []AskedPartition) {
+func (w *followedPartition) ask() AskedPartition {
+	return AskedPartition{PartitionID: w.p.PartitionID(), Offset: w.Offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: w.LastEpoch}
+}
+
+// prepare makes the next query, or waits for something to ask for and reports that there is none yet.
+func (f *fetcher) prepare() bool {
 	o, q := &f.m.o.Follow, &f.query
 	q.Follower = Follower{ID: f.m.o.NodeID, BrokerEpoch: o.BrokerEpoch()}
 	q.MaxWait, q.MinBytes, q.MaxBytes, q.PartitionMax = o.MaxWait, o.MinBytes, o.MaxBytes, o.PartitionMaxBytes
+	if f.steady && f.session.epoch != InitialEpoch && f.m.followerQuota.Debt() <= 0 {
+		f.session.amend(f.asks, q)
+		return true
+	}
+	f.begin()
+	now := f.m.nowMs()
+	asks, next := f.list(now)
+	if f.steady = len(asks) == len(f.followed) && len(asks) > 0; len(asks) == 0 {
+		f.sleep(next - now)
+		return false
+	}
+	q.MaxWait = min(q.MaxWait, time.Duration(max(next-now, 1))*time.Millisecond)
 	f.session.next(asks, q)
+	return true
 }
 
 // sleep waits for changes, or for a time to come.
@@ -248,6 +263,7 @@ func (f *fetcher) take(a *AnsweredPartition, asked map[PartitionID]AskedPartitio
 	case stepFail:
 		w.fail()
 	}
+	f.asks, f.steady = append(f.asks, w.ask()), f.steady && w.phase == phaseFetching
 }
 
 func (f *fetcher) restart(w *followedPartition) error {

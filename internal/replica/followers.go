@@ -26,6 +26,8 @@ type ReplicaState struct {
 	fetchMs  int64
 
 	BrokerEpoch int64 // that its last fetch named: its life
+
+	resting *FetchPartition // in its session, or nil; Partition's business (rest.go)
 }
 
 // Values in place of a broker epoch.

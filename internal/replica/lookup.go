@@ -95,6 +95,9 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64, deadline ti
 	if err := log.IncrementLogStart(offset); err != nil {
 		return -1, err
 	}
+	p.mu.RLock()
+	p.rouse()
+	p.mu.RUnlock()
 	p.fetches.WakeAll()
 	return p.awaitDeleted(ctx, offset, deadline)
 }

@@ -190,6 +190,7 @@ func (p *Partition) advance(log *commitlog.Log, s *PartitionState) bool {
 		p.followers.Lock()
 		defer p.followers.Unlock()
 		s = p.state.Load() // whose ISR may be about to grow
+		p.rouseLocked()
 	}
 	v := p.view(s, log, log.Offsets())
 	hw, moves := s.HighWatermark(&v)
@@ -273,6 +274,7 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	p.follows.Lock()
 	defer p.follows.Unlock()
 	p.mu.Lock()
+	p.rouse()
 	old := p.state.Load()
 	s := next(old)
 	if s == old {

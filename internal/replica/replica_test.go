@@ -211,6 +211,21 @@ func TestAwaitCommitted(t *testing.T) {
 	})
 }
 
+// Who looks for its commit late, behind another leader, may find other records at its offsets.
+func TestCommitOfAnotherTenure(t *testing.T) {
+	b := newBench(t, nil)
+	b.create("t", 1, testNode, []int32{testNode, 2}, []int32{testNode, 2})
+	p := b.partition("t")
+	tenure := p.Tenure()
+	if _, err := p.Append(set(t, "a"), client); err != nil {
+		t.Fatal(err)
+	}
+	b.lead(1, 2, testNode, 2)
+	b.lead(1, testNode, testNode)
+	wantError(t, p.AwaitCommitted(t.Context(), p.Tenure(), 1, time.Now()), nil)
+	wantError(t, p.AwaitCommitted(t.Context(), tenure, 1, time.Now()), ErrNotLeaderOrFollower)
+}
+
 func TestLeadershipAndEpochs(t *testing.T) {
 	b := newBench(t, nil)
 	b.create("t", 1, testNode, []int32{testNode, 2}, []int32{testNode, 2})

@@ -95,6 +95,9 @@ type Session struct {
 	last   *FetchPartition
 	count  int
 
+	roused   roused
+	allWoken time.Time
+
 	// Guarded by Sessions.mu.
 	epoch      int32 // that the next request must have
 	busy       bool
@@ -105,15 +108,17 @@ type Session struct {
 }
 
 type sessionTopic struct {
-	name  []byte
-	id    uuid.UUID
-	parts map[int32]*FetchPartition
+	name   []byte
+	id     uuid.UUID
+	parts  map[int32]*FetchPartition
+	roused *roused // the session's
 }
 
 // sessionLinks is what a session remembers of a partition.
 type sessionLinks struct {
 	prev, next *FetchPartition
 	topic      *sessionTopic
+	rests      bool   // it is not in the list (rest.go)
 	known      string // the topic's name, once its id was resolved
 
 	// What the client was told last; -1 after an error, so that the next answer counts.
@@ -240,7 +245,7 @@ func (s *Session) topic(name []byte, id uuid.UUID) *sessionTopic {
 func (s *Session) Update(f *FetchPartition) {
 	t := s.topic(f.Name, f.TopicID)
 	if t == nil {
-		t = &sessionTopic{bytes.Clone(f.Name), f.TopicID, map[int32]*FetchPartition{}}
+		t = &sessionTopic{bytes.Clone(f.Name), f.TopicID, map[int32]*FetchPartition{}, &s.roused}
 		if s.useIDs {
 			s.byID[t.id] = t
 		} else {
@@ -255,6 +260,7 @@ func (s *Session) Update(f *FetchPartition) {
 		s.push(own)
 		s.count++
 	}
+	s.wake(own)
 	own.Offset, own.LogStart, own.MaxBytes = f.Offset, f.LogStart, f.MaxBytes
 	own.LeaderEpoch, own.LastFetchedEpoch = f.LeaderEpoch, f.LastFetchedEpoch
 }
@@ -265,6 +271,7 @@ func (s *Session) Forget(name []byte, id uuid.UUID, index int32) {
 	if t == nil || t.parts[index] == nil {
 		return
 	}
+	s.wake(t.parts[index])
 	s.unlink(t.parts[index])
 	s.count--
 	delete(t.parts, index)
@@ -298,7 +305,10 @@ func (s *Session) unlink(f *FetchPartition) {
 	}
 }
 
-// Append appends the partitions in the order in which they are to be read.
+// Len returns how many partitions there are.
+func (s *Session) Len() int { return s.count }
+
+// Append appends the partitions that do not rest, in the order in which they are to be read.
 func (s *Session) Append(list []*FetchPartition) []*FetchPartition {
 	for f := s.first; f != nil; f = f.session.next {
 		list = append(list, f)
@@ -308,12 +318,14 @@ func (s *Session) Append(list []*FetchPartition) []*FetchPartition {
 
 // Changed reports whether the result tells the client anything new.
 func (f *FetchPartition) Changed() bool {
+	o := f.Result.Read.Offsets
+	return f.isUrgent() || o.HighWatermark != f.session.highWatermark || o.LogStart != f.session.logStart
+}
+
+// isUrgent reports whether the result has more than watermarks.
+func (f *FetchPartition) isUrgent() bool {
 	r := &f.Result
-	if r.Err != nil || r.Diverging || r.Elsewhere || r.Read.Slice.Size() > 0 {
-		return true
-	}
-	o := r.Read.Offsets
-	return o.HighWatermark != f.session.highWatermark || o.LogStart != f.session.logStart
+	return r.Err != nil || r.Diverging || r.Elsewhere || r.Read.Slice.Size() > 0
 }
 
 // Sent notes that the client gets the result. A partition that had records is read last the

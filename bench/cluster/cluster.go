@@ -1,0 +1,204 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"log"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/peer"
+	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// A cluster is three processes, by node id.
+type cluster struct {
+	dir       string
+	processes [4]*exec.Cmd
+	clients   [4]*peer.Client
+}
+
+const properties = `node.id=%d
+log.dirs=%s
+listeners=PLAINTEXT://%s,CONTROLLER://%s
+controller.quorum.voters=1@%s,2@%s,3@%s
+process.roles=broker,controller
+controller.listener.names=CONTROLLER
+min.insync.replicas=2
+log.segment.delete.delay.ms=10
+log.initial.task.delay.ms=10
+`
+
+func address(n int32) string { return fmt.Sprint("127.0.0.1:", *port+int(n)-1) }
+
+func connect(node int32) *peer.Client {
+	return peer.New(peer.Options{Timeout: 2 * time.Minute, Reuse: true, Dial: func(ctx context.Context) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", address(node))
+	}})
+}
+
+func (c *cluster) start() {
+	var err error
+	c.dir, err = os.MkdirTemp(*dir, "cluster")
+	c.must(err)
+	for id := int32(1); id <= 3; id++ {
+		data := filepath.Join(c.dir, fmt.Sprint(id))
+		c.must(os.WriteFile(data+".properties", fmt.Appendf(nil, properties, id, data, address(id), address(10+id), address(11), address(12), address(13)), 0o644))
+		words := append(strings.Fields(*server), data+".properties")
+		cmd := exec.Command(words[0], words[1:]...)
+		cmd.Stderr = os.Stderr
+		c.must(cmd.Start())
+		c.processes[id], c.clients[id] = cmd, connect(id)
+	}
+	for id, began := int32(1), time.Now(); id <= 3; time.Sleep(100 * time.Millisecond) {
+		if _, err := c.clients[id].Request(context.Background(), kmsg.NewPtrMetadataRequest(), 9); err == nil {
+			id++
+		} else if time.Since(began) > 2*time.Minute {
+			c.must(err)
+		}
+	}
+}
+
+func (c *cluster) remove() {
+	for _, p := range c.processes {
+		if p != nil {
+			p.Process.Kill()
+			p.Wait()
+		}
+	}
+	os.RemoveAll(c.dir)
+}
+
+func (c *cluster) must(err error) {
+	if err != nil {
+		c.remove()
+		log.Fatal(err)
+	}
+}
+
+// status returns a field of /proc/PID/stat, by its number in proc(5).
+func (c *cluster) status(node int32, field int) int64 {
+	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", c.processes[node].Process.Pid))
+	c.must(err)
+	n, err := strconv.ParseInt(strings.Fields(string(b))[field-1], 10, 64)
+	c.must(err)
+	return n
+}
+
+func (c *cluster) processorTime(nodes ...int32) (sum time.Duration) {
+	for _, node := range nodes {
+		sum += time.Duration(c.status(node, 14)+c.status(node, 15)) * 10 * time.Millisecond
+	}
+	return sum
+}
+
+func (c *cluster) resident(node int32) int64 { return c.status(node, 24) * int64(os.Getpagesize()) }
+
+func (c *cluster) ask(node int32, req kmsg.Request, version int16) kmsg.Response {
+	resp, err := c.clients[node].Request(context.Background(), req, version)
+	c.must(err)
+	return resp
+}
+
+func (c *cluster) metadata(node int32, topics ...string) *kmsg.MetadataResponse {
+	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	return c.ask(node, req, 9).(*kmsg.MetadataResponse)
+}
+
+func (c *cluster) controller() int32 {
+	req := &kmsg.DescribeQuorumRequest{Topics: []kmsg.DescribeQuorumRequestTopic{{Topic: topic.ClusterMetadata, Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}}
+	return c.ask(1, req, 0).(*kmsg.DescribeQuorumResponse).Topics[0].Partitions[0].LeaderID
+}
+
+func (c *cluster) create(name string, partitions int32, replicas ...int32) {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
+	for p := range partitions {
+		t.ReplicaAssignment = append(t.ReplicaAssignment, kmsg.CreateTopicsRequestTopicReplicaAssignment{Partition: p, Replicas: replicas})
+	}
+	c.createBy(c.clients[1], t)
+}
+
+func (c *cluster) createBy(client *peer.Client, t kmsg.CreateTopicsRequestTopic) {
+	resp, err := client.Request(context.Background(), &kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{t}}, 4)
+	c.must(err)
+	c.must(kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode))
+}
+
+func batchOf(size int) []byte {
+	b := record.NewBuilder(record.BuilderOptions{})
+	if err := b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: make([]byte, size)}); err != nil {
+		panic("BUG: " + err.Error())
+	}
+	return b.Build()
+}
+
+// produce sends a batch to partitions, in one request, and returns those that did not acknowledge it.
+func (c *cluster) produce(client *peer.Client, name string, partitions []int32, batch []byte, acks int16) (refused []int32) {
+	t := kmsg.ProduceRequestTopic{Topic: name}
+	for _, p := range partitions {
+		t.Partitions = append(t.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p, Records: batch})
+	}
+	resp, err := client.Request(context.Background(), &kmsg.ProduceRequest{Acks: acks, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{t}}, 9)
+	if err != nil {
+		return partitions
+	}
+	for _, p := range resp.(*kmsg.ProduceResponse).Topics[0].Partitions {
+		if p.ErrorCode != 0 {
+			refused = append(refused, p.Partition)
+		}
+	}
+	return refused
+}
+
+// awaitAccepted returns when each of some partitions of topic t has taken a batch.
+func (c *cluster) awaitAccepted(node int32, waiting []int32, batch []byte, since time.Time) (times []time.Duration) {
+	for ; len(waiting) > 0; time.Sleep(time.Millisecond) {
+		refused := c.produce(c.clients[node], "t", waiting, batch, -1)
+		times = append(times, slices.Repeat([]time.Duration{time.Since(since).Round(100 * time.Microsecond)}, len(waiting)-len(refused))...)
+		waiting = refused
+	}
+	return times
+}
+
+// pour sends batches of one record to node 1.
+func (c *cluster) pour(name string, partition int32, size, count int) {
+	client, batch := connect(1), batchOf(size)
+	defer client.Close()
+	for count > 0 {
+		if len(c.produce(client, name, []int32{partition}, batch, -1)) == 0 {
+			count--
+		} else {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+}
+
+// drain reads partition 0 from node 1 as fast as can be, a mebibyte at a time as followers do, and checks the checksums.
+func (c *cluster) drain(name string, end int64) {
+	req := kmsg.NewPtrFetchRequest()
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
+	asked := &req.Topics[0].Partitions[0]
+	for asked.PartitionMaxBytes = 1 << 20; asked.FetchOffset < end; {
+		answer := &c.ask(1, req, 12).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		c.must(kerr.ErrorForCode(answer.ErrorCode))
+		for b, err := range record.Batches(answer.RecordBatches) {
+			if err == nil {
+				c.must(b.Verify())
+				asked.FetchOffset = b.NextOffset()
+			}
+		}
+	}
+}

@@ -1,0 +1,175 @@
+// Command cluster measures three nodes on this machine, gregor's or Apache Kafka's, for doc/bench:
+//
+//	go run ./bench/cluster -server 'gregor serve --config' -what copy,latency
+//
+// Each measurement has a cluster of its own. Linux only: processor time and memory are read from /proc.
+package main
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"log"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+var (
+	server = flag.String("server", "gregor serve --config", "the command of a node; the path of its server.properties is appended")
+	dir    = flag.String("dir", os.TempDir(), "where the data goes")
+	port   = flag.Int("port", 18100, "the first of 13 free ports")
+	what   = flag.String("what", "copy,latency,catchup,failover,shutdown,idle,topics", "what to measure")
+	fill   = flag.Int("catchup.mb", 10_000, "how much a follower has to catch up with")
+	busy   = flag.Int("busy", 1000, "to how many of 1,000 partitions records are sent while their leader goes")
+)
+
+func main() {
+	flag.Parse()
+	all := map[string]func(*cluster){
+		"copy": copying, "latency": func(c *cluster) { latency(c, 40) }, "catchup": catchUp, "idle": idle, "topics": topics,
+		"failover": func(c *cluster) { leaderGoes(c, syscall.SIGKILL) }, "shutdown": func(c *cluster) { leaderGoes(c, syscall.SIGTERM) },
+	}
+	for name := range strings.SplitSeq(*what, ",") {
+		if all[name] == nil {
+			log.Fatalf("-what %s: want some of %v", name, slices.Sorted(maps.Keys(all)))
+		}
+		c := new(cluster)
+		c.start()
+		fmt.Printf("%s: ", name)
+		all[name](c)
+		c.remove()
+	}
+}
+
+func quantile[T cmp.Ordered](list []T, q float64) T {
+	slices.Sort(list)
+	return list[int(q*float64(len(list)-1))]
+}
+
+// copying holds the processor time of all three for three replicas against that of one for one.
+func copying(c *cluster) {
+	const megabytes = 300
+	cost := func(round int, replicas ...int32) float64 {
+		name := fmt.Sprint("t", round, "-", len(replicas))
+		c.create(name, 4, replicas...)
+		before := c.processorTime(replicas...)
+		var producers sync.WaitGroup
+		for p := range int32(4) {
+			producers.Go(func() { c.pour(name, p, 100_000, megabytes*10/4) })
+		}
+		producers.Wait()
+		spent := c.processorTime(replicas...) - before
+		c.ask(1, &kmsg.DeleteTopicsRequest{TimeoutMillis: 10_000, TopicNames: []string{name}}, 4)
+		time.Sleep(time.Second)
+		return float64(spent) / megabytes / 1e6
+	}
+	var one, three []float64
+	for round := range 9 {
+		one, three = append(one, cost(round, 1)), append(three, cost(round, 1, 2, 3))
+	}
+	a, b := quantile(one[2:], 0.5), quantile(three[2:], 0.5)
+	fmt.Printf("ns a byte with one replica %.2f, with three %.2f: %.2fx\n", a, b, b/a)
+}
+
+// latency sends thousands of records one after the other, in turns with acks=1 and acks=all. The first half warms up.
+func latency(c *cluster, thousands int) {
+	c.create("t", 1, 1, 2, 3)
+	times, batch := map[int16][]time.Duration{}, batchOf(100)
+	for i := range thousands * 1000 {
+		acks, began := int16(1-i/1000%2*2), time.Now()
+		if len(c.produce(c.clients[1], "t", []int32{0}, batch, acks)) == 0 && i >= thousands*500 {
+			times[acks] = append(times[acks], time.Since(began))
+		}
+	}
+	for _, q := range []float64{0.5, 0.99} {
+		one, all := quantile(times[1], q), quantile(times[-1], q)
+		fmt.Printf("p%.0f acks=1 %v, acks=all %v: %.2fx; ", 100*q, one, all, float64(all)/float64(one))
+	}
+	fmt.Println()
+}
+
+func catchUp(c *cluster) {
+	c.create("t", 1, 1)
+	c.pour("t", 0, 250_000, *fill*4)
+	syscall.Sync()
+	measure := func(who string, do func()) {
+		began, before := time.Now(), c.processorTime(1)
+		do()
+		fmt.Printf("%s %.0f MB/s at %.3f ns a byte of the leader; ", who, float64(*fill)/time.Since(began).Seconds(), float64(c.processorTime(1)-before)/float64(*fill)/1e6)
+	}
+	measure("a consumer", func() { c.drain("t", int64(*fill*4)) })
+	measure("a follower", func() {
+		c.ask(1, &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 10_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1, 2}}},
+		}}}, 0)
+		for len(c.metadata(1, "t").Topics[0].Partitions[0].ISR) < 2 {
+			time.Sleep(20 * time.Millisecond)
+		}
+	})
+	fmt.Println()
+}
+
+// leaderGoes ends the leader of 1,000 partitions, which is not the controller. Time counts from when the controller's broker says
+// that it is fenced, or from the first request that it refuses, until a record is acknowledged by all in sync.
+func leaderGoes(c *cluster, signal syscall.Signal) {
+	controller := c.controller()
+	victim, heir := controller%3+1, (controller+1)%3+1
+	c.create("t", 1000, victim, heir, controller)
+	var waiting []int32
+	for p := range *busy {
+		waiting = append(waiting, int32(p*1000 / *busy))
+	}
+	batch := batchOf(100)
+	c.awaitAccepted(victim, waiting, batch, time.Now())
+	time.Sleep(3 * time.Second)
+	usual := quantile(c.awaitAccepted(victim, waiting, batch, time.Now()), 1)
+	c.must(c.processes[victim].Process.Signal(signal))
+	since := time.Now()
+	for signal == syscall.SIGKILL && len(c.metadata(controller).Brokers) == 3 || len(c.produce(c.clients[victim], "t", waiting[:1], batch, -1)) == 0 {
+		time.Sleep(time.Millisecond)
+		since = time.Now()
+	}
+	times := c.awaitAccepted(heir, waiting, batch, since)
+	fmt.Printf("%d busy: p50 %v, p99 %v; a record for each usually takes %v\n", *busy, quantile(times, 0.5), quantile(times, 0.99), usual)
+}
+
+func idle(c *cluster) {
+	const partitions, watched = 10_000, 20 * time.Second
+	before := c.resident(1)
+	for i := range int32(partitions / 100) {
+		c.create(fmt.Sprint("t", i), 100, i%3+1, (i+1)%3+1, (i+2)%3+1)
+	}
+	time.Sleep(watched)
+	spent := c.processorTime(1, 2, 3)
+	time.Sleep(watched)
+	spent = c.processorTime(1, 2, 3) - spent
+	fmt.Printf("%.1f %% of a core a broker, %.1f KiB a replica; beside them ", 100*spent.Seconds()/3/watched.Seconds(), float64(c.resident(1)-before)/partitions/1024)
+	latency(c, 4)
+}
+
+func topics(c *cluster) {
+	const count = 1600
+	for _, connections := range []int{1, 16} {
+		began := time.Now()
+		var creators sync.WaitGroup
+		for i := range connections {
+			creators.Go(func() {
+				client := connect(int32(i%3 + 1))
+				defer client.Close()
+				for n := range count / connections {
+					c.createBy(client, kmsg.CreateTopicsRequestTopic{Topic: fmt.Sprint("t", connections, "-", i, "-", n), NumPartitions: 1, ReplicationFactor: 3})
+				}
+			})
+		}
+		creators.Wait()
+		fmt.Printf("%.0f a second on %d connections; ", count/time.Since(began).Seconds(), connections)
+	}
+	fmt.Println()
+}
