@@ -20,6 +20,9 @@ type AppendOptions struct {
 	// Commits says that no other replica has to have the set: the high watermark goes to its
 	// end with it.
 	Commits bool
+
+	// Replicated says that other replicas get the set: see SyncEpochs.
+	Replicated bool
 }
 
 // An AppendInfo says where a set went.
@@ -84,7 +87,7 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 	l.mu.Lock()
 	info, err := l.appendValidLocked(&v, leaderEpoch, o, c)
 	l.unlockRolled()
-	if err != nil {
+	if err != nil || o.Replicated && len(l.epochs.list()) > 1 {
 		return info, err
 	}
 	return info, l.syncEpochsSoon()
@@ -221,9 +224,10 @@ func (l *Log) AppendAsFollower(set []byte, maxEpoch int32) (AppendInfo, error) {
 		return AppendInfo{FirstOffset: -1, LastOffset: o.End - 1, MaxTimestamp: -1, LogAppendTime: -1, LogStartOffset: o.LogStart}, nil
 	}
 	l.mu.Lock()
+	_, followed := l.epochs.latest()
 	info, err := l.appendSentLocked(&s)
 	l.unlockRolled()
-	if err != nil {
+	if err != nil || followed && len(l.epochs.list()) > 1 {
 		return info, err
 	}
 	return info, l.syncEpochsSoon()

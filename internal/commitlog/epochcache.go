@@ -14,7 +14,7 @@ import (
 //
 // Changes are made by the log under its mutex; look-ups take no lock. A change is in
 // memory at once and in the file after sync, which the log calls outside its mutex and
-// before the change matters: before an append is acknowledged and before the recovery
+// before the change matters: before an append is acknowledged (but see Log.SyncEpochs) and before the recovery
 // point passes it. What a crash takes from the file, recovery finds in the batches again.
 //
 // The epoch of the leader is in no entry before something is written in it: until then it begins

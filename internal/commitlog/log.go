@@ -342,6 +342,15 @@ func (l *Log) IsCold(epoch int32) bool {
 	return !ok || e.Epoch < epoch
 }
 
+// SyncEpochs writes leader-epoch-checkpoint if it lacks something. The append of a replica does not wait for that when a further epoch
+// begins: after an election thousands would. Flush and Close do it too, and recovery finds the epoch in the batches. A failure is in
+// Failed, or passes.
+func (l *Log) SyncEpochs() {
+	if l.epochs.dirty.Load() {
+		_ = l.syncOnce(l.syncEpochsSoon)
+	}
+}
+
 func (l *Log) syncEpochs() error {
 	if err := l.epochs.sync(); err != nil {
 		return l.spare("write leader epochs", err)

@@ -42,7 +42,7 @@
 //     removal from the moment it is committed (KIP-497).
 //   - Epochs never go back: metadata older than what is known changes nothing.
 //   - A leader epoch enters the log's epoch cache with the first batch written in it, which
-//     is on disk before that batch is acknowledged. Until then the partition itself answers
+//     is on disk before that batch is acknowledged, or with followers soon after. Until then the partition itself answers
 //     questions about it, so that becoming a leader writes no file.
 //   - A step of a follower is done while the partition is one in the leader epoch of the fetch: no log is cut, and
 //     nothing appended, that has become the leader's.

@@ -12,7 +12,7 @@ import (
 
 // Damage is looked for every healPause. A segment that could not be mended rests as long as that has been so, healRestMax at most.
 const (
-	healPause   = 2 * time.Second
+	healPause   = 5 * time.Second
 	healRestMax = 10 * time.Minute
 )
 

@@ -309,6 +309,11 @@ func TestIsCold(t *testing.T) {
 	b.lead(1, 2, testNode, 2)
 	f(false)
 	b.lead(1, testNode, testNode, 2)
+	f(false) // with followers a further epoch is written later
+	b.create("alone", 2, testNode, []int32{testNode}, []int32{testNode})
+	p = b.partition("alone")
+	mustAppend(t, p, "a")
+	b.lead(2, testNode, testNode)
 	f(true)
 	p.log.Store(nil)
 	f(false)

@@ -107,7 +107,19 @@ func (m *Manager) Start() {
 	}
 	if m.o.Follow.Leader != nil {
 		m.every(healPause, (&healer{m: m}).round)
+		m.every(epochsPause, m.syncEpochs)
 	}
+}
+
+// epochsPause is between two looks for leader epochs that are not in their files.
+const epochsPause = 10 * time.Second
+
+func (m *Manager) syncEpochs(ctx context.Context) {
+	m.Partitions(func(p *Partition) {
+		if log := p.log.Load(); log != nil && ctx.Err() == nil {
+			log.SyncEpochs()
+		}
+	})
 }
 
 // every does something again and again until Close.

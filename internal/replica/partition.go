@@ -165,7 +165,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	if err := s.CheckAppend(o.LeaderEpoch, o.AllInSync, minISR); err != nil {
 		return info, false, err
 	}
-	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Commits: s.Commits(minISR)}
+	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Commits: s.Commits(minISR), Replicated: s.leadership != nil}
 	info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao)
 	switch {
 	case err != nil:
@@ -181,7 +181,11 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 // leader, or of all.
 func (p *Partition) IsCold() bool {
 	log, s := p.log.Load(), p.state.Load()
-	return log != nil && s.Leading && log.IsCold(s.LeaderEpoch)
+	epoch := s.LeaderEpoch
+	if s.leadership != nil {
+		epoch = NoEpoch // with followers only the first of all waits
+	}
+	return log != nil && s.Leading && log.IsCold(epoch)
 }
 
 // advance moves the high watermark as far as s lets it, and reports whether it moved.
