@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -16,6 +17,9 @@ type AppendOptions struct {
 	// TransactionVersion of a coordinator's marker: from 2 on, its producer epoch must be
 	// above the last one seen (KIP-890).
 	TransactionVersion int16
+
+	// Guard of a transactional batch; nil: it opens a transaction unchecked.
+	Guard *VerificationGuard
 
 	// Commits says that no other replica has to have the set: the high watermark goes to its
 	// end with it.
@@ -142,7 +146,7 @@ func (l *Log) admitLocked(batch record.Batch, o AppendOptions) (b producerBatch,
 		b, duplicate = producers.duplicate(batch)
 	}
 	if !duplicate {
-		return b, false, producers.check(batch, parseEndTxn(batch), o)
+		return b, false, cmp.Or(producers.check(batch, parseEndTxn(batch), o), producers.checkGuard(batch, o.Guard))
 	}
 	lost, err := l.isLost(b, producers.newest(batch) == b)
 	switch {

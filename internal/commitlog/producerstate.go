@@ -35,6 +35,9 @@ type ProducerState struct {
 	// lost are transactions that are known to have lost their end; nil for none.
 	lost *lostTxns
 
+	// guards are by producer id and epoch. No snapshot has them.
+	guards map[int64]map[int16]*VerificationGuard
+
 	// end is the first offset the state does not cover.
 	end int64
 }
@@ -193,7 +196,8 @@ func (p *producer) checkSequence(b record.Batch) error {
 
 func (p *producer) checkMarker(b record.Batch, m endTxn, transactionVersion int16) error {
 	epoch := b.ProducerEpoch()
-	if epoch < p.epoch || transactionVersion >= 2 && epoch == p.epoch {
+	late := transactionVersion >= 2 && epoch == p.epoch && p.txn.offset >= 0 && epoch < math.MaxInt16 // it would end the next transaction
+	if epoch < p.epoch || late {
 		return fmt.Errorf("%w: marker of producer %d has epoch %d, last seen %d", ErrInvalidProducerEpoch, p.id, epoch, p.epoch)
 	}
 	if m.coordinatorEpoch < p.coordinatorEpoch {
@@ -220,6 +224,7 @@ func (s *ProducerState) apply(b record.Batch, m endTxn, at position) (CompletedT
 	p.lastTimestamp = b.MaxTimestamp()
 	if b.IsControl() {
 		p.coordinatorEpoch = m.coordinatorEpoch
+		s.voidGuards(b)
 		return s.endTxns(p, m.abort, b)
 	}
 	s.goOn(p, b)
@@ -286,6 +291,9 @@ func (s *ProducerState) firstUnstable() (position, bool) {
 // expire forgets producers that wrote nothing for the expiration and have no open
 // transaction.
 func (s *ProducerState) expire(now time.Time, expiration time.Duration) (count int) {
+	for id := range s.guards {
+		s.dropGuards(id, func(g *VerificationGuard) bool { return now.UnixMilli()-g.sinceMs >= expiration.Milliseconds() })
+	}
 	for id, p := range s.producers {
 		if p.isExpired(now, expiration) {
 			delete(s.producers, id)

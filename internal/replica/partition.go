@@ -128,9 +128,10 @@ func (p *Partition) wideView(log *commitlog.Log, o *commitlog.Offsets) View {
 // AppendOptions say who appends and what for.
 type AppendOptions struct {
 	Origin             record.Origin
-	TransactionVersion int16 // of a coordinator's marker
-	AllInSync          bool  // acks=all: refuse when too few replicas are in sync
-	LeaderEpoch        int32 // refuse in any other; NoEpoch: whatever it is
+	TransactionVersion int16                        // of a coordinator's marker
+	Guard              *commitlog.VerificationGuard // of a transactional batch
+	AllInSync          bool                         // acks=all: refuse when too few replicas are in sync
+	LeaderEpoch        int32                        // refuse in any other; NoEpoch: whatever it is
 }
 
 // Append appends a record set as leader. The set is changed in place and is the caller's
@@ -165,7 +166,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	if err := s.CheckAppend(o.LeaderEpoch, o.AllInSync, minISR); err != nil {
 		return info, false, err
 	}
-	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Commits: s.Commits(minISR), Replicated: s.leadership != nil}
+	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil}
 	info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao)
 	switch {
 	case err != nil:
@@ -175,6 +176,20 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 		return info, true, nil // to followers, who see the log end
 	}
 	return info, ao.Commits && !info.Duplicate, nil
+}
+
+// Guard is commitlog.Log.Guard, of the leader.
+func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.VerificationGuard, error) {
+	p.mu.RLock()
+	defer p.mu.RUnlock()
+	log, s, err := p.hosted()
+	if err != nil {
+		return nil, err
+	}
+	if err := s.CheckAppend(NoEpoch, false, 0); err != nil {
+		return nil, err
+	}
+	return log.Guard(producer, ownEpoch)
 }
 
 // IsCold reports whether the next append waits for the disk: it is the first one in an epoch of the
