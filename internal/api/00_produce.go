@@ -47,6 +47,8 @@ type produceWork struct {
 	twice       twiceFinder   // partitions of the request
 	leader      []int32       // leaders that the answer names
 	waits       []produceWait // what the answer has to wait for
+
+	admissions map[topic.Partition]admission // of transactional batches
 }
 
 // A produceTopic is the topic that is being worked on. Its name is a view of the request.
@@ -68,11 +70,14 @@ type produceWait struct {
 
 var producePool = sync.Pool{New: func() any { return new(produceWork) }}
 
-func (s *Server) produce(_ context.Context, r *Request, w *wire.Response) error {
+func (s *Server) produce(ctx context.Context, r *Request, w *wire.Response) error {
 	p := producePool.Get().(*produceWork)
 	p.s, p.version, p.flexible, p.listener = s, r.Version, r.Flexible(), r.Listener
 	p.internal, p.received = r.ClientID == adminClientID, r.Received
 	body, err := p.check(r.Body)
+	if err == nil && p.named {
+		err = p.verify(ctx, body, w)
+	}
 	if err != nil {
 		p.release()
 		return err
@@ -120,13 +125,13 @@ func (p *produceWork) check(body []byte) ([]byte, error) {
 	return produceOnce(body, p.version)
 }
 
-// valid reports whether a body is a Produce request, and notes its partitions.
+// valid reports whether a body is a Produce request, and notes its partitions, its acks and whether it is named.
 func (p *produceWork) valid(body []byte) bool {
 	d := wire.NewDecoder(body)
 	if p.version >= 3 {
-		d.String(p.flexible)
+		p.named = d.String(p.flexible) != nil
 	}
-	d.Int16()
+	p.acks = d.Int16()
 	d.Int32()
 	for range d.ArrayLen(p.flexible, 2) {
 		p.validTopic(&d)
@@ -164,9 +169,9 @@ func (p *produceWork) validTopic(d *wire.Decoder) {
 // run reads a valid request, appends, and writes the answer.
 func (p *produceWork) run(d *wire.Decoder, w *wire.Response) {
 	if p.version >= 3 {
-		p.named = d.String(p.flexible) != nil
+		d.String(p.flexible)
 	}
-	p.acks = d.Int16()
+	d.Int16()
 	p.timeout = time.Duration(d.Int32()) * time.Millisecond
 	topics := d.ArrayLen(p.flexible, 2)
 	w.Buf = wire.AppendArrayLen(w.Buf, topics, p.flexible)
@@ -290,27 +295,37 @@ type appendedTo struct {
 
 // append appends a record set, if the time of the request allows; the first one always.
 func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (info commitlog.AppendInfo, to appendedTo, err error) {
-	if p.acks < -1 || p.acks > 1 {
-		return info, to, kerr.InvalidRequiredAcks
-	}
-	partition, err := p.find(t, i)
+	partition, err := p.admit(t, i, set)
 	if err != nil {
 		return info, to, err
 	}
-	if topic.IsInternal(partition.ID().Topic) && !p.internal {
-		return info, to, errInternalTopic
-	}
-	if err := p.checkSet(set, partition); err != nil {
-		return info, to, err
+	a := p.admission(partition, set)
+	if a.err != nil {
+		return info, to, a.err
 	}
 	if !first && p.isLate() {
 		return info, to, errNotBegun
 	}
 	to = appendedTo{partition, partition.Tenure()}
 	info, err = partition.Append(set, replica.AppendOptions{
-		Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch,
+		Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch, Guard: a.guard,
 	})
 	return info, to, err
+}
+
+// admit returns the partition of a record set that the request may carry.
+func (p *produceWork) admit(t *produceTopic, i int32, set []byte) (*replica.Partition, error) {
+	if p.acks < -1 || p.acks > 1 {
+		return nil, kerr.InvalidRequiredAcks
+	}
+	partition, err := p.find(t, i)
+	if err != nil {
+		return nil, err
+	}
+	if topic.IsInternal(partition.ID().Topic) && !p.internal {
+		return nil, errInternalTopic
+	}
+	return partition, p.checkSet(set)
 }
 
 // isLate reports whether the client does not wait for the answer any more. Kafka appends all the
@@ -339,13 +354,12 @@ var (
 	errManyBatches   = refuse(kerr.InvalidRecord, "a record set holds exactly one batch, this one has more")
 	errOldFormat     = refuse(kerr.InvalidRecord, "Produce takes batches of message format v2 only, from version 3 on")
 	errZstdTooOld    = refuse(kerr.UnsupportedCompressionType, "zstd needs version 7 of Produce or later")
-	errTransactional = refuse(kerr.InvalidTxnState, "no transaction is open for this batch")
 	errNoTransaction = refuse(kerr.TransactionalIDAuthorizationFailed, "a transactional batch in a request without a transactional id")
 )
 
 // checkSet looks at what a record set must be for the version of the request. The rest is
 // the log's business.
-func (p *produceWork) checkSet(set []byte, partition *replica.Partition) error {
+func (p *produceWork) checkSet(set []byte) error {
 	if len(set) == 0 {
 		return errNoBatch
 	}
@@ -357,8 +371,6 @@ func (p *produceWork) checkSet(set []byte, partition *replica.Partition) error {
 		return errZstdTooOld
 	case batch.Magic() == 2 && batch.IsTransactional() && !p.named:
 		return errNoTransaction
-	case batch.Magic() == 2 && batch.IsTransactional() && formatOf(partition) == 2:
-		return errTransactional // until there is a transaction coordinator
 	case p.version < 3:
 		return nil
 	case batch.Magic() != 2:

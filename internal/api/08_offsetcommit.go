@@ -26,6 +26,12 @@ func (s *Server) offsetCommit(ctx context.Context, r *Request, req *kmsg.OffsetC
 		return resp, nil
 	}
 	errs, err := s.Groups.Commit(ctx, c)
+	setCommitCodes(open, errs, err)
+	return resp, nil
+}
+
+// setCommitCodes answers each partition with its error, or all with one.
+func setCommitCodes(open []*kmsg.OffsetCommitResponseTopicPartition, errs []error, err error) {
 	for i, p := range open {
 		if err != nil {
 			p.ErrorCode = groupCode(err)
@@ -33,7 +39,6 @@ func (s *Server) offsetCommit(ctx context.Context, r *Request, req *kmsg.OffsetC
 			p.ErrorCode = groupCode(errs[i])
 		}
 	}
-	return resp, nil
 }
 
 // prepareCommit answers what names no partition, and collects the other offsets. The

@@ -10,19 +10,13 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// Types of coordinators. That of groups is the only one that there is up to now.
+// Types of coordinators.
 const (
 	coordinatorOfGroup       = 0
 	coordinatorOfTransaction = 1
 )
 
-// errNoTransactions is what a transactional producer is told when it looks for a coordinator or
-// for an id. Of all codes this one ends every client known at once, with the text: librdkafka
-// tries again after INVALID_REQUEST and UNSUPPORTED_VERSION until its time is up.
-var errNoTransactions = refuse(kerr.TransactionalIDAuthorizationFailed, "gregor has no transactions yet")
-
-// findCoordinator names the broker that leads the partition of __consumer_offsets in which
-// a group is kept. The first request of all creates the topic.
+// findCoordinator names the broker that leads the partition in which a group or a transactional id is kept.
 func (s *Server) findCoordinator(ctx context.Context, r *Request, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	if r.Version < 4 {
@@ -39,7 +33,7 @@ func (s *Server) findCoordinator(ctx context.Context, r *Request, req *kmsg.Find
 
 func (s *Server) coordinatorOf(ctx context.Context, r *Request, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.FindCoordinatorResponseCoordinator{Key: key}
-	b, err := s.findGroupCoordinator(ctx, kind, key)
+	b, err := s.coordinatingBroker(ctx, kind, key)
 	if err == nil {
 		var ok bool
 		c.NodeID = b.ID
@@ -53,27 +47,50 @@ func (s *Server) coordinatorOf(ctx context.Context, r *Request, kind int8, key s
 	return c
 }
 
-// findGroupCoordinator returns a broker that clients may connect to.
-func (s *Server) findGroupCoordinator(ctx context.Context, kind int8, key string) (*metadata.Broker, error) {
+// coordinatingBroker returns a broker that clients may connect to.
+func (s *Server) coordinatingBroker(ctx context.Context, kind int8, key string) (*metadata.Broker, error) {
+	name := topic.ConsumerOffsets
 	switch kind {
 	case coordinatorOfGroup:
 	case coordinatorOfTransaction:
-		return nil, errNoTransactions
+		name = topic.TransactionState
 	default:
-		return nil, refuse(kerr.InvalidRequest, "gregor has coordinators of groups only")
+		return nil, refuse(kerr.InvalidRequest, "gregor has coordinators of groups and transactions only")
 	}
-	offsets := s.Metadata().Topic(topic.ConsumerOffsets)
-	if offsets == nil {
-		s.autoCreate(ctx, []string{topic.ConsumerOffsets})
-		offsets = s.Metadata().Topic(topic.ConsumerOffsets)
+	p, err := s.ensureShard(ctx, name, key)
+	if err != nil {
+		return nil, err
 	}
-	if offsets == nil {
-		return nil, kerr.CoordinatorNotAvailable
-	}
-	p := offsets.Partitions[topic.PartitionFor(key, int32(len(offsets.Partitions)))]
-	b := s.Metadata().Broker(p.Leader)
+	leader, _ := leaderIn(s.Metadata(), p)
+	b := s.Metadata().Broker(leader)
 	if b == nil || b.Fenced {
 		return nil, kerr.CoordinatorNotAvailable
 	}
 	return b, nil
+}
+
+// ensureShard is shardOf; the first call of all creates the topic.
+func (s *Server) ensureShard(ctx context.Context, name, key string) (topic.Partition, error) {
+	if s.Metadata().Topic(name) == nil {
+		s.autoCreate(ctx, []string{name})
+	}
+	return shardOf(s.Metadata(), name, key)
+}
+
+// shardOf returns the partition of a coordinator's topic that has a key.
+func shardOf(img *metadata.Image, name, key string) (topic.Partition, error) {
+	t := img.Topic(name)
+	if t == nil {
+		return topic.Partition{}, kerr.CoordinatorNotAvailable
+	}
+	return topic.Partition{Topic: name, Partition: topic.PartitionFor(key, int32(len(t.Partitions)))}, nil
+}
+
+// leaderIn returns the leader of a partition, -1 for none.
+func leaderIn(img *metadata.Image, p topic.Partition) (leader int32, exists bool) {
+	t := img.Topic(p.Topic)
+	if t == nil || !hasPartition(t, p.Partition) {
+		return -1, false
+	}
+	return t.Partitions[p.Partition].Leader, true
 }

@@ -199,7 +199,7 @@ func TestInitProducerID(t *testing.T) {
 	transactional.TransactionalID = kmsg.StringPtr("x")
 	for version := range int16(6) {
 		got := ask[kmsg.InitProducerIDResponse](t, s, version, transactional)
-		if got.ErrorCode != kerr.TransactionalIDAuthorizationFailed.Code || got.ProducerID != -1 {
+		if got.ErrorCode != kerr.InvalidTransactionTimeout.Code || got.ProducerID != -1 {
 			t.Errorf("version %d with a transactional id: got %+v", version, got)
 		}
 	}

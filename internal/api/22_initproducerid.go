@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 )
 
 // producerIDs hands out the producer ids of a block that the controller gave this broker.
@@ -42,26 +44,34 @@ func (p *producerIDs) give(first int64, count int) {
 	p.asking = nil
 }
 
-// initProducerID gives an idempotent producer its id, with epoch 0.
-func (s *Server) initProducerID(ctx context.Context, _ *Request, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+// initProducerID gives an idempotent producer a new id, and a transactional one what its coordinator has for it.
+func (s *Server) initProducerID(ctx context.Context, r *Request, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+	var p txn.Producer
+	var err error
+	switch {
+	case (req.ProducerID == -1) != (req.ProducerEpoch == -1):
+		err = kerr.InvalidRequest
+	case req.TransactionalID != nil:
+		p, err = s.Transactions.Init(ctx, *req.TransactionalID, txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, req.TransactionTimeoutMillis)
+	default:
+		p.ID, err = s.NewProducerID(ctx)
+	}
+	if err != nil {
+		p = txn.Nobody
+	}
 	resp := kmsg.NewPtrInitProducerIDResponse()
-	resp.ProducerID, resp.ProducerEpoch = -1, -1
-	if req.TransactionalID != nil {
-		resp.ErrorCode = code(errNoTransactions)
-		return resp, nil
-	}
-	if (req.ProducerID == -1) != (req.ProducerEpoch == -1) {
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		return resp, nil
-	}
+	resp.ErrorCode, resp.ProducerID, resp.ProducerEpoch = txnCode(err, r.Version >= 4), p.ID, p.Epoch
+	return resp, nil
+}
+
+// NewProducerID returns an id that nobody had, or an error after which clients try again.
+func (s *Server) NewProducerID(ctx context.Context) (int64, error) {
 	id, err := s.nextProducerID(ctx)
 	if err != nil {
 		s.Logger.Warn("no producer ids could be allocated", "err", err)
-		resp.ErrorCode = kerr.CoordinatorLoadInProgress.Code // clients try again
-		return resp, nil
+		return -1, kerr.CoordinatorLoadInProgress
 	}
-	resp.ProducerID, resp.ProducerEpoch = id, 0
-	return resp, nil
+	return id, nil
 }
 
 func (s *Server) nextProducerID(ctx context.Context) (int64, error) {

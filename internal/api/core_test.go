@@ -242,8 +242,8 @@ func TestProduceErrors(t *testing.T) {
 	}
 	req := produceRequest(1, 0, transactional)
 	req.TransactionID = kmsg.StringPtr("payments")
-	if got := call[*kmsg.ProduceResponse](c, 9, req).Topics[0].Partitions[0].ErrorCode; got != kerr.InvalidTxnState.Code {
-		t.Errorf("no transaction: got %d", got)
+	if got := call[*kmsg.ProduceResponse](c, 9, req).Topics[0].Partitions[0].ErrorCode; got != kerr.NotEnoughReplicas.Code {
+		t.Errorf("no coordinator to verify it: got %d", got)
 	}
 	req = produceRequest(1, 0, good)
 	req.Topics[0].Topic, req.Topics[0].TopicID = "unknown", uuid.UUID{1}

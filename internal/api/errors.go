@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -89,6 +90,14 @@ var codes = []struct {
 	{group.ErrGroupSubscribedToTopic, kerr.GroupSubscribedToTopic, nil},
 	{group.ErrUnstableOffsetCommit, kerr.UnstableOffsetCommit, nil},
 	{group.ErrOffsetMetadataTooLarge, kerr.OffsetMetadataTooLarge, nil},
+	{txn.ErrInvalidID, kerr.InvalidRequest, nil},
+	{txn.ErrInvalidTimeout, kerr.InvalidTransactionTimeout, nil},
+	{txn.ErrUnknownID, kerr.TransactionalIDNotFound, nil},
+	{txn.ErrOtherProducer, kerr.InvalidProducerIDMapping, nil},
+	{txn.ErrFenced, kerr.ProducerFenced, nil},
+	{txn.ErrConcurrent, kerr.ConcurrentTransactions, nil},
+	{txn.ErrInvalidState, kerr.InvalidTxnState, nil},
+	{txn.ErrNotAdded, kerr.TransactionAbortable, nil},
 
 	{commitlog.ErrOffsetOutOfRange, kerr.OffsetOutOfRange, nil},
 	{commitlog.ErrRecordListTooLarge, kerr.RecordListTooLarge, kerr.UnknownServerError},
@@ -143,6 +152,18 @@ func groupCode(err error) int16 {
 	}
 	_, k := kafkaErrors(err)
 	return k.Code
+}
+
+// txnCode is the code of an error of the transaction coordinator, for a client that knows PRODUCER_FENCED or not (KIP-588).
+func txnCode(err error, knowsFenced bool) int16 {
+	if _, failed := errors.AsType[*txn.AppendError](err); failed {
+		_, k := kafkaErrors(err)
+		return k.Code
+	}
+	if !knowsFenced && errors.Is(err, txn.ErrFenced) {
+		return kerr.InvalidProducerEpoch.Code
+	}
+	return code(err)
 }
 
 // kafkaErrors returns Kafka's error for err, and what it is when a coordinator's log says it.

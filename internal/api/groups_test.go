@@ -30,7 +30,7 @@ type offsetsLog struct {
 	err error
 }
 
-func (l *offsetsLog) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte) (int64, error) {
+func (l *offsetsLog) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	first := l.end
@@ -347,8 +347,8 @@ func TestFindCoordinatorVersions(t *testing.T) {
 		if version >= 4 && (len(got) != 2 || got[1].Key != "a" || got[1].ErrorCode != kerr.CoordinatorNotAvailable.Code || got[1].NodeID != -1) {
 			t.Errorf("version %d: got %+v", version, got)
 		}
-		for kind, want := range []*kerr.Error{1: kerr.TransactionalIDAuthorizationFailed, 2: kerr.InvalidRequest, 3: kerr.InvalidRequest} {
-			if kind == 0 || version == 0 {
+		for kind, want := range []*kerr.Error{2: kerr.InvalidRequest, 3: kerr.InvalidRequest} {
+			if want == nil || version == 0 {
 				continue
 			}
 			if c := find(version, int8(kind), "txn")[0]; c.ErrorCode != want.Code || c.NodeID != -1 {

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -33,18 +34,26 @@ type Deps struct {
 	Config    func() *config.Broker  // as it is now: server.properties and dynamic values
 	Metadata  func() *metadata.Image // as this node knows it
 
-	Controller Controller
-	Active     ActiveController // nil: this node's, always
-	Brokers    BrokerController // of controller listeners only, as the next
-	Partitions PartitionController
-	Quorum     *quorum.Quorum
-	Logs       *logdir.Manager
-	Replicas   *replica.Manager
-	Sessions   *replica.Sessions // of fetches
-	Groups     *group.Coordinator
-	Now        func() time.Time // nil: time.Now
-	Random     io.Reader        // of ids of client instances; nil: the host's; never fails
-	Logger     *slog.Logger     // nil: no log
+	Controller   Controller
+	Active       ActiveController // nil: this node's, always
+	Brokers      BrokerController // of controller listeners only, as the next
+	Partitions   PartitionController
+	Quorum       *quorum.Quorum
+	Logs         *logdir.Manager
+	Replicas     *replica.Manager
+	Sessions     *replica.Sessions // of fetches
+	Groups       *group.Coordinator
+	Transactions *txn.Coordinator
+	Peers        Peers
+	Now          func() time.Time // nil: time.Now
+	Random       io.Reader        // of ids of client instances; nil: the host's; never fails
+	Logger       *slog.Logger     // nil: no log
+}
+
+// Peers reach other brokers.
+type Peers interface {
+	// Request sends a request once, in the highest version up to max that the broker has.
+	Request(ctx context.Context, broker int32, req kmsg.Request, max int16) (kmsg.Response, error)
 }
 
 // A Controller decides changes of the metadata. It may be another node's, or say that it is none

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
@@ -45,25 +46,28 @@ type Broker struct {
 	caches   segment.Caches // of all logs
 	settings *settings
 
-	descriptors descriptorShares
-	state       atomic.Int32 // a web.State
-	listeners   []listener
-	http        net.Listener // nil: none is configured
-	web         *web.Server
-	cleaner     *cleaner.Manager
-	logs        *logdir.Manager
-	quorum      *quorum.Quorum
-	member      *member    // nil: this node decides alone
-	lifecycle   *lifecycle // nil: likewise
-	verdict     ownership.Verdict
-	frozen      atomic.Pointer[error] // why the metadata does not go on
-	controller  metadataController
-	directories *directoryReports
-	replicas    *replica.Manager
-	groups      *group.Coordinator
-	api         *api.Server // nil until clients are served
-	server      atomic.Pointer[wire.Server]
-	limiter     atomic.Pointer[connectionLimiter]
+	descriptors  descriptorShares
+	state        atomic.Int32 // a web.State
+	listeners    []listener
+	http         net.Listener // nil: none is configured
+	web          *web.Server
+	cleaner      *cleaner.Manager
+	logs         *logdir.Manager
+	quorum       *quorum.Quorum
+	member       *member    // nil: this node decides alone
+	lifecycle    *lifecycle // nil: likewise
+	verdict      ownership.Verdict
+	frozen       atomic.Pointer[error] // why the metadata does not go on
+	controller   metadataController
+	directories  *directoryReports
+	replicas     *replica.Manager
+	groups       *group.Coordinator
+	transactions *txn.Coordinator
+	peers        *peers
+	serving      chan struct{} // closed when api is there
+	api          *api.Server   // nil until clients are served
+	server       atomic.Pointer[wire.Server]
+	limiter      atomic.Pointer[connectionLimiter]
 
 	started []part // what has started, in order
 
@@ -211,18 +215,21 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		b.groups.Close()
 		return nil
 	})
+	b.makeTransactions(c)
 	return nil
 }
 
 // partitionChanged tells the coordinators what they lead.
 func (b *Broker) partitionChanged(p topic.Partition, s *replica.PartitionState) {
-	if p.Topic != topic.ConsumerOffsets {
-		return
-	}
-	if s.Leading {
+	switch {
+	case p.Topic == topic.ConsumerOffsets && s.Leading:
 		b.groups.Lead(p.Partition, s.LeaderEpoch)
-	} else {
+	case p.Topic == topic.ConsumerOffsets:
 		b.groups.Resign(p.Partition, s.LeaderEpoch)
+	case p.Topic == topic.TransactionState && s.Leading:
+		b.transactions.Lead(p.Partition, s.LeaderEpoch)
+	case p.Topic == topic.TransactionState:
+		b.transactions.Resign(p.Partition, s.LeaderEpoch)
 	}
 }
 
@@ -361,6 +368,7 @@ func (b *Broker) configureTopic(img *metadata.Image, t *metadata.Topic) {
 
 func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.api = b.newAPI()
+	close(b.serving)
 	server := wire.NewServer(wire.Config{
 		Handler:            b.api,
 		MaxRequestSize:     c.Int("socket.request.max.bytes"),
@@ -394,7 +402,7 @@ func (b *Broker) newAPI() *api.Server {
 	d := api.Deps{
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.world.Now,
 		Config: b.settings.now, Metadata: b.replicas.Image, Random: b.world.Random("client instances"), Logger: b.logger,
-		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups,
+		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions, Peers: b.peers,
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.world.Random("fetch sessions"),
 		}),

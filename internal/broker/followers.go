@@ -49,19 +49,24 @@ func (b *Broker) alterPartition() func(context.Context, []replica.ISRRequest) ([
 // leader is another broker as a fetcher of this one reaches it.
 func (b *Broker) leader(c *config.Broker, id int32, fetcher int) replica.Leader {
 	client := peer.New(peer.Options{
-		Dial: func(ctx context.Context) (net.Conn, error) {
-			address, err := addressOf(b.replicas.Image(), id, interBrokerListener(c))
-			if err != nil {
-				return nil, err
-			}
-			return b.world.Network.Dial(ctx, "tcp", address)
-		},
+		Dial:      b.dialBroker(c, id),
 		Reuse:     true,
 		ClientID:  fmt.Sprintf("broker-%d-fetcher-%d", b.logs.NodeID(), fetcher),
 		Timeout:   c.Milliseconds("replica.socket.timeout.ms"),
 		AnswerMax: c.Int("replica.fetch.response.max.bytes") + c.Int("socket.request.max.bytes"), // one batch may be larger than what is asked for
 	})
 	return leader.New(client, b.logs.NodeID(), func() int16 { return b.replicas.Image().Feature(metadata.MetadataVersion) })
+}
+
+// dialBroker returns what connects to another broker, wherever it is then.
+func (b *Broker) dialBroker(c *config.Broker, id int32) func(context.Context) (net.Conn, error) {
+	return func(ctx context.Context) (net.Conn, error) {
+		address, err := addressOf(b.replicas.Image(), id, interBrokerListener(c))
+		if err != nil {
+			return nil, err
+		}
+		return b.world.Network.Dial(ctx, "tcp", address)
+	}
 }
 
 // rackAware reports whether replica.selector.class is Kafka's class that looks at racks. Others are code that is not here.

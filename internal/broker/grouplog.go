@@ -24,13 +24,15 @@ type coordinatorLog struct {
 	logger     *slog.Logger
 }
 
-func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte) (int64, error) {
+func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, o coordinator.AppendOptions) (int64, error) {
 	partition, err := l.replicas.Partition(p)
 	if err != nil {
 		return -1, err
 	}
 	tenure := partition.Tenure()
-	info, err := partition.Append(batch, replica.AppendOptions{Origin: record.Coordinator, AllInSync: true, LeaderEpoch: epoch})
+	info, err := partition.Append(batch, replica.AppendOptions{
+		Origin: record.Coordinator, AllInSync: true, LeaderEpoch: epoch, Guard: o.Guard, TransactionVersion: o.TransactionVersion,
+	})
 	if err != nil {
 		return -1, uncertain(err)
 	}
@@ -82,7 +84,7 @@ func (l *coordinatorLog) Replay(ctx context.Context, p topic.Partition, visit fu
 	}
 	skipped, err := replayLog(ctx, log, l.loadBuffer(), visit)
 	if skipped > 0 {
-		l.logger.Error("offsets are damaged and skipped: what groups had there is lost", "partition", p, "count", skipped)
+		l.logger.Error("offsets are damaged and skipped: what groups or transactions had there is lost", "partition", p, "count", skipped)
 	}
 	return err
 }

@@ -22,19 +22,24 @@ func (b *Broker) groupOptions() group.Options {
 			loadBuffer: func() int { return b.settings.now().Int("offsets.load.buffer.size") },
 			logger:     b.logger,
 		},
-		Partitions: func() int32 {
-			t := b.quorum.Image().Topic(topic.ConsumerOffsets)
-			if t == nil {
-				return 0
-			}
-			return int32(len(t.Partitions))
-		},
-		MaxBatch: c.Int("message.max.bytes"),
-		Codec:    record.Codec(c.Int("offsets.topic.compression.codec")),
+		Partitions: b.partitionCount(topic.ConsumerOffsets),
+		MaxBatch:   c.Int("message.max.bytes"),
+		Codec:      record.Codec(c.Int("offsets.topic.compression.codec")),
 		Random: func(partition int32) io.Reader {
 			return b.world.Random(fmt.Sprintf("members in partition %d", partition))
 		},
 		Logger: b.logger,
+	}
+}
+
+// partitionCount returns what counts the partitions of a topic, which may not exist.
+func (b *Broker) partitionCount(name string) func() int32 {
+	return func() int32 {
+		t := b.quorum.Image().Topic(name)
+		if t == nil {
+			return 0
+		}
+		return int32(len(t.Partitions))
 	}
 }
 

@@ -87,7 +87,7 @@ func loadingReason(p logdir.Progress) string {
 func (b *Broker) collect() {
 	b.web.Collect(
 		web.Replicas(b.replicas, b.api.Sessions), web.Requests(b.api), web.Connections(b.server.Load()),
-		web.Cluster(b.logs.NodeID(), b.quorum), web.Groups(b.groups), web.Cleaner(b.cleaner),
+		web.Cluster(b.logs.NodeID(), b.quorum), web.Groups(b.groups), web.Transactions(b.transactions), web.Cleaner(b.cleaner),
 	)
 }
 

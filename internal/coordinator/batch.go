@@ -23,6 +23,9 @@ func sizeBound(writes []Write) int {
 func countThatFits(writes []Write, maxBatch int) int {
 	size := record.HeaderSize
 	for i := range writes {
+		if writes[i].Transaction != nil || writes[i].Marker != nil {
+			return max(i, 1)
+		}
 		size += sizeBound(writes[i:i+1]) - record.HeaderSize
 		if i > 0 && size > maxBatch {
 			return i
@@ -32,14 +35,21 @@ func countThatFits(writes []Write, maxBatch int) int {
 }
 
 // encode makes one batch of all records, or returns nil when there are none.
-func encode(writes []Write, codec record.Codec, nowMs int64) ([]byte, error) {
-	b := record.NewBuilder(record.BuilderOptions{Codec: codec})
+func encode(writes []Write, codec record.Codec, nowMs int64) (batch []byte, o AppendOptions, err error) {
+	if m := writes[0].Marker; m != nil {
+		return m.Batch(nowMs), AppendOptions{TransactionVersion: m.TransactionVersion}, nil
+	}
+	header := record.BuilderOptions{Codec: codec}
+	if x := writes[0].Transaction; x != nil {
+		header.Producer, header.Transactional, o.Guard = &x.Producer, true, x.Guard
+	}
+	b := record.NewBuilder(header)
 	for _, w := range writes {
 		for _, r := range w.Records {
 			if err := b.Append(record.Record{Offset: int64(b.Count()), Timestamp: nowMs, Key: r.Key, Value: r.Value}); err != nil {
-				return nil, err
+				return nil, o, err
 			}
 		}
 	}
-	return b.Build(), nil
+	return b.Build(), o, nil
 }

@@ -31,6 +31,8 @@
 //
 //   - A machine is used by one goroutine at a time. It needs no lock.
 //   - Done functions run in the order of the log.
+//   - A step does not see what steps before it in its batch write. Where that matters it is Alone, or the
+//     machine keeps a second step off what is being written (doc/decisions/0024).
 //   - A shard has a goroutine only while it has work. A deadline is a timer of the
 //     runtime, not a goroutine, so fifty idle shards cost fifty small structs.
 //   - The queue holds one event per waiting request, and a connection has one request at

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -17,7 +18,7 @@ type Log interface {
 	//
 	// An error that matches ErrUncertain means that the batch may be in the log, now or
 	// later. Any other error means that it is not and never will be.
-	Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte) (int64, error)
+	Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, o AppendOptions) (int64, error)
 
 	// AwaitCommitted waits until all is committed that was in the log of p at the time of the
 	// call: a new leader does not know yet what the one before it acknowledged, and who
@@ -29,6 +30,12 @@ type Log interface {
 	// of the call, to visit in order, control batches included. A batch is valid during the
 	// visit only. Replay ends with the first error of visit, or of reading.
 	Replay(ctx context.Context, p topic.Partition, visit func(record.Batch) error) error
+}
+
+// AppendOptions are those of commitlog that batches of transactions need.
+type AppendOptions struct {
+	Guard              *commitlog.VerificationGuard
+	TransactionVersion int16
 }
 
 // ErrUncertain matches an error of Log.Append after which nobody knows whether the batch

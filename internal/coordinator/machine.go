@@ -1,6 +1,12 @@
 package coordinator
 
-import "time"
+import (
+	"context"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/commitlog"
+	"github.com/gregor-kafka/gregor/internal/record"
+)
 
 // A Record is a key and a value for the log. A nil value is a tombstone.
 type Record struct {
@@ -35,8 +41,9 @@ type Machine interface {
 
 // A Turn is one step of a shard: what time it is, and what the step wants written.
 type Turn struct {
-	Now    time.Time
-	Writes []Write
+	Now     time.Time
+	Writes  []Write
+	Effects []Effect
 }
 
 // A Write is a list of records that go to the log in one batch, and what follows.
@@ -45,12 +52,52 @@ type Turn struct {
 type Write struct {
 	Records []Record
 	Done    func(t *Turn, first int64, err error)
+
+	// A write with one of these has a batch of its own.
+	Transaction *InTransaction // that the records are part of
+	Marker      *Marker        // in place of records
+}
+
+// InTransaction says in whose transaction records are written.
+type InTransaction struct {
+	Producer record.Producer
+	Guard    *commitlog.VerificationGuard
+}
+
+// A Marker ends a transaction in a partition.
+type Marker struct {
+	ProducerID         int64
+	ProducerEpoch      int16
+	Commit             bool
+	CoordinatorEpoch   int32
+	TransactionVersion int16
+}
+
+// Batch is the marker as a log has it.
+func (m *Marker) Batch(nowMs int64) []byte {
+	end := record.EndTxn{Type: record.ControlAbort, ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, CoordinatorEpoch: m.CoordinatorEpoch, Timestamp: nowMs}
+	if m.Commit {
+		end.Type = record.ControlCommit
+	}
+	return record.EndTxnMarker(end)
+}
+
+// An Effect is work outside the log. Work runs beside the shard, and must not touch the machine; it gets the shard's leader epoch,
+// and a context that ends with the shard. Then is the step that follows, unless the shard has ended.
+type Effect struct {
+	Work func(ctx context.Context, epoch int32)
+	Then func(t *Turn)
+}
+
+// Go asks for an effect. It begins at the end of the turn, whose writes it does not wait for.
+func (t *Turn) Go(work func(ctx context.Context, epoch int32), then func(t *Turn)) {
+	t.Effects = append(t.Effects, Effect{work, then})
 }
 
 // Write asks for records to be appended. With no records Done follows all the same, when
 // the writes before it are committed.
 func (t *Turn) Write(records []Record, done func(t *Turn, first int64, err error)) {
-	t.Writes = append(t.Writes, Write{records, done})
+	t.Writes = append(t.Writes, Write{Records: records, Done: done})
 }
 
 // NowMs is the turn's time as Kafka's records have it: milliseconds since 1970.

@@ -82,6 +82,7 @@ func (r *Runtime[M]) startLocked(partition, epoch int32) {
 		rt: r, epoch: epoch, partition: topic.Partition{Topic: r.o.Topic, Partition: partition},
 		loaded: make(chan struct{}),
 	}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
 	r.mu.shards[partition] = s
 	r.wg.Go(s.load)
 }

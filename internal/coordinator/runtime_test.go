@@ -36,7 +36,7 @@ func newMemLog() *memLog {
 	return &memLog{batches: make(map[int32][][]byte), end: make(map[int32]int64)}
 }
 
-func (l *memLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte) (int64, error) {
+func (l *memLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, _ AppendOptions) (int64, error) {
 	select {
 	case <-time.After(l.delay):
 	case <-ctx.Done():
@@ -297,7 +297,7 @@ func TestRuntimeReplaysTransactions(t *testing.T) {
 			if err := b.Append(record.Record{Key: key, Value: value}); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := log.Append(t.Context(), topic.Partition{}, 0, b.Build()); err != nil {
+			if _, err := log.Append(t.Context(), topic.Partition{}, 0, b.Build(), AppendOptions{}); err != nil {
 				t.Fatal(err)
 			}
 		}

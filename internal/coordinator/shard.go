@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"time"
@@ -21,7 +22,9 @@ type shard[M Machine] struct {
 	rt        *Runtime[M]
 	partition topic.Partition
 	epoch     int32
-	loaded    chan struct{} // closed when the shard is no longer in phaseLoading
+	loaded    chan struct{}   // closed when the shard is no longer in phaseLoading
+	ctx       context.Context // of effects
+	cancel    context.CancelFunc
 
 	// machine belongs to the goroutine that set mu.running.
 	machine M
@@ -82,6 +85,7 @@ func (s *shard[M]) disarmLocked() {
 func (s *shard[M]) stop(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.cancel()
 	was := s.mu.phase
 	if was == phaseStopped {
 		return
@@ -162,6 +166,7 @@ func (s *shard[M]) process(events ...Event[M]) {
 		}
 		t := &Turn{Now: s.rt.o.Now()}
 		e.Run(s.machine, t)
+		s.begin(t.Effects)
 		writes = append(writes, t.Writes...)
 		if e.Alone {
 			s.commit(writes)
@@ -169,6 +174,16 @@ func (s *shard[M]) process(events ...Event[M]) {
 		}
 	}
 	s.commit(writes)
+}
+
+func (s *shard[M]) begin(effects []Effect) {
+	for _, e := range effects {
+		s.rt.wg.Go(func() {
+			e.Work(s.ctx, s.epoch)
+			// Work that was cut short is refused here: the context ends when the shard stops, under its lock.
+			_ = s.submit(Event[M]{Run: func(_ M, t *Turn) { e.Then(t) }, Fail: func(error) {}})
+		})
+	}
 }
 
 // commit appends writes, as few batches as hold them, and runs what follows each.
@@ -182,6 +197,7 @@ func (s *shard[M]) commit(writes []Write) {
 			w.Done(t, first, err)
 			first += int64(len(w.Records))
 		}
+		s.begin(t.Effects)
 		writes = append(writes[n:], t.Writes...)
 	}
 }
@@ -193,11 +209,11 @@ func (s *shard[M]) append(writes []Write, nowMs int64) (int64, error) {
 	if len(writes) == 1 && sizeBound(writes) > s.rt.o.MaxBatch {
 		return -1, ErrBatchTooLarge
 	}
-	batch, err := encode(writes, s.rt.o.Codec, nowMs)
+	batch, o, err := encode(writes, s.rt.o.Codec, nowMs)
 	if err != nil || batch == nil {
 		return -1, err
 	}
-	first, err := s.rt.o.Log.Append(s.rt.ctx, s.partition, s.epoch, batch)
+	first, err := s.rt.o.Log.Append(s.rt.ctx, s.partition, s.epoch, batch, o)
 	if errors.Is(err, ErrUncertain) {
 		s.uncertain = err
 	}

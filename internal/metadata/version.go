@@ -29,12 +29,14 @@ const (
 	ELRVersion = "eligible.leader.replicas.version"
 	// KRaftVersion says that the log names the voters (KIP-853). Its level is in control records, not in the Image.
 	KRaftVersion = "kraft.version"
+	// TransactionVersion says at 1 that records of transactions have tags, at 2 that clients may follow KIP-890.
+	TransactionVersion = "transaction.version"
 )
 
 // ServedFeatures are those of BrokerFeatures that gregor does the work of. Clients are told of no others, and no others are switched on.
 func ServedFeatures() []BrokerFeature {
 	return slices.DeleteFunc(BrokerFeatures(), func(f BrokerFeature) bool {
-		return !slices.Contains([]string{ELRVersion, KRaftVersion, MetadataVersion}, f.Name)
+		return !slices.Contains([]string{ELRVersion, KRaftVersion, MetadataVersion, TransactionVersion}, f.Name)
 	})
 }
 
@@ -104,6 +106,6 @@ func BrokerFeatures() []BrokerFeature {
 		{Name: MetadataVersion, MinSupportedVersion: LevelMin, MaxSupportedVersion: LevelCurrent},
 		{Name: "share.version", MaxSupportedVersion: 2},
 		{Name: "streams.version", MaxSupportedVersion: 1},
-		{Name: "transaction.version", MaxSupportedVersion: 2},
+		{Name: TransactionVersion, MaxSupportedVersion: 2},
 	}
 }

@@ -18,7 +18,10 @@ var metadataTopicID = uuid.Metadata
 
 // firstRecords are those of a cluster that no storage tool has formatted.
 func (q *Quorum) firstRecords() []metadata.Record {
-	records := []metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.LevelCurrent}}
+	records := []metadata.Record{
+		&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.LevelCurrent},
+		&metadata.FeatureLevelRecord{Name: metadata.TransactionVersion, FeatureLevel: 2},
+	}
 	if p := q.opts.peers; p != nil {
 		records = append(records, p.FirstRecords...)
 	}

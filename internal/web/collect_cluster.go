@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 )
@@ -46,6 +47,9 @@ var (
 	groupMembers = gauge("gregor_group_members", "Members of the groups that this broker coordinates.")
 	groupShards  = gauge("gregor_group_coordinator_partitions", "Partitions of __consumer_offsets that this broker leads.")
 	groupLoading = gauge("gregor_group_coordinator_partitions_loading", "Those of them that are being read still.")
+
+	transactionsOpen  = gauge("gregor_transactions_open", "Transactions that this broker coordinates, and that have begun and are not complete.")
+	transactionOldest = gauge("gregor_transaction_oldest_seconds", "Age of the oldest of them: readers of committed records are so far behind.")
 )
 
 func stateFamily(s group.State) *metrics.Family {
@@ -99,5 +103,23 @@ func Groups(c *group.Coordinator) Collector {
 		w.Single(groupMembers, int64(stats.Members))
 		w.Single(groupShards, int64(stats.Shards))
 		w.Single(groupLoading, int64(stats.Loading))
+	}
+}
+
+// Transactions collects what the transaction coordinator has in its charge; nothing while it is loading.
+func Transactions(c *txn.Coordinator) Collector {
+	return func(w *metrics.Writer) {
+		ctx, cancel := context.WithTimeout(context.Background(), groupsPatience)
+		defer cancel()
+		open, err := c.List(ctx, func(x *txn.Transaction) bool { return len(x.Partitions) > 0 })
+		if err != nil {
+			return
+		}
+		var oldest time.Duration
+		for _, x := range open {
+			oldest = max(oldest, time.Since(time.UnixMilli(x.StartMs)))
+		}
+		w.Single(transactionsOpen, int64(len(open)))
+		w.Single(transactionOldest, int64(oldest.Seconds()))
 	}
 }

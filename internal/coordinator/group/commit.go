@@ -20,6 +20,8 @@ type CommitRequest struct {
 	Offsets     []CommitOffset
 	// NotFound is the answer to a member of a group that does not exist.
 	NotFound error
+	// Transaction, unless nil, keeps the offsets pending until its marker.
+	Transaction *coordinator.InTransaction
 }
 
 // A CommitOffset is where the group goes on reading a partition.
@@ -53,14 +55,24 @@ func (s *Shard) Commit(t *coordinator.Turn, r *CommitRequest, reply func(errs []
 		reply(errs, nil)
 		return
 	}
-	t.Write(records, func(_ *coordinator.Turn, first int64, err error) {
+	t.Writes = append(t.Writes, coordinator.Write{Records: records, Transaction: r.Transaction, Done: func(_ *coordinator.Turn, first int64, err error) {
 		if err != nil {
 			reply(nil, &AppendError{r.Group, err})
 			return
 		}
 		s.store(r, values, first)
 		reply(errs, nil)
-	})
+	}})
+}
+
+// Mark writes the marker that ends a transaction, and applies it.
+func (s *Shard) Mark(t *coordinator.Turn, m coordinator.Marker, reply func(error)) {
+	t.Writes = append(t.Writes, coordinator.Write{Marker: &m, Done: func(_ *coordinator.Turn, _ int64, err error) {
+		if err == nil {
+			s.EndTransaction(m.ProducerID, m.Commit)
+		}
+		reply(err)
+	}})
 }
 
 func (c *CommitOffset) value(nowMs int64, retentionMs int64) *offset {
@@ -74,14 +86,19 @@ func (c *CommitOffset) value(nowMs int64, retentionMs int64) *offset {
 	return v
 }
 
-// store makes committed offsets current. first is where their records begin.
+// store makes committed offsets current, or pending. first is where their records begin.
 func (s *Shard) store(r *CommitRequest, values []*offset, first int64) {
 	g := s.groupFor(r.Group)
 	for i, v := range values {
-		if v != nil {
-			v.position = first
-			first++
-			g.offsets.put(r.Offsets[i].Topic, r.Offsets[i].Partition, v)
+		if v == nil {
+			continue
+		}
+		v.position = first
+		first++
+		if c := &r.Offsets[i]; r.Transaction != nil {
+			s.putPending(r.Transaction.Producer.ID, g, c.Topic, c.Partition, v)
+		} else {
+			g.offsets.put(c.Topic, c.Partition, v)
 		}
 	}
 }
@@ -96,6 +113,8 @@ func (s *Shard) checkCommit(t *coordinator.Turn, r *CommitRequest) error {
 		return r.NotFound
 	case r.Generation < 0 && g.state == Empty:
 		return nil
+	case r.Transaction != nil && r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil: // from before KIP-447
+		return nil
 	}
 	m, err := g.validateMember(r.MemberID, r.InstanceID)
 	switch {
@@ -103,6 +122,8 @@ func (s *Shard) checkCommit(t *coordinator.Turn, r *CommitRequest) error {
 		return err
 	case r.Generation != g.generation:
 		return ErrIllegalGeneration
+	case r.Transaction != nil: // the producer is no sign of the consumer's life
+		return nil
 	case g.state == CompletingRebalance:
 		return ErrRebalanceInProgress
 	}

@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -206,6 +207,12 @@ func (c *Coordinator) Commit(ctx context.Context, r *CommitRequest) ([]error, er
 		s.Commit(t, r, func(errs []error, err error) { reply(answers{errs, err}) })
 	})
 	return a.unless(err)
+}
+
+// Mark ends a transaction in a partition of __consumer_offsets. What the log refuses the marker with is returned as it is.
+func (c *Coordinator) Mark(ctx context.Context, partition int32, m coordinator.Marker) error {
+	refusal, err := ask(ctx, c, partition, coordinator.Alone, func(s *Shard, t *coordinator.Turn, reply func(error)) { s.Mark(t, m, reply) })
+	return errors.Join(err, refusal)
 }
 
 // Fetch answers OffsetFetch for one group.

@@ -21,7 +21,7 @@ type emptyLog struct {
 	end int64
 }
 
-func (l *emptyLog) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte) (int64, error) {
+func (l *emptyLog) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	base := l.end

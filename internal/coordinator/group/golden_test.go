@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -23,7 +24,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // A goldenLog serves partition files that a Kafka broker wrote. It takes no appends.
 type goldenLog string
 
-func (l goldenLog) Append(context.Context, topic.Partition, int32, []byte) (int64, error) {
+func (l goldenLog) Append(context.Context, topic.Partition, int32, []byte, coordinator.AppendOptions) (int64, error) {
 	return -1, errors.New("read only")
 }
 

@@ -38,7 +38,7 @@ func (s *Shard) groupFor(id string) *group {
 
 // forgetIfNothing drops a group of which the log holds nothing any more.
 func (s *Shard) forgetIfNothing(g *group) {
-	if g.isUnwritten() && len(g.offsets) == 0 && g.pending == 0 && len(g.modernKeys) == 0 {
+	if g.isUnwritten() && len(g.offsets) == 0 && g.pending == 0 && len(g.modernKeys) == 0 && len(g.pendingJoinMembers) == 0 {
 		delete(s.groups, g.id)
 	}
 }

@@ -1,0 +1,133 @@
+package gregortest_test
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/gregortest"
+)
+
+// Records are copied in transactions that commit, abort and are abandoned, while brokers are killed: each arrives once.
+func TestExactlyOnce(t *testing.T) {
+	for seed := range 8 {
+		nodes, level := 1+seed%2*2, int16(seed&2)
+		t.Run(fmt.Sprintf("%d nodes, transaction version %d", nodes, level), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := &copying{T: t, nodes: nodes, rng: rand.New(rand.NewPCG(uint64(seed), 0)), cluster: gregortest.NewCluster(t, nodes,
+					gregortest.Set("transaction.state.log.num.partitions=2"), gregortest.Set("offsets.topic.num.partitions=2"))}
+				c.fill(level)
+				for attempts := 0; !c.copy(); attempts++ {
+					if attempts == 50 {
+						t.Fatal("the copying does not end")
+					}
+				}
+				c.compare()
+			})
+		})
+	}
+}
+
+type copying struct {
+	*testing.T
+	cluster *gregortest.Cluster
+	nodes   int
+	rng     *rand.Rand
+}
+
+const copied = 40
+
+func (c *copying) must(_ any, err error) {
+	c.Helper()
+	if err != nil {
+		c.Fatal(err)
+	}
+}
+
+func (c *copying) options(more ...kgo.Opt) []kgo.Opt {
+	return append(more, kgo.SeedBrokers(c.cluster.Addrs()...), kgo.Dialer(c.cluster.Dial), kgo.DisableClientMetrics(), kgo.MetadataMinAge(100*time.Millisecond),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
+}
+
+func (c *copying) fill(level int16) {
+	time.Sleep(5 * time.Second) // all controllers have registered
+	client := connectTo(c, c.cluster)
+	feature := kmsg.UpdateFeaturesRequest{FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "transaction.version", MaxVersionLevel: level, UpgradeType: 2}}}
+	resp, err := feature.RequestWith(c.Context(), client)
+	if err != nil || resp.ErrorCode != 0 {
+		c.Fatal(resp, err)
+	}
+	c.must(kadm.NewClient(client).CreateTopic(c.Context(), 1, int16(c.nodes), nil, "in"))
+	c.must(kadm.NewClient(client).CreateTopic(c.Context(), 3, int16(c.nodes), nil, "out"))
+	for n := range copied {
+		c.must(client.ProduceSync(c.Context(), &kgo.Record{Topic: "in", Value: []byte{byte(n)}}).First())
+	}
+}
+
+// poll returns nothing when nothing comes for long.
+func (c *copying) poll(client *kgo.Client) (records []*kgo.Record) {
+	ctx, cancel := context.WithTimeout(c.Context(), 20*time.Second)
+	defer cancel()
+	for len(records) == 0 && ctx.Err() == nil {
+		records = client.PollRecords(ctx, 4).Records()
+	}
+	return records
+}
+
+func (c *copying) maybeKill() {
+	if c.rng.IntN(5) == 0 {
+		node := c.cluster.Node(1 + c.rng.IntN(c.nodes))
+		node.Kill()
+		node.Start()
+		time.Sleep(5 * time.Second)
+	}
+}
+
+// copy is one life of the application. It reports whether the group has committed all.
+func (c *copying) copy() bool {
+	s, err := kgo.NewGroupTransactSession(c.options(kgo.TransactionalID("x"), kgo.ConsumerGroup("g"), kgo.ConsumeTopics("in"))...)
+	c.must(s, err)
+	defer s.Close()
+	for s.Begin() == nil {
+		records := c.poll(s.Client())
+		if len(records) == 0 {
+			offsets, _ := kadm.NewClient(s.Client()).FetchOffsets(c.Context(), "g") // none with an error
+			return offsets["in"][0].At == copied
+		}
+		for i, r := range records {
+			records[i] = &kgo.Record{Topic: "out", Value: r.Value}
+		}
+		if s.ProduceSync(c.Context(), records...).FirstErr() != nil || c.rng.IntN(8) == 0 {
+			break
+		}
+		c.maybeKill()
+		if _, err := s.End(c.Context(), c.rng.IntN(4) > 0); err != nil {
+			break
+		}
+		c.maybeKill() // with markers on their way
+	}
+	return false
+}
+
+func (c *copying) compare() {
+	client, err := kgo.NewClient(c.options(kgo.ConsumeTopics("out"))...)
+	c.must(client, err)
+	defer client.Close()
+	seen := make([]int, copied)
+	for records := c.poll(client); len(records) > 0; records = c.poll(client) {
+		for _, r := range records {
+			seen[r.Value[0]]++
+		}
+	}
+	if slices.Min(seen) != 1 || slices.Max(seen) != 1 {
+		c.Errorf("the records have arrived so often: %v", seen)
+	}
+}

@@ -1,0 +1,76 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+)
+
+// addPartitionsToTxn serves clients up to version 3, and from 4 on leaders that ask for their partitions.
+func (s *Server) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.AddPartitionsToTxnRequest) (*kmsg.AddPartitionsToTxnResponse, error) {
+	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
+	if r.Version >= 4 {
+		for i := range req.Transactions {
+			resp.Transactions = append(resp.Transactions, s.addToOne(ctx, r.Version, &req.Transactions[i]))
+		}
+		return resp, nil
+	}
+	one := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}
+	for _, t := range req.Topics {
+		one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(t))
+	}
+	for _, t := range s.addToOne(ctx, r.Version, &one).Topics {
+		answer := kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topic}
+		for _, p := range t.Partitions {
+			answer.Partitions = append(answer.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition(p))
+		}
+		resp.Topics = append(resp.Topics, answer)
+	}
+	return resp, nil
+}
+
+func (s *Server) addToOne(ctx context.Context, version int16, x *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+	add := &txn.AddRequest{
+		ID: x.TransactionalID, Producer: txn.Producer{ID: x.ProducerID, Epoch: x.ProducerEpoch}, VerifyOnly: x.VerifyOnly, Version: transactionVersion(version >= 4),
+	}
+	for _, t := range x.Topics {
+		add.Partitions = txn.AppendPartitions(add.Partitions, t.Topic, t.Partitions)
+	}
+	errs := s.addExisting(ctx, add)
+	resp := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: x.TransactionalID}
+	for _, t := range x.Topics {
+		answer := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topic}
+		for i, p := range t.Partitions {
+			answer.Partitions = append(answer.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: p, ErrorCode: txnCode(errs[i], version >= 2)})
+		}
+		resp.Topics, errs = append(resp.Topics, answer), errs[len(t.Partitions):]
+	}
+	return resp
+}
+
+// addExisting adds all partitions, or none if one of them does not exist.
+func (s *Server) addExisting(ctx context.Context, r *txn.AddRequest) []error {
+	img, all := s.Metadata(), true
+	errs := make([]error, len(r.Partitions))
+	for i, p := range r.Partitions {
+		errs[i] = kerr.OperationNotAttempted
+		if _, exists := leaderIn(img, p); !exists {
+			errs[i], all = kerr.UnknownTopicOrPartition, false
+		}
+	}
+	if !all {
+		return errs
+	}
+	return s.Transactions.Add(ctx, r)
+}
+
+// transactionVersion is that of a request: its own version says it, whatever the level of the feature is (KIP-890).
+func transactionVersion(second bool) int16 {
+	if second {
+		return 2
+	}
+	return 0
+}

@@ -1,0 +1,21 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// addOffsetsToTxn adds the partition of __consumer_offsets that has a group.
+func (s *Server) addOffsetsToTxn(ctx context.Context, r *Request, req *kmsg.AddOffsetsToTxnRequest) (*kmsg.AddOffsetsToTxnResponse, error) {
+	p, err := s.ensureShard(ctx, topic.ConsumerOffsets, req.Group)
+	if err == nil {
+		err = s.Transactions.Add(ctx, &txn.AddRequest{
+			ID: req.TransactionalID, Producer: txn.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}, Partitions: []topic.Partition{p},
+		})[0]
+	}
+	return &kmsg.AddOffsetsToTxnResponse{ErrorCode: txnCode(err, r.Version >= 2)}, nil
+}

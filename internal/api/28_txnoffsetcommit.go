@@ -1,0 +1,77 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// txnOffsetCommit stores offsets that count when their transaction commits.
+func (s *Server) txnOffsetCommit(ctx context.Context, r *Request, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
+	c := &group.CommitRequest{
+		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, RetentionMs: -1, NotFound: kerr.IllegalGeneration,
+	}
+	if r.Version >= 6 {
+		c.NotFound = kerr.GroupIDNotFound
+	}
+	var plain kmsg.OffsetCommitResponse
+	if open := prepareCommit(s.Metadata(), asOffsetCommit(req), c, &plain); len(open) > 0 {
+		errs, err := s.commitInTransaction(ctx, req, c)
+		setCommitCodes(open, errs, err)
+	}
+	resp := kmsg.NewPtrTxnOffsetCommitResponse()
+	for _, t := range plain.Topics {
+		answer := kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			if r.Version < 2 && p.ErrorCode == kerr.CoordinatorLoadInProgress.Code { // fatal to those clients (KAFKA-7296)
+				p.ErrorCode = kerr.CoordinatorNotAvailable.Code
+			}
+			answer.Partitions = append(answer.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition(p))
+		}
+		resp.Topics = append(resp.Topics, answer)
+	}
+	return resp, nil
+}
+
+// asOffsetCommit has the topics of req, in a version that names them the same way.
+func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest {
+	plain := new(kmsg.OffsetCommitRequest)
+	if req.Version >= 6 {
+		plain.Version = 10
+	}
+	for _, t := range req.Topics {
+		to := kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			to.Partitions = append(to.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata})
+		}
+		plain.Topics = append(plain.Topics, to)
+	}
+	return plain
+}
+
+func (s *Server) commitInTransaction(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, c *group.CommitRequest) ([]error, error) {
+	p, err := shardOf(s.Metadata(), topic.ConsumerOffsets, req.Group)
+	if err != nil {
+		return nil, err
+	}
+	partition, err := s.Replicas.Partition(p)
+	if err != nil {
+		return nil, kerr.NotCoordinator
+	}
+	v := verification{id: req.TransactionalID, adds: req.Version >= 5, knowsAbortable: req.Version >= 4, later: kerr.CoordinatorLoadInProgress}
+	producer := record.Producer{ID: req.ProducerID, Epoch: req.ProducerEpoch}
+	s.guard(&v, partition, producer)
+	s.verify(ctx, &v)
+	a := v.admissions[p]
+	if a.err != nil {
+		return nil, &group.AppendError{Group: req.Group, Err: a.err}
+	}
+	c.Transaction = &coordinator.InTransaction{Producer: producer, Guard: a.guard}
+	return s.Groups.Commit(ctx, c)
+}

@@ -1,0 +1,34 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+)
+
+func (s *Server) describeTransactions(ctx context.Context, _ *Request, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
+	resp := kmsg.NewPtrDescribeTransactionsResponse()
+	seen := map[string]bool{} // or a short request would have an answer of any length
+	for _, id := range req.TransactionalIDs {
+		if !seen[id] {
+			seen[id] = true
+			resp.TransactionStates = append(resp.TransactionStates, s.describeTransaction(ctx, id))
+		}
+	}
+	return resp, nil
+}
+
+func (s *Server) describeTransaction(ctx context.Context, id string) kmsg.DescribeTransactionsResponseTransactionState {
+	x, err := s.Transactions.Describe(ctx, id)
+	d := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code(err)}
+	if err != nil {
+		return d
+	}
+	d.State, d.TimeoutMillis, d.StartTimestamp, d.ProducerID, d.ProducerEpoch = x.State.String(), x.TimeoutMs, x.StartMs, x.Producer.ID, x.Producer.Epoch
+	for name, partitions := range txn.ByTopic(x.Partitions) {
+		d.Topics = append(d.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: name, Partitions: partitions})
+	}
+	return d
+}

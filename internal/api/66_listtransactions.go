@@ -1,0 +1,56 @@
+package api
+
+import (
+	"cmp"
+	"context"
+	"regexp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+)
+
+// listTransactions lists those of this broker that pass all filters.
+func (s *Server) listTransactions(ctx context.Context, _ *Request, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
+	resp := kmsg.NewPtrListTransactionsResponse()
+	matches, err := wholeMatch(textOf(req.TransactionalIDPattern))
+	if err != nil {
+		resp.ErrorCode = kerr.InvalidRegularExpression.Code
+		return resp, nil
+	}
+	states := map[txn.State]bool{}
+	for _, name := range req.StateFilters {
+		if state, err := kmsg.ParseTransactionState(name); err == nil && state.String() == name {
+			states[state] = true
+		} else {
+			resp.UnknownStateFilters = append(resp.UnknownStateFilters, name)
+		}
+	}
+	slices.Sort(req.ProducerIDFilters)
+	nowMs := s.Now().UnixMilli()
+	list, err := s.Transactions.List(ctx, func(x *txn.Transaction) bool {
+		_, named := slices.BinarySearch(req.ProducerIDFilters, x.Producer.ID)
+		return (named || len(req.ProducerIDFilters) == 0) && (states[x.State] || len(req.StateFilters) == 0) &&
+			(req.DurationFilterMillis < 0 || nowMs-x.StartMs > req.DurationFilterMillis)
+	})
+	resp.ErrorCode = code(err)
+	for _, x := range list {
+		if matches(x.ID) {
+			resp.TransactionStates = append(resp.TransactionStates,
+				kmsg.ListTransactionsResponseTransactionState{TransactionalID: x.ID, ProducerID: x.Producer.ID, TransactionState: x.State.String()})
+		}
+	}
+	return resp, nil
+}
+
+// wholeMatch returns what reports whether all of a text matches a pattern of RE2. The empty one matches any.
+func wholeMatch(pattern string) (func(string) bool, error) {
+	re, err := regexp.Compile(cmp.Or(pattern, "(?s).*"))
+	if err != nil {
+		return nil, err
+	}
+	re.Longest()
+	return func(text string) bool { return slices.Equal(re.FindStringIndex(text), []int{0, len(text)}) }, nil
+}

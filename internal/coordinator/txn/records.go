@@ -1,0 +1,84 @@
+package txn
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// ByTopic yields each run of partitions of one topic.
+func ByTopic(partitions []topic.Partition) iter.Seq2[string, []int32] {
+	return func(yield func(string, []int32) bool) {
+		var run []int32
+		for i, p := range partitions {
+			run = append(run, p.Partition)
+			if i+1 < len(partitions) && partitions[i+1].Topic == p.Topic {
+				continue
+			}
+			if !yield(p.Topic, run) {
+				return
+			}
+			run = nil
+		}
+	}
+}
+
+// AppendPartitions appends partitions of a topic to a list.
+func AppendPartitions(list []topic.Partition, name string, numbers []int32) []topic.Partition {
+	for _, n := range numbers {
+		list = append(list, topic.Partition{Topic: name, Partition: n})
+	}
+	return list
+}
+
+// record is x as TransactionLogKey and TransactionLogValue, at a level of transaction.version.
+func (x Transaction) record(level int16) coordinator.Record {
+	key := (&kmsg.TxnMetadataKey{TransactionalID: x.ID}).AppendTo(nil)
+	if x.State == Dead {
+		return coordinator.Record{Key: key}
+	}
+	v := kmsg.TxnMetadataValue{
+		Version: min(level, 1), ProducerID: x.Producer.ID, ProducerEpoch: x.Producer.Epoch, TimeoutMillis: x.TimeoutMs, State: x.State,
+		LastUpdateTimestamp: x.updatedMs, StartTimestamp: x.StartMs,
+		PreviousProducerID: x.previousID, NextProducerID: x.nextID, NextProducerEpoch: -1, ClientTransactionVersion: x.version,
+	}
+	if x.State != Empty {
+		v.Topics = []kmsg.TxnMetadataValueTopic{} // Kafka reads null in no other state
+	}
+	for name, numbers := range ByTopic(x.Partitions) {
+		v.Topics = append(v.Topics, kmsg.TxnMetadataValueTopic{Topic: name, Partitions: numbers})
+	}
+	return coordinator.Record{Key: key, Value: v.AppendTo(nil)}
+}
+
+func parse(r coordinator.Record) (Transaction, error) {
+	var key kmsg.TxnMetadataKey
+	if err := key.ReadFrom(r.Key); err != nil || key.Version != 0 {
+		return Transaction{}, fmt.Errorf("%.40x is not the key of a transaction", r.Key)
+	}
+	x := unknown(key.TransactionalID)
+	if r.Value == nil {
+		return x, nil
+	}
+	var v kmsg.TxnMetadataValue
+	if err := v.ReadFrom(r.Value); err != nil {
+		return x, fmt.Errorf("transactional id %q: %w", x.ID, err)
+	}
+	if v.Version < 0 || v.Version > 1 || v.State < Empty || v.State > Dead {
+		return x, fmt.Errorf("transactional id %q: version %d, state %d", x.ID, v.Version, v.State)
+	}
+	x.Producer, x.State, x.TimeoutMs, x.StartMs = Producer{v.ProducerID, v.ProducerEpoch}, v.State, v.TimeoutMillis, v.StartTimestamp
+	x.updatedMs, x.previousID, x.nextID, x.version = v.LastUpdateTimestamp, v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion
+	if x.State == Ongoing || x.isPrepared() {
+		for _, t := range v.Topics {
+			x.Partitions = AppendPartitions(x.Partitions, t.Topic, t.Partitions)
+		}
+		slices.SortFunc(x.Partitions, comparePartitions)
+	}
+	return x, nil
+}
