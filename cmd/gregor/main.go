@@ -70,7 +70,7 @@ files, the same names.
 		SilenceErrors: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return notDoneError{err} })
-	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), explainCommand(), dumpCommand(), checkCommand(), versionCommand())
+	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), transactionsCommand(), explainCommand(), dumpCommand(), checkCommand(), versionCommand())
 	return root
 }
 
