@@ -10,7 +10,7 @@ new_node() {
   [ "$role" = broker ] || listener=CONTROLLER
   printf '%s\n' "node.id=$id" "process.roles=$role" "listeners=$listener://127.0.0.1:${NODE_PORT[$id]}" "log.dirs=$MIXED/$id" \
     controller.listener.names=CONTROLLER broker.session.timeout.ms=6000 broker.heartbeat.interval.ms=500 \
-    group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=3 log.cleaner.dedupe.buffer.size=4000000 \
+    group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=3 transaction.state.log.num.partitions=3 log.cleaner.dedupe.buffer.size=4000000 \
     "$@" >"$MIXED/$id.properties"
 }
 
@@ -80,6 +80,27 @@ for n in itertools.takewhile(lambda _: not os.path.exists(sys.argv[1]), itertool
   PIDS+=("$LOAD_PID")
 }
 
+read_txn() { timeout 60 kcat -b "$(at 2)" -C -q -e -t txn -X "isolation.level=$1" -f '%k:%s\n'; }
+
+# transact ROUND: three ids, one of each coordinator, commit in the partitions of all brokers. That aborts what the round before has left open.
+transact() {
+  local id producer=(kcat -P -K: -t txn -b "$(at 2)" -X transaction.timeout.ms=900000 -m 60)
+  [ "$1" != 1 ] || { "$GREGOR" topics create txn -p 3 -r 3 -b "$(at 2)" && await 60 "$GREGOR" cluster health -b "$(at 2)"; } || return 1
+  for id in a b c; do
+    seq -f "%g:$id$1" 30 | tee -a "$MIXED/committed" | timeout 120 "${producer[@]}" -X transactional.id=$id || return 1
+  done
+  await 60 eval 'cmp <(read_txn read_committed | sort) <(sort "$MIXED/committed")' || return 1
+  for id in a b c; do
+    mkfifo "$MIXED/$id$1"
+    "${producer[@]}" -X transactional.id=$id <>"$MIXED/$id$1" &
+    PIDS+=($!)
+    seq -f "%g:open-$id$1" 500 >"$MIXED/$id$1"
+    await 60 eval "read_txn read_uncommitted | grep -c open-$id$1" || return 1
+    stop "${PIDS[-1]}" -KILL
+  done
+  kafka org.apache.kafka.tools.TransactionsCommand --bootstrap-server "$(at 2)" list | grep -c Ongoing | grep -x 3 && "$GREGOR" transactions hanging -b "$(at 2)"
+}
+
 # replace_node ID SIGNAL gregor|kafka: broker 2 sees it go; then it is back, in sync, and leads.
 replace_node() {
   stop "${NODE_PID[$1]}" "$2"
@@ -138,7 +159,10 @@ features() { kafka org.apache.kafka.tools.FeatureCommand --bootstrap-server "$(a
 change_features() {
   local elr=eligible.leader.replicas.version
   features 1 describe | grep 'kraft.version.*FinalizedVersionLevel: 1' && ! features 1 downgrade --metadata 3.3-IV3 || return 1
-  features 3 describe | grep "$elr" || return 0 # Kafka 3.9 has none to switch
+  if [[ $KAFKA = 3.* ]]; then # whose brokers do not know it
+    ! features 1 upgrade --feature $elr=1
+    return
+  fi
   features 3 disable --feature $elr && features 1 describe | grep "$elr.*FinalizedVersionLevel: 0" && features 1 upgrade --feature $elr=1
 }
 
@@ -181,12 +205,14 @@ mixed_cluster() {
   next() { [ "$FAILED" -gt "$failed" ] || check "under $most: $1" "${@:2}"; } # each builds on those before
   next "a broker of $other joins by a snapshot" begin_cluster "$most" "$other"
   next "a topic has replicas on both" begin_load
+  next "transactions span both" transact 1
   next "a broker of $most is killed under load" replace_node 1 -KILL "$most"
   next "the broker of $other is killed under load" replace_node 3 -KILL "$other"
   next "the controller is killed; kafka-metadata-quorum sees everybody again" restart_controller "$most"
   [ "$most" = kafka ] || next "kafka-features changes a feature" change_features
   [ "$most" = kafka ] || next "kafka-metadata-quorum adds and removes a voter" change_voters
   next "$other takes over a broker's directory in place" replace_node 1 -TERM "$other"
+  next "$other goes on with the open transactions of $most" transact 2
   next "all replicas move to $other" move_to 1,3
   next "$other takes over the controller's directory, and gives it back" eval "replace_controller $other && replace_controller $most"
   next "$most takes the directory back" eval "move_to 1,2,3 && replace_node 1 -TERM $most"
