@@ -74,7 +74,11 @@ func (l *coordinatorLog) AwaitCommitted(ctx context.Context, p topic.Partition) 
 	if err != nil {
 		return err
 	}
-	return partition.AwaitCommitted(ctx, partition.Tenure(), log.Offsets().End, time.Now().Add(math.MaxInt64))
+	err = partition.AwaitCommitted(ctx, partition.Tenure(), log.Offsets().End, time.Now().Add(math.MaxInt64))
+	if errors.Is(err, replica.ErrNotEnoughReplicasAfterAppend) {
+		return nil // all is committed; that more could not be is for the next append to say
+	}
+	return err
 }
 
 func (l *coordinatorLog) Replay(ctx context.Context, p topic.Partition, visit func(record.Batch) error) error {
