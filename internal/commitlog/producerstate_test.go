@@ -129,7 +129,7 @@ func TestTransactions(t *testing.T) {
 	st.s.release(4)
 	unstable(1)
 	st.want(st.end(1, 0, 4, 0), ErrTransactionCoordinatorFenced)
-	st.want(st.end(1, 0, 5, 2), ErrInvalidProducerEpoch) // version 2: the marker bumps
+	st.want(st.end(2, 0, 5, 2), ErrInvalidProducerEpoch) // version 2: the marker of an open transaction bumps
 	st.want(st.end(1, -1, 6, 0), ErrInvalidProducerEpoch)
 	st.want(st.end(2, 1, 6, 2), nil) // offset 4, new epoch
 	if p := st.s.producers[2]; p.epoch != 1 || p.count != 0 || p.coordinatorEpoch != 6 {
@@ -139,6 +139,7 @@ func TestTransactions(t *testing.T) {
 	st.s.release(5)
 	unstable(-1)
 	st.want(st.end(1, 0, 7, 0), nil) // nothing open: no transaction to complete
+	st.want(st.end(2, 1, 6, 2), nil) // version 2, sent again (KAFKA-19999)
 	unstable(-1)
 }
 
