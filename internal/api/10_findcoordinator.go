@@ -88,9 +88,8 @@ func shardOf(img *metadata.Image, name, key string) (topic.Partition, error) {
 
 // leaderIn returns the leader of a partition, -1 for none.
 func leaderIn(img *metadata.Image, p topic.Partition) (leader int32, exists bool) {
-	t := img.Topic(p.Topic)
-	if t == nil || !hasPartition(t, p.Partition) {
-		return -1, false
+	if found := img.Partition(p); found != nil {
+		return found.Leader, true
 	}
-	return t.Partitions[p.Partition].Leader, true
+	return -1, false
 }

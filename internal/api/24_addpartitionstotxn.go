@@ -57,7 +57,7 @@ func (s *Server) addExisting(ctx context.Context, r *txn.AddRequest) []error {
 	errs := make([]error, len(r.Partitions))
 	for i, p := range r.Partitions {
 		errs[i] = kerr.OperationNotAttempted
-		if _, exists := leaderIn(img, p); !exists {
+		if img.Partition(p) == nil {
 			errs[i], all = kerr.UnknownTopicOrPartition, false
 		}
 	}

@@ -1,7 +1,6 @@
 package web
 
 import (
-	"cmp"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
@@ -78,7 +77,6 @@ func writeLogs(w *metrics.Writer, states []logState) {
 // sortPartitions sorts by topic and number.
 func sortPartitions[T any](list []T, partition func(T) topic.Partition) {
 	slices.SortFunc(list, func(a, b T) int {
-		p, q := partition(a), partition(b)
-		return cmp.Or(cmp.Compare(p.Topic, q.Topic), cmp.Compare(p.Partition, q.Partition))
+		return partition(a).Compare(partition(b))
 	})
 }

@@ -78,7 +78,7 @@ func parse(r coordinator.Record) (Transaction, error) {
 		for _, t := range v.Topics {
 			x.Partitions = AppendPartitions(x.Partitions, t.Topic, t.Partitions)
 		}
-		slices.SortFunc(x.Partitions, comparePartitions)
+		slices.SortFunc(x.Partitions, topic.Partition.Compare)
 	}
 	return x, nil
 }

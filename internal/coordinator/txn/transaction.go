@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -117,12 +116,8 @@ func (x Transaction) admits(p Producer) error {
 
 // Has reports whether a partition is part of the transaction.
 func (x Transaction) Has(p topic.Partition) bool {
-	_, found := slices.BinarySearchFunc(x.Partitions, p, comparePartitions)
+	_, found := slices.BinarySearchFunc(x.Partitions, p, topic.Partition.Compare)
 	return found
-}
-
-func comparePartitions(a, b topic.Partition) int {
-	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
 // with adds partitions, and begins the transaction if they are the first.
@@ -131,7 +126,7 @@ func (x Transaction) with(partitions []topic.Partition, version int16, nowMs int
 		x.State, x.StartMs = Ongoing, nowMs
 	}
 	all := slices.Concat(x.Partitions, partitions)
-	slices.SortFunc(all, comparePartitions)
+	slices.SortFunc(all, topic.Partition.Compare)
 	x.Partitions, x.version = slices.Compact(all), version
 	return x
 }
@@ -175,9 +170,7 @@ func (x Transaction) repeats(r *EndRequest) (bool, error) {
 		return false, ErrUnknownID
 	case r.Version >= 2 && decided && (x.succeeds(p) || p.Epoch >= 0 && p == Producer{x.Producer.ID, x.Producer.Epoch - 1}):
 		return true, nil
-	case r.Version >= 2:
-		return false, x.admits(p)
-	case p != x.Producer:
+	case r.Version >= 2, p != x.Producer:
 		return false, x.admits(p)
 	}
 	return x.State != Ongoing, nil
