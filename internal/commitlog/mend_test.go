@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -89,10 +90,13 @@ func TestMend(t *testing.T) {
 	f := func(base int64, gone bool) {
 		t.Logf("segment %d, gone: %t", base, gone)
 		fsys, l := spoiledTwin(t, base, gone)
+		var mu sync.Mutex // the flush behind a roll comes by the hook, too
 		var crashes []*vfs.Mem
 		rng := rand.New(rand.NewPCG(1, 2))
 		fsys.SetHook(func(op vfs.Op) error {
 			if op.Kind.Changes() {
+				mu.Lock()
+				defer mu.Unlock()
 				crashes = append(crashes, fsys.CrashClone(rng))
 			}
 			return nil
@@ -102,6 +106,8 @@ func TestMend(t *testing.T) {
 		if left := scrubbed(t, fsys.CrashClone(nil)).Quarantine(); len(left) > 0 {
 			t.Errorf("at the next start: %v", left)
 		}
+		mu.Lock()
+		defer mu.Unlock()
 		for _, crashed := range crashes {
 			mend(scrubbed(t, crashed))
 		}
