@@ -68,18 +68,26 @@ func (p *Partition) Answered(c *ISRChange, a *ISRAnswer) (again bool) {
 // ShrinkISRs asks the controller to take followers that lag out of the ISR. It is due twice in
 // replica.lag.time.max.ms.
 func (m *Manager) ShrinkISRs() {
-	m.Partitions(func(p *Partition) { p.alter(p.shrink()) })
+	m.Partitions(func(p *Partition) {
+		c, moved := p.shrink()
+		if moved {
+			p.wakeAll()
+		}
+		p.alter(c)
+	})
 }
 
-func (p *Partition) shrink() *ISRChange {
+// shrink moves the high watermark, too: a follower outside the ISR ceases to hold it back by the mere passing of time.
+func (p *Partition) shrink() (c *ISRChange, moved bool) {
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, s, err := p.leading(NoEpoch)
 	if err != nil || s.leadership == nil {
-		return nil
+		return nil, false
 	}
+	moved = p.advance(log, s)
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	v := p.view(s, log, log.Offsets())
-	return p.propose(s, s.ShrinkISR(&v))
+	return p.propose(s, s.ShrinkISR(&v)), moved
 }

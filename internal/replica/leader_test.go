@@ -139,6 +139,21 @@ func TestFollowerWaits(t *testing.T) {
 	})
 }
 
+// Seed 2717 of the simulator: a follower about to be in sync goes silent, and then all do.
+func TestSilentFollowerOutOfSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, p, asked := led(t, testNode, 2)
+		b.follow(3, 0, nil)
+		p.Answered((*asked)[0], &ISRAnswer{Err: ErrOperationNotAttempted})
+		mustAppend(t, p, "a")
+		b.follow(2, 1, nil)
+		wantHighWatermark(t, p, 0)
+		time.Sleep(40 * time.Second)
+		b.ShrinkISRs()
+		wantHighWatermark(t, p, 1)
+	})
+}
+
 func TestISRExpandsAndShrinks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, p, asked := led(t, testNode, 2)
