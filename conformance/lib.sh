@@ -4,6 +4,7 @@ KAFKA=${KAFKA:-4.4.0}
 WORK=${WORK:-$PWD/.work}
 PASSED=0 FAILED=0
 PIDS=()
+LOG4J=(-Dlog4j2.configurationFile="$PWD/java/log4j2.xml" -Dlog4j.configuration="file:$PWD/java/log4j.properties")
 
 # prepare: the scratch folder, the binary, the clients.
 prepare() {
@@ -38,7 +39,7 @@ java_tools() {
 
 # kafka CLASS ARGS...: a main class of Kafka's, plain java -cp.
 kafka() {
-  java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$PWD/java/log4j2.xml" -cp "$JARS/*" "$@"
+  java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${LOG4J[@]}" -cp "$JARS/*" "$@"
 }
 console_producer() { kafka org.apache.kafka.tools.ConsoleProducer --bootstrap-server "$BROKER" "$@"; }
 console_consumer() { kafka org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server "$BROKER" "$@"; }
@@ -87,7 +88,7 @@ format_storage() { # CONFIG [FLAGS...]
     kafka org.apache.kafka.tools.StorageTool format -t MkU3OEVBNTcwNTJENDM2Qk -c "$@" >>"$LOG" 2>&1
 }
 start_kafka() { # CONFIG; $! is the process
-  java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -Dlog4j2.configurationFile="$PWD/java/log4j2.xml" -cp "$JARS/*" \
+  java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${LOG4J[@]}" -cp "$JARS/*" \
     kafka.Kafka "$1" >>"$LOG" 2>&1 &
   PIDS+=($!)
 }

@@ -159,6 +159,16 @@ func (l sharedLog) GetLog(index uint64, log *raft.Log) error {
 	return err
 }
 
+// StoreLogs implements raft.LogStore. The entry with which this node begins to lead is the one no-op without bytes.
+func (l sharedLog) StoreLogs(logs []*raft.Log) error {
+	if first := logs[0]; first.Type == raft.LogNoop && len(first.Data) == 0 {
+		if err := l.q.state.lead(int32(first.Term)); err != nil {
+			return err
+		}
+	}
+	return l.metadataLog.StoreLogs(logs)
+}
+
 // leadAtOnce elects the only voter: a follower whose timeout is made shorter looks for its leader at once.
 func (q *Quorum) leadAtOnce() error {
 	conf := q.raft.ReloadableConfig()

@@ -156,6 +156,18 @@ func (s *quorumState) follow(l LeaderAndEpoch) error {
 	return s.writeLocked(data)
 }
 
+// lead notes that this node has won an epoch. Kafka, which finds only the vote, would take the election for open, and win it again.
+func (s *quorumState) lead(epoch int32) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	data := s.data
+	if data.LeaderEpoch != epoch || data.VotedID != s.nodeID {
+		return nil
+	}
+	data.LeaderID, data.VotedID = s.nodeID, nobody
+	return s.writeLocked(data)
+}
+
 // voteLocked returns who has this node's vote in the current epoch.
 func (s *quorumState) voteLocked() int32 {
 	if s.data.VotedID != nobody {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -242,6 +243,10 @@ func TestThreeVoters(t *testing.T) {
 		first := c.leader()
 		c.createTopics(first, 0, 5)
 		c.awaitSame(first)
+		state := c.nodes[first].q.state
+		if b, err := vfs.ReadFile(state.fs, state.path, 1000); !strings.Contains(string(b), fmt.Sprintf(`"leaderId":%d,`, first)) {
+			t.Errorf("quorum-state of the leader is %s (%v): Kafka would be a candidate in its epoch", b, err)
+		}
 
 		follower := c.ids[first%3] // not the leader
 		if err := tryPropose(c.nodes[follower].q, topicRecords(300)...); !errors.Is(err, ErrNotLeader) {
