@@ -16,10 +16,7 @@ func (s *Server) offsetCommit(ctx context.Context, r *Request, req *kmsg.OffsetC
 	resp := kmsg.NewPtrOffsetCommitResponse()
 	c := &group.CommitRequest{
 		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation,
-		RetentionMs: req.RetentionTimeMillis, NotFound: kerr.IllegalGeneration,
-	}
-	if r.Version >= 9 {
-		c.NotFound = kerr.GroupIDNotFound
+		RetentionMs: req.RetentionTimeMillis, KnowsEpochs: r.Version >= 9,
 	}
 	open := prepareCommit(s.Metadata(), req, c, resp)
 	if len(c.Offsets) == 0 {

@@ -80,7 +80,7 @@ func fetchFailure(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopi
 func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
 	img, byID := s.Metadata(), r.Version >= 10
 	answer := kmsg.OffsetFetchResponseGroup{Group: req.Group}
-	f := &group.FetchRequest{Group: req.Group, RequireStable: requireStable}
+	f := &group.FetchRequest{Group: req.Group, RequireStable: requireStable, MemberID: req.MemberID, Epoch: req.MemberEpoch}
 	if req.Topics != nil {
 		f.Topics = []group.TopicPartitions{}
 	}

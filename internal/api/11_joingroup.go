@@ -39,8 +39,8 @@ func joinRequest(r *Request, req *kmsg.JoinGroupRequest) *group.JoinRequest {
 		ClientID: r.ClientID, ClientHost: clientHost(r),
 		SessionTimeout:   time.Duration(req.SessionTimeoutMillis) * time.Millisecond,
 		RebalanceTimeout: time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond,
-		ProtocolType:     req.ProtocolType,
-		NeedKnownID:      r.Version >= 4, CanSkipAssignment: r.Version >= 9,
+		ProtocolType:     req.ProtocolType, Reason: textOf(req.Reason),
+		NeedKnownID: r.Version >= 4, CanSkipAssignment: r.Version >= 9,
 	}
 	if req.RebalanceTimeoutMillis < 0 { // version 0 has none
 		j.RebalanceTimeout = j.SessionTimeout

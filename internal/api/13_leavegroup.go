@@ -16,7 +16,7 @@ func (s *Server) leaveGroup(ctx context.Context, r *Request, req *kmsg.LeaveGrou
 		leavers = []group.Leaver{{MemberID: req.MemberID}}
 	}
 	for _, m := range req.Members {
-		leavers = append(leavers, group.Leaver{MemberID: m.MemberID, InstanceID: m.InstanceID})
+		leavers = append(leavers, group.Leaver{MemberID: m.MemberID, InstanceID: m.InstanceID, Reason: textOf(m.Reason)})
 	}
 	errs, err := s.Groups.Leave(ctx, req.Group, leavers)
 	resp := kmsg.NewPtrLeaveGroupResponse()

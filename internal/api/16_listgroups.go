@@ -29,5 +29,5 @@ func (s *Server) listGroups(ctx context.Context, _ *Request, req *kmsg.ListGroup
 // passes reports whether a filter names the value, in whatever case. An empty filter lets
 // everything pass.
 func passes(filter []string, value string) bool {
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(f, value) })
+	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
 }

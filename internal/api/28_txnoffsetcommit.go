@@ -15,10 +15,7 @@ import (
 // txnOffsetCommit stores offsets that count when their transaction commits.
 func (s *Server) txnOffsetCommit(ctx context.Context, r *Request, req *kmsg.TxnOffsetCommitRequest) (*kmsg.TxnOffsetCommitResponse, error) {
 	c := &group.CommitRequest{
-		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, RetentionMs: -1, NotFound: kerr.IllegalGeneration,
-	}
-	if r.Version >= 6 {
-		c.NotFound = kerr.GroupIDNotFound
+		Group: req.Group, MemberID: req.MemberID, InstanceID: req.InstanceID, Generation: req.Generation, RetentionMs: -1, KnowsEpochs: r.Version >= 6,
 	}
 	var plain kmsg.OffsetCommitResponse
 	if open := prepareCommit(s.Metadata(), asOffsetCommit(req), c, &plain); len(open) > 0 {

@@ -53,6 +53,8 @@ func (s *Server) table() []api {
 		{key: int16(kmsg.UnregisterBroker), min: 0, max: 0, forwarded: true, handle: handle(s, s.unregisterBroker)},
 		{key: int16(kmsg.DescribeTransactions), min: 0, max: 0, handle: handle(s, s.describeTransactions)},
 		{key: int16(kmsg.ListTransactions), min: 0, max: 2, handle: handle(s, s.listTransactions)},
+		{key: int16(kmsg.ConsumerGroupHeartbeat), min: 0, max: 1, handle: handle(s, s.consumerGroupHeartbeat)},
+		{key: int16(kmsg.ConsumerGroupDescribe), min: 0, max: 1, handle: handle(s, s.consumerGroupDescribe)},
 		{key: int16(kmsg.GetTelemetrySubscriptions), min: 0, max: 0, unlisted: true, handle: handle(s, s.getTelemetrySubscriptions)},
 		{key: int16(kmsg.PushTelemetry), min: 0, max: 0, unlisted: true, handle: handle(s, s.pushTelemetry)},
 		{key: int16(kmsg.ListConfigResources), min: 0, max: 1, handle: handle(s, s.listConfigResources)},

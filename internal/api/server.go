@@ -8,6 +8,7 @@ import (
 	"io"
 	"log/slog"
 	"reflect"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -89,7 +90,8 @@ type Server struct {
 	Deps
 	apis [kmsg.MaxKey + 1]*api
 
-	fetchMaxBytes int // fetch.max.bytes
+	fetchMaxBytes    int  // fetch.max.bytes
+	consumerProtocol bool // is among group.coordinator.rebalance.protocols
 
 	producerIDs producerIDs
 	oldClients  oldClients
@@ -148,6 +150,7 @@ func newServer(d Deps) *Server {
 		d.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{Deps: d, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(), helpers: make(chan struct{}, helpersMax)}
+	s.consumerProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "consumer")
 	return s
 }
 

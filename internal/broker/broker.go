@@ -332,13 +332,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 		b.logger.Error("partitions are offline", "err", err)
 	}
 	b.compareDirectories(d)
-	var deleted []string
-	for _, t := range d.DeletedTopics {
-		deleted = append(deleted, t.Name)
-	}
-	if len(deleted) > 0 {
-		b.groups.TopicsDeleted(deleted)
-	}
+	b.groups.Apply(d)
 }
 
 // reconfigure puts changed configurations of brokers in force, where they have changed something.

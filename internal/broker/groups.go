@@ -3,10 +3,12 @@ package broker
 import (
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -23,6 +25,8 @@ func (b *Broker) groupOptions() group.Options {
 			logger:     b.logger,
 		},
 		Partitions: b.partitionCount(topic.ConsumerOffsets),
+		Metadata:   b.quorum.Image,
+		Settings:   b.groupSettings,
 		MaxBatch:   c.Int("message.max.bytes"),
 		Codec:      record.Codec(c.Int("offsets.topic.compression.codec")),
 		Random: func(partition int32) io.Reader {
@@ -43,7 +47,18 @@ func (b *Broker) partitionCount(name string) func() int32 {
 	}
 }
 
+// groupSettings are a consumer group's as they are now.
+func (b *Broker) groupSettings(id string) group.Settings {
+	c, own := b.settings.now(), b.quorum.Image().Configs(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id})
+	return group.Settings{
+		SessionTimeout:     c.GroupMilliseconds(own, "group.consumer.session.timeout.ms"),
+		HeartbeatInterval:  c.GroupMilliseconds(own, "group.consumer.heartbeat.interval.ms"),
+		AssignmentInterval: c.GroupMilliseconds(own, "group.consumer.assignment.interval.ms"),
+	}
+}
+
 func groupConfig(c *config.Broker) group.Config {
+	policy := strings.ToLower(c.String("group.consumer.migration.policy"))
 	return group.Config{
 		MinSessionTimeout:     c.Milliseconds("group.min.session.timeout.ms"),
 		MaxSessionTimeout:     c.Milliseconds("group.max.session.timeout.ms"),
@@ -52,5 +67,11 @@ func groupConfig(c *config.Broker) group.Config {
 		OffsetMetadataMax:     c.Int("offset.metadata.max.bytes"),
 		OffsetsRetention:      time.Duration(c.Long("offsets.retention.minutes")) * time.Minute,
 		ExpiryInterval:        c.Milliseconds("offsets.retention.check.interval.ms"),
+		MaxGroups:             c.Int("gregor.groups.max"),
+		ConsumerMaxSize:       c.Int("group.consumer.max.size"),
+		Assignors:             c.Assignors(),
+		Upgrade:               policy == "upgrade" || policy == "bidirectional",
+		Downgrade:             policy == "downgrade" || policy == "bidirectional",
+		PatternRefresh:        c.Milliseconds("group.consumer.regex.refresh.interval.ms"),
 	}
 }

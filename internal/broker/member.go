@@ -391,8 +391,8 @@ func (b *Broker) catchUp(ctx context.Context, c *config.Broker, epoch int64) err
 		return err
 	}
 	b.member.found = logdir.Evidence{}
-	if b.quorum.Image().Feature("group.version") > 0 {
-		b.logger.Warn("the cluster offers groups of the new protocols, this broker does not: it must not lead the partitions of __consumer_offsets that have them")
+	if img := b.quorum.Image(); img.Feature("share.version") > 0 || img.Feature("streams.version") > 0 {
+		b.logger.Warn("the cluster offers share or streams groups, this broker does not: it must not lead the partitions of __consumer_offsets that have them")
 	}
 	return b.decide(c, e)
 }

@@ -85,9 +85,10 @@ func loadingReason(p logdir.Progress) string {
 
 // collect adds the metrics of the parts that Start makes behind serveWeb.
 func (b *Broker) collect() {
+	b.web.HandleGroups(b.groups)
 	b.web.Collect(
 		web.Replicas(b.replicas, b.api.Sessions), web.Requests(b.api), web.Connections(b.server.Load()),
-		web.Cluster(b.logs.NodeID(), b.quorum), web.Groups(b.groups), web.Transactions(b.transactions), web.Cleaner(b.cleaner),
+		web.Cluster(b.logs.NodeID(), b.quorum), web.Groups(b.groups, b.logs.Place), web.Transactions(b.transactions), web.Cleaner(b.cleaner),
 	)
 }
 

@@ -32,6 +32,9 @@ func (b *Broker) checkTogether() error {
 	if err := b.checkConnections(); err != nil {
 		return err
 	}
+	if err := b.checkConsumerGroups(); err != nil {
+		return err
+	}
 	return b.Topic(nil).checkTogether()
 }
 

@@ -2,6 +2,9 @@ package config
 
 import (
 	"fmt"
+	"slices"
+	"strings"
+	"time"
 )
 
 // groupBounds says which keys of the broker bound a setting of a group; "" for none.
@@ -76,4 +79,40 @@ func (b *Broker) groupInt(overrides map[string]string, key string) int {
 		}
 	}
 	return b.Int("group." + key)
+}
+
+// GroupMilliseconds returns a key of the broker, or what a group has in its place, within the bounds that the broker has now.
+func (b *Broker) GroupMilliseconds(overrides map[string]string, name string) time.Duration {
+	key := strings.TrimPrefix(name, "group.")
+	if _, own := overrides[key]; own {
+		for _, bound := range groupBounds {
+			if bound.key == key {
+				return time.Duration(min(max(b.groupInt(overrides, key), b.Int(bound.low)), b.Int(bound.high))) * time.Millisecond
+			}
+		}
+	}
+	return b.Milliseconds(name)
+}
+
+// Assignors returns group.consumer.assignors, with short names for Kafka's classes.
+func (b *Broker) Assignors() []string {
+	const in = "org.apache.kafka.coordinator.group.assignor."
+	return SplitList(strings.NewReplacer(in+"UniformAssignor", "uniform", in+"RangeAssignor", "range").Replace(strings.Join(b.List("group.consumer.assignors"), ",")))
+}
+
+// checkConsumerGroups holds the defaults of consumer groups against their bounds.
+func (b *Broker) checkConsumerGroups() error {
+	if list := b.Assignors(); len(list) == 0 || slices.ContainsFunc(list, func(name string) bool { return name != "uniform" && name != "range" }) {
+		return &ValueError{Key: "group.consumer.assignors", Value: strings.Join(list, ","), Want: "uniform, range or both; classes of Java cannot be loaded"}
+	}
+	defaults := map[string]string{}
+	for _, bound := range groupBounds {
+		if strings.HasPrefix(bound.key, "consumer.") {
+			defaults[bound.key], _ = b.Get("group." + bound.key)
+		}
+	}
+	if err := b.ValidateGroup(defaults); err != nil {
+		return fmt.Errorf("group.%w", err)
+	}
+	return nil
 }

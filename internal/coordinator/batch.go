@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"slices"
+
 	"github.com/gregor-kafka/gregor/internal/record"
 )
 
@@ -52,4 +54,22 @@ func encode(writes []Write, codec record.Codec, nowMs int64) (batch []byte, o Ap
 		}
 	}
 	return b.Build(), o, nil
+}
+
+// Fits reports whether records can be one write.
+func Fits(records []Record, maxBatch int) bool {
+	return sizeBound([]Write{{Records: records}}) <= maxBatch
+}
+
+// RollBack undoes what has to be when the first n of the writes that wait have failed, and returns how many have failed by that.
+func RollBack(writes []Write, n int) int {
+	if !slices.ContainsFunc(writes[:n], func(w Write) bool { return w.Undo != nil }) {
+		return n
+	}
+	for _, w := range slices.Backward(writes) {
+		if w.Undo != nil {
+			w.Undo()
+		}
+	}
+	return len(writes)
 }

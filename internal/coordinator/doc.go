@@ -21,7 +21,7 @@
 // A step looks at the Machine and changes what the log does not hold (who waits for what,
 // timers). What the log does hold it only asks for, with Turn.Write; the Done function of
 // the write runs when the records are committed, changes the state accordingly and
-// replies. So the state is never ahead of the log, nothing has to be undone when an
+// replies. So as a rule the state is not ahead of the log, nothing has to be undone when an
 // append fails, and no reply leaves before its records are safe.
 //
 // Steps that wait in the queue together share a batch: while one append is on its way the
@@ -32,7 +32,8 @@
 //   - A machine is used by one goroutine at a time. It needs no lock.
 //   - Done functions run in the order of the log.
 //   - A step does not see what steps before it in its batch write. Where that matters it is Alone, or the
-//     machine keeps a second step off what is being written (doc/decisions/0024).
+//     machine keeps a second step off what is being written (doc/decisions/0024), or it changes its state
+//     at once and says how to take that back (Write.Undo, doc/decisions/0025).
 //   - A shard has a goroutine only while it has work. A deadline is a timer of the
 //     runtime, not a goroutine, so fifty idle shards cost fifty small structs.
 //   - The queue holds one event per waiting request, and a connection has one request at

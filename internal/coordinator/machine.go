@@ -44,6 +44,15 @@ type Turn struct {
 	Now     time.Time
 	Writes  []Write
 	Effects []Effect
+
+	Shared bool // the step shares a batch with others
+	Again  bool // and wants to be run again without them
+}
+
+// Alone reports whether the step runs alone (see Event.Alone). If not it will be run again so, and has to return with nothing changed.
+func (t *Turn) Alone() bool {
+	t.Again = t.Shared
+	return !t.Shared
 }
 
 // A Write is a list of records that go to the log in one batch, and what follows.
@@ -52,6 +61,10 @@ type Turn struct {
 type Write struct {
 	Records []Record
 	Done    func(t *Turn, first int64, err error)
+
+	// Undo, unless nil, says that the machine has the records' change already, and takes it back. When such a write fails so
+	// do all that wait behind it: they are undone, the last first, before any Done.
+	Undo func()
 
 	// A write with one of these has a batch of its own.
 	Transaction *InTransaction // that the records are part of

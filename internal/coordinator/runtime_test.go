@@ -558,3 +558,36 @@ func TestRuntimeConcurrent(t *testing.T) {
 	}
 	wg.Wait()
 }
+
+// A write that was applied at once takes those behind it with it, also of later batches; a step that wants to be alone sees none of them.
+func TestRollBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		log := newMemLog()
+		log.gate, log.fail = make(chan struct{}), errors.New("refused")
+		r := newRuntime(t, log)
+		r.Lead(0, 0)
+		var story []string
+		submit := func(run func(*notes, *Turn)) {
+			if err := r.Submit(0, Event[*notes]{Run: run, Patient: true}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, name := range []string{"a", "b", "alone"} {
+			submit(func(_ *notes, t *Turn) {
+				if name == "alone" && !t.Alone() {
+					return
+				}
+				story = append(story, name)
+				t.Writes = []Write{{
+					Records: []Record{{Value: make([]byte, 3000)}}, Undo: func() { story = append(story, "undo "+name) },
+					Done: func(_ *Turn, _ int64, err error) { story = append(story, fmt.Sprint(name, " ", err)) },
+				}}
+			})
+		}
+		close(log.gate)
+		synctest.Wait()
+		if got, want := strings.Join(story, ", "), "a, b, undo b, undo a, a refused, b refused, alone, alone <nil>"; got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	})
+}

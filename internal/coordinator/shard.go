@@ -160,20 +160,24 @@ func failAll[M Machine](events []Event[M], err error) {
 func (s *shard[M]) process(events ...Event[M]) {
 	var writes []Write
 	for _, e := range events {
-		if e.Alone {
-			s.commit(writes)
-			writes = nil
+		if !e.Alone {
+			if t := s.step(e, true); !t.Again {
+				writes = append(writes, t.Writes...)
+				continue
+			}
 		}
-		t := &Turn{Now: s.rt.o.Now()}
-		e.Run(s.machine, t)
-		s.begin(t.Effects)
-		writes = append(writes, t.Writes...)
-		if e.Alone {
-			s.commit(writes)
-			writes = nil
-		}
+		s.commit(writes)
+		writes = nil
+		s.commit(s.step(e, false).Writes)
 	}
 	s.commit(writes)
+}
+
+func (s *shard[M]) step(e Event[M], shared bool) *Turn {
+	t := &Turn{Now: s.rt.o.Now(), Shared: shared}
+	e.Run(s.machine, t)
+	s.begin(t.Effects)
+	return t
 }
 
 func (s *shard[M]) begin(effects []Effect) {
@@ -190,10 +194,12 @@ func (s *shard[M]) begin(effects []Effect) {
 func (s *shard[M]) commit(writes []Write) {
 	for len(writes) > 0 {
 		n := countThatFits(writes, s.rt.o.MaxBatch)
-		batch := writes[:n:n]
 		t := &Turn{Now: s.rt.o.Now()}
-		first, err := s.append(batch, t.NowMs())
-		for _, w := range batch {
+		first, err := s.append(writes[:n], t.NowMs())
+		if err != nil {
+			n = RollBack(writes, n)
+		}
+		for _, w := range writes[:n] {
 			w.Done(t, first, err)
 			first += int64(len(w.Records))
 		}

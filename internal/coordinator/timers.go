@@ -36,6 +36,23 @@ func (t *Timers[K]) Set(key K, at time.Time) {
 	heap.Push(&t.heap, n)
 }
 
+// SetIfAbsent gives key a deadline, unless it has one.
+func (t *Timers[K]) SetIfAbsent(key K, at time.Time) {
+	if t.byKey[key] == nil {
+		t.Set(key, at)
+	}
+}
+
+// First returns the earliest deadline of some keys; zero if none has one.
+func (t *Timers[K]) First(keys ...K) (at time.Time) {
+	for _, key := range keys {
+		if have := t.byKey[key]; have != nil && (at.IsZero() || have.at.Before(at)) {
+			at = have.at
+		}
+	}
+	return at
+}
+
 // Cancel takes the key's deadline away, if it has one.
 func (t *Timers[K]) Cancel(key K) {
 	if have, ok := t.byKey[key]; ok {

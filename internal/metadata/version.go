@@ -27,6 +27,8 @@ const (
 	// ELRVersion says that a partition may have no replica in sync, and that those that may be elected all the same are kept in
 	// a list (KIP-966).
 	ELRVersion = "eligible.leader.replicas.version"
+	// GroupVersion says that groups may use the consumer protocol (KIP-848).
+	GroupVersion = "group.version"
 	// KRaftVersion says that the log names the voters (KIP-853). Its level is in control records, not in the Image.
 	KRaftVersion = "kraft.version"
 	// TransactionVersion says at 1 that records of transactions have tags, at 2 that clients may follow KIP-890.
@@ -36,7 +38,7 @@ const (
 // ServedFeatures are those of BrokerFeatures that gregor does the work of. Clients are told of no others, and no others are switched on.
 func ServedFeatures() []BrokerFeature {
 	return slices.DeleteFunc(BrokerFeatures(), func(f BrokerFeature) bool {
-		return !slices.Contains([]string{ELRVersion, KRaftVersion, MetadataVersion, TransactionVersion}, f.Name)
+		return !slices.Contains([]string{ELRVersion, GroupVersion, KRaftVersion, MetadataVersion, TransactionVersion}, f.Name)
 	})
 }
 
@@ -101,7 +103,7 @@ func registrationChangeVersion(r *BrokerRegistrationChangeRecord) int16 {
 func BrokerFeatures() []BrokerFeature {
 	return []BrokerFeature{
 		{Name: ELRVersion, MaxSupportedVersion: 1},
-		{Name: "group.version", MaxSupportedVersion: 1},
+		{Name: GroupVersion, MaxSupportedVersion: 1},
 		{Name: KRaftVersion, MaxSupportedVersion: 1},
 		{Name: MetadataVersion, MinSupportedVersion: LevelMin, MaxSupportedVersion: LevelCurrent},
 		{Name: "share.version", MaxSupportedVersion: 2},

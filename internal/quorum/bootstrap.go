@@ -21,6 +21,7 @@ func (q *Quorum) firstRecords() []metadata.Record {
 	records := []metadata.Record{
 		&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.LevelCurrent},
 		&metadata.FeatureLevelRecord{Name: metadata.TransactionVersion, FeatureLevel: 2},
+		&metadata.FeatureLevelRecord{Name: metadata.GroupVersion, FeatureLevel: 1},
 	}
 	if p := q.opts.peers; p != nil {
 		records = append(records, p.FirstRecords...)

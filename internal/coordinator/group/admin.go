@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A Listing is a group in a list of groups.
@@ -19,14 +21,36 @@ type Listing struct {
 func (s *Shard) List() []Listing {
 	var list []Listing
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
-		g := s.groups[id]
-		l := Listing{id, g.protocolType, g.state.String(), g.kind()}
-		if l.Type != typeClassic {
-			l.ProtocolType = l.Type
-		}
-		list = append(list, l)
+		list = append(list, s.groups[id].listing())
 	}
 	return list
+}
+
+func (g *group) listing() Listing {
+	l := Listing{g.id, g.protocolType, g.currentState().String(), g.kind()}
+	if l.Type != typeClassic {
+		l.ProtocolType = l.Type
+	}
+	return l
+}
+
+// A ConsumerDescription is what ConsumerGroupDescribe shows of a group.
+type ConsumerDescription struct {
+	Err                error
+	State              string
+	Epoch, TargetEpoch int32
+	Assignor           string
+	Members            []*consumer.Member
+}
+
+// DescribeConsumer describes a consumer group. It runs alone, so that all is committed.
+func (s *Shard) DescribeConsumer(id string) ConsumerDescription {
+	g := s.groups[id]
+	if g == nil || g.consumer == nil {
+		return ConsumerDescription{Err: errNoConsumerGroup(g)}
+	}
+	c := g.consumer
+	return ConsumerDescription{nil, g.currentState().String(), c.Epoch, c.TargetEpoch, c.Assignor(s.cfg.Assignors), c.Members()}
 }
 
 // A Description is what DescribeGroups shows of a group.
@@ -39,7 +63,7 @@ type Description struct {
 	Members      []MemberDescription
 }
 
-// A MemberDescription describes a member. Metadata and Assignment are empty unless the
+// A MemberDescription describes a member. Metadata is empty unless the
 // group is Stable; the bytes belong to the shard.
 type MemberDescription struct {
 	ID         string
@@ -63,10 +87,10 @@ func (s *Shard) Describe(id string) Description {
 	for _, m := range g.members {
 		v := MemberDescription{
 			ID: m.id, InstanceID: m.instanceID, ClientID: m.clientID, ClientHost: m.clientHost,
-			Metadata: []byte{}, Assignment: []byte{},
+			Metadata: []byte{}, Assignment: m.assignment,
 		}
 		if g.state == Stable {
-			v.Metadata, v.Assignment = m.metadata(g.protocol), m.assignment
+			v.Metadata = m.metadata(g.protocol)
 		}
 		d.Members = append(d.Members, v)
 	}
@@ -88,7 +112,7 @@ func (s *Shard) Delete(t *coordinator.Turn, ids []string, reply func(errs []erro
 		switch g := s.groups[id]; {
 		case g == nil, slices.Contains(ids[:i], id):
 			done(t, ErrGroupIDNotFound)
-		case g.state != Empty:
+		case g.currentState() != Empty:
 			done(t, ErrNonEmptyGroup)
 		default:
 			s.deleteGroup(t, g, done)
@@ -124,11 +148,15 @@ func (s *Shard) DeleteOffsets(t *coordinator.Turn, id string, topics []TopicPart
 	s.deleteOffsets(t, g, list, func(_ *coordinator.Turn, err error) { reply(errs, err) })
 }
 
-// DropTopics deletes all offsets of topics that do not exist any more. It runs alone.
-func (s *Shard) DropTopics(t *coordinator.Turn, topics []string) {
+// DropTopics deletes all offsets of topics that do not exist any more, but not those of a namesake with another id. It runs alone.
+func (s *Shard) DropTopics(t *coordinator.Turn, topics map[string]uuid.UUID) {
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
-		list := slices.DeleteFunc(s.allOffsets(g), func(p partition) bool { return !slices.Contains(topics, p.topic) })
+		list := slices.DeleteFunc(s.allOffsets(g), func(p partition) bool {
+			id, gone := topics[p.topic]
+			o := g.offsets.get(p.topic, p.index)
+			return !gone || o != nil && !o.isOf(id)
+		})
 		s.deleteOffsets(t, g, list, s.warn(g, "offsets of deleted topics were not deleted"))
 	}
 }

@@ -2,8 +2,11 @@ package group
 
 import (
 	"math"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -18,8 +21,8 @@ type CommitRequest struct {
 	// for as long as the group needs them.
 	RetentionMs int64
 	Offsets     []CommitOffset
-	// NotFound is the answer to a member of a group that does not exist.
-	NotFound error
+	// KnowsEpochs: the request is of a version that has the epochs and errors of KIP-848.
+	KnowsEpochs bool
 	// Transaction, unless nil, keeps the offsets pending until its marker.
 	Transaction *coordinator.InTransaction
 }
@@ -107,14 +110,20 @@ func (s *Shard) store(r *CommitRequest, values []*offset, first int64) {
 func (s *Shard) checkCommit(t *coordinator.Turn, r *CommitRequest) error {
 	g := s.groups[r.Group]
 	switch {
-	case g == nil && r.Generation < 0:
+	case g == nil && r.Generation < 0 && s.isFull():
+		return ErrTooManyGroups
+	case r.Generation < 0 && (g == nil || g.currentState() == Empty):
 		return nil
+	case g == nil && r.KnowsEpochs:
+		return ErrGroupIDNotFound
 	case g == nil:
-		return r.NotFound
-	case r.Generation < 0 && g.state == Empty:
-		return nil
+		return ErrIllegalGeneration
+	case r.Generation < 0 && r.MemberID == topic.ResetMember:
+		return s.checkIdle(g, r.Offsets)
 	case r.Transaction != nil && r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil: // from before KIP-447
 		return nil
+	case g.consumer != nil:
+		return g.consumer.checkCommit(r)
 	}
 	m, err := g.validateMember(r.MemberID, r.InstanceID)
 	switch {
@@ -128,5 +137,54 @@ func (s *Shard) checkCommit(t *coordinator.Turn, r *CommitRequest) error {
 		return ErrRebalanceInProgress
 	}
 	s.refreshSession(t, g, m)
+	return nil
+}
+
+// checkCommit takes an earlier epoch for partitions that the member has had since (KIP-1251).
+func (c *consumerGroup) checkCommit(r *CommitRequest) error {
+	m, err := c.find(r.MemberID, nil)
+	lost := func(o CommitOffset) bool { return !m.HeldSince(o.partition(), r.Generation) }
+	switch {
+	case err != nil:
+		return err
+	case !r.KnowsEpochs && r.Transaction == nil && m.Classic == nil:
+		return ErrNoMemberEpochs
+	case r.Generation == m.Epoch, r.Generation < m.Epoch && !slices.ContainsFunc(r.Offsets, lost):
+		return nil
+	case !r.KnowsEpochs:
+		return ErrIllegalGeneration
+	}
+	return errEpochOf(m)
+}
+
+func (c *CommitOffset) partition() consumer.Partition {
+	return consumer.Partition{Topic: c.TopicID, Index: c.Partition}
+}
+
+// errEpochOf refuses an epoch that is not a member's, in the words of its protocol.
+func errEpochOf(m *consumer.Member) error {
+	if m.Classic != nil {
+		return ErrIllegalGeneration
+	}
+	return ErrStaleMemberEpoch
+}
+
+// checkIdle refuses an operator's offsets for a group with members, unless none of those can be reading the partitions: nobody subscribes
+// to the topic, or the leader of a stable classic group has left them out.
+func (s *Shard) checkIdle(g *group, list []CommitOffset) error {
+	if g.consumer == nil && !g.isConsumer() {
+		return ErrNonEmptyGroup
+	}
+	assigned, known := map[consumer.Partition]bool{}, g.state == Stable
+	for _, m := range g.members {
+		a, _, err := parseAssignment(m.assignment, s.o.Metadata())
+		known = known && err == nil
+		for _, share := range a {
+			assigned[share.Partition] = true
+		}
+	}
+	if slices.ContainsFunc(list, func(o CommitOffset) bool { return assigned[o.partition()] || !known && g.isSubscribed(o.Topic) }) {
+		return ErrGroupSubscribedToTopic
+	}
 	return nil
 }

@@ -3,6 +3,8 @@ package group
 import (
 	"math"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 )
 
 // Config holds the settings of the coordinator, named as in server.properties.
@@ -14,6 +16,19 @@ type Config struct {
 	OffsetMetadataMax     int           // offset.metadata.max.bytes
 	OffsetsRetention      time.Duration // offsets.retention.minutes
 	ExpiryInterval        time.Duration // offsets.retention.check.interval.ms
+	MaxGroups             int           // gregor.groups.max
+
+	ConsumerMaxSize    int           // group.consumer.max.size
+	Assignors          []string      // group.consumer.assignors
+	Upgrade, Downgrade bool          // group.consumer.migration.policy
+	PatternRefresh     time.Duration // group.consumer.regex.refresh.interval.ms
+}
+
+// Settings are those that each consumer group may have of its own.
+type Settings struct {
+	SessionTimeout     time.Duration // consumer.session.timeout.ms
+	HeartbeatInterval  time.Duration // consumer.heartbeat.interval.ms
+	AssignmentInterval time.Duration // consumer.assignment.interval.ms
 }
 
 // DefaultConfig returns Kafka's defaults.
@@ -26,6 +41,12 @@ func DefaultConfig() Config {
 		OffsetMetadataMax:     4096,
 		OffsetsRetention:      7 * 24 * time.Hour,
 		ExpiryInterval:        10 * time.Minute,
+		MaxGroups:             1_000_000,
+		ConsumerMaxSize:       math.MaxInt32,
+		Assignors:             []string{consumer.Uniform, consumer.Range},
+		Upgrade:               true,
+		Downgrade:             true,
+		PatternRefresh:        10 * time.Minute,
 	}
 }
 

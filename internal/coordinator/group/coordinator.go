@@ -1,14 +1,19 @@
 package group
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -22,6 +27,8 @@ type Options struct {
 	// Partitions is the partition count of __consumer_offsets as the metadata has it, 0
 	// while the topic does not exist.
 	Partitions func() int32
+	Metadata   func() *metadata.Image
+	Settings   func(group string) Settings
 	MaxBatch   int              // max.message.bytes of the topic; default 1 MiB
 	Codec      record.Codec     // offsets.topic.compression.codec
 	Now        func() time.Time // default time.Now
@@ -33,9 +40,20 @@ type Options struct {
 // A Coordinator is this broker's part of the group coordinator. All methods may be called
 // concurrently. Errors are the refusals of this package and of coordinator, or an AppendError.
 type Coordinator struct {
-	runtime    *coordinator.Runtime[*Shard]
-	partitions func() int32
+	runtime *coordinator.Runtime[*Shard]
+	o       *common
 }
+
+// common is what all shards share.
+type common struct {
+	Options
+	topicCreated   atomic.Int64  // offset of the last metadata with a new topic
+	resolvers      chan struct{} // a token for each group whose patterns are being matched
+	rebalanceTimes metrics.Histogram
+}
+
+// resolversMax is how many those may be.
+const resolversMax = 2
 
 // New returns a coordinator that leads nothing yet.
 func New(o Options) *Coordinator {
@@ -45,23 +63,17 @@ func New(o Options) *Coordinator {
 	if o.Random == nil {
 		o.Random = func(int32) io.Reader { return random.Host("members") }
 	}
-	return &Coordinator{
-		partitions: o.Partitions,
-		runtime: coordinator.New(coordinator.Options[*Shard]{
-			Topic:    topic.ConsumerOffsets,
-			Log:      o.Log,
-			New:      o.newShard,
-			Now:      o.Now,
-			MaxBatch: o.MaxBatch,
-			Codec:    o.Codec,
-			Logger:   o.Logger,
-		}),
-	}
+	o.MaxBatch = cmp.Or(o.MaxBatch, 1<<20)
+	c := &Coordinator{o: &common{Options: o, resolvers: make(chan struct{}, resolversMax)}}
+	c.runtime = coordinator.New(coordinator.Options[*Shard]{
+		Topic: topic.ConsumerOffsets, Log: o.Log, New: c.newShard, Now: o.Now, MaxBatch: o.MaxBatch, Codec: o.Codec, Logger: o.Logger,
+	})
+	return c
 }
 
-func (o *Options) newShard(partition int32) *Shard {
-	source := o.Random(partition)
-	return NewShard(o.Config, func() string { return newID(source) }, o.Logger)
+func (c *Coordinator) newShard(partition int32) *Shard {
+	source := c.o.Random(partition)
+	return c.o.newShard(func() string { return newID(source) })
 }
 
 // newID returns a random UUID in the usual notation, as in the member ids of Kafka.
@@ -77,12 +89,22 @@ func (c *Coordinator) Lead(partition, epoch int32) { c.runtime.Lead(partition, e
 // Resign ends that.
 func (c *Coordinator) Resign(partition, epoch int32) { c.runtime.Resign(partition, epoch) }
 
-// TopicsDeleted drops the offsets of topics that are gone. It does not wait for that.
-func (c *Coordinator) TopicsDeleted(names []string) {
+// Apply takes note of new topics, and drops the offsets of those that are gone. It does not wait for that.
+func (c *Coordinator) Apply(d *metadata.Delta) {
+	if slices.ContainsFunc(d.ChangedTopics, func(t metadata.TopicChange) bool { return t.Old == nil }) {
+		c.o.topicCreated.Store(d.After.Offset)
+	}
+	if len(d.DeletedTopics) == 0 {
+		return
+	}
+	gone := map[string]uuid.UUID{}
+	for _, t := range d.DeletedTopics {
+		gone[t.Name] = t.ID
+	}
 	for _, p := range c.runtime.Partitions() {
 		// A shard that has stopped meanwhile is somebody else's.
 		_ = c.runtime.Submit(p, coordinator.Event[*Shard]{
-			Run:     func(s *Shard, t *coordinator.Turn) { s.DropTopics(t, names) },
+			Run:     func(s *Shard, t *coordinator.Turn) { s.DropTopics(t, gone) },
 			Fail:    func(error) {},
 			Alone:   true,
 			Patient: true,
@@ -96,7 +118,7 @@ func (c *Coordinator) Close() { c.runtime.Close() }
 // step is what a shard does for a request.
 type step[R any] func(s *Shard, t *coordinator.Turn, reply func(R))
 
-// ask runs a step in the shard of a group. A request whose connection is going away is
+// ask runs a step in a shard. A request whose connection is going away is
 // told to look for the coordinator again, should anybody still listen.
 func ask[R any](ctx context.Context, c *Coordinator, partition int32, with coordinator.Company, f step[R]) (R, error) {
 	r, err := coordinator.Ask(ctx, c.runtime, partition, with, f)
@@ -108,28 +130,36 @@ func ask[R any](ctx context.Context, c *Coordinator, partition int32, with coord
 
 // partitionOf is the shard of a group.
 func (c *Coordinator) partitionOf(group string) (int32, error) {
-	count := c.partitions()
+	if tooLong(group) {
+		return 0, fmt.Errorf("%w: %s", ErrInvalidGroupID, textTooLong)
+	}
+	count := c.o.Partitions()
 	if count <= 0 {
 		return 0, ErrCoordinatorNotAvailable
 	}
 	return topic.PartitionFor(group, count), nil
 }
 
-// partitionOfMembers is partitionOf for what needs a group with a name, as members do.
-func (c *Coordinator) partitionOfMembers(group string) (int32, error) {
-	if group == "" {
-		return 0, ErrInvalidGroupID
+// askOf is ask in the shard of a group.
+func askOf[R any](ctx context.Context, c *Coordinator, group string, with coordinator.Company, f step[R]) (none R, _ error) {
+	p, err := c.partitionOf(group)
+	if err != nil {
+		return none, err
 	}
-	return c.partitionOf(group)
+	return ask(ctx, c, p, with, f)
+}
+
+// askOfNamed is askOf for what needs a group with a name, as members do.
+func askOfNamed[R any](ctx context.Context, c *Coordinator, group string, with coordinator.Company, f step[R]) (none R, _ error) {
+	if group == "" {
+		return none, ErrInvalidGroupID
+	}
+	return askOf(ctx, c, group, with, f)
 }
 
 // Join answers JoinGroup. It blocks until the generation is complete.
 func (c *Coordinator) Join(ctx context.Context, r *JoinRequest) *JoinResponse {
-	p, err := c.partitionOfMembers(r.Group)
-	if err != nil {
-		return joinFailure(r.MemberID, err)
-	}
-	resp, err := ask(ctx, c, p, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(*JoinResponse)) {
+	resp, err := askOfNamed(ctx, c, r.Group, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(*JoinResponse)) {
 		s.Join(t, r, reply)
 	})
 	if err != nil {
@@ -140,11 +170,7 @@ func (c *Coordinator) Join(ctx context.Context, r *JoinRequest) *JoinResponse {
 
 // Sync answers SyncGroup. It blocks until the leader's assignment is there.
 func (c *Coordinator) Sync(ctx context.Context, r *SyncRequest) *SyncResponse {
-	p, err := c.partitionOfMembers(r.Group)
-	if err != nil {
-		return &SyncResponse{Err: err}
-	}
-	resp, err := ask(ctx, c, p, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(*SyncResponse)) {
+	resp, err := askOfNamed(ctx, c, r.Group, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(*SyncResponse)) {
 		s.Sync(t, r, reply)
 	})
 	if err != nil {
@@ -156,11 +182,7 @@ func (c *Coordinator) Sync(ctx context.Context, r *SyncRequest) *SyncResponse {
 // Heartbeat answers Heartbeat. While the group is being loaded all is well: its members
 // are to survive that.
 func (c *Coordinator) Heartbeat(ctx context.Context, group, memberID string, instanceID *string, generation int32) error {
-	p, err := c.partitionOfMembers(group)
-	if err != nil {
-		return err
-	}
-	refusal, err := ask(ctx, c, p, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(error)) {
+	refusal, err := askOfNamed(ctx, c, group, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(error)) {
 		reply(s.Heartbeat(t, group, memberID, instanceID, generation))
 	})
 	switch err {
@@ -180,13 +202,10 @@ type answers struct {
 
 // Leave answers LeaveGroup: with an error per member, or one for all.
 func (c *Coordinator) Leave(ctx context.Context, group string, leavers []Leaver) ([]error, error) {
-	p, err := c.partitionOfMembers(group)
-	if err != nil {
-		return nil, err
-	}
-	return ask(ctx, c, p, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func([]error)) {
-		reply(s.Leave(t, group, leavers))
+	a, err := askOfNamed(ctx, c, group, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(answers)) {
+		s.Leave(t, group, leavers, func(errs []error, err error) { reply(answers{errs, err}) })
 	})
+	return a.unless(err)
 }
 
 // unless returns the answers, or err if there is none because of it.
@@ -199,11 +218,7 @@ func (a answers) unless(err error) ([]error, error) {
 
 // Commit answers OffsetCommit: with an error per offset, or one for all.
 func (c *Coordinator) Commit(ctx context.Context, r *CommitRequest) ([]error, error) {
-	p, err := c.partitionOf(r.Group)
-	if err != nil {
-		return nil, err
-	}
-	a, err := ask(ctx, c, p, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(answers)) {
+	a, err := askOf(ctx, c, r.Group, coordinator.Shared, func(s *Shard, t *coordinator.Turn, reply func(answers)) {
 		s.Commit(t, r, func(errs []error, err error) { reply(answers{errs, err}) })
 	})
 	return a.unless(err)
@@ -215,15 +230,26 @@ func (c *Coordinator) Mark(ctx context.Context, partition int32, m coordinator.M
 	return errors.Join(err, refusal)
 }
 
-// Fetch answers OffsetFetch for one group.
+// Fetch answers OffsetFetch for one group. It runs alone: who takes over a partition must see the commit of the member before.
 func (c *Coordinator) Fetch(ctx context.Context, r *FetchRequest) ([]TopicOffsets, error) {
-	p, err := c.partitionOf(r.Group)
-	if err != nil {
+	var list []TopicOffsets
+	refusal, err := askOf(ctx, c, r.Group, coordinator.Alone, func(s *Shard, _ *coordinator.Turn, reply func(error)) {
+		list = s.Fetch(r)
+		reply(s.checkFetch(r))
+	})
+	if err := cmp.Or(err, refusal); err != nil {
 		return nil, err
 	}
-	return ask(ctx, c, p, coordinator.Shared, func(s *Shard, _ *coordinator.Turn, reply func([]TopicOffsets)) {
-		reply(s.Fetch(r))
+	return list, nil
+}
+
+// DescribeConsumer answers ConsumerGroupDescribe for one group.
+func (c *Coordinator) DescribeConsumer(ctx context.Context, group string) ConsumerDescription {
+	d, err := askOfNamed(ctx, c, group, coordinator.Alone, func(s *Shard, _ *coordinator.Turn, reply func(ConsumerDescription)) {
+		reply(s.DescribeConsumer(group))
 	})
+	d.Err = cmp.Or(err, d.Err)
+	return d
 }
 
 // List lists the groups of all partitions that this broker leads. With an error the list
@@ -231,7 +257,7 @@ func (c *Coordinator) Fetch(ctx context.Context, r *FetchRequest) ([]TopicOffset
 func (c *Coordinator) List(ctx context.Context) ([]Listing, error) {
 	var list []Listing
 	for _, p := range c.runtime.Partitions() {
-		part, err := ask(ctx, c, p, coordinator.Shared, func(s *Shard, _ *coordinator.Turn, reply func([]Listing)) {
+		part, err := ask(ctx, c, p, coordinator.Alone, func(s *Shard, _ *coordinator.Turn, reply func([]Listing)) {
 			reply(s.List())
 		})
 		if err != nil {
@@ -244,11 +270,7 @@ func (c *Coordinator) List(ctx context.Context) ([]Listing, error) {
 
 // Describe answers DescribeGroups for one group.
 func (c *Coordinator) Describe(ctx context.Context, group string) Description {
-	p, err := c.partitionOf(group)
-	if err != nil {
-		return Description{Err: err, Group: group}
-	}
-	d, err := ask(ctx, c, p, coordinator.Shared, func(s *Shard, _ *coordinator.Turn, reply func(Description)) {
+	d, err := askOf(ctx, c, group, coordinator.Shared, func(s *Shard, _ *coordinator.Turn, reply func(Description)) {
 		reply(s.Describe(group))
 	})
 	if err != nil {
@@ -289,11 +311,7 @@ func (c *Coordinator) Delete(ctx context.Context, groups []string) []error {
 
 // DeleteOffsets answers OffsetDelete: with an error per topic, or one for all.
 func (c *Coordinator) DeleteOffsets(ctx context.Context, group string, topics []TopicPartitions) ([]error, error) {
-	p, err := c.partitionOfMembers(group)
-	if err != nil {
-		return nil, err
-	}
-	a, err := ask(ctx, c, p, coordinator.Alone, func(s *Shard, t *coordinator.Turn, reply func(answers)) {
+	a, err := askOfNamed(ctx, c, group, coordinator.Alone, func(s *Shard, t *coordinator.Turn, reply func(answers)) {
 		s.DeleteOffsets(t, group, topics, func(errs []error, err error) { reply(answers{errs, err}) })
 	})
 	return a.unless(err)

@@ -48,7 +48,7 @@ func (sevens) Read(b []byte) (int, error) {
 func joinFirst(ctx context.Context, c *Coordinator, group string) *JoinResponse {
 	return c.Join(ctx, &JoinRequest{
 		Group: group, ClientID: "c", SessionTimeout: 10 * time.Second, RebalanceTimeout: time.Minute,
-		ProtocolType: consumerType, Protocols: []Protocol{{"range", subscriptionTo("t")}},
+		ProtocolType: consumerType, Protocols: []Protocol{{Name: "range", Metadata: subscriptionTo("t")}},
 	})
 }
 
@@ -102,7 +102,7 @@ func TestCoordinatorRefusals(t *testing.T) {
 			t.Errorf("commit: got %v, %v", errs, err)
 		}
 		count := int32(0)
-		c.partitions = func() int32 { return count }
+		c.o.Partitions = func() int32 { return count }
 		if _, err := c.Fetch(t.Context(), &FetchRequest{Group: "g"}); err != ErrCoordinatorNotAvailable {
 			t.Errorf("fetch without a topic: got %v", err)
 		}

@@ -1,6 +1,9 @@
-// Package group is the group coordinator: the classic protocol by which consumers share
+// Package group is the group coordinator: the two protocols by which consumers share
 // partitions, and the offsets that groups commit. (Kafka classes GroupMetadataManager,
 // ClassicGroup, OffsetMetadataManager.)
+//
+// A group of the consumer protocol (KIP-848) has its state in package consumer, its requests in
+// heartbeat.go and guests.go. migration.go makes one type of the other. What follows is of classic groups.
 //
 // # States of a group
 //
@@ -38,9 +41,8 @@
 // Offsets inside a transaction are pending until the producer's marker: commit makes
 // them current, unless a later one has been committed outside, abort drops them.
 //
-// Records of other types belong to groups of the newer protocols (KIP-848, share,
-// streams). Of these the keys are remembered, so that the group can be listed, and
-// deleted or taken over by classic members with a tombstone for each.
+// Share and streams groups are not served. Of their records the keys are remembered, so that
+// such a group can be listed, and deleted with a tombstone for each.
 //
 // # Membership
 //

@@ -22,6 +22,14 @@ var (
 	ErrUnstableOffsetCommit      = errors.New("an open transaction has committed an offset of the partition")
 	ErrOffsetMetadataTooLarge    = errors.New("the metadata of the offset is larger than offset.metadata.max.bytes")
 	ErrCoordinatorNotAvailable   = errors.New("the topic of the group's coordinator does not exist yet")
+	ErrInvalidRequest            = errors.New("the request is invalid")
+	ErrTooManyGroups             = errors.New("there are as many groups as gregor.groups.max allows")
+	ErrFencedMemberEpoch         = errors.New("the member has to give up its partitions and join again, because of its epoch")
+	ErrStaleMemberEpoch          = errors.New("the epoch is not the member's")
+	ErrUnreleasedInstanceID      = errors.New("a member with the group instance id has not left")
+	ErrUnsupportedAssignor       = errors.New("the assignor is not supported")
+	ErrInvalidRegularExpression  = errors.New("the pattern is not a regular expression of RE2")
+	ErrNoMemberEpochs            = errors.New("a member of the consumer protocol needs OffsetCommit version 9")
 )
 
 // An AppendError says that a change of a group could not be written. Err is the reason
@@ -31,7 +39,7 @@ type AppendError struct {
 	Err   error
 }
 
-func (e *AppendError) Error() string { return fmt.Sprintf("group %q: %v", e.Group, e.Err) }
+func (e *AppendError) Error() string { return fmt.Sprintf("group %.200q: %v", e.Group, e.Err) }
 func (e *AppendError) Unwrap() error { return e.Err }
 
 func (g *group) appendError(err error) error {

@@ -24,7 +24,7 @@ func (s *Shard) expire(t *coordinator.Turn) {
 		if n := len(expired); n > 0 {
 			s.log.Info("offsets expire", "group", id, "count", n)
 		}
-		left := g.countOffsets() - len(expired)
+		left := g.offsets.count() - len(expired)
 		if left == 0 && g.isAbandoned() {
 			s.deleteGroup(t, g, s.warn(g, "expired group was not deleted"))
 			continue
@@ -34,7 +34,7 @@ func (s *Shard) expire(t *coordinator.Turn) {
 }
 
 // warn returns a function that reports an error.
-func (s *Shard) warn(g *group, what string) deleted {
+func (s *Shard) warn(g *group, what string) written {
 	return func(_ *coordinator.Turn, err error) {
 		if err != nil {
 			s.log.Warn(what, "group", g.id, "err", err)
@@ -42,12 +42,12 @@ func (s *Shard) warn(g *group, what string) deleted {
 	}
 }
 
-// deleted is called when tombstones are in the log, or with the reason why they are not.
-type deleted func(t *coordinator.Turn, err error)
+// written is called when records are in the log, or with the reason why they are not.
+type written func(t *coordinator.Turn, err error)
 
 // isAbandoned reports whether nothing but offsets keeps the group.
 func (g *group) isAbandoned() bool {
-	return g.state == Empty && g.pending == 0 && len(g.pendingJoinMembers) == 0 && len(g.modernKeys) == 0
+	return g.currentState() == Empty && g.pending == 0 && len(g.pendingJoinMembers) == 0 && !g.isForeign()
 }
 
 // A partition names an offset of a group.
@@ -92,12 +92,12 @@ func (a age) isOver(nowMs, retentionMs int64) bool {
 
 // expiryBase says from when the offsets of a group age: from the end of its last member,
 // or from their commit if the group is in use but not for their topic, or has never had
-// members. While a group rebalances nothing ages, and groups of a newer protocol are not
+// classic members. While a classic group rebalances nothing ages, and foreign groups are not
 // ours to judge.
 func (g *group) expiryBase() (since func(*offset) age, may bool) {
 	sinceCommit := func(o *offset) age { return age{o.committedMs, o.expiresMs} }
 	switch {
-	case len(g.modernKeys) > 0:
+	case g.isForeign():
 		return nil, false
 	case g.isSimple():
 		return sinceCommit, true
@@ -109,17 +109,9 @@ func (g *group) expiryBase() (since func(*offset) age, may bool) {
 	return nil, false
 }
 
-func (g *group) countOffsets() int {
-	n := 0
-	for _, partitions := range g.offsets {
-		n += len(partitions)
-	}
-	return n
-}
-
 // deleteOffsets writes tombstones. Offsets are gone when theirs is in the log. The first
 // error ends the matter.
-func (s *Shard) deleteOffsets(t *coordinator.Turn, g *group, list []partition, done deleted) {
+func (s *Shard) deleteOffsets(t *coordinator.Turn, g *group, list []partition, done written) {
 	if len(list) == 0 {
 		done(t, nil)
 		return
@@ -144,7 +136,7 @@ func (s *Shard) deleteOffsets(t *coordinator.Turn, g *group, list []partition, d
 
 // deleteGroup writes tombstones for everything that the log holds of a group, for the
 // group itself last.
-func (s *Shard) deleteGroup(t *coordinator.Turn, g *group, done deleted) {
+func (s *Shard) deleteGroup(t *coordinator.Turn, g *group, done written) {
 	s.deleteOffsets(t, g, s.allOffsets(g), func(t *coordinator.Turn, err error) {
 		if err != nil {
 			done(t, err)

@@ -7,6 +7,9 @@ type FetchRequest struct {
 	Topics []TopicPartitions
 	// RequireStable: an offset that an open transaction may change is an error.
 	RequireStable bool
+	// MemberID and Epoch are checked by a consumer group, unless they are nil and negative.
+	MemberID *string
+	Epoch    int32
 }
 
 // TopicPartitions is a topic and some of its partitions.
@@ -28,6 +31,19 @@ type PartitionOffset struct {
 	LeaderEpoch int32 // -1 if not known
 	Metadata    string
 	Err         error
+}
+
+// checkFetch says why the sender may not fetch.
+func (s *Shard) checkFetch(r *FetchRequest) error {
+	g := s.groups[r.Group]
+	if g == nil || g.consumer == nil || r.MemberID == nil && r.Epoch < 0 {
+		return nil
+	}
+	m, err := g.consumer.find(orBlank(r.MemberID), nil)
+	if err == nil && r.Epoch != m.Epoch {
+		return errEpochOf(m)
+	}
+	return err
 }
 
 // Fetch looks up committed offsets. Every partition that is asked for is in the answer. A

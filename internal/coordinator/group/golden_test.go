@@ -65,7 +65,7 @@ func loadGolden(t *testing.T, set string) *Coordinator {
 	t.Helper()
 	c := New(Options{
 		Config: DefaultConfig(), Log: goldenLog(filepath.Join("testdata/golden", set)),
-		Partitions: func() int32 { return 4 },
+		Partitions: func() int32 { return 4 }, Settings: defaultSettings,
 	})
 	t.Cleanup(c.Close)
 	for p := range int32(4) {
@@ -97,7 +97,7 @@ func TestGoldenOffsets(t *testing.T) {
 }
 
 func fetchGolden(t *testing.T, c *Coordinator, group string) []goldenOffset {
-	topics, err := c.Fetch(t.Context(), &FetchRequest{Group: group})
+	topics, err := c.Fetch(t.Context(), &FetchRequest{Group: group, Epoch: -1})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -137,7 +137,7 @@ func TestGoldenGroups(t *testing.T) {
 	f("kafka-3.9.1-kraft", common...)
 	f("kafka-4.4.0-kraft", slices.Insert(common, 4,
 		Listing{"g-consumer", "consumer", "Empty", "consumer"},
-		Listing{"g-consumer-static", "consumer", "Empty", "consumer"},
+		Listing{"g-consumer-static", "consumer", "Reconciling", "consumer"},
 		Listing{"g-share", "share", "Empty", "share"},
 		Listing{"g-streams", "streams", "Empty", "streams"},
 	)...)

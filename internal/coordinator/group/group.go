@@ -16,13 +16,15 @@ const (
 	Empty State = iota
 	PreparingRebalance
 	CompletingRebalance
+	Assigning   // a consumer group whose target is not that of its epoch
+	Reconciling // a consumer group whose members are on the way to it
 	Stable
 	Dead
 )
 
 // String returns Kafka's name of the state.
 func (s State) String() string {
-	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Stable", "Dead"}[s]
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"}[s]
 }
 
 // consumerType is the one protocol type whose metadata we can read.
@@ -31,7 +33,21 @@ const consumerType = "consumer"
 // A group holds what a shard knows about one group id. A group that only keeps offsets is
 // Empty and has no protocol type.
 type group struct {
-	id    string
+	id string
+	classic
+	consumer   *consumerGroup  // nil: it is none
+	modernKeys map[string]bool // keys of the records of a share or streams group
+
+	offsets offsets
+	pending int // offsets of open transactions, in Shard.transactions
+
+	rebalances     []Rebalance
+	rebalanceCount int
+	unsettled      time.Time // since when it rebalances; zero: it does not
+}
+
+// classic is the membership of a classic group. That of another type is Empty.
+type classic struct {
 	state State
 	since int64 // ms since 1970 when the state began, -1 if not known
 
@@ -57,21 +73,48 @@ type group struct {
 		joined    bool          // somebody joined since the delay was started
 		remaining time.Duration // by which the delay may still be extended
 	}
-
-	offsets    offsets
-	pending    int             // offsets of open transactions, in Shard.transactions
-	modernKeys map[string]bool // keys of the records of a newer protocol (Kafka class ModernGroup)
 }
 
-func newGroup(id string) *group {
-	return &group{
-		id:                 id,
+func newGroup(id string) *group { return &group{id: id, classic: newClassic(), offsets: make(offsets)} }
+
+func newClassic() classic {
+	return classic{
 		since:              -1,
 		byID:               make(map[string]*member),
 		static:             make(map[string]*member),
 		pendingJoinMembers: make(map[string]struct{}),
 		pendingSyncMembers: make(map[string]struct{}),
-		offsets:            make(offsets),
+	}
+}
+
+// currentState is the state of a group of any type.
+func (g *group) currentState() State {
+	switch c := g.consumer; {
+	case c == nil:
+		return g.state
+	case c.Size() == 0:
+		return Empty
+	case c.Epoch > c.TargetEpoch:
+		return Assigning
+	case !c.Settled():
+		return Reconciling
+	}
+	return Stable
+}
+
+// size counts the members of a group of any type.
+func (g *group) size() int {
+	if g.consumer != nil {
+		return g.consumer.Size()
+	}
+	return len(g.members)
+}
+
+// answerAll answers all requests that wait.
+func (g *group) answerAll(err error) {
+	for _, m := range g.members {
+		m.answerJoin(joinFailure(m.id, err))
+		m.answerSync(&SyncResponse{Err: err})
 	}
 }
 
@@ -226,6 +269,9 @@ func (g *group) nextGeneration(nowMs int64) {
 // isSubscribed reports whether a member may be reading the topic. Of a protocol whose
 // metadata we cannot read we do not know better.
 func (g *group) isSubscribed(topic string) bool {
+	if g.consumer != nil {
+		return g.consumer.Subscribes(topic)
+	}
 	if !g.isConsumer() {
 		return false
 	}

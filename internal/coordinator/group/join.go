@@ -1,6 +1,8 @@
 package group
 
 import (
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
@@ -18,6 +20,7 @@ type JoinRequest struct {
 	RebalanceTimeout time.Duration
 	ProtocolType     string
 	Protocols        []Protocol
+	Reason           string // the client's (KIP-800)
 
 	// NeedKnownID: a new dynamic member is sent back with an id first (version 4).
 	NeedKnownID bool
@@ -50,14 +53,34 @@ func joinFailure(memberID string, err error) *JoinResponse {
 
 // Join answers a JoinGroup request, at once or when the generation is complete.
 func (s *Shard) Join(t *coordinator.Turn, r *JoinRequest, reply func(*JoinResponse)) {
-	if r.SessionTimeout < s.cfg.MinSessionTimeout || r.SessionTimeout > s.cfg.MaxSessionTimeout {
+	switch g := s.groups[r.Group]; {
+	case r.SessionTimeout < s.cfg.MinSessionTimeout || r.SessionTimeout > s.cfg.MaxSessionTimeout:
 		reply(joinFailure(r.MemberID, ErrInvalidSessionTimeout))
-		return
+	case tooLong(r.MemberID, orBlank(r.InstanceID), r.ProtocolType), slices.ContainsFunc(r.Protocols, func(p Protocol) bool { return tooLong(p.Name) }):
+		reply(joinFailure("", ErrInvalidRequest))
+	case g == nil || g.consumer == nil:
+		s.joinClassic(t, g, r, reply)
+	case g.size() == 0 && r.MemberID != "":
+		reply(joinFailure(r.MemberID, ErrUnknownMemberID))
+	case (g.size() == 0 || r.InstanceID != nil) && !t.Alone():
+	case g.size() == 0:
+		s.takeOver(t, g, r, reply)
+	default:
+		s.guestJoin(t, g, r, reply)
 	}
-	g := s.groups[r.Group]
+}
+
+// newMemberID makes one up that begins with a name of the client's.
+func (s *Shard) newMemberID(name string) string { return fmt.Sprintf("%.1000s-%s", name, s.newID()) }
+
+// joinClassic is Join for a group that is no consumer group; nil if there is none.
+func (s *Shard) joinClassic(t *coordinator.Turn, g *group, r *JoinRequest, reply func(*JoinResponse)) {
 	switch {
 	case g == nil && r.MemberID != "":
 		reply(joinFailure(r.MemberID, ErrUnknownMemberID))
+		return
+	case g == nil && s.isFull():
+		reply(joinFailure("", ErrTooManyGroups))
 		return
 	case g != nil && !s.hasRoom(g, r.MemberID):
 		s.refuseFull(t, g, r.MemberID)
@@ -105,47 +128,34 @@ func (s *Shard) refuseFull(t *coordinator.Turn, g *group, memberID string) {
 	s.completeJoinIfReady(t, g)
 }
 
-// openGroup returns the group for a first member. A group that did not exist, or that
-// consists of another protocol's records, is written down as an empty one.
+// openGroup returns the group for a first member. A group that did not exist is written down as an empty one.
 func (s *Shard) openGroup(t *coordinator.Turn, g *group, id string) *group {
-	if g != nil && len(g.modernKeys) == 0 {
+	if g != nil {
 		return g
 	}
-	created := g == nil
-	if created {
-		g = newGroup(id)
-		g.enter(Empty, t.NowMs())
-		s.groups[id] = g
-	}
-	records := append(g.modernTombstones(), g.record(nil))
-	t.Write(records, func(_ *coordinator.Turn, _ int64, err error) {
+	g = s.groupFor(id)
+	g.enter(Empty, t.NowMs())
+	t.Write([]coordinator.Record{g.record(nil)}, func(_ *coordinator.Turn, _ int64, err error) {
 		if err != nil {
-			s.abandon(g, created, g.appendError(err))
-			return
+			s.abandon(g, g.appendError(err))
 		}
-		g.modernKeys = nil
 	})
 	return g
 }
 
 // abandon undoes what joins made of a group whose first record could not be written.
-func (s *Shard) abandon(g *group, created bool, err error) {
+func (s *Shard) abandon(g *group, err error) {
 	for _, m := range g.members {
 		m.answerJoin(joinFailure("", err))
 	}
-	s.dropMembers(g)
-	if created {
-		delete(s.groups, g.id)
-		return
-	}
-	g.enter(Empty, -1)
-	g.protocolType = ""
+	s.endClassic(g)
+	s.forgetIfNothing(g)
 }
 
 // joinNew handles a join without a member id.
 func (s *Shard) joinNew(t *coordinator.Turn, g *group, r *JoinRequest, reply func(*JoinResponse)) {
 	if r.InstanceID == nil {
-		id := r.ClientID + "-" + s.newID()
+		id := s.newMemberID(r.ClientID)
 		if r.NeedKnownID {
 			g.pendingJoinMembers[id] = struct{}{}
 			s.timers.Set(timerKey{timerSession, g.id, id}, t.Now.Add(r.SessionTimeout))
@@ -155,7 +165,7 @@ func (s *Shard) joinNew(t *coordinator.Turn, g *group, r *JoinRequest, reply fun
 		s.addMember(t, g, id, r, reply)
 		return
 	}
-	id := *r.InstanceID + "-" + s.newID()
+	id := s.newMemberID(*r.InstanceID)
 	if m := g.static[*r.InstanceID]; m != nil {
 		s.replaceStatic(t, g, m, id, r, reply)
 		return
@@ -183,7 +193,7 @@ func (s *Shard) joinAgain(t *coordinator.Turn, g *group, r *JoinRequest, reply f
 		return
 	}
 	m.update(r)
-	s.awaitJoin(t, g, m, reply)
+	s.awaitJoin(t, g, m, r, reply)
 }
 
 // addMember makes the sender of r a member that waits for the next generation.
@@ -199,18 +209,18 @@ func (s *Shard) addMember(t *coordinator.Turn, g *group, id string, r *JoinReque
 	}
 	m.join = reply
 	s.timers.Set(timerKey{timerSession, g.id, id}, t.Now.Add(newMemberTimeout))
-	s.rebalanceOrCompleteJoin(t, g, "a member joined")
+	s.rebalanceOrCompleteJoin(t, g, because(id, "joined", r.Reason))
 }
 
 // awaitJoin lets a member wait for the next generation. A join of the same member that
 // waited before has been given up by its client.
-func (s *Shard) awaitJoin(t *coordinator.Turn, g *group, m *member, reply func(*JoinResponse)) {
+func (s *Shard) awaitJoin(t *coordinator.Turn, g *group, m *member, r *JoinRequest, reply func(*JoinResponse)) {
 	m.answerJoin(joinFailure(m.id, ErrRebalanceInProgress))
 	m.join = reply
 	if !m.isNew {
 		s.refreshSession(t, g, m)
 	}
-	s.rebalanceOrCompleteJoin(t, g, "a member joined again")
+	s.rebalanceOrCompleteJoin(t, g, because(m.id, "joined again", r.Reason))
 }
 
 // joinResponse is what a member learns about the current generation.

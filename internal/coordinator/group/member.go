@@ -4,14 +4,12 @@ import (
 	"bytes"
 	"slices"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 )
 
-// A Protocol is one way to assign partitions that a member supports, with what the member
-// tells the leader for it. The bytes are opaque, except for type "consumer".
-type Protocol struct {
-	Name     string
-	Metadata []byte
-}
+// A Protocol is one way to assign partitions that a member supports.
+type Protocol = consumer.Protocol
 
 // A member belongs to a group from its first join on.
 type member struct {

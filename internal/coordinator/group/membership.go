@@ -1,9 +1,17 @@
 package group
 
-import "github.com/gregor-kafka/gregor/internal/coordinator"
+import (
+	"cmp"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+)
 
 // Heartbeat keeps a member's session alive and tells it whether to join again.
 func (s *Shard) Heartbeat(t *coordinator.Turn, groupID, memberID string, instanceID *string, generation int32) error {
+	if g := s.groups[groupID]; g != nil && g.consumer != nil {
+		return s.guestHeartbeat(t, g, memberID, instanceID, generation)
+	}
 	g, m, err := s.find(groupID, memberID, instanceID)
 	switch {
 	case err != nil:
@@ -24,24 +32,30 @@ func (s *Shard) Heartbeat(t *coordinator.Turn, groupID, memberID string, instanc
 type Leaver struct {
 	MemberID   string
 	InstanceID *string
+	Reason     string // the client's (KIP-800)
 }
 
 // Leave takes members out of a group. The errors stand for the leavers; nobody is a member of a
 // group that does not exist.
-func (s *Shard) Leave(t *coordinator.Turn, groupID string, leavers []Leaver) (errs []error) {
-	g := s.groups[groupID]
-	if g == nil {
-		for range leavers {
-			errs = append(errs, ErrUnknownMemberID)
-		}
-		return errs
+func (s *Shard) Leave(t *coordinator.Turn, groupID string, leavers []Leaver, reply func(errs []error, err error)) {
+	switch g := s.groups[groupID]; {
+	case g == nil:
+		reply(slices.Repeat([]error{ErrUnknownMemberID}, len(leavers)), nil)
+	case g.consumer != nil:
+		s.guestLeave(t, g, leavers, reply)
+	default:
+		reply(s.leaveClassic(t, g, leavers), nil)
 	}
+}
+
+func (s *Shard) leaveClassic(t *coordinator.Turn, g *group, leavers []Leaver) (errs []error) {
 	count := len(g.members)
 	for _, l := range leavers {
 		errs = append(errs, s.leave(g, l))
 	}
 	if len(g.members) < count {
-		s.memberLeft(t, g, "a member left")
+		l := leavers[slices.Index(errs, nil)]
+		s.memberLeft(t, g, because(cmp.Or(l.MemberID, orBlank(l.InstanceID)), "left", l.Reason))
 	} else {
 		s.completeJoinIfReady(t, g)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 )
 
 // The types that a group is listed with.
@@ -18,12 +19,9 @@ const (
 	typeStreams  = "streams"
 )
 
-// modernTypes says what a group is that has records with a key of this type.
+// modernType says what a group is, of the types that are not served, that has records with a key of this type.
 func modernType(k keyType) string {
 	switch k {
-	case keyConsumerEpoch, keyConsumerPartitions, keyConsumerMember, keyTargetEpoch,
-		keyTargetMember, keyConsumerCurrent, keyConsumerRegex:
-		return typeConsumer
 	case 9, 10, 11, 12, 13, 14, 15:
 		return typeShare
 	case 17, 18, 19, 20, 21, 22, 23:
@@ -35,20 +33,19 @@ func modernType(k keyType) string {
 // deleteOrder is the order in which Kafka deletes the records of a group: what refers to a
 // member before the member, what belongs to the group before its epoch.
 func deleteOrder(k keyType) int {
-	order := []keyType{
-		keyConsumerCurrent, 14, 22, keyTargetMember, 13, 21, keyTargetEpoch, 12, 20,
-		keyConsumerMember, 10, 19, keyConsumerPartitions, keyConsumerRegex, 15, 9, 18, 23, keyConsumerEpoch, 11, 17,
-	}
-	return slices.Index(order, k)
+	return slices.Index([]keyType{14, 22, 13, 21, 12, 20, 10, 19, 15, 9, 18, 23, 11, 17}, k)
 }
 
-// replayModern remembers, or forgets, a record of a newer protocol.
-func (s *Shard) replayModern(key []byte, exists bool) error {
+// replayModern applies a record of a newer protocol. Of those that are not served the key is remembered, or forgotten.
+func (s *Shard) replayModern(r coordinator.Record) error {
+	key, exists := r.Key, r.Value != nil
 	b := kbin.Reader{Src: key}
-	b.Int16()
-	id := b.String()
+	k, id := b.Int16(), b.String()
 	if !b.Ok() {
 		return b.Complete()
+	}
+	if consumer.IsKeyType(k) {
+		return s.replayConsumer(id, r)
 	}
 	g := s.groups[id]
 	switch {
@@ -67,6 +64,9 @@ func (s *Shard) replayModern(key []byte, exists bool) error {
 
 // kind is the group's type for listings. The keys of one group are of one type.
 func (g *group) kind() string {
+	if g.consumer != nil {
+		return typeConsumer
+	}
 	for key := range g.modernKeys {
 		k, _ := parseKeyType([]byte(key))
 		return modernType(k)
@@ -74,16 +74,15 @@ func (g *group) kind() string {
 	return typeClassic
 }
 
-// isForeign reports whether the group is of a protocol that classic members cannot take
-// over.
-func (g *group) isForeign() bool {
-	kind := g.kind()
-	return kind == typeShare || kind == typeStreams
-}
+// isForeign reports whether the group is of a protocol that is not served.
+func (g *group) isForeign() bool { return len(g.modernKeys) > 0 }
 
 // tombstones deletes the records of the group itself.
 func (g *group) tombstones() []coordinator.Record {
-	if len(g.modernKeys) > 0 {
+	if g.consumer != nil {
+		return g.consumer.Tombstones()
+	}
+	if g.isForeign() {
 		return g.modernTombstones()
 	}
 	return []coordinator.Record{{Key: groupKey(g.id)}}

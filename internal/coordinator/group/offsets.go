@@ -25,6 +25,11 @@ type offset struct {
 	position    int64 // of its record in __consumer_offsets: the later one wins
 }
 
+// isOf reports whether the offset may be of the topic with an id, which is zero if not known.
+func (o *offset) isOf(id uuid.UUID) bool {
+	return o.topicID == id || o.topicID == uuid.UUID{} || id == uuid.UUID{}
+}
+
 // offsets are by topic and partition. A topic without offsets has no entry.
 type offsets map[string]map[int32]*offset
 
@@ -168,8 +173,6 @@ func (s *Shard) EndTransaction(producerID int64, commit bool) {
 		g.pending -= pending.count()
 		if commit {
 			g.offsets.merge(pending)
-		} else {
-			s.forgetIfNothing(g)
 		}
 	}
 	delete(s.transactions, producerID)

@@ -128,9 +128,9 @@ func (c *chaos) settle(t *rapid.T) {
 
 func (c *chaos) anyProtocols(t *rapid.T) []Protocol {
 	return rapid.SampledFrom([][]Protocol{
-		{{"range", subscriptionTo("t")}},
-		{{"rr", subscriptionTo("t")}, {"range", subscriptionTo("t")}},
-		{{"range", subscriptionTo("u")}, {"rr", subscriptionTo("t")}},
+		{{Name: "range", Metadata: subscriptionTo("t")}},
+		{{Name: "rr", Metadata: subscriptionTo("t")}, {Name: "range", Metadata: subscriptionTo("t")}},
+		{{Name: "range", Metadata: subscriptionTo("u")}, {Name: "rr", Metadata: subscriptionTo("t")}},
 	}).Draw(t, "protocols")
 }
 
@@ -179,14 +179,14 @@ func (c *chaos) heartbeat(t *rapid.T) {
 }
 
 func (c *chaos) leave(t *rapid.T) {
-	leavers := []Leaver{{c.anyID(t), c.anyInstance(t)}, {c.anyID(t), nil}}
-	c.step(func(turn *coordinator.Turn) { c.shard.Leave(turn, "g", leavers) })
+	leavers := []Leaver{{c.anyID(t), c.anyInstance(t), ""}, {MemberID: c.anyID(t)}}
+	c.step(func(turn *coordinator.Turn) { c.shard.Leave(turn, "g", leavers, func([]error, error) {}) })
 }
 
 func (c *chaos) commit(t *rapid.T) {
 	answered := c.request(t)
 	r := &CommitRequest{
-		Group: "g", MemberID: c.anyID(t), Generation: c.generation(t), RetentionMs: -1, NotFound: ErrIllegalGeneration,
+		Group: "g", MemberID: c.anyID(t), Generation: c.generation(t), RetentionMs: -1,
 		Offsets: []CommitOffset{{Topic: "t", Offset: int64(c.count)}},
 	}
 	c.step(func(turn *coordinator.Turn) { c.shard.Commit(turn, r, func([]error, error) { answered() }) })

@@ -15,7 +15,7 @@ func (s *Shard) rebalanceOrCompleteJoin(t *coordinator.Turn, g *group, reason st
 // prepareRebalance begins the join phase. Members learn of it by the answer to their next
 // heartbeat; those that wait for an assignment are told now.
 func (s *Shard) prepareRebalance(t *coordinator.Turn, g *group, reason string) {
-	s.log.Info("group rebalances", "group", g.id, "generation", g.generation, "state", g.state, "reason", reason)
+	s.rebalanceBegins(t, g, g.generation+1, reason)
 	if g.state == CompletingRebalance {
 		s.failSync(t, g, ErrRebalanceInProgress)
 	}
@@ -75,6 +75,7 @@ func (s *Shard) completeJoin(t *coordinator.Turn, g *group) {
 	}
 	g.nextGeneration(t.NowMs())
 	if g.state == Empty {
+		s.rebalanceEnds(t, g)
 		s.writeEmpty(t, g)
 		return
 	}

@@ -3,6 +3,8 @@ package group
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,15 +20,6 @@ const (
 	keyOffsetLegacy keyType = 0 // read only
 	keyOffset       keyType = 1
 	keyGroup        keyType = 2
-
-	// Consumer groups of KIP-848.
-	keyConsumerEpoch      keyType = 3
-	keyConsumerPartitions keyType = 4
-	keyConsumerMember     keyType = 5
-	keyTargetEpoch        keyType = 6
-	keyTargetMember       keyType = 7
-	keyConsumerCurrent    keyType = 8
-	keyConsumerRegex      keyType = 16
 )
 
 // Versions of values that we write, and the latest that we can read.
@@ -152,7 +145,7 @@ func parseMember(v *kmsg.GroupMetadataValueMember, protocol string) *member {
 		id: v.MemberID, instanceID: v.InstanceID, clientID: v.ClientID, clientHost: v.ClientHost,
 		sessionTimeout:   time.Duration(v.SessionTimeoutMillis) * time.Millisecond,
 		rebalanceTimeout: time.Duration(v.RebalanceTimeoutMillis) * time.Millisecond,
-		protocols:        []Protocol{{protocol, append([]byte{}, v.Subscription...)}},
+		protocols:        []Protocol{{Name: protocol, Metadata: append([]byte{}, v.Subscription...)}},
 		assignment:       append([]byte{}, v.Assignment...),
 	}
 	if v.RebalanceTimeoutMillis < 0 { // version 0 has none
@@ -173,4 +166,12 @@ func orBlank(s *string) string {
 		return ""
 	}
 	return *s
+}
+
+// textTooLong is why tooLong refuses.
+const textTooLong = "a text has more than 32767 bytes"
+
+// tooLong reports whether a text does not fit in a record. Requests of flexible versions can hold such.
+func tooLong(texts ...string) bool {
+	return slices.ContainsFunc(texts, func(s string) bool { return len(s) > math.MaxInt16 })
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 )
 
 // Replay applies a record of the log. Keys of types that are not known are skipped: a
@@ -20,8 +21,8 @@ func (s *Shard) Replay(r coordinator.Replayed) error {
 		return s.replayOffset(r)
 	case k == keyGroup:
 		return s.replayGroup(r)
-	case modernType(k) != "":
-		return s.replayModern(r.Key, r.Value != nil)
+	case modernType(k) != "" || consumer.IsKeyType(int16(k)):
+		return s.replayModern(r.Record)
 	}
 	return nil
 }
@@ -36,9 +37,12 @@ func (s *Shard) groupFor(id string) *group {
 	return g
 }
 
+// isFull reports whether the shard has its part of all groups that there may be.
+func (s *Shard) isFull() bool { return len(s.groups)*int(s.o.Partitions()) >= s.cfg.MaxGroups }
+
 // forgetIfNothing drops a group of which the log holds nothing any more.
 func (s *Shard) forgetIfNothing(g *group) {
-	if g.isUnwritten() && len(g.offsets) == 0 && g.pending == 0 && len(g.modernKeys) == 0 && len(g.pendingJoinMembers) == 0 {
+	if g.isUnwritten() && len(g.offsets) == 0 && g.pending == 0 && g.kind() == typeClassic && len(g.pendingJoinMembers) == 0 {
 		delete(s.groups, g.id)
 	}
 }
@@ -80,28 +84,36 @@ func (s *Shard) replayGroup(r coordinator.Replayed) error {
 	if err := key.ReadFrom(r.Key); err != nil {
 		return fmt.Errorf("key of a group: %w", err)
 	}
-	had := s.groups[key.Group]
 	if r.Value == nil {
-		if had != nil {
-			s.groups[key.Group] = had.withoutMembers()
-			s.forgetIfNothing(s.groups[key.Group])
+		if g := s.groups[key.Group]; g != nil {
+			g.classic = newClassic()
+			s.forgetIfNothing(g)
 		}
 		return nil
 	}
-	g, err := parseGroup(key.Group, r.Value)
+	parsed, err := parseGroup(key.Group, r.Value)
 	if err != nil {
 		return fmt.Errorf("group %q: %w", key.Group, err)
 	}
-	if had != nil {
-		g.offsets, g.pending, g.modernKeys = had.offsets, had.pending, had.modernKeys
-	}
-	s.groups[key.Group] = g
+	g := s.groupFor(key.Group)
+	g.classic, g.consumer = parsed.classic, nil
 	return nil
 }
 
-// withoutMembers is what the log holds of a group beside its own record.
-func (g *group) withoutMembers() *group {
-	rest := newGroup(g.id)
-	rest.offsets, rest.pending, rest.modernKeys = g.offsets, g.pending, g.modernKeys
-	return rest
+func (s *Shard) replayConsumer(id string, r coordinator.Record) error {
+	g := s.groupFor(id)
+	defer s.forgetIfNothing(g)
+	c := g.consumer
+	if c == nil {
+		c = &consumerGroup{Group: consumer.NewGroup(id)}
+	}
+	switch exists, err := c.Replay(r); {
+	case err != nil:
+		return fmt.Errorf("group %q: %w", id, err)
+	case !exists:
+		g.consumer = nil
+	case g.consumer == nil && r.Value != nil:
+		g.classic, g.consumer = newClassic(), c
+	}
+	return nil
 }

@@ -1,19 +1,21 @@
 package group
 
 import (
+	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+	"unicode"
 
 	"github.com/cockroachdb/datadriven"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -36,26 +38,30 @@ func TestScripts(t *testing.T) {
 
 // A world is a shard, its log and its clock.
 type world struct {
-	cfg    Config
-	shard  *Shard
-	now    time.Time
-	ids    int
-	log    []coordinator.Replayed
-	held   []coordinator.Write // not appended yet
-	hold   bool
-	failAs error // what the next append fails with
-	out    strings.Builder
+	cfg     Config
+	shard   *Shard
+	img     *metadata.Image
+	effects []coordinator.Effect // they happen when time passes
+	now     time.Time
+	ids     int
+	log     []coordinator.Replayed
+	held    []coordinator.Write // not appended yet
+	hold    bool
+	failAs  error // what the next append fails with
+	out     strings.Builder
 }
 
 func newWorld() *world {
-	w := &world{cfg: DefaultConfig(), now: time.UnixMilli(1_000_000)}
+	w := &world{cfg: DefaultConfig(), img: metadata.NewImage(""), now: time.UnixMilli(1_000_000)}
 	w.restart()
 	return w
 }
 
 // restart loads the shard from the log.
 func (w *world) restart() {
-	w.shard = NewShard(w.cfg, func() string { w.ids++; return strconv.Itoa(w.ids) }, slog.New(slog.DiscardHandler))
+	o := New(Options{Config: w.cfg, Partitions: func() int32 { return 1 }, Metadata: func() *metadata.Image { return w.img }, Settings: defaultSettings}).o
+	o.topicCreated.Store(w.img.Offset)
+	w.shard, w.effects = o.newShard(func() string { w.ids++; return strconv.Itoa(w.ids) }), nil
 	for _, r := range w.log {
 		if err := w.shard.Replay(r); err != nil {
 			w.printf("replay: %v", err)
@@ -68,10 +74,15 @@ func (w *world) printf(format string, args ...any) { fmt.Fprintf(&w.out, format+
 
 // step runs f and, unless writes are on hold, what it wants written.
 func (w *world) step(f func(t *coordinator.Turn)) {
-	t := &coordinator.Turn{Now: w.now}
+	t := &coordinator.Turn{Now: w.now, Shared: w.hold}
 	f(t)
-	w.held = append(w.held, t.Writes...)
-	if !w.hold {
+	if t.Again {
+		w.commit()
+		t = &coordinator.Turn{Now: w.now}
+		f(t)
+	}
+	w.held, w.effects = append(w.held, t.Writes...), append(w.effects, t.Effects...)
+	if !t.Shared {
 		w.commit()
 	}
 }
@@ -79,17 +90,20 @@ func (w *world) step(f func(t *coordinator.Turn)) {
 // commit appends the writes one by one, as a runtime might.
 func (w *world) commit() {
 	for len(w.held) > 0 {
-		write := w.held[0]
+		write, n := w.held[0], 1
 		t := &coordinator.Turn{Now: w.now}
 		if w.failAs != nil {
 			err := w.failAs
 			w.failAs = nil
 			w.printf("log fails: %v", err)
-			write.Done(t, -1, err)
+			n = coordinator.RollBack(w.held, 1)
+			for _, write := range w.held[:n] {
+				write.Done(t, -1, err)
+			}
 		} else {
 			write.Done(t, w.append(write.Records, -1), nil)
 		}
-		w.held = append(w.held[1:], t.Writes...)
+		w.held, w.effects = append(w.held[n:], t.Writes...), append(w.effects, t.Effects...)
 	}
 }
 
@@ -104,6 +118,10 @@ func (w *world) append(records []coordinator.Record, producerID int64) int64 {
 
 // advance lets time pass, timer by timer.
 func (w *world) advance(d time.Duration) {
+	for ; len(w.effects) > 0; w.effects = w.effects[1:] {
+		w.effects[0].Work(context.Background(), 0)
+		w.step(w.effects[0].Then)
+	}
 	end := w.now.Add(d)
 	for {
 		at, ok := w.shard.Deadline()
@@ -187,6 +205,12 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 		w.failAs = errors.New("disk on fire")
 	case "stop":
 		w.shard.Stop(coordinator.ErrNotCoordinator)
+	case "topic":
+		w.grow(a.str("name", "t"), a.num("add", 0))
+	case "beat":
+		w.beat(a)
+	case "explain":
+		w.explain(a)
 	case "join":
 		w.join(a)
 	case "sync":
@@ -223,7 +247,11 @@ func (w *world) run(t *testing.T, d *datadriven.TestData) {
 			})
 		})
 	case "drop-topics":
-		w.step(func(t *coordinator.Turn) { w.shard.DropTopics(t, strings.Split(a.str("topics", ""), ",")) })
+		gone := map[string]uuid.UUID{}
+		for name := range strings.SplitSeq(a.str("topics", ""), ",") {
+			gone[name] = idOf(a.str("id", name))
+		}
+		w.step(func(t *coordinator.Turn) { w.shard.DropTopics(t, gone) })
 	case "record": // a record of another broker: key as hex
 		w.foreignRecord(t, a)
 	default:
@@ -243,7 +271,7 @@ func (w *world) join(a args) {
 	for _, p := range strings.Split(a.str("protocols", "range:t"), ",") {
 		name, topics, _ := strings.Cut(p, ":")
 		if name != "" {
-			r.Protocols = append(r.Protocols, Protocol{name, subscriptionTo(topics)})
+			r.Protocols = append(r.Protocols, Protocol{Name: name, Metadata: subscriptionTo(topics)})
 		}
 	}
 	w.step(func(t *coordinator.Turn) {
@@ -294,7 +322,7 @@ func (w *world) sync(a args) {
 				w.printf("%s: %s", as, errName(resp.Err))
 				return
 			}
-			w.printf("%s: protocol=%s assignment=%q", as, resp.Protocol, resp.Assignment)
+			w.printf("%s: protocol=%s assignment=%q", as, resp.Protocol, readable(resp.Assignment))
 		})
 	})
 }
@@ -303,13 +331,13 @@ func (w *world) leave(a args) {
 	var leavers []Leaver
 	if a.has("member") || !a.has("instance") {
 		for _, id := range strings.Split(a.str("member", ""), ",") {
-			leavers = append(leavers, Leaver{id, a.opt("instance")})
+			leavers = append(leavers, Leaver{id, a.opt("instance"), ""})
 		}
 	} else {
-		leavers = append(leavers, Leaver{"", a.opt("instance")})
+		leavers = append(leavers, Leaver{"", a.opt("instance"), ""})
 	}
 	w.step(func(t *coordinator.Turn) {
-		w.printf("leave: %s", errNames(w.shard.Leave(t, a.str("group", "g"), leavers)))
+		w.shard.Leave(t, a.str("group", "g"), leavers, func(errs []error, _ error) { w.printf("leave: %s", errNames(errs)) })
 	})
 }
 
@@ -320,7 +348,7 @@ func parseCommit(s string) CommitOffset {
 	number, metadata, _ := strings.Cut(value, "/")
 	p, _ := strconv.Atoi(partition)
 	o, _ := strconv.Atoi(number)
-	return CommitOffset{Topic: topic, TopicID: uuid.UUID{15: 200}, Partition: int32(p), Offset: int64(o), LeaderEpoch: 7, Metadata: metadata}
+	return CommitOffset{Topic: topic, TopicID: idOf(topic), Partition: int32(p), Offset: int64(o), LeaderEpoch: 7, Metadata: metadata}
 }
 
 func parseTopics(s string) []TopicPartitions {
@@ -335,7 +363,7 @@ func parseTopics(s string) []TopicPartitions {
 func (w *world) commitOffsets(a args) {
 	r := &CommitRequest{
 		Group: a.str("group", "g"), MemberID: a.str("member", ""), InstanceID: a.opt("instance"),
-		Generation: int32(a.num("generation", -1)), RetentionMs: a.duration("retention", "-1ms").Milliseconds(), NotFound: ErrIllegalGeneration,
+		Generation: int32(a.num("generation", -1)), RetentionMs: a.duration("retention", "-1ms").Milliseconds(), KnowsEpochs: a.has("v9"),
 	}
 	for _, s := range strings.Split(a.str("offsets", ""), ",") {
 		r.Offsets = append(r.Offsets, parseCommit(s))
@@ -361,7 +389,7 @@ func (w *world) foreignRecord(t *testing.T, a args) {
 		key = append(key, 0, byte(len(s)))
 		key = append(key, s...)
 	}
-	r := coordinator.Record{Key: key, Value: []byte{0, 0}}
+	r := coordinator.Record{Key: key, Value: make([]byte, 7)}
 	if a.has("tombstone") {
 		r.Value = nil
 	}
@@ -389,6 +417,15 @@ func (w *world) describe(a args) {
 	for _, m := range d.Members {
 		w.printf("  %s instance=%s client=%s metadata=%dB assignment=%q", m.ID, orBlank(m.InstanceID), m.ClientID, len(m.Metadata), m.Assignment)
 	}
+}
+
+// readable is a consumer's assignment in words, and any other as it is.
+func readable(b []byte) string {
+	var a kmsg.ConsumerMemberAssignment
+	if a.ReadFrom(b) != nil {
+		return string(b)
+	}
+	return fmt.Sprint(a.Topics)
 }
 
 func errName(err error) string {
@@ -453,12 +490,16 @@ func describeRecord(r coordinator.Record) string {
 		_ = v.ReadFrom(r.Value)
 		var members []string
 		for _, m := range v.Members {
-			members = append(members, fmt.Sprintf("%s=%s", m.MemberID, m.Assignment))
+			members = append(members, fmt.Sprintf("%s=%s", m.MemberID, readable(m.Assignment)))
 		}
 		return fmt.Sprintf("group %s generation=%d type=%q protocol=%s leader=%s members=%v",
 			key.Group, v.Generation, v.ProtocolType, orBlank(v.Protocol), orBlank(v.Leader), members)
 	}
-	return fmt.Sprintf("type %d %q", k, r.Key[2:])
+	text := fmt.Sprint("type ", k, " ", strings.FieldsFunc(string(r.Key[2:]), unicode.IsControl))
+	if r.Value == nil {
+		text += " tombstone"
+	}
+	return text
 }
 
 // testingT is what *testing.T and *rapid.T share.

@@ -10,7 +10,8 @@ import (
 // A Shard is the state of one partition of __consumer_offsets: its groups. It is a
 // coordinator.Machine and, like every machine, for one goroutine at a time.
 type Shard struct {
-	cfg   Config
+	o     *common
+	cfg   *Config
 	newID func() string // the part of a member id that makes it unique
 	log   *slog.Logger
 
@@ -34,14 +35,18 @@ const (
 	timerJoin                     // end of a group's join phase, or of its initial delay
 	timerSync                     // end of the wait for SyncGroup
 	timerSession                  // of a member, or of an id that was handed out
+
+	timerConsumerSession   // of a member of a consumer group
+	timerConsumerRebalance // for one to give up partitions; for a guest to join, or to sync
 )
 
-// NewShard returns an empty shard. newID makes the unique part of member ids.
-func NewShard(cfg Config, newID func() string, log *slog.Logger) *Shard {
+// newShard returns an empty shard. newID makes the unique part of member ids.
+func (o *common) newShard(newID func() string) *Shard {
 	return &Shard{
-		cfg:          cfg,
+		o:            o,
+		cfg:          &o.Config,
 		newID:        newID,
-		log:          log,
+		log:          o.Logger,
 		groups:       make(map[string]*group),
 		transactions: make(map[int64]transaction),
 	}
@@ -53,6 +58,9 @@ func (s *Shard) Loaded(t *coordinator.Turn) {
 	for _, g := range s.groups {
 		for _, m := range g.members {
 			s.refreshSession(t, g, m)
+		}
+		if g.consumer != nil {
+			s.watchAll(t, g)
 		}
 		if len(g.members) > s.cfg.MaxSize {
 			s.prepareRebalance(t, g, "the group was loaded with more members than group.max.size")
@@ -83,6 +91,10 @@ func (s *Shard) Tick(t *coordinator.Turn) {
 			s.syncDue(t, g)
 		case timerSession:
 			s.sessionDue(t, g, key.member)
+		default:
+			if s.consumerDue(t, g, key) {
+				return // the next Tick sees what has become of it
+			}
 		}
 	}
 }
@@ -90,10 +102,7 @@ func (s *Shard) Tick(t *coordinator.Turn) {
 // Stop answers all requests that wait.
 func (s *Shard) Stop(err error) {
 	for _, g := range s.groups {
-		for _, m := range g.members {
-			m.answerJoin(joinFailure(m.id, err))
-			m.answerSync(&SyncResponse{Err: err})
-		}
+		g.answerAll(err)
 	}
 }
 
@@ -159,8 +168,6 @@ func (g *group) validateMember(memberID string, instanceID *string) (*member, er
 	}
 	switch owner := g.static[*instanceID]; {
 	case owner != nil && owner != m:
-		return nil, ErrFencedInstanceID
-	case owner == nil && m != nil:
 		return nil, ErrFencedInstanceID
 	case owner == nil:
 		return nil, ErrUnknownMemberID

@@ -16,7 +16,7 @@ func (s *Shard) replaceStatic(t *coordinator.Turn, g *group, m *member, id strin
 	s.refreshSession(t, g, m)
 	if g.state != Stable || g.selectProtocol() != g.protocol {
 		m.join = reply
-		s.rebalanceOrCompleteJoin(t, g, "a static member came back")
+		s.rebalanceOrCompleteJoin(t, g, because(id, "came back", r.Reason))
 		return
 	}
 	t.Write([]coordinator.Record{g.record(g.assignments())}, func(t *coordinator.Turn, _ int64, err error) {
@@ -29,7 +29,7 @@ func (s *Shard) replaceStatic(t *coordinator.Turn, g *group, m *member, id strin
 		case g.state != Stable:
 			// A rebalance has begun, whose assignment would be written behind this: the member takes
 			// part in it like the others.
-			s.awaitJoin(t, g, m, reply)
+			s.awaitJoin(t, g, m, r, reply)
 		default:
 			reply(g.staticResponse(m, oldLeader, r.CanSkipAssignment))
 		}

@@ -4,47 +4,90 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
+
+// detailsMax bounds the groups and the offsets, together, that Stats has details of.
+const detailsMax = 100_000
 
 // Stats counts what a coordinator has in its charge.
 type Stats struct {
-	Shards  int           // partitions of __consumer_offsets
-	Loading int           // of them being read still
-	Groups  [Dead + 1]int // by state; none is Dead
-	Members int
-	Offsets int // committed ones
+	Shards         int           // partitions of __consumer_offsets
+	Loading        int           // of them being read still
+	Groups         [Dead + 1]int // that are no consumer groups, by state; none is Dead
+	ConsumerGroups [Dead + 1]int
+	Members        int
+	Offsets        int      // committed ones
+	Details        []Detail // of the groups of shards that stay within their part of a bound
+}
+
+// A Detail is of one group.
+type Detail struct {
+	Listing
+	Members    int
+	Rebalances int // under this coordinator
+	Offsets    []Committed
+}
+
+// Committed is an offset of a group.
+type Committed struct {
+	topic.Partition
+	Offset int64
 }
 
 func (s *Stats) add(o Stats) {
-	for state, count := range o.Groups {
-		s.Groups[state] += count
+	for state := range o.Groups {
+		s.Groups[state] += o.Groups[state]
+		s.ConsumerGroups[state] += o.ConsumerGroups[state]
 	}
 	s.Members += o.Members
 	s.Offsets += o.Offsets
+	s.Details = append(s.Details, o.Details...)
 }
 
-// NumGroups returns the number of groups in all states.
+// NumGroups returns the number of groups of all types and states.
 func (s *Stats) NumGroups() (n int) {
-	for _, count := range s.Groups {
-		n += count
+	for state := range s.Groups {
+		n += s.Groups[state] + s.ConsumerGroups[state]
 	}
 	return n
 }
 
-// stats counts the groups of a shard.
-func (s *Shard) stats() (stats Stats) {
+// stats counts the groups of a shard. It has details if there is room for them.
+func (s *Shard) stats(room int) (stats Stats) {
 	for _, g := range s.groups {
-		stats.Groups[g.state]++
-		stats.Members += len(g.members)
-		for _, partitions := range g.offsets {
-			stats.Offsets += len(partitions)
+		if g.consumer != nil {
+			stats.ConsumerGroups[g.currentState()]++
+		} else {
+			stats.Groups[g.state]++
+		}
+		stats.Members += g.size()
+		stats.Offsets += g.offsets.count()
+	}
+	if len(s.groups)+stats.Offsets <= room {
+		for _, g := range s.groups {
+			stats.Details = append(stats.Details, g.detail())
 		}
 	}
 	return stats
 }
 
-// Stats asks all shards at once. A shard that has not answered when ctx ends, as one that
-// waits for the disk, is not counted in Groups, Members and Offsets.
+func (g *group) detail() Detail {
+	d := Detail{Listing: g.listing(), Members: g.size(), Rebalances: g.rebalanceCount}
+	for name, partitions := range g.offsets {
+		for p, o := range partitions {
+			d.Offsets = append(d.Offsets, Committed{topic.Partition{Topic: name, Partition: p}, o.offset})
+		}
+	}
+	return d
+}
+
+// RebalanceTimes says how long groups took to be Stable or Empty again.
+func (c *Coordinator) RebalanceTimes() *metrics.Histogram { return &c.o.rebalanceTimes }
+
+// Stats asks all shards at once. Of a shard that has not answered when ctx ends, as one that
+// waits for the disk, no group is counted.
 func (c *Coordinator) Stats(ctx context.Context) (sum Stats) {
 	partitions := c.runtime.Partitions()
 	answers := make(chan Stats, len(partitions))
@@ -52,7 +95,7 @@ func (c *Coordinator) Stats(ctx context.Context) (sum Stats) {
 	asked := 0
 	for _, p := range partitions {
 		err := c.runtime.Submit(p, coordinator.Event[*Shard]{
-			Run:  func(s *Shard, _ *coordinator.Turn) { answers <- s.stats() },
+			Run:  func(s *Shard, _ *coordinator.Turn) { answers <- s.stats(detailsMax / len(partitions)) },
 			Fail: func(error) { answers <- Stats{} },
 		})
 		switch err {

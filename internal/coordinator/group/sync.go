@@ -29,6 +29,10 @@ type SyncResponse struct {
 
 // Sync answers a SyncGroup request: at once, or when the leader's assignment is in the log.
 func (s *Shard) Sync(t *coordinator.Turn, r *SyncRequest, reply func(*SyncResponse)) {
+	if g := s.groups[r.Group]; g != nil && g.consumer != nil {
+		s.guestSync(t, g, r, reply)
+		return
+	}
 	g, m, err := s.find(r.Group, r.MemberID, r.InstanceID)
 	if err == nil {
 		err = g.checkSync(r)
@@ -50,13 +54,16 @@ func (s *Shard) Sync(t *coordinator.Turn, r *SyncRequest, reply func(*SyncRespon
 	}
 }
 
+func (r *SyncRequest) expects(protocolType, protocol string) bool {
+	return (r.ProtocolType == nil || *r.ProtocolType == protocolType) && (r.Protocol == nil || *r.Protocol == protocol)
+}
+
 // checkSync says why a member's request cannot get an assignment.
 func (g *group) checkSync(r *SyncRequest) error {
 	switch {
 	case r.Generation != g.generation:
 		return ErrIllegalGeneration
-	case r.ProtocolType != nil && *r.ProtocolType != g.protocolType,
-		r.Protocol != nil && *r.Protocol != g.protocol:
+	case !r.expects(g.protocolType, g.protocol):
 		return ErrInconsistentGroupProtocol
 	case g.state == PreparingRebalance:
 		return ErrRebalanceInProgress
@@ -83,6 +90,7 @@ func (s *Shard) assign(t *coordinator.Turn, g *group, assignments map[string][]b
 			return
 		}
 		g.enter(Stable, t.NowMs())
+		s.rebalanceEnds(t, g)
 		for _, m := range g.members {
 			m.assignment = orEmpty(assignments[m.id])
 			if m.sync != nil {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -33,15 +34,22 @@ type Options struct {
 // A Coordinator is this broker's part of the transaction coordinator. All methods may be called concurrently. Errors are the
 // refusals of this package and of coordinator, an AppendError, or NewID's.
 type Coordinator struct {
+	Times Times
+
 	o       Options
 	runtime *coordinator.Runtime[*shard]
 }
 
+// Times says how long transactions took, from their first partition to their last marker.
+type Times struct{ Committed, Aborted metrics.Histogram }
+
 // New returns a coordinator that leads nothing yet.
 func New(o Options) *Coordinator {
-	return &Coordinator{o, coordinator.New(coordinator.Options[*shard]{
-		Topic: topic.TransactionState, Log: o.Log, New: o.newShard, MaxBatch: o.MaxBatch, Logger: o.Logger,
-	})}
+	c := &Coordinator{o: o}
+	c.runtime = coordinator.New(coordinator.Options[*shard]{
+		Topic: topic.TransactionState, Log: o.Log, New: c.newShard, MaxBatch: o.MaxBatch, Logger: o.Logger,
+	})
+	return c
 }
 
 // Lead makes this broker the coordinator of a partition of __transaction_state. Transactions that were decided are completed.

@@ -11,6 +11,7 @@ import (
 // A shard is the state of one partition of __transaction_state. (coordinator.Machine)
 type shard struct {
 	o      *Options
+	times  *Times
 	ids    map[string]*entry
 	timers coordinator.Timers[string]
 }
@@ -36,7 +37,9 @@ type rule func(x Transaction, nowMs int64) (next Transaction, write bool, err er
 // retryAfter is the pause behind a write of the shard's own that failed.
 const retryAfter = time.Second
 
-func (o *Options) newShard(int32) *shard { return &shard{o: o, ids: map[string]*entry{}} }
+func (c *Coordinator) newShard(int32) *shard {
+	return &shard{o: &c.o, times: &c.Times, ids: map[string]*entry{}}
+}
 
 func (s *shard) Replay(r coordinator.Replayed) error {
 	x, err := parse(r.Record)
@@ -163,6 +166,11 @@ func (s *shard) mark(t *coordinator.Turn, e *entry) {
 		m.CoordinatorEpoch = epoch
 		s.o.Mark(ctx, m, partitions)
 	}, func(t *coordinator.Turn) {
+		if took := t.Now.Sub(time.UnixMilli(e.StartMs)); m.Commit {
+			s.times.Committed.Observe(took)
+		} else if len(partitions) > 0 {
+			s.times.Aborted.Observe(took)
+		}
 		e.marked = true
 		s.write(t, e, e.completed(), func(answer) {})
 	})

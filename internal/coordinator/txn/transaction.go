@@ -167,7 +167,7 @@ func (x Transaction) repeats(r *EndRequest) (bool, error) {
 	p, decided := r.Producer, x.State != Ongoing && x.State != Empty
 	switch {
 	case x.State == Dead:
-		return false, ErrUnknownID
+		return false, ErrOtherProducer
 	case r.Version >= 2 && decided && (x.succeeds(p) || p.Epoch >= 0 && p == Producer{x.Producer.ID, x.Producer.Epoch - 1}):
 		return true, nil
 	case r.Version >= 2, p != x.Producer:

@@ -1,0 +1,66 @@
+package api
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// consumerGroupHeartbeat is all that a member of a consumer group sends to be one (KIP-848).
+func (s *Server) consumerGroupHeartbeat(ctx context.Context, r *Request, req *kmsg.ConsumerGroupHeartbeatRequest) (*kmsg.ConsumerGroupHeartbeatResponse, error) {
+	h := group.HeartbeatResponse{Err: s.checkConsumerProtocol()}
+	switch {
+	case h.Err != nil:
+	case r.Version >= 1 && strings.TrimSpace(req.MemberID) == "":
+		h.Err = refuse(kerr.InvalidRequest, "the member id is empty; from version 1 on the client makes it up")
+	default:
+		h = s.Groups.ConsumerHeartbeat(ctx, consumerHeartbeat(r, req))
+	}
+	if h.Err != nil {
+		return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: groupCode(h.Err), ErrorMessage: message(h.Err)}, nil
+	}
+	resp := &kmsg.ConsumerGroupHeartbeatResponse{MemberID: &h.MemberID, MemberEpoch: h.Epoch, HeartbeatIntervalMillis: int32(h.Interval.Milliseconds())}
+	if h.Assignment != nil {
+		resp.Assignment = new(kmsg.ConsumerGroupHeartbeatResponseAssignment)
+		for id, part := range h.Assignment.Topics() {
+			resp.Assignment.Topics = append(resp.Assignment.Topics, kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: id, Partitions: part.Indexes()})
+		}
+	}
+	return resp, nil
+}
+
+// checkConsumerProtocol says why KIP-848 is not served.
+func (s *Server) checkConsumerProtocol() error {
+	switch {
+	case !s.consumerProtocol:
+		return refuse(kerr.UnsupportedVersion, "group.coordinator.rebalance.protocols does not list the consumer protocol")
+	case s.Metadata().Feature(metadata.GroupVersion) < 1:
+		return refuse(kerr.UnsupportedVersion, "the consumer protocol is off in this cluster: kafka-features upgrade --feature group.version=1")
+	}
+	return nil
+}
+
+func consumerHeartbeat(r *Request, req *kmsg.ConsumerGroupHeartbeatRequest) *group.HeartbeatRequest {
+	h := &group.HeartbeatRequest{
+		Group: req.Group, MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: req.InstanceID, Rack: req.RackID,
+		ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
+	}
+	if req.RebalanceTimeoutMillis != -1 {
+		h.RebalanceTimeout = new(time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond)
+	}
+	if req.Topics != nil {
+		h.Owned = consumer.Assignment{}
+	}
+	for _, t := range req.Topics {
+		h.Owned = h.Owned.With(t.TopicID, t.Partitions)
+	}
+	h.Owned = h.Owned.Sorted()
+	return h
+}

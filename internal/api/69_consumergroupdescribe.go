@@ -1,0 +1,51 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// consumerGroupDescribe describes groups of KIP-848. Tools ask DescribeGroups about those that are not found.
+func (s *Server) consumerGroupDescribe(ctx context.Context, _ *Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
+	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+	for _, id := range req.Groups {
+		d := group.ConsumerDescription{Err: s.checkConsumerProtocol()}
+		if d.Err == nil {
+			d = s.Groups.DescribeConsumer(ctx, id)
+		}
+		a := kmsg.ConsumerGroupDescribeResponseGroup{
+			ErrorCode: groupCode(d.Err), ErrorMessage: message(d.Err), Group: id, State: d.State, Epoch: d.Epoch, AssignmentEpoch: d.TargetEpoch,
+			AssignorName: d.Assignor, AuthorizedOperations: operations(req.IncludeAuthorizedOperations && d.Err == nil, groupOperations),
+		}
+		for _, m := range d.Members {
+			a.Members = append(a.Members, describeConsumer(s.Metadata(), m))
+		}
+		resp.Groups = append(resp.Groups, a)
+	}
+	return resp, nil
+}
+
+func describeConsumer(img *metadata.Image, m *consumer.Member) kmsg.ConsumerGroupDescribeResponseGroupMember {
+	d := kmsg.ConsumerGroupDescribeResponseGroupMember{
+		MemberID: m.ID, InstanceID: m.InstanceID, RackID: m.Rack, MemberEpoch: m.Epoch, ClientID: m.ClientID, ClientHost: m.ClientHost,
+		SubscribedTopics: m.Topics, SubscribedTopicRegex: &m.Pattern, Assignment: describeAssignment(img, m.Held()), TargetAssignment: describeAssignment(img, m.Target),
+	}
+	if m.Classic == nil {
+		d.MemberType = 1
+	}
+	return d
+}
+
+func describeAssignment(img *metadata.Image, a consumer.Assignment) (d kmsg.Assignment) {
+	for id, part := range a.Topics() {
+		if t := img.TopicByID(id); t != nil {
+			d.TopicPartitions = append(d.TopicPartitions, kmsg.AssignmentTopicPartition{TopicID: id, Topic: t.Name, Partitions: part.Indexes()})
+		}
+	}
+	return d
+}

@@ -1,0 +1,102 @@
+package consumer
+
+import (
+	"bytes"
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A Partition is named by its topic's id.
+type Partition struct {
+	Topic uuid.UUID
+	Index int32
+}
+
+func (p Partition) compare(o Partition) int {
+	return cmp.Or(bytes.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.Index, o.Index))
+}
+
+// A Share is a partition in an Assignment.
+type Share struct {
+	Partition
+	Epoch int32 // in which the member got it (KIP-1251); 0 in a target, and in what a client reports
+}
+
+// An Assignment is a set of partitions, in order.
+type Assignment []Share
+
+// With appends partitions of a topic. The result is an Assignment again after Sorted.
+func (a Assignment) With(topic uuid.UUID, indexes []int32) Assignment {
+	for _, i := range indexes {
+		a = append(a, Share{Partition: Partition{topic, i}})
+	}
+	return a
+}
+
+// Sorted puts a in order, each partition once.
+func (a Assignment) Sorted() Assignment {
+	slices.SortFunc(a, func(x, y Share) int { return x.compare(y.Partition) })
+	return slices.CompactFunc(a, samePartition)
+}
+
+func samePartition(x, y Share) bool { return x.Partition == y.Partition }
+
+// Same reports whether both have the same partitions, since whenever.
+func (a Assignment) Same(b Assignment) bool { return slices.EqualFunc(a, b, samePartition) }
+
+// Topics yields each topic with its part of a.
+func (a Assignment) Topics() iter.Seq2[uuid.UUID, Assignment] {
+	return func(yield func(uuid.UUID, Assignment) bool) {
+		for start, end := 0, 0; start < len(a); start = end {
+			for end < len(a) && a[end].Topic == a[start].Topic {
+				end++
+			}
+			if !yield(a[start].Topic, a[start:end]) {
+				return
+			}
+		}
+	}
+}
+
+// Indexes returns the numbers of the partitions.
+func (a Assignment) Indexes() []int32 {
+	list := make([]int32, len(a))
+	for i := range a {
+		list[i] = a[i].Index
+	}
+	return list
+}
+
+// Since returns a copy in which all partitions are of one epoch.
+func (a Assignment) Since(epoch int32) Assignment {
+	a = slices.Clone(a)
+	for i := range a {
+		a[i].Epoch = epoch
+	}
+	return a
+}
+
+func (a Assignment) find(p Partition) (int, bool) {
+	return slices.BinarySearchFunc(a, p, func(s Share, p Partition) int { return s.compare(p) })
+}
+
+func (a Assignment) has(s Share) bool {
+	_, found := a.find(s.Partition)
+	return found
+}
+
+func (a Assignment) split(by func(Share) bool) (yes, no Assignment) {
+	for _, s := range a {
+		if by(s) {
+			yes = append(yes, s)
+		} else {
+			no = append(no, s)
+		}
+	}
+	return yes, no
+}
+
+func (a Assignment) union(b Assignment) Assignment { return slices.Concat(a, b).Sorted() }

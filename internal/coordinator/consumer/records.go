@@ -1,0 +1,133 @@
+package consumer
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+)
+
+// A keyType is the number that a key begins with; the group's id follows. Values are of version 0, and flexible.
+type keyType int16
+
+const (
+	keyEpoch       keyType = 3  // ConsumerGroupMetadata
+	keyLegacy      keyType = 4  // ConsumerGroupPartitionMetadata
+	keyMember      keyType = 5  // ConsumerGroupMemberMetadata, with a member id
+	keyTargetEpoch keyType = 6  // ConsumerGroupTargetAssignmentMetadata
+	keyTarget      keyType = 7  // ConsumerGroupTargetAssignmentMember, with a member id
+	keyCurrent     keyType = 8  // ConsumerGroupCurrentMemberAssignment, with a member id
+	keyPattern     keyType = 16 // ConsumerGroupRegularExpression, with the pattern
+)
+
+// IsKeyType reports whether keys that begin with a number are of consumer groups.
+func IsKeyType(k int16) bool {
+	return keyType(k) >= keyEpoch && keyType(k) <= keyCurrent || keyType(k) == keyPattern
+}
+
+func (k keyType) of(names ...string) []byte {
+	b := kbin.AppendInt16(nil, int16(k))
+	for _, name := range names {
+		b = kbin.AppendString(b, name)
+	}
+	return b
+}
+
+func newValue() []byte { return make([]byte, 2, 64) }
+
+// endStruct appends the tagged fields: tag 0, unless it is nil.
+func endStruct(b, tagged []byte) []byte {
+	if tagged == nil {
+		return append(b, 0)
+	}
+	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(tagged))), tagged...)
+}
+
+func appendArray[T any](b []byte, list []T, element func([]byte, T) []byte) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(list))
+	for _, e := range list {
+		b = element(b, e)
+	}
+	return b
+}
+
+func appendMs(b []byte, d time.Duration) []byte { return kbin.AppendInt32(b, int32(d.Milliseconds())) }
+
+// epochValue is that of the group, with a hash, or of the target, with a time.
+func epochValue(epoch int32, with int64) []byte {
+	var tagged []byte
+	if with != 0 {
+		tagged = kbin.AppendInt64(nil, with)
+	}
+	return endStruct(kbin.AppendInt32(newValue(), epoch), tagged)
+}
+
+func (m *Metadata) value() []byte {
+	b := kbin.AppendCompactNullableString(newValue(), m.InstanceID)
+	b = kbin.AppendCompactNullableString(b, m.Rack)
+	b = kbin.AppendCompactString(b, m.ClientID)
+	b = kbin.AppendCompactString(b, m.ClientHost)
+	b = appendArray(b, m.Topics, kbin.AppendCompactString)
+	b = kbin.AppendCompactString(b, m.Pattern)
+	b = appendMs(b, m.RebalanceTimeout)
+	b = kbin.AppendCompactNullableString(b, m.Assignor)
+	if m.Classic == nil {
+		return endStruct(b, []byte{0}) // null, which is not the field's default
+	}
+	classic := appendArray(appendMs([]byte{1}, m.Classic.SessionTimeout), m.Classic.Protocols, func(b []byte, p Protocol) []byte {
+		return endStruct(kbin.AppendCompactBytes(kbin.AppendCompactString(b, p.Name), p.Metadata), nil)
+	})
+	return endStruct(b, endStruct(classic, nil))
+}
+
+func appendAssignment(b []byte, a Assignment, withEpochs bool) []byte {
+	var topics []Assignment
+	for _, part := range a.Topics() {
+		topics = append(topics, part)
+	}
+	return appendArray(b, topics, func(b []byte, part Assignment) []byte {
+		var epochs []byte
+		if withEpochs {
+			epochs = appendArray(nil, part, func(b []byte, s Share) []byte { return kbin.AppendInt32(b, s.Epoch) })
+		}
+		return endStruct(appendArray(kbin.AppendUuid(b, part[0].Topic), part.Indexes(), kbin.AppendInt32), epochs)
+	})
+}
+
+func targetValue(a Assignment) []byte { return endStruct(appendAssignment(newValue(), a, false), nil) }
+
+func (c *Current) value() []byte {
+	b := append(kbin.AppendInt32(kbin.AppendInt32(newValue(), c.Epoch), c.PreviousEpoch), byte(c.State))
+	return endStruct(appendAssignment(appendAssignment(b, c.Assigned, true), c.Revoking, true), nil)
+}
+
+// value is a tombstone's for nil.
+func (r *Resolved) value() []byte {
+	if r == nil {
+		return nil
+	}
+	b := appendArray(newValue(), r.Topics, kbin.AppendCompactString)
+	return endStruct(kbin.AppendInt64(kbin.AppendInt64(b, r.Offset), r.TimeMs), nil)
+}
+
+// Tombstones deletes the group, in the order that Kafka insists on when it loads them.
+func (g *Group) Tombstones() (records []coordinator.Record) {
+	one := func(key []byte) { records = append(records, coordinator.Record{Key: key}) }
+	each := func(k keyType, names []string) {
+		for _, name := range names {
+			one(k.of(g.id, name))
+		}
+	}
+	members := slices.Sorted(maps.Keys(g.members))
+	each(keyCurrent, members)
+	each(keyTarget, members)
+	one(keyTargetEpoch.of(g.id))
+	each(keyMember, members)
+	each(keyPattern, slices.Sorted(maps.Keys(g.resolved)))
+	one(keyLegacy.of(g.id))
+	one(keyEpoch.of(g.id))
+	return records
+}
