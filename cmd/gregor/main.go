@@ -61,6 +61,7 @@ files, the same names.
   gregor consume greetings --from beginning
 
   gregor explain orders                          why a compacted topic keeps what it keeps
+  gregor groups describe billing                 how far a group is behind, in records and seconds
   gregor cluster health                          what is wrong with brokers, voters and replicas
 
   gregor check gregor-data                       what is wrong in a log directory, without a broker
@@ -70,7 +71,7 @@ files, the same names.
 		SilenceErrors: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return notDoneError{err} })
-	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), transactionsCommand(), explainCommand(), dumpCommand(), checkCommand(), versionCommand())
+	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), groupsCommand(), transactionsCommand(), explainCommand(), dumpCommand(), checkCommand(), versionCommand())
 	return root
 }
 

@@ -35,7 +35,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:   "testdata/script",
 		Setup: setup,
-		Cmds:  map[string]func(*testscript.TestScript, bool, []string){"listening": listening, "http": httpGet, "flip": flip, "undecided": undecided, "joined": joined},
+		Cmds:  map[string]func(*testscript.TestScript, bool, []string){"listening": listening, "http": httpGet, "flip": flip, "undecided": undecided, "joined": joined, "member": member},
 	})
 }
 
@@ -165,4 +165,20 @@ func undecided(ts *testscript.TestScript, neg bool, args []string) {
 	if !errors.Is(err, fs.ErrNotExist) {
 		ts.Check(err)
 	}
+}
+
+// member GROUP TOPIC classic|consumer is one until the script ends. It returns when it has partitions.
+func member(ts *testscript.TestScript, _ bool, args []string) {
+	assigned, done := context.WithTimeout(context.Background(), time.Minute)
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(ts.Getenv("GREGOR_BROKER")), kgo.ConsumerGroup(args[0]), kgo.ConsumeTopics(args[1]),
+		kgo.OnPartitionsAssigned(func(context.Context, *kgo.Client, map[string][]int32) { done() }),
+	}
+	if args[2] == "consumer" {
+		opts = append(opts, kgo.ServerSideBalancer())
+	}
+	c, err := kgo.NewClient(opts...)
+	ts.Check(err)
+	ts.Defer(c.Close)
+	<-assigned.Done()
 }

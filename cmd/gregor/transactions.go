@@ -12,20 +12,13 @@ import (
 )
 
 func transactionsCommand() *cobra.Command {
-	var brokers []string
-	cmd := &cobra.Command{Use: "transactions", Short: "List transactions, find and abort those that hang"}
-	brokersFlag(cmd, &brokers)
-	add := func(use, short string, args cobra.PositionalArgs, job func(*client.Cluster, context.Context, []string) error) {
-		cmd.AddCommand(&cobra.Command{Use: use, Short: short, Args: usage(args), RunE: func(sub *cobra.Command, args []string) error {
-			return clusterJob(func(c *client.Cluster, ctx context.Context) error { return job(c, ctx, args) }).run(sub, brokers)
-		}})
-	}
-	add("list", "Show all transactional ids", cobra.NoArgs, (*client.Cluster).Transactions)
-	add("describe ID...", "Show some transactional ids", cobra.MinimumNArgs(1), (*client.Cluster).Transactions)
-	add("hanging", "Find what is open in a partition and that no coordinator will end; exit code 0 nothing, 1 something, 2 not found out", cobra.NoArgs,
+	f := newFamily("transactions", "List transactions, find and abort those that hang")
+	f.add("list", "Show all transactional ids", cobra.NoArgs, (*client.Cluster).Transactions)
+	f.add("describe ID...", "Show some transactional ids", cobra.MinimumNArgs(1), (*client.Cluster).Transactions)
+	f.add("hanging", "Find what is open in a partition and that no coordinator will end; exit code 0 nothing, 1 something, 2 not found out", cobra.NoArgs,
 		func(c *client.Cluster, ctx context.Context, _ []string) error { return c.Hanging(ctx) })
-	add("abort TOPIC-PARTITION OFFSET", "Abort the transaction that hangs from an offset on", cobra.ExactArgs(2), abortTransaction)
-	return cmd
+	f.add("abort TOPIC-PARTITION OFFSET", "Abort the transaction that hangs from an offset on", cobra.ExactArgs(2), abortTransaction)
+	return f.Command
 }
 
 func abortTransaction(c *client.Cluster, ctx context.Context, args []string) error {

@@ -24,6 +24,8 @@ import (
 
 // Cluster describes a cluster and moves replicas in it.
 type Cluster struct {
+	JSON bool // in place of tables, where there is that choice
+
 	client *kgo.Client
 	admin  *kadm.Client
 	out    io.Writer
