@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (
@@ -33,7 +34,10 @@ func (s *simulation) createTopic() {
 	c := s.connect(s.nodes[0])
 	defer c.Close()
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topicName, NumPartitions: partitions, ReplicationFactor: 3}}
+	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topicName, NumPartitions: partitions, ReplicationFactor: 3}, {Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: 3}}
+	for _, name := range []string{topic.ConsumerOffsets, topic.TransactionState} {
+		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 3})
+	}
 	if _, err := c.Request(s.life, req, req.MaxVersion()); err != nil {
 		s.judge.object("the topic is not created: %v", err)
 	}
@@ -62,7 +66,11 @@ func (s *simulation) startClients(ctx context.Context) {
 			}
 		})
 	}
+	for p := range int32(transactors) {
+		start(p, func(c *client) { c.transact(s.life, ctx) })
+	}
 	for p := range int32(partitions) {
+		start(p, func(c *client) { c.belong(ctx) })
 		start(p, func(c *client) { c.consume(ctx) })
 		for id := range int64(producers) {
 			start(p, func(c *client) { c.produce(ctx, id) })
@@ -78,8 +86,8 @@ func (c *client) turn() {
 // produce sends one record after the other as an idempotent producer, each until it is acknowledged by all in sync.
 func (c *client) produce(ctx context.Context, id int64) {
 	for next := (entry{producer: id}); ctx.Err() == nil; {
-		sent := time.Now()
-		resp, err := c.nodes[c.at].Request(ctx, produceRequest(c.partition, next), 9)
+		sent, header := time.Now(), record.BuilderOptions{Producer: &record.Producer{ID: id, BaseSequence: next.sequence}}
+		resp, err := c.nodes[c.at].Request(ctx, produceRequest(topicName, c.partition, header, make([]byte, 200)), 9)
 		if err != nil {
 			c.turn()
 			continue
@@ -98,13 +106,13 @@ func (c *client) produce(ctx context.Context, id int64) {
 	}
 }
 
-func produceRequest(partition int32, e entry) *kmsg.ProduceRequest {
-	b := record.NewBuilder(record.BuilderOptions{Producer: &record.Producer{ID: e.producer, BaseSequence: e.sequence}})
-	if err := b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: make([]byte, 200)}); err != nil {
+func produceRequest(name string, partition int32, header record.BuilderOptions, value []byte) *kmsg.ProduceRequest {
+	b := record.NewBuilder(header)
+	if err := b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: value}); err != nil {
 		panic("BUG: " + err.Error())
 	}
 	return &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 2500, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: topicName, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b.Build()}},
+		Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b.Build()}},
 	}}}
 }
 

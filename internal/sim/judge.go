@@ -31,12 +31,15 @@ func (e entry) String() string {
 
 // A judge knows what the cluster has promised. It is safe for concurrent use.
 type judge struct {
-	objection atomic.Pointer[error]
+	objection             atomic.Pointer[error]
+	commits, transactions atomic.Int64 // that were checked
+	audits                atomic.Int64 // transactors that have ended theirs
 
 	mu          sync.Mutex
 	ledgers     [partitions]ledger
-	votes       map[[2]int32]int32 // by node and epoch
-	controllers map[int32]int32    // by epoch
+	votes       map[[2]int32]int32  // by node and epoch
+	controllers map[int32]int32     // by epoch
+	owners      map[[2]int32]string // by epoch of the group and partition
 	acks        int
 }
 
@@ -63,7 +66,7 @@ type stall struct {
 }
 
 func newJudge() *judge {
-	j := &judge{votes: map[[2]int32]int32{}, controllers: map[int32]int32{}}
+	j := &judge{votes: map[[2]int32]int32{}, controllers: map[int32]int32{}, owners: map[[2]int32]string{}}
 	for i := range j.ledgers {
 		j.ledgers[i] = ledger{told: map[int64]entry{}, leaders: map[int32]int32{}}
 	}

@@ -65,7 +65,8 @@ func newNode(s *simulation, id int32, roles string, static bool) *node {
 		"controller.quorum." + quorum, "controller.quorum.auto.join.enable=true", fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", 1+s.rng.IntN(4000)),
 		"min.insync.replicas=2", fmt.Sprintf("replica.lag.time.max.ms=%d", lagMax.Milliseconds()), "replica.socket.timeout.ms=5000",
 		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500", "initial.broker.registration.timeout.ms=200000",
-		"log.roll.ms=15000", "log.cleaner.threads=0",
+		"log.roll.ms=15000", "log.cleaner.threads=0", "group.consumer.min.heartbeat.interval.ms=1", "group.consumer.heartbeat.interval.ms=500",
+		"group.consumer.min.session.timeout.ms=1", "group.consumer.session.timeout.ms=4000",
 	})
 	if err != nil {
 		panic("BUG: " + err.Error())
@@ -160,8 +161,7 @@ func mayWait() bool {
 // whole says what is missing by this node's metadata. All nodes serve.
 func (n *node) whole(all []*node) error {
 	q := n.broker().Quorum()
-	t := q.Image().Topic(topicName)
-	if t == nil || q.Leader().ID < 0 {
+	if q.Image().NumTopics() == 0 || q.Leader().ID < 0 {
 		return errors.New("it knows no topic, or no controller")
 	}
 	for _, o := range all {
@@ -175,9 +175,11 @@ func (n *node) whole(all []*node) error {
 			return fmt.Errorf("broker %d is not in service", o.id)
 		}
 	}
-	for i, p := range t.Partitions {
-		if len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
-			return fmt.Errorf("partition %d is %+v", i, *p)
+	for t := range q.Image().Topics() {
+		for i, p := range t.Partitions {
+			if len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+				return fmt.Errorf("%s-%d is %+v", t.Name, i, *p)
+			}
 		}
 	}
 	return nil

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -30,11 +31,12 @@ const (
 
 // A Result is what a run has come to.
 type Result struct {
-	Objection    error          // the first; nil: none
-	Faults       map[string]int // how often each has happened
-	Acknowledged int            // records
-	Virtual      time.Duration
-	Led          time.Duration // from the last fault until every partition had taken a record
+	Objection             error          // the first; nil: none
+	Faults                map[string]int // how often each has happened
+	Acknowledged          int            // records
+	Commits, Transactions int64
+	Virtual               time.Duration
+	Led                   time.Duration // from the last fault until every partition had taken a record
 }
 
 // A simulation is one run. Its fields are of the goroutine of Run, unless they say otherwise.
@@ -71,6 +73,7 @@ func Run(seed uint64, history *slog.Logger) Result {
 	s.build()
 	led := s.run()
 	r := Result{Faults: s.faults, Virtual: time.Since(began), Led: led, Objection: s.judge.verdict(), Acknowledged: s.judge.acknowledged()}
+	r.Commits, r.Transactions = s.judge.commits.Load(), s.judge.transactions.Load()
 	end()
 	for _, n := range s.nodes {
 		n.kill()
@@ -193,6 +196,9 @@ func (s *simulation) whole() error {
 func (s *simulation) settled() error {
 	if err := s.whole(); err != nil {
 		return err
+	}
+	if s.judge.audits.Load() < transactors {
+		return errors.New("a transaction stays open, or its coordinator does not serve")
 	}
 	for p := range int32(partitions) {
 		all := replicasOf(s.nodes, p)

@@ -33,10 +33,14 @@ func TestSeeds(t *testing.T) {
 			t.Errorf("seed %d: %v\n%s", seed, r.Objection, &lines)
 		}
 		sum.Acknowledged, sum.Virtual, sum.Led = sum.Acknowledged+r.Acknowledged, sum.Virtual+r.Virtual, max(sum.Led, r.Led)
+		sum.Commits, sum.Transactions = sum.Commits+r.Commits, sum.Transactions+r.Transactions
 		for name, n := range r.Faults {
 			sum.Faults[name] += n
 		}
 	}
-	t.Logf("%v in %v, %d records acknowledged, all partitions served %v after the last fault at the latest\n%v",
-		sum.Virtual.Round(time.Second), time.Since(began).Round(time.Millisecond), sum.Acknowledged, sum.Led, sum.Faults)
+	t.Logf("%v in %v, %d records acknowledged, %d commits, %d transactions, all partitions served %v after the last fault at the latest\n%v",
+		sum.Virtual.Round(time.Second), time.Since(began).Round(time.Millisecond), sum.Acknowledged, sum.Commits, sum.Transactions, sum.Led, sum.Faults)
+	if sum.Commits == 0 || sum.Transactions == 0 {
+		t.Error("groups or transactions have not been tried")
+	}
 }
