@@ -21,8 +21,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// A cluster is three processes, by node id.
+// A cluster is one or three processes, by node id.
 type cluster struct {
+	size      int32
 	dir       string
 	processes [4]*exec.Cmd
 	clients   [4]*peer.Client
@@ -31,10 +32,15 @@ type cluster struct {
 const properties = `node.id=%d
 log.dirs=%s
 listeners=PLAINTEXT://%s,CONTROLLER://%s
-controller.quorum.voters=1@%s,2@%s,3@%s
+controller.quorum.voters=%s
 process.roles=broker,controller
 controller.listener.names=CONTROLLER
-min.insync.replicas=2
+min.insync.replicas=%d
+offsets.topic.replication.factor=1
+transaction.state.log.replication.factor=1
+transaction.state.log.min.isr=1
+group.consumer.min.heartbeat.interval.ms=500
+group.consumer.heartbeat.interval.ms=500
 log.segment.delete.delay.ms=10
 log.initial.task.delay.ms=10
 `
@@ -51,16 +57,22 @@ func (c *cluster) start() {
 	var err error
 	c.dir, err = os.MkdirTemp(*dir, "cluster")
 	c.must(err)
-	for id := int32(1); id <= 3; id++ {
+	c.run()
+}
+
+// run starts the processes, and returns when all answer.
+func (c *cluster) run() {
+	voters := strings.Join([]string{"1@" + address(11), "2@" + address(12), "3@" + address(13)}[:c.size], ",")
+	for id := int32(1); id <= c.size; id++ {
 		data := filepath.Join(c.dir, fmt.Sprint(id))
-		c.must(os.WriteFile(data+".properties", fmt.Appendf(nil, properties, id, data, address(id), address(10+id), address(11), address(12), address(13)), 0o644))
+		c.must(os.WriteFile(data+".properties", fmt.Appendf(nil, properties, id, data, address(id), address(10+id), voters, min(c.size, 2)), 0o644))
 		words := append(strings.Fields(*server), data+".properties")
 		cmd := exec.Command(words[0], words[1:]...)
 		cmd.Stderr = os.Stderr
 		c.must(cmd.Start())
 		c.processes[id], c.clients[id] = cmd, connect(id)
 	}
-	for id, began := int32(1), time.Now(); id <= 3; time.Sleep(100 * time.Millisecond) {
+	for id, began := int32(1), time.Now(); id <= c.size; time.Sleep(10 * time.Millisecond) {
 		if _, err := c.clients[id].Request(context.Background(), kmsg.NewPtrMetadataRequest(), 9); err == nil {
 			id++
 		} else if time.Since(began) > 2*time.Minute {

@@ -1,4 +1,4 @@
-// Command cluster measures three nodes on this machine, gregor's or Apache Kafka's, for doc/bench:
+// Command cluster measures three nodes, and the coordinators of one, on this machine, gregor's or Apache Kafka's, for doc/bench:
 //
 //	go run ./bench/cluster -server 'gregor serve --config' -what copy,latency
 //
@@ -25,7 +25,7 @@ var (
 	server = flag.String("server", "gregor serve --config", "the command of a node; the path of its server.properties is appended")
 	dir    = flag.String("dir", os.TempDir(), "where the data goes")
 	port   = flag.Int("port", 18100, "the first of 13 free ports")
-	what   = flag.String("what", "copy,latency,catchup,failover,shutdown,idle,topics", "what to measure")
+	what   = flag.String("what", "copy,latency,catchup,failover,shutdown,idle,topics,commit,groups,rebalance,offsets,transactions", "what to measure")
 	fill   = flag.Int("catchup.mb", 10_000, "how much a follower has to catch up with")
 	busy   = flag.Int("busy", 1000, "to how many of 1,000 partitions records are sent while their leader goes")
 )
@@ -36,11 +36,15 @@ func main() {
 		"copy": copying, "latency": func(c *cluster) { latency(c, 40) }, "catchup": catchUp, "idle": idle, "topics": topics,
 		"failover": func(c *cluster) { leaderGoes(c, syscall.SIGKILL) }, "shutdown": func(c *cluster) { leaderGoes(c, syscall.SIGTERM) },
 	}
+	maps.Copy(all, ofOneNode)
 	for name := range strings.SplitSeq(*what, ",") {
 		if all[name] == nil {
 			log.Fatalf("-what %s: want some of %v", name, slices.Sorted(maps.Keys(all)))
 		}
-		c := new(cluster)
+		c := &cluster{size: 3}
+		if ofOneNode[name] != nil {
+			c.size = 1
+		}
 		c.start()
 		fmt.Printf("%s: ", name)
 		all[name](c)

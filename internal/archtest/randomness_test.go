@@ -33,6 +33,7 @@ var drawsFromProcess = map[string]string{
 	"internal/api.twiceSeed":                  placesOnly,
 	"internal/metadata.cowEdit.shard":         placesOnly,
 	"internal/replica.topics.init":            placesOnly,
+	"conformance/differential.newStage":       "a client's name for a topic",
 	"internal/uuid.New":                       "for tests",
 	"internal/offline/offlinetest.NewFixture": "for tests",
 }

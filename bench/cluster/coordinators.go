@@ -1,0 +1,216 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/peer"
+)
+
+// ofOneNode are the measurements of coordinators.
+var ofOneNode = map[string]func(*cluster){"commit": commits, "groups": manyGroups, "rebalance": rebalance, "offsets": manyOffsets, "transactions": transactions}
+
+// together runs f so many times at once, each with a connection.
+func together(n int, f func(i int, client *peer.Client)) {
+	var all sync.WaitGroup
+	for i := range n {
+		all.Go(func() {
+			client := connect(1)
+			defer client.Close()
+			f(i, client)
+		})
+	}
+	all.Wait()
+}
+
+// insist asks until the coordinator is there.
+func insist[R kmsg.Response](c *cluster, client *peer.Client, req kmsg.Request, version int16, code func(R) int16) R {
+	for ; ; time.Sleep(5 * time.Millisecond) {
+		resp, err := client.Request(context.Background(), req, version)
+		c.must(err)
+		if err := kerr.ErrorForCode(code(resp.(R))); !kerr.IsRetriable(err) {
+			c.must(err)
+			return resp.(R)
+		}
+	}
+}
+
+// prepare creates topic t, and has all shards of groups in use.
+func (c *cluster) prepare(partitions int32) {
+	c.create("t", partitions, 1)
+	insist(c, c.clients[1], &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"}, 3, func(r *kmsg.FindCoordinatorResponse) int16 { return r.ErrorCode })
+	for i := range 200 {
+		c.commit(c.clients[1], fmt.Sprint("g", i), 1)
+	}
+}
+
+func (c *cluster) commit(client *peer.Client, group string, partitions int32) {
+	t := kmsg.OffsetCommitRequestTopic{Topic: "t"}
+	for p := range partitions {
+		t.Partitions = append(t.Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: 1})
+	}
+	insist(c, client, &kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{t}}, 8,
+		func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+}
+
+func commits(c *cluster) {
+	const connections, each = 16, 3000
+	c.prepare(connections)
+	cost := func(one func(int, *peer.Client)) time.Duration {
+		before := c.processorTime(1)
+		together(connections, func(i int, client *peer.Client) {
+			for range each {
+				one(i, client)
+			}
+		})
+		return (c.processorTime(1) - before) / connections / each
+	}
+	var commit, produce []time.Duration
+	for batch := batchOf(100); len(commit) < 5; {
+		commit = append(commit, cost(func(i int, client *peer.Client) { c.commit(client, fmt.Sprint("g", i), 1) }))
+		produce = append(produce, cost(func(i int, client *peer.Client) { c.produce(client, "t", []int32{int32(i)}, batch, -1) }))
+	}
+	a, b := quantile(commit, 0.5), quantile(produce, 0.5)
+	fmt.Printf("CPU for a commit %v, for a small produce %v: %.2fx\n", a, b, float64(a)/float64(b))
+}
+
+// A member is one of a consumer group.
+type member struct {
+	next  kmsg.ConsumerGroupHeartbeatRequest
+	owned int
+}
+
+func newMember(group string, n int) *member {
+	return &member{next: kmsg.ConsumerGroupHeartbeatRequest{
+		Group: group, MemberID: fmt.Sprintf("%022d", n), RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+	}}
+}
+
+// beat sends a heartbeat, and at once another that acknowledges an assignment. It returns when the next is due.
+func (m *member) beat(c *cluster, client *peer.Client) time.Duration {
+	resp := insist(c, client, &m.next, 1, func(r *kmsg.ConsumerGroupHeartbeatResponse) int16 { return r.ErrorCode })
+	m.next.MemberEpoch, m.next.RebalanceTimeoutMillis, m.next.SubscribedTopicNames, m.next.Topics = resp.MemberEpoch, -1, nil, nil
+	if resp.Assignment == nil {
+		return time.Duration(resp.HeartbeatIntervalMillis) * time.Millisecond
+	}
+	m.owned, m.next.Topics = 0, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
+	for _, t := range resp.Assignment.Topics {
+		m.owned, m.next.Topics = len(t.Partitions), append(m.next.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic(t))
+	}
+	return m.beat(c, client)
+}
+
+func manyGroups(c *cluster) {
+	const connections, each, rounds, every = 100, 100, 5, 3 * time.Second
+	c.prepare(1)
+	before := c.resident(1)
+	var members [connections][each]*member
+	together(connections, func(i int, client *peer.Client) {
+		for j := range each {
+			members[i][j] = newMember(fmt.Sprint("group-", i, "-", j), 0)
+			members[i][j].beat(c, client)
+		}
+	})
+	began, spent := time.Now(), c.processorTime(1)
+	together(connections, func(i int, client *peer.Client) {
+		for j := range rounds * each {
+			time.Sleep(time.Until(began.Add(time.Duration(j*connections+i) * every / (connections * each))))
+			members[i][j%each].beat(c, client)
+		}
+	})
+	fmt.Printf("%.1f %% of a core, %.1f KiB resident a group\n", 100*float64(c.processorTime(1)-spent)/float64(time.Since(began)), float64(c.resident(1)-before)/connections/each/1024)
+}
+
+// rebalance lets 999 members join one that has 1,000 partitions, until each has one. The first rounds warm up.
+func rebalance(c *cluster) {
+	const size = 1000
+	c.prepare(size)
+	for round := range 4 {
+		first := newMember(fmt.Sprint("big", round), 0)
+		first.beat(c, c.clients[1])
+		time.Sleep(2 * time.Second)
+		var served atomic.Int32
+		began, took, slowest := time.Now(), make([]time.Duration, size), make([]time.Duration, size)
+		together(size, func(i int, client *peer.Client) {
+			m := newMember(first.next.Group, i)
+			if i == 0 {
+				m = first
+			}
+			for pause := time.Duration(0); served.Load() < size; time.Sleep(pause) {
+				sent := time.Now()
+				pause = m.beat(c, client)
+				if slowest[i] = max(slowest[i], time.Since(sent)); m.owned == 1 && took[i] == 0 {
+					took[i] = time.Since(began)
+					served.Add(1)
+				}
+			}
+		})
+		fmt.Printf("%v, the slowest heartbeat %v; ", quantile(took, 1).Round(time.Millisecond), quantile(slowest, 1).Round(time.Millisecond))
+	}
+	fmt.Println()
+}
+
+func manyOffsets(c *cluster) {
+	const groups, partitions = 10_000, 100
+	c.prepare(partitions)
+	for i := range groups {
+		c.commit(c.clients[1], fmt.Sprint("g", i), partitions)
+	}
+	c.must(c.processes[1].Process.Signal(syscall.SIGTERM))
+	c.processes[1].Wait()
+	began := time.Now()
+	c.run()
+	for i := range 200 {
+		req := &kmsg.OffsetFetchRequest{Group: fmt.Sprint("g", i)}
+		if resp := insist(c, c.clients[1], req, 7, func(r *kmsg.OffsetFetchResponse) int16 { return r.ErrorCode }); len(resp.Topics[0].Partitions) != partitions {
+			c.must(fmt.Errorf("%s has lost offsets", req.Group))
+		}
+	}
+	fmt.Printf("a million are served %v after the start, in %d MiB\n", time.Since(began).Round(time.Millisecond), c.resident(1)>>20)
+}
+
+// repeat sends a record to each of some partitions again and again, in transactions if there is an id, and returns the times of the second half.
+func (c *cluster) repeat(id string, first, end int32, lasts time.Duration) (times []time.Duration) {
+	opts := []kgo.Opt{kgo.SeedBrokers(address(1)), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ManualFlushing(), kgo.ProducerBatchCompression(kgo.NoCompression())}
+	if id != "" {
+		opts = append(opts, kgo.TransactionalID(id))
+	}
+	client, err := kgo.NewClient(opts...)
+	c.must(err)
+	defer client.Close()
+	for ctx, start := context.Background(), time.Now(); time.Since(start) < lasts; {
+		began := time.Now()
+		if id != "" {
+			c.must(client.BeginTransaction())
+		}
+		for p := first; p < end; p++ {
+			client.Produce(ctx, &kgo.Record{Topic: "t", Partition: p, Value: make([]byte, 100)}, func(_ *kgo.Record, err error) { c.must(err) })
+		}
+		if c.must(client.Flush(ctx)); id != "" {
+			c.must(client.EndTransaction(ctx, kgo.TryCommit))
+		}
+		if began.Sub(start) > lasts/2 {
+			times = append(times, time.Since(began))
+		}
+	}
+	return times
+}
+
+func transactions(c *cluster) {
+	const producers, lasts = 16, 30 * time.Second
+	c.create("t", producers, 1)
+	var count atomic.Int64
+	together(producers, func(i int, _ *peer.Client) {
+		count.Add(int64(len(c.repeat(fmt.Sprint("x", i), int32(i), int32(i+1), lasts))))
+	})
+	ten, one := quantile(c.repeat("ten", 0, 10, lasts/6), 0.5), quantile(c.repeat("", 0, 1, lasts/6), 0.5)
+	fmt.Printf("%.0f a second; p50 of one of 10 partitions %v, of a record %v: %.1fx\n", float64(count.Load())/(lasts/2).Seconds(), ten, one, float64(ten)/float64(one))
+}

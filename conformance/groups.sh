@@ -1,0 +1,68 @@
+# Groups and transactions beside a real Kafka; sourced by run.
+
+GROUP_KEYS=(group.initial.rebalance.delay.ms=0 group.consumer.assignment.interval.ms=0 group.consumer.assignors=range
+  group.consumer.min.heartbeat.interval.ms=300 group.consumer.heartbeat.interval.ms=300 offsets.topic.num.partitions=2
+  transaction.state.log.num.partitions=2 transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1)
+
+both_up() {
+  go build -o "$WORK/differential" ./differential && rm -rf "$WORK/groups-gregor" &&
+    new_real_kafka "$WORK/groups" "${GROUP_KEYS[@]}" && real_kafka up && start_gregor "$WORK/groups-gregor" "${GROUP_KEYS[@]/#/--set=}"
+}
+
+# members: of group live, if it is a stable consumer group, with what they have.
+members() {
+  "$GREGOR" groups describe live --json -b "$BROKER" | python3 -c '
+import json, sys
+g = json.load(sys.stdin)
+assert (g["type"], g["state"]) == ("consumer", "Stable") and all(p["lag"] == 0 for p in g["partitions"])
+for m in sorted(g["members"], key=lambda m: m["id"]): print(m["id"], m["assigned"]["live"])'
+}
+
+# join_live NAME classic|consumer
+join_live() {
+  java -Xmx128m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${LOG4J[@]}" -cp "$JARS/*" org.apache.kafka.tools.consumer.ConsoleConsumer \
+    --bootstrap-server "$BROKER" --topic live --group live --from-beginning --consumer-property "group.protocol=$2" \
+    --consumer-property auto.commit.interval.ms=200 --consumer-property metadata.recovery.strategy=none >"$REAL_DIR/read-$1" &
+  PIDS+=($!) READERS+=($!)
+  await 90 eval '[ "$(members | tee "$REAL_DIR/members" | wc -l)" = ${#READERS[@]} ]'
+}
+
+# all_read ROUND: the members are who they were, and have read further records once.
+all_read() {
+  seq -f "record-$1-%g" 200 | tee -a "$REAL_DIR/sent" | sed 's/.*/&:&/' | timeout 90 kcat -P -K: -t live -b "$BROKER" -X transactional.id=live -m 60 &&
+    await 90 eval 'cmp <(grep -h ^record "$REAL_DIR"/read-* | sort) <(sort "$REAL_DIR/sent") && members | cmp - "$REAL_DIR/members"'
+}
+
+begin_live() {
+  BROKER=127.0.0.1:$REAL_PORT READERS=()
+  "$GREGOR" topics create live -p 4 -b "$BROKER" && join_live a consumer && join_live b classic && all_read 1
+}
+
+gregor_in_place() {
+  "$GREGOR" serve --config "$REAL_DIR/server.properties" &
+  GREGOR_PID=$!
+  PIDS+=($!)
+  await 20 "$GREGOR" topics list -b "$BROKER"
+}
+
+# decodes DIR TOPIC DECODER: kafka-dump-log says of each record what gregor dump says.
+decodes() {
+  local files
+  files=$(ls "$1/$2"-*/*.log | paste -sd,)
+  dump_log "--$3-decoder" --files "$files" >"$REAL_DIR/dump" && grep -c payload "$REAL_DIR/dump" && ! grep -i 'error\|unknown' "$REAL_DIR/dump" &&
+    "$GREGOR" dump "--$3-decoder" ${files//,/ } | cmp - "$REAL_DIR/dump"
+}
+
+POLL=0.5
+check "kafka and gregor start" both_up
+counted "$WORK/differential" -seeds 60 "127.0.0.1:$REAL_PORT" "$BROKER"
+stop "$GREGOR_PID"
+check "kafka-dump-log decodes gregor's records of groups" decodes "$WORK/groups-gregor" __consumer_offsets offsets
+check "and those of transactions" decodes "$WORK/groups-gregor" __transaction_state transaction-log
+check "Java consumers of both protocols share a group under kafka" begin_live
+check "gregor takes the directory, and they go on" eval 'real_kafka down && gregor_in_place && all_read 2'
+check "two more join" eval 'join_live c classic && join_live d consumer && all_read 3'
+check "gregor is killed, and they go on" eval 'stop "$GREGOR_PID" -KILL && gregor_in_place && all_read 4'
+check "kafka takes the directory back, and they go on" eval 'stop "$GREGOR_PID" && real_kafka up && all_read 5'
+unset POLL
+for pid in "${READERS[@]}" "$KAFKA_PID"; do stop "$pid" -KILL; done
