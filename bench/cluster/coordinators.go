@@ -119,14 +119,21 @@ func manyGroups(c *cluster) {
 			members[i][j].beat(c, client)
 		}
 	})
-	began, spent := time.Now(), c.processorTime(1)
-	together(connections, func(i int, client *peer.Client) {
-		for j := range rounds * each {
-			time.Sleep(time.Until(began.Add(time.Duration(j*connections+i) * every / (connections * each))))
-			members[i][j%each].beat(c, client)
-		}
-	})
-	fmt.Printf("%.1f %% of a core, %.1f KiB resident a group\n", 100*float64(c.processorTime(1)-spent)/float64(time.Since(began)), float64(c.resident(1)-before)/connections/each/1024)
+	load := func(send func(*member, *peer.Client)) float64 {
+		began, spent := time.Now(), c.processorTime(1)
+		together(connections, func(i int, client *peer.Client) {
+			for j := range rounds * each {
+				time.Sleep(time.Until(began.Add(time.Duration(j*connections+i) * every / (connections * each))))
+				send(members[i][j%each], client)
+			}
+		})
+		return 100 * float64(c.processorTime(1)-spent) / float64(time.Since(began))
+	}
+	beats := load(func(m *member, client *peer.Client) { m.beat(c, client) })
+	fmt.Printf("%.1f %% of a core, %.1f KiB resident a group; ", beats, float64(c.resident(1)-before)/connections/each/1024)
+	fmt.Printf("as many requests that ask for nothing %.1f %%\n", load(func(_ *member, client *peer.Client) {
+		insist(c, client, &kmsg.DescribeGroupsRequest{}, 5, func(kmsg.Response) int16 { return 0 })
+	}))
 }
 
 // rebalance lets 999 members join one that has 1,000 partitions, until each has one. The first rounds warm up.

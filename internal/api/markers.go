@@ -49,6 +49,11 @@ func (s *Server) markAll(ctx context.Context, m coordinator.Marker, partitions [
 			byLeader[leader] = append(byLeader[leader], p)
 		}
 	}
+	for leader, led := range byLeader {
+		if len(byLeader) == 1 {
+			return s.markAt(ctx, leader, m, led)
+		}
+	}
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	for leader, led := range byLeader {

@@ -138,8 +138,8 @@ func (r *Runtime[M]) Close() {
 	r.wg.Wait()
 }
 
-// An Event is one step for a shard. Exactly one of Run and Fail is called, in the shard's
-// goroutine; Fail when the shard stops before the event's turn comes.
+// An Event is one step for a shard. Exactly one of Run and Fail is called, by whoever runs
+// the shard; Fail when the shard stops before the event's turn comes.
 type Event[M Machine] struct {
 	Run  func(m M, t *Turn)
 	Fail func(err error)
@@ -153,16 +153,24 @@ type Event[M Machine] struct {
 
 // Submit hands an event to the shard of a partition. An error means that it was not taken.
 func (r *Runtime[M]) Submit(partition int32, e Event[M]) error {
+	s, err := r.shardOf(partition)
+	if err != nil {
+		return err
+	}
+	return s.submit(e)
+}
+
+func (r *Runtime[M]) shardOf(partition int32) (*shard[M], error) {
 	r.mu.RLock()
 	s, closed := r.mu.shards[partition], r.mu.closed
 	r.mu.RUnlock()
 	switch {
 	case closed:
-		return ErrClosed
+		return nil, ErrClosed
 	case s == nil:
-		return ErrNotCoordinator
+		return nil, ErrNotCoordinator
 	}
-	return s.submit(e)
+	return s, nil
 }
 
 // loadGrace is how long Ask waits for a log that is being read. Most take milliseconds,
@@ -171,18 +179,15 @@ const loadGrace = 500 * time.Millisecond
 
 // submitLoaded is Submit with some patience.
 func (r *Runtime[M]) submitLoaded(ctx context.Context, partition int32, e Event[M]) error {
-	err := r.Submit(partition, e)
-	if err != ErrLoading {
+	s, err := r.shardOf(partition)
+	if err != nil || s.runHere(e) {
+		return err
+	}
+	if err := s.submit(e); err != ErrLoading {
 		return err
 	}
 	grace := time.NewTimer(loadGrace)
 	defer grace.Stop()
-	r.mu.RLock()
-	s := r.mu.shards[partition]
-	r.mu.RUnlock()
-	if s == nil {
-		return ErrNotCoordinator
-	}
 	select {
 	case <-s.loaded:
 		return r.Submit(partition, e)
@@ -203,7 +208,8 @@ const (
 )
 
 // Ask submits a step and waits for its reply. The step, or what follows it, calls reply
-// once. When ctx ends first Ask returns its error and the step goes on without it.
+// once. When ctx ends first Ask returns its error and the step goes on without it; but the caller that
+// finds the shard idle runs the step, and sees its appends to their end.
 func Ask[M Machine, R any](ctx context.Context, r *Runtime[M], partition int32, c Company, step func(m M, t *Turn, reply func(R))) (R, error) {
 	type answer struct {
 		value R

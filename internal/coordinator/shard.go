@@ -39,7 +39,8 @@ type shard[M Machine] struct {
 		stopErr error // why, in phaseStopped
 		running bool  // a goroutine is at work, or has ended for good (phaseStopped)
 		queue   []Event[M]
-		timer   *time.Timer // for the machine's deadline, while nothing runs
+		timer   *time.Timer // for the machine's deadline
+		alarm   time.Time   // when it fires, which may be too early
 	}
 }
 
@@ -65,11 +66,33 @@ func (s *shard[M]) submit(e Event[M]) error {
 	return nil
 }
 
+// runHere runs an event on the caller's goroutine if the shard has nothing else to do, and reports whether it has. That saves two
+// changes of goroutine, which cost more than most steps.
+func (s *shard[M]) runHere(e Event[M]) bool {
+	s.mu.Lock()
+	idle := s.mu.phase == phaseActive && !s.mu.running && !s.isDue()
+	if idle {
+		s.mu.running = true
+		s.rt.wg.Add(1)
+	}
+	s.mu.Unlock()
+	if !idle {
+		return false
+	}
+	defer s.rt.wg.Done()
+	s.work(e)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if !s.restLocked() {
+		s.rt.wg.Go(s.run)
+	}
+	return true
+}
+
 // startLocked makes sure that a goroutine looks at the queue and the phase.
 func (s *shard[M]) startLocked() {
 	if !s.mu.running {
 		s.mu.running = true
-		s.disarmLocked()
 		s.rt.wg.Go(s.run)
 	}
 }
@@ -77,8 +100,8 @@ func (s *shard[M]) startLocked() {
 func (s *shard[M]) disarmLocked() {
 	if s.mu.timer != nil {
 		s.mu.timer.Stop()
-		s.mu.timer = nil
 	}
+	s.mu.timer, s.mu.alarm = nil, time.Time{}
 }
 
 // stop ends the shard. What it holds is answered with err, by the shard's goroutine.
@@ -86,6 +109,7 @@ func (s *shard[M]) stop(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.cancel()
+	s.disarmLocked()
 	was := s.mu.phase
 	if was == phaseStopped {
 		return
@@ -103,6 +127,7 @@ func (s *shard[M]) stop(err error) {
 func (s *shard[M]) wake() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.disarmLocked()
 	if s.mu.phase == phaseActive {
 		s.startLocked()
 	}
@@ -115,13 +140,22 @@ func (s *shard[M]) run() {
 		if !goOn {
 			return
 		}
-		if at, ok := s.machine.Deadline(); ok && !at.After(s.rt.o.Now()) {
+		if s.isDue() {
 			s.process(Event[M]{Run: func(m M, t *Turn) { m.Tick(t) }, Alone: true})
 		}
-		s.process(events...)
-		if s.uncertain != nil {
-			s.rt.reload(s)
-		}
+		s.work(events...)
+	}
+}
+
+func (s *shard[M]) isDue() bool {
+	at, ok := s.machine.Deadline()
+	return ok && !at.After(s.rt.o.Now())
+}
+
+func (s *shard[M]) work(events ...Event[M]) {
+	s.process(events...)
+	if s.uncertain != nil {
+		s.rt.reload(s)
 	}
 }
 
@@ -135,19 +169,20 @@ func (s *shard[M]) next() (events []Event[M], goOn bool) {
 		s.machine.Stop(s.mu.stopErr)
 		return nil, false
 	}
-	if len(events) > 0 {
-		return events, true
-	}
-	at, ok := s.machine.Deadline()
-	wait := at.Sub(s.rt.o.Now())
-	if ok && wait <= 0 {
-		return nil, true
+	return events, len(events) > 0 || !s.restLocked()
+}
+
+// restLocked lets the goroutine go, and reports so, if there is nothing to do.
+func (s *shard[M]) restLocked() bool {
+	if s.mu.phase == phaseStopped || len(s.mu.queue) > 0 || s.isDue() {
+		return false
 	}
 	s.mu.running = false
-	if ok {
-		s.mu.timer = time.AfterFunc(wait, s.wake)
+	if at, ok := s.machine.Deadline(); ok && (s.mu.timer == nil || at.Before(s.mu.alarm)) {
+		s.disarmLocked()
+		s.mu.timer, s.mu.alarm = time.AfterFunc(at.Sub(s.rt.o.Now()), s.wake), at
 	}
-	return nil, false
+	return true
 }
 
 func failAll[M Machine](events []Event[M], err error) {
@@ -185,7 +220,9 @@ func (s *shard[M]) begin(effects []Effect) {
 		s.rt.wg.Go(func() {
 			e.Work(s.ctx, s.epoch)
 			// Work that was cut short is refused here: the context ends when the shard stops, under its lock.
-			_ = s.submit(Event[M]{Run: func(_ M, t *Turn) { e.Then(t) }, Fail: func(error) {}})
+			if then := (Event[M]{Run: func(_ M, t *Turn) { e.Then(t) }, Fail: func(error) {}}); !s.runHere(then) {
+				_ = s.submit(then)
+			}
 		})
 	}
 }

@@ -89,7 +89,7 @@ func (c *Change) resolve(pattern string, r *Resolved) {
 }
 
 func (c *Change) dropIfUnused(pattern string) {
-	if pattern != "" && c.g.patterns[pattern] == 0 {
+	if pattern != "" && c.g.patterns.of(pattern) == 0 {
 		c.resolve(pattern, nil)
 	}
 }
@@ -205,7 +205,7 @@ func (c *Change) Fence(reason string, members ...*Member) {
 func (c *Change) Resolve(found map[string]*Resolved) {
 	var reason string
 	for _, p := range slices.Sorted(maps.Keys(found)) {
-		if c.g.patterns[p] == 0 {
+		if c.g.patterns.of(p) == 0 {
 			continue
 		}
 		if old := c.g.resolved[p]; old == nil || !slices.Equal(old.Topics, found[p].Topics) {

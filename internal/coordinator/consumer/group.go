@@ -46,11 +46,36 @@ type Resolved struct {
 	TimeMs int64
 }
 
-type counts[K comparable] map[K]int
+// counts has no key with 0. Most groups have one key or none of each kind, and a map for it would be most of their memory.
+type counts[K comparable] struct {
+	key  K
+	n    int
+	more map[K]int
+}
 
-func (c counts[K]) add(key K, n int) {
-	if c[key] += n; c[key] == 0 {
-		delete(c, key)
+func (c *counts[K]) of(key K) int {
+	if c.n != 0 && c.key == key {
+		return c.n
+	}
+	return c.more[key]
+}
+
+func (c *counts[K]) add(key K, n int) {
+	switch have := c.more[key]; {
+	case have == 0 && (c.n == 0 || c.key == key):
+		c.key, c.n = key, c.n+n
+	case have+n == 0:
+		delete(c.more, key)
+	case c.more == nil:
+		c.more = map[K]int{key: n}
+	default:
+		c.more[key] += n
+	}
+}
+
+func (c *counts[K]) keys(yield func(K) bool) {
+	if c.n == 0 || yield(c.key) {
+		maps.Keys(c.more)(yield)
 	}
 }
 
@@ -58,8 +83,7 @@ func (c counts[K]) add(key K, n int) {
 func NewGroup(id string) *Group {
 	return &Group{
 		id: id, epochs: epochs{Epoch: 1, TargetEpoch: 1, hashedAt: -1}, members: map[string]*Member{}, resolved: map[string]*Resolved{},
-		static: map[string]string{}, topics: counts[string]{}, patterns: counts[string]{}, assignors: counts[string]{},
-		holders: counts[Partition]{}, settled: counts[int32]{}, protocols: counts[string]{},
+		static: map[string]string{},
 	}
 }
 
@@ -71,7 +95,7 @@ func (g *Group) ClassicSize() int { return g.classic }
 
 // Shares reports whether all of those support one of some protocols.
 func (g *Group) Shares(protocols []Protocol) bool {
-	return slices.ContainsFunc(protocols, func(p Protocol) bool { return g.protocols[p.Name] == g.classic })
+	return slices.ContainsFunc(protocols, func(p Protocol) bool { return g.protocols.of(p.Name) == g.classic })
 }
 
 // Member returns a member, or nil.
@@ -91,12 +115,12 @@ func (g *Group) Members() []*Member {
 }
 
 // Subscribes reports whether any member does to a topic.
-func (g *Group) Subscribes(topic string) bool { return g.topics[topic] > 0 }
+func (g *Group) Subscribes(topic string) bool { return g.topics.of(topic) > 0 }
 
 // Patterns yields those of the members, each with what it matches, or nil while that is not known.
 func (g *Group) Patterns() iter.Seq2[string, *Resolved] {
 	return func(yield func(string, *Resolved) bool) {
-		for p := range g.patterns {
+		for p := range g.patterns.keys {
 			if !yield(p, g.resolved[p]) {
 				return
 			}
@@ -105,11 +129,11 @@ func (g *Group) Patterns() iter.Seq2[string, *Resolved] {
 }
 
 // Settled reports whether every member has its target.
-func (g *Group) Settled() bool { return g.settled[g.TargetEpoch] == len(g.members) }
+func (g *Group) Settled() bool { return g.settled.of(g.TargetEpoch) == len(g.members) }
 
 // Assignor returns the one of those offered that has the most votes; among equals, the first.
 func (g *Group) Assignor(offered []string) string {
-	return slices.MaxFunc(offered, func(a, b string) int { return g.assignors[a] - g.assignors[b] })
+	return slices.MaxFunc(offered, func(a, b string) int { return g.assignors.of(a) - g.assignors.of(b) })
 }
 
 // put makes m the member of an id; nil: none.
@@ -204,7 +228,7 @@ func (g *Group) subscribed(m *Member, img *metadata.Image) func(Share) bool {
 
 // hashTopics covers what assignors look at. It is not Kafka's function: a group that changes sides gets one epoch more.
 func (g *Group) hashTopics(img *metadata.Image) (sum int64) {
-	for name := range g.topics {
+	for name := range g.topics.keys {
 		if t := img.Topic(name); t != nil {
 			h := fnv.New64a()
 			h.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, 20), uint32(len(t.Partitions))), t.ID[:]...))

@@ -37,7 +37,7 @@ func (g *Group) approach(m *Member, owned Assignment, img *metadata.Image) Curre
 		return Current{Epoch: m.Epoch, PreviousEpoch: m.Epoch, State: Unrevoked, Assigned: keep, Revoking: revoke}
 	}
 	_, wanted := target.split(keep.has)
-	free, withheld := wanted.split(func(s Share) bool { return g.holders[s.Partition] == 0 || m.Revoking.has(s) })
+	free, withheld := wanted.split(func(s Share) bool { return g.holders.of(s.Partition) == 0 || m.Revoking.has(s) })
 	next := Current{Epoch: g.TargetEpoch, PreviousEpoch: m.Epoch, Assigned: keep.union(free.Since(g.TargetEpoch))}
 	if len(withheld) > 0 {
 		next.State = Unreleased
@@ -47,6 +47,6 @@ func (g *Group) approach(m *Member, owned Assignment, img *metadata.Image) Curre
 
 // MustAct reports whether a member has something to learn or to give up; else it has all, or waits for others.
 func (g *Group) MustAct(m *Member) bool {
-	heldByOther := func(s Share) bool { return !m.Assigned.has(s) && g.holders[s.Partition] > 0 }
+	heldByOther := func(s Share) bool { return !m.Assigned.has(s) && g.holders.of(s.Partition) > 0 }
 	return m.Epoch < g.TargetEpoch || m.State == Unrevoked || m.State == Unreleased && !slices.ContainsFunc(m.Target, heldByOther)
 }

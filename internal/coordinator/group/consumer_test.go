@@ -331,3 +331,21 @@ func TestLongClientID(t *testing.T) {
 		t.Errorf("got %d bytes", len(id))
 	}
 }
+
+// A heartbeat that changes nothing costs the same in a group of any size, writes nothing, and leaves nothing behind.
+func BenchmarkHeartbeat(b *testing.B) {
+	w := newWorld()
+	w.grow("t", 1000)
+	c := New(Options{Config: w.cfg, Log: &emptyLog{}, Partitions: w.shard.o.Partitions, Metadata: w.shard.o.Metadata, Settings: defaultSettings})
+	defer c.Close()
+	c.Lead(0, 0)
+	var last HeartbeatResponse
+	for range 1000 {
+		last = c.ConsumerHeartbeat(b.Context(), &HeartbeatRequest{Group: "g", RebalanceTimeout: new(time.Hour), Topics: []string{"t"}, Owned: consumer.Assignment{}})
+	}
+	for b.Loop() {
+		if last = c.ConsumerHeartbeat(b.Context(), &HeartbeatRequest{Group: "g", MemberID: last.MemberID, Epoch: last.Epoch}); last.Err != nil {
+			b.Fatal(last.Err)
+		}
+	}
+}
