@@ -15,6 +15,7 @@ const module = "github.com/gregor-kafka/gregor"
 var order = [][]string{
 	{"internal/random", "internal/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/metrics", "internal/memnet", "internal/peer", "internal/archtest"},
 	{"internal/uuid"},
+	{"internal/security"},
 	{"internal/golden", "internal/cputime"}, // only tests import them
 	{"internal/record", "internal/checkpoint", "internal/config", "internal/client"},
 	{"internal/segment", "internal/logtest"}, // only tests import logtest

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/security"
 )
 
 // deferredMax is how many answers of a connection may wait before it reads no further.
@@ -73,6 +74,7 @@ func (c *Conn) Software() Software {
 
 // serve runs until the connection ends.
 func (c *Conn) serve() {
+	c.req.Caller = security.Caller{Principal: security.Anonymous, Addr: c.addr}
 	err := c.loop()
 	if flushErr := c.flush(); err == nil {
 		err = flushErr

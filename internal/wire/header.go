@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/security"
 )
 
 // A Request is one request of a client. It and its Body are valid until the Handler
@@ -19,6 +20,7 @@ type Request struct {
 	CorrelationID int32
 	ClientID      string // "" when the client sent null
 	Listener      string // the name of the listener the connection came in by
+	Caller        security.Caller
 	Conn          *Conn
 	Body          []byte
 	Received      metrics.Stopwatch // began when its last byte was there
