@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -29,6 +30,7 @@ const adminClientID = "__admin_client"
 // afterwards, at their place. It is pooled.
 type produceWork struct {
 	s        *Server
+	r        *Request // until the handler returns
 	listener string
 	received metrics.Stopwatch
 	worked   time.Duration // until it waits
@@ -49,6 +51,7 @@ type produceWork struct {
 	waits       []produceWait // what the answer has to wait for
 
 	admissions map[topic.Partition]admission // of transactional batches
+	denied     error                         // their transactional id is
 }
 
 // A produceTopic is the topic that is being worked on. Its name is a view of the request.
@@ -56,6 +59,7 @@ type produceTopic struct {
 	name   []byte
 	id     uuid.UUID
 	hosted *replica.Topic // nil: not here
+	denied error
 }
 
 // A produceWait is a partition whose records are in the log and that cannot be acknowledged
@@ -73,7 +77,7 @@ var producePool = sync.Pool{New: func() any { return new(produceWork) }}
 func (s *Server) produce(ctx context.Context, r *Request, w *wire.Response) error {
 	p := producePool.Get().(*produceWork)
 	p.s, p.version, p.flexible, p.listener = s, r.Version, r.Flexible(), r.Listener
-	p.internal, p.received = r.ClientID == adminClientID, r.Received
+	p.r, p.internal, p.received = r, r.ClientID == adminClientID, r.Received
 	body, err := p.check(r.Body)
 	if err == nil && p.named {
 		err = p.verify(ctx, body, w)
@@ -207,10 +211,19 @@ func (p *produceWork) readTopic(d *wire.Decoder) {
 	if p.version >= 13 {
 		t.name, t.id = nil, uuid.UUID(d.Take(16))
 		t.hosted = p.s.Replicas.TopicByID(t.id)
-		return
+	} else {
+		t.name = d.String(p.flexible)
+		t.hosted = p.s.Replicas.Topic(t.name)
 	}
-	t.name = d.String(p.flexible)
-	t.hosted = p.s.Replicas.Topic(t.name)
+	switch {
+	case p.s.Authorizer == nil:
+	case p.denied != nil:
+		t.denied = p.denied
+	case t.hosted != nil:
+		t.denied = p.s.demand(p.r, acl.Write, acl.Topic, t.hosted.Name)
+	default:
+		t.denied = p.s.demandTopic(p.r, acl.Write, string(t.name), t.id)
+	}
 }
 
 func (t *produceTopic) appendTo(b []byte, p *produceWork) []byte {
@@ -315,6 +328,9 @@ func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (
 
 // admit returns the partition of a record set that the request may carry.
 func (p *produceWork) admit(t *produceTopic, i int32, set []byte) (*replica.Partition, error) {
+	if t.denied != nil {
+		return nil, t.denied
+	}
 	if p.acks < -1 || p.acks > 1 {
 		return nil, kerr.InvalidRequiredAcks
 	}

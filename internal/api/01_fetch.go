@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -29,6 +30,7 @@ type fetchWork struct {
 	version  int16
 	flexible bool
 	listener string
+	impostor bool // it says that it is a follower, and may not be one
 
 	follower         replica.Follower // its ID is below 0 for a consumer
 	sessionID, epoch int32
@@ -68,6 +70,9 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	f.output = fetchOutput{r, w}
 	if !f.read(r.Body) {
 		return errMalformed
+	}
+	if s.Authorizer != nil {
+		f.authorize(r)
 	}
 	if err := f.open(); err != nil {
 		f.writeRefusal(w, err)
@@ -324,4 +329,22 @@ func (f *fetchWork) fetchCode(err error) int16 {
 // namesLeader reports whether an answer with err says who the leader is.
 func (f *fetchWork) namesLeader(err error) bool {
 	return f.version >= 12 && (errors.Is(err, replica.ErrNotLeaderOrFollower) || errors.Is(err, replica.ErrFencedLeaderEpoch))
+}
+
+// authorize lets a follower read all, and has each partition of others judged, also those that only their session names.
+func (f *fetchWork) authorize(r *Request) {
+	if f.follower.ID < 0 || !f.s.may(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+		f.req.Gate, f.impostor, f.follower.ID = f, f.follower.ID >= 0, -1
+	}
+}
+
+// Admit implements replica.FetchRequest.Gate.
+func (f *fetchWork) Admit(p *replica.FetchPartition) error {
+	switch {
+	case f.impostor:
+		return errTopicDenied
+	case p.Partition() != nil:
+		return f.s.demand(f.output.r, acl.Read, acl.Topic, p.Partition().ID().Topic)
+	}
+	return f.s.demandTopic(f.output.r, acl.Read, string(p.Name), p.TopicID)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -27,14 +28,14 @@ func (s *Server) metadata(ctx context.Context, r *Request, req *kmsg.MetadataReq
 		return resp, nil
 	}
 	img := s.Metadata()
+	m := metadataAnswer{server: s, r: r, img: img, version: r.Version, listener: r.Listener, withOperations: req.IncludeTopicAuthorizedOperations}
 	if r.Version < 4 || req.AllowAutoTopicCreation {
-		img = s.createMissing(ctx, img, req.Topics)
+		m.createMissing(ctx, req.Topics)
 	}
-	m := metadataAnswer{server: s, img: img, version: r.Version, listener: r.Listener, withOperations: req.IncludeTopicAuthorizedOperations}
 	resp.Brokers = m.brokers()
 	resp.ClusterID = kmsg.StringPtr(s.ClusterID)
 	resp.ControllerID = s.controllerID(img)
-	resp.AuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
+	resp.AuthorizedOperations = s.operations(r, req.IncludeClusterAuthorizedOperations, acl.Cluster, acl.ClusterName)
 	if req.Topics == nil || r.Version == 0 && len(req.Topics) == 0 {
 		resp.Topics = m.allTopics()
 	} else {
@@ -60,23 +61,27 @@ func nameOrEmpty(name *string) *string {
 	return name
 }
 
-// createMissing creates the topics that are asked for by a valid name and do not exist,
-// if the broker does that, and returns the image with those that could be created.
-func (s *Server) createMissing(ctx context.Context, img *metadata.Image, asked []kmsg.MetadataRequestTopic) *metadata.Image {
+// createMissing creates the topics that are asked for by name and do not exist, if the broker and the caller may.
+func (m *metadataAnswer) createMissing(ctx context.Context, asked []kmsg.MetadataRequestTopic) {
+	s := m.server
 	if !s.Config().Bool("auto.create.topics.enable") {
-		return img
+		return
 	}
 	var names []string
+	m.uncreated = map[string]bool{}
 	for _, t := range asked {
-		if t.TopicID == uuid.Zero && t.Topic != nil && img.Topic(*t.Topic) == nil && topic.ValidateName(*t.Topic) == nil {
-			names = append(names, *t.Topic)
+		switch name := textOf(t.Topic); {
+		case t.TopicID != uuid.Zero || m.img.Topic(name) != nil || topic.ValidateName(name) != nil || !s.sees(m.r, name):
+		case s.could(m.r, acl.Create, acl.Cluster, acl.ClusterName) || s.may(m.r, acl.Create, acl.Topic, name):
+			names = append(names, name)
+		default:
+			m.uncreated[name] = true
 		}
 	}
-	if len(names) == 0 {
-		return img
+	if len(names) > 0 {
+		s.autoCreate(ctx, names)
+		m.img = s.Metadata()
 	}
-	s.autoCreate(ctx, names)
-	return s.Metadata()
 }
 
 // A metadataAnswer builds the parts of one answer from one image.
@@ -86,6 +91,8 @@ type metadataAnswer struct {
 	version        int16
 	listener       string
 	withOperations bool
+	r              *Request
+	uncreated      map[string]bool // missing topics that the caller may not create
 }
 
 // brokers lists those that can be connected to by the listener.
@@ -106,7 +113,9 @@ func (m *metadataAnswer) brokers() []kmsg.MetadataResponseBroker {
 func (m *metadataAnswer) allTopics() []kmsg.MetadataResponseTopic {
 	topics := make([]kmsg.MetadataResponseTopic, 0, m.img.NumTopics())
 	for _, name := range m.img.TopicNames() {
-		topics = append(topics, m.topic(m.img.Topic(name)))
+		if m.server.sees(m.r, name) {
+			topics = append(topics, m.topic(m.img.Topic(name)))
+		}
 	}
 	return topics
 }
@@ -124,13 +133,26 @@ func (m *metadataAnswer) topicsOf(asked []kmsg.MetadataRequestTopic) []kmsg.Meta
 			continue
 		}
 		seen[key] = true
-		if t := m.find(a); t != nil {
-			topics = append(topics, m.topic(t))
-		} else {
-			topics = append(topics, m.missing(a))
-		}
+		topics = append(topics, m.asked(a))
 	}
 	return topics
+}
+
+// asked says of a topic that is denied only what the caller has said itself.
+func (m *metadataAnswer) asked(a kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+	t := m.find(a)
+	if t != nil && m.server.may(m.r, acl.Describe, acl.Topic, t.Name) {
+		return m.topic(t)
+	}
+	answer, name := m.missing(a), textOf(a.Topic)
+	switch {
+	case t == nil && a.TopicID != uuid.Zero:
+	case t != nil || m.uncreated[name] || !m.server.may(m.r, acl.Describe, acl.Topic, name):
+		answer.ErrorCode, answer.IsInternal = kerr.TopicAuthorizationFailed.Code, false
+	default:
+		answer.AuthorizedOperations = m.server.operations(m.r, m.withOperations, acl.Topic, name)
+	}
+	return answer
 }
 
 // An askedTopic is a topic as a client named it.
@@ -172,7 +194,7 @@ func (m *metadataAnswer) topic(t *metadata.Topic) kmsg.MetadataResponseTopic {
 	answer := kmsg.NewMetadataResponseTopic()
 	answer.Topic, answer.TopicID = &t.Name, t.ID
 	answer.IsInternal = topic.IsInternal(t.Name)
-	answer.AuthorizedOperations = operations(m.withOperations, topicOperations)
+	answer.AuthorizedOperations = m.server.operations(m.r, m.withOperations, acl.Topic, t.Name)
 	answer.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
 	for i, p := range t.Partitions {
 		answer.Partitions[i] = m.partition(int32(i), p)

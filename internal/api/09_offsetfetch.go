@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // offsetFetch looks up committed offsets, from version 8 on of several groups. Older
@@ -80,6 +81,9 @@ func fetchFailure(partition int32, code int16) kmsg.OffsetFetchResponseGroupTopi
 func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFetchRequestGroup, requireStable bool) kmsg.OffsetFetchResponseGroup {
 	img, byID := s.Metadata(), r.Version >= 10
 	answer := kmsg.OffsetFetchResponseGroup{Group: req.Group}
+	if answer.ErrorCode = code(s.demand(r, acl.Describe, acl.Group, req.Group)); answer.ErrorCode != 0 {
+		return answer
+	}
 	f := &group.FetchRequest{Group: req.Group, RequireStable: requireStable, MemberID: req.MemberID, Epoch: req.MemberEpoch}
 	if req.Topics != nil {
 		f.Topics = []group.TopicPartitions{}
@@ -90,10 +94,14 @@ func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFet
 		if byID {
 			known, missing := findTopic(img, byID, "", t.TopicID)
 			if known == nil {
-				answer.Topics = append(answer.Topics, fetchUnknown(t, missing))
+				answer.Topics = append(answer.Topics, fetchRefused(t, missing))
 				continue
 			}
 			name = known.Name
+		}
+		if err := s.demand(r, acl.Describe, acl.Topic, name); err != nil {
+			answer.Topics = append(answer.Topics, fetchRefused(t, code(err)))
+			continue
 		}
 		f.Topics = append(f.Topics, group.TopicPartitions{Topic: name, Partitions: t.Partitions})
 	}
@@ -102,15 +110,15 @@ func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFet
 		return kmsg.OffsetFetchResponseGroup{Group: req.Group, ErrorCode: groupCode(err)}
 	}
 	for _, t := range topics {
-		if a, ok := fetchedTopic(img, byID, t); ok {
+		if a, ok := fetchedTopic(img, byID, t); ok && (req.Topics != nil || s.sees(r, t.Topic)) {
 			answer.Topics = append(answer.Topics, a)
 		}
 	}
 	return answer
 }
 
-func fetchUnknown(t *kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
-	a := kmsg.OffsetFetchResponseGroupTopic{TopicID: t.TopicID}
+func fetchRefused(t *kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {
+	a := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.TopicID}
 	for _, p := range t.Partitions {
 		a.Partitions = append(a.Partitions, fetchFailure(p, code))
 	}

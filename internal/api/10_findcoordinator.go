@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -33,7 +34,7 @@ func (s *Server) findCoordinator(ctx context.Context, r *Request, req *kmsg.Find
 
 func (s *Server) coordinatorOf(ctx context.Context, r *Request, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.FindCoordinatorResponseCoordinator{Key: key}
-	b, err := s.coordinatingBroker(ctx, kind, key)
+	b, err := s.coordinatingBroker(ctx, r, kind, key)
 	if err == nil {
 		var ok bool
 		c.NodeID = b.ID
@@ -48,14 +49,17 @@ func (s *Server) coordinatorOf(ctx context.Context, r *Request, kind int8, key s
 }
 
 // coordinatingBroker returns a broker that clients may connect to.
-func (s *Server) coordinatingBroker(ctx context.Context, kind int8, key string) (*metadata.Broker, error) {
-	name := topic.ConsumerOffsets
+func (s *Server) coordinatingBroker(ctx context.Context, r *Request, kind int8, key string) (*metadata.Broker, error) {
+	name, on := topic.ConsumerOffsets, acl.Group
 	switch kind {
 	case coordinatorOfGroup:
 	case coordinatorOfTransaction:
-		name = topic.TransactionState
+		name, on = topic.TransactionState, acl.TransactionalID
 	default:
 		return nil, refuse(kerr.InvalidRequest, "gregor has coordinators of groups and transactions only")
+	}
+	if err := s.demand(r, acl.Describe, on, key); err != nil {
+		return nil, err
 	}
 	p, err := s.ensureShard(ctx, name, key)
 	if err != nil {

@@ -7,11 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
-
-// groupOperations is what everybody may do with a group without an authorizer: read,
-// delete, describe, describe-configs, alter-configs.
-const groupOperations = 1<<3 | 1<<6 | 1<<8 | 1<<10 | 1<<11
 
 // describeGroups describes classic groups. One that does not exist is Dead, which is an
 // error from version 6 on.
@@ -21,10 +18,10 @@ func (s *Server) describeGroups(ctx context.Context, r *Request, req *kmsg.Descr
 		d := s.Groups.Describe(ctx, id)
 		a := kmsg.DescribeGroupsResponseGroup{
 			Group: id, State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol,
-			AuthorizedOperations: operations(req.IncludeAuthorizedOperations, groupOperations),
+			AuthorizedOperations: s.operations(r, req.IncludeAuthorizedOperations, acl.Group, id),
 		}
 		if d.Err != nil && (r.Version >= 6 || !errors.Is(d.Err, group.ErrGroupIDNotFound)) {
-			a.ErrorCode, a.ErrorMessage = groupCode(d.Err), message(d.Err)
+			a.ErrorCode, a.ErrorMessage, a.AuthorizedOperations = groupCode(d.Err), message(d.Err), operationsUnknown
 		}
 		for _, m := range d.Members {
 			a.Members = append(a.Members, describeMember(m))

@@ -3,10 +3,12 @@ package api
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // createTopics creates topics, or only checks them, and answers with the configuration
@@ -31,7 +33,7 @@ func (s *Server) createTopics(ctx context.Context, r *Request, req *kmsg.CreateT
 			resp.Topics = append(resp.Topics, createdTopic(name, err))
 			continue
 		}
-		resp.Topics = append(resp.Topics, s.createdTopic(&created[i]))
+		resp.Topics = append(resp.Topics, s.createdTopic(r, &created[i]))
 		if old := config.OldTopicKeys(created[i].Configs); len(old) > 0 && created[i].Err == nil {
 			s.Logger.Warn("topic has keys of older Kafka releases, which have no effect", "topic", name, "keys", old)
 		}
@@ -62,12 +64,16 @@ func createdTopic(name string, err error) kmsg.CreateTopicsResponseTopic {
 	return t
 }
 
-func (s *Server) createdTopic(c *controller.CreatedTopic) kmsg.CreateTopicsResponseTopic {
+func (s *Server) createdTopic(r *Request, c *controller.CreatedTopic) kmsg.CreateTopicsResponseTopic {
 	t := createdTopic(c.Name, c.Err)
 	if c.Err != nil {
 		return t
 	}
-	t.TopicID, t.NumPartitions, t.ReplicationFactor = c.ID, c.Partitions, c.ReplicationFactor
+	if t.TopicID = c.ID; !s.could(r, acl.DescribeConfigs, acl.Topic, c.Name) {
+		t.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
+		return t
+	}
+	t.NumPartitions, t.ReplicationFactor = c.Partitions, c.ReplicationFactor
 	for _, e := range s.Config().Topic(c.Configs).Describe() {
 		entry := kmsg.NewCreateTopicsResponseTopicConfig()
 		entry.Name, entry.Value, entry.Source = e.Name, e.Value, int8(e.Source)

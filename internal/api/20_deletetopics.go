@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // deleteTopics deletes topics by name, from version 6 on also by id. A topic that is
@@ -24,7 +25,7 @@ func (s *Server) deleteTopics(ctx context.Context, r *Request, req *kmsg.DeleteT
 			answers[i].Err = deletionDisabled(r.Version)
 		case twice[ref]:
 			answers[i].Err = refuse(kerr.InvalidRequest, "duplicate topic")
-		default:
+		case s.mayDelete(r, &answers[i]):
 			allowed = append(allowed, ref)
 		}
 	}
@@ -80,4 +81,23 @@ func deletedTopic(d controller.DeletedTopic) kmsg.DeleteTopicsResponseTopic {
 	}
 	t.TopicID, t.ErrorCode, t.ErrorMessage = d.ID, code(d.Err), message(d.Err)
 	return t
+}
+
+// mayDelete sets the error of a topic that the caller may not delete. Only who may describe it learns that it exists, and its name.
+func (s *Server) mayDelete(r *Request, d *controller.DeletedTopic) bool {
+	if s.could(r, acl.Delete, acl.Cluster, acl.ClusterName) {
+		return true
+	}
+	if d.Name != "" && !d.ID.IsZero() {
+		d.Err = refuse(kerr.InvalidRequest, "a topic has its name or its id, not both")
+		return false
+	}
+	if d.Err = s.demandTopic(r, acl.Describe, d.Name, d.ID); d.Err != nil {
+		return false
+	}
+	t, missing := findTopic(s.Metadata(), !d.ID.IsZero(), d.Name, d.ID)
+	if d.Err = kerr.ErrorForCode(missing); t != nil {
+		d.Name, d.Err = t.Name, s.demand(r, acl.Delete, acl.Topic, t.Name)
+	}
+	return d.Err == nil
 }

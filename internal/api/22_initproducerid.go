@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // producerIDs hands out the producer ids of a block that the controller gave this broker.
@@ -46,6 +47,9 @@ func (p *producerIDs) give(first int64, count int) {
 
 // initProducerID gives an idempotent producer a new id, and a transactional one what its coordinator has for it.
 func (s *Server) initProducerID(ctx context.Context, r *Request, req *kmsg.InitProducerIDRequest) (*kmsg.InitProducerIDResponse, error) {
+	if err := s.demandProducerID(r, req.TransactionalID); err != nil {
+		return &kmsg.InitProducerIDResponse{ErrorCode: code(err), ProducerID: -1, ProducerEpoch: -1}, nil
+	}
 	var p txn.Producer
 	var err error
 	switch {
@@ -106,4 +110,14 @@ func (s *Server) askForProducerIDs(ctx context.Context) error {
 	}
 	s.producerIDs.give(first, count)
 	return err
+}
+
+func (s *Server) demandProducerID(r *Request, transactionalID *string) error {
+	switch {
+	case transactionalID != nil:
+		return s.demand(r, acl.Write, acl.TransactionalID, *transactionalID)
+	case s.Authorizer.AllowsSome(&r.Caller, acl.Write, acl.Topic):
+		return nil
+	}
+	return s.demand(r, acl.IdempotentWrite, acl.Cluster, acl.ClusterName)
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // addPartitionsToTxn serves clients up to version 3, and from 4 on leaders that ask for their partitions.
@@ -14,7 +16,7 @@ func (s *Server) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.A
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if r.Version >= 4 {
 		for i := range req.Transactions {
-			resp.Transactions = append(resp.Transactions, s.addToOne(ctx, r.Version, &req.Transactions[i]))
+			resp.Transactions = append(resp.Transactions, s.addToOne(ctx, r, &req.Transactions[i]))
 		}
 		return resp, nil
 	}
@@ -22,7 +24,7 @@ func (s *Server) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.A
 	for _, t := range req.Topics {
 		one.Topics = append(one.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic(t))
 	}
-	for _, t := range s.addToOne(ctx, r.Version, &one).Topics {
+	for _, t := range s.addToOne(ctx, r, &one).Topics {
 		answer := kmsg.AddPartitionsToTxnResponseTopic{Topic: t.Topic}
 		for _, p := range t.Partitions {
 			answer.Partitions = append(answer.Partitions, kmsg.AddPartitionsToTxnResponseTopicPartition(p))
@@ -32,19 +34,19 @@ func (s *Server) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.A
 	return resp, nil
 }
 
-func (s *Server) addToOne(ctx context.Context, version int16, x *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
+func (s *Server) addToOne(ctx context.Context, r *Request, x *kmsg.AddPartitionsToTxnRequestTransaction) kmsg.AddPartitionsToTxnResponseTransaction {
 	add := &txn.AddRequest{
-		ID: x.TransactionalID, Producer: txn.Producer{ID: x.ProducerID, Epoch: x.ProducerEpoch}, VerifyOnly: x.VerifyOnly, Version: transactionVersion(version >= 4),
+		ID: x.TransactionalID, Producer: txn.Producer{ID: x.ProducerID, Epoch: x.ProducerEpoch}, VerifyOnly: x.VerifyOnly, Version: transactionVersion(r.Version >= 4),
 	}
 	for _, t := range x.Topics {
 		add.Partitions = txn.AppendPartitions(add.Partitions, t.Topic, t.Partitions)
 	}
-	errs := s.addExisting(ctx, add)
+	errs := s.addExisting(ctx, r, add)
 	resp := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: x.TransactionalID}
 	for _, t := range x.Topics {
 		answer := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topic}
 		for i, p := range t.Partitions {
-			answer.Partitions = append(answer.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: p, ErrorCode: txnCode(errs[i], version >= 2)})
+			answer.Partitions = append(answer.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: p, ErrorCode: txnCode(errs[i], r.Version >= 2)})
 		}
 		resp.Topics, errs = append(resp.Topics, answer), errs[len(t.Partitions):]
 	}
@@ -52,12 +54,14 @@ func (s *Server) addToOne(ctx context.Context, version int16, x *kmsg.AddPartiti
 }
 
 // addExisting adds all partitions, or none if one of them does not exist.
-func (s *Server) addExisting(ctx context.Context, r *txn.AddRequest) []error {
+func (s *Server) addExisting(ctx context.Context, from *Request, r *txn.AddRequest) []error {
 	img, all := s.Metadata(), true
 	errs := make([]error, len(r.Partitions))
 	for i, p := range r.Partitions {
 		errs[i] = kerr.OperationNotAttempted
-		if img.Partition(p) == nil {
+		if from.Version < 4 && (topic.IsInternal(p.Topic) || !s.may(from, acl.Write, acl.Topic, p.Topic)) { // later ones are of brokers
+			errs[i], all = errTopicDenied, false
+		} else if img.Partition(p) == nil {
 			errs[i], all = kerr.UnknownTopicOrPartition, false
 		}
 	}

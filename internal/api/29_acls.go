@@ -2,38 +2,112 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
-// errNoAuthorizer is the answer to all questions about ACLs of a broker that has no
-// authorizer: Kafka's too, when authorizer.class.name is empty.
-var errNoAuthorizer = refuse(kerr.SecurityDisabled, "no authorizer is configured")
+var (
+	errNoAuthorizer  = refuse(kerr.SecurityDisabled, "No Authorizer is configured.")
+	errUnknownFilter = refuse(kerr.InvalidRequest, "the filter has a type, an operation or a permission that is not known")
+)
 
-func (s *Server) describeACLs(_ context.Context, _ *Request, _ *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
-	resp := kmsg.NewPtrDescribeACLsResponse()
-	resp.ErrorCode, resp.ErrorMessage = code(errNoAuthorizer), message(errNoAuthorizer)
-	resp.Resources = []kmsg.DescribeACLsResponseResource{}
-	return resp, nil
+func filterOf(f kmsg.DeleteACLsRequestFilter) acl.Filter {
+	return acl.Filter{
+		Type: acl.ResourceType(f.ResourceType), Kind: acl.PatternType(f.ResourcePatternType), Name: f.ResourceName, Principal: f.Principal, Host: f.Host,
+		Operation: acl.Operation(f.Operation), Permission: acl.Permission(f.PermissionType),
+	}
 }
 
-func (s *Server) createACLs(_ context.Context, _ *Request, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
-	resp := kmsg.NewPtrCreateACLsResponse()
-	resp.Results = make([]kmsg.CreateACLsResponseResult, len(req.Creations))
-	for i := range resp.Results {
-		resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = code(errNoAuthorizer), message(errNoAuthorizer)
+// describeACLs lists those that a filter selects, by pattern.
+func (s *Server) describeACLs(_ context.Context, _ *Request, req *kmsg.DescribeACLsRequest) (*kmsg.DescribeACLsResponse, error) {
+	resp := kmsg.NewPtrDescribeACLsResponse()
+	if s.Authorizer == nil {
+		resp.ErrorCode, resp.ErrorMessage = code(errNoAuthorizer), new("No Authorizer is configured on the broker")
+		return resp, nil
+	}
+	f := filterOf(kmsg.DeleteACLsRequestFilter{
+		ResourceType: req.ResourceType, ResourceName: req.ResourceName, ResourcePatternType: req.ResourcePatternType,
+		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
+	})
+	var list []acl.Binding
+	for r := range s.Metadata().ACLs() {
+		if b := controller.BindingOf(r); f.Selects(&b) {
+			list = append(list, b)
+		}
+	}
+	slices.SortFunc(list, acl.Binding.Compare)
+	for i, b := range list {
+		m := matchingACL(b)
+		if i == 0 || list[i-1].Pattern != b.Pattern {
+			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{ResourceType: m.ResourceType, ResourceName: b.Name, ResourcePatternType: m.ResourcePatternType})
+		}
+		last := &resp.Resources[len(resp.Resources)-1]
+		last.ACLs = append(last.ACLs, kmsg.DescribeACLsResponseResourceACL{Principal: m.Principal, Host: m.Host, Operation: m.Operation, PermissionType: m.PermissionType})
 	}
 	return resp, nil
 }
 
-func (s *Server) deleteACLs(_ context.Context, _ *Request, req *kmsg.DeleteACLsRequest) (*kmsg.DeleteACLsResponse, error) {
+func matchingACL(b acl.Binding) kmsg.DeleteACLsResponseResultMatchingACL {
+	return kmsg.DeleteACLsResponseResultMatchingACL{
+		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Kind),
+		Principal: string(b.Principal), Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+	}
+}
+
+func (s *Server) createACLs(ctx context.Context, r *Request, req *kmsg.CreateACLsRequest) (*kmsg.CreateACLsResponse, error) {
+	var list []acl.Binding
+	for _, c := range req.Creations {
+		list = append(list, acl.Binding{
+			Pattern:   acl.Pattern{Type: acl.ResourceType(c.ResourceType), Kind: acl.PatternType(c.ResourcePatternType), Name: c.ResourceName},
+			Principal: security.Principal(c.Principal), Host: c.Host, Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
+		})
+	}
+	errs, err := []error(nil), errNoAuthorizer
+	if s.Authorizer != nil {
+		errs, err = s.Controller.CreateACLs(ctx, list)
+	}
+	if err != nil {
+		errs = slices.Repeat([]error{err}, len(list))
+	}
+	resp := kmsg.NewPtrCreateACLsResponse()
+	for i, err := range errs {
+		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: code(err), ErrorMessage: message(err)})
+		if err == nil {
+			s.Logger.Info("ACL is created", "acl", list[i].String(), "by", r.Caller.Principal)
+		}
+	}
+	return resp, nil
+}
+
+func (s *Server) deleteACLs(ctx context.Context, r *Request, req *kmsg.DeleteACLsRequest) (*kmsg.DeleteACLsResponse, error) {
+	var filters []acl.Filter
+	for _, f := range req.Filters {
+		filters = append(filters, filterOf(f))
+	}
+	deleted, err := [][]acl.Binding(nil), errNoAuthorizer
+	if s.Authorizer != nil {
+		deleted, err = s.Controller.DeleteACLs(ctx, filters)
+	}
 	resp := kmsg.NewPtrDeleteACLsResponse()
-	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(req.Filters))
-	for i := range resp.Results {
-		r := &resp.Results[i]
-		r.ErrorCode, r.ErrorMessage = code(errNoAuthorizer), message(errNoAuthorizer)
-		r.MatchingACLs = []kmsg.DeleteACLsResponseResultMatchingACL{}
+	for i := range filters {
+		result := kmsg.DeleteACLsResponseResult{ErrorCode: code(err), ErrorMessage: message(err)}
+		switch {
+		case err != nil:
+		case !filters[i].Known() && deleted[i] == nil:
+			result.ErrorCode, result.ErrorMessage = code(errUnknownFilter), message(errUnknownFilter)
+		default:
+			for _, b := range deleted[i] {
+				result.MatchingACLs = append(result.MatchingACLs, matchingACL(b))
+				s.Logger.Info("ACL is deleted", "acl", b.String(), "by", r.Caller.Principal)
+			}
+		}
+		resp.Results = append(resp.Results, result)
 	}
 	return resp, nil
 }

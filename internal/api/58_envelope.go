@@ -17,7 +17,8 @@ func (s *Server) envelope(ctx context.Context, r *Request, req *kmsg.EnvelopeReq
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp, nil
 	}
-	inner.Listener, inner.Conn, inner.Received = r.Listener, r.Conn, r.Received
+	caller, known := callerIn(req, r.Caller.Protocol)
+	inner.Caller, inner.Listener, inner.Conn, inner.Received = caller, r.Listener, r.Conn, r.Received
 	a := s.find(inner.Key)
 	switch {
 	case a == nil || !a.forwarded:
@@ -26,6 +27,8 @@ func (s *Server) envelope(ctx context.Context, r *Request, req *kmsg.EnvelopeReq
 		resp.ErrorCode = kerr.UnsupportedVersion.Code
 	case s.Active != nil && !s.Active.Leads():
 		resp.ErrorCode = kerr.NotController.Code
+	case !known:
+		resp.ErrorCode = kerr.PrincipalDeserializationFailure.Code
 	default:
 		resp.ResponseData, err = s.answerOf(ctx, a, inner)
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // Endpoint types of DescribeCluster (KIP-919).
@@ -18,7 +19,7 @@ const (
 
 // describeCluster lists the brokers as Metadata does, fenced ones too when asked.
 func (s *Server) describeCluster(_ context.Context, r *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
-	resp := s.clusterOf(req, endpointsOfBrokers, "this listener is for brokers: want endpoint type 1")
+	resp := s.clusterOf(r, req, endpointsOfBrokers, "this listener is for brokers: want endpoint type 1")
 	if resp.ErrorCode != 0 {
 		return resp, nil
 	}
@@ -37,8 +38,8 @@ func (s *Server) describeCluster(_ context.Context, r *Request, req *kmsg.Descri
 }
 
 // describeControllers is DescribeCluster on a controller listener: it lists the voters.
-func (s *Server) describeControllers(_ context.Context, _ *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
-	resp := s.clusterOf(req, endpointsOfControllers, "this listener is for controllers: want endpoint type 2")
+func (s *Server) describeControllers(_ context.Context, r *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+	resp := s.clusterOf(r, req, endpointsOfControllers, "this listener is for controllers: want endpoint type 2")
 	if resp.ErrorCode != 0 {
 		return resp, nil
 	}
@@ -52,13 +53,13 @@ func (s *Server) describeControllers(_ context.Context, _ *Request, req *kmsg.De
 }
 
 // clusterOf begins the answer of a listener that has endpoints of one type, or refuses.
-func (s *Server) clusterOf(req *kmsg.DescribeClusterRequest, endpointType int8, refusal string) *kmsg.DescribeClusterResponse {
+func (s *Server) clusterOf(r *Request, req *kmsg.DescribeClusterRequest, endpointType int8, refusal string) *kmsg.DescribeClusterResponse {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ControllerID = -1
 	switch req.EndpointType { // of brokers in version 0
 	case endpointType:
 		resp.ClusterID, resp.EndpointType = s.ClusterID, endpointType
-		resp.ClusterAuthorizedOperations = operations(req.IncludeClusterAuthorizedOperations, clusterOperations)
+		resp.ClusterAuthorizedOperations = s.operations(r, req.IncludeClusterAuthorizedOperations, acl.Cluster, acl.ClusterName)
 	case endpointsOfBrokers, endpointsOfControllers:
 		resp.ErrorCode, resp.ErrorMessage = kerr.MismatchedEndpointType.Code, &refusal
 	default:

@@ -8,19 +8,19 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 )
 
-func (s *Server) describeTransactions(ctx context.Context, _ *Request, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
+func (s *Server) describeTransactions(ctx context.Context, r *Request, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
 	seen := map[string]bool{} // or a short request would have an answer of any length
 	for _, id := range req.TransactionalIDs {
 		if !seen[id] {
 			seen[id] = true
-			resp.TransactionStates = append(resp.TransactionStates, s.describeTransaction(ctx, id))
+			resp.TransactionStates = append(resp.TransactionStates, s.describeTransaction(ctx, r, id))
 		}
 	}
 	return resp, nil
 }
 
-func (s *Server) describeTransaction(ctx context.Context, id string) kmsg.DescribeTransactionsResponseTransactionState {
+func (s *Server) describeTransaction(ctx context.Context, r *Request, id string) kmsg.DescribeTransactionsResponseTransactionState {
 	x, err := s.Transactions.Describe(ctx, id)
 	d := kmsg.DescribeTransactionsResponseTransactionState{TransactionalID: id, ErrorCode: code(err)}
 	if err != nil {
@@ -28,7 +28,9 @@ func (s *Server) describeTransaction(ctx context.Context, id string) kmsg.Descri
 	}
 	d.State, d.TimeoutMillis, d.StartTimestamp, d.ProducerID, d.ProducerEpoch = x.State.String(), x.TimeoutMs, x.StartMs, x.Producer.ID, x.Producer.Epoch
 	for name, partitions := range txn.ByTopic(x.Partitions) {
-		d.Topics = append(d.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: name, Partitions: partitions})
+		if s.sees(r, name) {
+			d.Topics = append(d.Topics, kmsg.DescribeTransactionsResponseTransactionStateTopic{Topic: name, Partitions: partitions})
+		}
 	}
 	return d
 }

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // consumerGroupHeartbeat is all that a member of a consumer group sends to be one (KIP-848).
@@ -20,8 +22,10 @@ func (s *Server) consumerGroupHeartbeat(ctx context.Context, r *Request, req *km
 	case h.Err != nil:
 	case r.Version >= 1 && strings.TrimSpace(req.MemberID) == "":
 		h.Err = refuse(kerr.InvalidRequest, "the member id is empty; from version 1 on the client makes it up")
+	case slices.ContainsFunc(req.SubscribedTopicNames, func(name string) bool { return !s.may(r, acl.Describe, acl.Topic, name) }):
+		h.Err = errTopicDenied
 	default:
-		h = s.Groups.ConsumerHeartbeat(ctx, consumerHeartbeat(r, req))
+		h = s.Groups.ConsumerHeartbeat(ctx, s.consumerHeartbeat(r, req))
 	}
 	if h.Err != nil {
 		return &kmsg.ConsumerGroupHeartbeatResponse{ErrorCode: groupCode(h.Err), ErrorMessage: message(h.Err)}, nil
@@ -47,10 +51,14 @@ func (s *Server) checkConsumerProtocol() error {
 	return nil
 }
 
-func consumerHeartbeat(r *Request, req *kmsg.ConsumerGroupHeartbeatRequest) *group.HeartbeatRequest {
+func (s *Server) consumerHeartbeat(r *Request, req *kmsg.ConsumerGroupHeartbeatRequest) *group.HeartbeatRequest {
 	h := &group.HeartbeatRequest{
 		Group: req.Group, MemberID: req.MemberID, Epoch: req.MemberEpoch, InstanceID: req.InstanceID, Rack: req.RackID,
 		ClientID: r.ClientID, ClientHost: clientHost(r), Topics: req.SubscribedTopicNames, Pattern: req.SubscribedTopicRegex, Assignor: req.ServerAssignor,
+	}
+	if s.Authorizer != nil {
+		who := &Request{Caller: r.Caller}
+		h.Hidden = func(topic string) bool { return !s.sees(who, topic) }
 	}
 	if req.RebalanceTimeoutMillis != -1 {
 		h.RebalanceTimeout = new(time.Duration(req.RebalanceTimeoutMillis) * time.Millisecond)

@@ -2,25 +2,31 @@ package api
 
 import (
 	"context"
+	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // consumerGroupDescribe describes groups of KIP-848. Tools ask DescribeGroups about those that are not found.
-func (s *Server) consumerGroupDescribe(ctx context.Context, _ *Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
+func (s *Server) consumerGroupDescribe(ctx context.Context, r *Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
 	for _, id := range req.Groups {
 		d := group.ConsumerDescription{Err: s.checkConsumerProtocol()}
 		if d.Err == nil {
 			d = s.Groups.DescribeConsumer(ctx, id)
 		}
+		if slices.ContainsFunc(d.Members, func(m *consumer.Member) bool { return s.hasHidden(r, m) }) {
+			d = group.ConsumerDescription{Err: refuse(kerr.TopicAuthorizationFailed, "The group has described topic(s) that the client is not authorized to describe.")}
+		}
 		a := kmsg.ConsumerGroupDescribeResponseGroup{
 			ErrorCode: groupCode(d.Err), ErrorMessage: message(d.Err), Group: id, State: d.State, Epoch: d.Epoch, AssignmentEpoch: d.TargetEpoch,
-			AssignorName: d.Assignor, AuthorizedOperations: operations(req.IncludeAuthorizedOperations && d.Err == nil, groupOperations),
+			AssignorName: d.Assignor, AuthorizedOperations: s.operations(r, req.IncludeAuthorizedOperations && d.Err == nil, acl.Group, id),
 		}
 		for _, m := range d.Members {
 			a.Members = append(a.Members, describeConsumer(s.Metadata(), m))
@@ -28,6 +34,13 @@ func (s *Server) consumerGroupDescribe(ctx context.Context, _ *Request, req *kms
 		resp.Groups = append(resp.Groups, a)
 	}
 	return resp, nil
+}
+
+// hasHidden reports whether a member has, or is to get, a partition that the caller may not describe.
+func (s *Server) hasHidden(r *Request, m *consumer.Member) bool {
+	return slices.ContainsFunc(slices.Concat(m.Assigned, m.Revoking, m.Target), func(p consumer.Share) bool {
+		return s.demandTopic(r, acl.Describe, "", p.Topic) == errTopicDenied
+	})
 }
 
 func describeConsumer(img *metadata.Image, m *consumer.Member) kmsg.ConsumerGroupDescribeResponseGroupMember {

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -24,6 +25,13 @@ func (s *Server) describeTopicPartitions(_ context.Context, r *Request, req *kms
 	}
 	limit := max(1, min(s.Config().Int("max.request.partition.size.limit"), int(req.ResponsePartitionLimit)))
 	for _, name := range topicsToDescribe(img, req) {
+		if len(req.Topics) == 0 && !s.sees(r, name) {
+			continue
+		}
+		if !s.may(r, acl.Describe, acl.Topic, name) {
+			resp.Topics = append(resp.Topics, describeRefused(name, kerr.TopicAuthorizationFailed))
+			continue
+		}
 		first := int32(0)
 		if req.Cursor != nil && req.Cursor.Topic == name {
 			first = req.Cursor.Partition
@@ -35,11 +43,11 @@ func (s *Server) describeTopicPartitions(_ context.Context, r *Request, req *kms
 		t := img.Topic(name)
 		if t == nil {
 			missing := describeRefused(name, whyMissing(name))
-			missing.AuthorizedOperations = topicOperations
+			missing.AuthorizedOperations = s.operations(r, true, acl.Topic, name)
 			resp.Topics = append(resp.Topics, missing)
 			continue
 		}
-		answer, next := s.describePartitions(img, r.Listener, t, first, limit)
+		answer, next := s.describePartitions(img, r, t, first, limit)
 		resp.Topics = append(resp.Topics, answer)
 		limit -= len(answer.Partitions)
 		if int(next) < len(t.Partitions) {
@@ -100,12 +108,12 @@ func whyMissing(name string) *kerr.Error {
 
 // describePartitions describes at most limit partitions from first on; next is the first
 // that is left out.
-func (s *Server) describePartitions(img *metadata.Image, listener string, t *metadata.Topic, first int32, limit int) (answer kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
+func (s *Server) describePartitions(img *metadata.Image, r *Request, t *metadata.Topic, first int32, limit int) (answer kmsg.DescribeTopicPartitionsResponseTopic, next int32) {
 	answer = kmsg.NewDescribeTopicPartitionsResponseTopic()
 	answer.Topic, answer.TopicID = &t.Name, t.ID
 	answer.IsInternal = topic.IsInternal(t.Name)
-	answer.AuthorizedOperations = topicOperations
-	m := metadataAnswer{server: s, img: img, version: 13, listener: listener}
+	answer.AuthorizedOperations = s.operations(r, true, acl.Topic, t.Name)
+	m := metadataAnswer{server: s, img: img, version: 13, listener: r.Listener}
 	for next = max(first, 0); int(next) < len(t.Partitions) && len(answer.Partitions) < limit; next++ {
 		p := t.Partitions[next]
 		described := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()

@@ -7,21 +7,6 @@ import (
 // operationsUnknown is the answer of authorized operations that were not asked for.
 const operationsUnknown = -1 << 31
 
-// Without an authorizer everybody may do all that a resource knows. One bit for each
-// number of AclOperation.
-const (
-	topicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11 // read write create delete alter describe describe-configs alter-configs
-	clusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12       // create alter describe cluster-action describe-configs alter-configs idempotent-write
-)
-
-// operations returns all operations when they were asked for.
-func operations(asked bool, all int32) int32 {
-	if asked {
-		return all
-	}
-	return operationsUnknown
-}
-
 // endpoint returns a broker's address on a listener; ok is false when it has none there.
 func endpoint(b *metadata.Broker, listener string) (host string, port int32, ok bool) {
 	for i := range b.Endpoints {

@@ -7,9 +7,11 @@ import (
 	"net/netip"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -37,7 +39,7 @@ const (
 // become the controller meanwhile, or that there is none.
 func sendOn(ctx context.Context, active ActiveController, r *Request) (body []byte, err error) {
 	req := kmsg.NewPtrEnvelopeRequest()
-	req.RequestData, req.RequestPrincipal, req.ClientHostAddress = wire.AppendRequest(nil, r), anonymous, addressOf(r)
+	req.RequestData, req.RequestPrincipal, req.ClientHostAddress = wire.AppendRequest(nil, r), appendPrincipal(nil, &r.Caller), r.Caller.Addr.AsSlice()
 	ctx, cancel := context.WithTimeout(ctx, forwardMax)
 	defer cancel()
 	for !active.Leads() {
@@ -60,18 +62,19 @@ func sendOn(ctx context.Context, active ActiveController, r *Request) (body []by
 	return nil, ErrNoController
 }
 
-// anonymous is the principal of clients that did not log in, as Kafka's DefaultPrincipalData version 0.
-var anonymous = []byte("\x00\x00\x05User\x0aANONYMOUS\x00\x00")
+// appendPrincipal appends Kafka's DefaultPrincipalData, version 0.
+func appendPrincipal(b []byte, c *security.Caller) []byte {
+	kind, name := c.Principal.Split()
+	b = kbin.AppendCompactString(kbin.AppendCompactString(append(b, 0, 0), kind), name)
+	return append(kbin.AppendBool(b, c.ByToken), 0)
+}
 
-func addressOf(r *Request) []byte {
-	if r.Conn == nil {
-		return nil
-	}
-	at, err := netip.ParseAddrPort(r.Conn.RemoteAddr().String())
-	if err != nil {
-		return nil
-	}
-	return at.Addr().Unmap().AsSlice()
+// callerIn returns the client whose request an envelope holds.
+func callerIn(req *kmsg.EnvelopeRequest, by security.Protocol) (c security.Caller, ok bool) {
+	b := kbin.Reader{Src: req.RequestPrincipal}
+	version, kind, name, byToken := b.Int16(), b.CompactString(), b.CompactString(), b.Bool()
+	addr, _ := netip.AddrFromSlice(req.ClientHostAddress)
+	return security.Caller{Principal: security.Principal(kind + ":" + name), Addr: addr.Unmap(), Protocol: by, ByToken: byToken}, b.Ok() && version == 0
 }
 
 // decided returns a handler that has requests decided by the active controller, where that is: by here on this node.

@@ -24,6 +24,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -35,6 +36,7 @@ type Deps struct {
 	Config    func() *config.Broker  // as it is now: server.properties and dynamic values
 	Metadata  func() *metadata.Image // as this node knows it
 
+	Authorizer   *acl.Authorizer // nil: all is allowed
 	Controller   Controller
 	Active       ActiveController // nil: this node's, always
 	Brokers      BrokerController // of controller listeners only, as the next
@@ -66,6 +68,8 @@ type Controller interface {
 	ElectLeaders(ctx context.Context, kind controller.ElectionType, partitions []topic.Partition) ([]controller.ElectedLeader, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterConfigs(ctx context.Context, resources []controller.AlterConfig, validateOnly bool) ([]error, error)
+	CreateACLs(ctx context.Context, list []acl.Binding) ([]error, error)
+	DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error)
 	UnregisterBroker(ctx context.Context, broker int32) error
 	UnregisterController(ctx context.Context, id int32) error
 	UpdateFeatures(ctx context.Context, updates []controller.FeatureUpdate, voters controller.Voters, validateOnly bool) error
@@ -90,6 +94,7 @@ type Server struct {
 	Deps
 	apis [kmsg.MaxKey + 1]*api
 
+	ofControllers    bool
 	fetchMaxBytes    int  // fetch.max.bytes
 	consumerProtocol bool // is among group.coordinator.rebalance.protocols
 
@@ -135,6 +140,7 @@ func New(d Deps) *Server {
 // this node's controller, whether it is the active one or not.
 func NewOfControllers(d Deps) *Server {
 	s := newServer(d)
+	s.ofControllers = true
 	s.serve(s.controllerTable())
 	return s
 }
@@ -159,6 +165,9 @@ func (s *Server) serve(table []api) {
 	for _, a := range table {
 		if s.apis[a.key] != nil {
 			panic(fmt.Sprintf("BUG: two handlers of API key %d", a.key))
+		}
+		if rightOf(kmsg.Key(a.key), a.min, s.ofControllers) == (right{}) {
+			panic(fmt.Sprintf("BUG: API key %d has no row in rightOf", a.key))
 		}
 		a.stats = &requestStats{versions: make([]atomic.Int64, a.max+1)}
 		s.apis[a.key] = &a
@@ -251,7 +260,7 @@ func handle[Q, A any, PQ interface {
 		if err := w.Flush(); err != nil { // f may block
 			return err
 		}
-		resp, err := f(ctx, r, req)
+		resp, err := s.guarded(r, req, func() (kmsg.Response, error) { return f(ctx, r, req) })
 		if err != nil {
 			return err
 		}

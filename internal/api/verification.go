@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -86,7 +87,7 @@ func (s *Server) askCoordinator(ctx context.Context, v *verification) []kmsg.Add
 	}
 	leader, _ := leaderIn(img, shard)
 	if leader == s.NodeID {
-		return s.addToOne(ctx, version, &x).Topics
+		return s.addToOne(ctx, &Request{Version: version}, &x).Topics
 	}
 	resp, err := s.Peers.Request(ctx, leader, &kmsg.AddPartitionsToTxnRequest{Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{x}}, version)
 	if err != nil {
@@ -131,8 +132,14 @@ func (p *produceWork) verify(ctx context.Context, body []byte, w *wire.Response)
 		p.readTopic(&d)
 		for range d.ArrayLen(p.flexible, 5) {
 			i, set := p.readSet(&d)
-			partition, err := p.admit(&p.topic, i, set)
-			if b := record.Batch(set); err == nil && b.IsTransactional() && formatOf(partition) == 2 {
+			b, err := record.First(set)
+			if err != nil || b.Magic() != 2 || !b.IsTransactional() {
+				continue
+			}
+			if p.denied = p.s.demand(p.r, acl.Write, acl.TransactionalID, v.id); p.denied != nil {
+				return nil
+			}
+			if partition, err := p.admit(&p.topic, i, set); err == nil && formatOf(partition) == 2 {
 				p.s.guard(&v, partition, record.Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()})
 			}
 		}

@@ -22,6 +22,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -40,11 +41,12 @@ type Options struct {
 // A Broker is running from Start to Close. Its fields are set by Start, in the order in
 // which the parts start.
 type Broker struct {
-	logger   *slog.Logger
-	world    World // complete
-	fs       vfs.FS
-	caches   segment.Caches // of all logs
-	settings *settings
+	authorizer *acl.Authorizer // nil: none
+	logger     *slog.Logger
+	world      World // complete
+	fs         vfs.FS
+	caches     segment.Caches // of all logs
+	settings   *settings
 
 	descriptors  descriptorShares
 	state        atomic.Int32 // a web.State
@@ -84,7 +86,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	o.Config = withNodeID(o.Config, b.world)
 	ctx, b.endStart = context.WithCancel(ctx)
 	defer b.endStart()
-	steps := []func(context.Context, *config.Broker) error{b.divideDescriptors, b.bind, b.becomeMember, b.openLogDirs, b.serveWeb, b.startQuorum}
+	steps := []func(context.Context, *config.Broker) error{b.makeAuthorizer, b.divideDescriptors, b.bind, b.becomeMember, b.openLogDirs, b.serveWeb, b.startQuorum}
 	if o.Config.IsBroker() {
 		steps = append(steps, b.makeReplicas, b.register, b.loadLogs, b.follow, b.enterService, b.serve)
 	} else {
@@ -176,6 +178,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	b.settings.load(q.Image())
+	b.followACLs()
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.world.Now, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
@@ -394,7 +397,7 @@ func socketBuffer(c *config.Broker, key string) int {
 
 func (b *Broker) newAPI() *api.Server {
 	d := api.Deps{
-		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.world.Now,
+		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.world.Now, Authorizer: b.authorizer,
 		Config: b.settings.now, Metadata: b.replicas.Image, Random: b.world.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions, Peers: b.peers,
 		Sessions: replica.NewSessions(replica.SessionOptions{

@@ -23,6 +23,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -31,13 +32,14 @@ import (
 // A member is what a node of several is besides a broker: it knows who leads the quorum and asks that one, and if it
 // votes it listens for the others.
 type member struct {
-	node      int32
-	observes  bool           // it is no controller
-	voters    []quorum.Voter // controller.quorum.voters
-	bootstrap []string       // controller.quorum.bootstrap.servers
-	network   Network
-	timeout   time.Duration // controller.quorum.request.timeout.ms: of requests for the metadata log
-	session   time.Duration // broker.session.timeout.ms
+	authorizer *acl.Authorizer
+	node       int32
+	observes   bool           // it is no controller
+	voters     []quorum.Voter // controller.quorum.voters
+	bootstrap  []string       // controller.quorum.bootstrap.servers
+	network    Network
+	timeout    time.Duration // controller.quorum.request.timeout.ms: of requests for the metadata log
+	session    time.Duration // broker.session.timeout.ms
 
 	active  *controllerChannel // to the active controller
 	fetches *controllerChannel // to whoever may lead
@@ -60,7 +62,7 @@ func newMember(c *config.Broker, network Network) (*member, error) {
 		return nil, err
 	}
 	m := &member{
-		node: int32(c.Int("node.id")), observes: c.Membership() == config.Observes, bootstrap: c.List("controller.quorum.bootstrap.servers"),
+		authorizer: b.authorizer, node: int32(c.Int("node.id")), observes: c.Membership() == config.Observes, bootstrap: c.List("controller.quorum.bootstrap.servers"),
 		network: network, timeout: c.Milliseconds("controller.quorum.request.timeout.ms"), session: c.Milliseconds("broker.session.timeout.ms"),
 		joined: make(chan struct{}),
 	}
@@ -218,6 +220,9 @@ func (m *member) Handle(ctx context.Context, r *wire.Request, w *wire.Response) 
 
 // greet answers another voter, which waits until this one can.
 func (m *member) greet(ctx context.Context, r *wire.Request, w *wire.Response) error {
+	if !m.authorizer.IsSuper(&r.Caller) {
+		return fmt.Errorf("%q wants to be a controller, and is not in super.users", r.Caller.Principal)
+	}
 	hello, err := quorum.ParseHello(r.Body)
 	if err != nil {
 		return err
@@ -294,7 +299,7 @@ func (b *Broker) takePart(c *config.Broker, own *controller.Controller) metadata
 	if !m.observes {
 		m.serving.Store(api.NewOfControllers(api.Deps{
 			NodeID: m.node, ClusterID: clusterID, Config: b.settings.now, Metadata: b.quorum.Image, Logger: b.logger,
-			Controller: own, Active: m, Brokers: own, Partitions: own, Quorum: b.quorum,
+			Controller: own, Active: m, Brokers: own, Partitions: own, Quorum: b.quorum, Authorizer: b.authorizer,
 		}))
 		b.keepSeat(c)
 	}

@@ -81,5 +81,5 @@ func (b *Broker) checkStatic() error {
 		return err
 	}
 	_, err := b.Listeners()
-	return cmp.Or(err, b.checkVoters())
+	return cmp.Or(err, b.checkVoters(), b.checkAuthorizer())
 }

@@ -13,6 +13,7 @@ const (
 	Level3_9IV0 = 21 // voters in the log
 	Level4_0IV1 = 23 // eligible leader replicas
 	Level4_3IV0 = 30 // cordoned log directories
+	Level4_4IV1 = 32 // CIDR blocks in ACLs
 	Level4_4    = 33 // the level of Apache Kafka 4.4.0
 
 	LevelMin     = Level3_3IV3 // the lowest that a broker of today accepts
@@ -44,7 +45,7 @@ func ServedFeatures() []BrokerFeature {
 
 // RecordsDiffer reports whether a level of metadata.version has records that a lower one cannot hold.
 func RecordsDiffer(lower, level int16) bool {
-	changes := []int16{Level3_4IV0, 11, 13, 14, Level3_7IV0, Level3_7IV2, Level4_0IV1, Level4_3IV0, 32, Level4_4}
+	changes := []int16{Level3_4IV0, 11, 13, 14, Level3_7IV0, Level3_7IV2, Level4_0IV1, Level4_3IV0, Level4_4IV1, Level4_4}
 	return slices.ContainsFunc(changes, func(at int16) bool { return lower < at && at <= level })
 }
 

@@ -27,6 +27,9 @@ type FetchRequest struct {
 	// Output, if not nil, is flushed once before the fetch waits. An error ends the fetch.
 	Output interface{ Flush() error }
 
+	// Gate, unless nil, says why a partition is not to be read, whether it is here or not.
+	Gate interface{ Admit(*FetchPartition) error }
+
 	roused *roused // of a session with partitions at rest: any ends the wait
 	last   *Topic  // that was found: a good guess for the next partition, or the next fetch
 }
@@ -95,7 +98,12 @@ func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 
 func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPartition) error {
 	for _, f := range parts {
-		m.resolve(req, f)
+		if m.resolve(req, f); req.Gate == nil {
+			continue
+		}
+		if err := req.Gate.Admit(f); err != nil {
+			f.partition, f.unresolved = nil, err
+		}
 	}
 	bytes, answer := read(req, parts, true)
 	if answer || bytes >= req.MinBytes || req.MaxWait <= 0 || len(parts) == 0 && req.roused == nil {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // A Request is one request of a client. It and its Body are valid until the Handler
@@ -21,6 +22,7 @@ type Request struct {
 	ClientID      string // "" when the client sent null
 	Listener      string // the name of the listener the connection came in by
 	Caller        security.Caller
+	Memo          *acl.Memo // the Handler's; it stays from one request of a connection to the next
 	Conn          *Conn
 	Body          []byte
 	Received      metrics.Stopwatch // began when its last byte was there

@@ -25,6 +25,8 @@ type HeartbeatRequest struct {
 	Pattern          *string
 	Assignor         *string
 	Owned            consumer.Assignment
+	// Hidden, unless nil, says which topics no pattern is to match. It is called later, on another goroutine.
+	Hidden func(topic string) bool
 
 	badPattern error // counts behind the errors of group and member
 }
@@ -148,7 +150,7 @@ func (s *Shard) beat(t *coordinator.Turn, d *draft, r *HeartbeatRequest, reply f
 			s.unwatch(d.g, m.ID)
 		}
 		s.watch(t, d.g, m, d.settings.SessionTimeout)
-		s.maybeResolve(t, d.g)
+		s.maybeResolve(t, d.g, r.Hidden)
 		reply(resp)
 	})
 }

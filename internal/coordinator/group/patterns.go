@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
@@ -12,7 +13,7 @@ import (
 const resolvePause = time.Second
 
 // maybeResolve has those patterns of a group matched beside the shard that are new, or may match other topics by now.
-func (s *Shard) maybeResolve(t *coordinator.Turn, g *group) {
+func (s *Shard) maybeResolve(t *coordinator.Turn, g *group, hidden func(string) bool) {
 	c := g.consumer
 	if c == nil || c.resolving || t.Now.Before(c.resolveAfter) {
 		return
@@ -24,11 +25,11 @@ func (s *Shard) maybeResolve(t *coordinator.Turn, g *group) {
 		}
 	}
 	if len(due) > 0 {
-		s.resolve(t, g, due)
+		s.resolve(t, g, due, hidden)
 	}
 }
 
-func (s *Shard) resolve(t *coordinator.Turn, g *group, patterns []string) {
+func (s *Shard) resolve(t *coordinator.Turn, g *group, patterns []string, hidden func(string) bool) {
 	c, found, nowMs := g.consumer, map[string]*consumer.Resolved{}, t.NowMs()
 	c.resolving = true
 	t.Go(func(ctx context.Context, _ int32) {
@@ -37,6 +38,9 @@ func (s *Shard) resolve(t *coordinator.Turn, g *group, patterns []string) {
 		img := s.o.Metadata()
 		for _, p := range patterns {
 			found[p] = &consumer.Resolved{Topics: consumer.Match(ctx, p, img), Offset: img.Offset, TimeMs: nowMs}
+			if hidden != nil {
+				found[p].Topics = slices.DeleteFunc(found[p].Topics, hidden)
+			}
 		}
 	}, func(t *coordinator.Turn) {
 		c.resolving, c.resolveAfter = false, t.Now.Add(resolvePause)

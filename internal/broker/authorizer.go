@@ -1,0 +1,65 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/web"
+)
+
+// makeAuthorizer makes one if one is configured, and says what is unsafe about it.
+func (b *Broker) makeAuthorizer(_ context.Context, c *config.Broker) error {
+	if c.String("authorizer.class.name") == "" {
+		return nil
+	}
+	o := acl.Options{AllowEveryone: c.Bool("allow.everyone.if.no.acl.found"), Logger: b.logger, Loaded: b.hasACLs}
+	for _, user := range c.SuperUsers() {
+		o.SuperUsers = append(o.SuperUsers, security.Principal(user))
+	}
+	switch voters, _ := c.QuorumVoters(); {
+	case len(o.SuperUsers) == 0 && len(voters) > 1 && c.Membership() == config.Votes:
+		return errors.New("super.users is empty: controllers let each other vote only as super users, since the ACLs are in the log that they vote on")
+	case slices.Contains(o.SuperUsers, security.Anonymous):
+		b.logger.Warn("whoever reaches a listener without SASL or client certificates may do everything", "remedy", "take User:ANONYMOUS out of super.users")
+	case o.AllowEveryone:
+		b.logger.Warn("everybody may do everything with what has no ACL, and write ACLs while the cluster has none", "remedy", "allow.everyone.if.no.acl.found=false")
+	case len(o.SuperUsers) == 0:
+		b.logger.Warn("nobody can administer this cluster unless an ACL says so already", "remedy", "super.users=User:NAME")
+	}
+	b.authorizer = acl.New(o)
+	return nil
+}
+
+// hasACLs reports whether the metadata is recent enough to decide by. A broker serves when it has caught up; a controller that follows does
+// nothing for anybody.
+func (b *Broker) hasACLs() bool {
+	leader := b.quorum.Leader().ID
+	return b.server.Load() != nil || b.quorum.Leads() || leader >= 0 && leader != b.logs.NodeID()
+}
+
+// followACLs keeps the authorizer up to date. It is the first to hear of a change.
+func (b *Broker) followACLs() {
+	if b.authorizer == nil {
+		return
+	}
+	b.web.Collect(web.Authorizer(b.authorizer))
+	b.quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) {
+		in := func(img *metadata.Image) (list []acl.Binding) {
+			for _, id := range d.ACLs {
+				if r := img.ACL(id); r != nil {
+					list = append(list, controller.BindingOf(r))
+				}
+			}
+			return list
+		}
+		if len(d.ACLs) > 0 {
+			b.authorizer.Update(in(d.Before), in(d.After))
+		}
+	})
+}

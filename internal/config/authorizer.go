@@ -1,0 +1,28 @@
+package config
+
+import "strings"
+
+// StandardAuthorizer is the one value of authorizer.class.name beside none.
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+// SuperUsers returns super.users, each as Type:name.
+func (b *Broker) SuperUsers() (list []string) {
+	for item := range strings.SplitSeq(b.String("super.users"), ";") {
+		if item = strings.TrimSpace(item); item != "" {
+			list = append(list, item)
+		}
+	}
+	return list
+}
+
+func (b *Broker) checkAuthorizer() error {
+	if class := b.String("authorizer.class.name"); class != "" && class != StandardAuthorizer {
+		return &ValueError{Key: "authorizer.class.name", Value: class, Want: StandardAuthorizer + ", which has taken the place of ZooKeeper's AclAuthorizer; classes of Java cannot be loaded"}
+	}
+	for _, user := range b.SuperUsers() {
+		if !strings.Contains(user, ":") {
+			return &ValueError{Key: "super.users", Value: user, Want: "principals as in User:alice;User:bob"}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,90 @@
+package controller
+
+import (
+	"bytes"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// BindingOf returns the ACL that a record holds.
+func BindingOf(r *metadata.AccessControlEntryRecord) acl.Binding {
+	return acl.Binding{
+		Pattern:   acl.Pattern{Type: acl.ResourceType(r.ResourceType), Kind: acl.PatternType(r.PatternType), Name: r.ResourceName},
+		Principal: security.Principal(r.Principal), Host: r.Host, Operation: acl.Operation(r.Operation), Permission: acl.Permission(r.PermissionType),
+	}
+}
+
+// CreateACLs adds those that are valid and new, and returns an error for each. (Kafka class AclControlManager.)
+func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]error, error) {
+	return decide(ctx, c, false, func(img *metadata.Image, g given) ([]metadata.Record, []error, error) {
+		return createACLs(img, list, g)
+	})
+}
+
+func createACLs(img *metadata.Image, list []acl.Binding, g given) (records []metadata.Record, errs []error, _ error) {
+	missing, source := make(map[acl.Binding]bool, len(list)), g.source()
+	for _, b := range list {
+		missing[b] = true
+	}
+	for r := range img.ACLs() {
+		delete(missing, BindingOf(r))
+	}
+	errs = make([]error, len(list))
+	for i, b := range list {
+		switch err := b.Check(); {
+		case err != nil:
+			errs[i] = refuse(InvalidRequest, "%v", err)
+		case b.HasBlock() && img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
+			errs[i] = refuse(UnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")
+		case missing[b]:
+			delete(missing, b)
+			records = append(records, &metadata.AccessControlEntryRecord{
+				ID: uuid.From(source), ResourceType: int8(b.Type), ResourceName: b.Name, PatternType: int8(b.Kind),
+				Principal: string(b.Principal), Host: b.Host, Operation: int8(b.Operation), PermissionType: int8(b.Permission),
+			})
+		}
+	}
+	if len(records) > recordsMax {
+		return nil, nil, tooMany()
+	}
+	return records, errs, nil
+}
+
+// DeleteACLs removes all that a filter selects, and returns them for each filter, in order.
+func (c *Controller) DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error) {
+	return decide(ctx, c, false, func(img *metadata.Image, _ given) ([]metadata.Record, [][]acl.Binding, error) {
+		return deleteACLs(img, filters)
+	})
+}
+
+func deleteACLs(img *metadata.Image, filters []acl.Filter) (records []metadata.Record, _ [][]acl.Binding, _ error) {
+	if len(filters) > recordsMax {
+		return nil, nil, tooMany()
+	}
+	selected, count, ids := make([][]acl.Binding, len(filters)), 0, map[uuid.UUID]bool{}
+	for r := range img.ACLs() {
+		b := BindingOf(r)
+		for i := range filters {
+			if filters[i].Selects(&b) {
+				selected[i], ids[r.ID] = append(selected[i], b), true
+				count++
+			}
+		}
+		if count > recordsMax {
+			return nil, nil, refuse(InvalidRequest, "Cannot remove more than %d acls in a single delete operation.", recordsMax)
+		}
+	}
+	for _, list := range selected {
+		slices.SortFunc(list, acl.Binding.Compare)
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(ids), func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) }) {
+		records = append(records, &metadata.RemoveAccessControlEntryRecord{ID: id})
+	}
+	return records, selected, nil
+}

@@ -1,0 +1,216 @@
+// Package acl decides what a caller may do, as Kafka's StandardAuthorizer (KIP-801) does:
+//
+//  1. A super user may do all.
+//  2. Any ACL that denies, however general, wins.
+//  3. Any ACL that allows does. Who may read, write, delete or alter may describe.
+//  4. If no ACL is about the resource, for whomever, allow.everyone.if.no.acl.found decides.
+//  5. All else is denied.
+package acl
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"net/netip"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/security"
+)
+
+// The words of ACLs, with Kafka's numbers.
+type (
+	ResourceType int8
+	PatternType  int8
+	Operation    int8
+	Permission   int8
+)
+
+// Any stands for all values of a word in a Filter.
+const Any = 1
+
+// Types of resources.
+const (
+	Topic ResourceType = 2 + iota
+	Group
+	Cluster
+	TransactionalID
+	DelegationToken
+	User
+)
+
+// Types of patterns.
+const (
+	Match PatternType = 2 + iota // in a Filter: all patterns that cover a name
+	Literal
+	Prefixed
+)
+
+// Operations.
+const (
+	All Operation = 2 + iota
+	Read
+	Write
+	Create
+	Delete
+	Alter
+	Describe
+	ClusterAction
+	DescribeConfigs
+	AlterConfigs
+	IdempotentWrite
+	CreateTokens
+	DescribeTokens
+	TwoPhaseCommit
+)
+
+// Permissions.
+const (
+	Deny Permission = 2 + iota
+	Allow
+)
+
+// Names that mean something.
+const (
+	ClusterName                    = "kafka-cluster"
+	Wildcard                       = "*" // as a literal name, and as a host
+	Anybody     security.Principal = "User:*"
+)
+
+func nameOf(n int8, names ...string) string {
+	if names = append([]string{"Unknown", "Any"}, names...); n < 0 || int(n) >= len(names) {
+		n = 0
+	}
+	return names[n]
+}
+
+func (p PatternType) String() string { return nameOf(int8(p), "Match", "Literal", "Prefixed") }
+func (p Permission) String() string  { return nameOf(int8(p), "Deny", "Allow") }
+func (t ResourceType) String() string {
+	return nameOf(int8(t), "Topic", "Group", "Cluster", "TransactionalId", "DelegationToken", "User")
+}
+
+func (o Operation) String() string {
+	return nameOf(int8(o), "All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction", "DescribeConfigs", "AlterConfigs",
+		"IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit")
+}
+
+// A Word is one of the four.
+type Word interface {
+	~int8
+	fmt.Stringer
+}
+
+func known[W Word](w W) bool { return w.String() != W(0).String() }
+
+// Parse reads a word in any case, with or without dashes and underscores.
+func Parse[W Word](text string) (W, error) {
+	var names []string
+	for w := W(Any + 1); known(w); w++ {
+		if strings.EqualFold(w.String(), strings.NewReplacer("-", "", "_", "").Replace(text)) {
+			return w, nil
+		}
+		names = append(names, w.String())
+	}
+	return 0, fmt.Errorf("%q: want one of %s", text, strings.Join(names, ", "))
+}
+
+// Operations returns a bit for each that authorized_operations tells of.
+func (t ResourceType) Operations() int32 {
+	const configs = 1<<DescribeConfigs | 1<<AlterConfigs
+	return [User + 1]int32{
+		Topic:   1<<Read | 1<<Write | 1<<Create | 1<<Delete | 1<<Alter | 1<<Describe | configs,
+		Group:   1<<Read | 1<<Delete | 1<<Describe | configs,
+		Cluster: 1<<Create | 1<<Alter | 1<<Describe | 1<<ClusterAction | 1<<IdempotentWrite | configs,
+	}[t]
+}
+
+// A Pattern says which resources an ACL is about.
+type Pattern struct {
+	Type ResourceType
+	Kind PatternType
+	Name string
+}
+
+func (p Pattern) covers(name string) bool {
+	if p.Kind == Prefixed {
+		return strings.HasPrefix(name, p.Name)
+	}
+	return p.Name == name || p.Name == Wildcard
+}
+
+// A Binding is one ACL. (Kafka class AclBinding.)
+type Binding struct {
+	Pattern
+	Principal  security.Principal
+	Host       string // an address, a CIDR block (KIP-1276) or Wildcard; a name never matches
+	Operation  Operation
+	Permission Permission
+}
+
+func (b Binding) String() string {
+	return fmt.Sprintf("%v %q from %q to %v %v %v %q", b.Permission, b.Principal, b.Host, b.Operation, b.Kind, b.Type, b.Name)
+}
+
+// Check says why a binding cannot be created, in Kafka's words.
+func (b *Binding) Check() error {
+	var why string
+	switch _, badBlock := netip.ParsePrefix(b.Host); {
+	case b.Type == Cluster && b.Name != ClusterName:
+		why = "The only valid name for the CLUSTER resource is " + ClusterName
+	case b.Name == "":
+		why = "Invalid empty resource name"
+	case b.Type == Any || !known(b.Type):
+		why = fmt.Sprintf("Invalid resourceType %d", b.Type)
+	case b.Kind != Literal && b.Kind != Prefixed:
+		why = fmt.Sprintf("Invalid patternType %d", b.Kind)
+	case b.Operation == Any || !known(b.Operation):
+		why = fmt.Sprintf("Invalid operation %d", b.Operation)
+	case b.Permission != Allow && b.Permission != Deny:
+		why = fmt.Sprintf("Invalid permissionType %d", b.Permission)
+	case max(len(b.Name), len(b.Principal), len(b.Host)) > math.MaxInt16:
+		why = "A text has more than 32767 bytes"
+	case !strings.Contains(string(b.Principal), ":"):
+		why = fmt.Sprintf("Could not parse principal from `%.200s`: want Type:name", b.Principal)
+	case b.Host == "":
+		why = "Host pattern cannot be null or empty"
+	case b.HasBlock() && badBlock != nil:
+		why = fmt.Sprintf("Invalid CIDR notation '%.200s': want an address and a number of bits", b.Host)
+	default:
+		return nil
+	}
+	return errors.New(why)
+}
+
+// HasBlock reports whether the host is meant as a CIDR block.
+func (b *Binding) HasBlock() bool { return strings.Contains(b.Host, "/") }
+
+// Compare orders bindings by resource first.
+func (b Binding) Compare(o Binding) int {
+	return cmp.Or(cmp.Compare(b.Type, o.Type), cmp.Compare(b.Name, o.Name), cmp.Compare(b.Kind, o.Kind), cmp.Compare(b.Principal, o.Principal),
+		cmp.Compare(b.Host, o.Host), cmp.Compare(b.Permission, o.Permission), cmp.Compare(b.Operation, o.Operation))
+}
+
+// A Filter selects bindings. Nil and Any select all; texts are compared as they are.
+type Filter struct {
+	Type                  ResourceType
+	Kind                  PatternType
+	Name, Principal, Host *string
+	Operation             Operation
+	Permission            Permission
+}
+
+// Known reports whether all words of the filter mean something.
+func (f *Filter) Known() bool {
+	return known(f.Type) && known(f.Kind) && known(f.Operation) && known(f.Permission)
+}
+
+// Selects reports whether the filter means a binding.
+func (f *Filter) Selects(b *Binding) bool {
+	is := func(want *string, text string) bool { return want == nil || *want == text }
+	named := is(f.Name, b.Name) && (f.Kind == Match || among(f.Kind, b.Kind)) || f.Kind == Match && b.covers(*f.Name)
+	return named && among(f.Type, b.Type) && is(f.Principal, string(b.Principal)) && is(f.Host, b.Host) &&
+		among(f.Operation, b.Operation) && among(f.Permission, b.Permission)
+}
+
+func among[W Word](want, w W) bool { return want == Any || want == w }
