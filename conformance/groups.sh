@@ -38,13 +38,6 @@ begin_live() {
   "$GREGOR" topics create live -p 4 -b "$BROKER" && join_live a consumer && join_live b classic && all_read 1
 }
 
-gregor_in_place() {
-  "$GREGOR" serve --config "$REAL_DIR/server.properties" &
-  GREGOR_PID=$!
-  PIDS+=($!)
-  await 20 "$GREGOR" topics list -b "$BROKER"
-}
-
 # decodes DIR TOPIC DECODER: kafka-dump-log says of each record what gregor dump says.
 decodes() {
   local files

@@ -99,6 +99,14 @@ real_kafka() { # up | down
   await 150 "$GREGOR" topics list -b "127.0.0.1:$REAL_PORT"
 }
 
+# gregor_in_place: of the real Kafka, on its server.properties.
+gregor_in_place() {
+  "$GREGOR" serve --config "$REAL_DIR/server.properties" >>"$LOG" 2>&1 &
+  GREGOR_PID=$!
+  PIDS+=($!)
+  await 20 "$GREGOR" topics list -b "127.0.0.1:$REAL_PORT"
+}
+
 stop() { # stop PID [SIGNAL]: how the process ended does not matter
   kill "${2:--TERM}" "$1" 2>/dev/null
   wait "$1" 2>/dev/null
