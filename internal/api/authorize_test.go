@@ -1,0 +1,164 @@
+package api
+
+import (
+	"errors"
+	"log/slog"
+	"net/netip"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/api/apitest"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/logtest"
+	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+func newAuthorizer(list ...acl.Binding) *acl.Authorizer {
+	z := acl.New(acl.Options{SuperUsers: []security.Principal{"User:root"}, Logger: slog.New(slog.DiscardHandler), Loaded: func() bool { return true }})
+	z.Update(nil, list)
+	return z
+}
+
+func anybodyMay(op acl.Operation, on acl.ResourceType, name string) acl.Binding {
+	return acl.Binding{Pattern: acl.Pattern{Type: on, Kind: acl.Literal, Name: name}, Principal: acl.Anybody, Host: "*", Operation: op, Permission: acl.Allow}
+}
+
+func requestBy(user string, req kmsg.Request) *Request {
+	return &Request{
+		Key: req.Key(), Version: req.GetVersion(), Body: req.AppendTo(nil), Listener: testListener,
+		Caller: security.Caller{Principal: security.User(user), Addr: netip.MustParseAddr("10.0.0.1"), Protocol: security.SASLSSL},
+	}
+}
+
+func answerTo(t *testing.T, s *Server, user string, req kmsg.Request) kmsg.Response {
+	t.Helper()
+	w, resp := new(wire.Response), req.ResponseKind()
+	if err := errors.Join(s.Handle(t.Context(), requestBy(user, req), w), resp.ReadFrom(w.Buf)); err != nil {
+		t.Fatalf("%T version %d: %v", req, req.GetVersion(), err)
+	}
+	return resp
+}
+
+// Every version of every API of both kinds of listener refuses who has no right, or shows nothing. (Redpanda's CVE-2023-50976)
+func TestNobodyMayDoAnything(t *testing.T) {
+	open := []kmsg.Key{
+		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
+		kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken, // of its own
+	}
+	lists := []kmsg.Key{kmsg.Metadata, kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeTopicPartitions, kmsg.DescribeCluster, kmsg.DescribeLogDirs}
+	denied, s := regexp.MustCompile(`ErrorCode=(29|30|31|53)\b`), cluster(t)
+	of := apitest.Subject{Name: "t", TopicID: createTopic(t, s, newTestTopic("t", 1), 0).TopicID}
+	answerTo(t, s, "root", &kmsg.FindCoordinatorRequest{})
+	answerTo(t, s, "root", apitest.Requests(kmsg.OffsetCommit, 0, of)[0])
+	d := s.Deps
+	d.Authorizer = newAuthorizer()
+	for _, s := range []*Server{New(d), NewOfControllers(d)} {
+		for key, a := range s.apis {
+			if a == nil || slices.Contains(open, kmsg.Key(key)) {
+				continue
+			}
+			for version := a.min; version <= a.max; version++ {
+				for _, req := range apitest.Requests(kmsg.Key(key), version, of) {
+					got := apitest.Outline(answerTo(t, s, "nobody", req))
+					if empty := got == "" || got == "Brokers[]"; !denied.MatchString(got) && !(empty && slices.Contains(lists, kmsg.Key(key))) {
+						t.Errorf("%T version %d: got %q", req, version, got)
+					}
+				}
+			}
+		}
+	}
+}
+
+func TestPartsOfARequest(t *testing.T) {
+	d := cluster(t).Deps
+	d.Authorizer = newAuthorizer(anybodyMay(acl.Create, acl.Topic, "b"))
+	req := &kmsg.CreateTopicsRequest{Version: 7, Topics: []kmsg.CreateTopicsRequestTopic{newTestTopic("a", 1), newTestTopic("b", 1), newTestTopic("c", 1)}}
+	got, want := apitest.Outline(answerTo(t, New(d), "p", req)), "Topics[Topic=a ErrorCode=29; Topic=b id ConfigErrorCode=29; Topic=c ErrorCode=29]"
+	if names := d.Metadata().TopicNames(); got != want || !slices.Equal(names, []string{"b"}) {
+		t.Errorf("got %s and topics %v", got, names)
+	}
+}
+
+// What a broker sends on is judged as the client's, from the client's address.
+func TestEnvelopeHasTheCaller(t *testing.T) {
+	d, right := cluster(t).Deps, anybodyMay(acl.Describe, acl.Cluster, acl.ClusterName)
+	right.Principal, right.Host = "User:a:b", "10.0.0.2"
+	d.Authorizer = newAuthorizer(right)
+	f := func(user string, host byte, want error) {
+		t.Helper()
+		inner, resp := requestBy(user, new(kmsg.ListPartitionReassignmentsRequest)), new(kmsg.ListPartitionReassignmentsResponse)
+		req := &kmsg.EnvelopeRequest{RequestData: wire.AppendRequest(nil, inner), RequestPrincipal: appendPrincipal(nil, &inner.Caller), ClientHostAddress: []byte{10, 0, 0, host}}
+		body, err := wire.ParseResponse(answerTo(t, NewOfControllers(d), "root", req).(*kmsg.EnvelopeResponse).ResponseData, inner)
+		if err := errors.Join(err, resp.ReadFrom(body)); err != nil || resp.ErrorCode != code(want) {
+			t.Errorf("%s from %d: got %d, %v", user, host, resp.ErrorCode, err)
+		}
+	}
+	f("a:b", 2, nil)
+	f("a:b", 1, kerr.ClusterAuthorizationFailed)
+	f("a", 2, kerr.ClusterAuthorizationFailed)
+}
+
+func TestReadersAndWriters(t *testing.T) {
+	n, read := startNode(t, vfs.NewMem(), "data"), anybodyMay(acl.Read, acl.Topic, "t")
+	n.Authorizer = newAuthorizer(read, anybodyMay(acl.Write, acl.Topic, "t"))
+	f := func(version int16, req kmsg.Request, want string) kmsg.Response {
+		t.Helper()
+		req.SetVersion(version)
+		resp := answerTo(t, n.Server, "p", req)
+		if got := apitest.Outline(resp); !strings.Contains(got, "Partitions["+want) {
+			t.Errorf("%T version %d: got %s, want %s", req, version, got, want)
+		}
+		return resp
+	}
+	for version := range int16(19) { // CVE-2018-1288
+		f(version, apitest.Requests(kmsg.Fetch, version, apitest.Subject{Name: "t", TopicID: testTopicID})[1], "ErrorCode=29]")
+	}
+
+	// CVE-2018-17196: no transactional batch hides behind another.
+	plain := logtest.Values(t, record.BuilderOptions{}, "v")
+	transactional := logtest.Values(t, record.BuilderOptions{Producer: &record.Producer{ID: 1}, Transactional: true}, "v")
+	both := produceRequest(1, 0, plain, transactional)
+	both.TransactionID = new("x")
+	f(9, both, "ErrorCode=53]")
+	f(2, produceRequest(1, 0, slices.Concat(plain, transactional)), "ErrorCode")
+	f(9, produceRequest(1, 0, plain), "]")
+
+	// A session does not outlive the right.
+	req := fetchRequest(0, 0)
+	req.SessionEpoch = 0
+	req.SessionID = f(13, req, "]").(*kmsg.FetchResponse).SessionID
+	req.SessionEpoch, req.Topics = 1, nil
+	n.Authorizer.Update([]acl.Binding{read}, nil)
+	f(13, req, "ErrorCode=29]")
+}
+
+func FuzzACLs(f *testing.F) {
+	keys := []kmsg.Key{kmsg.DescribeACLs, kmsg.CreateACLs, kmsg.DeleteACLs}
+	for i := range uint8(12) {
+		f.Add(i, apitest.Requests(keys[i%3], int16(i%4), apitest.Subject{Name: "t"})[0].AppendTo(nil))
+	}
+	f.Fuzz(func(t *testing.T, which uint8, body []byte) {
+		req := keys[which%3].Request()
+		if req.SetVersion(int16(which % 4)); req.ReadFrom(body) != nil {
+			return
+		}
+		d := cluster(t).Deps
+		d.Authorizer = newAuthorizer()
+		s := New(d)
+		answerTo(t, s, "root", apitest.Requests(kmsg.CreateACLs, 3, apitest.Subject{Name: "t"})[0])
+		answerTo(t, s, "root", req)
+		for r := range d.Metadata().ACLs() {
+			d.Authorizer.Update(nil, []acl.Binding{controller.BindingOf(r)})
+		}
+		answerTo(t, s, "nobody", req)
+	})
+}
