@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -25,7 +26,7 @@ func ask[A any, PA interface {
 }](t *testing.T, s *Server, version int16, req kmsg.Request) PA {
 	t.Helper()
 	req.SetVersion(version)
-	r := &Request{Key: req.Key(), Version: version, Listener: testListener, Body: req.AppendTo(nil)}
+	r := &Request{Caller: security.Caller{Principal: security.Anonymous}, Key: req.Key(), Version: version, Listener: testListener, Body: req.AppendTo(nil)}
 	w := new(wire.Response)
 	if err := s.Handle(context.Background(), r, w); err != nil {
 		t.Fatal(err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -48,7 +49,7 @@ func (w *way) Ask(ctx context.Context, req kmsg.Request, max int16) (kmsg.Respon
 		return nil, net.ErrClosed
 	}
 	req.SetVersion(min(a.max, max))
-	r := &Request{Key: req.Key(), Version: req.GetVersion(), Listener: "CONTROLLER", Body: req.AppendTo(nil)}
+	r := &Request{Caller: security.Caller{Principal: security.Anonymous}, Key: req.Key(), Version: req.GetVersion(), Listener: "CONTROLLER", Body: req.AppendTo(nil)}
 	answer := new(wire.Response)
 	if err := w.to.Handle(ctx, r, answer); err != nil {
 		return nil, err
@@ -181,7 +182,7 @@ func TestEnvelope(t *testing.T) {
 		t.Helper()
 		d := s.Deps
 		d.Active, d.Controller = active, &decider{}
-		req := kmsg.NewPtrEnvelopeRequest()
+		req := &kmsg.EnvelopeRequest{RequestPrincipal: appendPrincipal(nil, &security.Caller{Principal: security.Anonymous})}
 		req.RequestData = data
 		if got := ask[kmsg.EnvelopeResponse](t, NewOfControllers(d), 0, req); got.ErrorCode != want || (len(got.ResponseData) > 0) != (want == 0) {
 			t.Errorf("%s: error %d, want %d, with %d bytes", name, got.ErrorCode, want, len(got.ResponseData))
@@ -200,7 +201,7 @@ func TestEnvelope(t *testing.T) {
 	f("an unknown key", nil, inner(31000, 0, ""), kerr.InvalidRequest.Code)
 	f("a version of the future", nil, inner(kmsg.DeleteTopics, 99, ""), kerr.UnsupportedVersion.Code)
 
-	req := kmsg.NewPtrEnvelopeRequest()
+	req := &kmsg.EnvelopeRequest{RequestPrincipal: appendPrincipal(nil, &security.Caller{Principal: security.Anonymous})}
 	req.RequestData = inner(kmsg.DeleteTopics, 3, "\xff")
 	r := &Request{Key: req.Key(), Body: req.AppendTo(nil)}
 	d := s.Deps

@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -179,4 +180,12 @@ func (e *elsewhere) UnregisterController(context.Context, int32) error { return 
 
 func (e *elsewhere) UpdateFeatures(context.Context, []controller.FeatureUpdate, controller.Voters, bool) error {
 	return e.refuse()
+}
+
+func (e *elsewhere) CreateACLs(context.Context, []acl.Binding) ([]error, error) {
+	return nil, &controller.Error{Kind: controller.NotController}
+}
+
+func (e *elsewhere) DeleteACLs(context.Context, []acl.Filter) ([][]acl.Binding, error) {
+	return nil, &controller.Error{Kind: controller.NotController}
 }

@@ -62,7 +62,7 @@ func newMember(c *config.Broker, network Network) (*member, error) {
 		return nil, err
 	}
 	m := &member{
-		authorizer: b.authorizer, node: int32(c.Int("node.id")), observes: c.Membership() == config.Observes, bootstrap: c.List("controller.quorum.bootstrap.servers"),
+		node: int32(c.Int("node.id")), observes: c.Membership() == config.Observes, bootstrap: c.List("controller.quorum.bootstrap.servers"),
 		network: network, timeout: c.Milliseconds("controller.quorum.request.timeout.ms"), session: c.Milliseconds("broker.session.timeout.ms"),
 		joined: make(chan struct{}),
 	}
@@ -177,6 +177,7 @@ func withNodeID(c *config.Broker, w World) *config.Broker {
 // serveControllers listens for other voters before there is anything to tell them but whether this node is new.
 func (b *Broker) serveControllers(ctx context.Context, c *config.Broker) (err error) {
 	m := b.member
+	m.authorizer = b.authorizer
 	if m.sockets, err = listen(ctx, b.world.Network, c, true); err != nil {
 		return err
 	}
