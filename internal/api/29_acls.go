@@ -36,7 +36,7 @@ func (s *Server) describeACLs(_ context.Context, _ *Request, req *kmsg.DescribeA
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, PermissionType: req.PermissionType,
 	})
 	var list []acl.Binding
-	for _, r := range s.Metadata().ACLs() {
+	for r := range s.Metadata().ACLs() {
 		if b := controller.BindingOf(r); f.Selects(&b) {
 			list = append(list, b)
 		}

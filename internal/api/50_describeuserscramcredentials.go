@@ -50,10 +50,10 @@ func checkSCRAMUser(user string, times, credentials int) error {
 
 func (s *Server) scramInfos() map[string][]kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo {
 	infos := make(map[string][]kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo)
-	for key, record := range s.Metadata().Scram() {
+	for record := range s.Metadata().ScramCredentials() {
 		info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
-		info.Mechanism, info.Iterations = key.Mechanism, record.Iterations
-		infos[key.User] = append(infos[key.User], info)
+		info.Mechanism, info.Iterations = record.Mechanism, record.Iterations
+		infos[record.Name] = append(infos[record.Name], info)
 	}
 	return infos
 }

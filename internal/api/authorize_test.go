@@ -156,7 +156,7 @@ func FuzzACLs(f *testing.F) {
 		s := New(d)
 		answerTo(t, s, "root", apitest.Requests(kmsg.CreateACLs, 3, apitest.Subject{Name: "t"})[0])
 		answerTo(t, s, "root", req)
-		for _, r := range d.Metadata().ACLs() {
+		for r := range d.Metadata().ACLs() {
 			d.Authorizer.Update(nil, []acl.Binding{controller.BindingOf(r)})
 		}
 		answerTo(t, s, "nobody", req)

@@ -50,16 +50,16 @@ func (b *Broker) followACLs() {
 	}
 	b.web.Collect(web.Authorizer(b.authorizer))
 	b.quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) {
-		only := func(in, not *metadata.Image) (list []acl.Binding) {
-			for id, r := range in.ACLs() {
-				if not.ACLs()[id] != r {
+		changed := func(in *metadata.Image) (list []acl.Binding) {
+			for _, id := range d.ACLs {
+				if r := in.ACL(id); r != nil {
 					list = append(list, controller.BindingOf(r))
 				}
 			}
 			return list
 		}
-		if d.ACLs {
-			b.authorizer.Update(only(d.Before, d.After), only(d.After, d.Before))
+		if len(d.ACLs) > 0 {
+			b.authorizer.Update(changed(d.Before), changed(d.After))
 		}
 	})
 }

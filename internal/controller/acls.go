@@ -32,7 +32,7 @@ func createACLs(img *metadata.Image, list []acl.Binding, g given) (records []met
 	for _, b := range list {
 		missing[b] = true
 	}
-	for _, r := range img.ACLs() {
+	for r := range img.ACLs() {
 		delete(missing, BindingOf(r))
 	}
 	errs = make([]error, len(list))
@@ -68,7 +68,7 @@ func deleteACLs(img *metadata.Image, filters []acl.Filter) (records []metadata.R
 		return nil, nil, tooMany()
 	}
 	selected, count, ids := make([][]acl.Binding, len(filters)), 0, map[uuid.UUID]bool{}
-	for _, r := range img.ACLs() {
+	for r := range img.ACLs() {
 		b := BindingOf(r)
 		for i := range filters {
 			if filters[i].Selects(&b) {

@@ -35,12 +35,16 @@ type edit struct {
 	topicIDs   cowEdit[uuid.UUID, *Topic]
 	collisions cowEdit[string, string]
 	configs    cowEdit[ConfigResource, map[string]string]
+	quotas     keyedEdit[QuotaKey, ClientQuota]
+	acls       keyedEdit[uuid.UUID, AccessControlEntryRecord]
+	scram      keyedEdit[ScramKey, UserScramCredentialRecord]
+	tokens     keyedEdit[string, DelegationTokenRecord]
 
 	ownedTopics  map[*Topic]bool                 // topics of the next image only
 	pending      map[*Topic]map[int32]*Partition // partitions that came before lower numbers
 	ownedConfigs map[ConfigResource]bool
 	changed      map[string]bool // topic names that were touched
-	owned        struct{ features, brokers, controllers, quotas, acls, scram, tokens bool }
+	owned        struct{ features, brokers, controllers bool }
 	brokers      map[int32]bool
 }
 
@@ -49,6 +53,7 @@ func newEdit(before *Image) *edit {
 	return &edit{
 		before: before, img: &img, delta: &Delta{Before: before, After: &img},
 		topics: before.topics.edit(), topicIDs: before.topicIDs.edit(), collisions: before.collisions.edit(), configs: before.configs.edit(),
+		quotas: editKeys(before.clientQuotas), acls: editKeys(before.acls), scram: editKeys(before.scram), tokens: editKeys(before.tokens),
 		ownedTopics: map[*Topic]bool{}, pending: map[*Topic]map[int32]*Partition{},
 		ownedConfigs: map[ConfigResource]bool{}, changed: map[string]bool{}, brokers: map[int32]bool{},
 	}
@@ -100,20 +105,17 @@ func (e *edit) apply(r Record) error {
 	case *ClientQuotaRecord:
 		e.clientQuota(r)
 	case *AccessControlEntryRecord:
-		writable(&e.img.acls, &e.owned.acls)[r.ID], e.delta.ACLs = r, true
+		e.acls.set(r.ID, r)
 	case *RemoveAccessControlEntryRecord:
-		delete(writable(&e.img.acls, &e.owned.acls), r.ID)
-		e.delta.ACLs = true
+		e.acls.set(r.ID, nil)
 	case *UserScramCredentialRecord:
-		writable(&e.img.scram, &e.owned.scram)[ScramKey{r.Name, r.Mechanism}], e.delta.Scram = r, true
+		e.scram.set(ScramKey{r.Name, r.Mechanism}, r)
 	case *RemoveUserScramCredentialRecord:
-		delete(writable(&e.img.scram, &e.owned.scram), ScramKey{r.Name, r.Mechanism})
-		e.delta.Scram = true
+		e.scram.set(ScramKey{r.Name, r.Mechanism}, nil)
 	case *DelegationTokenRecord:
-		writable(&e.img.tokens, &e.owned.tokens)[r.TokenID], e.delta.DelegationTokens = r, true
+		e.tokens.set(r.TokenID, r)
 	case *RemoveDelegationTokenRecord:
-		delete(writable(&e.img.tokens, &e.owned.tokens), r.TokenID)
-		e.delta.DelegationTokens = true
+		e.tokens.set(r.TokenID, nil)
 	case *ZkMigrationStateRecord:
 		e.img.zkMigration = r
 	case *NoOpRecord:
@@ -424,11 +426,9 @@ func (e *edit) feature(r *FeatureLevelRecord) {
 }
 
 func (e *edit) clientQuota(r *ClientQuotaRecord) {
-	e.delta.ClientQuotas = true
-	quotas := writable(&e.img.clientQuotas, &e.owned.quotas)
-	key := quotaKey(r.Entity)
+	key := QuotaKeyOf(r.Entity)
 	next := &ClientQuota{Entity: sortedEntity(r.Entity), Limits: map[string]float64{}}
-	if old := quotas[key]; old != nil {
+	if old := e.quotas.at(key); old != nil {
 		maps.Copy(next.Limits, old.Limits)
 	}
 	if r.Remove {
@@ -436,17 +436,18 @@ func (e *edit) clientQuota(r *ClientQuotaRecord) {
 	} else {
 		next.Limits[r.Key] = r.Value
 	}
-	if quotas[key] = next; len(next.Limits) == 0 {
-		delete(quotas, key)
+	if len(next.Limits) == 0 {
+		next = nil
 	}
+	e.quotas.set(key, next)
 }
 
 func sortedEntity(entity []EntityData) []EntityData {
 	return slices.SortedFunc(slices.Values(entity), func(a, b EntityData) int { return cmp.Compare(a.EntityType, b.EntityType) })
 }
 
-// quotaKey is equal for equal entities, whatever their order.
-func quotaKey(entity []EntityData) string {
+// QuotaKeyOf is equal for equal entities, whatever their order.
+func QuotaKeyOf(entity []EntityData) QuotaKey {
 	var b strings.Builder
 	for _, e := range sortedEntity(entity) {
 		b.WriteString(strconv.Quote(e.EntityType))
@@ -456,7 +457,7 @@ func quotaKey(entity []EntityData) string {
 			b.WriteByte('*')
 		}
 	}
-	return b.String()
+	return QuotaKey(b.String())
 }
 
 func (e *edit) finish(offset int64, epoch int32) (*Image, *Delta, error) {
@@ -467,6 +468,10 @@ func (e *edit) finish(offset int64, epoch int32) (*Image, *Delta, error) {
 	img.Offset, img.Epoch = offset, epoch
 	img.topics, img.topicIDs = e.topics.cowMap, e.topicIDs.cowMap
 	img.collisions, img.configs = e.collisions.cowMap, e.configs.cowMap
+	img.clientQuotas, d.ClientQuotas = e.quotas.done(cmp.Compare)
+	img.acls, d.ACLs = e.acls.done(compareIDs)
+	img.scram, d.Scram = e.scram.done(ScramKey.Compare)
+	img.tokens, d.DelegationTokens = e.tokens.done(cmp.Compare)
 	for name := range e.changed {
 		e.finishTopic(e.before.Topic(name), img.Topic(name))
 	}

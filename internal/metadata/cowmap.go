@@ -4,6 +4,7 @@ import (
 	"hash/maphash"
 	"iter"
 	"maps"
+	"slices"
 )
 
 const cowShards = 256
@@ -42,6 +43,21 @@ func (m cowMap[K, V]) all() iter.Seq2[K, V] {
 			}
 		}
 	}
+}
+
+// values walks the values in no order.
+func (m cowMap[K, V]) values() iter.Seq[V] {
+	return func(yield func(V) bool) { m.all()(func(_ K, v V) bool { return yield(v) }) }
+}
+
+// keys returns the keys in ascending order.
+func (m cowMap[K, V]) keys(compare func(a, b K) int) []K {
+	keys := make([]K, 0, m.size)
+	for k := range m.all() {
+		keys = append(keys, k)
+	}
+	slices.SortFunc(keys, compare)
+	return keys
 }
 
 // A cowEdit collects changes to a cowMap. It may be used by one goroutine, until done.
@@ -85,4 +101,29 @@ func (e *cowEdit[K, V]) remove(k K) {
 	before := len(shard)
 	delete(shard, k)
 	e.size += len(shard) - before
+}
+
+// A keyedEdit is a cowEdit that notes the keys for a Delta.
+type keyedEdit[K comparable, V any] struct {
+	cowEdit[K, *V]
+	touched []K
+}
+
+func editKeys[K comparable, V any](m cowMap[K, *V]) keyedEdit[K, V] {
+	return keyedEdit[K, V]{cowEdit: m.edit()}
+}
+
+// set puts a value; nil removes it.
+func (e *keyedEdit[K, V]) set(k K, v *V) {
+	if e.touched = append(e.touched, k); v == nil {
+		e.remove(k)
+	} else {
+		e.put(k, v)
+	}
+}
+
+// done returns the map and the keys that were set, each once, in ascending order.
+func (e *keyedEdit[K, V]) done(compare func(a, b K) int) (cowMap[K, *V], []K) {
+	slices.SortFunc(e.touched, compare)
+	return e.cowMap, slices.Compact(e.touched)
 }

@@ -1,6 +1,10 @@
 package metadata
 
-import "iter"
+import (
+	"iter"
+
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
 
 // A Delta says what differs between two images, in a fixed order. Apply also lists a resource that
 // records have set to what it was: what its configurations point to may have changed (KAFKA-14136).
@@ -14,14 +18,17 @@ type Delta struct {
 	// ChangedTopics are the topics that are new or have new or changed partitions.
 	ChangedTopics []TopicChange
 
-	Configs          []ConfigResource // resources whose configurations changed
-	Brokers          []int32          // brokers that registered, changed or left
-	Features         bool
-	ProducerIDs      bool
-	ClientQuotas     bool
-	ACLs             bool
-	Scram            bool
-	DelegationTokens bool
+	Configs     []ConfigResource // resources whose configurations changed
+	Brokers     []int32          // brokers that registered, changed or left
+	Features    bool
+	ProducerIDs bool
+
+	// The keys of what was added, changed or removed. Before and After say which: both have nothing
+	// under a key that came and went within the batch.
+	ClientQuotas     []QuotaKey
+	ACLs             []uuid.UUID
+	Scram            []ScramKey
+	DelegationTokens []string
 }
 
 // A TopicChange is a topic before and after. Old is nil for a new topic.

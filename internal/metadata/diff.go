@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"maps"
 	"reflect"
 	"slices"
@@ -18,10 +19,10 @@ func Diff(before, after *Image) *Delta {
 		Before: before, After: after,
 		Features:         !maps.Equal(before.features, after.features),
 		ProducerIDs:      before.NextProducerID != after.NextProducerID,
-		ClientQuotas:     differ(before.clientQuotas, after.clientQuotas),
-		ACLs:             differ(before.acls, after.acls),
-		Scram:            differ(before.scram, after.scram),
-		DelegationTokens: differ(before.tokens, after.tokens),
+		ClientQuotas:     differ(before.clientQuotas, after.clientQuotas, cmp.Compare),
+		ACLs:             differ(before.acls, after.acls, compareIDs),
+		Scram:            differ(before.scram, after.scram, ScramKey.Compare),
+		DelegationTokens: differ(before.tokens, after.tokens, cmp.Compare),
 	}
 	d.diffTopics()
 	d.diffConfigs()
@@ -29,9 +30,20 @@ func Diff(before, after *Image) *Delta {
 	return d
 }
 
-// differ reports whether two maps of pointers hold different values.
-func differ[K comparable, V any](a, b map[K]*V) bool {
-	return !maps.EqualFunc(a, b, func(a, b *V) bool { return a == b || reflect.DeepEqual(a, b) })
+// differ returns the keys under which two maps hold different values, in ascending order.
+func differ[K comparable, V any](a, b cowMap[K, *V], compare func(a, b K) int) (keys []K) {
+	for k, old := range a.all() {
+		if now := b.at(k); old != now && !reflect.DeepEqual(old, now) {
+			keys = append(keys, k)
+		}
+	}
+	for k := range b.all() {
+		if a.at(k) == nil {
+			keys = append(keys, k)
+		}
+	}
+	slices.SortFunc(keys, compare)
+	return keys
 }
 
 func (d *Delta) diffTopics() {

@@ -148,13 +148,23 @@ func lists(d *Delta) (list []string) {
 			list = append(list, fmt.Sprint("broker ", id))
 		}
 	}
+	return slices.Concat(list, changedKeys(d, d.ClientQuotas, (*Image).ClientQuota), changedKeys(d, d.ACLs, (*Image).ACL),
+		changedKeys(d, d.Scram, (*Image).Scram), changedKeys(d, d.DelegationTokens, (*Image).DelegationToken))
+}
+
+func changedKeys[K, V any](d *Delta, keys []K, at func(*Image, K) V) (list []string) {
+	for _, k := range keys {
+		if !cmp.Equal(at(d.Before, k), at(d.After, k)) {
+			list = append(list, fmt.Sprint("key ", k))
+		}
+	}
 	return list
 }
 
 // kinds lists the other parts of a delta.
 func kinds(d *Delta) map[string]bool {
 	return map[string]bool{
-		"features": d.Features, "producer ids": d.ProducerIDs, "quotas": d.ClientQuotas, "acls": d.ACLs, "scram": d.Scram, "tokens": d.DelegationTokens,
+		"features": d.Features, "producer ids": d.ProducerIDs, "quotas": len(d.ClientQuotas) > 0, "acls": len(d.ACLs) > 0, "scram": len(d.Scram) > 0, "tokens": len(d.DelegationTokens) > 0,
 	}
 }
 

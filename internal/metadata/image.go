@@ -37,10 +37,10 @@ type Image struct {
 	collisions   cowMap[string, string] // topic.CollisionKey to the name, of names with '.' or '_'
 	partitions   int                    // of all topics
 	configs      cowMap[ConfigResource, map[string]string]
-	clientQuotas map[string]*ClientQuota // by QuotaEntity.key
-	acls         map[uuid.UUID]*AccessControlEntryRecord
-	scram        map[ScramKey]*UserScramCredentialRecord
-	tokens       map[string]*DelegationTokenRecord
+	clientQuotas cowMap[QuotaKey, *ClientQuota]
+	acls         cowMap[uuid.UUID, *AccessControlEntryRecord]
+	scram        cowMap[ScramKey, *UserScramCredentialRecord]
+	tokens       cowMap[string, *DelegationTokenRecord]
 	zkMigration  *ZkMigrationStateRecord // kept so that a snapshot says what the log said
 }
 
@@ -149,6 +149,16 @@ type ScramKey struct {
 	Mechanism int8
 }
 
+// Compare orders by user, then by mechanism.
+func (k ScramKey) Compare(other ScramKey) int {
+	return cmp.Or(cmp.Compare(k.User, other.User), cmp.Compare(k.Mechanism, other.Mechanism))
+}
+
+func compareIDs(a, b uuid.UUID) int { return slices.Compare(a[:], b[:]) }
+
+// A QuotaKey names an entity that may have quotas: see QuotaKeyOf.
+type QuotaKey string
+
 // A ClientQuota is the set of limits of an entity.
 type ClientQuota struct {
 	Entity []EntityData // ordered by type
@@ -170,25 +180,10 @@ func (i *Image) CollidingTopic(name string) string {
 }
 
 // Topics walks all topics in no order.
-func (i *Image) Topics() iter.Seq[*Topic] {
-	return func(yield func(*Topic) bool) {
-		for _, t := range i.topics.all() {
-			if !yield(t) {
-				return
-			}
-		}
-	}
-}
+func (i *Image) Topics() iter.Seq[*Topic] { return i.topics.values() }
 
 // TopicNames returns the names in ascending order. It sorts: not for a hot path.
-func (i *Image) TopicNames() []string {
-	names := make([]string, 0, i.topics.size)
-	for name := range i.topics.all() {
-		names = append(names, name)
-	}
-	slices.Sort(names)
-	return names
-}
+func (i *Image) TopicNames() []string { return i.topics.keys(cmp.Compare) }
 
 // NumTopics returns the number of topics.
 func (i *Image) NumTopics() int { return i.topics.size }
@@ -233,21 +228,28 @@ func (i *Image) Feature(name string) int16 { return i.features[name] }
 func (i *Image) Features() map[string]int16 { return i.features }
 
 // ClientQuotas walks the quotas in no order.
-func (i *Image) ClientQuotas() iter.Seq[*ClientQuota] { return maps.Values(i.clientQuotas) }
+func (i *Image) ClientQuotas() iter.Seq[*ClientQuota] { return i.clientQuotas.values() }
 
 // ClientQuota returns the quota of an entity, or nil.
-func (i *Image) ClientQuota(entity []EntityData) *ClientQuota {
-	return i.clientQuotas[quotaKey(entity)]
-}
+func (i *Image) ClientQuota(key QuotaKey) *ClientQuota { return i.clientQuotas.at(key) }
 
-// ACLs returns the access control entries by id.
-func (i *Image) ACLs() map[uuid.UUID]*AccessControlEntryRecord { return i.acls }
+// ACLs walks the access control entries in no order.
+func (i *Image) ACLs() iter.Seq[*AccessControlEntryRecord] { return i.acls.values() }
 
-// Scram returns the SCRAM credentials.
-func (i *Image) Scram() map[ScramKey]*UserScramCredentialRecord { return i.scram }
+// ACL returns an access control entry, or nil.
+func (i *Image) ACL(id uuid.UUID) *AccessControlEntryRecord { return i.acls.at(id) }
 
-// DelegationTokens returns the tokens by id.
-func (i *Image) DelegationTokens() map[string]*DelegationTokenRecord { return i.tokens }
+// ScramCredentials walks the SCRAM credentials in no order.
+func (i *Image) ScramCredentials() iter.Seq[*UserScramCredentialRecord] { return i.scram.values() }
+
+// Scram returns a SCRAM credential, or nil.
+func (i *Image) Scram(key ScramKey) *UserScramCredentialRecord { return i.scram.at(key) }
+
+// DelegationTokens walks the tokens in no order, also those that have expired and are not yet swept.
+func (i *Image) DelegationTokens() iter.Seq[*DelegationTokenRecord] { return i.tokens.values() }
+
+// DelegationToken returns a token, or nil.
+func (i *Image) DelegationToken(id string) *DelegationTokenRecord { return i.tokens.at(id) }
 
 // Controllers returns the registered controllers by their ids.
 func (i *Image) Controllers() map[int32]*RegisterControllerRecord { return i.controllers }

@@ -181,14 +181,14 @@ func TestClientQuotas(t *testing.T) {
 	entity := []EntityData{{EntityType: "user", EntityName: text("alice")}, {EntityType: "client-id"}}
 	swapped := []EntityData{entity[1], entity[0]}
 	img, _ := mustApply(t, NewImage(""), &ClientQuotaRecord{Entity: entity, Key: "producer_byte_rate", Value: 5})
-	if q := img.ClientQuota(swapped); q == nil || q.Limits["producer_byte_rate"] != 5 {
+	if q := img.ClientQuota(QuotaKeyOf(swapped)); q == nil || q.Limits["producer_byte_rate"] != 5 {
 		t.Errorf("quota of the entity in another order: %+v", q)
 	}
-	if img.ClientQuota(entity[:1]) != nil {
+	if img.ClientQuota(QuotaKeyOf(entity[:1])) != nil {
 		t.Error("part of an entity has its quota")
 	}
 	img, _ = mustApply(t, img, &ClientQuotaRecord{Entity: swapped, Key: "producer_byte_rate", Remove: true})
-	if img.ClientQuota(entity) != nil {
+	if img.ClientQuota(QuotaKeyOf(entity)) != nil {
 		t.Error("a quota without limits remains")
 	}
 }
@@ -322,7 +322,7 @@ func TestDeltaOf(t *testing.T) {
 	img, _ := mustApply(t, NewImage(""), newTopic("a", 1, 2)...)
 	img, _ = mustApply(t, img, &RegisterBrokerRecord{BrokerID: 4}, &FeatureLevelRecord{Name: MetadataVersion, FeatureLevel: 33})
 	d := DeltaOf(img)
-	if len(d.ChangedTopics) != 1 || !slices.Equal(d.Brokers, []int32{4}) || !d.Features || d.After != img || d.ACLs {
+	if len(d.ChangedTopics) != 1 || !slices.Equal(d.Brokers, []int32{4}) || !d.Features || d.After != img || len(d.ACLs) > 0 {
 		t.Errorf("delta from nothing: %+v", d)
 	}
 }

@@ -130,8 +130,8 @@ func (i *Image) configRecords() iter.Seq[Record] {
 
 func (i *Image) quotaRecords() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for _, key := range slices.Sorted(maps.Keys(i.clientQuotas)) {
-			q := i.clientQuotas[key]
+		for _, key := range i.clientQuotas.keys(cmp.Compare) {
+			q := i.clientQuotas.at(key)
 			for _, limit := range slices.Sorted(maps.Keys(q.Limits)) {
 				if !yield(&ClientQuotaRecord{Entity: q.Entity, Key: limit, Value: q.Limits[limit]}) {
 					return
@@ -151,21 +151,18 @@ func (i *Image) producerRecords() iter.Seq[Record] {
 
 func (i *Image) securityRecords() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for _, id := range slices.SortedFunc(maps.Keys(i.acls), func(a, b uuid.UUID) int { return slices.Compare(a[:], b[:]) }) {
-			if !yield(i.acls[id]) {
+		for _, id := range i.acls.keys(compareIDs) {
+			if !yield(i.acls.at(id)) {
 				return
 			}
 		}
-		byUser := func(a, b ScramKey) int {
-			return cmp.Or(strings.Compare(a.User, b.User), cmp.Compare(a.Mechanism, b.Mechanism))
-		}
-		for _, key := range slices.SortedFunc(maps.Keys(i.scram), byUser) {
-			if !yield(i.scram[key]) {
+		for _, key := range i.scram.keys(ScramKey.Compare) {
+			if !yield(i.scram.at(key)) {
 				return
 			}
 		}
-		for _, id := range slices.Sorted(maps.Keys(i.tokens)) {
-			if !yield(i.tokens[id]) {
+		for _, id := range i.tokens.keys(cmp.Compare) {
+			if !yield(i.tokens.at(id)) {
 				return
 			}
 		}

@@ -130,19 +130,19 @@ func checkTopics(t *testing.T, img *metadata.Image, set string) {
 func checkSecurity(t *testing.T, img *metadata.Image) {
 	t.Helper()
 	var users []string
-	for key := range img.Scram() {
-		users = append(users, key.User)
+	for r := range img.ScramCredentials() {
+		users = append(users, r.Name)
 	}
 	slices.Sort(users)
 	if !slices.Equal(users, []string{"alice", "alice"}) { // bob's was removed
 		t.Errorf("SCRAM users %v", users)
 	}
 	alice := "alice"
-	q := img.ClientQuota([]metadata.EntityData{{EntityType: "user", EntityName: &alice}})
+	q := img.ClientQuota(metadata.QuotaKeyOf([]metadata.EntityData{{EntityType: "user", EntityName: &alice}}))
 	if q == nil || q.Limits["producer_byte_rate"] != 1048576 {
 		t.Errorf("quota of alice: %+v", q)
 	}
-	if len(img.ACLs()) == 0 {
+	if len(slices.Collect(img.ACLs())) == 0 {
 		t.Error("no ACLs")
 	}
 }
