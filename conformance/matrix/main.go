@@ -1,9 +1,9 @@
 // Command matrix holds what gregor lets principals do against what a real Kafka does: every API in its oldest and newest version about
 // resources that exist and that do not, and then random sets of ACLs.
 //
-//	matrix KAFKA GREGOR
+//	matrix KAFKA KEY=VALUE...
 //
-// Both are single nodes with an authorizer, reached by SASL/PLAIN; the users admin, a super user, and p have the password "secret".
+// The keys are those of both. Kafka is one node, reached by SASL/PLAIN; the users admin, a super user, and p have the password "secret".
 package main
 
 import (
@@ -14,6 +14,7 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -36,13 +37,13 @@ type side struct {
 type sides [2]*side
 
 func main() {
-	if len(os.Args) != 3 {
-		log.Fatal("want the addresses of Kafka and of gregor")
+	if len(os.Args) < 3 {
+		log.Fatal("want the address of Kafka, and keys")
 	}
-	both := sides{newSide(os.Args[1]), newSide(os.Args[2])}
+	both := sides{newSide(logIn), newSide(startGregor(os.Args[2:]))}
 	cells, wrong := map[kmsg.Key]int{}, map[kmsg.Key]int{}
-	for name, list := range principals() {
-		both.grant(list)
+	for _, name := range slices.Sorted(maps.Keys(principals())) {
+		both.grant(principals()[name])
 		for key := range kmsg.Key(kmsg.MaxKey + 1) {
 			for _, d := range both.row(key) {
 				if cells[key]++; d != "" {
@@ -66,10 +67,14 @@ func report(what string, wrong int) {
 	}
 }
 
-func logIn(address, user string) *peer.Client {
-	c := peer.New(peer.Options{ClientID: "matrix", Timeout: time.Minute, Dial: func(ctx context.Context) (net.Conn, error) {
+func connect(address string) *peer.Client {
+	return peer.New(peer.Options{ClientID: "matrix", Timeout: time.Minute, Dial: func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}})
+}
+
+func logIn(user string) *peer.Client {
+	c := connect(os.Args[1])
 	ask(c, 1, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"})
 	ask(c, 1, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00" + user + "\x00secret")})
 	return c
@@ -98,8 +103,8 @@ func (s *side) insist(version int16, req kmsg.Request, wanted func(outline strin
 
 func fine(outline string) bool { return !strings.Contains(outline, "ErrorCode") }
 
-func newSide(address string) *side {
-	s := &side{admin: logIn(address, "admin"), user: logIn(address, "p"), versions: map[kmsg.Key][2]int16{}}
+func newSide(as func(user string) *peer.Client) *side {
+	s := &side{admin: as("admin"), user: as("p"), versions: map[kmsg.Key][2]int16{}}
 	for _, k := range ask(s.admin, 0, kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys {
 		s.versions[kmsg.Key(k.ApiKey)] = [2]int16{k.MinVersion, k.MaxVersion}
 	}
@@ -168,16 +173,27 @@ func (both sides) cell(key kmsg.Key, version int16, variant int, exists bool) st
 		}
 		got[i] = s.try(apitest.Requests(key, version, of)[variant])
 	}
-	if got[0] == got[1] {
+	if got[0] == got[1] || differsWhenAllowed(key, variant) && !denied.MatchString(got[0]+" "+got[1]) {
 		return ""
 	}
 	return fmt.Sprintf("version %d, variant %d, exists %t\n kafka:  %s\n gregor: %s", version, variant, exists, got[0], got[1])
 }
 
+var denied = regexp.MustCompile(`ErrorCode=(29|30|31|53)\b`)
+
+// differsWhenAllowed names the requests whose answers are compared only where one side denies them (doc/compatibility.md).
+func differsWhenAllowed(key kmsg.Key, variant int) bool {
+	return slices.Contains([]kmsg.Key{kmsg.DescribeQuorum, kmsg.UpdateFeatures, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter}, key) ||
+		key == kmsg.Fetch && variant == 1 || (key == kmsg.DescribeConfigs || key == kmsg.AlterConfigs) && variant == 2
+}
+
 // try returns the outline of the answer to the user, and undoes what the request has done.
 func (s *side) try(req kmsg.Request) string {
 	got := apitest.Outline(ask(s.user, req.GetVersion(), req))
-	switch key := kmsg.Key(req.Key()); key {
+	for began := time.Now(); got == "ErrorCode=51" && time.Since(began) < time.Minute; time.Sleep(5 * time.Millisecond) { // a transaction is being ended
+		got = apitest.Outline(ask(s.user, req.GetVersion(), req))
+	}
+	switch kmsg.Key(req.Key()) {
 	case kmsg.Metadata:
 		if m := req.(*kmsg.MetadataRequest); m.Topics == nil || m.Version >= 4 && !m.AllowAutoTopicCreation || strings.Contains(got, "ErrorCode=29") {
 			break
@@ -186,7 +202,7 @@ func (s *side) try(req kmsg.Request) string {
 			got = apitest.Outline(ask(s.user, req.GetVersion(), req))
 		}
 		s.restore()
-	case kmsg.DeleteTopics, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.InitProducerID, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.CreateDelegationToken:
+	case kmsg.DeleteTopics, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.InitProducerID, kmsg.CreateACLs, kmsg.DeleteACLs:
 		if fine(got) {
 			s.restore()
 		}

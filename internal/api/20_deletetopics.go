@@ -92,10 +92,13 @@ func (s *Server) mayDelete(r *Request, d *controller.DeletedTopic) bool {
 		d.Err = refuse(kerr.InvalidRequest, "a topic has its name or its id, not both")
 		return false
 	}
+	t, missing := findTopic(s.Metadata(), !d.ID.IsZero(), d.Name, d.ID)
+	if t != nil && d.Name == "" && s.could(r, acl.Delete, acl.Topic, t.Name) { // by id Kafka asks for no more
+		return true
+	}
 	if d.Err = s.demandTopic(r, acl.Describe, d.Name, d.ID); d.Err != nil {
 		return false
 	}
-	t, missing := findTopic(s.Metadata(), !d.ID.IsZero(), d.Name, d.ID)
 	if d.Err = kerr.ErrorForCode(missing); t != nil {
 		d.Name, d.Err = t.Name, s.demand(r, acl.Delete, acl.Topic, t.Name)
 	}

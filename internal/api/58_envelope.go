@@ -17,7 +17,7 @@ func (s *Server) envelope(ctx context.Context, r *Request, req *kmsg.EnvelopeReq
 		resp.ErrorCode = kerr.InvalidRequest.Code
 		return resp, nil
 	}
-	caller, known := callerIn(req, r.Caller.Protocol)
+	caller, known := callerIn(req)
 	inner.Caller, inner.Listener, inner.Conn, inner.Received = caller, r.Listener, r.Conn, r.Received
 	a := s.find(inner.Key)
 	switch {

@@ -35,7 +35,7 @@ func anybodyMay(op acl.Operation, on acl.ResourceType, name string) acl.Binding 
 func requestBy(user string, req kmsg.Request) *Request {
 	return &Request{
 		Key: req.Key(), Version: req.GetVersion(), Body: req.AppendTo(nil), Listener: testListener,
-		Caller: security.Caller{Principal: security.User(user), Addr: netip.MustParseAddr("10.0.0.1"), Protocol: security.SASLSSL},
+		Caller: security.Caller{Principal: security.User(user), Addr: netip.MustParseAddr("10.0.0.1")},
 	}
 }
 
@@ -50,10 +50,7 @@ func answerTo(t *testing.T, s *Server, user string, req kmsg.Request) kmsg.Respo
 
 // Every version of every API of both kinds of listener refuses who has no right, or shows nothing. (Redpanda's CVE-2023-50976)
 func TestNobodyMayDoAnything(t *testing.T) {
-	open := []kmsg.Key{
-		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
-		kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken, // of its own
-	}
+	open := []kmsg.Key{kmsg.ApiVersions, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry}
 	lists := []kmsg.Key{kmsg.Metadata, kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeTopicPartitions, kmsg.DescribeCluster, kmsg.DescribeLogDirs}
 	denied, s := regexp.MustCompile(`ErrorCode=(29|30|31|53)\b`), cluster(t)
 	of := apitest.Subject{Name: "t", TopicID: createTopic(t, s, newTestTopic("t", 1), 0).TopicID}

@@ -12,9 +12,7 @@ func (r *right) refusal(req kmsg.Request, err error) kmsg.Response {
 	resp := req.ResponseKind()
 	if atTop := setError(reflect.ValueOf(resp).Elem(), err); !atTop || r.echo {
 		from, to := r.lists()
-		for path := range strings.SplitSeq(from, ",") {
-			echoAll(fieldOf(resp, to), reflect.ValueOf(req).Elem(), path, err)
-		}
+		echoAll(fieldOf(resp, to), reflect.ValueOf(req).Elem(), from, err)
 	}
 	return resp
 }
@@ -59,11 +57,10 @@ func echo(t reflect.Type, asked reflect.Value, err error) reflect.Value {
 		}
 		return answer
 	}
-	for _, name := range []string{"Topic", "TopicID", "Partition", "ResourceType", "ResourceName", "ProducerID", "Type", "Name"} {
+	for _, name := range []string{"Topic", "TopicID", "Partition", "ResourceType", "ResourceName", "ProducerID"} {
 		set(answer, name, asked.FieldByName(name))
 	}
-	set(answer, "User", asked.FieldByName("Name"))
-	for _, name := range []string{"Topics", "Partitions", "Entity"} {
+	for _, name := range []string{"Topics", "Partitions"} {
 		echoAll(answer.FieldByName(name), asked, name, err)
 	}
 	return answer

@@ -70,11 +70,11 @@ func appendPrincipal(b []byte, c *security.Caller) []byte {
 }
 
 // callerIn returns the client whose request an envelope holds.
-func callerIn(req *kmsg.EnvelopeRequest, by security.Protocol) (c security.Caller, ok bool) {
+func callerIn(req *kmsg.EnvelopeRequest) (c security.Caller, ok bool) {
 	b := kbin.Reader{Src: req.RequestPrincipal}
 	version, kind, name, byToken := b.Int16(), b.CompactString(), b.CompactString(), b.Bool()
 	addr, _ := netip.AddrFromSlice(req.ClientHostAddress)
-	return security.Caller{Principal: security.Principal(kind + ":" + name), Addr: addr.Unmap(), Protocol: by, ByToken: byToken}, b.Ok() && version == 0
+	return security.Caller{Principal: security.Principal(kind + ":" + name), Addr: addr.Unmap(), ByToken: byToken}, b.Ok() && version == 0
 }
 
 // decided returns a handler that has requests decided by the active controller, where that is: by here on this node.

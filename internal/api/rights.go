@@ -39,7 +39,7 @@ func rightOf(key kmsg.Key, version int16, ofControllers bool) right {
 		return right{whole: alters}
 	}
 	switch key {
-	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry, kmsg.DescribeCluster:
+	case kmsg.ApiVersions, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry, kmsg.DescribeCluster:
 		return right{own: "nothing: every client needs it"}
 	case kmsg.Produce:
 		return right{own: "Write of each topic; of the transactional id, if a batch is transactional"}
@@ -112,22 +112,16 @@ func rightOf(key kmsg.Key, version int16, ofControllers bool) right {
 		return right{whole: describes, list: "Users>Results", echo: true}
 	case kmsg.DescribeClientQuotas, kmsg.ListConfigResources:
 		return right{whole: whole(acl.DescribeConfigs, acl.Cluster)}
-	case kmsg.AlterClientQuotas:
-		return right{whole: whole(acl.AlterConfigs, acl.Cluster), list: "Entries"}
 	case kmsg.CreateACLs:
 		return right{whole: alters, list: "Creations>Results"}
 	case kmsg.DeleteACLs:
 		return right{whole: alters, list: "Filters>Results"}
-	case kmsg.AlterUserSCRAMCredentials:
-		return right{whole: alters, list: "Deletions,Upsertions>Results"}
 	case kmsg.AlterReplicaLogDirs:
 		return right{whole: alters, list: "Dirs.Topics>Topics"}
 	case kmsg.ElectLeaders, kmsg.AlterPartitionAssignments:
 		return right{whole: alters, list: "Topics", echo: true}
 	case kmsg.UpdateFeatures, kmsg.UnregisterBroker, kmsg.UnregisterController, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter:
 		return right{whole: alters}
-	case kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.DescribeDelegationToken:
-		return right{own: "to be owner or renewer, or CreateTokens and DescribeTokens of the owner, or Describe of the token"}
 	case kmsg.Envelope, kmsg.FetchSnapshot, kmsg.UpdateRaftVoter, kmsg.AlterPartition, kmsg.BrokerRegistration, kmsg.BrokerHeartbeat,
 		kmsg.AllocateProducerIDs, kmsg.ControllerRegistration, kmsg.AssignReplicasToDirs:
 		return right{whole: ofBrokers}

@@ -1,4 +1,4 @@
-// Package security says who asks. Below it are how that is found out (tlsconf, sasl) and what they may do (acl).
+// Package security says who asks. Below it, acl says what they may do.
 package security
 
 import (
@@ -21,32 +21,9 @@ func (p Principal) Split() (kind, name string) {
 	return kind, name
 }
 
-// A Protocol is how a listener is secured. The numbers are those of Kafka's records.
-type Protocol int16
-
-// The protocols.
-const (
-	Plaintext Protocol = iota
-	SSL
-	SASLPlaintext
-	SASLSSL
-)
-
-// String returns Kafka's name.
-func (p Protocol) String() string {
-	return [...]string{"PLAINTEXT", "SSL", "SASL_PLAINTEXT", "SASL_SSL"}[p]
-}
-
-// HasTLS reports whether connections are encrypted.
-func (p Protocol) HasTLS() bool { return p == SSL || p == SASLSSL }
-
-// HasSASL reports whether clients log in.
-func (p Protocol) HasSASL() bool { return p == SASLPlaintext || p == SASLSSL }
-
-// A Caller is who has sent a request. Of one that was sent on to the controller it is the client, with the protocol of the controller's listener.
+// A Caller is who has sent a request. Of one that was sent on to the controller it is the client.
 type Caller struct {
 	Principal Principal
 	Addr      netip.Addr // IPv4 is not mapped
-	Protocol  Protocol
-	ByToken   bool // it has logged in with a delegation token of the principal
+	ByToken   bool       // it has logged in with a delegation token of the principal
 }

@@ -40,7 +40,7 @@ var (
 	groupRebalances = counter("gregor_group_rebalances_total", "Reasons for a rebalance that a group has had under this coordinator.", "group")
 	groupOffset     = gauge("gregor_group_committed_offset", "Where a group goes on reading.", "group", "topic", "partition")
 	groupLag        = gauge("gregor_group_lag_records", "From there to the high watermark, for partitions of which the coordinator has a replica.", "group", "topic", "partition")
-	groupsLeftOut   = gauge("gregor_groups_without_series", "Groups that the four above leave out: beyond 100,000 groups and offsets, or with ids of more than 255 bytes or not UTF-8.")
+	groupsLeftOut   = gauge("gregor_groups_without_series", "Groups that the four above leave out: where a partition of __consumer_offsets has more than its part of 100,000 groups and offsets, or with ids of more than 255 bytes or not UTF-8.")
 
 	transactionsOpen  = gauge("gregor_transactions_open", "Transactions that this broker coordinates, and that have begun and are not complete.")
 	transactionOldest = gauge("gregor_transaction_oldest_seconds", "Age of the oldest of them: readers of committed records are so far behind.")

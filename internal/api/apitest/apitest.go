@@ -29,12 +29,12 @@ func Requests(key kmsg.Key, version int16, of Subject) []kmsg.Request {
 		"ValidateOnly": true, "IncludeAuthorizedOperations": true, "IncludeTopicAuthorizedOperations": true, "IncludeClusterAuthorizedOperations": true,
 		"NumPartitions": 1, "ReplicationFactor": 1, "Count": 2, "Acks": 1, "Records": batch(false), "PartitionMaxBytes": 1, "Timestamp": -1, "ProducerID": 1 << 40,
 		"BrokerID": 77, "ControllerID": 77, "ClientSoftwareName": "t", "ClientSoftwareVersion": "1", "Dir": "/none", "Feature": "none", "MaxVersionLevel": 1,
-		"ResourceType": 2, "Principal": "User:none", "Host": "*", "Operation": 3, "PermissionType": 3, "Name": "none", "Mechanism": 1, "Type": "user", "EntityType": "user",
-		"MatchType": 2, "HMAC": []byte{1}, "ResourceTypes": 4,
+		"ResourceType": 2, "Principal": "User:none", "Host": "*", "Operation": 3, "PermissionType": 3, "Name": "none", "EntityType": "user",
+		"MatchType": 2, "ResourceTypes": 4,
 	}
 	for _, empty := range []string{
 		"Configs", "ConfigNames", "ReplicaAssignment", "Assignment", "ForgottenTopics", "StatesFilter", "TypesFilter", "StateFilters", "ProducerIDFilters",
-		"Replicas", "Ops", "Upsertions", "Renewers", "Owners",
+		"Replicas",
 	} {
 		values[empty] = nil
 	}
@@ -83,8 +83,6 @@ func variants(key kmsg.Key, version int16, of Subject) []map[string]any {
 		return all{{"Groups": of.Name + "-consumers"}}
 	case kmsg.DescribeQuorum:
 		return all{{"Topic": "__cluster_metadata"}}
-	case kmsg.CreateDelegationToken:
-		return since(3, all{{}, {"OwnerPrincipalType": "User", "OwnerPrincipalName": "none"}})
 	}
 	return all{{}}
 }
