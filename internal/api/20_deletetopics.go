@@ -83,7 +83,7 @@ func deletedTopic(d controller.DeletedTopic) kmsg.DeleteTopicsResponseTopic {
 	return t
 }
 
-// mayDelete sets the error of a topic that the caller may not delete. Only who may describe it learns that it exists, and its name.
+// mayDelete sets the error of a topic that the caller may not delete. Only who may describe or delete it learns that it exists, and its name.
 func (s *Server) mayDelete(r *Request, d *controller.DeletedTopic) bool {
 	if s.could(r, acl.Delete, acl.Cluster, acl.ClusterName) {
 		return true

@@ -16,7 +16,12 @@ import (
 // consumerGroupDescribe describes groups of KIP-848. Tools ask DescribeGroups about those that are not found.
 func (s *Server) consumerGroupDescribe(ctx context.Context, r *Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
+	seen := map[string]bool{} // or a short request would have an answer of any length
 	for _, id := range req.Groups {
+		if seen[id] {
+			continue
+		}
+		seen[id] = true
 		d := group.ConsumerDescription{Err: s.checkConsumerProtocol()}
 		if d.Err == nil {
 			d = s.Groups.DescribeConsumer(ctx, id)
