@@ -235,6 +235,10 @@ func Ask[M Machine, R any](ctx context.Context, r *Runtime[M], partition int32, 
 	case a := <-answers:
 		return a.value, a.err
 	case <-ctx.Done():
+		if len(answers) > 0 {
+			a := <-answers
+			return a.value, a.err
+		}
 		return *new(R), ctx.Err()
 	}
 }

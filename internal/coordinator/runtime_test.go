@@ -477,18 +477,24 @@ func TestRuntimeStopAnswersAll(t *testing.T) {
 func TestRuntimeClientGivesUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := newMemLog()
-		log.delay = time.Minute
+		log.delay = time.Second
 		r := newRuntime(t, log)
 		r.Lead(0, 0)
 		synctest.Wait()
-		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 		defer cancel()
-		if _, err := write(ctx, r, 0, "a"); err != context.DeadlineExceeded {
+		go func() { // who finds the shard idle sees its append to the end
+			if got, err := write(ctx, r, 0, "a"); got != "a@0" {
+				t.Errorf("the first got %q, %v", got, err)
+			}
+		}()
+		synctest.Wait()
+		if _, err := write(ctx, r, 0, "b"); err != context.DeadlineExceeded {
 			t.Errorf("got %v, want %v", err, context.DeadlineExceeded)
 		}
-		time.Sleep(time.Hour)
-		if got := values(t, r, 0); got != "a" {
-			t.Errorf("the step went on without its client: got %q", got)
+		time.Sleep(3 * time.Second)
+		if got := values(t, r, 0); got != "a b" {
+			t.Errorf("got %q, want both", got)
 		}
 	})
 }

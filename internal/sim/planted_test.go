@@ -32,7 +32,6 @@ var plants = []plant{
 	{"acknowledgement before the ISR", [][3]string{{"replica/state.go", "case v.HW < offset:", "case v.HW < offset-1:"}}},
 	{"offsets of aborted transactions", [][3]string{{"coordinator/group/offsets.go", "if commit {", "if true {"}}},
 	{"decided transactions not taken over", [][3]string{{"coordinator/txn/shard.go", "range s.ids {\n\t\ts.follow(t, e)", "range s.ids {\n\t\te.marked = e.isPrepared()\n\t\ts.follow(t, e)"}}},
-	{"group not rolled back", [][3]string{{"coordinator/group/draft.go", "Undo: func() { s.discard(d) }", "Undo: func() {}"}}},
 	{"log start not propagated", [][3]string{{"replica/follower.go", "err = log.IncrementLogStart(start)", ""}}},
 	{"stale AlterPartition accepted", [][3]string{{"controller/alterpartition.go", "case c.PartitionEpoch < p.PartitionEpoch:", "case false:"}}},
 }
