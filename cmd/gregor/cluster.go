@@ -15,14 +15,9 @@ import (
 type clusterJob func(*client.Cluster, context.Context) error
 
 func clusterCommand() *cobra.Command {
-	var brokers []string
-	cmd := &cobra.Command{Use: "cluster", Short: "Describe a cluster, gregor's or Kafka's, move replicas in it, change its voters"}
-	brokersFlag(cmd, &brokers)
+	f := newFamily("cluster", "Describe a cluster, gregor's or Kafka's, move replicas in it, change its voters")
 	add := func(use, short string, job clusterJob) *cobra.Command {
-		sub := &cobra.Command{Use: use, Short: short, Args: usage(cobra.NoArgs)}
-		sub.RunE = func(*cobra.Command, []string) error { return job.run(sub, brokers) }
-		cmd.AddCommand(sub)
-		return sub
+		return f.add(use, short, cobra.NoArgs, func(c *client.Cluster, ctx context.Context, _ []string) error { return job(c, ctx) })
 	}
 	add("describe", "Show the nodes, what they have and what they lead", (*client.Cluster).Describe)
 	add("health", "Say what is wrong; exit code 0 nothing, 1 something, 2 not found out", (*client.Cluster).Health)
@@ -51,7 +46,7 @@ func clusterCommand() *cobra.Command {
 		sub.Flags().BoolVar(&o.Execute, "execute", false, "carry the plan out and wait for its end; without this it is only shown")
 		sub.Flags().Uint64Var(&o.Throttle, "throttle", 0, "bytes a second that each broker sends, and fetches, for the moves; default no limit")
 	}
-	return cmd
+	return f.Command
 }
 
 func (job clusterJob) run(cmd *cobra.Command, brokers []string) error {

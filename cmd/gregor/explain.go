@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-kafka/gregor/internal/client"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -42,7 +43,7 @@ the one under way, and for how long they can.`,
 				return err
 			}
 			if asJSON {
-				return writeJSON(cmd.OutOrStdout(), r)
+				return client.WriteJSON(cmd.OutOrStdout(), r)
 			}
 			return r.WriteText(cmd.OutOrStdout(), time.Now())
 		},
@@ -60,7 +61,7 @@ func explainGroup(cmd *cobra.Command, c *web.Client, id string, asJSON bool) err
 		return err
 	}
 	if asJSON {
-		return writeJSON(cmd.OutOrStdout(), r)
+		return client.WriteJSON(cmd.OutOrStdout(), r)
 	}
 	return r.WriteText(cmd.OutOrStdout())
 }

@@ -10,12 +10,8 @@ import (
 
 func (s *Server) describeTransactions(ctx context.Context, r *Request, req *kmsg.DescribeTransactionsRequest) (*kmsg.DescribeTransactionsResponse, error) {
 	resp := kmsg.NewPtrDescribeTransactionsResponse()
-	seen := map[string]bool{} // or a short request would have an answer of any length
-	for _, id := range req.TransactionalIDs {
-		if !seen[id] {
-			seen[id] = true
-			resp.TransactionStates = append(resp.TransactionStates, s.describeTransaction(ctx, r, id))
-		}
+	for _, id := range distinct(req.TransactionalIDs) {
+		resp.TransactionStates = append(resp.TransactionStates, s.describeTransaction(ctx, r, id))
 	}
 	return resp, nil
 }

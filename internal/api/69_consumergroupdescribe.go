@@ -16,12 +16,7 @@ import (
 // consumerGroupDescribe describes groups of KIP-848. Tools ask DescribeGroups about those that are not found.
 func (s *Server) consumerGroupDescribe(ctx context.Context, r *Request, req *kmsg.ConsumerGroupDescribeRequest) (*kmsg.ConsumerGroupDescribeResponse, error) {
 	resp := kmsg.NewPtrConsumerGroupDescribeResponse()
-	seen := map[string]bool{} // or a short request would have an answer of any length
-	for _, id := range req.Groups {
-		if seen[id] {
-			continue
-		}
-		seen[id] = true
+	for _, id := range distinct(req.Groups) {
 		d := group.ConsumerDescription{Err: s.checkConsumerProtocol()}
 		if d.Err == nil {
 			d = s.Groups.DescribeConsumer(ctx, id)
@@ -43,7 +38,7 @@ func (s *Server) consumerGroupDescribe(ctx context.Context, r *Request, req *kms
 
 // hasHidden reports whether a member has, or is to get, a partition that the caller may not describe.
 func (s *Server) hasHidden(r *Request, m *consumer.Member) bool {
-	return slices.ContainsFunc(slices.Concat(m.Assigned, m.Revoking, m.Target), func(p consumer.Share) bool {
+	return s.Authorizer != nil && slices.ContainsFunc(slices.Concat(m.Assigned, m.Revoking, m.Target), func(p consumer.Share) bool {
 		return s.demandTopic(r, acl.Describe, "", p.Topic) == errTopicDenied
 	})
 }

@@ -97,3 +97,15 @@ func (m *merged[P]) add(name string, index int32, said P) {
 	t.partitions[i].said = said
 	t.partitions[i].times++
 }
+
+// distinct returns each name once, where it was first. Otherwise a short request could have an answer of any length.
+func distinct(names []string) (once []string) {
+	seen := map[string]bool{}
+	for _, name := range names {
+		if !seen[name] {
+			seen[name] = true
+			once = append(once, name)
+		}
+	}
+	return once
+}

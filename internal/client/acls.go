@@ -174,7 +174,7 @@ func (c *Cluster) ExplainACL(ctx context.Context, q acl.Binding) error {
 		why += " (ACLs of single hosts count with --host)"
 	}
 	if c.JSON {
-		return c.writeJSON(map[string]any{"operation": q.Operation.String(), "allowed": f.By != nil && !f.Denied, "why": why})
+		return WriteJSON(c.out, map[string]any{"operation": q.Operation.String(), "allowed": f.By != nil && !f.Denied, "why": why})
 	}
 	_, err = fmt.Fprintf(c.out, "%v is %s\n", q.Operation, why)
 	return err

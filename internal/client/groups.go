@@ -120,7 +120,7 @@ func (c *Cluster) DescribeGroup(ctx context.Context, id string) error {
 		return err
 	}
 	if c.JSON {
-		return c.writeJSON(g)
+		return WriteJSON(c.out, g)
 	}
 	fmt.Fprintf(c.out, "group %s: %s, %s, coordinator %d, assignor %s\n\n", id, g.Type, g.State, g.Coordinator, human.Printable(cmp.Or(g.Assignor, "-")))
 	err = table(c, "TOPIC,PARTITION,COMMITTED,END,LAG,SECONDS,MEMBER", g.Partitions, func(p *position) []any {

@@ -3,6 +3,7 @@ package client
 import (
 	"encoding/json"
 	"fmt"
+	"io"
 	"strings"
 	"text/tabwriter"
 
@@ -12,7 +13,7 @@ import (
 // table writes a row for each item below a header, whose columns are separated by commas; or the items as JSON.
 func table[T any](c *Cluster, header string, items []T, row func(T) []any) error {
 	if c.JSON {
-		return c.writeJSON(append([]T{}, items...))
+		return WriteJSON(c.out, append([]T{}, items...))
 	}
 	w := tabwriter.NewWriter(c.out, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(w, strings.ReplaceAll(header, ",", "\t"))
@@ -32,8 +33,9 @@ func table[T any](c *Cluster, header string, items []T, row func(T) []any) error
 // unknown stands for a number that there is none of.
 const unknown = -1
 
-func (c *Cluster) writeJSON(v any) error {
-	e := json.NewEncoder(c.out)
+// WriteJSON writes v as the commands do for --json.
+func WriteJSON(w io.Writer, v any) error {
+	e := json.NewEncoder(w)
 	e.SetIndent("", "  ")
 	return e.Encode(v)
 }

@@ -70,12 +70,10 @@ func (t *Topics) Create(ctx context.Context, o CreateOptions, names ...string) e
 	var errs []error
 	for _, r := range responses.Sorted() {
 		switch {
+		case r.Err == nil && r.NumPartitions < 0: // the caller may not describe it
+			fmt.Fprintf(t.out, "created %s\n", r.Topic)
 		case r.Err == nil:
-			if r.NumPartitions < 0 { // the caller may not describe it
-				fmt.Fprintf(t.out, "created %s\n", r.Topic)
-			} else {
-				fmt.Fprintf(t.out, "created %s with %d partitions\n", r.Topic, r.NumPartitions)
-			}
+			fmt.Fprintf(t.out, "created %s with %d partitions\n", r.Topic, r.NumPartitions)
 		case o.IfNotExists && errors.Is(r.Err, kerr.TopicAlreadyExists):
 			fmt.Fprintf(t.out, "%s is there already\n", r.Topic)
 		default:

@@ -1,14 +1,12 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net"
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -85,8 +83,8 @@ func (c *Cluster) DynamicVoters(ctx context.Context) error {
 
 // report writes what was done, or returns why it was not.
 func (c *Cluster) report(code int16, message *string, done string) error {
-	if refusal := kerr.TypedErrorForCode(code); refusal != nil {
-		return fmt.Errorf("%s: %s", refusal.Message, *cmp.Or(message, &refusal.Description))
+	if err := refusalOf(code, message); err != nil {
+		return err
 	}
 	_, err := fmt.Fprintln(c.out, done)
 	return err

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"bytes"
 	"context"
 	"maps"
 	"slices"
@@ -83,7 +82,7 @@ func deleteACLs(img *metadata.Image, filters []acl.Filter) (records []metadata.R
 	for _, list := range selected {
 		slices.SortFunc(list, acl.Binding.Compare)
 	}
-	for _, id := range slices.SortedFunc(maps.Keys(ids), func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) }) {
+	for _, id := range slices.SortedFunc(maps.Keys(ids), uuid.Compare) {
 		records = append(records, &metadata.RemoveAccessControlEntryRecord{ID: id})
 	}
 	return records, selected, nil

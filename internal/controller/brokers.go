@@ -101,7 +101,7 @@ func registrationRecord(r Registration, epoch int64) *metadata.RegisterBrokerRec
 		BrokerID: r.ID, IncarnationID: r.IncarnationID, BrokerEpoch: epoch, Fenced: true, Rack: r.Rack,
 		EndPoints: slices.SortedFunc(slices.Values(r.Endpoints), func(a, b metadata.BrokerEndpoint) int { return strings.Compare(a.Name, b.Name) }),
 		Features:  slices.SortedFunc(slices.Values(r.Features), func(a, b metadata.BrokerFeature) int { return strings.Compare(a.Name, b.Name) }),
-		LogDirs:   slices.SortedFunc(slices.Values(r.LogDirs), compareIDs),
+		LogDirs:   slices.SortedFunc(slices.Values(r.LogDirs), uuid.Compare),
 	}
 }
 
@@ -150,8 +150,6 @@ func (s *partitionChanges) back(t *metadata.Topic, p *metadata.Partition, r Regi
 	}
 	return nil
 }
-
-func compareIDs(a, b uuid.UUID) int { return slices.Compare(a[:], b[:]) }
 
 func checkRegistration(img *metadata.Image, r Registration) error {
 	switch {

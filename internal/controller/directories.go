@@ -125,7 +125,7 @@ func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dir
 		return nil, err
 	}
 	cordoned := append([]uuid.UUID{}, dirs...) // not nil, which says nothing
-	slices.SortFunc(cordoned, compareIDs)
+	slices.SortFunc(cordoned, uuid.Compare)
 	if slices.Equal(cordoned, b.CordonedLogDirs) || !metadata.TellsCordoned(img.Feature(metadata.MetadataVersion)) {
 		return nil, nil
 	}

@@ -469,7 +469,7 @@ func (e *edit) finish(offset int64, epoch int32) (*Image, *Delta, error) {
 	img.topics, img.topicIDs = e.topics.cowMap, e.topicIDs.cowMap
 	img.collisions, img.configs = e.collisions.cowMap, e.configs.cowMap
 	img.clientQuotas, d.ClientQuotas = e.quotas.done(cmp.Compare)
-	img.acls, d.ACLs = e.acls.done(compareIDs)
+	img.acls, d.ACLs = e.acls.done(uuid.Compare)
 	img.scram, d.Scram = e.scram.done(ScramKey.Compare)
 	img.tokens, d.DelegationTokens = e.tokens.done(cmp.Compare)
 	for name := range e.changed {

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // DeltaOf returns the delta from nothing to img: what a subscriber that comes late needs.
@@ -20,7 +22,7 @@ func Diff(before, after *Image) *Delta {
 		Features:         !maps.Equal(before.features, after.features),
 		ProducerIDs:      before.NextProducerID != after.NextProducerID,
 		ClientQuotas:     differ(before.clientQuotas, after.clientQuotas, cmp.Compare),
-		ACLs:             differ(before.acls, after.acls, compareIDs),
+		ACLs:             differ(before.acls, after.acls, uuid.Compare),
 		Scram:            differ(before.scram, after.scram, ScramKey.Compare),
 		DelegationTokens: differ(before.tokens, after.tokens, cmp.Compare),
 	}

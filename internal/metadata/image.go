@@ -154,8 +154,6 @@ func (k ScramKey) Compare(other ScramKey) int {
 	return cmp.Or(cmp.Compare(k.User, other.User), cmp.Compare(k.Mechanism, other.Mechanism))
 }
 
-func compareIDs(a, b uuid.UUID) int { return slices.Compare(a[:], b[:]) }
-
 // A QuotaKey names an entity that may have quotas: see QuotaKeyOf.
 type QuotaKey string
 

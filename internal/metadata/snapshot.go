@@ -151,7 +151,7 @@ func (i *Image) producerRecords() iter.Seq[Record] {
 
 func (i *Image) securityRecords() iter.Seq[Record] {
 	return func(yield func(Record) bool) {
-		for _, id := range i.acls.keys(compareIDs) {
+		for _, id := range i.acls.keys(uuid.Compare) {
 			if !yield(i.acls.at(id)) {
 				return
 			}

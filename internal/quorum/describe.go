@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A ReplicaState is how far a voter or an observer has come, as the leader has seen it. (KIP-836)
@@ -104,7 +106,7 @@ func (p *progress) listObservers(now time.Time) []ReplicaState {
 	})
 }
 
-func compareDirectories(a, b Identity) int { return slices.Compare(a.DirectoryID[:], b.DirectoryID[:]) }
+func compareDirectories(a, b Identity) int { return uuid.Compare(a.DirectoryID, b.DirectoryID) }
 
 // replicated notes that another voter has the entries up to an index.
 func (q *Quorum) replicated(voter raft.ServerAddress, index uint64) {

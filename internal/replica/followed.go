@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"cmp"
 	"errors"
 
@@ -92,5 +91,5 @@ func (f *followed) beginAnew(nowMs int64) {
 func (f *followed) fail() { f.phase = phaseFailed }
 
 func (p PartitionID) compare(o PartitionID) int {
-	return cmp.Or(bytes.Compare(p.TopicID[:], o.TopicID[:]), cmp.Compare(p.Index, o.Index))
+	return cmp.Or(uuid.Compare(p.TopicID, o.TopicID), cmp.Compare(p.Index, o.Index))
 }

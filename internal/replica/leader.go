@@ -85,7 +85,9 @@ func (p *Partition) shrink() (c *ISRChange, moved bool) {
 	if err != nil || s.leadership == nil {
 		return nil, false
 	}
-	moved = p.advance(log, s)
+	if o := log.Offsets(); o.HighWatermark < o.End { // advance would rouse the followers of an idle partition
+		moved = p.advance(log, s)
+	}
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	v := p.view(s, log, log.Offsets())

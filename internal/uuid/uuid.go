@@ -4,6 +4,7 @@
 package uuid
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
@@ -55,6 +56,9 @@ func Parse(s string) (UUID, error) {
 
 // String returns the text form.
 func (u UUID) String() string { return base64.RawURLEncoding.EncodeToString(u[:]) }
+
+// Compare orders ids by their bytes.
+func Compare(a, b UUID) int { return bytes.Compare(a[:], b[:]) }
 
 // IsZero reports whether u is "none".
 func (u UUID) IsZero() bool { return u == Zero }

@@ -1,7 +1,6 @@
 package consumer
 
 import (
-	"bytes"
 	"cmp"
 	"iter"
 	"slices"
@@ -16,7 +15,7 @@ type Partition struct {
 }
 
 func (p Partition) compare(o Partition) int {
-	return cmp.Or(bytes.Compare(p.Topic[:], o.Topic[:]), cmp.Compare(p.Index, o.Index))
+	return cmp.Or(uuid.Compare(p.Topic, o.Topic), cmp.Compare(p.Index, o.Index))
 }
 
 // A Share is a partition in an Assignment.

@@ -88,13 +88,13 @@ func (c *Current) HeldSince(p Partition, epoch int32) bool {
 	return false
 }
 
-// Accepts reports whether a heartbeat with an epoch can be the member's. That of before will do, since an answer may have been lost,
+// Accepts reports whether a heartbeat with an epoch other than EpochJoin can be the member's. That of before will do, since an answer may have been lost,
 // unless the client owns what is not its own any more. Nil for owned: it does not say.
 func (c *Current) Accepts(epoch int32, owned Assignment) bool {
 	if c.State < Stable || c.State > Unreleased { // of a later release: the member begins again
-		return epoch == EpochJoin
+		return false
 	}
-	if epoch == EpochJoin || epoch == c.Epoch {
+	if epoch == c.Epoch {
 		return true
 	}
 	_, foreign := owned.split(c.Assigned.has)

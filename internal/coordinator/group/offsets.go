@@ -27,7 +27,7 @@ type offset struct {
 
 // isOf reports whether the offset may be of the topic with an id, which is zero if not known.
 func (o *offset) isOf(id uuid.UUID) bool {
-	return o.topicID == id || o.topicID == uuid.UUID{} || id == uuid.UUID{}
+	return o.topicID == id || o.topicID.IsZero() || id.IsZero()
 }
 
 // offsets are by topic and partition. A topic without offsets has no entry.

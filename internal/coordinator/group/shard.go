@@ -167,10 +167,10 @@ func (g *group) validateMember(memberID string, instanceID *string) (*member, er
 		return m, nil
 	}
 	switch owner := g.static[*instanceID]; {
-	case owner != nil && owner != m:
-		return nil, ErrFencedInstanceID
 	case owner == nil:
 		return nil, ErrUnknownMemberID
+	case owner != m:
+		return nil, ErrFencedInstanceID
 	}
 	return m, nil
 }
