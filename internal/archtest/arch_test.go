@@ -17,7 +17,8 @@ var order = [][]string{
 	{"internal/uuid"},
 	{"internal/security"},
 	{"internal/golden", "internal/cputime"}, // only tests import them
-	{"internal/record", "internal/checkpoint", "internal/config", "internal/client"},
+	{"internal/record", "internal/checkpoint", "internal/config"},
+	{"internal/client"},
 	{"internal/segment", "internal/logtest"}, // only tests import logtest
 	{"internal/commitlog"},
 	{"internal/compaction"},

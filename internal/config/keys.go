@@ -178,11 +178,9 @@ func listenerBase(name string) (base string, ok bool) {
 	if _, base, ok = strings.Cut(rest, "."); !ok {
 		return "", false
 	}
-	for _, k := range []string{"sasl.jaas.config", "sasl.login.callback.handler.class", "sasl.login.class",
-		"sasl.server.callback.handler.class", "connections.max.reauth.ms"} {
-		if strings.HasSuffix(base, "."+k) {
-			return k, true
-		}
+	mechanism, key, _ := strings.Cut(base, ".")
+	if mechanism != "gregor" && strings.HasPrefix(key, "sasl.") || strings.HasPrefix(key, "gregor.sasl.") || key == "connections.max.reauth.ms" {
+		return key, true
 	}
 	return base, true
 }

@@ -19,8 +19,9 @@ import (
 type Request struct {
 	Key, Version  int16
 	CorrelationID int32
-	ClientID      string // "" when the client sent null
-	Listener      string // the name of the listener the connection came in by
+	ClientID      string            // "" when the client sent null
+	Listener      string            // the name of the listener the connection came in by
+	Protocol      security.Protocol // of that listener
 	Caller        security.Caller
 	Memo          *acl.Memo // the Handler's; it stays from one request of a connection to the next
 	Conn          *Conn
