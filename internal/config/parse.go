@@ -99,6 +99,7 @@ func (n *noEffect) check(s setting) (string, error) {
 	case !ok:
 		n.unknown = append(n.unknown, s.name)
 		return s.value, nil
+	case s.name == oldTokenKey:
 	case k.Old():
 		n.old = append(n.old, s.name)
 		return s.value, nil
