@@ -64,14 +64,14 @@ func (i imported) checkInternal(from string, fromLayer int) string {
 
 // place finds the entry of the order that pkg belongs to, and its layer.
 func place(pkg string) (entry string, layer int) {
-	for layer, entries := range order {
-		for _, entry := range entries {
-			if within(pkg, entry) {
-				return entry, layer
+	for i, entries := range order {
+		for _, e := range entries {
+			if within(pkg, e) && len(e) > len(entry) {
+				entry, layer = e, i
 			}
 		}
 	}
-	return "", 0
+	return entry, layer
 }
 
 // within reports whether path is parent or lies below it.

@@ -1,0 +1,89 @@
+package sasl
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
+)
+
+const (
+	plainName = "PLAIN"
+	oauthName = "OAUTHBEARER"
+
+	mechanismsKey    = "sasl.enabled.mechanisms"
+	jaasKey          = "sasl.jaas.config"
+	serverHandlerKey = "sasl.server.callback.handler.class"
+	clientHandlerKey = "sasl.client.callback.handler.class"
+	loginHandlerKey  = "sasl.login.callback.handler.class"
+	loginKey         = "sasl.login.class"
+
+	javaPackage = "org.apache.kafka.common.security."
+)
+
+// classes are those of Kafka's whose work a mechanism does here, without javaPackage, by the key that names them.
+type classes map[string][]string
+
+// classesOf refuses a mechanism that gregor has not.
+func classesOf(mechanism string) (classes, error) {
+	const have = "want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+	k := classes{
+		loginKey:         {"authenticator.DefaultLogin"},
+		loginHandlerKey:  {"authenticator.AbstractLogin$DefaultLoginCallbackHandler"},
+		clientHandlerKey: {"authenticator.SaslClientCallbackHandler"},
+	}
+	switch _, isScram := scram.ParseMechanism(mechanism); {
+	case mechanism == plainName:
+		k[jaasKey], k[serverHandlerKey] = []string{"plain.PlainLoginModule"}, []string{"plain.internals.PlainServerCallbackHandler"}
+	case isScram:
+		k[jaasKey], k[serverHandlerKey] = []string{"scram.ScramLoginModule"}, []string{"scram.internals.ScramServerCallbackHandler"}
+	case mechanism == "GSSAPI":
+		return nil, fmt.Errorf("gregor has no GSSAPI (Kerberos), which is Kafka's default SASL mechanism: %s", have)
+	default:
+		return nil, fmt.Errorf("unknown SASL mechanism %q: %s", mechanism, have)
+	}
+	return k, nil
+}
+
+// check refuses a plug-in by name. (CVE-2023-25194)
+func (k classes) check(c config.Channel, key, class string) error {
+	if name, ok := strings.CutPrefix(class, javaPackage); class == "" || ok && slices.Contains(k[key], name) {
+		return nil
+	}
+	return fmt.Errorf("%s: gregor cannot run the class %q for this mechanism: want %s", c.Name(key), class, javaPackage+strings.Join(k[key], " or "+javaPackage))
+}
+
+// entryOf checks the classes that the view of a mechanism names and returns its JAAS entry. Of a listener only
+// the entry with both prefixes counts. (Kafka class JaasContext.)
+func entryOf(c config.Channel, mechanism string, required bool) (jaas.Entry, error) {
+	k, err := classesOf(mechanism)
+	if err != nil {
+		return jaas.Entry{}, err
+	}
+	for _, key := range slices.Sorted(maps.Keys(k)) {
+		if key == jaasKey || c.Name(key) != c.FullName(key) && isOAuthClass(c.String(key)) && mechanism != oauthName {
+			continue // the latter was said for all mechanisms and is meant for one
+		}
+		if err := k.check(c, key, c.String(key)); err != nil {
+			return jaas.Entry{}, err
+		}
+	}
+	name := c.FullName(jaasKey)
+	if !c.IsSet(jaasKey) || c.Name(jaasKey) != name {
+		if required {
+			err = fmt.Errorf("%s is not set: want %s required OPTIONS; (gregor reads no file of java.security.auth.login.config)", name, javaPackage+k[jaasKey][0])
+		}
+		return jaas.Entry{}, err
+	}
+	e, err := jaas.Parse(c.String(jaasKey))
+	if err != nil {
+		return e, fmt.Errorf("%s: %w", name, err)
+	}
+	return e, k.check(c, jaasKey, e.Module)
+}
+
+func isOAuthClass(class string) bool { return strings.HasPrefix(class, javaPackage+"oauthbearer.") }

@@ -1,0 +1,53 @@
+package sasl
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/subtle"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
+)
+
+// passwords are those of PLAIN by user, hashed so that a comparison does not tell their length.
+type passwords map[string][sha256.Size]byte
+
+// passwordsOf takes the options user_NAME. (Kafka class PlainServerCallbackHandler.)
+func passwordsOf(e jaas.Entry) passwords {
+	p := passwords{}
+	for key, password := range e.Options {
+		if user, ok := strings.CutPrefix(key, "user_"); ok {
+			p[user] = sha256.Sum256([]byte(password.Reveal()))
+		}
+	}
+	return p
+}
+
+// plain is the only step of PLAIN. (RFC 4616; Kafka class PlainSaslServer.)
+func (s *Server) plain(_ context.Context, message string, _ time.Time) outcome {
+	parts := strings.SplitN(message, "\x00", 4)
+	if len(parts) != 3 {
+		return refuse("", "malformed message", fmt.Sprintf("Invalid SASL/PLAIN response: expected 3 tokens, got %d", len(parts)))
+	}
+	authorizationID, user, password := parts[0], parts[1], parts[2]
+	want, known := (*s.passwords.Load())[user]
+	got := sha256.Sum256([]byte(password))
+	equal := subtle.ConstantTimeCompare(got[:], want[:]) == 1
+	const invalid = "Authentication failed: Invalid username or password"
+	switch {
+	case user == "":
+		return refuse(user, "no user", "Authentication failed: username not specified")
+	case password == "":
+		return refuse(user, "no password", "Authentication failed: password not specified")
+	case !known:
+		return refuse(user, "unknown user", invalid)
+	case !equal:
+		return refuse(user, "wrong password", invalid)
+	case authorizationID != "" && authorizationID != user:
+		return refuseAuthorizationID(user)
+	}
+	return outcome{done: &Identity{Principal: security.User(user)}}
+}

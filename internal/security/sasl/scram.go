@@ -1,0 +1,194 @@
+package sasl
+
+import (
+	"context"
+	"crypto/hmac"
+	"crypto/rand"
+	"crypto/subtle"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math/big"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
+)
+
+const (
+	scramMessageSizeMax = 4096   // the first message is kept until the second comes
+	derivedCountMax     = 10_000 // credentials of delegation tokens that are kept
+)
+
+// A scramServer is one SCRAM mechanism of a listener. (RFC 5802, 7677; Kafka class ScramSaslServer.)
+//
+//	client  n,[a=user],n=user,r=client nonce[,tokenauth=true]
+//	server  r=both nonces,s=salt,i=iterations
+//	client  c=base64 of "n,[a=user],",r=both nonces,p=proof
+//	server  v=signature
+type scramServer struct {
+	mechanism scram.Mechanism
+	users     Users
+	tokenKey  security.Secret
+	saltKey   security.Secret // of the salts that are stored nowhere
+	nonce     func() string
+
+	// mu is held for the map only.
+	mu struct {
+		sync.Mutex
+		derived map[string]scram.Credential // by token id; whether the token still counts says users
+	}
+}
+
+func newScramServer(m scram.Mechanism, o Options) *scramServer {
+	s := &scramServer{mechanism: m, users: o.Users, tokenKey: o.TokenKey, saltKey: security.Hide(rand.Text()), nonce: rand.Text}
+	s.mu.derived = map[string]scram.Credential{}
+	return s
+}
+
+// A scramLogin is what the first step leaves to the second.
+type scramLogin struct {
+	*scramServer
+	header, bare          string // the two parts of the client's first message
+	authorizationID, user string
+	byToken               bool
+	clientNonce, nonces   string
+	serverFirst           string
+}
+
+func (s *scramServer) first(_ context.Context, message string, now time.Time) outcome {
+	l := &scramLogin{scramServer: s}
+	if !l.parseFirst(message) {
+		return refuse("", "malformed first message", "")
+	}
+	if l.authorizationID != "" && l.authorizationID != l.user {
+		return refuseAuthorizationID(l.user)
+	}
+	credential, _, _ := l.lookup(now) // who cannot log in learns it at the proof
+	l.nonces = l.clientNonce + s.nonce()
+	l.serverFirst = fmt.Sprintf("r=%s,s=%s,i=%d", l.nonces, encode(credential.Salt), credential.Iterations)
+	return outcome{answer: l.serverFirst, next: l.final}
+}
+
+func (l *scramLogin) parseFirst(message string) (ok bool) {
+	if l.authorizationID, l.bare, ok = cutGS2(message); !ok || len(message) > scramMessageSizeMax {
+		return false
+	}
+	l.header = strings.TrimSuffix(message, l.bare)
+	fields := strings.Split(l.bare, ",")
+	if strings.HasPrefix(l.bare, "m=") {
+		fields = fields[1:]
+	}
+	if len(fields) < 2 || !strings.HasPrefix(fields[1], "r=") {
+		return false
+	}
+	for _, field := range fields[2:] {
+		key, value, ok := cutExtension(field)
+		if !ok {
+			return false
+		}
+		if key == "tokenauth" {
+			l.byToken = strings.EqualFold(value, "true")
+		}
+	}
+	l.clientNonce = fields[1][2:]
+	l.user, ok = saslName(fields[0], "n=")
+	return ok && consistsOf(l.clientNonce, isVisible)
+}
+
+// final looks the user up again: a login that is held open does not outlast the credential.
+func (l *scramLogin) final(_ context.Context, message string, now time.Time) outcome {
+	signed, proof, err := l.parseFinal(message)
+	if err != nil {
+		return refuse(l.user, err.Error(), "")
+	}
+	credential, identity, err := l.lookup(now)
+	authMessage := []byte(l.bare + "," + l.serverFirst + "," + signed)
+	clientKey := l.mechanism.HMAC(credential.StoredKey, authMessage)
+	subtle.XORBytes(clientKey, clientKey, proof)
+	proven := hmac.Equal(l.mechanism.Hash(clientKey), credential.StoredKey) && len(proof) == len(clientKey)
+	switch {
+	case err != nil:
+		return refuse(l.user, err.Error(), "")
+	case !proven:
+		return refuse(l.user, "wrong password", "")
+	}
+	return outcome{answer: "v=" + encode(l.mechanism.HMAC(credential.ServerKey, authMessage)), done: identity}
+}
+
+// parseFinal returns the message without proof, and the proof.
+func (l *scramLogin) parseFinal(message string) (signed string, proof []byte, err error) {
+	signed, encoded, found := strings.Cut(message, ",p=")
+	fields := strings.SplitN(signed, ",", 3)
+	proof, err = base64.StdEncoding.DecodeString(encoded)
+	switch {
+	case !found || err != nil || len(fields) < 2:
+		return "", nil, errors.New("malformed final message")
+	case fields[0] != "c="+encode([]byte(l.header)):
+		return "", nil, errors.New("wrong channel binding")
+	case !equal(fields[1], "r="+l.nonces) && !equal(fields[1], "r="+l.clientNonce+l.nonces):
+		// CVE-2024-56128. librdkafka before 2.6.1 sends its own nonce twice, which Kafka accepts as well.
+		return "", nil, errors.New("wrong nonce")
+	}
+	return signed, proof, nil
+}
+
+// lookup returns with an error a credential that looks real and that no proof fits.
+func (l *scramLogin) lookup(now time.Time) (scram.Credential, *Identity, error) {
+	decoy := scram.Credential{Salt: l.salt(), Iterations: scram.IterationsMin}
+	if !l.byToken {
+		switch credential, ok := l.users.Scram(l.mechanism, l.user); {
+		case !ok:
+			return decoy, nil, errors.New("unknown user")
+		case credential.Iterations < scram.IterationsMin:
+			return decoy, nil, errors.New("too few iterations in the stored credential")
+		default:
+			return credential, &Identity{Principal: security.User(l.user)}, nil
+		}
+	}
+	switch owner, expires, ok := l.users.Token(l.user); {
+	case l.tokenKey.Reveal() == "":
+		return decoy, nil, errors.New("delegation tokens are not enabled")
+	case !ok:
+		return decoy, nil, errors.New("unknown delegation token")
+	case !now.Before(expires):
+		return decoy, nil, errors.New("expired delegation token")
+	default:
+		credential, err := l.derive(l.user, decoy.Salt)
+		return credential, &Identity{Principal: owner, ByToken: true, Expires: expires}, err
+	}
+}
+
+// salt is the same at each try of a name, and has the form of those of Kafka's tools: 130 bits in base 36. A token has
+// another than a user, or asking for both would tell who exists.
+func (l *scramLogin) salt() []byte {
+	n := new(big.Int).SetBytes(scram.SHA256.HMAC([]byte(l.saltKey.Reveal()), fmt.Append(nil, l.byToken, l.user)))
+	return n.Rsh(n, 256-130).Append(nil, 36)
+}
+
+// derive returns the credential of a delegation token, which costs a PBKDF2 at first use. (Kafka class DelegationTokenCache.)
+func (s *scramServer) derive(id string, salt []byte) (scram.Credential, error) {
+	s.mu.Lock()
+	credential, ok := s.mu.derived[id]
+	s.mu.Unlock()
+	if ok {
+		return credential, nil
+	}
+	salted, err := s.mechanism.Salt(security.Hide(encode(scram.TokenHMAC(s.tokenKey, id))), salt, scram.IterationsMin)
+	if err != nil {
+		return credential, err
+	}
+	credential = s.mechanism.Credential(salted, salt, scram.IterationsMin)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.mu.derived) >= derivedCountMax {
+		clear(s.mu.derived)
+	}
+	s.mu.derived[strings.Clone(id)] = credential
+	return credential, nil
+}
+
+func encode(b []byte) string { return base64.StdEncoding.EncodeToString(b) }
+func equal(a, b string) bool { return hmac.Equal([]byte(a), []byte(b)) }
