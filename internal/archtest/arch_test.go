@@ -18,6 +18,7 @@ var order = [][]string{
 	{"internal/security"},
 	{"internal/golden", "internal/cputime"}, // only tests import them
 	{"internal/record", "internal/checkpoint", "internal/config"},
+	{"internal/security/tlsconf"},
 	{"internal/security/sasl"},
 	{"internal/client"},
 	{"internal/segment", "internal/logtest"}, // only tests import logtest

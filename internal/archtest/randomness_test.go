@@ -35,6 +35,7 @@ var drawsFromProcess = map[string]string{
 	"internal/metadata.cowEdit.shard":         placesOnly,
 	"internal/replica.topics.init":            placesOnly,
 	"conformance/differential.newStage":       "a client's name for a topic",
+	"internal/security/certs.create":          "private keys must not follow from a seed",
 	"internal/uuid.New":                       "for tests",
 	"internal/offline/offlinetest.NewFixture": "for tests",
 }

@@ -185,7 +185,7 @@ func TestParseWarnings(t *testing.T) {
 	}
 	f("num.partitions=3")
 	f("num.partition=3\nmy.own.thing=1\nLOG_DIRS=/x", "unknown configuration keys, ignored: LOG_DIRS (did you mean log.dirs?), my.own.thing, num.partition (did you mean num.partitions?)")
-	f("num.io.threads=4\nlistener.name.plaintext.ssl.client.auth=none", "keys of Kafka that gregor does not use yet: listener.name.plaintext.ssl.client.auth, num.io.threads")
+	f("num.io.threads=4\nlistener.name.plaintext.num.network.threads=2", "keys of Kafka that gregor does not use yet: listener.name.plaintext.num.network.threads, num.io.threads")
 	f("zookeeper.connect=localhost:2181\nlog.message.format.version=2.8\ninter.broker.protocol.version=3.9", "keys of older Kafka releases, ignored: inter.broker.protocol.version, zookeeper.connect")
 }
 

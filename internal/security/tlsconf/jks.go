@@ -1,0 +1,73 @@
+package tlsconf
+
+import (
+	"bytes"
+	"crypto/sha1"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/pavlo-v-chernykh/keystore-go/v4"
+)
+
+func (s source) parseJKS() (st store, err error) {
+	data := []byte(s.data.Reveal())
+	if end := len(data) - sha1.Size; !s.forKeys && s.password.Reveal() == "" && end > 0 {
+		// Java checks no digest without a password. The library always does, so it gets that of the empty one.
+		digest := sha1.Sum(slices.Concat([]byte("Mighty Aphrodite"), data[:end]))
+		copy(data[end:], digest[:])
+	}
+	ks := keystore.New(keystore.WithOrderedAliases(), keystore.WithCaseExactAliases())
+	if ks.Load(bytes.NewReader(data), latin1(s.password.Reveal())) != nil {
+		return st, errPassword
+	}
+	for _, alias := range ks.Aliases() {
+		if err := s.addAlias(&st, ks, alias); err != nil {
+			return st, fmt.Errorf("alias %q: %w", alias, err)
+		}
+	}
+	return st, nil
+}
+
+func (s source) addAlias(st *store, ks keystore.KeyStore, alias string) error {
+	certs, _ := ks.GetPrivateKeyEntryCertificateChain(alias)
+	if trusted, err := ks.GetTrustedCertificateEntry(alias); err == nil && !s.forKeys {
+		certs = append(certs, trusted.Certificate)
+	}
+	if len(certs) == 0 {
+		return nil
+	}
+	var chain []*x509.Certificate
+	for _, c := range certs {
+		cert, err := x509.ParseCertificate(c.Content)
+		if err != nil {
+			return err
+		}
+		chain = append(chain, cert)
+	}
+	if !s.forKeys {
+		st.trusted = append(st.trusted, chain[0])
+		return nil
+	}
+	private, err := ks.GetPrivateKeyEntry(alias, latin1(s.keyPassword.Reveal()))
+	if err != nil {
+		return errKeyPassword
+	}
+	key, err := parseKey(private.PrivateKey)
+	st.entries = append(st.entries, entry{key, chain})
+	return err
+}
+
+var (
+	errPassword    = errors.New("the password is wrong or the store is damaged")
+	errKeyPassword = errors.New("ssl.key.password does not open the private key")
+)
+
+// latin1: the library makes one character of Java's from each byte.
+func latin1(password string) (b []byte) {
+	for _, r := range password {
+		b = append(b, byte(r))
+	}
+	return b
+}

@@ -1,0 +1,148 @@
+package tlsconf
+
+import (
+	"bytes"
+	"crypto"
+	"crypto/hmac"
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"crypto/x509"
+	"encoding/asn1"
+	"errors"
+	"fmt"
+	"slices"
+
+	"software.sslmate.com/src/go-pkcs12"
+)
+
+// roundsMax bounds the key derivations of a store, all together, to seconds. Java has the same number for each;
+// keytool writes 10,000.
+const roundsMax = 5_000_000
+
+const convertKey = "convert it with openssl pkcs8 -topk8 -v2 aes256"
+
+// parsePKCS12 tries the three shapes that the library reads: trusted certificates alone, keys alone, one key beside
+// trusted certificates. (RFC 7292)
+func parsePKCS12(data []byte, password string) (st store, err error) {
+	if err := checkRounds(data); err != nil {
+		return st, err
+	}
+	if st.trusted, err = pkcs12.DecodeTrustStore(data, password); err == nil {
+		return st, nil
+	}
+	if errors.Is(err, pkcs12.ErrIncorrectPassword) {
+		return st, errPassword
+	}
+	if st, err := parseKeysAlone(data, password); err == nil {
+		return st, nil
+	}
+	key, first, others, err := pkcs12.DecodeChain(data, password)
+	if err != nil {
+		return st, fmt.Errorf("%w; want keys, or certificates that keytool -importcert has marked as trusted, or those and one key, all under the store's password", err)
+	}
+	rest := st.addKey(key, slices.Insert(others, 0, first)) // keytool writes twice what is in the chain and trusted
+	st.trusted = append(st.trusted, rest...)
+	return st, nil
+}
+
+func parseKeysAlone(data []byte, password string) (st store, err error) {
+	//lint:ignore SA1019 nothing else reads several keys, and parseKey does not mind their wrong labels
+	blocks, err := pkcs12.ToPEM(data, password)
+	if err != nil {
+		return st, err
+	}
+	keys, certs, err := sortBlocks(blocks)
+	for _, block := range keys {
+		key, err := parseKey(block.Bytes)
+		if err != nil {
+			return st, err
+		}
+		st.addKey(key, certs)
+	}
+	return st, err
+}
+
+// addKey picks the chain of a key from certificates in any order, and returns the others.
+func (st *store) addKey(key crypto.PrivateKey, certs []*x509.Certificate) (rest []*x509.Certificate) {
+	e, rest := entry{key: key}, slices.Clone(certs)
+	i := slices.IndexFunc(rest, func(c *x509.Certificate) bool { return belong(key, c) })
+	if i >= 0 {
+		st.trusted = append(st.trusted, rest[i])
+	}
+	for i >= 0 {
+		cert := rest[i]
+		e.chain, rest = append(e.chain, cert), slices.Delete(rest, i, i+1)
+		if bytes.Equal(cert.RawIssuer, cert.RawSubject) {
+			break
+		}
+		i = slices.IndexFunc(rest, func(c *x509.Certificate) bool { // a renewed authority keeps its name
+			return bytes.Equal(c.RawSubject, cert.RawIssuer) &&
+				(c.SubjectKeyId == nil || cert.AuthorityKeyId == nil || bytes.Equal(c.SubjectKeyId, cert.AuthorityKeyId))
+		})
+	}
+	st.entries = append(st.entries, e)
+	return rest
+}
+
+func checkRounds(der []byte) error {
+	if rounds(asn1.RawValue{Bytes: der}, 0) > roundsMax {
+		return fmt.Errorf("it asks for more than %d rounds of key derivation", roundsMax)
+	}
+	return nil
+}
+
+// rounds adds up the iteration counts that can be seen without the password. In every scheme they are an INTEGER
+// behind the salt in a SEQUENCE.
+func rounds(outer asn1.RawValue, depth int) (sum int64) {
+	const depthMax = 24 // those of a key lie at 17
+	afterSalt := false
+	for der := outer.Bytes; len(der) > 0 && depth < depthMax; {
+		var v asn1.RawValue
+		der, _ = asn1.Unmarshal(der, &v) // nil if this is not DER
+		var count int64
+		if afterSalt && outer.Tag == asn1.TagSequence {
+			_, _ = asn1.Unmarshal(v.FullBytes, &count)
+		}
+		sum += min(max(count, 0), roundsMax+1) + rounds(v, depth+1)
+		afterSalt = v.Tag == asn1.TagOctetString
+	}
+	return sum
+}
+
+// decryptKey opens an EncryptedPrivateKeyInfo (RFC 5958). Keys made for Java are mostly under PBE-SHA1-3DES, which no
+// library reads but within PKCS12; so the key is put into such a store.
+func decryptKey(der []byte, leaf *x509.Certificate, password string) (crypto.PrivateKey, error) {
+	if err := checkRounds(der); err != nil {
+		return nil, err
+	}
+	data, err := wrapKey(der, leaf, password)
+	if err != nil {
+		return nil, err
+	}
+	key, _, err := pkcs12.Decode(data, password)
+	if err != nil {
+		return nil, fmt.Errorf("%w; if it is right and the cipher is neither AES nor PBE-SHA1-3DES, %s", errKeyPassword, convertKey)
+	}
+	return key, nil
+}
+
+// wrapKey makes a PFX with the MAC of RFC 9579, which protects nothing here: the library insists on one.
+func wrapKey(der []byte, leaf *x509.Certificate, password string) ([]byte, error) {
+	type sequence = []any
+	type typed struct {
+		Type  asn1.ObjectIdentifier
+		Value []any `asn1:"tag:0"`
+	}
+	rsadsi := func(arcs ...int) asn1.ObjectIdentifier { return append([]int{1, 2, 840, 113549}, arcs...) }
+	data, keyBag, certBag, x509Cert := rsadsi(1, 7, 1), rsadsi(1, 12, 10, 1, 2), rsadsi(1, 12, 10, 1, 3), rsadsi(1, 9, 22, 1)
+	pbmac1, kdf, hmacSHA256, salt := rsadsi(1, 5, 14), rsadsi(1, 5, 12), sequence{rsadsi(2, 9)}, make([]byte, 16)
+
+	bags, err1 := asn1.Marshal([]typed{{keyBag, []any{asn1.RawValue{FullBytes: der}}}, {certBag, []any{typed{x509Cert, []any{leaf.Raw}}}}})
+	safe, err2 := asn1.Marshal([]typed{{data, []any{bags}}})
+	macKey, err3 := pbkdf2.Key(sha256.New, password, salt, 1, sha256.Size)
+	mac := hmac.New(sha256.New, macKey)
+	mac.Write(safe)
+	algorithm := sequence{pbmac1, sequence{sequence{kdf, sequence{salt, 1, sha256.Size, hmacSHA256}}, hmacSHA256}}
+	pfx, err4 := asn1.Marshal(sequence{3, typed{data, []any{safe}}, sequence{sequence{algorithm, mac.Sum(nil)}, salt}})
+	return pfx, errors.Join(err1, err2, err3, err4)
+}

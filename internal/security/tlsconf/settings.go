@@ -1,0 +1,148 @@
+package tlsconf
+
+import (
+	"crypto/tls"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+)
+
+const (
+	versionsKey       = "ssl.enabled.protocols"
+	suitesKey         = "ssl.cipher.suites"
+	clientAuthKey     = "ssl.client.auth"
+	identificationKey = "ssl.endpoint.identification.algorithm"
+	rulesKey          = "ssl.principal.mapping.rules"
+)
+
+var (
+	// classKeys name Java code.
+	classKeys = []string{"ssl.engine.factory.class", "security.providers"}
+	// providerKeys choose among the parts of a Java runtime.
+	providerKeys = []string{"ssl.protocol", "ssl.provider", "ssl.keymanager.algorithm", "ssl.trustmanager.algorithm", "ssl.secure.random.implementation"}
+	// versionNames are Java's, from tls.VersionTLS10 on.
+	versionNames = []string{"TLSv1", "TLSv1.1", "TLSv1.2", "TLSv1.3"}
+)
+
+// wrong is the error for the value of a key that is no secret.
+func wrong(cfg config.Channel, key, want string) error {
+	value, _ := cfg.Get(key)
+	return &config.ValueError{Key: cfg.Name(key), Value: value, Want: want}
+}
+
+func (c *Context) checkProviders() error {
+	cfg := c.options.Config
+	for _, key := range classKeys {
+		if class := cfg.String(key); class != "" && class != "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory" {
+			return wrong(cfg, key, "none: gregor cannot load Java classes")
+		}
+	}
+	for _, key := range providerKeys {
+		if k, _ := config.Lookup(config.ScopeBroker, key); cfg.String(key) != k.Default {
+			c.warn("%s=%s has no effect: it chooses a part of Java", cfg.Name(key), cfg.String(key))
+		}
+	}
+	return nil
+}
+
+func (c *Context) setVersions() error {
+	cfg := c.options.Config
+	var places []int
+	for _, name := range cfg.List(versionsKey) {
+		places = append(places, slices.Index(versionNames, name))
+	}
+	if len(places) == 0 {
+		return nil
+	}
+	slices.Sort(places)
+	low, high := places[0], places[len(places)-1]
+	if low < 0 || high-low >= len(slices.Compact(places)) {
+		return wrong(cfg, versionsKey, "some of "+strings.Join(versionNames, ", ")+", with no gap between them")
+	}
+	c.server.MinVersion, c.server.MaxVersion = tls.VersionTLS10+uint16(low), tls.VersionTLS10+uint16(high)
+	if c.server.MinVersion < tls.VersionTLS12 {
+		c.warn("%s allows %s, which is broken (RFC 8996): leave TLSv1.2,TLSv1.3", cfg.Name(versionsKey), versionNames[low])
+	}
+	return nil
+}
+
+// setSuites also turns off the versions for which no suite is named, as Java does.
+func (c *Context) setSuites() error {
+	cfg, s := c.options.Config, c.server
+	names := cfg.List(suitesKey)
+	if len(names) == 0 {
+		return nil
+	}
+	known := slices.Concat(tls.CipherSuites(), tls.InsecureCipherSuites())
+	of13 := map[string]bool{}
+	for _, name := range names {
+		i := slices.IndexFunc(known, func(k *tls.CipherSuite) bool { return k.Name == strings.Replace(name, "SSL_", "TLS_", 1) })
+		switch {
+		case i < 0:
+			return wrong(cfg, suitesKey, fmt.Sprintf("not %s but some of %s", name, suiteNames()))
+		case known[i].SupportedVersions[0] == tls.VersionTLS13:
+			of13[name] = true
+			continue
+		case known[i].Insecure:
+			c.warn("%s allows %s, which is weak", cfg.Name(suitesKey), name)
+		}
+		s.CipherSuites = append(s.CipherSuites, known[i].ID)
+	}
+	if len(s.CipherSuites) == 0 {
+		s.MinVersion = tls.VersionTLS13
+	}
+	if len(of13) == 0 {
+		s.MaxVersion = min(s.MaxVersion, tls.VersionTLS12)
+	}
+	if s.MinVersion > s.MaxVersion {
+		return wrong(cfg, suitesKey, "a suite for one of "+cfg.Name(versionsKey))
+	}
+	if s.MaxVersion == tls.VersionTLS13 && len(of13) < 3 {
+		c.warn("%s leaves out suites of TLSv1.3: gregor offers all three or none", cfg.Name(suitesKey))
+	}
+	return nil
+}
+
+func suiteNames() string {
+	var names []string
+	for _, s := range tls.CipherSuites() {
+		names = append(names, s.Name)
+	}
+	return strings.Join(names, ", ")
+}
+
+func (c *Context) setIdentification() error {
+	algorithm := c.options.Config.String(identificationKey)
+	if c.checkHost = algorithm != ""; c.checkHost && !strings.EqualFold(algorithm, "https") {
+		return wrong(c.options.Config, identificationKey, "https, or nothing for no check of host names")
+	}
+	return nil
+}
+
+func (c *Context) setRules() (err error) {
+	if c.rules, err = parseRules(c.options.Config.String(rulesKey)); err != nil {
+		return fmt.Errorf("%s: %w", c.options.Config.Name(rulesKey), err)
+	}
+	return nil
+}
+
+func (c *Context) setClientAuth() {
+	cfg := c.options.Config
+	mode := cfg.String(clientAuthKey)
+	switch {
+	case mode == "none" || c.options.ClientOnly:
+		return
+	case c.options.SASL && cfg.Name(clientAuthKey) == clientAuthKey:
+		c.warn("%s=%s does not apply to SASL_SSL: set %s to ask for certificates there", clientAuthKey, mode, cfg.FullName(clientAuthKey))
+		return
+	case mode == "requested":
+		c.server.ClientAuth = tls.VerifyClientCertIfGiven
+	default:
+		c.server.ClientAuth = tls.RequireAndVerifyClientCert
+	}
+	if !c.trust.isSet() {
+		c.warn("%s=%s without a truststore admits the customers of every public authority: set %s", cfg.Name(clientAuthKey), mode, cfg.FullName("ssl.truststore.location"))
+	}
+}
