@@ -33,6 +33,8 @@ var ofProcess = map[string][]string{
 var takesFromProcess = map[string]string{
 	"internal/broker.hostNetwork":     hostsWorld,
 	"internal/broker.hostDescriptors": hostsWorld,
+	"internal/config.environment":     providers,
+	"internal/config.allowedPaths":    providers,
 	"vfs.osFS":                        hostsWorld,
 	"vfs.osLock":                      hostsWorld,
 	"vfs.dirEntry":                    hostsWorld,
@@ -47,6 +49,7 @@ var takesFromProcess = map[string]string{
 
 const (
 	hostsWorld = "is the World of a broker on the host"
+	providers  = "config.providers are a part of reading server.properties, before there is a broker"
 	socket     = "gregor.sock is the host's, and there only where the file system is"
 	client     = "is for gregor's own commands, which ask a broker"
 )

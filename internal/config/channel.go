@@ -24,7 +24,7 @@ func (b *Broker) Channel(listener string) Channel {
 func ParseClient(text io.Reader, source string) (Channel, error) {
 	settings, err := readSettings(text, source, nil)
 	b := &Broker{static: map[string]string{}}
-	problems := []error{err}
+	problems := []error{err, provide(settings)}
 	for _, s := range settings {
 		if b.static[s.name] = s.value; strings.HasPrefix(s.name, "ssl.") || strings.HasPrefix(s.name, "sasl.") {
 			b.static[s.name], err = new(noEffect).check(s)

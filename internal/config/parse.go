@@ -24,6 +24,7 @@ const propertiesSizeMax = 16 << 20
 // A setting is one key as it was given.
 type setting struct {
 	name, value, where string
+	provided           bool // the value is from config.providers, and may be a secret
 }
 
 // Parse reads server.properties (nil: nothing to read; source names it in errors) and
@@ -31,7 +32,7 @@ type setting struct {
 // value and what is allowed.
 func Parse(text io.Reader, source string, overrides []string) (*Broker, Warnings, error) {
 	settings, err := readSettings(text, source, overrides)
-	if err != nil {
+	if err = cmp.Or(err, provide(settings)); err != nil {
 		return nil, nil, err
 	}
 	b := &Broker{static: make(map[string]string)}
@@ -56,18 +57,15 @@ func Parse(text io.Reader, source string, overrides []string) (*Broker, Warnings
 func readSettings(text io.Reader, source string, overrides []string) ([]setting, error) {
 	var settings []setting
 	if text != nil {
-		data, err := io.ReadAll(io.LimitReader(text, propertiesSizeMax+1))
+		data, err := readBounded(text)
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", source, err)
-		}
-		if len(data) > propertiesSizeMax {
-			return nil, fmt.Errorf("%s: larger than %d bytes", source, propertiesSizeMax)
 		}
 		for p, err := range properties.Parse(data) {
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", source, err)
 			}
-			settings = append(settings, setting{p.Key, p.Value, fmt.Sprintf("%s:%d", source, p.Line)})
+			settings = append(settings, setting{name: p.Key, value: p.Value, where: fmt.Sprintf("%s:%d", source, p.Line)})
 		}
 	}
 	for _, o := range overrides {
@@ -75,7 +73,7 @@ func readSettings(text io.Reader, source string, overrides []string) ([]setting,
 		if name = strings.TrimSpace(name); !ok || name == "" {
 			return nil, fmt.Errorf("--set %s: want key=value", o)
 		}
-		settings = append(settings, setting{name, strings.TrimSpace(value), "--set"})
+		settings = append(settings, setting{name: name, value: strings.TrimSpace(value), where: "--set"})
 	}
 	return lastOfEach(settings), nil
 }
@@ -96,6 +94,8 @@ type noEffect struct {
 func (n *noEffect) check(s setting) (string, error) {
 	k, ok := Lookup(ScopeBroker, s.name)
 	switch {
+	case strings.HasPrefix(s.name, providersKey+"."):
+		return s.value, nil
 	case !ok:
 		n.unknown = append(n.unknown, s.name)
 		return s.value, nil
@@ -110,6 +110,9 @@ func (n *noEffect) check(s setting) (string, error) {
 	var wrong *ValueError
 	if errors.As(err, &wrong) {
 		wrong.Key, wrong.Where = s.name, s.where
+		if s.provided {
+			wrong.Value = "(from a provider)"
+		}
 	}
 	return canon, err
 }

@@ -15,6 +15,7 @@ var keyLiteral = regexp.MustCompile(`"([a-z][a-z0-9]*(?:\.[a-z0-9]+)*)"`)
 
 // readHere are keys that this package reads itself.
 var readHere = []string{
+	"config.providers",
 	"delegation.token.secret.key",
 	"super.users", "listeners", "advertised.listeners", "listener.security.protocol.map", "controller.listener.names",
 	"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "cordoned.log.dirs", "gregor.http.listener",

@@ -108,7 +108,7 @@ func (k *Key) canonical(value string) (string, error) {
 	case TypeList:
 		canon, ok = k.canonicalList(value)
 	case TypePassword:
-		canon, ok = value, true
+		canon, ok = trim(value), true
 	default:
 		canon = trim(value)
 		ok = k.rule.allowsText(canon)
