@@ -33,11 +33,10 @@ func NewCA(name string) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
-	return ParseCA(certPEM, keyPEM)
+	return parseCA(certPEM, keyPEM)
 }
 
-// ParseCA reads what CertPEM and KeyPEM returned.
-func ParseCA(certPEM, keyPEM []byte) (*CA, error) {
+func parseCA(certPEM, keyPEM []byte) (*CA, error) {
 	pair, err := tls.X509KeyPair(certPEM, keyPEM)
 	if err != nil {
 		return nil, err
@@ -50,9 +49,6 @@ func ParseCA(certPEM, keyPEM []byte) (*CA, error) {
 
 // CertPEM returns what belongs into a truststore.
 func (ca *CA) CertPEM() []byte { return ca.certPEM }
-
-// KeyPEM returns the private key.
-func (ca *CA) KeyPEM() []byte { return ca.keyPEM }
 
 // A Leaf describes a certificate that serves a broker as well as a client.
 type Leaf struct {
