@@ -20,6 +20,9 @@ func NewClient(c config.Channel, mechanism string, w World) (franzsasl.Mechanism
 	if err != nil {
 		return nil, err
 	}
+	if mechanism == oauthName {
+		return newBearerClient(c, e, w)
+	}
 	user, password := e.Option("username"), e.Option("password")
 	if user == "" || password == "" {
 		return nil, fmt.Errorf("%s: want the options username and password to log in with %s", c.FullName(jaasKey), mechanism)

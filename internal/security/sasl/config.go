@@ -41,6 +41,8 @@ func classesOf(mechanism string) (classes, error) {
 		k[jaasKey], k[serverHandlerKey] = []string{"plain.PlainLoginModule"}, []string{"plain.internals.PlainServerCallbackHandler"}
 	case isScram:
 		k[jaasKey], k[serverHandlerKey] = []string{"scram.ScramLoginModule"}, []string{"scram.internals.ScramServerCallbackHandler"}
+	case mechanism == oauthName:
+		k = oauthClasses()
 	case mechanism == "GSSAPI":
 		return nil, fmt.Errorf("gregor has no GSSAPI (Kerberos), which is Kafka's default SASL mechanism: %s", have)
 	default:

@@ -85,12 +85,6 @@ func saslName(attribute, prefix string) (name string, ok bool) {
 	return strings.ReplaceAll(strings.ReplaceAll(name, "=2C", ","), "=3D", "="), ok
 }
 
-// cutExtension reads key=value, with a key of letters.
-func cutExtension(pair string) (key, value string, ok bool) {
-	key, value, _ = strings.Cut(pair, "=")
-	return key, value, consistsOf(key, isLetter) && value != ""
-}
-
 // consistsOf reports whether s is one or more characters that fit.
 func consistsOf(s string, fits func(rune) bool) bool {
 	return s != "" && strings.TrimLeftFunc(s, fits) == ""

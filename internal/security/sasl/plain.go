@@ -18,10 +18,8 @@ type passwords map[string][sha256.Size]byte
 // passwordsOf takes the options user_NAME. (Kafka class PlainServerCallbackHandler.)
 func passwordsOf(e jaas.Entry) passwords {
 	p := passwords{}
-	for key, password := range e.Options {
-		if user, ok := strings.CutPrefix(key, "user_"); ok {
-			p[user] = sha256.Sum256([]byte(password.Reveal()))
-		}
+	for user, password := range e.WithPrefix("user_") {
+		p[user] = sha256.Sum256([]byte(password))
 	}
 	return p
 }

@@ -85,8 +85,8 @@ func (l *scramLogin) parseFirst(message string) (ok bool) {
 		return false
 	}
 	for _, field := range fields[2:] {
-		key, value, ok := cutExtension(field)
-		if !ok {
+		key, value, _ := strings.Cut(field, "=")
+		if !consistsOf(key, isLetter) || value == "" {
 			return false
 		}
 		if key == "tokenauth" {
@@ -124,12 +124,12 @@ func (l *scramLogin) parseFinal(message string) (signed string, proof []byte, er
 	fields := strings.SplitN(signed, ",", 3)
 	proof, err = base64.StdEncoding.DecodeString(encoded)
 	switch {
-	case !found || err != nil || len(fields) < 2:
+	case !found || err != nil || encode(proof) != encoded || len(fields) < 2:
 		return "", nil, errors.New("malformed final message")
 	case fields[0] != "c="+encode([]byte(l.header)):
 		return "", nil, errors.New("wrong channel binding")
 	case !equal(fields[1], "r="+l.nonces) && !equal(fields[1], "r="+l.clientNonce+l.nonces):
-		// CVE-2024-56128. librdkafka before 2.6.1 sends its own nonce twice, which Kafka accepts as well.
+		// CVE-2024-56128. librdkafka before 2.6.1 sends its own nonce twice: Kafka 3.9 lets it in, 4 does not.
 		return "", nil, errors.New("wrong nonce")
 	}
 	return signed, proof, nil

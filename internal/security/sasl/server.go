@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/sasl/oauth"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
@@ -45,6 +46,7 @@ type Server struct {
 	mechanisms []string
 	first      map[string]step // by mechanism
 	sessionMax map[string]time.Duration
+	validator  *oauth.Validator // nil without OAUTHBEARER
 
 	passwords atomic.Pointer[passwords] // the only field that changes; a stored map does not
 }
@@ -84,6 +86,9 @@ func (s *Server) enable(ctx context.Context, mechanism string, o Options) (err e
 	switch mechanism {
 	case plainName:
 		s.first[mechanism] = s.plain
+	case oauthName:
+		s.first[mechanism] = s.bearer
+		s.validator, err = newValidator(ctx, c, o.World, o.Loopback)
 	default:
 		m, _ := scram.ParseMechanism(mechanism)
 		s.first[mechanism] = newScramServer(m, o).first
@@ -110,8 +115,10 @@ func (s *Server) Check(c config.Channel) error {
 	if !slices.Equal(c.List(mechanismsKey), s.static.List(mechanismsKey)) {
 		return fmt.Errorf("%s: the mechanisms of a listener are set in server.properties only", c.Name(mechanismsKey))
 	}
-	_, err := s.readEntries(c)
-	return err
+	if _, err := s.readEntries(c); err != nil || s.validator == nil {
+		return err
+	}
+	return checkStaticOptions(c.OfMechanism(oauthName))
 }
 
 // Reconfigure takes the users of PLAIN from c for the logins to come. After an error all is as before.
@@ -137,4 +144,8 @@ func (s *Server) readEntries(c config.Channel) (p passwords, err error) {
 }
 
 // Close ends what runs in the background and waits for it.
-func (s *Server) Close() {}
+func (s *Server) Close() {
+	if s.validator != nil {
+		s.validator.Close()
+	}
+}

@@ -24,6 +24,17 @@ type Entry struct {
 // Option returns the value of an option, "" if it has none.
 func (e Entry) Option(key string) string { return e.Options[key].Reveal() }
 
+// WithPrefix returns the values of the options that begin with prefix, by the rest of their keys.
+func (e Entry) WithPrefix(prefix string) map[string]string {
+	found := map[string]string{}
+	for key, value := range e.Options {
+		if rest, ok := strings.CutPrefix(key, prefix); ok {
+			found[rest] = value.Reveal()
+		}
+	}
+	return found
+}
+
 // A syntaxError has a text of Kafka's.
 type syntaxError string
 

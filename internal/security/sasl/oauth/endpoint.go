@@ -1,0 +1,180 @@
+package oauth
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
+	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
+)
+
+// Bounds of one request.
+const (
+	bodySizeMax      = 1 << 20
+	requestTimeMax   = 10 * time.Second
+	redirectCountMax = 5
+)
+
+// Options are what a Validator or Source is made of. Config and Entry name files and hosts, so they must not have
+// dynamic values. (CVE-2025-27817)
+type Options struct {
+	Config   config.Channel // of the mechanism
+	Entry    jaas.Entry
+	ReadFile func(path string) ([]byte, error)
+	Dial     func(ctx context.Context, network, address string) (net.Conn, error)
+	Logger   *slog.Logger
+}
+
+// An endpoint is a URL of the identity provider's, or a file.
+type endpoint struct {
+	Options
+	url  *url.URL
+	name string // key and URL, for errors
+
+	backoff, backoffMax time.Duration
+}
+
+func newEndpoint(o Options, key, backoffKey, backoffMaxKey string) (*endpoint, error) {
+	u, err := url.Parse(o.Config.String(key))
+	if err != nil || u.Scheme != "file" && (u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
+		return nil, fmt.Errorf("%s: want a URL that begins with https://, http:// or file:/", o.Config.Name(key))
+	}
+	shown := url.URL{Scheme: u.Scheme, Opaque: u.Opaque, Host: u.Host, Path: u.Path}
+	e := &endpoint{Options: o, url: u, name: o.Config.Name(key) + "=" + shown.String()}
+	e.backoff = max(o.Config.Milliseconds(backoffKey), time.Millisecond)
+	e.backoffMax = max(o.Config.Milliseconds(backoffMaxKey), e.backoff)
+	return e, nil
+}
+
+func (e *endpoint) isFile() bool { return e.url.Scheme == "file" }
+
+// A post is a form and who sends it.
+type post struct {
+	form     url.Values
+	user     string
+	password security.Secret
+}
+
+// A finalError would come again.
+type finalError struct{ error }
+
+// insist reads with doubling pauses until backoffMax has passed. (Kafka class Retry.)
+func (e *endpoint) insist(ctx context.Context, p *post) ([]byte, error) {
+	for start, pause := time.Now(), e.backoff; ; pause *= 2 {
+		body, err := e.read(ctx, p)
+		left := e.backoffMax - time.Since(start)
+		if err == nil || e.isFile() || errors.As(err, new(finalError)) || left <= 0 || !sleep(ctx, min(pause, left)) {
+			return body, err
+		}
+	}
+}
+
+// read tries once, with GET if p is nil.
+func (e *endpoint) read(ctx context.Context, p *post) (body []byte, err error) {
+	if e.isFile() {
+		body, err = e.ReadFile(cmp.Or(e.url.Opaque, e.url.Path))
+	} else {
+		body, err = e.request(ctx, p)
+	}
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		err = withURL.Err
+	}
+	if len(body) > bodySizeMax {
+		err = finalError{fmt.Errorf("larger than %d bytes", bodySizeMax)}
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", e.name, err)
+	}
+	return body, nil
+}
+
+func (e *endpoint) request(ctx context.Context, p *post) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeMax)
+	defer cancel()
+	method, form := http.MethodGet, ""
+	if p != nil {
+		method, form = http.MethodPost, p.form.Encode()
+	}
+	request, err := http.NewRequestWithContext(ctx, method, e.url.String(), strings.NewReader(form))
+	if err != nil {
+		return nil, err
+	}
+	request.Header.Set("Accept", "application/json, application/jwk-set+json")
+	if p != nil {
+		request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		request.SetBasicAuth(p.user, p.password.Reveal())
+	}
+	transport := &http.Transport{DialContext: e.Dial, DisableKeepAlives: true, MaxResponseHeaderBytes: bodySizeMax}
+	defer transport.CloseIdleConnections() // and dials that the request has given up on
+	if transport.TLSClientConfig, err = e.tlsConfig(); err != nil {
+		return nil, finalError{err}
+	}
+	response, err := (&http.Client{Transport: transport, CheckRedirect: e.checkRedirect}).Do(request)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	if err := statusError(response.StatusCode); err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.LimitReader(response.Body, bodySizeMax+1))
+}
+
+func statusError(code int) error {
+	if code == http.StatusOK || code == http.StatusCreated {
+		return nil
+	}
+	err := fmt.Errorf("status %d %s", code, http.StatusText(code))
+	if code >= 500 || code == http.StatusTooManyRequests || code == http.StatusRequestTimeout {
+		return err
+	}
+	return finalError{err}
+}
+
+func (e *endpoint) checkRedirect(to *http.Request, via []*http.Request) error {
+	if to.URL.Scheme != e.url.Scheme || to.URL.Host != e.url.Host || len(via) > redirectCountMax {
+		return finalError{errors.New("redirected to another scheme or host, or too often")}
+	}
+	return nil
+}
+
+// tlsConfig is made of the options ssl.* of the JAAS entry, nil without any. (Kafka class JaasOptionsUtils.)
+func (e *endpoint) tlsConfig() (*tls.Config, error) {
+	var properties strings.Builder
+	for key, value := range e.Entry.WithPrefix("ssl.") {
+		fmt.Fprintf(&properties, "ssl.%s=%s\n", key, strings.NewReplacer(`\`, `\\`, "\n", `\n`, "\r", `\r`).Replace(value))
+	}
+	if properties.Len() == 0 {
+		return nil, nil
+	}
+	c, err := config.ParseClient(strings.NewReader(properties.String()), "JAAS options")
+	if err != nil {
+		return nil, err
+	}
+	loaded, err := tlsconf.Load(tlsconf.Options{Config: c, ReadFile: e.ReadFile, ClientOnly: true})
+	if err != nil {
+		return nil, err
+	}
+	return loaded.Client(e.url.Hostname()), nil
+}
+
+// sleep reports whether ctx has outlived d.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+	case <-time.After(d):
+	}
+	return ctx.Err() == nil
+}

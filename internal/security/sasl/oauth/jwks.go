@@ -1,0 +1,210 @@
+package oauth
+
+import (
+	"context"
+	"crypto/rsa"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+)
+
+const (
+	refreshPauseMin = time.Second // between two refreshes, however many kids are made up
+	missingTime     = time.Minute // so long a kid that a refresh has not brought causes no other
+	missingCountMax = 16
+	kidSizeMax      = 1000
+
+	rsaBitsMin, rsaBitsMax = 2048, 16384
+)
+
+// A keySet follows the JWKS of one URL with one goroutine. (Kafka class RefreshingHttpsJwks.)
+type keySet struct {
+	*endpoint
+	wanted chan struct{} // somebody waits for mu.refreshed
+	cancel context.CancelFunc
+	ended  chan struct{}
+
+	// mu is held for the fields only.
+	mu struct {
+		sync.Mutex
+		keys      []jose.JSONWebKey
+		failing   bool          // the last refresh has failed; nobody waits for the next
+		refreshed chan struct{} // is closed behind a refresh that has not begun yet
+		missing   []missingKid  // the oldest first
+	}
+}
+
+type missingKid struct {
+	kid string
+	at  time.Time
+}
+
+func openKeySet(ctx context.Context, o Options) (*keySet, error) {
+	e, err := newEndpoint(o, JWKSKey, "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms")
+	if err != nil {
+		return nil, err
+	}
+	s := &keySet{endpoint: e, wanted: make(chan struct{}, 1), ended: make(chan struct{})}
+	s.mu.refreshed = make(chan struct{})
+	if err := s.store(e.insist(ctx, nil)); err != nil {
+		return nil, err
+	}
+	ctx, s.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	go s.run(ctx, o.Config.Milliseconds("sasl.oauthbearer.jwks.endpoint.refresh.ms"))
+	return s, nil
+}
+
+func (s *keySet) close() {
+	s.cancel()
+	<-s.ended
+}
+
+func (s *keySet) run(ctx context.Context, interval time.Duration) {
+	defer close(s.ended)
+	for due := time.After(interval); ; {
+		select {
+		case <-ctx.Done():
+			return
+		case <-due:
+		case <-s.wanted:
+		}
+		err := s.refresh(ctx)
+		if err != nil && ctx.Err() == nil {
+			s.Logger.Warn("the old keys of the JWKS serve until it can be read again", "err", err)
+		}
+		for pause := s.backoff; err != nil && sleep(ctx, pause); pause = min(2*pause, s.backoffMax) {
+			err = s.refresh(ctx)
+		}
+		due = time.After(interval)
+		sleep(ctx, refreshPauseMin)
+	}
+}
+
+func (s *keySet) refresh(ctx context.Context) error {
+	s.mu.Lock()
+	defer close(s.mu.refreshed)
+	s.mu.refreshed = make(chan struct{})
+	select {
+	case <-s.wanted: // this refresh is theirs as well
+	default:
+	}
+	s.mu.Unlock()
+	return s.store(s.read(ctx, nil))
+}
+
+// store takes the result of a read. A set without keys withdraws all.
+func (s *keySet) store(body []byte, err error) error {
+	keys, ok := parseKeys(body)
+	if err == nil && !ok {
+		err = fmt.Errorf(`%s: want a JWKS, which is JSON with a list "keys"`, s.name)
+	}
+	if err == nil && len(keys) == 0 {
+		s.Logger.Warn("the JWKS has no public key for signatures (RSA from 2048 bits, EC, Ed25519): nobody can log in", "jwks", s.name)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.mu.failing = err != nil; err == nil {
+		s.mu.keys = keys
+	}
+	return err
+}
+
+// parseKeys passes over keys that it cannot use. (RFC 7517, 5)
+func parseKeys(body []byte) (keys []jose.JSONWebKey, ok bool) {
+	var set struct{ Keys []map[string]any }
+	if json.Unmarshal(body, &set) != nil || set.Keys == nil {
+		return nil, false
+	}
+	for _, members := range set.Keys {
+		if key, ok := parseKey(members); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys, true
+}
+
+func parseKey(members map[string]any) (key jose.JSONWebKey, ok bool) {
+	for _, name := range []string{"x5c", "x5t", "x5t#S256", "x5u"} {
+		delete(members, name) // certificates prove nothing here, and a flaw in one would cost the key
+	}
+	if text, err := json.Marshal(members); err != nil || key.UnmarshalJSON(text) != nil || !key.Valid() || !key.IsPublic() {
+		return key, false
+	}
+	if k, isRSA := key.Key.(*rsa.PublicKey); isRSA && (k.N.BitLen() < rsaBitsMin || k.N.BitLen() > rsaBitsMax) {
+		return key, false
+	}
+	operations, limited := members["key_ops"].([]any)
+	return key, (key.Use == "" || key.Use == "sig") && (!limited || slices.Contains(operations, "verify"))
+}
+
+// find returns the keys of a kid, all for none. For an unknown one it waits for a refresh, so that the first token of
+// a new key logs in.
+func (s *keySet) find(ctx context.Context, kid string) []jose.JSONWebKey {
+	keys, refreshed := s.findOrAsk(kid)
+	if refreshed == nil {
+		return keys
+	}
+	select {
+	case <-refreshed:
+	case <-s.ended:
+	case <-ctx.Done():
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if keys = s.findLocked(kid); keys == nil {
+		s.mu.missing = append(s.mu.missing[max(len(s.mu.missing)-missingCountMax+1, 0):], missingKid{kid, time.Now()})
+	}
+	return keys
+}
+
+func (s *keySet) findOrAsk(kid string) (keys []jose.JSONWebKey, refreshed <-chan struct{}) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	missed := func(m missingKid) bool { return m.kid == kid && time.Since(m.at) < missingTime }
+	if keys = s.findLocked(kid); keys != nil || s.mu.failing || len(kid) > kidSizeMax || slices.ContainsFunc(s.mu.missing, missed) {
+		return keys, nil
+	}
+	select {
+	case s.wanted <- struct{}{}:
+	default:
+	}
+	return nil, s.mu.refreshed
+}
+
+func (s *keySet) findLocked(kid string) (keys []jose.JSONWebKey) {
+	for _, key := range s.mu.keys {
+		if kid == "" || key.KeyID == kid {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// verify returns the payload of a token that a key of the set has signed.
+func (s *keySet) verify(ctx context.Context, token string) ([]byte, error) {
+	signed, err := jose.ParseSignedCompact(token, []jose.SignatureAlgorithm{
+		jose.RS256, jose.RS384, jose.RS512, jose.PS256, jose.PS384, jose.PS512, jose.ES256, jose.ES384, jose.ES512, jose.EdDSA,
+	})
+	if err != nil {
+		return nil, errors.New("not a JWT that is signed with RSA, ECDSA or EdDSA")
+	}
+	header := signed.Signatures[0].Protected
+	keys := s.find(ctx, header.KeyID)
+	if keys == nil {
+		return nil, fmt.Errorf("the JWKS has no key %.64q", header.KeyID)
+	}
+	for _, key := range keys {
+		if key.Algorithm == "" || key.Algorithm == header.Algorithm {
+			if payload, err := signed.Verify(key.Key); err == nil {
+				return payload, nil
+			}
+		}
+	}
+	return nil, errors.New("wrong signature")
+}

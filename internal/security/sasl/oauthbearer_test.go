@@ -1,0 +1,98 @@
+package sasl
+
+import (
+	"crypto/ed25519"
+	"encoding/base64"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/security/sasl/oauth"
+)
+
+const (
+	oauthKey  = listener + "oauthbearer." + jaasKey
+	unsecured = oauthKey + "=" + oauthModule
+	invalid   = `{"status":"invalid_token"}`
+)
+
+var (
+	payload  = part(`{"sub":"alice","iat":1,"exp":9000000000,"aud":"kafka","iss":"idp"}`)
+	unsigned = part(`{"alg":"none"}`) + "." + payload + "."
+)
+
+func part(s string) string         { return base64.RawURLEncoding.EncodeToString([]byte(s)) }
+func bearerOf(token string) string { return "n,,\x01auth=Bearer " + token + "\x01\x01" }
+
+func fileURL(t *testing.T, content string) string {
+	path := filepath.Join(t.TempDir(), "file")
+	wantEqual(t, os.WriteFile(path, []byte(content), 0o600), nil)
+	return "file:" + path
+}
+
+// provider returns the settings of a listener that verifies, the handler first and the URL last, and a token for it.
+func provider(t *testing.T) (settings []string, token string) {
+	public, private, _ := ed25519.GenerateKey(nil)
+	token = part(`{"alg":"EdDSA"}`) + "." + payload
+	return []string{
+		serverHandlerKey + "=" + javaPackage + "oauthbearer." + verifyingHandler,
+		"sasl.oauthbearer.expected.audience=other,kafka", "sasl.oauthbearer.expected.issuer=idp",
+		listener + "oauthbearer." + oauth.JWKSKey + "=" + fileURL(t, `{"keys":[{"kty":"OKP","crv":"Ed25519","x":"`+part(string(public))+`"}]}`),
+	}, token + "." + part(string(ed25519.Sign(private, []byte(token))))
+}
+
+func TestBearerMessages(t *testing.T) {
+	s := start(t, options(t, oauthName, unsecured+";"))
+	f := func(message, want string) {
+		t.Helper()
+		wantEqual(t, say(t, s.Begin(oauthName), strings.NewReplacer("^", "\x01", "T", unsigned).Replace(message)), want)
+	}
+	f("n,,^auth=Bearer T^^", "User:alice")
+	f("n,a=alice,^host=a, b^auth=bEARER  T^port=1^^", "User:alice")
+	f("n,a=admin,^auth=Bearer T^^", "authorization id is not the user|Authentication failed: "+
+		"Client requested an authorization id (admin) that is different from the token's principal name (alice)")
+	f("n,,^auth=Bearer abc==^^", invalid)
+	for _, message := range []string{
+		"", "^", "n,,^^", "y,,^auth=Bearer T^^", "n,,auth=Bearer T^^", "n,,^auth=Bearer T^", "n,,^auth=Basic T^^", "n,,^auth=Bearer ^^", "n,,^a=b^^",
+		"n,,^auth=Bearer T!^^", "n,,^auth=Bearer T^a1=b^^", "n,,^auth=Bearer T^a=é^^", bearerOf(strings.Repeat("a", bearerMessageSizeMax)),
+	} {
+		f(message, "malformed message|")
+	}
+	wantEqual(t, say(t, s.Begin(oauthName), bearerOf("abc"), bearerOf(unsigned)), "not an unsecured JWT|"+invalid)
+}
+
+func TestBearerUnsecured(t *testing.T) {
+	s := start(t, options(t, oauthName, unsecured+`unsecuredValidatorPrincipalClaimName=who unsecuredValidatorScopeClaimName=may unsecuredValidatorRequiredScope="a b";`))
+	f := func(options, want string) {
+		t.Helper()
+		logIn(t, s, must(client(oauthName, oauthModule+"unsecuredLoginPrincipalClaimName=who unsecuredLoginStringClaim_who=bob "+options)), want)
+	}
+	f(`unsecuredLoginListClaim_may="|b|c|a" unsecuredLoginExtension_trace=x`, "User:bob")
+	f(`unsecuredLoginStringClaim_may=a`, `the scope lacks one of a, b|{"status":"insufficient_scope", "scope":"[a, b]"}`)
+	f(`unsecuredLoginNumberClaim_nbf="9e9"`, "not valid yet|"+invalid)
+}
+
+func TestBearerVerified(t *testing.T) {
+	settings, token := provider(t)
+	s := start(t, options(t, oauthName, settings...))
+	m := must(client(oauthName, oauthModule+"extension_pool=a", oauth.TokenEndpointKey+"="+fileURL(t, token+"\n")))
+	wantEqual(t, *logIn(t, s, m, "User:alice"), Identity{Principal: "User:alice", Expires: time.Unix(9e9, 0)})
+	_, message, _ := m.Authenticate(t.Context(), "")
+	wantPart(t, string(message), "\x01pool=a\x01")
+	wantEqual(t, say(t, s.Begin(oauthName), bearerOf(unsigned)), invalid)
+}
+
+func FuzzBearer(f *testing.F) {
+	s := start(f, options(f, oauthName, unsecured+";"))
+	f.Add(bearerOf(unsigned))
+	f.Add("n,a=b=2C,\x01a=b\x01auth=bearer a.b.c=\x01\x01")
+	f.Fuzz(func(t *testing.T, message string) {
+		e := s.Begin(oauthName)
+		if _, done, _ := e.Step(t.Context(), []byte(message), time.Unix(2, 0)); done != nil && (done.Principal == "User:" || !done.Expires.After(time.Unix(2, 0))) {
+			t.Errorf("got %v", done)
+		}
+		wantPart(t, say(t, e, bearerOf(unsigned)), "|") // a failure: there is no second try
+	})
+}
