@@ -4,30 +4,32 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
 // describeUserSCRAM says which SCRAM mechanisms users have, never the keys. No user asked
 // for means all.
 func (s *Server) describeUserSCRAM(_ context.Context, _ *Request, req *kmsg.DescribeUserSCRAMCredentialsRequest) (*kmsg.DescribeUserSCRAMCredentialsResponse, error) {
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	known := s.scramInfos()
+	img := s.Metadata()
 	asked := make(map[string]int)
 	for _, u := range req.Users {
 		asked[u.Name]++
 	}
 	if len(req.Users) == 0 {
-		for user := range known {
-			asked[user] = 1
+		for r := range img.ScramCredentials() {
+			asked[r.Name] = 1
 		}
 	}
 	for _, user := range slices.Sorted(maps.Keys(asked)) {
 		result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
 		result.User = user
-		result.CredentialInfos = known[user]
+		result.CredentialInfos = scramInfos(img, user)
 		err := checkSCRAMUser(user, asked[user], len(result.CredentialInfos))
 		if err != nil {
 			result.CredentialInfos = nil
@@ -41,19 +43,18 @@ func (s *Server) describeUserSCRAM(_ context.Context, _ *Request, req *kmsg.Desc
 func checkSCRAMUser(user string, times, credentials int) error {
 	switch {
 	case times > 1:
-		return refuse(kerr.DuplicateResource, "duplicate user "+strconv.Quote(user))
+		return refuse(kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: "+user)
 	case credentials == 0:
-		return refuse(kerr.ResourceNotFound, "user "+strconv.Quote(user)+" has no SCRAM credentials")
+		return refuse(kerr.ResourceNotFound, "Attempt to describe a user credential that does not exist: "+user)
 	}
 	return nil
 }
 
-func (s *Server) scramInfos() map[string][]kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo {
-	infos := make(map[string][]kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo)
-	for record := range s.Metadata().ScramCredentials() {
-		info := kmsg.NewDescribeUserSCRAMCredentialsResponseResultCredentialInfo()
-		info.Mechanism, info.Iterations = record.Mechanism, record.Iterations
-		infos[record.Name] = append(infos[record.Name], info)
+func scramInfos(img *metadata.Image, user string) (infos []kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo) {
+	for _, m := range []scram.Mechanism{scram.SHA256, scram.SHA512} {
+		if r := img.Scram(metadata.ScramKey{User: user, Mechanism: int8(m)}); r != nil {
+			infos = append(infos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: r.Mechanism, Iterations: r.Iterations})
+		}
 	}
 	return infos
 }

@@ -19,6 +19,7 @@ func (s *Server) envelope(ctx context.Context, r *Request, req *kmsg.EnvelopeReq
 	}
 	caller, known := callerIn(req)
 	inner.Caller, inner.Listener, inner.Conn, inner.Received = caller, r.Listener, r.Conn, r.Received
+	inner.Forwarded = true
 	a := s.find(inner.Key)
 	switch {
 	case a == nil || !a.forwarded:

@@ -52,7 +52,7 @@ func answerTo(t *testing.T, s *Server, user string, req kmsg.Request) kmsg.Respo
 func TestNobodyMayDoAnything(t *testing.T) {
 	open := []kmsg.Key{kmsg.ApiVersions, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry}
 	lists := []kmsg.Key{kmsg.Metadata, kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeTopicPartitions, kmsg.DescribeCluster, kmsg.DescribeLogDirs}
-	denied, s := regexp.MustCompile(`ErrorCode=(29|30|31|53)\b`), cluster(t)
+	denied, s := regexp.MustCompile(`ErrorCode=(29|30|31|53|64)\b`), cluster(t)
 	of := apitest.Subject{Name: "t", TopicID: createTopic(t, s, newTestTopic("t", 1), 0).TopicID}
 	answerTo(t, s, "root", &kmsg.FindCoordinatorRequest{})
 	answerTo(t, s, "root", apitest.Requests(kmsg.OffsetCommit, 0, of)[0])

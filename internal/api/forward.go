@@ -80,7 +80,7 @@ func callerIn(req *kmsg.EnvelopeRequest) (c security.Caller, ok bool) {
 // decided returns a handler that has requests decided by the active controller, where that is: by here on this node.
 func (s *Server) decided(here handler) handler {
 	return func(ctx context.Context, r *Request, w *wire.Response) error {
-		if s.Active == nil || s.Active.Leads() {
+		if s.Active == nil || s.Active.Leads() || barredFromTokens(r) {
 			return here(ctx, r, w)
 		}
 		if err := w.Flush(); err != nil { // it takes a while

@@ -50,6 +50,18 @@ func (e *elsewhere) AlterReassignments(context.Context, []controller.Reassignmen
 	return nil, e.refuse()
 }
 
+func (e *elsewhere) AlterUsers(context.Context, []controller.UserChange) ([]controller.ChangedUser, error) {
+	return nil, e.refuse()
+}
+
+func (e *elsewhere) CreateToken(context.Context, controller.Token, int64) (*controller.Token, error) {
+	return nil, e.refuse()
+}
+
+func (e *elsewhere) ChangeToken(context.Context, controller.TokenChange) (*controller.Token, error) {
+	return nil, e.refuse()
+}
+
 func (e *elsewhere) UnregisterBroker(context.Context, int32) error { return e.refuse() }
 
 func (e *elsewhere) AllocateProducerIDs(context.Context, int32, int64) (int64, int, error) {
@@ -83,6 +95,8 @@ func TestNotController(t *testing.T) {
 	change := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	change.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceType(metadata.ResourceTopic), ResourceName: "orders"}}
 	f("IncrementalAlterConfigs", ask[kmsg.IncrementalAlterConfigsResponse](t, s, 1, change).Resources[0].ErrorCode)
+	users := &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: make([]kmsg.AlterUserSCRAMCredentialsRequestDeletion, 1)}
+	f("AlterUserScramCredentials", ask[kmsg.AlterUserSCRAMCredentialsResponse](t, s, 0, users).Results[0].ErrorCode)
 	f("ElectLeaders", ask[kmsg.ElectLeadersResponse](t, s, 2, kmsg.NewPtrElectLeadersRequest()).ErrorCode)
 	f("AlterPartitionReassignments", ask[kmsg.AlterPartitionAssignmentsResponse](t, s, 1, kmsg.NewPtrAlterPartitionAssignmentsRequest()).ErrorCode)
 	// Not for the controller itself: who wants a producer id tries again here.

@@ -104,6 +104,15 @@ func rightOf(key kmsg.Key, version int16, ofControllers bool) right {
 	case kmsg.ListTransactions:
 		return right{shown: need{acl.Describe, acl.TransactionalID}, list: "TransactionStates"}
 
+	case kmsg.AlterUserSCRAMCredentials:
+		return right{own: "Alter of the cluster"}
+	case kmsg.CreateDelegationToken:
+		return right{own: "CreateTokens of the owner, if that is another user"}
+	case kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken:
+		return right{own: "no ACL: to be owner or renewer"}
+	case kmsg.DescribeDelegationToken:
+		return right{own: "to be owner, requester or renewer; or Describe of the token, or DescribeTokens of its owner"}
+
 	case kmsg.DescribeACLs, kmsg.DescribeLogDirs, kmsg.DescribeQuorum:
 		return right{whole: describes}
 	case kmsg.ListPartitionReassignments:

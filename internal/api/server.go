@@ -71,6 +71,9 @@ type Controller interface {
 	CreateACLs(ctx context.Context, list []acl.Binding) ([]error, error)
 	DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error)
 	UnregisterBroker(ctx context.Context, broker int32) error
+	AlterUsers(ctx context.Context, changes []controller.UserChange) ([]controller.ChangedUser, error)
+	CreateToken(ctx context.Context, t controller.Token, lifetimeMs int64) (*controller.Token, error)
+	ChangeToken(ctx context.Context, change controller.TokenChange) (*controller.Token, error)
 	UnregisterController(ctx context.Context, id int32) error
 	UpdateFeatures(ctx context.Context, updates []controller.FeatureUpdate, voters controller.Voters, validateOnly bool) error
 	AllocateProducerIDs(ctx context.Context, broker int32, brokerEpoch int64) (first int64, count int, err error)

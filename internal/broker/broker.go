@@ -182,7 +182,10 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.world.Now, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
-		Rules: controller.Rules{TopicDefaults: b.settings.topicDefaults, ValidateConfigs: b.settings.validate, ListConfig: b.settings.listConfig, Topics: b.settings.topicRules},
+		Rules: controller.Rules{
+			Tokens:        tokenRules(c),
+			TopicDefaults: b.settings.topicDefaults, ValidateConfigs: b.settings.validate, ListConfig: b.settings.listConfig, Topics: b.settings.topicRules,
+		},
 	})
 	b.onStop("controller", func(context.Context) error {
 		control.Close()

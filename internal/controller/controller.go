@@ -62,6 +62,8 @@ type Rules struct {
 	// ListConfig reports whether a key has list type, and its value where none is set. nil
 	// says that no key has.
 	ListConfig func(r metadata.ConfigResource, key string) (value string, isList bool)
+
+	Tokens TokenRules
 }
 
 // given is all that a decision knows of the world besides the Image and the request: if all three are
@@ -142,7 +144,10 @@ func New(o Options) *Controller {
 // run takes the decisions in the order in which they come and, beside other brokers, looks around.
 func (c *Controller) run() {
 	defer close(c.ended)
-	var look <-chan time.Time
+	var look, sweep <-chan time.Time
+	if t := &c.opts.Rules.Tokens; t.enabled() {
+		sweep = time.Tick(t.SweepInterval)
+	}
 	if c.sessions != nil {
 		ticker := time.NewTicker(c.opts.SessionTimeout / looksPerSession)
 		defer ticker.Stop()
@@ -154,6 +159,8 @@ func (c *Controller) run() {
 			take()
 		case <-look:
 			c.lookAround()
+		case <-sweep:
+			c.sweepTokens()
 		case <-c.stop.Done():
 			return
 		}

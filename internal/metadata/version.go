@@ -7,7 +7,9 @@ import "slices"
 const (
 	Level3_3IV3 = 7  // in controlled shutdown
 	Level3_4IV0 = 8  // migration from ZooKeeper
+	Level3_5IV2 = 11 // SCRAM credentials
 	Level3_6IV0 = 12 // the replicas in sync shrink without a new leader epoch
+	Level3_6IV2 = 14 // delegation tokens
 	Level3_7IV0 = 15 // controllers register
 	Level3_7IV2 = 17 // log directories of replicas
 	Level3_9IV0 = 21 // voters in the log
@@ -45,7 +47,7 @@ func ServedFeatures() []BrokerFeature {
 
 // RecordsDiffer reports whether a level of metadata.version has records that a lower one cannot hold.
 func RecordsDiffer(lower, level int16) bool {
-	changes := []int16{Level3_4IV0, 11, 13, 14, Level3_7IV0, Level3_7IV2, Level4_0IV1, Level4_3IV0, Level4_4IV1, Level4_4}
+	changes := []int16{Level3_4IV0, Level3_5IV2, 13, Level3_6IV2, Level3_7IV0, Level3_7IV2, Level4_0IV1, Level4_3IV0, Level4_4IV1, Level4_4}
 	return slices.ContainsFunc(changes, func(at int16) bool { return lower < at && at <= level })
 }
 

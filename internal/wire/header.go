@@ -22,6 +22,7 @@ type Request struct {
 	ClientID      string            // "" when the client sent null
 	Listener      string            // the name of the listener the connection came in by
 	Protocol      security.Protocol // of that listener
+	Forwarded     bool              // it came in an envelope
 	Caller        security.Caller
 	Memo          *acl.Memo // the Handler's; it stays from one request of a connection to the next
 	Conn          *Conn

@@ -1,0 +1,54 @@
+package api
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
+)
+
+// alterUserSCRAM answers once for each user, however often it is named.
+func (s *Server) alterUserSCRAM(ctx context.Context, r *Request, req *kmsg.AlterUserSCRAMCredentialsRequest) (*kmsg.AlterUserSCRAMCredentialsResponse, error) {
+	changes := userChanges(req)
+	users, err := []controller.ChangedUser(nil), s.demand(r, acl.Alter, acl.Cluster, acl.ClusterName)
+	if err == nil {
+		users, err = s.Controller.AlterUsers(ctx, changes)
+	}
+	if err != nil {
+		slices.SortFunc(changes, func(a, b controller.UserChange) int { return strings.Compare(a.Name, b.Name) })
+		for _, c := range slices.CompactFunc(changes, func(a, b controller.UserChange) bool { return a.Name == b.Name }) {
+			users = append(users, controller.ChangedUser{UserChange: c, Err: err})
+		}
+	}
+	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
+	for _, u := range users {
+		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: u.Name, ErrorCode: code(u.Err), ErrorMessage: message(u.Err)})
+		what := "SCRAM credential is set"
+		if u.Remove {
+			what = "SCRAM credential is removed"
+		}
+		if u.Err == nil {
+			s.Logger.Info(what, "user", u.Name, "mechanism", u.Mechanism.String(), "by", r.Caller.Principal)
+		}
+	}
+	return resp, nil
+}
+
+func userChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) []controller.UserChange {
+	changes := make([]controller.UserChange, 0, len(req.Deletions)+len(req.Upsertions))
+	for _, d := range req.Deletions {
+		changes = append(changes, controller.UserChange{Name: d.Name, Mechanism: scram.Mechanism(d.Mechanism), Remove: true})
+	}
+	for _, u := range req.Upsertions {
+		changes = append(changes, controller.UserChange{
+			Name: u.Name, Mechanism: scram.Mechanism(u.Mechanism), Iterations: int(u.Iterations), Salt: u.Salt, SaltedPassword: security.Hide(string(u.SaltedPassword)),
+		})
+	}
+	return changes
+}

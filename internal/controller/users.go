@@ -1,0 +1,93 @@
+package controller
+
+import (
+	"context"
+	"math"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
+)
+
+// textMax is the longest string that Kafka reads in a record.
+const textMax = math.MaxInt16
+
+// A UserChange sets or removes a SCRAM credential.
+type UserChange struct {
+	Name      string
+	Mechanism scram.Mechanism
+	Remove    bool
+
+	Iterations     int
+	Salt           []byte
+	SaltedPassword security.Secret
+}
+
+// A ChangedUser is the answer about one user, with the first change that names it.
+type ChangedUser struct {
+	UserChange
+	Err error
+}
+
+// UserRecord returns the record that holds a credential.
+func UserRecord(name string, m scram.Mechanism, c scram.Credential) metadata.Record {
+	return &metadata.UserScramCredentialRecord{
+		Name: name, Mechanism: int8(m), Salt: slices.Clone(c.Salt), StoredKey: c.StoredKey, ServerKey: c.ServerKey, Iterations: int32(c.Iterations),
+	}
+}
+
+// AlterUsers makes the changes that are valid, one for a user at most. (Kafka class ScramControlManager, KIP-554.)
+func (c *Controller) AlterUsers(ctx context.Context, changes []UserChange) ([]ChangedUser, error) {
+	return decide(ctx, c, false, func(img *metadata.Image, _ given) ([]metadata.Record, []ChangedUser, error) {
+		return alterUsers(img, changes)
+	})
+}
+
+func alterUsers(img *metadata.Image, changes []UserChange) (records []metadata.Record, users []ChangedUser, _ error) {
+	if len(changes) > recordsMax {
+		return nil, nil, tooMany()
+	}
+	places := map[string]int{}
+	for _, c := range changes {
+		if i, again := places[c.Name]; !again {
+			places[c.Name] = len(users)
+			users = append(users, ChangedUser{c, c.check(img)})
+		} else if users[i].Err == nil {
+			users[i].Err = refuse(DuplicateResource, "A user credential cannot be altered twice in the same request")
+		}
+	}
+	for _, u := range users {
+		switch m := u.Mechanism; {
+		case u.Err != nil:
+		case u.Remove:
+			records = append(records, &metadata.RemoveUserScramCredentialRecord{Name: u.Name, Mechanism: int8(m)})
+		default:
+			records = append(records, UserRecord(u.Name, m, m.Credential([]byte(u.SaltedPassword.Reveal()), u.Salt, u.Iterations)))
+		}
+	}
+	return records, users, nil
+}
+
+func (c *UserChange) check(img *metadata.Image) error {
+	switch {
+	case img.Feature(metadata.MetadataVersion) < metadata.Level3_5IV2:
+		return refuse(UnsupportedVersion, "The current metadata.version does not support SCRAM")
+	case c.Name == "":
+		return refuse(UnacceptableCredential, "Username must not be empty")
+	case !c.Mechanism.Valid():
+		return refuse(UnsupportedSASLMechanism, "Unknown SCRAM mechanism")
+	case c.Remove && img.Scram(metadata.ScramKey{User: c.Name, Mechanism: int8(c.Mechanism)}) == nil:
+		return refuse(ResourceNotFound, "Attempt to delete a user credential that does not exist")
+	case c.Remove:
+	case c.Iterations < scram.IterationsMin:
+		return refuse(UnacceptableCredential, "Too few iterations")
+	case c.Iterations > scram.IterationsMax:
+		return refuse(UnacceptableCredential, "Too many iterations")
+	case c.SaltedPassword.Reveal() == "":
+		return refuse(UnacceptableCredential, "Salted password must not be empty")
+	case max(len(c.Name), len(c.Salt)) > textMax:
+		return refuse(UnacceptableCredential, "Username and salt must not be longer than %d bytes", textMax)
+	}
+	return nil
+}
