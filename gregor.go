@@ -43,6 +43,10 @@ type Options struct {
 	Advertise  string   // host:port told to clients; "" for what Listen says
 	HTTP       string   // host:port of /metrics and /health; "" for none on TCP
 
+	// AddSCRAM are the users that a new cluster begins with, each as SCRAM-SHA-256=[name=alice,password=secret]. All its
+	// controllers need the same. A cluster that has begun is not changed.
+	AddSCRAM []string
+
 	// What Start otherwise refuses, see "Whose directory is it" in the README. They are for one
 	// start, not for every.
 	TakeOverAsOnlyVoter bool // decide alone although the quorum has other voters, who never come back
@@ -83,7 +87,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := broker.Start(ctx, broker.Options{Config: c, Logger: o.Logger, World: broker.World{FS: o.FS, Network: o.Network, Random: o.Random}})
+	b, err := broker.Start(ctx, broker.Options{Config: c, AddSCRAM: o.AddSCRAM, Logger: o.Logger, World: broker.World{FS: o.FS, Network: o.Network, Random: o.Random}})
 	if err != nil {
 		return nil, err
 	}

@@ -44,9 +44,12 @@ draws one, and keeps it.`,
   gregor serve --config server.properties --set num.partitions=4
   gregor serve --cluster 3
   gregor serve --join 127.0.0.1:9095 --listen 127.0.0.1:9098 --data gregor-data/4`,
-		RunE: func(cmd *cobra.Command, _ []string) error {
+		RunE: func(cmd *cobra.Command, _ []string) (err error) {
 			started := time.Now()
 			if err := logTo(cmd.ErrOrStderr(), level, &o); err != nil {
+				return err
+			}
+			if o.AddSCRAM, err = withFileLines(o.AddSCRAM); err != nil {
 				return err
 			}
 			limitMemory()
@@ -76,13 +79,30 @@ draws one, and keeps it.`,
 	f.StringVarP(&o.Advertise, "advertise", "a", "", "host:port that clients are told to connect to (advertised.listeners)")
 	f.IntVar(&nodes, "cluster", 0, "run so many brokers of one cluster, for trying out; they take twice as many ports")
 	f.StringVar(&join, "join", "", "host:port of a controller of the cluster to be a broker of, or several with commas (controller.quorum.bootstrap.servers)")
+	f.StringArrayVar(&o.AddSCRAM, "add-scram", nil, "a user of a new cluster, as SCRAM-SHA-256=[name=alice,password=secret], or @FILE with one a line, which ps does not show")
 	cmd.MarkFlagsMutuallyExclusive("cluster", "join")
+	cmd.MarkFlagsMutuallyExclusive("add-scram", "join")
 	f.StringVar(&o.HTTP, "http", "", "host:port of /metrics and /health (gregor.http.listener); default none")
 	f.BoolVar(&o.TakeOverAsOnlyVoter, "take-over-as-only-voter", false, "decide alone from now on although the cluster has other voters, which must never come back")
 	f.BoolVar(&o.AcceptMetadataLoss, "accept-metadata-loss", false, "start with what is left of the metadata log; partitions that it does not know stay where they are, unserved")
 	f.BoolVar(&o.PutAsideStrays, "put-aside-strays", false, "rename every partition that the metadata does not know, or has elsewhere, to -stray, however many they are")
 	f.StringVar(&level, "log-level", "warn", "debug, info, warn or error")
 	return cmd
+}
+
+// withFileLines replaces each @FILE by its lines.
+func withFileLines(args []string) (list []string, _ error) {
+	for _, arg := range args {
+		if path, ok := strings.CutPrefix(arg, "@"); ok {
+			text, err := os.ReadFile(path)
+			if err != nil {
+				return nil, err
+			}
+			arg = string(text)
+		}
+		list = append(list, strings.FieldsFunc(arg, func(r rune) bool { return r == '\n' || r == '\r' })...)
+	}
+	return list, nil
 }
 
 func logTo(out io.Writer, level string, o *gregor.Options) error {

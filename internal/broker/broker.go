@@ -23,6 +23,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -36,6 +37,8 @@ type Options struct {
 	Config *config.Broker
 	Logger *slog.Logger
 	World  World
+
+	AddSCRAM []string // the users of a new cluster, as kafka-storage format --add-scram takes them
 }
 
 // A Broker is running from Start to Close. Its fields are set by Start, in the order in
@@ -59,6 +62,7 @@ type Broker struct {
 	member       *member    // nil: this node decides alone
 	lifecycle    *lifecycle // nil: likewise
 	verdict      ownership.Verdict
+	firstUsers   []scram.User
 	frozen       atomic.Pointer[error] // why the metadata does not go on
 	controller   metadataController
 	directories  *directoryReports
@@ -82,6 +86,9 @@ type Broker struct {
 // Start starts every part. On error nothing is left running.
 func Start(ctx context.Context, o Options) (*Broker, error) {
 	b := &Broker{logger: o.Logger, world: o.World.complete(), done: make(chan struct{})}
+	if err := b.parseFirstUsers(o.AddSCRAM); err != nil {
+		return nil, err
+	}
 	b.setState(web.Starting)
 	o.Config = withNodeID(o.Config, b.world)
 	ctx, b.endStart = context.WithCancel(ctx)
@@ -102,6 +109,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 			return nil, errors.Join(err, b.stop(stopping))
 		}
 	}
+	b.warnOfFirstUsers()
 	return b, nil
 }
 

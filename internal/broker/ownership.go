@@ -20,7 +20,7 @@ import (
 func (b *Broker) judge(c *config.Broker, found logdir.Evidence) error {
 	q, err := quorum.Read(quorum.Options{
 		FS: b.fs, Dir: metadataDir(c), NodeID: found.NodeID, ClusterID: found.ClusterID, Logger: b.logger,
-		Now: b.world.Now, SnapshotBytes: snapshotBytes(c),
+		Now: b.world.Now, SnapshotBytes: snapshotBytes(c), FirstUsers: b.firstUserRecords(),
 		OnFailure: func(err error) { b.fail(fmt.Errorf("the metadata log failed: %w", err)) },
 		OnBroken:  b.freeze, Peers: b.member.peers(c, &found),
 	})

@@ -1,14 +1,45 @@
 package broker
 
 import (
+	"fmt"
+
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
 func tokenRules(c *config.Broker) controller.TokenRules {
 	return controller.TokenRules{
 		Key: security.Hide(c.TokenKey()), LifetimeMaxMs: c.Long("delegation.token.max.lifetime.ms"), ExpiryMs: c.Long("delegation.token.expiry.time.ms"),
 		SweepInterval: c.Milliseconds("delegation.token.expiry.check.interval.ms"),
+	}
+}
+
+func (b *Broker) parseFirstUsers(list []string) error {
+	for i, text := range list {
+		u, err := scram.ParseUser(text)
+		if err != nil {
+			return fmt.Errorf("--add-scram number %d: %w", i+1, err)
+		}
+		b.firstUsers = append(b.firstUsers, u)
+	}
+	return nil
+}
+
+func (b *Broker) firstUserRecords() (records []metadata.Record) {
+	for _, u := range b.firstUsers {
+		records = append(records, controller.UserRecord(u.Name, u.Mechanism, u.Credential))
+	}
+	return records
+}
+
+// warnOfFirstUsers names those that came too late. The same command line at every start is no mistake.
+func (b *Broker) warnOfFirstUsers() {
+	for _, u := range b.firstUsers {
+		if img := b.quorum.Image(); img.Feature(metadata.MetadataVersion) > 0 && img.Scram(metadata.ScramKey{User: u.Name, Mechanism: int8(u.Mechanism)}) == nil {
+			b.logger.Warn("--add-scram has no effect: the cluster has begun before, or on another node", "user", u.Name, "remedy", "gregor users add")
+		}
 	}
 }

@@ -200,7 +200,7 @@ func (l *metadataLog) lastSegment() *logSegment {
 // createSegment makes the file of a segment at the end of the log.
 func (l *metadataLog) createSegment(end int64) (*logSegment, error) {
 	path := filepath.Join(l.dir, segmentName(end))
-	file, err := l.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	file, err := l.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, privateMode)
 	if err != nil {
 		return nil, err
 	}

@@ -39,9 +39,14 @@ func (q *Quorum) bootstrap() ([]metadata.Record, error) {
 	if records == nil {
 		records = q.firstRecords()
 	}
+	for _, r := range records {
+		if f, ok := r.(*metadata.FeatureLevelRecord); ok && f.Name == metadata.MetadataVersion && f.FeatureLevel < metadata.Level3_5IV2 && len(q.opts.FirstUsers) > 0 {
+			return nil, errors.New("SCRAM users need a directory that is formatted with metadata.version 3.5-IV2 or higher")
+		}
+	}
 	name := "Bootstrap records"
 	return slices.Concat(
-		[]metadata.Record{&metadata.BeginTransactionRecord{Name: &name}}, records, []metadata.Record{metadata.NewEndTransactionRecord()},
+		[]metadata.Record{&metadata.BeginTransactionRecord{Name: &name}}, records, q.opts.FirstUsers, []metadata.Record{metadata.NewEndTransactionRecord()},
 	), nil
 }
 
@@ -98,7 +103,17 @@ func (q *Quorum) writeBootstrap(path string) error {
 	if err := writeCheckpoint(&b, checkpointData{timestamp: now}, slices.Values(q.firstRecords()), metadata.LevelCurrent, 0, now); err != nil {
 		return err
 	}
-	return vfs.WriteFileAtomic(q.opts.FS, path, b.Bytes())
+	return vfs.WriteFileAtomic(privateFS{q.opts.FS}, path, b.Bytes())
+}
+
+// privateMode is that of files with metadata records, which may be passwords and SCRAM keys.
+const privateMode = 0o600
+
+// A privateFS creates files with privateMode.
+type privateFS struct{ vfs.FS }
+
+func (p privateFS) OpenFile(name string, flag int, _ fs.FileMode) (vfs.File, error) {
+	return p.FS.OpenFile(name, flag, privateMode)
 }
 
 // writeEpochs notes where the epochs of the log begin, the first one not before the log.

@@ -39,6 +39,9 @@ type Options struct {
 	// be written. It must not call Close. May be nil.
 	OnFailure func(error)
 
+	// FirstUsers are SCRAM credentials for a cluster that this node begins, also one that a storage tool has formatted.
+	FirstUsers []metadata.Record
+
 	// Peers are the other voters and the way to them, nil when this node votes alone.
 	Peers *Peers
 

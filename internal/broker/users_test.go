@@ -1,0 +1,185 @@
+package broker
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/memnet"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// copyOfKafkas returns a copy of a directory that testdata/security/make.sh has made.
+func copyOfKafkas(t *testing.T, name string) string {
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS("testdata/security/"+name)); err != nil {
+		t.Fatal(err)
+	}
+	return dir
+}
+
+// usersOfPencil lists those whose password that is.
+func usersOfPencil(b *Broker) (names []string) {
+	for r := range b.quorum.Image().ScramCredentials() {
+		m := scram.Mechanism(r.Mechanism)
+		if salted, _ := m.Salt(security.Hide("pencil"), r.Salt, int(r.Iterations)); bytes.Equal(m.Credential(salted, nil, 0).StoredKey, r.StoredKey) {
+			names = append(names, r.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// runWithFirstUser starts the nodes of a cluster in the folders 1, 2, ... of dir, checks their users, stops them and returns their log.
+func runWithFirstUser(t *testing.T, dir string, nodes int, quorum, user string, want []string) string {
+	network, log, brokers := new(memnet.Network), new(strings.Builder), make([]*Broker, nodes)
+	logger := slog.New(slog.NewTextHandler(log, nil))
+	var all sync.WaitGroup
+	for i := range brokers {
+		id := strconv.Itoa(i + 1)
+		set := []string{"node.id=" + id, "log.dirs=" + filepath.Join(dir, id), "listeners=PLAINTEXT://n1:9092"}
+		if quorum != "" {
+			set = append(set, "controller.quorum."+quorum, "process.roles=broker,controller", "controller.listener.names=C", fmt.Sprintf("listeners=PLAINTEXT://n%s:9092,C://n%[1]s:9093", id))
+		}
+		o := Options{Logger: logger, World: World{FS: noSockets{vfs.OS}, Network: network.AddHost("n" + id)}, AddSCRAM: []string{"SCRAM-SHA-256=[password=pencil,name=" + user + "]"}}
+		all.Go(func() {
+			var err error
+			if o.Config, _, err = config.Parse(nil, "", set); err == nil {
+				brokers[i], err = Start(t.Context(), o)
+			}
+			if err != nil {
+				t.Error(err)
+			} else if got := usersOfPencil(brokers[i]); !slices.Equal(got, want) {
+				t.Errorf("node %s: got %v, want %v", id, got, want)
+			}
+		})
+	}
+	all.Wait()
+	for _, b := range brokers {
+		if b != nil {
+			all.Go(func() { stop(t, b) })
+		}
+	}
+	all.Wait()
+	return log.String()
+}
+
+// noSockets is not taken for the host's file system, where a broker would listen.
+type noSockets struct{ vfs.FS }
+
+// A cluster begins with the users of kafka-storage format and those of its first start.
+func TestFirstUsers(t *testing.T) {
+	f := func(dir string, nodes int, quorum string, want ...string) {
+		synctest.Test(t, func(t *testing.T) {
+			for _, user := range []string{"first", "late"} {
+				if log := runWithFirstUser(t, dir, nodes, quorum, user, want); strings.Contains(log, "--add-scram has no effect") != (user == "late") {
+					t.Errorf("%s: %s", user, log)
+				}
+			}
+		})
+	}
+	const voters, servers = "voters=1@n1:9093,2@n2:9093,3@n3:9093", "bootstrap.servers=n1:9093,n2:9093,n3:9093"
+	f(t.TempDir(), 1, "", "first")
+	f(t.TempDir(), 3, voters, "first")
+	f(copyOfKafkas(t, "one-4.4.0"), 1, "", "admin", "first")
+	f(copyOfKafkas(t, "three-3.9.1"), 1, "voters=1@n1:9093", "admin", "first")
+	f(copyOfKafkas(t, "three-3.9.1"), 3, voters, "admin", "first")
+	f(copyOfKafkas(t, "three-4.4.0"), 3, servers, "admin", "first")
+}
+
+const withAuthorizer = "authorizer.class.name=" + config.StandardAuthorizer
+
+// createReaders creates 1,000 ACLs of a user.
+func createReaders(tb testing.TB, b *Broker, user string) {
+	req, w := &kmsg.CreateACLsRequest{Version: 3}, new(wire.Response)
+	for i := range 1000 {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceTypeTopic, ResourceName: "topic-" + strconv.Itoa(i), ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+			Principal: "User:" + user, Host: "*", Operation: kmsg.ACLOperationRead, PermissionType: kmsg.ACLPermissionTypeAllow,
+		})
+	}
+	err := b.api.Handle(tb.Context(), &wire.Request{Key: req.Key(), Version: 3, Body: req.AppendTo(nil), Caller: security.Caller{Principal: "User:root"}}, w)
+	if err != nil || !b.authorizer.Allows(&security.Caller{Principal: security.User(user)}, acl.Action{Operation: acl.Read, Type: acl.Topic, Name: "topic-999"}) {
+		tb.Fatal("the ACLs are not in force: ", err)
+	}
+}
+
+// startCrowded starts a broker and gives it so many thousands of ACLs and of users.
+func startCrowded(tb testing.TB, dir string, thousands int) *Broker {
+	b := start(tb, dir, withAuthorizer, "super.users=User:root")
+	for i := range thousands {
+		createReaders(tb, b, strconv.Itoa(i))
+		users := make([]controller.UserChange, 1000)
+		for j := range users {
+			users[j] = controller.UserChange{Name: fmt.Sprint("user-", 1000*i+j), Mechanism: scram.SHA512, Iterations: 4096, Salt: make([]byte, 24), SaltedPassword: security.Hide("x")}
+		}
+		if got, err := b.controller.AlterUsers(tb.Context(), users); err != nil || got[0].Err != nil {
+			tb.Fatal(got, err)
+		}
+	}
+	return b
+}
+
+func TestMetadataIsPrivate(t *testing.T) {
+	f := func(thousands int) {
+		dir := t.TempDir()
+		stop(t, startCrowded(t, dir, thousands))
+		for _, pattern := range []string{"*.log", "*.checkpoint"} {
+			paths, _ := filepath.Glob(filepath.Join(dir, "__cluster_metadata-0", pattern))
+			for _, path := range paths {
+				if info, err := os.Stat(path); err != nil || info.Mode()&0o077 != 0 {
+					t.Errorf("%s: %v, %v", path, info, err)
+				}
+			}
+			if paths == nil {
+				t.Errorf("no %s", pattern)
+			}
+		}
+	}
+	f(0)
+	f(10) // with a snapshot
+}
+
+func BenchmarkCreate1000ACLsAt10000(b *testing.B) {
+	broker := startCrowded(b, b.TempDir(), 10)
+	for b.Loop() {
+		createReaders(b, broker, "new")
+		b.StopTimer()
+		gone, err := broker.controller.DeleteACLs(b.Context(), []acl.Filter{{Type: acl.Any, Kind: acl.Any, Operation: acl.Any, Permission: acl.Any, Principal: new("User:new")}})
+		if err != nil || len(gone[0]) != 1000 {
+			b.Fatal(err)
+		}
+		b.StartTimer()
+	}
+}
+
+func BenchmarkStartWithACLsAndUsers(b *testing.B) {
+	for _, thousands := range []int{0, 10} {
+		b.Run(strconv.Itoa(1000*thousands), func(b *testing.B) {
+			dir := b.TempDir()
+			stop(b, startCrowded(b, dir, thousands))
+			for b.Loop() {
+				broker := startCrowded(b, dir, 0)
+				b.StopTimer()
+				stop(b, broker)
+				b.StartTimer()
+			}
+		})
+	}
+}

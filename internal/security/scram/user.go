@@ -1,0 +1,66 @@
+package scram
+
+import (
+	"cmp"
+	"crypto/rand"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/security"
+)
+
+// A User is a credential with its name.
+type User struct {
+	Name      string
+	Mechanism Mechanism
+	Credential
+}
+
+// ParseUser reads an argument of kafka-storage format --add-scram, SCRAM-SHA-256=[name=alice,password=secret]. As there, values may be
+// in quotes and cannot have commas. Errors repeat nothing of it: any part may be of a password. (Kafka class ScramParser.)
+func ParseUser(text string) (User, error) {
+	name, list, _ := strings.Cut(strings.TrimSpace(text), "=[")
+	m, known := ParseMechanism(name)
+	list, closed := strings.CutSuffix(list, "]")
+	if !known || !closed {
+		return User{}, errors.New("want SCRAM-SHA-256=[name=...,password=...], or the same with SCRAM-SHA-512")
+	}
+	keys, values := []string{"name", "password", "saltedpassword", "salt", "iterations"}, map[string]string{}
+	for i, item := range strings.Split(list, ",") {
+		key, value, ok := strings.Cut(item, "=")
+		if !ok || !slices.Contains(keys, key) {
+			return User{}, fmt.Errorf("item %d: want key=value without a comma; the keys are %s", i+1, strings.Join(keys, ", "))
+		}
+		if len(value) >= 2 && value[0] == '"' && value[len(value)-1] == '"' {
+			value = value[1 : len(value)-1]
+		}
+		values[key] = value
+	}
+	return m.user(values)
+}
+
+func (m Mechanism) user(values map[string]string) (_ User, err error) {
+	iterations, _ := strconv.Atoi(cmp.Or(values["iterations"], strconv.Itoa(IterationsMin)))
+	salt, saltErr := base64.RawStdEncoding.DecodeString(strings.TrimRight(values["salt"], "="))
+	salted, saltedErr := base64.RawStdEncoding.DecodeString(strings.TrimRight(values["saltedpassword"], "="))
+	switch {
+	case values["name"] == "":
+		err = errors.New("want a name")
+	case iterations < IterationsMin || iterations > IterationsMax:
+		err = fmt.Errorf("iterations: want %d to %d", IterationsMin, IterationsMax)
+	case saltErr != nil || saltedErr != nil:
+		err = errors.New("salt and saltedpassword: want base64")
+	case values["password"] != "":
+		if len(salt) == 0 {
+			salt = []byte(rand.Text())
+		}
+		salted, err = m.Salt(security.Hide(values["password"]), salt, iterations)
+	case len(salt) == 0 || len(salted) == 0:
+		err = errors.New("want a password, or salt and saltedpassword")
+	}
+	return User{values["name"], m, m.Credential(salted, salt, iterations)}, err
+}
