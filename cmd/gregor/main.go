@@ -71,7 +71,7 @@ files, the same names.
 		SilenceErrors: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return notDoneError{err} })
-	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), groupsCommand(), transactionsCommand(), explainCommand(), aclsCommand(), certsCommand(), dumpCommand(), checkCommand(), versionCommand())
+	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), groupsCommand(), transactionsCommand(), explainCommand(), aclsCommand(), quotasCommand(), certsCommand(), dumpCommand(), checkCommand(), versionCommand())
 	return root
 }
 

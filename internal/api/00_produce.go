@@ -80,7 +80,9 @@ func (s *Server) produce(ctx context.Context, r *Request, w *wire.Response) erro
 	p.r, p.internal, p.received = r, r.ClientID == adminClientID, r.Received
 	body, err := p.check(r.Body)
 	if err == nil && p.named {
+		r.Account.Waiting(true)
 		err = p.verify(ctx, body, w)
+		r.Account.Waiting(false)
 	}
 	if err != nil {
 		p.release()
@@ -198,8 +200,8 @@ func (p *produceWork) run(d *wire.Decoder, w *wire.Response) {
 			w.Buf = append(w.Buf, 0)
 		}
 	}
-	if p.version >= 1 {
-		w.Buf = binary.BigEndian.AppendUint32(w.Buf, 0) // throttle time
+	if ms := p.throttle(); p.version >= 1 {
+		w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(ms))
 	}
 	if p.flexible {
 		w.Buf = p.s.appendNodeEndpoints(w.Buf, p.leader, p.listener)

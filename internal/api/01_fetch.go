@@ -44,6 +44,7 @@ type fetchWork struct {
 	answered         []*replica.FetchPartition // what the answer has, in order
 	twice            twiceFinder               // partitions of a request without a session
 	leaders          []int32                   // that the answer names
+	throttleMs       int32
 
 	old         []oldRecords // of refs, for clients before version 4
 	oldWritten  int          // how many of them are in the answer
@@ -58,6 +59,7 @@ type fetchOutput struct {
 
 func (o *fetchOutput) Flush() error {
 	o.r.BeginWait()
+	o.r.Account.Waiting(true)
 	return o.w.Flush()
 }
 
@@ -75,6 +77,7 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 		f.authorize(r)
 	}
 	if err := f.open(); err != nil {
+		f.throttle(r)
 		f.writeRefusal(w, err)
 		return nil
 	}
@@ -83,6 +86,9 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	f.req.Output = &f.output
 	if err := f.fetch(ctx); err != nil {
 		return err
+	}
+	if f.throttle(r) {
+		f.withhold()
 	}
 	f.write(w)
 	if f.version < 4 {
@@ -312,6 +318,8 @@ func (f *fetchWork) close() {
 func (f *fetchWork) limit() {
 	if f.follower.ID >= 0 {
 		f.req.Follower, f.req.Isolation = &f.follower, commitlog.ReadLogEnd
+	} else if a := f.output.r.Account; a != nil {
+		f.req.MaxBytes = min(f.req.MaxBytes, a.FetchMax())
 	}
 	f.req.MaxBytes = min(f.req.MaxBytes, f.s.fetchMaxBytes)
 	f.req.MinBytes = min(f.req.MinBytes, f.req.MaxBytes)

@@ -25,7 +25,7 @@ func (f *fetchWork) stats() *requestStats { return f.s.apis[kmsg.Fetch].stats }
 
 func (f *fetchWork) writeHead(w *wire.Response, code int16, sessionID int32) {
 	if f.version >= 1 {
-		w.Buf = append(w.Buf, 0, 0, 0, 0) // throttle time
+		w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(f.throttleMs))
 	}
 	if f.version >= 7 {
 		w.Buf = binary.BigEndian.AppendUint16(w.Buf, uint16(code))

@@ -79,7 +79,11 @@ func (m *metadataAnswer) createMissing(ctx context.Context, asked []kmsg.Metadat
 		}
 	}
 	if len(names) > 0 {
-		s.autoCreate(ctx, names)
+		m.r.Account.Waiting(true)
+		if partitions := s.autoCreate(ctx, names); m.r.Account != nil {
+			m.r.Account.Mutated(partitions, false)
+		}
+		m.r.Account.Waiting(false)
 		m.img = s.Metadata()
 	}
 }

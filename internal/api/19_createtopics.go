@@ -20,7 +20,7 @@ func (s *Server) createTopics(ctx context.Context, r *Request, req *kmsg.CreateT
 	for i := range req.Topics {
 		topics[i] = newTopicOf(&req.Topics[i])
 	}
-	created, err := s.Controller.CreateTopics(ctx, topics, req.ValidateOnly)
+	created, err := s.Controller.CreateTopics(mutating(ctx, r, 6), topics, req.ValidateOnly)
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	seen := make(map[string]bool, len(topics))
 	for i := range topics {

@@ -29,7 +29,7 @@ func (s *Server) deleteTopics(ctx context.Context, r *Request, req *kmsg.DeleteT
 			allowed = append(allowed, ref)
 		}
 	}
-	deleted, err := s.Controller.DeleteTopics(ctx, allowed)
+	deleted, err := s.Controller.DeleteTopics(mutating(ctx, r, 5), allowed)
 	resp := kmsg.NewPtrDeleteTopicsResponse()
 	for _, answer := range answers {
 		if answer.Err == nil {

@@ -9,7 +9,7 @@ import (
 )
 
 // createPartitions adds partitions to topics. A topic that is named twice is refused once.
-func (s *Server) createPartitions(ctx context.Context, _ *Request, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
+func (s *Server) createPartitions(ctx context.Context, r *Request, req *kmsg.CreatePartitionsRequest) (*kmsg.CreatePartitionsResponse, error) {
 	ctx, cancel := within(ctx, req.TimeoutMillis)
 	defer cancel()
 	increases := make([]controller.PartitionsIncrease, len(req.Topics))
@@ -22,7 +22,7 @@ func (s *Server) createPartitions(ctx context.Context, _ *Request, req *kmsg.Cre
 			increases[i].Assignments[n] = a.Replicas
 		}
 	}
-	results, err := s.Controller.CreatePartitions(ctx, increases, req.ValidateOnly)
+	results, err := s.Controller.CreatePartitions(mutating(ctx, r, 3), increases, req.ValidateOnly)
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	seen := make(map[string]bool, len(increases))
 	for i := range increases {

@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
 // Entity types of client quotas, and the ways to match a name.
-var quotaEntityTypes = []string{"user", "client-id", "ip"}
+var quotaEntityTypes = []string{quota.User, quota.ClientID, quota.IP}
 
 const (
 	matchExact   = 0
@@ -59,7 +60,7 @@ func checkQuotaFilter(components []kmsg.DescribeClientQuotasRequestComponent) er
 		}
 		seen[c.EntityType] = true
 	}
-	if seen["ip"] && len(seen) > 1 {
+	if seen[quota.IP] && len(seen) > 1 {
 		return refuse(kerr.InvalidRequest, "entity type ip cannot be combined")
 	}
 	return nil

@@ -49,6 +49,7 @@ func (s *Server) table() []api {
 		{key: int16(kmsg.ListPartitionReassignments), min: 0, max: 0, forwarded: true, handle: handle(s, s.listPartitionReassignments)},
 		{key: int16(kmsg.OffsetDelete), min: 0, max: 0, handle: handle(s, s.offsetDelete)},
 		{key: int16(kmsg.DescribeClientQuotas), min: 0, max: 1, handle: handle(s, s.describeClientQuotas)},
+		{key: int16(kmsg.AlterClientQuotas), min: 0, max: 1, forwarded: true, handle: handle(s, s.alterClientQuotas)},
 		{key: int16(kmsg.DescribeUserSCRAMCredentials), min: 0, max: 0, handle: handle(s, s.describeUserSCRAM)},
 		{key: int16(kmsg.AlterUserSCRAMCredentials), min: 0, max: 0, forwarded: true, handle: handle(s, s.alterUserSCRAM)},
 		{key: int16(kmsg.DescribeQuorum), min: 0, max: 2, forwarded: true, handle: handle(s, s.describeQuorum)},

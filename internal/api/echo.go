@@ -57,10 +57,10 @@ func echo(t reflect.Type, asked reflect.Value, err error) reflect.Value {
 		}
 		return answer
 	}
-	for _, name := range []string{"Topic", "TopicID", "Partition", "ResourceType", "ResourceName", "ProducerID"} {
+	for _, name := range []string{"Topic", "TopicID", "Partition", "ResourceType", "ResourceName", "ProducerID", "Type", "Name"} {
 		set(answer, name, asked.FieldByName(name))
 	}
-	for _, name := range []string{"Topics", "Partitions"} {
+	for _, name := range []string{"Topics", "Partitions", "Entity"} {
 		echoAll(answer.FieldByName(name), asked, name, err)
 	}
 	return answer

@@ -86,12 +86,13 @@ func (s *Server) decided(here handler) handler {
 		if err := w.Flush(); err != nil { // it takes a while
 			return err
 		}
+		r.Account.Waiting(true)
 		inner := *r
 		inner.Body = bytes.Clone(r.Body)
 		body, err := sendOn(ctx, s.Active, &inner)
 		switch {
 		case err == nil:
-			w.Buf = append(w.Buf, body...)
+			w.Buf = append(w.Buf, s.throttleForwarded(r, body)...)
 		case errors.Is(err, ErrNoController):
 			r.Body = inner.Body
 			return here(ctx, r, w) // which decides, or says NOT_CONTROLLER

@@ -53,7 +53,7 @@ func (s *Server) usableBrokers() int {
 
 // autoCreate creates topics that a client asked about. One that cannot be created stays
 // unknown to the client; one that another client has just created is there.
-func (s *Server) autoCreate(ctx context.Context, names []string) {
+func (s *Server) autoCreate(ctx context.Context, names []string) (partitions int) {
 	slices.Sort(names)
 	var topics []controller.NewTopic
 	for _, name := range slices.Compact(names) {
@@ -64,8 +64,10 @@ func (s *Server) autoCreate(ctx context.Context, names []string) {
 		s.Logger.Warn("topics could not be created automatically", "topics", names, "err", err)
 	}
 	for _, r := range results {
+		partitions += int(max(r.Partitions, 0))
 		if r.Err != nil && controller.KindOf(r.Err) != controller.TopicAlreadyExists {
 			s.Logger.Warn("topic could not be created automatically", "topic", r.Name, "err", r.Err)
 		}
 	}
+	return partitions
 }

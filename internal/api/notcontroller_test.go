@@ -42,6 +42,10 @@ func (e *elsewhere) AlterConfigs(context.Context, []controller.AlterConfig, bool
 	return nil, e.refuse()
 }
 
+func (e *elsewhere) AlterClientQuotas(context.Context, []controller.QuotaChange, bool) ([]error, error) {
+	return nil, e.refuse()
+}
+
 func (e *elsewhere) ElectLeaders(context.Context, controller.ElectionType, []topic.Partition) ([]controller.ElectedLeader, error) {
 	return nil, e.refuse()
 }
@@ -97,6 +101,7 @@ func TestNotController(t *testing.T) {
 	f("IncrementalAlterConfigs", ask[kmsg.IncrementalAlterConfigsResponse](t, s, 1, change).Resources[0].ErrorCode)
 	users := &kmsg.AlterUserSCRAMCredentialsRequest{Deletions: make([]kmsg.AlterUserSCRAMCredentialsRequestDeletion, 1)}
 	f("AlterUserScramCredentials", ask[kmsg.AlterUserSCRAMCredentialsResponse](t, s, 0, users).Results[0].ErrorCode)
+	f("AlterClientQuotas", ask[kmsg.AlterClientQuotasResponse](t, s, 1, quotaRequest("user")).Entries[0].ErrorCode)
 	f("ElectLeaders", ask[kmsg.ElectLeadersResponse](t, s, 2, kmsg.NewPtrElectLeadersRequest()).ErrorCode)
 	f("AlterPartitionReassignments", ask[kmsg.AlterPartitionAssignmentsResponse](t, s, 1, kmsg.NewPtrAlterPartitionAssignmentsRequest()).ErrorCode)
 	// Not for the controller itself: who wants a producer id tries again here.

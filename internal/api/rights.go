@@ -121,6 +121,8 @@ func rightOf(key kmsg.Key, version int16, ofControllers bool) right {
 		return right{whole: describes, list: "Users>Results", echo: true}
 	case kmsg.DescribeClientQuotas, kmsg.ListConfigResources:
 		return right{whole: whole(acl.DescribeConfigs, acl.Cluster)}
+	case kmsg.AlterClientQuotas:
+		return right{whole: whole(acl.AlterConfigs, acl.Cluster), list: "Entries"}
 	case kmsg.CreateACLs:
 		return right{whole: alters, list: "Creations>Results"}
 	case kmsg.DeleteACLs:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"net/netip"
 	"reflect"
 	"slices"
 	"sync"
@@ -22,6 +23,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -51,6 +53,9 @@ type Deps struct {
 	Now          func() time.Time // nil: time.Now
 	Random       io.Reader        // of ids of client instances; nil: the host's; never fails
 	Logger       *slog.Logger     // nil: no log
+
+	Quotas      *quota.Manager                                                        // nil: none
+	LookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: no host is known
 }
 
 // Peers reach other brokers.
@@ -67,6 +72,7 @@ type Controller interface {
 	CreatePartitions(ctx context.Context, topics []controller.PartitionsIncrease, validateOnly bool) ([]error, error)
 	ElectLeaders(ctx context.Context, kind controller.ElectionType, partitions []topic.Partition) ([]controller.ElectedLeader, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
+	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)
 	AlterConfigs(ctx context.Context, resources []controller.AlterConfig, validateOnly bool) ([]error, error)
 	CreateACLs(ctx context.Context, list []acl.Binding) ([]error, error)
 	DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error)
@@ -200,7 +206,7 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 		return fmt.Errorf("%w %d of %s", errUnsupportedVersion, r.Version, kmsg.NameForKey(r.Key))
 	}
 	a.stats.versions[r.Version].Add(1)
-	r.Worked = 0
+	r.Worked, r.Account = 0, s.Quotas.Begin(r.Account, r.Caller.Principal, r.ClientID, r.Received)
 	if err := a.handle(ctx, r, w); err != nil {
 		return fmt.Errorf("%s version %d: %w", kmsg.NameForKey(r.Key), r.Version, err)
 	}
@@ -263,12 +269,16 @@ func handle[Q, A any, PQ interface {
 		if err := w.Flush(); err != nil { // f may block
 			return err
 		}
+		if r.Account != nil && s.apis[r.Key].waitsForOthers() {
+			r.Account.Waiting(true)
+		}
 		resp, err := s.guarded(r, req, func() (kmsg.Response, error) { return f(ctx, r, req) })
 		if err != nil {
 			return err
 		}
 		codes.count(reflect.ValueOf(resp).Elem(), s.apis[r.Key].stats)
 		resp.SetVersion(r.Version)
+		s.throttle(r, resp)
 		w.Buf = resp.AppendTo(w.Buf)
 		return nil
 	}

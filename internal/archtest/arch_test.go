@@ -26,7 +26,7 @@ var order = [][]string{
 	{"internal/compaction"},
 	{"internal/logdir", "internal/cleaner"},
 	{"internal/metadata"},
-	{"internal/quorum", "internal/offline/files", "internal/offline/text"},
+	{"internal/quorum", "internal/quota", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/check", "internal/offline/offlinetest"}, // only tests import offlinetest
 	{"internal/offline/dump"},
 	{"internal/ownership"},

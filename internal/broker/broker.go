@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
@@ -65,6 +66,7 @@ type Broker struct {
 	firstUsers   []scram.User
 	frozen       atomic.Pointer[error] // why the metadata does not go on
 	controller   metadataController
+	quotas       *quota.Manager
 	directories  *directoryReports
 	replicas     *replica.Manager
 	groups       *group.Coordinator
@@ -187,6 +189,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	}
 	b.settings.load(q.Image())
 	b.followACLs()
+	b.followQuotas(c)
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.world.Now, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
@@ -411,6 +414,7 @@ func (b *Broker) newAPI() *api.Server {
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.world.Now, Authorizer: b.authorizer,
 		Config: b.settings.now, Metadata: b.replicas.Image, Random: b.world.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions, Peers: b.peers,
+		Quotas: b.quotas, LookupNetIP: b.world.Network.LookupNetIP,
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.world.Random("fetch sessions"),
 		}),

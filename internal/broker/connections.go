@@ -5,11 +5,13 @@ import (
 	"log/slog"
 	"maps"
 	"net/netip"
+	"reflect"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -23,6 +25,7 @@ type connectionLimiter struct {
 	limit       func(wire.ConnectionLimits)
 	lookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	descriptors int
+	quotas      *quota.Manager
 	logger      *slog.Logger
 
 	wake  chan struct{} // holds one
@@ -40,7 +43,7 @@ type connectionLimiter struct {
 func (b *Broker) startLimiter(server *wire.Server) {
 	l := &connectionLimiter{
 		limit: server.Limit, lookupNetIP: b.world.Network.LookupNetIP, descriptors: b.descriptors.connections, logger: b.logger,
-		wake: make(chan struct{}, 1),
+		quotas: b.quotas, wake: make(chan struct{}, 1),
 	}
 	b.limiter.Store(l) // from here on it is told of changes
 	ctx, cancel := context.WithCancel(context.Background())
@@ -56,8 +59,31 @@ func (b *Broker) startLimiter(server *wire.Server) {
 }
 
 func limitsDiffer(a, b *config.Broker) bool {
-	return a.Int("max.connections") != b.Int("max.connections") || a.Int("max.connections.per.ip") != b.Int("max.connections.per.ip") ||
-		!maps.Equal(a.ConnectionOverrides(), b.ConnectionOverrides())
+	return !reflect.DeepEqual(limitsOf(a), limitsOf(b)) || !maps.Equal(a.ConnectionOverrides(), b.ConnectionOverrides())
+}
+
+// limitsOf returns the limits that have nothing to do with single hosts.
+func limitsOf(c *config.Broker) wire.ConnectionLimits {
+	limits := wire.ConnectionLimits{
+		All: c.Int("max.connections"), PerIP: c.Int("max.connections.per.ip"), Windows: quotaWindows(c),
+		Of: map[netip.Addr]int{}, OfListener: map[string]int{}, Rates: map[string]int{},
+	}
+	take := func(into map[string]int, name, key string) {
+		if c.IsSet(key) {
+			into[name] = c.Int(key)
+		}
+	}
+	take(limits.Rates, wire.AllListeners, "max.connection.creation.rate")
+	listeners, _ := c.Listeners() // checked
+	listeners = slices.DeleteFunc(listeners, func(l config.Listener) bool { return l.Controller })
+	for _, l := range listeners {
+		take(limits.OfListener, l.Name, c.Channel(l.Name).FullName("max.connections"))
+		take(limits.Rates, l.Name, c.Channel(l.Name).FullName("max.connection.creation.rate"))
+		if l.Name != listeners[0].Name {
+			limits.Protected = interBrokerListener(c)
+		}
+	}
+	return limits
 }
 
 // set puts the limits of a configuration in force, as far as addresses are known.
@@ -66,6 +92,11 @@ func (l *connectionLimiter) set(c *config.Broker) {
 	defer l.mu.Unlock()
 	l.mu.config = c
 	l.limit(l.limitsLocked())
+	l.lookAgain()
+}
+
+// lookAgain has the hosts looked up, soon.
+func (l *connectionLimiter) lookAgain() {
 	select {
 	case l.wake <- struct{}{}:
 	default:
@@ -92,13 +123,13 @@ func (l *connectionLimiter) resolve(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
 	defer cancel()
 	found := map[string][]netip.Addr{}
-	for _, host := range slices.Sorted(maps.Keys(c.ConnectionOverrides())) {
+	for _, host := range append(slices.Sorted(maps.Keys(c.ConnectionOverrides())), l.quotas.Hosts()...) {
 		if _, err := netip.ParseAddr(host); err == nil {
 			continue
 		}
 		addrs, err := l.lookupNetIP(ctx, "ip", host)
 		if err != nil {
-			l.logger.Warn("max.connections.per.ip.overrides: a host is left out", "host", host, "err", err)
+			l.logger.Warn("a host of max.connections.per.ip.overrides or of a quota is left out", "host", host, "err", err)
 		}
 		found[host] = addrs
 	}
@@ -112,8 +143,13 @@ func (l *connectionLimiter) resolve(ctx context.Context) {
 
 func (l *connectionLimiter) limitsLocked() wire.ConnectionLimits {
 	c := l.mu.config
-	limits := wire.ConnectionLimits{
-		All: c.Int("max.connections"), PerIP: c.Int("max.connections.per.ip"), Of: map[netip.Addr]int{}, Descriptors: l.descriptors,
+	limits, hosts := limitsOf(c), map[netip.Addr]string{}
+	limits.Descriptors = l.descriptors
+	limits.Connect = func(addr netip.Addr) time.Duration { return l.quotas.Connect(addr, hosts[addr]) }
+	for _, host := range l.quotas.Hosts() {
+		for _, addr := range l.addressesLocked(host) {
+			hosts[addr.Unmap()] = host
+		}
 	}
 	overrides := c.ConnectionOverrides()
 	for _, host := range slices.Sorted(maps.Keys(overrides)) {

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -50,7 +51,7 @@ func TestLimitsWaitForNobody(t *testing.T) {
 		var inForce atomic.Pointer[wire.ConnectionLimits]
 		l := &connectionLimiter{
 			limit: func(now wire.ConnectionLimits) { inForce.Store(&now) }, lookupNetIP: resolver.lookup,
-			logger: slog.New(slog.DiscardHandler), wake: make(chan struct{}, 1),
+			logger: slog.New(slog.DiscardHandler), wake: make(chan struct{}, 1), quotas: new(quota.Manager),
 		}
 		ctx, cancel := context.WithCancel(t.Context())
 		l.ended.Go(func() { l.run(ctx) })

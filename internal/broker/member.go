@@ -301,6 +301,7 @@ func (b *Broker) takePart(c *config.Broker, own *controller.Controller) metadata
 		m.serving.Store(api.NewOfControllers(api.Deps{
 			NodeID: m.node, ClusterID: clusterID, Config: b.settings.now, Metadata: b.quorum.Image, Logger: b.logger,
 			Controller: own, Active: m, Brokers: own, Partitions: own, Quorum: b.quorum, Authorizer: b.authorizer,
+			Quotas: b.quotas, LookupNetIP: b.world.Network.LookupNetIP,
 		}))
 		b.keepSeat(c)
 	}

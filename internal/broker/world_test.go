@@ -107,12 +107,12 @@ func wantOwnLimits(t *testing.T, a, b *memWorld) {
 		defer c.Close()
 		synctest.Wait()
 	}
-	refused, err := a.clients.Dial(t.Context(), "tcp", "broker:9092")
+	waiting, err := a.clients.Dial(t.Context(), "tcp", "broker:9092")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer refused.Close()
-	if _, err := refused.Read(make([]byte, 1)); err == nil {
+	defer waiting.Close()
+	if synctest.Wait(); a.server.Load().Connections() > 3 {
 		t.Error("a connection beyond max.connections is served")
 	}
 	if err := b.client(t).Ping(t.Context()); err != nil {

@@ -36,8 +36,11 @@ func (b *Broker) parseOverrides() (map[string]int, error) {
 	return limits, nil
 }
 
-// checkConnections refuses limits that would keep everybody out.
+// checkConnections refuses limits that would keep everybody out, or that would not be kept.
 func (b *Broker) checkConnections() error {
+	if class := b.String("client.quota.callback.class"); class != "" {
+		return &ValueError{Key: "client.quota.callback.class", Value: class, Want: "none, and quotas by gregor quotas or kafka-configs; classes of Java cannot be loaded"}
+	}
 	overrides, err := b.parseOverrides()
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/random"
 )
 
@@ -74,6 +75,8 @@ type given struct {
 	random     *seed // of all that is random in the decision
 	nextOffset int64 // of the first record that it makes
 	epoch      int32 // of this node's leadership
+
+	mutations *allowance
 }
 
 // source returns the randomness of the decision, from its beginning.
@@ -217,17 +220,25 @@ func take[A any](ctx context.Context, c *Controller, validateOnly bool, d decisi
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(c.stop, cancel)()
+	account, _ := ctx.Value(accountKey{}).(*quota.Account)
 	for {
 		if v.err = ctx.Err(); v.err != nil {
 			return v
 		}
 		var records []metadata.Record
 		tail := c.opts.Quorum.Tail()
-		records, v.answer, v.refused = d(tail.Image, c.give(tail))
+		g := c.give(tail)
+		if account != nil {
+			g.mutations = &allowance{tokens: account.Mutations()}
+		}
+		records, v.answer, v.refused = d(tail.Image, g)
 		if validateOnly || v.refused != nil {
 			records = nil
 		}
 		if v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, records); !errors.Is(v.err, quorum.ErrStale) {
+			if account != nil && v.err == nil && v.refused == nil {
+				account.Mutated(g.mutations.used, g.mutations.refused)
+			}
 			return v
 		}
 	}

@@ -67,6 +67,9 @@ func createTopics(img *metadata.Image, topics []NewTopic, g given) ([]metadata.R
 			t.ReplicationFactor = orDefault(t.ReplicationFactor, defaultFactor)
 		}
 		created, result, err := createTopic(t, uuid.From(source), place, &g.Rules)
+		if err == nil {
+			err = g.mutations.use(int(result.Partitions))
+		}
 		if err != nil {
 			results[i].Err = err
 			continue

@@ -26,6 +26,7 @@ const (
 	EligibleLeadersNotAvailable Kind = "ELIGIBLE_LEADERS_NOT_AVAILABLE"
 	ElectionNotNeeded           Kind = "ELECTION_NOT_NEEDED"
 	NoReassignmentInProgress    Kind = "NO_REASSIGNMENT_IN_PROGRESS"
+	ThrottlingQuotaExceeded     Kind = "THROTTLING_QUOTA_EXCEEDED"
 	PolicyViolation             Kind = "POLICY_VIOLATION"
 	TokensDisabled              Kind = "DELEGATION_TOKEN_AUTH_DISABLED"
 	TokenNotFound               Kind = "DELEGATION_TOKEN_NOT_FOUND"

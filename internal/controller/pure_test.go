@@ -164,7 +164,7 @@ func (h *history) create() decision[any] {
 func (h *history) delete() decision[any] {
 	refs := []TopicRef{{Name: h.topic()}, {ID: h.id()}}[:1+h.random.IntN(2)]
 	return answered(func(img *metadata.Image, _ given) ([]metadata.Record, []DeletedTopic, error) {
-		return deleteTopics(img, refs)
+		return deleteTopics(img, refs, given{})
 	})
 }
 

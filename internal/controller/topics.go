@@ -23,12 +23,12 @@ type DeletedTopic struct {
 
 // DeleteTopics deletes topics and returns one answer for each, in order.
 func (c *Controller) DeleteTopics(ctx context.Context, topics []TopicRef) ([]DeletedTopic, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, _ given) ([]metadata.Record, []DeletedTopic, error) {
-		return deleteTopics(img, topics)
+	return decide(ctx, c, false, func(img *metadata.Image, g given) ([]metadata.Record, []DeletedTopic, error) {
+		return deleteTopics(img, topics, g)
 	})
 }
 
-func deleteTopics(img *metadata.Image, topics []TopicRef) ([]metadata.Record, []DeletedTopic, error) {
+func deleteTopics(img *metadata.Image, topics []TopicRef, g given) ([]metadata.Record, []DeletedTopic, error) {
 	var records []metadata.Record
 	results := make([]DeletedTopic, len(topics))
 	count := map[uuid.UUID]int{}
@@ -48,7 +48,9 @@ func deleteTopics(img *metadata.Image, topics []TopicRef) ([]metadata.Record, []
 		case count[t.ID] > 1:
 			results[i].Err = refuse(InvalidRequest, "duplicate topic id")
 		default:
-			records = append(records, &metadata.RemoveTopicRecord{TopicID: t.ID})
+			if results[i].Err = g.mutations.use(len(t.Partitions)); results[i].Err == nil {
+				records = append(records, &metadata.RemoveTopicRecord{TopicID: t.ID})
+			}
 		}
 	}
 	return records, results, nil
@@ -105,6 +107,9 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g given)
 			continue
 		}
 		added, err := addPartitions(img, t, place)
+		if err == nil {
+			err = g.mutations.use(len(added))
+		}
 		if results[i] = err; err != nil {
 			continue
 		}

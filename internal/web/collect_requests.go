@@ -32,6 +32,7 @@ var (
 
 	connections         = gauge("kafka_server_socket_server_metrics_connection_count", "Open connections.", "listener")
 	connectionsAccepted = counter("kafka_server_socket_server_metrics_connection_creation_total", "Connections that were accepted.", "listener")
+	acceptorBlocked     = counter("gregor_acceptor_blocked_seconds_total", "How long a listener has waited for max.connections or max.connection.creation.rate.", "listener")
 	connectionsRefused  = counter("gregor_connections_refused_total",
 		"Connections beyond max.connections, max.connections.per.ip or the descriptors that there are for them.", "listener")
 	connectionsBySoftware = gauge("kafka_server_socket_server_metrics_connections",
@@ -95,6 +96,10 @@ func Connections(s *wire.Server) Collector {
 		each(connections, func(l *wire.ListenerStats) int64 { return int64(l.Connections) })
 		each(connectionsAccepted, func(l *wire.ListenerStats) int64 { return l.Accepted })
 		each(connectionsRefused, func(l *wire.ListenerStats) int64 { return l.Refused })
+		w.Begin(acceptorBlocked)
+		for _, l := range stats.Listeners {
+			w.Float(l.Blocked.Seconds(), l.Name)
+		}
 		w.Begin(connectionsBySoftware)
 		for _, kind := range stats.Software {
 			w.Int(int64(kind.Connections), kind.Listener, clip(kind.Name), clip(kind.Version))

@@ -115,6 +115,9 @@ func (c *Conn) loop() error {
 		err = c.handle(frame)
 		c.busy.Store(false)
 		c.endFrame()
+		if err == nil && !c.req.mutedUntil.IsZero() {
+			err = c.sitOut()
+		}
 		if err != nil {
 			return err
 		}

@@ -352,7 +352,6 @@ func TestConnectionLimits(t *testing.T) {
 		}
 	}
 	local := netip.MustParseAddr("127.0.0.1")
-	f(ConnectionLimits{All: 2, PerIP: 9})
 	f(ConnectionLimits{All: 9, PerIP: 2})
 	f(ConnectionLimits{All: 9, PerIP: 0, Of: map[netip.Addr]int{local: 2}})
 	f(ConnectionLimits{All: 9, PerIP: 2, Of: map[netip.Addr]int{local.Next(): 9}})

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -29,6 +30,10 @@ type Request struct {
 	Body          []byte
 	Received      metrics.Stopwatch // began when its last byte was there
 	Worked        time.Duration     // from then until BeginWait; 0: it was not called
+
+	Size       int            // of header and body
+	Account    *quota.Account // the Handler's, as Memo
+	mutedUntil time.Time
 }
 
 // BeginWait says that the Handler waits from now on, for records or for others.
@@ -80,7 +85,7 @@ func parseHeader(frame []byte, r *Request) (clientID []byte, err error) {
 	if d.bad {
 		return nil, fmt.Errorf("%w: %d bytes", errHeader, len(frame))
 	}
-	r.Body = d.b
+	r.Body, r.Size = d.b, len(frame)
 	return clientID, nil
 }
 

@@ -3,11 +3,14 @@ package wire
 import (
 	"errors"
 	"net/netip"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
-// ConnectionLimits bound how many connections are open at once.
+// ConnectionLimits bound how many connections are open at once, and how fast they come. (Kafka class ConnectionQuotas.)
 type ConnectionLimits struct {
-	All   int // max.connections
+	All   int // max.connections: one more waits, and its listener with it
 	PerIP int // max.connections.per.ip
 
 	// Descriptors is how many connections there are descriptors for. One more takes the place of
@@ -16,12 +19,27 @@ type ConnectionLimits struct {
 
 	// Of has the limits of addresses that have their own (max.connections.per.ip.overrides).
 	Of map[netip.Addr]int
+
+	// OfListener has max.connections of listeners that have their own.
+	OfListener map[string]int
+
+	// Rates has max.connection.creation.rate of listeners that have their own, and under AllListeners the broker's, if any.
+	Rates   map[string]int
+	Windows quota.Windows
+
+	// Protected is the listener of other brokers, if there are several. The broker's limit and rate keep nobody out of it.
+	Protected string
+
+	// Connect, unless nil, is told of each connection. If it returns a pause, that one is closed after it, unserved.
+	Connect func(netip.Addr) time.Duration
 }
+
+// AllListeners stands for the name of a listener.
+const AllListeners = ""
 
 // The ways in which a connection is refused.
 var (
 	errClosing          = errors.New("the server is shutting down")
-	errConnections      = errors.New("max.connections is reached")
 	errConnectionsPerIP = errors.New("max.connections.per.ip is reached")
 	errDescriptors      = errors.New("all descriptors for connections are in use (ulimit -n), and no connection is idle")
 )
@@ -32,6 +50,7 @@ func (s *Server) Limit(l ConnectionLimits) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.limits = l
+	s.room.Broadcast()
 }
 
 // refusalLocked returns why there is no place for a connection, or nil.
@@ -44,8 +63,6 @@ func (s *Server) refusalLocked(c *Conn) error {
 	switch {
 	case s.closing.Load():
 		return errClosing
-	case len(s.mu.conns) >= limits.All:
-		return errConnections
 	case s.mu.perIP[c.addr] >= perIP:
 		return errConnectionsPerIP
 	case limits.Descriptors > 0 && len(s.mu.conns)-s.mu.displaced >= limits.Descriptors && !s.displaceLocked():
@@ -64,13 +81,23 @@ const (
 // displaceLocked closes the connection that has been idle for longest, and reports whether there
 // was one. Its client will connect again when it needs to, as after connections.max.idle.ms.
 func (s *Server) displaceLocked() bool {
+	if !s.closeIdlestLocked((*Conn).isIdle) {
+		return false
+	}
+	s.displacedTotal.Add(1)
+	s.warnOfDescriptors("connections that were idle are closed for others", nil)
+	return true
+}
+
+// closeIdlestLocked closes the least recently used of some connections, and reports whether there was one.
+func (s *Server) closeIdlestLocked(among func(*Conn) bool) bool {
 	var idlest *Conn
 	looked := 0
 	for c := range s.mu.conns { // in no order
 		if looked++; looked > displacedOf {
 			break
 		}
-		if c.isIdle() && (idlest == nil || c.idlerThan(idlest)) {
+		if among(c) && (idlest == nil || c.idlerThan(idlest)) {
 			idlest = c
 		}
 	}
@@ -79,8 +106,7 @@ func (s *Server) displaceLocked() bool {
 	}
 	idlest.displaced = true
 	s.mu.displaced++
-	s.displacedTotal.Add(1)
-	s.warnOfDescriptors("connections that were idle are closed for others", nil)
+	idlest.cancel()
 	idlest.nc.Close()
 	return true
 }

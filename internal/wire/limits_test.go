@@ -102,7 +102,6 @@ func TestRefusalsAreLogged(t *testing.T) {
 			t.Errorf("%+v: %d lines say %q, want %d:\n%s", limits, got, want, count, log.String())
 		}
 	}
-	f(ConnectionLimits{All: 0, PerIP: 9}, `msg="connection refused"`, 3)
 	f(ConnectionLimits{All: 9, PerIP: 0}, `msg="connection refused"`, 3)
 	f(ConnectionLimits{All: 9, PerIP: 9, Descriptors: 1}, "connections are refused", 1)
 	f(ConnectionLimits{All: 9, PerIP: 9, Descriptors: 1}, `msg="connection refused"`, 0)
@@ -332,7 +331,6 @@ func TestConnectionLimitsMath(t *testing.T) {
 		}
 	}
 	f(ConnectionLimits{All: 1, PerIP: 1}, nil)
-	f(ConnectionLimits{All: 0, PerIP: 1}, errConnections)
 	f(ConnectionLimits{All: 1, PerIP: 0}, errConnectionsPerIP)
 	f(ConnectionLimits{All: math.MaxInt, PerIP: math.MaxInt, Descriptors: 1}, nil)
 }

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
 // A Handler answers requests. It is called by many goroutines, one request of a connection
@@ -64,6 +66,8 @@ type Server struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // accept loops, connections, the reaper
 
+	room sync.Cond // of mu: a connection has gone, or the limits have changed
+
 	mu struct {
 		sync.Mutex
 		listeners  []net.Listener
@@ -72,13 +76,16 @@ type Server struct {
 		limits     ConnectionLimits
 		byListener map[string]*listenerCount
 		accepted   int64
-		displaced  int // of conns: closed for others, and not gone yet
+		displaced  int        // of conns: closed for others, and not gone yet
+		held       int        // not of conns: see holdLocked
+		rate       quota.Rate // of all listeners but the protected one
 	}
 }
 
 // NewServer returns a Server that listens nowhere yet. Shutdown ends it.
 func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg.withDefaults()}
+	s.room.L = &s.mu
 	s.budget.size = s.cfg.BufferBytes
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = map[*Conn]struct{}{}
@@ -133,9 +140,12 @@ func (s *Server) pause(d time.Duration) bool {
 	}
 }
 
-// open starts to serve nc, or closes it when there are too many.
+// open starts to serve nc, when it is its turn, or closes it.
 func (s *Server) open(name string, nc net.Conn) {
 	c := s.newConn(name, nc)
+	if !s.pace(c) {
+		return
+	}
 	if err := s.add(c); err != nil {
 		if err == errDescriptors {
 			s.warnOfDescriptors("connections are refused", err)
@@ -193,10 +203,14 @@ func (s *Server) add(c *Conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	count := s.countLocked(c.listener)
+	s.awaitRoomLocked(c.listener)
 	if err := s.refusalLocked(c); err != nil {
 		count.refused++
 		return err
 	}
+	s.protectLocked(c.listener)
+	c.touch() // it may have waited
+	count.open++
 	count.accepted++
 	s.mu.accepted++
 	c.number = s.mu.accepted
@@ -210,6 +224,8 @@ func (s *Server) remove(c *Conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	delete(s.mu.conns, c)
+	s.countLocked(c.listener).open--
+	s.room.Broadcast()
 	if c.displaced {
 		s.mu.displaced--
 	}
@@ -284,6 +300,7 @@ func (c *Conn) hungUp() bool {
 func (s *Server) Shutdown(ctx context.Context) error {
 	s.mu.Lock()
 	s.closing.Store(true)
+	s.room.Broadcast()
 	for _, ln := range s.mu.listeners {
 		ln.Close()
 	}

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
 // softwareMax bounds how many kinds of clients Stats tells apart.
@@ -24,7 +27,8 @@ type ListenerStats struct {
 	Name        string
 	Connections int // open now
 	Accepted    int64
-	Refused     int64 // by a bound
+	Refused     int64         // by a bound
+	Blocked     time.Duration // it has accepted nobody, because of a bound
 }
 
 // SoftwareStats counts the open connections of one kind of client.
@@ -46,10 +50,8 @@ func (s *Server) Connections() int {
 func (s *Server) Stats() Stats {
 	stats := Stats{BufferBytes: s.budget.InUse(), BufferBytesMax: s.budget.size, Killed: s.killed.Load(), Displaced: s.displacedTotal.Load()}
 	kinds := map[SoftwareStats]int{}
-	open := map[string]int{}
 	s.mu.Lock()
 	for c := range s.mu.conns {
-		open[c.listener]++
 		kind := SoftwareStats{Software: c.Software(), Listener: c.listener}
 		if _, seen := kinds[kind]; !seen && len(kinds) >= softwareMax {
 			kind.Software = Software{Name: "(others)"}
@@ -57,7 +59,7 @@ func (s *Server) Stats() Stats {
 		kinds[kind]++
 	}
 	for name, l := range s.mu.byListener {
-		stats.Listeners = append(stats.Listeners, ListenerStats{name, open[name], l.accepted, l.refused})
+		stats.Listeners = append(stats.Listeners, ListenerStats{name, l.open, l.accepted, l.refused, l.blocked})
 	}
 	s.mu.Unlock()
 	for _, kind := range slices.SortedFunc(maps.Keys(kinds), compareSoftware) {
@@ -73,7 +75,13 @@ func compareSoftware(a, b SoftwareStats) int {
 }
 
 // listenerCount counts the connections of a listener; it is guarded by Server.mu.
-type listenerCount struct{ accepted, refused int64 }
+type listenerCount struct {
+	open              int
+	accepted, refused int64
+	blocked           time.Duration
+	warnAt            int64 // the tick from which on it is worth a warning that it is blocked
+	rate              quota.Rate
+}
 
 // Size returns how many bytes there are in all.
 func (b *Budget) Size() int64 { return b.size }

@@ -17,7 +17,7 @@ func TestStats(t *testing.T) {
 		r.Conn.SetSoftware(Software{Name: fmt.Sprintf("kind-%03d", kinds.Add(1)), Version: "1"})
 		return echo(ctx, r, w)
 	})})
-	s.Limit(ConnectionLimits{All: softwareMax + 3, PerIP: math.MaxInt})
+	s.Limit(ConnectionLimits{All: math.MaxInt, PerIP: softwareMax + 3})
 	silent := dial(t, addr)
 	for i := range int32(softwareMax + 2) {
 		c := dial(t, addr)

@@ -1,0 +1,80 @@
+package api
+
+import (
+	"context"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quota"
+)
+
+// lookupMax bounds how long the hosts of one request are looked for.
+const lookupMax = 5 * time.Second
+
+// alterClientQuotas sets and removes quotas. An entity that is named twice is refused once.
+func (s *Server) alterClientQuotas(ctx context.Context, r *Request, req *kmsg.AlterClientQuotasRequest) (*kmsg.AlterClientQuotasResponse, error) {
+	list := s.quotaChanges(ctx, req)
+	errs, err := s.Controller.AlterClientQuotas(ctx, list, req.ValidateOnly)
+	if err != nil {
+		errs = slices.Repeat([]error{err}, len(list))
+	}
+	resp, seen := kmsg.NewPtrAlterClientQuotasResponse(), map[metadata.QuotaKey]bool{}
+	for i, c := range list {
+		entry := kmsg.AlterClientQuotasResponseEntry{ErrorCode: code(errs[i]), ErrorMessage: message(errs[i])}
+		for _, e := range req.Entries[i].Entity {
+			entry.Entity = append(entry.Entity, kmsg.AlterClientQuotasResponseEntryEntity{Type: e.Type, Name: e.Name})
+		}
+		if key := metadata.QuotaKeyOf(c.Entity); !seen[key] {
+			seen[key], resp.Entries = true, append(resp.Entries, entry)
+		}
+		if errs[i] == nil && !req.ValidateOnly {
+			s.logQuotaChange(r, &c)
+		}
+	}
+	return resp, nil
+}
+
+func (s *Server) quotaChanges(ctx context.Context, req *kmsg.AlterClientQuotasRequest) []controller.QuotaChange {
+	ctx, cancel := context.WithTimeout(ctx, lookupMax)
+	defer cancel()
+	list := make([]controller.QuotaChange, len(req.Entries))
+	for i, entry := range req.Entries {
+		c := &list[i]
+		for _, e := range entry.Entity {
+			c.Entity = append(c.Entity, metadata.EntityData{EntityType: e.Type, EntityName: e.Name})
+		}
+		for _, op := range entry.Ops {
+			c.Ops = append(c.Ops, controller.QuotaOp{Key: op.Key, Value: op.Value, Remove: op.Remove})
+		}
+		c.Unresolved = s.isUnresolved(ctx, c.Entity)
+	}
+	return list
+}
+
+// isUnresolved reports whether an entity is a host without an address. One that has a quota is not asked for: it may be gone.
+func (s *Server) isUnresolved(ctx context.Context, e []metadata.EntityData) bool {
+	if len(e) != 1 || e[0].EntityType != quota.IP || e[0].EntityName == nil || s.Metadata().ClientQuota(metadata.QuotaKeyOf(e)) != nil {
+		return false
+	}
+	_, err := netip.ParseAddr(*e[0].EntityName)
+	if err != nil && s.LookupNetIP != nil && ctx.Err() == nil {
+		_, err = s.LookupNetIP(ctx, "ip", *e[0].EntityName)
+	}
+	return err != nil
+}
+
+func (s *Server) logQuotaChange(r *Request, c *controller.QuotaChange) {
+	entity := quota.EntityOf(c.Entity).String()
+	for _, op := range c.Ops {
+		if _, known := quota.KindOf(op.Key); known && op.Remove {
+			s.Logger.Info("quota is removed", "entity", entity, "key", op.Key, "by", r.Caller.Principal)
+		} else if known {
+			s.Logger.Info("quota is set", "entity", entity, "key", op.Key, "value", op.Value, "by", r.Caller.Principal)
+		}
+	}
+}

@@ -1,0 +1,168 @@
+package api
+
+import (
+	"bytes"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/logtest"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/quota"
+	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+type quotaOp = kmsg.AlterClientQuotasRequestEntryOp
+
+// quotaRequest is for an entity as in "user=alice client-id".
+func quotaRequest(entity string, ops ...quotaOp) *kmsg.AlterClientQuotasRequest {
+	entry := kmsg.AlterClientQuotasRequestEntry{Ops: ops}
+	for _, part := range strings.Fields(entity) {
+		e := kmsg.AlterClientQuotasRequestEntryEntity{Type: part}
+		if kind, name, ok := strings.Cut(part, "="); ok {
+			e.Type, e.Name = kind, &name
+		}
+		entry.Entity = append(entry.Entity, e)
+	}
+	return &kmsg.AlterClientQuotasRequest{Version: 1, Entries: []kmsg.AlterClientQuotasRequestEntry{entry}}
+}
+
+func setOp(k quota.Kind, value float64) quotaOp { return quotaOp{Key: k.String(), Value: value} }
+
+func TestAlterClientQuotas(t *testing.T) {
+	leader, follower, to := twoNodes(t)
+	var log bytes.Buffer
+	to.to.Logger, to.to.LookupNetIP = slog.New(slog.NewTextHandler(&log, nil)), nil
+	f := func(req *kmsg.AlterClientQuotasRequest, records int64, refusal string) {
+		t.Helper()
+		before := leader.Quorum.Tail().NextOffset
+		got := ask[kmsg.AlterClientQuotasResponse](t, follower, 1, req).Entries
+		if len(got) != 1 || len(got[0].Entity) != len(req.Entries[0].Entity) {
+			t.Fatalf("got %+v, want the entity", got)
+		}
+		text, written := textOf(got[0].ErrorMessage), leader.Quorum.Tail().NextOffset-before
+		if (got[0].ErrorCode == kerr.InvalidRequest.Code) != (refusal != "") || !strings.Contains(text, refusal) || written != records {
+			t.Errorf("got %d %q and %d records, want %q and %d", got[0].ErrorCode, text, written, refusal, records)
+		}
+	}
+	good, remove := setOp(quota.Produce, 5), quotaOp{Key: "producer_byte_rate", Remove: true}
+	f(quotaRequest("", good), 0, "Invalid empty client quota entity")
+	f(quotaRequest("group=g", good), 0, "Unhandled client quota entity type: group")
+	f(quotaRequest("user=", good), 0, "Empty user not supported")
+	f(quotaRequest("user=a user=b", good), 0, "duplicate entity entry user")
+	f(quotaRequest("user="+strings.Repeat("x", 1<<15), good), 0, "want at most 32767")
+	f(quotaRequest("user ip", good), 0, "IP entity should not be combined")
+	f(quotaRequest("ip=nowhere"), 0, "nowhere is not a valid IP or resolvable host.")
+	f(quotaRequest("ip", good), 0, "Invalid configuration key producer_byte_rate")
+	f(quotaRequest("ip", setOp(quota.Connection, 1<<31)), 0, "too large for an INT")
+	f(quotaRequest("user", good, setOp(quota.Fetch, 1e19)), 0, "too large for a LONG")
+	f(quotaRequest("user", good, setOp(quota.Fetch, 1.5)), 0, "consumer_byte_rate cannot be a fractional value.")
+	f(quotaRequest("user", good, setOp(quota.Request, 0)), 0, "must be greater than 0")
+	f(quotaRequest("user", good, setOp(quota.Request, math.NaN())), 0, "must be greater than 0")
+	f(quotaRequest("user", good, remove), 0, "Duplicate quota key")
+	twice, tried := quotaRequest("user client-id", good), quotaRequest("user", good)
+	twice.Entries, tried.ValidateOnly = append(twice.Entries, quotaRequest("client-id user").Entries...), true
+	f(twice, 0, "Ignoring duplicate entity")
+	f(tried, 0, "")
+	f(quotaRequest("user=a client-id", good, setOp(quota.Request, 0.5)), 2, "")
+	if want := `entity="user \"a\", default client-id" key=producer_byte_rate value=5 by=User:ANONYMOUS`; !strings.Contains(log.String(), want) || strings.Count(log.String(), "\n") != 2 {
+		t.Errorf("got the log %s, want two lines, and %s", &log, want)
+	}
+	f(quotaRequest("client-id user=a", good), 0, "")
+	f(quotaRequest("client-id user=a", remove), 1, "")
+	f(quotaRequest("client-id user=a", remove), 0, "")
+}
+
+// Whatever is asked for, what is kept can be enforced.
+func FuzzQuotaRequests(f *testing.F) {
+	filter := kmsg.DescribeClientQuotasRequest{Version: 1, Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user", MatchType: matchAny}}}
+	f.Add(quotaRequest("user client-id=c", setOp(quota.Produce, 1), setOp(quota.Request, 1e-300)).AppendTo(nil), filter.AppendTo(nil))
+	f.Add(quotaRequest("client-id", setOp(quota.Fetch, 1<<63), setOp(quota.Mutation, math.Inf(1))).AppendTo(nil), []byte{1, 1, 0})
+	f.Add(quotaRequest("ip=::ffff:10.0.0.1", setOp(quota.Connection, 3)).AppendTo(nil), []byte{})
+	f.Fuzz(func(t *testing.T, alter, describe []byte) {
+		s := cluster(t)
+		s.LookupNetIP = nil
+		for i, body := range [][]byte{alter, describe} {
+			s.Handle(t.Context(), &Request{Key: int16(kmsg.AlterClientQuotas) - int16(i), Version: 1, Body: body, Received: metrics.StartStopwatch()}, new(wire.Response))
+		}
+		for q := range s.Metadata().ClientQuotas() {
+			e := quota.EntityOf(q.Entity)
+			for key, value := range q.Limits {
+				if k, ok := quota.KindOf(key); !ok || !(value > 0) || (k == quota.Connection) != (e.IP != quota.Name{}) {
+					t.Errorf("%v has %s=%v", e, key, value)
+				}
+			}
+			if a := s.Quotas.Begin(nil, security.User(e.User.Text), e.ClientID.Text, metrics.StartStopwatch()); a != nil {
+				a.Mutated(100, false)
+				if got := []int64{a.Produced(1 << 30).Milliseconds(), a.End().Milliseconds(), int64(a.FetchMax())}; slices.Min(got) < 0 || slices.Max(got) > math.MaxInt32 {
+					t.Errorf("%v: pauses and size %v", q.Limits, got)
+				}
+			}
+		}
+	})
+}
+
+func defaultQuota(k quota.Kind, value float64) metadata.Record {
+	return &metadata.ClientQuotaRecord{Entity: []metadata.EntityData{{EntityType: quota.User}}, Key: k.String(), Value: value}
+}
+
+// Every answer that has a place for it says the pause, but to other brokers.
+func TestThrottleTimeEverywhere(t *testing.T) {
+	n := startNode(t, vfs.NewMem(), "/data")
+	n.Commit(defaultQuota(quota.Request, 1e-9))
+	var exempt []string
+	for _, a := range n.table() {
+		req, w := kmsg.RequestForKey(a.key), new(wire.Response)
+		req.SetVersion(a.max)
+		resp, ok := req.ResponseKind().(kmsg.ThrottleResponse)
+		if !ok {
+			continue
+		}
+		if produce, ok := req.(*kmsg.ProduceRequest); ok {
+			produce.Acks = 1
+		}
+		r := &Request{Key: a.key, Version: a.max, Listener: testListener, Body: req.AppendTo(nil), Received: metrics.StartStopwatch()}
+		if err := n.Handle(t.Context(), r, w); err != nil || resp.(kmsg.Response).ReadFrom(w.Buf) != nil {
+			t.Fatalf("%T: %v, %x", req, err, w.Buf)
+		}
+		if ms, _ := resp.Throttle(); ms != 1000 {
+			exempt = append(exempt, fmt.Sprint(kmsg.NameForKey(a.key), " ", ms))
+		}
+	}
+	if want := []string{"AddPartitionsToTxn 0"}; !slices.Equal(exempt, want) {
+		t.Errorf("without a pause of one window: got %v, want %v", exempt, want)
+	}
+}
+
+func TestQuotasAllocateNothing(t *testing.T) {
+	if raceDetector {
+		t.Skip("sync.Pool drops things on purpose under the race detector")
+	}
+	n := startNode(t, vfs.OS, t.TempDir())
+	n.Commit(defaultQuota(quota.Produce, 1e15), defaultQuota(quota.Fetch, 1e15), defaultQuota(quota.Request, 1e15))
+	produce := produceRequest(1, 0, logtest.Values(t, record.BuilderOptions{}, "v"))
+	if a, b := allocations(t, n, 9, produce), allocations(t, n, 12, fetchRequest(0, 0)); a+b > 0 {
+		t.Errorf("%v allocations for a produce and %v for a fetch, want none", a, b)
+	}
+}
+
+// BenchmarkProduceWithQuota is BenchmarkProduce/100B under a quota that is not reached.
+func BenchmarkProduceWithQuota(b *testing.B) {
+	for _, k := range []quota.Kind{quota.Produce, quota.Request} {
+		b.Run(k.String(), func(b *testing.B) {
+			n := startNode(b, vfs.OS, b.TempDir())
+			n.Commit(defaultQuota(k, 1e15))
+			benchmarkHandle(b, n, 9, produceRequest(1, 0, logtest.Values(b, record.BuilderOptions{}, string(make([]byte, 100)))))
+		})
+	}
+}
