@@ -13,7 +13,20 @@ import (
 
 // alterConfigs gives each resource a new set of configurations: keys that are not sent go
 // back to their default.
-func (s *Server) alterConfigs(ctx context.Context, _ *Request, req *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResponse, error) {
+func (s *Server) alterConfigs(ctx context.Context, r *Request, req *kmsg.AlterConfigsRequest) (*kmsg.AlterConfigsResponse, error) {
+	asked := replacements(req)
+	s.alter(ctx, r, asked, req.ValidateOnly)
+	resp := kmsg.NewPtrAlterConfigsResponse()
+	for i := range req.Resources {
+		answer := kmsg.NewAlterConfigsResponseResource()
+		answer.ResourceType, answer.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
+		answer.ErrorCode, answer.ErrorMessage = asked[i].answer()
+		resp.Resources = append(resp.Resources, answer)
+	}
+	return resp, nil
+}
+
+func replacements(req *kmsg.AlterConfigsRequest) []alteration {
 	asked := make([]alteration, len(req.Resources))
 	for i := range req.Resources {
 		r := &req.Resources[i]
@@ -26,15 +39,7 @@ func (s *Server) alterConfigs(ctx context.Context, _ *Request, req *kmsg.AlterCo
 			asked[i].Changes = append(asked[i].Changes, controller.ConfigChange{Key: c.Name, Op: controller.ConfigSet, Value: c.Value})
 		}
 	}
-	s.alter(ctx, asked, req.ValidateOnly)
-	resp := kmsg.NewPtrAlterConfigsResponse()
-	for i := range req.Resources {
-		answer := kmsg.NewAlterConfigsResponseResource()
-		answer.ResourceType, answer.ResourceName = req.Resources[i].ResourceType, req.Resources[i].ResourceName
-		answer.ErrorCode, answer.ErrorMessage = asked[i].answer()
-		resp.Resources = append(resp.Resources, answer)
-	}
-	return resp, nil
+	return asked
 }
 
 // An alteration is a resource to alter, and why it was not.
@@ -44,7 +49,7 @@ type alteration struct {
 }
 
 // alter passes what is not refused yet to the controller and notes what becomes of it.
-func (s *Server) alter(ctx context.Context, asked []alteration, validateOnly bool) {
+func (s *Server) alter(ctx context.Context, r *Request, asked []alteration, validateOnly bool) {
 	var allowed []controller.AlterConfig
 	var at []int
 	for i := range asked {
@@ -61,7 +66,18 @@ func (s *Server) alter(ctx context.Context, asked []alteration, validateOnly boo
 		if asked[i].err = err; err == nil { // err is of the request as a whole
 			asked[i].err = results[n]
 		}
+		if a := &asked[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceBroker {
+			s.Logger.Info("configs of brokers changed", "broker", a.Resource.Name, "keys", a.keys(), "by", r.Caller.Principal, "host", r.Caller.Addr)
+		}
 	}
+}
+
+// keys are for the log, which gets no values.
+func (a *alteration) keys() (list []string) {
+	for _, c := range a.Changes {
+		list = append(list, c.Key)
+	}
+	return list
 }
 
 // answer is the code and text for the outcome. What is wrong with a broker's own keys counts as a

@@ -10,16 +10,9 @@ import (
 )
 
 // incrementalAlterConfigs changes single keys of resources.
-func (s *Server) incrementalAlterConfigs(ctx context.Context, _ *Request, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
-	asked := make([]alteration, len(req.Resources))
-	for i := range req.Resources {
-		r := &req.Resources[i]
-		asked[i].Resource = metadata.ConfigResource{Type: int8(r.ResourceType), Name: r.ResourceName}
-		for _, c := range r.Configs {
-			asked[i].Changes = append(asked[i].Changes, controller.ConfigChange{Key: c.Name, Op: controller.ConfigOp(c.Op), Value: c.Value})
-		}
-	}
-	s.alter(ctx, asked, req.ValidateOnly)
+func (s *Server) incrementalAlterConfigs(ctx context.Context, r *Request, req *kmsg.IncrementalAlterConfigsRequest) (*kmsg.IncrementalAlterConfigsResponse, error) {
+	asked := increments(req)
+	s.alter(ctx, r, asked, req.ValidateOnly)
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for i := range req.Resources {
 		answer := kmsg.NewIncrementalAlterConfigsResponseResource()
@@ -28,4 +21,16 @@ func (s *Server) incrementalAlterConfigs(ctx context.Context, _ *Request, req *k
 		resp.Resources = append(resp.Resources, answer)
 	}
 	return resp, nil
+}
+
+func increments(req *kmsg.IncrementalAlterConfigsRequest) []alteration {
+	asked := make([]alteration, len(req.Resources))
+	for i := range req.Resources {
+		r := &req.Resources[i]
+		asked[i].Resource = metadata.ConfigResource{Type: int8(r.ResourceType), Name: r.ResourceName}
+		for _, c := range r.Configs {
+			asked[i].Changes = append(asked[i].Changes, controller.ConfigChange{Key: c.Name, Op: controller.ConfigOp(c.Op), Value: c.Value})
+		}
+	}
+	return asked
 }

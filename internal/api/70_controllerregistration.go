@@ -23,11 +23,11 @@ func (s *Server) controllerRegistration(ctx context.Context, _ *Request, req *km
 	return &kmsg.ControllerRegistrationResponse{ErrorCode: code(err), ErrorMessage: message(err)}, nil
 }
 
-// RegisterController registers a controller with the one at an address.
-func (m *MetadataSource) RegisterController(ctx context.Context, address string, s quorum.Seat, incarnation uuid.UUID) error {
+// RegisterController registers a controller, with the security protocol of each endpoint, with the one at an address.
+func (m *MetadataSource) RegisterController(ctx context.Context, address string, s quorum.Seat, protocols []int16, incarnation uuid.UUID) error {
 	req := &kmsg.ControllerRegistrationRequest{ControllerID: s.NodeID, IncarnationID: incarnation}
-	for _, e := range s.Endpoints {
-		req.Listeners = append(req.Listeners, kmsg.ControllerRegistrationRequestListener{Name: e.Name, Host: e.Host, Port: e.Port})
+	for i, e := range s.Endpoints {
+		req.Listeners = append(req.Listeners, kmsg.ControllerRegistrationRequestListener{Name: e.Name, Host: e.Host, Port: e.Port, SecurityProtocol: protocols[i]})
 	}
 	for _, f := range metadata.BrokerFeatures() {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.MinSupportedVersion, MaxSupportedVersion: f.MaxSupportedVersion})

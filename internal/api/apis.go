@@ -19,6 +19,7 @@ func (s *Server) table() []api {
 		{key: int16(kmsg.SyncGroup), min: 0, max: 5, handle: handle(s, s.syncGroup)},
 		{key: int16(kmsg.DescribeGroups), min: 0, max: 6, handle: handle(s, s.describeGroups)},
 		{key: int16(kmsg.ListGroups), min: 0, max: 5, handle: handle(s, s.listGroups)},
+		{key: handshakeKey, min: 0, max: handshakeVersionMax, handle: handle(s, s.saslHandshake)},
 		{key: apiVersionsKey, min: 0, max: 5, handle: handle(s, s.apiVersions)},
 		{key: int16(kmsg.CreateTopics), min: 0, max: 7, forwarded: true, handle: handle(s, s.createTopics)},
 		{key: int16(kmsg.DeleteTopics), min: 0, max: 6, forwarded: true, handle: handle(s, s.deleteTopics)},
@@ -37,6 +38,7 @@ func (s *Server) table() []api {
 		{key: int16(kmsg.AlterConfigs), min: 0, max: 2, forwarded: true, handle: handle(s, s.alterConfigs)},
 		{key: int16(kmsg.AlterReplicaLogDirs), min: 0, max: 2, handle: handle(s, s.alterReplicaLogDirs)},
 		{key: int16(kmsg.DescribeLogDirs), min: 0, max: 5, handle: handle(s, s.describeLogDirs)},
+		{key: authenticateKey, min: 0, max: authenticateVersionMax, handle: handle(s, s.saslAuthenticate)},
 		{key: int16(kmsg.CreatePartitions), min: 0, max: 3, forwarded: true, handle: handle(s, s.createPartitions)},
 		{key: int16(kmsg.CreateDelegationToken), min: 0, max: 3, forwarded: true, handle: handle(s, s.createToken)},
 		{key: int16(kmsg.RenewDelegationToken), min: 0, max: 2, forwarded: true, handle: handle(s, s.renewToken)},
@@ -88,7 +90,7 @@ func (s *Server) controllerTable() []api {
 		{key: int16(kmsg.UpdateRaftVoter), min: 0, max: 0, handle: handle(s, s.updateRaftVoter)},
 	}
 	for _, a := range s.table() {
-		if a.forwarded {
+		if a.forwarded || a.key == handshakeKey || a.key == authenticateKey {
 			table = append(table, a)
 		}
 	}

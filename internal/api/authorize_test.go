@@ -50,7 +50,7 @@ func answerTo(t *testing.T, s *Server, user string, req kmsg.Request) kmsg.Respo
 
 // Every version of every API of both kinds of listener refuses who has no right, or shows nothing. (Redpanda's CVE-2023-50976)
 func TestNobodyMayDoAnything(t *testing.T) {
-	open := []kmsg.Key{kmsg.ApiVersions, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry}
+	open := []kmsg.Key{kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry}
 	lists := []kmsg.Key{kmsg.Metadata, kmsg.ListGroups, kmsg.ListTransactions, kmsg.DescribeTopicPartitions, kmsg.DescribeCluster, kmsg.DescribeLogDirs}
 	denied, s := regexp.MustCompile(`ErrorCode=(29|30|31|53|64)\b`), cluster(t)
 	of := apitest.Subject{Name: "t", TopicID: createTopic(t, s, newTestTopic("t", 1), 0).TopicID}

@@ -89,7 +89,7 @@ func (s *Server) decided(here handler) handler {
 		r.Account.Waiting(true)
 		inner := *r
 		inner.Body = bytes.Clone(r.Body)
-		body, err := sendOn(ctx, s.Active, &inner)
+		body, err := s.sendOnChecked(ctx, &inner)
 		switch {
 		case err == nil:
 			w.Buf = append(w.Buf, s.throttleForwarded(r, body)...)

@@ -39,7 +39,7 @@ func rightOf(key kmsg.Key, version int16, ofControllers bool) right {
 		return right{whole: alters}
 	}
 	switch key {
-	case kmsg.ApiVersions, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry, kmsg.DescribeCluster:
+	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry, kmsg.DescribeCluster:
 		return right{own: "nothing: every client needs it"}
 	case kmsg.Produce:
 		return right{own: "Write of each topic; of the transactional id, if a batch is transactional"}

@@ -41,6 +41,7 @@ type Deps struct {
 	Authorizer   *acl.Authorizer // nil: all is allowed
 	Controller   Controller
 	Active       ActiveController // nil: this node's, always
+	Rules        controller.Rules // with Active: by which a broker checks its own configs before it sends them on
 	Brokers      BrokerController // of controller listeners only, as the next
 	Partitions   PartitionController
 	Quorum       *quorum.Quorum

@@ -35,6 +35,7 @@ var takesFromProcess = map[string]string{
 	"internal/broker.hostDescriptors": hostsWorld,
 	"internal/config.environment":     providers,
 	"internal/config.allowedPaths":    providers,
+	"internal/broker.hostFile":        hostsWorld,
 	"vfs.osFS":                        hostsWorld,
 	"vfs.osLock":                      hostsWorld,
 	"vfs.dirEntry":                    hostsWorld,

@@ -52,6 +52,9 @@ type Broker struct {
 	caches     segment.Caches // of all logs
 	settings   *settings
 
+	channels                 channels
+	toBrokers, toControllers dialer
+
 	descriptors  descriptorShares
 	state        atomic.Int32 // a web.State
 	listeners    []listener
@@ -95,7 +98,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	o.Config = withNodeID(o.Config, b.world)
 	ctx, b.endStart = context.WithCancel(ctx)
 	defer b.endStart()
-	steps := []func(context.Context, *config.Broker) error{b.makeAuthorizer, b.divideDescriptors, b.bind, b.becomeMember, b.openLogDirs, b.serveWeb, b.startQuorum}
+	steps := []func(context.Context, *config.Broker) error{b.makeAuthorizer, b.secure, b.divideDescriptors, b.bind, b.becomeMember, b.openLogDirs, b.serveWeb, b.startQuorum}
 	if o.Config.IsBroker() {
 		steps = append(steps, b.makeReplicas, b.register, b.loadLogs, b.follow, b.enterService, b.serve)
 	} else {
@@ -167,7 +170,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 		}
 		return err
 	}
-	b.settings = newSettings(c.WithNodeID(b.logs.NodeID()), b.logs.NodeID(), b.logger)
+	b.settings = newSettings(c.WithNodeID(b.logs.NodeID()), b.logs.NodeID(), &b.channels, b.logger)
 	b.onStop("HTTP", b.stopWeb) // the last to go: closing logs can be watched as well
 	b.started = append(b.started, part{name: "log directories", stop: b.logs.Close, logs: true})
 	b.onStop("metadata log", func(context.Context) error { return b.quorum.Close() })
@@ -188,15 +191,13 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	b.settings.load(q.Image())
+	b.channels.users.quorum.Store(q)
 	b.followACLs()
 	b.followQuotas(c)
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.world.Now, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
-		Rules: controller.Rules{
-			Tokens:        tokenRules(c),
-			TopicDefaults: b.settings.topicDefaults, ValidateConfigs: b.settings.validate, ListConfig: b.settings.listConfig, Topics: b.settings.topicRules,
-		},
+		Rules: b.settings.rules(),
 	})
 	b.onStop("controller", func(context.Context) error {
 		control.Close()
@@ -382,6 +383,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	close(b.serving)
 	server := wire.NewServer(wire.Config{
 		Handler:            b.api,
+		Guards:             b.guards(b.listeners, b.api),
 		MaxRequestSize:     c.Int("socket.request.max.bytes"),
 		IdleTimeout:        c.Milliseconds("connections.max.idle.ms"),
 		SendBufferBytes:    socketBuffer(c, "socket.send.buffer.bytes"),
@@ -420,7 +422,7 @@ func (b *Broker) newAPI() *api.Server {
 		}),
 	}
 	if b.member != nil {
-		d.Active = b.member
+		d.Active, d.Rules = b.member, b.settings.rules()
 	}
 	return api.New(d)
 }

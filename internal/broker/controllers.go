@@ -14,7 +14,7 @@ import (
 // A controllerChannel is the connections to one controller at a time: one for each API, so that no heartbeat waits behind
 // what a client has asked for. (Kafka class NodeToControllerChannelManager.)
 type controllerChannel struct {
-	network  Network
+	dial     func(ctx context.Context, address string) (net.Conn, error)
 	clientID string
 	timeout  time.Duration // of a request
 
@@ -39,7 +39,7 @@ func (c *controllerChannel) client(address string, key int16) *peer.Client {
 	}
 	if c.mu.clients[key] == nil {
 		c.mu.clients[key] = peer.New(peer.Options{
-			Dial:     func(ctx context.Context) (net.Conn, error) { return c.network.Dial(ctx, "tcp", address) },
+			Dial:     func(ctx context.Context) (net.Conn, error) { return c.dial(ctx, address) },
 			ClientID: c.clientID, Timeout: c.timeout,
 		})
 	}

@@ -61,11 +61,11 @@ func (b *Broker) leader(c *config.Broker, id int32, fetcher int) replica.Leader 
 // dialBroker returns what connects to another broker, wherever it is then.
 func (b *Broker) dialBroker(c *config.Broker, id int32) func(context.Context) (net.Conn, error) {
 	return func(ctx context.Context) (net.Conn, error) {
-		address, err := addressOf(b.replicas.Image(), id, interBrokerListener(c))
+		address, err := addressOf(b.replicas.Image(), id, c.InterBrokerListener())
 		if err != nil {
 			return nil, err
 		}
-		return b.world.Network.Dial(ctx, "tcp", address)
+		return b.toBrokers.dial(ctx, address, address)
 	}
 }
 
@@ -73,14 +73,6 @@ func (b *Broker) dialBroker(c *config.Broker, id int32) func(context.Context) (n
 func rackAware(c *config.Broker) bool {
 	class := c.String("replica.selector.class")
 	return class[strings.LastIndexByte(class, '.')+1:] == "RackAwareReplicaSelector"
-}
-
-// interBrokerListener is the name of the listeners by which brokers reach each other.
-func interBrokerListener(c *config.Broker) string {
-	if name := c.String("inter.broker.listener.name"); name != "" {
-		return name
-	}
-	return c.String("security.inter.broker.protocol")
 }
 
 // addressOf returns host:port of a broker's listener.

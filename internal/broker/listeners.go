@@ -67,7 +67,7 @@ func endpointOf(l config.Listener, addr net.Addr, name func() (string, error)) (
 		}
 		port = int(bound.Port())
 	}
-	e := metadata.BrokerEndpoint{Name: l.Name, Host: host, Port: uint16(port)}
+	e := metadata.BrokerEndpoint{Name: l.Name, Host: host, Port: uint16(port), SecurityProtocol: int16(l.Protocol)}
 	return e, nil
 }
 

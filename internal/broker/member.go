@@ -9,7 +9,7 @@ import (
 	"net"
 	"path/filepath"
 	"slices"
-	"strings"
+	"strconv"
 	"sync/atomic"
 	"time"
 
@@ -37,14 +37,14 @@ type member struct {
 	observes   bool           // it is no controller
 	voters     []quorum.Voter // controller.quorum.voters
 	bootstrap  []string       // controller.quorum.bootstrap.servers
-	network    Network
+	dialer     *dialer
 	timeout    time.Duration // controller.quorum.request.timeout.ms: of requests for the metadata log
 	session    time.Duration // broker.session.timeout.ms
 
 	active  *controllerChannel // to the active controller
 	fetches *controllerChannel // to whoever may lead
 
-	sockets []listener                 // controller listeners
+	sockets []listener                 // controller listeners, in the order of controller.listener.names
 	cluster atomic.Pointer[string]     // its id, "" while this node is new, nil until it knows whether it is
 	serving atomic.Pointer[api.Server] // of the controller listeners; nil until the broker has one
 
@@ -56,19 +56,19 @@ type member struct {
 }
 
 // newMember returns nil for a node that decides alone.
-func newMember(c *config.Broker, network Network) (*member, error) {
+func newMember(c *config.Broker, dialer *dialer) (*member, error) {
 	listed, err := c.QuorumVoters()
 	if err != nil || c.Membership() == config.Alone {
 		return nil, err
 	}
 	m := &member{
 		node: int32(c.Int("node.id")), observes: c.Membership() == config.Observes, bootstrap: c.List("controller.quorum.bootstrap.servers"),
-		network: network, timeout: c.Milliseconds("controller.quorum.request.timeout.ms"), session: c.Milliseconds("broker.session.timeout.ms"),
+		dialer: dialer, timeout: c.Milliseconds("controller.quorum.request.timeout.ms"), session: c.Milliseconds("broker.session.timeout.ms"),
 		joined: make(chan struct{}),
 	}
 	timeout := c.Milliseconds("controller.socket.timeout.ms")
-	m.active = &controllerChannel{network: network, clientID: fmt.Sprintf("broker-%d", m.node), timeout: timeout}
-	m.fetches = &controllerChannel{network: network, clientID: fmt.Sprintf("raft-client-%d", m.node), timeout: timeout}
+	m.active = &controllerChannel{dial: m.dial, clientID: fmt.Sprintf("broker-%d", m.node), timeout: timeout}
+	m.fetches = &controllerChannel{dial: m.dial, clientID: fmt.Sprintf("raft-client-%d", m.node), timeout: timeout}
 	for _, l := range listed {
 		m.voters = append(m.voters, quorum.Voter{ID: l.ID, Address: l.Addr()})
 	}
@@ -105,7 +105,7 @@ func (m *member) peers(c *config.Broker, found *logdir.Evidence) *quorum.Peers {
 		p.Source = &api.MetadataSource{ClusterID: found.ClusterID, Ask: m.fetches.ask}
 		return p
 	}
-	p.Endpoints, p.FirstRecords = m.endpoints(c), controller.ELRRecords(c.Int("min.insync.replicas"))
+	p.Endpoints, p.FirstRecords = m.endpoints(), controller.ELRRecords(c.Int("min.insync.replicas"))
 	for _, d := range found.Dirs {
 		if filepath.Clean(d.Path) == filepath.Clean(metadataDir(c)) {
 			p.DirectoryID = d.Meta.DirectoryID
@@ -114,13 +114,10 @@ func (m *member) peers(c *config.Broker, found *logdir.Evidence) *quorum.Peers {
 	return p
 }
 
-// endpoints are where others reach this controller, in the order of controller.listener.names. Of the first the list of voters knows best.
-func (m *member) endpoints(c *config.Broker) (list []metadata.Endpoint) {
-	for _, name := range c.List("controller.listener.names") {
-		if i := slices.IndexFunc(m.sockets, func(l listener) bool { return strings.EqualFold(l.name, name) }); i >= 0 {
-			e := m.sockets[i].endpoint
-			list = append(list, metadata.Endpoint{Name: e.Name, Host: e.Host, Port: e.Port})
-		}
+// endpoints are where others reach this controller. Of the first the list of voters knows best.
+func (m *member) endpoints() (list []metadata.Endpoint) {
+	for _, l := range m.sockets {
+		list = append(list, metadata.Endpoint{Name: l.name, Host: l.endpoint.Host, Port: l.endpoint.Port})
 	}
 	for _, v := range m.voters {
 		if v.ID == m.node {
@@ -130,13 +127,19 @@ func (m *member) endpoints(c *config.Broker) (list []metadata.Endpoint) {
 	return list
 }
 
+// dial connects to a controller. This one's certificate is for the name that others know, not for the address of its socket.
 func (m *member) dial(ctx context.Context, address string) (net.Conn, error) {
-	return m.network.Dial(ctx, "tcp", address)
+	name := address
+	if len(m.sockets) > 0 && address == m.sockets[0].socket.Addr().String() {
+		own := m.endpoints()[0]
+		name = net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port)))
+	}
+	return m.dialer.dial(ctx, address, name)
 }
 
 // becomeMember makes this node one of several, if it is to be.
 func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error) {
-	if b.member, err = newMember(c, b.world.Network); b.member == nil {
+	if b.member, err = newMember(c, &b.toControllers); b.member == nil {
 		return err
 	}
 	m := b.member
@@ -181,12 +184,15 @@ func (b *Broker) serveControllers(ctx context.Context, c *config.Broker) (err er
 	if m.sockets, err = listen(ctx, b.world.Network, c, true); err != nil {
 		return err
 	}
+	names := c.ControllerListeners()
+	slices.SortFunc(m.sockets, func(x, y listener) int { return slices.Index(names, x.name) - slices.Index(names, y.name) })
 	b.onStop("controller listeners", func(context.Context) error {
 		closeAll(m.sockets)
 		return nil
 	})
 	server := wire.NewServer(wire.Config{
-		Handler: m, MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: b.logger,
+		Handler: m, Guards: b.guards(m.sockets, m),
+		MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: b.logger,
 	})
 	b.onStop("controller connections", server.Shutdown)
 	for _, l := range m.sockets {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
@@ -26,7 +25,8 @@ const (
 type seatKeeper struct {
 	quorum      *quorum.Quorum
 	source      api.MetadataSource
-	own         string // host:port at which this node reaches itself
+	own         string  // host:port at which this node reaches itself
+	protocols   []int16 // of its endpoints
 	incarnation uuid.UUID
 	timeout     time.Duration
 	fail        func(error)
@@ -46,14 +46,10 @@ func (b *Broker) keepSeat(c *config.Broker) {
 		quorum: b.quorum, source: api.MetadataSource{ClusterID: b.logs.ClusterID(), Ask: m.fetches.ask}, own: m.sockets[0].socket.Addr().String(),
 		incarnation: uuid.From(b.world.Random("incarnations")), timeout: m.timeout, fail: b.fail, logger: b.logger, wantsVote: c.WantsVote(),
 	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var ended sync.WaitGroup
-	ended.Go(func() { k.run(ctx) })
-	b.onStop("seat in the quorum", func(context.Context) error {
-		cancel()
-		ended.Wait()
-		return nil
-	})
+	for _, l := range m.sockets {
+		k.protocols = append(k.protocols, l.endpoint.SecurityProtocol)
+	}
+	b.background("seat in the quorum", k.run)
 }
 
 // unseatedMax is how long a controller is not known to a leader before it says so, and says it again.
@@ -93,7 +89,7 @@ func (k *seatKeeper) step(ctx context.Context) error {
 	if r := img.Controllers()[own.NodeID]; r != nil && r.IncarnationID == k.incarnation || img.Feature(metadata.MetadataVersion) < metadata.Level3_7IV0 {
 		return nil
 	}
-	return k.source.RegisterController(ctx, leader.Address, own, k.incarnation)
+	return k.source.RegisterController(ctx, leader.Address, own, k.protocols, k.incarnation)
 }
 
 // whomToAsk returns the leader, or else the next who may know it.

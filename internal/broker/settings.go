@@ -17,13 +17,14 @@ import (
 // settings is the configuration as it is now: the static one with the dynamic values of
 // the metadata laid over it.
 type settings struct {
-	nodeID  int32
-	current atomic.Pointer[config.Broker]
-	logger  *slog.Logger
+	nodeID   int32
+	current  atomic.Pointer[config.Broker]
+	channels *channels
+	logger   *slog.Logger
 }
 
-func newSettings(static *config.Broker, nodeID int32, logger *slog.Logger) *settings {
-	s := &settings{nodeID: nodeID, logger: logger}
+func newSettings(static *config.Broker, nodeID int32, channels *channels, logger *slog.Logger) *settings {
+	s := &settings{nodeID: nodeID, channels: channels, logger: logger}
 	s.current.Store(static)
 	return s
 }
@@ -44,6 +45,7 @@ func (s *settings) load(img *metadata.Image) {
 		s.logger.Warn("a dynamic config is left out", "err", err)
 	}
 	s.current.Store(next)
+	s.channels.reconfigure(next)
 }
 
 // concerns reports whether a changed resource is one of the broker's own.
@@ -56,6 +58,11 @@ func (s *settings) logConfig(img *metadata.Image, topicName string) commitlog.Co
 	return logdir.LogConfig(s.now().Topic(img.TopicConfigs(topicName)))
 }
 
+// rules are what the controller is told of the configuration.
+func (s *settings) rules() controller.Rules {
+	return controller.Rules{Tokens: tokenRules(s.now()), TopicDefaults: s.topicDefaults, ValidateConfigs: s.validate, ListConfig: s.listConfig, Topics: s.topicRules}
+}
+
 // validate checks the whole set of configs that a resource would have.
 func (s *settings) validate(r metadata.ConfigResource, configs map[string]string) error {
 	switch r.Type {
@@ -65,7 +72,10 @@ func (s *settings) validate(r metadata.ConfigResource, configs map[string]string
 		if !s.concerns(r) {
 			return config.ValidateEachDynamic(configs, true) // what does not go with its own file that broker leaves out, and says so
 		}
-		return s.now().ValidateDynamic(configs, r.Name != "")
+		if err := s.now().ValidateDynamic(configs, r.Name != ""); err != nil || r.Name == "" {
+			return err
+		}
+		return s.channels.check(s.now().WithOwn(configs))
 	case metadata.ResourceGroup:
 		return s.now().ValidateGroup(configs)
 	case metadata.ResourceClientMetrics:

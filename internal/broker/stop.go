@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 	"time"
 )
 
@@ -65,4 +66,16 @@ func (p *part) share(left time.Duration) (soft, hard time.Duration) {
 		return left * 4 / 5, left * 19 / 20
 	}
 	return left / 5, left / 4
+}
+
+// background runs a part that is one goroutine, until its context ends with the stop.
+func (b *Broker) background(name string, run func(context.Context)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	var ended sync.WaitGroup
+	ended.Go(func() { run(ctx) })
+	b.onStop(name, func(context.Context) error {
+		cancel()
+		ended.Wait()
+		return nil
+	})
 }

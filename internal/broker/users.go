@@ -2,10 +2,13 @@ package broker
 
 import (
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
@@ -42,4 +45,30 @@ func (b *Broker) warnOfFirstUsers() {
 			b.logger.Warn("--add-scram has no effect: the cluster has begun before, or on another node", "user", u.Name, "remedy", "gregor users add")
 		}
 	}
+}
+
+// users are those of the metadata, as far as that has been read: controller listeners are open before. They implement sasl.Users.
+type users struct{ quorum atomic.Pointer[quorum.Quorum] }
+
+func (u *users) image() *metadata.Image {
+	if q := u.quorum.Load(); q != nil {
+		return q.Image()
+	}
+	return metadata.NewImage("")
+}
+
+func (u *users) Scram(m scram.Mechanism, user string) (scram.Credential, bool) {
+	r := u.image().Scram(metadata.ScramKey{User: user, Mechanism: int8(m)})
+	if r == nil {
+		return scram.Credential{}, false
+	}
+	return scram.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: int(r.Iterations)}, true
+}
+
+func (u *users) Token(id string) (owner security.Principal, expires time.Time, ok bool) {
+	r := u.image().DelegationToken(id)
+	if r == nil {
+		return "", time.Time{}, false
+	}
+	return security.Principal(r.Owner), time.UnixMilli(r.ExpirationTimestamp), true
 }

@@ -34,7 +34,7 @@ func (b *Broker) bindWeb(ctx context.Context, c *config.Broker) error {
 // socket, or has too long a path for one, is no reason not to serve clients.
 func (b *Broker) serveWeb(context.Context, *config.Broker) error {
 	b.web = web.New(b.logger, b.health, b.descriptors.web)
-	b.web.Collect(web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs), web.Descriptors(b.descriptorUse))
+	b.web.Collect(web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs), web.Descriptors(b.descriptorUse), web.Logins(b.channels.describe))
 	if first := b.logs.Dirs()[0]; first.Online && b.world.FS == nil { // and locked; sockets are the host's
 		if err := b.web.ServeSocket(first.Path); err != nil {
 			b.logger.Warn("gregor's own commands cannot reach this broker", "err", err)

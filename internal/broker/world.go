@@ -27,6 +27,9 @@ type World struct {
 	// starts next in this world. It never fails, and many read it at once. (random.Seeded)
 	Random func(purpose string) io.Reader
 
+	// ReadFile reads what the configuration names: certificates, keys, tokens.
+	ReadFile func(path string) ([]byte, error)
+
 	// Now is the clock of timestamps, retention and the sessions of brokers. Timers do not go by it.
 	Now func() time.Time
 	// Descriptors returns how many descriptors the broker may have, files and connections together.
@@ -56,6 +59,9 @@ func (w World) complete() World {
 	if w.Random == nil {
 		w.Random = random.Host
 	}
+	if w.ReadFile == nil {
+		w.ReadFile = hostFile
+	}
 	if w.Network == nil {
 		w.Network = hostNetwork{}
 	}
@@ -68,6 +74,17 @@ func (w World) fileSystem(giveBack func()) vfs.FS {
 		return vfs.OnShortage(vfs.OS, giveBack)
 	}
 	return vfs.OnShortage(w.FS, giveBack)
+}
+
+// hostFileMax is far more than any store of certificates has.
+const hostFileMax = 16 << 20
+
+// hostFile reads regular files only: the opening of a pipe would hold up the metadata.
+func hostFile(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is no regular file", path)
+	}
+	return vfs.ReadFile(vfs.OS, path, hostFileMax)
 }
 
 // hostNetwork is the network of the host.

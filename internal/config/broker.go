@@ -53,6 +53,12 @@ func (b *Broker) With(cluster, node map[string]string) (*Broker, []error) {
 	return next, refused
 }
 
+// WithOwn is With for values of this broker that ValidateDynamic has accepted.
+func (b *Broker) WithOwn(node map[string]string) *Broker {
+	next, _ := b.With(b.cluster, node)
+	return next
+}
+
 func keepValid(values map[string]string, refused *[]error) map[string]string {
 	kept := make(map[string]string, len(values))
 	for name, value := range values {

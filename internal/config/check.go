@@ -80,6 +80,9 @@ func (b *Broker) checkStatic() error {
 	if _, err := b.HTTPListener(); err != nil {
 		return err
 	}
-	_, err := b.Listeners()
-	return cmp.Or(err, b.checkVoters(), b.checkAuthorizer())
+	listeners, err := b.Listeners()
+	if err != nil {
+		return err
+	}
+	return cmp.Or(b.checkProtocols(listeners), b.checkVoters(), b.checkAuthorizer())
 }

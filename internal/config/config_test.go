@@ -123,7 +123,6 @@ func TestParseErrors(t *testing.T) {
 	const voter = "controller.quorum.voters=1@a:1\ncontroller.listener.names=C\n"
 	f(voter+"process.roles=controller\nlisteners=C://a:1", "node.id is not set: a controller wants a number that no other node of its cluster has")
 	f(voter+"node.id=2\ncontroller.quorum.bootstrap.servers=a", `controller.quorum.bootstrap.servers: "a": want host:port`)
-	f(voter+"node.id=2\nlistener.security.protocol.map=C:SSL,PLAINTEXT:PLAINTEXT", "controller.listener.names: listener C uses SSL, which gregor does not speak yet: want PLAINTEXT")
 	f(voter+"node.id=1\nprocess.roles=controller\nlisteners=C://a:1,PLAINTEXT://a:2",
 		"listeners=C://a:1,PLAINTEXT://a:2: process.roles=controller serves no clients: want only listeners that controller.listener.names names")
 	f("log.dirs=/a,,/b", "log.dirs is empty: want at least one directory, and no empty item")

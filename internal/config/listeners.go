@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/security"
 )
 
 // A Listener is one entry of listeners, with the address that clients are told.
@@ -15,8 +17,8 @@ type Listener struct {
 	Name       string
 	Host       string // "" = all interfaces
 	Port       int    // 0 = any free port
-	Protocol   string // PLAINTEXT
-	Controller bool   // named by controller.listener.names: not for clients
+	Protocol   security.Protocol
+	Controller bool // named by controller.listener.names: not for clients
 
 	// AdvertisedHost is "" when nothing says it: the name of this machine then.
 	// AdvertisedPort is 0 when it is the port that listening on port 0 gave.
@@ -27,23 +29,21 @@ type Listener struct {
 // Addr is what to listen on.
 func (l Listener) Addr() string { return net.JoinHostPort(l.Host, strconv.Itoa(l.Port)) }
 
+// Loopback reports whether only this machine reaches the listener.
+func (l Listener) Loopback() bool { return l.Host == "localhost" || net.ParseIP(l.Host).IsLoopback() }
+
 // Listeners reads listeners, advertised.listeners, listener.security.protocol.map and
 // controller.listener.names.
 func (b *Broker) Listeners() ([]Listener, error) {
-	protocols, err := parseProtocolMap(b.String("listener.security.protocol.map"))
-	if err != nil {
-		return nil, err
-	}
 	listeners, err := parseEndpoints("listeners", b.List("listeners"))
 	if err != nil {
 		return nil, err
 	}
-	controllers := b.List("controller.listener.names")
 	clients := 0
 	for i := range listeners {
 		l := &listeners[i]
-		l.Controller = slices.ContainsFunc(controllers, func(name string) bool { return strings.EqualFold(name, l.Name) })
-		if l.Protocol, err = protocolOf(l, protocols); err != nil {
+		l.Controller = slices.Contains(b.ControllerListeners(), l.Name)
+		if l.Protocol, err = b.ProtocolOf(l.Name); err != nil {
 			return nil, err
 		}
 		if !l.Controller {
@@ -57,33 +57,6 @@ func (b *Broker) Listeners() ([]Listener, error) {
 		return nil, fmt.Errorf("listeners=%s: want at least one listener for clients, not named by controller.listener.names", strings.Join(b.List("listeners"), ","))
 	}
 	return listeners, b.advertise(listeners)
-}
-
-// parseProtocolMap reads NAME:PROTOCOL,...
-func parseProtocolMap(text string) (map[string]string, error) {
-	protocols := make(map[string]string)
-	for _, item := range SplitList(text) {
-		name, protocol, ok := strings.Cut(item, ":")
-		name = strings.ToUpper(strings.TrimSpace(name))
-		if _, twice := protocols[name]; !ok || name == "" || twice {
-			return nil, fmt.Errorf("listener.security.protocol.map=%s: %q: want NAME:PROTOCOL with each name once", text, item)
-		}
-		protocols[name] = strings.ToUpper(strings.TrimSpace(protocol))
-	}
-	return protocols, nil
-}
-
-func protocolOf(l *Listener, protocols map[string]string) (string, error) {
-	protocol, ok := protocols[l.Name]
-	switch {
-	case !ok && l.Controller:
-		return "PLAINTEXT", nil // as Kafka does for controllers in the default map
-	case !ok:
-		return "", fmt.Errorf("listeners: no protocol for listener %s: want %s:PLAINTEXT in listener.security.protocol.map", l.Name, l.Name)
-	case protocol != "PLAINTEXT" && !l.Controller:
-		return "", fmt.Errorf("listeners: listener %s uses %s, which gregor does not serve yet: want PLAINTEXT", l.Name, protocol)
-	}
-	return protocol, nil
 }
 
 // parseEndpoints reads NAME://host:port,... for the key of that name.

@@ -18,17 +18,17 @@ func TestListeners(t *testing.T) {
 			t.Errorf("%q (-want +got):\n%s", text, diff)
 		}
 	}
-	plain := Listener{Name: "PLAINTEXT", Port: 9092, Protocol: "PLAINTEXT", AdvertisedPort: 9092}
+	plain := Listener{Name: "PLAINTEXT", Port: 9092, AdvertisedPort: 9092}
 	f("", plain)
 	f("listeners=PLAINTEXT://0.0.0.0:9092", plain)
-	f("listeners=plaintext://127.0.0.1:0", Listener{Name: "PLAINTEXT", Host: "127.0.0.1", Protocol: "PLAINTEXT", AdvertisedHost: "127.0.0.1"})
-	f("listeners=PLAINTEXT://[::1]:9092", Listener{Name: "PLAINTEXT", Host: "::1", Port: 9092, Protocol: "PLAINTEXT", AdvertisedHost: "::1", AdvertisedPort: 9092})
+	f("listeners=plaintext://127.0.0.1:0", Listener{Name: "PLAINTEXT", Host: "127.0.0.1", AdvertisedHost: "127.0.0.1"})
+	f("listeners=PLAINTEXT://[::1]:9092", Listener{Name: "PLAINTEXT", Host: "::1", Port: 9092, AdvertisedHost: "::1", AdvertisedPort: 9092})
 	f("listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\nadvertised.listeners=PLAINTEXT://kafka.example:19092",
-		Listener{Name: "PLAINTEXT", Port: 9092, Protocol: "PLAINTEXT", AdvertisedHost: "kafka.example", AdvertisedPort: 19092},
-		Listener{Name: "CONTROLLER", Port: 9093, Protocol: "PLAINTEXT", Controller: true, AdvertisedPort: 9093})
+		Listener{Name: "PLAINTEXT", Port: 9092, AdvertisedHost: "kafka.example", AdvertisedPort: 19092},
+		Listener{Name: "CONTROLLER", Port: 9093, Controller: true, AdvertisedPort: 9093})
 	f("listeners=INSIDE://a:1,OUTSIDE://b:2\nlistener.security.protocol.map=INSIDE:PLAINTEXT,OUTSIDE:plaintext",
-		Listener{Name: "INSIDE", Host: "a", Port: 1, Protocol: "PLAINTEXT", AdvertisedHost: "a", AdvertisedPort: 1},
-		Listener{Name: "OUTSIDE", Host: "b", Port: 2, Protocol: "PLAINTEXT", AdvertisedHost: "b", AdvertisedPort: 2})
+		Listener{Name: "INSIDE", Host: "a", Port: 1, AdvertisedHost: "a", AdvertisedPort: 1},
+		Listener{Name: "OUTSIDE", Host: "b", Port: 2, AdvertisedHost: "b", AdvertisedPort: 2})
 }
 
 func TestListenerErrors(t *testing.T) {
@@ -39,8 +39,7 @@ func TestListenerErrors(t *testing.T) {
 			t.Errorf("%q:\ngot  %v\nwant %s", text, err, want)
 		}
 	}
-	f("listeners=SSL://:9093", "listeners: listener SSL uses SSL, which gregor does not serve yet: want PLAINTEXT")
-	f("listeners=MINE://:9093", "listeners: no protocol for listener MINE: want MINE:PLAINTEXT in listener.security.protocol.map")
+	f("listeners=MINE://:9093", "listeners: no protocol for listener MINE: want MINE:PLAINTEXT, or SSL, SASL_PLAINTEXT or SASL_SSL, in listener.security.protocol.map")
 	f("listeners=localhost:9092", `listeners: "localhost:9092": want NAME://host:port`)
 	f("listeners=PLAINTEXT://localhost", `listeners: "PLAINTEXT://localhost": want NAME://host:port`)
 	f("listeners=PLAINTEXT://localhost:99999", `listeners: "PLAINTEXT://localhost:99999": want NAME://host:port, the port at most 65535`)
@@ -52,7 +51,7 @@ func TestListenerErrors(t *testing.T) {
 	f("gregor.http.listener=9644", "gregor.http.listener=9644: want host:port")
 	f("gregor.http.listener=HTTP://localhost:9644", "gregor.http.listener=HTTP://localhost:9644: want host:port")
 	f("gregor.http.listener=localhost:99999", "gregor.http.listener=localhost:99999: want host:port, the port at most 65535")
-	f("listener.security.protocol.map=A", `listener.security.protocol.map=A: "A": want NAME:PROTOCOL with each name once`)
+	f("listener.security.protocol.map=A", `listener.security.protocol.map=A: "A": want NAME:PROTOCOL with each name once, and PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL`)
 }
 
 func TestHTTPListener(t *testing.T) {

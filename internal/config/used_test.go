@@ -17,6 +17,7 @@ var keyLiteral = regexp.MustCompile(`"([a-z][a-z0-9]*(?:\.[a-z0-9]+)*)"`)
 var readHere = []string{
 	"config.providers",
 	"delegation.token.secret.key",
+	"early.start.listeners", "principal.builder.class", "inter.broker.listener.name", "security.inter.broker.protocol",
 	"super.users", "listeners", "advertised.listeners", "listener.security.protocol.map", "controller.listener.names",
 	"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "cordoned.log.dirs", "gregor.http.listener",
 	"max.connections.per.ip.overrides", "controller.quorum.voters", "controller.quorum.auto.join.enable", "group.consumer.assignors",

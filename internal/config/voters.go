@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -53,17 +52,20 @@ const (
 // Membership is Alone for a node that names no controllers, and for a controller that no other node could reach. What is Alone here
 // and names other nodes package ownership refuses.
 func (b *Broker) Membership() Membership {
-	named := max(len(b.List("controller.quorum.voters")), len(b.List("controller.quorum.bootstrap.servers")))
 	takesOver := b.Bool("gregor.take.over.as.only.voter")
 	switch {
-	case named == 0:
+	case b.namedControllers() == 0:
 		return Alone
 	case !b.isVoter() && !slices.Contains(b.List("process.roles"), "controller") && !takesOver:
 		return Observes
-	case b.checkReachable() != nil, (named == 1 || takesOver) && b.IsBroker() && b.checkControllerProtocols() != nil:
+	case b.checkReachable() != nil:
 		return Alone
 	}
 	return Votes
+}
+
+func (b *Broker) namedControllers() int {
+	return max(len(b.List("controller.quorum.voters")), len(b.List("controller.quorum.bootstrap.servers")))
 }
 
 // WantsVote reports whether this controller asks for a vote if it has none.
@@ -87,7 +89,7 @@ func (b *Broker) checkVoters() error {
 		return err
 	}
 	if b.Membership() != Alone {
-		return cmp.Or(b.checkBootstrap(), b.checkControllerProtocols())
+		return b.checkBootstrap()
 	}
 	if len(voters) > 1 && b.isVoter() {
 		return b.checkReachable()
@@ -118,15 +120,4 @@ func (b *Broker) checkBootstrap() error {
 		return errors.New("node.id is not set: a controller wants a number that no other node of its cluster has")
 	}
 	return nil
-}
-
-// checkControllerProtocols refuses to speak in the clear where the operator has asked for more.
-func (b *Broker) checkControllerProtocols() error {
-	protocols, err := parseProtocolMap(b.String("listener.security.protocol.map"))
-	for _, name := range b.List("controller.listener.names") {
-		if protocol, ok := protocols[strings.ToUpper(name)]; ok && protocol != "PLAINTEXT" {
-			return fmt.Errorf("controller.listener.names: listener %s uses %s, which gregor does not speak yet: want PLAINTEXT", name, protocol)
-		}
-	}
-	return err
 }

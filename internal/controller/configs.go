@@ -103,6 +103,12 @@ func (o *Rules) validate(r metadata.ConfigResource, configs map[string]string) e
 	return refuse(InvalidConfig, "%v", err)
 }
 
+// CheckConfig says why a controller with these rules would refuse a change.
+func (o *Rules) CheckConfig(img *metadata.Image, r AlterConfig) error {
+	_, err := alterConfig(img, r, o)
+	return err
+}
+
 func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.Record, error) {
 	if err := checkResource(img, r.Resource); err != nil {
 		return nil, err

@@ -111,6 +111,9 @@ func (c *Client) disconnect() {
 
 // connect connects unless that is done, and asks for the versions.
 func (c *Client) connect(ctx context.Context) error {
+	if s, expires := c.nc.(*session); expires && time.Now().After(s.renewAt) {
+		c.disconnect()
+	}
 	if c.nc != nil {
 		return nil
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/netip"
@@ -13,7 +12,6 @@ import (
 	"syscall"
 
 	"github.com/gregor-kafka/gregor/internal/metrics"
-	"github.com/gregor-kafka/gregor/internal/security"
 )
 
 // deferredMax is how many answers of a connection may wait before it reads no further.
@@ -23,21 +21,27 @@ const deferredMax = 64
 type Conn struct {
 	server   *Server
 	listener string
-	nc       net.Conn
+	nc       net.Conn        // the socket
 	raw      syscall.RawConn // of nc, or nil when it has no descriptor
 	addr     netip.Addr
+
+	// Set before the first request.
+	guard  *Guard     // nil: none
+	stream net.Conn   // what frames are read from and written to: nc, or TLS
+	tls    *transport // nil: stream is nc
 
 	ctx    context.Context // ends with the connection
 	cancel context.CancelFunc
 
 	// Owned by the reading goroutine.
-	in     input
-	rd     reader
-	wr     writer // owned by the responder while answers are queued
-	out    Response
-	req    Request
-	client string // the last client id, so that it is not allocated for every request
-	alone  int    // requests in a row that came when all before them were answered
+	session Session // nil: it has nothing to say any more
+	in      input
+	rd      reader
+	wr      writer // owned by the responder while answers are queued
+	out     Response
+	req     Request
+	client  string // the last client id, so that it is not allocated for every request
+	alone   int    // requests in a row that came when all before them were answered
 
 	queue  chan *Response // deferred answers and those behind them; nil until needed
 	queued atomic.Int32   // answers in queue or being sent by the responder
@@ -74,8 +78,10 @@ func (c *Conn) Software() Software {
 
 // serve runs until the connection ends.
 func (c *Conn) serve() {
-	c.req.Caller = security.Caller{Principal: security.Anonymous, Addr: c.addr}
-	err := c.loop()
+	var err error
+	if c.admit() {
+		err = c.loop()
+	}
 	if flushErr := c.flush(); err == nil {
 		err = flushErr
 	}
@@ -84,7 +90,7 @@ func (c *Conn) serve() {
 		<-c.done
 	}
 	c.cancel()
-	c.nc.Close()
+	c.stream.Close()
 	c.endFrame()
 	c.in.release()
 	c.out.release()
@@ -96,7 +102,7 @@ func (c *Conn) serve() {
 // isDisconnect reports whether err is how connections usually end.
 func isDisconnect(err error) bool {
 	return errors.Is(err, io.EOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, context.Canceled) ||
-		err == errTakenOver || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
+		err == errTakenOver || err == errNoted || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE)
 }
 
 // touch notes that the client showed a sign of life.
@@ -112,7 +118,7 @@ func (c *Conn) loop() error {
 		if !c.asked.Load() {
 			c.asked.Store(true)
 		}
-		err = c.handle(frame)
+		err = c.dispatch(frame)
 		c.busy.Store(false)
 		c.endFrame()
 		if err == nil && !c.req.mutedUntil.IsZero() {
@@ -134,7 +140,7 @@ func (c *Conn) next() ([]byte, error) {
 	}
 	size := int(int32(binary.BigEndian.Uint32(c.in.buffered())))
 	if size < 0 || size > c.server.cfg.MaxRequestSize {
-		return nil, fmt.Errorf("request of %d bytes: at most %d are allowed", size, c.server.cfg.MaxRequestSize)
+		return nil, sizeError(size, c.server.cfg.MaxRequestSize)
 	}
 	if 4+size > readBufferSize {
 		return c.longFrame(size)
@@ -209,7 +215,10 @@ func (c *Conn) handOver() error {
 	}
 	c.endFrame()
 	c.in.release()
-	serve(c.ctx, c.nc)
+	if c.tls != nil {
+		c.tls.reader = nil
+	}
+	serve(c.ctx, c.stream)
 	return errTakenOver
 }
 

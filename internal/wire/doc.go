@@ -30,6 +30,12 @@
 //     Answers that follow queue up behind it. For a client that never sends the next request
 //     before it has the answer, the first goroutine waits itself.
 //
+// # Who asks
+//
+// On a listener with a Guard the same goroutine first shakes hands (TLS) and gives frames to a Session (SASL) until somebody
+// has logged in. That long the connection is in the lobby, which bounds time, number and bytes. A session that expires sees
+// later frames too. Under TLS files go through memory, and records are gathered.
+//
 // # Bounds
 //
 // Connections, connections per address, the size of a frame, the bytes of all frames being

@@ -119,6 +119,9 @@ func (in *input) pipelined() bool { return in.frames > 1 || in.r < in.w }
 // no byte of a request is held, gives the buffer back. To a client that most likely waits
 // for its answer it sends that first, so that the next request may be there for the read.
 func (c *Conn) read(n int) (int, error) {
+	if c.tls != nil {
+		return c.readTLS(n)
+	}
 	if c.raw == nil || !c.in.pipelined() {
 		if err := c.flush(); err != nil {
 			return 0, err
@@ -126,18 +129,19 @@ func (c *Conn) read(n int) (int, error) {
 	}
 	c.in.frames = 0
 	if c.raw == nil {
-		c.touch()
-		return c.nc.Read(c.in.room(n))
+		return c.readStream(c.in.room(n))
 	}
 	c.rd.want = n
 	return c.rawRead(c.rd.read)
 }
 
+// direct reports whether frames are read from a descriptor and written to it as they are.
+func (c *Conn) direct() bool { return c.raw != nil && c.tls == nil }
+
 // readLong is read for the rest of a long frame.
 func (c *Conn) readLong(p []byte) (int, error) {
-	if c.raw == nil {
-		c.touch()
-		return c.nc.Read(p)
+	if !c.direct() {
+		return c.readStream(p)
 	}
 	c.rd.dst = p
 	k, err := c.rawRead(c.rd.readLong)

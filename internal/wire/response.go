@@ -78,14 +78,19 @@ func (f *file) release() {
 // hangs up. A client that does not wait for the answer is cut off.
 func (w *Response) TakeOver(serve func(ctx context.Context, nc net.Conn)) { w.takeOver = serve }
 
-// begin starts a response behind those that Buf already holds.
-func (w *Response) begin(correlationID int32, tags bool) {
+// beginFrame starts a frame behind those that Buf already holds.
+func (w *Response) beginFrame() {
 	if w.buffer == nil {
 		w.buffer = getBuffer(4 << 10)
 		w.Buf = w.buffer.b
 	}
 	w.start, w.files0, w.deferred, w.dropped, w.takeOver = len(w.Buf), len(w.files), nil, false, nil
 	w.Buf = append(w.Buf, 0, 0, 0, 0)
+}
+
+// begin starts a response.
+func (w *Response) begin(correlationID int32, tags bool) {
+	w.beginFrame()
 	w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(correlationID))
 	if tags {
 		w.Buf = append(w.Buf, 0)

@@ -11,12 +11,19 @@ const copyStep = 256 << 10
 // send writes the first n bytes of w, with the files that belong between them, and lets go
 // of those files.
 func (c *Conn) send(w *Response, n int) error {
+	if c.tls != nil && (n > recordSize || len(w.files) > 0) {
+		return c.tls.gather(func() error { return c.write(w, n) })
+	}
+	return c.write(w, n)
+}
+
+func (c *Conn) write(w *Response, n int) error {
 	files := 0
 	for files < len(w.files) && w.files[files].at <= n {
 		files++
 	}
 	if files == 0 {
-		_, err := c.nc.Write(w.Buf[:n])
+		_, err := c.stream.Write(w.Buf[:n])
 		return err
 	}
 	var err error
@@ -29,7 +36,7 @@ func (c *Conn) send(w *Response, n int) error {
 		at = f.at
 	}
 	if err == nil && at < n {
-		_, err = c.nc.Write(w.Buf[at:n])
+		_, err = c.stream.Write(w.Buf[at:n])
 	}
 	w.dropFiles(0, files)
 	return err
@@ -39,7 +46,7 @@ func (c *Conn) sendFile(f *file) error {
 	if f.body == nil {
 		return c.sendSlice(f)
 	}
-	n, err := f.body.WriteTo(c.nc)
+	n, err := f.body.WriteTo(c.stream)
 	if err == nil && n != int64(f.body.Size()) {
 		panic(fmt.Sprintf("BUG: body of %d bytes wrote %d", f.body.Size(), n))
 	}
@@ -60,7 +67,7 @@ func (c *Conn) copySlice(f *file) error {
 			}
 			return err
 		}
-		if _, err := c.nc.Write(piece); err != nil {
+		if _, err := c.stream.Write(piece); err != nil {
 			return err
 		}
 		off += n

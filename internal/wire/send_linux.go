@@ -59,8 +59,8 @@ func (c *Conn) initWriter() {
 
 // writeMore writes bytes that a file follows: the kernel may wait for it to fill a packet.
 func (c *Conn) writeMore(b []byte) error {
-	if c.raw == nil {
-		_, err := c.nc.Write(b)
+	if !c.direct() {
+		_, err := c.stream.Write(b)
 		return err
 	}
 	c.wr.b, c.wr.err = b, nil
@@ -76,7 +76,7 @@ func (c *Conn) writeMore(b []byte) error {
 // the descriptor stays where it is.
 func (c *Conn) sendSlice(f *file) error {
 	fd, ok := f.slice.Fd()
-	if !ok || c.raw == nil {
+	if !ok || !c.direct() {
 		return c.copySlice(f)
 	}
 	c.wr.file, c.wr.pos, c.wr.left, c.wr.err = int(fd), f.slice.Position(), f.slice.Size(), nil

@@ -8,7 +8,7 @@ type writer struct{}
 func (c *Conn) initWriter() {}
 
 func (c *Conn) writeMore(b []byte) error {
-	_, err := c.nc.Write(b)
+	_, err := c.stream.Write(b)
 	return err
 }
 

@@ -7,6 +7,7 @@ import (
 	"math"
 	"net"
 	"net/netip"
+	"runtime"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -27,11 +28,12 @@ type Handler interface {
 // where Kafka has one.
 type Config struct {
 	Handler            Handler
-	MaxRequestSize     int           // socket.request.max.bytes
-	IdleTimeout        time.Duration // connections.max.idle.ms; negative: never
-	BufferBytes        int64         // all frames above 64 KiB being read or handled
-	SendBufferBytes    int           // of the socket; 0: the kernel decides
-	ReceiveBufferBytes int           // of the socket; 0: the kernel decides
+	Guards             map[string]*Guard // by listener; without one it is PLAINTEXT
+	MaxRequestSize     int               // socket.request.max.bytes
+	IdleTimeout        time.Duration     // connections.max.idle.ms; negative: never
+	BufferBytes        int64             // all frames above 64 KiB being read or handled
+	SendBufferBytes    int               // of the socket; 0: the kernel decides
+	ReceiveBufferBytes int               // of the socket; 0: the kernel decides
 	Logger             *slog.Logger
 }
 
@@ -62,6 +64,10 @@ type Server struct {
 
 	displacedTotal atomic.Int64
 
+	lobby      lobby
+	failures   failures
+	handshakes chan struct{} // a token for each handshake of TLS that computes
+
 	ctx    context.Context // ends when connections must
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // accept loops, connections, the reaper
@@ -86,6 +92,7 @@ type Server struct {
 func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg.withDefaults()}
 	s.room.L = &s.mu
+	s.lobby.byAddr, s.handshakes = map[netip.Addr]*line{}, make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
 	s.budget.size = s.cfg.BufferBytes
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = map[*Conn]struct{}{}
@@ -164,7 +171,7 @@ func (s *Server) open(name string, nc net.Conn) {
 }
 
 func (s *Server) newConn(name string, nc net.Conn) *Conn {
-	c := &Conn{server: s, listener: name, nc: nc, addr: addrOf(nc)}
+	c := &Conn{server: s, listener: name, nc: nc, stream: nc, addr: addrOf(nc)}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.out.flush = c.flushHead
 	if tcp, ok := nc.(*net.TCPConn); ok {

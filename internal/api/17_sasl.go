@@ -1,0 +1,239 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/sasl"
+	"github.com/gregor-kafka/gregor/internal/wire"
+)
+
+const (
+	handshakeKey, handshakeVersionMax       = int16(kmsg.SASLHandshake), 1
+	authenticateKey, authenticateVersionMax = int16(kmsg.SASLAuthenticate), 2
+
+	versionsTriesMax = 4           // of ApiVersions before a login
+	strangerBodyMax  = 4 << 10     // is decoded into structs for somebody who has not logged in
+	renewalPause     = time.Second // between two reauthentications
+)
+
+// saslHandshake and saslAuthenticate get what no login is under way for.
+func (s *Server) saslHandshake(context.Context, *Request, *kmsg.SASLHandshakeRequest) (*kmsg.SASLHandshakeResponse, error) {
+	return &kmsg.SASLHandshakeResponse{ErrorCode: kerr.IllegalSaslState.Code}, nil
+}
+
+func (s *Server) saslAuthenticate(context.Context, *Request, *kmsg.SASLAuthenticateRequest) (*kmsg.SASLAuthenticateResponse, error) {
+	return &kmsg.SASLAuthenticateResponse{ErrorCode: kerr.IllegalSaslState.Code, ErrorMessage: new("SaslAuthenticate request received after successful authentication")}, nil
+}
+
+// Mechanisms are those of a listener: a sasl.Server.
+type Mechanisms interface {
+	Mechanisms() []string
+	Begin(mechanism string) sasl.Exchange
+	SessionMax(mechanism string) time.Duration
+}
+
+// An Authenticator is SASL on a listener. It needs no Server: controllers log in to each other before there is one.
+// (Kafka class SaslServerAuthenticator; KIP-43, 152, 368.)
+type Authenticator struct {
+	SASL     Mechanisms
+	Versions wire.Handler // answers ApiVersions
+	FrameMax int          // sasl.server.max.receive.size
+	Now      func() time.Time
+}
+
+// NewSession is that of wire.Guard.
+func (a *Authenticator) NewSession(of Request) wire.Session {
+	return &session{Authenticator: a, conn: of.Conn, caller: security.Caller{Addr: of.Caller.Addr}}
+}
+
+// A phase is what a session waits for.
+type phase int8
+
+const (
+	wantsVersionsOrHandshake phase = iota
+	wantsHandshake
+	wantsAuthenticate
+	wantsToken // after SaslHandshake 0 frames are bare tokens
+	wantsRequests
+)
+
+// A session is a state machine: what it answers follows from its state, the frame and the time. It touches no socket and does not wait.
+type session struct {
+	*Authenticator
+	conn *wire.Conn
+
+	phase     phase
+	tries     int
+	exchange  sasl.Exchange
+	asked     string          // the mechanism of exchange
+	mechanism string          // of the first login; "" until that is done
+	caller    security.Caller // likewise, but for the address
+	expires   time.Time
+	renewed   time.Time // when the last reauthentication began
+}
+
+// Step implements wire.Session.
+func (s *session) Step(ctx context.Context, frame []byte) (wire.Step, error) {
+	now := s.Now()
+	if s.phase == wantsRequests {
+		d := wire.NewDecoder(frame)
+		switch key := d.Int16(); {
+		case key == handshakeKey && now.Sub(s.renewed) >= renewalPause:
+			s.phase, s.renewed = wantsHandshake, now
+		case now.After(s.expires) && key != handshakeKey && key != authenticateKey:
+			return wire.Step{}, wire.ErrSessionExpired
+		default:
+			return wire.Step{Pass: true}, nil
+		}
+	}
+	switch {
+	case len(frame) > s.FrameMax:
+		return wire.Step{}, fmt.Errorf("a frame of %d bytes: sasl.server.max.receive.size is %d", len(frame), s.FrameMax)
+	case s.phase == wantsToken:
+		return s.token(ctx, frame, now)
+	}
+	r, err := wire.ParseRequest(frame)
+	if err != nil || r.Version < 0 {
+		return wire.Step{}, errors.New("what the client sends is no request of Kafka's: see its security.protocol")
+	}
+	return s.request(ctx, r, now)
+}
+
+func (s *session) request(ctx context.Context, r *Request, now time.Time) (wire.Step, error) {
+	switch {
+	case s.phase == wantsAuthenticate && r.Key == authenticateKey && r.Version <= authenticateVersionMax:
+		return s.authenticate(ctx, r, now)
+	case s.phase == wantsAuthenticate:
+		return outOfTurn(r)
+	case r.Key == handshakeKey && r.Version <= handshakeVersionMax:
+		return s.handshake(r)
+	case s.phase == wantsVersionsOrHandshake && r.Key == apiVersionsKey && len(r.Body) <= strangerBodyMax:
+		return s.versions(ctx, r)
+	}
+	return wire.Step{}, fmt.Errorf("unexpected Kafka request of type %s during SASL handshake: see the client's security.protocol", apiName(r.Key))
+}
+
+// versions may be asked again only after a refusal.
+func (s *session) versions(ctx context.Context, r *Request) (wire.Step, error) {
+	r.Conn, r.Received = s.conn, metrics.StartStopwatch()
+	w := wire.Response{Buf: wire.AppendResponseHeader(nil, r)}
+	body := w.Mark()
+	if err := s.Versions.Handle(ctx, r, &w); err != nil {
+		return wire.Step{}, err
+	}
+	d := wire.NewDecoder(w.At(body))
+	if s.tries++; d.Int16() == 0 || s.tries == versionsTriesMax {
+		s.phase = wantsHandshake
+	}
+	return wire.Step{Answer: w.Buf}, nil
+}
+
+func (s *session) handshake(r *Request) (wire.Step, error) {
+	req := kmsg.SASLHandshakeRequest{Version: r.Version}
+	if err := req.ReadFrom(r.Body); err != nil {
+		return wire.Step{}, fmt.Errorf("SaslHandshake: %w", errMalformed)
+	}
+	resp := &kmsg.SASLHandshakeResponse{SupportedMechanisms: s.SASL.Mechanisms()}
+	if s.exchange = s.SASL.Begin(req.Mechanism); s.exchange == nil {
+		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
+		return wire.Step{Answer: frameOf(r, resp)}, fmt.Errorf("unsupported SASL mechanism %.40q", req.Mechanism)
+	}
+	if s.asked, s.phase = req.Mechanism, wantsAuthenticate; r.Version == 0 {
+		s.phase = wantsToken
+	}
+	return wire.Step{Answer: frameOf(r, resp)}, nil
+}
+
+// authenticate is token within a request.
+func (s *session) authenticate(ctx context.Context, r *Request, now time.Time) (wire.Step, error) {
+	d := wire.NewDecoder(r.Body)
+	step, err := s.token(ctx, d.Bytes(r.Flexible()), now) // what cannot be read is empty, which no mechanism takes
+	resp := &kmsg.SASLAuthenticateResponse{SASLAuthBytes: step.Answer, ErrorMessage: new("")}
+	switch {
+	case err != nil:
+		resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new(s.textOf(err))
+	case step.Caller != nil && !step.Final:
+		resp.SessionLifetimeMillis = max(s.expires.Sub(now).Milliseconds(), 1) // 0 would be for ever
+	}
+	step.Answer = frameOf(r, resp)
+	return step, err
+}
+
+// token takes a step of the mechanism.
+func (s *session) token(ctx context.Context, token []byte, now time.Time) (wire.Step, error) {
+	if s.mechanism != "" && s.asked != s.mechanism {
+		return wire.Step{}, s.changed("SASL mechanism '%s' requested by client is not supported for re-authentication of mechanism '%s'", s.asked, s.mechanism)
+	}
+	answer, who, err := s.exchange.Step(ctx, token, now)
+	step := wire.Step{Answer: append([]byte{}, answer...)}
+	switch {
+	case err != nil:
+		return wire.Step{}, fmt.Errorf("%s: %w", s.asked, err)
+	case who == nil:
+		return step, nil
+	case s.mechanism != "" && who.Principal != s.caller.Principal:
+		return wire.Step{}, s.changed("Cannot change principals during re-authentication from %s: %s", dotted(s.caller.Principal), dotted(who.Principal))
+	}
+	s.phase, s.exchange, s.mechanism, s.expires = wantsRequests, nil, s.asked, who.Expires
+	s.caller.Principal, s.caller.ByToken = who.Principal, who.ByToken
+	if limit := s.SASL.SessionMax(s.mechanism); limit > 0 && (s.expires.IsZero() || s.expires.Sub(now) > limit) {
+		s.expires = now.Add(limit)
+	}
+	step.Caller, step.Final = &s.caller, s.expires.IsZero()
+	return step, nil
+}
+
+// changed is the failure of a client that comes again as another.
+func (s *session) changed(format string, from, to string) error {
+	_, user := s.caller.Principal.Split()
+	text := fmt.Sprintf(format, from, to)
+	return &sasl.Failure{User: user, Reason: text, Text: text}
+}
+
+func dotted(p security.Principal) string {
+	kind, name := p.Split()
+	return kind + "." + name
+}
+
+// textOf is what the client is told of a failure.
+func (s *session) textOf(err error) string {
+	if f, ok := errors.AsType[*sasl.Failure](err); ok && f.Text != "" {
+		return f.Text
+	}
+	during := "authentication"
+	if s.mechanism != "" {
+		during = "re-authentication"
+	}
+	return "Authentication failed during " + during + " due to invalid credentials with SASL mechanism " + s.asked
+}
+
+// outOfTurn refuses a request that comes in the middle of a login.
+func outOfTurn(r *Request) (wire.Step, error) {
+	err := refuse(kerr.IllegalSaslState, "Unexpected Kafka request of type "+apiName(r.Key)+" during SASL authentication.")
+	req := kmsg.RequestForKey(r.Key)
+	if req == nil || r.Version > req.MaxVersion() || len(r.Body) > strangerBodyMax {
+		return wire.Step{}, err
+	}
+	if req.SetVersion(r.Version); req.ReadFrom(r.Body) != nil {
+		return wire.Step{}, err
+	}
+	right := rightOf(kmsg.Key(r.Key), r.Version, false)
+	if key := kmsg.Key(r.Key); key == kmsg.Produce || key == kmsg.Fetch || key == kmsg.Metadata {
+		right.list, right.echo = "Topics", true
+	}
+	return wire.Step{Answer: frameOf(r, right.refusal(req, err))}, err
+}
+
+// frameOf returns an answer with its header.
+func frameOf(r *Request, resp kmsg.Response) []byte {
+	resp.SetVersion(r.Version)
+	return resp.AppendTo(wire.AppendResponseHeader(nil, r))
+}

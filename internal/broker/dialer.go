@@ -1,0 +1,113 @@
+package broker
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	mechanism "github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/peer"
+	"github.com/gregor-kafka/gregor/internal/security/sasl"
+)
+
+// A dialer connects to one listener of other nodes, and logs in there with what this node has for that listener.
+type dialer struct {
+	network   Network
+	channel   *channel // nil: PLAINTEXT
+	mechanism string
+	world     sasl.World
+
+	credentials atomic.Pointer[credentials] // nil: no SASL
+	warned      atomic.Int64                // when, in seconds
+}
+
+// credentials are what to log in with, or why there is nothing.
+type credentials struct {
+	mechanism.Mechanism
+	err error
+}
+
+// makeDialers makes those to brokers and to controllers.
+func (b *Broker) makeDialers(ctx context.Context, c *config.Broker) (err error) {
+	b.toBrokers.network, b.toControllers.network = b.world.Network, b.world.Network
+	if c.Membership() == config.Alone {
+		return nil
+	}
+	if names := c.ControllerListeners(); len(names) > 0 {
+		if err := b.secureDialer(ctx, c, &b.toControllers, names[0], c.String("sasl.mechanism.controller.protocol")); err != nil {
+			return fmt.Errorf("as a client of controllers (listener %s, sasl.mechanism.controller.protocol): %w", names[0], err)
+		}
+	}
+	if name := c.InterBrokerListener(); b.channels.find(name) != nil && c.IsBroker() {
+		if err := b.secureDialer(ctx, c, &b.toBrokers, name, c.String("sasl.mechanism.inter.broker.protocol")); err != nil && c.HasOthers() {
+			return fmt.Errorf("as a client of brokers (listener %s, sasl.mechanism.inter.broker.protocol): %w", name, err)
+		}
+	}
+	return nil
+}
+
+func (b *Broker) secureDialer(ctx context.Context, c *config.Broker, d *dialer, listener, mechanism string) error {
+	protocol, err := c.ProtocolOf(listener)
+	if err == nil && b.channels.find(listener) == nil {
+		err = b.addChannel(ctx, c, config.Listener{Name: listener, Protocol: protocol}, false)
+	}
+	if d.channel = b.channels.find(listener); err != nil || !protocol.SASL() {
+		return err
+	}
+	d.mechanism, d.world, d.channel.dialer = mechanism, b.saslWorld(d.channel), d
+	d.configure(c.Channel(listener))
+	return d.credentials.Load().err
+}
+
+// configure takes the credentials of a configuration. If it has none, those of before stay.
+func (d *dialer) configure(c config.Channel) {
+	if m, err := sasl.NewClient(c, d.mechanism, d.world); err == nil || d.credentials.Load() == nil {
+		d.credentials.Store(&credentials{m, err})
+	}
+}
+
+// dial connects to host:port. The certificate there must be that of name, which is host:port too.
+func (d *dialer) dial(ctx context.Context, address, name string) (net.Conn, error) {
+	socket, err := d.network.Dial(ctx, "tcp", address)
+	if err != nil || d.channel == nil {
+		return socket, err
+	}
+	nc, err := d.login(ctx, socket, name)
+	if err == nil {
+		return nc, nil
+	}
+	socket.Close()
+	if now, last := time.Now().Unix(), d.warned.Load(); ctx.Err() == nil && now-last >= 10 && d.warned.CompareAndSwap(last, now) {
+		d.channel.logger.Warn("this node cannot log in to another", "address", address, "err", err)
+	}
+	return nil, err
+}
+
+func (d *dialer) login(ctx context.Context, nc net.Conn, name string) (net.Conn, error) {
+	if with := d.channel.tls.Load(); with != nil {
+		host, _, _ := net.SplitHostPort(name)
+		stream := tls.Client(nc, with.Client(host))
+		if err := stream.HandshakeContext(ctx); err != nil {
+			return nil, err
+		}
+		nc = abrupt{stream}
+	}
+	switch c := d.credentials.Load(); {
+	case c == nil:
+		return nc, nil
+	case c.err != nil:
+		return nil, c.err
+	default:
+		return peer.Login(ctx, nc, name, c.Mechanism)
+	}
+}
+
+// abrupt is TLS that closes without a last alert, for which a node that hangs would be waited for.
+type abrupt struct{ *tls.Conn }
+
+func (c abrupt) Close() error { return c.NetConn().Close() }

@@ -1,0 +1,195 @@
+package broker
+
+import (
+	"encoding/binary"
+	"fmt"
+	"io"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/api/apitest"
+)
+
+func handshake(mechanism string) kmsg.Request {
+	return &kmsg.SASLHandshakeRequest{Version: 1, Mechanism: mechanism}
+}
+
+func password(user, password string) kmsg.Request {
+	return &kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte("\x00" + user + "\x00" + password)}
+}
+
+// talk sends requests one by one and waits for durations, and returns the codes and lifetimes that come, and texts of errors.
+func (c *wireClient) talk(steps ...any) string {
+	var heard []string
+	for _, step := range steps {
+		req, ok := step.(kmsg.Request)
+		if !ok {
+			time.Sleep(step.(time.Duration))
+			continue
+		}
+		c.c.Write(c.frame(req.GetVersion(), req))
+		resp, err := c.read(c.correlation, req)
+		if err != nil {
+			return strings.Join(append(heard, "closed"), " ")
+		}
+		heard = append(heard, fmt.Sprint(reflect.ValueOf(resp).Elem().FieldByName("ErrorCode")))
+		if a, ok := resp.(*kmsg.SASLAuthenticateResponse); ok && a.ErrorCode == 58 {
+			heard = append(heard, *a.ErrorMessage)
+		} else if ok && a.SessionLifetimeMillis > 0 {
+			heard = append(heard, fmt.Sprint(a.SessionLifetimeMillis, "ms"))
+		}
+	}
+	return strings.Join(heard, " ")
+}
+
+func (f *fort) hears(c *wireClient, want string, steps ...any) {
+	f.Helper()
+	if got := c.talk(steps...); got != want {
+		f.Errorf("got %s, want %s", got, want)
+	}
+}
+
+var (
+	versions, nameless = &kmsg.ApiVersionsRequest{}, &kmsg.ApiVersionsRequest{Version: 3}
+	listGroups         = &kmsg.ListGroupsRequest{}
+	byPlain, asBob     = handshake("PLAIN"), password("bob", "pw-of-bob")
+)
+
+func TestLoginStates(t *testing.T) {
+	inFort(t, func(f *fort) {
+		f.start("SASL_PLAINTEXT")
+		f.hears(f.dial(nil), "0 0 0 0 0 34 34 0", versions, byPlain, asBob, versions, time.Minute, listGroups, byPlain, asBob, listGroups)
+		f.hears(f.dial(nil), "42 0 closed", nameless, versions, versions)
+		f.hears(f.dial(nil), "42 42 42 42 closed", nameless, nameless, nameless, nameless, nameless)
+		f.hears(f.dial(nil), "closed", asBob)
+		f.hears(f.dial(nil), "33 closed", handshake("plain"), byPlain)
+		f.hears(f.dial(nil), "0 34 closed", byPlain, listGroups, asBob)
+		f.hears(f.dial(nil), "0 closed", byPlain, 31*time.Second, asBob)
+		f.hears(f.dial(nil), "0 closed", byPlain, password("bob", strings.Repeat("x", 512<<10)))
+		f.hears(f.dial(nil), "0 58 Authentication failed during authentication due to invalid credentials with SASL mechanism SCRAM-SHA-256", handshake("SCRAM-SHA-256"), asBob)
+		began := time.Now()
+		f.hears(f.dial(nil), "0 58 Authentication failed: Invalid username or password closed", byPlain, password("bob", "x"), asBob)
+		f.want("100ms", time.Since(began))
+		f.hears(f.dial(f.tlsOf("")), "closed", 2*time.Second, versions)
+		f.want("the client speaks TLS", f.logged())
+	})
+}
+
+// No request reaches a handler before the login, or in the middle of it.
+func TestNothingBeforeLogin(t *testing.T) {
+	inFort(t, func(f *fort) {
+		b := f.start("SASL_PLAINTEXT")
+		for key := range int16(kmsg.MaxKey + 1) {
+			if req := kmsg.RequestForKey(key); req != nil && key != 17 && key != 18 {
+				req = apitest.Requests(kmsg.Key(key), req.MaxVersion(), apitest.Subject{Name: "t"})[0]
+				f.hears(f.dial(nil), "closed", req)
+				f.want("closed", f.dial(nil).talk(byPlain, req, listGroups))
+			}
+		}
+		for _, stats := range b.api.RequestStats() {
+			if len(stats.Versions) > 0 {
+				t.Errorf("%s was handled", stats.API)
+			}
+		}
+	})
+}
+
+// After SaslHandshake 0 tokens are bare, and an old client does not wait for the answer.
+func TestLoginWithBareTokens(t *testing.T) {
+	inFort(t, func(f *fort) {
+		f.start("SASL_SSL")
+		for token, want := range map[string]string{"\x00bob\x00pw-of-bob": "[0 0 0 0] <nil>", "\x00bob\x00x": "[] EOF"} {
+			c := f.dial(f.tlsOf(""))
+			f.hears(c, "0", &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"})
+			c.write(slices.Concat(binary.BigEndian.AppendUint32(nil, uint32(len(token))), []byte(token), c.frame(0, listGroups)))
+			empty, _ := io.ReadAll(io.LimitReader(c.c, 4))
+			_, err := c.read(2, listGroups)
+			f.want(want, empty, err)
+		}
+	})
+}
+
+func TestSessions(t *testing.T) {
+	inFort(t, func(f *fort) {
+		b := f.start("SASL_PLAINTEXT", "connections.max.reauth.ms=2000")
+		in := func() *wireClient {
+			c := f.dial(nil)
+			f.hears(c, "0 0 2000ms", byPlain, asBob)
+			return c
+		}
+		const while = 1500 * time.Millisecond
+		f.hears(in(), "0 closed", while, listGroups, while, listGroups)
+		f.hears(in(), "0 0 2000ms 34 0", while, byPlain, asBob, byPlain, while, listGroups)
+		f.hears(in(), "0 0 2000ms 0", time.Minute, byPlain, asBob, listGroups)
+		f.hears(in(), "0 34 closed", byPlain, listGroups, listGroups)
+		f.hears(in(), "0 58 Cannot change principals during re-authentication from User.bob: User.admin closed", byPlain, password("admin", "pw-of-admin"), listGroups)
+		f.hears(in(), "0 58 SASL mechanism 'SCRAM-SHA-256' requested by client is not supported for re-authentication of mechanism 'PLAIN'", handshake("SCRAM-SHA-256"), asBob)
+		synctest.Wait()
+		g := &b.channels.find("L").guard
+		f.want("6 0 2 3 1", g.Logins.Successful.Load(), g.Logins.Failed.Load(), g.Renewals.Successful.Load(), g.Renewals.Failed.Load(), g.Expired.Load())
+	})
+}
+
+// Answers that wait for the disk are not overtaken by those of a login.
+func TestRenewalBehindDeferredAnswers(t *testing.T) {
+	inFort(t, func(f *fort) {
+		f.start("SASL_SSL", "connections.max.reauth.ms=2000")
+		createTopic(f.T, kadm.NewClient(f.client(f.tlsOf(""), as("bob"))), "t", "flush.messages", "1")
+		produce := apitest.Requests(kmsg.Produce, 9, apitest.Subject{Name: "t"})[0]
+		c, requests := f.dial(f.tlsOf("")), []kmsg.Request{byPlain, asBob, produce, produce, byPlain, asBob, produce}
+		var all []byte
+		for _, req := range requests {
+			all = append(all, c.frame(req.GetVersion(), req)...)
+		}
+		c.write(all)
+		for i, req := range requests {
+			_, err := c.read(int32(i+1), req)
+			f.must(err)
+		}
+		f.want("3", c.fetch("t", 0).HighWatermark)
+	})
+}
+
+func TestFailedLoginsAreLoggedOnceASecond(t *testing.T) {
+	inFort(t, func(f *fort) {
+		f.start("SASL_PLAINTEXT", "connection.failed.authentication.delay.ms=0")
+		for _, pause := range []time.Duration{0, 0, 0, 1500 * time.Millisecond} {
+			f.dial(nil).talk(pause, byPlain, password("eve\r\n\x1b[2J", "x"))
+		}
+		log := f.logged()
+		f.want("2 false", strings.Count(log, "authentication failed"), strings.ContainsAny(log, "\r\x1b"))
+		f.want("count=3", log)
+		f.want("eve", log)
+	})
+}
+
+// Those who linger make room, of their own address first.
+func TestLobby(t *testing.T) {
+	inFort(t, func(f *fort) {
+		b := f.start("SASL_PLAINTEXT")
+		early, most := f.dial(nil), append([]byte{0, 8, 0, 0}, make([]byte, 504<<10)...)
+		flood := func(from int) {
+			for range 70 {
+				nc, err := f.hosts[from].Dial(f.Context(), "tcp", "n1:9092")
+				f.must(err)
+				nc.Write(most)
+				synctest.Wait()
+			}
+		}
+		flood(2)
+		f.want("64", b.server.Load().Connections())
+		f.hears(early, "0 0 0", byPlain, asBob, listGroups)
+		flood(3)
+		flood(4)
+		f.want("128", b.server.Load().Connections())
+		f.hears(f.dial(nil), "0 0 0", byPlain, asBob, 31*time.Second, listGroups)
+		f.want("[2]", []int{b.server.Load().Connections()})
+	})
+}
