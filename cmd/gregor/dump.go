@@ -57,6 +57,7 @@ in a wrong way or could not read everything.`,
 	f.StringSliceVar(&files, "files", nil, "files or directories, as arguments or here, separated by commas")
 	f.BoolVar(&o.JSON, "json", false, "one JSON object a record, keys, values and header values in base64")
 	f.BoolVar(&o.PrintDataLog, "print-data-log", false, "keys and values of records; those of internal topics decoded")
+	f.BoolVar(&o.Secrets, "secrets", false, "show the SCRAM keys and passwords in the metadata, as kafka-dump-log does")
 	f.BoolVar(&o.DeepIteration, "deep-iteration", false, "a line for each record")
 	f.BoolVar(&o.SkipRecordMetadata, "skip-record-metadata", false, "of a record only key and value")
 	f.IntVar(&o.MaxMessageSize, "max-message-size", 0, "of an index, largest batch in bytes that an entry may lead to (0: any)")

@@ -25,6 +25,9 @@ type logDump struct {
 	deep      bool
 	prefix    []byte // of each JSON line
 
+	ofMetadata bool // it is known to be
+	hides      bool // it may be, as a copy outside of any partition, and secrets were not asked for
+
 	at record.Record // the one that is shown, here so that it is not allocated for each
 }
 
@@ -70,6 +73,8 @@ func (d *dumper) newLogDump(path string, logStart int64) *logDump {
 		p = topic.Partition{Topic: filepath.Base(dir), Partition: -1}
 	}
 	l := &logDump{dumper: d, path: path, partition: p, decoder: d.o.Decoder, logStart: logStart}
+	l.ofMetadata = isMetadata(path) || l.decoder == schema.ClusterMetadataDecoder
+	l.hides = !d.o.Secrets && (l.ofMetadata || !ok)
 	l.deep = d.o.DeepIteration || d.o.PrintDataLog
 	if l.decoder == schema.AutoDecoder && !d.o.JSON {
 		l.decoder = schema.DecoderOf(p.Topic)
@@ -190,6 +195,7 @@ func (l *logDump) record(b record.Batch, r *record.Record, checksums []uint32) (
 		}
 	}
 	if l.o.PrintDataLog && !b.IsControl() {
+		l.hide(r)
 		dst, err = l.appendData(dst, sep, r)
 	}
 	l.out.b = append(dst, '\n')

@@ -27,6 +27,7 @@ type Options struct {
 	PrintDataLog       bool // keys and values; implies DeepIteration
 	DeepIteration      bool // a line for each record
 	SkipRecordMetadata bool // of a record only key and value
+	Secrets            bool // SCRAM keys and passwords of the metadata are shown
 	Decoder            schema.Decoder
 	KeyClass           schema.Class // of keys that the decoder leaves alone, in text
 	ValueClass         schema.Class // of such values

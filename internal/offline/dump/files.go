@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/offline/text"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -137,6 +138,9 @@ func (d *dumper) text(path string, kind files.Kind, found bool) error {
 	data, err := vfs.ReadFile(d.o.FS, path, textSizeMax)
 	if err != nil {
 		return err
+	}
+	if d.o.JSON && !d.o.Secrets && isMetadata(path) && bytes.IndexByte(data, 0) >= 0 { // batches under another name
+		data = []byte(security.Hidden)
 	}
 	d.heading(path)
 	switch {

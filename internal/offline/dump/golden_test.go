@@ -89,7 +89,7 @@ func TestDumpTextIsThatOfKafka(t *testing.T) {
 				}
 			}
 			var out bytes.Buffer
-			if err := Files(t.Context(), &out, files, Options{FS: fsys, PrintDataLog: true}); err != nil {
+			if err := Files(t.Context(), &out, files, Options{FS: fsys, PrintDataLog: true, Secrets: true}); err != nil {
 				t.Fatal(err)
 			}
 			compareLines(t, out.Bytes(), want)
@@ -119,7 +119,7 @@ func TestDumpShowsEveryFile(t *testing.T) {
 		t.Run(set, func(t *testing.T) {
 			fsys, _ := offlinetest.Unpack(t, set)
 			var out bytes.Buffer
-			if err := Files(t.Context(), &out, dirs, Options{FS: fsys, PrintDataLog: true}); err != nil {
+			if err := Files(t.Context(), &out, dirs, Options{FS: fsys, PrintDataLog: true, Secrets: true}); err != nil {
 				t.Fatal(err)
 			}
 			for _, path := range filesOf(t, fsys, dirs) {

@@ -23,6 +23,7 @@ func (l *logDump) batchJSON(sp files.Span) error {
 				continue
 			}
 			l.at = r
+			l.hide(&l.at)
 			l.recordJSON(sp.Batch, &l.at)
 			if err := l.out.flushFull(); err != nil {
 				return err
