@@ -49,7 +49,7 @@ func clusterCommand() *cobra.Command {
 	return f.Command
 }
 
-func (job clusterJob) run(cmd *cobra.Command, brokers []string) error {
+func (job clusterJob) run(cmd *cobra.Command, brokers client.Brokers) error {
 	c, err := client.NewCluster(cmd.Context(), brokers, cmd.OutOrStdout())
 	if err != nil {
 		return notDoneError{err}

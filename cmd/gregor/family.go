@@ -11,7 +11,7 @@ import (
 // A family is a command whose subcommands each do something with a cluster and their arguments.
 type family struct {
 	*cobra.Command
-	brokers []string
+	brokers client.Brokers
 	asJSON  bool
 }
 

@@ -12,6 +12,8 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+
+	"github.com/gregor-kafka/gregor/internal/client"
 )
 
 func main() {
@@ -71,16 +73,18 @@ files, the same names.
 		SilenceErrors: true,
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return notDoneError{err} })
-	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), groupsCommand(), transactionsCommand(), explainCommand(), aclsCommand(), quotasCommand(), certsCommand(), dumpCommand(), checkCommand(), versionCommand())
+	root.AddCommand(serveCommand(), topicsCommand(), produceCommand(), consumeCommand(), clusterCommand(), groupsCommand(), transactionsCommand(), explainCommand(), aclsCommand(), usersCommand(), tokensCommand(), quotasCommand(), certsCommand(), dumpCommand(), checkCommand(), versionCommand())
 	return root
 }
 
-// brokersFlag adds --broker to a client command.
-func brokersFlag(cmd *cobra.Command, brokers *[]string) {
+// brokersFlag adds --broker and --command-config to a client command.
+func brokersFlag(cmd *cobra.Command, brokers *client.Brokers) {
 	fallback := os.Getenv("GREGOR_BROKER")
 	if fallback == "" {
 		fallback = "127.0.0.1:9092"
 	}
-	cmd.PersistentFlags().StringSliceVarP(brokers, "broker", "b", []string{fallback},
+	cmd.PersistentFlags().StringSliceVarP(&brokers.Addresses, "broker", "b", []string{fallback},
 		"broker to ask first, host:port (environment: GREGOR_BROKER)")
+	cmd.PersistentFlags().StringVar(&brokers.ConfigFile, "command-config", os.Getenv("GREGOR_COMMAND_CONFIG"),
+		"`file` with the properties of Kafka's clients for TLS and SASL (environment: GREGOR_COMMAND_CONFIG)")
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func topicsCommand() *cobra.Command {
-	var brokers []string
+	var brokers client.Brokers
 	cmd := &cobra.Command{Use: "topics", Short: "List, create, delete, describe, alter, compact and repair topics"}
 	brokersFlag(cmd, &brokers)
 	with := func(cmd *cobra.Command, do func(*client.Topics) error) error {

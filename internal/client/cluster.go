@@ -32,7 +32,7 @@ type Cluster struct {
 }
 
 // NewCluster connects to a cluster; what it reports goes to out. The caller closes it.
-func NewCluster(ctx context.Context, brokers []string, out io.Writer) (*Cluster, error) {
+func NewCluster(ctx context.Context, brokers Brokers, out io.Writer) (*Cluster, error) {
 	client, err := connect(ctx, brokers)
 	if err != nil {
 		return nil, err

@@ -29,7 +29,7 @@ const (
 
 // ConsumeOptions say what is read and how it is written.
 type ConsumeOptions struct {
-	Brokers       []string
+	Brokers       Brokers
 	Topic         string
 	Partition     int32 // -1: all
 	From          Start

@@ -18,7 +18,7 @@ const lineSizeMax = 128 << 20
 
 // ProduceOptions say where records go and how lines of input become records.
 type ProduceOptions struct {
-	Brokers      []string
+	Brokers      Brokers
 	Topic        string
 	Partition    int32    // -1: by key, as every Kafka client does
 	KeySeparator string   // splits a line into key and value; "" for no keys

@@ -26,7 +26,7 @@ type Topics struct {
 }
 
 // NewTopics connects to a cluster; what it reports goes to out. The caller closes it.
-func NewTopics(ctx context.Context, brokers []string, out io.Writer) (*Topics, error) {
+func NewTopics(ctx context.Context, brokers Brokers, out io.Writer) (*Topics, error) {
 	client, err := connect(ctx, brokers)
 	if err != nil {
 		return nil, err
