@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,6 +26,7 @@ import (
 type cluster struct {
 	size      int32
 	dir       string
+	more      string // lines of server.properties
 	processes [4]*exec.Cmd
 	clients   [4]*peer.Client
 }
@@ -65,7 +67,7 @@ func (c *cluster) run() {
 	voters := strings.Join([]string{"1@" + address(11), "2@" + address(12), "3@" + address(13)}[:c.size], ",")
 	for id := int32(1); id <= c.size; id++ {
 		data := filepath.Join(c.dir, fmt.Sprint(id))
-		c.must(os.WriteFile(data+".properties", fmt.Appendf(nil, properties, id, data, address(id), address(10+id), voters, min(c.size, 2)), 0o644))
+		c.must(os.WriteFile(data+".properties", fmt.Appendf(nil, properties+"%s", id, data, address(id), address(10+id), voters, min(c.size, 2), c.more), 0o644))
 		words := append(strings.Fields(*server), data+".properties")
 		cmd := exec.Command(words[0], words[1:]...)
 		cmd.Stderr = os.Stderr
@@ -79,6 +81,12 @@ func (c *cluster) run() {
 			c.must(err)
 		}
 	}
+}
+
+// stop ends the only node cleanly.
+func (c *cluster) stop() {
+	c.must(c.processes[1].Process.Signal(syscall.SIGTERM))
+	c.processes[1].Wait()
 }
 
 func (c *cluster) remove() {
@@ -198,13 +206,15 @@ func (c *cluster) pour(name string, partition int32, size, count int) {
 	}
 }
 
-// drain reads partition 0 from node 1 as fast as can be, a mebibyte at a time as followers do, and checks the checksums.
-func (c *cluster) drain(name string, end int64) {
+// drain reads partition 0 as fast as can be, a mebibyte at a time as followers do, and checks the checksums.
+func (c *cluster) drain(client *peer.Client, name string, end int64) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
 	asked := &req.Topics[0].Partitions[0]
 	for asked.PartitionMaxBytes = 1 << 20; asked.FetchOffset < end; {
-		answer := &c.ask(1, req, 12).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		resp, err := client.Request(context.Background(), req, 12)
+		c.must(err)
+		answer := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		c.must(kerr.ErrorForCode(answer.ErrorCode))
 		for b, err := range record.Batches(answer.RecordBatches) {
 			if err == nil {

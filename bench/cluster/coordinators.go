@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,8 +14,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/peer"
 )
 
-// ofOneNode are the measurements of coordinators.
-var ofOneNode = map[string]func(*cluster){"commit": commits, "groups": manyGroups, "rebalance": rebalance, "offsets": manyOffsets, "transactions": transactions}
+// ofOneNode are the measurements of coordinators and of security.
+var ofOneNode = map[string]func(*cluster){
+	"commit": commits, "groups": manyGroups, "rebalance": rebalance, "offsets": manyOffsets, "transactions": transactions,
+	"tls": bytesOfTLS, "guarded": guardedProduce, "logins": logins, "crowd": crowd, "hostile": hostile,
+}
 
 // together runs f so many times at once, each with a connection.
 func together(n int, f func(i int, client *peer.Client)) {
@@ -171,8 +173,7 @@ func manyOffsets(c *cluster) {
 	for i := range groups {
 		c.commit(c.clients[1], fmt.Sprint("g", i), partitions)
 	}
-	c.must(c.processes[1].Process.Signal(syscall.SIGTERM))
-	c.processes[1].Wait()
+	c.stop()
 	began := time.Now()
 	c.run()
 	for i := range 200 {

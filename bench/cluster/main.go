@@ -1,4 +1,4 @@
-// Command cluster measures three nodes, and the coordinators of one, on this machine, gregor's or Apache Kafka's, for doc/bench:
+// Command cluster measures three nodes, and coordinators and security of one, on this machine, gregor's or Apache Kafka's, for doc/bench:
 //
 //	go run ./bench/cluster -server 'gregor serve --config' -what copy,latency
 //
@@ -22,16 +22,20 @@ import (
 )
 
 var (
-	server = flag.String("server", "gregor serve --config", "the command of a node; the path of its server.properties is appended")
-	dir    = flag.String("dir", os.TempDir(), "where the data goes")
-	port   = flag.Int("port", 18100, "the first of 13 free ports")
-	what   = flag.String("what", "copy,latency,catchup,failover,shutdown,idle,topics,commit,groups,rebalance,offsets,transactions", "what to measure")
-	fill   = flag.Int("catchup.mb", 10_000, "how much a follower has to catch up with")
-	busy   = flag.Int("busy", 1000, "to how many of 1,000 partitions records are sent while their leader goes")
+	server  = flag.String("server", "gregor serve --config", "the command of a node; the path of its server.properties is appended")
+	dir     = flag.String("dir", os.TempDir(), "where the data goes")
+	port    = flag.Int("port", 18100, "the first of 13 free ports")
+	what    = flag.String("what", "copy,latency,catchup,failover,shutdown,idle,topics,commit,groups,rebalance,offsets,transactions,tls,guarded,logins,crowd,hostile", "what to measure")
+	fill    = flag.Int("catchup.mb", 10_000, "how much a follower has to catch up with")
+	stormed = flag.String("storm", "", "only log in at this address 1,000 times at once, as -what crowd has it done")
+	busy    = flag.Int("busy", 1000, "to how many of 1,000 partitions records are sent while their leader goes")
 )
 
 func main() {
-	flag.Parse()
+	if flag.Parse(); *stormed != "" {
+		storm(*stormed)
+		return
+	}
 	all := map[string]func(*cluster){
 		"copy": copying, "latency": func(c *cluster) { latency(c, 40) }, "catchup": catchUp, "idle": idle, "topics": topics,
 		"failover": func(c *cluster) { leaderGoes(c, syscall.SIGKILL) }, "shutdown": func(c *cluster) { leaderGoes(c, syscall.SIGTERM) },
@@ -108,7 +112,7 @@ func catchUp(c *cluster) {
 		do()
 		fmt.Printf("%s %.0f MB/s at %.3f ns a byte of the leader; ", who, float64(*fill)/time.Since(began).Seconds(), float64(c.processorTime(1)-before)/float64(*fill)/1e6)
 	}
-	measure("a consumer", func() { c.drain("t", int64(*fill*4)) })
+	measure("a consumer", func() { c.drain(c.clients[1], "t", int64(*fill*4)) })
 	measure("a follower", func() {
 		c.ask(1, &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 10_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
 			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1, 2}}},
