@@ -176,7 +176,7 @@ func (s *session) token(ctx context.Context, token []byte, now time.Time) (wire.
 	step := wire.Step{Answer: append([]byte{}, answer...)}
 	switch {
 	case err != nil:
-		return wire.Step{}, fmt.Errorf("%s: %w", s.asked, err)
+		return wire.Step{}, fmt.Errorf("%s, user %q: %w", s.asked, err.(*sasl.Failure).User, err)
 	case who == nil:
 		return step, nil
 	case s.mechanism != "" && who.Principal != s.caller.Principal:

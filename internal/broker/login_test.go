@@ -166,7 +166,7 @@ func TestFailedLoginsAreLoggedOnceASecond(t *testing.T) {
 		log := f.logged()
 		f.want("2 false", strings.Count(log, "authentication failed"), strings.ContainsAny(log, "\r\x1b"))
 		f.want("count=3", log)
-		f.want("eve", log)
+		f.want(`PLAIN, user \"eve`, log)
 	})
 }
 

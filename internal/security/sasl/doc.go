@@ -1,5 +1,5 @@
 // Package sasl has both sides of the SASL mechanisms: PLAIN, SCRAM-SHA-256 and SCRAM-SHA-512 with delegation tokens, and
-// OAUTHBEARER. It sees the tokens of a login; the requests that carry them are package wire's.
+// OAUTHBEARER. It sees the tokens of a login; the requests that carry them are package api's.
 //
 // # Rules
 //

@@ -56,7 +56,7 @@ func read(o Options) (c *Context, err error) {
 }
 
 func (c *Context) build() error {
-	c.server = &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13}
+	c.server = &tls.Config{MinVersion: tls.VersionTLS12, MaxVersion: tls.VersionTLS13, DynamicRecordSizingDisabled: true} // half an answer is of no use
 	for _, step := range []func() error{c.checkProviders, c.setVersions, c.setSuites, c.setIdentification, c.setRules, c.setKeys, c.setTrust} {
 		if err := step(); err != nil {
 			return err
