@@ -80,7 +80,7 @@ func limitsOf(c *config.Broker) wire.ConnectionLimits {
 		take(limits.OfListener, l.Name, c.Channel(l.Name).FullName("max.connections"))
 		take(limits.Rates, l.Name, c.Channel(l.Name).FullName("max.connection.creation.rate"))
 		if l.Name != listeners[0].Name {
-			limits.Protected = interBrokerListener(c)
+			limits.Protected = c.InterBrokerListener()
 		}
 	}
 	return limits
