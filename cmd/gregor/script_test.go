@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -35,7 +36,7 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:   "testdata/script",
 		Setup: setup,
-		Cmds:  map[string]func(*testscript.TestScript, bool, []string){"listening": listening, "http": httpGet, "flip": flip, "undecided": undecided, "joined": joined, "member": member},
+		Cmds:  map[string]func(*testscript.TestScript, bool, []string){"listening": listening, "http": httpGet, "flip": flip, "undecided": undecided, "joined": joined, "member": member, "capture": capture},
 	})
 }
 
@@ -61,6 +62,17 @@ func setup(env *testscript.Env) error {
 	env.Setenv("FREE", ln.Addr().String())
 	env.Setenv("GREGOR_BROKER", b.Addr())
 	return ln.Close()
+}
+
+// capture PATTERN NAME... sets variables to the groups of a pattern in the last output.
+func capture(ts *testscript.TestScript, _ bool, args []string) {
+	groups := regexp.MustCompile(args[0]).FindStringSubmatch(ts.ReadFile("stdout"))
+	if len(groups) != len(args) {
+		ts.Fatalf("got %q", groups)
+	}
+	for i := 1; i < len(args); i++ {
+		ts.Setenv(args[i], groups[i])
+	}
 }
 
 // joined waits until a group of the script's broker has a member: a program that a script started has got so far.

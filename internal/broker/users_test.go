@@ -2,6 +2,8 @@ package broker
 
 import (
 	"bytes"
+	"encoding/base64"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -13,7 +15,11 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	franzscram "github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
@@ -103,7 +109,32 @@ func TestFirstUsers(t *testing.T) {
 	f(copyOfKafkas(t, "three-4.4.0"), 3, servers, "admin", "first")
 }
 
-const withAuthorizer = "authorizer.class.name=" + config.StandardAuthorizer
+// Users, ACLs, quotas and tokens that Apache Kafka wrote are in force.
+func TestSecurityOfKafkasDirectory(t *testing.T) {
+	b := start(t, copyOfKafkas(t, "used"), withAuthorizer, "super.users=User:admin", "delegation.token.secret.key=key",
+		"listeners=SASL_PLAINTEXT://127.0.0.1:0", "inter.broker.listener.name=SASL_PLAINTEXT", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512",
+		"sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512")
+	printed, err := os.ReadFile("testdata/security/token.txt")
+	if err != nil {
+		t.Fatal(err)
+	}
+	id, hmac, _ := strings.Cut(strings.TrimSpace(string(printed)), " ")
+	for i, auth := range []franzscram.Auth{{User: "alice", Pass: "wonder"}, {User: id, Pass: hmac, IsToken: true}} {
+		alice := kadm.NewClient(connect(t, b, kgo.SASL(auth.AsSha256Mechanism())))
+		createTopic(t, alice, fmt.Sprint("alice-", i))
+		if _, err := alice.CreateTopic(t.Context(), 1, 1, nil, "other"); !errors.Is(err, kerr.TopicAuthorizationFailed) {
+			t.Errorf("%s: got %v", auth.User, err)
+		}
+	}
+	root := kadm.NewClient(connect(t, b, kgo.SASL(franzscram.Auth{User: "admin", Pass: "pencil"}.AsSha512Mechanism())))
+	if quotas, err := root.DescribeClientQuotas(t.Context(), false, nil); err != nil || len(quotas) != 1 || quotas[0].Values[0].Value != 1024 {
+		t.Errorf("got %v, %v", quotas, err)
+	}
+	raw, _ := base64.StdEncoding.DecodeString(hmac)
+	if _, err := root.RenewDelegationToken(t.Context(), raw, 0); err != nil {
+		t.Error(err)
+	}
+}
 
 // createReaders creates 1,000 ACLs of a user.
 func createReaders(tb testing.TB, b *Broker, user string) {
