@@ -166,6 +166,9 @@ func (b *Broker) AdvertisedAddr() string { return b.b.AdvertisedAddr() }
 // are on the socket gregor.sock in the first data directory in every case.
 func (b *Broker) HTTPAddr() string { return b.b.HTTPAddr() }
 
+// HTTPURL is HTTPAddr behind http:// or, with gregor.http.tls, https://; or "".
+func (b *Broker) HTTPURL() string { return b.b.HTTPURL() }
+
 // DataDirs are the absolute paths of the data directories.
 func (b *Broker) DataDirs() []string {
 	var dirs []string

@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -27,13 +28,16 @@ the one under way, and for how long they can.`,
 		Example: `  gregor explain orders
   gregor explain __consumer_offsets --data /var/lib/gregor --json | jq '.partitions[] | select(.due)'`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c := place.client()
+			c, err := place.reader()
+			if err != nil {
+				return err
+			}
 			defer c.Close()
 			if isGroup {
 				return explainGroup(cmd, c, args[0], asJSON)
 			}
 			r, err := c.Explain(cmd.Context(), args[0])
-			if _, refused := errors.AsType[*web.StatusError](err); refused {
+			if e, refused := errors.AsType[*web.StatusError](err); refused && e.Status != http.StatusUnauthorized {
 				if groupErr := explainGroup(cmd, c, args[0], asJSON); groupErr != nil {
 					return errors.Join(err, groupErr)
 				}

@@ -85,6 +85,10 @@ func brokersFlag(cmd *cobra.Command, brokers *client.Brokers) {
 	}
 	cmd.PersistentFlags().StringSliceVarP(&brokers.Addresses, "broker", "b", []string{fallback},
 		"broker to ask first, host:port (environment: GREGOR_BROKER)")
-	cmd.PersistentFlags().StringVar(&brokers.ConfigFile, "command-config", os.Getenv("GREGOR_COMMAND_CONFIG"),
+	commandConfigFlag(cmd, &brokers.ConfigFile)
+}
+
+func commandConfigFlag(cmd *cobra.Command, file *string) {
+	cmd.PersistentFlags().StringVar(file, "command-config", os.Getenv("GREGOR_COMMAND_CONFIG"),
 		"`file` with the properties of Kafka's clients for TLS and SASL (environment: GREGOR_COMMAND_CONFIG)")
 }

@@ -176,7 +176,7 @@ func metricsLine(b *gregor.Broker) string {
 	if b.HTTPAddr() == "" {
 		return ""
 	}
-	return fmt.Sprintf("  metrics  http://%s/metrics\n", b.HTTPAddr())
+	return fmt.Sprintf("  metrics  %s/metrics\n", b.HTTPURL())
 }
 
 // invocation is how the user would call this program again.

@@ -67,6 +67,9 @@ func (b *Broker) secure(ctx context.Context, c *config.Broker) error {
 			return fmt.Errorf("listener %s: %w", l.Name, err)
 		}
 	}
+	if err := b.secureWeb(ctx, c); err != nil {
+		return fmt.Errorf("gregor.http.tls: %w", err)
+	}
 	if err := b.makeDialers(ctx, c); err != nil {
 		return err
 	}

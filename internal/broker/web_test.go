@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -21,6 +22,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/security/certs"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -247,4 +249,66 @@ func TestSocketPathTooLong(t *testing.T) {
 	if err := b.Close(testContext(t)); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestHTTPWithTLSAndToken(t *testing.T) {
+	first, second := t.TempDir(), t.TempDir()
+	for _, dir := range []string{first, second} {
+		if _, err := certs.Write(dir, []certs.Leaf{{Name: "b", Hosts: []string{"127.0.0.1"}}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	b := start(t, shortDir(t), "gregor.http.listener=127.0.0.1:0", "gregor.http.tls=true", "gregor.http.token=hush",
+		"ssl.keystore.type=PEM", "listener.name.gregor_http.ssl.keystore.location="+first+"/b.pem")
+	f := func(address, dir, token, want string) {
+		t.Helper()
+		file := filepath.Join(dir, "client.properties")
+		written := os.WriteFile(file, []byte("ssl.truststore.type=PEM\nssl.truststore.location="+dir+"/ca.crt\ngregor.http.token="+token), 0o600)
+		access, err := web.ClientAccess(address, file, os.ReadFile)
+		if err != nil || written != nil {
+			t.Fatal(err, written)
+		}
+		c := web.NewHTTPClient(address, access)
+		defer c.Close()
+		if err := c.Get(t.Context(), "/health/live", nil); (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	f(b.HTTPURL(), first, "hush", "")
+	f(b.HTTPAddr(), first, "hush", "")
+	f(b.HTTPURL(), first, "hus", "bearer token")
+	f(b.HTTPURL(), first, "", "bearer token")
+	f(b.HTTPURL(), second, "hush", "unknown authority")
+	if err := os.Rename(second+"/b.pem", first+"/b.pem"); err != nil {
+		t.Fatal(err)
+	}
+	b.channels.reconfigure(nil)
+	f(b.HTTPURL(), second, "hush", "")
+}
+
+func TestHTTPWarnings(t *testing.T) {
+	paths, err := certs.Write(t.TempDir(), []certs.Leaf{{Name: "b"}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	stores := []string{"ssl.keystore.type=PEM", "ssl.keystore.location=" + paths[0], "ssl.truststore.type=PEM", "ssl.truststore.location=" + paths[0]}
+	f := func(settings, want string) {
+		t.Helper()
+		c, _, err := config.Parse(nil, "", slices.Concat(stores, strings.Fields("gregor.http.listener="+settings)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		var log strings.Builder
+		b := &Broker{logger: slog.New(slog.NewTextHandler(&log, nil)), world: World{ReadFile: os.ReadFile}}
+		if err := b.secureWeb(t.Context(), c); err != nil || (log.Len() == 0) != (want == "") || !strings.Contains(log.String(), want) {
+			t.Errorf("%s: got %q, %v, want %q", settings, &log, err, want)
+		}
+	}
+	f("[::1]:80", "")
+	f(":80", "whoever reaches")
+	f(":80 ssl.client.auth=required", "whoever reaches")
+	f(":80 gregor.http.tls=true", "whoever reaches")
+	f(":80 gregor.http.token=x", "in the clear")
+	f(":80 gregor.http.tls=true gregor.http.token=x", "")
+	f(":80 gregor.http.tls=true ssl.client.auth=required", "")
 }

@@ -14,6 +14,8 @@ import (
 	"os"
 	"strings"
 	"syscall"
+
+	"github.com/gregor-kafka/gregor/internal/security"
 )
 
 // maxAnswerBytes bounds what a client takes into memory.
@@ -24,8 +26,9 @@ var ErrNoBroker = errors.New("no broker runs")
 
 // A Client asks one broker. It may be used concurrently, until Close.
 type Client struct {
-	http http.Client
-	base string // URL
+	http  http.Client
+	base  string // URL
+	token security.Secret
 }
 
 // NewSocketClient returns a client of the broker whose first log directory is dir. The
@@ -37,10 +40,15 @@ func NewSocketClient(dir string) *Client {
 
 // NewHTTPClient returns a client of the broker whose gregor.http.listener is at host:port;
 // it answers GET only.
-func NewHTTPClient(address string) *Client {
+func NewHTTPClient(address string, a Access) *Client {
+	transport, scheme := &http.Transport{DialContext: dialTCP}, "http://"
+	if a.TLS != nil {
+		transport.TLSClientConfig, scheme = a.TLS(), "https://"
+	}
 	return &Client{
-		http: http.Client{Transport: &http.Transport{DialContext: dialTCP}},
-		base: "http://" + strings.TrimSuffix(strings.TrimPrefix(address, "http://"), "/"),
+		http:  http.Client{Transport: transport},
+		base:  scheme + strings.TrimSuffix(strings.TrimPrefix(address, scheme), "/"),
+		token: a.Token,
 	}
 }
 
@@ -83,6 +91,9 @@ func (c *Client) exchange(ctx context.Context, method, path string, body []byte)
 	r, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
 	if err != nil {
 		return 0, nil, err
+	}
+	if token := c.token.Reveal(); token != "" {
+		r.Header.Set("Authorization", "Bearer "+token)
 	}
 	response, err := c.http.Do(r)
 	if err != nil {

@@ -8,7 +8,7 @@
 // # Two ways in
 //
 //	gregor.sock            in the first log directory, always there, mode 0600: everything
-//	gregor.http.listener   TCP, off by default: GET only
+//	gregor.http.listener   TCP, off by default: GET only, with TLS and a token if so configured
 //
 // Both open before logs are loaded, so that the progress of a long recovery can be seen,
 // and close last. The file system decides who may administer: there is no password, and

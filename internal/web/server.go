@@ -70,24 +70,24 @@ func (s *Server) ServeSocket(dir string) error {
 		return errors.Join(l.Close(), file.remove())
 	}
 	s.mu.socket = file
-	s.serveLocked(l, s.mux)
+	s.serveLocked(l, s.mux, Access{})
 	return nil
 }
 
 // ServeTCP serves GET requests on l, which Shutdown closes.
-func (s *Server) ServeTCP(l net.Listener) {
+func (s *Server) ServeTCP(l net.Listener, a Access) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
 		l.Close()
 		return
 	}
-	s.serveLocked(l, readOnly(s.mux))
+	s.serveLocked(l, readOnly(s.mux), a)
 }
 
-func (s *Server) serveLocked(l net.Listener, h http.Handler) {
+func (s *Server) serveLocked(l net.Listener, h http.Handler, a Access) {
 	server := &http.Server{
-		Handler:           http.MaxBytesHandler(h, maxBodyBytes),
+		Handler:           http.MaxBytesHandler(a.handler(h), maxBodyBytes),
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
@@ -96,7 +96,7 @@ func (s *Server) serveLocked(l net.Listener, h http.Handler) {
 	}
 	s.mu.servers = append(s.mu.servers, server)
 	s.serving.Go(func() {
-		if err := server.Serve(limit(l, s.connections)); !errors.Is(err, http.ErrServerClosed) {
+		if err := server.Serve(a.listener(limit(l, s.connections))); !errors.Is(err, http.ErrServerClosed) {
 			s.logger.Error("HTTP is not served any more", "address", l.Addr(), "err", err)
 		}
 	})

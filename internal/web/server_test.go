@@ -54,8 +54,8 @@ func serveTCP(t *testing.T, s *Server) *Client {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.ServeTCP(l)
-	c := NewHTTPClient(l.Addr().String())
+	s.ServeTCP(l, Access{})
+	c := NewHTTPClient(l.Addr().String(), Access{})
 	t.Cleanup(c.Close)
 	return c
 }
