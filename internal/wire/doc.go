@@ -29,6 +29,7 @@
 //     second goroutine, started at the first such answer, while the first one reads on.
 //     Answers that follow queue up behind it. For a client that never sends the next request
 //     before it has the answer, the first goroutine waits itself.
+//   - A connection that is over a quota (Request.Mute) gets its answer, and then is not read for a while.
 //
 // # Who asks
 //
