@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
@@ -83,21 +84,22 @@ func TestAlterClientQuotas(t *testing.T) {
 	f(quotaRequest("client-id user=a", remove), 0, "")
 }
 
-// Whatever is asked for, what is kept can be enforced.
+// Whatever is asked for, what is kept can be enforced and removed.
 func FuzzQuotaRequests(f *testing.F) {
 	filter := kmsg.DescribeClientQuotasRequest{Version: 1, Components: []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user", MatchType: matchAny}}}
 	f.Add(quotaRequest("user client-id=c", setOp(quota.Produce, 1), setOp(quota.Request, 1e-300)).AppendTo(nil), filter.AppendTo(nil))
 	f.Add(quotaRequest("client-id", setOp(quota.Fetch, 1<<63), setOp(quota.Mutation, math.Inf(1))).AppendTo(nil), []byte{1, 1, 0})
 	f.Add(quotaRequest("ip=::ffff:10.0.0.1", setOp(quota.Connection, 3)).AppendTo(nil), []byte{})
+	s := newNode(f, vfs.NewMem(), "/data").Server
+	s.LookupNetIP = nil
 	f.Fuzz(func(t *testing.T, alter, describe []byte) {
-		s := cluster(t)
-		s.LookupNetIP = nil
 		for i, body := range [][]byte{alter, describe} {
 			s.Handle(t.Context(), &Request{Key: int16(kmsg.AlterClientQuotas) - int16(i), Version: 1, Body: body, Received: metrics.StartStopwatch()}, new(wire.Response))
 		}
 		for q := range s.Metadata().ClientQuotas() {
-			e := quota.EntityOf(q.Entity)
+			e, undo := quota.EntityOf(q.Entity), controller.QuotaChange{Entity: q.Entity}
 			for key, value := range q.Limits {
+				undo.Ops = append(undo.Ops, controller.QuotaOp{Key: key, Remove: true})
 				if k, ok := quota.KindOf(key); !ok || !(value > 0) || (k == quota.Connection) != (e.IP != quota.Name{}) {
 					t.Errorf("%v has %s=%v", e, key, value)
 				}
@@ -107,6 +109,9 @@ func FuzzQuotaRequests(f *testing.F) {
 				if got := []int64{a.Produced(1 << 30).Milliseconds(), a.End().Milliseconds(), int64(a.FetchMax())}; slices.Min(got) < 0 || slices.Max(got) > math.MaxInt32 {
 					t.Errorf("%v: pauses and size %v", q.Limits, got)
 				}
+			}
+			if errs, err := s.Controller.AlterClientQuotas(t.Context(), []controller.QuotaChange{undo}, false); err != nil || errs[0] != nil {
+				t.Errorf("%v cannot be removed: %v, %v", e, errs, err)
 			}
 		}
 	})
@@ -131,7 +136,7 @@ func TestThrottleTimeEverywhere(t *testing.T) {
 		if produce, ok := req.(*kmsg.ProduceRequest); ok {
 			produce.Acks = 1
 		}
-		r := &Request{Key: a.key, Version: a.max, Listener: testListener, Body: req.AppendTo(nil), Received: metrics.StartStopwatch()}
+		r := &Request{Caller: security.Caller{Principal: security.Anonymous}, Key: a.key, Version: a.max, Listener: testListener, Body: req.AppendTo(nil), Received: metrics.StartStopwatch()}
 		if err := n.Handle(t.Context(), r, w); err != nil || resp.(kmsg.Response).ReadFrom(w.Buf) != nil {
 			t.Fatalf("%T: %v, %x", req, err, w.Buf)
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/wire"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -21,7 +22,7 @@ func allocations(t *testing.T, n *node, version int16, req kmsg.Request) float64
 	req.SetVersion(version)
 	body := req.AppendTo(nil)
 	work := make([]byte, len(body))
-	r := &Request{Key: req.Key(), Version: version, Listener: testListener}
+	r := &Request{Caller: security.Caller{Principal: security.Anonymous}, Key: req.Key(), Version: version, Listener: testListener}
 	w := &wire.Response{Buf: make([]byte, 0, 1<<20)}
 	return testing.AllocsPerRun(200, func() {
 		copy(work, body) // an append changes it
@@ -118,7 +119,7 @@ func benchmarkHandle(b *testing.B, n *node, version int16, req kmsg.Request) {
 	req.SetVersion(version)
 	body := req.AppendTo(nil)
 	work := make([]byte, len(body))
-	r := &Request{Key: req.Key(), Version: version, Listener: testListener}
+	r := &Request{Caller: security.Caller{Principal: security.Anonymous}, Key: req.Key(), Version: version, Listener: testListener}
 	w := &wire.Response{Buf: make([]byte, 0, 1<<20)}
 	b.ReportAllocs()
 	for b.Loop() {

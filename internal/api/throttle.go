@@ -8,7 +8,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
@@ -49,16 +48,12 @@ func (s *Server) throttleForwarded(r *Request, body []byte) []byte {
 	return resp.AppendTo(nil)
 }
 
-// isExempt reports whether a request is one of logging in, or one that nodes need of each other.
+// isExempt reports whether a request is one that nodes need of each other.
 func (s *Server) isExempt(r *Request) bool {
-	switch key := kmsg.Key(r.Key); {
-	case key == kmsg.SASLHandshake, key == kmsg.SASLAuthenticate:
-		return true
-	case key == kmsg.ApiVersions:
-		return s.ofControllers || r.Protocol.SASL() && r.Caller.Principal == security.Anonymous
-	default:
-		return rightOf(key, r.Version, s.ofControllers).whole[0].op == acl.ClusterAction && s.could(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
+	if r.Key == apiVersionsKey {
+		return s.ofControllers
 	}
+	return rightOf(kmsg.Key(r.Key), r.Version, s.ofControllers).whole[0].op == acl.ClusterAction && s.could(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 
 // waitsForOthers reports whether a handler's time is that of the controller, a coordinator or replicas. In Kafka those have threads

@@ -273,3 +273,15 @@ func TestMaxConnections(t *testing.T) {
 	}, "listeners=PLAINTEXT://broker:9092,OUTSIDE://broker:9094", "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,OUTSIDE:PLAINTEXT",
 		"max.connections=3", "listener.name.plaintext.max.connections=2", "connections.max.idle.ms=-1")
 }
+
+func TestStrangersAreNotCharged(t *testing.T) {
+	withQuotas(t, func(t *testing.T, w quotaWorld) {
+		w.set("client-id", nil, "request_percentage", 1e-9)
+		for port, want := range map[string]int32{"9092": 1000, "9094": 0} {
+			if got := call[*kmsg.ApiVersionsResponse](w.dial(port), 2, kmsg.NewPtrApiVersionsRequest()).ThrottleMillis; got != want {
+				t.Errorf("port %s: got a pause of %d ms, want %d", port, got, want)
+			}
+		}
+	}, "listeners=PLAINTEXT://broker:9092,SASL_PLAINTEXT://broker:9094", "sasl.enabled.mechanisms=PLAIN",
+		`listener.name.sasl_plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_a="b";`)
+}

@@ -35,9 +35,9 @@ type request struct {
 }
 
 // Begin begins a request on the account that the one before had, or on a new one for nil. It returns nil while no user and no client
-// has a quota, as does a nil Manager.
+// has a quota, and for who has not logged in yet; so does a nil Manager.
 func (m *Manager) Begin(a *Account, principal security.Principal, clientID string, received metrics.Stopwatch) *Account {
-	if m == nil || !m.ofClients.Load() {
+	if m == nil || !m.ofClients.Load() || principal == "" {
 		return nil
 	}
 	if a == nil {
