@@ -9,6 +9,7 @@ import (
 	franzscram "github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/security/sasl/kerberos"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
@@ -16,6 +17,9 @@ import (
 // the listener at which a broker logs in to others. Files and network are not touched before the first login.
 func NewClient(c config.Channel, mechanism string, w World) (franzsasl.Mechanism, error) {
 	c = c.OfMechanism(mechanism)
+	if mechanism == gssapiName {
+		return withKerberos(c, w, kerberos.NewClient)
+	}
 	e, err := entryOf(c, mechanism, mechanism != oauthName)
 	if err != nil {
 		return nil, err

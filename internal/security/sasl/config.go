@@ -12,8 +12,11 @@ import (
 )
 
 const (
-	plainName = "PLAIN"
-	oauthName = "OAUTHBEARER"
+	plainName  = "PLAIN"
+	oauthName  = "OAUTHBEARER"
+	gssapiName = "GSSAPI"
+
+	otherMechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
 
 	mechanismsKey    = "sasl.enabled.mechanisms"
 	jaasKey          = "sasl.jaas.config"
@@ -25,38 +28,39 @@ const (
 	javaPackage = "org.apache.kafka.common.security."
 )
 
-// classes are those of Kafka's whose work a mechanism does here, without javaPackage, by the key that names them.
+// classes are those of Kafka's whose work a mechanism does here, by the key that names them.
 type classes map[string][]string
 
 // classesOf refuses a mechanism that gregor has not.
 func classesOf(mechanism string) (classes, error) {
-	const have = "want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+	const p = javaPackage
 	k := classes{
-		loginKey:         {"authenticator.DefaultLogin"},
-		loginHandlerKey:  {"authenticator.AbstractLogin$DefaultLoginCallbackHandler"},
-		clientHandlerKey: {"authenticator.SaslClientCallbackHandler"},
+		loginKey:         {p + "authenticator.DefaultLogin"},
+		loginHandlerKey:  {p + "authenticator.AbstractLogin$DefaultLoginCallbackHandler"},
+		clientHandlerKey: {p + "authenticator.SaslClientCallbackHandler"},
 	}
 	switch _, isScram := scram.ParseMechanism(mechanism); {
 	case mechanism == plainName:
-		k[jaasKey], k[serverHandlerKey] = []string{"plain.PlainLoginModule"}, []string{"plain.internals.PlainServerCallbackHandler"}
+		k[jaasKey], k[serverHandlerKey] = []string{p + "plain.PlainLoginModule"}, []string{p + "plain.internals.PlainServerCallbackHandler"}
 	case isScram:
-		k[jaasKey], k[serverHandlerKey] = []string{"scram.ScramLoginModule"}, []string{"scram.internals.ScramServerCallbackHandler"}
+		k[jaasKey], k[serverHandlerKey] = []string{p + "scram.ScramLoginModule"}, []string{p + "scram.internals.ScramServerCallbackHandler"}
 	case mechanism == oauthName:
 		k = oauthClasses()
-	case mechanism == "GSSAPI":
-		return nil, fmt.Errorf("gregor has no GSSAPI (Kerberos), which is Kafka's default SASL mechanism: %s", have)
+	case mechanism == gssapiName:
+		k[jaasKey], k[serverHandlerKey] = []string{"com.sun.security.auth.module.Krb5LoginModule"}, []string{p + "authenticator.SaslServerCallbackHandler"}
+		k[loginKey], k[clientHandlerKey] = []string{p + "kerberos.KerberosLogin"}, []string{p + "kerberos.KerberosClientCallbackHandler"}
 	default:
-		return nil, fmt.Errorf("unknown SASL mechanism %q: %s", mechanism, have)
+		return nil, fmt.Errorf("unknown SASL mechanism %q: want GSSAPI, %s", mechanism, otherMechanisms)
 	}
 	return k, nil
 }
 
 // check refuses a plug-in by name. (CVE-2023-25194)
 func (k classes) check(c config.Channel, key, class string) error {
-	if name, ok := strings.CutPrefix(class, javaPackage); class == "" || ok && slices.Contains(k[key], name) {
+	if class == "" || slices.Contains(k[key], class) {
 		return nil
 	}
-	return fmt.Errorf("%s: gregor cannot run the class %q for this mechanism: want %s", c.Name(key), class, javaPackage+strings.Join(k[key], " or "+javaPackage))
+	return fmt.Errorf("%s: gregor cannot run the class %q for this mechanism: want %s", c.Name(key), class, strings.Join(k[key], " or "))
 }
 
 // entryOf checks the classes that the view of a mechanism names and returns its JAAS entry. Of a listener only
@@ -77,7 +81,7 @@ func entryOf(c config.Channel, mechanism string, required bool) (jaas.Entry, err
 	name := c.FullName(jaasKey)
 	if !c.IsSet(jaasKey) || c.Name(jaasKey) != name {
 		if required {
-			err = fmt.Errorf("%s is not set: want %s required OPTIONS; (gregor reads no file of java.security.auth.login.config)", name, javaPackage+k[jaasKey][0])
+			err = fmt.Errorf("%s is not set: want %s required OPTIONS; (gregor reads no file of java.security.auth.login.config)", name, k[jaasKey][0])
 		}
 		return jaas.Entry{}, err
 	}

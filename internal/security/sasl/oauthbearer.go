@@ -26,7 +26,8 @@ const (
 )
 
 func oauthClasses() classes {
-	const p, before4, unsecured = "oauthbearer.", "oauthbearer.secured.", "oauthbearer.internals.unsecured.OAuthBearerUnsecured"
+	const p = javaPackage + "oauthbearer."
+	const before4, unsecured = p + "secured.", p + "internals.unsecured.OAuthBearerUnsecured"
 	return classes{
 		jaasKey:          {p + "OAuthBearerLoginModule"},
 		serverHandlerKey: {p + verifyingHandler, before4 + verifyingHandler, unsecured + "ValidatorCallbackHandler"},

@@ -12,14 +12,15 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/sasl/kerberos"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/oauth"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
-// A World is what OAUTHBEARER needs from outside, and the log.
+// A World is what OAUTHBEARER and GSSAPI need from outside, and the log.
 type World struct {
 	ReadFile func(path string) ([]byte, error)
-	Dial     func(ctx context.Context, network, address string) (net.Conn, error) // for HTTP
+	Dial     func(ctx context.Context, network, address string) (net.Conn, error) // for HTTP and KDCs
 	Logger   *slog.Logger                                                         // nil: none
 }
 
@@ -46,7 +47,8 @@ type Server struct {
 	mechanisms []string
 	first      map[string]step // by mechanism
 	sessionMax map[string]time.Duration
-	validator  *oauth.Validator // nil without OAUTHBEARER
+	validator  *oauth.Validator   // nil without OAUTHBEARER
+	acceptor   *kerberos.Acceptor // nil without GSSAPI
 
 	passwords atomic.Pointer[passwords] // the only field that changes; a stored map does not
 }
@@ -74,6 +76,7 @@ func NewServer(ctx context.Context, o Options) (*Server, error) {
 	}
 	for _, name := range s.mechanisms {
 		if err := s.enable(ctx, name, o); err != nil {
+			s.Close()
 			return nil, err
 		}
 	}
@@ -89,6 +92,11 @@ func (s *Server) enable(ctx context.Context, mechanism string, o Options) (err e
 	case oauthName:
 		s.first[mechanism] = s.bearer
 		s.validator, err = newValidator(ctx, c, o.World, o.Loopback)
+	case gssapiName:
+		s.first[mechanism] = s.gssapi
+		if s.acceptor, err = withKerberos(c, o.World, kerberos.NewAcceptor); err != nil {
+			err = fmt.Errorf("%s: %w", s.static.Name(mechanismsKey), err)
+		}
 	default:
 		m, _ := scram.ParseMechanism(mechanism)
 		s.first[mechanism] = newScramServer(m, o).first
@@ -115,10 +123,14 @@ func (s *Server) Check(c config.Channel) error {
 	if !slices.Equal(c.List(mechanismsKey), s.static.List(mechanismsKey)) {
 		return fmt.Errorf("%s: the mechanisms of a listener are set in server.properties only", c.Name(mechanismsKey))
 	}
-	if _, err := s.readEntries(c); err != nil || s.validator == nil {
-		return err
+	_, err := s.readEntries(c)
+	if err == nil && s.validator != nil {
+		err = checkStaticOptions(c.OfMechanism(oauthName))
 	}
-	return checkStaticOptions(c.OfMechanism(oauthName))
+	if err == nil && s.acceptor != nil {
+		err = checkStaticKerberos(c.OfMechanism(gssapiName))
+	}
+	return err
 }
 
 // Reconfigure takes the users of PLAIN from c for the logins to come. After an error all is as before.

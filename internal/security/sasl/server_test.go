@@ -128,7 +128,7 @@ func TestNewServer(t *testing.T) {
 	}
 	const silent = "error: <nil>; log: ."
 	f(silent, "PLAIN,SCRAM-SHA-512", plainUsers)
-	check(Options{Config: channel(t, nil)}, "sasl.enabled.mechanisms: gregor has no GSSAPI")
+	check(Options{Config: channel(t, nil)}, "sasl.enabled.mechanisms: the SASL mechanism is GSSAPI")
 	f(`unknown SASL mechanism "plain"`, "plain")
 	f("at least one", "")
 	f(plainKey+" is not set", "PLAIN", jaasKey+"="+plainModule+"user_a=b;")
@@ -142,6 +142,7 @@ func TestNewServer(t *testing.T) {
 
 	verifying, _ := provider(t)
 	f(silent, "PLAIN,OAUTHBEARER", append(verifying, plainUsers)...)
+	f("Krb5LoginModule", "OAUTHBEARER,GSSAPI", verifying...) // and leaves no goroutine
 	f("another name", oauthName, append(verifying, serverHandlerKey+"="+javaPackage+"oauthbearer.secured."+verifyingHandler)...)
 	f("cannot run", oauthName, append(verifying, "sasl.oauthbearer.jwt.validator.class=com.example.Own")...)
 	f("want a URL", oauthName, verifying[:3]...)
@@ -195,7 +196,7 @@ func TestNewClient(t *testing.T) {
 		_, err := client(mechanism, entry, settings...)
 		wantPart(t, err, want)
 	}
-	f("no GSSAPI", "GSSAPI", plainModule)
+	f("unless you name PLAIN", "GSSAPI", plainModule)
 	f("username and password", plainName, plainModule+"username=a")
 	f("ScramLoginModule", "SCRAM-SHA-256", plainModule+"username=a password=b")
 	f("unsecuredLoginStringClaim_sub", oauthName, oauthModule)
