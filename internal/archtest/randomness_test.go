@@ -24,7 +24,7 @@ func isGlobalRandom(name string) bool {
 var drawsFromProcess = map[string]string{
 	"internal/random.Host":                    "is where the randomness of the process comes in",
 	"internal/broker.World.complete":          "a broker on the host has the host's",
-	"internal/security/scram.Mechanism.user":  "the salt of a password",
+	"internal/security/scram.NewSalt":         "the salt of a password",
 	"internal/api.newServer":                  hostsByDefault,
 	"internal/compaction.New":                 hostsByDefault,
 	"internal/controller.New":                 hostsByDefault,

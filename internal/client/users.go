@@ -44,7 +44,12 @@ func userError(user string, err error, message string) error {
 // AddUser sets the password of a user. Each mechanism takes a request: one may name a user only once.
 func (c *Cluster) AddUser(ctx context.Context, user string, password security.Secret, mechanisms []scram.Mechanism, iterations int32) error {
 	for _, m := range mechanisms {
-		set := kadm.UpsertSCRAM{User: user, Mechanism: kadm.ScramMechanism(m), Iterations: iterations, Password: password.Reveal()}
+		salt := scram.NewSalt()
+		salted, err := m.Salt(password, salt, int(iterations))
+		if err != nil {
+			return err
+		}
+		set := kadm.UpsertSCRAM{User: user, Mechanism: kadm.ScramMechanism(m), Iterations: iterations, Salt: salt, SaltedPassword: salted}
 		if err := altered(c.admin.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{set})); err != nil {
 			return err
 		}

@@ -8,7 +8,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"math/big"
 	"strings"
 	"sync"
 	"time"
@@ -161,11 +160,9 @@ func (l *scramLogin) lookup(now time.Time) (scram.Credential, *Identity, error) 
 	}
 }
 
-// salt is the same at each try of a name, and has the form of those of Kafka's tools: 130 bits in base 36. A token has
-// another than a user, or asking for both would tell who exists.
+// salt is the same at each try of a name. A token has another than a user, or asking for both would tell who exists.
 func (l *scramLogin) salt() []byte {
-	n := new(big.Int).SetBytes(scram.SHA256.HMAC([]byte(l.saltKey.Reveal()), fmt.Append(nil, l.byToken, l.user)))
-	return n.Rsh(n, 256-130).Append(nil, 36)
+	return scram.SaltOf(scram.SHA256.HMAC([]byte(l.saltKey.Reveal()), fmt.Append(nil, l.byToken, l.user)))
 }
 
 // derive returns the credential of a delegation token, which costs a PBKDF2 at first use. (Kafka class DelegationTokenCache.)

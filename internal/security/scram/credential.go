@@ -8,6 +8,7 @@ import (
 	"crypto/sha256"
 	"crypto/sha512"
 	"hash"
+	"math/big"
 
 	"github.com/gregor-kafka/gregor/internal/security"
 )
@@ -74,6 +75,13 @@ func (m Mechanism) HMAC(key, message []byte) []byte {
 // Salt returns the SaltedPassword. As in Kafka the password is not normalised.
 func (m Mechanism) Salt(password security.Secret, salt []byte, iterations int) ([]byte, error) {
 	return pbkdf2.Key(m.newHash, password.Reveal(), salt, iterations, m.newHash().Size())
+}
+
+// SaltOf makes of a seed a salt in the form of Kafka's tools, 130 bits in base 36. Real salts and those that are made up
+// for unknown users must look alike.
+func SaltOf(seed []byte) []byte {
+	n := new(big.Int).SetBytes(SHA256.Hash(seed))
+	return n.Rsh(n, 256-130).Append(nil, 36)
 }
 
 // A Credential is enough to check a login, and not enough to log in.

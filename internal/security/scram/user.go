@@ -56,7 +56,7 @@ func (m Mechanism) user(values map[string]string) (_ User, err error) {
 		err = errors.New("salt and saltedpassword: want base64")
 	case values["password"] != "":
 		if len(salt) == 0 {
-			salt = []byte(rand.Text())
+			salt = NewSalt()
 		}
 		salted, err = m.Salt(security.Hide(values["password"]), salt, iterations)
 	case len(salt) == 0 || len(salted) == 0:
@@ -64,3 +64,6 @@ func (m Mechanism) user(values map[string]string) (_ User, err error) {
 	}
 	return User{values["name"], m, m.Credential(salted, salt, iterations)}, err
 }
+
+// NewSalt returns a salt for a password.
+func NewSalt() []byte { return SaltOf([]byte(rand.Text())) }

@@ -150,6 +150,7 @@ func (s *scanner) skip() (skipped bool) {
 		case strings.HasPrefix(s.rest, "/*"):
 			_, s.rest, _ = strings.Cut(s.rest[2:], "*/")
 		case s.rest[0] == '/':
+			s.rest = s.rest[min(2, len(s.rest)):] // Java passes the next character even if it ends the line
 			s.take(func(r rune) bool { return r != '\n' && r != '\r' })
 		default:
 			return skipped

@@ -21,6 +21,7 @@ func TestParse(t *testing.T) {
 	}
 	f(`a.B$C required;`, "a.B$C map[]")
 	f("M\tOptional\n user_a-1.b = pw2 'user_c@d'=\"it's;\" e='' ü=€ ; ", "M map[e: user_a-1.b:pw2 user_c@d:it's; ü:€]")
+	f("M required /\n a=b\n;", "M map[]")
 	f(`M requisite a=x a=y;`, "M map[a:y]")
 	f(`M sufficient a="\n\t\"\\\101\1011\477\351\u0041\é";`, "M map[a:\n\t\"\\AA1'7éu0041é]")
 	f("M required /* a=b; */ c=d // e=f\n g=h/i\r j='/*\n;", "M map[c:d g:h j:/*]")
