@@ -43,6 +43,9 @@ func userError(user string, err error, message string) error {
 
 // AddUser sets the password of a user. Each mechanism takes a request: one may name a user only once.
 func (c *Cluster) AddUser(ctx context.Context, user string, password security.Secret, mechanisms []scram.Mechanism, iterations int32) error {
+	if iterations < scram.IterationsMin || iterations > scram.IterationsMax {
+		return fmt.Errorf("%d iterations: want %d to %d", iterations, scram.IterationsMin, scram.IterationsMax)
+	}
 	for _, m := range mechanisms {
 		salt := scram.NewSalt()
 		salted, err := m.Salt(password, salt, int(iterations))
