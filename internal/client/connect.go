@@ -88,7 +88,7 @@ func loginOptions(c config.Channel, p security.Protocol) (opts []kgo.Opt, _ erro
 	if p.SASL() {
 		name, ok := c.Get("sasl.mechanism")
 		if !ok {
-			return nil, errors.New("sasl.mechanism is not set: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER")
+			return nil, errors.New("sasl.mechanism is not set: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
 		}
 		mechanism, err := sasl.NewClient(c, strings.TrimSpace(name), sasl.World{ReadFile: os.ReadFile, Dial: dialer.DialContext})
 		if err != nil {
