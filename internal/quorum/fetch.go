@@ -70,7 +70,7 @@ func (q *Quorum) Fetch(ctx context.Context, r FetchRequest) (FetchAnswer, error)
 	defer cancel()
 	for {
 		news := q.machine.news.next()
-		a, err := q.fetchNow(&r)
+		a, err := q.fetchNow(&r, q.currentSnapshot().id.end())
 		if err != nil || len(a.Batches) > 0 || a.Diverging != nil || a.Snapshot != nil || a.HighWatermark > r.HighWatermark {
 			return a, err
 		}
@@ -84,12 +84,13 @@ func (q *Quorum) Fetch(ctx context.Context, r FetchRequest) (FetchAnswer, error)
 	}
 }
 
-func (q *Quorum) fetchNow(r *FetchRequest) (a FetchAnswer, err error) {
+// fetchNow answers by the log and the end of the snapshot in front of it. A newer snapshot may take the front of the log meanwhile: what
+// is then in neither would be taken for something that never was.
+func (q *Quorum) fetchNow(r *FetchRequest, snapshot OffsetAndEpoch) (a FetchAnswer, err error) {
 	a.HighWatermark, a.LogStart = -1, q.log.start()
 	if a.Leader, err = q.leadsIn(r.Epoch); err != nil {
 		return a, err
 	}
-	snapshot := q.currentSnapshot().id.end()
 	committed := q.committed()
 	if committed.Epoch != r.Epoch {
 		return a, nil // the leader before may have told a higher one, and a lower one ends Kafka's brokers
@@ -103,6 +104,9 @@ func (q *Quorum) fetchNow(r *FetchRequest) (a FetchAnswer, err error) {
 		a.Snapshot = &snapshot
 	default:
 		a.Diverging = new(q.log.endOfEpoch(r.From.Epoch, snapshot))
+	}
+	if newer := q.currentSnapshot().id.end(); newer != snapshot {
+		return q.fetchNow(r, newer)
 	}
 	return a, err
 }

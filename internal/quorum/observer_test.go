@@ -107,6 +107,21 @@ func TestObserverCrash(t *testing.T) {
 	})
 }
 
+// The leader takes a snapshot while it answers. An observer that is told of a divergence below what is committed stops.
+func TestSnapshotDuringFetch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, dir := memDir(t)
+		leader := openLeader(t, disk, dir)
+		defer mustClose(t, leader)
+		proposeTopics(t, leader, 0, 3)
+		seen, r := leader.currentSnapshot().id.end(), &FetchRequest{Epoch: leader.Leader().Epoch, From: leader.committed()}
+		proposeTopics(t, leader, 3, 120)
+		if a, err := leader.fetchNow(r, seen); err != nil || a.Diverging != nil || a.Snapshot == nil {
+			t.Errorf("got %+v, %v, want a snapshot", a, err)
+		}
+	})
+}
+
 // A script is a Source whose answers a test gives, as Kafka's leaders may, or worse.
 type script struct {
 	answers  chan FetchAnswer
