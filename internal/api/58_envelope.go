@@ -40,9 +40,7 @@ func (s *Server) envelope(ctx context.Context, r *Request, req *kmsg.EnvelopeReq
 func (s *Server) answerOf(ctx context.Context, a *api, r *Request) ([]byte, error) {
 	w := wire.Response{Buf: wire.AppendResponseHeader(nil, r)}
 	a.stats.versions[r.Version].Add(1)
-	if _, user := r.Caller.Principal.Split(); user != "" { // else the broker asks for itself
-		r.Account = s.Quotas.Begin(nil, r.Caller.Principal, r.ClientID, r.Received)
-	}
+	r.Account = s.Quotas.Begin(nil, r.Caller.Principal, r.ClientID, r.Received)
 	err := a.handle(ctx, r, &w)
 	return w.Buf, err
 }

@@ -26,20 +26,13 @@ type ClusterController struct {
 }
 
 // CreateTopics creates topics that clients use (auto.create.topics.enable) or that are gregor's own.
+// The broker asks in its own name: the client's right is judged before.
 func (c *ClusterController) CreateTopics(ctx context.Context, topics []controller.NewTopic, validateOnly bool) ([]controller.CreatedTopic, error) {
-	if c.Active.Leads() {
-		return c.Controller.CreateTopics(ctx, topics, validateOnly)
-	}
-	req := createTopicsOf(topics, validateOnly)
-	r := &Request{Key: req.Key(), Version: req.Version, CorrelationID: 1, Body: req.AppendTo(nil)}
-	body, err := sendOn(ctx, c.Active, r)
-	if err != nil {
-		return nil, err
-	}
-	resp := kmsg.NewPtrCreateTopicsResponse()
-	resp.Version = req.Version
-	if err := resp.ReadFrom(body); err != nil {
-		return nil, err
+	resp, found := askActive(ctx, c.Active, createTopicsOf(topics, validateOnly), 7, func(resp *kmsg.CreateTopicsResponse) bool {
+		return len(resp.Topics) == 0 || resp.Topics[0].ErrorCode != kerr.NotController.Code
+	})
+	if !found {
+		return c.Controller.CreateTopics(ctx, topics, validateOnly) // which decides, or says that it is none
 	}
 	created := make([]controller.CreatedTopic, len(resp.Topics))
 	for i, t := range resp.Topics {
@@ -53,7 +46,7 @@ func (c *ClusterController) CreateTopics(ctx context.Context, topics []controlle
 
 func createTopicsOf(topics []controller.NewTopic, validateOnly bool) *kmsg.CreateTopicsRequest {
 	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Version, req.ValidateOnly = 7, validateOnly
+	req.ValidateOnly = validateOnly
 	for _, t := range topics {
 		asked := kmsg.NewCreateTopicsRequestTopic()
 		asked.Topic, asked.NumPartitions, asked.ReplicationFactor = t.Name, t.Partitions, t.ReplicationFactor

@@ -34,32 +34,36 @@ const (
 	forwardPause = 50 * time.Millisecond
 )
 
-// sendOn sends a request on to the active controller in an envelope and returns the body of the answer. It looks
-// for the controller as long as ctx lets it, at most forwardMax. ErrNoController says that this node has
-// become the controller meanwhile, or that there is none.
+// sendOn sends a request on to the active controller in an envelope and returns the body of the answer. ErrNoController says that this
+// node has become the controller meanwhile, or that there is none.
 func sendOn(ctx context.Context, active ActiveController, r *Request) (body []byte, err error) {
 	req := kmsg.NewPtrEnvelopeRequest()
 	req.RequestData, req.RequestPrincipal, req.ClientHostAddress = wire.AppendRequest(nil, r), appendPrincipal(nil, &r.Caller), r.Caller.Addr.AsSlice()
+	answer, found := askActive(ctx, active, req, 0, func(a *kmsg.EnvelopeResponse) bool { return a.ErrorCode != kerr.NotController.Code })
+	switch {
+	case !found:
+		return nil, ErrNoController
+	case answer.ErrorCode != 0:
+		return nil, kerr.ErrorForCode(answer.ErrorCode)
+	}
+	return wire.ParseResponse(answer.ResponseData, r)
+}
+
+// askActive looks for another node that decides a request, as long as ctx lets it, at most forwardMax.
+func askActive[A kmsg.Response](ctx context.Context, active ActiveController, req kmsg.Request, max int16, decided func(A) bool) (answer A, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, forwardMax)
 	defer cancel()
 	for !active.Leads() {
-		resp, err := active.Ask(ctx, req, 0)
-		if err == nil {
-			switch answer := resp.(*kmsg.EnvelopeResponse); answer.ErrorCode {
-			case 0:
-				return wire.ParseResponse(answer.ResponseData, r)
-			case kerr.NotController.Code:
-			default:
-				return nil, kerr.ErrorForCode(answer.ErrorCode)
-			}
+		if resp, err := active.Ask(ctx, req, max); err == nil && decided(resp.(A)) {
+			return resp.(A), true
 		}
 		select {
 		case <-ctx.Done():
-			return nil, ErrNoController
+			return answer, false
 		case <-time.After(forwardPause):
 		}
 	}
-	return nil, ErrNoController
+	return answer, false
 }
 
 // appendPrincipal appends Kafka's DefaultPrincipalData, version 0.

@@ -207,7 +207,9 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 		return fmt.Errorf("%w %d of %s", errUnsupportedVersion, r.Version, kmsg.NameForKey(r.Key))
 	}
 	a.stats.versions[r.Version].Add(1)
-	r.Worked, r.Account = 0, s.Quotas.Begin(r.Account, r.Caller.Principal, r.ClientID, r.Received)
+	if r.Worked = 0; !s.ofControllers { // there clients come in envelopes
+		r.Account = s.Quotas.Begin(r.Account, r.Caller.Principal, r.ClientID, r.Received)
+	}
 	if err := a.handle(ctx, r, w); err != nil {
 		return fmt.Errorf("%s version %d: %w", kmsg.NameForKey(r.Key), r.Version, err)
 	}

@@ -50,9 +50,6 @@ func (s *Server) throttleForwarded(r *Request, body []byte) []byte {
 
 // isExempt reports whether a request is one that nodes need of each other.
 func (s *Server) isExempt(r *Request) bool {
-	if r.Key == apiVersionsKey {
-		return s.ofControllers
-	}
 	return rightOf(kmsg.Key(r.Key), r.Version, s.ofControllers).whole[0].op == acl.ClusterAction && s.could(r, acl.ClusterAction, acl.Cluster, acl.ClusterName)
 }
 

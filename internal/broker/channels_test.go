@@ -162,6 +162,10 @@ func TestSecuredCluster(t *testing.T) {
 				f.must(admin.EndTransaction(f.Context(), kgo.TryCommit))
 			}
 			for _, b := range nodes {
+				name := fmt.Sprint("by-", b.NodeID())
+				_, err := admin.Broker(int(b.NodeID())).Request(f.Context(), &kmsg.MetadataRequest{AllowAutoTopicCreation: true, Topics: []kmsg.MetadataRequestTopic{{Topic: &name}}})
+				time.Sleep(time.Second)
+				f.want("<nil> true", err, b.quorum.Image().Topic(name) != nil)
 				f.want("does not exist", f.alter(admin, b.NodeID(), "ssl.keystore.location", "none"))
 				f.want("CLUSTER_AUTHORIZATION_FAILED", f.alter(f.client(f.tlsOf("bob"), asUser), b.NodeID(), "ssl.keystore.location", "none"))
 				f.must(f.alter(admin, b.NodeID(), "ssl.keystore.location", "node"))

@@ -170,7 +170,7 @@ func TestKAFKA18659(t *testing.T) {
 			t.Errorf("version %d: Fetch %v, want 4 to 11 in it", version, f)
 		}
 		// Nothing that is not built is promised.
-		for _, key := range []kmsg.Key{kmsg.AlterClientQuotas, kmsg.ShareFetch} {
+		for _, key := range []kmsg.Key{kmsg.StreamsGroupHeartbeat, kmsg.ShareFetch} {
 			if v, ok := served[key]; ok {
 				t.Errorf("version %d: %s %v is advertised", version, kmsg.NameForKey(int16(key)), v)
 			}
