@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -25,6 +26,8 @@ func (b *Broker) makeAuthorizer(_ context.Context, c *config.Broker) error {
 	switch voters, _ := c.QuorumVoters(); {
 	case len(o.SuperUsers) == 0 && len(voters) > 1 && c.Membership() == config.Votes:
 		return errors.New("super.users is empty: controllers let each other vote only as super users, since the ACLs are in the log that they vote on")
+	case c.HasOthers() && c.Membership() == config.Votes && votesAnonymously(c) && !slices.Contains(o.SuperUsers, security.Anonymous):
+		return errors.New("controllers reach each other as User:ANONYMOUS, which is not in super.users: give their listener SASL or ssl.client.auth=required, and name their principal there")
 	case slices.Contains(o.SuperUsers, security.Anonymous):
 		b.logger.Warn("whoever reaches a listener without SASL or client certificates may do everything", "remedy", "take User:ANONYMOUS out of super.users")
 	case o.AllowEveryone:
@@ -36,6 +39,12 @@ func (b *Broker) makeAuthorizer(_ context.Context, c *config.Broker) error {
 	return nil
 }
 
+func votesAnonymously(c *config.Broker) bool {
+	name := c.ControllerListeners()[0]
+	protocol, _ := c.ProtocolOf(name) // checked
+	return protocol == security.Plaintext || protocol == security.SSL && c.Channel(name).String("ssl.client.auth") == "none"
+}
+
 // hasACLs reports whether the metadata is recent enough to decide by. A broker serves when it has caught up; a controller that follows does
 // nothing for anybody.
 func (b *Broker) hasACLs() bool {
@@ -43,23 +52,25 @@ func (b *Broker) hasACLs() bool {
 	return b.server.Load() != nil || b.quorum.Leads() || leader >= 0 && leader != b.logs.NodeID()
 }
 
-// followACLs keeps the authorizer up to date. It is the first to hear of a change.
-func (b *Broker) followACLs() {
-	if b.authorizer == nil {
-		return
+// followRights keeps authorizer and quotas up to date. They are the first to hear of a change.
+func (b *Broker) followRights(c *config.Broker) {
+	if b.makeQuotas(c); b.authorizer != nil {
+		b.web.Collect(web.Authorizer(b.authorizer))
 	}
-	b.web.Collect(web.Authorizer(b.authorizer))
 	b.quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) {
-		changed := func(in *metadata.Image) (list []acl.Binding) {
-			for _, id := range d.ACLs {
-				if r := in.ACL(id); r != nil {
-					list = append(list, controller.BindingOf(r))
-				}
-			}
-			return list
+		if b.authorizer != nil && len(d.ACLs) > 0 {
+			b.authorizer.Update(bindingsIn(d.Before, d.ACLs), bindingsIn(d.After, d.ACLs))
 		}
-		if len(d.ACLs) > 0 {
-			b.authorizer.Update(changed(d.Before), changed(d.After))
-		}
+		b.applyQuotas(d)
 	})
+}
+
+func bindingsIn(img *metadata.Image, ids []uuid.UUID) []acl.Binding {
+	list := make([]acl.Binding, 0, len(ids))
+	for _, id := range ids {
+		if r := img.ACL(id); r != nil {
+			list = append(list, controller.BindingOf(r))
+		}
+	}
+	return list
 }

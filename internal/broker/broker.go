@@ -192,8 +192,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	}
 	b.settings.load(q.Image())
 	b.channels.users.quorum.Store(q)
-	b.followACLs()
-	b.followQuotas(c)
+	b.followRights(c)
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.world.Now, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),

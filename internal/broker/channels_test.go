@@ -179,3 +179,26 @@ func TestSecuredCluster(t *testing.T) {
 		})
 	}
 }
+
+func TestWhatWouldNotWorkIsRefused(t *testing.T) {
+	inFort(t, func(f *fort) {
+		_, err := f.try(1, "SSL,C:SSL", withAuthorizer, "super.users=User:CN=node", "controller.quorum.voters=1@n1:9093,2@n2:9093",
+			"controller.listener.names=C", "inter.broker.listener.name=L", "listeners=L://n1:9092,C://n1:9093")
+		f.want("controllers reach each other as User:ANONYMOUS", err)
+		_, err = f.try(1, "SSL", "ssl.keystore.location=none")
+		f.want("listener L: ssl.keystore.location=none: file does not exist", err)
+		f.start("PLAINTEXT")
+		r, err := kadm.NewClient(f.client(nil)).AlterBrokerConfigs(f.Context(), []kadm.AlterConfig{{Name: "listener.security.protocol.map", Value: new("L:SSL")}}, 1)
+		f.want("set it in server.properties", r, err)
+	})
+}
+
+// Values that come over the wire name no variables. (CVE-2024-31141)
+func TestProvidersAreNotForClients(t *testing.T) {
+	t.Setenv("PASSWORD", "of-the-broker")
+	inFort(t, func(f *fort) {
+		f.start("SASL_PLAINTEXT", "config.providers=env", "config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider")
+		f.must(f.alter(f.client(nil, as("admin")), 1, "plain.sasl.jaas.config", strings.Replace(plainEntry, "pw-of-bob", "${env:PASSWORD}", 1)))
+		f.hears(f.dial(nil), "0 0", byPlain, password("bob", "${env:PASSWORD}"))
+	})
+}

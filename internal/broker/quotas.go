@@ -13,16 +13,17 @@ func quotaWindows(c *config.Broker) quota.Windows {
 	return quota.Windows{Count: c.Int("quota.window.num"), Size: time.Duration(c.Int("quota.window.size.seconds")) * time.Second}
 }
 
-// followQuotas keeps the quotas up to date, for this node's broker and its controller.
-func (b *Broker) followQuotas(c *config.Broker) {
+// makeQuotas makes those of this node's broker and its controller.
+func (b *Broker) makeQuotas(c *config.Broker) {
 	b.quotas = quota.NewManager(quotaWindows(c), quota.Windows{
 		Count: c.Int("controller.quota.window.num"), Size: time.Duration(c.Int("controller.quota.window.size.seconds")) * time.Second,
 	})
 	b.web.Collect(web.Quotas(b.quotas))
-	b.quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) {
-		b.quotas.Apply(d)
-		if l := b.limiter.Load(); l != nil && len(d.ClientQuotas) > 0 {
-			l.lookAgain()
-		}
-	})
+}
+
+func (b *Broker) applyQuotas(d *metadata.Delta) {
+	b.quotas.Apply(d)
+	if l := b.limiter.Load(); l != nil && len(d.ClientQuotas) > 0 {
+		l.lookAgain()
+	}
 }

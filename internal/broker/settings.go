@@ -75,13 +75,25 @@ func (s *settings) validate(r metadata.ConfigResource, configs map[string]string
 		if err := s.now().ValidateDynamic(configs, r.Name != ""); err != nil || r.Name == "" {
 			return err
 		}
-		return s.channels.check(s.now().WithOwn(configs))
+		return s.checkOwn(s.now().WithOwn(configs))
 	case metadata.ResourceGroup:
 		return s.now().ValidateGroup(configs)
 	case metadata.ResourceClientMetrics:
 		return subscriptionRefusal(config.ValidateClientMetrics(configs))
 	}
 	return fmt.Errorf("configs of resource type %d cannot be set", r.Type)
+}
+
+// checkOwn refuses what would not be in force: nobody is to believe that a listener is secured or gone.
+func (s *settings) checkOwn(next *config.Broker) error {
+	for _, key := range []string{"listeners", "listener.security.protocol.map"} {
+		now, _ := s.now().Get(key)
+		static, _ := next.WithOwn(nil).Get(key)
+		if asked, _ := next.Get(key); asked != now && asked != static {
+			return &config.ReadOnlyError{Key: key}
+		}
+	}
+	return s.channels.check(next)
 }
 
 // subscriptionRefusal gives the mistakes that Kafka does not count as INVALID_CONFIG their

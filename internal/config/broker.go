@@ -2,9 +2,12 @@ package config
 
 import (
 	"fmt"
+	"io"
 	"math"
 	"strconv"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/security"
 )
 
 // Source says where a value comes from, with the numbers that DescribeConfigs uses.
@@ -30,6 +33,9 @@ type Broker struct {
 	// topic holds the value of each topic key for topics that do not set it.
 	topic map[string]string
 }
+
+// Format implements fmt.Formatter: a configuration has passwords, so that no log or panic shows it. Describe does, without them.
+func (Broker) Format(f fmt.State, _ rune) { io.WriteString(f, security.Hidden) }
 
 // Default is the configuration of a broker that was given no setting.
 func Default() *Broker {

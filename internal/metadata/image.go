@@ -5,6 +5,7 @@ import (
 	"iter"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -151,7 +152,7 @@ type ScramKey struct {
 
 // Compare orders by user, then by mechanism.
 func (k ScramKey) Compare(other ScramKey) int {
-	return cmp.Or(cmp.Compare(k.User, other.User), cmp.Compare(k.Mechanism, other.Mechanism))
+	return cmp.Or(strings.Compare(k.User, other.User), cmp.Compare(k.Mechanism, other.Mechanism))
 }
 
 // A QuotaKey names an entity that may have quotas: see QuotaKeyOf.
