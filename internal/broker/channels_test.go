@@ -202,3 +202,17 @@ func TestProvidersAreNotForClients(t *testing.T) {
 		f.hears(f.dial(nil), "0 0", byPlain, password("bob", "${env:PASSWORD}"))
 	})
 }
+
+func TestWeakTLSIsNotAvailable(t *testing.T) {
+	inFort(t, func(f *fort) {
+		f.start("SSL")
+		try := func(version, suite uint16, want string) {
+			c := f.tlsOf("")
+			c.MinVersion, c.MaxVersion, c.CipherSuites = version, version, []uint16{suite}
+			f.hears(f.dial(c), want, versions)
+		}
+		try(tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256, "0")
+		try(tls.VersionTLS12, tls.TLS_ECDHE_ECDSA_WITH_RC4_128_SHA, "closed")
+		try(tls.VersionTLS11, tls.TLS_ECDHE_ECDSA_WITH_AES_128_CBC_SHA, "closed")
+	})
+}

@@ -1,0 +1,82 @@
+package wire
+
+import (
+	"bytes"
+	"crypto/tls"
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/certs"
+)
+
+// testTLS is a TLSContext whose configuration serves both sides.
+type testTLS struct{ *tls.Config }
+
+func (c testTLS) Server() *tls.Config { return c.Config }
+
+func (testTLS) Principal(tls.ConnectionState) (security.Principal, error) { return "User:t", nil }
+
+func guardOfTLS(t *testing.T) (map[string]*Guard, *tls.Config) {
+	ca, _ := certs.NewCA("ca")
+	cert, key, _ := ca.Issue(certs.Leaf{Name: "t"})
+	pair, err := tls.X509KeyPair(cert, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := testTLS{&tls.Config{Certificates: []tls.Certificate{pair}, InsecureSkipVerify: true}}
+	return map[string]*Guard{"PLAINTEXT": {Protocol: security.SSL, TLS: func() TLSContext { return c }}}, c.Config
+}
+
+// Connections share buffers and never get each other's bytes (CVE-2026-35554). Half hellos hold nobody up.
+func TestEchoThroughTLS(t *testing.T) {
+	guards, config := guardOfTLS(t)
+	s, addr := startServer(t, Config{Handler: handlerFunc(echo), Guards: guards})
+	for range 2 * cap(s.handshakes) {
+		dial(t, addr).Write([]byte{22, 3, 1, 1, 0, 1})
+	}
+	var clients sync.WaitGroup
+	for n := range byte(8) {
+		c := tls.Client(dial(t, addr), config)
+		body := func(i int32) []byte { return bytes.Repeat([]byte{n, byte(i)}, 1<<(i%20)) }
+		clients.Go(func() {
+			for i := range int32(40) {
+				c.Write(frame(i, body(i)))
+			}
+			c.CloseWrite()
+		})
+		clients.Go(func() {
+			for i := range int32(40) {
+				if got, b, err := readAnswer(c); got != i || !bytes.Equal(b, body(i)) {
+					t.Errorf("client %d, request %d: got answer %d of %d bytes, %v", n, i, got, len(b), err)
+				}
+			}
+		})
+	}
+	clients.Wait()
+}
+
+type countedConn struct {
+	net.Conn
+	writes atomic.Int32
+}
+
+func (c *countedConn) Write(p []byte) (int, error) {
+	c.writes.Add(1)
+	return c.Conn.Write(p)
+}
+
+func TestRecordsAreGathered(t *testing.T) {
+	guards, config := guardOfTLS(t)
+	client, server := net.Pipe()
+	defer client.Close()
+	socket, c, body := &countedConn{Conn: server}, tls.Client(client, config), make([]byte, 1<<20)
+	quietServer(t, Config{Guards: guards}).open("PLAINTEXT", socket)
+	c.Write(frame(1, body))
+	wantAnswer(t, c, 1, body)
+	if n := socket.writes.Load(); n > 7 {
+		t.Errorf("got %d writes for the handshake and 65 records, want at most 7", n)
+	}
+}
