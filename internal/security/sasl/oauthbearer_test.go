@@ -84,6 +84,19 @@ func TestBearerVerified(t *testing.T) {
 	wantEqual(t, say(t, s.Begin(oauthName), bearerOf(unsigned)), invalid)
 }
 
+// The keys of another listener's JWKS count for nothing, also if a client names its URL. (CVE-2025-27817, CVE-2026-49998)
+func TestDynamicURLIsNotUsed(t *testing.T) {
+	settings, token := provider(t)
+	otherSettings, otherToken := provider(t)
+	wantEqual(t, say(t, start(t, options(t, oauthName, otherSettings...)).Begin(oauthName), bearerOf(otherToken)), "User:alice")
+	key, url, _ := strings.Cut(otherSettings[3], "=")
+	o := options(t, oauthName)
+	o.Config = channel(t, map[string]string{key: url}, append(settings, mechanismsKey+"="+oauthName)...)
+	s := start(t, o)
+	wantEqual(t, say(t, s.Begin(oauthName), bearerOf(token)), "User:alice")
+	wantEqual(t, say(t, s.Begin(oauthName), bearerOf(otherToken)), invalid)
+}
+
 func FuzzBearer(f *testing.F) {
 	s := start(f, options(f, oauthName, unsecured+";"))
 	f.Add(bearerOf(unsigned))
