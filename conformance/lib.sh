@@ -18,13 +18,18 @@ prepare() {
     (cd .. && CGO_ENABLED=0 go build -o "$GREGOR" ./cmd/gregor) || exit 1
   fi
   go build -o "$WORK/clients" ./clients || exit 1
-  command -v kcat >/dev/null || install_kcat || exit 1
+  need kcat || exit 1
   java_tools || exit 1
 }
 
-install_kcat() {
-  echo "installing kcat"
-  { apt-get update -qq && apt-get install -y -qq kcat; } >>"$LOG" 2>&1 || { echo "kcat cannot be installed, see $LOG"; return 1; }
+need() { # COMMAND...: each is in Debian's package of its name
+  local name
+  for name; do command -v "$name" >/dev/null || install_package "$name" || return 1; done
+}
+
+install_package() {
+  echo "installing $1"
+  { apt-get update -qq && apt-get install -y -qq "$1"; } >>"$LOG" 2>&1 || { echo "$1 cannot be installed, see $LOG"; return 1; }
 }
 
 # java_tools: Kafka and its tools as $WORK/java-VERSION/*.jar, from Maven Central.
@@ -45,8 +50,8 @@ console_producer() { kafka org.apache.kafka.tools.ConsoleProducer --bootstrap-se
 console_consumer() { kafka org.apache.kafka.tools.consumer.ConsoleConsumer --bootstrap-server "$BROKER" "$@"; }
 dump_log() { kafka org.apache.kafka.tools.DumpLogSegments "$@"; }
 
-free_port() {
-  python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'
+free_port() { # [COUNT]
+  python3 -c 'import socket; print(*[s.getsockname()[1] for s in [socket.create_server(("127.0.0.1", 0)) for _ in range('"${1:-1}"')]])'
 }
 
 # await SECONDS CMD...: until CMD succeeds, every POLL seconds.
@@ -113,9 +118,10 @@ stop() { # stop PID [SIGNAL]: how the process ended does not matter
   return 0
 }
 
+# stop_all: the id of a process that has ended long ago may be a stranger's by now.
 stop_all() {
   local p
-  for p in "${PIDS[@]}"; do stop "$p" -KILL; done
+  for p in "${PIDS[@]}"; do ! grep -qsx "PPid:.$$" "/proc/$p/status" || stop "$p" -KILL; done
 }
 
 # check NAME CMD...: one line of the result; what CMD prints goes to the log.

@@ -1,20 +1,25 @@
-# What principals may do, beside a real Kafka; sourced by run.
+# TLS, SASL, ACLs and tokens beside a real Kafka; sourced by run. PARTS chooses among the parts, which are in the folder security.
 
-ACL_KEYS=(authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer 'super.users=User:ANONYMOUS;User:admin'
-  offsets.topic.num.partitions=1 transaction.state.log.num.partitions=1 transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1
-  group.consumer.assignment.interval.ms=0 auto.create.topics.enable=true)
+for part in security/*.sh; do . "./$part"; done
 
-guarded_kafka() {
-  USERS=127.0.0.1:$(free_port)
-  go build -o "$WORK/matrix" ./matrix && new_real_kafka "$WORK/acls" "${ACL_KEYS[@]}" || return 1
-  local clients=PLAINTEXT://127.0.0.1:$REAL_PORT,USERS://$USERS
-  printf '%s\n' "listeners=$clients,CONTROLLER://127.0.0.1:$REAL_CONTROLLER" "advertised.listeners=$clients" sasl.enabled.mechanisms=PLAIN \
-    listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,USERS:SASL_PLAINTEXT \
-    'listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="secret" user_p="secret";' \
-    >>"$REAL_DIR/server.properties"
-  real_kafka up
+wanted() { [[ " ${PARTS:-matrix cluster sessions logins tools golden} " = *" $1 "* ]]; }
+
+security() {
+  local failed=$FAILED
+  check "certificates, an OAuth server, clients and tools are there" eval 'prepare_security && install_clients'
+  step "kafka and gregor start on the same server.properties" both start_side
+  [ "$FAILED" = "$failed" ] || return
+  wanted matrix && lane timeout 600 "$WORK/matrix" "${AT[kafka.SASL_PLAINTEXT]}" "${AT[gregor.SASL_PLAINTEXT]}" # first: it takes all ACLs away
+  wanted cluster && part_cluster
+  join_lanes
+  check "a user of --add-scram gets rights and a token" both welcome_alice
+  wanted sessions && part_sessions
+  wanted tools && lane part_tools
+  wanted logins && part_logins
+  join_lanes
+  wanted logins && check "a new key of the JWKS is taken, and the old one no more" keys_rotate
+  wanted golden && part_golden
 }
 
-check "kafka starts with an authorizer" guarded_kafka
-counted "$WORK/matrix" "$USERS" "${ACL_KEYS[@]}"
-stop "$KAFKA_PID" -KILL
+security
+stop_all

@@ -1,9 +1,9 @@
 // Command matrix holds what gregor lets principals do against what a real Kafka does: every API in its oldest and newest version about
 // resources that exist and that do not, and then random sets of ACLs.
 //
-//	matrix KAFKA KEY=VALUE...
+//	matrix KAFKA GREGOR
 //
-// The keys are those of both. Kafka is one node, reached by SASL/PLAIN; the users admin, a super user, and p have the password "secret".
+// Each is the address of one node without topics, reached by SASL/PLAIN; the users admin, a super user, and p have the password "secret".
 package main
 
 import (
@@ -32,15 +32,16 @@ type side struct {
 	admin, user *peer.Client
 	versions    map[kmsg.Key][2]int16
 	there       apitest.Subject
+	marks       int
 }
 
 type sides [2]*side
 
 func main() {
-	if len(os.Args) < 3 {
-		log.Fatal("want the address of Kafka, and keys")
+	if len(os.Args) != 3 {
+		log.Fatal("want the addresses of Kafka and of gregor")
 	}
-	both := sides{newSide(logIn), newSide(startGregor(os.Args[2:]))}
+	both := sides{newSide(os.Args[1]), newSide(os.Args[2])}
 	cells, wrong := map[kmsg.Key]int{}, map[kmsg.Key]int{}
 	for _, name := range slices.Sorted(maps.Keys(principals())) {
 		both.grant(principals()[name])
@@ -57,6 +58,7 @@ func main() {
 		report(fmt.Sprintf("authorization of %s, %d cells", key.Name(), cells[key]), wrong[key])
 	}
 	both.randomly()
+	both.grant(nil)
 }
 
 func report(what string, wrong int) {
@@ -67,14 +69,10 @@ func report(what string, wrong int) {
 	}
 }
 
-func connect(address string) *peer.Client {
-	return peer.New(peer.Options{ClientID: "matrix", Timeout: time.Minute, Dial: func(ctx context.Context) (net.Conn, error) {
+func logIn(address, user string) *peer.Client {
+	c := peer.New(peer.Options{ClientID: "matrix", Timeout: time.Minute, Dial: func(ctx context.Context) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "tcp", address)
 	}})
-}
-
-func logIn(user string) *peer.Client {
-	c := connect(os.Args[1])
 	ask(c, 1, &kmsg.SASLHandshakeRequest{Mechanism: "PLAIN"})
 	ask(c, 1, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00" + user + "\x00secret")})
 	return c
@@ -103,8 +101,8 @@ func (s *side) insist(version int16, req kmsg.Request, wanted func(outline strin
 
 func fine(outline string) bool { return !strings.Contains(outline, "ErrorCode") }
 
-func newSide(as func(user string) *peer.Client) *side {
-	s := &side{admin: as("admin"), user: as("p"), versions: map[kmsg.Key][2]int16{}}
+func newSide(address string) *side {
+	s := &side{admin: logIn(address, "admin"), user: logIn(address, "p"), versions: map[kmsg.Key][2]int16{}}
 	for _, k := range ask(s.admin, 0, kmsg.NewPtrApiVersionsRequest()).(*kmsg.ApiVersionsResponse).ApiKeys {
 		s.versions[kmsg.Key(k.ApiKey)] = [2]int16{k.MinVersion, k.MaxVersion}
 	}
@@ -112,6 +110,8 @@ func newSide(as func(user string) *peer.Client) *side {
 	for kind := range int8(2) {
 		s.insist(3, &kmsg.FindCoordinatorRequest{CoordinatorKey: "there", CoordinatorType: kind}, fine)
 	}
+	token := s.insist(3, &kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: new("User"), OwnerPrincipalName: new("there")}, fine)
+	s.there.HMAC = token.(*kmsg.CreateDelegationTokenResponse).HMAC
 	s.restore()
 	return s
 }
@@ -123,7 +123,7 @@ func (s *side) restore() {
 	ask(s.admin, 5, &kmsg.CreateTopicsRequest{TimeoutMillis: 60_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 1}}})
 	s.settle()
 	found := s.insist(12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(name)}}}, fine)
-	s.there = apitest.Subject{Name: name, TopicID: found.(*kmsg.MetadataResponse).Topics[0].TopicID}
+	s.there.Name, s.there.TopicID = name, found.(*kmsg.MetadataResponse).Topics[0].TopicID
 	s.insist(8, &kmsg.OffsetCommitRequest{Group: name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: name, Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}}, fine)
 	s.insist(1, &kmsg.ConsumerGroupHeartbeatRequest{Group: name + "-consumers", MemberID: "m", SubscribedTopicNames: []string{name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}, fine)
 	p := s.insist(2, &kmsg.InitProducerIDRequest{TransactionalID: new(name), TransactionTimeoutMillis: 900_000}, fine).(*kmsg.InitProducerIDResponse)
@@ -134,7 +134,8 @@ func (s *side) restore() {
 
 // settle returns when the broker has heard of all that the controller has decided: ACLs are the last that Kafka applies.
 func (s *side) settle() {
-	mark := allow(kmsg.ACLOperationRead, kmsg.ACLResourceTypeDelegationToken, fmt.Sprint(time.Now().UnixNano()))
+	s.marks++
+	mark := allow(kmsg.ACLOperationRead, kmsg.ACLResourceTypeDelegationToken, fmt.Sprint(s.marks))
 	s.insist(1, &kmsg.CreateACLsRequest{Creations: []binding{mark}}, fine)
 	s.insist(1, &kmsg.DescribeACLsRequest{ResourceType: 1, ResourcePatternType: 1, ResourceName: &mark.ResourceName, Operation: 1, PermissionType: 1},
 		func(outline string) bool { return outline != "" })
@@ -169,7 +170,7 @@ func (both sides) cell(key kmsg.Key, version int16, variant int, exists bool) st
 	for i, s := range both {
 		of := s.there
 		if !exists {
-			of = apitest.Subject{Name: "gone", TopicID: [16]byte{7}}
+			of = apitest.Subject{Name: "gone", TopicID: [16]byte{7}, HMAC: []byte("gone")}
 		}
 		got[i] = s.try(apitest.Requests(key, version, of)[variant])
 	}
@@ -189,7 +190,8 @@ func differsWhenAllowed(key kmsg.Key, variant int) bool {
 
 // try returns the outline of the answer to the user, and undoes what the request has done.
 func (s *side) try(req kmsg.Request) string {
-	got := apitest.Outline(ask(s.user, req.GetVersion(), req))
+	resp := ask(s.user, req.GetVersion(), req)
+	got := apitest.Outline(resp)
 	for began := time.Now(); got == "ErrorCode=51" && time.Since(began) < time.Minute; time.Sleep(5 * time.Millisecond) { // a transaction is being ended
 		got = apitest.Outline(ask(s.user, req.GetVersion(), req))
 	}
@@ -202,6 +204,12 @@ func (s *side) try(req kmsg.Request) string {
 			got = apitest.Outline(ask(s.user, req.GetVersion(), req))
 		}
 		s.restore()
+	case kmsg.CreateDelegationToken:
+		if fine(got) {
+			s.settle()
+			got += ", expired: " + apitest.Outline(ask(s.user, 2, &kmsg.ExpireDelegationTokenRequest{HMAC: resp.(*kmsg.CreateDelegationTokenResponse).HMAC, ExpiryPeriodMillis: -1}))
+			s.settle()
+		}
 	case kmsg.DeleteTopics, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.InitProducerID, kmsg.CreateACLs, kmsg.DeleteACLs:
 		if fine(got) {
 			s.restore()
@@ -235,6 +243,9 @@ func principals() map[string][]binding {
 		"all but Read":     append(named(kmsg.ACLOperationRead, deny), everything...),
 		"a prefix":         named(all, func(b *binding) { b.ResourceName, b.ResourcePatternType = "th", kmsg.ACLResourcePatternTypePrefixed }),
 		"anybody here":     named(all, func(b *binding) { b.Principal, b.Host = "User:*", "127.0.0.0/8" }),
+		"CREATE_TOKENS":    {allow(kmsg.ACLOperationCreateTokens, kmsg.ACLResourceTypeUser, "User:there")},
+		"DESCRIBE_TOKENS":  {allow(kmsg.ACLOperationDescribeTokens, kmsg.ACLResourceTypeUser, "User:there")},
+		"tokens only":      {allow(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeDelegationToken, "*")},
 		"another host":     named(all, func(b *binding) { b.Host = "10.0.0.1" }),
 	}
 	for op := kmsg.ACLOperationRead; op <= kmsg.ACLOperationIdempotentWrite; op++ {

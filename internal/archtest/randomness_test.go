@@ -37,6 +37,7 @@ var drawsFromProcess = map[string]string{
 	"internal/replica.topics.init":            placesOnly,
 	"conformance/differential.newStage":       "a client's name for a topic",
 	"internal/security/certs.create":          "private keys must not follow from a seed",
+	"conformance/login.newKey":                "for tests",
 	"internal/uuid.New":                       "for tests",
 	"internal/offline/offlinetest.NewFixture": "for tests",
 }

@@ -14,10 +14,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/record"
 )
 
-// A Subject is a topic, a group and a transactional id of one name.
+// A Subject is a topic, a group, a transactional id and a user of one name.
 type Subject struct {
 	Name    string
 	TopicID [16]byte
+	HMAC    []byte // of a delegation token of the user
 }
 
 // Requests returns one for each way in which an API names resources. They have one item in each list, wait for nothing, and change little.
@@ -30,7 +31,7 @@ func Requests(key kmsg.Key, version int16, of Subject) []kmsg.Request {
 		"NumPartitions": 1, "ReplicationFactor": 1, "Count": 2, "Acks": 1, "Records": batch(false), "PartitionMaxBytes": 1, "Timestamp": -1, "ProducerID": 1 << 40,
 		"BrokerID": 77, "ControllerID": 77, "ClientSoftwareName": "t", "ClientSoftwareVersion": "1", "Dir": "/none", "Feature": "none", "MaxVersionLevel": 1,
 		"ResourceType": 2, "Principal": "User:none", "Host": "*", "Operation": 3, "PermissionType": 3, "Name": "none", "EntityType": "user",
-		"MatchType": 2, "ResourceTypes": 4,
+		"MatchType": 2, "ResourceTypes": 4, "PrincipalType": "User", "PrincipalName": of.Name, "HMAC": of.HMAC,
 	}
 	for _, empty := range []string{
 		"Configs", "ConfigNames", "ReplicaAssignment", "Assignment", "ForgottenTopics", "StatesFilter", "TypesFilter", "StateFilters", "ProducerIDFilters",
@@ -81,6 +82,14 @@ func variants(key kmsg.Key, version int16, of Subject) []map[string]any {
 		return all{{"MemberEpoch": 7}}
 	case kmsg.ConsumerGroupDescribe:
 		return all{{"Groups": of.Name + "-consumers"}}
+	case kmsg.CreateDelegationToken:
+		return since(3, all{{}, {"OwnerPrincipalType": "User", "OwnerPrincipalName": of.Name}})
+	case kmsg.DescribeDelegationToken:
+		return all{{}, {"Owners": nil}}
+	case kmsg.AlterClientQuotas:
+		return all{{"Type": "user", "Key": "producer_byte_rate", "Value": 1}}
+	case kmsg.AlterUserSCRAMCredentials:
+		return all{{"Mechanism": 1, "Upsertions": nil}, {"Mechanism": 1, "Deletions": nil, "Name": "any", "Iterations": 4096, "Salt": "salt", "SaltedPassword": make([]byte, 32)}}
 	case kmsg.DescribeQuorum:
 		return all{{"Topic": "__cluster_metadata"}}
 	}

@@ -1,0 +1,65 @@
+import java.io.*;
+import java.net.*;
+import java.util.*;
+import org.apache.kafka.common.utils.internals.Exit;
+
+/**
+ * Tools JAR: runs main classes of Kafka side by side in one JVM, each as if it were a process, since a JVM takes longer to start than a
+ * tool to work. A line of the input has, between tabs, a folder, the class and its arguments. Files 7, 8 and 9 of the folder are the
+ * standard streams, and 6 gets the exit status. JAR, the tools' own, is loaded anew for each, as they count in static fields.
+ */
+public class Tools {
+    record Run(InputStream in, PrintStream out, PrintStream err, PrintStream status, Queue<Runnable> hooks) {
+        void exit(int code) {
+            while (!hooks.isEmpty()) hooks.remove().run();
+            out.close();
+            err.close();
+            status.println(code);
+            status.close();
+        }
+    }
+
+    static final InheritableThreadLocal<Run> RUN = new InheritableThreadLocal<>();
+
+    public static void main(String[] args) throws Exception {
+        URL[] jar = {new File(args[0]).toURI().toURL()};
+        var lines = new BufferedReader(new InputStreamReader(System.in));
+        org.slf4j.LoggerFactory.getLogger(Tools.class); // logs go on to the JVM's own stream
+        System.setOut(routed(Run::out));
+        System.setErr(routed(Run::err));
+        System.setIn(new InputStream() {
+            public int read() throws IOException { return RUN.get().in.read(); }
+            public int read(byte[] b, int at, int n) throws IOException { return RUN.get().in.read(b, at, n); }
+        });
+        Exit.setShutdownHookAdder((name, hook) -> RUN.get().hooks.add(hook));
+        Exit.setExitProcedure((code, message) -> {
+            RUN.get().exit(code);
+            throw new Error("exit");
+        });
+        for (String line; (line = lines.readLine()) != null; ) {
+            String[] words = line.split("\t");
+            RUN.set(new Run(new FileInputStream(words[0] + "/7"), open(words[0] + "/8"), open(words[0] + "/9"), open(words[0] + "/6"), new ArrayDeque<>()));
+            new Thread(() -> run(new URLClassLoader(jar), words[1], Arrays.copyOfRange(words, 2, words.length))).start();
+        }
+    }
+
+    static void run(ClassLoader loader, String main, Object args) {
+        Thread.currentThread().setContextClassLoader(loader);
+        try (var in = RUN.get().in) {
+            loader.loadClass(main).getMethod("main", String[].class).invoke(null, args);
+            RUN.get().exit(0);
+        } catch (Exception e) { // after an exit nobody hears this
+            e.printStackTrace();
+            RUN.get().exit(1);
+        }
+    }
+
+    static PrintStream open(String file) throws IOException { return new PrintStream(new FileOutputStream(file, true)); }
+
+    static PrintStream routed(java.util.function.Function<Run, PrintStream> stream) {
+        return new PrintStream(new OutputStream() {
+            public void write(int b) { stream.apply(RUN.get()).write(b); }
+            public void write(byte[] b, int at, int n) { stream.apply(RUN.get()).write(b, at, n); }
+        });
+    }
+}

@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"net"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/peer"
+)
+
+// lifetime is the listener's connections.max.reauth.ms.
+const lifetime = 2 * time.Second
+
+// watch relays connections that log in by PLAIN, and prints a client's id with a word for each event:
+//
+//	used     a connection has its first Produce or Fetch
+//	renewed  such a connection has authenticated again
+//	late     the broker hangs up at a request other than SASL's, behind the end of the session: it must
+//	cut      the broker hangs up at any other request
+func watch(address, broker string) {
+	for l := must(net.Listen("tcp", address)); ; {
+		go relay(must(l.Accept()), must(net.Dial("tcp", broker)))
+	}
+}
+
+type request struct {
+	key    kmsg.Key
+	client string
+	at     time.Time
+}
+
+func relay(client, broker net.Conn) {
+	defer client.Close()
+	defer broker.Close()
+	requests := make(chan request, recordCount)
+	go func() {
+		defer close(requests)
+		for f := readFrame(client); f != nil; f = readFrame(client) {
+			requests <- request{kmsg.Key(binary.BigEndian.Uint16(f[4:])), string(f[14:][:binary.BigEndian.Uint16(f[12:])]), time.Now()}
+			broker.Write(f)
+		}
+	}()
+	var used bool
+	var began time.Time
+	for r := range requests {
+		answer := readFrame(broker)
+		switch {
+		case answer == nil && r.key != kmsg.SASLHandshake && r.key != kmsg.SASLAuthenticate && time.Since(began) >= lifetime:
+			fmt.Println(r.client, "late")
+			return
+		case answer == nil:
+			fmt.Println(r.client, "cut")
+			return
+		case r.key == kmsg.SASLAuthenticate:
+			if began = r.at; used {
+				fmt.Println(r.client, "renewed")
+			}
+		case r.key <= kmsg.Fetch && !used:
+			used = true
+			fmt.Println(r.client, "used")
+		}
+		client.Write(answer)
+	}
+}
+
+// readFrame returns one with its size, or nil at the end.
+func readFrame(r io.Reader) []byte {
+	f := make([]byte, 4)
+	if _, err := io.ReadFull(r, f); err != nil {
+		return nil
+	}
+	f = append(f, make([]byte, binary.BigEndian.Uint32(f))...)
+	if _, err := io.ReadFull(r, f[4:]); err != nil {
+		return nil
+	}
+	return f
+}
+
+// misbehave logs in as alice, lets the session end, and returns the answer to what it does then.
+func misbehave(broker, how string) string {
+	ctx, conn := context.Background(), must(net.Dial("tcp", broker))
+	c := peer.New(peer.Options{ClientID: how, Timeout: time.Minute, Dial: func(context.Context) (net.Conn, error) { return conn, nil }})
+	logIn := func(mechanism, token string) string {
+		must(c.Request(ctx, &kmsg.SASLHandshakeRequest{Mechanism: mechanism}, 1))
+		resp, err := c.Request(ctx, &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(token)}, 1)
+		if err != nil {
+			return err.Error()
+		}
+		r := resp.(*kmsg.SASLAuthenticateResponse)
+		if r.ErrorCode == 0 {
+			return fmt.Sprint("a session of ", r.SessionLifetimeMillis, " ms")
+		}
+		return fmt.Sprint(r.ErrorCode, " ", *r.ErrorMessage)
+	}
+	first := logIn("PLAIN", "\x00alice\x00secret") + ", then "
+	time.Sleep(lifetime + lifetime/10)
+	switch how {
+	case "principal":
+		return first + logIn("PLAIN", "\x00admin\x00secret")
+	case "mechanism":
+		return first + logIn("SCRAM-SHA-256", "n,,n=alice,r=nonce")
+	}
+	must(conn.Write(new(kmsg.RequestFormatter).AppendRequest(nil, &kmsg.MetadataRequest{Version: 1}, 0)))
+	conn.SetDeadline(time.Now().Add(time.Minute))
+	_, err := conn.Read(make([]byte, 1))
+	return fmt.Sprint(first, err)
+}
