@@ -17,11 +17,11 @@ func (e *ReadOnlyError) Error() string {
 // A PerBrokerError names a broker key that cannot be set for all brokers at once, or
 // only with the name of a listener in front.
 type PerBrokerError struct {
-	Key  string
-	Want string
+	Key string
+	Why string // in the words of DynamicBrokerConfig
 }
 
-func (e *PerBrokerError) Error() string { return fmt.Sprintf("%s: want %s", e.Key, e.Want) }
+func (e *PerBrokerError) Error() string { return fmt.Sprintf("%s: [%s]", e.Why, e.Key) }
 
 // ValidateDynamic checks the dynamic values of one broker (node) or of all: *ValueError,
 // *ReadOnlyError or *PerBrokerError. As in Kafka, keys that nobody knows pass: plug-ins may.
@@ -84,11 +84,11 @@ func validateDynamicKey(k *Key, name string, node bool) error {
 	case k.Dynamic == ReadOnly && !scoped:
 		return &ReadOnlyError{name}
 	case !scoped && strings.HasPrefix(name, "ssl."):
-		return &PerBrokerError{name, "the prefix listener.name.NAME. for a change while the broker runs"}
+		return &PerBrokerError{name, "These security configs can be dynamically updated only per-listener using the listener prefix"}
 	case node:
 		return nil
 	case k.Dynamic == PerBroker, scoped && !slices.Contains(clusterListenerKeys, k.Name):
-		return &PerBrokerError{name, "the id of one broker, not all of them"}
+		return &PerBrokerError{name, "Cannot update these configs at default cluster level, broker id must be specified"}
 	}
 	return nil
 }
