@@ -26,11 +26,11 @@ func (m *Manager) begin(a *Account, user, client string) *Account {
 func TestRate(t *testing.T) {
 	var r Rate
 	w := Windows{11, time.Second}
-	f := func(atMs time.Duration, value, wantMs int64) {
+	f := func(tick time.Duration, value, wantMs int64) {
 		t.Helper()
-		r.add(w, value, atMs*time.Millisecond)
-		if got := r.pause(w, 1000, atMs*time.Millisecond).Milliseconds(); got != wantMs {
-			t.Errorf("%d at %d ms: got a pause of %d ms, want %d", value, atMs, got, wantMs)
+		r.add(w, value, tick*time.Millisecond)
+		if got := r.pause(w, 1000, tick*time.Millisecond).Milliseconds(); got != wantMs {
+			t.Errorf("%d at %d ms: got a pause of %d ms, want %d", value, tick, got, wantMs)
 		}
 	}
 	f(0, 10_000, 0)

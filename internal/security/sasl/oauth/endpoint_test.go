@@ -97,9 +97,9 @@ func TestEndpointFails(t *testing.T) {
 		f(answer(200, "{}"), "want a JWKS", 1)
 		f(answer(200, `{"keys":[]}`+strings.Repeat(" ", bodySizeMax)), "larger than", 1)
 		f(hang, "context deadline exceeded", 1)
-		f(http.RedirectHandler("http://inside/", 302).ServeHTTP, "redirected", 1)
-		f(http.RedirectHandler("https://idp/", 302).ServeHTTP, "redirected", 1)
-		f(http.RedirectHandler("/again", 302).ServeHTTP, "redirected", 1+redirectCountMax)
+		f(http.RedirectHandler("http://inside/", http.StatusFound).ServeHTTP, "redirected", 1)
+		f(http.RedirectHandler("https://idp/", http.StatusFound).ServeHTTP, "redirected", 1)
+		f(http.RedirectHandler("/again", http.StatusFound).ServeHTTP, "redirected", 1+redirectCountMax)
 	})
 }
 

@@ -30,9 +30,9 @@ func TestSourceRenews(t *testing.T) {
 		o := options("clientId=id clientSecret=secret", TokenEndpointKey+"=http://idp/token")
 		p := newProvider(t, &o)
 		source := must(NewSource(o, o.Entry))
-		f := func(afterSeconds time.Duration, want string, requests int64) {
+		f := func(after time.Duration, want string, requests int64) {
 			t.Helper()
-			time.Sleep(afterSeconds * time.Second)
+			time.Sleep(after * time.Second)
 			var logins sync.WaitGroup
 			for range 3 {
 				logins.Go(func() { wantPart(t, fmt.Sprint(source(t.Context())), want) })
