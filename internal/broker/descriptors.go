@@ -27,13 +27,14 @@ const (
 	webMax          = 64
 	fewConnections  = 100 // a warning names the limit when there is room for fewer
 	segmentsPerSlot = 3   // see segment.FileCache
+	slotsMax        = 1 << 16
 )
 
 // shareDescriptors divides limit descriptors in a broker with so many log directories.
 func shareDescriptors(limit, dirs int) descriptorShares {
 	s := descriptorShares{limit: limit}
 	s.reserve = max(reserveOfAll+reserveOfOneDir*dirs, min(limit/16, reserveMax))
-	s.segments = min(max(limit/4, segmentsPerSlot), segmentsPerSlot*segment.DefaultFilesMax)
+	s.segments = min(max(limit/4, segmentsPerSlot), segmentsPerSlot*slotsMax)
 	s.web = min(max(limit/32, 1), webMax)
 	s.connections = max(limit-s.reserve-s.segments-2*s.web, connectionsMin)
 	return s

@@ -23,5 +23,5 @@ func TestShareDescriptors(t *testing.T) {
 	f(1024, 1, "reserve 64, segments 256, web 2*32, connections 640")
 	f(1024, 12, "reserve 64, segments 256, web 2*32, connections 640")
 	f(4096, 12, "reserve 256, segments 1024, web 2*64, connections 2688")
-	f(1<<20, 1, "reserve 256, segments 1536, web 2*64, connections 1046656")
+	f(1<<20, 1, "reserve 256, segments 196608, web 2*64, connections 851584")
 }

@@ -97,6 +97,37 @@ func TestFileCacheShrinks(t *testing.T) {
 	}
 }
 
+func TestFileCacheGrowsForFilesThatComeAgain(t *testing.T) {
+	m, cfg := newFS(t), smallConfig()
+	cfg.Files = NewFileCache(DefaultFilesMax + 100)
+	want := func(when string, n int) {
+		t.Helper()
+		if got := cfg.Files.Len(); got != n {
+			t.Errorf("%s: got %d descriptors, want %d", when, got, n)
+		}
+	}
+	var segments []*Segment
+	use := func(count int) {
+		for range 5 {
+			for _, s := range segments[:count] {
+				_, err := s.NextOffset()
+				must(t, err)
+			}
+		}
+	}
+	for i := range int64(DefaultFilesMax + 200) {
+		segments = append(segments, create(t, m, i*10, cfg))
+		fill(t, segments[i], 1)
+	}
+	want("each was used once", DefaultFilesMax)
+	use(len(segments))
+	want("all are in use", DefaultFilesMax+100)
+	cfg.Files.CloseIdle()
+	use(3)
+	cfg.Files.CloseIdle()
+	want("three are in use", 3)
+}
+
 func TestIndexCacheEvicts(t *testing.T) {
 	m := newFS(t)
 	cfg := smallConfig()

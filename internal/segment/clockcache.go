@@ -66,6 +66,15 @@ func (c *clockCache) setBudget(budget int64) {
 	run(todo)
 }
 
+// grow adds one to a budget that is used up, unless that is most already.
+func (c *clockCache) grow(most int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.cost >= c.budget && c.budget < most {
+		c.budget++
+	}
+}
+
 // evictAll drops everything.
 func (c *clockCache) evictAll() {
 	c.mu.Lock()

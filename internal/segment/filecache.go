@@ -13,6 +13,8 @@ import (
 // it is released. When slices hold twice as many as the cache may, further ones hold none: they
 // open the file for each read. So there are three times as many descriptors as the cache may hold
 // at most, besides those of single operations. All methods are safe for concurrent use.
+//
+// Beyond DefaultFilesMax it grows only for files that are opened again: a start or a check, which open each once, leave it small.
 type FileCache struct {
 	cache clockCache
 	max   atomic.Int64
@@ -30,7 +32,7 @@ func NewFileCache(maxFiles int) *FileCache {
 func (c *FileCache) SetMax(maxFiles int) {
 	n := int64(max(maxFiles, 1))
 	c.max.Store(n)
-	c.cache.setBudget(n)
+	c.cache.setBudget(min(n, DefaultFilesMax))
 }
 
 // crowded reports whether slices must do without descriptors.
@@ -38,7 +40,10 @@ func (c *FileCache) crowded() bool { return c.open.Load() > 2*c.max.Load() }
 
 // CloseIdle closes the descriptors that nobody has used since the last call. Called every now
 // and then, it leaves an idle partition without any.
-func (c *FileCache) CloseIdle() { c.cache.evictIdle() }
+func (c *FileCache) CloseIdle() {
+	c.cache.evictIdle()
+	c.cache.setBudget(min(max(int64(c.Len()), DefaultFilesMax), c.max.Load()))
+}
 
 // CloseUnused closes all descriptors that nobody is using this moment.
 func (c *FileCache) CloseUnused() { c.cache.evictAll() }
@@ -58,8 +63,8 @@ type Caches struct {
 	Indexes *IndexCache
 }
 
-// Sizes of the caches that NewCaches makes: far more descriptors than an active set of segments
-// needs, and the indexes of some thousand segments.
+// Sizes of the caches that NewCaches makes: descriptors for some hundred busy partitions, and the
+// indexes of some thousand segments.
 const (
 	DefaultFilesMax   = 512
 	defaultIndexBytes = 64 << 20
@@ -124,6 +129,7 @@ type cachedFile struct {
 
 	mu     sync.Mutex // held while opening
 	closed bool       // guarded by mu
+	known  bool       // it has been open before; likewise
 }
 
 // acquire returns the open file; the caller releases it. It takes no lock when the file is
@@ -149,6 +155,10 @@ func (c *cachedFile) open() (*openFile, error) {
 	if err != nil {
 		return nil, err
 	}
+	if c.known {
+		c.cache.cache.grow(c.cache.max.Load())
+	}
+	c.known = true
 	c.cache.open.Add(1)
 	f := &openFile{File: file, cache: c.cache}
 	f.refs.Store(2) // the cache and the caller
