@@ -139,20 +139,33 @@ func TestFilter(t *testing.T) {
 
 // 10,000 ACLs of 100 principals on 1,000 topics, a tenth of them prefixed.
 func BenchmarkAuthorize(b *testing.B) {
-	z, list, c := newLoaded(Options{SuperUsers: []security.Principal{"User:root"}}), []Binding{}, &security.Caller{}
+	z, list := newLoaded(Options{SuperUsers: []security.Principal{"User:root"}}), []Binding{}
 	for i := range 10_000 {
 		list = append(list, Binding{Pattern{Topic, Literal + PatternType(i/9000), fmt.Sprintf("topic-%04d", i%1000)}, security.User(fmt.Sprint("user-", i/100)), "*", Write, Allow})
 	}
 	z.Update(nil, list)
-	for name, mask := range map[string]int{"cold": 8191, "remembered": 0} {
+	var callers [100]security.Caller
+	var memos [100]Memo // a connection each
+	for i := range callers {
+		callers[i].Principal = list[100*i].Principal
+	}
+	for name, mask := range map[string]uint{"cold": 8191, "remembered": 0} {
 		b.Run(name, func(b *testing.B) {
-			for i, memo := 0, new(Memo); b.Loop(); i++ {
-				if c.Principal = list[i&mask].Principal; !z.Authorize(c, Action{Write, Topic, list[i&mask].Name}, "", memo) {
+			for i := range uint(b.N) {
+				if i &= mask; !z.Authorize(&callers[i/100], Action{Write, Topic, list[i].Name}, "", &memos[i/100]) {
 					b.Fatal("denied")
 				}
 			}
 		})
 	}
+	b.Run("a map, for comparison", func(b *testing.B) {
+		byName := z.index.Load().types[Topic].literal
+		for i := range uint(b.N) {
+			if byName[list[i&8191].Name] == nil {
+				b.Fatal("not found")
+			}
+		}
+	})
 	b.Run("one more", func(b *testing.B) {
 		for b.Loop() {
 			z.index.Load().With(nil, list[:1])

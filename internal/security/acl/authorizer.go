@@ -43,7 +43,7 @@ const auditLinesMax, auditPrincipalsMax = 10, 100
 // New returns one without ACLs.
 func New(o Options) *Authorizer {
 	z := &Authorizer{o: o}
-	z.index.Store(new(Index))
+	z.index.Store(&Index{generation: 1}) // a new Memo is of none
 	return z
 }
 
@@ -74,14 +74,15 @@ type verdict struct {
 	by      *Binding
 }
 
-func (z *Authorizer) decide(c *security.Caller, a Action) verdict {
+// decide is given the number that the caller has in x.
+func (z *Authorizer) decide(x *Index, c *security.Caller, who number, a Action) verdict {
 	if z.IsSuper(c) {
 		return verdict{true, "SuperUser", nil}
 	}
 	if !z.isLoaded() {
 		return verdict{false, "NotReady", nil}
 	}
-	switch f := z.index.Load().Find(c, a); {
+	switch f := x.find(c, who, a); {
 	case f.By != nil:
 		return verdict{!f.Denied, "MatchingAcl", f.By}
 	case !f.Guarded && z.o.AllowEveryone:
@@ -92,7 +93,11 @@ func (z *Authorizer) decide(c *security.Caller, a Action) verdict {
 
 // Allows decides without a line in the log: for what only filters an answer, or has an alternative.
 func (z *Authorizer) Allows(c *security.Caller, a Action) bool {
-	return z == nil || z.decide(c, a).allowed
+	if z == nil {
+		return true
+	}
+	x := z.index.Load()
+	return z.decide(x, c, x.numberOf(c), a).allowed
 }
 
 // AllowsSome reports whether an operation is allowed on any resource of a type.
@@ -113,9 +118,10 @@ func (z *Authorizer) Operations(c *security.Caller, t ResourceType, name string)
 
 // A Memo is what one caller was last allowed. It is for one goroutine at a time.
 type Memo struct {
-	index   *Index
-	allowed [4]Action
-	next    uint8
+	generation uint64 // of the index; a pointer would keep an old one alive for each quiet connection
+	who        number
+	next       uint8
+	allowed    [4]Action
 }
 
 // memoNameMax bounds what a Memo keeps alive.
@@ -123,15 +129,24 @@ const memoNameMax = 255
 
 // Authorize decides what a request asks for, and logs that. z is not nil.
 func (z *Authorizer) Authorize(c *security.Caller, a Action, request string, m *Memo) bool {
-	if x := z.index.Load(); m.index != x {
-		*m = Memo{index: x}
-	}
+	x := z.index.Load()
+	return m.generation == x.generation && m.has(a) || z.authorizeAnew(x, c, a, request, m)
+}
+
+func (m *Memo) has(a Action) bool {
 	for i := range m.allowed {
-		if m.allowed[i] == a {
+		if b := &m.allowed[i]; b.Operation == a.Operation && b.Type == a.Type && b.Name == a.Name { // == of the structs goes through memory
 			return true
 		}
 	}
-	v := z.decide(c, a)
+	return false
+}
+
+func (z *Authorizer) authorizeAnew(x *Index, c *security.Caller, a Action, request string, m *Memo) bool {
+	if m.generation != x.generation {
+		*m = Memo{generation: x.generation, who: x.numberOf(c)}
+	}
+	v := z.decide(x, c, m.who, a)
 	if v.allowed && len(a.Name) <= memoNameMax {
 		m.allowed[m.next%4] = a
 		m.next++

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
-	"sort"
 
 	"github.com/gregor-kafka/gregor/internal/security"
 )
@@ -15,6 +14,7 @@ type Index struct {
 	principals map[security.Principal]named
 	last       number // that was given
 	size       int
+	generation uint64 // With counts it up
 }
 
 // A number stands for a principal, so that the rules of a pattern lie in a few lines of the cache.
@@ -41,7 +41,15 @@ type rules []rule
 
 // from returns the place of the first rule of a principal, or where it would be.
 func (r rules) from(who number) int {
-	return sort.Search(len(r), func(i int) bool { return r[i].who >= who })
+	low, high := 0, len(r)
+	for low < high {
+		if middle := int(uint(low+high) / 2); r[middle].who < who {
+			low = middle + 1
+		} else {
+			high = middle
+		}
+	}
+	return low
 }
 
 // A rule is a binding as decisions need it.
@@ -93,6 +101,7 @@ func (x *Index) Size() int { return x.size }
 func (x *Index) With(removed, added []Binding) *Index {
 	next, own, copied := *x, map[Pattern]bool{}, map[*patterns]bool{}
 	next.principals = clone(x.principals)
+	next.generation++
 	next.size += len(added) - len(removed)
 	for i, b := range slices.Concat(removed, added) {
 		if !known(b.Type) || b.Kind != Literal && b.Kind != Prefixed { // of a later release: nobody asks about it
@@ -166,8 +175,12 @@ type Finding struct {
 }
 
 // Find looks for the ACL that decides.
-func (x *Index) Find(c *security.Caller, a Action) (f Finding) {
-	p, who := &x.types[a.Type], x.principals[c.Principal].number
+func (x *Index) Find(c *security.Caller, a Action) Finding { return x.find(c, x.numberOf(c), a) }
+
+func (x *Index) numberOf(c *security.Caller) number { return x.principals[c.Principal].number }
+
+func (x *Index) find(c *security.Caller, who number, a Action) (f Finding) {
+	p := &x.types[a.Type]
 	f.consult(p.literal[a.Name], who, c, a.Operation)
 	f.consult(p.wildcard, who, c, a.Operation)
 	for _, n := range p.lengths {
@@ -200,7 +213,7 @@ func (f *Finding) apply(r rules, who number, c *security.Caller, op Operation) {
 
 // allowsSome reports whether an ACL allows an operation on resources of a type, and none denies it on all of them (KIP-679).
 func (x *Index) allowsSome(c *security.Caller, op Operation, t ResourceType) bool {
-	who := x.principals[c.Principal].number
+	who := x.numberOf(c)
 	for suffix, byName := range map[string]map[string]rules{"": x.types[t].literal, "\x00": x.types[t].prefixed} { // a name that nobody denies
 		for name, r := range byName {
 			var own Finding
