@@ -1,7 +1,7 @@
 # The few commands of daily work. CI calls .ci/run, which calls the same things.
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: build test race lint bench generate conformance fuzz crash faults models sim
+.PHONY: build test race lint bench generate conformance fuzz crash faults models sim planted
 
 build: ## one static binary
 	CGO_ENABLED=0 go build -trimpath -ldflags=-s -o gregor ./cmd/gregor
@@ -41,3 +41,6 @@ faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 SUBJECT=kraft 
 
 sim: ## whole clusters through faults, an hour on one core (COUNT=10000 SEED=1); and the faults that are planted in the source
 	go test ./internal/sim -v -timeout=0 -planted -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1)
+
+planted: ## faults that are planted in the index of ACLs
+	go test ./internal/security/acl -v -run=TestPlanted -planted

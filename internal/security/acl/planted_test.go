@@ -1,0 +1,22 @@
+package acl
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/planted"
+)
+
+func TestPlanted(t *testing.T) {
+	in := func(name, file, says, instead string) planted.Fault {
+		return planted.Fault{Name: name, Changes: [][3]string{{file, says, instead}}}
+	}
+	planted.Find(t, []planted.Fault{
+		in("a later ALLOW wins over DENY", "index.go", " && !f.Denied; i++", "; i++"),
+		in("DENY implies", "index.go", "case r.denies:", "case false:"),
+		in("a prefix does not cover itself", "index.go", "if n <= len(a.Name) {", "if n < len(a.Name) {"),
+		in("only the shortest prefix counts", "index.go", "range p.lengths {", "range p.lengths[:min(1, len(p.lengths))] {"),
+		in("Delete does not imply Describe", "index.go", " b.Operation == Delete,", ""),
+		in("what was allowed stays so", "index.go", "next.generation++", ""),
+	}, regexp.MustCompile(`failed after \d+ tests`), "-run=TestIndexIsTheList", "-rapid.nofailfile", "-rapid.shrinktime=0")
+}
