@@ -25,7 +25,7 @@ var (
 	server  = flag.String("server", "gregor serve --config", "the command of a node; the path of its server.properties is appended")
 	dir     = flag.String("dir", os.TempDir(), "where the data goes")
 	port    = flag.Int("port", 18100, "the first of 13 free ports")
-	what    = flag.String("what", "copy,latency,catchup,failover,shutdown,idle,topics,commit,groups,rebalance,offsets,transactions,tls,guarded,logins,crowd,hostile", "what to measure")
+	what    = flag.String("what", "copy,latency,wide,catchup,failover,shutdown,idle,topics,commit,groups,rebalance,offsets,transactions,tls,guarded,logins,crowd,hostile", "what to measure")
 	fill    = flag.Int("catchup.mb", 10_000, "how much a follower has to catch up with")
 	stormed = flag.String("storm", "", "only log in at this address 1,000 times at once, as -what crowd has it done")
 	busy    = flag.Int("busy", 1000, "to how many of 1,000 partitions records are sent while their leader goes")
@@ -37,7 +37,7 @@ func main() {
 		return
 	}
 	all := map[string]func(*cluster){
-		"copy": copying, "latency": func(c *cluster) { latency(c, 40) }, "catchup": catchUp, "idle": idle, "topics": topics,
+		"copy": copying, "latency": func(c *cluster) { latency(c, 40) }, "wide": wide, "catchup": catchUp, "idle": idle, "topics": topics,
 		"failover": func(c *cluster) { leaderGoes(c, syscall.SIGKILL) }, "shutdown": func(c *cluster) { leaderGoes(c, syscall.SIGTERM) },
 	}
 	maps.Copy(all, ofOneNode)
@@ -103,6 +103,28 @@ func latency(c *cluster, thousands int) {
 	fmt.Println()
 }
 
+// wide sends requests with a record for each of 1,000 partitions.
+func wide(c *cluster) {
+	c.create("t", 1000, 1, 2, 3)
+	partitions, batch := spread(1000), batchOf(100)
+	c.awaitAccepted(1, partitions, batch, time.Now())
+	var times []time.Duration
+	spent := c.processorTime(1, 2, 3)
+	for range 150 {
+		times = append(times, quantile(c.awaitAccepted(1, partitions, batch, time.Now()), 1))
+	}
+	spent = c.processorTime(1, 2, 3) - spent
+	fmt.Printf("p50 %v, %v of processor time\n", quantile(times, 0.5), (spent / 150).Round(100*time.Microsecond))
+}
+
+// spread returns so many of 1,000 partitions.
+func spread(count int) (partitions []int32) {
+	for p := range count {
+		partitions = append(partitions, int32(p*1000/count))
+	}
+	return partitions
+}
+
 func catchUp(c *cluster) {
 	c.create("t", 1, 1)
 	c.pour("t", 0, 250_000, *fill*4)
@@ -130,11 +152,7 @@ func leaderGoes(c *cluster, signal syscall.Signal) {
 	controller := c.controller()
 	victim, heir := controller%3+1, (controller+1)%3+1
 	c.create("t", 1000, victim, heir, controller)
-	var waiting []int32
-	for p := range *busy {
-		waiting = append(waiting, int32(p*1000 / *busy))
-	}
-	batch := batchOf(100)
+	waiting, batch := spread(*busy), batchOf(100)
 	c.awaitAccepted(victim, waiting, batch, time.Now())
 	time.Sleep(3 * time.Second)
 	usual := quantile(c.awaitAccepted(victim, waiting, batch, time.Now()), 1)

@@ -22,8 +22,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/sasl"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
-	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/xdg-go/scram"
 	"golang.org/x/sys/unix"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -49,6 +50,25 @@ type secured struct {
 	*cluster
 	tls   *tls.Config // of both sides
 	admin *kadm.Client
+	scram scramClient
+}
+
+// A scramClient salts its password once. Else the node sleeps for milliseconds within each login, and waking it is what is measured.
+type scramClient struct{ *scram.Client }
+
+func (scramClient) Name() string { return "SCRAM-SHA-256" }
+
+func (c scramClient) Authenticate(context.Context, string) (sasl.Session, []byte, error) {
+	s := scramSession{c.NewConversation()}
+	_, first, err := s.Challenge(nil)
+	return s, first, err
+}
+
+type scramSession struct{ *scram.ClientConversation }
+
+func (s scramSession) Challenge(challenge []byte) (done bool, answer []byte, err error) {
+	text, err := s.Step(string(challenge))
+	return s.Done(), []byte(text), err
 }
 
 func secure(c *cluster, more string) *secured {
@@ -63,7 +83,9 @@ func secure(c *cluster, more string) *secured {
 	c.restart(fmt.Sprintf(securedProperties, address(1), address(2), address(3), address(4), address(11), store) + more)
 	client, err := kgo.NewClient(kgo.SeedBrokers(address(1)))
 	c.must(err)
-	s := &secured{c, &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1", Certificates: []tls.Certificate{pair}}, kadm.NewClient(client)}
+	user, err := scram.SHA256.NewClient("u", "p", "")
+	c.must(err)
+	s := &secured{c, &tls.Config{RootCAs: x509.NewCertPool(), ServerName: "127.0.0.1", Certificates: []tls.Certificate{pair}}, kadm.NewClient(client), scramClient{user}}
 	s.tls.RootCAs.AppendCertsFromPEM(ca.CertPEM())
 	_, err = s.admin.AlterUserSCRAMs(context.Background(), nil, []kadm.UpsertSCRAM{{User: "u", Password: "p", Mechanism: kadm.ScramSha256, Iterations: 4096}})
 	c.must(err)
@@ -82,7 +104,7 @@ func (c *cluster) restart(more string) {
 func (s *secured) dial(p security.Protocol) net.Conn {
 	nc, err := net.Dial("tcp", address(1+int32(p)))
 	s.must(err)
-	mechanism := scram.Auth{User: "u", Pass: "p"}.AsSha256Mechanism()
+	var mechanism sasl.Mechanism = s.scram
 	if p.TLS() {
 		stream := tls.Client(nc, s.tls)
 		s.must(stream.Handshake())
