@@ -278,6 +278,9 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	if err := b.catchUp(ctx, c, epoch); err != nil {
 		return err
 	}
+	if err := b.channels.settle(); err != nil {
+		return err
+	}
 	b.directories = &directoryReports{
 		controller: b.controller, broker: b.logs.NodeID(), epoch: epoch,
 		timeout: c.Milliseconds("log.dir.failure.timeout.ms"), fail: b.fail, logger: b.logger,

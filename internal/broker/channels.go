@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
 	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
@@ -37,6 +38,8 @@ type channel struct {
 	// Guarded by channels.mu.
 	refusal string // of the last reload
 	warned  time.Time
+	unfit   bool // the stores of server.properties are in force, and do not accept themselves
+	settled bool // those of the present configuration have been in force: others are held against them
 }
 
 // channels are those of all listeners that are not PLAINTEXT.
@@ -47,7 +50,8 @@ type channels struct {
 	// mu makes one reload of the other's result. It is held while files are read.
 	mu struct {
 		sync.Mutex
-		config *config.Broker
+		config   *config.Broker
+		caughtUp bool // config has the dynamic values that the cluster has
 	}
 }
 
@@ -90,10 +94,14 @@ func (b *Broker) addChannel(ctx context.Context, c *config.Broker, l config.List
 		FrameMax: view.Int("sasl.server.max.receive.size"), FailureDelay: c.Milliseconds("connection.failed.authentication.delay.ms"),
 	}
 	if l.Protocol.TLS() {
-		err = ch.load(tlsconf.Options{
+		o := tlsconf.Options{
 			Config: view, ReadFile: b.world.ReadFile, SASL: l.Protocol.SASL(), ClientOnly: !listens,
 			InterBroker: l.Name == c.InterBrokerListener() && c.Membership() != config.Alone,
-		})
+		}
+		if err = ch.load(o); err != nil && o.InterBroker && quorum.Begun(b.world.fileSystem(func() {}), metadataDir(c)) {
+			o.Unchecked, ch.unfit = true, true // the metadata may name other stores
+			err = ch.load(o)
+		}
 	}
 	if err != nil || !l.Protocol.SASL() || !listens {
 		return err
@@ -188,7 +196,7 @@ func (cs *channels) reconfigure(c *config.Broker) {
 	for _, ch := range cs.list {
 		view := cs.mu.config.Channel(ch.name)
 		if ch.guard.Protocol.TLS() {
-			ch.reload(view)
+			ch.reload(view, cs.mu.caughtUp)
 			ch.warnOfExpiry()
 		}
 		if c == nil {
@@ -205,8 +213,27 @@ func (cs *channels) reconfigure(c *config.Broker) {
 	}
 }
 
-func (ch *channel) reload(c config.Channel) {
-	next, err := ch.tls.Load().Reload(c)
+// settle says that the last configuration is the cluster's, not one of the past. It fails if that has left a listener with
+// stores that do not work.
+func (cs *channels) settle() error {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.mu.caughtUp = true
+	for _, ch := range cs.list {
+		if ch.unfit {
+			return fmt.Errorf("listener %s: %s", ch.name, ch.refusal)
+		}
+		ch.settled = ch.settled || ch.refusal == ""
+	}
+	return nil
+}
+
+func (ch *channel) reload(c config.Channel, caughtUp bool) {
+	reload := ch.tls.Load().Replace
+	if ch.settled {
+		reload = ch.tls.Load().Reload
+	}
+	next, err := reload(c)
 	if err != nil {
 		if err.Error() != ch.refusal {
 			ch.logger.Error("the certificates stay as they were", "err", err)
@@ -214,7 +241,8 @@ func (ch *channel) reload(c config.Channel) {
 		ch.refusal = err.Error()
 		return
 	}
-	if ch.refusal = ""; ch.tls.Swap(next) != next {
+	ch.refusal, ch.unfit, ch.settled = "", false, caughtUp
+	if ch.tls.Swap(next) != next {
 		ch.logger.Info("new certificates are in force", "until", next.NotAfter())
 	}
 }

@@ -91,6 +91,53 @@ func TestReload(t *testing.T) {
 	})
 }
 
+// The stores of server.properties are many changes behind, and at last have expired.
+func TestNewAuthorityOutlivesRestarts(t *testing.T) {
+	inFort(t, func(f *fort) {
+		set := []string{
+			"controller.quorum.voters=1@n1:9093", "controller.listener.names=C", "inter.broker.listener.name=L", "listeners=L://n1:9092,C://n1:9093",
+			"ssl.client.auth=required", "ssl.keystore.location=first", "ssl.truststore.location=first-ca",
+		}
+		first, removed := f.ca.CertPEM(), f.tlsOf("c")
+		f.files.Store("first-ca", first)
+		f.files.Store("first", f.issue(certs.Leaf{Name: "node", Hosts: []string{"n1"}, NotAfter: time.Now().Add(time.Minute)}))
+		b, admin := f.start("SSL,C:PLAINTEXT", set...), f.client(f.tlsOf("c"))
+		f.roots = x509.NewCertPool()
+		f.newCA()
+		removed.RootCAs.AppendCertsFromPEM(f.ca.CertPEM())
+		f.files.Store("both", append(first, f.ca.CertPEM()...))
+		f.must(f.alter(admin, 1, "ssl.truststore.location", "both"))
+		f.must(f.alter(admin, 1, "ssl.keystore.location", "node"))
+		f.must(f.alter(admin, 1, "ssl.truststore.location", "ca"))
+		admin.Close()
+		for _, pause := range []time.Duration{0, time.Hour} {
+			stop(f, b)
+			time.Sleep(pause)
+			b = f.start("SSL,C:PLAINTEXT", set...)
+			f.hears(f.dial(f.tlsOf("c")), "0", versions)
+			f.hears(f.dial(removed), "closed", versions)
+		}
+		f.files.Store("node", f.issue(certs.Leaf{Name: "another"}))
+		time.Sleep(2 * storesInterval)
+		f.want("DistinguishedName does not match", f.logged()) // the rules hold again
+		stop(f, b)
+		f.files.Delete("node")
+		_, err := f.try(1, "SSL,C:PLAINTEXT", set...)
+		f.want("listener L: listener.name.l.ssl.keystore.location=node: file does not exist", err)
+	})
+}
+
+// A node that is no broker catches up behind its start.
+func TestControllerKeepsItsName(t *testing.T) {
+	inFort(t, func(f *fort) {
+		f.start("SSL", "process.roles=controller", "controller.listener.names=L", "controller.quorum.voters=1@n1:9092")
+		time.Sleep(5 * time.Second)
+		f.files.Store("node", f.issue(certs.Leaf{Name: "another"}))
+		time.Sleep(storesInterval)
+		f.want("DistinguishedName does not match", f.logged())
+	})
+}
+
 func TestUsersOfPlainChangeAndStaySo(t *testing.T) {
 	inFort(t, func(f *fort) {
 		b, admin := f.start("SASL_PLAINTEXT"), f.client(nil, as("admin"))

@@ -48,6 +48,7 @@ type member struct {
 	cluster atomic.Pointer[string]     // its id, "" while this node is new, nil until it knows whether it is
 	serving atomic.Pointer[api.Server] // of the controller listeners; nil until the broker has one
 
+	seat   *seatKeeper     // nil: it is no controller
 	begun  func() bool     // quorum.Begun
 	alone  bool            // controller.Registration.Alone
 	found  logdir.Evidence // what judge was shown: partitions are judged again with the metadata of the others
@@ -458,9 +459,16 @@ func (m *member) watchLeader(ctx context.Context, asked quorum.LeaderAndEpoch, g
 // controlOnly is the last step of a node that is no broker: it has no partitions and no clients.
 func (b *Broker) controlOnly(context.Context, *config.Broker) error {
 	b.listeners = b.member.sockets
+	caughtUp := false
 	b.quorum.Subscribe(func(img *metadata.Image, d *metadata.Delta) {
 		if slices.ContainsFunc(d.Configs, b.settings.concerns) {
 			b.settings.load(img)
+		}
+		if !caughtUp && img.Feature(metadata.MetadataVersion) > 0 && b.member.seat.isRegistered(img, b.member.node) {
+			caughtUp = true
+			if err := b.channels.settle(); err != nil {
+				b.fail(err)
+			}
 		}
 	})
 	b.web.Collect(web.Requests(b.member.serving.Load()), web.Cluster(b.logs.NodeID(), b.quorum))

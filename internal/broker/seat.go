@@ -49,6 +49,7 @@ func (b *Broker) keepSeat(c *config.Broker) {
 	for _, l := range m.sockets {
 		k.protocols = append(k.protocols, l.endpoint.SecurityProtocol)
 	}
+	m.seat = k
 	b.background("seat in the quorum", k.run)
 }
 
@@ -85,11 +86,16 @@ func (k *seatKeeper) step(ctx context.Context) error {
 			return err
 		}
 	}
-	img := k.quorum.Image()
-	if r := img.Controllers()[own.NodeID]; r != nil && r.IncarnationID == k.incarnation || img.Feature(metadata.MetadataVersion) < metadata.Level3_7IV0 {
+	if k.isRegistered(k.quorum.Image(), own.NodeID) {
 		return nil
 	}
 	return k.source.RegisterController(ctx, leader.Address, own, k.protocols, k.incarnation)
+}
+
+// isRegistered reports whether the metadata knows of this start of the node, or is too old to know controllers.
+func (k *seatKeeper) isRegistered(img *metadata.Image, node int32) bool {
+	r := img.Controllers()[node]
+	return r != nil && r.IncarnationID == k.incarnation || img.Feature(metadata.MetadataVersion) < metadata.Level3_7IV0
 }
 
 // whomToAsk returns the leader, or else the next who may know it.

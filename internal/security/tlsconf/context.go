@@ -19,6 +19,7 @@ type Options struct {
 
 	SASL        bool // SASL_SSL: only the ssl.client.auth with the listener's prefix counts
 	InterBroker bool // brokers dial each other with it, so it must accept itself
+	Unchecked   bool // it need not yet: Replace will give it other stores, or find that it does not
 	ClientOnly  bool // no keystore is needed
 }
 
@@ -63,7 +64,7 @@ func (c *Context) build() error {
 		}
 	}
 	c.setClientAuth()
-	if c.options.InterBroker && c.keys.isSet() {
+	if c.options.InterBroker && !c.options.Unchecked && c.keys.isSet() {
 		if err := shakeHands(c, c); err != nil {
 			return fmt.Errorf("%s: brokers with these settings could not connect to each other: %w", c.keys.name, err)
 		}

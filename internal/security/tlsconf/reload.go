@@ -16,10 +16,8 @@ import (
 // Reload reads the stores again, as cfg names them. It returns c itself if nothing has changed. After an error c is as
 // good as before. (Kafka: SslFactory.validateReconfiguration.)
 func (c *Context) Reload(cfg config.Channel) (*Context, error) {
-	for _, key := range slices.Concat(classKeys, providerKeys, []string{versionsKey, suitesKey, clientAuthKey, identificationKey, rulesKey}) {
-		if before := c.setting(c.options.Config, key); before != c.setting(cfg, key) {
-			return nil, wrong(cfg, key, fmt.Sprintf("%q as before: of a running listener only the stores can change", before))
-		}
+	if err := c.checkSettings(cfg); err != nil {
+		return nil, err
 	}
 	o := c.options
 	o.Config = cfg
@@ -40,6 +38,32 @@ func (c *Context) Reload(cfg config.Channel) (*Context, error) {
 		return nil, fmt.Errorf("%s: %w", next.keys.name, err)
 	}
 	return next, nil
+}
+
+// Replace is Reload for a node that starts: cfg is not held against what c was made of, which may be many changes behind it.
+func (c *Context) Replace(cfg config.Channel) (*Context, error) {
+	o := c.options
+	o.Config, o.Unchecked = cfg, false
+	next, err := read(o)
+	if err != nil {
+		return nil, err
+	}
+	if !c.options.Unchecked && c.checkSettings(cfg) == nil && next.keys.equal(c.keys) && next.trust.equal(c.trust) {
+		return c, nil
+	}
+	if err := next.build(); err != nil {
+		return nil, err
+	}
+	return next, nil
+}
+
+func (c *Context) checkSettings(cfg config.Channel) error {
+	for _, key := range slices.Concat(classKeys, providerKeys, []string{versionsKey, suitesKey, clientAuthKey, identificationKey, rulesKey}) {
+		if before := c.setting(c.options.Config, key); before != c.setting(cfg, key) {
+			return wrong(cfg, key, fmt.Sprintf("%q as before: of a running listener only the stores can change", before))
+		}
+	}
+	return nil
 }
 
 // setting is the value of a key that would be in force.
