@@ -13,19 +13,31 @@ const (
 	visitBytes        = 8 << 10
 	lobbyBytes        = 64 << 20
 	lobbyBytesPerAddr = 32 << 20
+
+	// crowdBytes is more than a login needs. Below it, to hold most means no more than to be furthest on.
+	crowdBytes = 128 << 10
 )
 
 var (
 	errLoginTimeout = errors.New("the client has not logged in within 30 s")
-	errLobbyFull    = errors.New("too many connections have not logged in, and this one is the oldest")
+	errLobbyFull    = errors.New("too many connections have not logged in, and this one is the oldest of its address")
 )
 
-// A lobby holds the connections that have not logged in. When it is full the oldest are sent away, not the newest: an honest client
-// is through in milliseconds, so that those who linger cannot keep it out.
+// A lobby holds the connections that have not logged in. When it is full the oldest of the address that holds most are sent away, not
+// the newest: an honest client is through in milliseconds, so that those who linger cannot keep it out.
 type lobby struct {
 	mu     sync.Mutex // guards the visits too
 	all    line
-	byAddr map[netip.Addr]*line
+	byAddr map[netip.Addr]*line // by originOf
+	crowds map[*line]bool       // those of byAddr with more than crowdBytes: some hundred at most
+}
+
+// originOf takes a network of IPv6 for one address: whoever has one address of it has all.
+func originOf(addr netip.Addr) netip.Addr {
+	if addr.Is6() {
+		return netip.PrefixFrom(addr, 64).Masked().Addr()
+	}
+	return addr
 }
 
 // A line is visits in the order of arrival.
@@ -38,6 +50,7 @@ type line struct {
 type visit struct {
 	lobby         *lobby
 	conn          *Conn
+	origin        netip.Addr
 	timer         *time.Timer
 	inAll, inAddr *list.Element // nil when it is over
 	bytes         int
@@ -45,12 +58,12 @@ type visit struct {
 }
 
 func (l *lobby) enter(c *Conn) *visit {
-	v := &visit{lobby: l, conn: c}
+	v := &visit{lobby: l, conn: c, origin: originOf(c.addr)}
 	l.mu.Lock()
-	if l.byAddr[c.addr] == nil {
-		l.byAddr[c.addr] = new(line)
+	if l.byAddr[v.origin] == nil {
+		l.byAddr[v.origin] = new(line)
 	}
-	v.inAll, v.inAddr = l.all.visits.PushBack(v), l.byAddr[c.addr].visits.PushBack(v)
+	v.inAll, v.inAddr = l.all.visits.PushBack(v), l.byAddr[v.origin].visits.PushBack(v)
 	l.mu.Unlock()
 	v.timer = time.AfterFunc(LoginTimeout, func() { v.end(errLoginTimeout) })
 	v.add(visitBytes)
@@ -65,16 +78,30 @@ func (v *visit) add(n int) {
 	if v.inAll == nil {
 		return
 	}
-	own := l.byAddr[v.conn.addr]
+	own := l.byAddr[v.origin]
 	v.bytes, own.bytes, l.all.bytes = v.bytes+n, own.bytes+n, l.all.bytes+n
-	own.shortenLocked(lobbyBytesPerAddr)
-	l.all.shortenLocked(lobbyBytes)
+	if own.bytes > crowdBytes {
+		l.crowds[own] = true
+	}
+	for own.bytes > lobbyBytesPerAddr {
+		own.oldest().endLocked(errLobbyFull)
+	}
+	for l.all.bytes > lobbyBytes {
+		l.firstToGoLocked().endLocked(errLobbyFull)
+	}
 }
 
-func (q *line) shortenLocked(bytes int) {
-	for q.bytes > bytes {
-		q.visits.Front().Value.(*visit).endLocked(errLobbyFull)
+func (q *line) oldest() *visit { return q.visits.Front().Value.(*visit) }
+
+// firstToGoLocked returns the oldest visit of the largest crowd, or else of all. The lobby is not empty.
+func (l *lobby) firstToGoLocked() *visit {
+	from, most := &l.all, 0
+	for q := range l.crowds {
+		if q.bytes > most {
+			from, most = q, q.bytes
+		}
 	}
+	return from.oldest()
 }
 
 // leave ends a visit, and returns why the connection was sent away before, if it was.
@@ -94,11 +121,14 @@ func (v *visit) end(sentAway error) error {
 
 func (v *visit) endLocked(sentAway error) {
 	l := v.lobby
-	own := l.byAddr[v.conn.addr]
+	own := l.byAddr[v.origin]
 	own.bytes, l.all.bytes = own.bytes-v.bytes, l.all.bytes-v.bytes
+	if own.bytes <= crowdBytes {
+		delete(l.crowds, own)
+	}
 	l.all.visits.Remove(v.inAll)
 	if own.visits.Remove(v.inAddr); own.visits.Len() == 0 {
-		delete(l.byAddr, v.conn.addr)
+		delete(l.byAddr, v.origin)
 	}
 	if v.inAll, v.inAddr, v.sentAway = nil, nil, sentAway; sentAway != nil {
 		v.conn.cancel()

@@ -92,7 +92,8 @@ type Server struct {
 func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg.withDefaults()}
 	s.room.L = &s.mu
-	s.lobby.byAddr, s.handshakes = map[netip.Addr]*line{}, make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
+	s.lobby.byAddr, s.lobby.crowds = map[netip.Addr]*line{}, map[*line]bool{}
+	s.handshakes = make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
 	s.budget.size = s.cfg.BufferBytes
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = map[*Conn]struct{}{}
