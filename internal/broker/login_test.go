@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"reflect"
 	"slices"
 	"strings"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/api/apitest"
+	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 func handshake(mechanism string) kmsg.Request {
@@ -191,5 +193,19 @@ func TestLobby(t *testing.T) {
 		f.want("128", b.server.Load().Connections())
 		f.hears(f.dial(nil), "0 0 0", byPlain, asBob, 31*time.Second, listGroups)
 		f.want("[2]", []int{b.server.Load().Connections()})
+	})
+}
+
+func TestStrangersAreDisplacedFirst(t *testing.T) {
+	inFort(t, func(f *fort) {
+		b := f.start("SASL_PLAINTEXT")
+		b.server.Load().Limit(wire.ConnectionLimits{All: math.MaxInt, PerIP: math.MaxInt, Descriptors: 4})
+		idle := f.dial(nil)
+		f.hears(idle, "0 0 0", byPlain, asBob, listGroups, 5*time.Second)
+		for range 20 {
+			f.dial(nil)
+		}
+		f.hears(f.dial(nil), "0 0 0", byPlain, asBob, listGroups)
+		f.hears(idle, "0", listGroups)
 	})
 }

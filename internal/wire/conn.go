@@ -27,6 +27,7 @@ type Conn struct {
 
 	// Set before the first request.
 	guard  *Guard     // nil: none
+	visit  *visit     // until the client has logged in
 	stream net.Conn   // what frames are read from and written to: nc, or TLS
 	tls    *transport // nil: stream is nc
 

@@ -58,11 +58,11 @@ var ErrSessionExpired = errors.New("the session has expired, and the client has 
 // admit finds out who the client is, and reports whether that worked.
 func (c *Conn) admit() bool {
 	c.req.Caller = security.Caller{Principal: security.Anonymous, Addr: c.addr}
-	if c.guard = c.server.cfg.Guards[c.listener]; c.guard == nil {
+	if c.guard == nil {
 		return true
 	}
 	c.req.Protocol, c.req.Listener, c.req.Conn = c.guard.Protocol, c.listener, c
-	t := &transport{Conn: c.nc, visit: c.server.lobby.enter(c)}
+	t := &transport{Conn: c.nc, visit: c.visit}
 	err := c.authenticate(t)
 	if sentAway := t.visit.leave(); sentAway != nil {
 		err = sentAway
@@ -71,7 +71,7 @@ func (c *Conn) admit() bool {
 		c.noteFailure(&c.guard.Logins, err)
 		return false
 	}
-	t.visit, t.reader = nil, c
+	c.visit, t.visit, t.reader = nil, nil, c
 	c.guard.Logins.Successful.Add(1)
 	return true
 }

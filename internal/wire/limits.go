@@ -14,7 +14,7 @@ type ConnectionLimits struct {
 	PerIP int // max.connections.per.ip
 
 	// Descriptors is how many connections there are descriptors for. One more takes the place of
-	// the one that has been idle for longest; 0 is no limit.
+	// one that has not logged in, or else of the one that has been idle for longest; 0 is no limit.
 	Descriptors int
 
 	// Of has the limits of addresses that have their own (max.connections.per.ip.overrides).
@@ -76,17 +76,34 @@ const (
 	idleMin = 1
 	// displacedOf bounds how many connections are looked at to find the one that is idle for longest.
 	displacedOf = 1000
+	// loginsSpared are under way, in a sixteenth of the descriptors at most, before one displaces another: clients that come
+	// together would keep each other out.
+	loginsSpared = 64
 )
 
-// displaceLocked closes the connection that has been idle for longest, and reports whether there
+// displaceLocked closes a connection that has not logged in, or the one that has been idle for longest, and reports whether there
 // was one. Its client will connect again when it needs to, as after connections.max.idle.ms.
 func (s *Server) displaceLocked() bool {
-	if !s.closeIdlestLocked((*Conn).isIdle) {
+	if !s.closeStrangerLocked() && !s.closeIdlestLocked((*Conn).isIdle) {
 		return false
 	}
 	s.displacedTotal.Add(1)
 	s.warnOfDescriptors("connections that were idle are closed for others", nil)
 	return true
+}
+
+// closeStrangerLocked closes a connection of the lobby, and reports whether there was one.
+func (s *Server) closeStrangerLocked() bool {
+	for {
+		c := s.lobby.displace(min(loginsSpared, s.mu.limits.Descriptors/16))
+		if c == nil {
+			return false
+		}
+		if !c.displaced {
+			s.closeForOtherLocked(c)
+			return true
+		}
+	}
 }
 
 // closeIdlestLocked closes the least recently used of some connections, and reports whether there was one.
@@ -104,11 +121,15 @@ func (s *Server) closeIdlestLocked(among func(*Conn) bool) bool {
 	if idlest == nil {
 		return false
 	}
-	idlest.displaced = true
-	s.mu.displaced++
-	idlest.cancel()
-	idlest.nc.Close()
+	s.closeForOtherLocked(idlest)
 	return true
+}
+
+func (s *Server) closeForOtherLocked(c *Conn) {
+	c.displaced = true
+	s.mu.displaced++
+	c.cancel()
+	c.nc.Close()
 }
 
 // isIdle reports whether a connection may be displaced: it has asked for nothing yet, or not for a

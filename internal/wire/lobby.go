@@ -20,6 +20,7 @@ const (
 
 var (
 	errLoginTimeout = errors.New("the client has not logged in within 30 s")
+	errDisplaced    = errors.New("descriptors are short (ulimit -n), and the client has not logged in")
 	errLobbyFull    = errors.New("too many connections have not logged in, and this one is the oldest of its address")
 )
 
@@ -102,6 +103,18 @@ func (l *lobby) firstToGoLocked() *visit {
 		}
 	}
 	return from.oldest()
+}
+
+// displace sends the first to go away and returns it, or nil if there are no more visits than spared.
+func (l *lobby) displace(spared int) *Conn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.all.visits.Len() <= spared {
+		return nil
+	}
+	v := l.firstToGoLocked()
+	v.endLocked(errDisplaced)
+	return v.conn
 }
 
 // leave ends a visit, and returns why the connection was sent away before, if it was.

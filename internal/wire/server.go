@@ -172,7 +172,7 @@ func (s *Server) open(name string, nc net.Conn) {
 }
 
 func (s *Server) newConn(name string, nc net.Conn) *Conn {
-	c := &Conn{server: s, listener: name, nc: nc, stream: nc, addr: addrOf(nc)}
+	c := &Conn{server: s, listener: name, nc: nc, stream: nc, addr: addrOf(nc), guard: s.cfg.Guards[name]}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
 	c.out.flush = c.flushHead
 	if tcp, ok := nc.(*net.TCPConn); ok {
@@ -224,6 +224,9 @@ func (s *Server) add(c *Conn) error {
 	c.number = s.mu.accepted
 	s.mu.conns[c] = struct{}{}
 	s.mu.perIP[c.addr]++
+	if c.guard != nil {
+		c.visit = s.lobby.enter(c) // here, so that the next connection finds it there
+	}
 	s.wg.Add(1)
 	return nil
 }
