@@ -176,8 +176,11 @@ func (s *session) token(ctx context.Context, token []byte, now time.Time) (wire.
 	step := wire.Step{Answer: append([]byte{}, answer...)}
 	switch {
 	case err != nil:
-		return wire.Step{}, fmt.Errorf("%s, user %q: %w", s.asked, err.(*sasl.Failure).User, err)
+		return wire.Step{}, s.failure(err.(*sasl.Failure))
 	case who == nil:
+		if f := s.exchange.Refusal(); f != nil {
+			step.Refused = s.failure(f)
+		}
 		return step, nil
 	case s.mechanism != "" && who.Principal != s.caller.Principal:
 		return wire.Step{}, s.changed("Cannot change principals during re-authentication from %s: %s", dotted(s.caller.Principal), dotted(who.Principal))
@@ -189,6 +192,10 @@ func (s *session) token(ctx context.Context, token []byte, now time.Time) (wire.
 	}
 	step.Caller, step.Final = &s.caller, s.expires.IsZero()
 	return step, nil
+}
+
+func (s *session) failure(f *sasl.Failure) error {
+	return fmt.Errorf("%s, user %q: %w", s.asked, f.User, f)
 }
 
 // changed is the failure of a client that comes again as another.

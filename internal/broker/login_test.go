@@ -209,3 +209,21 @@ func TestStrangersAreDisplacedFirst(t *testing.T) {
 		f.hears(idle, "0", listGroups)
 	})
 }
+
+// The challenge tells the client all that it wants to know.
+func TestRefusedTokenIsCountedOnce(t *testing.T) {
+	inFort(t, func(f *fort) {
+		b := f.start("SASL_PLAINTEXT", "sasl.enabled.mechanisms=OAUTHBEARER", "gregor.sasl.oauthbearer.allow.unsecured=true",
+			"listener.name.l.oauthbearer.sasl.jaas.config=org.apache.kafka.common.security.oauthbearer.OAuthBearerLoginModule required;")
+		says := func(message string) kmsg.Request {
+			return &kmsg.SASLAuthenticateRequest{Version: 2, SASLAuthBytes: []byte(message)}
+		}
+		c, guess := f.dial(nil), says("n,,\x01auth=Bearer abc\x01\x01")
+		f.hears(c, "0 0", handshake("OAUTHBEARER"), guess)
+		c.c.Close()
+		f.want("not an unsecured JWT", f.logged())
+		f.hears(f.dial(nil), `0 0 58 {"status":"invalid_token"}`, handshake("OAUTHBEARER"), guess, says("\x01"))
+		synctest.Wait()
+		f.want("[2]", []int64{b.channels.find("L").guard.Logins.Failed.Load()})
+	})
+}

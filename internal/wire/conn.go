@@ -36,6 +36,7 @@ type Conn struct {
 
 	// Owned by the reading goroutine.
 	session Session // nil: it has nothing to say any more
+	failed  bool    // a login has, and that is counted
 	in      input
 	rd      reader
 	wr      writer // owned by the responder while answers are queued

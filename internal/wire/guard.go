@@ -50,6 +50,9 @@ type Step struct {
 	Answer []byte           // a frame without its size; nil: none
 	Caller *security.Caller // who has logged in by it, if anybody
 	Final  bool             // that lasts, so that the Session need not see further frames
+
+	// Refused is why the login has failed, if Answer says so and the client may reply once more. Many hang up instead.
+	Refused error
 }
 
 // ErrSessionExpired is the error of a Session whose client has not logged in again in time. (KIP-368)
@@ -68,7 +71,7 @@ func (c *Conn) admit() bool {
 		err = sentAway
 	}
 	if err != nil {
-		c.noteFailure(&c.guard.Logins, err)
+		c.noteFailure(err)
 		return false
 	}
 	c.visit, t.visit, t.reader = nil, nil, c
@@ -134,6 +137,9 @@ func (c *Conn) step(frame []byte) (Step, error) {
 		case <-c.ctx.Done():
 		}
 	}
+	if step.Refused != nil {
+		c.noteFailure(step.Refused)
+	}
 	if step.Caller != nil {
 		c.req.Caller = *step.Caller
 	}
@@ -165,7 +171,7 @@ func (c *Conn) dispatch(frame []byte) error {
 	case err == ErrSessionExpired:
 		c.guard.Expired.Add(1)
 	case err != nil:
-		c.noteFailure(&c.guard.Renewals, err)
+		c.noteFailure(err)
 		return errNoted
 	case step.Pass:
 		return c.handle(frame)
@@ -176,11 +182,15 @@ func (c *Conn) dispatch(frame []byte) error {
 }
 
 // noteFailure counts a login that has failed, and logs one a second of each address. Who merely hangs up has not tried.
-func (c *Conn) noteFailure(counts *LoginCounts, err error) {
-	if isDisconnect(err) {
+func (c *Conn) noteFailure(err error) {
+	if c.failed || isDisconnect(err) {
 		return
 	}
-	counts.Failed.Add(1)
+	if c.failed = true; c.visit != nil {
+		c.guard.Logins.Failed.Add(1)
+	} else {
+		c.guard.Renewals.Failed.Add(1)
+	}
 	if count := c.server.failures.due(c.addr, c.server.tick.Load()); count > 0 {
 		c.server.cfg.Logger.Info("authentication failed", "listener", c.listener, "client", c.nc.RemoteAddr(), "count", count, "err", fmt.Sprintf("%.1000s", err))
 	}

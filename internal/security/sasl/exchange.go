@@ -13,6 +13,9 @@ type Exchange interface {
 	// Step answers a token of the client's, which it does not keep. The login is over when done or err is not nil;
 	// err is a *Failure.
 	Step(ctx context.Context, token []byte, now time.Time) (answer []byte, done *Identity, err error)
+
+	// Refusal is the failure that the next step will end with, if the last answer has told the client of it already.
+	Refusal() *Failure
 }
 
 // An Identity is who has logged in.
@@ -33,7 +36,7 @@ func (f *Failure) Error() string { return f.Reason }
 // A step is a state of a mechanism.
 type step func(ctx context.Context, message string, now time.Time) outcome
 
-// An outcome has one of next, done and failure.
+// An outcome has one of next, done and failure; a failure that the client is to acknowledge has answer and next too.
 type outcome struct {
 	answer  string
 	next    step
@@ -41,16 +44,22 @@ type outcome struct {
 	failure *Failure
 }
 
-type exchange struct{ next step }
+type exchange struct {
+	next    step
+	refusal *Failure
+}
+
+func (e *exchange) Refusal() *Failure { return e.refusal }
 
 func (e *exchange) Step(ctx context.Context, token []byte, now time.Time) ([]byte, *Identity, error) {
 	if e.next == nil {
 		return nil, nil, &Failure{Reason: "the login is over"}
 	}
 	o := e.next(ctx, string(token), now)
-	if e.next = o.next; o.failure != nil {
+	if e.next = o.next; o.failure != nil && o.next == nil {
 		return nil, nil, o.failure
 	}
+	e.refusal = o.failure
 	return []byte(o.answer), o.done, nil
 }
 

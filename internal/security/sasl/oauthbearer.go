@@ -104,7 +104,7 @@ func refuseToken(subject string, err error) outcome {
 		status = fmt.Sprintf(`{"status":"insufficient_scope", "scope":"[%s]"}`, strings.Join(scopes, ", "))
 	}
 	refusal := refuse(subject, err.Error(), status)
-	return outcome{answer: status, next: func(context.Context, string, time.Time) outcome { return refusal }}
+	return outcome{answer: status, failure: refusal.failure, next: func(context.Context, string, time.Time) outcome { return refusal }}
 }
 
 // parseBearer reads "n,[a=user],^auth=Bearer TOKEN^key=value^^", where ^ is the byte 1. Extensions are ignored.

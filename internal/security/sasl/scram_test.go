@@ -55,11 +55,11 @@ func rfcServer() (*scramServer, *users) {
 
 func TestScramExample(t *testing.T) {
 	s, u := rfcServer()
-	e, held := &exchange{s.first}, &exchange{s.first}
+	e, held := &exchange{next: s.first}, &exchange{next: s.first}
 	wantEqual(t, say(t, e, rfcFirst), "r="+rfcClientNonce+rfcServerNonce+",s="+rfcSalt+",i=4096")
 	wantEqual(t, say(t, e, rfcFinal), "User:user v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=")
-	wantEqual(t, say(t, &exchange{s.first}, rfcFirst, strings.TrimSuffix(rfcFinal, "=")+"A"), "wrong password|") // a byte more
-	wantEqual(t, say(t, &exchange{s.first}, rfcFirst, rfcFinal+",a=b"), "malformed final message|")
+	wantEqual(t, say(t, &exchange{next: s.first}, rfcFirst, strings.TrimSuffix(rfcFinal, "=")+"A"), "wrong password|") // a byte more
+	wantEqual(t, say(t, &exchange{next: s.first}, rfcFirst, rfcFinal+",a=b"), "malformed final message|")
 	say(t, held, rfcFirst)
 	delete(u.credentials, "user")
 	wantEqual(t, say(t, held, rfcFinal), "unknown user|")
@@ -71,7 +71,7 @@ func TestScramMessages(t *testing.T) {
 	s.nonce = func() string { return "S" }
 	f := func(header, bare, final, want string) {
 		t.Helper()
-		e, m := &exchange{s.first}, scram.SHA256
+		e, m := &exchange{next: s.first}, scram.SHA256
 		proof := m.HMAC(u.salted, []byte("Client Key"))
 		subtle.XORBytes(proof, proof, m.HMAC(m.Hash(proof), []byte(bare+","+say(t, e, header+bare)+","+final)))
 		wantPart(t, say(t, e, final+",p="+encode(proof)), want)
@@ -88,10 +88,10 @@ func TestScramMessages(t *testing.T) {
 		"", "n,,", "y,,n=user,r=C", "p=x,,n=user,r=C", "n,user,n=user,r=C", "n,,n=,r=C", "n,,n=a=b,r=C", "n,,n=\x00,r=C", "n,,m=x,n=user",
 		"n,,n=user,r=", "n,,n=user,r=a b", "n,,n=user,r=C,", "n,,n=user,r=C,1=2", rfcFirst + strings.Repeat("C", scramMessageSizeMax),
 	} {
-		wantEqual(t, say(t, &exchange{s.first}, first), "malformed first message|")
+		wantEqual(t, say(t, &exchange{next: s.first}, first), "malformed first message|")
 	}
-	wantEqual(t, say(t, &exchange{s.first}, "n,a=admin,n=user,r=C"), otherID)
-	wantEqual(t, say(t, &exchange{s.first}, "n,a=admin,n=nobody,r=C"), otherID)
+	wantEqual(t, say(t, &exchange{next: s.first}, "n,a=admin,n=user,r=C"), otherID)
+	wantEqual(t, say(t, &exchange{next: s.first}, "n,a=admin,n=nobody,r=C"), otherID)
 }
 
 func TestScramUnknownUser(t *testing.T) {
@@ -100,7 +100,7 @@ func TestScramUnknownUser(t *testing.T) {
 	nonces, salts := map[string]bool{}, map[string]bool{}
 	f := func(s *scramServer, first string, saltIsKnown bool) {
 		t.Helper()
-		fields := strings.Split(say(t, &exchange{s.first}, first), ",")
+		fields := strings.Split(say(t, &exchange{next: s.first}, first), ",")
 		wantEqual(t, nonces[fields[0]], false)
 		wantEqual(t, salts[fields[1]], saltIsKnown)
 		wantEqual(t, fields[2], "i=4096")
@@ -146,8 +146,8 @@ func TestScramKeepsFewTokens(t *testing.T) {
 	for i := range derivedCountMax {
 		s.mu.derived[strconv.Itoa(i)] = scram.Credential{}
 	}
-	say(t, &exchange{s.first}, "n,,n=id,r=C,tokenauth=true")
-	say(t, &exchange{s.first}, "n,,n=unknown,r=C,tokenauth=true")
+	say(t, &exchange{next: s.first}, "n,,n=id,r=C,tokenauth=true")
+	say(t, &exchange{next: s.first}, "n,,n=unknown,r=C,tokenauth=true")
 	wantEqual(t, len(s.mu.derived), 1)
 }
 
@@ -156,7 +156,7 @@ func FuzzScram(f *testing.F) {
 	f.Add(rfcFirst, rfcFinal)
 	f.Add("n,a=id,m=x,n=id,r=C,tokenauth=true", "c=bixhPWlkLA==,r=C"+rfcServerNonce+",a=b,p=")
 	f.Fuzz(func(t *testing.T, first, final string) {
-		in := strings.HasPrefix(say(t, &exchange{s.first}, first, final), "User:")
+		in := strings.HasPrefix(say(t, &exchange{next: s.first}, first, final), "User:")
 		wantEqual(t, in, first == rfcFirst && final == rfcFinal)
 	})
 }
@@ -169,10 +169,10 @@ func BenchmarkScramLogin(b *testing.B) {
 			draw := s.nonce
 			s.nonce = func() string { draw(); return rfcServerNonce }
 			session, first, _ := must(client(m.String(), scramModule+"username=user password=pencil")).Authenticate(ctx, "")
-			_, final, _ := session.Challenge([]byte(say(b, &exchange{s.first}, string(first))))
+			_, final, _ := session.Challenge([]byte(say(b, &exchange{next: s.first}, string(first))))
 			b.ReportAllocs()
 			for b.Loop() {
-				e := &exchange{s.first}
+				e := &exchange{next: s.first}
 				e.Step(ctx, first, now)
 				if _, done, err := e.Step(ctx, final, now); done == nil {
 					b.Fatal(err)

@@ -110,7 +110,7 @@ func (s *Server) Mechanisms() []string { return s.mechanisms }
 // Begin starts a login. It returns nil if the mechanism is not enabled.
 func (s *Server) Begin(mechanism string) Exchange {
 	if first, ok := s.first[mechanism]; ok {
-		return &exchange{first}
+		return &exchange{next: first}
 	}
 	return nil
 }
