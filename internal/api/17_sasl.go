@@ -96,7 +96,7 @@ func (s *session) Step(ctx context.Context, frame []byte) (wire.Step, error) {
 	}
 	switch {
 	case len(frame) > s.FrameMax:
-		return wire.Step{}, fmt.Errorf("a frame of %d bytes: sasl.server.max.receive.size is %d", len(frame), s.FrameMax)
+		return wire.Step{}, s.Expect(len(frame))
 	case s.phase == wantsToken:
 		return s.token(ctx, frame, now)
 	}
@@ -105,6 +105,18 @@ func (s *session) Step(ctx context.Context, frame []byte) (wire.Step, error) {
 		return wire.Step{}, errors.New("what the client sends is no request of Kafka's: see its security.protocol")
 	}
 	return s.request(ctx, r, now)
+}
+
+// Expect implements wire.Session.
+func (s *session) Expect(size int) error {
+	switch {
+	case size <= s.FrameMax:
+	case s.phase != wantsRequests:
+		return fmt.Errorf("a frame of %d bytes: sasl.server.max.receive.size is %d", size, s.FrameMax)
+	case s.Now().After(s.expires):
+		return wire.ErrSessionExpired
+	}
+	return nil
 }
 
 func (s *session) request(ctx context.Context, r *Request, now time.Time) (wire.Step, error) {

@@ -2,9 +2,11 @@ package broker
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"reflect"
 	"slices"
 	"strings"
@@ -136,6 +138,46 @@ func TestSessions(t *testing.T) {
 		synctest.Wait()
 		g := &b.channels.find("L").guard
 		f.want("6 0 2 3 1", g.Logins.Successful.Load(), g.Logins.Failed.Load(), g.Renewals.Successful.Load(), g.Renewals.Failed.Load(), g.Expired.Load())
+	})
+}
+
+// Who has no session that is in force is held to the bounds of a login.
+func TestBoundsOfRenewals(t *testing.T) {
+	inFort(t, func(f *fort) {
+		b := f.start("SASL_PLAINTEXT", "connections.max.reauth.ms=60000")
+		createTopic(f.T, kadm.NewClient(f.client(nil, as("bob"))), "t")
+		in := func() *wireClient {
+			c := f.dial(nil)
+			f.hears(c, "0 0 60000ms", byPlain, asBob)
+			return c
+		}
+		announce := func(c *wireClient, want error) {
+			f.Helper()
+			c.write(binary.BigEndian.AppendUint32(nil, 100<<20))
+			c.c.SetReadDeadline(time.Now().Add(time.Second))
+			if _, err := c.c.Read(make([]byte, 1)); !errors.Is(err, want) {
+				f.Errorf("got %v, want %v", err, want)
+			}
+		}
+		announce(in(), os.ErrDeadlineExceeded)
+		renewing, expired := in(), in()
+		f.hears(renewing, "0", byPlain)
+		announce(renewing, io.EOF)
+		f.hears(in(), "0 0 60000ms 0", byPlain, 29*time.Second, asBob, 40*time.Second, listGroups)
+		f.hears(in(), "0 closed", byPlain, 32*time.Second, asBob)
+		announce(expired, io.EOF)
+		synctest.Wait()
+		g := &b.channels.find("L").guard
+		f.want("[2 1]", []int64{g.Renewals.Failed.Load(), g.Expired.Load()})
+
+		patient, fetch := in(), fetchRequest("t", 0, 1<<20)
+		fetch.MaxWaitMillis = 50_000
+		patient.write(slices.Concat(patient.frame(12, fetch), patient.frame(1, byPlain)))
+		for i, req := range []kmsg.Request{fetch, byPlain} {
+			_, err := patient.read(int32(3+i), req)
+			f.must(err)
+		}
+		f.hears(patient, "0 60000ms", 5*time.Second, asBob)
 	})
 }
 

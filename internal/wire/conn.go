@@ -59,6 +59,7 @@ type Conn struct {
 	busy        atomic.Bool
 	asked       atomic.Bool // there was a request
 	readingLong atomic.Bool
+	renewal     renewal
 }
 
 // Software is what a client says about itself with ApiVersions.
@@ -83,6 +84,9 @@ func (c *Conn) serve() {
 	var err error
 	if c.admit() {
 		err = c.loop()
+	}
+	if c.renewal.missed.Load() {
+		err = c.endSession(errLoginTimeout)
 	}
 	if flushErr := c.flush(); err == nil {
 		err = flushErr

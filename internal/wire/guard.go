@@ -14,7 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security"
 )
 
-// LoginTimeout is how long TLS and SASL may take together. Kafka allows connections.max.idle.ms.
+// LoginTimeout is how long TLS and SASL may take together, and a reauthentication. Kafka allows connections.max.idle.ms.
 const LoginTimeout = 30 * time.Second
 
 // A Guard is what a listener asks of a connection before the Handler hears of it. (Kafka class ChannelBuilder.)
@@ -42,6 +42,9 @@ type TLSContext interface {
 type Session interface {
 	// Step must not keep the frame. An error closes the connection, behind the answer if there is one.
 	Step(ctx context.Context, frame []byte) (Step, error)
+
+	// Expect returns the error that any frame of a size would end with, so that a long one need not be read.
+	Expect(size int) error
 }
 
 // A Step is what a Session makes of a frame.
@@ -168,17 +171,49 @@ func (c *Conn) dispatch(frame []byte) error {
 	}
 	step, err := c.step(frame)
 	switch {
-	case err == ErrSessionExpired:
-		c.guard.Expired.Add(1)
 	case err != nil:
-		c.noteFailure(err)
-		return errNoted
+		return c.endSession(err)
 	case step.Pass:
 		return c.handle(frame)
 	case step.Caller != nil:
+		c.renewal.due.Store(0)
 		c.guard.Renewals.Successful.Add(1)
+	case c.renewal.due.Load() == 0:
+		c.renewal.due.Store(c.server.tick.Load() + loginTicks)
 	}
-	return err
+	return nil
+}
+
+// endSession counts the error of a session, and returns what the connection ends with.
+func (c *Conn) endSession(err error) error {
+	if err == ErrSessionExpired {
+		c.guard.Expired.Add(1)
+		return err
+	}
+	c.noteFailure(err)
+	return errNoted
+}
+
+const loginTicks = int64(LoginTimeout / time.Second)
+
+// A renewal is a reauthentication that is under way, as the reaper sees it.
+type renewal struct {
+	due    atomic.Int64 // the tick; 0: there is none
+	missed atomic.Bool
+}
+
+// reapRenewal closes the connection if its client takes too long to log in again. The time does not run while answers are
+// owed: those of the login are behind them, and a JoinGroup may take minutes.
+func (c *Conn) reapRenewal(now int64) {
+	switch due := c.renewal.due.Load(); {
+	case due == 0:
+	case c.queued.Load() > 0:
+		c.renewal.due.CompareAndSwap(due, now+loginTicks)
+	case now > due:
+		c.renewal.missed.Store(true)
+		c.cancel()
+		c.nc.Close()
+	}
 }
 
 // noteFailure counts a login that has failed, and logs one a second of each address. Who merely hangs up has not tried.

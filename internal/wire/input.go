@@ -162,6 +162,11 @@ func (c *Conn) rawRead(f func(uintptr) bool) (int, error) {
 // longFrame reads a frame of size bytes, which is more than the read buffer holds. Memory
 // grows as the bytes come, and counts against the budget of the server from the start.
 func (c *Conn) longFrame(size int) ([]byte, error) {
+	if c.session != nil {
+		if err := c.session.Expect(size); err != nil {
+			return nil, c.endSession(err)
+		}
+	}
 	if err := c.flush(); err != nil {
 		return nil, err
 	}

@@ -264,6 +264,7 @@ func (s *Server) reap() {
 		s.mu.Lock()
 		for c := range s.mu.conns {
 			c.reap(now, stalled)
+			c.reapRenewal(now)
 		}
 		s.mu.Unlock()
 	}
