@@ -30,7 +30,7 @@ func listen(ctx context.Context, network Network, c *config.Broker, controllers 
 		if l.Controller != controllers {
 			continue
 		}
-		ln, err := network.Listen(ctx, "tcp", l.Addr())
+		ln, err := network.Listen(ctx, "tcp"+l.Family, l.Addr())
 		if err != nil {
 			closeAll(bound)
 			return nil, fmt.Errorf("listener %s: %w", l.Name, err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strconv"
@@ -17,6 +18,7 @@ type Listener struct {
 	Name       string
 	Host       string // "" = all interfaces
 	Port       int    // 0 = any free port
+	Family     string // "4" or "6" where a listener of the other has the same port; else "", which is both
 	Protocol   security.Protocol
 	Controller bool // named by controller.listener.names: not for clients
 
@@ -67,17 +69,33 @@ func parseEndpoints(key string, items []string) ([]Listener, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %q: %w", key, item, err)
 		}
-		for _, other := range listeners {
+		for i, other := range listeners {
 			if other.Name == l.Name {
 				return nil, fmt.Errorf("%s: duplicate listener %s: want each name once", key, l.Name)
 			}
-			if key == "listeners" && l.Port != 0 && other.Port == l.Port && (other.Host == l.Host || other.Host == "" || l.Host == "") {
+			if key != "listeners" || l.Port == 0 || other.Port != l.Port {
+				continue
+			}
+			listeners[i].Family, l.Family = familyOf(items[i]), familyOf(item)
+			if both := listeners[i].Family + l.Family; both != "46" && both != "64" {
 				return nil, fmt.Errorf("%s: listeners %s and %s share port %d: want each port once", key, other.Name, l.Name, l.Port)
 			}
 		}
 		listeners = append(listeners, l)
 	}
 	return listeners, nil
+}
+
+// familyOf returns the version of IP of an endpoint, "" unless its host is an address. As in Kafka, one of each may share a port.
+func familyOf(item string) string {
+	_, address, _ := strings.Cut(item, "://")
+	switch a, err := netip.ParseAddrPort(address); {
+	case err != nil:
+		return ""
+	case a.Addr().Unmap().Is4():
+		return "4"
+	}
+	return "6"
 }
 
 func parseEndpoint(item string) (Listener, error) {

@@ -45,6 +45,9 @@ func TestListenerErrors(t *testing.T) {
 	f("listeners=PLAINTEXT://localhost:99999", `listeners: "PLAINTEXT://localhost:99999": want NAME://host:port, the port at most 65535`)
 	f("listeners=PLAINTEXT://:1,PLAINTEXT://:2", "listeners: duplicate listener PLAINTEXT: want each name once")
 	f("listeners=PLAINTEXT://:1,CONTROLLER://:1\ncontroller.listener.names=CONTROLLER", "listeners: listeners PLAINTEXT and CONTROLLER share port 1: want each port once")
+	for _, hosts := range []string{"127.0.0.1:1,B://127.0.0.2:1", "[::]:1,B://[::1]:1", "a:1,B://[::1]:1", ":1,B://[::]:1", "0.0.0.0:1,C://[::]:1,B://[::ffff:10.0.0.1]:1"} {
+		f("listeners=A://"+hosts, "listeners: listeners A and B share port 1: want each port once")
+	}
 	f("listeners=CONTROLLER://:1\ncontroller.listener.names=CONTROLLER", "listeners=CONTROLLER://:1: want at least one listener for clients, not named by controller.listener.names")
 	f("advertised.listeners=PLAINTEXT://0.0.0.0:9092", `advertised.listeners: "PLAINTEXT://0.0.0.0:9092": clients cannot connect to that address: want a host name or address of this machine`)
 	f("advertised.listeners=OTHER://a:9092", "advertised.listeners: listener OTHER is not in listeners")
