@@ -106,6 +106,7 @@ type Controller struct {
 	events   chan func() // decisions to take
 	sessions *sessions   // of the goroutine that decides
 	chores   []*chore    // likewise
+	tokens   tokenIndex
 
 	stop  context.Context // over after Close
 	close context.CancelFunc

@@ -2,13 +2,15 @@ package controller
 
 import (
 	"context"
-	"crypto/hmac"
+	"crypto/sha256"
+	"maps"
 	"math"
 	"slices"
-	"strings"
+	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -48,12 +50,39 @@ func createToken(img *metadata.Image, t Token, lifetimeMs int64, g given) ([]met
 	if err := g.Tokens.check(img); err != nil {
 		return nil, nil, err
 	}
-	if len(t.Owner)+len(t.Requester)+len(strings.Join(t.Renewers, "")) > textMax { // whoever can log in may ask
+	if principalBytes(&t) > textMax { // whoever can log in may ask
 		return nil, nil, refuse(InvalidRequest, "the principals of a token have more than %d bytes", textMax)
+	}
+	if requestedBytes(img, t.Requester)+tokenSize(&t) > requestedBytesMax {
+		return nil, nil, refuse(PolicyViolation, "%.200s has asked for too many tokens: expire some", t.Requester)
 	}
 	now := g.now.UnixMilli()
 	t.TokenID, t.IssueTimestamp, t.MaxTimestamp = uuid.From(g.source()).String(), now, later(now, granted(lifetimeMs, g.Tokens.LifetimeMaxMs))
 	return lastUntil(t, later(now, g.Tokens.ExpiryMs))
+}
+
+// requestedBytesMax bounds the tokens that one principal has asked for: some 14,000 usual ones. Those that have expired count
+// until they are swept, since every node holds them so long.
+const requestedBytesMax = 4 << 20
+
+func requestedBytes(img *metadata.Image, requester string) (size int) {
+	for t := range img.DelegationTokens() {
+		if t.Requester == requester {
+			size += tokenSize(t)
+		}
+	}
+	return size
+}
+
+// tokenSize is about what a token takes in memory.
+func tokenSize(t *Token) int { return 256 + 16*len(t.Renewers) + principalBytes(t) }
+
+func principalBytes(t *Token) int {
+	size := len(t.Owner) + len(t.Requester)
+	for _, renewer := range t.Renewers {
+		size += len(renewer)
+	}
+	return size
 }
 
 // lastUntil sets the expiry of a token, within its lifetime.
@@ -86,16 +115,48 @@ type TokenChange struct {
 
 // ChangeToken renews or expires a token for its owner or one of its renewers.
 func (c *Controller) ChangeToken(ctx context.Context, change TokenChange) (*Token, error) {
-	var id string
-	for t := range c.opts.Quorum.Tail().Image.DelegationTokens() { // here, so that no other decision waits for it
-		if hmac.Equal(scram.TokenHMAC(c.opts.Rules.Tokens.Key, t.TokenID), change.HMAC) {
-			id = t.TokenID
-			break
-		}
-	}
+	id := c.tokens.find(c.opts.Quorum.Tail(), c.opts.Rules.Tokens.Key, change.HMAC) // here, so that no other decision waits for it
 	return decide(ctx, c, false, func(img *metadata.Image, g given) ([]metadata.Record, *Token, error) {
 		return changeToken(img, id, change, g)
 	})
+}
+
+// A tokenIndex finds tokens by their HMACs, each of which it computes once. It has them hashed, so that the time of a look-up tells
+// nothing of them.
+type tokenIndex struct {
+	mu     sync.Mutex
+	ids    map[[sha256.Size]byte]string
+	known  map[string]bool // the values of ids
+	offset int64           // NextOffset and Epoch of the Tail that it is complete for
+	epoch  int32
+}
+
+// find returns the id of a token, which may be gone, or "".
+func (x *tokenIndex) find(t quorum.Tail, key security.Secret, hmac []byte) string {
+	hash := sha256.Sum256(hmac)
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.ids[hash] == "" && (x.offset != t.NextOffset || x.epoch != t.Epoch) {
+		x.updateLocked(t.Image, key)
+		x.offset, x.epoch = t.NextOffset, t.Epoch
+	}
+	return x.ids[hash]
+}
+
+func (x *tokenIndex) updateLocked(img *metadata.Image, key security.Secret) {
+	if x.ids == nil {
+		x.ids, x.known = map[[sha256.Size]byte]string{}, map[string]bool{}
+	}
+	count := 0
+	for t := range img.DelegationTokens() {
+		if count++; !x.known[t.TokenID] {
+			x.ids[sha256.Sum256(scram.TokenHMAC(key, t.TokenID))], x.known[t.TokenID] = t.TokenID, true
+		}
+	}
+	if len(x.ids) > 2*count {
+		maps.DeleteFunc(x.known, func(id string, _ bool) bool { return img.DelegationToken(id) == nil })
+		maps.DeleteFunc(x.ids, func(_ [sha256.Size]byte, id string) bool { return !x.known[id] })
+	}
 }
 
 func changeToken(img *metadata.Image, id string, c TokenChange, g given) ([]metadata.Record, *Token, error) {

@@ -102,6 +102,51 @@ func TestTokens(t *testing.T) {
 	f("owner", renew, 1, 0, UnsupportedVersion)
 }
 
+func TestTokensOfOneRequesterAreBounded(t *testing.T) {
+	c := New(Options{Quorum: openQuorum(t), Rules: Rules{Tokens: TokenRules{Key: security.Hide("key")}}})
+	defer c.Close()
+	long := []string{strings.Repeat("x", 32_000)}
+	var records []metadata.Record
+	for i := range 128 {
+		records = append(records, &Token{TokenID: strconv.Itoa(i), Requester: "greedy", Renewers: long})
+	}
+	mustCommit(t, c, records...)
+	f := func(requester string, want Kind) {
+		t.Helper()
+		if _, err := c.CreateToken(t.Context(), Token{Owner: "owner", Requester: requester, Renewers: long}, 0); KindOf(err) != want {
+			t.Errorf("%s: got %v, want %q", requester, err, want)
+		}
+	}
+	f("greedy", "")
+	f("greedy", PolicyViolation)
+	f("other", "")
+	mustCommit(t, c, &metadata.RemoveDelegationTokenRecord{TokenID: "0"})
+	f("greedy", "")
+}
+
+// An HMAC allocates, so allocations tell how many are computed.
+func TestUnknownHMACIsCheap(t *testing.T) {
+	c := New(Options{Quorum: openQuorum(t), Rules: Rules{Tokens: TokenRules{Key: security.Hide("key")}}})
+	defer c.Close()
+	var tokens, removals []metadata.Record
+	for i := range 2000 {
+		tokens, removals = append(tokens, &Token{TokenID: strconv.Itoa(i)}), append(removals, &metadata.RemoveDelegationTokenRecord{TokenID: strconv.Itoa(i)})
+	}
+	guess := func(before ...metadata.Record) {
+		mustCommit(t, c, before...)
+		if _, err := c.ChangeToken(t.Context(), TokenChange{HMAC: []byte("guess")}); KindOf(err) != TokenNotFound {
+			t.Errorf("got %v", err)
+		}
+	}
+	guess(tokens...)
+	if got := testing.AllocsPerRun(10, func() { guess(tokens[0]) }); got > 2000 {
+		t.Errorf("got %v allocations among 2000 tokens", got)
+	}
+	if guess(removals...); len(c.tokens.ids)+len(c.tokens.known) > 0 {
+		t.Errorf("%d tokens are remembered", len(c.tokens.ids))
+	}
+}
+
 // The only node of a cluster sweeps too, and more than a batch at a time.
 func TestSweepTokens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
