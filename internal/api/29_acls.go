@@ -68,17 +68,17 @@ func (s *Server) createACLs(ctx context.Context, r *Request, req *kmsg.CreateACL
 			Principal: security.Principal(c.Principal), Host: c.Host, Operation: acl.Operation(c.Operation), Permission: acl.Permission(c.PermissionType),
 		})
 	}
-	errs, err := []error(nil), errNoAuthorizer
+	results, err := []controller.ACLResult(nil), errNoAuthorizer
 	if s.Authorizer != nil {
-		errs, err = s.Controller.CreateACLs(ctx, list)
+		results, err = s.Controller.CreateACLs(ctx, list)
 	}
 	if err != nil {
-		errs = slices.Repeat([]error{err}, len(list))
+		results = slices.Repeat([]controller.ACLResult{{Err: err}}, len(list))
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
-	for i, err := range errs {
-		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: code(err), ErrorMessage: message(err)})
-		if err == nil {
+	for i, result := range results {
+		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: code(result.Err), ErrorMessage: message(result.Err)})
+		if result.Created {
 			s.Logger.Info("ACL is created", "acl", list[i].String(), "by", r.Caller.Principal)
 		}
 	}

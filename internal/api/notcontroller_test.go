@@ -201,7 +201,7 @@ func (e *elsewhere) UpdateFeatures(context.Context, []controller.FeatureUpdate, 
 	return e.refuse()
 }
 
-func (e *elsewhere) CreateACLs(context.Context, []acl.Binding) ([]error, error) {
+func (e *elsewhere) CreateACLs(context.Context, []acl.Binding) ([]controller.ACLResult, error) {
 	return nil, &controller.Error{Kind: controller.NotController}
 }
 

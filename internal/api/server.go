@@ -75,7 +75,7 @@ type Controller interface {
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)
 	AlterConfigs(ctx context.Context, resources []controller.AlterConfig, validateOnly bool) ([]error, error)
-	CreateACLs(ctx context.Context, list []acl.Binding) ([]error, error)
+	CreateACLs(ctx context.Context, list []acl.Binding) ([]controller.ACLResult, error)
 	DeleteACLs(ctx context.Context, filters []acl.Filter) ([][]acl.Binding, error)
 	UnregisterBroker(ctx context.Context, broker int32) error
 	AlterUsers(ctx context.Context, changes []controller.UserChange) ([]controller.ChangedUser, error)

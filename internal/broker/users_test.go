@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -26,6 +27,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/security/certs"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/wire"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -134,6 +136,35 @@ func TestSecurityOfKafkasDirectory(t *testing.T) {
 	if _, err := root.RenewDelegationToken(t.Context(), raw, 0); err != nil {
 		t.Error(err)
 	}
+}
+
+// Each change has one line, with who has asked for it.
+func TestChangesAreLogged(t *testing.T) {
+	inFort(t, func(f *fort) {
+		f.start("SASL_SSL", withAuthorizer, "super.users=User:admin")
+		client := f.client(f.tlsOf(""), as("admin"))
+		admin, acls := kadm.NewClient(client), kadm.NewACLs().Allow("User:ann").AllowHosts("*").Topics("t").ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpRead)
+		do := func(_ any, err error) { f.must(err) }
+		do(admin.CreateACLs(f.Context(), acls))
+		do(admin.CreateACLs(f.Context(), acls))
+		do(admin.AlterUserSCRAMs(f.Context(), nil, []kadm.UpsertSCRAM{{User: "ann", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "x"}}))
+		for range 2 {
+			do(admin.DeleteACLs(f.Context(), acls))
+			do(admin.AlterUserSCRAMs(f.Context(), []kadm.DeleteSCRAM{{User: "ann", Mechanism: kadm.ScramSha256}}, nil))
+		}
+		f.files.Store("next", f.issue(certs.Leaf{Name: "node", Hosts: []string{"n1", "n2", "n3", "n4"}}))
+		f.want("does not exist", f.alter(client, 1, "ssl.keystore.location", "none"))
+		f.must(f.alter(client, 1, "ssl.keystore.location", "next"))
+		for _, line := range []string{
+			`"ACL is created" .*User:ann.*Read.* by=User:admin`, `"ACL is deleted" .*User:ann.*Read.* by=User:admin`,
+			`"SCRAM credential is set" .*user=ann mechanism=SCRAM-SHA-256 by=User:admin`, `"SCRAM credential is removed" .*user=ann mechanism=SCRAM-SHA-256 by=User:admin`,
+			`"configs of brokers changed" .*listener.name.l.ssl.keystore.location.* by=User:admin`, `"new certificates are in force" .*listener=L`,
+		} {
+			if got := regexp.MustCompile("level=INFO msg="+line).FindAllString(f.logged(), -1); len(got) != 1 {
+				t.Errorf("%s: got %q, want one line", line, got)
+			}
+		}
+	})
 }
 
 // createReaders creates 1,000 ACLs of a user.

@@ -19,14 +19,20 @@ func BindingOf(r *metadata.AccessControlEntryRecord) acl.Binding {
 	}
 }
 
-// CreateACLs adds those that are valid and new, and returns an error for each. (Kafka class AclControlManager.)
-func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]error, error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g given) ([]metadata.Record, []error, error) {
+// An ACLResult says what has become of an ACL that was to be created.
+type ACLResult struct {
+	Created bool // not if it was there
+	Err     error
+}
+
+// CreateACLs adds those that are valid and new, and returns a result for each. (Kafka class AclControlManager.)
+func (c *Controller) CreateACLs(ctx context.Context, list []acl.Binding) ([]ACLResult, error) {
+	return decide(ctx, c, false, func(img *metadata.Image, g given) ([]metadata.Record, []ACLResult, error) {
 		return createACLs(img, list, g)
 	})
 }
 
-func createACLs(img *metadata.Image, list []acl.Binding, g given) (records []metadata.Record, errs []error, _ error) {
+func createACLs(img *metadata.Image, list []acl.Binding, g given) (records []metadata.Record, results []ACLResult, _ error) {
 	missing, source := make(map[acl.Binding]bool, len(list)), g.source()
 	for _, b := range list {
 		missing[b] = true
@@ -34,15 +40,16 @@ func createACLs(img *metadata.Image, list []acl.Binding, g given) (records []met
 	for r := range img.ACLs() {
 		delete(missing, BindingOf(r))
 	}
-	errs = make([]error, len(list))
+	results = make([]ACLResult, len(list))
 	for i, b := range list {
 		switch err := b.Check(); {
 		case err != nil:
-			errs[i] = refuse(InvalidRequest, "%v", err)
+			results[i].Err = refuse(InvalidRequest, "%v", err)
 		case b.HasBlock() && img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
-			errs[i] = refuse(UnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")
+			results[i].Err = refuse(UnsupportedVersion, "CIDR-based ACL host patterns require metadata version 4.4-IV1 or higher.")
 		case missing[b]:
 			delete(missing, b)
+			results[i].Created = true
 			records = append(records, &metadata.AccessControlEntryRecord{
 				ID: uuid.From(source), ResourceType: int8(b.Type), ResourceName: b.Name, PatternType: int8(b.Kind),
 				Principal: string(b.Principal), Host: b.Host, Operation: int8(b.Operation), PermissionType: int8(b.Permission),
@@ -52,7 +59,7 @@ func createACLs(img *metadata.Image, list []acl.Binding, g given) (records []met
 	if len(records) > recordsMax {
 		return nil, nil, tooMany()
 	}
-	return records, errs, nil
+	return records, results, nil
 }
 
 // DeleteACLs removes all that a filter selects, and returns them for each filter, in order.
