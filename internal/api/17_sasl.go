@@ -98,7 +98,9 @@ func (s *session) Step(ctx context.Context, frame []byte) (wire.Step, error) {
 	case len(frame) > s.FrameMax:
 		return wire.Step{}, s.Expect(len(frame))
 	case s.phase == wantsToken:
-		return s.token(ctx, frame, now)
+		step, err := s.token(ctx, frame, now)
+		step.Old = true
+		return step, err
 	}
 	r, err := wire.ParseRequest(frame)
 	if err != nil || r.Version < 0 {
@@ -175,7 +177,7 @@ func (s *session) authenticate(ctx context.Context, r *Request, now time.Time) (
 	case step.Caller != nil && !step.Final:
 		resp.SessionLifetimeMillis = max(s.expires.Sub(now).Milliseconds(), 1) // 0 would be for ever
 	}
-	step.Answer = frameOf(r, resp)
+	step.Answer, step.Old = frameOf(r, resp), r.Version == 0
 	return step, err
 }
 

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"io/fs"
 	"log/slog"
 	"net"
@@ -166,6 +167,17 @@ func (f *fort) client(c *tls.Config, opts ...kgo.Opt) *kgo.Client {
 	f.must(err)
 	f.Cleanup(client.Close)
 	return client
+}
+
+// get returns what gregor.http.listener answers.
+func (f *fort) get(b *Broker, path, token string) string {
+	nc, err := f.clients.Dial(f.Context(), "tcp", b.HTTPAddr())
+	f.must(err)
+	defer nc.Close()
+	fmt.Fprintf(nc, "GET %s HTTP/1.0\r\nAuthorization: Bearer %s\r\n\r\n", path, token)
+	answer, err := io.ReadAll(nc)
+	f.must(err)
+	return string(answer)
 }
 
 func as(user string) kgo.Opt {

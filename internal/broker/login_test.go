@@ -201,6 +201,38 @@ func TestRenewalBehindDeferredAnswers(t *testing.T) {
 	})
 }
 
+func TestMetricsOfSecurity(t *testing.T) {
+	inFort(t, func(f *fort) {
+		b := f.start("SASL_SSL", withAuthorizer, "super.users=User:admin;User:root", "connections.max.reauth.ms=2000", "gregor.http.listener=n1:80")
+		admin := kadm.NewClient(f.client(f.tlsOf(""), as("admin")))
+		_, err := admin.AlterClientQuotas(f.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("admin")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "controller_mutation_rate", Value: 10}},
+		}})
+		f.must(err)
+		createTopic(f.T, admin, "t")
+		createReaders(f, b, "ann")
+		old := &kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte("\x00bob\x00pw-of-bob")}
+		f.hears(f.dial(f.tlsOf("")), "0 0 31 closed", byPlain, old, &kmsg.DescribeLogDirsRequest{Version: 3}, 3*time.Second, listGroups)
+		f.hears(f.dial(f.tlsOf("")), "0 0 2000ms 0 0 2000ms 0 34", byPlain, asBob, byPlain, 1500*time.Millisecond, asBob, byPlain, listGroups)
+		f.want("58", f.dial(f.tlsOf("")).talk(byPlain, password("bob", "x")))
+		synctest.Wait()
+		const of, quota = "kafka_server_socket_server_metrics_", `{quota="controller_mutation_rate",user="admin",client_id="",ip=""} `
+		scraped := f.get(b, "/metrics", "")
+		for _, sample := range []string{
+			of + `successful_authentication_total{listener="L"} `, of + `failed_authentication_total{listener="L"} 1`,
+			of + `successful_reauthentication_total{listener="L"} 1`, of + `failed_reauthentication_total{listener="L"} 1`,
+			of + `successful_authentication_no_reauth_total{listener="L"} 1`, of + `expired_connections_killed_count{listener="L"} 1`,
+			of + `reauthentication_latency_count{listener="L"} 1`, of + `reauthentication_latency_sum{listener="L"} 1500`,
+			`gregor_certificate_expiry_seconds{listener="L"} `, "kafka_server_authorizer_acls_total_count 1000", "gregor_authorization_denied_total 1",
+			"gregor_quota_rate" + quota, "gregor_quota_bound" + quota + "10", "gregor_quota_throttle_seconds_total" + quota + "0", "gregor_quota_tokens" + quota,
+		} {
+			if !strings.Contains(scraped, "\n"+sample) {
+				t.Errorf("no %s among the metrics", sample)
+			}
+		}
+	})
+}
+
 func TestFailedLoginsAreLoggedOnceASecond(t *testing.T) {
 	inFort(t, func(f *fort) {
 		f.start("SASL_PLAINTEXT", "connection.failed.authentication.delay.ms=0")

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/security"
 )
 
@@ -26,7 +27,9 @@ type Guard struct {
 	FailureDelay time.Duration         // connection.failed.authentication.delay.ms
 
 	Logins, Renewals LoginCounts
-	Expired          atomic.Int64 // connections that were closed for ErrSessionExpired
+	Expired          atomic.Int64      // connections that were closed for ErrSessionExpired
+	NoRenewal        atomic.Int64      // logins of clients that are too old to log in again
+	RenewalTime      metrics.Histogram // of those that were successful
 }
 
 // LoginCounts say how authentications, or reauthentications, have ended.
@@ -53,6 +56,7 @@ type Step struct {
 	Answer []byte           // a frame without its size; nil: none
 	Caller *security.Caller // who has logged in by it, if anybody
 	Final  bool             // that lasts, so that the Session need not see further frames
+	Old    bool             // the client is too old to be told how long it lasts
 
 	// Refused is why the login has failed, if Answer says so and the client may reply once more. Many hang up instead.
 	Refused error
@@ -102,6 +106,9 @@ func (c *Conn) authenticate(t *transport) error {
 		step, err := c.step(frame)
 		if flushErr := c.flush(); err == nil { // here, where the time is limited
 			err = flushErr
+		}
+		if err == nil && step.Caller != nil && step.Old {
+			c.guard.NoRenewal.Add(1)
 		}
 		if err != nil || step.Caller != nil {
 			return err
@@ -178,7 +185,9 @@ func (c *Conn) dispatch(frame []byte) error {
 	case step.Caller != nil:
 		c.renewal.due.Store(0)
 		c.guard.Renewals.Successful.Add(1)
+		c.guard.RenewalTime.Observe(time.Since(c.renewal.began))
 	case c.renewal.due.Load() == 0:
+		c.renewal.began = time.Now()
 		c.renewal.due.Store(c.server.tick.Load() + loginTicks)
 	}
 	return nil
@@ -196,8 +205,11 @@ func (c *Conn) endSession(err error) error {
 
 const loginTicks = int64(LoginTimeout / time.Second)
 
-// A renewal is a reauthentication that is under way, as the reaper sees it.
+// A renewal is a reauthentication that is under way.
 type renewal struct {
+	began time.Time // owned by the reading goroutine
+
+	// What the reaper looks at.
 	due    atomic.Int64 // the tick; 0: there is none
 	missed atomic.Bool
 }
