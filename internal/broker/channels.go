@@ -139,10 +139,9 @@ func (ch *channel) load(o tlsconf.Options) error {
 func (b *Broker) warnOfListener(c *config.Broker, l config.Listener) {
 	warn := func(what, remedy string) { b.logger.Warn(what, "listener", l.Name, "remedy", remedy) }
 	view := c.Channel(l.Name)
-	open := !l.Protocol.SASL() && (!l.Protocol.TLS() || view.String("ssl.client.auth") != "required")
 	switch {
 	case l.Loopback():
-	case open && b.authorizer == nil:
+	case isOpen(c, l) && b.authorizer == nil:
 		warn("whoever reaches this machine may read, write and delete everything", "listen on 127.0.0.1, or use SASL_SSL and authorizer.class.name: doc/security.md")
 		return
 	case l.Protocol == security.Plaintext:
@@ -153,6 +152,11 @@ func (b *Broker) warnOfListener(c *config.Broker, l config.Listener) {
 	if l.Protocol != security.Plaintext && b.authorizer == nil {
 		warn("everybody who logs in may do everything", "authorizer.class.name="+config.StandardAuthorizer+" and super.users")
 	}
+}
+
+// isOpen reports whether one can be User:ANONYMOUS on a listener.
+func isOpen(c *config.Broker, l config.Listener) bool {
+	return !l.Protocol.SASL() && (!l.Protocol.TLS() || c.Channel(l.Name).String("ssl.client.auth") != "required")
 }
 
 // find returns nil for a PLAINTEXT listener.

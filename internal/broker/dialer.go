@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/peer"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
 )
 
@@ -42,11 +43,15 @@ func (b *Broker) makeDialers(ctx context.Context, c *config.Broker) (err error) 
 		if err := b.secureDialer(ctx, c, &b.toControllers, names[0], c.String("sasl.mechanism.controller.protocol")); err != nil {
 			return fmt.Errorf("as a client of controllers (listener %s, sasl.mechanism.controller.protocol): %w", names[0], err)
 		}
+		b.warnOfOwnRights(c, &b.toControllers, names[0])
 	}
 	if name := c.InterBrokerListener(); b.channels.find(name) != nil && c.IsBroker() {
 		if err := b.secureDialer(ctx, c, &b.toBrokers, name, c.String("sasl.mechanism.inter.broker.protocol")); err != nil && c.HasOthers() {
 			return fmt.Errorf("as a client of brokers (listener %s, sasl.mechanism.inter.broker.protocol): %w", name, err)
 		}
+	}
+	if c.IsBroker() {
+		b.warnOfOwnRights(c, &b.toBrokers, c.InterBrokerListener())
 	}
 	return nil
 }
@@ -69,6 +74,17 @@ func (d *dialer) configure(c config.Channel) {
 	if m, err := sasl.NewClient(c, d.mechanism, d.world); err == nil || d.credentials.Load() == nil {
 		d.credentials.Store(&credentials{m, err})
 	}
+}
+
+// principal is who others take this node for, or "" if only they know.
+func (d *dialer) principal(c config.Channel) security.Principal {
+	switch {
+	case d.channel == nil:
+		return security.Anonymous
+	case d.channel.guard.Protocol.SASL():
+		return sasl.ClientPrincipal(c, d.mechanism)
+	}
+	return d.channel.tls.Load().OwnPrincipal()
 }
 
 // dial connects to host:port. The certificate there must be that of name, which is host:port too.

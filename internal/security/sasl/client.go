@@ -9,6 +9,7 @@ import (
 	franzscram "github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/kerberos"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
@@ -39,4 +40,16 @@ func NewClient(c config.Channel, mechanism string, w World) (franzsasl.Mechanism
 		return auth.AsSha512Mechanism(), nil
 	}
 	return franzplain.Auth{User: user, Pass: password}.AsMechanism(), nil
+}
+
+// ClientPrincipal is as whom NewClient logs in, or "" if the server makes that of a token or a ticket.
+func ClientPrincipal(c config.Channel, mechanism string) security.Principal {
+	if mechanism == gssapiName || mechanism == oauthName {
+		return ""
+	}
+	e, err := entryOf(c.OfMechanism(mechanism), mechanism, true)
+	if err != nil || strings.EqualFold(e.Option("tokenauth"), "true") {
+		return ""
+	}
+	return security.User(e.Option("username"))
 }

@@ -180,3 +180,14 @@ func (c *Context) Principal(state tls.ConnectionState) (security.Principal, erro
 	}
 	return security.User(name), nil
 }
+
+// OwnPrincipal is who this node is to a listener like its own, or "" if it has none or would not get in.
+func (c *Context) OwnPrincipal() (p security.Principal) {
+	if c.options.ClientOnly {
+		return ""
+	}
+	if state, err := handshake(c.client("", false), c.server); err == nil {
+		p, _ = c.Principal(state)
+	}
+	return p
+}
