@@ -4,10 +4,15 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 func TestWarningsOfRights(t *testing.T) {
@@ -55,4 +60,105 @@ func TestRightsOfNodes(t *testing.T) {
 	f("SSL", "listener=L principal=User:NODE", "ssl.client.auth=requested", "ssl.principal.mapping.rules=RULE:CN=(.*)/$1/U")
 	f("SASL_SSL", "listener=L principal=User:admin")
 	f("SASL_SSL", "", "super.users=User:admin;User:CN=node")
+}
+
+var aclNames, aclUsers = []string{"a", "ab", "abc", "b", "*"}, []security.Principal{"User:p", "User:q", acl.Anybody}
+
+// listAllows decides about reading and writing topics as the package comment of acl says.
+func listAllows(list []acl.Binding, who security.Principal, a acl.Action) (allowed bool) {
+	for _, b := range list {
+		covers := b.Name == a.Name || b.Kind == acl.Literal && b.Name == "*" || b.Kind == acl.Prefixed && strings.HasPrefix(a.Name, b.Name)
+		if !covers || b.Principal != who && b.Principal != acl.Anybody || b.Operation != a.Operation && b.Operation != acl.All {
+			continue
+		}
+		if b.Permission == acl.Deny {
+			return false
+		}
+		allowed = true
+	}
+	return allowed
+}
+
+func (f *fort) decidesBy(list []acl.Binding, b *Broker) {
+	f.Helper()
+	if count, _ := b.authorizer.Counts(); count != len(list) {
+		f.Fatalf("node %d: got %d ACLs, want %d", b.NodeID(), count, len(list))
+	}
+	for _, who := range aclUsers[:2] {
+		for _, name := range aclNames {
+			for _, op := range []acl.Operation{acl.Read, acl.Write} {
+				a := acl.Action{Operation: op, Type: acl.Topic, Name: name}
+				if got := b.authorizer.Allows(&security.Caller{Principal: who}, a); got != listAllows(list, who, a) {
+					f.Fatalf("node %d, %s, %v: got %t under %v", b.NodeID(), who, a, got, list)
+				}
+			}
+		}
+	}
+}
+
+// changeACLs adds one or removes one, and returns the list as it is then.
+func (f *fort) changeACLs(list []acl.Binding, b *Broker, rng *rand.Rand) []acl.Binding {
+	if len(list) > rng.IntN(30) {
+		i := rng.IntN(len(list))
+		x := list[i]
+		_, err := b.controller.DeleteACLs(f.Context(), []acl.Filter{{
+			Type: x.Type, Kind: x.Kind, Name: &x.Name, Principal: new(string(x.Principal)), Operation: x.Operation, Permission: x.Permission,
+		}})
+		f.must(err)
+		return slices.Delete(list, i, i+1)
+	}
+	x := acl.Binding{
+		Pattern:   acl.Pattern{Type: acl.Topic, Kind: acl.Literal + acl.PatternType(rng.IntN(2)), Name: aclNames[rng.IntN(len(aclNames))]},
+		Principal: aclUsers[rng.IntN(len(aclUsers))], Host: "*", Operation: acl.All + acl.Operation(rng.IntN(3)), Permission: min(acl.Allow, acl.Deny+acl.Permission(rng.IntN(4))),
+	}
+	_, err := b.controller.CreateACLs(f.Context(), []acl.Binding{x})
+	if f.must(err); slices.Contains(list, x) {
+		return list
+	}
+	return append(list, x)
+}
+
+// Node 1 votes and starts again now and then; node 2 is away for short and for long, and node 3 comes when the log begins late.
+func TestACLsThroughRestartsAndSnapshots(t *testing.T) {
+	inFort(t, func(f *fort) {
+		start := func(id int) *Broker {
+			set := []string{
+				withAuthorizer, "super.users=User:ANONYMOUS", "controller.quorum.voters=1@n1:9093", "controller.listener.names=C", "inter.broker.listener.name=L",
+				"metadata.log.max.record.bytes.between.snapshots=4096",
+			}
+			if id == 1 {
+				set = append(set, "listeners=L://n1:9092,C://n1:9093")
+			}
+			b, err := f.try(id, "PLAINTEXT,C:PLAINTEXT", set...)
+			f.must(err)
+			return b
+		}
+		seed := rand.Uint64()
+		t.Log("seed", seed)
+		rng, voter, list := rand.New(rand.NewPCG(seed, 0)), start(1), []acl.Binding(nil)
+		change := func(count int) {
+			for range count {
+				list = f.changeACLs(list, voter, rng)
+				f.decidesBy(list, voter)
+			}
+		}
+		for _, away := range []int{0, 3, 150, 10, 237} {
+			change(away)
+			other := start(2)
+			f.decidesBy(list, other)
+			change(20)
+			time.Sleep(time.Second)
+			f.decidesBy(list, other)
+			stop(f, other)
+			stop(f, voter)
+			voter = start(1)
+			f.decidesBy(list, voter)
+		}
+		f.decidesBy(list, start(3))
+		files, err := f.disks[3].ReadDir("/data3/__cluster_metadata-0")
+		f.must(err)
+		if listed := fmt.Sprint(files); !strings.Contains(listed, ".checkpoint") || strings.Contains(listed, "00000000000000000000.log") {
+			t.Errorf("node 3 has not begun with a snapshot: %s", listed)
+		}
+	})
 }
