@@ -1,17 +1,23 @@
 package broker
 
 import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
 	"encoding/base64"
 	"encoding/json"
+	"encoding/pem"
 	"fmt"
-	"io"
 	"runtime"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pavlo-v-chernykh/keystore-go/v4"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -51,7 +58,7 @@ func (s *spy) newKey() (key, cert string) {
 func (s *spy) logsIn(m sasl.Mechanism, works bool) {
 	s.Helper()
 	time.Sleep(2 * time.Second) // each failure gets its line
-	_, err := peer.Login(s.Context(), s.dial(s.tlsOf("")).c, "", m)
+	_, err := peer.Login(s.Context(), s.dial(s.tlsOf("c")).c, "", m)
 	if fmt.Fprintln(s, err); works != (err == nil) {
 		s.Errorf("%s: got %v", m.Name(), err)
 	}
@@ -84,19 +91,111 @@ func TestSecretsStayHidden(t *testing.T) {
 		s.useTokens(kadm.NewClient(client))
 		s.alterSecrets(client)
 		s.look(b, client, webToken)
+		s.want(`"listener.name.l.ssl.keystore.key"`, s.logged())
+		s.want(`failed_authentication_total{listener="L"} 7`, s.logged())
+		s.want(`gregor_certificate_expiry_seconds{listener="L"} 3`, s.logged())
 		s.panics(b)
-		stop(f, b)
-		var open strings.Builder
-		for _, o := range []dump.Options{{PrintDataLog: true}, {JSON: true}} {
-			o.FS = f.disks[1]
-			f.must(dump.Files(f.Context(), f, []string{"/data1"}, o))
-			o.Secrets = true
-			f.must(dump.Files(f.Context(), &open, []string{"/data1"}, o))
-		}
-		if shown := s.found(f.logged()); len(shown) > 0 || len(s.secrets) < 30 || len(s.found(open.String())) < 10 {
-			t.Errorf("of %d secrets %q are shown, and %d with --secrets", len(s.secrets), shown, len(s.found(open.String())))
+		if shown, open := s.stopAndDump(b); len(shown) > 0 || len(s.secrets) < 30 || len(open) < 10 {
+			t.Errorf("of %d secrets %q are shown, and %d with --secrets", len(s.secrets), shown, len(open))
 		}
 	})
+}
+
+// The same with Java's stores, certificates of clients, and tokens that are verified.
+func TestSecretsOfStoresAndSignaturesStayHidden(t *testing.T) {
+	inFort(t, func(f *fort) {
+		s := &spy{fort: f, secrets: []string{"pw-of-admin"}}
+		store, trust := s.newSecret(), s.newSecret()
+		s.writePKCS12(store, trust)
+		public, private, _ := ed25519.GenerateKey(nil)
+		f.files.Store("/jwks", fmt.Appendf(nil, `{"keys":[{"kty":"OKP","crv":"Ed25519","x":%q}]}`, base64.RawURLEncoding.EncodeToString(public)))
+		b := f.start("SASL_SSL", withAuthorizer, "super.users=User:admin", "gregor.http.listener=n1:80", "listener.name.l.ssl.client.auth=required",
+			"ssl.keystore.type=PKCS12", "ssl.keystore.location=node.p12", "ssl.keystore.password="+store,
+			"ssl.truststore.type=PKCS12", "ssl.truststore.location=ca.p12", "ssl.truststore.password="+trust,
+			"sasl.enabled.mechanisms=PLAIN,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=file:/jwks", "sasl.oauthbearer.expected.audience=kafka", "sasl.oauthbearer.expected.issuer=idp",
+			"listener.name.l.oauthbearer.sasl.server.callback.handler.class=org.apache.kafka.common.security.oauthbearer.OAuthBearerValidatorCallbackHandler")
+		_, alien, _ := ed25519.GenerateKey(nil)
+		s.logsIn(s.signed(private, time.Hour), true)
+		s.logsIn(s.signed(private, -time.Hour), false)
+		s.logsIn(s.signed(alien, time.Hour), false)
+		f.hears(f.dial(f.tlsOf("")), "closed", 2*time.Second, versions)
+
+		client, keyPassword := f.client(f.tlsOf("c"), as("admin")), s.newSecret()
+		store = s.newSecret()
+		s.writeJKS(store, keyPassword)
+		use := func(store, key string) error {
+			err := f.alter(client, 1, "ssl.keystore.type", "JKS", "ssl.keystore.location", "node.jks", "ssl.keystore.password", store, "ssl.key.password", key)
+			fmt.Fprintln(s, err)
+			return err
+		}
+		f.want("INVALID_REQUEST", use(s.newSecret(), keyPassword))
+		f.want("INVALID_REQUEST", use(store, s.newSecret()))
+		f.want("INVALID_REQUEST", f.alter(client, 1, "ssl.truststore.password", s.newSecret()))
+		f.must(use(store, keyPassword))
+		s.logsIn(s.signed(private, 2*time.Hour), true)
+		s.look(b, client, "")
+		s.want(`failed_authentication_total{listener="L"} 3`, s.logged())
+		s.panics(b)
+		if shown, open := s.stopAndDump(b); len(shown) > 0 || len(open) < 2 {
+			t.Errorf("%q are shown, and %d with --secrets", shown, len(open))
+		}
+	})
+}
+
+// stopAndDump returns the secrets that have been shown, and those that gregor dump --secrets shows.
+func (s *spy) stopAndDump(b *Broker) (shown, open []string) {
+	stop(s, b)
+	var text strings.Builder
+	for _, o := range []dump.Options{{PrintDataLog: true}, {JSON: true}} {
+		o.FS = s.disks[1]
+		s.must(dump.Files(s.Context(), s, []string{"/data1"}, o))
+		o.Secrets = true
+		s.must(dump.Files(s.Context(), &text, []string{"/data1"}, o))
+	}
+	return s.found(s.logged()), s.found(text.String())
+}
+
+// newPair is newKey, parsed.
+func (s *spy) newPair() tls.Certificate {
+	key, cert := s.newKey()
+	pair, err := tls.X509KeyPair([]byte(cert), []byte(key))
+	s.must(err)
+	scalar, err := pair.PrivateKey.(*ecdsa.PrivateKey).Bytes()
+	s.must(err)
+	s.knows(string(scalar))
+	return pair
+}
+
+func (s *spy) writePKCS12(keysPassword, trustPassword string) {
+	pair := s.newPair()
+	data, err := pkcs12.Modern.Encode(pair.PrivateKey, pair.Leaf, nil, keysPassword)
+	s.must(err)
+	s.files.Store("node.p12", data)
+	block, _ := pem.Decode(s.ca.CertPEM())
+	ca, err := x509.ParseCertificate(block.Bytes)
+	s.must(err)
+	data, err = pkcs12.Modern.EncodeTrustStore([]*x509.Certificate{ca}, trustPassword)
+	s.must(err)
+	s.files.Store("ca.p12", data)
+}
+
+func (s *spy) writeJKS(storePassword, keyPassword string) {
+	pair, store := s.newPair(), keystore.New()
+	key, err := x509.MarshalPKCS8PrivateKey(pair.PrivateKey)
+	s.must(err)
+	entry := keystore.PrivateKeyEntry{PrivateKey: key, CertificateChain: []keystore.Certificate{{Type: "X.509", Content: pair.Leaf.Raw}}}
+	s.must(store.SetPrivateKeyEntry("node", entry, []byte(keyPassword)))
+	var data bytes.Buffer
+	s.must(store.Store(&data, []byte(storePassword)))
+	s.files.Store("node.jks", data.Bytes())
+}
+
+// signed logs in with a JWT that lasts for a period.
+func (s *spy) signed(key ed25519.PrivateKey, period time.Duration) sasl.Mechanism {
+	part := base64.RawURLEncoding.EncodeToString
+	claims := fmt.Appendf(nil, `{"sub":"ann","aud":"kafka","iss":"idp","iat":1,"exp":%d}`, time.Now().Add(period).Unix())
+	text := part([]byte(`{"alg":"EdDSA"}`)) + "." + s.knows(part(claims))
+	return oauth.Auth{Token: text + "." + s.knows(part(ed25519.Sign(key, []byte(text))))}.AsMechanism()
 }
 
 func (s *spy) useSCRAM(b *Broker, admin *kadm.Client) {
@@ -145,15 +244,8 @@ func (s *spy) look(b *Broker, client *kgo.Client, webToken string) {
 	s.must(err)
 	s.must(json.NewEncoder(s).Encode(configs))
 	for _, path := range []string{"/metrics", "/health"} {
-		nc, err := s.clients.Dial(s.Context(), "tcp", b.HTTPAddr())
-		s.must(err)
-		fmt.Fprintf(nc, "GET %s HTTP/1.0\r\nAuthorization: Bearer %s\r\n\r\n", path, webToken)
-		io.Copy(s, nc)
-		nc.Close()
+		fmt.Fprintln(s, s.get(b, path, webToken))
 	}
-	s.want(`"listener.name.l.ssl.keystore.key"`, s.logged())
-	s.want(`failed_authentication_total{listener="L"} 7`, s.logged())
-	s.want(`gregor_certificate_expiry_seconds{listener="L"} 3`, s.logged())
 }
 
 // panics with the parts that hold secrets, and shows what the runtime would.
