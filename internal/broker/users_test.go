@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -25,6 +26,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/memnet"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
@@ -228,6 +230,56 @@ func BenchmarkCreate1000ACLsAt10000(b *testing.B) {
 			b.Fatal(err)
 		}
 		b.StartTimer()
+	}
+}
+
+// startWithQuotasAndTokens starts a broker and gives it so many of each, on a disk that takes no time.
+func startWithQuotasAndTokens(tb testing.TB, count int) *Broker {
+	c, _, err := config.Parse(nil, "", []string{"log.dirs=/data", "listeners=PLAINTEXT://127.0.0.1:0", "delegation.token.secret.key=key"})
+	if err != nil {
+		tb.Fatal(err)
+	}
+	b, err := Start(tb.Context(), Options{Config: c, Logger: slog.New(slog.DiscardHandler), World: World{FS: vfs.NewMem()}})
+	if err != nil {
+		tb.Fatal(err)
+	}
+	tb.Cleanup(func() { stop(tb, b) })
+	for i := range count {
+		name := strconv.Itoa(i)
+		wait, err := b.quorum.Propose(tb.Context(), b.quorum.Tail(), []metadata.Record{
+			&metadata.ClientQuotaRecord{Entity: []metadata.EntityData{{EntityType: "user", EntityName: &name}}, Key: "producer_byte_rate", Value: 1},
+			&controller.Token{TokenID: name, Owner: "User:u", Requester: "User:u", ExpirationTimestamp: math.MaxInt64, MaxTimestamp: math.MaxInt64},
+		})
+		if err != nil || wait(tb.Context()) != nil {
+			tb.Fatal("not committed: ", err)
+		}
+	}
+	return b
+}
+
+func BenchmarkOneChangeAmongQuotasAndTokens(b *testing.B) {
+	for _, count := range []int{0, 10_000} {
+		c := startWithQuotasAndTokens(b, count).controller
+		b.Run(fmt.Sprint("quota/", count), func(b *testing.B) {
+			change := controller.QuotaChange{Entity: []metadata.EntityData{{EntityType: "user", EntityName: new("u")}}, Ops: []controller.QuotaOp{{Key: "producer_byte_rate"}}}
+			for b.Loop() {
+				change.Ops[0].Value++
+				if errs, err := c.AlterClientQuotas(b.Context(), []controller.QuotaChange{change}, false); err != nil || errs[0] != nil {
+					b.Fatal(errs, err)
+				}
+			}
+		})
+		b.Run(fmt.Sprint("create and expire a token/", count), func(b *testing.B) {
+			for b.Loop() {
+				t, err := c.CreateToken(b.Context(), controller.Token{Owner: "User:u", Requester: "User:u"}, 0)
+				if err == nil {
+					_, err = c.ChangeToken(b.Context(), controller.TokenChange{HMAC: scram.TokenHMAC(security.Hide("key"), t.TokenID), By: "User:u", PeriodMs: -1})
+				}
+				if err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }
 
