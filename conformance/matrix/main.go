@@ -54,11 +54,38 @@ func main() {
 			}
 		}
 	}
+	total := 0
 	for _, key := range slices.Sorted(maps.Keys(cells)) {
+		total += cells[key]
 		report(fmt.Sprintf("authorization of %s, %d cells", key.Name(), cells[key]), wrong[key])
 	}
+	reportCoverage(total, both.leftOut(cells))
 	both.randomly()
 	both.grant(nil)
+}
+
+// cellsMin is what issue 13 asks for.
+const cellsMin = 3000
+
+func reportCoverage(total int, leftOut []string) {
+	if total < cellsMin || leftOut != nil {
+		fmt.Printf("FAIL %d cells, want %d at least; APIs of Kafka without any: %v\n", total, cellsMin, leftOut)
+	} else {
+		fmt.Printf("ok   %d cells, of every API that is not known to be missing\n", total)
+	}
+}
+
+// missing are the APIs that README.md names as such: of share groups (76 to 79, 83 to 87, 90 to 92) and of streams groups.
+var missing = []kmsg.Key{76, 77, 78, 79, 83, 84, 85, 86, 87, 90, 91, 92, 88, 89, 93}
+
+// leftOut names the APIs that Kafka offers and that have no cell, without an excuse.
+func (both sides) leftOut(cells map[kmsg.Key]int) (names []string) {
+	for _, key := range slices.Sorted(maps.Keys(both[0].versions)) {
+		if _, served := both[1].versions[key]; cells[key] == 0 && (served || !slices.Contains(missing, key)) {
+			names = append(names, fmt.Sprintf("%s (%d)", key.Name(), key))
+		}
+	}
+	return names
 }
 
 func report(what string, wrong int) {
