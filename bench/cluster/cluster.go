@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"io"
 	"log"
 	"net"
 	"os"
@@ -206,8 +207,8 @@ func (c *cluster) pour(name string, partition int32, size, count int) {
 	}
 }
 
-// drain reads partition 0 as fast as can be, a mebibyte at a time as followers do, and checks the checksums.
-func (c *cluster) drain(client *peer.Client, name string, end int64) {
+// drain copies partition 0 as fast as can be, a mebibyte at a time as followers do, and checks the checksums.
+func (c *cluster) drain(to io.Writer, client *peer.Client, name string, end int64) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
 	asked := &req.Topics[0].Partitions[0]
@@ -216,11 +217,14 @@ func (c *cluster) drain(client *peer.Client, name string, end int64) {
 		c.must(err)
 		answer := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		c.must(kerr.ErrorForCode(answer.ErrorCode))
+		whole := 0
 		for b, err := range record.Batches(answer.RecordBatches) {
 			if err == nil {
 				c.must(b.Verify())
-				asked.FetchOffset = b.NextOffset()
+				asked.FetchOffset, whole = b.NextOffset(), whole+b.Size()
 			}
 		}
+		_, err = to.Write(answer.RecordBatches[:whole])
+		c.must(err)
 	}
 }

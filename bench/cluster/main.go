@@ -7,11 +7,14 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"log"
 	"maps"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -19,6 +22,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
 )
 
 var (
@@ -27,6 +31,7 @@ var (
 	port    = flag.Int("port", 18100, "the first of 13 free ports")
 	what    = flag.String("what", "copy,latency,wide,catchup,failover,shutdown,idle,topics,commit,groups,rebalance,offsets,transactions,tls,guarded,logins,crowd,hostile", "what to measure")
 	fill    = flag.Int("catchup.mb", 10_000, "how much a follower has to catch up with")
+	copied  = flag.Int("copy.bytes", 100_000, "the size of batches of -what copy")
 	stormed = flag.String("storm", "", "only log in at this address 1,000 times at once, as -what crowd has it done")
 	busy    = flag.Int("busy", 1000, "to how many of 1,000 partitions records are sent while their leader goes")
 )
@@ -70,7 +75,7 @@ func copying(c *cluster) {
 		before := c.processorTime(replicas...)
 		var producers sync.WaitGroup
 		for p := range int32(4) {
-			producers.Go(func() { c.pour(name, p, 100_000, megabytes*10/4) })
+			producers.Go(func() { c.pour(name, p, *copied, megabytes*1e6/4 / *copied) })
 		}
 		producers.Wait()
 		spent := c.processorTime(replicas...) - before
@@ -134,7 +139,11 @@ func catchUp(c *cluster) {
 		do()
 		fmt.Printf("%s %.0f MB/s at %.3f ns a byte of the leader; ", who, float64(*fill)/time.Since(began).Seconds(), float64(c.processorTime(1)-before)/float64(*fill)/1e6)
 	}
-	measure("a consumer", func() { c.drain(c.clients[1], "t", int64(*fill*4)) })
+	measure("a consumer", func() { c.drain(io.Discard, c.clients[1], "t", int64(*fill*4)) })
+	f, err := os.Create(filepath.Join(c.dir, "copy"))
+	c.must(err)
+	measure("one that writes a file", func() { c.drain(f, c.clients[1], "t", int64(*fill*4)) })
+	c.must(errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())) // the leader's log stays in memory
 	measure("a follower", func() {
 		c.ask(1, &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 10_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
 			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1, 2}}},

@@ -169,7 +169,7 @@ func bytesOfTLS(c *cluster) {
 			c.create(name, 1, 1)
 			c.pour(name, 0, size, 1)
 			note(fmt.Sprint("produce ", p), s.cost(size*count, func() { s.send(client, name, 0, batch, count) }))
-			note(fmt.Sprint("fetch ", p), s.cost(size*count, func() { c.drain(client, name, count) }))
+			note(fmt.Sprint("fetch ", p), s.cost(size*count, func() { c.drain(io.Discard, client, name, count) }))
 			if p.TLS() {
 				note("read and write", s.copyCost(filepath.Join(c.dir, "1", name+"-0", "00000000000000000000.log"), size*count))
 				note("AES-128-GCM", s.sealCost(size*count))
@@ -331,8 +331,17 @@ func hostile(c *cluster) {
 		}
 	})
 	last := time.Now()
-	s.beside("while they stay", all.Wait)
-	fmt.Println("gone after", time.Since(last).Round(time.Second))
+	var slowest time.Duration
+	s.beside("while they stay", func() {
+		for range 200 {
+			began := time.Now()
+			s.dial(security.SASLSSL).Close()
+			slowest = max(slowest, time.Since(began))
+			time.Sleep(50 * time.Millisecond)
+		}
+		all.Wait()
+	})
+	fmt.Println("slowest of 200 logins", slowest.Round(100*time.Microsecond), "gone after", time.Since(last).Round(time.Second))
 }
 
 var mostOfAFrame = append([]byte{0, 8, 0, 0}, make([]byte, 500<<10)...)
