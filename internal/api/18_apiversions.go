@@ -30,15 +30,39 @@ func (s *Server) apiVersions(_ context.Context, r *Request, req *kmsg.ApiVersion
 		}
 		r.Conn.SetSoftware(wire.Software{Name: req.ClientSoftwareName, Version: req.ClientSoftwareVersion})
 	}
-	for _, a := range s.apis {
-		if a != nil && !a.unlisted {
-			key := kmsg.NewApiVersionsResponseApiKey()
-			key.ApiKey, key.MinVersion, key.MaxVersion = a.key, a.min, a.max
-			resp.ApiKeys = append(resp.ApiKeys, key)
-		}
-	}
+	resp.ApiKeys = s.offered()
 	s.addFeatures(resp, r.Version)
 	return resp, nil
+}
+
+// offered lists the versions that are served. What is sent on goes as the client said it, so the active controller, which may be
+// of another release, must have the version too. (Kafka method ApiVersionsResponse.intersectForwardableApis.)
+func (s *Server) offered() (list []kmsg.ApiVersionsResponseApiKey) {
+	var theirs []kmsg.ApiVersionsResponseApiKey
+	if !s.ofControllers && s.Active != nil && !s.Active.Leads() {
+		theirs = s.Active.Served()
+	}
+	for _, a := range s.apis {
+		if a == nil || a.unlisted {
+			continue
+		}
+		key := kmsg.ApiVersionsResponseApiKey{ApiKey: a.key, MinVersion: a.min, MaxVersion: a.max}
+		if !a.forwarded || theirs == nil || narrow(&key, theirs) {
+			list = append(list, key)
+		}
+	}
+	return list
+}
+
+// narrow leaves the versions that others serve too, and reports whether there are any.
+func narrow(key *kmsg.ApiVersionsResponseApiKey, theirs []kmsg.ApiVersionsResponseApiKey) bool {
+	for _, k := range theirs {
+		if k.ApiKey == key.ApiKey {
+			key.MinVersion, key.MaxVersion = max(key.MinVersion, k.MinVersion), min(key.MaxVersion, k.MaxVersion)
+			return key.MinVersion <= key.MaxVersion
+		}
+	}
+	return false
 }
 
 // misrouted compares the cluster and the broker that a client believes to be connected to,

@@ -22,6 +22,8 @@ type ActiveController interface {
 	// Ask sends a request to the other node, in the highest version that both have, at most max, and returns
 	// its answer. Without a node that is known to decide, or when it is this one, the error is ErrNoController.
 	Ask(ctx context.Context, req kmsg.Request, max int16) (kmsg.Response, error)
+	// Served returns the versions of the other node that was reached last, nil before the first. The list is not to be changed.
+	Served() []kmsg.ApiVersionsResponseApiKey
 }
 
 // ErrNoController says that no other node is known to be the active controller.

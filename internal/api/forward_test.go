@@ -33,6 +33,13 @@ type way struct {
 
 func (w *way) Leads() bool { return w.leads.Load() }
 
+func (w *way) Served() []kmsg.ApiVersionsResponseApiKey {
+	if w.to == nil {
+		return nil
+	}
+	return w.to.offered()
+}
+
 func (w *way) Ask(ctx context.Context, req kmsg.Request, max int16) (kmsg.Response, error) {
 	if w.to == nil {
 		return nil, ErrNoController
@@ -111,6 +118,36 @@ func TestForward(t *testing.T) {
 	if to.asked != asked {
 		t.Error("Metadata was sent on")
 	}
+}
+
+// A client is offered no version that the controller would refuse.
+func TestForwardedVersionsAreTheControllersToo(t *testing.T) {
+	_, follower, to := twoNodes(t)
+	older := to.to
+	older.apis[kmsg.AlterPartitionAssignments].max, older.apis[kmsg.CreateTopics].min = 0, 2
+	older.apis[kmsg.UnregisterController], older.apis[kmsg.ElectLeaders].min = nil, 3
+	f := func(key kmsg.Key, want ...int16) {
+		t.Helper()
+		var got []int16
+		for _, k := range ask[kmsg.ApiVersionsResponse](t, follower, 0, kmsg.NewPtrApiVersionsRequest()).ApiKeys {
+			if k.ApiKey == key.Int16() {
+				got = []int16{k.MinVersion, k.MaxVersion}
+			}
+		}
+		if !cmp.Equal(got, want) {
+			t.Errorf("%s: got versions %v, want %v", key.Name(), got, want)
+		}
+	}
+	f(kmsg.AlterPartitionAssignments, 0, 0)
+	f(kmsg.CreateTopics, 2, 7)
+	f(kmsg.UnregisterController)
+	f(kmsg.ElectLeaders)
+	f(kmsg.Fetch, 0, 18) // is not sent on
+	to.leads.Store(true)
+	f(kmsg.AlterPartitionAssignments, 0, 1)
+	to.leads.Store(false)
+	to.to = nil
+	f(kmsg.AlterPartitionAssignments, 0, 1)
 }
 
 // A request is decided here when this node becomes the controller while it looks for one, and refused by this node when

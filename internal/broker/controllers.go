@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -17,6 +18,8 @@ type controllerChannel struct {
 	dial     func(ctx context.Context, address string) (net.Conn, error)
 	clientID string
 	timeout  time.Duration // of a request
+
+	served atomic.Pointer[[]kmsg.ApiVersionsResponseApiKey] // by the controller of the newest connection
 
 	// mu is not held while a connection is used.
 	mu struct {
@@ -41,6 +44,7 @@ func (c *controllerChannel) client(address string, key int16) *peer.Client {
 		c.mu.clients[key] = peer.New(peer.Options{
 			Dial:     func(ctx context.Context) (net.Conn, error) { return c.dial(ctx, address) },
 			ClientID: c.clientID, Timeout: c.timeout,
+			Serves: func(list []kmsg.ApiVersionsResponseApiKey) { c.served.Store(&list) },
 		})
 	}
 	return c.mu.clients[key]

@@ -441,6 +441,14 @@ func (m *member) Ask(ctx context.Context, req kmsg.Request, max int16) (kmsg.Res
 	return m.active.ask(ctx, leader.Address, req, max)
 }
 
+// Served implements api.ActiveController. Heartbeats keep it up to date.
+func (m *member) Served() []kmsg.ApiVersionsResponseApiKey {
+	if list := m.active.served.Load(); list != nil {
+		return *list
+	}
+	return nil
+}
+
 // leaderPause is between two looks at who leads, while a request has no answer.
 const leaderPause = 100 * time.Millisecond
 

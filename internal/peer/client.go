@@ -26,6 +26,9 @@ type Options struct {
 
 	// Reuse keeps the memory of a request and its answer for the next: bytes in an answer are good until then only.
 	Reuse bool
+
+	// Serves, unless nil, is told at each new connection what the other side serves. The list is not to be changed.
+	Serves func([]kmsg.ApiVersionsResponseApiKey)
 }
 
 // defaultAnswerMax bounds what the other side can make us allocate.
@@ -129,8 +132,12 @@ func (c *Client) connect(ctx context.Context) error {
 		return fmt.Errorf("ApiVersions: %w", err)
 	}
 	c.versions = map[int16]versionRange{}
-	for _, k := range resp.(*kmsg.ApiVersionsResponse).ApiKeys {
+	served := resp.(*kmsg.ApiVersionsResponse).ApiKeys
+	for _, k := range served {
 		c.versions[k.ApiKey] = versionRange{k.MinVersion, k.MaxVersion}
+	}
+	if c.o.Serves != nil {
+		c.o.Serves(served)
 	}
 	return nil
 }
