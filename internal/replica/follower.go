@@ -12,7 +12,7 @@ import (
 // errNotFollowing ends what a fetcher does to a partition that follows in another epoch, or leads, or is gone.
 var errNotFollowing = errors.New("not a follower in this leader epoch any more")
 
-// following runs f on the log while the partition is a follower in a leader epoch: until f returns it stays one.
+// following runs f on the log while the partition is a follower in a leader epoch: until f returns it stays one, with that log.
 func (p *Partition) following(epoch int32, f func(log *commitlog.Log, v *View) error) error {
 	p.follows.Lock()
 	defer p.follows.Unlock()
@@ -185,7 +185,7 @@ func wholeBatches(set []byte, most int, maxEpoch int32) (size int, err error) {
 
 // takeSet appends one set. An empty log may begin within it: the leader's begins in the middle of a batch.
 func (p *Partition) takeSet(log *commitlog.Log, set []byte, f *followed) error {
-	err := p.appendSent(set, f.LeaderEpoch)
+	_, err := log.AppendAsFollower(set, f.LeaderEpoch)
 	var unexpected *commitlog.UnexpectedOffsetError
 	if !errors.As(err, &unexpected) {
 		return err
@@ -197,17 +197,6 @@ func (p *Partition) takeSet(log *commitlog.Log, set []byte, f *followed) error {
 	if err := p.wipe(unexpected.FirstOffset); err != nil {
 		return err
 	}
-	return p.appendSent(set, f.LeaderEpoch)
-}
-
-// appendSent appends to the log that the partition has now: a move between directories replaces it.
-func (p *Partition) appendSent(set []byte, epoch int32) error {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	log, _, err := p.hosted()
-	if err != nil {
-		return err
-	}
-	_, err = log.AppendAsFollower(set, epoch)
+	_, err = log.AppendAsFollower(set, f.LeaderEpoch)
 	return err
 }

@@ -287,14 +287,16 @@ func (m *Manager) partitionsAfter(c topicChange) (list, changed, gone []*Partiti
 	return list, changed, gone, errs
 }
 
-// ReplaceLog is Partition.ReplaceLog for a partition by its name. One that is not hosted runs
-// open only.
+// ReplaceLog is Partition.ReplaceLog for a partition by its name, between two steps of a follower: each keeps
+// the log that it began with. One that is not hosted runs open only.
 func (m *Manager) ReplaceLog(id topic.Partition, open func() (*commitlog.Log, error)) error {
 	p, err := m.Partition(id)
 	if err != nil {
 		_, err = open()
 		return err
 	}
+	p.follows.Lock()
+	defer p.follows.Unlock()
 	return p.ReplaceLog(open)
 }
 
