@@ -192,6 +192,35 @@ func TestReplicasHealEachOther(t *testing.T) {
 	})
 }
 
+// A follower that starts with damage keeps what is behind it, which the leader has lost meanwhile; and is not in sync before it is whole.
+func TestRestartedFollowerKeepsItsGoodBatches(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.start(threeVoters, 1, 2, 3)
+		l.create(1, 2)
+		want := l.read(1, t0)
+		time.Sleep(time.Minute) // for the checkpoint of the high watermark
+		l.crash(2)
+		time.Sleep(15 * time.Second)
+		l.stop(1)
+		l.spoil(1, 1)
+		l.spoil(2, 0)
+		l.start(threeVoters, 1)
+		l.must(l.try(threeVoters, 2))
+		l.await("the follower", func() bool { return len(l.topic(1, "t").Partitions[0].ISR) == 2 })
+		l.want("the follower has all when it is in sync", reflect.DeepEqual(l.read(2, t0), want), true)
+		time.Sleep(time.Minute)
+		l.want("the leader has all", reflect.DeepEqual(l.read(1, t0), want), true)
+	})
+}
+
+// reassign gives topic t other replicas, and them a minute.
+func (l *lab) reassign(replicas ...int32) {
+	ask[kmsg.Response](l, 1, 9092, 0, &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 5000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}},
+	}}})
+	time.Sleep(time.Minute)
+}
+
 // What the only replica has lost does not keep a second one from getting the rest.
 func TestFollowerPassesWhatIsLost(t *testing.T) {
 	inLab(t, func(l *lab) {
@@ -200,10 +229,7 @@ func TestFollowerPassesWhatIsLost(t *testing.T) {
 		l.stop(1)
 		l.spoil(1, 1)
 		l.start(threeVoters, 1)
-		ask[kmsg.Response](l, 1, 9092, 0, &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 5000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
-			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1, 2}}},
-		}}})
-		time.Sleep(time.Minute)
+		l.reassign(1, 2)
 		l.want("in sync", l.topic(1, "t").Partitions[0].ISR, "[1 2]")
 		l.want("batches of the follower", len(l.read(2, t0)), 2)
 		l.wantCode("the leader still tells of the loss", ask[*kmsg.FetchResponse](l, 1, 9092, 12, fetchOf(t0, 1)).Topics[0].Partitions[0].ErrorCode, kerr.CorruptMessage)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"math"
 	"net"
@@ -30,18 +31,37 @@ import (
 // A lab is nodes in memory, configured as an operator would: node 2 is n2, with clients on 9092 and controllers on 9093.
 type lab struct {
 	*testing.T
+	network memnet.Network
 	hosts   [6]*memnet.Host // 0: of clients
 	disks   [6]*vfs.Mem
 	brokers [6]*gregor.Broker
+	logged  logBook // by all nodes
+}
+
+type logBook struct {
+	mu   sync.Mutex
+	text strings.Builder
+}
+
+func (b *logBook) Write(line []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(line)
+}
+
+func (b *logBook) has(text string) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return strings.Contains(b.text.String(), text)
 }
 
 const threeVoters = "controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093"
 
 func inLab(t *testing.T, test func(*lab)) {
 	synctest.Test(t, func(t *testing.T) {
-		l, network := &lab{T: t}, new(memnet.Network)
+		l := &lab{T: t}
 		for id := range l.hosts {
-			l.hosts[id], l.disks[id] = network.AddHost(fmt.Sprintf("n%d", id)), vfs.NewMem()
+			l.hosts[id], l.disks[id] = l.network.AddHost(fmt.Sprintf("n%d", id)), vfs.NewMem()
 		}
 		defer l.stop(5, 4, 3, 2, 1)
 		test(l)
@@ -64,7 +84,7 @@ func (l *lab) try(settings string, ids ...int) error {
 		starting.Go(func() {
 			l.brokers[id], errs[i] = gregor.Start(l.Context(), gregor.Options{
 				FS: l.disks[id], Network: l.hosts[id], Set: strings.Fields(set + settings),
-				Logger: slog.New(slog.NewTextHandler(l.Output(), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", id),
+				Logger: slog.New(slog.NewTextHandler(io.MultiWriter(l.Output(), &l.logged), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", id),
 			})
 		})
 	}
@@ -95,6 +115,26 @@ func (l *lab) lose(ids ...int) {
 	l.stop(ids...)
 	for _, id := range ids {
 		l.disks[id] = vfs.NewMem()
+	}
+}
+
+// crash ends nodes as kill -9 does.
+func (l *lab) crash(ids ...int) {
+	for _, id := range ids {
+		l.hosts[id].Kill()
+		l.disks[id] = l.disks[id].Kill()
+		_ = l.brokers[id].Close(context.Background()) // it can do nothing any more
+		l.brokers[id] = nil
+	}
+}
+
+// await waits a minute at most, in small steps.
+func (l *lab) await(what string, done func() bool) {
+	l.Helper()
+	for began := time.Now(); !done(); time.Sleep(50 * time.Millisecond) {
+		if time.Since(began) > time.Minute {
+			l.Fatalf("gave up waiting for %s", what)
+		}
 	}
 }
 
@@ -160,10 +200,12 @@ func (l *lab) create(replicas ...int32) {
 	time.Sleep(time.Second)
 }
 
-func (l *lab) produce(node int) int16 {
+func (l *lab) produce(node int) int16 { return l.produceTo(node, 0) }
+
+func (l *lab) produceTo(node int, partition int32) int16 {
 	b := record.NewBuilder(record.BuilderOptions{})
 	l.must(b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: make([]byte, 1000)}))
-	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 5000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}}}}}
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 5000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b.Build()}}}}}
 	return ask[*kmsg.ProduceResponse](l, node, 9092, 9, req).Topics[0].Partitions[0].ErrorCode
 }
 

@@ -20,6 +20,7 @@ var uncoded = map[string]string{
 	"logdir.ErrLeftAlone":           "the partition is offline",
 	"commitlog.ErrClosed":           "the cause of a StorageError, which matches ErrStorage",
 	"commitlog.ErrMessageTooLarge":  "record.ErrTooLarge",
+	"commitlog.ErrGap":              "no client asks for a mending",
 	"commitlog.ErrNotMended":        "no client asks for a mending",
 	"commitlog.ErrNotUndecided":     "asked for on gregor.sock only",
 	"commitlog.ErrStopped":          "ends a load that is stopped",

@@ -13,6 +13,9 @@ import (
 // ErrNotMended says that what another replica has cannot take the place of a damage.
 var ErrNotMended = errors.New("the other replica has nothing that fits")
 
+// ErrGap is the ErrNotMended of a replica that has no batches there either.
+var ErrGap = fmt.Errorf("%w: it goes on", ErrNotMended)
+
 // A MendSource returns committed batches of another replica of a log, from the one with an offset on, or else the next. The last may be
 // cut off. They are valid until the next call.
 type MendSource func(offset int64) ([]byte, error)
@@ -122,7 +125,7 @@ func (m *mending) take(set []byte, at, end int64) (next int64, _ error) {
 		case err != nil:
 			return 0, err
 		case b.BaseOffset() > max(at, m.next) && !m.compacted && m.next < end:
-			return 0, fmt.Errorf("%w: it goes on at offset %d", ErrNotMended, b.BaseOffset())
+			return 0, fmt.Errorf("%w at offset %d", ErrGap, b.BaseOffset())
 		case b.BaseOffset() >= end:
 			return end, nil
 		case b.BaseOffset() < m.next || b.NextOffset() > end:

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -39,25 +40,32 @@ func (p *Partition) follow(f *followed) error {
 	})
 }
 
-// cutDamage truncates a log to where its first damage begins, which the leader then fills again: as a loss of power leaves
-// it, for one. A log whose directory was missing is filled again as a whole. Nothing is cut while others may count on
-// this replica.
-func (p *Partition) cutDamage(log *commitlog.Log, v *View) error {
-	if slices.Contains(p.State().ISR, p.topic.manager.o.NodeID) {
+// errAwaitsHealer keeps a partition from following, and so out of the ISR, while it has holes that others can fill.
+var errAwaitsHealer = errors.New("its damage is healed first")
+
+// cutDamage sees to it that a replica does not get in sync with holes, as a loss of power leaves them, for one. What is cut off the
+// leader fills again, and so a log whose directory was missing. Nothing is cut while this replica may be elected.
+func (p *Partition) cutDamage(log *commitlog.Log, v *View) (err error) {
+	m, s := p.topic.manager, p.State()
+	if slices.Contains(s.ISR, m.o.NodeID) || slices.Contains(s.assigned.ELR, m.o.NodeID) {
 		return nil
 	}
-	logger := p.topic.manager.o.Logger
 	if log.Hollow() {
-		logger.Warn("the log was missing, the leader fills it again", "partition", p.ID(), "log start", v.LogStart)
+		m.o.Logger.Warn("the log was missing, the leader fills it again", "partition", p.ID(), "log start", v.LogStart)
 		return p.wipe(0)
 	}
-	damage := log.Quarantine()
-	if len(damage) == 0 {
-		return nil
+	for _, d := range log.Quarantine() {
+		// Committed batches behind a damage stay if they can: they may be the only good ones.
+		switch outlook := p.outlookOf(d.Segment); {
+		case d.End > v.HW || d.End >= v.End || outlook == cannotBeMended:
+			to := max(d.First, v.LogStart)
+			m.o.Logger.Warn("damage is cut off, the leader fills it again", "partition", p.ID(), "from", to, "high watermark", v.HW, "log end", v.End)
+			return cmp.Or(p.cut(log, to, v), err)
+		case outlook == mayBeMended:
+			err = errAwaitsHealer
+		}
 	}
-	to := max(damage[0].First, v.LogStart)
-	logger.Warn("damage is cut off, the leader fills it again", "partition", p.ID(), "from", to, "log end", v.End)
-	return p.cut(log, to, v)
+	return err
 }
 
 // truncateToHighWatermark cuts a log of which no more is known to be the leader's.

@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"errors"
+	"os"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // What a follower does to a log that is replaced meanwhile, such as moving its high watermark, would be lost.
@@ -19,4 +22,49 @@ func TestLogIsReplacedBetweenStepsOfAFollower(t *testing.T) {
 		}
 		return nil, nil
 	}), nil)
+}
+
+// damagedFollower returns a follower out of sync with three committed batches, of which one is damaged.
+func damagedFollower(t *testing.T, batch int64, elr ...int32) *Partition {
+	t.Helper()
+	fsys, both := vfs.NewMem(), []int32{testNode, 2}
+	b := openBench(t, fsys, nil)
+	b.create("t", 1, testNode, both, both[:1])
+	for range 3 {
+		mustAppend(t, b.partition("t"), "v")
+	}
+	wantError(t, b.logs.Close(t.Context()), nil)
+	f, err := fsys.OpenFile("data/t-0/00000000000000000000.log", os.O_RDWR, 0)
+	wantError(t, err, nil)
+	_, err = f.WriteAt([]byte("rot"), batch*int64(len(set(t, "v")))+30)
+	wantError(t, errors.Join(err, f.Close()), nil)
+
+	b = openBench(t, fsys, nil)
+	b.create("t", 1, 2, both, both[1:])
+	p := b.partition("t")
+	later := *p.State().assigned
+	later.PartitionEpoch, later.ELR = later.PartitionEpoch+1, elr
+	p.learn(&later, testNode)
+	wantError(t, p.log.Load().Scrub(nil), nil)
+	return p
+}
+
+func TestFollowerWithDamage(t *testing.T) {
+	f := func(p *Partition, outlook healOutlook, wantErr error, wantEnd int64) {
+		t.Helper()
+		epoch := p.State().LeaderEpoch
+		p.topic.manager.unhealed.Store(&healFailures{{p, 0, epoch}: {outlook: outlook}})
+		wantError(t, p.follow(&followed{LeaderEpoch: epoch}), wantErr)
+		if end := p.log.Load().Offsets().End; end != wantEnd {
+			t.Errorf("the log ends at %d, want %d", end, wantEnd)
+		}
+	}
+	f(damagedFollower(t, 2), mayBeMended, nil, 2)
+	f(damagedFollower(t, 2, testNode), mayBeMended, nil, 3) // it may be elected
+	f(damagedFollower(t, 1), mayBeMended, errAwaitsHealer, 3)
+	f(damagedFollower(t, 1), nobodyHasIt, nil, 3)
+	f(damagedFollower(t, 1), cannotBeMended, nil, 1)
+	behind := damagedFollower(t, 1)
+	behind.log.Load().SetHighWatermark(1)
+	f(behind, mayBeMended, nil, 1)
 }

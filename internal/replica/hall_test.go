@@ -414,6 +414,9 @@ func (l *callLeader) Fetch(ctx context.Context, q *LeaderFetch) (*LeaderAnswer, 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(to.life, cancel)()
+	if q.Follower.ID < 0 {
+		return to.consume(ctx, q)
+	}
 	s, incremental, err := openSession(to.sessions, q)
 	if err != nil {
 		return &LeaderAnswer{Err: err}, nil
@@ -440,6 +443,17 @@ func (l *callLeader) Fetch(ctx context.Context, q *LeaderFetch) (*LeaderAnswer, 
 		return nil, errUnreachable
 	}
 	return a, nil
+}
+
+// consume answers a healer, which reads one partition as a consumer without a session.
+func (l *hallLife) consume(ctx context.Context, q *LeaderFetch) (*LeaderAnswer, error) {
+	p := q.Partitions[0]
+	parts := []*FetchPartition{{TopicID: p.TopicID, Index: p.Index, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, LastFetchedEpoch: p.LastEpoch, MaxBytes: q.PartitionMax}}
+	defer Release(parts)
+	if err := l.Manager.Fetch(ctx, &FetchRequest{MaxBytes: q.MaxBytes, AnyReplica: true}, parts); err != nil {
+		return nil, err
+	}
+	return &LeaderAnswer{Partitions: []AnsweredPartition{answerOf(parts[0])}}, nil
 }
 
 func openSession(c *Sessions, q *LeaderFetch) (s *Session, incremental bool, err error) {

@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -23,30 +25,71 @@ const healerIndex = -1
 // them as a consumer does (KIP-392), so they may be Kafka's. One goroutine uses it.
 type healer struct {
 	m      *Manager
-	failed map[damagedSegment]healAttempts
+	failed healFailures
 }
+
+// healFailures are the segments that could not be mended. After its round the map is only read.
+type healFailures map[damagedSegment]healAttempts
 
 type damagedSegment struct {
-	p    *Partition
-	base int64
+	p     *Partition
+	base  int64
+	epoch int32 // with another leader it is tried anew
 }
 
-type healAttempts struct{ first, next time.Time }
+type healAttempts struct {
+	first, next time.Time
+	outlook     healOutlook // by the last
+}
+
+// A healOutlook is what the healer knows of a damaged segment.
+type healOutlook int8
+
+const (
+	mayBeMended    healOutlook = iota // it was not tried, or somebody did not answer
+	nobodyHasIt                       // who is in sync has damage or a gap there
+	cannotBeMended                    // what others have does not fit, or cannot be written
+)
+
+// Why other replicas give no batches.
+var (
+	errUnanswered = errors.New("no answer of a replica in sync")
+	errUnreadable = errors.New("no replica in sync can read it")
+)
+
+func outlookAfter(err error) healOutlook {
+	switch {
+	case isOneOf(err, errUnanswered, commitlog.ErrSegmentsChanged):
+		return mayBeMended
+	case isOneOf(err, errUnreadable, commitlog.ErrGap):
+		return nobodyHasIt
+	}
+	return cannotBeMended
+}
+
+// outlookOf returns what the healer has found out about the segment with a base offset, in the present leader epoch.
+func (p *Partition) outlookOf(base int64) healOutlook {
+	if failed := p.topic.manager.unhealed.Load(); failed != nil {
+		return (*failed)[damagedSegment{p, base, p.State().LeaderEpoch}].outlook
+	}
+	return mayBeMended
+}
 
 func (h *healer) round(ctx context.Context) {
 	before := h.failed
-	h.failed = map[damagedSegment]healAttempts{}
+	h.failed = healFailures{}
 	h.m.Partitions(func(p *Partition) {
 		log, s, err := p.hosted()
 		if err != nil || len(s.Replicas()) < 2 {
 			return
 		}
 		for _, d := range slices.CompactFunc(log.Quarantine(), func(a, b commitlog.Quarantined) bool { return a.Segment == b.Segment }) {
-			if at := (damagedSegment{p, d.Segment}); d.End <= log.Offsets().HighWatermark && ctx.Err() == nil {
+			if at := (damagedSegment{p, d.Segment, s.LeaderEpoch}); d.End <= log.Offsets().HighWatermark && ctx.Err() == nil {
 				h.attempt(ctx, at, before[at])
 			}
 		}
 	})
+	h.m.unhealed.Store(new(h.failed))
 }
 
 func (h *healer) attempt(ctx context.Context, at damagedSegment, tried healAttempts) {
@@ -64,7 +107,7 @@ func (h *healer) attempt(ctx context.Context, at damagedSegment, tried healAttem
 		tried.first = time.Now()
 		h.m.o.Logger.Warn("a damaged segment cannot be healed yet", "partition", at.p.ID(), "segment", at.base, "err", err)
 	}
-	tried.next = time.Now().Add(min(time.Since(tried.first), healRestMax))
+	tried.next, tried.outlook = time.Now().Add(min(time.Since(tried.first), healRestMax)), outlookAfter(err)
 	h.failed[at] = tried
 }
 
@@ -80,16 +123,20 @@ func (m *Manager) mend(ctx context.Context, p *Partition, base int64) error {
 		}
 	}
 	if len(others) == 0 {
-		return errors.New("no other replica is in sync")
+		return fmt.Errorf("%w: there is no other", errUnanswered)
 	}
 	return m.o.Logs.Mend(p.ID(), base, func(offset int64) (set []byte, err error) {
+		var unanswered error // who has not answered may have it, whatever the others say
 		for _, other := range others {
 			asked := AskedPartition{PartitionID: p.PartitionID(), Offset: offset, LogStart: -1, LeaderEpoch: s.LeaderEpoch, LastEpoch: -1}
 			if set, err = consume(ctx, other, asked, m.o.Follow.PartitionMaxBytes); err == nil && len(set) > 0 {
-				break
+				return set, nil
+			}
+			if errors.Is(err, errUnanswered) {
+				unanswered = err
 			}
 		}
-		return set, err
+		return set, cmp.Or(unanswered, err)
 	})
 }
 
@@ -97,13 +144,20 @@ func consume(ctx context.Context, from Leader, asked AskedPartition, maxBytes in
 	a, err := from.Fetch(ctx, &LeaderFetch{
 		Follower: Follower{ID: -1, BrokerEpoch: NoBrokerEpoch}, MaxBytes: maxBytes, PartitionMax: maxBytes, SessionEpoch: FinalEpoch, Partitions: []AskedPartition{asked},
 	})
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = a.Err
 	}
-	if len(a.Partitions) != 1 {
-		return nil, a.Err
+	if err != nil || len(a.Partitions) != 1 {
+		return nil, fmt.Errorf("%w: %v", errUnanswered, err)
 	}
-	return a.Partitions[0].Records, a.Partitions[0].Err
+	switch err := a.Partitions[0].Err; {
+	case err == nil || errors.Is(err, commitlog.ErrOffsetOutOfRange):
+		return a.Partitions[0].Records, err
+	case isOneOf(err, ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower, ErrUnknownLeaderEpoch, ErrFencedLeaderEpoch):
+		return nil, fmt.Errorf("%w: %v", errUnanswered, err) // one of the two has older metadata
+	default:
+		return nil, fmt.Errorf("%w: %v", errUnreadable, err)
+	}
 }
 
 // lostEverywhere reports whether a follower's read has met damage that no follower has got past, and where that ends. They go on

@@ -69,6 +69,7 @@ type Manager struct {
 	began      time.Time
 	events     [NumEvents]atomic.Int64
 	chores     sync.WaitGroup
+	unhealed   atomic.Pointer[healFailures] // of the healer's last round
 
 	leaderQuota, followerQuota throttle.Throttler
 
