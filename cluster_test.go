@@ -221,6 +221,28 @@ func (l *lab) reassign(replicas ...int32) {
 	time.Sleep(time.Minute)
 }
 
+// Followers get past a loss that nothing is behind, one after the other too.
+func TestFollowersPassALostEnd(t *testing.T) {
+	inLab(t, func(l *lab) {
+		const file = threeVoters + " min.insync.replicas=2"
+		l.start(file, 1, 2, 3)
+		l.create(1)
+		l.stop(1)
+		l.spoil(1, 2)
+		l.start(file, 1)
+		l.reassign(1, 2)
+		l.want("in sync", l.topic(1, "t").Partitions[0].ISR, "[1 2]")
+		l.wantCode("acks=all", l.produce(1), nil)
+		l.reassign(1, 2, 3)
+		l.want("in sync", l.topic(1, "t").Partitions[0].ISR, "[1 2 3]")
+		var ends []int64
+		for _, b := range l.read(3, t0) {
+			ends = append(ends, b.NextOffset())
+		}
+		l.want("where the batches of a follower end", ends, "[1 2 4 5]")
+	})
+}
+
 // What the only replica has lost does not keep a second one from getting the rest.
 func TestFollowerPassesWhatIsLost(t *testing.T) {
 	inLab(t, func(l *lab) {

@@ -273,8 +273,14 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	}
 	r.Read, r.Err = log.Read(f.Offset, maxBytes, req.Isolation, first)
 	if r.Err != nil && req.Follower != nil {
-		if end, lost := p.lostEverywhere(r.Err); lost {
-			r.Read, r.Err = log.Read(end, maxBytes, req.Isolation, first)
+		for at := f.Offset; ; { // one damage may follow another
+			end, lost := p.lostEverywhere(log, r.Err)
+			if !lost || end <= at {
+				break
+			}
+			if at, r.Err = end, p.maybeWriteBehind(end, s.LeaderEpoch); r.Err == nil {
+				r.Read, r.Err = log.Read(at, maxBytes, req.Isolation, first)
+			}
 		}
 	}
 	if r.Read.Slice.FirstBatchIncomplete() {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
+	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/segment"
 )
 
@@ -160,15 +161,40 @@ func consume(ctx context.Context, from Leader, asked AskedPartition, maxBytes in
 	}
 }
 
-// lostEverywhere reports whether a follower's read has met damage that no follower has got past, and where that ends. They go on
-// behind it then: else none would ever be in sync.
-func (p *Partition) lostEverywhere(err error) (end int64, lost bool) {
+// lostEverywhere reports whether a follower's read has met damage that no follower has the batches of, and where that ends. They
+// go on behind it then: else none would ever be in sync. Who has got past it may have them, until the healer knows better.
+func (p *Partition) lostEverywhere(log *commitlog.Log, err error) (end int64, lost bool) {
 	damage, ok := errors.AsType[*segment.CorruptError](err)
 	if !ok || damage.End == 0 {
 		return 0, false
 	}
+	askedInVain := slices.ContainsFunc(log.Quarantine(), func(d commitlog.Quarantined) bool {
+		return d.End == damage.End && p.outlookOf(d.Segment) == nobodyHasIt
+	})
+	mayHaveIt := func(r ReplicaState) bool { return r.LogEnd < 0 || r.LogEnd >= damage.End && !askedInVain }
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	l := p.State().leadership
-	return damage.End, l != nil && !slices.ContainsFunc(l.followers, func(r ReplicaState) bool { return r.LogEnd < 0 || r.LogEnd >= damage.End })
+	return damage.End, l != nil && !slices.ContainsFunc(l.followers, mayHaveIt)
+}
+
+// maybeWriteBehind appends a batch without records if the leader's log ends with what is lost. A follower gets past a gap only by a
+// batch behind it, and no producer may write one while too few are in sync.
+func (p *Partition) maybeWriteBehind(lostEnd int64, epoch int32) error {
+	p.mu.Lock() // no producer comes between
+	defer p.mu.Unlock()
+	log, s, err := p.leading(epoch)
+	if err != nil || log.Offsets().End != lostEnd {
+		return err
+	}
+	b := record.NewBuilder(record.BuilderOptions{BaseOffset: lostEnd, LeaderEpoch: &epoch})
+	if err := b.Append(record.Record{Offset: lostEnd, Timestamp: time.Now().UnixMilli()}); err != nil {
+		return err
+	}
+	if _, err := log.AppendAsFollower(record.EmptyBatch(b.Build()), epoch); err != nil { // a producer's may not be empty
+		return err
+	}
+	p.advance(log, s)
+	p.wakeAll()
+	return nil
 }
