@@ -70,6 +70,22 @@ func TestOneNodeGrows(t *testing.T) {
 	})
 }
 
+// Node 2 has not heard that node 3 votes, and the two are a majority all the same.
+func TestVoteForAVoterThatIsNotKnownYet(t *testing.T) {
+	inLab(t, func(l *lab) {
+		const file = "controller.quorum.bootstrap.servers=n1:9093"
+		l.start(file, 1)
+		l.start(file, 2, 3)
+		l.wantCode("node 2", l.addVoter(1, 2, l.directory(2)), nil)
+		l.want("the leader", l.quorum(1).LeaderID, 1)
+		l.network.Link("n1", "n2").Cut()
+		l.wantCode("node 3", l.addVoter(1, 3, l.directory(3)), nil)
+		l.crash(1)
+		time.Sleep(30 * time.Second)
+		l.want("the next leader", l.quorum(2).LeaderID, 3)
+	})
+}
+
 func TestJoinWithoutNodeID(t *testing.T) {
 	inLab(t, func(l *lab) {
 		l.start("controller.quorum.voters=1@n1:9093", 1)

@@ -153,6 +153,7 @@ func (t *networkTransport) receive() {
 			if t.q.hasAlready(rpc) {
 				continue
 			}
+			t.q.admitCandidate(rpc)
 			select {
 			case t.requests <- rpc:
 			case <-over:
@@ -181,6 +182,27 @@ func (q *Quorum) hasAlready(rpc raft.RPC) bool {
 		}
 	}
 	return false
+}
+
+// admitCandidate has raft consider a candidate that is no voter as far as this log goes, if the candidate's has entries that are
+// not here: they may add it. raft would refuse it, and a majority that runs would never elect. Whose votes count the candidate
+// knows by its own log (Ongaro's thesis, 4.1). raft looks at the id for this alone: the vote goes to the address.
+func (q *Quorum) admitCandidate(rpc raft.RPC) {
+	var from *raft.RPCHeader
+	var index, term uint64
+	switch r := rpc.Command.(type) {
+	case *raft.RequestVoteRequest:
+		from, index, term = &r.RPCHeader, r.LastLogIndex, r.LastLogTerm
+	case *raft.RequestPreVoteRequest:
+		from, index, term = &r.RPCHeader, r.LastLogIndex, r.LastLogTerm
+	default:
+		return
+	}
+	voters := q.log.configuration().Servers
+	known := slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == raft.ServerID(from.ID) })
+	if !known && len(voters) > 0 && !q.log.has(index, term) && index > q.currentSnapshot().index {
+		from.ID = []byte(voters[0].ID)
+	}
 }
 
 // RequestPreVote implements raft.WithPreVote.
