@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"math/rand/v2"
 	"net/http"
 	"os"
 	"reflect"
@@ -124,6 +125,40 @@ func TestTwoOfThreeVotersAreLost(t *testing.T) {
 		l.wantCode("acks=all", l.produce(3), nil)
 		time.Sleep(time.Second)
 		l.want("batches on a new disk", len(l.read(1, t0)), 5)
+	})
+}
+
+// Two brokers that run on copies of one disk do not take the registration from each other for ever.
+func TestTwoCopiesOfADisk(t *testing.T) {
+	inLab(t, func(l *lab) {
+		const file = "controller.quorum.voters=1@n1:9093"
+		const broker = file + " node.id=2 log.dirs=/data2 process.roles=broker listeners=PLAINTEXT://"
+		l.start(file, 1)
+		l.start(broker+"n2:9092", 2)
+		l.disks[3] = l.disks[2].CrashClone(rand.New(rand.NewPCG(1, 1)))
+		_ = l.try(broker+"n3:9092", 3) // either may win
+		time.Sleep(time.Minute)
+		before := l.quorum(1).HighWatermark
+		time.Sleep(time.Minute)
+		l.want("records of metadata in a minute", l.quorum(1).HighWatermark-before, 0)
+		l.want("brokers that serve", len(ask[*kmsg.MetadataResponse](l, 1, 9092, 12, &kmsg.MetadataRequest{}).Brokers), 2)
+	})
+}
+
+// A registration of the life before that comes late does not keep a broker out of service.
+func TestLateRegistration(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.start(threeVoters, 1, 2, 3)
+		late := &kmsg.BrokerRegistrationRequest{
+			BrokerID: 2, ClusterID: *ask[*kmsg.MetadataResponse](l, 1, 9092, 12, &kmsg.MetadataRequest{}).ClusterID, IncarnationID: [16]byte{1},
+			LogDirs: [][16]byte{l.directory(2)}, PreviousBrokerEpoch: -1, Listeners: []kmsg.BrokerRegistrationRequestListener{{Name: "PLAINTEXT", Host: "n2", Port: 1}},
+		}
+		for _, f := range ask[*kmsg.ApiVersionsResponse](l, 1, 9092, 4, &kmsg.ApiVersionsRequest{ClientSoftwareName: "a", ClientSoftwareVersion: "1"}).SupportedFeatures {
+			late.Features = append(late.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.MinVersion, MaxSupportedVersion: f.MaxVersion})
+		}
+		l.wantCode("registration", ask[*kmsg.BrokerRegistrationResponse](l, int(l.quorum(1).LeaderID), 9093, 4, late).ErrorCode, nil)
+		time.Sleep(5 * time.Second)
+		l.want("brokers that serve", len(ask[*kmsg.MetadataResponse](l, 1, 9092, 12, &kmsg.MetadataRequest{}).Brokers), 3)
 	})
 }
 

@@ -25,7 +25,12 @@ type lifecycle struct {
 	register  func(context.Context) (epoch int64, err error) // again
 	interval  time.Duration                                  // broker.heartbeat.interval.ms
 	timeout   time.Duration                                  // of one heartbeat
+	session   time.Duration                                  // broker.session.timeout.ms
 	logger    *slog.Logger
+
+	// These two belong to who has the turn.
+	reclaimed time.Time // when this broker last took its place back
+	ousted    int64     // the broker epoch that was last seen serving in its place
 
 	turn   chan struct{} // holds one: heartbeats go one at a time
 	wake   chan struct{} // holds one: do not wait for the interval
@@ -85,11 +90,23 @@ const beatAgain = 200 * time.Millisecond
 
 // reclaim registers again if somebody has taken this broker's place: the registration of its last life, which was under way when
 // that was killed, may arrive after its own. A broker that was unregistered stays so.
+//
+// The other one may be alive, on a copy of this disk. It keeps its place when it is in service, and gets a session's time to be:
+// else the two would take it from each other for ever.
 func (l *lifecycle) reclaim(ctx context.Context) {
-	if b := l.image().Broker(l.broker); b == nil || b.Epoch <= l.epoch.Load() {
+	b := l.image().Broker(l.broker)
+	switch {
+	case b == nil || b.Epoch <= l.epoch.Load():
+		return
+	case !b.Fenced && b.Epoch != l.ousted:
+		l.ousted = b.Epoch
+		l.logger.Error("another process serves with this node.id, on a copy of this disk perhaps: stop one of the two", "its broker epoch", b.Epoch)
+	}
+	if !b.Fenced || time.Since(l.reclaimed) < l.session {
 		return
 	}
 	if epoch, err := l.register(ctx); err == nil {
+		l.reclaimed = time.Now()
 		l.logger.Warn("another process had registered with this node.id, and this broker has registered again", "broker epoch", epoch)
 		l.epoch.Store(epoch)
 	}
