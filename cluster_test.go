@@ -19,6 +19,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/client"
 	"github.com/gregor-kafka/gregor/internal/golden"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -101,6 +102,18 @@ func TestJoinWithoutNodeID(t *testing.T) {
 	})
 }
 
+// wantHealth runs gregor cluster health.
+func (l *lab) wantHealth(node int, want error, says string) {
+	l.Helper()
+	var out strings.Builder
+	c, err := client.NewCluster(l.Context(), client.Brokers{Addresses: []string{fmt.Sprintf("n%d:9092", node)}, Dial: l.hosts[0].Dial}, &out)
+	l.must(err)
+	defer c.Close()
+	if err := c.Health(l.Context()); !errors.Is(err, want) || !strings.Contains(out.String(), says) {
+		l.Errorf("health: got %v and %q, want %v and %q", err, &out, want, says)
+	}
+}
+
 // The way out of doc/cluster.md.
 func TestTwoOfThreeVotersAreLost(t *testing.T) {
 	inLab(t, func(l *lab) {
@@ -114,6 +127,8 @@ func TestTwoOfThreeVotersAreLost(t *testing.T) {
 		l.wantCode("the quorum", l.quorum(3).ErrorCode, kerr.NotLeaderForPartition)
 		l.wantCode("acks=all", l.produce(3), kerr.RequestTimedOut)
 		l.want("committed batches", len(l.read(3, t0)), 3)
+		l.want("the log tells the way out", l.logged.has(`see --take-over-as-only-voter" node=3`), true)
+		l.wantHealth(3, client.ErrUnhealthy, "without more than half of the voters nothing changes")
 
 		l.stop(3)
 		l.start(file+" gregor.take.over.as.only.voter=true", 3)
@@ -125,6 +140,7 @@ func TestTwoOfThreeVotersAreLost(t *testing.T) {
 		l.wantCode("acks=all", l.produce(3), nil)
 		time.Sleep(time.Second)
 		l.want("batches on a new disk", len(l.read(1, t0)), 5)
+		l.wantHealth(1, nil, "healthy: 3 brokers, 3 voters")
 	})
 }
 

@@ -25,6 +25,9 @@ import (
 type Brokers struct {
 	Addresses  []string
 	ConfigFile string // properties of Kafka's clients, of which security.protocol, ssl.*, sasl.* and client.id count; "" is PLAINTEXT
+
+	// Dial, unless nil, makes the connections as they are, in place of the host's network and of TLS.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
 // dialTimeout includes the handshake of TLS.
@@ -36,6 +39,9 @@ func connect(ctx context.Context, brokers Brokers, opts ...kgo.Opt) (*kgo.Client
 	protocol, login, err := brokers.login()
 	if err != nil {
 		return nil, fmt.Errorf("--command-config: %w", err)
+	}
+	if brokers.Dial != nil {
+		login = append(login, kgo.Dialer(brokers.Dial))
 	}
 	client, err := kgo.NewClient(append(slices.Concat(opts, login), kgo.SeedBrokers(brokers.Addresses...))...)
 	if err != nil {
