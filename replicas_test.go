@@ -174,3 +174,15 @@ func TestTroubleIsInTheMetrics(t *testing.T) {
 		l.want("an election that took its time", q.LeaderEpoch > before.LeaderEpoch && took > 0 && took < 30, true)
 	})
 }
+
+// What kafka-configs --bootstrap-controller --describe asks.
+func TestControllerDescribesConfigs(t *testing.T) {
+	inLab(t, func(l *lab) {
+		l.start("controller.quorum.voters=1@n1:9093 process.roles=controller listeners=C://n1:9093 num.partitions=7", 1)
+		r := ask[*kmsg.DescribeConfigsResponse](l, 1, 9093, 4, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1", ConfigNames: []string{"num.partitions"},
+		}}}).Resources[0]
+		l.wantCode("DescribeConfigs", r.ErrorCode, nil)
+		l.want("num.partitions", *r.Configs[0].Value, 7)
+	})
+}

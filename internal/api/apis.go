@@ -90,7 +90,7 @@ func (s *Server) controllerTable() []api {
 		{key: int16(kmsg.UpdateRaftVoter), min: 0, max: 0, handle: handle(s, s.updateRaftVoter)},
 	}
 	for _, a := range s.table() {
-		if a.forwarded || a.key == handshakeKey || a.key == authenticateKey {
+		if a.forwarded || a.key == int16(kmsg.DescribeConfigs) || a.key == handshakeKey || a.key == authenticateKey {
 			table = append(table, a)
 		}
 	}
