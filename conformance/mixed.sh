@@ -1,5 +1,5 @@
 # Brokers of gregor and of Apache Kafka in one cluster, under a controller of either; sourced by run.
-# Node 9 is the controller, 1 to 3 are brokers. A node's server.properties is the same whoever runs it.
+# Node 9 is the controller, 1 to 3 are brokers, 4 to 6 those that the cluster moves to. A node's server.properties is the same whoever runs it.
 
 declare -A NODE_PID NODE_PORT
 
@@ -11,7 +11,7 @@ new_node() {
   printf '%s\n' "node.id=$id" "process.roles=$role" "listeners=$listener://127.0.0.1:${NODE_PORT[$id]}" "log.dirs=$MIXED/$id" \
     controller.listener.names=CONTROLLER broker.session.timeout.ms=6000 broker.heartbeat.interval.ms=500 \
     group.initial.rebalance.delay.ms=0 offsets.topic.num.partitions=3 transaction.state.log.num.partitions=3 log.cleaner.dedupe.buffer.size=4000000 \
-    "$@" >"$MIXED/$id.properties"
+    log.cleaner.min.compaction.lag.ms=3600000 "$@" >"$MIXED/$id.properties"
 }
 
 # format_node ID [FLAGS...]: what Kafka needs before a first start.
@@ -46,14 +46,15 @@ in_sync() {
 }
 
 begin_cluster() { # MOST OTHER: who runs the controller and brokers 1 and 2, and who broker 3
-  local id quorum
+  local id ports quorum
   MIXED=$WORK/mixed-$1
   rm -rf "$MIXED" && mkdir -p "$MIXED" || return 1
-  for id in 1 2 3 8 9; do NODE_PORT[$id]=$(free_port); done
+  ports=($(free_port 10))
+  for id in 1 2 3 4 5 6 8 9; do NODE_PORT[$id]=${ports[$id]}; done
   quorum=controller.quorum.bootstrap.servers=$(at 9)
   new_node 9 controller "$quorum" metadata.log.max.record.bytes.between.snapshots=2000
   format_node 9 --standalone && start_node 9 "$1" || return 1 # gregor too: with the features of this release of Kafka
-  for id in 1 2 3; do new_node $id broker "$quorum"; done
+  for id in 1 2 3 4 5 6; do new_node $id broker "$quorum"; done
   for id in 1 2; do join_node $id "$1" || return 1; done
   [ "$1" = kafka ] || "$GREGOR" topics create filler-{1..20} -b "$(at 1)" || return 1 # gregor's log does not grow by itself
   await 60 has_snapshot 9 && join_node 3 "$2" && has_snapshot 3
@@ -80,7 +81,7 @@ for n in itertools.takewhile(lambda _: not os.path.exists(sys.argv[1]), itertool
   PIDS+=("$LOAD_PID")
 }
 
-read_txn() { timeout 60 kcat -b "$(at 2)" -C -q -e -t txn -X "isolation.level=$1" -f '%k:%s\n'; }
+read_txn() { timeout 60 kcat -b "$(at "${2:-2}")" -C -q -e -t txn -X "isolation.level=$1" -f '%k:%s\n'; }
 
 # transact ROUND: three ids, one of each coordinator, commit in the partitions of all brokers. That aborts what the round before has left open.
 transact() {
@@ -132,12 +133,55 @@ all_is_well() {
     await 30 eval '! "$GREGOR" topics describe mixed -b "$(at 1)" | grep throttled' && await 30 "$GREGOR" cluster health -b "$(at 1)"
 }
 
+# read_on NODE FLAGS...: a group goes on from its committed offsets.
+read_on() { timeout 120 kcat -b "$(at "$1")" -G mixed -X auto.offset.reset=earliest "${@:2}" -f '%p %k:%s\n' mixed >>"$MIXED/read"; }
+
+# save_all NODE FOLDER: every record of every topic, internal ones too, a file for each partition.
+save_all() {
+  local topic p
+  mkdir "$2" || return 1
+  for topic in mixed txn __consumer_offsets __transaction_state; do
+    for p in 0 1 2; do
+      timeout 60 kcat -b "$(at "$1")" -C -q -e -t $topic -p $p -X isolation.level=read_uncommitted -X fetch.wait.max.ms=10 -f '%o %T %K %k %S %s\n' \
+        >"$2/$topic-$p" || return 1
+    done
+    cat "$2/$topic"-? | grep -ac . || return 1
+  done
+}
+
+# move_cluster FROM TO gregor|kafka: empty brokers take all replicas under load, and the old ones are stopped. The new ones have what those had.
+move_cluster() {
+  local from=($1) to=($2) before=$MIXED/before-$3 after=$MIXED/after-$3 id file
+  for id in "${to[@]}"; do
+    rm -rf "${MIXED:?}/$id"
+    [ "$3" = gregor ] || format_node "$id" || return 1
+    start_node "$id" "$3"
+  done
+  read_on "${from[0]}" -c 500 && save_all "${from[0]}" "$before" || return 1
+  for id in "${to[@]}" "${from[@]}"; do await 150 serves "$id" "${to[@]}" || return 1; done
+  timeout 200 "$GREGOR" cluster drain "${from[@]}" --execute -b "$(at "${to[0]}")" || return 1
+  for id in "${from[@]}"; do kill "${NODE_PID[$id]}"; done
+  for id in "${from[@]}"; do
+    wait "${NODE_PID[$id]}"
+    unset "NODE_PID[$id]"
+  done
+  await 60 holds "${to[0]}" "ids(p['isrs']) == ids(p['replicas']) == [${2// /,}]" && save_all "${to[0]}" "$after" || return 1
+  for file in "$before"/*; do cmp -n "$(wc -c <"$file")" "$file" "$after/${file##*/}" || return 1; done
+  cmp <(read_txn read_committed "${to[0]}" | sort) <(sort "$MIXED/committed")
+}
+
+# serves NODE IDS...: the node knows these brokers as in service.
+serves() {
+  local id brokers
+  brokers=$(kcat -b "$(at "$1")" -L) || return 1
+  for id in "${@:2}"; do grep "broker $id at" <<<"$brokers" || return 1; done
+}
+
 # all_arrived: once, and in each partition in order.
 all_arrived() {
   touch "$MIXED/enough"
   wait "$LOAD_PID" && [ -s "$MIXED/sent" ] || return 1
-  timeout 120 kcat -b "$(at 1)" -G mixed -X auto.offset.reset=earliest -e -f '%p %k:%s\n' mixed >"$MIXED/read" &&
-    cut -d' ' -f2 "$MIXED/read" | sort -n | cmp - "$MIXED/sent" && sort -s -k1,1n "$MIXED/read" | sort -c -k1,1n -k2,2n
+  read_on 1 -e && cut -d' ' -f2 "$MIXED/read" | sort -n | cmp - "$MIXED/sent" && sort -s -k1,1n "$MIXED/read" | sort -c -k1,1n -k2,2n
 }
 
 replicas_are_equal() {
@@ -195,9 +239,17 @@ forget_node() {
 end_cluster() {
   local id
   touch "$MIXED/enough"
-  for id in 1 2 3 8 9; do stop "${NODE_PID[$id]:-}"; done
+  for id in 1 2 3 4 5 6 8 9; do stop "${NODE_PID[$id]:-}"; done
   NODE_PID=()
-  for id in 1 2 3 9; do "$GREGOR" check "$MIXED/$id" || return 1; done
+  for id in 1 2 3 4 5 6 9; do [ ! -d "$MIXED/$id" ] || "$GREGOR" check "$MIXED/$id" || only_kafkas_fault "$id" || return 1; done
+}
+
+# only_kafkas_fault ID: a broker of Kafka that copies many transactions in one fetch notes too high a last stable offset for aborted ones,
+# and gregor check says so. That is let pass in directories which Kafka alone has filled.
+only_kafkas_fault() {
+  [ "$1" -le 3 ] && [ -d "$MIXED/after-kafka" ] || return 1
+  "$GREGOR" check "$MIXED/$1" 2>&1 | grep '^damage:' >"$MIXED/damage" &&
+    ! grep -v '\.txnindex .* entry {\(.*\) LastStableOffset:[0-9]*}, the log says {\1 LastStableOffset:' "$MIXED/damage"
 }
 
 mixed_cluster() {
@@ -213,10 +265,16 @@ mixed_cluster() {
   [ "$most" = kafka ] || next "kafka-metadata-quorum adds and removes a voter" change_voters
   next "$other takes over a broker's directory in place" replace_node 1 -TERM "$other"
   next "$other goes on with the open transactions of $most" transact 2
-  next "all replicas move to $other" move_to 1,3
+  [ "$most" = kafka ] || next "kafka-reassign-partitions moves all replicas to $other" move_to 1,3
   next "$other takes over the controller's directory, and gives it back" eval "replace_controller $other && replace_controller $most"
-  next "$most takes the directory back" eval "move_to 1,2,3 && replace_node 1 -TERM $most"
-  next "gregor cluster takes the throttles away, and finds all well" all_is_well
+  if [ "$most" = kafka ]; then
+    next "kafka takes the directories of gregor" eval "replace_node 1 -TERM kafka && replace_node 3 -TERM kafka"
+    next "the whole cluster moves to brokers of gregor; every record is there" move_cluster "1 2 3" "4 5 6" gregor
+    next "and back to brokers of kafka" move_cluster "4 5 6" "1 2 3" kafka
+  else
+    next "gregor takes the directory back" eval "move_to 1,2,3 && replace_node 1 -TERM gregor"
+    next "gregor cluster takes the throttles away, and finds all well" all_is_well
+  fi
   next "a group reads every record, once and in order" all_arrived
   next "the replicas have the same bytes" await 30 replicas_are_equal
   [ "$most" = kafka ] || next "kafka-log-dirs and kafka-replica-verification see them" replicas_are_verified
