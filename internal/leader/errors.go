@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/segment"
 )
 
 // ErrMalformed is an answer that makes no sense.
@@ -15,6 +16,7 @@ var ErrMalformed = errors.New("malformed answer")
 // errs has what a follower can do something about. What is missing stays a *kerr.Error.
 var errs = map[int16]error{
 	kerr.OffsetOutOfRange.Code:         commitlog.ErrOffsetOutOfRange,
+	kerr.CorruptMessage.Code:           segment.ErrCorrupt,
 	kerr.UnknownTopicOrPartition.Code:  replica.ErrUnknownTopicOrPartition,
 	kerr.UnknownTopicID.Code:           replica.ErrUnknownTopicID,
 	kerr.InconsistentTopicID.Code:      replica.ErrInconsistentTopicID,

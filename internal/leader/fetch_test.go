@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/segment"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -155,6 +156,7 @@ func TestErrors(t *testing.T) {
 	f(56, kerr.KafkaStorageError)
 	f(70, replica.ErrSessionNotFound)
 	f(71, replica.ErrSessionEpoch)
+	f(2, segment.ErrCorrupt)
 	f(74, replica.ErrFencedLeaderEpoch)
 	f(75, replica.ErrUnknownLeaderEpoch)
 	f(100, replica.ErrUnknownTopicID)

@@ -1,11 +1,13 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"os"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
+	"github.com/gregor-kafka/gregor/internal/segment"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -67,4 +69,24 @@ func TestFollowerWithDamage(t *testing.T) {
 	behind := damagedFollower(t, 1)
 	behind.log.Load().SetHighWatermark(1)
 	f(behind, mayBeMended, nil, 1)
+}
+
+// An erringLeader answers each fetch with an error of the partition.
+type erringLeader struct {
+	Leader
+	err error
+}
+
+func (l erringLeader) Fetch(context.Context, *LeaderFetch) (*LeaderAnswer, error) {
+	return &LeaderAnswer{Partitions: []AnsweredPartition{{Err: l.err}}}, nil
+}
+
+func TestOnlyDamageSaysThatNobodyHasIt(t *testing.T) {
+	for answer, want := range map[error]healOutlook{
+		segment.ErrCorrupt: nobodyHasIt, ErrFencedLeaderEpoch: mayBeMended, errors.New("not authorized"): cannotBeMended,
+	} {
+		if _, err := consume(t.Context(), erringLeader{err: answer}, AskedPartition{}, 1); outlookAfter(err) != want {
+			t.Errorf("%v: got outlook %d, want %d", answer, outlookAfter(err), want)
+		}
+	}
 }

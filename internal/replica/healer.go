@@ -152,12 +152,12 @@ func consume(ctx context.Context, from Leader, asked AskedPartition, maxBytes in
 		return nil, fmt.Errorf("%w: %v", errUnanswered, err)
 	}
 	switch err := a.Partitions[0].Err; {
-	case err == nil || errors.Is(err, commitlog.ErrOffsetOutOfRange):
-		return a.Partitions[0].Records, err
+	case errors.Is(err, segment.ErrCorrupt):
+		return nil, fmt.Errorf("%w: %v", errUnreadable, err)
 	case isOneOf(err, ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower, ErrUnknownLeaderEpoch, ErrFencedLeaderEpoch):
 		return nil, fmt.Errorf("%w: %v", errUnanswered, err) // one of the two has older metadata
-	default:
-		return nil, fmt.Errorf("%w: %v", errUnreadable, err)
+	default: // a refusal, as for want of a right, does not say that the batches are not there
+		return a.Partitions[0].Records, err
 	}
 }
 
