@@ -1,6 +1,9 @@
 package replica
 
-import "sync"
+import (
+	"slices"
+	"sync"
+)
 
 // A fetcherKey names a fetcher: partitions of one leader are spread over num.replica.fetchers.
 type fetcherKey struct {
@@ -35,13 +38,21 @@ func (fs *fetchers) follow(p *Partition) {
 	s := p.State()
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	wants := !s.Removed && !s.Leading && s.Leader >= 0 && s.Leader != fs.m.o.NodeID && !fs.mu.closed
+	wants := !s.Removed && !s.Leading && s.Leader >= 0 && s.Leader != fs.m.o.NodeID && !fs.mu.closed && !fs.isLeaving(s)
 	if old := p.fetcher; old != nil && (!wants || old.key != fs.keyOf(p, s)) {
 		fs.leaveLocked(p, old)
 	}
 	if wants {
 		fs.joinLocked(p, s)
 	}
+}
+
+// isLeaving reports whether this life of the broker is about to stop, and is not waited for: it cannot get in sync again (KIP-841), and
+// its fetches would only keep the new leader busy.
+func (fs *fetchers) isLeaving(s *PartitionState) bool {
+	o := &fs.m.o
+	b := fs.m.Image().Broker(o.NodeID)
+	return b != nil && b.InControlledShutdown && b.Epoch == o.Follow.BrokerEpoch() && !slices.Contains(s.ISR, o.NodeID)
 }
 
 func (fs *fetchers) leaveLocked(p *Partition, f *runningFetcher) {

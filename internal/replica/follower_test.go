@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/segment"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -90,3 +91,37 @@ func TestOnlyDamageSaysThatNobodyHasIt(t *testing.T) {
 		}
 	}
 }
+
+func TestBrokerThatStopsDoesNotBeginToFollow(t *testing.T) {
+	f := func(thisLife bool, isr []int32, follows bool) {
+		t.Helper()
+		b := newBench(t, nil)
+		defer b.Close()
+		stops := metadata.NewBrokerRegistrationChangeRecord()
+		stops.BrokerID, stops.BrokerEpoch, stops.InControlledShutdown = testNode, b.register(2, testNode), 1
+		epoch := stops.BrokerEpoch
+		if !thisLife {
+			epoch++
+		}
+		b.o.Follow = FollowOptions{Leader: func(int32, int) Leader { return silentLeader{} }, BrokerEpoch: func() int64 { return epoch }}
+		b.create("t", 1, testNode, []int32{testNode, 2}, []int32{testNode, 2})
+		b.apply(stops)
+		b.lead(1, 2, isr...)
+		if got := b.partition("t").fetcher != nil; got != follows {
+			t.Errorf("this life %t, in sync %v: follows is %t", thisLife, isr, got)
+		}
+	}
+	f(true, []int32{2}, false)
+	f(true, []int32{2, testNode}, true)
+	f(false, []int32{2}, true)
+}
+
+// A silentLeader never answers.
+type silentLeader struct{ Leader }
+
+func (silentLeader) Fetch(ctx context.Context, _ *LeaderFetch) (*LeaderAnswer, error) {
+	<-ctx.Done()
+	return nil, ctx.Err()
+}
+
+func (silentLeader) Close() {}
