@@ -100,14 +100,41 @@ func (c *cluster) restart(more string) {
 	c.run()
 }
 
+// A gathering connection sends a request in one system call, as one without TLS does. Else the node is woken for each record.
+type gathering struct {
+	net.Conn
+	on     bool
+	unsent []byte
+}
+
+func (g *gathering) Write(p []byte) (int, error) {
+	if !g.on {
+		return g.Conn.Write(p)
+	}
+	g.unsent = append(g.unsent, p...)
+	return len(p), nil
+}
+
+func (g *gathering) Read(p []byte) (int, error) {
+	if request := g.unsent; len(request) > 0 {
+		g.unsent = request[:0]
+		if _, err := g.Conn.Write(request); err != nil {
+			return 0, err
+		}
+	}
+	return g.Conn.Read(p)
+}
+
 // dial logs in: by PLAIN under TLS, else by SCRAM.
 func (s *secured) dial(p security.Protocol) net.Conn {
 	nc, err := net.Dial("tcp", address(1+int32(p)))
 	s.must(err)
 	var mechanism sasl.Mechanism = s.scram
 	if p.TLS() {
-		stream := tls.Client(nc, s.tls)
+		socket := &gathering{Conn: nc}
+		stream := tls.Client(socket, s.tls)
 		s.must(stream.Handshake())
+		socket.on = true
 		nc, mechanism = stream, plain.Auth{User: "u", Pass: "p"}.AsMechanism()
 	}
 	if p.SASL() {
