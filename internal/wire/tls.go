@@ -9,7 +9,7 @@ import (
 
 const (
 	recordSize = 16 << 10  // the most that a record of TLS holds
-	gatherSize = 256 << 10 // of records that leave, or come, in one system call
+	gatherSize = 256 << 10 // of records that leave in one system call
 )
 
 // A transport is the socket of a connection as TLS, and a login without it, use it.
@@ -23,8 +23,6 @@ type transport struct {
 	reader  *Conn // while that reads requests
 	drained bool  // the last read got all there was
 	first   [4]byte
-	ahead   *buffer // borrowed while unread has bytes
-	unread  []byte
 
 	// mu is needed because TLS writes while it reads, too: alerts, and new keys.
 	mu struct {
@@ -71,15 +69,9 @@ func (t *transport) endTurn() {
 
 // Read is called when TLS has no whole record left, so that it may wait: the answers that were gathered leave first.
 func (t *transport) Read(p []byte) (int, error) {
-	if t.ahead != nil {
-		return t.takeAhead(p), nil
-	}
 	if c := t.reader; c != nil {
 		if err := c.flush(); err != nil {
 			return 0, err
-		}
-		if c.readingLong.Load() {
-			return t.readAhead(p)
 		}
 		if t.drained {
 			c.in.frames = 0
@@ -94,23 +86,6 @@ func (t *transport) Read(p []byte) (int, error) {
 		}
 	}
 	return n, err
-}
-
-// readAhead is Read within a long frame, for which TLS would make a system call for each record.
-func (t *transport) readAhead(p []byte) (int, error) {
-	b := getBuffer(gatherSize)
-	n, err := t.Conn.Read(b.b[:gatherSize])
-	t.ahead, t.unread, t.drained = b, b.b[:n], n < gatherSize
-	return t.takeAhead(p), err
-}
-
-func (t *transport) takeAhead(p []byte) int {
-	n := copy(p, t.unread)
-	if t.unread = t.unread[n:]; len(t.unread) == 0 {
-		putBuffer(t.ahead)
-		t.ahead, t.unread = nil, nil
-	}
-	return n
 }
 
 // Write sends a record, or gathers it.

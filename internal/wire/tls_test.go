@@ -60,12 +60,7 @@ func TestEchoThroughTLS(t *testing.T) {
 
 type countedConn struct {
 	net.Conn
-	reads, writes atomic.Int32
-}
-
-func (c *countedConn) Read(p []byte) (int, error) {
-	c.reads.Add(1)
-	return c.Conn.Read(p)
+	writes atomic.Int32
 }
 
 func (c *countedConn) Write(p []byte) (int, error) {
@@ -77,15 +72,10 @@ func TestRecordsAreGathered(t *testing.T) {
 	guards, config := guardOfTLS(t)
 	client, server := net.Pipe()
 	defer client.Close()
-	out := &transport{Conn: client}
-	socket, c, body := &countedConn{Conn: server}, tls.Client(out, config), make([]byte, 1<<20)
+	socket, c, body := &countedConn{Conn: server}, tls.Client(client, config), make([]byte, 1<<20)
 	quietServer(t, Config{Guards: guards}).open("PLAINTEXT", socket)
-	c.Handshake()
-	out.gather(func() error { _, err := c.Write(frame(1, body)); return err })
+	c.Write(frame(1, body))
 	wantAnswer(t, c, 1, body)
-	if n := socket.reads.Load(); n > 20 {
-		t.Errorf("got %d reads for the handshake and 65 records, want at most 20", n)
-	}
 	if n := socket.writes.Load(); n > 7 {
 		t.Errorf("got %d writes for the handshake and 65 records, want at most 7", n)
 	}
