@@ -43,7 +43,10 @@ func (l *Log) Mend(base int64, source MendSource) error {
 		return err
 	}
 	m := mending{out: out, source: source, next: base, logStart: v.LogStart, compacted: l.Config().Compact}
-	if err = m.copy(old.Segment); err == nil && m.transactions {
+	if err = m.copy(old.Segment); err == nil {
+		err = m.findVoid(l, old.Damages())
+	}
+	if err == nil && m.transactions {
 		l.mu.Lock()
 		err = l.doubtBehindLocked(base) // for the start behind a crash
 		l.mu.Unlock()
@@ -52,7 +55,7 @@ func (l *Log) Mend(base int64, source MendSource) error {
 		err = l.ReplaceSegments(v, []*segment.Segment{out}, []*segment.Segment{old.Segment})
 	}
 	if err == nil {
-		return l.forgetDamage(base, old.Next, m.transactions)
+		return l.forgetDamage(base, old.Next, &m)
 	}
 	if l.Failed() == nil { // else the next start finds out how far the exchange has come
 		err = errors.Join(err, out.Remove())
@@ -68,7 +71,23 @@ type mending struct {
 	logStart  int64
 	compacted bool
 
-	transactions bool // the source has given batches of some
+	transactions bool           // the source has given batches of some, or some are void
+	void         []UndecidedTxn // notes
+}
+
+// findVoid finds the notes of transactions whose marker was taken to be in the damage. If it was not, they went on behind it, and the
+// batches tell. Not so in a compacted log, where the source may have lost it to a cleaning.
+func (m *mending) findVoid(l *Log, damages []segment.Damage) error {
+	lost, err := l.lostTransactions()
+	if err != nil || m.compacted {
+		return err
+	}
+	for _, n := range lost.list {
+		if slices.ContainsFunc(damages, func(d segment.Damage) bool { return d.First < n.EndOffset && n.EndOffset <= d.End }) {
+			m.void, m.transactions = append(m.void, UndecidedTxn{n.ProducerID, n.FirstOffset, n.EndOffset}), true
+		}
+	}
+	return nil
 }
 
 func (m *mending) copy(old *segment.Segment) error {
@@ -156,8 +175,8 @@ func (m *mending) seal(old *segment.Segment) error {
 	return errors.Join(m.out.Seal(), m.out.Flush(), m.out.SetModTime(modified))
 }
 
-// forgetDamage takes away what files say of losses in [first, end), and of transactions whose markers are back.
-func (l *Log) forgetDamage(first, end int64, transactions bool) error {
+// forgetDamage takes away what files say of losses in [first, end), and of transactions whose markers are back or were never there.
+func (l *Log) forgetDamage(first, end int64, m *mending) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.losses != nil {
@@ -168,12 +187,15 @@ func (l *Log) forgetDamage(first, end int64, transactions bool) error {
 	}
 	had, err := l.lostTransactionsLocked()
 	if err == nil {
+		for _, u := range m.void {
+			l.lost.Store(l.lost.Load().without(u))
+		}
 		err = l.dropFound(l.offsets.Load().segments)
 	}
 	if now := l.lost.Load(); err == nil && now != had {
 		err = l.setLostLocked(now)
 	}
-	if err != nil || !transactions {
+	if err != nil || !m.transactions {
 		return err
 	}
 	if err := l.doubtBehindLocked(first); err != nil {

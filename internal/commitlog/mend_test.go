@@ -142,3 +142,29 @@ func TestMendRefuses(t *testing.T) {
 	turned[len(turned)-2] ^= 1
 	f(turned, 1, record.ErrCorrupt)
 }
+
+// A start behind a loss of power takes a marker to be in a damage that had none: it came later, and that end of the log was torn.
+func TestMendVoidsNotesOfMarkersThatWereNotThere(t *testing.T) {
+	good, fsys := twin(t, vfs.NewMem()), vfs.NewMem()
+	twin(t, fsys)
+	fsys = fsys.CrashClone(nil)
+	path := "/data/t-0/" + segment.Name(0, segment.LogFile, "")
+	b, err := vfs.ReadFile(fsys, path, 1<<20)
+	must(t, err)
+	b[len(b)-2] ^= 1 // of offset 2
+	must(t, vfs.WriteFileAtomic(fsys, path, b))
+	l := scrubbed(t, fsys)
+	l.mu.Lock()
+	err = l.noteLostLocked(txnNotes{undecided: []UndecidedTxn{{ProducerID: 1, FirstOffset: 1, EndOffset: 3}}})
+	l.mu.Unlock()
+	must(t, errors.Join(err, l.Mend(0, sourceOf(t, good))))
+	want, _ := readAll(t, good, 0, ReadCommitted)
+	for _, l := range []*Log{l, scrubbed(t, fsys.CrashClone(nil))} {
+		if undecided, err := l.UndecidedTxns(); len(undecided) > 0 || err != nil {
+			t.Fatalf("undecided are %v (%v)", undecided, err)
+		}
+		if got, _ := readAll(t, l, 0, ReadCommitted); !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
