@@ -18,7 +18,7 @@ const lifetime = 2 * time.Second
 
 // watch relays connections that log in by PLAIN, and prints a client's id with a word for each event:
 //
-//	used     a connection has its first Produce or Fetch
+//	used     a connection with a Produce or Fetch outlives its first session: one that a client opens to say goodbye does not
 //	renewed  such a connection has authenticated again
 //	late     the broker hangs up at a request other than SASL's, behind the end of the session: it must
 //	cut      the broker hangs up at any other request
@@ -45,7 +45,7 @@ func relay(client, broker net.Conn) {
 			broker.Write(f)
 		}
 	}()
-	var used bool
+	var used, kept bool
 	var began time.Time
 	for r := range requests {
 		answer := readFrame(broker)
@@ -57,12 +57,15 @@ func relay(client, broker net.Conn) {
 			fmt.Println(r.client, "cut")
 			return
 		case r.key == kmsg.SASLAuthenticate:
-			if began = r.at; used {
+			if began = r.at; used && !kept {
+				kept = true
+				fmt.Println(r.client, "used")
+			}
+			if used {
 				fmt.Println(r.client, "renewed")
 			}
-		case r.key <= kmsg.Fetch && !used:
+		case r.key <= kmsg.Fetch:
 			used = true
-			fmt.Println(r.client, "used")
 		}
 		client.Write(answer)
 	}
