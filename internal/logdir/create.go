@@ -65,7 +65,7 @@ func (m *Manager) mayCreate(p topic.Partition, isNew bool) error {
 }
 
 func (m *Manager) createIn(d *dir, p topic.Partition, topicID uuid.UUID, c commitlog.Config) (*commitlog.Log, error) {
-	defer m.places.unreserve(d)
+	defer m.places.unreserve(p)
 	was := m.dirs.missingFrom(p)
 	leave, err := m.enter(d, was)
 	if err != nil {

@@ -193,6 +193,34 @@ func TestCreateSpreadsEvenly(t *testing.T) {
 	mustClose(t, m)
 }
 
+// A log that is being created counts once at every step, since others choose their directory meanwhile.
+func TestReservedCountsOnce(t *testing.T) {
+	var l places
+	l.init()
+	d := &dir{path: "/a"}
+	counts := func(when string, want int) {
+		t.Helper()
+		if d.logCount != want {
+			t.Errorf("%s: %d logs, want %d", when, d.logCount, want)
+		}
+	}
+	created, givenUp := topic.Partition{Topic: "orders"}, topic.Partition{Topic: "orders", Partition: 1}
+	for _, p := range []topic.Partition{created, givenUp} {
+		if _, err := l.reserve(p, uuid.Zero, []*dir{d}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	counts("reserved", 2)
+	if err := l.put(created, entry{dir: d}); err != nil {
+		t.Fatal(err)
+	}
+	counts("one is put", 2)
+	l.unreserve(created)
+	counts("its creation has ended", 2)
+	l.unreserve(givenUp)
+	counts("the other is given up", 1)
+}
+
 // Claims of the same partition follow each other; claims of several, in whatever order they are asked
 // for, do not wait for each other for ever.
 func TestClaims(t *testing.T) {

@@ -19,6 +19,7 @@ type places struct {
 	logs      map[topic.Partition]entry
 	futures   map[topic.Partition]entry // copies of moves under way
 	preferred map[topic.Partition]*dir  // where logs are to be created
+	reserved  map[topic.Partition]*dir  // where logs are being created, and are counted already
 }
 
 // An entry is an open log and where it lies.
@@ -33,6 +34,7 @@ func (l *places) init() {
 	l.logs = make(map[topic.Partition]entry)
 	l.futures = make(map[topic.Partition]entry)
 	l.preferred = make(map[topic.Partition]*dir)
+	l.reserved = make(map[topic.Partition]*dir)
 }
 
 func (l *places) entry(p topic.Partition) (entry, bool) { return l.in(l.logs, p) }
@@ -74,6 +76,7 @@ func (l *places) putIn(m map[topic.Partition]entry, p topic.Partition, e entry) 
 	if err := e.dir.failure(); err != nil {
 		return err
 	}
+	l.unreserveLocked(p)
 	m[p] = e
 	e.dir.logCount++
 	return nil
@@ -132,7 +135,7 @@ func (l *places) prefer(p topic.Partition, d *dir) {
 }
 
 // reserve chooses the directory for a new log, the preferred one or one of those given, and counts the log
-// as one of it. unreserve ends that.
+// as one of it until it is put, or unreserve is called. It never counts twice: others choose meanwhile.
 func (l *places) reserve(p topic.Partition, id uuid.UUID, dirs []*dir) (*dir, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,14 +148,22 @@ func (l *places) reserve(p topic.Partition, id uuid.UUID, dirs []*dir) (*dir, er
 	default:
 		d = slices.MinFunc(dirs, func(a, b *dir) int { return cmp.Compare(a.rank(), b.rank()) })
 	}
+	l.reserved[p] = d
 	d.logCount++
 	return d, nil
 }
 
-func (l *places) unreserve(d *dir) {
+func (l *places) unreserve(p topic.Partition) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	d.logCount--
+	l.unreserveLocked(p)
+}
+
+func (l *places) unreserveLocked(p topic.Partition) {
+	if d := l.reserved[p]; d != nil {
+		delete(l.reserved, p)
+		d.logCount--
+	}
 }
 
 // rank orders directories by their logs, cordoned ones behind all others. places.mu is held.
