@@ -27,6 +27,11 @@ func (u UndecidedTxn) aborted() segment.AbortedTxn {
 	return segment.AbortedTxn{ProducerID: u.ProducerID, FirstOffset: u.FirstOffset, LastOffset: u.EndOffset - 1, LastStableOffset: u.FirstOffset}
 }
 
+// endsIn reports whether its marker is taken to be in one of some damages.
+func (u UndecidedTxn) endsIn(damages []segment.Damage) bool {
+	return slices.ContainsFunc(damages, func(d segment.Damage) bool { return d.First < u.EndOffset && u.EndOffset <= d.End })
+}
+
 // ErrNotUndecided refuses the decision about a transaction that is not undecided.
 var ErrNotUndecided = errors.New("no undecided transaction of the producer begins there")
 
@@ -408,11 +413,10 @@ func (l *Log) decideLocked(u UndecidedTxn, commit bool) error {
 func (l *Log) indexAbortLocked(u UndecidedTxn, lost *lostTxns) error {
 	segments := l.offsets.Load().segments
 	s := segments[max(0, floorSegment(segments, u.EndOffset-1))]
-	inDamage := slices.ContainsFunc(s.Damages(), func(d segment.Damage) bool { return d.First < u.EndOffset && u.EndOffset <= d.End })
 	alone := !slices.ContainsFunc(lost.list, func(t checkpoint.LostTransaction) bool {
 		return t.EndOffset == u.EndOffset && (t.ProducerID != u.ProducerID || t.FirstOffset != u.FirstOffset)
 	})
-	if !inDamage || !alone {
+	if !u.endsIn(s.Damages()) || !alone {
 		return nil
 	}
 	list, _, err := s.StoredAborted()

@@ -83,8 +83,8 @@ func (m *mending) findVoid(l *Log, damages []segment.Damage) error {
 		return err
 	}
 	for _, n := range lost.list {
-		if slices.ContainsFunc(damages, func(d segment.Damage) bool { return d.First < n.EndOffset && n.EndOffset <= d.End }) {
-			m.void, m.transactions = append(m.void, UndecidedTxn{n.ProducerID, n.FirstOffset, n.EndOffset}), true
+		if u := (UndecidedTxn{n.ProducerID, n.FirstOffset, n.EndOffset}); u.endsIn(damages) {
+			m.void, m.transactions = append(m.void, u), true
 		}
 	}
 	return nil
