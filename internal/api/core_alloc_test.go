@@ -26,7 +26,7 @@ func allocations(t *testing.T, n *node, version int16, req kmsg.Request) float64
 	w := &wire.Response{Buf: make([]byte, 0, 1<<20)}
 	return testing.AllocsPerRun(200, func() {
 		copy(work, body) // an append changes it
-		r.Body, w.Buf = work, w.Buf[:0]
+		r.Body, r.Received, w.Buf = work, metrics.StartStopwatch(), w.Buf[:0]
 		if err := n.Handle(context.Background(), r, w); err != nil {
 			t.Fatal(err)
 		}
@@ -67,6 +67,11 @@ func TestNoAllocationPerPartition(t *testing.T) {
 		one, _ := request(1)
 		all, _ := request(partitions)
 		a, b := allocations(t, n, v, one), allocations(t, n, v, all)
+		for _, p := range call[*kmsg.ProduceResponse](n.client(), v, all).Topics[0].Partitions {
+			if p.ErrorCode != 0 { // refusals are not what is measured
+				t.Fatalf("produce version %d: partition %d has error %d", v, p.Partition, p.ErrorCode)
+			}
+		}
 		// A log allocates one block of snapshots per 16 appends, and grows its
 		// index now and then.
 		if perPartition := (b - a) / (partitions - 1); perPartition > 0.25 {

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/logtest"
+	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/wire"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -26,7 +27,7 @@ func fuzzAnswers(f *testing.F, seeds ...kmsg.Request) {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel() // nothing waits
 	f.Fuzz(func(t *testing.T, version int16, body []byte) {
-		r := &Request{Key: key, Version: version, Listener: testListener, Body: body}
+		r := &Request{Key: key, Version: version, Listener: testListener, Body: body, Received: metrics.StartStopwatch()}
 		w := new(wire.Response)
 		if err := n.Handle(ctx, r, w); err != nil || len(w.Buf) == 0 {
 			return
