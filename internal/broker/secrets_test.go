@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"runtime"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -64,10 +65,16 @@ func (s *spy) logsIn(m sasl.Mechanism, works bool) {
 	}
 }
 
+func quoted(text string) string {
+	text = strconv.Quote(text)
+	return text[1 : len(text)-1]
+}
+
 // found returns the secrets that are in a text, as they are or as Go prints bytes.
 func (s *spy) found(text string) (list []string) {
 	for _, secret := range s.secrets {
 		forms := []string{secret, base64.RawStdEncoding.EncodeToString([]byte(secret)), fmt.Sprintf("%x", secret), strings.Trim(fmt.Sprint([]byte(secret)), "[]")}
+		forms = append(forms, quoted(secret), quoted(strings.ToValidUTF8(secret, "?"))) // as errors of logins are logged
 		if slices.ContainsFunc(forms, func(form string) bool { return strings.Contains(text, form) }) {
 			list = append(list, secret)
 		}
