@@ -42,6 +42,7 @@ func (b *Broker) makeTransactions(c *config.Broker) {
 		},
 		MaxTimeout: c.Milliseconds("transaction.max.timeout.ms"),
 		Expiration: c.Milliseconds("transactional.id.expiration.ms"),
+		Grace:      c.Milliseconds("transaction.abort.timed.out.transaction.cleanup.interval.ms") / 10,
 		Patience:   c.Milliseconds("add.partitions.to.txn.retry.backoff.max.ms"),
 		MaxBatch:   c.Int("message.max.bytes"),
 		Logger:     b.logger,

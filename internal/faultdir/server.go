@@ -29,7 +29,7 @@ var errHangs = errors.New("hangs")
 var settings = []string{
 	"listeners=PLAINTEXT://127.0.0.1:0", "advertised.listeners=PLAINTEXT://127.0.0.1:9092", "log.retention.ms=-1", "log.cleaner.enable=false",
 	"offsets.retention.minutes=2147483647", "producer.id.expiration.ms=2147483647", "group.initial.rebalance.delay.ms=0",
-	"auto.create.topics.enable=false",
+	"auto.create.topics.enable=false", "transaction.abort.timed.out.transaction.cleanup.interval.ms=2147483647",
 }
 
 // start starts a broker. It returns errHangs with all stacks when that takes longer than limit.

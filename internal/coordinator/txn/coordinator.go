@@ -26,6 +26,7 @@ type Options struct {
 
 	MaxTimeout time.Duration // transaction.max.timeout.ms
 	Expiration time.Duration // transactional.id.expiration.ms
+	Grace      time.Duration // of transactions and ids whose time was up before they were loaded
 	Patience   time.Duration // of a request with what is under way for its id
 	MaxBatch   int           // max.message.bytes of the topic
 	Logger     *slog.Logger

@@ -59,7 +59,7 @@ func (s *shard) EndTransaction(int64, bool) {}
 
 func (s *shard) Loaded(t *coordinator.Turn) {
 	for _, e := range s.ids {
-		s.follow(t, e)
+		s.follow(t, e, s.o.Grace)
 	}
 }
 
@@ -128,14 +128,14 @@ func (s *shard) write(t *coordinator.Turn, e *entry, next Transaction, reply fun
 		} else {
 			err = &AppendError{e.ID, err}
 		}
-		s.follow(t, e)
+		s.follow(t, e, retryAfter)
 		e.wake()
 		reply(answer{Transaction: next, err: err})
 	})
 }
 
-// follow sets going what the state of a transaction asks for.
-func (s *shard) follow(t *coordinator.Turn, e *entry) {
+// follow sets going what the state of a transaction asks for. What is overdue is done after a pause.
+func (s *shard) follow(t *coordinator.Turn, e *entry, pause time.Duration) {
 	var due time.Time
 	switch {
 	case e.State == Dead:
@@ -153,7 +153,7 @@ func (s *shard) follow(t *coordinator.Turn, e *entry) {
 		due = time.UnixMilli(e.updatedMs).Add(s.o.Expiration)
 	}
 	if !due.After(t.Now) {
-		due = t.Now.Add(retryAfter)
+		due = t.Now.Add(pause)
 	}
 	s.timers.Set(e.ID, due)
 }

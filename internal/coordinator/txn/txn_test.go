@@ -39,7 +39,7 @@ func inWorld(t *testing.T, test func(*world)) {
 		w.Coordinator = New(Options{
 			Log: w, Mark: w.mark, Partitions: func() int32 { return 1 }, Level: func() int16 { return 2 },
 			NewID:      func(context.Context) (int64, error) { w.lastID++; return w.lastID, nil },
-			MaxTimeout: time.Hour, Expiration: 24 * time.Hour, Patience: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
+			MaxTimeout: time.Hour, Expiration: 24 * time.Hour, Grace: 5 * time.Second, Patience: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 		})
 		defer w.Close()
 		test(w)
@@ -187,6 +187,17 @@ func TestTimeOutAndExpiry(t *testing.T) {
 		w.want(w.state(), ErrUnknownID)
 		w.Lead(0, 5)
 		w.want(w.state(), ErrUnknownID)
+	})
+}
+
+func TestOverdueWhenLoaded(t *testing.T) {
+	inWorld(t, func(w *world) {
+		w.want(w.add(w.begin(0)), nil)
+		w.Resign(0, 1)
+		time.Sleep(time.Hour)
+		w.Lead(0, 4)
+		w.want(len(w.marked(4*time.Second)), 0)
+		w.want(len(w.marked(2*time.Second)), 1)
 	})
 }
 
