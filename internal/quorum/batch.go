@@ -24,6 +24,29 @@ func proposedBatch(records []metadata.Record, level int16, epoch int32, timestam
 	return b, nil
 }
 
+// joinProposed makes one batch of the records of several that were proposed in one epoch.
+func joinProposed(batches []record.Batch) (record.Batch, error) {
+	if len(batches) == 1 {
+		return batches[0], nil
+	}
+	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: new(batches[0].LeaderEpoch())})
+	offset := int64(0)
+	for _, batch := range batches {
+		for r, err := range batch.Records() {
+			if err == nil {
+				err = b.Append(record.Record{Offset: offset, Timestamp: r.Timestamp, Value: r.Value})
+			}
+			if err != nil {
+				return nil, err
+			}
+			offset++
+		}
+	}
+	joined := record.Batch(b.Build())
+	joined.SetBaseOffset(unplaced)
+	return joined, nil
+}
+
 // dataBatch makes a batch of metadata records, with base offset 0.
 func dataBatch(records []metadata.Record, level int16, epoch int32, timestamp int64) ([]byte, error) {
 	b := record.NewBuilder(record.BuilderOptions{LeaderEpoch: new(epoch)})

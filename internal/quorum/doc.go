@@ -23,7 +23,7 @@
 // not vote is an observer: it copies the log by Kafka's Fetch and FetchSnapshot (Peers.Source), which
 // the leader answers for Kafka's brokers, too (doc/decisions/0021).
 //
-// So one proposal is one write and one sync, what is committed cannot be there twice or in one
+// So one batch is one write and one sync, what is committed cannot be there twice or in one
 // place only, and a directory may pass from Kafka to gregor and back. doc/decisions has what
 // was considered instead.
 //
@@ -54,6 +54,8 @@
 //   - A failed write or sync ends all writing until the directory is opened again.
 //   - Proposals build on each other before they are committed (Tail). If one fails, those behind it
 //     fail too, and the next is made of what is there then.
+//   - raft has one batch of proposals at a time. Those that come meanwhile share the next, up to 1 MiB;
+//     none is split. So a Delta may tell of several, as one of Kafka's controller does.
 //   - Subscribers are called in the order of the log, one at a time, on the publisher's goroutine:
 //     raft goes on meanwhile. A caller that waits for its proposal waits for them too.
 //

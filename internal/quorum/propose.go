@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/record"
 )
 
 // ErrStale is the answer to a proposal that was decided on a Tail which something else was proposed
@@ -19,8 +20,11 @@ var ErrStale = errors.New("the records were decided on metadata of before")
 // records may have been committed all the same.
 var ErrNotLeader = errors.New("this node does not lead the metadata log")
 
-// inFlightMax bounds the proposals that are not published yet. raft's queue has a place for each.
+// inFlightMax bounds the proposals that are not published yet.
 const inFlightMax = 64
+
+// convoySizeMax bounds the bytes of proposals that share a batch. One that is larger has its own.
+const convoySizeMax = 1 << 20
 
 // A Tail is the metadata with all that was proposed, committed or not, and the offset of the next
 // record. What is decided on it builds on what was proposed before.
@@ -34,41 +38,53 @@ type Tail struct {
 // proposals are those that are not published yet. What they are built on each other is one chain: if
 // one fails, so do those behind it, and nothing is proposed until the last of them is complete.
 type proposals struct {
-	slots  chan struct{}  // a token for each in flight
-	flying chan *proposal // those, in order
+	slots   chan struct{} // a token for each in flight
+	queued  chan *convoy  // those that raft has not got yet, in order
+	decided chan *convoy  // those that are committed or have failed, in order
 
 	// mu is held for no longer than it takes to queue a proposal.
 	mu struct {
 		sync.Mutex
 		closed  bool
-		count   int
-		last    *proposal
+		count   int // of convoys
+		last    *convoy
 		tail    Tail  // with no Image when none is in flight: the newest published is the tail then
 		failure error // of the first that failed, while any is in flight
 	}
 }
 
-// A proposal is a batch on its way into the log and to the subscribers.
-type proposal struct {
-	future raft.ApplyFuture
-	done   chan struct{} // closed when it is published, or err is set
-	err    error
+// A convoy is proposals on their way into the log and to the subscribers, as one batch: all that came
+// while the batch before was being committed. They share a write, a sync and a round trip.
+type convoy struct {
+	// proposals.mu guards these until left is set; then they do not change.
+	batches []record.Batch
+	size    int
+	left    bool
+
+	publication *publication  // set once it is committed
+	done        chan struct{} // closed when it is published, or has failed
+	err         error
 }
 
 func newProposals() proposals {
-	return proposals{slots: make(chan struct{}, inFlightMax), flying: make(chan *proposal, inFlightMax)}
+	return proposals{slots: make(chan struct{}, inFlightMax), queued: make(chan *convoy, inFlightMax), decided: make(chan *convoy, inFlightMax)}
 }
 
-// wait waits until the proposal is published, or ctx is over: then it may yet be.
-func (p *proposal) wait(ctx context.Context) error {
+// takes reports whether a proposal can still join.
+func (c *convoy) takes(batch record.Batch) bool {
+	return c != nil && !c.left && c.size+len(batch) <= convoySizeMax && c.batches[0].LeaderEpoch() == batch.LeaderEpoch()
+}
+
+// wait waits until the convoy is published, or ctx is over: then it may yet be.
+func (c *convoy) wait(ctx context.Context) error {
 	select {
-	case <-p.done:
-		return p.err
+	case <-c.done:
+		return c.err
 	default:
 	}
 	select {
-	case <-p.done:
-		return p.err
+	case <-c.done:
+		return c.err
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -136,16 +152,16 @@ func (q *Quorum) submit(ctx context.Context, t, next Tail, records []metadata.Re
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	p, err := q.enqueue(t, next, batch)
+	c, err := q.enqueue(t, next, batch)
 	if err != nil {
 		<-q.proposals.slots
 		return nil, err
 	}
-	return p.wait, nil
+	return c.wait, nil
 }
 
-// enqueue gives a batch to raft, if the Tail is still the newest.
-func (q *Quorum) enqueue(t, next Tail, batch []byte) (*proposal, error) {
+// enqueue puts a batch into the last convoy or a new one, if the Tail is still the newest.
+func (q *Quorum) enqueue(t, next Tail, batch record.Batch) (*convoy, error) {
 	m := &q.proposals.mu
 	m.Lock()
 	defer m.Unlock()
@@ -157,47 +173,89 @@ func (q *Quorum) enqueue(t, next Tail, batch []byte) (*proposal, error) {
 	case m.tail.version != t.version:
 		return nil, ErrStale
 	}
-	p := &proposal{future: q.raft.Apply(batch, 0), done: make(chan struct{})} // there is a place for it: it has a slot
+	if !m.last.takes(batch) {
+		m.last = &convoy{done: make(chan struct{})}
+		m.count++
+		q.proposals.queued <- m.last // there is a place for it: it has a slot
+	}
+	m.last.batches, m.last.size = append(m.last.batches, batch), m.last.size+len(batch)
 	next.version, next.Epoch = t.version+1, t.Epoch
-	m.tail, m.last = next, p
-	m.count++
-	q.proposals.flying <- p
-	return p, nil
+	m.tail = next
+	return m.last, nil
 }
 
-// completeProposals sees every proposal to its end, in order, until closeProposals.
-func (q *Quorum) completeProposals() {
-	for p := range q.proposals.flying {
-		q.reply(p, q.outcome(p.future))
-		<-q.proposals.slots
+// commitProposals gives raft one convoy at a time, until closeProposals.
+func (q *Quorum) commitProposals() {
+	defer close(q.proposals.decided)
+	for c := range q.proposals.queued {
+		if c.err = q.commitConvoy(c); c.err != nil {
+			q.proposals.fail(c.err)
+		}
+		q.proposals.decided <- c
 	}
 }
 
-// outcome waits until a proposal is published.
-func (q *Quorum) outcome(future raft.ApplyFuture) error {
+// commitConvoy waits until a convoy is committed. One that is built on a failure does not get to raft.
+func (q *Quorum) commitConvoy(c *convoy) error {
+	if err := q.proposals.leave(c); err != nil {
+		return err
+	}
+	batch, err := joinProposed(c.batches)
+	if err != nil {
+		return err
+	}
+	future := q.raft.Apply(batch, 0)
 	if err := future.Error(); err != nil {
 		return q.explain(err)
 	}
-	p := future.Response().(*publication)
-	<-p.done
-	return p.err
+	c.publication = future.Response().(*publication)
+	return nil
 }
 
-func (q *Quorum) reply(p *proposal, err error) {
-	m := &q.proposals.mu
+// leave closes a convoy to further proposals, and returns the failure of one before it.
+func (p *proposals) leave(c *convoy) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	c.left = true
+	return p.mu.failure
+}
+
+// fail dooms what is in flight, and what is being decided on it.
+func (p *proposals) fail(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.mu.failure = err
+	p.mu.tail.version++
+}
+
+// completeProposals sees every convoy to its end, in order. The log goes on while subscribers work.
+func (q *Quorum) completeProposals() {
+	for c := range q.proposals.decided {
+		if c.err == nil {
+			<-c.publication.done
+			if c.err = c.publication.err; c.err != nil {
+				q.proposals.fail(c.err)
+			}
+		}
+		q.proposals.reply(c)
+		for range c.batches {
+			<-q.proposals.slots
+		}
+	}
+}
+
+func (p *proposals) reply(c *convoy) {
+	m := &p.mu
 	m.Lock()
 	defer m.Unlock()
-	m.count--
-	if err != nil {
-		m.failure = err
-		m.tail.version++
-	}
-	if m.count == 0 {
+	if m.count--; m.count == 0 {
+		if m.failure != nil {
+			m.tail.version++ // of those who took the Tail since the failure
+		}
 		m.tail.Image = nil
 		m.last, m.failure = nil, nil
 	}
-	p.err = err
-	close(p.done)
+	close(c.done)
 }
 
 // explain says what is behind an error of raft's.
@@ -230,5 +288,5 @@ func (q *Quorum) closeProposals() {
 	m.Lock()
 	defer m.Unlock()
 	m.closed = true
-	close(q.proposals.flying)
+	close(q.proposals.queued)
 }

@@ -3,6 +3,8 @@ package quorum
 import (
 	"context"
 	"errors"
+	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -41,7 +43,7 @@ func stick(fsys *vfs.Mem) *stuckDisk {
 }
 
 // Several proposals are on their way before the first is on the disk, each on what those before it
-// make; each is published after its commit, in order.
+// make. Those that had to wait share a batch; they are published after their commit, in order.
 func TestProposeBehindProposals(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
@@ -53,8 +55,8 @@ func TestProposeBehindProposals(t *testing.T) {
 		var waits []func(context.Context) error
 		for n := range 3 {
 			waits = append(waits, mustSubmit(t, q, topicRecords(n)...))
+			synctest.Wait()
 		}
-		synctest.Wait()
 		if tail := q.Tail(); tail.Image.NumTopics() != 3 || tail.NextOffset != start.NextOffset+6 || q.Image().NumTopics() != 0 {
 			t.Errorf("before the disk: tail of %d topics, next offset %d after %d, image of %d", tail.Image.NumTopics(), tail.NextOffset, start.NextOffset, q.Image().NumTopics())
 		}
@@ -79,7 +81,7 @@ func TestProposeBehindProposals(t *testing.T) {
 				t.Errorf("wait %d: %v, and the image has %d topics", n, err, q.Image().NumTopics())
 			}
 		}
-		if !slices.Equal(seen, []int{0, 1, 2, 3, 4}) {
+		if !slices.Equal(seen, []int{0, 1, 4}) {
 			t.Errorf("published images of %v topics", seen)
 		}
 		if tail := q.Tail(); tail.Image != q.Image() || tail.NextOffset != q.NextOffset() {
@@ -87,6 +89,42 @@ func TestProposeBehindProposals(t *testing.T) {
 		}
 		fsys.SetHook(nil)
 	})
+}
+
+// Proposals that wait for the disk share a sync, as far as they fit into a batch. The log has them all, in order.
+func TestProposalsShareASync(t *testing.T) {
+	for _, c := range []struct{ valueBytes, syncs int }{{10, 2}, {convoySizeMax / 4, 4}, {convoySizeMax, 10}} {
+		synctest.Test(t, func(t *testing.T) {
+			fsys, dir := memDir(t)
+			q := mustOpen(t, options(fsys, dir))
+			disk := stick(fsys)
+			end := q.NextOffset()
+			for n := range 10 {
+				records := topicRecords(n)
+				for i := 0; i*30_000 < c.valueBytes; i++ {
+					value := strings.Repeat("v", min(c.valueBytes, 30_000))
+					records = append(records, &metadata.ConfigRecord{ResourceType: 4, Name: fmt.Sprint("key", i), Value: new(fmt.Sprint(n, value))})
+				}
+				mustSubmit(t, q, records...)
+				end += int64(len(records))
+				synctest.Wait()
+			}
+			want := stateOf(q.Tail().Image)
+			syncs := 0
+			for ; q.NextOffset() < end; syncs++ {
+				disk.syncs <- nil
+				synctest.Wait()
+			}
+			fsys.SetHook(nil)
+			if syncs != c.syncs {
+				t.Errorf("10 proposals of %d bytes took %d syncs, want %d", c.valueBytes, syncs, c.syncs)
+			}
+			mustClose(t, q)
+			if again := mustOpen(t, options(fsys, dir)); !reflect.DeepEqual(stateOf(again.Image()), want) {
+				t.Errorf("proposals of %d bytes: the image differs after a start", c.valueBytes)
+			}
+		})
+	}
 }
 
 // What is built on a proposal that fails fails too, and the next Tail has neither.
@@ -98,6 +136,7 @@ func TestProposalsFailTogether(t *testing.T) {
 		var waits []func(context.Context) error
 		for n := range 3 {
 			waits = append(waits, mustSubmit(t, q, topicRecords(n)...))
+			synctest.Wait() // the first is with raft, the others wait behind it
 		}
 		waits = append(waits, mustSubmit(t, q))
 		doomed := q.Tail()
@@ -163,6 +202,7 @@ func TestSlowSubscriber(t *testing.T) {
 		var wg sync.WaitGroup
 		for n := range 30 {
 			wait := mustSubmit(t, q, topicRecords(n+1)...)
+			synctest.Wait() // so that each has a batch of its own
 			wg.Go(func() {
 				if err := wait(context.Background()); err != nil {
 					t.Errorf("topic %d: %v", n+1, err)

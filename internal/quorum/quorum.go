@@ -88,7 +88,7 @@ type Quorum struct {
 	wake       chan struct{} // a snapshot is due
 	stop       chan struct{}
 	done       sync.WaitGroup                 // the goroutine run
-	completing sync.WaitGroup                 // the goroutine of completeProposals
+	completing sync.WaitGroup                 // the goroutines of commitProposals and completeProposals
 	tookOver   atomic.Bool                    // the newest snapshot names voters that are none: nobody can be sent it
 	heard      atomic.Pointer[LeaderAndEpoch] // see NoteLeader
 	leaderless atomic.Int64                   // see ElectionTime
@@ -165,6 +165,7 @@ func (q *Quorum) Start() error {
 	}
 	go q.machine.run()
 	q.started = true
+	q.completing.Go(q.commitProposals)
 	q.completing.Go(q.completeProposals)
 	if q.log.copied {
 		q.observe()
@@ -375,7 +376,6 @@ func (q *Quorum) raftConfig() *raft.Config {
 	conf.LocalID = raft.ServerID(addressOf(q.opts.NodeID))
 	conf.SnapshotThreshold, conf.SnapshotInterval = math.MaxUint64, 24*time.Hour // this package says when
 	conf.TrailingLogs = 0
-	conf.MaxAppendEntries, conf.BatchApplyCh = inFlightMax, true // so that its queue has a place for each proposal
 	conf.NoSnapshotRestoreOnStart = true
 	conf.NoLegacyTelemetry = true
 	conf.NotifyCh = q.notify
@@ -583,7 +583,7 @@ func (q *Quorum) close() error {
 	close(q.stop)
 	q.changing <- struct{}{} // for good
 	q.closeProposals()
-	q.completing.Wait() // before raft: it forgets those of its queue when it ends
+	q.completing.Wait() // before raft, which is to commit what is in flight
 	var err error
 	if q.handOver(); q.raft != nil {
 		err = q.raft.Shutdown().Error()

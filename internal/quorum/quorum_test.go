@@ -195,13 +195,13 @@ func TestSubscribe(t *testing.T) {
 	q := mustOpen(t, options(fsys, dir))
 	mustPropose(t, q, topicRecords(0)...)
 	var last *metadata.Image
-	calls := 0
+	calls, told := 0, 0
 	q.Subscribe(func(img *metadata.Image, d *metadata.Delta) {
 		if calls == 0 && len(d.ChangedTopics) != 1 || calls > 0 && d.Before != last || d.After != img {
 			t.Errorf("call %d: delta %+v", calls, d)
 		}
 		last = img
-		calls++
+		calls, told = calls+1, told+len(d.ChangedTopics)
 	})
 	var wg sync.WaitGroup
 	for n := range 20 {
@@ -213,8 +213,8 @@ func TestSubscribe(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	if calls != 21 || last != q.Image() || last.NumTopics() != 21 {
-		t.Errorf("%d calls, want 21", calls)
+	if told != 21 || last != q.Image() || last.NumTopics() != 21 {
+		t.Errorf("%d calls have told of %d topics, want 21", calls, told)
 	}
 }
 
@@ -503,6 +503,20 @@ func BenchmarkPropose(b *testing.B) {
 		mustPropose(b, q, &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: "k", Value: &value})
 	}
 	runtime.KeepAlive(q)
+}
+
+// BenchmarkProposeTogether is the time of one change when 16 are asked for at once.
+func BenchmarkProposeTogether(b *testing.B) {
+	q := mustOpen(b, options(vfs.OS, b.TempDir()))
+	b.SetParallelism(max(1, 16/runtime.GOMAXPROCS(0)))
+	b.ResetTimer()
+	b.RunParallel(func(pb *testing.PB) {
+		for pb.Next() {
+			if _, err := propose(b.Context(), q, []metadata.Record{&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: "k", Value: new("1")}}); err != nil {
+				b.Error(err)
+			}
+		}
+	})
 }
 
 // TestReadNothingAfterOpen: raft panics when it cannot read an entry that load found, and may
