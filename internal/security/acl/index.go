@@ -4,6 +4,7 @@ import (
 	"maps"
 	"net/netip"
 	"slices"
+	"sort"
 
 	"github.com/gregor-kafka/gregor/internal/security"
 )
@@ -41,15 +42,7 @@ type rules []rule
 
 // from returns the place of the first rule of a principal, or where it would be.
 func (r rules) from(who number) int {
-	low, high := 0, len(r)
-	for low < high {
-		if middle := int(uint(low+high) / 2); r[middle].who < who {
-			low = middle + 1
-		} else {
-			high = middle
-		}
-	}
-	return low
+	return sort.Search(len(r), func(i int) bool { return r[i].who >= who })
 }
 
 // A rule is a binding as decisions need it.
