@@ -19,7 +19,7 @@ var plants = []planted.Fault{
 	{Name: "vote forgotten", Changes: [][3]string{{"../quorum/quorumstate.go", "if s.voteLocked() != nobody {", "if false {"}}},
 	{Name: "acknowledgement before the ISR", Changes: [][3]string{{"../replica/state.go", "case v.HW < offset:", "case v.HW < offset-1:"}}},
 	{Name: "offsets of aborted transactions", Changes: [][3]string{{"../coordinator/group/offsets.go", "if commit {", "if true {"}}},
-	{Name: "decided transactions not taken over", Changes: [][3]string{{"../coordinator/txn/shard.go", "range s.ids {\n\t\ts.follow(t, e)", "range s.ids {\n\t\te.marked = e.isPrepared()\n\t\ts.follow(t, e)"}}},
+	{Name: "decided transactions not taken over", Changes: [][3]string{{"../coordinator/txn/shard.go", "range s.ids {\n\t\ts.follow(t, e, s.o.Grace)", "range s.ids {\n\t\te.marked = e.isPrepared()\n\t\ts.follow(t, e, s.o.Grace)"}}},
 	{Name: "log start not propagated", Changes: [][3]string{{"../replica/follower.go", "err = log.IncrementLogStart(start)", ""}}},
 	{Name: "stale AlterPartition accepted", Changes: [][3]string{{"../controller/alterpartition.go", "case c.PartitionEpoch < p.PartitionEpoch:", "case false:"}}},
 }
