@@ -138,9 +138,11 @@ func (m *Manager) Reconfigure(c Config) {
 	if same {
 		return
 	}
+	if running {
+		m.stopThreads() // first: at a higher rate they would go on
+	}
 	m.throttle.SetRate(c.BytesPerSecond)
 	if running {
-		m.stopThreads()
 		m.startThreads(c)
 	}
 }
