@@ -146,9 +146,10 @@ func (s *PartitionState) keepsPending(old *PartitionState) bool {
 	return s.PartitionEpoch == old.PartitionEpoch && s.LeaderEpoch == old.LeaderEpoch && !slices.ContainsFunc(old.Pending.ISR, func(id int32) bool { return !assigned(id) })
 }
 
-// lead returns what is known of the followers when next follows s.
+// lead returns what is known of the followers when next follows s. A snapshot, or a batch of several changes, may skip epochs: in
+// those another broker may have led, and the followers may have cut off what they told us of.
 func (s *PartitionState) lead(next *PartitionState, local int32, v *View) *leadership {
-	led := s != nil && s.Leading
+	led := s != nil && s.Leading && next.LeaderEpoch-s.LeaderEpoch <= 1
 	newEpoch := s == nil || next.LeaderEpoch > s.LeaderEpoch
 	l := &leadership{epochStart: v.End, sinceMs: v.NowMs, followers: make([]ReplicaState, 0, len(next.Replicas())-1)}
 	switch {

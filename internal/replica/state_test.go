@@ -135,3 +135,26 @@ func TestSameLeaderEpoch(t *testing.T) {
 		t.Errorf("got %+v, epoch from %d, want %+v from 0", got, n.state.leadership.epochStart, before)
 	}
 }
+
+// A leader that is told of a later epoch than the next may have missed another leader, under which its followers have cut their logs.
+func TestSkippedLeaderEpoch(t *testing.T) {
+	f := func(epochs int32, wantHW int64) {
+		t.Helper()
+		c := newCluster(3)
+		c.change(func(p *metadata.Partition) { p.Leader, p.Replicas, p.ISR = 1, []int32{1, 2, 3}, []int32{1, 2, 3} })
+		n := c.nodes[1]
+		n.learn()
+		if _, err := n.appendTo(2, NoEpoch, true); err != nil {
+			t.Fatal(err)
+		}
+		if _, err := n.state.Fetched(FollowerFetch{Follower: Follower{2, NoBrokerEpoch}, Offset: 2}, n.view()); err != nil {
+			t.Fatal(err)
+		}
+		c.change(func(p *metadata.Partition) { p.LeaderEpoch, p.ISR = p.LeaderEpoch+epochs, []int32{1, 2} })
+		if n.learn(); n.log.hw != wantHW {
+			t.Errorf("%d epochs later the high watermark is %d, want %d", epochs, n.log.hw, wantHW)
+		}
+	}
+	f(1, 2)
+	f(2, 0)
+}
