@@ -179,6 +179,7 @@ type simAnswer struct {
 	err       error
 	epoch     int32 // that it was asked in
 	from      int64
+	lastEpoch int32
 	records   []simRecord
 	diverging *EpochEnd
 	start, hw int64
@@ -202,7 +203,7 @@ func (n *simNode) ask() simFetch {
 
 // serve is what Partition does with a follower's fetch.
 func (n *simNode) serve(f simFetch, max int) simAnswer {
-	a := simAnswer{epoch: f.epoch, from: f.Offset}
+	a := simAnswer{epoch: f.epoch, from: f.Offset, lastEpoch: f.lastEpoch}
 	if n.state == nil {
 		a.err = ErrUnknownTopicOrPartition
 		return a
@@ -244,9 +245,11 @@ func (n *simNode) serve(f simFetch, max int) simAnswer {
 
 var errOutOfRange = errors.New("offset out of range")
 
-// take is what a follower does with an answer, in the words of what it did.
+// take is what a follower does with an answer, in the words of what it did. A fetcher asks once at a time, so its log is always the
+// one that it asked about; here fetches may overlap, and answers about another log are dropped.
 func (n *simNode) take(a simAnswer, leader *simNode) string {
-	if n.state == nil || n.state.Leading || a.epoch != n.state.LeaderEpoch || a.from != NextFetch(n.log.latestEpoch(), n.view()) {
+	last := n.log.latestEpoch()
+	if n.state == nil || n.state.Leading || a.epoch != n.state.LeaderEpoch || a.from != NextFetch(last, n.view()) || a.lastEpoch != last {
 		return "the answer comes too late"
 	}
 	switch {
