@@ -15,6 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/race"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -28,7 +29,7 @@ var (
 // acknowledged; a crash of the disk may take the rest from some offset on.
 func TestRandomSchedules(t *testing.T) {
 	count := *schedules
-	if testing.Short() || raceDetector {
+	if testing.Short() || race.Enabled {
 		count = min(count, 50)
 	}
 	began := time.Now()

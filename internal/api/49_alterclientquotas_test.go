@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/quota"
+	"github.com/gregor-kafka/gregor/internal/race"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -150,7 +151,7 @@ func TestThrottleTimeEverywhere(t *testing.T) {
 }
 
 func TestQuotasAllocateNothing(t *testing.T) {
-	if raceDetector {
+	if race.Enabled {
 		t.Skip("sync.Pool drops things on purpose under the race detector")
 	}
 	n := startNode(t, vfs.OS, t.TempDir())

@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/race"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -35,7 +36,7 @@ func allocations(t *testing.T, n *node, version int16, req kmsg.Request) float64
 
 // A request for many partitions allocates as little as one for a single partition.
 func TestNoAllocationPerPartition(t *testing.T) {
-	if raceDetector {
+	if race.Enabled {
 		t.Skip("sync.Pool drops things on purpose under the race detector")
 	}
 	const partitions = 100
@@ -90,7 +91,7 @@ func TestNoAllocationPerPartition(t *testing.T) {
 
 // An incremental fetch of a session allocates nothing either.
 func TestNoAllocationInSession(t *testing.T) {
-	if raceDetector {
+	if race.Enabled {
 		t.Skip("sync.Pool drops things on purpose under the race detector")
 	}
 	n := startNode(t, vfs.OS, t.TempDir())

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/race"
 )
 
 var (
@@ -29,7 +31,7 @@ func allSubjects(t *testing.T) []*Subject {
 		return made
 	}
 	made = append(ownSubjects(t), goldenSubjects(t)...)
-	if raceDetector {
+	if race.Enabled {
 		made = slices.DeleteFunc(made, func(s *Subject) bool {
 			return !strings.HasPrefix(s.Name, "gregor") && !strings.HasPrefix(s.Name, "kafka-4.4.0-kraft-dynamic")
 		})
@@ -70,7 +72,7 @@ func TestFaults(t *testing.T) {
 		again(t, list, *one)
 		return
 	}
-	if raceDetector {
+	if race.Enabled {
 		*count /= 5
 	}
 	m := &Machine{Subjects: list, Seed: *seed, Count: *count, Faults: *atOnce, Workers: *workers, Out: os.Stdout}

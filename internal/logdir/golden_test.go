@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/golden"
 	"github.com/gregor-kafka/gregor/internal/logtest"
+	"github.com/gregor-kafka/gregor/internal/race"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -374,7 +375,7 @@ func TestGolden(t *testing.T) {
 			})
 		}
 		f("crash", false)
-		if raceDetector {
+		if race.Enabled {
 			continue // with it this takes minutes, and the others have no other goroutines
 		}
 		if d.Clean {

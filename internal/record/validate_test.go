@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/gregor-kafka/gregor/internal/race"
 )
 
 // options returns those of a topic with default configuration at time T.
@@ -368,7 +370,7 @@ func TestValidateDoesNotAllocate(t *testing.T) {
 	f("16 x 1000", plain(BuilderOptions{}, 16, 1000), 0)
 	f("wrong maximum", put(plain(BuilderOptions{}, 16, 1000), posMaxTimestamp, make([]byte, 8)...), 0)
 	for _, codec := range codecs {
-		if !raceEnabled { // the race detector makes a sync.Pool forget things
+		if !race.Enabled { // the race detector makes a sync.Pool forget things
 			f(codec.String(), plain(BuilderOptions{Codec: codec}, 16, 1000), 2)
 		}
 	}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/gregor-kafka/gregor/internal/race"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -521,7 +523,7 @@ func TestStalledFramesMakeRoom(t *testing.T) {
 
 // An idle connection holds no buffer, and a request does not allocate.
 func TestRequestDoesNotAllocate(t *testing.T) {
-	if raceDetector {
+	if race.Enabled {
 		t.Skip("sync.Pool drops things on purpose under the race detector")
 	}
 	s := NewServer(Config{Handler: handlerFunc(echo)})

@@ -1,5 +1,0 @@
-//go:build race
-
-package gregortest_test
-
-const raceDetector = true

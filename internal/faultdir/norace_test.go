@@ -1,5 +1,0 @@
-//go:build !race
-
-package faultdir
-
-const raceDetector = false

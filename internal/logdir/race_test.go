@@ -1,5 +1,0 @@
-//go:build race
-
-package logdir
-
-const raceDetector = true
