@@ -12,13 +12,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/internal/peer"
@@ -58,7 +58,7 @@ func (b *logBook) has(text string) bool {
 const threeVoters = "controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093"
 
 func inLab(t *testing.T, test func(*lab)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l := &lab{T: t}
 		for id := range l.hosts {
 			l.hosts[id], l.disks[id] = l.network.AddHost(fmt.Sprintf("n%d", id)), vfs.NewMem()

@@ -5,16 +5,16 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // A controller that is no broker and a broker that is no controller; and what each may not become.
 func TestRoles(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		host := new(memnet.Network).AddHost("h")
 		start := func(disk vfs.FS, set ...string) (*gregor.Broker, error) {
 			set = append([]string{"controller.listener.names=C"}, set...)

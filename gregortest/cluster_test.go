@@ -10,7 +10,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -20,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/record"
 )
 
@@ -146,7 +146,7 @@ func wantContent(t testing.TB, c *gregortest.Cluster, topic string, want ...stri
 // What a broker has acknowledged is there after a clean stop and after a kill; after a crash of the disk
 // what was flushed is.
 func TestClusterNode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 1)
 		n := c.Node(1)
 		createIn(t, c, "flushed", "flush.messages", "1")
@@ -170,7 +170,7 @@ func TestClusterNode(t *testing.T) {
 
 // Whoever is cut off knows nothing of the broker, and goes on when it is back.
 func TestClusterPartition(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 1)
 		createIn(t, c, "t")
 		client := connectTo(t, c, kgo.DefaultProduceTopic("t"))
@@ -234,7 +234,7 @@ func TestClusterOfNone(t *testing.T) {
 
 // A broker that does not run can be reached by nobody.
 func TestClusterNodeIsDown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 1)
 		n := c.Node(1)
 		idle, err := c.Dial(t.Context(), "tcp", n.Broker().Addr())
@@ -259,7 +259,7 @@ func TestClusterNodeIsDown(t *testing.T) {
 
 // A day goes by in no time, with all that a broker does now and then.
 func TestClusterDay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 1, gregortest.Set("log.retention.hours=1"), gregortest.Set("log.roll.hours=1"))
 		createIn(t, c, "short")
 		produceTo(t, c, "short", "old")
@@ -278,7 +278,7 @@ func TestClusterDay(t *testing.T) {
 
 // Groups, and consumers that wait for records, work by the bubble's time.
 func TestClusterGroup(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 1)
 		createIn(t, c, "orders")
 		reader := connectTo(t, c, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("orders"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -303,7 +303,7 @@ func TestClusterGroup(t *testing.T) {
 
 // Two clusters of one test have each its network: the same names are other brokers.
 func TestTwoClusters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a, b := gregortest.NewCluster(t, 1), gregortest.NewCluster(t, 1)
 		createIn(t, a, "a")
 		createIn(t, b, "b")
@@ -316,7 +316,7 @@ func TestTwoClusters(t *testing.T) {
 // With a seed a test meets the same ids each time, and none of them twice, also after a start.
 func TestClusterSeed(t *testing.T) {
 	f := func(seed uint64) (ids []string) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			c := gregortest.NewCluster(t, 1, gregortest.Seed(seed))
 			n := c.Node(1)
 			ids = []string{n.Broker().ClusterID()}
@@ -352,14 +352,14 @@ func TestZstdInBubbles(t *testing.T) {
 		}
 	}
 	for range 3 {
-		synctest.Test(t, there)
+		bubble.Test(t, there)
 		t.Run("outside", there)
 	}
 }
 
 func ExampleNewCluster() {
 	test := func(t *testing.T) {
-		synctest.Test(t, func(t *testing.T) { // time is the bubble's: nothing takes any
+		bubble.Test(t, func(t *testing.T) { // time is the bubble's: nothing takes any
 			c := gregortest.NewCluster(t, 1)
 			client, err := kgo.NewClient(kgo.SeedBrokers(c.Addrs()...), kgo.Dialer(c.Dial),
 				kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation())

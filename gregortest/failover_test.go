@@ -6,13 +6,13 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // inSync returns the leader and the replicas in sync of a topic's only partition, as a node knows them.
@@ -44,7 +44,7 @@ func awaitInSync(t *testing.T, c *gregortest.Cluster, node int, topic string, co
 // What all in sync have acknowledged outlives whoever is killed or loses power, the leader too: another one leads, and who
 // comes back is in sync again.
 func TestReplicasOutliveNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		rng := rand.New(rand.NewPCG(1, 2))
 		c := gregortest.NewCluster(t, 3, gregortest.Set("min.insync.replicas=2"))
 		createReplicated(t, c, "t")
@@ -87,7 +87,7 @@ func TestReplicasOutliveNodes(t *testing.T) {
 // When a partition has another leader, acks=all goes on as soon as all know: its followers wait neither for the end of a
 // fetch for other partitions, nor a second because they knew before the leader.
 func TestFollowersTurnAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		orders := [][]int32{{2, 3, 1}, {3, 1, 2}, {1, 2, 3}}
 		for _, order := range orders {

@@ -16,6 +16,9 @@
 //
 // Two bubbles of a process may not run at the same time when brokers in them compress with zstd, whose coders are
 // shared: tests of clusters in bubbles do not call t.Parallel then.
+//
+// The race detector of Go 1.26 can crash in a bubble that has several processors ("ThreadSanitizer: CHECK failed",
+// Go issue 78156), with gregor in it or without. It does not with go test -race -cpu 1.
 package gregortest
 
 import (

@@ -2,13 +2,13 @@ package gregortest_test
 
 import (
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 )
 
@@ -40,7 +40,7 @@ func wantSound(t *testing.T, n *gregortest.Node) {
 
 // A broker without a vote joins, gets a partition, and finds each next controller.
 func TestFurtherBroker(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		createReplicated(t, c, "t")
 		p := produceAlways(t, c, "t")
@@ -82,7 +82,7 @@ func TestFurtherBroker(t *testing.T) {
 }
 
 func TestUnregisterBroker(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		further := c.AddBroker()
 		createReplicatedOn(t, c, "t", 4, 1, 2)

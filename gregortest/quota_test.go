@@ -5,19 +5,19 @@ import (
 	"fmt"
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/peer"
 )
 
 // Mutations have one bucket, the controller's, whichever broker is asked. That one mutes its client, and is not muted itself.
 func TestMutationQuotaOfCluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		dial := func(addr string) *peer.Client {
 			p := peer.New(peer.Options{ClientID: "c", Dial: func(ctx context.Context) (net.Conn, error) { return c.Dial(ctx, "tcp", addr) }})

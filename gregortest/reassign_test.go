@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // reassign asks a node to move a topic's only partition; nil takes a move back.
@@ -117,7 +117,7 @@ func (p *producer) end() []string {
 // A partition walks over all nodes while somebody writes to it: nothing is lost, doubled or out of order, brokers that it
 // comes to copy it, and brokers that it leaves forget it. It does not matter which node is asked.
 func TestReassignUnderLoad(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 4, gregortest.Set("min.insync.replicas=2"), gregortest.Set("log.segment.delete.delay.ms=1000"))
 		createReplicatedOn(t, c, "t", 1, 2)
 		p := produceAlways(t, c, "t")
@@ -154,7 +154,7 @@ func TestReassignUnderLoad(t *testing.T) {
 // A move is taken back while it cannot go on, and one goes on when a node is back that was killed; a node that was away when
 // its replica went has none when it is back.
 func TestReassignBesideFailures(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 4, gregortest.Set("log.segment.delete.delay.ms=1000"))
 		createReplicatedOn(t, c, "t", 1, 2)
 		p := produceAlways(t, c, "t")
@@ -221,7 +221,7 @@ func awaitLeader(t *testing.T, c *gregortest.Cluster, node int, topic string, wa
 
 // The preferred replica leads again when somebody asks for it, and after a while by itself.
 func TestPreferredLeaders(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3, gregortest.Set("leader.imbalance.check.interval.seconds=60"))
 		createReplicated(t, c, "t")
 		produceTo(t, c, "t", "a")
@@ -253,7 +253,7 @@ func TestPreferredLeaders(t *testing.T) {
 // Where only a killed node has all records nobody leads, until somebody gives leave: then another one does, what it lacks is
 // lost, and the node that had it cuts it off when it is back.
 func TestUncleanElection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		createReplicatedOn(t, c, "t", 1, 2)
 		produceTo(t, c, "t", "a")

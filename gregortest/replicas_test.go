@@ -3,7 +3,6 @@ package gregortest_test
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -71,7 +71,7 @@ func offsetOf(t *testing.T, c *gregortest.Cluster, topic string, node int32, tim
 // Followers have what their leader has, by Kafka's protocol, also one that was killed meanwhile, and one whose disk is new
 // to what it lacks.
 func TestFollowersCopy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		createReplicated(t, c, "t")
 		client := connectTo(t, c)
@@ -104,7 +104,7 @@ func TestFollowersCopy(t *testing.T) {
 
 // A follower whose partition's directory is gone is filled again from the beginning, and leads with all of it.
 func TestWipedFollowerIsFilledAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		createReplicatedOn(t, c, "t", 3, 1, 2)
 		client := connectTo(t, c)

@@ -8,13 +8,13 @@ import (
 	"math/rand/v2"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/race"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -35,7 +35,7 @@ func TestRandomSchedules(t *testing.T) {
 	began := time.Now()
 	for i := range count {
 		seed := *scheduleSeed + uint64(i)
-		synctest.Test(t, func(t *testing.T) { newSchedule(t, seed).run() })
+		bubble.Test(t, func(t *testing.T) { newSchedule(t, seed).run() })
 	}
 	t.Logf("%d schedules in %v", count, time.Since(began).Round(time.Millisecond))
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -13,12 +12,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // Three nodes are one cluster: whichever is asked creates a topic, its partitions are spread over all, and clients
 // find them.
 func TestThreeNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		for id := 1; id <= 3; id++ {
 			if got, want := c.Node(id).Broker().ClusterID(), c.Node(1).Broker().ClusterID(); got != want {
@@ -89,7 +89,7 @@ func createOn(t *testing.T, c *gregortest.Cluster, topic string, node int32) {
 // The metadata outlives each node: whoever is killed, or loses what it did not flush, topics are created meanwhile, and
 // it has them when it is back. So does a cluster that was stopped as a whole.
 func TestMetadataOutlivesNodes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		for round := range 6 {
 			id := round%3 + 1
@@ -145,7 +145,7 @@ func knows(t *testing.T, c *gregortest.Cluster, node int, topic string) bool {
 
 // Nodes that are cut off decide nothing: the others go on, and it has what they decided when the network is whole.
 func TestMetadataOutlivesPartitions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		for round := range 6 {
 			alone := round%3 + 1
@@ -199,7 +199,7 @@ func awaitFenced(t *testing.T, c *gregortest.Cluster, asked, node int32, want bo
 // A broker that is not heard of is out of service after a session, one that stops cleanly at once, and who comes back
 // is in service when it has started.
 func TestBrokersAreFenced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := gregortest.NewCluster(t, 3)
 		for id := int32(1); id <= 3; id++ {
 			for other := int32(1); other <= 3; other++ {

@@ -3,20 +3,20 @@ package gregortest_test
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // A hundred batches of 10 KB are copied from broker 1 to broker 3 at 100 KB a second if the topic names the right replica.
 // Broker 2, which is in sync, is not held back. All times are the bubble's.
 func TestThrottledReplicas(t *testing.T) {
 	f := func(side, replicas string, want time.Duration) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			c := gregortest.NewCluster(t, 3, gregortest.Set("replica.fetch.max.bytes=20200"))
 			createReplicatedOn(t, c, "t", 1, 2)
 			client := connectTo(t, c, kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))

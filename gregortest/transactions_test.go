@@ -6,7 +6,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // Records are copied in transactions that commit, abort and are abandoned, while brokers are killed: each arrives once.
@@ -21,7 +21,7 @@ func TestExactlyOnce(t *testing.T) {
 	for seed := range 8 {
 		nodes, level := 1+seed%2*2, int16(seed&2)
 		t.Run(fmt.Sprintf("%d nodes, transaction version %d", nodes, level), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := &copying{T: t, nodes: nodes, rng: rand.New(rand.NewPCG(uint64(seed), 0)), cluster: gregortest.NewCluster(t, nodes,
 					gregortest.Set("transaction.state.log.num.partitions=2"), gregortest.Set("offsets.topic.num.partitions=2"))}
 				c.fill(level)

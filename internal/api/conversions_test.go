@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -51,7 +52,7 @@ func TestConversionsShareMemory(t *testing.T) {
 
 // Who takes nothing of an answer gives up his share when others wait for it, and not before.
 func TestSlowClientGivesUpItsShare(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		budget := wire.NewBudget(100)
 		slow := share{budget: budget}
 		if err := slow.acquire(t.Context(), 60); err != nil {
@@ -91,7 +92,7 @@ func TestSlowClientGivesUpItsShare(t *testing.T) {
 
 // A client that takes its answer in pieces is not slow.
 func TestSteadyClientKeepsItsShare(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		held := share{budget: wire.NewBudget(100)}
 		if err := held.acquire(t.Context(), 60); err != nil {
 			t.Fatal(err)

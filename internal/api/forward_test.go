@@ -7,13 +7,13 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security"
@@ -153,7 +153,7 @@ func TestForwardedVersionsAreTheControllersToo(t *testing.T) {
 // A request is decided here when this node becomes the controller while it looks for one, and refused by this node when
 // there is none until the client's time is up.
 func TestForwardFindsNoController(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := imageServer(t, "", configuredCluster()...)
 		here := &elsewhere{}
 		to := &way{t: t}
@@ -182,7 +182,7 @@ func TestForwardFindsNoController(t *testing.T) {
 
 // A controller that is not the active one any more says so, and the one that is is looked for.
 func TestForwardFollowsTheController(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := imageServer(t, "", configuredCluster()...)
 		deposed := s.Deps
 		deposed.Controller, deposed.Active = &elsewhere{}, notLeading()

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -154,7 +155,7 @@ func (g *giver) AllocateProducerIDs(ctx context.Context, _ int32, _ int64) (int6
 // One asks for a block of producer ids, the others wait for it, no longer than they want, and no id is
 // given twice. When the one fails another asks.
 func TestProducerIDs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := imageServer(t, "", configuredCluster()...)
 		g := &giver{answers: make(chan error)}
 		s.Controller = g

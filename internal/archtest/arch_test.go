@@ -16,7 +16,7 @@ var order = [][]string{
 	{"internal/random", "internal/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/metrics", "internal/memnet", "internal/peer", "internal/race", "internal/archtest"},
 	{"internal/uuid"},
 	{"internal/security"},
-	{"internal/golden", "internal/cputime", "internal/planted"}, // only tests import them
+	{"internal/golden", "internal/cputime", "internal/planted", "internal/bubble"}, // only tests import them
 	{"internal/record", "internal/checkpoint", "internal/config"},
 	{"internal/security/tlsconf"},
 	{"internal/security/sasl"},

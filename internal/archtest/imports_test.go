@@ -97,13 +97,8 @@ func join(list []string) string { return fmt.Sprint(list) }
 func moduleImports(root string) ([]imported, error) {
 	var found []imported
 	files := token.NewFileSet()
-	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
-		switch {
-		case err != nil:
-			return err
-		case entry.IsDir() && path != root && isForeign(path):
-			return fs.SkipDir
-		case entry.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go"):
+	err := walkGoFiles(root, func(path string) error {
+		if strings.HasSuffix(path, "_test.go") {
 			return nil
 		}
 		pkg, err := filepath.Rel(root, filepath.Dir(path))
@@ -124,6 +119,21 @@ func moduleImports(root string) ([]imported, error) {
 		return nil
 	})
 	return found, err
+}
+
+// walkGoFiles calls visit with every Go file of the module at root, tests too.
+func walkGoFiles(root string, visit func(path string) error) error {
+	return filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case entry.IsDir() && path != root && isForeign(path):
+			return fs.SkipDir
+		case entry.IsDir() || !strings.HasSuffix(path, ".go"):
+			return nil
+		}
+		return visit(path)
+	})
 }
 
 // isForeign reports whether the go command would not look into the directory: hidden,

@@ -26,6 +26,7 @@ var shared = map[string]string{
 	"internal/segment.blocks":        freeMemory,
 	"internal/segment.chunks":        freeMemory,
 	"vfs.direntBuffers":              freeMemory,
+	"internal/bubble.running":        "for tests; GOMAXPROCS is of the process",
 	"internal/commitlog.noFacts":     neverChanged,
 	"internal/commitlog.noPosition":  neverChanged,
 	"internal/web.families":          "is filled while the program's variables are made, for the test that writes doc/metrics.md",

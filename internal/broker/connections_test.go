@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -46,7 +47,7 @@ func limitsConfig(t *testing.T, settings ...string) *config.Broker {
 // A change of the limits waits for no name server: addresses count at once, names when they are known,
 // and what was looked up for a configuration of before counts no more.
 func TestLimitsWaitForNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		resolver := &slowResolver{answers: make(chan netip.Addr)}
 		var inForce atomic.Pointer[wire.ConnectionLimits]
 		l := &connectionLimiter{

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -238,7 +239,7 @@ func pass(d time.Duration) {
 func TestDirectoryReports(t *testing.T) {
 	f := func(name string, test func(t *testing.T, r *directoryReports, c *deafController)) {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := &deafController{}
 				r := &directoryReports{controller: c, broker: 1, epoch: 5, timeout: 30 * time.Second, logger: slog.New(slog.DiscardHandler),
 					fail: c.fail}

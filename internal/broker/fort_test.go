@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
@@ -43,7 +44,7 @@ type fort struct {
 const plainEntry = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="pw-of-admin" user_admin="pw-of-admin" user_bob="pw-of-bob";`
 
 func inFort(t *testing.T, test func(*fort)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fort{T: t, roots: x509.NewCertPool()}
 		f.clients = f.network.AddHost("clients")
 		for id := range f.hosts {

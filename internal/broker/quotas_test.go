@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -24,7 +25,7 @@ type quotaWorld struct {
 }
 
 func withQuotas(t *testing.T, test func(*testing.T, quotaWorld), set ...string) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := quotaWorld{memWorld: startInMemory(t, nil, set...), t: t}
 		w.admin = w.dial("9092")
 		call[*kmsg.CreateTopicsResponse](w.admin, 7, creation(1, "t"))

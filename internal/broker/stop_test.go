@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 func TestShareOfTheStop(t *testing.T) {
@@ -29,7 +31,7 @@ func TestStopIsBounded(t *testing.T) {
 	const limit = 10 * time.Second
 	f := func(hanging ...string) {
 		t.Helper()
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var mu sync.Mutex // a part that hangs is left behind, and nobody has waited for it
 			var asked []string
 			released := make(chan struct{})
@@ -76,7 +78,7 @@ func TestStopIsBounded(t *testing.T) {
 
 // Without a deadline a stop takes the time that it needs.
 func TestStopWithoutDeadline(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := &Broker{}
 		b.onStop("slow", func(ctx context.Context) error {
 			time.Sleep(time.Hour)

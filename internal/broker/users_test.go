@@ -15,7 +15,6 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +22,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	franzscram "github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/memnet"
@@ -96,7 +96,7 @@ type noSockets struct{ vfs.FS }
 // A cluster begins with the users of kafka-storage format and those of its first start.
 func TestFirstUsers(t *testing.T) {
 	f := func(dir string, nodes int, quorum string, want ...string) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			for _, user := range []string{"first", "late"} {
 				if log := runWithFirstUser(t, dir, nodes, quorum, user, want); strings.Contains(log, "--add-scram has no effect") != (user == "late") {
 					t.Errorf("%s: %s", user, log)

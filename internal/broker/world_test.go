@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/memnet"
@@ -64,7 +65,7 @@ func (w *memWorld) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 
 // Two brokers of one process share nothing: neither addresses, directories and ids, nor caches, limits and budgets.
 func TestTwoBrokersShareNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a, b := startInMemory(t, nil, "max.connections=3"), startInMemory(t, nil)
 		if a.Addr() != b.Addr() {
 			t.Errorf("%s and %s: the same place on two networks has two addresses", a.Addr(), b.Addr())
@@ -132,7 +133,7 @@ func wantOwnStop(t *testing.T, a, b *memWorld) {
 
 // What old clients of one broker wait for, converted, is no other broker's memory.
 func TestTwoBrokersConvertAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a, b := startInMemory(t, nil), startInMemory(t, nil)
 		req := fetchRequest("old", 0, 10<<20)
 		ask := func(w *memWorld) *wireClient {
@@ -173,7 +174,7 @@ func TestTwoBrokersConvertAlone(t *testing.T) {
 // others draw before changes nothing.
 func TestRandomnessIsGiven(t *testing.T) {
 	f := func(seed uint64, before func(*testing.T, *memWorld)) (ids []string) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			b := startInMemory(t, random.NewSeeded(seed).Stream)
 			before(t, b)
 			client := b.client(t)
@@ -209,7 +210,7 @@ func TestRandomnessIsGiven(t *testing.T) {
 
 // Each purpose of a broker has a stream of its own.
 func TestRandomPurposes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var mu sync.Mutex
 		asked := map[string]int{}
 		b := startInMemory(t, func(purpose string) io.Reader {

@@ -4,11 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/compaction"
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -55,7 +55,7 @@ func next(p PartitionReport) string {
 
 // Who holds back what may not be cleaned.
 func TestExplainWhoHoldsBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		m := s.start(withoutThreads())
 		config := compacted()
@@ -121,7 +121,7 @@ func TestExplainWhoHoldsBack(t *testing.T) {
 
 // What is missing until the ratio is reached.
 func TestExplainRatio(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		m := s.start(withoutThreads())
 		c := compacted()
@@ -151,7 +151,7 @@ func TestExplainRatio(t *testing.T) {
 
 // A cleaning under way says how far it is, and is told afterwards with what it removed.
 func TestExplainProgress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		_, l, m := slowCleaning(t)
 		time.Sleep(time.Second)
 		r, err := m.Explain("orders")
@@ -204,7 +204,7 @@ func TestProgressReport(t *testing.T) {
 // KAFKA-13194: the high watermark lies in a sealed segment. Nothing at or above it is cleaned, and
 // a value that is not committed yet does not shadow the one that is.
 func TestKAFKA13194(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		l := s.add("/a", orders0, compacted())
 		s.fill(l, 2, 2) // 0 to 3
@@ -232,7 +232,7 @@ func TestKAFKA13194(t *testing.T) {
 // A topic that is compacted no more is left alone from then on; one that becomes compacted is
 // cleaned at the next look.
 func TestPolicyChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		l := s.add("/a", orders0, commitlog.DefaultConfig())
 		s.fill(l, 10, 2)

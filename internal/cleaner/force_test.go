@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -19,7 +19,7 @@ func idleShelf(t *testing.T) (*shelf, *Manager) {
 }
 
 func TestCleanNow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s, m := idleShelf(t)
 		c := compactedOnRequest()
 		c.DeleteRetentionMs = 1000
@@ -51,7 +51,7 @@ func TestCleanNow(t *testing.T) {
 }
 
 func TestCleanNowRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s, m := idleShelf(t)
 		f := func(name string, want error) {
 			t.Helper()
@@ -80,7 +80,7 @@ func TestCleanNowRefused(t *testing.T) {
 
 // Records at or above the last stable offset are not touched, whatever the checkpoint says.
 func TestCleanNowKeepsToTheLastStableOffset(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s, m := idleShelf(t)
 		l := s.add("/a", orders0, compactedOnRequest())
 		s.fill(l, 10, 2)
@@ -102,7 +102,7 @@ func TestCleanNowKeepsToTheLastStableOffset(t *testing.T) {
 // A map that is too small for the keys makes several rounds, which count as one cleaning. What is
 // told of the first ones does not change under its reader.
 func TestCleanNowInRounds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		cfg := testManagerConfig()
 		cfg.DedupeBytes, cfg.BytesPerSecond = 24*100, 10_000 // 100 slots
@@ -152,7 +152,7 @@ func TestCleanNowInRounds(t *testing.T) {
 
 // The last cleaning that was asked for counts among the last ones, also without threads.
 func TestCleanNowInStats(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		l := s.add("/a", orders0, compactedOnRequest())
 		s.fill(l, 10, 10)
@@ -176,7 +176,7 @@ func TestCleanNowInStats(t *testing.T) {
 
 // A forced clean waits for the task of the log, and ends with its context.
 func TestCleanNowWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s, l, m := slowCleaning(t)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
@@ -195,7 +195,7 @@ func TestCleanNowWaits(t *testing.T) {
 
 // A pause ends a forced clean, as any other.
 func TestCleanNowAborted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		s.fill(s.add("/a", orders0, compactedOnRequest()), 10, 10)
 		m := s.start(slow())
@@ -215,7 +215,7 @@ func TestCleanNowAborted(t *testing.T) {
 
 // A log that was set aside is tried again, and used again if that goes well.
 func TestCleanNowOfAnUncleanableLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s, m := idleShelf(t)
 		l := s.add("/a", orders0, compacted())
 		s.fill(l, 10, 2)

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/compaction"
@@ -22,7 +23,7 @@ func partition(name string) topic.Partition { return topic.Partition{Topic: name
 
 // A thread cleans what is due, the filthiest first, and looks again after the back-off.
 func TestThreadCleansTheFilthiestFirst(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		c := compacted()
 		c.MinCleanableRatio = 0.3
@@ -66,7 +67,7 @@ func TestThreadCleansTheFilthiestFirst(t *testing.T) {
 
 // A pause ends the cleaning under way, which leaves the checkpoint alone.
 func TestPauseAbortsCleaning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		_, l, m := slowCleaning(t)
 		m.Pause(orders0)
 		if got := m.states.name(orders0); got != "paused" || m.checkpoints.get("/a", orders0) != noCheckpoint || keyCount(t, l) != 100 {
@@ -97,7 +98,7 @@ func TestPauseAbortsCleaning(t *testing.T) {
 func TestCheckpointIsCorrected(t *testing.T) {
 	f := func(name string, stored, logStart, want int64, cleanings int64) {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				s := newShelf(t)
 				l := s.add("/a", orders0, compacted())
 				s.fill(l, 10, 10)
@@ -130,7 +131,7 @@ func TestCheckpointIsCorrected(t *testing.T) {
 // What lies below the log start goes, and with compact,delete what retention gives up, but
 // not while the log is paused.
 func TestRetentionOfCompactedLogs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		c := compactedOnRequest()
 		only := s.add("/a", partition("only"), c)
@@ -171,7 +172,7 @@ func TestRetentionOfCompactedLogs(t *testing.T) {
 
 // log.cleaner.enable=false: nothing is cleaned, and compacted logs have no retention.
 func TestDisabled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		l := s.add("/a", orders0, compacted())
 		s.fill(l, 10, 2)
@@ -194,7 +195,7 @@ func TestDisabled(t *testing.T) {
 
 // Other settings abort what runs and start threads anew.
 func TestReconfigure(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		_, l, m := slowCleaning(t)
 		m.Reconfigure(slow()) // the same: nothing happens
 		if got := m.Stats().Totals.Aborted; got != 0 {
@@ -213,7 +214,7 @@ func TestReconfigure(t *testing.T) {
 
 // Settings that change before the start or behind the end start nothing.
 func TestReconfigureWhileNothingRuns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		l := s.add("/a", orders0, compacted())
 		s.fill(l, 10, 10)
@@ -265,7 +266,7 @@ func TestCleaningOfALogThatWent(t *testing.T) {
 }
 
 func TestCloseAbortsCleaning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		_, l, m := slowCleaning(t)
 		m.Close()
 		if m.states.name(orders0) != "idle" || keyCount(t, l) != 100 {
@@ -281,7 +282,7 @@ func TestCloseAbortsCleaning(t *testing.T) {
 
 // An error of the disk takes its directory offline.
 func TestDiskErrorFailsTheDirectory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newShelf(t)
 		l := s.add("/a", orders0, compacted())
 		s.fill(l, 10, 10)

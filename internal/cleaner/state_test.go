@@ -5,6 +5,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -57,7 +58,7 @@ func TestStates(t *testing.T) {
 
 // A pause waits until the task has noticed; further pauses wait with it.
 func TestPauseWaitsForTheTask(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := newStates()
 		ctx, cancel := context.WithCancel(context.Background())
 		work := &task{cancel: cancel}

@@ -6,9 +6,9 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 )
 
@@ -18,7 +18,7 @@ func TestThreadsMakeNoDifference(t *testing.T) {
 	var want [][]string
 	for _, threads := range []int{1, 2, 4} {
 		t.Run(fmt.Sprint(threads), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				got := cleanAtRandom(t, threads)
 				if want == nil {
 					want = got

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -134,7 +135,7 @@ func TestUncleanElections(t *testing.T) {
 // The active controller balances leaders at its interval, counted from when it became the active one, and all the more
 // there are at once.
 func TestChores(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFleet(t)
 		f.sessions, f.now = newSessions(time.Hour), time.Now()
 		f.inService(1, 2)

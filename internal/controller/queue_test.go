@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 )
@@ -89,7 +90,7 @@ func createOne(ctx context.Context, c *Controller, name string) error {
 // Requests are decided one after the other, each on what was proposed before, and nothing is answered
 // before it is committed: a refusal neither, if it rests on what is not.
 func TestDecidesOnProposed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := newFakeQuorum(t)
 		c := New(Options{Quorum: q, Rules: testRules()})
 		defer c.Close()
@@ -120,7 +121,7 @@ func TestDecidesOnProposed(t *testing.T) {
 
 // What was decided on metadata that came to nothing is not answered as if they were there.
 func TestFailureIsTheAnswer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := newFakeQuorum(t)
 		c := New(Options{Quorum: q, Rules: testRules()})
 		defer c.Close()
@@ -175,7 +176,7 @@ func TestNotController(t *testing.T) {
 
 // Who asks waits as long as it wants; the next is not held up.
 func TestImpatient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := newFakeQuorum(t)
 		c := New(Options{Quorum: q, Rules: testRules()})
 		defer c.Close()

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
@@ -149,7 +149,7 @@ func TestUnknownHMACIsCheap(t *testing.T) {
 
 // The only node of a cluster sweeps too, and more than a batch at a time.
 func TestSweepTokens(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		q := openQuorum(t)
 		c := New(Options{Quorum: q, Rules: Rules{Tokens: TokenRules{Key: security.Hide("key"), SweepInterval: time.Minute}}})
 		defer c.Close()

@@ -13,6 +13,7 @@ import (
 
 	"go.uber.org/goleak"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -184,7 +185,7 @@ func mustWrite(t *testing.T, r *Runtime[*notes], p int32, value, want string) {
 }
 
 func TestRuntimeWritesAndLoads(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		r := newRuntime(t, log)
 		if _, err := write(t.Context(), r, 0, "x"); err != ErrNotCoordinator {
@@ -215,7 +216,7 @@ func TestRuntimeWritesAndLoads(t *testing.T) {
 
 // Steps that wait while an append is on its way share the next batch.
 func TestRuntimeGroupsWrites(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		log.delay = time.Second
 		r := newRuntime(t, log)
@@ -239,7 +240,7 @@ func TestRuntimeGroupsWrites(t *testing.T) {
 
 // A batch holds no more than it may; a write that never fits fails alone.
 func TestRuntimeBoundsBatches(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		r := newRuntime(t, log)
 		r.Lead(0, 0)
@@ -267,7 +268,7 @@ func TestRuntimeBoundsBatches(t *testing.T) {
 }
 
 func TestRuntimeAppendFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		r := newRuntime(t, log)
 		r.Lead(0, 0)
@@ -290,7 +291,7 @@ func TestRuntimeAppendFails(t *testing.T) {
 }
 
 func TestRuntimeReplaysTransactions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		add := func(o record.BuilderOptions, key, value []byte) {
 			b := record.NewBuilder(o)
@@ -326,7 +327,7 @@ func TestRuntimeReplaysTransactions(t *testing.T) {
 
 // A log is read when all in it is committed; until then others are read.
 func TestRuntimeLoadsWhatIsCommitted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		log.committed = map[int32]chan error{0: make(chan error), 1: make(chan error), 2: make(chan error)}
 		r := New(Options[*notes]{Topic: "t", Log: log, New: newNotes, MaxBatch: 4096, Loaders: 1})
@@ -351,7 +352,7 @@ func TestRuntimeLoadsWhatIsCommitted(t *testing.T) {
 }
 
 func TestRuntimeLoading(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		log.gate = make(chan struct{})
 		r := newRuntime(t, log)
@@ -375,7 +376,7 @@ func TestRuntimeLoading(t *testing.T) {
 }
 
 func TestRuntimeLoadFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		log.gate, log.failing = make(chan struct{}), errors.New("disk on fire")
 		r := newRuntime(t, log)
@@ -402,7 +403,7 @@ func TestRuntimeLoadFails(t *testing.T) {
 }
 
 func TestRuntimeTimer(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := newRuntime(t, newMemLog())
 		r.Lead(0, 0)
 		synctest.Wait()
@@ -438,7 +439,7 @@ func TestRuntimeTimer(t *testing.T) {
 func TestRuntimeStopAnswersAll(t *testing.T) {
 	f := func(stop func(r *Runtime[*notes]), want string, wantErr error) {
 		t.Helper()
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			log := newMemLog()
 			log.delay = time.Hour
 			r := newRuntime(t, log)
@@ -475,7 +476,7 @@ func TestRuntimeStopAnswersAll(t *testing.T) {
 }
 
 func TestRuntimeClientGivesUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		log.delay = time.Second
 		r := newRuntime(t, log)
@@ -501,7 +502,7 @@ func TestRuntimeClientGivesUp(t *testing.T) {
 
 // An event that runs alone sees what was written before it.
 func TestRuntimeAlone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := newRuntime(t, newMemLog())
 		r.Lead(0, 0)
 		synctest.Wait()
@@ -567,7 +568,7 @@ func TestRuntimeConcurrent(t *testing.T) {
 
 // A write that was applied at once takes those behind it with it, also of later batches; a step that wants to be alone sees none of them.
 func TestRollBack(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		log.gate, log.fail = make(chan struct{}), errors.New("refused")
 		r := newRuntime(t, log)

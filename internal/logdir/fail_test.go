@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -24,7 +25,7 @@ func TestWhatFailsForWhat(t *testing.T) {
 	f := func(err error, meets func(vfs.Op) bool, wantOffline bool) {
 		t.Helper()
 		name := fmt.Sprintf("%v", err)
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			fsys := vfs.NewMem()
 			c := testConfig(fsys, "/a", "/b")
 			m := mustLoad(t, c)
@@ -99,7 +100,7 @@ func awaitUsable(t *testing.T, m *Manager, p topic.Partition) {
 // A log that does not know what its file holds is opened again, with all that was acknowledged;
 // the others of its directory never notice.
 func TestLogIsOpenedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys := vfs.NewMem()
 		m := mustLoad(t, testConfig(fsys, "/a"))
 		m.Start(t.Context())
@@ -137,7 +138,7 @@ func TestLogIsOpenedAgain(t *testing.T) {
 
 // A log whose directory was taken away is not begun anew: its offsets would be used twice.
 func TestLogThatIsTakenAwayStaysClosed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys := vfs.NewMem()
 		m := mustLoad(t, testConfig(fsys, "/a"))
 		m.Start(t.Context())

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -43,7 +44,7 @@ func newSlowDisk(fsys *vfs.Mem, meets func(vfs.Op) bool) *slowDisk {
 func TestCloseDoesNotWaitForTheDisk(t *testing.T) {
 	f := func(name string, meets func(vfs.Op) bool, before func(*Manager)) {
 		t.Helper()
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			fsys := vfs.NewMem()
 			m, err := Open(testConfig(fsys, "/a", "/b"))
 			if err != nil {
@@ -155,7 +156,7 @@ func TestHalt(t *testing.T) {
 
 // A start that is told to end does so in the middle of a log, and leaves everything to the next one.
 func TestLoadEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys := vfs.NewMem()
 		m := mustLoad(t, testConfig(fsys, "/a"))
 		for _, p := range []topic.Partition{orders0, orders1} {
@@ -201,7 +202,7 @@ func TestLoadEnds(t *testing.T) {
 
 // A start on a disk that does not answer ends when it is told to.
 func TestLoadDoesNotWaitForTheDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys := vfs.NewMem()
 		m := mustLoad(t, testConfig(fsys, "/a"))
 		mustAppend(t, mustCreate(t, m, orders0), 5)

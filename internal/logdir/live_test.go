@@ -3,9 +3,9 @@ package logdir
 import (
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -14,7 +14,7 @@ import (
 
 // Producer ids are counted once a minute, those that have expired not.
 func TestProducerCount(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := DefaultConfig()
 		c.FS, c.Dirs, c.ProducerIDExpiration = vfs.NewMem(), []string{"/a"}, 30*time.Minute
 		m := mustLoad(t, c)

@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/logtest"
@@ -188,7 +189,7 @@ func TestCheckpointUnchanged(t *testing.T) {
 
 // An operation that fails in one directory takes it offline; the others serve.
 func TestDirectoryFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys := vfs.NewMem()
 		c := testConfig(fsys, "/a", "/b")
 		var failures []string
@@ -301,7 +302,7 @@ func TestCloseFails(t *testing.T) {
 }
 
 func TestTasks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys := vfs.NewMem()
 		c := DefaultConfig()
 		c.FS, c.Dirs, c.FlushInterval = fsys, []string{"/a"}, time.Second

@@ -7,9 +7,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/logtest"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -249,7 +249,7 @@ func TestMoveWhileWritten(t *testing.T) {
 
 // Moves keep to the rate, which may change under them.
 func TestMoveRate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := testConfig(vfs.NewMem(), "/a", "/b")
 		c.MoveRate = 100
 		m := mustLoad(t, c)

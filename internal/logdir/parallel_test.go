@@ -10,6 +10,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -31,7 +32,7 @@ func stuck(fsys *vfs.Mem, path string) (let chan struct{}) {
 // A disk that does not answer holds up what is in its directory, and nothing in the others: partitions are
 // created there, deleted, and the directory goes offline when it fails.
 func TestStuckDirectoryHoldsUpNoOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys := vfs.NewMem()
 		m := mustLoad(t, testConfig(fsys, "/a", "/b", "/c"))
 		ids := map[string]uuid.UUID{}

@@ -7,9 +7,9 @@ import (
 	"os"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -40,7 +40,7 @@ func fillLog(t *testing.T, m *Manager, name string, batches int) *commitlog.Log 
 
 // A scrub finds a bit that has turned round under the broker, at the pace it is given.
 func TestScrub(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		cfg := DefaultConfig()
 		cfg.FS, cfg.Dirs = mem, []string{"/a"}

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"golang.org/x/net/nettest"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // hosts returns a network of some hosts.
@@ -70,7 +72,7 @@ func wantSilence(t *testing.T, c net.Conn) {
 
 // What is sent into a cut link arrives when it is healed, in order; the other direction goes on.
 func TestCutOneWay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n, h := hosts("a", "b")
 		a, b := connected(t, h[0], h[1])
 		n.Link("a", "b").Cut()
@@ -91,7 +93,7 @@ func TestCutOneWay(t *testing.T) {
 
 // A writer into a cut link waits when its window is full, and goes on when it is healed.
 func TestCutFillsTheWindow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n, h := hosts("a", "b")
 		a, b := connected(t, h[0], h[1])
 		n.Link("a", "b").Cut()
@@ -112,7 +114,7 @@ func TestCutFillsTheWindow(t *testing.T) {
 func TestCutHidesTheEnd(t *testing.T) {
 	f := func(name string, end func(*Host, net.Conn), wantRest string, readError, writeError error) {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				n, h := hosts("a", "b")
 				a, b := connected(t, h[0], h[1])
 				n.Partition("a")
@@ -139,7 +141,7 @@ func TestCutHidesTheEnd(t *testing.T) {
 // Who connects over a cut link, there or back, waits until it is healed, or has waited too long.
 func TestCutDial(t *testing.T) {
 	for _, cut := range [][2]string{{"a", "b"}, {"b", "a"}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			n, h := hosts("a", "b")
 			l, err := h[1].Listen(t.Context(), "tcp", ":1")
 			if err != nil {
@@ -173,7 +175,7 @@ func TestCutDial(t *testing.T) {
 
 // A connection that nobody at home waits for any more is reset for who has accepted it.
 func TestCutDialAccepted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n, h := hosts("a", "b")
 		l, err := h[1].Listen(t.Context(), "tcp", ":1")
 		if err != nil {
@@ -197,7 +199,7 @@ func TestCutDialAccepted(t *testing.T) {
 
 // A partition separates two sides, and nothing else.
 func TestPartition(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n, h := hosts("a", "b", "c", "d")
 		within, far := connected(t, h[0], h[1])
 		others, beyond := connected(t, h[2], h[3])
@@ -229,7 +231,7 @@ func TestPartition(t *testing.T) {
 
 // What is sent arrives after the delay of its link, and in order however delays are drawn.
 func TestDelay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n, h := hosts("a", "b")
 		there, back := n.Link("a", "b"), n.Link("b", "a")
 		there.SetDelay(func() time.Duration { return 3 * time.Millisecond })
@@ -284,7 +286,7 @@ func TestDelay(t *testing.T) {
 
 // Bytes that arrive where nobody reads any more are gone, and the writer learns it after the way there and back.
 func TestDelayedClose(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		n, h := hosts("a", "b")
 		a, b := connected(t, h[0], h[1])
 		n.Link("a", "b").SetDelay(func() time.Duration { return time.Second })

@@ -15,6 +15,8 @@ import (
 
 	"go.uber.org/goleak"
 	"golang.org/x/net/nettest"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -181,7 +183,7 @@ func TestKill(t *testing.T) {
 
 // Whoever waits on the network waits durably: time goes on in a bubble.
 func TestInBubble(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		client, server, l := pair(t)
 		began := time.Now()
 		var waiting sync.WaitGroup
@@ -202,7 +204,7 @@ func TestInBubble(t *testing.T) {
 
 // A deadline ends what waits, at its time; a new one lets it go on.
 func TestDeadlineInBubble(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		client, server, l := pair(t)
 		began := time.Now()
 		after := func(name string, wait time.Duration, err error) {
@@ -233,7 +235,7 @@ func TestDeadlineInBubble(t *testing.T) {
 
 // Who connects to a listener whose queue is full waits, until the context ends.
 func TestDialWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h := new(Network).AddHost("a")
 		l, err := h.Listen(t.Context(), "tcp", ":1")
 		if err != nil {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // A broker is the other side: it answers each request with what answer returns, nil for nothing.
@@ -167,7 +169,7 @@ func TestBadAnswers(t *testing.T) {
 
 // Whoever waits for an answer, or for its turn, ends with its own deadline; the others go on.
 func TestRequestTimesOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		silent := true
 		good := metadataOf(0)
 		b := answering(t, func(version int16, correlation int32) []byte {
@@ -201,7 +203,7 @@ func TestRequestTimesOut(t *testing.T) {
 
 // Close ends what waits for an answer, and nothing is asked after it.
 func TestClose(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := answering(t, func(int16, int32) []byte { return nil })
 		c := b.client(Options{})
 		asked := make(chan error, 1)

@@ -4,14 +4,15 @@ import (
 	"context"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 func TestWaitIsSignalled(t *testing.T) {
 	f := func(expect int64, wakes []int64, want Reason) {
 		t.Helper()
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var a, b List
 			o := New()
 			o.Start(2)
@@ -79,7 +80,7 @@ func TestWaitCancelled(t *testing.T) {
 }
 
 func TestSignalOfLastUseIsForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var l List
 		o := New()
 		o.Start(1)

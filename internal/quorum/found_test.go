@@ -10,9 +10,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/memnet"
 )
 
@@ -80,7 +80,7 @@ func (n *newNode) agree(t *testing.T) chan string {
 // New nodes that name each other become one cluster, in whatever order they come.
 func TestFounding(t *testing.T) {
 	for _, order := range [][]int32{{1, 2, 3}, {3, 2, 1}, {2, 3, 1}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			nodes := newNodes(t, 1, 2, 3)
 			var outcomes []chan string
 			for _, id := range order {
@@ -100,7 +100,7 @@ func TestFounding(t *testing.T) {
 // A new node takes the id of the cluster that is there, whoever it is; while those are away who know it,
 // nobody makes another one.
 func TestFoundingBesideACluster(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		nodes := newNodes(t, 1, 2, 3)
 		nodes[1].listen(t) // its disk was replaced
 		outcome := nodes[1].agree(t)
@@ -119,7 +119,7 @@ func TestFoundingBesideACluster(t *testing.T) {
 }
 
 func TestFoundingIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		nodes := newNodes(t, 1, 2, 3)
 		nodes[2].cluster.Store("a")
 		nodes[3].cluster.Store("b")
@@ -129,7 +129,7 @@ func TestFoundingIsRefused(t *testing.T) {
 			t.Errorf("between two clusters: %q", id)
 		}
 	})
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		nodes := newNodes(t, 1, 2, 3)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -142,7 +142,7 @@ func TestFoundingIsRefused(t *testing.T) {
 
 // A voter that takes the connection and does not answer holds nobody up for longer than a request may take.
 func TestFoundingPastASilentVoter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		nodes := newNodes(t, 1, 2, 3)
 		if _, err := nodes[3].host.Listen(t.Context(), "tcp", listenAt); err != nil {
 			t.Fatal(err)

@@ -17,6 +17,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -134,7 +135,7 @@ func (n *linkedNode) kill(c *cluster) {
 
 // Three voters agree over connections: entries, votes, snapshots, and whoever was away.
 func TestVotersOverConnections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, nodes := newLinked(t, 1, 2, 3)
 		defer c.stop()
 		for _, n := range nodes {
@@ -164,7 +165,7 @@ func TestVotersOverConnections(t *testing.T) {
 
 // A listener that was cut off and is back is found again, and nothing of the old connections stays.
 func TestLinkIsMadeAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, nodes := newLinked(t, 1, 2, 3)
 		defer c.stop()
 		for _, n := range nodes {
@@ -185,7 +186,7 @@ func TestLinkIsMadeAgain(t *testing.T) {
 // A voter that was away for long has what it missed as soon as it is back: nobody waits for the next of attempts that
 // grow rarer.
 func TestVoterThatWasAwayLong(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, nodes := newLinked(t, 1, 2, 3)
 		defer c.stop()
 		for _, n := range nodes {
@@ -220,7 +221,7 @@ func TestVoterThatWasAwayLong(t *testing.T) {
 
 // A leader that stops has another one lead before an election timeout is over, and one that is alone stops all the same.
 func TestLeadershipIsHandedOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, nodes := newLinked(t, 1, 2, 3)
 		defer c.stop()
 		for _, n := range nodes {
@@ -250,7 +251,7 @@ func TestLeadershipIsHandedOver(t *testing.T) {
 // A stranger is refused, with the reason on both sides: a node of another cluster, a reformatted disk,
 // a second node with the same id, and logs that are no copies of one.
 func TestGreet(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, nodes := newLinked(t, 1, 2, 3)
 		defer c.stop()
 		for _, n := range nodes {
@@ -303,7 +304,7 @@ func (l *lockedLog) String() string {
 
 // A voter that is refused says so once, not at each of raft's attempts.
 func TestRefusalIsLoggedOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, nodes := newLinked(t, 1, 2, 3)
 		defer c.stop()
 		var log lockedLog
@@ -334,7 +335,7 @@ func TestRefusalIsLoggedOnce(t *testing.T) {
 
 // Closing ends a dial that hangs, and connections that raft has not taken.
 func TestLinkCloses(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l := newLink(1, func(ctx context.Context, _ int32) (net.Conn, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
@@ -428,7 +429,7 @@ func TestExchange(t *testing.T) {
 
 // A voter whose disk fails says nothing more to the others, and ends; they go on.
 func TestVoterWithAFailedDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, nodes := newLinked(t, 1, 2, 3)
 		defer c.stop()
 		failed := make(chan error, 3)

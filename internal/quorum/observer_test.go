@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -65,7 +66,7 @@ func wantCaughtUp(t *testing.T, observer, leader *Quorum) {
 // An observer copies batches, takes snapshots of its own, and gets the leader's when it was away. After a loss of
 // power at any point of that it starts, has nothing that says that metadata is missing, and catches up.
 func TestObserverCrash(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		disk, dir := memDir(t)
 		leader := openLeader(t, disk, dir)
 		fsys, _ := memDir(t)
@@ -109,7 +110,7 @@ func TestObserverCrash(t *testing.T) {
 
 // The leader takes a snapshot while it answers. An observer that is told of a divergence below what is committed stops.
 func TestSnapshotDuringFetch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		disk, dir := memDir(t)
 		leader := openLeader(t, disk, dir)
 		defer mustClose(t, leader)
@@ -145,7 +146,7 @@ func (s *script) FetchSnapshot(context.Context, string, SnapshotRequest) (Snapsh
 }
 
 func TestObserverOfKafka(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		s := &script{answers: make(chan FetchAnswer)}
 		q := openObserver(t, fsys, dir, s)
@@ -217,7 +218,7 @@ func TestObserverOfKafka(t *testing.T) {
 }
 
 func TestFetch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		disk, dir := memDir(t)
 		q := openLeader(t, disk, dir)
 		proposeTopics(t, q, 0, 30)
@@ -291,7 +292,7 @@ func TestFetch(t *testing.T) {
 
 // What a leader that is cut off has stored no observer gets; a follower names the leader.
 func TestFetchIsOfWhatIsCommitted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 2, 3)
 		c.start(1, 2, 3)
 		defer c.stop()
@@ -314,7 +315,7 @@ func TestFetchIsOfWhatIsCommitted(t *testing.T) {
 
 // The log says where voters are; an observer that stops has noted the epochs that it has copied.
 func TestObserverLearnsVoters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		s := &script{answers: make(chan FetchAnswer)}
 		q := openObserver(t, fsys, dir, s)

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -45,7 +46,7 @@ func stick(fsys *vfs.Mem) *stuckDisk {
 // Several proposals are on their way before the first is on the disk, each on what those before it
 // make. Those that had to wait share a batch; they are published after their commit, in order.
 func TestProposeBehindProposals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		q := mustOpen(t, options(fsys, dir))
 		disk := stick(fsys)
@@ -94,7 +95,7 @@ func TestProposeBehindProposals(t *testing.T) {
 // Proposals that wait for the disk share a sync, as far as they fit into a batch. The log has them all, in order.
 func TestProposalsShareASync(t *testing.T) {
 	for _, c := range []struct{ valueBytes, syncs int }{{10, 2}, {convoySizeMax / 4, 4}, {convoySizeMax, 10}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			fsys, dir := memDir(t)
 			q := mustOpen(t, options(fsys, dir))
 			disk := stick(fsys)
@@ -129,7 +130,7 @@ func TestProposalsShareASync(t *testing.T) {
 
 // What is built on a proposal that fails fails too, and the next Tail has neither.
 func TestProposalsFailTogether(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		q := mustOpen(t, options(fsys, dir))
 		disk := stick(fsys)
@@ -161,7 +162,7 @@ func TestProposalsFailTogether(t *testing.T) {
 
 // No more than so many proposals are in flight; who comes then waits, but not for ever.
 func TestProposalsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		q := mustOpen(t, options(fsys, dir))
 		disk := stick(fsys)
@@ -185,7 +186,7 @@ func TestProposalsAreBounded(t *testing.T) {
 // A subscriber that takes its time holds up who waits for it, not the log: what comes is committed,
 // in order, and a snapshot is of the batch that it says.
 func TestSlowSubscriber(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		o := options(fsys, dir)
 		o.SnapshotBytes = 1 << 10
@@ -234,7 +235,7 @@ func TestSlowSubscriber(t *testing.T) {
 
 // Close sees to the end what is in flight.
 func TestCloseWithProposals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		q := mustOpen(t, options(fsys, dir))
 		disk := stick(fsys)

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 	"go.uber.org/goleak"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -220,7 +221,7 @@ func TestSubscribe(t *testing.T) {
 
 // The log does not grow for ever, and what a snapshot replaced is gone.
 func TestSnapshots(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		o := options(fsys, dir)
 		o.SnapshotBytes = 4 << 10
@@ -419,7 +420,7 @@ func TestOpenErrors(t *testing.T) {
 
 // Idle, a quorum does nothing.
 func TestIdle(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		fsys, dir := memDir(t)
 		q := mustOpen(t, options(fsys, dir))
 		synctest.Wait()

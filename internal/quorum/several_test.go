@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -236,7 +237,7 @@ func (c *cluster) createTopics(id int32, from, to int) {
 // that comes back when the log before a snapshot is gone, and on what was committed when the leader
 // crashes.
 func TestThreeVoters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 2, 3)
 		defer c.stop()
 		c.start(1, 2, 3)
@@ -331,7 +332,7 @@ func checkLeaderChange(t *testing.T, q *Quorum, voters []int32) {
 func TestDeposedLeader(t *testing.T) {
 	for _, far := range []bool{false, true} {
 		t.Run(fmt.Sprintf("snapshot=%t", far), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := newCluster(t, 1, 2, 3)
 				defer c.stop()
 				c.start(1, 2, 3)
@@ -396,7 +397,7 @@ func mustBatch(t testing.TB, epoch int32, records []metadata.Record) []byte {
 // Voters in the log: they come from the bootstrap checkpoint, change by an entry that is KRAFT_VOTERS
 // in Kafka's log, and are the same after a start and in a snapshot.
 func TestVotersInTheLog(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, 2, 3)
 		defer c.stop()
 		for _, id := range c.ids {
@@ -510,7 +511,7 @@ func tryPropose(q *Quorum, records ...metadata.Record) error {
 func TestThreeVotersInTrouble(t *testing.T) {
 	for seed := range uint64(12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := newCluster(t, 1, 2, 3)
 				defer c.stop()
 				c.rng = rand.New(rand.NewPCG(seed, 3))

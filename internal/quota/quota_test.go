@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/security"
 )
@@ -68,7 +68,7 @@ func TestPrecedence(t *testing.T) {
 }
 
 func TestRequestTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newManager()
 		m.bound(Entity{ClientID: defaultName}, Request, 1) // 100 ms in 10 s
 		var a *Account
@@ -94,7 +94,7 @@ func TestRequestTime(t *testing.T) {
 
 // Who invents client ids takes bounded memory, gains nothing in the end, and harms nobody who is known or has a quota by name.
 func TestSensorsAreBounded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m := newManager()
 		m.bound(Entity{ClientID: defaultName}, Produce, 1)
 		m.bound(Entity{ClientID: named("named")}, Produce, 1)
@@ -119,7 +119,7 @@ func TestSensorsAreBounded(t *testing.T) {
 }
 
 func TestNothingIsLostBetweenConnections(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m, e := newManager(), Entity{User: defaultName}
 		var wg sync.WaitGroup
 		for client := range 4 {

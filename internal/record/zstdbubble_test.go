@@ -3,7 +3,8 @@ package record
 import (
 	"bytes"
 	"testing"
-	"testing/synctest"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // Coders that were used in one bubble do not come up in others when they are forgotten at its end.
@@ -19,7 +20,7 @@ func TestForgetZstd(t *testing.T) {
 			}
 		}
 	}
-	synctest.Test(t, there)
+	bubble.Test(t, there)
 	there(t)
-	synctest.Test(t, there)
+	bubble.Test(t, there)
 }

@@ -6,9 +6,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 )
 
@@ -37,7 +37,7 @@ func (l *refusingLeader) Close() {}
 // A follower that is refused asks again soon, then once in replica.fetch.backoff.ms, and says so once.
 func TestFollowerBacksOff(t *testing.T) {
 	f := func(l *refusingLeader, least, most int32, lines int) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var log strings.Builder
 			t.Cleanup(func() { // when the brokers have stopped
 				if got := strings.Count(log.String(), "level=WARN"); got != lines {

@@ -3,15 +3,15 @@ package replica
 import (
 	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
 // A fetch waits for MinBytes as long as it may, and not when there is nothing to wait for.
 func TestFetchWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := newBench(t, nil)
 		one := []int32{testNode}
 		b.create("t", 1, testNode, one, one)
@@ -56,7 +56,7 @@ func (n *flushes) Flush() error { *n++; return nil }
 
 // A fetch that waits ends as soon as it has as much as it asked for, to the byte.
 func TestFetchWaitEnds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := newBench(t, nil)
 		one := []int32{testNode}
 		b.create("t", 1, testNode, one, one)

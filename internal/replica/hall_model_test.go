@@ -6,8 +6,9 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // A hallHistory is what happens to a hall by chance, and what its producers were told.
@@ -29,7 +30,7 @@ func TestNothingAcknowledgedIsLost(t *testing.T) {
 	}
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) { runHall(t, uint64(seed)) })
+			bubble.Test(t, func(t *testing.T) { runHall(t, uint64(seed)) })
 		})
 	}
 }

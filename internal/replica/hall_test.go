@@ -8,9 +8,9 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -518,7 +518,7 @@ func (l *callLeader) Close() {}
 // inHall runs a test in a bubble.
 func inHall(t *testing.T, n int, f func(t *testing.T, h *hall)) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		h := newHall(t, n, nil)
 		f(t, h)
 		for _, id := range h.ids() { // in the bubble, and before its end

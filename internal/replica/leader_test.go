@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/segment"
@@ -119,7 +120,7 @@ func TestFetchesThatDoNotCount(t *testing.T) {
 
 // A follower that waits gets what is appended, before it is committed; where it is counts once, when it asked.
 func TestFollowerWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b, p, _ := led(t, testNode, 2, 3)
 		before := time.Now()
 		got := make(chan *FetchPartition)
@@ -141,7 +142,7 @@ func TestFollowerWaits(t *testing.T) {
 
 // Seed 2717 of the simulator: a follower about to be in sync goes silent, and then all do.
 func TestSilentFollowerOutOfSync(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b, p, asked := led(t, testNode, 2)
 		b.follow(3, 0, nil)
 		p.Answered((*asked)[0], &ISRAnswer{Err: ErrOperationNotAttempted})
@@ -155,7 +156,7 @@ func TestSilentFollowerOutOfSync(t *testing.T) {
 }
 
 func TestISRExpandsAndShrinks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b, p, asked := led(t, testNode, 2)
 		mustAppend(t, p, "a")
 		b.follow(2, 1, nil)
@@ -375,7 +376,7 @@ func TestDivergence(t *testing.T) {
 
 // A fetch that waits ends when the leadership goes, however little there is.
 func TestFetchEndsWithLeadership(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b, _, _ := led(t, testNode)
 		f := &FetchPartition{Name: []byte("t"), LeaderEpoch: NoEpoch, LastFetchedEpoch: -1, MaxBytes: 1000}
 		start, done := time.Now(), make(chan error)

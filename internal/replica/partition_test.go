@@ -4,9 +4,9 @@ import (
 	"log/slog"
 	"math"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -60,7 +60,7 @@ func TestAppendIsNews(t *testing.T) {
 
 // A marker frees what was held back in front of it: whoever waits for more bytes than it has itself is woken.
 func TestMarkerWakes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		b := newBench(t, nil)
 		b.create("t", 1, testNode, []int32{testNode}, []int32{testNode})
 		p := b.partition("t")

@@ -6,8 +6,9 @@ import (
 	"log/slog"
 	"runtime/debug"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 var (
@@ -27,7 +28,7 @@ func TestSeeds(t *testing.T) {
 		if *history {
 			logger = slog.New(slog.NewTextHandler(&lines, nil))
 		}
-		synctest.Test(t, func(*testing.T) { r = Run(seed, logger) })
+		bubble.Test(t, func(*testing.T) { r = Run(seed, logger) })
 		if r.Objection != nil {
 			objections++
 			t.Errorf("seed %d: %v\n%s", seed, r.Objection, &lines)

@@ -6,8 +6,9 @@ import (
 	"math"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // took returns how long a use of bytes waits.
@@ -21,7 +22,7 @@ func took(t *testing.T, th *Throttler, bytes int) time.Duration {
 }
 
 func TestThrottler(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		th := New(1000)
 		f := func(bytes int, want time.Duration) {
 			t.Helper()
@@ -43,7 +44,7 @@ func TestThrottler(t *testing.T) {
 }
 
 func TestNoLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := func(th *Throttler) {
 			t.Helper()
 			for range 3 {
@@ -62,7 +63,7 @@ func TestNoLimit(t *testing.T) {
 
 // Those who use it share the rate.
 func TestShared(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		th := New(1000)
 		began := time.Now()
 		var both sync.WaitGroup
@@ -82,7 +83,7 @@ func TestShared(t *testing.T) {
 
 // A change reaches those that wait: what they have waited counts.
 func TestSetRateWhileWaiting(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := func(rate float64, want time.Duration) {
 			t.Helper()
 			th := New(10)
@@ -105,7 +106,7 @@ func TestSetRateWhileWaiting(t *testing.T) {
 
 // A wait ends with its context. What was used is charged all the same.
 func TestCancelled(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		th := New(1000)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -282,7 +283,7 @@ func (c *crowd) settle(t *rapid.T) {
 }
 
 func TestBadInput(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newEmpty(t, Options{Settings: defaultSettings, Metadata: func() *metadata.Image { return metadata.NewImage("") }})
 		f := func(want error, change func(*HeartbeatRequest)) {
 			t.Helper()

@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -66,7 +67,7 @@ func newEmpty(t *testing.T, o Options) *Coordinator {
 
 // Without a logger and without randomness of its own a coordinator makes do: member ids differ.
 func TestCoordinatorDefaults(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newEmpty(t, Options{})
 		a, b := joinFirst(t.Context(), c, "g"), joinFirst(t.Context(), c, "h")
 		if a.Err != nil || b.Err != nil || a.MemberID == b.MemberID {
@@ -77,7 +78,7 @@ func TestCoordinatorDefaults(t *testing.T) {
 
 // The unique part of a member id comes from the randomness that was given.
 func TestCoordinatorRandom(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newEmpty(t, Options{Random: func(int32) io.Reader { return sevens{} }})
 		if r := joinFirst(t.Context(), c, "g"); r.Err != nil || !strings.HasPrefix(r.MemberID, "c-77777777-7777-") {
 			t.Errorf("got %+v", r)
@@ -87,7 +88,7 @@ func TestCoordinatorRandom(t *testing.T) {
 
 // Members need a group with a name, offsets alone do not; and the topic has to be there.
 func TestCoordinatorRefusals(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newEmpty(t, Options{})
 		if r := joinFirst(t.Context(), c, ""); r.Err != ErrInvalidGroupID {
 			t.Errorf("join: got %v", r.Err)
@@ -111,7 +112,7 @@ func TestCoordinatorRefusals(t *testing.T) {
 
 // Who goes away while the join waits is told to look for the coordinator again.
 func TestCoordinatorGoneClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := newEmpty(t, Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second) // the first generation takes longer
 		defer cancel()

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -34,7 +35,7 @@ var partitions = []topic.Partition{{Topic: "b"}, {Topic: "a", Partition: 1}, {To
 const markersTake = 30 * time.Millisecond
 
 func inWorld(t *testing.T, test func(*world)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		w := &world{t: t}
 		w.Coordinator = New(Options{
 			Log: w, Mark: w.mark, Partitions: func() int32 { return 1 }, Level: func() int16 { return 2 },

@@ -11,11 +11,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"pgregory.net/rapid"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/security"
 )
 
@@ -103,7 +103,7 @@ func TestBeforeTheACLsAreLoaded(t *testing.T) {
 }
 
 func TestAudit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out bytes.Buffer
 		z := newLoaded(Options{Logger: slog.New(slog.NewTextHandler(&out, nil))})
 		for i := range 1001 {

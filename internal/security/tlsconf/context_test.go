@@ -7,9 +7,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
 )
@@ -199,7 +199,7 @@ func TestReloadRules(t *testing.T) {
 }
 
 func TestReloadAfterExpiry(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ca, _ := twoCAs()
 		c := must(load(Options{InterBroker: true}, trust(ca), keysOf(ca, certs.Leaf{Name: "b", NotAfter: time.Now().Add(time.Hour)})))
 		time.Sleep(3 * time.Hour)

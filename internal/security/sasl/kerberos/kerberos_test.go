@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/jcmturner/gokrb5/v8/crypto"
@@ -16,6 +15,7 @@ import (
 	"github.com/jcmturner/gokrb5/v8/messages"
 	"github.com/jcmturner/gokrb5/v8/types"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
 )
@@ -118,7 +118,7 @@ func TestNewAcceptor(t *testing.T) {
 
 // The KDC hangs.
 func TestClient(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := newRealm()
 		a, c := must(NewAcceptor(r.options("kafka/h@R"))), must(NewClient(r.options("alice@R"))).(*Client)
 		c.Dial = func(context.Context, string, string) (net.Conn, error) { near, _ := net.Pipe(); return near, nil }

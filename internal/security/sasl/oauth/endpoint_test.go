@@ -15,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
@@ -78,7 +79,7 @@ func answer(status int, body string) http.HandlerFunc {
 func hang(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
 
 func TestEndpointFails(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := options("", JWKSKey+"=http://user:secret@idp/keys?key=secret")
 		p := newProvider(t, &o)
 		f := func(h http.HandlerFunc, want string, requests int64) {

@@ -5,13 +5,14 @@ import (
 	"net/http"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 func TestSourceRequest(t *testing.T) {
 	f := func(want string, settings ...string) {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			o := options(`clientId=id clientSecret="a+b" scope="c d"`, append(settings, TokenEndpointKey+"=http://idp/token")...)
 			newProvider(t, &o).serve(func(w http.ResponseWriter, r *http.Request) {
 				user, password, _ := r.BasicAuth()
@@ -26,7 +27,7 @@ func TestSourceRequest(t *testing.T) {
 }
 
 func TestSourceRenews(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := options("clientId=id clientSecret=secret", TokenEndpointKey+"=http://idp/token")
 		p := newProvider(t, &o)
 		source := must(NewSource(o, o.Entry))
@@ -55,7 +56,7 @@ func TestSourceRenews(t *testing.T) {
 }
 
 func TestUnsecuredLifetime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := options(`unsecuredLoginStringClaim_sub=a unsecuredLoginLifetimeSeconds="90"`)
 		source := must(NewUnsecuredSource(o, o.Entry))
 		time.Sleep(time.Hour)

@@ -16,10 +16,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
 // alice is the result for good claims, which are checked at second 1000.
@@ -129,7 +130,7 @@ func TestSignatures(t *testing.T) {
 }
 
 func TestRefresh(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := options("", JWKSKey+"=http://idp/keys")
 		p := newProvider(t, &o)
 		p.serve(answer(200, jwksOf("a")))
