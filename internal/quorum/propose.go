@@ -46,7 +46,6 @@ type proposals struct {
 	mu struct {
 		sync.Mutex
 		closed  bool
-		count   int // of convoys
 		last    *convoy
 		tail    Tail  // with no Image when none is in flight: the newest published is the tail then
 		failure error // of the first that failed, while any is in flight
@@ -175,7 +174,6 @@ func (q *Quorum) enqueue(t, next Tail, batch record.Batch) (*convoy, error) {
 	}
 	if !m.last.takes(batch) {
 		m.last = &convoy{done: make(chan struct{})}
-		m.count++
 		q.proposals.queued <- m.last // there is a place for it: it has a slot
 	}
 	m.last.batches, m.last.size = append(m.last.batches, batch), m.last.size+len(batch)
@@ -248,7 +246,7 @@ func (p *proposals) reply(c *convoy) {
 	m := &p.mu
 	m.Lock()
 	defer m.Unlock()
-	if m.count--; m.count == 0 {
+	if m.last == c { // convoys end in order: none is in flight
 		if m.failure != nil {
 			m.tail.version++ // of those who took the Tail since the failure
 		}
