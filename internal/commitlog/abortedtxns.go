@@ -72,17 +72,14 @@ func (l *Log) storeFacts(t factTable) {
 	l.facts.Store(&t)
 }
 
-// noteOpenLocked notes, at the roll, which transactions go on behind the active segment.
+// noteOpenLocked notes, at the roll, which transactions go on behind the active segment. Those that a
+// recovery or a truncation found open in it may have ended since.
 func (l *Log) noteOpenLocked(segments []*segment.Segment, active *segment.Segment) {
-	if !active.TxnsComplete() || len(l.mu.producers.open) == 0 {
+	had := l.knownFacts(active)
+	if !active.TxnsComplete() || len(l.mu.producers.open) == 0 && len(had.open) == 0 {
 		return
 	}
-	f := &txnFacts{}
-	if had := l.knownFacts(active); had != noFacts {
-		f.ended = had.ended
-	}
-	f.open = l.mu.producers.openTxns()
-	l.setFactsLocked(segments, active, f)
+	l.setFactsLocked(segments, active, &txnFacts{open: l.mu.producers.openTxns(), ended: had.ended})
 }
 
 func (s *ProducerState) openTxns() []segment.OpenTxn {
@@ -362,9 +359,9 @@ func (l *Log) noteEndless(o *Offsets, i int, pending map[int64]int64) error {
 			f.open = append(f.open, t)
 			continue
 		}
-		noted, hasNote := lost.find(u)
-		w := txnWitnesses{outcome: txnEnded, complete: l.config.Load().Compact, noted: hasNote, note: noted}
-		if w.verdict() == verdictUndecided {
+		if is, err := l.isUndecided(segments, lost, u); err != nil {
+			return err
+		} else if is {
 			undecided = append(undecided, u)
 		}
 	}
@@ -376,6 +373,18 @@ func (l *Log) noteEndless(o *Offsets, i int, pending map[int64]int64) error {
 	}
 	l.setFactsLocked(segments, s, f)
 	return errFactsChanged
+}
+
+// isUndecided reports whether nothing tells of a transaction that has no end behind its segment. It may have one in
+// there: what a cleaning has made of several segments counts as open what was open behind any of them.
+func (l *Log) isUndecided(segments []*segment.Segment, lost *lostTxns, u UndecidedTxn) (bool, error) {
+	noted, hasNote := lost.find(u)
+	w := txnWitnesses{outcome: txnEnded, complete: l.config.Load().Compact, noted: hasNote, note: noted}
+	if w.verdict() != verdictUndecided {
+		return false, nil
+	}
+	found, err := hasMarker(segments, u)
+	return !found, err
 }
 
 // dropEnded takes the producers out of a set whose transactions end in segment k. An entry that has only the
