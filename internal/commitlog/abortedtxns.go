@@ -221,7 +221,7 @@ func contradicts(segments []*segment.Segment, s *segment.Segment, entries []segm
 		if a.After >= 0 || entries[k].FirstOffset >= s.BaseOffset() {
 			continue
 		}
-		if ended, err := hasControl(segments[:i], a.ProducerID, entries[k].FirstOffset); ended || err != nil {
+		if ended, err := hasControl(segments[:i], a.ProducerID, entries[k].FirstOffset, a.LastOffset); ended || err != nil {
 			return ended, err
 		}
 	}
@@ -232,9 +232,12 @@ func contradicts(segments []*segment.Segment, s *segment.Segment, entries []segm
 	return lost || len(s.Damages()) > 0, err
 }
 
-// hasControl reports whether a producer has a control batch behind an offset, by the headers.
-func hasControl(segments []*segment.Segment, producerID, from int64) (found bool, err error) {
+// hasControl reports whether a producer has a control batch with an offset in [from, to), by the headers.
+func hasControl(segments []*segment.Segment, producerID, from, to int64) (found bool, err error) {
 	for _, s := range segments[min(max(0, floorSegment(segments, from)), len(segments)):] {
+		if s.BaseOffset() >= to {
+			break
+		}
 		at, ok, err := s.Translate(from, 0)
 		if err != nil && !errors.Is(err, segment.ErrCorrupt) {
 			return false, err
@@ -243,8 +246,8 @@ func hasControl(segments []*segment.Segment, producerID, from int64) (found bool
 			continue
 		}
 		err = s.Headers(at.Position, s.Size(), func(h segment.Header) bool {
-			found = h.Control && h.ProducerID == producerID
-			return !found
+			found = h.Control && h.ProducerID == producerID && h.First < to
+			return !found && h.First < to
 		})
 		if found || err != nil && !errors.Is(err, segment.ErrCorrupt) {
 			return found, err
@@ -318,6 +321,7 @@ func (l *Log) endOfOpen(o *Offsets, i int, f *txnFacts, upper int64) (int, error
 		if err := l.dropEnded(o, k, pending, lost); err != nil {
 			return 0, err
 		}
+		all = all && len(o.segments[k].Damages()) == 0 // once that is mended they may go on
 	}
 	all = all && len(pending) == 0
 	maps.DeleteFunc(pending, lost.commits)
@@ -437,7 +441,7 @@ func (l *Log) widen(o *Offsets, k int, firsts, ends map[int64]int64) error {
 		if !isNarrow(a) {
 			continue
 		}
-		ended, err := hasControl(o.segments[:k], a.ProducerID, firsts[a.ProducerID])
+		ended, err := hasControl(o.segments[:k], a.ProducerID, firsts[a.ProducerID], a.LastOffset)
 		if err != nil {
 			return err
 		}

@@ -242,7 +242,11 @@ func (e *examination) merged() ([]segment.AbortedTxn, error) {
 		}
 		switch i := slices.IndexFunc(e.made, at); {
 		case i < 0:
-			list = append(list, a)
+			rest, err := behindLastMarker(e.segments, a)
+			if err != nil {
+				return nil, err
+			}
+			list = append(list, rest...)
 		default:
 			wider, err := isWider(e.segments, a, e.made[i])
 			if err != nil {
@@ -260,6 +264,22 @@ func (e *examination) merged() ([]segment.AbortedTxn, error) {
 		})
 	}
 	return list, nil
+}
+
+// behindLastMarker returns what is left of an entry, if anything, without the records that another marker has ended: one
+// that was in a damage when the entry was made.
+func behindLastMarker(segments []*segment.Segment, a segment.AbortedTxn) ([]segment.AbortedTxn, error) {
+	if found, err := hasControl(segments, a.ProducerID, a.FirstOffset, a.LastOffset); !found { // lastMarker reads whole segments
+		return []segment.AbortedTxn{a}, err
+	}
+	m, err := lastMarker(segments, a.ProducerID, a.FirstOffset, a.LastOffset)
+	if err != nil || m.offset >= 0 && m.next < 0 {
+		return nil, err
+	}
+	if m.offset >= 0 {
+		a.FirstOffset = m.next
+	}
+	return []segment.AbortedTxn{a}, nil
 }
 
 // isWider reports whether an entry of an index tells more of a transaction than its marker and the

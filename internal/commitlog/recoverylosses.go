@@ -106,22 +106,32 @@ func (r *recovery) narrow(s *segment.Segment) error {
 	if err != nil || slices.Equal(list, r.made) {
 		return err
 	}
-	changed := false
-	for _, a := range r.made {
-		i := slices.IndexFunc(list, func(had segment.AbortedTxn) bool { return had.LastOffset == a.LastOffset })
-		if i < 0 || list[i] == a {
-			continue
-		}
-		wider, err := isWider(r.segments, list[i], a)
+	var right []segment.AbortedTxn
+	for _, had := range list {
+		left, err := r.narrowed(s, had)
 		if err != nil {
 			return err
 		}
-		if !wider {
-			list[i], changed = a, true
-		}
+		right = append(right, left...)
 	}
-	if !changed {
+	if slices.Equal(right, list) {
 		return nil
 	}
-	return s.ReplaceAborted(list)
+	return s.ReplaceAborted(right)
+}
+
+// narrowed returns what is to take the place of an entry, if anything.
+func (r *recovery) narrowed(s *segment.Segment, had segment.AbortedTxn) ([]segment.AbortedTxn, error) {
+	i := slices.IndexFunc(r.made, func(a segment.AbortedTxn) bool { return a.LastOffset == had.LastOffset })
+	switch {
+	case i < 0 && len(s.Damages()) == 0: // else an examination follows
+		return behindLastMarker(r.segments, had)
+	case i < 0:
+		return []segment.AbortedTxn{had}, nil
+	}
+	wider, err := isWider(r.segments, had, r.made[i])
+	if !wider {
+		had = r.made[i]
+	}
+	return []segment.AbortedTxn{had}, err
 }

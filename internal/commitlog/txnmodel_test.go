@@ -1,6 +1,8 @@
 package commitlog
 
 import (
+	"bytes"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -11,7 +13,9 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// A txnHistory is a log that nothing damages, and what was written to it.
+var histories = flag.Uint64("histories", 300, "how many histories of transactions")
+
+// A txnHistory is a log of transactions, and what was written to it.
 type txnHistory struct {
 	t       *testing.T
 	o       Options
@@ -108,6 +112,43 @@ func (h *txnHistory) merge(first int) {
 	h.l.background.Wait()
 }
 
+// spoil stops the log, overwrites a batch with zeros and starts it again. It returns what another replica has.
+func (h *txnHistory) spoil(offset int64, clean bool) MendSource {
+	h.note("spoil", offset, "clean", clean)
+	var good [][]byte
+	for at := range int64(len(h.batches)) {
+		r, err := h.l.Read(at, 1, ReadLogEnd, segment.WholeFirst)
+		must(h.t, err)
+		good = append(good, contents(h.t, r))
+	}
+	o := h.l.Offsets()
+	path := o.segments[o.floor(offset)].Path(segment.LogFile)
+	must(h.t, h.l.Close())
+	file, err := vfs.ReadFile(h.o.FS, path, 1<<20)
+	must(h.t, err)
+	clear(file[bytes.Index(file, good[offset]):][:len(good[offset])])
+	must(h.t, vfs.WriteFileAtomic(h.o.FS, path, file))
+	if h.o.Clean, h.o.CleanState, h.o.HighWatermark = clean, nil, o.End; clean {
+		h.o.RecoveryPoint = o.End
+	}
+	h.open()
+	h.o.HighWatermark = 0
+	return func(offset int64) ([]byte, error) { return good[offset], nil }
+}
+
+// heal mends what is damaged, perhaps after a reader has met it.
+func (h *txnHistory) heal(source MendSource, met bool) {
+	h.note("heal", "met", met)
+	if h.l.SetHighWatermark(h.l.Offsets().End); met {
+		committedReader(h.t, h.l)
+	}
+	must(h.t, h.l.Scrub(nil))
+	for _, d := range h.l.Quarantine() {
+		must(h.t, h.l.Mend(d.Segment, source))
+	}
+	h.l.background.Wait()
+}
+
 // read holds what a reader of committed records gets from an offset on against what was written.
 func (h *txnHistory) read(from int64) {
 	h.t.Helper()
@@ -164,9 +205,40 @@ func TestTxnEndsInAMergedSegment(t *testing.T) {
 	must(t, h.l.Close())
 }
 
-// Where nothing is damaged, readers of committed records get these and no others, whatever has happened to the log.
+// A transaction that may have ended in a damage is aborted segments later.
+func TestAbortBehindAHealedSegment(t *testing.T) {
+	h := newTxnHistory(t)
+	h.write(1)
+	h.roll()
+	h.write(2)
+	h.heal(h.spoil(1, false), true)
+	h.end(1, true)
+	h.end(2, false)
+	h.read(0)
+	must(t, h.l.Close())
+}
+
+// While its COMMIT is damaged, a transaction is taken for that of the next marker, which has no records here.
+func TestCommitIsHealedInFrontOfAnAbort(t *testing.T) {
+	for _, killed := range []bool{false, true} {
+		h := newTxnHistory(t)
+		h.write(1)
+		h.write(2) // for which readers look at the index of the next segment
+		h.end(1, false)
+		h.roll()
+		h.end(1, true)
+		h.end(2, false)
+		if h.heal(h.spoil(2, false), false); killed {
+			h.kill(false)
+		}
+		h.read(0)
+		must(t, h.l.Close())
+	}
+}
+
+// Where no damage is left, readers of committed records get these and no others, whatever has happened to the log.
 func TestTxnHistories(t *testing.T) {
-	for seed := range uint64(300) {
+	for seed := range *histories {
 		h, rng := newTxnHistory(t), rand.New(rand.NewPCG(seed, 0))
 		for range rng.IntN(40) {
 			h.step(rng)
@@ -178,7 +250,7 @@ func TestTxnHistories(t *testing.T) {
 
 func (h *txnHistory) step(rng *rand.Rand) {
 	producer, offset := rng.Int64N(3), rng.Int64N(int64(len(h.batches)+1))
-	switch n := rng.IntN(20); {
+	switch n := rng.IntN(22); {
 	case n < 5:
 		h.write(producer)
 	case n < 11:
@@ -193,6 +265,8 @@ func (h *txnHistory) step(rng *rand.Rand) {
 		h.truncate(offset)
 	case n < 19:
 		h.merge(rng.IntN(2))
+	case n < 21 && offset < int64(len(h.batches)):
+		h.heal(h.spoil(offset, rng.IntN(2) == 0), rng.IntN(2) == 0)
 	default:
 		h.read(offset)
 	}
