@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 )
 
 // closeTimeout bounds a stop, whatever is going on. What is not written by then the next start
@@ -52,7 +53,7 @@ draws one, and keeps it.`,
 			if o.AddSCRAM, err = withFileLines(o.AddSCRAM); err != nil {
 				return err
 			}
-			limitMemory()
+			memlimit.Apply()
 			if cmd.Flags().Changed("cluster") {
 				options, err := clusterOptions(o, nodes)
 				if err != nil {

@@ -1,0 +1,44 @@
+// Package memlimit finds out how much memory this process may use, and tells the garbage collector.
+package memlimit
+
+import (
+	"math"
+	"os"
+	"runtime/debug"
+)
+
+// heapPercent of the control group's limit is given to the Go runtime. The rest is for the binary and for the
+// kernel memory that is charged to the process, such as socket buffers.
+const heapPercent = 80
+
+// Apply sets the soft memory limit of the Go runtime to 80 % of the control group's limit, if there is one. The garbage
+// collector then runs more often near the limit, so that the kernel does not kill the process. GOMEMLIMIT in the
+// environment takes precedence. Apply is meant for a process that runs a broker and nothing else.
+//
+// GOGC is left at Go's default, because the hot paths allocate so little that a higher value saves no CPU
+// (doc/decisions/0003).
+func Apply() {
+	if limit := cgroupHeap(); limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit)
+	}
+}
+
+// Heap returns how many bytes the Go runtime may use: the smaller of its soft memory limit and 80 % of the control
+// group's limit. It returns 0 if there is neither.
+func Heap() int64 {
+	runtimeLimit := debug.SetMemoryLimit(-1) // a negative value only reads the limit
+	if runtimeLimit == math.MaxInt64 {
+		runtimeLimit = 0
+	}
+	return lower(runtimeLimit, cgroupHeap())
+}
+
+func cgroupHeap() int64 { return cgroupLimit(os.DirFS("/")) / 100 * heapPercent }
+
+// lower returns the lower of two limits, where 0 means no limit.
+func lower(a, b int64) int64 {
+	if a == 0 || b == 0 {
+		return max(a, b)
+	}
+	return min(a, b)
+}
