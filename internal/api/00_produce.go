@@ -516,11 +516,7 @@ func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 
 func (wait *produceWait) wait(ctx context.Context, deadline time.Time) error {
 	if wait.flushTo > 0 {
-		log, err := wait.p.Log()
-		if err != nil {
-			return err
-		}
-		if err := log.FlushTo(wait.flushTo); err != nil {
+		if err := wait.p.FlushTo(wait.flushTo); err != nil {
 			return err
 		}
 	}

@@ -37,11 +37,7 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 		return -1, uncertain(err)
 	}
 	if info.FlushTo > 0 {
-		log, err := partition.Log()
-		if err == nil {
-			err = log.FlushTo(info.FlushTo)
-		}
-		if err != nil {
+		if err := partition.FlushTo(info.FlushTo); err != nil {
 			return -1, errors.Join(coordinator.ErrUncertain, err)
 		}
 	}

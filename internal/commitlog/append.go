@@ -22,7 +22,7 @@ type AppendOptions struct {
 	Guard *VerificationGuard
 
 	// Commits says that no other replica has to have the set: the high watermark goes to its
-	// end with it.
+	// end with it, unless flush.messages wants it on disk first.
 	Commits bool
 
 	// Replicated says that other replicas get the set: see SyncEpochs.
@@ -332,7 +332,8 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 	next := l.offsets.next()
 	next.end = position{s.last + 1, active, active.Size()}
 	l.offsets.recent.add(next.end)
-	if s.commits {
+	flushTo := l.flushTarget(s.last+1, c)
+	if s.commits && flushTo == 0 {
 		next.highWatermark = next.end
 	}
 	l.offsets.publish(next, l.mu.producers)
@@ -342,7 +343,7 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 		MaxTimestamp:   s.maxTimestamp,
 		LogStartOffset: next.LogStart,
 		Count:          s.count,
-		FlushTo:        l.flushTarget(s.last+1, c),
+		FlushTo:        flushTo,
 	}, nil
 }
 

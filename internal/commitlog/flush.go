@@ -40,6 +40,15 @@ func (l *Log) LastFlush() time.Time { return time.UnixMilli(l.flush.lastFlush.Lo
 // (Kafka class LogFlushStats).
 func (l *Log) ObserveFlushes(h *metrics.Histogram) { l.flush.times.Store(h) }
 
+// FlushDue reports whether flush.messages wants the records below end synced, and returns the offset below which they are.
+func (l *Log) FlushDue(end int64) (synced int64, due bool) {
+	if l.flushTarget(end, l.config.Load()) == 0 {
+		return 0, false
+	}
+	synced = l.RecoveryPoint()
+	return synced, synced < min(end, l.DataEnd())
+}
+
 // FlushTo returns when all records below offset are on disk. Callers at the same time
 // share syncs. A *StorageError poisons the log: after a failed sync nobody knows what is on disk.
 func (l *Log) FlushTo(offset int64) error {

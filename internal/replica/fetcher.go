@@ -47,6 +47,8 @@ type fetcher struct {
 	session  clientSession
 	query    LeaderFetch
 	asks     []AskedPartition
+	// unflushed are the partitions to sync before the next fetch.
+	unflushed []*followedPartition
 	// steady: all partitions are asked for, and nothing has happened since but that some have gone on, which are in asks.
 	steady  bool
 	told    string    // the error of the leader that was logged last
@@ -132,7 +134,9 @@ func (f *fetcher) begin() {
 		if err != nil { // that it can begin does not say that it follows
 			f.note(w, err)
 		}
+		f.noteUnflushed(w)
 	}
+	f.flush()
 }
 
 // fetch asks the leader once, or waits until there is something to ask for.
@@ -157,6 +161,7 @@ func (f *fetcher) fetch(round context.Context) {
 	for i := range a.Partitions {
 		f.take(&a.Partitions[i], asked)
 	}
+	f.flush()
 }
 
 // list returns what to ask for, and when there is more.
@@ -263,6 +268,7 @@ func (f *fetcher) take(a *AnsweredPartition, asked map[PartitionID]AskedPartitio
 	case stepFail:
 		w.fail()
 	}
+	f.noteUnflushed(w)
 	f.asks, f.steady = append(f.asks, w.ask()), f.steady && w.phase == phaseFetching
 }
 

@@ -20,6 +20,8 @@ type Partition struct {
 	topic  *Topic
 	index  int32
 	tenure atomic.Uint32
+	// flushScheduled is set while a timer is about to sync the leader's log.
+	flushScheduled atomic.Bool
 	// log is nil when its directory was offline when the partition came. A move to another
 	// directory replaces it, with mu held for writing.
 	log atomic.Pointer[commitlog.Log]
@@ -33,6 +35,8 @@ type Partition struct {
 	// fetcher fetches for the partition while it follows, in the leader epoch followedIn. Both are guarded by fetchers.mu.
 	fetcher    *runningFetcher
 	followedIn int32
+	// beingAdded says that a reassignment was adding this replica when it last began to follow. It is guarded by follows.
+	beingAdded bool
 
 	// mu is held for reading across an append and while a follower's fetch is taken in, and for writing while state
 	// changes but for a pending ISR. It comes before the log's mutex.
@@ -174,6 +178,8 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	case s.leadership != nil:
 		p.advance(log, s)
 		return info, true, nil // to followers, who see the log end
+	case info.FlushTo > 0:
+		return info, p.advance(log, s), nil
 	}
 	return info, ao.Commits && !info.Duplicate, nil
 }
@@ -212,8 +218,9 @@ func (p *Partition) advance(log *commitlog.Log, s *PartitionState) bool {
 		p.rouseLocked()
 	}
 	v := p.view(s, log, log.Offsets())
-	hw, moves := s.HighWatermark(&v)
-	return moves && log.IncrementHighWatermark(hw)
+	hw, _ := s.HighWatermark(&v)
+	hw = min(hw, p.committable(log, v.End))
+	return hw > v.HW && log.IncrementHighWatermark(hw)
 }
 
 func (p *Partition) wakeAll() {
@@ -306,6 +313,10 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 		p.noteLed(old, s)
 	}
 	if log, s, err := p.leading(NoEpoch); err == nil {
+		if old == nil && s.Commits(log.MinInsyncReplicas()) {
+			// The recovery point of a loaded log is that of the last checkpoint. It must not hide what consumers have seen.
+			log.IncrementHighWatermark(log.Offsets().End)
+		}
 		p.advance(log, s)
 	}
 	p.mu.Unlock()
