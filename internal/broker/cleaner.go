@@ -5,6 +5,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/cleaner"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // makeCleaner makes the part that compacts logs. The log manager tells it what it does to them,
@@ -12,6 +13,7 @@ import (
 func (b *Broker) makeCleaner(c *config.Broker) {
 	b.cleaner = cleaner.NewManager(cleaner.ManagerOptions{
 		FS: b.fs, Config: cleaner.BrokerConfig(c), Random: b.world.Random("keys of the cleaner"), Logger: b.logger,
+		OutOfSync: func(p topic.Partition) []int32 { return b.replicas.OutOfSync(p) }, // b.replicas is set before the cleaner starts
 	})
 }
 

@@ -81,6 +81,9 @@ type PartitionReport struct {
 	// YoungUntil is when min.compaction.lag.ms lets go of the segment at FirstUncleanable.
 	YoungUntil *time.Time
 
+	// OutOfSync are the replicas for which tombstones and transaction markers are kept past delete.retention.ms.
+	OutOfSync []int32
+
 	// Undecided are transactions whose end is lost in damage.
 	Undecided []UndecidedTxn
 
@@ -165,7 +168,7 @@ func (m *Manager) explain(l *commitlog.Log, dir string, now time.Time) (*Partiti
 	r.CleanBytes, r.CleanableBytes, r.HeldBytes = a.cleanBytes, a.cleanableBytes, a.heldBytes
 	r.DirtyRatio, r.MinDirtyRatio, r.MissingBytes = a.ratio, config.MinCleanableRatio, a.missingBytes(config.MinCleanableRatio)
 	r.FirstDirty, r.FirstUncleanable, r.Limit = a.firstDirty, a.firstUncleanable, a.limit
-	r.Due, r.Skip = a.eligible, a.skip(s)
+	r.Due, r.Skip, r.OutOfSync = a.eligible, a.skip(s), m.outOfSync(p)
 	if !a.mustFrom.IsZero() {
 		r.OverdueAt = &a.mustFrom
 	}

@@ -32,6 +32,10 @@ type ManagerOptions struct {
 	Logger *slog.Logger     // nil discards
 	Now    func() time.Time // nil is time.Now
 	Random io.Reader        // of secret keys; nil is the host's; never fails
+
+	// OutOfSync returns the assigned replicas of a partition that are not in its ISR. Tombstones and transaction markers
+	// are kept while there are any. Nil stands for a broker without other replicas.
+	OutOfSync func(topic.Partition) []int32
 }
 
 // A Manager lets threads clean the logs of a broker that need it, one after the other, and
@@ -47,6 +51,8 @@ type Manager struct {
 	now      func() time.Time
 	random   io.Reader
 	throttle *throttle.Throttler
+
+	outOfSync func(topic.Partition) []int32
 
 	states      *states
 	checkpoints *checkpoints
@@ -84,8 +90,11 @@ func NewManager(o ManagerOptions) *Manager {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	if o.OutOfSync == nil {
+		o.OutOfSync = func(topic.Partition) []int32 { return nil }
+	}
 	m := &Manager{
-		fs: o.FS, logger: o.Logger, now: o.Now, random: o.Random,
+		fs: o.FS, logger: o.Logger, now: o.Now, random: o.Random, outOfSync: o.OutOfSync,
 		throttle:    throttle.New(o.Config.BytesPerSecond),
 		states:      newStates(),
 		checkpoints: newCheckpoints(o.FS, o.Logger),

@@ -108,6 +108,8 @@ func (m *Manager) newCleaning(ctx context.Context, l *commitlog.Log, dir string,
 	c := &cleaning{log: l, dir: dir, plan: p, cleanTo: p.FirstDirty, started: m.now()}
 	c.ctx, c.cancel = context.WithCancel(ctx)
 	c.plan.Progress = &c.progress
+	// The plan ends at or below the high watermark, so replicas that are in sync after it was made have all that it covers.
+	c.plan.KeepTombstones = len(m.outOfSync(l.Partition())) > 0
 	c.task.cleaning = c
 	return c
 }

@@ -38,6 +38,9 @@ type Plan struct {
 
 	CleanedBytes, DirtyBytes int64 // sizes of the segments below FirstDirty, and of the others
 
+	// KeepTombstones keeps tombstones and transaction markers past delete.retention.ms, because another replica may lack them.
+	KeepTombstones bool
+
 	Progress *Progress // nil: nobody looks
 }
 

@@ -46,6 +46,7 @@
 //   - Every batch is checked before it is used. A segment with damage is not rewritten, so that
 //     quarantine, and what may be repaired, survive to the byte (doc/decisions/0005). Behind it
 //     no tombstone and no marker goes.
+//   - No tombstone and no marker is removed while another replica may lack it (Plan.KeepTombstones).
 //   - A batch with a right checksum whose records cannot be read is copied, with the same
 //     consequence.
 //   - Keys are compared by a digest of 128 bits under a secret key (see hasher).

@@ -222,7 +222,7 @@ func (r *run) judgeMarker(b *windowBatch) {
 	case !ok:
 		b.retention = retainWithHorizon
 		r.countKept(b)
-	case horizon <= r.now:
+	case horizon <= r.now && !r.plan.KeepTombstones:
 		b.retention = retainEmpty
 		r.countGone(b, &r.result.Markers)
 	default:
@@ -287,7 +287,7 @@ func (r *run) filter(b *windowBatch) {
 // tombstonesLive reports whether readers may still need the tombstones of a batch.
 func (r *run) tombstonesLive(b record.Batch) bool {
 	switch {
-	case r.txns.lost:
+	case r.txns.lost, r.plan.KeepTombstones:
 		return true
 	case b.Magic() < 2:
 		return r.oldTombstones

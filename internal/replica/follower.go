@@ -34,6 +34,9 @@ func (p *Partition) follow(f *followed) error {
 		if err := p.cutDamage(log, v); err != nil {
 			return err
 		}
+		if err := p.discardUnassignedLog(log, v); err != nil {
+			return err
+		}
 		w := p.wideView(log, log.Offsets())
 		*f = beginFollowing(f.LeaderEpoch, log.LatestEpoch(), &w)
 		return nil

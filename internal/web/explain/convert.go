@@ -30,7 +30,7 @@ func partition(p *cleaner.PartitionReport) Partition {
 		Due: p.Due, Skip: p.Skip, Uncleanable: p.Uncleanable, OverdueAt: p.OverdueAt,
 		LogStart: p.LogStart, FirstDirty: p.FirstDirty, FirstUncleanable: p.FirstUncleanable,
 		LastStable: p.LastStable, HighWatermark: p.HighWatermark, End: p.End,
-		Limit: p.Limit, Transaction: (*OpenTransaction)(p.Transaction), YoungUntil: p.YoungUntil,
+		Limit: p.Limit, Transaction: (*OpenTransaction)(p.Transaction), YoungUntil: p.YoungUntil, OutOfSync: p.OutOfSync,
 		Progress: (*Progress)(p.Progress), Last: OutcomeOf(p.Last),
 	}
 	for _, u := range p.Undecided {

@@ -77,6 +77,9 @@ type Partition struct {
 	// YoungUntil is when min.compaction.lag.ms lets go of the segment at FirstUncleanable.
 	YoungUntil *time.Time `json:"youngUntil,omitempty"`
 
+	// OutOfSync are the replicas for which tombstones and transaction markers are kept past delete.retention.ms.
+	OutOfSync []int32 `json:"outOfSync,omitempty"`
+
 	// Undecided are transactions whose end is lost in damage.
 	Undecided []UndecidedTxn `json:"undecided,omitempty"`
 

@@ -36,6 +36,9 @@ func (p *Partition) text(b *strings.Builder, topicName string, now time.Time) {
 		line("policy", "not compacted: cleanup.policy does not have compact")
 		return
 	}
+	if len(p.OutOfSync) > 0 {
+		line("tombstones", "are kept, and so are transaction markers, until replicas %v are in sync or reassigned", p.OutOfSync)
+	}
 	line("clean", "%s, offsets %d to %d", human.Bytes(p.CleanBytes), p.LogStart, p.FirstDirty)
 	line("dirty", "%s that a cleaning may go through, offsets %d to %d", human.Bytes(p.CleanableBytes), p.FirstDirty, max(p.FirstDirty, p.FirstUncleanable))
 	line("held back", "%s from offset %d on: %s", human.Bytes(p.HeldBytes), p.FirstUncleanable, p.limitText(now))

@@ -1,0 +1,139 @@
+package gregortest_test
+
+import (
+	"maps"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
+)
+
+// compacting is a cluster of three whose topic t is compacted within seconds.
+type compacting struct {
+	*gregortest.Cluster
+	t     *testing.T
+	plain *kgo.Client
+}
+
+func newCompacting(t *testing.T) *compacting {
+	var options []gregortest.Option
+	for _, s := range []string{
+		"log.cleanup.policy=compact", "log.cleaner.delete.retention.ms=1000", "log.roll.ms=500", "log.cleaner.min.cleanable.ratio=0.001",
+		"log.cleaner.backoff.ms=500", "transaction.state.log.num.partitions=1",
+	} {
+		options = append(options, gregortest.Set(s))
+	}
+	c := gregortest.NewCluster(t, 3, options...)
+	createReplicated(t, c, "t")
+	return &compacting{c, t, connectTo(t, c, kgo.DefaultProduceTopic("t"))}
+}
+
+func (c *compacting) must(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// put writes a record; an empty value makes it a tombstone.
+func (c *compacting) put(client *kgo.Client, key, value string) {
+	c.t.Helper()
+	r := &kgo.Record{Key: []byte(key)}
+	if value != "" {
+		r.Value = []byte(value)
+	}
+	c.must(client.ProduceSync(c.t.Context(), r).FirstErr())
+}
+
+// churn writes for several times delete.retention.ms, so that every replica cleans its log several times.
+func (c *compacting) churn() {
+	for range 8 {
+		c.put(c.plain, "filler", "x")
+		time.Sleep(700 * time.Millisecond)
+	}
+}
+
+// table returns what a read_committed consumer of one replica makes of the topic, and how many tombstones it saw.
+func (c *compacting) table(node int32) (table map[string]string, tombstones int) {
+	table = map[string]string{}
+	req, asked := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
+	asked.PartitionMaxBytes = 1 << 20
+	req.IsolationLevel, req.Topics = 1, []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
+	broker := clientOf(c.t, c.Cluster, node).Broker(int(node))
+	for at := &req.Topics[0].Partitions[0].FetchOffset; ; {
+		resp, err := broker.RetriableRequest(c.t.Context(), req)
+		c.must(err)
+		p := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
+		c.must(kerr.ErrorForCode(p.ErrorCode))
+		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: *at, IsolationLevel: kgo.ReadCommitted()}, p, nil, nil)
+		for _, r := range got.Records {
+			if table[string(r.Key)] = string(r.Value); r.Value == nil {
+				delete(table, string(r.Key))
+				tombstones++
+			}
+		}
+		if next == *at {
+			return table, tombstones
+		}
+		*at = next
+	}
+}
+
+func (c *compacting) wantEverywhere(want map[string]string) {
+	c.t.Helper()
+	awaitInSync(c.t, c.Cluster, 1, "t", 3, time.Minute)
+	c.churn()
+	for node := range int32(3) {
+		if got, tombstones := c.table(node + 1); !maps.Equal(got, want) || tombstones > 0 {
+			c.t.Errorf("node %d has %v and %d tombstones, want %v and none", node+1, got, tombstones, want)
+		}
+	}
+}
+
+// A replica that was down for longer than delete.retention.ms still gets tombstones and abort markers, also from a
+// leader that was a follower while it compacted. They are removed once that replica is in sync.
+func TestCompactionWaitsForAbsentReplica(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompacting(t)
+		txn := connectTo(t, c.Cluster, kgo.DefaultProduceTopic("t"), kgo.TransactionalID("x"))
+		c.put(c.plain, "deleted", "old")
+		c.must(txn.BeginTransaction())
+		c.put(txn, "aborted", "never")
+		c.Node(3).Stop()
+		c.must(txn.EndTransaction(t.Context(), kgo.TryAbort))
+		c.put(c.plain, "deleted", "")
+		c.must(txn.BeginTransaction())
+		c.put(txn, "committed", "yes")
+		c.must(txn.EndTransaction(t.Context(), kgo.TryCommit))
+		c.churn()
+		c.must(reassign(t, c.Cluster, 1, "t", []int32{2, 1, 3}))
+		c.must(elect(t, c.Cluster, 1, 0, "t"))
+		c.churn()
+		c.Node(3).Start()
+		c.wantEverywhere(map[string]string{"committed": "yes", "filler": "x"})
+	})
+}
+
+// No replica keeps tombstones for a broker that is not assigned, so a broker that is removed and added again while it is
+// down must not continue with its old log.
+func TestCompactedLogOfEarlierAssignment(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompacting(t)
+		c.put(c.plain, "deleted", "old")
+		c.Node(3).Stop()
+		c.must(reassign(t, c.Cluster, 1, "t", []int32{1, 2}))
+		c.put(c.plain, "deleted", "")
+		c.churn()
+		if _, tombstones := c.table(1); tombstones > 0 {
+			t.Fatal("the tombstone is kept for a broker that has no replica")
+		}
+		c.must(reassign(t, c.Cluster, 1, "t", []int32{1, 2, 3}))
+		c.Node(3).Start()
+		c.wantEverywhere(map[string]string{"filler": "x"})
+	})
+}
