@@ -67,6 +67,7 @@ const defaultSnapshotBytes = 1 << 20
 type Quorum struct {
 	opts      Options
 	dir       string
+	disk      *watchedFS // also opts.FS
 	log       *metadataLog
 	state     *quorumState
 	snapshots *snapshotStore
@@ -141,8 +142,13 @@ func Read(o Options) (*Quorum, error) {
 	if o.Peers != nil {
 		o.peers = o.Peers.complete()
 	}
+	disk := newWatchedFS(o.FS, loneDiskDeadline)
+	if o.peers != nil {
+		disk.deadline = 2 * o.peers.heartbeat
+	}
+	o.FS = disk
 	q := &Quorum{
-		opts: o, dir: logDir(o.Dir), fail: newFailure(),
+		opts: o, disk: disk, dir: logDir(o.Dir), fail: newFailure(),
 		proposals: newProposals(), learners: learners{seats: map[Identity]Seat{}}, changing: make(chan struct{}, 1),
 		notify: make(chan bool, 8), wake: make(chan struct{}, 1), stop: make(chan struct{}), caughtUp: make(chan struct{}),
 	}
