@@ -213,6 +213,9 @@ func (h *fleetHistory) reassign() {
 	if err := h.apply(records, err); err != nil {
 		h.t.Fatal(err)
 	}
+	if again, _, _ := alterReassignments(h.img, []Reassignment{a}, true, &rules); len(again) > 0 {
+		h.t.Fatalf("%s: repeating %+v changes %+v by %+v", h.model.name, a, h.img.Partition(at), again[0])
+	}
 }
 
 func (h *fleetHistory) step() {

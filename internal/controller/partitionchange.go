@@ -117,6 +117,11 @@ func (c *partitionChange) outcome() *metadata.Partition {
 	case !c.set.elr && len(after.ISR) == 0: // nobody else has all records
 		after.ISR = c.before.ISR
 	}
+	if len(after.ISR) == 1 && after.ISR[0] == leader { // the election may have put the last adding replica into the ISR
+		c.isr = after.ISR
+		c.completeReassignment()
+		after.Replicas, after.AddingReplicas, after.RemovingReplicas, after.ELR = c.replicas, c.adding, c.removing, include(after.ELR, c.replicas)
+	}
 	if len(after.ISR) >= c.minISR() { // its leader commits without those that are not in sync
 		after.ELR = nil
 	}
@@ -208,17 +213,6 @@ func (c *partitionChange) directories() []uuid.UUID {
 		dirs[i] = c.directory(id)
 	}
 	return dirs
-}
-
-// completeReassignment ends a reassignment whose target is in sync: the replicas that are to go are no replicas any more.
-func (c *partitionChange) completeReassignment() {
-	if len(c.adding) == 0 && len(c.removing) == 0 {
-		return
-	}
-	target, isr := exclude(c.replicas, c.removing), exclude(c.isr, c.removing)
-	if len(target) > 0 && len(include(target, isr)) == len(target) {
-		c.replicas, c.isr, c.adding, c.removing = target, isr, nil, nil
-	}
 }
 
 // difference returns the record that makes after of the partition, or nil.

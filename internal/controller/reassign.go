@@ -14,9 +14,9 @@ type Reassignment struct {
 	Replicas []int32
 }
 
-// AlterReassignments begins, changes and cancels reassignments and returns one error (or nil) for each, in order. Replicas that
-// are to come are added at once, and those that are to go leave when all that stay are in sync. Unless mayResize, a partition
-// keeps its number of replicas.
+// AlterReassignments begins, changes and cancels reassignments and returns one error (or nil) for each, in order. New replicas
+// are added at once, and old ones are removed by completeReassignment. Repeating a request changes nothing. Unless mayResize,
+// a partition keeps its number of replicas.
 func (c *Controller) AlterReassignments(ctx context.Context, list []Reassignment, mayResize bool) ([]error, error) {
 	return decide(ctx, c, false, func(img *metadata.Image, g given) ([]metadata.Record, []error, error) {
 		return alterReassignments(img, list, mayResize, &g.Rules)
@@ -58,11 +58,12 @@ func (s *partitionChanges) reassigned(a Reassignment, mayResize bool) (*partitio
 	if err := s.checkTarget(p, a.Replicas); err != nil {
 		return nil, err
 	}
-	if now := len(exclude(p.Replicas, p.RemovingReplicas)); !mayResize && len(a.Replicas) != now {
+	if now := len(targetReplicas(p)); !mayResize && len(a.Replicas) != now {
 		return nil, refuse(InvalidReplicationFactor, "%s would have %d replicas instead of %d", a.Partition, len(a.Replicas), now)
 	}
 	c := s.of(t, p)
-	c.removing, c.adding = exclude(p.Replicas, a.Replicas), exclude(a.Replicas, p.Replicas)
+	// A replica that an earlier request added is still an adding replica: completion waits for it, and a cancel removes it.
+	c.removing, c.adding = exclude(p.Replicas, a.Replicas), exclude(a.Replicas, originalReplicas(p))
 	slices.Sort(c.removing) // as Kafka has them
 	slices.Sort(c.adding)
 	c.replicas = slices.Concat(a.Replicas, c.removing)
@@ -88,19 +89,65 @@ func (s *partitionChanges) checkTarget(p *metadata.Partition, target []int32) er
 	return nil
 }
 
-// cancelled takes back what was added. Where nobody else is in sync that is an unclean election, which has to be allowed.
+// reassigning reports whether a reassignment of the partition is in progress.
+func reassigning(p *metadata.Partition) bool {
+	return len(p.AddingReplicas) > 0 || len(p.RemovingReplicas) > 0
+}
+
+// targetReplicas returns the replicas that a partition has once its reassignment, if any, completes.
+func targetReplicas(p *metadata.Partition) []int32 { return exclude(p.Replicas, p.RemovingReplicas) }
+
+// originalReplicas returns the replicas that a partition has once its reassignment, if any, is cancelled.
+func originalReplicas(p *metadata.Partition) []int32 { return exclude(p.Replicas, p.AddingReplicas) }
+
+// completeReassignment drops the removing replicas once every adding replica is in the ISR. A replica that stays and is out of
+// sync does not delay that, because the ISR is then at least as large as it would be after a cancel. Only a reassignment that
+// lowers the replication factor waits for all of its target replicas. (KAFKA-19975)
+func (c *partitionChange) completeReassignment() {
+	if len(c.adding) == 0 && len(c.removing) == 0 {
+		return
+	}
+	target, isr := exclude(c.replicas, c.removing), exclude(c.isr, c.removing)
+	awaited := c.adding
+	if len(c.adding) < len(c.removing) {
+		awaited = target
+	}
+	if len(isr) > 0 && len(exclude(awaited, isr)) == 0 {
+		c.replicas, c.isr, c.adding, c.removing = target, isr, nil, nil
+	}
+}
+
+// cancelled removes the adding replicas of a reassignment. If the partition depends on them, the topic must allow unclean
+// leader election.
 func (s *partitionChanges) cancelled(t *metadata.Topic, p *metadata.Partition, at topic.Partition) (*partitionChange, error) {
-	if len(p.AddingReplicas) == 0 && len(p.RemovingReplicas) == 0 {
+	if !reassigning(p) {
 		return nil, refuse(NoReassignmentInProgress, "%s is not being reassigned", at)
 	}
 	c := s.of(t, p)
-	c.replicas, c.isr = exclude(p.Replicas, p.AddingReplicas), exclude(p.ISR, p.AddingReplicas)
+	c.replicas, c.isr = originalReplicas(p), exclude(p.ISR, p.AddingReplicas)
 	c.adding, c.removing = nil, nil
-	switch {
+	holders := include(completeReplicas(p), c.replicas)
+	switch canLead := slices.ContainsFunc(holders, c.mayLead); {
 	case len(c.replicas) == 0:
-		return nil, refuse(InvalidReplicaAssignment, "nothing of %s was there before its reassignment", at)
-	case len(c.isr) == 0 && len(include(p.ELR, c.replicas)) == 0 && (!c.rules.Unclean || !slices.ContainsFunc(c.replicas, c.mayLead)):
-		return nil, refuse(InvalidReplicaAssignment, "%s cannot go back to %v: none of them is in sync, so that would be an unclean election", at, c.replicas)
+		return nil, refuse(InvalidReplicaAssignment, "%s had no replica before its reassignment", at)
+	case len(c.isr) > 0, canLead:
+	case len(holders) > 0 && p.Leader == metadata.NoLeader: // the partition is offline either way
+		if len(include(c.lastKnown, c.replicas)) == 0 {
+			c.lastKnown = holders[:1]
+		}
+	case !c.rules.Unclean:
+		return nil, refuse(InvalidReplicaAssignment, "%s cannot go back to %v: none of them is in sync, so that would be an unclean leader election; "+
+			"wait for one of them, or reassign the partition to brokers that include one of %v", at, c.replicas, completeReplicas(p))
+	case !slices.ContainsFunc(c.replicas, c.mayLead): // the unclean election takes effect when the first replica returns
+		c.isr, c.lastKnown, c.recovery = c.replicas[:1], c.replicas[:1], metadata.Recovering
 	}
 	return c, nil
+}
+
+// completeReplicas returns the replicas that have all committed records or, if none is known to, the last leader.
+func completeReplicas(p *metadata.Partition) []int32 {
+	if complete := slices.Concat(p.ISR, p.ELR); len(complete) > 0 {
+		return complete
+	}
+	return p.LastKnownELR
 }

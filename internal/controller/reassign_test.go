@@ -114,7 +114,128 @@ func TestReassignmentChanges(t *testing.T) {
 	f.reassign("t", []int32{4, 1}, true)
 	f.wantPartition("t", "leader 1/1 isr [1 2] replicas [4 1 2 3]+[4]-[2 3]")
 	f.reassign("t", []int32{1, 2, 3, 4}, true) // all of them stay
-	f.wantPartition("t", "leader 1/1 isr [1 2] replicas [1 2 3 4]+[]-[]")
+	f.wantPartition("t", "leader 1/1 isr [1 2] replicas [1 2 3 4]+[4]-[]")
+}
+
+// A client whose request timed out sends it again. That writes no record, and a cancel restores the original replicas.
+func TestReassignmentRepeated(t *testing.T) {
+	for _, target := range [][]int32{{1, 3}, {1, 2, 3}, {3, 4}, {3}} {
+		f := newFleet(t)
+		f.inService(1, 2, 3, 4)
+		f.assigned("t", 1, 2)
+		f.reassign("t", target, true)
+		offset := f.img.Offset
+		if err := f.reassign("t", target, true); err != nil || f.img.Offset != offset {
+			t.Errorf("the second request for %v changed the partition to %+v: %v", target, f.img.Topic("t").Partitions[0], err)
+		}
+		if err := f.reassign("t", nil, true); err != nil {
+			t.Errorf("cancel of %v: %v", target, err)
+		}
+		f.wantPartition("t", "leader 1/1 isr [1 2] replicas [1 2]+[]-[]")
+	}
+}
+
+// A new target keeps waiting for the adding replicas that it retains, and the original target ends the reassignment.
+func TestReassignmentRedirected(t *testing.T) {
+	f := newFleet(t)
+	f.inService(1, 2, 3, 4)
+	f.assigned("t", 1, 2)
+	f.reassign("t", []int32{1, 3}, true)
+	f.reassign("t", []int32{3, 4}, true)
+	f.alter("t", 0, []int32{1, 2, 4}, asked)
+	f.wantPartition("t", "leader 1/0 isr [1 2 4] replicas [3 4 1 2]+[3 4]-[1 2]")
+	f.reassign("t", []int32{1, 2}, true)
+	f.wantPartition("t", "leader 1/1 isr [1 2] replicas [1 2]+[]-[]")
+}
+
+// A replica that stays and is out of sync delays only a reassignment that lowers the replication factor.
+func TestReassignmentOfUnhealthyPartition(t *testing.T) {
+	check := func(target, isr []int32, want string) {
+		t.Helper()
+		f := newFleet(t)
+		f.inService(1, 2, 3, 4, 5)
+		f.assigned("t", 1, 2, 3)
+		f.beat(3, func(h *Heartbeat) { h.WantFence = true })
+		if err := f.reassign("t", target, true); err != nil {
+			t.Fatal(err)
+		}
+		if isr != nil {
+			f.alter("t", 0, isr, asked)
+		}
+		f.wantPartition("t", want)
+	}
+	check([]int32{1, 2, 3, 4}, []int32{1, 2, 4}, "leader 1/0 isr [1 2 4] replicas [1 2 3 4]+[]-[]")
+	check([]int32{2, 3, 4}, []int32{1, 2, 4}, "leader 2/1 isr [2 4] replicas [2 3 4]+[]-[]")
+	check([]int32{3, 4, 5}, []int32{1, 2, 4}, "leader 1/0 isr [1 2 4] replicas [3 4 5 1 2]+[4 5]-[1 2]")
+	check([]int32{3, 4}, []int32{1, 2, 4}, "leader 1/0 isr [1 2 4] replicas [3 4 1 2]+[4]-[1 2]")
+	check([]int32{1, 3}, nil, "leader 1/0 isr [1 2] replicas [1 3 2]+[]-[2]")
+	check([]int32{1, 2}, nil, "leader 1/1 isr [1 2] replicas [1 2]+[]-[]")
+}
+
+// An unclean election of the adding replica completes the reassignment: no later change would, and a cancel would be refused.
+func TestReassignmentCompletedByElection(t *testing.T) {
+	f := newFleet(t)
+	f.inService(1, 2)
+	f.assigned("t", 1)
+	f.reassign("t", []int32{2}, true)
+	f.beat(1, func(h *Heartbeat) { h.WantFence = true })
+	(&fleetHistory{fleet: f}).configure("t", "unclean.leader.election.enable", "true")
+	f.wantPartition("t", "leader 2/2 isr [2] replicas [2]+[]-[]")
+}
+
+// newFleetWithELR returns a fleet with eligible leader replicas enabled.
+func newFleetWithELR(t *testing.T, minISR int) *fleet {
+	f := newFleet(t)
+	f.apply(ELRRecords(minISR), nil)
+	return f
+}
+
+// The reassignment of an offline partition can be cancelled, even if its last leader returned from an unclean shutdown.
+func TestReassignmentCancelledWhileOffline(t *testing.T) {
+	f := newFleetWithELR(t, 1)
+	f.inService(1, 2)
+	f.assigned("t", 1)
+	f.reassign("t", []int32{2}, true)
+	f.register(fleetRegistration(1, 2))
+	if err := f.reassign("t", nil, true); err != nil {
+		t.Fatal(err)
+	}
+	f.beat(1, serving)
+	f.wantPartition("t", "leader 1/3 isr [1] replicas [1]+[]-[]")
+}
+
+// A cancel that would take a partition offline needs unclean.leader.election.enable.
+func TestReassignmentCancelWouldLoseTheLeader(t *testing.T) {
+	f := newFleetWithELR(t, 2)
+	f.inService(1, 2, 3)
+	f.assigned("t", 1)
+	f.reassign("t", []int32{2, 3}, true)
+	f.alter("t", 0, []int32{1, 2}, asked)
+	f.beat(1, func(h *Heartbeat) { h.WantFence = true })
+	if err := f.reassign("t", nil, true); KindOf(err) != InvalidReplicaAssignment {
+		t.Errorf("got %v, want %s", err, InvalidReplicaAssignment)
+	}
+	(&fleetHistory{fleet: f}).configure("t", "unclean.leader.election.enable", "true")
+	if err := f.reassign("t", nil, true); err != nil {
+		t.Fatal(err)
+	}
+	f.beat(1, serving)
+	f.wantPartition("t", "leader 1/3 isr [1] replicas [1]+[]-[]")
+}
+
+// Partitions that are added during a reassignment get the target's replication factor, not the sum of old and new replicas.
+func TestCreatePartitionsDuringReassignment(t *testing.T) {
+	f := newFleet(t)
+	f.inService(1, 2, 3, 4)
+	f.assigned("t", 1, 2)
+	f.reassign("t", []int32{3, 4}, true)
+	records, results, err := createPartitions(f.img, []PartitionsIncrease{{Topic: "t", Count: 2}}, f.given())
+	if err != nil || results[0] != nil {
+		t.Fatal(err, results)
+	}
+	if got := records[0].(*metadata.PartitionRecord).Replicas; len(got) != 2 {
+		t.Errorf("the new partition has the replicas %v, want two", got)
+	}
 }
 
 // When only what was added is in sync, going back is an unclean election, which somebody has to allow.

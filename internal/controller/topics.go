@@ -137,7 +137,7 @@ func addPartitions(img *metadata.Image, increase PartitionsIncrease, place *plac
 	case given != nil && len(given) != added:
 		return nil, refuse(InvalidReplicaAssignment, "%d partitions are added, and replicas are assigned for %d", added, len(given))
 	}
-	factor := len(t.Partitions[0].Replicas)
+	factor := len(targetReplicas(t.Partitions[0]))
 	for _, brokers := range given {
 		if err := place.checkManual(brokers, factor); err != nil {
 			return nil, err
