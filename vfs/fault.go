@@ -20,7 +20,7 @@ const (
 	// ProcessFault: this process or the machine is short of descriptors or memory, or the call
 	// was interrupted. The same request may succeed later; the disk is well.
 	ProcessFault
-	// SpaceFault: the file system, or a quota, has no room.
+	// SpaceFault: the file system, or a quota, has no room for a write or a new name.
 	SpaceFault
 	// FileFault: a file or directory is not there, or there is another thing of its name.
 	FileFault
@@ -91,8 +91,9 @@ func faultOfErrno(errno syscall.Errno) Fault {
 	return DiskFault
 }
 
-// faultOfOperation is what an operation says that has failed. After a sync that did, whatever
-// the reason, the bytes must be taken for lost, unless they found no room.
+// faultOfOperation classifies the error of a file operation. A failed sync is always a DiskFault, also
+// with ENOSPC or EDQUOT: Linux reports a failed write-back once and then treats the pages as clean, so a
+// later sync would succeed without writing them.
 func faultOfOperation(op string, err error) Fault {
 	var errno syscall.Errno
 	switch {
@@ -105,7 +106,8 @@ func faultOfOperation(op string, err error) Fault {
 		return DiskFault
 	}
 	fault := faultOfErrno(errno)
-	if op == "sync" && fault != SpaceFault {
+	// Mem's "syncdir" includes opening the directory, which may fail for lack of descriptors.
+	if op == "sync" || op == "syncdir" && fault == SpaceFault {
 		return DiskFault
 	}
 	return fault

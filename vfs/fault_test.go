@@ -41,7 +41,8 @@ func TestFaultOf(t *testing.T) {
 	}
 	for _, errno := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT} {
 		f(op("write", errno), SpaceFault)
-		f(op("sync", errno), SpaceFault)
+		f(op("sync", errno), DiskFault)
+		f(op("syncdir", errno), DiskFault)
 		f(op("write", &ShortWrite{N: 3, Err: errno}), SpaceFault)
 	}
 	for _, errno := range []syscall.Errno{syscall.ENOENT, syscall.ENOTDIR, syscall.EISDIR, syscall.EEXIST, syscall.ENOTEMPTY, syscall.ELOOP} {
