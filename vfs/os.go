@@ -86,8 +86,14 @@ func (osFS) Space(name string) (total, free int64, err error) {
 	if err := ignoringEINTR(func() error { return unix.Statfs(name, &st) }); err != nil {
 		return 0, 0, &fs.PathError{Op: "statfs", Path: name, Err: err}
 	}
-	block := int64(st.Bsize) // its type differs between systems
-	return int64(st.Blocks) * block, int64(st.Bavail) * block, nil
+	total, free = spaceOf(&st)
+	return total, free, nil
+}
+
+// spaceOf converts the block counts of statfs(2) to bytes. Their types differ between systems.
+func spaceOf(st *unix.Statfs_t) (total, free int64) {
+	unit := blockUnit(st)
+	return int64(st.Blocks) * unit, int64(st.Bavail) * unit
 }
 
 type osFile struct {
@@ -147,8 +153,11 @@ func (f *osFile) Truncate(size int64) error {
 	return nil
 }
 
+// Sync drops the cached pages of the file when it fails. The kernel may have marked them clean without
+// writing them, and recovery after a restart of the process must read what the disk really holds.
 func (f *osFile) Sync() error {
 	if err := ignoringEINTR(func() error { return syncData(f.fd) }); err != nil {
+		dropCache(f.fd)
 		return f.fail("sync", err)
 	}
 	return nil
