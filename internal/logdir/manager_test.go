@@ -333,7 +333,11 @@ func TestTasks(t *testing.T) {
 			synctest.Wait()
 		}
 		wait(29 * time.Second)
-		f(29, highWatermarks, "")
+		f(29, highWatermarks, "1, orders 0 3") // the initial delay does not apply to it
+		f(29, recoveryPoints, "")
+		if o := l.Offsets(); o.LogStart != 0 {
+			t.Errorf("retention ran before the initial delay: log start %d", o.LogStart)
+		}
 		wait(2 * time.Second) // the initial delay is over
 		f(31, highWatermarks, "1, orders 0 3")
 		if o := l.Offsets(); o.LogStart != 3 {

@@ -25,15 +25,19 @@ func (m *Manager) Start(ctx context.Context) {
 	for range m.moverThreads() {
 		m.background(func() { m.mover.run(ctx) })
 	}
-	m.every(ctx, idleInterval, func(time.Time) { m.cfg.Caches.CloseIdle() })
 	m.background(func() { m.watchFailedLogs(ctx) })
-	m.every(ctx, m.cfg.RetentionInterval, m.retain)
-	m.every(ctx, m.cfg.FlushInterval, m.flushOverdue)
+
+	// As in Kafka, log.initial.task.delay.ms delays only these tasks of its LogManager.
+	delay := m.cfg.InitialTaskDelay
+	m.everyAfter(ctx, delay, m.cfg.RetentionInterval, m.retain)
+	m.everyAfter(ctx, delay, m.cfg.FlushInterval, m.flushOverdue)
+	m.everyAfter(ctx, delay, m.cfg.RecoveryPointInterval, func(time.Time) { m.checkpointAll(recoveryPoints) })
+	m.everyAfter(ctx, delay, m.cfg.LogStartInterval, func(time.Time) { m.checkpointAll(logStarts) })
+
+	m.every(ctx, m.cfg.HighWatermarkInterval, func(time.Time) { m.checkpointAll(highWatermarks) })
 	m.every(ctx, m.cfg.ProducerExpiryInterval, m.expireProducers)
 	m.every(ctx, producerCountInterval, func(time.Time) { m.countProducers() })
-	m.every(ctx, m.cfg.RecoveryPointInterval, func(time.Time) { m.checkpointAll(recoveryPoints) })
-	m.every(ctx, m.cfg.LogStartInterval, func(time.Time) { m.checkpointAll(logStarts) })
-	m.every(ctx, m.cfg.HighWatermarkInterval, func(time.Time) { m.checkpointAll(highWatermarks) })
+	m.every(ctx, idleInterval, func(time.Time) { m.cfg.Caches.CloseIdle() })
 }
 
 // idleInterval is how often files and indexes that nobody used are closed and dropped.
@@ -60,13 +64,18 @@ func (m *Manager) moverThreads() int {
 	return dirs
 }
 
-// every repeats step after the initial delay, unless the interval is zero or config.Never.
+// every repeats step. Its first run comes after one interval, or after the initial delay if that is shorter.
 func (m *Manager) every(ctx context.Context, interval time.Duration, step func(now time.Time)) {
+	m.everyAfter(ctx, min(interval, m.cfg.InitialTaskDelay), interval, step)
+}
+
+// everyAfter runs step after delay and then repeats it, unless the interval is zero or config.Never.
+func (m *Manager) everyAfter(ctx context.Context, delay, interval time.Duration, step func(now time.Time)) {
 	if interval <= 0 || interval == config.Never {
 		return
 	}
 	m.background(func() {
-		timer := time.NewTimer(m.cfg.InitialTaskDelay)
+		timer := time.NewTimer(delay)
 		defer timer.Stop()
 		for {
 			select {
