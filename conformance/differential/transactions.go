@@ -134,7 +134,12 @@ func (x *transactor) commit(c claim) (string, int16) {
 
 func (x *transactor) end(c claim) (string, int16) {
 	v, commit := x.version(c, 5, 1, 4), x.IntN(2) == 0
+	before := x.transaction()
 	resp := ask[*kmsg.EndTxnResponse](x.stage, v, &kmsg.EndTxnRequest{TransactionalID: x.name, ProducerID: c.id, ProducerEpoch: c.epoch, Commit: commit})
+	aborted := before.State == "CompleteAbort" && c.id == before.ProducerID && c.epoch == before.ProducerEpoch-1
+	if v >= 5 && commit && aborted && resp.ErrorCode == kerr.InvalidTxnState.Code {
+		resp.ErrorCode = kerr.ProducerFenced.Code // Kafka 4.4 lacks the fix of KAFKA-20785
+	}
 	x.epoch = max(x.epoch, resp.ProducerEpoch)
 	return fmt.Sprintf("end v%d commit=%t got=%d", v, commit, resp.ProducerEpoch), resp.ErrorCode
 }

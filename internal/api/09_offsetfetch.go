@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
-	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
@@ -103,15 +102,15 @@ func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFet
 			answer.Topics = append(answer.Topics, fetchRefused(t, code(err)))
 			continue
 		}
-		f.Topics = append(f.Topics, group.TopicPartitions{Topic: name, Partitions: t.Partitions})
+		f.Topics = append(f.Topics, group.TopicPartitions{Topic: name, ID: t.TopicID, Partitions: t.Partitions})
 	}
 	topics, err := s.Groups.Fetch(ctx, f)
 	if err != nil {
 		return kmsg.OffsetFetchResponseGroup{Group: req.Group, ErrorCode: groupCode(err)}
 	}
 	for _, t := range topics {
-		if a, ok := fetchedTopic(img, byID, t); ok && (req.Topics != nil || s.sees(r, t.Topic)) {
-			answer.Topics = append(answer.Topics, a)
+		if req.Topics != nil || s.sees(r, t.Topic) {
+			answer.Topics = append(answer.Topics, fetchedTopic(t))
 		}
 	}
 	return answer
@@ -125,21 +124,13 @@ func fetchRefused(t *kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetF
 	return a
 }
 
-// fetchedTopic is the answer for a topic; ok is false when the client wants its id and it
-// has none any more.
-func fetchedTopic(img *metadata.Image, byID bool, t group.TopicOffsets) (a kmsg.OffsetFetchResponseGroupTopic, ok bool) {
-	a.Topic = t.Topic
-	if byID {
-		known := img.Topic(t.Topic)
-		if known == nil {
-			return a, false
-		}
-		a.TopicID = known.ID
-	}
+// fetchedTopic is the response for a topic.
+func fetchedTopic(t group.TopicOffsets) kmsg.OffsetFetchResponseGroupTopic {
+	a := kmsg.OffsetFetchResponseGroupTopic{Topic: t.Topic, TopicID: t.ID}
 	for _, o := range t.Offsets {
 		a.Partitions = append(a.Partitions, kmsg.OffsetFetchResponseGroupTopicPartition{
 			Partition: o.Partition, Offset: o.Offset, LeaderEpoch: o.LeaderEpoch, Metadata: &o.Metadata, ErrorCode: groupCode(o.Err),
 		})
 	}
-	return a, true
+	return a
 }

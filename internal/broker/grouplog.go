@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/segment"
@@ -29,6 +30,9 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 	if err != nil {
 		return -1, err
 	}
+	if isSuperseded(l.replicas.Image(), p, epoch) {
+		return -1, replica.ErrFencedLeaderEpoch
+	}
 	tenure := partition.Tenure()
 	info, err := partition.Append(batch, replica.AppendOptions{
 		Origin: record.Coordinator, AllInSync: true, LeaderEpoch: epoch, Guard: o.Guard, TransactionVersion: o.TransactionVersion,
@@ -45,6 +49,14 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 		return -1, errors.Join(coordinator.ErrUncertain, err)
 	}
 	return info.FirstOffset, nil
+}
+
+// isSuperseded reports whether the metadata has a later leader epoch for p. Requests see new metadata before the partitions do.
+// Without this check a coordinator could store offsets of a topic that was created after it lost the partition, and the next
+// coordinator might not know that topic yet.
+func isSuperseded(img *metadata.Image, p topic.Partition, epoch int32) bool {
+	t := img.Topic(p.Topic)
+	return t != nil && int(p.Partition) < len(t.Partitions) && t.Partitions[p.Partition].LeaderEpoch > epoch
 }
 
 // uncertain marks a write that failed half way: some of the batch may be in the file.

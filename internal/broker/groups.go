@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// groupOptions are the group coordinator's, from the configuration at start.
+// groupOptions returns the options of the group coordinator. It copies read-only keys; dynamic keys are read at each use.
 func (b *Broker) groupOptions() group.Options {
 	c := b.settings.now()
 	return group.Options{
@@ -27,7 +27,7 @@ func (b *Broker) groupOptions() group.Options {
 		Partitions: b.partitionCount(topic.ConsumerOffsets),
 		Metadata:   b.quorum.Image,
 		Settings:   b.groupSettings,
-		MaxBatch:   c.Int("message.max.bytes"),
+		MaxBatch:   b.maxMessageBytes(topic.ConsumerOffsets),
 		Codec:      record.Codec(c.Int("offsets.topic.compression.codec")),
 		Random: func(partition int32) io.Reader {
 			return b.world.Random(fmt.Sprintf("members in partition %d", partition))
@@ -44,6 +44,13 @@ func (b *Broker) partitionCount(name string) func() int32 {
 			return 0
 		}
 		return int32(len(t.Partitions))
+	}
+}
+
+// maxMessageBytes returns a function that reads the current max.message.bytes of a topic.
+func (b *Broker) maxMessageBytes(name string) func() int {
+	return func() int {
+		return b.settings.now().TopicInt(b.quorum.Image().TopicConfigs(name), "max.message.bytes")
 	}
 }
 

@@ -32,6 +32,7 @@ func (b *Broker) makeTransactions(c *config.Broker) {
 		},
 		Partitions: b.partitionCount(topic.TransactionState),
 		Level:      func() int16 { return b.quorum.Image().Feature(metadata.TransactionVersion) },
+		ReadsTags:  func() bool { return b.quorum.Image().Feature(metadata.MetadataVersion) >= metadata.Level3_5IV2 },
 		NewID:      func(ctx context.Context) (int64, error) { return b.api.NewProducerID(ctx) },
 		Mark: func(ctx context.Context, m coordinator.Marker, partitions []topic.Partition) {
 			select {
@@ -44,7 +45,7 @@ func (b *Broker) makeTransactions(c *config.Broker) {
 		Expiration: c.Milliseconds("transactional.id.expiration.ms"),
 		Grace:      c.Milliseconds("transaction.abort.timed.out.transaction.cleanup.interval.ms") / 10,
 		Patience:   c.Milliseconds("add.partitions.to.txn.retry.backoff.max.ms"),
-		MaxBatch:   c.Int("message.max.bytes"),
+		MaxBatch:   b.maxMessageBytes(topic.TransactionState),
 		Logger:     b.logger,
 	})
 	b.onStop("transactions", func(context.Context) error {

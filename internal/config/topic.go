@@ -46,6 +46,14 @@ func (b *Broker) Topic(overrides map[string]string) Topic {
 	return t
 }
 
+// TopicInt is b.Topic(overrides).Int(name) without the cost of resolving the other overrides.
+func (b *Broker) TopicInt(overrides map[string]string, name string) int {
+	if value, ok := overrides[name]; ok {
+		return b.Topic(map[string]string{name: value}).Int(name)
+	}
+	return b.Topic(nil).Int(name)
+}
+
 // ValidateTopic checks the overrides of one topic on a broker with default settings.
 func ValidateTopic(overrides map[string]string) error { return Default().ValidateTopic(overrides) }
 

@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/record"
@@ -56,9 +57,22 @@ func encode(writes []Write, codec record.Codec, nowMs int64) (batch []byte, o Ap
 	return b.Build(), o, nil
 }
 
-// Fits reports whether records can be one write.
-func Fits(records []Record, maxBatch int) bool {
-	return sizeBound([]Write{{Records: records}}) <= maxBatch
+// DefaultMaxBatch is the limit of a batch if the options have none.
+func DefaultMaxBatch() int { return 1 << 20 }
+
+// Fits reports whether records can be one write. It compresses them only if they might not fit uncompressed.
+func Fits(records []Record, codec record.Codec, maxBatch int) bool {
+	writes := []Write{{Records: records}}
+	if sizeBound(writes) <= maxBatch {
+		return true
+	}
+	batch, _, err := encode(writes, codec, 0)
+	return err == nil && len(batch) <= maxBatch
+}
+
+// TooLarge returns an ErrBatchTooLarge that names the limit and the key that raises it.
+func TooLarge(topicName string, maxBatch int) error {
+	return fmt.Errorf("%w of %d bytes: raise max.message.bytes of topic %s", ErrBatchTooLarge, maxBatch, topicName)
 }
 
 // RollBack undoes what has to be when the first n of the writes that wait have failed, and returns how many have failed by that.

@@ -18,7 +18,7 @@ type Options[M Machine] struct {
 	Log      Log                     // the partitions
 	New      func(partition int32) M // an empty machine
 	Now      func() time.Time        // default time.Now
-	MaxBatch int                     // bytes of a batch at most, as the topic's max.message.bytes; default 1 MiB
+	MaxBatch func() int              // current max.message.bytes of the topic, which limits a batch after compression; default 1 MiB
 	Codec    record.Codec            // of the batches
 	Loaders  int                     // logs that are read at once; default 4
 	Logger   *slog.Logger            // nil: no log
@@ -31,7 +31,9 @@ func (o *Options[M]) setDefaults() {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
-	o.MaxBatch = cmp.Or(o.MaxBatch, 1<<20)
+	if o.MaxBatch == nil {
+		o.MaxBatch = DefaultMaxBatch
+	}
 	o.Loaders = cmp.Or(o.Loaders, 4)
 }
 

@@ -156,7 +156,7 @@ func (n *notes) write(t *Turn, value string, reply func(string)) {
 
 func newRuntime(t *testing.T, log Log) *Runtime[*notes] {
 	t.Helper()
-	r := New(Options[*notes]{Topic: "t", Log: log, New: newNotes, MaxBatch: 4096})
+	r := New(Options[*notes]{Topic: "t", Log: log, New: newNotes, MaxBatch: func() int { return 4096 }})
 	t.Cleanup(r.Close)
 	return r
 }
@@ -248,17 +248,17 @@ func TestRuntimeBoundsBatches(t *testing.T) {
 		got, err := Ask(t.Context(), r, 0, Shared, func(n *notes, t *Turn, reply func(string)) {
 			var answers []string
 			note := func(s string) {
-				answers = append(answers, s[max(0, len(s)-30):])
+				answers = append(answers, s)
 				if len(answers) == 4 {
 					reply(strings.Join(answers, " "))
 				}
 			}
 			n.write(t, "a", note)
-			n.write(t, strings.Repeat("x", 5000), note)
+			n.write(t, strings.Repeat("x", 5000), func(s string) { note(strings.TrimLeft(s, "x: ")) })
 			n.write(t, strings.Repeat("y", 3000), func(s string) { note(s[len(s)-2:]) })
 			n.write(t, strings.Repeat("z", 3000), func(s string) { note(s[len(s)-2:]) })
 		})
-		if want := "a@0 records do not fit in a batch @1 @2"; err != nil || got != want {
+		if want := "a@0 records do not fit in a batch of 4096 bytes: raise max.message.bytes of topic t @1 @2"; err != nil || got != want {
 			t.Errorf("got %q, %v, want %q", got, err, want)
 		}
 		if n := log.countBatches(0); n != 3 {
@@ -330,7 +330,7 @@ func TestRuntimeLoadsWhatIsCommitted(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		log := newMemLog()
 		log.committed = map[int32]chan error{0: make(chan error), 1: make(chan error), 2: make(chan error)}
-		r := New(Options[*notes]{Topic: "t", Log: log, New: newNotes, MaxBatch: 4096, Loaders: 1})
+		r := New(Options[*notes]{Topic: "t", Log: log, New: newNotes, MaxBatch: func() int { return 4096 }, Loaders: 1})
 		defer r.Close()
 		for p := range int32(4) {
 			r.Lead(p, 0)

@@ -230,9 +230,10 @@ func (s *shard[M]) begin(effects []Effect) {
 // commit appends writes, as few batches as hold them, and runs what follows each.
 func (s *shard[M]) commit(writes []Write) {
 	for len(writes) > 0 {
-		n := countThatFits(writes, s.rt.o.MaxBatch)
+		maxBatch := s.rt.o.MaxBatch()
+		n := countThatFits(writes, maxBatch)
 		t := &Turn{Now: s.rt.o.Now()}
-		first, err := s.append(writes[:n], t.NowMs())
+		first, err := s.append(writes[:n], maxBatch, t.NowMs())
 		if err != nil {
 			n = RollBack(writes, n)
 		}
@@ -245,16 +246,16 @@ func (s *shard[M]) commit(writes []Write) {
 	}
 }
 
-func (s *shard[M]) append(writes []Write, nowMs int64) (int64, error) {
+func (s *shard[M]) append(writes []Write, maxBatch int, nowMs int64) (int64, error) {
 	if s.uncertain != nil {
 		return -1, s.uncertain
-	}
-	if len(writes) == 1 && sizeBound(writes) > s.rt.o.MaxBatch {
-		return -1, ErrBatchTooLarge
 	}
 	batch, o, err := encode(writes, s.rt.o.Codec, nowMs)
 	if err != nil || batch == nil {
 		return -1, err
+	}
+	if len(batch) > maxBatch {
+		return -1, TooLarge(s.partition.Topic, maxBatch)
 	}
 	first, err := s.rt.o.Log.Append(s.rt.ctx, s.partition, s.epoch, batch, o)
 	if errors.Is(err, ErrUncertain) {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A Listing is a group in a list of groups.
@@ -146,17 +145,4 @@ func (s *Shard) DeleteOffsets(t *coordinator.Turn, id string, topics []TopicPart
 		}
 	}
 	s.deleteOffsets(t, g, list, func(_ *coordinator.Turn, err error) { reply(errs, err) })
-}
-
-// DropTopics deletes all offsets of topics that do not exist any more, but not those of a namesake with another id. It runs alone.
-func (s *Shard) DropTopics(t *coordinator.Turn, topics map[string]uuid.UUID) {
-	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
-		g := s.groups[id]
-		list := slices.DeleteFunc(s.allOffsets(g), func(p partition) bool {
-			id, gone := topics[p.topic]
-			o := g.offsets.get(p.topic, p.index)
-			return !gone || o != nil && !o.isOf(id)
-		})
-		s.deleteOffsets(t, g, list, s.warn(g, "offsets of deleted topics were not deleted"))
-	}
 }

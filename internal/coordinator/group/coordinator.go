@@ -29,7 +29,7 @@ type Options struct {
 	Partitions func() int32
 	Metadata   func() *metadata.Image
 	Settings   func(group string) Settings
-	MaxBatch   int              // max.message.bytes of the topic; default 1 MiB
+	MaxBatch   func() int       // current max.message.bytes of the topic; default 1 MiB
 	Codec      record.Codec     // offsets.topic.compression.codec
 	Now        func() time.Time // default time.Now
 	// Random returns the randomness of the member ids of a partition; it never fails. Nil is the host's.
@@ -63,7 +63,9 @@ func New(o Options) *Coordinator {
 	if o.Random == nil {
 		o.Random = func(int32) io.Reader { return random.Host("members") }
 	}
-	o.MaxBatch = cmp.Or(o.MaxBatch, 1<<20)
+	if o.MaxBatch == nil {
+		o.MaxBatch = coordinator.DefaultMaxBatch
+	}
 	c := &Coordinator{o: &common{Options: o, resolvers: make(chan struct{}, resolversMax)}}
 	c.runtime = coordinator.New(coordinator.Options[*Shard]{
 		Topic: topic.ConsumerOffsets, Log: o.Log, New: c.newShard, Now: o.Now, MaxBatch: o.MaxBatch, Codec: o.Codec, Logger: o.Logger,

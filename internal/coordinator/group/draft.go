@@ -1,11 +1,11 @@
 package group
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A consumerGroup is one of KIP-848. Unlike all else in a shard it is ahead of the log while its records are on their way
@@ -50,9 +50,9 @@ func (s *Shard) publish(t *coordinator.Turn, d *draft, done written) {
 	case len(d.Records) == 0 && c.ahead == 0:
 		done(t, nil)
 		return
-	case !coordinator.Fits(d.Records, s.o.MaxBatch): // here, where it takes no other write with it
+	case !coordinator.Fits(d.Records, s.o.Codec, s.o.MaxBatch()): // here, where it takes no other write with it
 		s.discard(d)
-		done(t, g.appendError(fmt.Errorf("%w of %d bytes (message.max.bytes)", coordinator.ErrBatchTooLarge, s.o.MaxBatch)))
+		done(t, g.appendError(coordinator.TooLarge(topic.ConsumerOffsets, s.o.MaxBatch())))
 		return
 	}
 	c.ahead++

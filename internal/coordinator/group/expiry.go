@@ -5,15 +5,15 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// tombstoneBytes is about how much goes into one write of tombstones: less than a batch
-// may have, whatever the names.
+// tombstoneBytes limits the size of one write of tombstones, unless the limit of a batch is lower.
 const tombstoneBytes = 256 << 10
 
-func tombstonesPerWrite(g *group) int {
-	return max(1, tombstoneBytes/(len(g.id)+topic.NameLengthMax+64))
+func (s *Shard) tombstonesPerWrite(g *group) int {
+	return max(1, min(tombstoneBytes, s.o.MaxBatch()-record.HeaderSize)/(len(g.id)+topic.NameLengthMax+64))
 }
 
 // expire deletes offsets that nobody needs any more, and groups that have none left.
@@ -116,7 +116,7 @@ func (s *Shard) deleteOffsets(t *coordinator.Turn, g *group, list []partition, d
 		done(t, nil)
 		return
 	}
-	chunk := list[:min(len(list), tombstonesPerWrite(g))]
+	chunk := list[:min(len(list), s.tombstonesPerWrite(g))]
 	var records []coordinator.Record
 	for _, p := range chunk {
 		records = append(records, offsetTombstone(g.id, p.topic, p.index))

@@ -1,5 +1,12 @@
 package group
 
+import (
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
 // A FetchRequest asks for committed offsets.
 type FetchRequest struct {
 	Group string
@@ -16,11 +23,13 @@ type FetchRequest struct {
 type TopicPartitions struct {
 	Topic      string
 	Partitions []int32
+	ID         uuid.UUID // zero: the topic that has the name now
 }
 
 // A TopicOffsets holds the offsets of a topic's partitions.
 type TopicOffsets struct {
 	Topic   string
+	ID      uuid.UUID // as requested; in a list of all offsets, the current ID of the topic
 	Offsets []PartitionOffset
 }
 
@@ -47,48 +56,56 @@ func (s *Shard) checkFetch(r *FetchRequest) error {
 }
 
 // Fetch looks up committed offsets. Every partition that is asked for is in the answer. A
-// group that does not exist has committed nothing.
+// group that does not exist has committed nothing. Offsets of deleted topics are left out.
 func (s *Shard) Fetch(r *FetchRequest) []TopicOffsets {
-	g := s.groups[r.Group]
+	g, img := s.groups[r.Group], s.o.Metadata()
 	topics := r.Topics
 	if topics == nil {
-		topics = g.committed()
+		topics = g.committed(img)
 	}
 	list := make([]TopicOffsets, len(topics))
 	for i, t := range topics {
-		list[i].Topic = t.Topic
+		list[i].Topic, list[i].ID = t.Topic, t.ID
+		valid := ofTopic(img, t.Topic, t.ID)
 		list[i].Offsets = make([]PartitionOffset, len(t.Partitions))
 		for j, p := range t.Partitions {
-			list[i].Offsets[j] = s.lookup(g, t.Topic, p, r.RequireStable)
+			list[i].Offsets[j] = s.lookup(g, t.Topic, p, valid, r.RequireStable)
 		}
 	}
 	return list
 }
 
-func (s *Shard) lookup(g *group, topic string, partition int32, requireStable bool) PartitionOffset {
+func (s *Shard) lookup(g *group, topic string, partition int32, valid filter, requireStable bool) PartitionOffset {
 	none := PartitionOffset{Partition: partition, Offset: -1, LeaderEpoch: noEpoch}
 	if g == nil {
 		return none
 	}
-	if requireStable && s.isPending(g, topic, partition) {
+	if requireStable && s.hasPending(g, topic, partition, valid) {
 		none.Err = ErrUnstableOffsetCommit
 		return none
 	}
 	v := g.offsets.get(topic, partition)
-	if v == nil {
+	if v == nil || !valid(v) {
 		return none
 	}
 	return PartitionOffset{partition, v.offset, v.leaderEpoch, v.metadata, nil}
 }
 
-// committed lists the partitions that a group has offsets of.
-func (g *group) committed() []TopicPartitions {
+// committed lists the partitions of existing topics for which a group has offsets.
+func (g *group) committed(img *metadata.Image) []TopicPartitions {
 	if g == nil {
 		return nil
 	}
 	var list []TopicPartitions
 	for topic, partitions := range g.offsets.sortedTopics() {
-		list = append(list, TopicPartitions{topic, partitions})
+		t, valid := TopicPartitions{Topic: topic}, ofTopic(img, topic, uuid.Zero)
+		if known := img.Topic(topic); known != nil {
+			t.ID = known.ID
+		}
+		t.Partitions = slices.DeleteFunc(partitions, func(p int32) bool { return !valid(g.offsets[topic][p]) })
+		if len(t.Partitions) > 0 {
+			list = append(list, t)
+		}
 	}
 	return list
 }

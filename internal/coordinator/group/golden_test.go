@@ -15,6 +15,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -65,7 +66,7 @@ func loadGolden(t *testing.T, set string) *Coordinator {
 	t.Helper()
 	c := New(Options{
 		Config: DefaultConfig(), Log: goldenLog(filepath.Join("testdata/golden", set)),
-		Partitions: func() int32 { return 4 }, Settings: defaultSettings,
+		Partitions: func() int32 { return 4 }, Settings: defaultSettings, Metadata: func() *metadata.Image { return metadata.NewImage("") },
 	})
 	t.Cleanup(c.Close)
 	for p := range int32(4) {
@@ -148,7 +149,7 @@ func TestGoldenOpenTransaction(t *testing.T) {
 	c := loadGolden(t, "kafka-4.4.0-kraft")
 	topics, err := c.Fetch(t.Context(), &FetchRequest{
 		Group: "g-txn-open", RequireStable: true,
-		Topics: []TopicPartitions{{"txn-open", []int32{0}}},
+		Topics: []TopicPartitions{{Topic: "txn-open", Partitions: []int32{0}}},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -90,7 +90,7 @@ func (s *Shard) downgrade(t *coordinator.Turn, g *group, generation int32, reaso
 	next.generation, next.protocolType, next.protocol = generation, consumerType, next.selectProtocol()
 	next.enter(Stable, t.NowMs())
 	records := append(g.tombstones(), next.record(next.assignments()))
-	if !coordinator.Fits(records, s.o.MaxBatch) {
+	if !coordinator.Fits(records, s.o.Codec, s.o.MaxBatch()) {
 		return false
 	}
 	t.Write(records, func(t *coordinator.Turn, _ int64, err error) {

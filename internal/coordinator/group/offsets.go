@@ -101,11 +101,16 @@ func (s *Shard) putPending(producerID int64, g *group, topic string, partition i
 
 // isPending reports whether an open transaction has an offset for the partition.
 func (s *Shard) isPending(g *group, topic string, partition int32) bool {
+	return s.hasPending(g, topic, partition, func(*offset) bool { return true })
+}
+
+// hasPending is isPending for the offsets that a filter selects.
+func (s *Shard) hasPending(g *group, topic string, partition int32, selected filter) bool {
 	if g.pending == 0 {
 		return false
 	}
 	for _, t := range s.transactions {
-		if t[g.id].get(topic, partition) != nil {
+		if o := t[g.id].get(topic, partition); o != nil && selected(o) {
 			return true
 		}
 	}

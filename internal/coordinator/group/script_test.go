@@ -355,7 +355,7 @@ func parseTopics(s string) []TopicPartitions {
 	var list []TopicPartitions
 	for _, name := range strings.Split(s, ",") {
 		c := parseCommit(name)
-		list = append(list, TopicPartitions{c.Topic, []int32{c.Partition}})
+		list = append(list, TopicPartitions{Topic: c.Topic, Partitions: []int32{c.Partition}})
 	}
 	return list
 }

@@ -32,6 +32,7 @@ type timerKind int8
 
 const (
 	timerExpiry  timerKind = iota // of offsets, for the whole shard
+	timerStale                    // of offsets of deleted topics, for the whole shard
 	timerJoin                     // end of a group's join phase, or of its initial delay
 	timerSync                     // end of the wait for SyncGroup
 	timerSession                  // of a member, or of an id that was handed out
@@ -55,6 +56,7 @@ func (o *common) newShard(newID func() string) *Shard {
 // Loaded starts the sessions of the members that the log knows.
 func (s *Shard) Loaded(t *coordinator.Turn) {
 	s.timers.Set(timerKey{kind: timerExpiry}, t.Now.Add(s.cfg.ExpiryInterval))
+	s.timers.Set(timerKey{kind: timerStale}, t.Now.Add(staleGrace))
 	for _, g := range s.groups {
 		for _, m := range g.members {
 			s.refreshSession(t, g, m)
@@ -85,6 +87,8 @@ func (s *Shard) Tick(t *coordinator.Turn) {
 		}
 		g := s.groups[key.group]
 		switch key.kind {
+		case timerStale:
+			s.dropStale(t)
 		case timerJoin:
 			s.joinDue(t, g)
 		case timerSync:

@@ -4,8 +4,10 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // detailsMax bounds the groups and the offsets, together, that Stats has details of.
@@ -67,17 +69,20 @@ func (s *Shard) stats(room int) (stats Stats) {
 	}
 	if len(s.groups)+stats.Offsets <= room {
 		for _, g := range s.groups {
-			stats.Details = append(stats.Details, g.detail())
+			stats.Details = append(stats.Details, g.detail(s.o.Metadata()))
 		}
 	}
 	return stats
 }
 
-func (g *group) detail() Detail {
+func (g *group) detail(img *metadata.Image) Detail {
 	d := Detail{Listing: g.listing(), Members: g.size(), Rebalances: g.rebalanceCount}
 	for name, partitions := range g.offsets {
+		valid := ofTopic(img, name, uuid.Zero)
 		for p, o := range partitions {
-			d.Offsets = append(d.Offsets, Committed{topic.Partition{Topic: name, Partition: p}, o.offset})
+			if valid(o) {
+				d.Offsets = append(d.Offsets, Committed{topic.Partition{Topic: name, Partition: p}, o.offset})
+			}
 		}
 	}
 	return d

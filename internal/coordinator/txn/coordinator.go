@@ -18,6 +18,8 @@ type Options struct {
 	Log        coordinator.Log // the partitions of __transaction_state
 	Partitions func() int32    // how many those are; 0 while the topic does not exist
 	Level      func() int16    // of the feature transaction.version
+	// ReadsTags reports whether all brokers can read records with tagged fields (KIP-915), even at transaction.version 0.
+	ReadsTags func() bool
 
 	// NewID returns a producer id that was never used.
 	NewID func(context.Context) (int64, error)
@@ -28,7 +30,7 @@ type Options struct {
 	Expiration time.Duration // transactional.id.expiration.ms
 	Grace      time.Duration // of transactions and ids whose time was up before they were loaded
 	Patience   time.Duration // of a request with what is under way for its id
-	MaxBatch   int           // max.message.bytes of the topic
+	MaxBatch   func() int    // current max.message.bytes of the topic
 	Logger     *slog.Logger
 }
 
@@ -124,7 +126,7 @@ func (c *Coordinator) End(ctx context.Context, r *EndRequest) (Producer, error) 
 	x, err := c.withFreshID(ctx, r.ID, func(fresh int64) rule {
 		return func(x Transaction, nowMs int64) (Transaction, bool, error) {
 			next, err := x.ended(r, fresh, nowMs)
-			return next, next.isPrepared(), err
+			return next, next.State != x.State || next.Producer != x.Producer, err
 		}
 	})
 	if err != nil {

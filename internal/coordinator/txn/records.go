@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"encoding/binary"
 	"fmt"
 	"iter"
 	"slices"
@@ -36,8 +37,32 @@ func AppendPartitions(list []topic.Partition, name string, numbers []int32) []to
 	return list
 }
 
-// record is x as TransactionLogKey and TransactionLogValue, at a level of transaction.version.
-func (x Transaction) record(level int16) coordinator.Record {
+// tagLastEpoch is the tagged field of TransactionLogValue that holds lastEpoch as an int16. Kafka 4.4 has no such field and ignores
+// it. Kafka numbers its own tags from 0, so they will not reach this one.
+const tagLastEpoch = 10000
+
+// impliedLastEpoch is the lastEpoch of a record without tagLastEpoch: with transaction version 2 every decision bumps the epoch.
+func (x Transaction) impliedLastEpoch() int16 {
+	if x.version < 2 || x.State == Empty || x.State == Ongoing || x.Producer.Epoch < 0 {
+		return -1
+	}
+	return x.Producer.Epoch - 1
+}
+
+// mayBeRetried reports whether an InitProducerId can have led to the state of x.
+func (x Transaction) mayBeRetried() bool {
+	return x.State == Empty || x.State == PrepareAbort || x.State == CompleteAbort
+}
+
+// storesLastEpoch reports whether the record needs tagLastEpoch for the next coordinator to recognize a retried InitProducerId
+// (KAFKA-20357).
+func (x Transaction) storesLastEpoch() bool {
+	return x.mayBeRetried() && x.lastEpoch != x.impliedLastEpoch()
+}
+
+// record is x as TransactionLogKey and TransactionLogValue, at a level of transaction.version. Level 0 calls for version 0 of the
+// value, which has no tagged fields. If all brokers read them, the few records that need one have version 1 at that level too.
+func (x Transaction) record(level int16, readsTags bool) coordinator.Record {
 	key := (&kmsg.TxnMetadataKey{TransactionalID: x.ID}).AppendTo(nil)
 	if x.State == Dead {
 		return coordinator.Record{Key: key}
@@ -46,6 +71,12 @@ func (x Transaction) record(level int16) coordinator.Record {
 		Version: min(level, 1), ProducerID: x.Producer.ID, ProducerEpoch: x.Producer.Epoch, TimeoutMillis: x.TimeoutMs, State: x.State,
 		LastUpdateTimestamp: x.updatedMs, StartTimestamp: x.StartMs,
 		PreviousProducerID: x.previousID, NextProducerID: x.nextID, NextProducerEpoch: -1, ClientTransactionVersion: x.version,
+	}
+	if x.storesLastEpoch() {
+		v.UnknownTags.Set(tagLastEpoch, binary.BigEndian.AppendUint16(nil, uint16(x.lastEpoch)))
+	}
+	if readsTags && (x.storesLastEpoch() || x.nextID >= 0 || x.previousID >= 0 && x.Producer.Epoch == 0) {
+		v.Version = 1
 	}
 	if x.State != Empty {
 		v.Topics = []kmsg.TxnMetadataValueTopic{} // Kafka reads null in no other state
@@ -74,6 +105,12 @@ func parse(r coordinator.Record) (Transaction, error) {
 	}
 	x.Producer, x.State, x.TimeoutMs, x.StartMs = Producer{v.ProducerID, v.ProducerEpoch}, v.State, v.TimeoutMillis, v.StartTimestamp
 	x.updatedMs, x.previousID, x.nextID, x.version = v.LastUpdateTimestamp, v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion
+	x.lastEpoch = x.impliedLastEpoch()
+	v.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == tagLastEpoch && len(value) == 2 && x.mayBeRetried() {
+			x.lastEpoch = int16(binary.BigEndian.Uint16(value))
+		}
+	})
 	if x.State == Ongoing || x.isPrepared() {
 		for _, t := range v.Topics {
 			x.Partitions = AppendPartitions(x.Partitions, t.Topic, t.Partitions)

@@ -121,7 +121,7 @@ func (s *shard) apply(t *coordinator.Turn, id string, r rule, reply func(answer)
 func (s *shard) write(t *coordinator.Turn, e *entry, next Transaction, reply func(answer)) {
 	s.ids[e.ID], e.writing, next.updatedMs = e, true, t.NowMs()
 	s.timers.Cancel(e.ID)
-	t.Write([]coordinator.Record{next.record(s.o.Level())}, func(t *coordinator.Turn, _ int64, err error) {
+	t.Write([]coordinator.Record{next.record(s.o.Level(), s.o.ReadsTags())}, func(t *coordinator.Turn, _ int64, err error) {
 		e.writing = false
 		if err == nil {
 			e.Transaction, e.marked = next, false
@@ -159,12 +159,20 @@ func (s *shard) follow(t *coordinator.Turn, e *entry, pause time.Duration) {
 }
 
 // mark has the markers of a prepared transaction written, and completes it then.
+//
+// If the coordinator used up the last epoch to abort, the transaction completes with a new producer id, as in Kafka. The id is
+// allocated after the markers, so that an abort never waits for the controller. If none is available, the next request gets one.
 func (s *shard) mark(t *coordinator.Turn, e *entry) {
 	m := coordinator.Marker{ProducerID: e.Producer.ID, ProducerEpoch: e.Producer.Epoch, Commit: e.State == PrepareCommit, TransactionVersion: e.version}
-	partitions := e.Partitions
+	partitions, next := e.Partitions, e.completed()
 	t.Go(func(ctx context.Context, epoch int32) {
 		m.CoordinatorEpoch = epoch
 		s.o.Mark(ctx, m, partitions)
+		if ctx.Err() == nil && next.version >= 2 && next.Producer.isExhausted() {
+			if fresh, err := s.o.NewID(ctx); err == nil {
+				next = next.rotated(fresh)
+			}
+		}
 	}, func(t *coordinator.Turn) {
 		if took := t.Now.Sub(time.UnixMilli(e.StartMs)); m.Commit {
 			s.times.Committed.Observe(took)
@@ -172,6 +180,6 @@ func (s *shard) mark(t *coordinator.Turn, e *entry) {
 			s.times.Aborted.Observe(took)
 		}
 		e.marked = true
-		s.write(t, e, e.completed(), func(answer) {})
+		s.write(t, e, next, func(answer) {})
 	})
 }

@@ -32,8 +32,12 @@ type Producer struct {
 // Nobody is no producer.
 var Nobody = Producer{-1, -1}
 
-// epochLast is the last epoch that a producer is given; the one above is for its markers.
+// epochLast is the last epoch that a producer is given. The one above is reserved for markers: a producer that used it could not be
+// fenced, so a timeout would split its transaction in two.
 const epochLast = math.MaxInt16 - 1
+
+// isExhausted reports whether p has the epoch that is reserved for markers.
+func (p Producer) isExhausted() bool { return p.Epoch > epochLast }
 
 // A Transaction is what is known of a transactional id. It is a value: its methods are the rules, and return what it becomes.
 type Transaction struct {
@@ -46,7 +50,7 @@ type Transaction struct {
 
 	updatedMs          int64
 	previousID, nextID int64 // around an epoch that ran out, else -1
-	lastEpoch          int16 // by which a request that comes again is known, else -1; not in the log
+	lastEpoch          int16 // the epoch before the last bump, which identifies a retried InitProducerId; else -1
 	version            int16 // transaction version of the last change
 }
 
@@ -58,7 +62,16 @@ func (x Transaction) isPrepared() bool { return x.State == PrepareCommit || x.St
 
 // succeeds reports whether x has just got its producer id because the epochs of p ran out.
 func (x Transaction) succeeds(p Producer) bool {
-	return p.ID == x.previousID && p.Epoch >= epochLast && x.Producer.Epoch == 0
+	return x.hadID(p) && p.Epoch >= epochLast && x.Producer.Epoch == 0
+}
+
+// hadID reports whether p has the producer id that x had before its last rotation.
+func (x Transaction) hadID(p Producer) bool { return p.ID >= 0 && p.ID == x.previousID }
+
+// rotated replaces the producer id with an unused one, whose epochs start at 0.
+func (x Transaction) rotated(fresh int64) Transaction {
+	x.previousID, x.Producer, x.nextID, x.lastEpoch = x.Producer.ID, Producer{fresh, 0}, -1, -1
+	return x
 }
 
 // initialized gives the id to a new producer, or a new epoch to the one that had it. fresh is an unused producer id, or -1.
@@ -72,14 +85,14 @@ func (x Transaction) initialized(had Producer, timeoutMs int32, fresh int64, lev
 		return x, ErrFenced
 	case x.State == Ongoing:
 		return x.fenced(level), nil
-	case again && x.Producer.Epoch <= epochLast:
+	case again && !x.Producer.isExhausted():
 	case x.State != Dead && x.Producer.Epoch < epochLast:
 		x.Producer.Epoch++
 		x.lastEpoch = had.Epoch
 	case fresh < 0:
 		return x, errNeedsID
 	default:
-		x.previousID, x.Producer, x.lastEpoch = x.Producer.ID, Producer{fresh, 0}, -1
+		x = x.rotated(fresh)
 		if had == Nobody {
 			x.previousID = -1 // whose holder is fenced, and must not pass for one who asks again
 		}
@@ -99,14 +112,24 @@ func (x Transaction) bumped() Transaction {
 	return x
 }
 
-// admits says why p may not write.
+// admits returns the reason why p may not write. Earlier versions of gregor and Kafka could give a producer the epoch that
+// is reserved for markers. Such a producer can only abort or call InitProducerId; both give it a new producer id.
 func (x Transaction) admits(p Producer) error {
+	err := x.isHeldBy(p)
+	if err == nil && p.isExhausted() {
+		return ErrFenced
+	}
+	return err
+}
+
+// isHeldBy returns nil if p is the current producer and no markers are pending, and otherwise the error for p.
+func (x Transaction) isHeldBy(p Producer) error {
 	switch {
 	case x.isPrepared() && p == x.completed().Producer:
 		return ErrConcurrent
-	case x.State == Dead || p.ID != x.Producer.ID:
+	case x.State == Dead || p.ID != x.Producer.ID && !x.hadID(p):
 		return ErrOtherProducer
-	case p.Epoch != x.Producer.Epoch:
+	case p != x.Producer:
 		return ErrFenced
 	case x.isPrepared():
 		return ErrConcurrent
@@ -144,7 +167,11 @@ func (x Transaction) ended(r *EndRequest, fresh, nowMs int64) (Transaction, erro
 	case again && x.State == prepared:
 		return x, ErrConcurrent
 	case again && x.State == completion(prepared):
-		return x, nil
+		return x.usable(r.Version, fresh)
+	case r.Commit && (again && r.Version >= 2 || r.Producer.isExhausted()):
+		// The producer's epoch ended with an abort, normally after a timeout. Applications recover from being fenced, whereas
+		// an invalid state is fatal (KAFKA-20785).
+		return x, ErrFenced
 	case again, x.State != Ongoing && r.Commit:
 		return x, ErrInvalidState
 	case x.State != Ongoing: // the producer cannot know whether a partition was added for it
@@ -162,6 +189,17 @@ func (x Transaction) ended(r *EndRequest, fresh, nowMs int64) (Transaction, erro
 	return x.bumped(), nil
 }
 
+// usable returns a completed x with a producer that an EndTxn response of the transaction version may carry.
+func (x Transaction) usable(version int16, fresh int64) (Transaction, error) {
+	switch {
+	case version < 2 || !x.Producer.isExhausted():
+		return x, nil
+	case fresh < 0:
+		return x, errNeedsID
+	}
+	return x.rotated(fresh), nil
+}
+
 // repeats reports whether a request can only mean the transaction that was decided last.
 func (x Transaction) repeats(r *EndRequest) (bool, error) {
 	p, decided := r.Producer, x.State != Ongoing && x.State != Empty
@@ -171,7 +209,7 @@ func (x Transaction) repeats(r *EndRequest) (bool, error) {
 	case r.Version >= 2 && decided && (x.succeeds(p) || p.Epoch >= 0 && p == Producer{x.Producer.ID, x.Producer.Epoch - 1}):
 		return true, nil
 	case r.Version >= 2, p != x.Producer:
-		return false, x.admits(p)
+		return false, x.isHeldBy(p)
 	}
 	return x.State != Ongoing, nil
 }
@@ -190,7 +228,7 @@ func (x Transaction) completed() Transaction {
 	}
 	x.State, x.Partitions = completion(x.State), nil
 	if x.nextID >= 0 {
-		x.previousID, x.Producer, x.nextID, x.lastEpoch = x.Producer.ID, Producer{x.nextID, 0}, -1, -1
+		return x.rotated(x.nextID)
 	}
 	return x
 }

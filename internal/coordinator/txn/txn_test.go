@@ -28,6 +28,10 @@ type world struct {
 	faults  *rand.Rand // nil: none
 	markers []coordinator.Marker
 	lastID  int64
+
+	idFaults    *rand.Rand // nil: producer ids are always available
+	level       int16      // of transaction.version
+	leaderEpoch int32
 }
 
 var partitions = []topic.Partition{{Topic: "b"}, {Topic: "a", Partition: 1}, {Topic: "a"}}
@@ -36,15 +40,27 @@ const markersTake = 30 * time.Millisecond
 
 func inWorld(t *testing.T, test func(*world)) {
 	bubble.Test(t, func(t *testing.T) {
-		w := &world{t: t}
+		w := &world{t: t, level: 2}
 		w.Coordinator = New(Options{
-			Log: w, Mark: w.mark, Partitions: func() int32 { return 1 }, Level: func() int16 { return 2 },
-			NewID:      func(context.Context) (int64, error) { w.lastID++; return w.lastID, nil },
+			Log: w, Mark: w.mark, Partitions: func() int32 { return 1 }, Level: func() int16 { return w.level },
+			NewID: w.newID, ReadsTags: func() bool { return true },
 			MaxTimeout: time.Hour, Expiration: 24 * time.Hour, Grace: 5 * time.Second, Patience: 100 * time.Millisecond, Logger: slog.New(slog.DiscardHandler),
 		})
 		defer w.Close()
 		test(w)
 	})
+}
+
+var errNoController = errors.New("no producer ids")
+
+func (w *world) newID(context.Context) (int64, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.idFaults != nil && w.idFaults.IntN(2) == 0 {
+		return -1, errNoController
+	}
+	w.lastID++
+	return w.lastID, nil
 }
 
 func (w *world) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (int64, error) {
@@ -93,12 +109,18 @@ func (w *world) marked(pause time.Duration) (list []coordinator.Marker) {
 // begin leads a log in which producer 100 has id x.
 func (w *world) begin(epoch int16) Producer {
 	x := unknown("x")
-	x.Producer, x.State, x.TimeoutMs, x.updatedMs = Producer{100, epoch}, Empty, 60_000, time.Now().UnixMilli()
-	r, b := x.record(2), record.NewBuilder(record.BuilderOptions{})
+	x.Producer, x.State = Producer{100, epoch}, Empty
+	w.load(x)
+	return x.Producer
+}
+
+// load leads a log that has x.
+func (w *world) load(x Transaction) {
+	x.TimeoutMs, x.updatedMs = 60_000, time.Now().UnixMilli()
+	r, b := x.record(2, true), record.NewBuilder(record.BuilderOptions{})
 	w.want(b.Append(record.Record{Key: r.Key, Value: r.Value}), nil)
 	w.batches = append(w.batches, b.Build())
 	w.Lead(0, 0)
-	return x.Producer
 }
 
 func (w *world) want(got, want any) {
@@ -167,7 +189,7 @@ func TestEnd(t *testing.T) {
 		w.want(w.add(p), nil)
 		w.want(time.Since(began), markersTake)
 		w.want(w.end(p, false, 2), Producer{100, 1})
-		w.want(w.end(p, true, 2), ErrInvalidState)
+		w.want(w.end(p, true, 2), ErrFenced)
 		w.want(w.end(Producer{100, 1}, false, 2), Producer{100, 2}) // of nothing
 	})
 }
@@ -243,7 +265,7 @@ func TestModel(t *testing.T) {
 
 func FuzzRecord(f *testing.F) {
 	for level := range int16(2) {
-		r := unknown("x").with(partitions, 2, 5).record(level)
+		r := unknown("x").with(partitions, 2, 5).record(level, false)
 		f.Add(r.Key, r.Value)
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
@@ -251,7 +273,7 @@ func FuzzRecord(f *testing.F) {
 		if err != nil || x.State == Dead {
 			return
 		}
-		if again, err := parse(x.record(2)); err != nil || !reflect.DeepEqual(again, x) {
+		if again, err := parse(x.record(2, true)); err != nil || !reflect.DeepEqual(again, x) {
 			t.Fatalf("%+v is read again as %+v, %v", x, again, err)
 		}
 	})
