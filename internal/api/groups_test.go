@@ -58,7 +58,7 @@ func groupServer(t *testing.T) (*Server, *offsetsLog) {
 	log := new(offsetsLog)
 	cfg := group.DefaultConfig()
 	cfg.InitialRebalanceDelay = 0
-	s.Groups = group.New(group.Options{Config: cfg, Log: log, Partitions: func() int32 { return 3 }})
+	s.Groups = group.New(group.Options{Config: cfg, Log: log, Metadata: s.Metadata, Partitions: func() int32 { return 3 }})
 	t.Cleanup(s.Groups.Close)
 	for p := range int32(3) {
 		s.Groups.Lead(p, 0)
