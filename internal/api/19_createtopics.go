@@ -19,6 +19,7 @@ func (s *Server) createTopics(ctx context.Context, r *Request, req *kmsg.CreateT
 	topics := make([]controller.NewTopic, len(req.Topics))
 	for i := range req.Topics {
 		topics[i] = newTopicOf(&req.Topics[i])
+		topics[i].ByClient = !s.ofControllers || r.Forwarded // brokers send their own requests without an envelope
 	}
 	created, err := s.Controller.CreateTopics(mutating(ctx, r, 6), topics, req.ValidateOnly)
 	resp := kmsg.NewPtrCreateTopicsResponse()

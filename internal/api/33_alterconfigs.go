@@ -54,6 +54,7 @@ func (s *Server) alter(ctx context.Context, r *Request, asked []alteration, vali
 	var at []int
 	for i := range asked {
 		a := &asked[i]
+		a.Direct = s.ofControllers && !r.Forwarded
 		if a.err == nil {
 			a.err = s.checkAlterable(a.Resource)
 		}
@@ -68,6 +69,9 @@ func (s *Server) alter(ctx context.Context, r *Request, asked []alteration, vali
 		}
 		if a := &asked[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceBroker {
 			s.Logger.Info("configs of brokers changed", "broker", a.Resource.Name, "keys", a.keys(), "by", r.Caller.Principal, "host", r.Caller.Addr)
+			if s.mayCordon(a) {
+				s.awaitCordon(ctx, s.Metadata().Configs(a.Resource)[controller.CordonedKey])
+			}
 		}
 	}
 }
@@ -81,10 +85,10 @@ func (a *alteration) keys() (list []string) {
 }
 
 // answer is the code and text for the outcome. What is wrong with a broker's own keys counts as a
-// wrong request.
+// wrong request, unless the client asked a controller directly.
 func (a *alteration) answer() (int16, *string) {
 	c := code(a.err)
-	if a.Resource.Type == metadata.ResourceBroker && c == kerr.InvalidConfig.Code {
+	if a.Resource.Type == metadata.ResourceBroker && c == kerr.InvalidConfig.Code && !a.Direct {
 		c = kerr.InvalidRequest.Code
 	}
 	return c, message(a.err)

@@ -3,11 +3,11 @@ package api
 import (
 	"context"
 	"reflect"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -15,8 +15,8 @@ import (
 // sendOnChecked is sendOn, but changes of this broker's own configs that it could not put in force are refused here: the controller
 // sees neither its server.properties nor its key stores. (Kafka class ConfigAdminManager.)
 func (s *Server) sendOnChecked(ctx context.Context, r *Request) ([]byte, error) {
-	req, refused := s.withoutRefused(r)
-	if len(refused) == 0 {
+	req, refused, cordon := s.withoutRefused(r)
+	if len(refused) == 0 && cordon == nil {
 		return sendOn(ctx, s.Active, r)
 	}
 	rest, resp := *r, req.ResponseKind()
@@ -26,38 +26,59 @@ func (s *Server) sendOnChecked(ctx context.Context, r *Request) ([]byte, error) 
 		err = resp.ReadFrom(body)
 	}
 	list := fieldOf(resp, "Resources")
+	if err == nil && cordon != nil && accepted(list, s.ownResource()) {
+		s.awaitCordon(ctx, *cordon)
+	}
 	list.Set(reflect.Append(list, refused...))
 	return resp.AppendTo(nil), err
 }
 
+// accepted reports whether the results of an AlterConfigs or IncrementalAlterConfigs response have a resource without an error.
+func accepted(results reflect.Value, r metadata.ConfigResource) bool {
+	for _, result := range results.Seq2() {
+		if result.FieldByName("ResourceType").Int() == int64(r.Type) && result.FieldByName("ResourceName").String() == r.Name {
+			return result.FieldByName("ErrorCode").Int() == 0
+		}
+	}
+	return false
+}
+
 // withoutRefused returns what is left of a request, and the answers to what is not. Files are read only for who has the right.
-func (s *Server) withoutRefused(r *Request) (req kmsg.Request, refused []reflect.Value) {
+// If the request can change this broker's cordoned.log.dirs, cordon is the new value.
+func (s *Server) withoutRefused(r *Request) (req kmsg.Request, refused []reflect.Value, cordon *string) {
 	key := kmsg.Key(r.Key)
 	if key != kmsg.AlterConfigs && key != kmsg.IncrementalAlterConfigs || !s.could(r, acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
-		return nil, nil
+		return nil, nil, nil
 	}
 	req = key.Request()
 	if req.SetVersion(r.Version); s.decode(req, r.Body) != nil {
-		return nil, nil
+		return nil, nil, nil
 	}
 	var asked []alteration
+	var validateOnly bool
 	switch req := req.(type) {
 	case *kmsg.AlterConfigsRequest:
-		asked = replacements(req)
+		asked, validateOnly = replacements(req), req.ValidateOnly
 	case *kmsg.IncrementalAlterConfigsRequest:
-		asked = increments(req)
+		asked, validateOnly = increments(req), req.ValidateOnly
 	}
-	own := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(s.NodeID))}
 	keep(reflect.ValueOf(req).Elem().FieldByName("Resources"), func(item reflect.Value) bool {
 		a := asked[0]
-		if asked = asked[1:]; a.Resource != own {
+		if asked = asked[1:]; a.Resource.Type != metadata.ResourceBroker || a.Resource.Name == "" {
 			return true
 		}
-		err := s.Rules.CheckConfig(s.Metadata(), a.AlterConfig)
+		var configs map[string]string
+		err := s.checkOwnID(a.Resource.Name)
+		if err == nil {
+			configs, err = s.Rules.CheckConfig(s.Metadata(), a.AlterConfig)
+		}
+		if err == nil && !validateOnly && s.mayCordon(&a) {
+			cordon = new(configs[controller.CordonedKey])
+		}
 		if err != nil {
 			refused = append(refused, echo(fieldOf(req.ResponseKind(), "Resources").Type().Elem(), item, refuse(kerr.InvalidRequest, *message(err))))
 		}
 		return err == nil
 	})
-	return req, refused
+	return req, refused, cordon
 }

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -13,6 +14,10 @@ import (
 // on their way to other brokers.
 func (s *Server) listPartitionReassignments(_ context.Context, _ *Request, req *kmsg.ListPartitionReassignmentsRequest) (*kmsg.ListPartitionReassignmentsResponse, error) {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+	if !s.isActiveController() { // its metadata may be stale, and tools take a move that is not listed for finished
+		resp.ErrorCode = kerr.NotController.Code
+		return resp, nil
+	}
 	img := s.Metadata()
 	asked := req.Topics
 	if asked == nil {

@@ -2,12 +2,22 @@ package api
 
 import (
 	"context"
+	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // unregisterController makes the cluster forget a controller that is gone for good.
 func (s *Server) unregisterController(ctx context.Context, _ *Request, req *kmsg.UnregisterControllerRequest) (*kmsg.UnregisterControllerResponse, error) {
-	err := s.Controller.UnregisterController(ctx, req.ControllerID)
+	var err error
+	if req.ControllerID == s.NodeID && s.isActiveController() {
+		err = refuse(kerr.InvalidRequest, fmt.Sprintf("controller %d is the active controller and cannot be unregistered: stop it first", s.NodeID))
+	} else {
+		err = s.Controller.UnregisterController(ctx, req.ControllerID)
+	}
 	return &kmsg.UnregisterControllerResponse{ErrorCode: code(err), ErrorMessage: message(err)}, nil
 }
+
+// isActiveController reports whether this node's controller is the one that decides.
+func (s *Server) isActiveController() bool { return s.Active == nil || s.Active.Leads() }

@@ -1,6 +1,10 @@
 package api
 
-import "github.com/twmb/franz-go/pkg/kmsg"
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // table lists what is served, by API key. OffsetCommit and OffsetFetch 0, which Kafka gave up
 // with ZooKeeper, use the same store as later versions.
@@ -89,8 +93,11 @@ func (s *Server) controllerTable() []api {
 		{key: int16(kmsg.ControllerRegistration), min: 0, max: 0, handle: handle(s, s.controllerRegistration)},
 		{key: int16(kmsg.UpdateRaftVoter), min: 0, max: 0, handle: handle(s, s.updateRaftVoter)},
 	}
+	local := []kmsg.Key{ // answered from this node's own state
+		kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.DescribeConfigs, kmsg.DescribeACLs, kmsg.DescribeDelegationToken, kmsg.DescribeUserSCRAMCredentials,
+	}
 	for _, a := range s.table() {
-		if a.forwarded || a.key == int16(kmsg.DescribeConfigs) || a.key == handshakeKey || a.key == authenticateKey {
+		if a.forwarded || slices.Contains(local, kmsg.Key(a.key)) {
 			table = append(table, a)
 		}
 	}

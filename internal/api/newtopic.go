@@ -13,7 +13,7 @@ import (
 // newTopic describes a topic that is created because somebody uses it. Internal topics
 // have counts and configurations of their own.
 func (s *Server) newTopic(name string) controller.NewTopic {
-	c, brokers := s.Config(), s.usableBrokers()
+	c, brokers := s.Config(), s.replicaHosts()
 	switch name {
 	case topic.ConsumerOffsets:
 		return internalTopic(name, c.Int("offsets.topic.num.partitions"), c.InternalTopicFactor("offsets.topic.replication.factor", brokers),
@@ -46,9 +46,9 @@ func internalTopic(name string, partitions, replicas int, configs map[string]str
 	return t
 }
 
-func (s *Server) usableBrokers() int {
-	brokers := s.Metadata().Brokers()
-	return len(slices.DeleteFunc(brokers, func(b *metadata.Broker) bool { return !b.Active() }))
+// replicaHosts counts the brokers that can be assigned a new replica. Fenced brokers count, because they are expected back.
+func (s *Server) replicaHosts() int {
+	return len(slices.DeleteFunc(s.Metadata().Brokers(), (*metadata.Broker).Cordoned))
 }
 
 // autoCreate creates topics that a client asked about. One that cannot be created stays

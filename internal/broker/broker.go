@@ -196,7 +196,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.world.Now, Random: b.world.Random("decisions"), Leads: q.Leads, SessionTimeout: b.member.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
-		Rules: b.settings.rules(),
+		Rules: b.settings.rules(), Logger: b.logger,
 	})
 	b.onStop("controller", func(context.Context) error {
 		control.Close()
@@ -253,7 +253,7 @@ func (b *Broker) partitionChanged(p topic.Partition, s *replica.PartitionState) 
 // register makes this start of the broker known in the metadata.
 func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.world.Random("incarnations")), PreviousEpoch: b.logs.PreviousBrokerEpoch()}
-	r.Features = metadata.BrokerFeatures()
+	r.Features = append(metadata.BrokerFeatures(), controller.AnnouncedSettings(c.Int)...)
 	if b.member != nil && b.isAlone() {
 		r.Alone, b.member.alone = true, true
 	}

@@ -9,7 +9,9 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -21,6 +23,7 @@ func (b *Broker) judge(c *config.Broker, found logdir.Evidence) error {
 	q, err := quorum.Read(quorum.Options{
 		FS: b.fs, Dir: metadataDir(c), NodeID: found.NodeID, ClusterID: found.ClusterID, Logger: b.logger,
 		Now: b.world.Now, SnapshotBytes: snapshotBytes(c), FirstUsers: b.firstUserRecords(),
+		WithELR:   []metadata.Record{controller.ClusterMinISRRecord(c.Int("min.insync.replicas"))},
 		OnFailure: func(err error) { b.fail(fmt.Errorf("the metadata log failed: %w", err)) },
 		OnBroken:  b.freeze, Peers: b.member.peers(c, &found),
 	})

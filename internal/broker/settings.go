@@ -60,7 +60,15 @@ func (s *settings) logConfig(img *metadata.Image, topicName string) commitlog.Co
 
 // rules are what the controller is told of the configuration.
 func (s *settings) rules() controller.Rules {
-	return controller.Rules{Tokens: tokenRules(s.now()), TopicDefaults: s.topicDefaults, ValidateConfigs: s.validate, ListConfig: s.listConfig, Topics: s.topicRules}
+	rules := controller.Rules{Tokens: tokenRules(s.now()), TopicDefaults: s.topicDefaults, ValidateConfigs: s.validate, ListConfig: s.listConfig, Topics: s.topicRules}
+	voters, _ := s.now().QuorumVoters() // checked at startup
+	for _, v := range voters {
+		rules.Controllers = append(rules.Controllers, v.ID)
+	}
+	if !s.now().IsBroker() {
+		rules.Controllers = append(rules.Controllers, s.nodeID)
+	}
+	return rules
 }
 
 // validate checks the whole set of configs that a resource would have.

@@ -59,7 +59,7 @@ func (s *sessions) register(img *metadata.Image, r Registration, g given) ([]met
 		if len(old.LogDirs) > 0 {
 			return nil, old.Epoch, nil
 		}
-		same := registrationRecord(r, old.Epoch)
+		same := registrationRecord(r, old.Epoch, old)
 		same.Fenced, same.InControlledShutdown = old.Fenced, old.InControlledShutdown
 		return []metadata.Record{same}, old.Epoch, nil // a metadata.version of before had no place for its directories
 	}
@@ -67,7 +67,7 @@ func (s *sessions) register(img *metadata.Image, r Registration, g given) ([]met
 		return nil, -1, refuse(DuplicateBrokerRegistration, "broker %d is registered and was heard of within %v", r.ID, s.timeout)
 	}
 	delete(s.known, r.ID)
-	registered := registrationRecord(r, g.nextOffset)
+	registered := registrationRecord(r, g.nextOffset, old)
 	changes := newPartitionChanges(img, &g.Rules, brokerOf(registered))
 	unclean := old == nil || old.Epoch != r.PreviousEpoch
 	return append([]metadata.Record{registered}, changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
@@ -96,9 +96,20 @@ func isOther(old *metadata.Broker, r Registration) bool {
 	return !slices.ContainsFunc(r.LogDirs, func(dir uuid.UUID) bool { return slices.Contains(old.LogDirs, dir) })
 }
 
-func registrationRecord(r Registration, epoch int64) *metadata.RegisterBrokerRecord {
+// registrationRecord returns the record that replaces old, which may be nil. Cordoned directories stay cordoned until the broker
+// reports otherwise, because replicas can be assigned to it while it starts.
+func registrationRecord(r Registration, epoch int64, old *metadata.Broker) *metadata.RegisterBrokerRecord {
+	var cordoned []uuid.UUID
+	if old != nil {
+		for _, dir := range old.CordonedLogDirs {
+			if slices.Contains(r.LogDirs, dir) {
+				cordoned = append(cordoned, dir)
+			}
+		}
+	}
 	return &metadata.RegisterBrokerRecord{
-		BrokerID: r.ID, IncarnationID: r.IncarnationID, BrokerEpoch: epoch, Fenced: true, Rack: r.Rack,
+		CordonedLogDirs: cordoned,
+		BrokerID:        r.ID, IncarnationID: r.IncarnationID, BrokerEpoch: epoch, Fenced: true, Rack: r.Rack,
 		EndPoints: slices.SortedFunc(slices.Values(r.Endpoints), func(a, b metadata.BrokerEndpoint) int { return strings.Compare(a.Name, b.Name) }),
 		Features:  slices.SortedFunc(slices.Values(r.Features), func(a, b metadata.BrokerFeature) int { return strings.Compare(a.Name, b.Name) }),
 		LogDirs:   slices.SortedFunc(slices.Values(r.LogDirs), uuid.Compare),
@@ -112,7 +123,7 @@ func registerBroker(img *metadata.Image, r Registration, epoch int64, rules *Rul
 	}
 	old := img.Broker(r.ID)
 	clean := old != nil && old.Epoch == r.PreviousEpoch
-	registered := registrationRecord(r, epoch)
+	registered := registrationRecord(r, epoch, old)
 	after := brokerOf(registered)
 	after.Fenced = false
 	records := []metadata.Record{registered, &metadata.BrokerRegistrationChangeRecord{BrokerID: r.ID, BrokerEpoch: epoch, Fenced: -1}}

@@ -30,6 +30,7 @@ func (c *Controller) lookAround() {
 	now, leads := c.opts.Now(), c.opts.Leads()
 	if leads {
 		c.fenceSilent()
+		c.upkeep()
 	}
 	for _, d := range c.chores {
 		switch {

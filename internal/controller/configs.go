@@ -35,6 +35,7 @@ type AlterConfig struct {
 	Resource metadata.ConfigResource
 	Replace  bool
 	Changes  []ConfigChange
+	Direct   bool // the request came to the controller listener, so no broker has checked it
 }
 
 // AlterConfigs changes configurations and returns one error (or nil) for each resource, in order.
@@ -52,6 +53,7 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g given) ([]meta
 	for _, r := range resources {
 		count[r.Resource]++
 	}
+	var manual manualChoices
 	for i, r := range resources {
 		if count[r.Resource] > 1 {
 			results[i] = refuse(InvalidRequest, "duplicate resource")
@@ -61,8 +63,13 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g given) ([]meta
 		results[i] = err
 		records = append(records, changed...)
 	}
+	for _, r := range records {
+		if c := r.(*metadata.ConfigRecord); c.ResourceType == metadata.ResourceTopic && c.Name == minISRKey && c.Value != nil {
+			manual.minISR(c.ResourceName, *c.Value)
+		}
+	}
 	moved, err := configuredPartitions(img, records, &g.Rules)
-	return append(records, moved...), results, err
+	return slices.Concat(records, moved, manual.records(img, &g.Rules)), results, err
 }
 
 // configuredPartitions are the changes that configurations make to partitions: who is eligible to lead (KIP-966) depends on
@@ -103,14 +110,20 @@ func (o *Rules) validate(r metadata.ConfigResource, configs map[string]string) e
 	return refuse(InvalidConfig, "%v", err)
 }
 
-// CheckConfig says why a controller with these rules would refuse a change.
-func (o *Rules) CheckConfig(img *metadata.Image, r AlterConfig) error {
-	_, err := alterConfig(img, r, o)
-	return err
+// CheckConfig returns the configs that a change gives its resource, or why a controller with these rules would refuse it.
+func (o *Rules) CheckConfig(img *metadata.Image, r AlterConfig) (map[string]string, error) {
+	records, err := alterConfig(img, r, o)
+	if err == nil {
+		img, _, err = img.Apply(records, img.Offset, img.Epoch)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return img.Configs(r.Resource), nil
 }
 
 func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.Record, error) {
-	if err := checkResource(img, r.Resource); err != nil {
+	if err := checkResource(img, r.Resource, rules); err != nil {
 		return nil, err
 	}
 	before := img.Configs(r.Resource)
@@ -127,7 +140,7 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 			return nil, err
 		}
 	}
-	if err := cmp.Or(rules.validate(r.Resource, after), checkMinISR(img, r.Resource, after)); err != nil {
+	if err := cmp.Or(checkCordoned(r, before, after), rules.validate(r.Resource, after), checkMinISR(img, r.Resource, after)); err != nil {
 		return nil, err
 	}
 	if r.Replace {
@@ -200,8 +213,25 @@ func configRecords(r metadata.ConfigResource, before, after map[string]string, t
 	return records
 }
 
-// checkResource refuses resources that do not exist.
-func checkResource(img *metadata.Image, r metadata.ConfigResource) error {
+// CordonedKey names the log directories of a broker that take no new replicas. (KIP-1066)
+const CordonedKey = "cordoned.log.dirs"
+
+// checkCordoned refuses to cordon a directory that the broker has not checked. Uncordoning needs no broker.
+func checkCordoned(r AlterConfig, before, after map[string]string) error {
+	if !r.Direct || r.Resource.Type != metadata.ResourceBroker {
+		return nil
+	}
+	cordoned := splitList(before[CordonedKey])
+	for _, dir := range splitList(after[CordonedKey]) {
+		if !slices.Contains(cordoned, dir) {
+			return refuse(InvalidConfig, "%s: only the broker can check %q, so send the request to it (--bootstrap-server); a controller only removes entries", CordonedKey, dir)
+		}
+	}
+	return nil
+}
+
+// checkResource refuses resources that do not exist. Resources of type BROKER also hold the configs of dedicated controllers.
+func checkResource(img *metadata.Image, r metadata.ConfigResource, rules *Rules) error {
 	switch r.Type {
 	case metadata.ResourceTopic:
 		if img.Topic(r.Name) == nil {
@@ -215,8 +245,8 @@ func checkResource(img *metadata.Image, r metadata.ConfigResource) error {
 		if err != nil {
 			return refuse(InvalidRequest, "broker %q: want the number of a broker, or nothing for all of them", r.Name)
 		}
-		if img.Broker(int32(id)) == nil {
-			return refuse(BrokerIDNotRegistered, "broker %d is not registered", id)
+		if node := int32(id); img.Broker(node) == nil && img.Controllers()[node] == nil && !slices.Contains(rules.Controllers, node) {
+			return refuse(BrokerIDNotRegistered, "node %d is not registered as a broker or a controller", id)
 		}
 	case metadata.ResourceClientMetrics, metadata.ResourceGroup:
 		if r.Name == "" {

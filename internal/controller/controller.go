@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log/slog"
 	"math/rand/v2"
 	"time"
 
@@ -29,6 +30,7 @@ type Options struct {
 	Rules  Rules
 	Random io.Reader        // nil is the host's; never fails
 	Now    func() time.Time // time.Now when nil
+	Logger *slog.Logger     // nil: no log
 
 	// Leads reports whether this controller is the active one; nil: it always is.
 	Leads func() bool
@@ -63,6 +65,9 @@ type Rules struct {
 	// ListConfig reports whether a key has list type, and its value where none is set. nil
 	// says that no key has.
 	ListConfig func(r metadata.ConfigResource, key string) (value string, isList bool)
+
+	// Controllers are the ids of the nodes that the configuration names as controllers, whether they have registered or not.
+	Controllers []int32
 
 	Tokens TokenRules
 }
@@ -106,6 +111,7 @@ type Controller struct {
 	events   chan func() // decisions to take
 	sessions *sessions   // of the goroutine that decides
 	chores   []*chore    // likewise
+	unfenced bool        // likewise: a decision has unfenced a broker since the last upkeep
 	tokens   tokenIndex
 
 	stop  context.Context // over after Close
@@ -135,6 +141,9 @@ func New(o Options) *Controller {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
 	if o.Leads == nil {
 		o.Leads = func() bool { return true }
 	}
@@ -160,7 +169,10 @@ func (c *Controller) run() {
 	for {
 		select {
 		case take := <-c.events:
-			take()
+			if take(); c.unfenced {
+				c.unfenced = false
+				c.upkeep()
+			}
 		case <-look:
 			c.lookAround()
 		case <-sweep:
@@ -237,6 +249,7 @@ func take[A any](ctx context.Context, c *Controller, validateOnly bool, d decisi
 			records = nil
 		}
 		if v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, records); !errors.Is(v.err, quorum.ErrStale) {
+			c.unfenced = c.unfenced || v.err == nil && unfences(records)
 			if account != nil && v.err == nil && v.refused == nil {
 				account.Mutated(g.mutations.used, g.mutations.refused)
 			}

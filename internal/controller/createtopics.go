@@ -19,6 +19,7 @@ type NewTopic struct {
 	ReplicationFactor int16
 	Assignments       []Assignment
 	Configs           map[string]*string // nil values are refused
+	ByClient          bool               // a client asked for it; false for a topic that a broker creates on first use
 }
 
 // An Assignment places one partition on brokers; the first one leads.
@@ -53,6 +54,7 @@ func createTopics(img *metadata.Image, topics []NewTopic, g given) ([]metadata.R
 	var records []metadata.Record
 	results := make([]CreatedTopic, len(topics))
 	names := newTopicNames(topics)
+	var manual manualChoices
 	source := g.source()
 	place := newPlacer(img, rand.New(source))
 	for i := range topics {
@@ -77,8 +79,14 @@ func createTopics(img *metadata.Image, topics []NewTopic, g given) ([]metadata.R
 		results[i] = result
 		names.created[topic.CollisionKey(t.Name)] = t.Name
 		records = append(records, created...)
+		if t.ByClient && (len(t.Assignments) > 0 || topics[i].ReplicationFactor != -1) {
+			manual.factor(t.Name, int(result.ReplicationFactor))
+		}
+		if t.ByClient {
+			manual.minISR(t.Name, result.Configs[minISRKey])
+		}
 	}
-	return records, results, nil
+	return append(records, manual.records(img, &g.Rules)...), results, nil
 }
 
 func orDefault[T int16 | int32](v, def T) T {

@@ -111,25 +111,63 @@ func lacks(node string, features []metadata.BrokerFeature, name string, level in
 	return ""
 }
 
-const minISRKey = "min.insync.replicas"
-
 // ELRRecords switch eligible leader replicas on. Who is eligible the controller tells by the min.insync.replicas that leaders go by,
 // so from then on that is in the metadata, and the same for all brokers.
 func ELRRecords(minISR int) []metadata.Record {
 	return []metadata.Record{
 		&metadata.FeatureLevelRecord{Name: metadata.ELRVersion, FeatureLevel: 1},
-		&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: minISRKey, Value: new(strconv.Itoa(minISR))},
+		ClusterMinISRRecord(minISR),
 	}
 }
 
-func enableELR(img *metadata.Image, rules *Rules) []metadata.Record {
-	minISR, err := strconv.Atoi(img.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})[minISRKey])
-	if err != nil {
-		minISR = rules.Topics(img)("").MinISR
+// ClusterMinISRRecord sets the min.insync.replicas of all brokers.
+func ClusterMinISRRecord(minISR int) metadata.Record {
+	return &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: minISRKey, Value: new(strconv.Itoa(minISR))}
+}
+
+// restoreClusterMinISR sets min.insync.replicas in a cluster that has eligible leader replicas but lacks that record. It takes
+// the highest value of the controller and the unfenced brokers, so that no leader requires fewer replicas than before. It
+// waits while the value of an unfenced broker is unknown.
+func restoreClusterMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
+	if _, set := img.Configs(clusterDefaults)[minISRKey]; set || img.Feature(metadata.ELRVersion) == 0 {
+		return nil
 	}
-	records := ELRRecords(minISR)
+	var values []int
 	for _, b := range img.Brokers() {
-		r := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: strconv.Itoa(int(b.ID))}
+		if !b.Fenced {
+			values = append(values, announced(b, minISRKey))
+		}
+	}
+	if len(values) == 0 || slices.Min(values) == 0 {
+		return nil
+	}
+	return []metadata.Record{ClusterMinISRRecord(highestMinISR(img, rules))}
+}
+
+// highestMinISR returns the highest min.insync.replicas that this controller or a registered broker is configured with.
+func highestMinISR(img *metadata.Image, rules *Rules) int {
+	highest := rules.Topics(img)("").MinISR
+	for _, b := range img.Brokers() {
+		highest = max(highest, announced(b, minISRKey))
+	}
+	return highest
+}
+
+func enableELR(img *metadata.Image, rules *Rules) []metadata.Record {
+	minISR, err := strconv.Atoi(img.Configs(clusterDefaults)[minISRKey])
+	if err != nil {
+		minISR = highestMinISR(img, rules)
+	}
+	var nodes []string // with configs of their own: brokers, dedicated controllers, and nodes that are no longer registered
+	for r := range img.ConfigResources() {
+		if r.Type == metadata.ResourceBroker && r.Name != "" {
+			nodes = append(nodes, r.Name)
+		}
+	}
+	slices.Sort(nodes)
+	records := ELRRecords(minISR)
+	for _, name := range nodes {
+		r := metadata.ConfigResource{Type: metadata.ResourceBroker, Name: name}
 		records = append(records, configRecords(r, img.Configs(r), nil, map[string]bool{minISRKey: true})...)
 	}
 	return records

@@ -107,14 +107,46 @@ func (p *placer) stripe(turn, factor int) []int32 {
 	s := stripe{used: make([]bool, len(p.takers)), inRack: make([]int, p.racks), from: leader + 1 + turn/p.active}
 	replicas := make([]int32, 0, factor)
 	for at := leader; ; at = p.follower(&s) {
-		t := &p.takers[at]
-		t.placed++
-		s.used[at] = true
-		s.inRack[t.rack]++
-		if replicas = append(replicas, t.id); len(replicas) == factor {
+		if replicas = append(replicas, p.use(&s, at)); len(replicas) == factor {
 			return replicas
 		}
 	}
+}
+
+// count makes the placer take the existing replicas of a topic into account.
+func (p *placer) count(t *metadata.Topic) {
+	for i := range p.takers {
+		for _, partition := range t.Partitions {
+			if slices.Contains(partition.Replicas, p.takers[i].id) {
+				p.takers[i].placed++
+			}
+		}
+	}
+}
+
+// extend returns the replicas of a partition followed by as many active brokers as it needs to reach factor, or all that there are.
+func (p *placer) extend(replicas []int32, factor int) []int32 {
+	s := stripe{used: make([]bool, len(p.takers)), inRack: make([]int, p.racks)}
+	for at, t := range p.takers {
+		has := slices.Contains(replicas, t.id)
+		if s.used[at] = has || at >= p.active; has {
+			s.inRack[t.rack]++
+		}
+	}
+	replicas = slices.Clone(replicas)
+	for at := p.follower(&s); at >= 0 && len(replicas) < factor; at = p.follower(&s) {
+		replicas = append(replicas, p.use(&s, at))
+	}
+	return replicas
+}
+
+// use puts a replica of a stripe on a taker, and returns the broker's id.
+func (p *placer) use(s *stripe, at int) int32 {
+	t := &p.takers[at]
+	t.placed++
+	s.used[at] = true
+	s.inRack[t.rack]++
+	return t.id
 }
 
 // A stripe is a partition whose replicas are being placed.

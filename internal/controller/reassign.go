@@ -27,6 +27,7 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 	results = make([]error, len(list))
 	changes := newPartitionChanges(img, rules, nil)
 	changed := map[topic.Partition]bool{}
+	var manual manualChoices
 	for i, a := range list {
 		c, err := changes.reassigned(a, mayResize)
 		if err == nil && changed[a.Partition] {
@@ -36,6 +37,9 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 			continue
 		}
 		changed[a.Partition] = true
+		if a.Replicas != nil && len(a.Replicas) < len(targetReplicas(c.before)) {
+			manual.factor(a.Topic, len(a.Replicas))
+		}
 		if r, _ := c.record(); r != nil {
 			r.TopicID, r.PartitionID = img.Topic(a.Topic).ID, a.Partition.Partition
 			if records = append(records, r); len(records) > recordsMax {
@@ -43,7 +47,7 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 			}
 		}
 	}
-	return records, results, nil
+	return append(records, manual.records(img, rules)...), results, nil
 }
 
 // reassigned is one reassignment, or why it is refused.

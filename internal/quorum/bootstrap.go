@@ -38,6 +38,8 @@ func (q *Quorum) bootstrap() ([]metadata.Record, error) {
 	}
 	if records == nil {
 		records = q.firstRecords()
+	} else if lacksClusterMinISR(records) {
+		records = slices.Concat(records, q.opts.WithELR)
 	}
 	for _, r := range records {
 		if f, ok := r.(*metadata.FeatureLevelRecord); ok && f.Name == metadata.MetadataVersion && f.FeatureLevel < metadata.Level3_5IV2 && len(q.opts.FirstUsers) > 0 {
@@ -48,6 +50,22 @@ func (q *Quorum) bootstrap() ([]metadata.Record, error) {
 	return slices.Concat(
 		[]metadata.Record{&metadata.BeginTransactionRecord{Name: &name}}, records, q.opts.FirstUsers, []metadata.Record{metadata.NewEndTransactionRecord()},
 	), nil
+}
+
+// lacksClusterMinISR reports whether bootstrap records enable eligible leader replicas without setting the cluster's
+// min.insync.replicas. Kafka's storage tool leaves that record to the first controller.
+func lacksClusterMinISR(records []metadata.Record) (lacks bool) {
+	for _, r := range records {
+		switch r := r.(type) {
+		case *metadata.FeatureLevelRecord:
+			lacks = lacks || r.Name == metadata.ELRVersion && r.FeatureLevel > 0
+		case *metadata.ConfigRecord:
+			if r.ResourceType == metadata.ResourceBroker && r.ResourceName == "" && r.Name == "min.insync.replicas" {
+				return false
+			}
+		}
+	}
+	return lacks
 }
 
 // formatted returns the records that a storage tool left, nil when there are none.

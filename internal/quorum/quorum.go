@@ -42,6 +42,9 @@ type Options struct {
 	// FirstUsers are SCRAM credentials for a cluster that this node begins, also one that a storage tool has formatted.
 	FirstUsers []metadata.Record
 
+	// WithELR follow the records of a storage tool if those enable eligible leader replicas.
+	WithELR []metadata.Record
+
 	// Peers are the other voters and the way to them, nil when this node votes alone.
 	Peers *Peers
 

@@ -1,0 +1,94 @@
+package gregortest_test
+
+import (
+	"errors"
+	"regexp"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/bubble"
+	"github.com/gregor-kafka/gregor/internal/planted"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+var smallInternalTopics = []gregortest.Option{gregortest.Set("offsets.topic.num.partitions=1"), gregortest.Set("transaction.state.log.num.partitions=1")}
+
+// useCoordinators makes node 1 create both internal topics, and waits until it knows them.
+func useCoordinators(t *testing.T, c *gregortest.Cluster) {
+	t.Helper()
+	for kind, name := range []string{topic.ConsumerOffsets, topic.TransactionState} {
+		req := &kmsg.FindCoordinatorRequest{CoordinatorType: int8(kind), CoordinatorKeys: []string{"x"}}
+		if _, err := clientOf(t, c, 1).Broker(1).RetriableRequest(t.Context(), req); err != nil {
+			t.Fatal(err)
+		}
+		awaitTopic(t, c, name, 1)
+	}
+}
+
+// Internal topics that are first used during a rolling restart get a replica on the broker that is down.
+func TestInternalTopicsCountFencedBrokers(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := gregortest.NewCluster(t, 3, smallInternalTopics...)
+		c.Node(3).Stop()
+		awaitFenced(t, c, 1, 3, true, time.Minute)
+		useCoordinators(t, c)
+		for _, name := range []string{topic.ConsumerOffsets, topic.TransactionState} {
+			if got := replicasOf(t, c, 1, name); len(got) != 3 {
+				t.Errorf("%s has the replicas %v, want three", name, got)
+			}
+		}
+	})
+}
+
+// After a third broker has joined, transactions continue while a broker is down.
+func TestInternalTopicsFollowTheCluster(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := gregortest.NewCluster(t, 2, smallInternalTopics...)
+		useCoordinators(t, c)
+		third := c.AddBroker()
+		awaitInSync(t, c, 1, topic.ConsumerOffsets, 3, 10*time.Second)
+		awaitInSync(t, c, 1, topic.TransactionState, 3, 10*time.Second)
+		third.Stop()
+		if _, _, err := connectTo(t, c, kgo.TransactionalID("x")).ProducerID(t.Context()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
+// A cordon is in effect at the controller when the response to IncrementalAlterConfigs arrives, and so is its removal.
+func TestCordonIsInEffectAtOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := gregortest.NewCluster(t, 3)
+		controller := quorumOf(t, c, 1).LeaderID
+		other := controller%3 + 1
+		createOn(t, c, "t", controller)
+		c.Delay(int(other), int(controller), func() time.Duration { return 50 * time.Millisecond })
+		admin := kadm.NewClient(connectTo(t, c))
+		cordon := func(op kadm.IncrementalOp, want error) {
+			t.Helper()
+			results, err := admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{{Op: op, Name: "cordoned.log.dirs", Value: new("/data")}}, other)
+			if err != nil || results[0].Err != nil {
+				t.Fatal(results, err)
+			}
+			if err := reassign(t, c, controller, "t", []int32{other}); !errors.Is(err, want) {
+				t.Errorf("reassignment after operation %d: got %v, want %v", op, err, want)
+			}
+		}
+		cordon(kadm.SetConfig, kerr.InvalidReplicaAssignment)
+		cordon(kadm.DeleteConfig, nil)
+	})
+}
+
+func TestPlantedPlacementFaults(t *testing.T) {
+	planted.Find(t, []planted.Fault{
+		{Name: "fenced brokers get no internal replicas", Changes: [][3]string{{"../internal/api/newtopic.go", "(*metadata.Broker).Cordoned", "func(b *metadata.Broker) bool { return !b.Active() }"}}},
+		{Name: "the controller does no upkeep", Changes: [][3]string{{"../internal/controller/upkeep.go", "range upkeepSteps", "range upkeepSteps[:0]"}}},
+		{Name: "a cordon is acknowledged early", Changes: [][3]string{{"../internal/api/33_alterconfigs_cordon.go", "for !s.cordonRegistered(value)", "for false"}}},
+	}, regexp.MustCompile(`--- FAIL: \w+`), "-run=^TestInternalTopics|^TestCordon")
+}

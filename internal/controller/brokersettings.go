@@ -1,0 +1,38 @@
+package controller
+
+import (
+	"math"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// The controller does not see a broker's server.properties, but some of its decisions must respect that file. A broker therefore
+// announces these keys when it registers.
+const (
+	offsetsFactorKey     = "offsets.topic.replication.factor"
+	transactionFactorKey = "transaction.state.log.replication.factor"
+	transactionMinISRKey = "transaction.state.log.min.isr"
+	minISRKey            = "min.insync.replicas"
+)
+
+// settingPrefix turns a configuration key into the name of the feature that carries its value.
+const settingPrefix = "gregor.setting."
+
+// AnnouncedSettings returns the features that a broker adds to its registration to announce its static configuration. Each
+// supports the levels from 0 to the value of its key and is never finalized, so Kafka's controllers store and ignore it.
+func AnnouncedSettings(value func(key string) int) (features []metadata.BrokerFeature) {
+	for _, key := range []string{offsetsFactorKey, transactionFactorKey, transactionMinISRKey, minISRKey} {
+		features = append(features, metadata.BrokerFeature{Name: settingPrefix + key, MaxSupportedVersion: int16(min(value(key), math.MaxInt16))})
+	}
+	return features
+}
+
+// announced returns a broker's value of a key, or 0 for a broker that announces none, such as one of Apache Kafka.
+func announced(b *metadata.Broker, key string) int {
+	name := settingPrefix + key
+	if i := slices.IndexFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == name }); i >= 0 {
+		return int(b.Features[i].MaxSupportedVersion)
+	}
+	return 0
+}

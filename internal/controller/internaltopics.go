@@ -1,0 +1,137 @@
+package controller
+
+import (
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// An internal topic that was created in a small cluster has fewer replicas than Kafka's defaults ask for. The controller raises
+// these values as brokers join, and never lowers them. (doc/cluster.md)
+
+// An internalSetting is a broker key that describes an internal topic.
+type internalSetting struct {
+	topic string
+	key   string
+	limit int // Kafka's default; the controller raises nothing beyond it
+}
+
+var (
+	internalFactors   = []internalSetting{{topic.ConsumerOffsets, offsetsFactorKey, 3}, {topic.TransactionState, transactionFactorKey, 3}}
+	transactionMinISR = internalSetting{topic.TransactionState, transactionMinISRKey, 2}
+)
+
+// manualKey lists the keys of the internal settings that an operator has lowered by hand.
+const manualKey = "gregor.internal.topics.manual"
+
+var clusterDefaults = metadata.ConfigResource{Type: metadata.ResourceBroker}
+
+// manualSettings returns the value of manualKey.
+func manualSettings(img *metadata.Image, rules *Rules) []string {
+	value, set := img.Configs(clusterDefaults)[manualKey]
+	if !set {
+		value, _ = rules.ListConfig(clusterDefaults, manualKey)
+	}
+	return splitList(value)
+}
+
+// wanted returns the value that the controller raises a setting to: the lowest that any registered broker is configured with,
+// or 0 if the operator manages the setting.
+func (s internalSetting) wanted(img *metadata.Image, rules *Rules) int {
+	if slices.Contains(manualSettings(img, rules), s.key) {
+		return 0
+	}
+	value := s.limit
+	for _, b := range img.Brokers() {
+		value = min(value, announced(b, s.key))
+	}
+	return value
+}
+
+// growInternalTopics adds replicas on active brokers to the partitions of internal topics that have too few.
+//
+// A new replica is an ordinary follower that has yet to catch up, not part of a reassignment. So growth cannot get stuck, and it
+// does not block tools that refuse to run while a reassignment is in progress.
+func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.Record) {
+	for _, s := range internalFactors {
+		t := img.Topic(s.topic)
+		if t == nil {
+			continue
+		}
+		factor := s.wanted(img, rules)
+		lacks := func(p *metadata.Partition) bool { // without a leader, an unclean election could choose the new, empty replica
+			return len(p.Replicas) < factor && !reassigning(p) && p.Leader != metadata.NoLeader
+		}
+		if !slices.ContainsFunc(t.Partitions, lacks) {
+			continue
+		}
+		place := newPlacer(img, rand.New(rand.NewPCG(0, 0))) // extend uses no randomness
+		place.count(t)
+		changes := newPartitionChanges(img, rules, nil)
+		records = append(records, changes.eachOf(t, func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+			if !lacks(p) {
+				return nil
+			}
+			c := changes.of(t, p)
+			c.replicas = place.extend(p.Replicas, factor)
+			return c
+		})...)
+	}
+	return records[:min(len(records), recordsMax)]
+}
+
+// raiseTransactionMinISR raises the min.insync.replicas of __transaction_state once every partition has more in-sync replicas
+// than the new value, so that transactions continue when one broker stops.
+func raiseTransactionMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
+	s := transactionMinISR
+	t := img.Topic(s.topic)
+	current, err := strconv.Atoi(img.TopicConfigs(s.topic)[minISRKey])
+	if t == nil || err != nil { // without a value of its own, the topic follows the cluster's
+		return nil
+	}
+	value := s.wanted(img, rules)
+	if current >= value || slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return len(p.ISR) <= value || reassigning(p) }) {
+		return nil
+	}
+	return []metadata.Record{&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: s.topic, Name: minISRKey, Value: new(strconv.Itoa(value))}}
+}
+
+// manualChoices collects the internal settings that one request lowers, so that the controller does not raise them again.
+type manualChoices []string
+
+// factor records that an operator gave a partition of a topic that many replicas.
+func (m *manualChoices) factor(name string, replicas int) {
+	for _, s := range internalFactors {
+		m.add(s, name, replicas)
+	}
+}
+
+// minISR records that an operator set the min.insync.replicas of a topic.
+func (m *manualChoices) minISR(name, value string) {
+	if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil {
+		m.add(transactionMinISR, name, n)
+	}
+}
+
+func (m *manualChoices) add(s internalSetting, name string, value int) {
+	if name == s.topic && value < s.limit && !slices.Contains(*m, s.key) {
+		*m = append(*m, s.key)
+	}
+}
+
+// records returns the record that adds the collected settings to manualKey, or nil if it has them all.
+func (m manualChoices) records(img *metadata.Image, rules *Rules) []metadata.Record {
+	if len(m) == 0 {
+		return nil
+	}
+	before := manualSettings(img, rules)
+	after := slices.Concat(before, slices.DeleteFunc(m, func(key string) bool { return slices.Contains(before, key) }))
+	if len(after) == len(before) {
+		return nil
+	}
+	return []metadata.Record{&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: manualKey, Value: new(strings.Join(after, ","))}}
+}
