@@ -17,7 +17,8 @@ type Record = record.Record
 // A Header is one of the headers of a record. A key may occur more than once.
 type Header = record.Header
 
-// DefaultMaxDecompressed is how many bytes the records of one batch may take decompressed, if nothing else is asked for.
+// DefaultMaxDecompressed is how many bytes the records of one batch may take decompressed in Batch.Records.
+// Batch.RecordsMax takes another limit, and Batch.AllRecords has none.
 const DefaultMaxDecompressed = record.DefaultMaxDecompressed
 
 // First returns the first batch of b. The error is ErrShort when b ends inside of it, and a *CorruptError when no batch

@@ -111,7 +111,7 @@ func (f *fetchWork) convert(ctx context.Context, p *replica.FetchPartition, read
 			return o
 		}
 		o = oldRecords{ctx: ctx, conversions: f.s.conversions, batches: batchReader{slice: r.Read.Slice}, converter: record.DownConverter{
-			Magic: newestFormat(f.version), Start: p.Offset, MaxDecompressed: config.MaxDecompressedMessageBytes,
+			Magic: newestFormat(f.version), Start: p.Offset, MaxDecompressed: record.Unlimited,
 		}}
 		r.Read.Slice = segment.Slice{}
 		if err := f.s.conversions.inTurn(ctx, func() error { return o.begin(f.hardMax(p), ready) }); err != nil {

@@ -82,7 +82,8 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 		AfterMaxMs:      c.TimestampAfterMaxMs,
 		Compacted:       c.Compact,
 		MaxMessageBytes: c.MaxMessageBytes,
-		MaxDecompressed: c.MaxDecompressedMessageBytes,
+		MaxDecompressed: record.Unlimited,
+		MaxRecordBytes:  c.MaxDecompressedMessageBytes,
 	}
 	v, err := record.Validate(set, &vo)
 	if err != nil {

@@ -138,7 +138,7 @@ func (c *Cleaner) newRun(ctx context.Context, l *commitlog.Log, p Plan) *run {
 	}
 	r.source.size = max(c.o.BufferBytes/2, 1<<10)
 	r.source.large = max(c.o.MaxMessageBytes, r.config.MaxMessageBytes)
-	r.reading = recordReader{strategy: r.config.CompactionStrategy, header: r.config.CompactionHeader, maxDecompressed: r.config.MaxDecompressedMessageBytes}
+	r.reading = recordReader{strategy: r.config.CompactionStrategy, header: r.config.CompactionHeader}
 	r.result.EndOffset = p.FirstDirty
 	return r
 }

@@ -107,19 +107,30 @@ func (r *run) mapWindow() (full bool, err error) {
 	r.m.touch(r.window.entries)
 	for i := range r.window.batches {
 		b := &r.window.batches[i]
-		for k := b.first; k < b.end; k++ {
-			e := &r.window.entries[k]
-			if e.keyless || e.offset < r.plan.FirstDirty {
-				continue
-			}
-			if ok, err := r.m.put(e); !ok || err != nil {
-				return !ok, err
-			}
-			r.latest = e.offset
+		r.window.each(b, &r.reading, func(entries []entry) bool {
+			full, err = r.mapEntries(entries)
+			return !full && err == nil
+		})
+		if full || err != nil {
+			return full, err
 		}
-		r.result.MapRecords += int64(b.end - b.first)
 		r.latest = max(r.latest, b.LastOffset())
 	}
+	return false, nil
+}
+
+func (r *run) mapEntries(entries []entry) (full bool, err error) {
+	for i := range entries {
+		e := &entries[i]
+		if e.keyless || e.offset < r.plan.FirstDirty {
+			continue
+		}
+		if ok, err := r.m.put(e); !ok || err != nil {
+			return !ok, err
+		}
+		r.latest = e.offset
+	}
+	r.result.MapRecords += int64(len(entries))
 	return false, nil
 }
 
@@ -127,10 +138,15 @@ func (r *run) mapWindow() (full bool, err error) {
 func (r *run) raiseWindow() (full bool, err error) {
 	defer r.window.reset()
 	r.m.touch(r.window.entries)
-	for i := range r.window.entries {
-		if e := &r.window.entries[i]; !e.keyless && e.offset < r.plan.FirstDirty {
-			r.m.raise(e)
-		}
+	for i := range r.window.batches {
+		r.window.each(&r.window.batches[i], &r.reading, func(entries []entry) bool {
+			for k := range entries {
+				if e := &entries[k]; !e.keyless && e.offset < r.plan.FirstDirty {
+					r.m.raise(e)
+				}
+			}
+			return true
+		})
 	}
 	return false, nil
 }

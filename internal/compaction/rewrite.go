@@ -263,14 +263,20 @@ func (r *run) filter(b *windowBatch) {
 	r.keep = r.keep[:0]
 	kept, tombstones := 0, false
 	alive := r.tombstonesLive(b.Batch)
-	for k := b.first; k < b.end; k++ {
-		e := &r.window.entries[k]
-		keep := r.retains(e, alive)
-		r.keep = append(r.keep, keep)
-		if keep {
-			kept++
-			tombstones = tombstones || e.tombstone
+	r.window.each(b, &r.reading, func(entries []entry) bool {
+		for k := range entries {
+			e := &entries[k]
+			keep := r.retains(e, alive)
+			r.keep = append(r.keep, keep)
+			if keep {
+				kept++
+				tombstones = tombstones || e.tombstone
+			}
 		}
+		return true
+	})
+	if b.unlisted {
+		r.progress.Records.Add(int64(len(r.keep)))
 	}
 	r.result.RecordsRead += int64(len(r.keep))
 	r.result.RecordsWritten += int64(kept)
@@ -327,14 +333,19 @@ func (r *run) write(b *windowBatch, chunk []byte) error {
 		}
 		return r.out.rebuild(last, func(dst []byte) ([]byte, error) { return append(dst, record.EmptyBatch(b.Batch)...), nil })
 	}
-	return r.out.rebuild(last, func(dst []byte) ([]byte, error) { return r.appendRetained(dst, b) })
+	err := r.out.rebuild(last, func(dst []byte) ([]byte, error) { return r.appendRetained(dst, b) })
+	if _, grows := errors.AsType[*record.TooLargeError](err); grows {
+		r.logger.Warn("batch is not compacted, because it would grow too much when compressed again",
+			"partition", r.log.Partition(), "offset", b.BaseOffset(), "size", len(b.Batch))
+		r.lost() // the records that it keeps may have later tombstones
+		b.retention = retainBatch
+		return r.write(b, chunk)
+	}
+	return err
 }
 
 // appendRetained appends what is left of a batch.
 func (r *run) appendRetained(dst []byte, b *windowBatch) ([]byte, error) {
-	if b.Magic() < 2 {
-		return r.appendMessages(dst, b)
-	}
 	o := record.RetainOptions{Level: r.config.Level(b.Codec())}
 	if b.retention == retainWithHorizon {
 		o.DeleteHorizon = r.now + r.config.DeleteRetentionMs
@@ -346,32 +357,12 @@ func (r *run) appendRetained(dst []byte, b *windowBatch) ([]byte, error) {
 			keep[i] = true
 		}
 		var err error
-		if records, err = record.AppendRecords(nil, b.Batch, r.reading.maxDecompressed); err != nil {
+		if records, err = record.AppendRecords(nil, b.Batch, 0); err != nil {
 			return dst, err
 		}
+	}
+	if records == nil {
+		return record.AppendFiltered(dst, b.Batch, keep, o)
 	}
 	return record.AppendRetained(dst, b.Batch, records, keep, o)
-}
-
-// appendMessages appends what is left of a wrapper of format v0 or v1, in its format.
-func (r *run) appendMessages(dst []byte, b *windowBatch) ([]byte, error) {
-	o := record.SetOptions{Magic: b.Magic(), Codec: b.Codec(), Level: r.config.Level(b.Codec()), AppendTime: b.MaxTimestamp()}
-	if o.TimestampType = b.TimestampType(); o.TimestampType == record.NoTimestamp {
-		o.TimestampType = record.CreateTime
-	}
-	set, err := record.NewSetBuilder(o)
-	if err != nil {
-		return dst, err
-	}
-	i := 0
-	for m, err := range b.RecordsMax(r.reading.maxDecompressed) {
-		if err == nil && r.keep[i] {
-			err = set.Append(m)
-		}
-		if err != nil {
-			return dst, err
-		}
-		i++
-	}
-	return append(dst, set.Build()...), nil
 }

@@ -1,7 +1,9 @@
 package compaction
 
 import (
+	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"math"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
@@ -29,8 +31,9 @@ type window struct {
 type windowBatch struct {
 	record.Batch
 	at         int    // position in its chunk
-	records    []byte // of a v2 batch, decompressed
+	records    []byte // of a v2 batch, decompressed; nil if the batch is read as a stream
 	first, end int    // its entries
+	unlisted   bool   // it has too many records for entries; see window.each
 	retention  retention
 	keepEmpty  bool // if only its header, it stays
 }
@@ -39,6 +42,12 @@ type windowBatch struct {
 const (
 	windowEntries = 256
 	windowBytes   = 1 << 20
+)
+
+const (
+	heldBatchMax     = 4 << 20  // a batch that expands to more is read as a stream
+	listedEntriesMax = 64 << 10 // a stream of more records is read again for each use of its entries
+	longKeyMin       = 64 << 10 // a key of this size is reduced with SHA-256, which works on a stream
 )
 
 func (w *window) full() bool { return len(w.entries) >= windowEntries || len(w.plain) >= windowBytes }
@@ -60,9 +69,8 @@ func (w *window) add(b record.Batch, at int) *windowBatch {
 // A recordReader says how records are read.
 type recordReader struct {
 	*hasher
-	strategy        commitlog.CompactionStrategy
-	header          string // for CompactByHeader
-	maxDecompressed int
+	strategy commitlog.CompactionStrategy
+	header   string // for CompactByHeader
 }
 
 // load reads the records of the batch that was added last. An error means that they are not
@@ -71,13 +79,14 @@ func (w *window) load(r *recordReader) error {
 	b := &w.batches[len(w.batches)-1]
 	var err error
 	if b.Magic() < 2 {
-		err = w.loadMessages(b, r)
+		err = w.loadStream(b, r)
 	} else {
 		err = w.loadRecords(b, r)
 	}
-	if err != nil {
+	if err != nil || b.unlisted {
 		w.entries = w.entries[:b.first]
 	}
+	b.unlisted = b.unlisted && err == nil
 	b.end = len(w.entries)
 	return err
 }
@@ -86,7 +95,12 @@ func (w *window) loadRecords(b *windowBatch, r *recordReader) (err error) {
 	b.records = b.Batch[record.HeaderSize:]
 	if b.Codec() != record.None {
 		start := len(w.plain)
-		if w.plain, err = record.AppendRecords(w.plain, b.Batch, r.maxDecompressed); err != nil {
+		w.plain, err = record.AppendRecords(w.plain, b.Batch, heldBatchMax)
+		if errors.Is(err, record.ErrDecompressedTooLarge) {
+			b.records = nil
+			return w.loadStream(b, r)
+		}
+		if err != nil {
 			return err
 		}
 		b.records = w.plain[start:]
@@ -96,7 +110,9 @@ func (w *window) loadRecords(b *windowBatch, r *recordReader) (err error) {
 	for s.Next() {
 		key, ok := s.Key()
 		e := entry{offset: base + int64(s.OffsetDelta()), keyless: !ok, tombstone: s.IsTombstone()}
-		if ok {
+		if len(key) >= longKeyMin {
+			e.digest = r.hashLongKey(sha256.Sum256(key))
+		} else if ok {
 			e.digest = r.hash(key)
 		}
 		if r.strategy != commitlog.CompactByOffset {
@@ -121,19 +137,63 @@ func (r *recordReader) version(b *windowBatch, s *record.Scan) int64 {
 	return b.BaseTimestamp() + s.TimestampDelta()
 }
 
-func (w *window) loadMessages(b *windowBatch, r *recordReader) error {
-	for m, err := range b.RecordsMax(r.maxDecompressed) {
-		if err != nil {
-			return err
+// hashLongKey returns the digest of a long key from its SHA-256. It differs from the digest of a key that consists of
+// those 32 bytes.
+func (r *recordReader) hashLongKey(sum [sha256.Size]byte) digest {
+	d := r.hash(sum[:])
+	return digest{hi: ^d.hi, lo: d.lo | 1}
+}
+
+// loadStream validates a batch without holding its records, and lists their entries unless there are too many.
+func (w *window) loadStream(b *windowBatch, r *recordReader) error {
+	var records record.Reader
+	records.Open(b.Batch)
+	defer records.Close()
+	for records.Next() {
+		if b.unlisted = len(w.entries)-b.first == listedEntriesMax; !b.unlisted {
+			w.entries = append(w.entries, r.entry(&records))
 		}
-		e := entry{offset: m.Offset, keyless: m.Key == nil, tombstone: m.Value == nil, version: m.Timestamp}
-		if r.strategy == commitlog.CompactByHeader {
-			e.version = math.MinInt64
-		}
-		if m.Key != nil {
-			e.digest = r.hash(m.Key)
-		}
-		w.entries = append(w.entries, e)
 	}
-	return nil
+	return records.Err()
+}
+
+// entry returns the entry of the current record.
+func (r *recordReader) entry(records *record.Reader) entry {
+	key := records.Key
+	e := entry{offset: records.Offset, keyless: key.IsNull(), tombstone: records.Value.IsNull(), version: records.Timestamp}
+	if key.Len() >= longKeyMin {
+		sum := sha256.New()
+		key.Each(func(piece []byte) { sum.Write(piece) })
+		e.digest = r.hashLongKey([sha256.Size]byte(sum.Sum(nil)))
+	} else if !e.keyless {
+		e.digest = r.hash(key.Bytes())
+	}
+	if r.strategy == commitlog.CompactByHeader {
+		e.version = math.MinInt64
+		if version, ok := records.Int64Header(r.header); ok {
+			e.version = version
+		}
+	}
+	return e
+}
+
+// each passes the entries of a loaded batch to visit, in one or more groups, until visit returns false.
+func (w *window) each(b *windowBatch, r *recordReader, visit func([]entry) bool) {
+	if !b.unlisted {
+		visit(w.entries[b.first:b.end])
+		return
+	}
+	var records record.Reader
+	records.Open(b.Batch) // load has validated the batch
+	defer records.Close()
+	group := make([]entry, 0, windowEntries)
+	for records.Next() {
+		if group = append(group, r.entry(&records)); len(group) == cap(group) {
+			if !visit(group) {
+				return
+			}
+			group = group[:0]
+		}
+	}
+	visit(group)
 }

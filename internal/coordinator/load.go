@@ -72,7 +72,7 @@ func (s *shard[M]) replayBatch(machine M, b record.Batch) (count int, err error)
 	if b.IsTransactional() {
 		producerID = b.ProducerID()
 	}
-	for r, err := range b.Records() {
+	for r, err := range b.AllRecords() {
 		if err != nil {
 			return count, err
 		}

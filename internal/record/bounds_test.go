@@ -384,7 +384,7 @@ func TestLZ4BlockChecksum(t *testing.T) {
 	}
 	f := func(b []byte, want error) {
 		t.Helper()
-		if _, err := readLZ4(nil, b, 1<<20, false); err != want {
+		if err := new(scratch).decompress(b, LZ4, 2, 1<<20); err != want {
 			t.Errorf("%x: got %v, want %v", b, err, want)
 		}
 	}

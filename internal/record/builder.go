@@ -34,6 +34,16 @@ type BuilderOptions struct {
 	DeleteHorizon int64
 }
 
+// withIdentityOf returns o with the leader epoch, the producer and the kind of a v2 batch.
+func (o BuilderOptions) withIdentityOf(b Batch) BuilderOptions {
+	o.LeaderEpoch = new(b.LeaderEpoch())
+	o.Transactional, o.Control = b.IsTransactional(), b.IsControl()
+	if b.ProducerID() != -1 {
+		o.Producer = &Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()}
+	}
+	return o
+}
+
 // batchSizeMax is the largest size that a batch may have before it is compressed. With a
 // codec that cannot make it smaller it still fits the length field.
 const batchSizeMax = 1<<31 - 64<<20
@@ -69,13 +79,7 @@ func (b *Builder) Append(r Record) error {
 		return fmt.Errorf("offset %d does not fit in a batch with base offset %d after offset %d",
 			r.Offset, b.opts.BaseOffset, b.lastOffset)
 	}
-	if b.count == 0 {
-		b.baseTimestamp = r.Timestamp
-		if b.opts.DeleteHorizon > 0 {
-			b.baseTimestamp = b.opts.DeleteHorizon
-		}
-	}
-	timestampDelta, offsetDelta := r.Timestamp-b.baseTimestamp, r.Offset-b.opts.BaseOffset
+	timestampDelta, offsetDelta := b.deltas(r.Offset, r.Timestamp)
 	size := recordSize(&r, timestampDelta, offsetDelta)
 	if size > batchSizeMax-binary.MaxVarintLen32-len(b.plain) {
 		return fmt.Errorf("record of %d bytes does not fit in a batch of %d", size, len(b.plain))
@@ -84,10 +88,26 @@ func (b *Builder) Append(r Record) error {
 		b.plain = slices.Grow(b.plain, max(HeaderSize+binary.MaxVarintLen32+size, b.sizeHint))[:HeaderSize]
 	}
 	b.plain = appendRecord(b.plain, &r, size, timestampDelta, offsetDelta)
-	b.count++
-	b.lastOffset = r.Offset
-	b.maxTimestamp = max(b.maxTimestamp, r.Timestamp)
+	b.admit(r.Offset, r.Timestamp)
 	return nil
+}
+
+// deltas returns the timestamp delta and the offset delta of the next record. The first record sets the base timestamp.
+func (b *Builder) deltas(offset, timestamp int64) (timestampDelta, offsetDelta int64) {
+	if b.count == 0 {
+		b.baseTimestamp = timestamp
+		if b.opts.DeleteHorizon > 0 {
+			b.baseTimestamp = b.opts.DeleteHorizon
+		}
+	}
+	return timestamp - b.baseTimestamp, offset - b.opts.BaseOffset
+}
+
+// admit counts a record that was appended.
+func (b *Builder) admit(offset, timestamp int64) {
+	b.count++
+	b.lastOffset = offset
+	b.maxTimestamp = max(b.maxTimestamp, timestamp)
 }
 
 // Count returns how many records have been appended.

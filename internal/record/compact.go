@@ -2,6 +2,7 @@ package record
 
 import (
 	"encoding/binary"
+	"math"
 	"slices"
 )
 
@@ -13,12 +14,19 @@ func AppendRecords(dst []byte, b Batch, limit int) ([]byte, error) {
 	if codec == None || b.Count() == 0 {
 		return append(dst, b[HeaderSize:]...), nil
 	}
-	s := scratches.Get().(*scratch)
-	defer s.release()
-	if err := s.decompress(b[HeaderSize:], codec, 2, limit); err != nil {
-		return dst, &InvalidRecordError{Reason: codec.String() + " records", Err: unexpectedEOF(err)}
+	s := openStream(payload{b[HeaderSize:], codec, 2}, &readOptions{maxTotal: limit, budget: &decompression})
+	defer s.close()
+	start := len(dst)
+	s.read(math.MaxInt64, func(piece []byte) {
+		if len(piece) > cap(dst)-len(dst) {
+			dst = slices.Grow(dst, max(len(piece), len(dst)-start)) // append would grow by a quarter only
+		}
+		dst = append(dst, piece...)
+	})
+	if err := s.failure(); err != nil {
+		return dst[:start], err
 	}
-	return append(dst, s.buf...), nil
+	return dst, nil
 }
 
 // A Scan goes over the records of a v2 batch without decoding more than it is asked for. It
@@ -32,7 +40,7 @@ type Scan struct {
 // of a batch without codec, b[HeaderSize:].
 func NewScan(b Batch, records []byte) Scan {
 	count := b.Count()
-	s := Scan{c: cursor{records: records, count: count}}
+	s := Scan{c: cursor{records: records, count: count, maxRecord: Unlimited}}
 	if count < 0 {
 		s.c.count, s.c.err = 0, invalid("negative record count %d", count)
 	}
@@ -69,9 +77,12 @@ func (s *Scan) IsTombstone() bool { return s.c.value.isNull() }
 
 // Header returns the value of the last header with a name, a view of the records. ok is false
 // if there is none.
-func (s *Scan) Header(name string) (value []byte, ok bool) {
-	p, i := s.c.records, s.c.headers.start
-	for range s.c.headerCount {
+func (s *Scan) Header(name string) (value []byte, ok bool) { return s.c.header(name) }
+
+// header is Scan.Header for a record that is in memory.
+func (c *cursor) header(name string) (value []byte, ok bool) {
+	p, i := c.records, c.headers.start
+	for range c.headerCount {
 		var k, v span
 		k, i = cutSpan(p, i)
 		v, i = cutSpan(p, i)
@@ -125,6 +136,39 @@ func AppendRetained(dst []byte, b Batch, records []byte, keep []bool, o RetainOp
 	}
 	r.putHeader(Batch(dst[start:]), o.DeleteHorizon > 0)
 	return dst, nil
+}
+
+// AppendFiltered is AppendRetained for a compressed batch of any format that is read as a stream. A Reader must have read
+// the batch without an error, and at least one element of keep must be true. The error matches ErrTooLarge if the
+// result would be far larger than b, which happens only if b was compressed much better than this package can.
+func AppendFiltered(dst []byte, b Batch, keep []bool, o RetainOptions) ([]byte, error) {
+	w := newRewriter()
+	defer w.close()
+	if b.isMessage() {
+		w.beginSet(dst, SetOptions{Magic: b.Magic(), Codec: b.Codec(), Level: o.Level, TimestampType: b.TimestampType(), AppendTime: b.MaxTimestamp()}, rewrittenMax(b))
+	} else {
+		bo := BuilderOptions{
+			Codec: b.Codec(), Level: o.Level, BaseOffset: b.BaseOffset(),
+			TimestampType: b.TimestampType(), AppendTime: b.MaxTimestamp(), DeleteHorizon: o.DeleteHorizon,
+		}
+		if horizon, ok := b.DeleteHorizon(); ok {
+			bo.DeleteHorizon = horizon
+		}
+		w.beginBatch(dst, bo.withIdentityOf(b), rewrittenMax(b))
+	}
+	var r Reader
+	r.open(b, &readOptions{maxTotal: Unlimited, lease: &w.lease})
+	defer r.Close()
+	for i := 0; i < len(keep) && !w.isFull() && r.Next(); i++ {
+		if keep[i] {
+			w.add(&r, r.Offset)
+		}
+	}
+	if err := r.Err(); err != nil {
+		return dst, err
+	}
+	w.batch.SetLastOffset(b.LastOffset())
+	return w.finish()
 }
 
 // A retention copies records from one batch to another.

@@ -63,7 +63,14 @@
 //   - v0 with LZ4 has a wrong frame header checksum, on purpose and for ever.
 //   - A Batch is a view. It is valid as long as the bytes under it are.
 //   - A compressed batch stays compressed on disk and on its way out. Only validation,
-//     cleaning and down-conversion look inside.
+//     cleaning, down-conversion and lookups by timestamp look inside.
+//
+// # Memory
+//
+// Compressed records are read as a stream, so memory does not depend on their decompressed
+// size. A record above 1 MiB is validated field by field and never held. If its bytes are
+// needed, a second stream decompresses them again (see Field). Large blocks and windows, and
+// the output of recompression, are reserved in a budget that the process shares.
 //
 // The formats are those of KIP-98 (v2), KIP-82 (headers) and KIP-32 (v1); KIP-390 has the levels of codecs.
 // In Kafka the same is in DefaultRecordBatch, DefaultRecord, LegacyRecord and LogValidator.

@@ -26,6 +26,8 @@ type DownConverter struct {
 //   - Compressed records become one wrapper with the same codec. All are kept, unless all
 //     are below Start: a reader in the gap that compaction left at the end of a batch would
 //     get that batch for ever.
+//   - A batch that expands to more than 4 MiB may lose the records below Start, and becomes
+//     several wrappers if one would be larger than the batch.
 //
 // Once dst has limit bytes or more no further message is appended, so the last one may go
 // beyond. The error is ErrUnsupportedCompression for zstd, which old formats do not have, an
@@ -44,7 +46,7 @@ func (d *DownConverter) Append(dst []byte, b Batch, limit int) ([]byte, error) {
 	case codec > LZ4:
 		return dst, fmt.Errorf("%w: %v for readers of format v%d", ErrUnsupportedCompression, codec, d.Magic)
 	case codec != None:
-		return d.appendWrapper(dst, b)
+		return d.appendWrappers(dst, b, limit)
 	case b.isMessage():
 		return d.appendOlder(dst, b)
 	}
@@ -53,9 +55,9 @@ func (d *DownConverter) Append(dst []byte, b Batch, limit int) ([]byte, error) {
 
 // appendMessages appends the records of an uncompressed v2 batch, a message each.
 func (d *DownConverter) appendMessages(dst []byte, b Batch, limit int) ([]byte, error) {
-	c, err := b.open(nil, 0)
-	if err != nil {
-		return dst, err
+	var c cursor
+	if c.open(b, nil); c.err != nil {
+		return dst, c.err
 	}
 	set := SetBuilder{opts: d.options(b)}
 	first := max(d.Start-b.BaseOffset(), 0)
@@ -85,27 +87,44 @@ func (d *DownConverter) appendOlder(dst []byte, b Batch) ([]byte, error) {
 	return set.appendMessage(dst, b.BaseOffset(), -1, None, m.key, m.value), nil
 }
 
-// appendWrapper appends a compressed batch as a wrapper.
-func (d *DownConverter) appendWrapper(dst []byte, b Batch) ([]byte, error) {
-	s := scratches.Get().(*scratch)
-	defer s.release()
-	set := SetBuilder{opts: d.options(b), set: s.buf[:0], maxTimestamp: -1, lastOffset: -1}
-	var full error
-	err := b.each(d.MaxDecompressed, func(r Record) bool {
-		full = set.Append(r)
-		return full == nil
-	})
-	s.buf = set.set
-	switch {
-	case err != nil:
-		return dst, err
-	case full != nil:
-		return dst, &InvalidRecordError{Reason: "batch cannot be converted", Err: full}
-	case set.count == 0 || set.lastOffset < d.Start:
-		return dst, nil
+// appendWrappers appends a compressed batch as wrappers.
+func (d *DownConverter) appendWrappers(dst []byte, b Batch, limit int) ([]byte, error) {
+	w := newRewriter()
+	defer w.close()
+	var r Reader
+	r.open(b, &readOptions{maxTotal: d.MaxDecompressed, lease: &w.lease})
+	defer r.Close()
+	out, splitAt := dst, max(len(b), wrapperSplitMin)
+	for more := r.Next(); more; {
+		w.beginSet(out, d.options(b), rewrittenMax(b))
+		for ; more && !w.isFull() && (w.size() < splitAt || r.position() <= wholeBlockMax); more = r.Next() {
+			if w.set.count > 0 && r.Offset <= w.set.lastOffset {
+				return dst, invalid("batch cannot be converted: offset %d does not come after offset %d", r.Offset, w.set.lastOffset)
+			}
+			if r.Offset >= d.Start || r.position() <= wholeBlockMax {
+				w.add(&r, r.Offset)
+			}
+		}
+		if w.set.lastOffset < max(d.Start, 0) {
+			continue
+		}
+		var err error
+		if out, err = w.finish(); err != nil {
+			return dst, &InvalidRecordError{Reason: "batch cannot be converted", Err: err}
+		}
+		if len(out) >= limit {
+			break
+		}
 	}
-	return set.appendTo(dst), nil
+	if err := r.Err(); err != nil {
+		return dst, err
+	}
+	return out, nil
 }
+
+// wrapperSplitMin is the smallest size at which a wrapper is ended. It leaves room below the 1 MiB that old consumers
+// fetch by default.
+const wrapperSplitMin = 512 << 10
 
 func (d *DownConverter) options(b Batch) SetOptions {
 	return SetOptions{Magic: d.Magic, Codec: b.Codec(), TimestampType: b.TimestampType(), AppendTime: b.MaxTimestamp()}

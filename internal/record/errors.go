@@ -30,7 +30,7 @@ var (
 	// ErrTooLarge says that a batch is larger than max.message.bytes.
 	ErrTooLarge = errors.New("batch too large")
 
-	// ErrDecompressedTooLarge says that a payload grows beyond the limit when decompressed.
+	// ErrDecompressedTooLarge says that a batch, or one of its records, exceeds a limit when decompressed.
 	ErrDecompressedTooLarge = errors.New("decompressed records too large")
 )
 
@@ -93,7 +93,7 @@ func invalid(format string, args ...any) error {
 
 // A TooLargeError is a batch larger than max.message.bytes. It matches ErrTooLarge.
 type TooLargeError struct {
-	Size int // of the batch, header included
+	Size int // of the batch, header included; of a rebuilt batch, the size at which rebuilding stopped
 	Max  int
 }
 

@@ -194,10 +194,9 @@ func shift(b Batch, r Record) int64 {
 	if b.TimestampType() != LogAppendTime {
 		return 0
 	}
-	c, err := b.open(new(scratch), DefaultMaxDecompressed)
-	if err != nil {
-		panic(err)
-	}
+	var c cursor
+	c.open(b, &readOptions{})
+	defer c.close()
 	for c.next() {
 		if b.BaseOffset()+int64(c.offsetDelta) == r.Offset {
 			return b.BaseTimestamp() + c.timestampDelta - r.Timestamp

@@ -3,7 +3,7 @@ package record
 import (
 	"encoding/binary"
 	"errors"
-	"slices"
+	"io"
 	"sync"
 
 	"github.com/pierrec/lz4/v4"
@@ -19,7 +19,8 @@ import (
 // checksum of what is between magic and itself. A block is its length as little-endian i32,
 // the top bit set when stored as it is, its bytes, and a checksum if FLG says so.
 const (
-	lz4Magic = "\x04\x22\x4d\x18"
+	lz4Magic   = "\x04\x22\x4d\x18"
+	lz4EndMark = "\x00\x00\x00\x00"
 
 	lz4FlagVersion         = 0xc0
 	lz4Version             = 0x40
@@ -41,46 +42,64 @@ var (
 	errLZ4Checksum = errors.New("lz4: wrong checksum of a block")
 )
 
-// readLZ4 appends the content of a frame. With brokenHC the header's checksum is not
-// looked at: messages of format v0 have a wrong one. The checksum of the whole content is
-// not looked at either; the batch has a better one. What follows the frame is ignored.
-func readLZ4(dst, src []byte, limit int, brokenHC bool) ([]byte, error) {
-	flags, blockMax, src, err := cutLZ4Header(src, brokenHC)
-	if err != nil {
-		return dst, err
-	}
-	for {
-		if len(src) < 4 {
-			return dst, errLZ4Block
+// An lz4Frame is what the header of a frame says.
+type lz4Frame struct {
+	flags    byte
+	blockMax int
+}
+
+// decodeLZ4 decodes the next block of a frame. The header checksum is not verified in format v0, whose messages have a
+// wrong one. The checksum of the whole content is not verified either, because the batch has a better one. Bytes after
+// the frame are ignored.
+func (s *stream) decodeLZ4() (err error) {
+	f := &s.lz4
+	if !s.started {
+		if f.flags, f.blockMax, s.rest, err = cutLZ4Header(s.rest, s.source.magic == 0); err != nil {
+			return err
 		}
-		length := binary.LittleEndian.Uint32(src)
+	}
+	if len(s.rest) < 4 {
+		return errLZ4Block
+	}
+	length, src := binary.LittleEndian.Uint32(s.rest), s.rest[4:]
+	if length == 0 {
+		if f.flags&lz4FlagContentChecksum != 0 && len(src) < 4 {
+			return errLZ4Checksum
+		}
+		return io.EOF
+	}
+	size := int(length &^ lz4StoredFlag)
+	if size > len(src) || size > f.blockMax {
+		return errLZ4Block
+	}
+	block, src := src[:size], src[size:]
+	if f.flags&lz4FlagBlockChecksum != 0 {
+		if len(src) < 4 || binary.LittleEndian.Uint32(src) != xxh32(block) {
+			return errLZ4Checksum
+		}
 		src = src[4:]
-		if length == 0 {
-			break
-		}
-		size := int(length &^ lz4StoredFlag)
-		if size > len(src) || size > blockMax {
-			return dst, errLZ4Block
-		}
-		block := src[:size]
-		src = src[size:]
-		if flags&lz4FlagBlockChecksum != 0 {
-			if len(src) < 4 || binary.LittleEndian.Uint32(src) != xxh32(block) {
-				return dst, errLZ4Checksum
-			}
-			src = src[4:]
-		}
-		if dst, err = appendLZ4Block(dst, block, length&lz4StoredFlag != 0, blockMax); err != nil {
-			return dst, err
-		}
-		if len(dst) > limit {
-			return dst, ErrDecompressedTooLarge
+	}
+	s.rest = src
+	if length&lz4StoredFlag != 0 {
+		s.extend(copy(s.room(size), block))
+		return nil
+	}
+	return s.decodeLZ4Block(block)
+}
+
+// decodeLZ4Block decodes a compressed block, whose decompressed size is unknown. Go clients declare blocks of 4 MiB
+// for batches of any size, so the small buffer is tried first.
+func (s *stream) decodeLZ4Block(block []byte) error {
+	most := min(s.lz4.blockMax, 255*len(block)+64) // the densest block expands one byte to 255
+	if small := smallBufferMax - len(s.buf); small < most && s.large == nil {
+		if n, err := lz4.UncompressBlock(block, s.room(small)); err == nil {
+			s.extend(n)
+			return nil
 		}
 	}
-	if flags&lz4FlagContentChecksum != 0 && len(src) < 4 {
-		return dst, errLZ4Checksum
-	}
-	return dst, nil
+	n, err := lz4.UncompressBlock(block, s.room(most))
+	s.extend(max(n, 0))
+	return err
 }
 
 func cutLZ4Header(src []byte, brokenHC bool) (flags byte, blockMax int, rest []byte, err error) {
@@ -103,16 +122,6 @@ func cutLZ4Header(src []byte, brokenHC bool) (flags byte, blockMax int, rest []b
 	return flags, lz4BlockSize << (2 * (bd>>4 - 4)), src[end+1:], nil
 }
 
-func appendLZ4Block(dst, block []byte, stored bool, blockMax int) ([]byte, error) {
-	if stored {
-		return append(dst, block...), nil
-	}
-	// The densest block has 255 bytes from one, so a small one needs no room for 4 MiB.
-	dst = slices.Grow(dst, min(blockMax, 255*len(block)+64))
-	n, err := lz4.UncompressBlock(block, dst[len(dst):min(cap(dst), len(dst)+blockMax)])
-	return dst[:len(dst)+max(n, 0)], err
-}
-
 // An lz4Compressor has the tables of both ways to compress and room for a block.
 type lz4Compressor struct {
 	fast lz4.Compressor
@@ -122,17 +131,21 @@ type lz4Compressor struct {
 
 var lz4Compressors = sync.Pool{New: func() any { return new(lz4Compressor) }}
 
-// appendLZ4 appends src as a frame like Kafka's: independent blocks of 64 KiB, no checksum
+// appendLZ4Header starts a frame like Kafka's: independent blocks of 64 KiB, no checksum
 // but the header's. Kafka 0.8 computed that over the magic bytes too. All readers of
 // format v0 expect it or ignore it, so brokenHC writes it like that.
-func appendLZ4(dst, src []byte, level int, brokenHC bool) []byte {
+func appendLZ4Header(dst []byte, brokenHC bool) []byte {
 	dst = append(dst, lz4Magic...)
 	dst = append(dst, lz4Version|lz4FlagIndependent, lz4BD64KiB)
 	hashed := dst[len(dst)-2:]
 	if brokenHC {
 		hashed = dst[len(dst)-2-len(lz4Magic):]
 	}
-	dst = append(dst, byte(xxh32(hashed)>>8))
+	return append(dst, byte(xxh32(hashed)>>8))
+}
+
+// appendLZ4Blocks appends src as blocks of a frame.
+func appendLZ4Blocks(dst, src []byte, level int) []byte {
 	c := lz4Compressors.Get().(*lz4Compressor)
 	for len(src) > 0 {
 		block := src[:min(len(src), lz4BlockSize)]
@@ -146,7 +159,7 @@ func appendLZ4(dst, src []byte, level int, brokenHC bool) []byte {
 		}
 	}
 	lz4Compressors.Put(c)
-	return append(dst, 0, 0, 0, 0)
+	return dst
 }
 
 // compress returns the block in fewer bytes, or nothing if that cannot be. The default

@@ -18,18 +18,16 @@ func (b Batch) Messages() iter.Seq2[Batch, error] {
 }
 
 func (b Batch) inner(yield func(Batch, error) bool) {
-	s := scratches.Get().(*scratch)
-	defer s.release()
-	w, err := b.unwrap(s, DefaultMaxDecompressed)
-	if err != nil {
-		yield(nil, err)
-		return
-	}
-	for p := w.set; len(p) > 0; {
-		m, err := w.next(p)
-		if !yield(m, err) || err != nil {
+	var w wrapped
+	err := w.open(b, &readOptions{maxTotal: Unlimited, maxRecord: DefaultMaxDecompressed})
+	defer w.s.close()
+	for i := 0; err == nil && i < w.count; i++ {
+		var m Field
+		if m, err = w.nextWhole(); err == nil && !yield(m.Bytes(), nil) {
 			return
 		}
-		p = p[len(m):]
+	}
+	if err != nil {
+		yield(nil, err)
 	}
 }

@@ -1,50 +1,54 @@
 package record
 
-// walk checks the records of a batch of any format and hands them to take, with offsets
-// counted on from the last walk. What the batch says of its offsets only matters in v2:
-// some clients have never got those in wrappers right (KAFKA-9669). Records are blamed by
-// their index in the batch.
-func (v *validation) walk(b Batch, take func(Record) error) error {
-	index, claims := int32(0), b.TimestampType()
-	var stopped error
-	visit := func(r Record) bool {
-		if delta := r.Offset - b.BaseOffset(); !b.isMessage() && delta != int64(index) {
-			stopped = invalid("record %d has offset delta %d", index, delta)
-			return false
-		}
-		v.checkRecord(index, r.Key != nil, r.Timestamp, claims)
-		index++
-		r.Offset = v.walked
-		v.walked++
-		if err := take(r); err != nil {
-			stopped = &InvalidRecordError{Reason: "set cannot be converted", Err: err}
-		}
-		return stopped == nil
+// walk checks the records of a batch of any format and adds them to w, unless that is nil. Their offsets continue from
+// the last walk. The offsets in the batch only matter in v2, because some clients have never set those in wrappers
+// correctly (KAFKA-9669). Errors name records by their index in the batch.
+func (v *validation) walk(b Batch, w *rewriter) error {
+	o := v.o.reading(nil)
+	if w != nil {
+		o.lease = &w.lease
 	}
-	err := b.each(v.o.MaxDecompressed, visit)
-	switch {
-	case err != nil:
+	var r Reader
+	r.open(b, &o)
+	defer r.Close()
+	for index, claims := int32(0), b.TimestampType(); r.Next(); index++ {
+		if delta := r.Offset - b.BaseOffset(); !b.isMessage() && delta != int64(index) {
+			return invalid("record %d has offset delta %d", index, delta)
+		}
+		v.checkRecord(index, !r.Key.IsNull(), r.Timestamp, claims)
+		if w != nil && v.faults == nil {
+			w.add(&r, v.walked)
+		}
+		v.walked++
+	}
+	if err := r.Err(); err != nil {
 		return err
-	case stopped != nil:
-		return stopped
 	}
 	return v.result()
 }
 
-// recompress makes a v2 batch into one with another codec. Producer, sequence, headers and
-// what kind of batch it is stay.
-func (v *validation) recompress(b Batch, target Codec) (Batch, error) {
-	o := v.builderOptions(target)
-	o.LeaderEpoch = new(b.LeaderEpoch())
-	o.Transactional, o.Control = b.IsTransactional(), b.IsControl()
-	if b.ProducerID() != -1 {
-		o.Producer = &Producer{ID: b.ProducerID(), Epoch: b.ProducerEpoch(), BaseSequence: b.BaseSequence()}
+// walkSet walks over all batches of a set.
+func (v *validation) walkSet(set []byte, w *rewriter) error {
+	for b, err := range Batches(set) {
+		if err != nil {
+			return err
+		}
+		if err := v.walk(b, w); err != nil {
+			return err
+		}
 	}
-	builder := NewBuilder(o)
-	if err := v.walk(b, builder.Append); err != nil {
+	return nil
+}
+
+// rebuildBatch makes one v2 batch of a set of messages, or of a v2 batch with another codec.
+func (v *validation) rebuildBatch(set []byte, o BuilderOptions) (Batch, error) {
+	w := newRewriter()
+	defer w.close()
+	w.beginBatch(nil, o, v.o.MaxMessageBytes)
+	if err := v.walkSet(set, w); err != nil {
 		return nil, err
 	}
-	return builder.Build(), nil
+	return w.finish()
 }
 
 func (v *validation) builderOptions(target Codec) BuilderOptions {
@@ -54,26 +58,4 @@ func (v *validation) builderOptions(target Codec) BuilderOptions {
 		TimestampType: v.o.TimestampType,
 		AppendTime:    v.o.Now,
 	}
-}
-
-// convert makes a set of messages, format v0 or v1, into one v2 batch.
-func (v *validation) convert(set []byte, target Codec) (Batch, error) {
-	builder := NewBuilder(v.builderOptions(target))
-	if err := v.walkSet(set, builder.Append); err != nil {
-		return nil, err
-	}
-	return builder.Build(), nil
-}
-
-// walkSet walks over all batches of a set.
-func (v *validation) walkSet(set []byte, take func(Record) error) error {
-	for b, err := range Batches(set) {
-		if err != nil {
-			return err
-		}
-		if err := v.walk(b, take); err != nil {
-			return err
-		}
-	}
-	return nil
 }

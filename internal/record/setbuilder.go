@@ -49,21 +49,26 @@ func (b *SetBuilder) Append(r Record) error {
 	if size := minMessage1 + len(r.Key) + len(r.Value); size > batchSizeMax-len(b.set) {
 		return fmt.Errorf("record of %d bytes does not fit in a set of %d", size, len(b.set))
 	}
+	offset, timestamp := b.admit(r.Offset, r.Timestamp)
+	b.set = b.appendMessage(b.set, offset, timestamp, None, r.Key, r.Value)
+	return nil
+}
+
+// admit counts a record and returns the offset and timestamp fields of its message.
+func (b *SetBuilder) admit(offset, timestamp int64) (int64, int64) {
 	if b.count == 0 {
-		b.firstOffset = r.Offset
+		b.firstOffset = offset
 	}
-	offset, timestamp := r.Offset, r.Timestamp
+	b.count++
+	b.lastOffset = offset
+	b.maxTimestamp = max(b.maxTimestamp, timestamp)
 	if b.opts.Codec != None && b.opts.Magic == 1 {
 		offset -= b.firstOffset
 	}
 	if b.opts.TimestampType == LogAppendTime && b.opts.Codec == None {
 		timestamp = b.opts.AppendTime
 	}
-	b.set = b.appendMessage(b.set, offset, timestamp, None, r.Key, r.Value)
-	b.count++
-	b.lastOffset = r.Offset
-	b.maxTimestamp = max(b.maxTimestamp, r.Timestamp)
-	return nil
+	return offset, timestamp
 }
 
 // Build returns the set, or nil when nothing was appended. The SetBuilder is used up.
@@ -71,34 +76,37 @@ func (b *SetBuilder) Build() []byte {
 	if b.count == 0 || b.opts.Codec == None {
 		return b.set
 	}
-	return b.appendTo(nil)
-}
-
-// appendTo appends the wrapper of what was appended before.
-func (b *SetBuilder) appendTo(dst []byte) []byte {
-	timestamp := b.maxTimestamp
-	if b.opts.TimestampType == LogAppendTime {
-		timestamp = b.opts.AppendTime
-	}
 	s := scratches.Get().(*scratch)
 	defer s.release()
 	s.buf = compress(s.buf[:0], b.set, b.opts.Codec, b.opts.Level, b.opts.Magic)
-	return b.appendMessage(dst, b.lastOffset, timestamp, b.opts.Codec, nil, s.buf)
+	return b.appendMessage(nil, b.lastOffset, b.wrapperTimestamp(), b.opts.Codec, nil, s.buf)
+}
+
+func (b *SetBuilder) wrapperTimestamp() int64 {
+	if b.opts.TimestampType == LogAppendTime {
+		return b.opts.AppendTime
+	}
+	return b.maxTimestamp
 }
 
 // appendMessage appends one message to p, which may have room for it or not.
 func (b *SetBuilder) appendMessage(p []byte, offset, timestamp int64, codec Codec, key, value []byte) []byte {
+	keyAt := posMessageKey(b.opts.Magic)
+	size := keyAt + 8 + len(key) + len(value)
+	p = slices.Grow(p, size)
+	m := Batch(p[len(p) : len(p)+size])
+	b.putHead(m, size, offset, timestamp, codec)
+	putField(m[putField(m[keyAt:], key)+keyAt:], value)
+	m.setCRC()
+	return p[:len(p)+size]
+}
+
+// putHead writes the fields before the key, except for the CRC, of a message of size bytes.
+func (b *SetBuilder) putHead(m []byte, size int, offset, timestamp int64, codec Codec) {
 	attributes := byte(codec)
 	if b.opts.Magic == 1 && b.opts.TimestampType == LogAppendTime && (codec != None || b.opts.Codec == None) {
 		attributes |= attrLogAppendTime
 	}
-	keyAt := posMessageKey0
-	if b.opts.Magic == 1 {
-		keyAt = posMessageKey1
-	}
-	size := keyAt + 8 + len(key) + len(value)
-	p = slices.Grow(p, size)
-	m := Batch(p[len(p) : len(p)+size])
 	be := binary.BigEndian
 	be.PutUint64(m[posOffset:], uint64(offset))
 	be.PutUint32(m[posLength:], uint32(size-LogOverhead))
@@ -106,9 +114,6 @@ func (b *SetBuilder) appendMessage(p []byte, offset, timestamp int64, codec Code
 	if b.opts.Magic == 1 {
 		be.PutUint64(m[posMessageTimestamp:], uint64(timestamp))
 	}
-	putField(m[putField(m[keyAt:], key)+keyAt:], value)
-	m.setCRC()
-	return p[:len(p)+size]
 }
 
 // putField writes a field behind its length and returns the size of both.

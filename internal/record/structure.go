@@ -13,14 +13,23 @@ import (
 // offsets ascend up to the batch's last one. It decodes none of them, so that it costs a
 // fraction of Records. The error is an *InvalidRecordError. The CRC is not looked at.
 func CheckRecords(b Batch, limit int) error {
-	s := scratches.Get().(*scratch)
-	defer s.release()
-	c, err := b.open(s, limit)
-	if err != nil {
-		return err
-	}
+	var c cursor
+	c.open(b, &readOptions{maxTotal: limit, budget: &decompression})
+	defer c.close()
 	w := structure{count: c.count, before: -1}
-	return w.finish(c.records, b.LastOffsetDelta())
+	if c.err == nil && (c.s == nil || c.s.isWhole()) {
+		return w.finish(c.records, b.LastOffsetDelta())
+	}
+	for c.next() {
+		if int64(c.offsetDelta) <= w.before {
+			return w.errOrder(c.offsetDelta)
+		}
+		w.read, w.before = c.read, int64(c.offsetDelta)
+	}
+	if c.err != nil {
+		return c.err
+	}
+	return w.checkLast(b.LastOffsetDelta())
 }
 
 // A Verification is Verify and CheckRecords of one batch while its bytes are being read, so that
@@ -95,15 +104,23 @@ type structure struct {
 func (w *structure) finish(p []byte, lastDelta int32) error {
 	w.advance(p)
 	if w.read < w.count {
-		c := cursor{records: p, count: w.count, pos: w.pos, read: w.read}
+		c := cursor{records: p, count: w.count, pos: w.pos, read: w.read, maxRecord: Unlimited}
 		if !c.next() {
 			return c.err
 		}
-		return invalid("record %d has offset delta %d, behind %d", w.read, c.offsetDelta, w.before)
+		return w.errOrder(c.offsetDelta)
 	}
 	if rest := len(p) - w.pos; rest > 0 {
 		return invalid("%d bytes after the last of %d records", rest, w.count)
 	}
+	return w.checkLast(lastDelta)
+}
+
+func (w *structure) errOrder(offsetDelta int32) error {
+	return invalid("record %d has offset delta %d, behind %d", w.read, offsetDelta, w.before)
+}
+
+func (w *structure) checkLast(lastDelta int32) error {
 	if w.before > int64(lastDelta) {
 		return invalid("last record has offset delta %d, of at most %d", w.before, lastDelta)
 	}

@@ -35,7 +35,13 @@ type ValidateOptions struct {
 
 	Compacted       bool // cleanup.policy contains compact: each record needs a key
 	MaxMessageBytes int  // of a batch, header included, before and after; 0 is no limit
-	MaxDecompressed int  // of the records of a batch; 0 is DefaultMaxDecompressed
+	MaxDecompressed int  // of all records of a compressed batch; 0 is DefaultMaxDecompressed
+	MaxRecordBytes  int  // of one record of a compressed batch (max.decompressed.message.bytes); 0 is no limit
+}
+
+// reading returns the limits for decompression. If l is nil, the stream takes a lease of its own.
+func (o *ValidateOptions) reading(l *lease) readOptions {
+	return readOptions{maxTotal: o.MaxDecompressed, maxRecord: o.MaxRecordBytes, lease: l, budget: &decompression}
 }
 
 // Validated is what may be appended once Stamp gave it its offsets.
@@ -85,18 +91,15 @@ func Validate(set []byte, o *ValidateOptions) (Validated, error) {
 	rebuilt := true
 	switch {
 	case first.isMessage():
-		b, err = v.convert(set, target)
+		b, err = v.rebuildBatch(set, v.builderOptions(target))
 	case sourceCodec == target || sourceCodec == None && first.IsControl():
 		rebuilt = false
 		b, err = first, v.checkInPlace(first)
 	default:
-		b, err = v.recompress(first, target)
+		b, err = v.rebuildBatch(set, v.builderOptions(target).withIdentityOf(first))
 	}
 	if err != nil {
 		return Validated{}, err
-	}
-	if rebuilt && tooLarge(b, o) {
-		return Validated{}, &TooLargeError{Size: len(b), Max: o.MaxMessageBytes}
 	}
 	return Validated{
 		Set:             b,
@@ -226,21 +229,11 @@ type validation struct {
 
 // checkInPlace checks the records of a v2 batch and stamps it.
 func (v *validation) checkInPlace(b Batch) error {
-	if b.Codec() == None {
-		c, _ := b.open(nil, 0) // count is checked
-		return v.checkAndStamp(b, &c)
-	}
-	s := scratches.Get().(*scratch)
-	defer s.release()
-	c, err := b.open(s, v.o.MaxDecompressed)
-	if err != nil {
-		return err
-	}
-	return v.checkAndStamp(b, &c)
-}
-
-func (v *validation) checkAndStamp(b Batch, c *cursor) error {
-	if err := v.checkRecords(b, c); err != nil {
+	var c cursor
+	o := v.o.reading(nil)
+	c.open(b, &o)
+	err := v.checkRecords(b, &c)
+	if c.close(); err != nil {
 		return err
 	}
 	if v.o.TimestampType == LogAppendTime {

@@ -1,11 +1,10 @@
 package record
 
-// A wrappedSet is a message set that will be compressed when its offsets are known.
+// A wrappedSet is a valid set that will be made into a wrapper of format v0 when its offsets are known.
 type wrappedSet struct {
-	messages []byte
-	codec    Codec
-	level    int
-	maxSize  int // max.message.bytes, 0 is no limit
+	set     []byte
+	options ValidateOptions
+	codec   Codec
 }
 
 // validateMessages is Validate for logs of format v0 and v1.
@@ -54,7 +53,7 @@ func (v *validation) messagesTimestamp() int64 {
 
 // checkMessages checks uncompressed messages and stamps them.
 func (v *validation) checkMessages(set []byte) error {
-	if err := v.walkSet(set, func(Record) error { return nil }); err != nil {
+	if err := v.walkSet(set, nil); err != nil {
 		return err
 	}
 	for b := range Batches(set) {
@@ -70,24 +69,13 @@ func (v *validation) checkMessages(set []byte) error {
 // checkWrapper checks a v1 wrapper, and stamps it if its inner offsets are 0, 1, 2 ... If
 // not, it has to be built anew.
 func (v *validation) checkWrapper(b Batch) (inPlace bool, err error) {
-	s := scratches.Get().(*scratch)
-	defer s.release()
-	w, err := b.unwrap(s, v.o.MaxDecompressed)
-	if err != nil {
+	var w wrapped
+	o := v.o.reading(nil)
+	err = w.open(b, &o)
+	if w.s.close(); err != nil || !w.sequential {
 		return false, err
 	}
-	index := int64(0)
-	for p := w.set; len(p) > 0; index++ {
-		inner, err := w.next(p)
-		if err != nil {
-			return false, err
-		}
-		if inner.BaseOffset() != index {
-			return false, nil
-		}
-		p = p[len(inner):]
-	}
-	if err := v.walk(b, func(Record) error { return nil }); err != nil {
+	if err := v.walk(b, nil); err != nil {
 		return false, err
 	}
 	b.SetMaxTimestamp(v.o.TimestampType, v.messagesTimestamp())
@@ -95,41 +83,45 @@ func (v *validation) checkWrapper(b Batch) (inPlace bool, err error) {
 }
 
 // rebuildMessages makes the set of result into one of the log's format and codec.
-func (v *validation) rebuildMessages(result *Validated, target Codec) error {
-	o := SetOptions{Magic: v.o.Magic, Codec: target, Level: v.o.Level, TimestampType: v.o.TimestampType, AppendTime: v.o.Now}
-	if v.o.Magic == 0 {
-		o.Codec = None // until Stamp
+func (v *validation) rebuildMessages(result *Validated, target Codec) (err error) {
+	if v.o.Magic == 0 && target != None {
+		result.wrapped = &wrappedSet{set: result.Set, options: v.o, codec: target}
+		return v.walkSet(result.Set, nil)
 	}
-	builder, err := NewSetBuilder(o)
-	if err != nil {
-		return err
+	result.Set, err = v.rebuildSet(result.Set, target)
+	return err
+}
+
+// rebuildSet makes messages or a wrapper, in the log's format, of a set.
+func (v *validation) rebuildSet(set []byte, target Codec) ([]byte, error) {
+	limit := v.o.MaxMessageBytes
+	if target == None && limit > 0 {
+		limit = max(limit, rewrittenMax(set)) // max.message.bytes applies to each message
 	}
-	if err := v.walkSet(result.Set, builder.Append); err != nil {
-		return err
+	w := newRewriter()
+	defer w.close()
+	w.beginSet(nil, SetOptions{Magic: v.o.Magic, Codec: target, Level: v.o.Level, TimestampType: v.o.TimestampType, AppendTime: v.o.Now}, limit)
+	if err := v.walkSet(set, w); err != nil {
+		return nil, err
 	}
-	result.Set = builder.Build()
-	if o.Codec != target {
-		result.wrapped = &wrappedSet{messages: result.Set, codec: target, level: v.o.Level, maxSize: v.o.MaxMessageBytes}
-		return nil
-	}
-	for b := range Batches(result.Set) {
+	rebuilt, err := w.finish()
+	for b := range Batches(rebuilt) {
 		if tooLarge(b, &v.o) {
-			return &TooLargeError{Size: len(b), Max: v.o.MaxMessageBytes}
+			return nil, &TooLargeError{Size: len(b), Max: v.o.MaxMessageBytes}
 		}
 	}
-	return nil
+	return rebuilt, err
 }
 
 // stampMessages gives messages, or a wrapper, their offsets.
 func (v *Validated) stampMessages(base int64) error {
 	if w := v.wrapped; w != nil {
-		stampEach(w.messages, base)
-		b := SetBuilder{opts: SetOptions{Magic: 0, Codec: w.codec, Level: w.level}, set: w.messages, count: v.Count, lastOffset: base + int64(v.Count) - 1}
-		v.Set = b.Build()
-		if w.maxSize > 0 && len(v.Set) > w.maxSize {
-			return &TooLargeError{Size: len(v.Set), Max: w.maxSize}
+		again := validation{o: w.options, walked: base}
+		set, err := again.rebuildSet(w.set, w.codec)
+		if err == nil {
+			v.Set = set
 		}
-		return nil
+		return err
 	}
 	if first := Batch(v.Set); first.Codec() != None {
 		first.SetBaseOffset(base + int64(v.Count) - 1)

@@ -205,13 +205,13 @@ func (r *batchReader) firstRecord(timestamp, start int64) (t TimestampOffset, ok
 }
 
 func firstInBatch(b record.Batch, timestamp, start int64) (TimestampOffset, bool, error) {
-	for rec, err := range b.Records() {
-		if err != nil {
-			return TimestampOffset{}, false, err
-		}
-		if rec.Timestamp >= timestamp && rec.Offset >= start {
-			return TimestampOffset{rec.Timestamp, rec.Offset, b.LeaderEpoch()}, true, nil
+	var r record.Reader
+	r.Open(b)
+	defer r.Close()
+	for r.Next() {
+		if r.Timestamp >= timestamp && r.Offset >= start {
+			return TimestampOffset{r.Timestamp, r.Offset, b.LeaderEpoch()}, true, nil
 		}
 	}
-	return TimestampOffset{}, false, nil
+	return TimestampOffset{}, false, r.Err()
 }

@@ -54,7 +54,7 @@ func printSegment(w io.Writer, fsys vfs.FS, dir string, base int64) error {
 		if b.Batch.IsControl() {
 			continue // markers of transactions
 		}
-		for r, err := range b.Batch.Records() {
+		for r, err := range b.Batch.AllRecords() {
 			if err != nil {
 				return err
 			}

@@ -26,7 +26,7 @@ func (s *segmentCheck) checkPlace(position int64, b record.Batch) {
 	if s.spread == 0 || s.misplaced || b.IsControl() {
 		return
 	}
-	for r, err := range b.Records() {
+	for r, err := range b.AllRecords() {
 		id, ok := coordinatorID(r.Key)
 		if want := topic.PartitionFor(id, s.spread); err == nil && ok && want != s.name.Partition {
 			s.misplaced = true

@@ -217,7 +217,7 @@ func (s *segmentCheck) inspect(b record.Batch, known error) (in insight, err err
 		return in, known
 	}
 	before, n := int64(math.MinInt64), int64(0)
-	for r, err := range b.Records() {
+	for r, err := range b.AllRecords() {
 		if err != nil {
 			return in, err
 		}

@@ -156,7 +156,7 @@ func appendBatch(dst []byte, sp files.Span) []byte {
 // records appends a line for each record of a good batch.
 func (l *logDump) records(b record.Batch) (err error) {
 	checksums := checksums(b)
-	for r, err := range b.Records() {
+	for r, err := range b.AllRecords() {
 		if err != nil {
 			return err
 		}

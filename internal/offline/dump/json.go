@@ -15,7 +15,7 @@ import (
 func (l *logDump) batchJSON(sp files.Span) error {
 	err := sp.Err
 	if err == nil {
-		for r, e := range sp.Batch.Records() {
+		for r, e := range sp.Batch.AllRecords() {
 			if err = e; err != nil {
 				break
 			}

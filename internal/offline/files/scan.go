@@ -133,7 +133,7 @@ func (s *Scanner) Next() (Span, error) {
 		sp.End = sp.Position + int64(len(b))
 		s.last = b.LastOffset()
 		if s.records && b.Magic() == 2 {
-			sp.Records = s.at.Records(b, record.DefaultMaxDecompressed)
+			sp.Records = s.at.Records(b, record.Unlimited)
 		}
 	case b != nil && s.credible(sp.Position+int64(len(b))):
 		sp.End = sp.Position + int64(len(b))

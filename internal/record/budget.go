@@ -1,0 +1,139 @@
+package record
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+)
+
+const (
+	// budgetBytes is the memory that all operations on compressed batches share.
+	budgetBytes = 64 << 20
+
+	// leaseFreeBytes is the memory that each operation may use without the budget. It is enough for a batch that
+	// expands to 1 MiB, so ordinary producers never wait.
+	leaseFreeBytes = 1<<20 + 256<<10
+)
+
+// decompression is the budget of the process.
+var decompression = budget{size: budgetBytes}
+
+// DecompressionMemory reports how many bytes operations on large compressed batches have reserved in this process,
+// the size of their budget, and how many operations wait for it. One operation at a time may exceed the budget.
+func DecompressionMemory() (used, size int64, waiting int) { return decompression.state() }
+
+// A budget limits the memory of concurrent operations that learn how much they need only while they run. To rule out
+// deadlock, one lease at a time may overdraw the budget, and that lease never waits. The total is therefore at most the
+// size of the budget plus the needs of one operation.
+//
+// A lease must be held for computation only: its holder does no I/O and runs no code of library users.
+type budget struct {
+	size int64
+
+	mu struct {
+		sync.Mutex
+		used      int64  // by all leases except overdraft
+		overdraft *lease // nil if no lease overdraws the budget
+		waiting   []*waiter
+	}
+}
+
+// A waiter is a request for more memory. It blocks on a mutex, because a channel or a sync.Cond cannot be shared
+// between bubbles of testing/synctest, and the budget belongs to the process.
+type waiter struct {
+	lease   *lease
+	bytes   int64
+	granted sync.Mutex // unlocked when the request is granted
+}
+
+// A lease is the memory of one operation. It is for one goroutine. Without a budget it never waits.
+type lease struct {
+	budget  *budget
+	bytes   int64 // reserved by the operation
+	charged int64 // taken from the budget; changes under budget.mu
+}
+
+// reserve waits until the operation may use n more bytes.
+func (l *lease) reserve(n int) {
+	l.bytes += int64(n)
+	if more := l.bytes - leaseFreeBytes - l.charged; more > 0 && l.budget != nil {
+		l.budget.take(l, more)
+	}
+}
+
+// unreserve returns n bytes that the operation no longer uses.
+func (l *lease) unreserve(n int) {
+	l.bytes -= int64(n)
+	if less := l.charged - max(l.bytes-leaseFreeBytes, 0); less > 0 {
+		l.budget.give(l, less)
+	}
+}
+
+// release returns all memory. The caller must have dropped its references to it.
+func (l *lease) release() {
+	if l.charged > 0 {
+		if l.charged > l.budget.size {
+			runtime.GC() // otherwise the next overdraft is allocated in addition to the garbage of this one
+		}
+		l.budget.give(l, l.charged)
+	}
+	l.bytes = 0
+}
+
+func (b *budget) take(l *lease, n int64) {
+	w := &waiter{lease: l, bytes: n}
+	w.granted.Lock()
+	b.enqueue(w)
+	w.granted.Lock()
+}
+
+func (b *budget) enqueue(w *waiter) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.mu.waiting = append(b.mu.waiting, w)
+	b.grantLocked()
+}
+
+func (b *budget) give(l *lease, n int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	l.charged -= n
+	if b.mu.overdraft != l {
+		b.mu.used -= n
+	} else if l.charged == 0 {
+		b.mu.overdraft = nil
+	}
+	b.grantLocked()
+}
+
+// grantLocked grants every request that fits. The overdraft goes to the oldest request that does not fit, so that
+// large requests do not starve.
+func (b *budget) grantLocked() {
+	for i := 0; i < len(b.mu.waiting); {
+		w := b.mu.waiting[i]
+		switch {
+		case b.mu.overdraft == w.lease:
+		case b.mu.used+w.bytes <= b.size:
+			b.mu.used += w.bytes
+		case b.mu.overdraft == nil:
+			b.mu.overdraft = w.lease
+			b.mu.used -= w.lease.charged
+		default:
+			i++
+			continue
+		}
+		w.lease.charged += w.bytes
+		b.mu.waiting = slices.Delete(b.mu.waiting, i, i+1)
+		w.granted.Unlock()
+	}
+}
+
+func (b *budget) state() (used, size int64, waiting int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	used = b.mu.used
+	if l := b.mu.overdraft; l != nil {
+		used += l.charged
+	}
+	return used, b.size, len(b.mu.waiting)
+}
