@@ -2,6 +2,7 @@ package gregortest_test
 
 import (
 	"errors"
+	"regexp"
 	"testing"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/bubble"
+	"github.com/gregor-kafka/gregor/internal/planted"
 )
 
 // A hundred batches of 10 KB are copied from broker 1 to broker 3 at 100 KB a second if the topic names the right replica.
@@ -42,4 +44,51 @@ func TestThrottledReplicas(t *testing.T) {
 	f("leader", "0:3,1:1", 0)
 	f("follower", "0:2,0:3", 10*time.Second)
 	f("follower", "0:1,0:2", 0)
+}
+
+// A move that is throttled to one byte a second finishes soon after the throttle is raised or removed, on either side.
+func TestThrottleLifted(t *testing.T) {
+	f := func(side, what string, op kadm.IncrementalOp) {
+		bubble.Test(t, func(t *testing.T) {
+			c := gregortest.NewCluster(t, 2, gregortest.Set("replica.fetch.max.bytes=1"))
+			createOn(t, c, "t", 1)
+			client := connectTo(t, c, kgo.ProducerBatchCompression(kgo.NoCompression()))
+			admin, key := kadm.NewClient(client), side+".replication.throttled."
+			var err error
+			alter := func(what string, op kadm.IncrementalOp, value string) {
+				var failed error
+				if change := []kadm.AlterConfig{{Op: op, Name: key + what, Value: &value}}; what == "rate" {
+					_, failed = admin.AlterBrokerConfigs(t.Context(), change, 1, 2)
+				} else {
+					_, failed = admin.AlterTopicConfigs(t.Context(), change, "t")
+				}
+				err = errors.Join(err, failed)
+			}
+			for range 3 {
+				err = errors.Join(err, client.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 4000)}).FirstErr())
+			}
+			alter("rate", kadm.SetConfig, "1")
+			alter("replicas", kadm.SetConfig, "*")
+			err = errors.Join(err, reassign(t, c, 1, "t", []int32{1, 2}))
+			time.Sleep(5 * time.Second)
+			if _, isr := inSync(t, c, 1, "t"); len(isr) != 1 {
+				t.Fatalf("%s: the ISR is %v under the throttle", side, isr)
+			}
+			if alter(what, op, "1000000"); err != nil {
+				t.Fatal(err)
+			}
+			awaitReassigned(t, c, 1, 2*time.Second)
+		})
+	}
+	for _, side := range []string{"follower", "leader"} {
+		f(side, "rate", kadm.SetConfig)
+		f(side, "rate", kadm.DeleteConfig)
+		f(side, "replicas", kadm.DeleteConfig)
+	}
+}
+
+func TestPlantedThrottleFaults(t *testing.T) {
+	planted.Find(t, []planted.Fault{
+		{Name: "a follower waits out its whole debt", Changes: [][3]string{{"../internal/replica/fetcher.go", "min(f.m.followerQuota.Debt(), throttleRecheck)", "f.m.followerQuota.Debt()"}}},
+	}, regexp.MustCompile(`--- FAIL: \w+`), "-run=^TestThrottleLifted")
 }

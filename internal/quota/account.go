@@ -16,10 +16,12 @@ const unbounded = time.Duration(math.MaxInt64)
 
 // An Account is charged for the requests of a connection, one after the other. It is not safe for concurrent use.
 type Account struct {
+	manager    *Manager
 	principal  security.Principal
 	clientID   string
 	generation uint64              // of the Manager; 0: the sensors are for one request
 	sensors    [Connection]*sensor // nil: no quota
+	bounds     [Connection]float64 // when the sensors were looked up; 0: no quota
 	fetchMax   int
 
 	request
@@ -41,7 +43,7 @@ func (m *Manager) Begin(a *Account, principal security.Principal, clientID strin
 		return nil
 	}
 	if a == nil {
-		a = new(Account)
+		a = &Account{manager: m}
 	}
 	a.request = request{since: time.Duration(received)}
 	if a.generation != m.generation.Load() || a.clientID != clientID || a.principal != principal {
@@ -59,13 +61,32 @@ func (m *Manager) open(a *Account) {
 	a.generation, a.fetchMax = m.generation.Load(), math.MaxInt32
 	for k := range Connection {
 		s, bound, makeshift := m.findLocked(k, &entities[0], entities[:], a.since)
-		if a.sensors[k] = s; makeshift {
+		if a.sensors[k], a.bounds[k] = s, bound; makeshift {
 			a.generation = 0
 		}
 		if k == Fetch && s != nil {
 			a.fetchMax = int(min(bound*s.windows.saved().Seconds(), math.MaxInt32))
 		}
 	}
+}
+
+// Eased reports whether a quota that the present request was charged under has been raised or removed since, which ends the
+// pause. If not, changed is closed at the next change of any quota. The account may be nil. Eased does not modify it.
+func (a *Account) Eased() (eased bool, changed <-chan struct{}) {
+	if a == nil {
+		return false, nil
+	}
+	_, user := a.principal.Split()
+	entities := precedence(named(user), named(a.clientID))
+	m := a.manager
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for k, before := range a.bounds {
+		if _, now := m.mu.tables[k].first(entities[:]); before > 0 && (now == 0 || now > before) {
+			return true, nil
+		}
+	}
+	return false, m.mu.changed
 }
 
 // Waiting says whether the request waits for others from now on, which costs nothing. The account may be nil.

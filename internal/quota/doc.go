@@ -12,6 +12,7 @@
 //   - Those share a sensor that agree in what the entity names; a default stands for each name by itself.
 //   - What is used is recorded first and compared then. The pause is as long as it takes for the rate to be the bound again.
 //   - A request pauses for the longest time of all kinds, not for their sum.
+//   - A pause ends when one of the connection's own quotas is raised or removed.
 //   - Without a bound nothing is recorded.
 //
 // Lock order: Manager.mu, then sensor.mu.

@@ -26,7 +26,8 @@ type Manager struct {
 
 	mu struct {
 		sync.Mutex
-		tables [kinds]table
+		tables  [kinds]table
+		changed chan struct{} // closed and replaced when a quota changes
 	}
 }
 
@@ -42,6 +43,7 @@ type table struct {
 // NewManager returns one without quotas. Mutations have windows of their own: controller.quota.window.*.
 func NewManager(windows, ofMutations Windows) *Manager {
 	m := &Manager{}
+	m.mu.changed = make(chan struct{})
 	for k := range m.mu.tables {
 		m.mu.tables[k] = table{windows: windows, bounds: map[Entity]float64{}, sensors: map[Entity]*sensor{}, swept: clock()}
 	}
@@ -77,6 +79,18 @@ func (m *Manager) set(e Entity, limits map[string]float64) {
 	}
 	m.generation.Add(1)
 	m.ofClients.Store(ofClients)
+	close(m.mu.changed)
+	m.mu.changed = make(chan struct{})
+}
+
+// first returns the first of the entities that has a bound, and that bound, or 0 if none has.
+func (t *table) first(entities []Entity) (Entity, float64) {
+	for _, e := range entities {
+		if bound := t.bounds[e]; bound > 0 {
+			return e, bound
+		}
+	}
+	return Entity{}, 0
 }
 
 func (e *Entity) bytes() int {
@@ -87,21 +101,19 @@ func (e *Entity) bytes() int {
 // the right one.
 func (m *Manager) findLocked(k Kind, who *Entity, entities []Entity, now time.Duration) (s *sensor, bound float64, makeshift bool) {
 	t := &m.mu.tables[k]
-	for _, e := range entities {
-		if bound = t.bounds[e]; bound == 0 {
-			continue
-		}
-		own := Entity{e.User.or(who.User), e.ClientID.or(who.ClientID), who.IP}
-		if t.sensors[own] == nil && !m.makeRoomLocked(t, now) {
-			own, makeshift = e, own != e
-		}
-		if s = t.sensors[own]; s == nil {
-			s = &sensor{windows: t.windows}
-			s.mu.now, t.sensors[own], t.bytes = now, s, t.bytes+own.bytes()
-		}
-		s.setBound(bound, now)
-		break
+	e, bound := t.first(entities)
+	if bound == 0 {
+		return nil, 0, false
 	}
+	own := Entity{e.User.or(who.User), e.ClientID.or(who.ClientID), who.IP}
+	if t.sensors[own] == nil && !m.makeRoomLocked(t, now) {
+		own, makeshift = e, own != e
+	}
+	if s = t.sensors[own]; s == nil {
+		s = &sensor{windows: t.windows}
+		s.mu.now, t.sensors[own], t.bytes = now, s, t.bytes+own.bytes()
+	}
+	s.setBound(bound, now)
 	return s, bound, makeshift
 }
 

@@ -167,7 +167,7 @@ func (f *fetcher) fetch(round context.Context) {
 // list returns what to ask for, and when there is more.
 func (f *fetcher) list(nowMs int64) (asks []AskedPartition, nextMs int64) {
 	asks, nextMs = f.asks[:0], nowMs+time.Hour.Milliseconds()
-	debt := f.m.followerQuota.Debt().Milliseconds()
+	debt := min(f.m.followerQuota.Debt(), throttleRecheck).Milliseconds()
 	for _, w := range f.followed {
 		switch {
 		case debt > 0 && w.p.throttlesItself():

@@ -5,7 +5,12 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"time"
 )
+
+// throttleRecheck limits how long a throttled fetch waits before it is checked again. The rate, the topic's list of throttled
+// replicas and the ISR can each end the throttling, and a debt at a low rate can last for hours.
+const throttleRecheck = 500 * time.Millisecond
 
 // SetThrottles limits the bytes a second that this broker sends to followers, and fetches from leaders, of replicas that are
 // not in sync and that their topics name as throttled (KIP-73; Kafka class ReplicationQuotaManager). Replicas in sync are

@@ -10,7 +10,8 @@ func (r *Request) Mute(pause time.Duration) { r.mutedUntil = time.Now().Add(paus
 
 var errMutedTooLong = errors.New("it is throttled for longer than connections.max.idle.ms")
 
-// sitOut sends the answers, and waits while the connection is muted. What a client that hangs up has sent before is still handled.
+// sitOut sends the answers, and waits while the connection is muted, or until its quota is raised or removed.
+// What a client that hangs up has sent before is still handled.
 func (c *Conn) sitOut() error {
 	pause, tooLong := time.Until(c.req.mutedUntil), error(nil)
 	if limit := c.server.cfg.IdleTimeout; limit >= 0 && pause > limit {
@@ -25,11 +26,19 @@ func (c *Conn) sitOut() error {
 	c.in.releaseIfEmpty()
 	c.busy.Store(true) // the reaper looks whether the client is there
 	defer c.busy.Store(false)
-	select {
-	case <-over.C:
-		c.touch()
-		return tooLong
-	case <-c.ctx.Done():
-		return nil
+	for {
+		eased, changed := c.req.Account.Eased()
+		if eased {
+			c.touch()
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-over.C:
+			c.touch()
+			return tooLong
+		case <-c.ctx.Done():
+			return nil
+		}
 	}
 }
