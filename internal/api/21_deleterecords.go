@@ -6,9 +6,21 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
+// A recordDeletion is the part of a DeleteRecords request that concerns one partition.
+type recordDeletion struct {
+	id        topic.Partition
+	offset    int64
+	partition *replica.Partition
+	err       error
+	result    *kmsg.DeleteRecordsResponseTopicPartition
+}
+
+// deleteRecords raises the log start offsets of all partitions first and waits for the followers afterwards, so that a
+// request takes one round of their fetches however many partitions it names.
 func (s *Server) deleteRecords(ctx context.Context, _ *Request, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
 	deadline := time.Now().Add(time.Duration(req.TimeoutMillis) * time.Millisecond)
 	var once merged[int64]
@@ -18,28 +30,31 @@ func (s *Server) deleteRecords(ctx context.Context, _ *Request, req *kmsg.Delete
 		}
 	}
 	resp := kmsg.NewPtrDeleteRecordsResponse()
+	var deletions []recordDeletion
 	for _, t := range once.topics {
-		answer := kmsg.NewDeleteRecordsResponseTopic()
-		answer.Topic = t.name
-		for _, p := range t.partitions {
-			a := kmsg.NewDeleteRecordsResponseTopicPartition()
-			a.Partition = p.index
-			low, err := s.deleteRecordsOf(ctx, topic.Partition{Topic: t.name, Partition: p.index}, p.said, deadline)
-			a.LowWatermark, a.ErrorCode = low, code(err)
-			answer.Partitions = append(answer.Partitions, a)
+		results := make([]kmsg.DeleteRecordsResponseTopicPartition, len(t.partitions))
+		for i, p := range t.partitions {
+			deletions = append(deletions, recordDeletion{id: topic.Partition{Topic: t.name, Partition: p.index}, offset: p.said, result: &results[i]})
 		}
-		resp.Topics = append(resp.Topics, answer)
+		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.name, Partitions: results})
+	}
+	s.beside(len(deletions), func(i int) { s.beginDeletion(&deletions[i]) }) // each may wait for a sync
+	for _, d := range deletions {
+		low := int64(-1)
+		if d.err == nil {
+			low, d.err = d.partition.AwaitDeleted(ctx, d.offset, deadline)
+		}
+		d.result.Partition, d.result.LowWatermark, d.result.ErrorCode = d.id.Partition, low, code(d.err)
 	}
 	return resp, nil
 }
 
-func (s *Server) deleteRecordsOf(ctx context.Context, p topic.Partition, offset int64, deadline time.Time) (lowWatermark int64, err error) {
-	if topic.IsInternal(p.Topic) {
-		return -1, errInternalTopic
+func (s *Server) beginDeletion(d *recordDeletion) {
+	if topic.IsInternal(d.id.Topic) {
+		d.err = errInternalTopic
+		return
 	}
-	partition, err := s.Replicas.Partition(p)
-	if err != nil {
-		return -1, err
+	if d.partition, d.err = s.Replicas.Partition(d.id); d.err == nil {
+		d.offset, d.err = d.partition.BeginDeleteRecords(d.offset)
 	}
-	return partition.DeleteRecords(ctx, offset, deadline)
 }

@@ -15,9 +15,8 @@ import (
 func (s *Server) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.AddPartitionsToTxnRequest) (*kmsg.AddPartitionsToTxnResponse, error) {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if r.Version >= 4 {
-		for i := range req.Transactions {
-			resp.Transactions = append(resp.Transactions, s.addToOne(ctx, r, &req.Transactions[i]))
-		}
+		resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
+		s.beside(len(req.Transactions), func(i int) { resp.Transactions[i] = s.addToOne(ctx, r, &req.Transactions[i]) }) // each waits for a commit
 		return resp, nil
 	}
 	one := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}

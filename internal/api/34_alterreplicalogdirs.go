@@ -23,17 +23,18 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, _ *Request, req *kmsg.Al
 		}
 	}
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+	var moves []func()
 	for _, t := range once.topics {
-		answer := kmsg.NewAlterReplicaLogDirsResponseTopic()
-		answer.Topic = t.name
-		for _, p := range t.partitions {
-			a := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
-			a.Partition = p.index
-			a.ErrorCode = code(s.move(topic.Partition{Topic: t.name, Partition: p.index}, p.said))
-			answer.Partitions = append(answer.Partitions, a)
+		results := make([]kmsg.AlterReplicaLogDirsResponseTopicPartition, len(t.partitions))
+		for i, p := range t.partitions {
+			results[i].Partition = p.index
+			moves = append(moves, func() {
+				results[i].ErrorCode = code(s.move(topic.Partition{Topic: t.name, Partition: p.index}, p.said))
+			})
 		}
-		resp.Topics = append(resp.Topics, answer)
+		resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.name, Partitions: results})
 	}
+	s.beside(len(moves), func(i int) { moves[i]() }) // each creates a log and syncs it
 	return resp, nil
 }
 

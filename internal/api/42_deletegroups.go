@@ -2,17 +2,34 @@ package api
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
+// deleteGroups deletes groups. Each partition of __consumer_offsets waits for its own commit, so they work concurrently.
 func (s *Server) deleteGroups(ctx context.Context, _ *Request, req *kmsg.DeleteGroupsRequest) (*kmsg.DeleteGroupsResponse, error) {
-	groups := distinct(req.Groups)
 	resp := kmsg.NewPtrDeleteGroupsResponse()
-	for i, err := range s.Groups.Delete(ctx, groups) {
-		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{
-			Group: groups[i], ErrorCode: groupCode(err), ErrorMessage: message(err),
-		})
+	img, byShard := s.Metadata(), map[int32][]int{} // indexes of resp.Groups
+	for i, id := range distinct(req.Groups) {
+		shard, _ := shardOf(img, topic.ConsumerOffsets, id) // the coordinator reports a missing topic
+		byShard[shard.Partition] = append(byShard[shard.Partition], i)
+		resp.Groups = append(resp.Groups, kmsg.DeleteGroupsResponseGroup{Group: id})
 	}
+	shards := slices.Sorted(maps.Keys(byShard))
+	s.beside(len(shards), func(n int) {
+		indexes := byShard[shards[n]]
+		ids := make([]string, len(indexes))
+		for i, at := range indexes {
+			ids[i] = resp.Groups[at].Group
+		}
+		for i, err := range s.Groups.Delete(ctx, ids) {
+			result := &resp.Groups[indexes[i]]
+			result.ErrorCode, result.ErrorMessage = groupCode(err), message(err)
+		}
+	})
 	return resp, nil
 }

@@ -89,7 +89,7 @@ func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 		return m.fetch(ctx, req, parts)
 	}
 	if debt := m.leaderQuota.Debt(); debt > 0 {
-		req.MaxWait = min(req.MaxWait, debt) // then throttled partitions have something
+		req.MaxWait = min(req.MaxWait, debt, throttleRecheck) // then throttled partitions have something
 	}
 	err := m.fetch(ctx, req, parts)
 	m.chargeLeaderQuota(req.Follower.ID, parts)
@@ -212,7 +212,7 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, an
 			}
 		}
 		r := &p.Result
-		answer = answer || r.Err != nil || r.Diverging || r.Elsewhere
+		answer = answer || r.Err != nil || r.Diverging || r.Elsewhere || req.roused != nil && p.startMoved()
 		n := r.Read.Slice.Size()
 		bytes += n
 		left -= n

@@ -71,13 +71,12 @@ func (p *Partition) SegmentOffsets(q Lookup, count int) ([]int64, error) {
 	return log.SegmentOffsets(q.Timestamp, count, q.Isolation)
 }
 
-// HighWatermark as an offset of DeleteRecords means all records.
+// HighWatermark as an offset of BeginDeleteRecords means all records.
 const HighWatermark int64 = -1
 
-// DeleteRecords makes offset the log start, waits until all replicas that live have done so,
-// and returns the low watermark: the smallest log start of all of them. At the deadline, or
-// at the end of ctx, that is ErrTimedOut.
-func (p *Partition) DeleteRecords(ctx context.Context, offset int64, deadline time.Time) (lowWatermark int64, err error) {
+// BeginDeleteRecords makes offset the leader's log start offset and wakes the followers' fetches. It returns the offset to
+// pass to AwaitDeleted.
+func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 	log, _, err := p.leading(NoEpoch)
 	if err != nil {
 		return -1, err
@@ -99,10 +98,12 @@ func (p *Partition) DeleteRecords(ctx context.Context, offset int64, deadline ti
 	p.rouse()
 	p.mu.RUnlock()
 	p.fetches.WakeAll()
-	return p.awaitDeleted(ctx, offset, deadline)
+	return offset, nil
 }
 
-func (p *Partition) awaitDeleted(ctx context.Context, offset int64, deadline time.Time) (low int64, err error) {
+// AwaitDeleted waits until all live replicas start at offset or later, and returns the low watermark: the smallest of their log
+// start offsets. At the deadline, or at the end of ctx, the error is ErrTimedOut.
+func (p *Partition) AwaitDeleted(ctx context.Context, offset int64, deadline time.Time) (low int64, err error) {
 	deletes := &p.topic.manager.delayedDeletes
 	deletes.Add(1)
 	defer deletes.Add(-1)

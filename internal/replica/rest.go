@@ -75,7 +75,7 @@ func (m *Manager) FetchFollowing(ctx context.Context, req *FetchRequest, s *Sess
 		if err := m.Fetch(ctx, req, list); err != nil {
 			return list, err
 		}
-		if req.MaxWait <= 0 || !s.roused.any() || slices.ContainsFunc(list, (*FetchPartition).isUrgent) {
+		if req.MaxWait <= 0 || !s.roused.any() || slices.ContainsFunc(list, func(f *FetchPartition) bool { return f.isUrgent() || f.startMoved() }) {
 			break
 		}
 		Release(list)

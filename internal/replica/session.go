@@ -328,6 +328,12 @@ func (f *FetchPartition) isUrgent() bool {
 	return r.Err != nil || r.Diverging || r.Elsewhere || r.Read.Slice.Size() > 0
 }
 
+// startMoved reports whether the log start offset has advanced since the session's last response. DeleteRecords waits for
+// followers to learn that, so their fetch does not wait.
+func (f *FetchPartition) startMoved() bool {
+	return f.Result.Read.Offsets.LogStart > f.session.logStart && f.session.logStart >= 0
+}
+
 // Sent notes that the client gets the result. A partition that had records is read last the
 // next time, so that all get their turn.
 func (s *Session) Sent(f *FetchPartition) {
