@@ -58,12 +58,9 @@ func clusterOptions(o gregor.Options, n int) ([]gregor.Options, error) {
 }
 
 // clusterSettings are those that are the same for all nodes: topics have as many replicas as a cluster of this size allows.
+// The factors of the internal topics stay unset, so that they follow the cluster when more brokers join.
 func clusterSettings(n int) []string {
-	replicas := strconv.Itoa(min(n, 3))
-	return []string{
-		"process.roles=broker,controller", "controller.listener.names=CONTROLLER",
-		"default.replication.factor=" + replicas, "offsets.topic.replication.factor=" + replicas, "transaction.state.log.replication.factor=" + replicas,
-	}
+	return []string{"process.roles=broker,controller", "controller.listener.names=CONTROLLER", "default.replication.factor=" + strconv.Itoa(min(n, 3))}
 }
 
 func dataDir(o gregor.Options) string {

@@ -1,0 +1,68 @@
+package gregor_test
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// startDedicatedControllers starts the controllers 1 to 3 and broker 4, and returns the active controller.
+func (l *lab) startDedicatedControllers() (active int) {
+	l.Helper()
+	errs := make(chan error)
+	for _, id := range []string{"1", "2", "3"} {
+		go func() {
+			errs <- l.try(threeVoters+" process.roles=controller listeners=C://n"+id+":9093", int(id[0]-'0'))
+		}()
+	}
+	for range 3 {
+		l.must(<-errs)
+	}
+	l.start(threeVoters+" process.roles=broker listeners=PLAINTEXT://n4:9092", 4)
+	return int(l.quorum(4).LeaderID)
+}
+
+// setOnNode sends a change of one dynamic config of a node to a listener, and returns the error code.
+func (l *lab) setOnNode(to, port int, node, key, value string) int16 {
+	l.Helper()
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: node, Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+	}}}
+	return ask[*kmsg.IncrementalAlterConfigsResponse](l, to, port, 1, req).Resources[0].ErrorCode
+}
+
+// What Kafka's tools do with --bootstrap-controller.
+func TestControllerListenerForOperators(t *testing.T) {
+	inLab(t, func(l *lab) {
+		active := l.startDedicatedControllers()
+		standby := active%3 + 1
+		standbyName := string(rune('0' + standby))
+
+		var served []int16
+		for _, api := range ask[*kmsg.ApiVersionsResponse](l, active, 9093, 2, &kmsg.ApiVersionsRequest{}).ApiKeys {
+			served = append(served, api.ApiKey)
+		}
+		// Those of Kafka 4.4, without Vote, BeginQuorumEpoch and EndQuorumEpoch (52 to 54): gregor's voters have their own protocol.
+		l.want("APIs", slices.Sorted(slices.Values(served)), []int16{
+			1, 17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 38, 39, 40, 41, 43, 44, 45, 46, 49, 50, 51, 55, 56, 57, 58, 59, 60, 62, 63, 64, 67, 70, 73, 80, 81, 82, 94,
+		})
+
+		l.wantCode("a config of a standby controller", l.setOnNode(active, 9093, standbyName, "max.connections", "500"), nil)
+		l.wantCode("a config of an unknown node", l.setOnNode(active, 9093, "9", "max.connections", "500"), kerr.BrokerIDNotRegistered)
+		l.wantCode("a cordon that the broker has not checked", l.setOnNode(active, 9093, "4", "cordoned.log.dirs", "/data4"), kerr.InvalidConfig)
+		l.wantCode("a config of another node, sent to a broker", l.setOnNode(4, 9092, standbyName, "max.connections", "500"), kerr.InvalidRequest)
+		time.Sleep(time.Second)
+		described := ask[*kmsg.DescribeConfigsResponse](l, standby, 9093, 4, &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: standbyName, ConfigNames: []string{"max.connections"},
+		}}})
+		l.want("its value", *described.Resources[0].Configs[0].Value, "500")
+
+		unregister := &kmsg.UnregisterControllerRequest{ControllerID: int32(active)}
+		l.wantCode("unregistering the active controller", ask[*kmsg.UnregisterControllerResponse](l, active, 9093, 0, unregister).ErrorCode, kerr.InvalidRequest)
+		list := kmsg.NewPtrListPartitionReassignmentsRequest()
+		l.wantCode("reassignments, from a standby", ask[*kmsg.ListPartitionReassignmentsResponse](l, standby, 9093, 0, list).ErrorCode, kerr.NotController)
+	})
+}
