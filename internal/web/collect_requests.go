@@ -42,8 +42,12 @@ var (
 		"Connections that were closed because nothing came (connections.max.idle.ms).")
 	connectionsDisplaced = counter("gregor_connections_displaced_total",
 		"Connections that were idle and closed for others, because descriptors were short.")
-	requestBuffers    = gauge("gregor_request_buffer_bytes", "Memory of long requests that are being read or handled.")
-	requestBuffersMax = gauge("gregor_request_buffer_max_bytes", "Bound of that memory; requests beyond it wait.")
+	requestBuffers     = gauge("gregor_request_buffer_bytes", "Memory of long requests that are being read or handled.")
+	requestBuffersMax  = gauge("gregor_request_buffer_max_bytes", "Limit of that memory (queued.max.request.bytes); requests beyond it wait.")
+	responseBuffers    = gauge("gregor_response_buffer_bytes", "Memory reserved for large responses that are being built or sent.")
+	responseBuffersMax = gauge("gregor_response_buffer_max_bytes", "Limit of that memory (gregor.queued.max.response.bytes); requests beyond it wait.")
+	waitingForMemory   = gauge("gregor_requests_waiting_for_memory", "Requests that wait for memory, by buffer: request or response.", "buffer")
+	limitsExceeded     = counter("gregor_connections_over_limit_total", "Connections that were closed because they exceeded a limit on requests or responses.", "limit")
 )
 
 // Requests collects what clients ask for.
@@ -106,7 +110,16 @@ func Connections(s *wire.Server) Collector {
 		}
 		w.Single(connectionsKilled, stats.Killed)
 		w.Single(connectionsDisplaced, stats.Displaced)
-		w.Single(requestBuffers, stats.BufferBytes)
-		w.Single(requestBuffersMax, stats.BufferBytesMax)
+		w.Single(requestBuffers, stats.Requests.Bytes)
+		w.Single(requestBuffersMax, stats.Requests.BytesMax)
+		w.Single(responseBuffers, stats.Responses.Bytes)
+		w.Single(responseBuffersMax, stats.Responses.BytesMax)
+		w.Begin(waitingForMemory)
+		w.Int(int64(stats.Requests.Waiting), "request")
+		w.Int(int64(stats.Responses.Waiting), "response")
+		w.Begin(limitsExceeded)
+		for _, limit := range slices.Sorted(maps.Keys(stats.Exceeded)) {
+			w.Int(stats.Exceeded[limit], limit)
+		}
 	}
 }

@@ -10,7 +10,7 @@ const readBufferSize = 64 << 10
 
 // bufferClasses are the capacities that buffers are kept in. The fifth holds a batch of
 // 1 MB, the default limit of most clients, with what surrounds it.
-var bufferClasses = [...]int{4 << 10, 16 << 10, readBufferSize, 256 << 10, 1<<20 + 64<<10, 4 << 20}
+var bufferClasses = [...]int{4 << 10, 16 << 10, readBufferSize, 256 << 10, ordinaryMax, 4 << 20}
 
 var bufferPools [len(bufferClasses)]sync.Pool
 
@@ -30,6 +30,16 @@ func getBuffer(n int) *buffer {
 	return &buffer{make([]byte, 0, n)}
 }
 
+// classOf returns the capacity that getBuffer allocates for n bytes.
+func classOf(n int) int {
+	for _, size := range bufferClasses {
+		if n <= size {
+			return size
+		}
+	}
+	return n
+}
+
 // putBuffer gives b back. One that has grown goes to the class it has grown into; one
 // beyond the classes goes to the garbage collector.
 func putBuffer(b *buffer) {
@@ -46,8 +56,8 @@ func putBuffer(b *buffer) {
 	}
 }
 
-// A Budget bounds the bytes of what many do at once, such as all long frames that are being read or
-// handled. Those that find nothing left wait, in order of arrival.
+// A Budget limits the bytes that concurrent tasks use, each of which acquires all it needs at once. Tasks that find
+// too little left wait in order of arrival.
 type Budget struct {
 	size int64
 

@@ -17,6 +17,9 @@ import (
 // deferredMax is how many answers of a connection may wait before it reads no further.
 const deferredMax = 64
 
+// queuedUnchargedMax is the length up to which a response in the queue does not count against Config.ResponseBytes.
+const queuedUnchargedMax = 4 << 10
+
 // A Conn is a client's connection. Its exported methods may be called from anywhere.
 type Conn struct {
 	server   *Server
@@ -35,15 +38,16 @@ type Conn struct {
 	cancel context.CancelFunc
 
 	// Owned by the reading goroutine.
-	session Session // nil: it has nothing to say any more
-	failed  bool    // a login has, and that is counted
-	in      input
-	rd      reader
-	wr      writer // owned by the responder while answers are queued
-	out     Response
-	req     Request
-	client  string // the last client id, so that it is not allocated for every request
-	alone   int    // requests in a row that came when all before them were answered
+	session  Session // nil: it has nothing to say any more
+	failed   bool    // a login has, and that is counted
+	in       input
+	rd       reader
+	wr       writer // owned by the responder while answers are queued
+	out      Response
+	req      Request
+	reserved reservation
+	client   string // the last client id, so that it is not allocated for every request
+	alone    int    // requests in a row that came when all before them were answered
 
 	queue  chan *Response // deferred answers and those behind them; nil until needed
 	queued atomic.Int32   // answers in queue or being sent by the responder
@@ -100,7 +104,11 @@ func (c *Conn) serve() {
 	c.endFrame()
 	c.in.release()
 	c.out.release()
-	if err != nil && !isDisconnect(err) {
+	if limit, ok := errors.AsType[*LimitError](err); ok && limit.Limit == LimitRequestSize {
+		c.reportLimit(limit, nil) // the header was not read
+	} else if ok {
+		c.reportLimit(limit, &c.req)
+	} else if err != nil && !isDisconnect(err) {
 		c.server.cfg.Logger.Info("connection closed", "client", c.nc.RemoteAddr(), "listener", c.listener, "err", err)
 	}
 }
@@ -146,7 +154,7 @@ func (c *Conn) next() ([]byte, error) {
 	}
 	size := int(int32(binary.BigEndian.Uint32(c.in.buffered())))
 	if size < 0 || size > c.server.cfg.MaxRequestSize {
-		return nil, sizeError(size, c.server.cfg.MaxRequestSize)
+		return nil, &LimitError{LimitRequestSize, sizeError(size, c.server.cfg.MaxRequestSize).Error()}
 	}
 	if 4+size > readBufferSize {
 		return c.longFrame(size)
@@ -172,19 +180,26 @@ func (c *Conn) handle(frame []byte) error {
 	}
 	r.ClientID, r.Listener, r.Conn, r.Received = c.client, c.listener, c, metrics.StartStopwatch()
 	c.out.begin(r.CorrelationID, r.answerHasTags())
+	long := c.in.long != nil
+	c.reserved.open = true
 	err = c.server.cfg.Handler.Handle(c.ctx, r, &c.out)
 	r.Body = nil
+	c.endFrame() // now, because a client that does not read the response must not keep the request's memory too
 	queued := c.queued.Load() > 0
-	if c.alone++; queued || c.in.pipelined() || c.in.long != nil {
+	if c.alone++; queued || c.in.pipelined() || long {
 		c.alone = 0
 	}
+	if err != nil || c.out.dropped {
+		c.out.rewind()
+	}
+	if queued {
+		c.settle(queuedUnchargedMax)
+	} else {
+		c.settle(unchargedMax)
+	}
 	switch {
-	case err != nil:
-		c.out.rewind()
+	case err != nil || c.out.dropped:
 		return err
-	case c.out.dropped:
-		c.out.rewind()
-		return nil
 	case c.out.takeOver != nil:
 		return c.handOver()
 	case queued, c.out.deferred != nil && c.alone < aloneMin:
@@ -196,7 +211,7 @@ func (c *Conn) handle(frame []byte) error {
 		}
 	}
 	c.out.end()
-	if len(c.out.Buf) >= flushSize || len(c.out.files) > 0 {
+	if len(c.out.Buf) >= flushSize || len(c.out.files) > 0 || c.out.share.holds() {
 		return c.flush()
 	}
 	return nil

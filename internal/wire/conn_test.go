@@ -48,7 +48,7 @@ func startServer(t testing.TB, cfg Config) (*Server, string) {
 		if err := s.Shutdown(ctx); err != nil {
 			t.Errorf("Shutdown: %v", err)
 		}
-		if used := s.budget.mu.used; used != 0 {
+		if used := s.requests.stats().Bytes + s.responses.stats().Bytes; used != 0 {
 			t.Errorf("%d bytes of the budget are not given back", used)
 		}
 	})
@@ -100,7 +100,7 @@ func wantAnswer(t *testing.T, r io.Reader, correlation int32, want []byte) {
 func TestEcho(t *testing.T) {
 	_, addr := startServer(t, Config{Handler: handlerFunc(echo)})
 	c := dial(t, addr)
-	for i, size := range []int{0, 1, 100, 5000, readBufferSize - 20, readBufferSize - 18, readBufferSize, 300_000, longFrameStep + 1, 5 << 20} {
+	for i, size := range []int{0, 1, 100, 5000, readBufferSize - 20, readBufferSize - 18, readBufferSize, 300_000, ordinaryMax + 1, 5 << 20} {
 		body := bytes.Repeat([]byte{byte(i + 1)}, size)
 		go c.Write(frame(int32(i), body))
 		wantAnswer(t, c, int32(i), body)

@@ -39,7 +39,9 @@
 //
 // # Bounds
 //
-// Connections, connections per address, the size of a frame, the bytes of all frames being
-// read or handled, deferred answers per connection, idle time. A broken frame or header
-// closes its connection and nothing else.
+// The server limits connections, connections per address, the size of a frame, deferred responses per connection and
+// idle time. Two pools limit memory: one for long frames, charged as their bytes arrive, and one for large responses,
+// charged before they are built (Request.Reserve) and until they are sent. While a pool is exhausted, slow clients that
+// hold much of it are disconnected. A broken frame or header closes its connection and nothing else. doc/limits.md has
+// the values.
 package wire

@@ -32,12 +32,20 @@ type Request struct {
 	Worked        time.Duration     // from then until BeginWait; 0: it was not called
 
 	Size       int            // of header and body
+	Cost       int64          // the Handler's: the memory that it has estimated for this request
 	Account    *quota.Account // the Handler's, as Memo
 	mutedUntil time.Time
 }
 
 // BeginWait says that the Handler waits from now on, for records or for others.
-func (r *Request) BeginWait() { r.Worked = max(r.Received.Elapsed(), 1) }
+// If that takes long while memory is short, a request that holds much of it may be canceled.
+func (r *Request) BeginWait() {
+	r.Worked = max(r.Received.Elapsed(), 1)
+	if c := r.Conn; c != nil {
+		c.in.share.beginIdle()
+		c.out.share.beginIdle()
+	}
+}
 
 // Flexible reports whether the body uses compact lengths and tags.
 func (r *Request) Flexible() bool { return flexible(r.Key, r.Version) }
@@ -85,7 +93,7 @@ func parseHeader(frame []byte, r *Request) (clientID []byte, err error) {
 	if d.bad {
 		return nil, fmt.Errorf("%w: %d bytes", errHeader, len(frame))
 	}
-	r.Body, r.Size = d.b, len(frame)
+	r.Body, r.Size, r.Cost = d.b, len(frame), 0
 	return clientID, nil
 }
 

@@ -5,10 +5,6 @@ import (
 	"syscall"
 )
 
-// longFrameStep is how much of a long frame is allocated before its bytes have come: a
-// hostile size costs no more than that.
-const longFrameStep = 1<<20 + 64<<10
-
 // An input holds the bytes of a connection that were read and not handled yet.
 type input struct {
 	buf  *buffer // borrowed while there are bytes; its length is its capacity
@@ -16,8 +12,8 @@ type input struct {
 
 	frames int // handled since the last read
 
-	long      *buffer // the frame being handled, when it did not fit into buf
-	longBytes int64   // what it took from the budget
+	long  *buffer // the frame being handled, when it did not fit into buf
+	share share   // of Server.requests, for long
 }
 
 func (in *input) buffered() []byte {
@@ -159,8 +155,8 @@ func (c *Conn) rawRead(f func(uintptr) bool) (int, error) {
 	return c.rd.n, c.rd.err
 }
 
-// longFrame reads a frame of size bytes, which is more than the read buffer holds. Memory
-// grows as the bytes come, and counts against the budget of the server from the start.
+// longFrame reads a frame of size bytes, which is more than the read buffer holds. Its buffer grows as the bytes
+// arrive, and only the buffer counts against Config.BufferBytes, not the announced size.
 func (c *Conn) longFrame(size int) ([]byte, error) {
 	if c.session != nil {
 		if err := c.session.Expect(size); err != nil {
@@ -170,38 +166,87 @@ func (c *Conn) longFrame(size int) ([]byte, error) {
 	if err := c.flush(); err != nil {
 		return nil, err
 	}
-	if err := c.server.budget.Acquire(c.ctx, int64(size)); err != nil {
-		return nil, err
-	}
-	c.in.long, c.in.longBytes = getBuffer(min(size, longFrameStep)), int64(size)
-	c.touch() // waiting for the budget was not the client's fault
 	c.readingLong.Store(true)
 	defer c.readingLong.Store(false)
-	frame := append(c.in.long.b, c.in.buffered()[4:]...)
-	c.in.release()
-	for len(frame) < size {
-		if len(frame) == cap(frame) {
-			grown := make([]byte, len(frame), min(size, 2*cap(frame)))
-			copy(grown, frame)
-			frame, c.in.long.b = grown, grown
+	if err := c.beginLongFrame(size); err != nil {
+		return nil, err
+	}
+	for long := c.in.long; len(long.b) < size; long = c.in.long {
+		if len(long.b) == cap(long.b) {
+			if err := c.growLongFrame(long.b, size); err != nil {
+				return nil, err
+			}
+			continue
 		}
-		k, err := c.readLong(frame[len(frame):min(size, cap(frame))])
+		k, err := c.readLong(long.b[len(long.b):min(size, cap(long.b))])
 		if err == io.EOF {
 			err = io.ErrUnexpectedEOF
 		}
 		if err != nil {
 			return nil, err
 		}
-		frame = frame[:len(frame)+k]
+		long.b = long.b[:len(long.b)+k]
 	}
-	return frame, nil
+	c.in.share.idleSince.Store(0)
+	return c.in.long.b, nil
+}
+
+// beginLongFrame moves the beginning of a frame from the read buffer to a buffer of its own. While memory is plentiful,
+// an ordinary frame gets its whole buffer at once, which saves copying. Otherwise the client must fill the read buffer first.
+func (c *Conn) beginLongFrame(size int) error {
+	if n, s := classOf(min(size, ordinaryMax)), &c.in.share; s.tryGrow(int64(n), s.pool.spareLimit()) {
+		c.moveLongFrame(c.in.buffered()[4:], n)
+	} else if err := c.need(readBufferSize); err != nil {
+		return err
+	} else if err := c.growLongFrame(c.in.buffered()[4:], size); err != nil {
+		return err
+	}
+	c.in.release()
+	c.in.share.beginIdle()
+	return nil
+}
+
+// growLongFrame waits for memory and moves the bytes that have arrived to a larger buffer.
+func (c *Conn) growLongFrame(arrived []byte, size int) error {
+	// Halving the size, instead of doubling the buffer, keeps the last two buffers together at 1.5 times the size.
+	n := size
+	for n/2 > max(len(arrived), readBufferSize)+1 {
+		n -= n / 2
+	}
+	n = classOf(n)
+
+	// The time that this takes is not held against the client.
+	s, began := &c.in.share, c.server.tick.Load()
+	idleSince := s.idleSince.Swap(0)
+	c.readingLong.Store(false)
+	c.busy.Store(true)
+	err := s.grow(c.ctx, int64(n), int64(size))
+	if err == nil {
+		c.moveLongFrame(arrived, n)
+	}
+	c.touch()
+	c.busy.Store(false)
+	c.readingLong.Store(true)
+	if idleSince != 0 {
+		s.idleSince.Store(idleSince + c.server.tick.Load() - began)
+	}
+	return err
+}
+
+func (c *Conn) moveLongFrame(arrived []byte, capacity int) {
+	grown := getBuffer(capacity)
+	grown.b = append(grown.b, arrived...)
+	if c.in.long != nil {
+		putBuffer(c.in.long)
+	}
+	c.in.long = grown
 }
 
 // endFrame ends the use of the frame that next returned last.
 func (c *Conn) endFrame() {
 	if c.in.long != nil {
 		putBuffer(c.in.long)
-		c.server.budget.Release(c.in.longBytes)
-		c.in.long, c.in.longBytes = nil, 0
+		c.in.long = nil
 	}
+	c.in.share.release()
 }

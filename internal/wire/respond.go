@@ -10,8 +10,12 @@ func (c *Conn) enqueue() error {
 		c.out.end()
 	}
 	w := c.out
-	c.out = Response{flush: w.flush}
-	w.flush = nil
+	c.out = Response{flush: w.flush, share: w.share}
+	if w.flush = nil; w.share.holds() {
+		c.out.share = &share{pool: &c.server.responses, conn: c}
+	} else {
+		w.share = nil
+	}
 	if c.queue == nil {
 		c.queue, c.done = make(chan *Response, deferredMax), make(chan struct{})
 		go (&responder{c: c}).run()
@@ -41,13 +45,13 @@ func (r *responder) run() {
 
 // respond finishes w and sends it unless the next one may come along.
 func (r *responder) respond(w *Response) error {
-	if w.deferred != nil {
-		if r.held != nil {
-			if err := r.send(); err != nil {
-				w.release()
-				return err
-			}
+	if r.held != nil && (w.deferred != nil || w.share.holds()) { // a response with a share is too long to be copied
+		if err := r.send(); err != nil {
+			w.release()
+			return err
 		}
+	}
+	if w.deferred != nil {
 		if err := w.deferred.Finish(r.c.ctx, w); err != nil {
 			w.release()
 			return err

@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"net"
+	"unsafe"
 
 	"github.com/gregor-kafka/gregor/internal/segment"
 )
@@ -31,6 +32,7 @@ type Response struct {
 	Buf []byte
 
 	buffer   *buffer
+	share    *share // of Server.responses; nil: the response is not charged
 	files    []file // in the order of their places
 	start    int    // of the current response in Buf
 	files0   int    // of the current response in files
@@ -57,6 +59,12 @@ type file struct {
 	slice segment.Slice
 	body  Body // nil: slice it is
 }
+
+const (
+	fileSize = int(unsafe.Sizeof(file{}))
+	// filesKeptMax limits the list of files that a connection keeps for its next response.
+	filesKeptMax = 1024
+)
 
 func (f *file) size() int {
 	if f.body != nil {
@@ -130,6 +138,10 @@ func (w *Response) release() {
 		putBuffer(w.buffer)
 		w.buffer, w.Buf = nil, nil
 	}
+	if cap(w.files) > filesKeptMax {
+		w.files = nil
+	}
+	w.share.release()
 }
 
 // append adds the responses of other, whole ones, behind those of w, and leaves other empty.
@@ -144,8 +156,8 @@ func (w *Response) append(other *Response) {
 	other.release()
 }
 
-// grow makes room for n bytes.
-func (w *Response) grow(n int) {
+// Grow makes room for n more bytes in Buf.
+func (w *Response) Grow(n int) {
 	if cap(w.Buf)-len(w.Buf) >= n {
 		return
 	}
@@ -166,12 +178,12 @@ func (w *Response) AppendSlice(s segment.Slice) error {
 	case n == 0:
 		s.Release()
 		return nil
-	case n >= sendfileMin || len(w.Buf)-w.start > inlineMax:
+	case n >= sendfileMin || !w.mayInline(n):
 		w.files = append(w.files, file{at: len(w.Buf), slice: s})
 		return nil
 	}
 	defer s.Release()
-	w.grow(n + 64) // what follows is short, most of the time
+	w.Grow(n + 64) // what follows is short, most of the time
 	at := len(w.Buf)
 	k, err := s.ReadAt(w.Buf[at:at+n], 0)
 	if k < n {

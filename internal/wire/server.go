@@ -3,6 +3,7 @@ package wire
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"net"
@@ -31,11 +32,24 @@ type Config struct {
 	Guards             map[string]*Guard // by listener; without one it is PLAINTEXT
 	MaxRequestSize     int               // socket.request.max.bytes
 	IdleTimeout        time.Duration     // connections.max.idle.ms; negative: never
-	BufferBytes        int64             // all frames above 64 KiB being read or handled
+	BufferBytes        int64             // queued.max.request.bytes: all frames above 64 KiB being read or handled
+	ResponseBytes      int64             // gregor.queued.max.response.bytes: all large responses being built or sent
 	SendBufferBytes    int               // of the socket; 0: the kernel decides
 	ReceiveBufferBytes int               // of the socket; 0: the kernel decides
 	Logger             *slog.Logger
 }
+
+// Defaults of the memory limits in Config.
+const (
+	DefaultBufferBytes   = 512 << 20
+	DefaultResponseBytes = 128 << 20
+)
+
+// The seconds that a client may take to send a long request, and to read a large response, while others wait for memory.
+const (
+	requestPatience  = 5
+	responsePatience = 2
+)
 
 func (c Config) withDefaults() Config {
 	if c.MaxRequestSize == 0 {
@@ -45,7 +59,10 @@ func (c Config) withDefaults() Config {
 		c.IdleTimeout = 10 * time.Minute
 	}
 	if c.BufferBytes == 0 {
-		c.BufferBytes = 512 << 20
+		c.BufferBytes = DefaultBufferBytes
+	}
+	if c.ResponseBytes == 0 {
+		c.ResponseBytes = DefaultResponseBytes
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -56,13 +73,15 @@ func (c Config) withDefaults() Config {
 // A Server accepts connections on any number of listeners and serves them with one Handler.
 type Server struct {
 	cfg     Config
-	budget  Budget
 	closing atomic.Bool
 	tick    atomic.Int64 // seconds since the start, advanced by the reaper
 	killed  atomic.Int64 // connections that the reaper closed
 	warned  atomic.Int64 // the tick of the last warning of a shortage of descriptors, plus one; 0: never
 
 	displacedTotal atomic.Int64
+
+	requests, responses pool
+	exceeded            exceeded
 
 	lobby      lobby
 	failures   failures
@@ -94,7 +113,8 @@ func NewServer(cfg Config) *Server {
 	s.room.L = &s.mu
 	s.lobby.byAddr, s.lobby.crowds = map[netip.Addr]*line{}, map[*line]bool{}
 	s.handshakes = make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
-	s.budget.size = s.cfg.BufferBytes
+	s.requests.size, s.requests.patience = s.cfg.BufferBytes, requestPatience
+	s.responses.size, s.responses.patience = s.cfg.ResponseBytes, responsePatience
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.conns = map[*Conn]struct{}{}
 	s.mu.perIP = map[netip.Addr]int{}
@@ -174,7 +194,8 @@ func (s *Server) open(name string, nc net.Conn) {
 func (s *Server) newConn(name string, nc net.Conn) *Conn {
 	c := &Conn{server: s, listener: name, nc: nc, stream: nc, addr: addrOf(nc), guard: s.cfg.Guards[name]}
 	c.ctx, c.cancel = context.WithCancel(s.ctx)
-	c.out.flush = c.flushHead
+	c.in.share.pool, c.in.share.conn = &s.requests, c
+	c.out.flush, c.out.share = c.flushHead, &share{pool: &s.responses, conn: c}
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		c.raw, _ = tcp.SyscallConn()
 		if s.cfg.SendBufferBytes > 0 {
@@ -258,7 +279,7 @@ const (
 func (s *Server) reap() {
 	for s.pause(time.Second) {
 		now, stalled := s.tick.Add(1), int64(stalledAfter)
-		if s.budget.Contended() {
+		if s.requests.exhausted() {
 			stalled = stalledAfterContended
 		}
 		s.mu.Lock()
@@ -267,6 +288,18 @@ func (s *Server) reap() {
 			c.reapRenewal(now)
 		}
 		s.mu.Unlock()
+		evict(s.requests.victims(now), LimitRequestBytes, "is slow to send its request or waits in a fetch")
+		evict(s.responses.victims(now), LimitResponseBytes, "is slow to read its response or waits in a fetch")
+	}
+}
+
+// evict closes connections whose memory other requests are waiting for.
+func evict(victims []victim, limit, why string) {
+	for _, v := range victims {
+		if v.conn.nc.Close() == nil { // not closed before
+			v.conn.reportLimit(&LimitError{limit, fmt.Sprintf("memory is exhausted, and the client holds %d bytes while it %s", v.held, why)}, nil)
+		}
+		v.conn.cancel()
 	}
 }
 
@@ -275,7 +308,9 @@ func (c *Conn) reap(now, stalled int64) {
 	limit := c.server.cfg.IdleTimeout
 	switch {
 	case c.readingLong.Load() && idle > stalled:
-		c.kill()
+		if c.kill() {
+			c.reportLimit(&LimitError{LimitRequestBytes, fmt.Sprintf("the client has sent nothing for %d s in the middle of a long request", idle)}, nil)
+		}
 	case c.busy.Load() || c.queued.Load() > 0:
 		if idle > 1 && c.hungUp() {
 			c.cancel()
@@ -285,11 +320,13 @@ func (c *Conn) reap(now, stalled int64) {
 	}
 }
 
-// kill ends the connection, whose goroutine notices.
-func (c *Conn) kill() {
-	if c.nc.Close() == nil { // not before
+// kill ends the connection, whose goroutine notices. It reports whether the connection was still open.
+func (c *Conn) kill() bool {
+	wasOpen := c.nc.Close() == nil
+	if wasOpen {
 		c.server.killed.Add(1)
 	}
+	return wasOpen
 }
 
 // hungUp reports whether the client closed its end and sent nothing before that.

@@ -190,7 +190,7 @@ func TestGrow(t *testing.T) {
 		var w Response
 		w.begin(1, false)
 		old := w.buffer
-		w.grow(cap(w.Buf) - len(w.Buf) + room)
+		w.Grow(cap(w.Buf) - len(w.Buf) + room)
 		if (w.buffer != old) != moves {
 			t.Errorf("room for %d bytes more: moved %v", room, w.buffer != old)
 		}
@@ -200,7 +200,7 @@ func TestGrow(t *testing.T) {
 	f(0, false)
 	f(1, true)
 	var w Response
-	w.grow(10)
+	w.Grow(10)
 	if cap(w.Buf) < 10 {
 		t.Error("an answer without a buffer does not grow")
 	}

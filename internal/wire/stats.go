@@ -18,8 +18,10 @@ type Stats struct {
 	Software  []SoftwareStats // connections by what clients say about themselves
 	Killed    int64           // connections that were closed because they were idle or stalled
 	Displaced int64           // connections that were idle and closed because descriptors were short
-	// Bytes of all long frames that are being read or handled, and how many there may be.
-	BufferBytes, BufferBytesMax int64
+
+	Requests  PoolStats        // long frames that are being read or handled
+	Responses PoolStats        // large responses that are being built or sent
+	Exceeded  map[string]int64 // connections that were closed for a LimitError, by limit
 }
 
 // ListenerStats describes the connections that came in by one listener.
@@ -48,7 +50,10 @@ func (s *Server) Connections() int {
 // Stats describes the connections now. What is over a bound of kinds of clients is counted as
 // of "(others)".
 func (s *Server) Stats() Stats {
-	stats := Stats{BufferBytes: s.budget.InUse(), BufferBytesMax: s.budget.size, Killed: s.killed.Load(), Displaced: s.displacedTotal.Load()}
+	stats := Stats{
+		Requests: s.requests.stats(), Responses: s.responses.stats(), Exceeded: s.exceeded.snapshot(),
+		Killed: s.killed.Load(), Displaced: s.displacedTotal.Load(),
+	}
 	kinds := map[SoftwareStats]int{}
 	s.mu.Lock()
 	for c := range s.mu.conns {

@@ -43,8 +43,8 @@ func TestStats(t *testing.T) {
 	if connections != softwareMax+3 {
 		t.Errorf("%d connections of all kinds, want %d", connections, softwareMax+3)
 	}
-	if got.BufferBytes != 0 || got.BufferBytesMax != 512<<20 {
-		t.Errorf("%d of %d bytes in use, want none of 512 MiB", got.BufferBytes, got.BufferBytesMax)
+	if got.Requests.Bytes != 0 || got.Requests.BytesMax != 512<<20 {
+		t.Errorf("%d of %d bytes in use, want none of 512 MiB", got.Requests.Bytes, got.Requests.BytesMax)
 	}
 	silent.Close()
 	for s.Stats().Listeners[0].Connections != softwareMax+2 { // until the server has noticed

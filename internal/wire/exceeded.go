@@ -1,0 +1,79 @@
+package wire
+
+import (
+	"maps"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// The limits for which connections are closed, by their configuration keys.
+const (
+	LimitRequestSize   = "socket.request.max.bytes"
+	LimitRequestBytes  = "queued.max.request.bytes"
+	LimitResponseBytes = "gregor.queued.max.response.bytes"
+	LimitRequestMemory = "gregor.request.max.memory.bytes"
+)
+
+// A LimitError says that a client has exceeded a limit. Its connection is closed with a warning in the log.
+type LimitError struct {
+	Limit  string // its configuration key, or a fixed name if it has none
+	Detail string
+}
+
+func (e *LimitError) Error() string { return e.Limit + ": " + e.Detail }
+
+// exceededWarnPause is the number of seconds between two warnings for the same limit and API.
+const exceededWarnPause = 10
+
+// noAPI stands for the API key where no request is at fault, or its header was not read.
+const noAPI = -1
+
+// exceeded counts the connections that were closed because of a limit.
+type exceeded struct {
+	mu     sync.Mutex
+	counts map[string]int64       // by limit
+	warnAt map[exceededKind]int64 // the tick from which on the next warning is due
+}
+
+type exceededKind struct {
+	limit string
+	api   int16
+}
+
+// add counts a connection. It returns the count for the limit, and whether a warning is due.
+func (e *exceeded) add(kind exceededKind, now int64) (count int64, warn bool) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if e.counts == nil {
+		e.counts, e.warnAt = map[string]int64{}, map[exceededKind]int64{}
+	}
+	e.counts[kind.limit]++
+	if warn = now >= e.warnAt[kind]; warn {
+		e.warnAt[kind] = now + exceededWarnPause
+	}
+	return e.counts[kind.limit], warn
+}
+
+func (e *exceeded) snapshot() map[string]int64 {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return maps.Clone(e.counts)
+}
+
+// reportLimit counts and logs that the connection is closed because of a limit. r is the request at fault, or nil.
+func (c *Conn) reportLimit(err *LimitError, r *Request) {
+	kind := exceededKind{err.Limit, noAPI}
+	if r != nil {
+		kind.api = r.Key
+	}
+	count, warn := c.server.exceeded.add(kind, c.server.tick.Load())
+	if !warn {
+		return
+	}
+	fields := []any{"limit", err.Limit, "reason", err.Detail, "client", c.nc.RemoteAddr(), "listener", c.listener, "total", count}
+	if r != nil {
+		fields = append(fields, "api", kmsg.NameForKey(r.Key), "version", r.Version, "bytes", r.Size, "clientId", r.ClientID[:min(len(r.ClientID), 100)])
+	}
+	c.server.cfg.Logger.Warn("closing a connection that exceeded a limit", fields...)
+}

@@ -1,0 +1,237 @@
+package wire
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+)
+
+// ordinaryMax is the size up to which a request or a response may use the last quarter of a pool. It holds a batch
+// of 1 MB, so that a few very large requests never stop ordinary producers.
+const ordinaryMax = 1<<20 + 64<<10
+
+// slowBytesPerSecond extends the patience with a client by one second for so many bytes that it has to transfer.
+const slowBytesPerSecond = 16 << 20
+
+// A pool limits the memory that all connections hold for one purpose. Unlike with a Budget, a holder may wait for
+// more while it holds some.
+//
+// Waiters are served smallest first, so a large one blocks no other. One share at a time has the overdraft: it is
+// not counted against the size and never waits. The overdraft goes to the waiter that came first. This rules out both
+// starvation and a deadlock of holders that all need more. The memory in use is at most the size plus one share.
+type pool struct {
+	size     int64
+	patience int64 // seconds for which a share may wait for its client before it counts as slow
+
+	mu struct {
+		sync.Mutex
+		used      int64 // by all shares except the overdraft
+		overdraft *share
+		holders   []*share
+		waiters   []*waiter // by increasing size
+		waits     int64     // since the start
+	}
+}
+
+// A share is the part of a pool that one request or response holds. It has one owner at a time, which may read held
+// without the lock.
+type share struct {
+	pool *pool
+	conn *Conn
+
+	held  int64
+	index int // in pool.mu.holders, while held > 0
+
+	// idleSince is the tick, plus one, since which the memory is held only because of the client: it is still
+	// sending, it has not read the response, or it asked to wait. It is 0 while the delay is the broker's.
+	idleSince atomic.Int64
+}
+
+type waiter struct {
+	share   *share
+	want    int64
+	limit   int64 // of the pool's use, with want granted
+	arrival int64
+	granted chan struct{}
+}
+
+// limitFor returns how full the pool may become for a request that will need so many bytes in the end.
+func (p *pool) limitFor(final int64) int64 {
+	if final <= ordinaryMax {
+		return p.size
+	}
+	return p.size - p.size/4
+}
+
+// spareLimit is how full the pool may become with memory that only makes things faster.
+func (p *pool) spareLimit() int64 { return p.size / 4 }
+
+// tryGrow makes the share hold want bytes if the pool then has at most limit bytes in use.
+func (s *share) tryGrow(want, limit int64) bool {
+	p := s.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.fitsLocked(s, want, limit) {
+		return false
+	}
+	p.setLocked(s, want)
+	return true
+}
+
+// grow waits until the share holds want bytes. final is how many it is expected to need in the end. After an error the
+// share may or may not have grown.
+func (s *share) grow(ctx context.Context, want, final int64) error {
+	p := s.pool
+	limit := p.limitFor(final)
+	if s.tryGrow(want, limit) {
+		return nil
+	}
+	w := &waiter{share: s, want: want, limit: limit, granted: make(chan struct{})}
+	p.mu.Lock()
+	p.mu.waits++
+	w.arrival = p.mu.waits
+	at, _ := slices.BinarySearchFunc(p.mu.waiters, w, func(a, b *waiter) int {
+		return cmp.Or(cmp.Compare(a.want, b.want), cmp.Compare(a.arrival, b.arrival))
+	})
+	p.mu.waiters = slices.Insert(p.mu.waiters, at, w)
+	p.grantLocked()
+	p.mu.Unlock()
+	select {
+	case <-w.granted:
+		return nil
+	case <-ctx.Done():
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.mu.waiters = slices.DeleteFunc(p.mu.waiters, func(other *waiter) bool { return other == w })
+		return ctx.Err()
+	}
+}
+
+// resize makes the share hold n bytes without waiting, even beyond the size of the pool. It is for memory that is
+// given back or is already allocated.
+func (s *share) resize(n int64) {
+	p := s.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.setLocked(s, n)
+	if p.mu.overdraft == s && (n == 0 || p.mu.used+n <= p.limitFor(n)) {
+		p.mu.overdraft = nil
+		p.mu.used += n
+	}
+	p.grantLocked()
+}
+
+// holds reports whether the share, which may be nil, has any memory.
+func (s *share) holds() bool { return s != nil && s.held > 0 }
+
+// release gives all memory back. The share may be nil, and can be used again.
+func (s *share) release() {
+	if s.holds() {
+		s.idleSince.Store(0)
+		s.resize(0)
+	}
+}
+
+// beginIdle records that the memory is held only because of the client from now on.
+func (s *share) beginIdle() {
+	if s.holds() {
+		s.idleSince.Store(s.conn.server.tick.Load() + 1)
+	}
+}
+
+func (p *pool) fitsLocked(s *share, want, limit int64) bool {
+	return p.mu.overdraft == s || p.mu.used+want-s.held <= limit
+}
+
+func (p *pool) setLocked(s *share, n int64) {
+	if p.mu.overdraft != s {
+		p.mu.used += n - s.held
+	}
+	switch last := len(p.mu.holders) - 1; {
+	case s.held == 0 && n > 0:
+		s.index, p.mu.holders = last+1, append(p.mu.holders, s)
+	case s.held > 0 && n == 0:
+		p.mu.holders[s.index], p.mu.holders[last].index = p.mu.holders[last], s.index
+		p.mu.holders[last], p.mu.holders = nil, p.mu.holders[:last]
+	}
+	s.held = n
+}
+
+// grantLocked serves the waiters that fit, and gives the overdraft to the oldest of the others if it is free.
+func (p *pool) grantLocked() {
+	for len(p.mu.waiters) > 0 {
+		p.mu.waiters = slices.DeleteFunc(p.mu.waiters, func(w *waiter) bool {
+			fits := p.fitsLocked(w.share, w.want, w.limit)
+			if fits {
+				p.setLocked(w.share, w.want)
+				close(w.granted)
+			}
+			return fits
+		})
+		if p.mu.overdraft != nil || len(p.mu.waiters) == 0 {
+			return
+		}
+		oldest := slices.MinFunc(p.mu.waiters, func(a, b *waiter) int { return cmp.Compare(a.arrival, b.arrival) })
+		p.mu.overdraft = oldest.share
+		p.mu.used -= oldest.share.held
+	}
+}
+
+// exhausted reports whether a request waits for memory, or more is in use than there should be.
+func (p *pool) exhausted() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.exhaustedLocked()
+}
+
+func (p *pool) exhaustedLocked() bool { return len(p.mu.waiters) > 0 || p.mu.used > p.size }
+
+// A victim is a connection that has to give its memory back.
+type victim struct {
+	conn *Conn
+	held int64
+}
+
+// victims returns the connections to close at a tick. While the pool is exhausted, slow clients may not have the
+// overdraft and may keep only a quarter of the pool together. Those that hold most are closed first.
+func (p *pool) victims(now int64) (list []victim) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.exhaustedLocked() {
+		return nil
+	}
+	var slow []victim
+	var total int64
+	for _, s := range p.mu.holders {
+		switch since := s.idleSince.Load(); {
+		case since == 0 || now-since < p.patience+s.held/slowBytesPerSecond:
+		case s == p.mu.overdraft:
+			list = append(list, victim{s.conn, s.held})
+		default:
+			slow, total = append(slow, victim{s.conn, s.held}), total+s.held
+		}
+	}
+	slices.SortStableFunc(slow, func(a, b victim) int { return cmp.Compare(b.held, a.held) })
+	for ; total > p.spareLimit(); slow = slow[1:] {
+		list, total = append(list, slow[0]), total-slow[0].held
+	}
+	return list
+}
+
+// PoolStats describes the memory that all connections hold for one purpose.
+type PoolStats struct {
+	Bytes, BytesMax int64
+	Waiting         int // requests that wait for memory now
+}
+
+func (p *pool) stats() PoolStats {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	stats := PoolStats{Bytes: p.mu.used, BytesMax: p.size, Waiting: len(p.mu.waiters)}
+	if p.mu.overdraft != nil {
+		stats.Bytes += p.mu.overdraft.held
+	}
+	return stats
+}
