@@ -32,6 +32,7 @@ const sessionPartitionsMax = 100_000
 type SessionOptions struct {
 	Slots       int              // max.incremental.fetch.session.cache.slots; 0: no sessions
 	EvictionAge time.Duration    // min.incremental.fetch.session.eviction.ms; 0: Kafka's 2 minutes
+	BytesMax    int64            // memory of all sessions of consumers, and likewise of followers; 0: no limit
 	Now         func() time.Time // nil: time.Now
 	Random      io.Reader        // of ids; nil is the host's; never fails
 }
@@ -46,6 +47,8 @@ type Sessions struct {
 		sync.Mutex
 		byID      map[int32]*Session
 		evictions int64
+
+		ofConsumers, ofFollowers sessionMemory
 	}
 }
 
@@ -103,6 +106,7 @@ type Session struct {
 	busy       bool
 	privileged bool // a follower's
 	size       int  // count at the last Done
+	charged    sessionMemory
 	created    time.Time
 	lastUsed   time.Time
 }
@@ -146,13 +150,15 @@ func (c *Sessions) Open(parts []FetchPartition, useIDs, privileged bool) *Sessio
 func (c *Sessions) add(s *Session) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if len(c.mu.byID) >= c.o.Slots && !c.evictLocked(s) {
+	m := sessionMemory{all: int64(s.size) * sessionPartitionBytes}
+	if !c.fitsLocked(s, m, s.created) || len(c.mu.byID) >= c.o.Slots && !c.evictLocked(s) {
 		return false
 	}
 	for s.ID == 0 || c.mu.byID[s.ID] != nil {
 		s.ID = int32(random.Uint64(c.o.Random) >> 33)
 	}
 	c.mu.byID[s.ID] = s
+	c.chargeLocked(s, m)
 	return true
 }
 
@@ -172,9 +178,9 @@ func (c *Sessions) evictLocked(s *Session) bool {
 	case stale == nil:
 		return false
 	case s.created.Sub(stale.lastUsed) > c.o.EvictionAge:
-		delete(c.mu.byID, stale.ID)
+		c.removeLocked(stale.ID)
 	case least.countsLess(s) && (s.privileged && !least.privileged || s.created.Sub(least.created) > c.o.EvictionAge):
-		delete(c.mu.byID, least.ID)
+		c.removeLocked(least.ID)
 	default:
 		return false
 	}
@@ -198,7 +204,7 @@ func (c *Sessions) Acquire(id, epoch int32, useIDs bool) (*Session, error) {
 	case s == nil:
 		return nil, ErrSessionNotFound
 	case s.useIDs != useIDs:
-		delete(c.mu.byID, id)
+		c.removeLocked(id)
 		return nil, ErrSessionTopicID
 	case s.busy || s.epoch != epoch:
 		return nil, ErrSessionEpoch
@@ -217,13 +223,18 @@ func (c *Sessions) Done(s *Session) int32 {
 	for f := s.first; f != nil; f = f.session.next {
 		f.Result = FetchResult{}
 	}
+	m := s.memory()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.busy, s.size, s.lastUsed = false, s.count, c.o.Now()
-	if s.count == 0 || s.count > sessionPartitionsMax {
-		delete(c.mu.byID, s.ID)
+	if c.mu.byID[s.ID] != s { // it was evicted or closed while it was in use
 		return 0
 	}
+	if s.count == 0 || s.count > sessionPartitionsMax || !c.fitsLocked(s, m, s.lastUsed) {
+		c.removeLocked(s.ID)
+		return 0
+	}
+	c.chargeLocked(s, m)
 	return s.ID
 }
 
@@ -231,7 +242,7 @@ func (c *Sessions) Done(s *Session) int32 {
 func (c *Sessions) Close(id int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	delete(c.mu.byID, id)
+	c.removeLocked(id)
 }
 
 func (s *Session) topic(name []byte, id uuid.UUID) *sessionTopic {

@@ -1,0 +1,77 @@
+package replica
+
+import "time"
+
+// The number of slots does not limit the memory of fetch sessions, because each can have 100,000 partitions, and those
+// need not even exist. A session that does not fit is not kept, and its client continues with full fetch requests.
+
+const (
+	// sessionPartitionBytes is the memory of a partition in a session, and sessionTopicBytes that of a topic without its name.
+	sessionPartitionBytes, sessionTopicBytes = 320, 320
+
+	// sessionMissingBytesMax limits what the sessions of one kind hold for partitions that are not on this broker.
+	sessionMissingBytesMax = 64 << 20
+)
+
+// A sessionMemory is the memory of one session, or of all sessions of consumers or of followers.
+type sessionMemory struct {
+	all     int64
+	missing int64 // the part for partitions that are not on this broker
+}
+
+// memory estimates what a session holds. The caller owns the session.
+func (s *Session) memory() sessionMemory {
+	m := sessionMemory{all: int64(s.count*sessionPartitionBytes + (len(s.byName)+len(s.byID))*sessionTopicBytes)}
+	var counted *sessionTopic
+	for f := s.first; f != nil; f = f.session.next { // a partition that is missing is never idle
+		if f.partition != nil {
+			continue
+		}
+		m.missing += sessionPartitionBytes
+		if t := f.session.topic; t != counted { // its name can have any length
+			counted, m.all, m.missing = t, m.all+int64(len(t.name)), m.missing+int64(sessionTopicBytes+len(t.name))
+		}
+	}
+	return m
+}
+
+// totalLocked returns the memory of the sessions of the same kind as s. Consumers cannot crowd out followers.
+func (c *Sessions) totalLocked(s *Session) *sessionMemory {
+	if s.privileged {
+		return &c.mu.ofFollowers
+	}
+	return &c.mu.ofConsumers
+}
+
+func (c *Sessions) chargeLocked(s *Session, m sessionMemory) {
+	total := c.totalLocked(s)
+	total.all += m.all - s.charged.all
+	total.missing += m.missing - s.charged.missing
+	s.charged = m
+}
+
+// fitsLocked reports whether a session may hold m. If necessary it first evicts the sessions that are no longer used.
+func (c *Sessions) fitsLocked(s *Session, m sessionMemory, now time.Time) bool {
+	fits := func() bool {
+		total := c.totalLocked(s)
+		return (c.o.BytesMax == 0 || total.all+m.all-s.charged.all <= c.o.BytesMax) &&
+			total.missing+m.missing-s.charged.missing <= sessionMissingBytesMax
+	}
+	if fits() {
+		return true
+	}
+	for _, other := range c.mu.byID {
+		if other != s && !other.busy && now.Sub(other.lastUsed) > c.o.EvictionAge {
+			c.removeLocked(other.ID)
+			c.mu.evictions++
+		}
+	}
+	return fits()
+}
+
+func (c *Sessions) removeLocked(id int32) {
+	if s := c.mu.byID[id]; s != nil {
+		c.chargeLocked(s, sessionMemory{})
+		delete(c.mu.byID, id)
+	}
+}
