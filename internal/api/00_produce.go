@@ -120,19 +120,15 @@ func (p *produceWork) release() {
 // check looks at a body from its first byte to its last, so that nothing of a broken request is
 // appended, and returns one that has no partition twice.
 func (p *produceWork) check(body []byte) ([]byte, error) {
-	switch {
-	case !p.valid(body):
-		return nil, errMalformed
-	case !p.twice.found():
-		return body, nil
-	case len(p.twice.keys) > producedTwiceMax:
-		return nil, errMalformed
+	if err := p.validate(body); err != nil || !p.twice.found() {
+		return body, err
 	}
-	return produceOnce(body, p.version)
+	return p.withoutRepeats(body)
 }
 
-// valid reports whether a body is a Produce request, and notes its partitions, its acks and whether it is named.
-func (p *produceWork) valid(body []byte) bool {
+// validate checks that a body is a Produce request, and reserves memory for its response. It records the partitions,
+// the acks and whether there is a transactional id.
+func (p *produceWork) validate(body []byte) error {
 	d := wire.NewDecoder(body)
 	if p.version >= 3 {
 		p.named = d.String(p.flexible) != nil
@@ -140,36 +136,48 @@ func (p *produceWork) valid(body []byte) bool {
 	p.acks = d.Int16()
 	d.Int32()
 	for range d.ArrayLen(p.flexible, 2) {
-		p.validTopic(&d)
-		if d.Bad() {
-			return false
+		if err := p.validateTopic(&d); err != nil {
+			return err
 		}
 	}
 	if p.flexible {
 		d.SkipTags()
 	}
-	return !d.Bad() && d.Len() == 0
+	if d.Bad() || d.Len() > 0 {
+		return errMalformed
+	}
+	return nil
 }
 
-func (p *produceWork) validTopic(d *wire.Decoder) {
+func (p *produceWork) validateTopic(d *wire.Decoder) error {
+	var name []byte
 	if p.version >= 13 {
-		p.twice.inTopic(d.Take(16), uuid.UUID{})
+		name = d.Take(16)
 	} else {
-		p.twice.inTopic(d.String(p.flexible), uuid.UUID{})
+		name = d.String(p.flexible)
 	}
-	for range d.ArrayLen(p.flexible, 5) {
+	p.twice.inTopic(name, uuid.UUID{})
+	partitions := d.ArrayLen(p.flexible, 5)
+	if err := p.s.reserveTopic(p.r, len(name), partitions); err != nil {
+		return err
+	}
+	for range partitions {
 		p.twice.add(d.Int32())
 		d.Bytes(p.flexible)
 		if p.flexible {
 			d.SkipTags()
 		}
 		if d.Bad() {
-			return
+			break
 		}
 	}
 	if p.flexible {
 		d.SkipTags()
 	}
+	if d.Bad() {
+		return errMalformed
+	}
+	return nil
 }
 
 // run reads a valid request, appends, and writes the answer.
@@ -466,12 +474,19 @@ func countProduced(stats *replica.TopicStats, size int, info commitlog.AppendInf
 	}
 }
 
+// recordErrorsBytesMax is the length of a response from which on only the first invalid record of each batch is listed.
+// A compressed batch of a few hundred bytes can have a thousand of them.
+const recordErrorsBytesMax = 256 << 10
+
 // writeRecordErrors writes which records are wrong, and the message.
 func (p *produceWork) writeRecordErrors(w *wire.Response, err error) {
 	var records []record.RecordError
 	var invalid *record.InvalidRecordError
 	if errors.As(err, &invalid) {
 		records = invalid.Records
+	}
+	if w.Mark() > recordErrorsBytesMax {
+		records = records[:min(len(records), 1)]
 	}
 	w.Buf = wire.AppendArrayLen(w.Buf, len(records), p.flexible)
 	for i := range records {

@@ -4,11 +4,25 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // producedTwiceMax bounds the partitions of a Produce request that has some twice: no client is
 // known that sends any, and putting such a request right takes memory for each.
 const producedTwiceMax = 10_000
+
+// withoutRepeats is produceOnce within the limits. It decodes and copies the whole request.
+func (p *produceWork) withoutRepeats(body []byte) ([]byte, error) {
+	if n := len(p.twice.keys); n > producedTwiceMax {
+		return nil, &wire.LimitError{Limit: "repeated partitions in Produce", Detail: fmt.Sprintf(
+			"the request names a partition twice and has %d partitions; at most %d are allowed then", n, producedTwiceMax)}
+	}
+	if err := p.s.reserveBody(p.s.apis[kmsg.Produce], p.r); err != nil {
+		return nil, err
+	}
+	return produceOnce(body, p.version)
+}
 
 // produceOnce returns a valid Produce request with each topic and each partition once, with the
 // record set that came last.
@@ -39,5 +53,5 @@ func produceOnce(body []byte, version int16) ([]byte, error) {
 		}
 		req.Topics = append(req.Topics, answered)
 	}
-	return req.AppendTo(nil), nil
+	return req.AppendTo(make([]byte, 0, len(body))), nil
 }

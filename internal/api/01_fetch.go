@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
@@ -16,12 +17,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
-// Bounds of one request: partitions, and how large the reader of the requests of all
-// clients keeps its memory between them.
-const (
-	fetchPartitionsMax = 200_000
-	fetchPooledMax     = 4096
-)
+// fetchPooledMax is the number of partitions up to which a fetchWork keeps its memory for the next request.
+const fetchPooledMax = 4096
 
 // A fetchWork is the work on one Fetch request. What it holds are views of the request, or
 // belongs to the session. It is pooled.
@@ -70,8 +67,8 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	defer f.release()
 	f.s, f.version, f.flexible, f.listener = s, r.Version, r.Flexible(), r.Listener
 	f.output = fetchOutput{r, w}
-	if !f.read(r.Body) {
-		return errMalformed
+	if err := f.read(r.Body); err != nil {
+		return err
 	}
 	if s.Authorizer != nil {
 		f.authorize(r)
@@ -122,9 +119,8 @@ func (f *fetchWork) release() {
 	fetchPool.Put(f)
 }
 
-// read takes the request apart, and reports whether it is one from its first byte to its
-// last.
-func (f *fetchWork) read(body []byte) bool {
+// read parses the request from its first byte to its last, and reserves memory for its partitions.
+func (f *fetchWork) read(body []byte) error {
 	d := wire.NewDecoder(body)
 	f.follower = replica.Follower{ID: -1, BrokerEpoch: replica.NoBrokerEpoch}
 	if f.version <= 14 {
@@ -143,7 +139,9 @@ func (f *fetchWork) read(body []byte) bool {
 	if f.version >= 7 {
 		f.sessionID, f.epoch = d.Int32(), d.Int32()
 	}
-	f.readTopics(&d)
+	if err := f.readTopics(&d); err != nil {
+		return err
+	}
 	f.forgotten = d
 	if f.version >= 7 {
 		f.eachForgotten(&d, func([]byte, uuid.UUID, int32) {})
@@ -156,16 +154,21 @@ func (f *fetchWork) read(body []byte) bool {
 	}
 	f.req.AnyReplica = f.version >= 11 && f.follower.ID < 0
 	isolated := f.req.Isolation == commitlog.ReadUncommitted || f.req.Isolation == commitlog.ReadCommitted
-	return !d.Bad() && d.Len() == 0 && isolated && len(f.parts) <= fetchPartitionsMax
+	if d.Bad() || d.Len() > 0 || !isolated {
+		return errMalformed
+	}
+	return nil
 }
 
-func (f *fetchWork) readTopics(d *wire.Decoder) {
+func (f *fetchWork) readTopics(d *wire.Decoder) error {
 	for range d.ArrayLen(f.flexible, 2) {
 		name, id := f.readTopic(d)
-		for range d.ArrayLen(f.flexible, 16) {
-			if d.Bad() || len(f.parts) > fetchPartitionsMax {
-				return
-			}
+		partitions := d.ArrayLen(f.flexible, 16)
+		if err := f.s.reserveTopic(f.output.r, len(name), partitions); err != nil {
+			return err
+		}
+		f.parts = slices.Grow(f.parts, partitions)
+		for range partitions {
 			f.parts = append(f.parts, replica.FetchPartition{})
 			p := &f.parts[len(f.parts)-1]
 			p.Name, p.TopicID = name, id
@@ -175,9 +178,10 @@ func (f *fetchWork) readTopics(d *wire.Decoder) {
 			d.SkipTags()
 		}
 		if d.Bad() {
-			return
+			return errMalformed
 		}
 	}
+	return nil
 }
 
 func (f *fetchWork) readTopic(d *wire.Decoder) (name []byte, id uuid.UUID) {

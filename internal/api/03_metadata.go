@@ -36,12 +36,16 @@ func (s *Server) metadata(ctx context.Context, r *Request, req *kmsg.MetadataReq
 	resp.ClusterID = kmsg.StringPtr(s.ClusterID)
 	resp.ControllerID = s.controllerID(img)
 	resp.AuthorizedOperations = s.operations(r, req.IncludeClusterAuthorizedOperations, acl.Cluster, acl.ClusterName)
-	if req.Topics == nil || r.Version == 0 && len(req.Topics) == 0 {
+	if asksForAllTopics(req) {
 		resp.Topics = m.allTopics()
 	} else {
 		resp.Topics = m.topicsOf(req.Topics)
 	}
 	return resp, nil
+}
+
+func asksForAllTopics(req *kmsg.MetadataRequest) bool {
+	return req.Topics == nil || req.Version == 0 && len(req.Topics) == 0
 }
 
 // metadataRequestValid refuses topics by id from clients that are too old for them.
@@ -130,7 +134,7 @@ func (m *metadataAnswer) topicsOf(asked []kmsg.MetadataRequestTopic) []kmsg.Meta
 	seen := make(map[askedTopic]bool, len(asked))
 	for _, a := range asked {
 		key := askedTopic{id: a.TopicID}
-		if a.Topic != nil {
+		if a.Topic != nil && a.TopicID == uuid.Zero { // the name is ignored next to an id
 			key.name = *a.Topic
 		}
 		if seen[key] {

@@ -104,7 +104,7 @@ func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFet
 		}
 		f.Topics = append(f.Topics, group.TopicPartitions{Topic: name, ID: t.TopicID, Partitions: t.Partitions})
 	}
-	topics, err := s.Groups.Fetch(ctx, f)
+	topics, err := gather(r, func() ([]group.TopicOffsets, error) { return s.Groups.Fetch(ctx, f) }, countOffsets)
 	if err != nil {
 		return kmsg.OffsetFetchResponseGroup{Group: req.Group, ErrorCode: groupCode(err)}
 	}
@@ -114,6 +114,13 @@ func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFet
 		}
 	}
 	return answer
+}
+
+func countOffsets(topics []group.TopicOffsets) (n int) {
+	for _, t := range topics {
+		n += len(t.Offsets)
+	}
+	return n
 }
 
 func fetchRefused(t *kmsg.OffsetFetchRequestGroupTopic, code int16) kmsg.OffsetFetchResponseGroupTopic {

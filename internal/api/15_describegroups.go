@@ -15,7 +15,11 @@ import (
 func (s *Server) describeGroups(ctx context.Context, r *Request, req *kmsg.DescribeGroupsRequest) (*kmsg.DescribeGroupsResponse, error) {
 	resp := kmsg.NewPtrDescribeGroupsResponse()
 	for _, id := range req.Groups {
-		d := s.Groups.Describe(ctx, id)
+		d, err := gather(r, func() (group.Description, error) { return s.Groups.Describe(ctx, id), nil },
+			func(d group.Description) int { return len(d.Members) })
+		if err != nil {
+			return nil, err
+		}
 		a := kmsg.DescribeGroupsResponseGroup{
 			Group: id, State: d.State, ProtocolType: d.ProtocolType, Protocol: d.Protocol,
 			AuthorizedOperations: s.operations(r, req.IncludeAuthorizedOperations, acl.Group, id),

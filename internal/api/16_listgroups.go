@@ -6,18 +6,21 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 )
 
 // listGroups lists the groups that this broker coordinates; clients ask every broker.
-func (s *Server) listGroups(ctx context.Context, _ *Request, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
+func (s *Server) listGroups(ctx context.Context, r *Request, req *kmsg.ListGroupsRequest) (*kmsg.ListGroupsResponse, error) {
 	resp := kmsg.NewPtrListGroupsResponse()
-	list, err := s.Groups.List(ctx)
+	list, err := gatherAll(ctx, r, s.groupListers, func() ([]group.Listing, error) { return s.Groups.List(ctx) })
 	if err != nil {
 		resp.ErrorCode = groupCode(err)
 		return resp, nil
 	}
+	states, types := passing(req.StatesFilter), passing(req.TypesFilter)
 	for _, g := range list {
-		if passes(req.StatesFilter, g.State) && passes(req.TypesFilter, g.Type) {
+		if states(g.State) && types(g.Type) {
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
 				Group: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type,
 			})
@@ -26,8 +29,16 @@ func (s *Server) listGroups(ctx context.Context, _ *Request, req *kmsg.ListGroup
 	return resp, nil
 }
 
-// passes reports whether a filter names the value, in whatever case. An empty filter lets
-// everything pass.
-func passes(filter []string, value string) bool {
-	return len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
+// passing returns a function that reports whether a filter names a value, in whatever case. An empty filter lets
+// everything pass. The filter is searched only once for each value, however many groups have it.
+func passing(filter []string) func(value string) bool {
+	known := map[string]bool{}
+	return func(value string) bool {
+		passes, ok := known[value]
+		if !ok {
+			passes = len(filter) == 0 || slices.ContainsFunc(filter, func(f string) bool { return strings.EqualFold(strings.TrimSpace(f), value) })
+			known[value] = passes
+		}
+		return passes
+	}
 }

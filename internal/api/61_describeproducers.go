@@ -12,13 +12,15 @@ import (
 )
 
 // describeProducers lists the producers that the leader of a partition remembers (KIP-664).
-func (s *Server) describeProducers(_ context.Context, _ *Request, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
+func (s *Server) describeProducers(_ context.Context, r *Request, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	for _, asked := range req.Topics {
 		answer := kmsg.NewDescribeProducersResponseTopic()
 		answer.Topic = asked.Topic
 		for _, number := range asked.Partitions {
-			producers, err := s.producersOf(topic.Partition{Topic: asked.Topic, Partition: number})
+			producers, err := gather(r, func() ([]commitlog.ProducerInfo, error) {
+				return s.producersOf(topic.Partition{Topic: asked.Topic, Partition: number})
+			}, func(list []commitlog.ProducerInfo) int { return len(list) })
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
 			p.Partition, p.ErrorCode, p.ErrorMessage = number, code(err), message(err)
 			for i := range producers {

@@ -9,11 +9,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 )
 
 // listTransactions lists those of this broker that pass all filters.
-func (s *Server) listTransactions(ctx context.Context, _ *Request, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
+func (s *Server) listTransactions(ctx context.Context, r *Request, req *kmsg.ListTransactionsRequest) (*kmsg.ListTransactionsResponse, error) {
 	resp := kmsg.NewPtrListTransactionsResponse()
 	matches, err := wholeMatch(textOf(req.TransactionalIDPattern))
 	if err != nil {
@@ -30,11 +31,12 @@ func (s *Server) listTransactions(ctx context.Context, _ *Request, req *kmsg.Lis
 	}
 	slices.Sort(req.ProducerIDFilters)
 	nowMs := s.Now().UnixMilli()
-	list, err := s.Transactions.List(ctx, func(x *txn.Transaction) bool {
+	wanted := func(x *txn.Transaction) bool {
 		_, named := slices.BinarySearch(req.ProducerIDFilters, x.Producer.ID)
 		return (named || len(req.ProducerIDFilters) == 0) && (states[x.State] || len(req.StateFilters) == 0) &&
 			(req.DurationFilterMillis < 0 || nowMs-x.StartMs > req.DurationFilterMillis)
-	})
+	}
+	list, err := gatherAll(ctx, r, s.transactionListers, func() ([]txn.Transaction, error) { return s.Transactions.List(ctx, wanted) })
 	resp.ErrorCode = code(err)
 	for _, x := range list {
 		if matches(x.ID) {
@@ -47,6 +49,9 @@ func (s *Server) listTransactions(ctx context.Context, _ *Request, req *kmsg.Lis
 
 // wholeMatch returns what reports whether all of a text matches a pattern of RE2. The empty one matches any.
 func wholeMatch(pattern string) (func(string) bool, error) {
+	if err := consumer.CheckPattern(pattern); err != nil { // a short pattern can compile to a program of any size
+		return nil, err
+	}
 	re, err := regexp.Compile(cmp.Or(pattern, "(?s).*"))
 	if err != nil {
 		return nil, err

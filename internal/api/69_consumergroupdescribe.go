@@ -19,7 +19,11 @@ func (s *Server) consumerGroupDescribe(ctx context.Context, r *Request, req *kms
 	for _, id := range distinct(req.Groups) {
 		d := group.ConsumerDescription{Err: s.checkConsumerProtocol()}
 		if d.Err == nil {
-			d = s.Groups.DescribeConsumer(ctx, id)
+			var err error
+			d, err = gather(r, func() (group.ConsumerDescription, error) { return s.Groups.DescribeConsumer(ctx, id), nil }, describedEntries)
+			if err != nil {
+				return nil, err
+			}
 		}
 		if slices.ContainsFunc(d.Members, func(m *consumer.Member) bool { return s.hasHidden(r, m) }) {
 			d = group.ConsumerDescription{Err: refuse(kerr.TopicAuthorizationFailed, "The group has described topic(s) that the client is not authorized to describe.")}
@@ -34,6 +38,14 @@ func (s *Server) consumerGroupDescribe(ctx context.Context, r *Request, req *kms
 		resp.Groups = append(resp.Groups, a)
 	}
 	return resp, nil
+}
+
+// describedEntries counts the members of a group and, roughly, the partitions that they have.
+func describedEntries(d group.ConsumerDescription) (n int) {
+	for _, m := range d.Members {
+		n += 2 + len(m.Target)
+	}
+	return n
 }
 
 // hasHidden reports whether a member has, or is to get, a partition that the caller may not describe.

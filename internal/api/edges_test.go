@@ -8,20 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Only requests that carry bytes of the clients may be longer than structBodyMax.
-func TestLongBodies(t *testing.T) {
-	long := make([]byte, structBodyMax)
-	for req, want := range map[kmsg.Request]bool{
-		&kmsg.JoinGroupRequest{Protocols: []kmsg.JoinGroupRequestProtocol{{Metadata: long}}}:                      true,
-		&kmsg.SyncGroupRequest{GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{{MemberAssignment: long}}}: true,
-		&kmsg.EnvelopeRequest{RequestData: long}:                                                                  false,
-	} {
-		if err := new(Server).decode(kmsg.RequestForKey(req.Key()), req.AppendTo(nil)); (err == nil) != want {
-			t.Errorf("%T: %v", req, err)
-		}
-	}
-}
-
 func TestCommitOfUnknownGroup(t *testing.T) {
 	s, _ := groupServer(t)
 	for version, want := range map[int16]int16{8: kerr.IllegalGeneration.Code, 9: kerr.GroupIDNotFound.Code} {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -54,6 +55,8 @@ type Deps struct {
 	Now          func() time.Time // nil: time.Now
 	Random       io.Reader        // of ids of client instances; nil: the host's; never fails
 	Logger       *slog.Logger     // nil: no log
+
+	RequestMemoryMax int64 // gregor.request.max.memory.bytes; 0: DefaultRequestMemoryMax
 
 	Quotas      *quota.Manager                                                        // nil: none
 	LookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: no host is known
@@ -113,7 +116,9 @@ type Server struct {
 	conversions *conversions
 	helpers     chan struct{} // a token for each goroutine that appends beside a handler
 	unserved    unserved
-	decoding    sync.Mutex // held while a long body is decoded
+
+	memoryMaxIsSet                   bool // gregor.request.max.memory.bytes is configured
+	groupListers, transactionListers *wire.Budget
 }
 
 // An api is one row of a table: the versions of a key that are served, and by what.
@@ -125,6 +130,7 @@ type api struct {
 	forwarded bool
 	handle    handler
 	stats     *requestStats
+	schemas   []atomic.Pointer[schema] // by version; nil until it is needed
 }
 
 // A Request is what wire read: key, version, client and body.
@@ -166,6 +172,8 @@ func newServer(d Deps) *Server {
 		d.Logger = slog.New(slog.DiscardHandler)
 	}
 	s := &Server{Deps: d, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(), helpers: make(chan struct{}, helpersMax)}
+	s.RequestMemoryMax = cmp.Or(d.RequestMemoryMax, DefaultRequestMemoryMax)
+	s.groupListers, s.transactionListers = wire.NewBudget(listersMax), wire.NewBudget(listersMax)
 	s.consumerProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "consumer")
 	return s
 }
@@ -180,6 +188,10 @@ func (s *Server) serve(table []api) {
 			panic(fmt.Sprintf("BUG: API key %d has no row in rightOf", a.key))
 		}
 		a.stats = &requestStats{versions: make([]atomic.Int64, a.max+1)}
+		a.schemas = make([]atomic.Pointer[schema], a.max+1)
+		if key := kmsg.Key(a.key); s.ofControllers || key != kmsg.Produce && key != kmsg.Fetch { // those two use reserveTopic
+			a.handle = s.withBodyReserved(&a, a.handle)
+		}
 		s.apis[a.key] = &a
 	}
 }
@@ -226,28 +238,9 @@ func (s *Server) find(key int16) *api {
 	return s.apis[key]
 }
 
-// Bodies that are decoded into structs are bounded below the size of a request: an array
-// that takes a byte of the body for each element takes up to some hundred in memory.
-const (
-	structBodyMax = 4 << 20
-	opaqueBodyMax = 16 << 20  // JoinGroup and SyncGroup carry bytes of the clients
-	longBody      = 256 << 10 // one longer body is decoded at a time
-)
-
 // decode reads a body into a struct, which may be kept: kmsg's byte slices are views of what
-// it reads, so that is a copy.
+// it reads, so that is a copy. The memory for it is reserved by reserveBody.
 func (s *Server) decode(req kmsg.Request, body []byte) error {
-	limit := structBodyMax
-	if key := kmsg.Key(req.Key()); key == kmsg.JoinGroup || key == kmsg.SyncGroup {
-		limit = opaqueBodyMax
-	}
-	if len(body) > limit {
-		return fmt.Errorf("%w: a body of %d bytes, at most %d are allowed", errMalformed, len(body), limit)
-	}
-	if len(body) > longBody {
-		s.decoding.Lock()
-		defer s.decoding.Unlock()
-	}
 	if err := req.ReadFrom(bytes.Clone(body)); err != nil {
 		return fmt.Errorf("%w: %w", errMalformed, err)
 	}
@@ -262,11 +255,15 @@ func handle[Q, A any, PQ interface {
 	*A
 	kmsg.Response
 }](s *Server, f func(ctx context.Context, r *Request, req PQ) (PA, error)) handler {
-	codes := findCodes(reflect.TypeFor[A]())
+	codes, size := findCodes(reflect.TypeFor[A]()), sync.OnceValue(func() sizer { return newSizer(reflect.TypeFor[A]()) })
 	return func(ctx context.Context, r *Request, w *wire.Response) error {
 		req := PQ(new(Q))
 		req.SetVersion(r.Version)
 		if err := s.decode(req, r.Body); err != nil {
+			return err
+		}
+		dropRepeats(req)
+		if err := s.reserveDecoded(r, req); err != nil {
 			return err
 		}
 		if err := w.Flush(); err != nil { // f may block
@@ -282,6 +279,9 @@ func handle[Q, A any, PQ interface {
 		codes.count(reflect.ValueOf(resp).Elem(), s.apis[r.Key].stats)
 		resp.SetVersion(r.Version)
 		s.throttle(r, resp)
+		if err := s.reserveEncoded(r, w, size().of(reflect.ValueOf(resp).Elem())); err != nil {
+			return err
+		}
 		w.Buf = resp.AppendTo(w.Buf)
 		return nil
 	}

@@ -99,8 +99,8 @@ func (m *merged[P]) add(name string, index int32, said P) {
 }
 
 // distinct returns each name once, where it was first. Otherwise a short request could have an answer of any length.
-func distinct(names []string) (once []string) {
-	seen := map[string]bool{}
+func distinct[T comparable](names []T) (once []T) {
+	seen := map[T]bool{}
 	for _, name := range names {
 		if !seen[name] {
 			seen[name] = true

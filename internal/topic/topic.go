@@ -58,7 +58,7 @@ func ValidateName(name string) error {
 	case name == "." || name == "..":
 		return fmt.Errorf("topic name cannot be %q", name)
 	case len(name) > NameLengthMax:
-		return fmt.Errorf("topic name is %d characters long, at most %d are allowed: %q", len(name), NameLengthMax, name)
+		return fmt.Errorf("topic name is %d characters long, at most %d are allowed: %.250q", len(name), NameLengthMax, name)
 	}
 	for i := range len(name) {
 		if c := name[i]; !isLegal(c) {

@@ -1,0 +1,238 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"iter"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/wire"
+)
+
+// This file estimates the memory that a request needs and reserves it before it is allocated (doc/limits.md).
+//
+// The request's own cost follows from its bytes and entries. It has a limit, because the client chooses it. The cost of
+// describing what exists only makes a request wait. TestMemoryPerRequest holds the estimates against what is allocated.
+
+const (
+	// byteCost is the memory for each byte of a body: copies of it, and names that return in error messages.
+	byteCost = 6
+	// entryBytes is the memory for an entry of an array: its structs in request and response, map entries, an error.
+	entryBytes = 512
+	// existingBytes is the memory for describing one thing that exists, such as a partition or an offset.
+	existingBytes = 256
+	// configsBytes is the memory for describing all configs of a topic or a group, brokerConfigsBytes those of a broker.
+	configsBytes, brokerConfigsBytes = 12 << 10, 128 << 10
+
+	// Unless gregor.request.max.memory.bytes is set, a request's own cost is at most proportionBase plus
+	// proportionFactor times its size.
+	proportionBase, proportionFactor = 128 << 20, 10
+
+	// DefaultRequestMemoryMax is gregor.request.max.memory.bytes in a process without a memory limit.
+	DefaultRequestMemoryMax = 1 << 30
+
+	// unscannedMax is the length up to which a body is too short to cost much, whatever it contains.
+	unscannedMax = 256
+)
+
+// entryCost is the memory for one entry of an array. names is the length of the names that it belongs to, such as its
+// group and topic, because keys, records and error messages repeat them for each entry.
+func entryCost(names int) int64 { return entryBytes + 2*int64(names) }
+
+// ownCostMax is the limit of a request's own cost.
+func (s *Server) ownCostMax(r *Request) int64 {
+	if s.memoryMaxIsSet {
+		return s.RequestMemoryMax
+	}
+	return min(s.RequestMemoryMax, proportionBase+proportionFactor*int64(len(r.Body)))
+}
+
+// reserveOwn adds n to the request's own cost, and waits until that much memory is free. It fails at once if the
+// cost exceeds the limit.
+func (s *Server) reserveOwn(r *Request, n int64) error {
+	if r.Cost += n; r.Cost > s.ownCostMax(r) {
+		return &wire.LimitError{Limit: wire.LimitRequestMemory, Detail: fmt.Sprintf(
+			"the request would need about %d bytes of memory, and %d are allowed; send fewer entries in one request, or raise the limit",
+			r.Cost, s.ownCostMax(r))}
+	}
+	return r.Reserve(n)
+}
+
+// withBodyReserved returns a handler that calls next when there is memory for the request.
+func (s *Server) withBodyReserved(a *api, next handler) handler {
+	return func(ctx context.Context, r *Request, w *wire.Response) error {
+		if err := s.reserveBody(a, r); err != nil {
+			return err
+		}
+		return next(ctx, r, w)
+	}
+}
+
+// reserveBody reserves the memory for decoding a body into kmsg's structs and for responding to each of its entries.
+func (s *Server) reserveBody(a *api, r *Request) error {
+	if len(r.Body) <= unscannedMax {
+		return nil
+	}
+	l := a.schemas[r.Version].Load()
+	if l == nil {
+		l = schemaOf(r.Key, r.Version)
+		a.schemas[r.Version].Store(l)
+	}
+	d := wire.NewDecoder(r.Body)
+	cost := l.entriesCost(&d, r.Flexible(), 0) + byteCost*int64(len(r.Body))
+	if d.Bad() {
+		return errMalformed
+	}
+	if a.forwarded && s.Active != nil && !s.ofControllers {
+		cost += byteCost * int64(r.Size) // the envelope, which the controller would otherwise be the first to reject
+	}
+	return s.reserveOwn(r, cost)
+}
+
+// reserveTopic reserves the memory for one topic of a Produce or Fetch request, whose bytes are not copied.
+func (s *Server) reserveTopic(r *Request, nameLen, partitions int) error {
+	return s.reserveOwn(r, byteCost*int64(nameLen)+entryCost(0)+int64(partitions)*entryCost(nameLen))
+}
+
+// reserveDecoded reserves the memory that a decoded request needs beyond its entries.
+func (s *Server) reserveDecoded(r *Request, req kmsg.Request) error {
+	var own, existing int64
+	switch req := req.(type) {
+	case *kmsg.MetadataRequest:
+		existing = metadataCost(s.Metadata(), req)
+	case *kmsg.DescribeConfigsRequest:
+		own, existing = describeConfigsCost(s.Metadata(), req)
+	case *kmsg.CreateTopicsRequest:
+		own = configsBytes / 2 * int64(min(len(req.Topics), createdTopicsMax)) // without synonyms and documentation
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		own = patternCost(textOf(req.SubscribedTopicRegex))
+	case *kmsg.ListTransactionsRequest:
+		own = patternCost(textOf(req.TransactionalIDPattern)) + compiledPatternCost(textOf(req.TransactionalIDPattern))
+	case *kmsg.DescribeLogDirsRequest, *kmsg.ElectLeadersRequest:
+		existing = existingBytes * int64(s.Metadata().NumPartitions())
+	case *kmsg.ListConfigResourcesRequest, *kmsg.ListPartitionReassignmentsRequest:
+		existing = existingBytes * int64(s.Metadata().NumTopics())
+	case *kmsg.DescribeTopicPartitionsRequest:
+		existing = existingBytes * int64(min(s.Metadata().NumPartitions(), 2*s.Config().Int("max.request.partition.size.limit")))
+	case *kmsg.DescribeACLsRequest, *kmsg.DeleteACLsRequest:
+		existing = costOfAll(s.Metadata().ACLs())
+	case *kmsg.DescribeClientQuotasRequest:
+		existing = costOfAll(s.Metadata().ClientQuotas())
+	case *kmsg.DescribeUserSCRAMCredentialsRequest:
+		existing = costOfAll(s.Metadata().ScramCredentials())
+	case *kmsg.DescribeDelegationTokenRequest:
+		existing = 2 * costOfAll(s.Metadata().DelegationTokens())
+	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
+		r.Release() // it waits for the other members, and the group owns its bytes from here on
+	}
+	if own > 0 {
+		if err := s.reserveOwn(r, own); err != nil {
+			return err
+		}
+	}
+	return r.Reserve(existing)
+}
+
+// createdTopicsMax is how many topics the controller creates for one request at most.
+const createdTopicsMax = 10_000
+
+func metadataCost(img *metadata.Image, req *kmsg.MetadataRequest) int64 {
+	all := img.NumTopics() + img.NumPartitions()
+	if asksForAllTopics(req) {
+		return existingBytes * int64(all)
+	}
+	named, m := 0, metadataAnswer{img: img}
+	for _, asked := range req.Topics {
+		if t := m.find(asked); t != nil {
+			named += len(t.Partitions)
+		}
+	}
+	return existingBytes * int64(min(named, all))
+}
+
+// describeConfigsCost counts resources other than topics as the request's own cost, because any name has configs there.
+func describeConfigsCost(img *metadata.Image, req *kmsg.DescribeConfigsRequest) (own, existing int64) {
+	for i := range req.Resources {
+		switch asked := &req.Resources[i]; {
+		case len(asked.ConfigNames) > 0: // they are entries of the request
+		case int8(asked.ResourceType) == metadata.ResourceBroker:
+			own += brokerConfigsBytes
+		case int8(asked.ResourceType) != metadata.ResourceTopic:
+			own += configsBytes / 2
+		case img.Topic(asked.ResourceName) != nil:
+			existing += configsBytes
+		}
+	}
+	return own, existing
+}
+
+// patternCost is the memory for parsing a regular expression. A Unicode class, or a range whose case is folded, becomes
+// a list of up to a few thousand runes.
+func patternCost(pattern string) int64 {
+	classes := strings.Count(pattern, `\p`) + strings.Count(pattern, `\P`)
+	if strings.Contains(pattern, "(?") {
+		classes += strings.Count(pattern, "[")
+	}
+	return 256*int64(len(pattern)) + 32<<10*int64(classes)
+}
+
+// compiledPatternCost is the memory for compiling a pattern that consumer.CheckPattern accepts.
+func compiledPatternCost(pattern string) int64 {
+	if strings.Contains(pattern, "{") { // repetitions are written out
+		return 16 << 20
+	}
+	return 256 * int64(len(pattern))
+}
+
+func costOfAll[T any](all iter.Seq[T]) (cost int64) {
+	for range all {
+		cost += existingBytes
+	}
+	return cost
+}
+
+// gather returns what read loads from a coordinator or a log, and reserves memory for describing its entries, which
+// cannot be counted beforehand. If it has to wait for memory, it drops the result and calls read again afterwards, so
+// that waiting requests hold nothing. If the wait fails, so does the request as a whole.
+func gather[T any](r *Request, read func() (T, error), entries func(T) int) (T, error) {
+	v, err := read()
+	cost := existingBytes * int64(entries(v))
+	if r.TryReserve(cost) {
+		return v, err
+	}
+	if err := r.Reserve(cost); err != nil {
+		return *new(T), err
+	}
+	return read()
+}
+
+// listersMax is how many requests may collect a list from all shards of a coordinator at once.
+const listersMax = 2
+
+// gatherAll is gather for a list from all shards of a coordinator. Requests take turns, because each holds a partial
+// list, for which nothing is reserved yet, while it waits for the next shard.
+func gatherAll[T any](ctx context.Context, r *Request, turns *wire.Budget, read func() ([]T, error)) ([]T, error) {
+	return gather(r, func() ([]T, error) {
+		if err := turns.Acquire(ctx, 1); err != nil {
+			return nil, err
+		}
+		defer turns.Release(1)
+		return read()
+	}, func(list []T) int { return len(list) })
+}
+
+// reserveEncoded makes room for a response of at most size bytes. Half of what is reserved already was meant for that.
+func (s *Server) reserveEncoded(r *Request, w *wire.Response, size int) error {
+	if int64(size) > s.RequestMemoryMax {
+		return &wire.LimitError{Limit: wire.LimitRequestMemory, Detail: fmt.Sprintf(
+			"the response would have about %d bytes, and %d are allowed; request less at a time, or raise the limit", size, s.RequestMemoryMax)}
+	}
+	if err := r.Reserve(max(0, int64(size)-r.Reserved()/2)); err != nil {
+		return err
+	}
+	w.Grow(size)
+	return nil
+}

@@ -1,0 +1,182 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/api/oversized"
+	"github.com/gregor-kafka/gregor/internal/race"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// nodeWithOffsets starts a broker with the topic "t" and the group "g", which has an offset for each of its partitions.
+func nodeWithOffsets(t *testing.T, partitions int32, settings ...string) (*node, oversized.Target) {
+	t.Helper()
+	b := StartBroker(t, vfs.NewMem(), append(settings, "log.dirs=data", "auto.create.topics.enable=false",
+		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1")...)
+	n := &node{b.API, b, t}
+	c := n.client()
+	created := call[*kmsg.CreateTopicsResponse](c, 7, &kmsg.CreateTopicsRequest{
+		TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: partitions, ReplicationFactor: 1}},
+	}).Topics[0]
+	commit := &kmsg.OffsetCommitRequest{Group: "g", Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "t"}}}
+	for i := range partitions {
+		p := kmsg.OffsetCommitRequestTopicPartition{Partition: i, Offset: 1, Metadata: new(strings.Repeat("m", 100))}
+		commit.Topics[0].Partitions = append(commit.Topics[0].Partitions, p)
+	}
+	for { // until the coordinator is loaded; the connection has a deadline
+		call[*kmsg.FindCoordinatorResponse](c, 1, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+		if call[*kmsg.OffsetCommitResponse](c, 8, commit).Topics[0].Partitions[0].ErrorCode == 0 {
+			return n, oversized.Target{Topic: "t", TopicID: created.TopicID, Group: "g"}
+		}
+	}
+}
+
+// handleMeasured handles a request, and returns its own cost by the server's estimate and what was allocated meanwhile.
+func handleMeasured(ctx context.Context, s *Server, req kmsg.Request) (estimate, allocated int64, err error) {
+	r := &Request{
+		Caller: security.Caller{Principal: security.Anonymous}, Key: req.Key(), Version: req.GetVersion(), Listener: testListener, Body: req.AppendTo(nil),
+	}
+	if r.Key == apiVersionsKey {
+		r.Conn = new(wire.Conn) // it records the client's software
+	}
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	err = s.Handle(ctx, r, new(wire.Response))
+	runtime.ReadMemStats(&after)
+	return r.Cost, int64(after.TotalAlloc - before.TotalAlloc), err
+}
+
+// Whatever is huge in a request, it allocates no more than the server has estimated for it, plus what describing the
+// broker's state once takes. Allocations include garbage, such as slices that were outgrown, hence the factor.
+func TestMemoryPerRequest(t *testing.T) {
+	if race.Enabled {
+		t.Skip("the race detector changes what is allocated")
+	}
+	const entries, length, garbageFactor, existing = 1000, 10_000, 4, 1 << 20
+	n, target := nodeWithOffsets(t, 200, "group.initial.rebalance.delay.ms=0", "transaction.state.log.replication.factor=1")
+	check := func(req kmsg.Request) error {
+		estimate, allocated, err := handleMeasured(t.Context(), n.Server, req)
+		if isLimit(err) {
+			estimate = 0
+		}
+		if allocated > garbageFactor*estimate+existing {
+			return fmt.Errorf("allocated %d KiB, estimated %d KiB", allocated>>10, estimate>>10)
+		}
+		return nil
+	}
+	for _, a := range n.table() {
+		for _, version := range []int16{a.min, a.max} {
+			for _, shape := range oversized.Shapes(a.key, version) {
+				if shape.Fill == oversized.Extreme && a.key == int16(kmsg.Fetch) || version < a.max && shape.Long != "" {
+					continue // the first would wait for weeks, and the others are like those of the latest version
+				}
+				req := shape.Build(target, entries, length)
+				if check(req) != nil { // the first request may have created state, such as the logs that it appends to
+					if err := check(req); err != nil {
+						t.Errorf("%v: %v", shape, err)
+					}
+				}
+			}
+		}
+	}
+}
+
+func isLimit(err error) bool {
+	_, ok := errors.AsType[*wire.LimitError](err)
+	return ok
+}
+
+// A request whose cost is out of proportion is rejected before anything is decoded.
+func TestCostOutOfProportion(t *testing.T) {
+	n, target := nodeWithOffsets(t, 1)
+	controllers := NewOfControllers(n.Deps)
+	const many = 300_000
+	topics := oversized.Shape{Key: int16(kmsg.DeleteTopics), Version: 4, Fill: oversized.Empty, Many: ".TopicNames"}.Build(target, many, 0)
+	f := func(s *Server, req kmsg.Request) {
+		t.Helper()
+		if _, allocated, err := handleMeasured(t.Context(), s, req); !isLimit(err) || allocated > 2<<20 {
+			t.Errorf("%T: %v after %d KiB, want a LimitError at once", req, err, allocated>>10)
+		}
+	}
+	f(n.Server, topics)
+	f(n.Server, oversized.Shape{Key: int16(kmsg.Produce), Version: 9, Fill: oversized.Empty, Many: ".Topics.Partitions"}.Build(target, many, 0))
+	f(n.Server, oversized.Shape{Key: int16(kmsg.Fetch), Version: 12, Fill: oversized.Distinct, Many: ".Topics.Partitions", Long: ".Topics.Topic"}.Build(target, 5000, 30_000))
+	f(n.Server, &kmsg.ListTransactionsRequest{Version: 2, TransactionalIDPattern: new(strings.Repeat(`\pL`, 10_000))})
+	f(controllers, &kmsg.EnvelopeRequest{
+		RequestData:      wire.AppendRequest(nil, &Request{Key: topics.Key(), Version: 4, Body: topics.AppendTo(nil)}),
+		RequestPrincipal: appendPrincipal(nil, &security.Caller{Principal: security.Anonymous}),
+	})
+}
+
+func TestLongRequestInProportionIsServed(t *testing.T) {
+	n, _ := nodeWithOffsets(t, 1)
+	req := kmsg.NewPtrMetadataRequest()
+	for i := range 20_000 {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: new(fmt.Sprintf("%0220d", i))})
+	}
+	if got := len(call[*kmsg.MetadataResponse](n.client(), 5, req).Topics); got != len(req.Topics) {
+		t.Errorf("got %d topics, want %d", got, len(req.Topics))
+	}
+}
+
+func TestRepeatedNamesGetOneResult(t *testing.T) {
+	n, target := nodeWithOffsets(t, 3)
+	c := n.client()
+	some := func(partitions ...int32) kmsg.OffsetFetchRequestGroup {
+		return kmsg.OffsetFetchRequestGroup{Group: "g", MemberEpoch: -1, Topics: []kmsg.OffsetFetchRequestGroupTopic{{Topic: "t", Partitions: partitions}}}
+	}
+	offsets := func(want []int32, groups ...kmsg.OffsetFetchRequestGroup) {
+		t.Helper()
+		var got []int32
+		for _, g := range call[*kmsg.OffsetFetchResponse](c, 8, &kmsg.OffsetFetchRequest{Groups: groups}).Groups {
+			for _, topic := range g.Topics {
+				for _, p := range topic.Partitions {
+					got = append(got, p.Partition)
+				}
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("got the offsets of %v, want %v", got, want)
+		}
+	}
+	offsets([]int32{2, 0}, some(2, 2), some(0, 2))
+	offsets([]int32{0, 1, 2}, some(1), kmsg.OffsetFetchRequestGroup{Group: "g"}, some(1))
+
+	var keys []string
+	resource := func(keys ...string) kmsg.DescribeConfigsRequestResource {
+		return kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", ConfigNames: keys}
+	}
+	configs := &kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{resource("segment.ms"), resource("retention.ms", "segment.ms")}}
+	for _, r := range call[*kmsg.DescribeConfigsResponse](c, 4, configs).Resources {
+		for _, e := range r.Configs {
+			keys = append(keys, e.Name)
+		}
+	}
+	if diff := cmp.Diff([]string{"retention.ms", "segment.ms"}, keys); diff != "" {
+		t.Errorf("configs: -want +got\n%s", diff)
+	}
+
+	byID := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{TopicID: target.TopicID, Topic: new("a")}, {TopicID: target.TopicID, Topic: new("b")}}}
+	producers := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{1, 1}}}}
+	for name, got := range map[string]int{
+		"Metadata":            len(call[*kmsg.MetadataResponse](c, 12, byID).Topics),
+		"DescribeGroups":      len(call[*kmsg.DescribeGroupsResponse](c, 5, &kmsg.DescribeGroupsRequest{Groups: []string{"g", "g"}}).Groups),
+		"DescribeProducers":   len(call[*kmsg.DescribeProducersResponse](c, 0, producers).Topics[0].Partitions),
+		"ListConfigResources": len(call[*kmsg.ListConfigResourcesResponse](c, 1, &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{4, 4}}).ConfigResources),
+	} {
+		if got != 1 {
+			t.Errorf("%s: got %d results, want 1", name, got)
+		}
+	}
+}
