@@ -102,14 +102,15 @@ func (e *dirEntry) Type() fs.FileMode {
 	return info.Mode().Type()
 }
 
-// syncDir opens the directory bare, as readDir does.
+// syncDir opens the directory bare, as readDir does. Some file systems, such as CIFS and the shared folders of virtual
+// machines, cannot sync a directory. That is not a failure of the disk, and there is no other call to use.
 func (o osFS) syncDir(name string) error {
 	fd, err := o.openDir(name)
 	if err != nil {
 		return err
 	}
 	defer unix.Close(fd)
-	if err := ignoringEINTR(func() error { return unix.Fsync(fd) }); err != nil {
+	if err := ignoringEINTR(func() error { return unix.Fsync(fd) }); err != nil && !isUnsupported(err) {
 		return &fs.PathError{Op: "sync", Path: name, Err: err}
 	}
 	return nil

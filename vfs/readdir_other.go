@@ -15,5 +15,8 @@ func (osFS) syncDir(name string) error {
 		return err
 	}
 	defer d.Close()
-	return d.Sync()
+	if err := d.Sync(); !isUnsupported(err) {
+		return err
+	}
+	return nil
 }

@@ -53,12 +53,12 @@ func (c *Conn) sendFile(f *file) error {
 	return err
 }
 
-// copySlice sends a stretch of a file through memory.
-func (c *Conn) copySlice(f *file) error {
+// copySlice sends a range of a file through memory, without its first sent bytes.
+func (c *Conn) copySlice(f *file, sent int) error {
 	size := f.slice.Size()
 	b := getBuffer(min(size, copyStep))
 	defer putBuffer(b)
-	for off := 0; off < size; {
+	for off := sent; off < size; {
 		piece := b.b[:min(size-off, copyStep)]
 		n, err := f.slice.ReadAt(piece, int64(off))
 		if n < len(piece) {

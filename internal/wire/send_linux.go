@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"cmp"
 	"io"
 
 	"golang.org/x/sys/unix"
@@ -14,6 +15,8 @@ type writer struct {
 	pos  int64
 	left int
 	err  error
+
+	warned bool // that sendfile is not supported
 
 	send, sendfile func(fd uintptr) (done bool)
 }
@@ -65,8 +68,12 @@ func (c *Conn) writeMore(b []byte) error {
 	}
 	c.wr.b, c.wr.err = b, nil
 	err := c.raw.Write(c.wr.send)
-	c.wr.b = nil
-	if err == nil {
+	b, c.wr.b = c.wr.b, nil
+	switch {
+	case err != nil:
+	case isUnsupported(c.wr.err):
+		_, err = c.stream.Write(b)
+	default:
 		err = c.wr.err
 	}
 	return err
@@ -77,12 +84,26 @@ func (c *Conn) writeMore(b []byte) error {
 func (c *Conn) sendSlice(f *file) error {
 	fd, ok := f.slice.Fd()
 	if !ok || !c.direct() {
-		return c.copySlice(f)
+		return c.copySlice(f, 0)
 	}
 	c.wr.file, c.wr.pos, c.wr.left, c.wr.err = int(fd), f.slice.Position(), f.slice.Size(), nil
-	err := c.raw.Write(c.wr.sendfile)
-	if err == nil {
-		err = c.wr.err
+	if err := c.raw.Write(c.wr.sendfile); err != nil || !isUnsupported(c.wr.err) {
+		return cmp.Or(err, c.wr.err)
 	}
-	return err
+	// The next range tries sendfile again, because it may be on another file system.
+	if !c.wr.warned {
+		c.wr.warned = true
+		c.server.cfg.Logger.Info("sendfile is not supported, so records are copied through memory", "client", c.nc.RemoteAddr(), "err", c.wr.err)
+	}
+	return c.copySlice(f, f.slice.Size()-c.wr.left)
+}
+
+// isUnsupported reports whether sendfile or sendmsg failed for a reason that plain reads and writes may not have: the
+// file system cannot splice, a sandbox denies the call, or the kernel has no memory for its pipe.
+func isUnsupported(err error) bool {
+	switch err {
+	case unix.EINVAL, unix.ENOSYS, unix.EOPNOTSUPP, unix.EPERM, unix.EACCES, unix.EXDEV, unix.ESPIPE, unix.EOVERFLOW, unix.ENOMEM:
+		return true
+	}
+	return false
 }

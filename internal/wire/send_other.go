@@ -12,4 +12,4 @@ func (c *Conn) writeMore(b []byte) error {
 	return err
 }
 
-func (c *Conn) sendSlice(f *file) error { return c.copySlice(f) }
+func (c *Conn) sendSlice(f *file) error { return c.copySlice(f, 0) }
