@@ -22,7 +22,7 @@ type Listener struct {
 	Protocol   security.Protocol
 	Controller bool // named by controller.listener.names: not for clients
 
-	// AdvertisedHost is "" when nothing says it: the name of this machine then.
+	// AdvertisedHost is "" when nothing says it: the canonical name of this machine then.
 	// AdvertisedPort is 0 when it is the port that listening on port 0 gave.
 	AdvertisedHost string
 	AdvertisedPort int
@@ -32,7 +32,10 @@ type Listener struct {
 func (l Listener) Addr() string { return net.JoinHostPort(l.Host, strconv.Itoa(l.Port)) }
 
 // Loopback reports whether only this machine reaches the listener.
-func (l Listener) Loopback() bool { return l.Host == "localhost" || net.ParseIP(l.Host).IsLoopback() }
+func (l Listener) Loopback() bool {
+	addr, _ := netip.ParseAddr(l.Host)
+	return l.Host == "localhost" || addr.IsLoopback()
+}
 
 // Listeners reads listeners, advertised.listeners, listener.security.protocol.map and
 // controller.listener.names.
@@ -89,6 +92,9 @@ func parseEndpoints(key string, items []string) ([]Listener, error) {
 // familyOf returns the version of IP of an endpoint, "" unless its host is an address. As in Kafka, one of each may share a port.
 func familyOf(item string) string {
 	_, address, _ := strings.Cut(item, "://")
+	if _, _, ok := cutIPv6Port(address); ok && !strings.HasPrefix(address, "[") {
+		return "6"
+	}
 	switch a, err := netip.ParseAddrPort(address); {
 	case err != nil:
 		return ""
@@ -118,18 +124,37 @@ var (
 
 // parseHostPort reads host:port; the host is "" for all interfaces.
 func parseHostPort(address string) (host string, port int, err error) {
-	u, err := url.Parse("x://" + address)
-	if err != nil || u.Host != address || u.Port() == "" {
-		return "", 0, errHostPort
+	host, digits, ok := cutIPv6Port(address)
+	if !ok {
+		u, err := url.Parse("x://" + address)
+		if err != nil || u.Host != address || u.Port() == "" {
+			return "", 0, errHostPort
+		}
+		host, digits = u.Hostname(), u.Port()
 	}
-	port, err = strconv.Atoi(u.Port())
+	port, err = strconv.Atoi(digits)
 	if err != nil || port > 65535 {
 		return "", 0, errPort
 	}
-	if host = u.Hostname(); isWildcard(host) {
+	if isWildcard(host) {
 		host = ""
 	}
 	return host, port, nil
+}
+
+// cutIPv6Port splits an IPv6 address from its port. As in Kafka, the address may have a zone, which a URL would have
+// to escape, and the brackets are optional.
+func cutIPv6Port(address string) (host, port string, ok bool) {
+	colon := strings.LastIndexByte(address, ':')
+	if colon < 0 {
+		return "", "", false
+	}
+	host, port = address[:colon], address[colon+1:]
+	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") {
+		host = host[1 : len(host)-1]
+	}
+	addr, _ := netip.ParseAddr(host)
+	return host, port, addr.Is6() && !strings.ContainsAny(addr.Zone(), "[]:/% ") && port != "" && strings.Trim(port, "0123456789") == ""
 }
 
 // HTTPListener reads gregor.http.listener: what to listen on, "" for nothing.
@@ -169,7 +194,7 @@ func (b *Broker) advertise(listeners []Listener) error {
 		listeners[i].AdvertisedHost, listeners[i].AdvertisedPort = a.Host, a.Port
 	}
 	for i := range items {
-		if strings.Contains(items[i], "://0.0.0.0:") || strings.Contains(items[i], "://[::]:") {
+		if strings.Contains(items[i], "://0.0.0.0:") || strings.Contains(items[i], "://[::]:") || strings.Contains(items[i], "://:::") {
 			return fmt.Errorf("advertised.listeners: %q: clients cannot connect to that address: want a host name or address of this machine", items[i])
 		}
 	}

@@ -23,6 +23,9 @@ func TestListeners(t *testing.T) {
 	f("listeners=PLAINTEXT://0.0.0.0:9092", plain)
 	f("listeners=plaintext://127.0.0.1:0", Listener{Name: "PLAINTEXT", Host: "127.0.0.1", AdvertisedHost: "127.0.0.1"})
 	f("listeners=PLAINTEXT://[::1]:9092", Listener{Name: "PLAINTEXT", Host: "::1", Port: 9092, AdvertisedHost: "::1", AdvertisedPort: 9092})
+	for _, address := range []string{"[fe80::1%eth0]:9092", "fe80::1%eth0:9092"} {
+		f("listeners=PLAINTEXT://"+address, Listener{Name: "PLAINTEXT", Host: "fe80::1%eth0", Port: 9092, AdvertisedHost: "fe80::1%eth0", AdvertisedPort: 9092})
+	}
 	f("listeners=PLAINTEXT://:9092,CONTROLLER://:9093\ncontroller.listener.names=CONTROLLER\nadvertised.listeners=PLAINTEXT://kafka.example:19092",
 		Listener{Name: "PLAINTEXT", Port: 9092, AdvertisedHost: "kafka.example", AdvertisedPort: 19092},
 		Listener{Name: "CONTROLLER", Port: 9093, Controller: true, AdvertisedPort: 9093})
@@ -42,6 +45,9 @@ func TestListenerErrors(t *testing.T) {
 	f("listeners=MINE://:9093", "listeners: no protocol for listener MINE: want MINE:PLAINTEXT, or SSL, SASL_PLAINTEXT or SASL_SSL, in listener.security.protocol.map")
 	f("listeners=localhost:9092", `listeners: "localhost:9092": want NAME://host:port`)
 	f("listeners=PLAINTEXT://localhost", `listeners: "PLAINTEXT://localhost": want NAME://host:port`)
+	for _, address := range []string{"[fe80::1%]:1", "[fe80::1%eth0]", "[fe80::1%eth0]:-1", "[fe80::1%eth0:1", "fe80::1%eth0]:1", "host%eth0:1"} {
+		f("listeners=PLAINTEXT://"+address, `listeners: "PLAINTEXT://`+address+`": want NAME://host:port`)
+	}
 	f("listeners=PLAINTEXT://localhost:99999", `listeners: "PLAINTEXT://localhost:99999": want NAME://host:port, the port at most 65535`)
 	f("listeners=PLAINTEXT://:1,PLAINTEXT://:2", "listeners: duplicate listener PLAINTEXT: want each name once")
 	f("listeners=PLAINTEXT://:1,CONTROLLER://:1\ncontroller.listener.names=CONTROLLER", "listeners: listeners PLAINTEXT and CONTROLLER share port 1: want each port once")
@@ -72,6 +78,7 @@ func TestHTTPListener(t *testing.T) {
 	f("gregor.http.listener=", "")
 	f("gregor.http.listener=127.0.0.1:9644", "127.0.0.1:9644")
 	f("gregor.http.listener=[::1]:9644", "[::1]:9644")
+	f("gregor.http.listener=[fe80::1%eth0]:9644", "[fe80::1%eth0]:9644")
 	f("gregor.http.listener=0.0.0.0:9644", ":9644")
 	f("gregor.http.listener=:0", ":0")
 }

@@ -47,9 +47,17 @@ func NewHTTPClient(address string, a Access) *Client {
 	}
 	return &Client{
 		http:  http.Client{Transport: transport},
-		base:  scheme + strings.TrimSuffix(strings.TrimPrefix(address, scheme), "/"),
+		base:  scheme + escapeZone(strings.TrimSuffix(strings.TrimPrefix(address, scheme), "/")),
 		token: a.Token,
 	}
+}
+
+// escapeZone writes the zone of an IPv6 address as a URL needs it, unless it is written so already.
+func escapeZone(address string) string {
+	if !strings.HasPrefix(address, "[") || strings.Contains(address, "%25") {
+		return address
+	}
+	return strings.Replace(address, "%", "%25", 1)
 }
 
 // Close closes the idle connections.

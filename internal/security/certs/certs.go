@@ -10,7 +10,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"errors"
-	"net"
+	"net/netip"
 	"time"
 )
 
@@ -69,8 +69,8 @@ func (ca *CA) Issue(l Leaf) (certPEM, keyPEM []byte, err error) {
 		c.NotAfter = time.Now().AddDate(1, 0, 0)
 	}
 	for _, host := range l.Hosts {
-		if ip := net.ParseIP(host); ip != nil {
-			c.IPAddresses = append(c.IPAddresses, ip)
+		if ip, err := netip.ParseAddr(host); err == nil {
+			c.IPAddresses = append(c.IPAddresses, ip.AsSlice()) // without its zone
 		} else {
 			c.DNSNames = append(c.DNSNames, host)
 		}

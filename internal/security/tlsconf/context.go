@@ -6,6 +6,7 @@ import (
 	"crypto/x509"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -161,6 +162,7 @@ func verifyHost(chain []*x509.Certificate, host string) error {
 	if len(leaf.DNSNames) == 0 && !slices.ContainsFunc(chain, constrainsNames) {
 		leaf.DNSNames = []string{leaf.Subject.CommonName}
 	}
+	host, _, _ = strings.Cut(host, "%") // a certificate has IPv6 addresses without a zone
 	return leaf.VerifyHostname(host)
 }
 

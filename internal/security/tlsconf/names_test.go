@@ -1,8 +1,10 @@
 package tlsconf
 
 import (
+	"crypto/x509"
 	"encoding/asn1"
 	"encoding/hex"
+	"net"
 	"os"
 	"regexp"
 	"strings"
@@ -97,4 +99,13 @@ func FuzzDN(f *testing.F) {
 			t.Errorf("%q: got %d attributes, want %d", dn, got, want)
 		}
 	})
+}
+
+func TestHostWithZone(t *testing.T) {
+	chain := []*x509.Certificate{{IPAddresses: []net.IP{net.ParseIP("fe80::1")}}}
+	for host, want := range map[string]bool{"fe80::1%eth0": true, "fe80::1": true, "fe80::2%eth0": false} {
+		if err := verifyHost(chain, host); (err == nil) != want {
+			t.Errorf("%s: got %v", host, err)
+		}
+	}
 }
