@@ -6,7 +6,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/commitlog"
-	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -58,9 +57,6 @@ func (f *fetchWork) write(w *wire.Response) {
 // choose finds what the answer has to say.
 func (f *fetchWork) choose() {
 	for _, p := range f.refs {
-		if f.version >= 4 {
-			f.adjust(p) // done for older ones
-		}
 		if partition := p.Partition(); partition != nil {
 			partition.Stats().Add(replica.FetchRequests, 1)
 		}
@@ -69,17 +65,6 @@ func (f *fetchWork) choose() {
 			continue
 		}
 		f.answered = append(f.answered, p)
-	}
-}
-
-// adjust turns a result into what clients of this version may see.
-func (f *fetchWork) adjust(p *replica.FetchPartition) {
-	r := &p.Result
-	if f.version >= 10 || r.Err != nil {
-		return
-	}
-	if log, err := p.Partition().Log(); err == nil && log.Config().Compression == record.Zstd {
-		f.refuse(r, record.ErrUnsupportedCompression)
 	}
 }
 

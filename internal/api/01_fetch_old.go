@@ -91,7 +91,6 @@ func (f *fetchWork) convertAll(ctx context.Context) (again bool) {
 // convert takes the slice of a result and returns what the client gets of it. ready is how
 // much of the answer is in memory already.
 func (f *fetchWork) convert(ctx context.Context, p *replica.FetchPartition, ready int) (o oldRecords) {
-	f.adjust(p)
 	r := &p.Result
 	if r.Err != nil {
 		return o
@@ -102,6 +101,10 @@ func (f *fetchWork) convert(ctx context.Context, p *replica.FetchPartition, read
 		return o
 	}
 	config := log.Config()
+	if config.Compression == record.Zstd {
+		f.refuse(r, record.ErrUnsupportedCompression)
+		return o
+	}
 	if !config.DownConversion && config.MessageFormat > newestFormat(f.version) {
 		f.refuse(r, errOldMessages)
 		return o

@@ -20,10 +20,10 @@ func (s *Server) consumerGroupHeartbeat(ctx context.Context, r *Request, req *km
 	h := group.HeartbeatResponse{Err: s.checkConsumerProtocol()}
 	switch {
 	case h.Err != nil:
-	case r.Version >= 1 && strings.TrimSpace(req.MemberID) == "":
-		h.Err = refuse(kerr.InvalidRequest, "the member id is empty; from version 1 on the client makes it up")
 	case slices.ContainsFunc(req.SubscribedTopicNames, func(name string) bool { return !s.may(r, acl.Describe, acl.Topic, name) }):
 		h.Err = errTopicDenied
+	case r.Version >= 1 && strings.TrimSpace(req.MemberID) == "":
+		h.Err = refuse(kerr.InvalidRequest, "the member id is empty; from version 1 on the client makes it up")
 	default:
 		h = s.Groups.ConsumerHeartbeat(ctx, s.consumerHeartbeat(r, req))
 	}

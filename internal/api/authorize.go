@@ -52,9 +52,23 @@ func (s *Server) demand(r *Request, op acl.Operation, on acl.ResourceType, name 
 
 var errTopicDenied = refuse(kerr.TopicAuthorizationFailed, "Topic authorization failed.")
 
-// demandTopic is demand for a topic by its id, unless that is zero. One that nobody has is refused here, lest it come before it is used.
+// hasOnlyTopicIDs reports whether a request has no topic names, so that an ID of zeros is an unknown ID.
+func hasOnlyTopicIDs(r *Request) bool {
+	switch kmsg.Key(r.Key) {
+	case kmsg.Produce, kmsg.Fetch:
+		return r.Version >= 13
+	case kmsg.OffsetCommit:
+		return r.Version >= 10
+	case kmsg.TxnOffsetCommit:
+		return r.Version >= 6
+	}
+	return false
+}
+
+// demandTopic is demand for a topic by its ID, or by its name if the request has names and the ID is zero. An unknown
+// ID is rejected here, so that a topic that is created in the meantime cannot be used without authorization.
 func (s *Server) demandTopic(r *Request, op acl.Operation, name string, id uuid.UUID) error {
-	if !id.IsZero() {
+	if !id.IsZero() || hasOnlyTopicIDs(r) {
 		t := s.Metadata().TopicByID(id)
 		if t == nil {
 			return kerr.UnknownTopicID

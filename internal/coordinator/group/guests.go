@@ -22,7 +22,7 @@ func (s *Shard) guestJoin(t *coordinator.Turn, g *group, r *JoinRequest, reply f
 	sub, err := s.checkGuest(g.consumer, r)
 	if err != nil {
 		if err != ErrMemberIDRequired {
-			id = r.MemberID
+			id = "" // as in Kafka, where only classic groups echo the member ID with an error
 		}
 		reply(joinFailure(id, err))
 		return
@@ -39,7 +39,7 @@ func (s *Shard) guestJoin(t *coordinator.Turn, g *group, r *JoinRequest, reply f
 	}, ownedBy(&sub, s.o.Metadata()))
 	s.publish(t, d, func(t *coordinator.Turn, err error) {
 		if err != nil {
-			reply(joinFailure(r.MemberID, err))
+			reply(joinFailure("", err))
 			return
 		}
 		s.watch(t, g, m, 0)
