@@ -69,6 +69,7 @@ type produceWait struct {
 	mark     int // of the error code in the answer
 	p        *replica.Partition
 	flushTo  int64 // records below it have to be on disk; 0: no matter
+	flushErr error // of flushAhead
 	required int64 // the high watermark has to be here; 0: no matter
 }
 
@@ -516,6 +517,7 @@ func (p *produceWork) writeLeader(w *wire.Response, i int32) {
 func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 	defer p.release()
 	deadline := p.s.Now().Add(p.timeout)
+	p.flushAhead()
 	for i := range p.waits {
 		if err := p.waits[i].wait(ctx, deadline); err != nil {
 			c := p.code(err)
@@ -530,6 +532,9 @@ func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 }
 
 func (wait *produceWait) wait(ctx context.Context, deadline time.Time) error {
+	if wait.flushErr != nil {
+		return wait.flushErr
+	}
 	if wait.flushTo > 0 {
 		if err := wait.p.FlushTo(wait.flushTo); err != nil {
 			return err

@@ -79,6 +79,24 @@ func (p *produceWork) appendAhead(d wire.Decoder, partitions, topics int) {
 	})
 }
 
+// flushAhead runs the syncs that flush.messages requires concurrently, if a request needs several.
+func (p *produceWork) flushAhead() {
+	syncs := 0
+	for i := range p.waits {
+		if p.waits[i].flushTo > 0 {
+			syncs++
+		}
+	}
+	if syncs < 2 {
+		return
+	}
+	p.s.beside(len(p.waits), func(i int) {
+		if wait := &p.waits[i]; wait.flushTo > 0 {
+			wait.flushErr, wait.flushTo = wait.p.FlushTo(wait.flushTo), 0
+		}
+	})
+}
+
 // beside calls do with 0 to n-1, the first one first, and returns when all calls have. There are as
 // many at once as there are helpers to be had.
 func (s *Server) beside(n int, do func(i int)) {
