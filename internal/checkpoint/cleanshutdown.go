@@ -13,15 +13,23 @@ import (
 // UnknownBrokerEpoch stands where a marker has none: an old Kafka wrote it.
 const UnknownBrokerEpoch = -1
 
-// TakeCleanShutdown reads the marker at path and removes it for good: when it returns,
-// a crash finds none. Only the marker's existence counts; content that makes no sense
-// gives UnknownBrokerEpoch. The caller loads logs afterwards, never before.
-func TakeCleanShutdown(fsys vfs.FS, path, dir string) (clean bool, brokerEpoch int64, err error) {
+// ReadCleanShutdown reports whether there is a marker at path, and its broker epoch. It leaves the marker in place.
+func ReadCleanShutdown(fsys vfs.FS, path string) (clean bool, brokerEpoch int64, err error) {
 	data, err := vfs.ReadFile(fsys, path, math.MaxUint16)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, UnknownBrokerEpoch, nil
 	}
 	if err != nil {
+		return false, UnknownBrokerEpoch, err
+	}
+	return true, parseCleanShutdown(data), nil
+}
+
+// TakeCleanShutdown reads the marker at path and removes it for good: when it returns,
+// a crash finds none. Only the marker's existence counts; content that makes no sense
+// gives UnknownBrokerEpoch. The caller loads logs afterwards, never before.
+func TakeCleanShutdown(fsys vfs.FS, path, dir string) (clean bool, brokerEpoch int64, err error) {
+	if clean, brokerEpoch, err = ReadCleanShutdown(fsys, path); !clean {
 		return false, UnknownBrokerEpoch, err
 	}
 	if err := fsys.Remove(path); err != nil {
@@ -30,7 +38,7 @@ func TakeCleanShutdown(fsys vfs.FS, path, dir string) (clean bool, brokerEpoch i
 	if err := fsys.SyncDir(dir); err != nil {
 		return false, UnknownBrokerEpoch, err
 	}
-	return true, parseCleanShutdown(data), nil
+	return true, brokerEpoch, nil
 }
 
 func parseCleanShutdown(data []byte) (brokerEpoch int64) {

@@ -82,7 +82,7 @@ func (m *Manager) closeDir(ctx context.Context, d *dir) error {
 		return err
 	}
 	if !listed {
-		return nil // as the directory was found, marker included
+		return m.renewMarker(d)
 	}
 	if err := m.writeCheckpoints(d, recoveryPoints, logStarts, highWatermarks); err != nil {
 		return err

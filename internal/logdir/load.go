@@ -66,7 +66,6 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 	stopReporting()
 	reporter.Wait()
 	m.lowerPoints(dirs)
-	m.previousEpoch = commonEpoch(m.dirs)
 	if err := ctx.Err(); err != nil {
 		return err
 	}

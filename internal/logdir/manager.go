@@ -26,7 +26,7 @@ type Manager struct {
 
 	clusterID     string // set by Open
 	nodeID        int32
-	previousEpoch int64 // set by Load
+	previousEpoch int64 // set by Open
 	brokerEpoch   atomic.Int64
 
 	progress      progress
@@ -70,7 +70,7 @@ func (m *Manager) ClusterID() string { return m.clusterID }
 func (m *Manager) NodeID() int32 { return m.nodeID }
 
 // PreviousBrokerEpoch returns the epoch under which the broker was last registered, or -1
-// if it did not stop cleanly or its directories disagree. Load resolves that.
+// if it did not stop cleanly or its directories disagree.
 func (m *Manager) PreviousBrokerEpoch() int64 { return m.previousEpoch }
 
 // SetBrokerEpoch notes the epoch that a clean shutdown will leave in its markers.

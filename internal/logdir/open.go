@@ -29,6 +29,7 @@ func Open(cfg Config) (*Manager, error) {
 	if err := m.open(); err != nil {
 		return nil, errors.Join(err, m.dirs.unlock())
 	}
+	m.previousEpoch = m.readPreviousEpoch()
 	return m, nil
 }
 
