@@ -50,6 +50,7 @@ type clusterState struct {
 	partitions []kadm.PartitionDetail       // sorted
 	quorum     kmsg.DescribeQuorumResponseTopicPartition
 	quorumErr  error
+	storage    []string // what brokers report about their disks; only diagnose sets it
 }
 
 // controllerPatience is how long the controller is waited for: brokers look for one for a minute.
@@ -69,6 +70,15 @@ func (c *Cluster) state(ctx context.Context) (*clusterState, error) {
 	}
 	s.quorum, s.quorumErr = c.describeQuorum(ctx)
 	return s, nil
+}
+
+// diagnose is state with what each broker reports about itself.
+func (c *Cluster) diagnose(ctx context.Context) (*clusterState, error) {
+	s, err := c.state(ctx)
+	if err == nil {
+		s.storage = c.storageProblems(ctx, s.brokers)
+	}
+	return s, err
 }
 
 func (c *Cluster) describeQuorum(ctx context.Context) (p kmsg.DescribeQuorumResponseTopicPartition, err error) {
@@ -125,7 +135,7 @@ func rackOf(b kgo.BrokerMetadata) string { return *cmp.Or(b.Rack, new(string)) }
 
 // Describe writes a line for each node, and what is wrong.
 func (c *Cluster) Describe(ctx context.Context) error {
-	s, err := c.state(ctx)
+	s, err := c.diagnose(ctx)
 	if err != nil {
 		return err
 	}
@@ -152,7 +162,7 @@ var ErrUnhealthy = errors.New("the cluster is not healthy")
 
 // Health writes what is wrong, and returns ErrUnhealthy if anything is.
 func (c *Cluster) Health(ctx context.Context) error {
-	s, err := c.state(ctx)
+	s, err := c.diagnose(ctx)
 	if err != nil {
 		return err
 	}
@@ -166,10 +176,10 @@ func (c *Cluster) Health(ctx context.Context) error {
 
 // troubles says what is wrong, causes first.
 func (s *clusterState) troubles() []string {
-	list, nodes := s.quorumTroubles(), s.nodes()
+	list, nodes := append(s.quorumTroubles(), s.storage...), s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		if _, serves := s.brokers[id]; !serves && nodes[id].replicas > 0 {
-			list = append(list, fmt.Sprintf("broker %d does not serve, and has %d replicas", id, nodes[id].replicas))
+			list = append(list, fmt.Sprintf("broker %d does not serve, and has %d replicas: start it, or see its /health if it is running", id, nodes[id].replicas))
 		}
 	}
 	partitions := func(what string, holds func(kadm.PartitionDetail) bool) {
@@ -198,7 +208,7 @@ const (
 
 func (s *clusterState) quorumTroubles() (list []string) {
 	if s.quorumErr != nil {
-		return []string{fmt.Sprintf("no controller answers (%v): without more than half of the voters nothing changes, and what a broker says may be old", s.quorumErr)}
+		return []string{fmt.Sprintf("no controller answers (%v): without more than half of the voters nothing changes, and what a broker says may be old; start the voters that are down", s.quorumErr)}
 	}
 	var now int64 // by the leader's clock
 	for _, v := range s.quorum.CurrentVoters {
@@ -206,7 +216,7 @@ func (s *clusterState) quorumTroubles() (list []string) {
 	}
 	for _, v := range s.quorum.CurrentVoters {
 		if now-v.LastCaughtUpTimestamp > voterLagMax.Milliseconds() {
-			list = append(list, fmt.Sprintf("voter %d has not kept up with the controller for more than %v", v.ReplicaID, voterLagMax))
+			list = append(list, fmt.Sprintf("voter %d has not kept up with the controller for more than %v: start it, or check its network and its metadata disk", v.ReplicaID, voterLagMax))
 		}
 	}
 	return list

@@ -89,7 +89,8 @@ func TestTroubles(t *testing.T) {
 		{ReplicaID: 1, LastCaughtUpTimestamp: 9000}, {ReplicaID: 2, LastCaughtUpTimestamp: -1}, {ReplicaID: 3, LastCaughtUpTimestamp: 4000},
 	}
 	want := []string{
-		"voter 2 has not kept up with the controller for more than 5s", "broker 2 does not serve, and has 8 replicas",
+		"voter 2 has not kept up with the controller for more than 5s: start it, or check its network and its metadata disk",
+		"broker 2 does not serve, and has 8 replicas: start it, or see its /health if it is running",
 		"without a leader: lone-0", "with replicas out of sync: t-0, t-1, t-2, t-3, t-4, and 2 more",
 	}
 	if got := s.troubles(); !slices.Equal(got, want) {
