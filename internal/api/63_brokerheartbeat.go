@@ -20,10 +20,16 @@ func (s *Server) brokerHeartbeat(ctx context.Context, _ *Request, req *kmsg.Brok
 	return resp, nil
 }
 
+// unwritableTag is the tagged field of a BrokerHeartbeat request whose presence is controller.Heartbeat.Unwritable. Kafka's
+// controllers ignore it.
+const unwritableTag = 10_000
+
 func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
+	unwritable := false
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { unwritable = unwritable || tag == unwritableTag })
 	return controller.Heartbeat{
 		Broker: req.BrokerID, BrokerEpoch: req.BrokerEpoch, MetadataOffset: req.CurrentMetadataOffset,
-		WantFence: req.WantFence, WantShutdown: req.WantShutdown,
+		WantFence: req.WantFence, WantShutdown: req.WantShutdown, Unwritable: unwritable,
 		OfflineDirs: uuidsOf(req.OfflineLogDirs), CordonedDirs: uuidsOf(req.CordonedLogDirs),
 	}
 }
@@ -34,6 +40,9 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = h.Broker, h.BrokerEpoch, h.MetadataOffset
 	req.WantFence, req.WantShutdown = h.WantFence, h.WantShutdown
 	req.OfflineLogDirs, req.CordonedLogDirs = bytesOf(h.OfflineDirs), bytesOf(h.CordonedDirs)
+	if h.Unwritable {
+		req.UnknownTags.Set(unwritableTag, []byte{1})
+	}
 	return req
 }
 

@@ -14,7 +14,7 @@ const module = "github.com/gregor-kafka/gregor"
 // package (vfs/vfstest, coordinator/group) belongs to its layer and may import it.
 var order = [][]string{
 	{"internal/random", "internal/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/metrics", "internal/memlimit", "internal/memnet", "internal/peer", "internal/race", "internal/archtest"},
-	{"internal/uuid"},
+	{"internal/uuid", "internal/diskhealth"},
 	{"internal/security"},
 	{"internal/golden", "internal/cputime", "internal/planted", "internal/bubble"}, // only tests import them
 	{"internal/record", "internal/checkpoint", "internal/config"},

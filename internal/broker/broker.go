@@ -9,6 +9,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/cleaner"
@@ -71,6 +72,8 @@ type Broker struct {
 	controller   metadataController
 	quotas       *quota.Manager
 	directories  *directoryReports
+	disks        *diskWatch
+	applier      applier
 	replicas     *replica.Manager
 	groups       *group.Coordinator
 	transactions *txn.Coordinator
@@ -79,6 +82,9 @@ type Broker struct {
 	api          *api.Server   // nil until clients are served
 	server       atomic.Pointer[wire.Server]
 	limiter      atomic.Pointer[connectionLimiter]
+
+	clustered      bool                      // member will not be nil
+	controllerSeen atomic.Pointer[time.Time] // see watchQuorum
 
 	started []part // what has started, in order
 
@@ -98,7 +104,10 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	o.Config = withNodeID(o.Config, b.world)
 	ctx, b.endStart = context.WithCancel(ctx)
 	defer b.endStart()
-	steps := []func(context.Context, *config.Broker) error{b.makeAuthorizer, b.secure, b.divideDescriptors, b.bind, b.becomeMember, b.openLogDirs, b.serveWeb, b.startQuorum}
+	steps := []func(context.Context, *config.Broker) error{
+		b.makeAuthorizer, b.secure, b.divideDescriptors, b.observeDisks, b.bind, b.serveWeb, b.becomeMember, b.openLogDirs, b.serveSocket,
+		b.watchDisks, b.startQuorum,
+	}
 	if o.Config.IsBroker() {
 		steps = append(steps, b.makeReplicas, b.register, b.loadLogs, b.follow, b.enterService, b.serve)
 	} else {
@@ -171,8 +180,8 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	b.settings = newSettings(c.WithNodeID(b.logs.NodeID()), b.logs.NodeID(), &b.channels, b.logger)
-	b.onStop("HTTP", b.stopWeb) // the last to go: closing logs can be watched as well
 	b.started = append(b.started, part{name: "log directories", stop: b.logs.Close, logs: true})
+	b.onStop("metadata changes", b.applier.wait)
 	b.onStop("metadata log", func(context.Context) error { return b.quorum.Close() })
 	return nil
 }
@@ -252,7 +261,7 @@ func (b *Broker) partitionChanged(p topic.Partition, s *replica.PartitionState) 
 
 // register makes this start of the broker known in the metadata.
 func (b *Broker) register(ctx context.Context, c *config.Broker) error {
-	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.world.Random("incarnations")), PreviousEpoch: b.logs.PreviousBrokerEpoch()}
+	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.world.Random("incarnations"))}
 	r.Features = append(metadata.BrokerFeatures(), controller.AnnouncedSettings(c.Int)...)
 	if b.member != nil && b.isAlone() {
 		r.Alone, b.member.alone = true, true
@@ -265,6 +274,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 			r.LogDirs = append(r.LogDirs, d.ID)
 		}
 	}
+	r.PreviousEpoch = b.previousEpoch(r.LogDirs)
 	if rack := c.String("broker.rack"); rack != "" {
 		r.Rack = &rack
 	}
@@ -324,18 +334,20 @@ func belongs(img *metadata.Image, nodeID int32, p topic.Partition) bool {
 // follow applies the image and, from then on, every change of it.
 func (b *Broker) follow(context.Context, *config.Broker) error {
 	b.throttleReplicas()
-	b.quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) { b.apply(d) })
+	b.applier.apply, b.applier.onStall = b.apply, b.onStall
+	b.quorum.Subscribe(b.applier.deliver)
 	b.replicas.Start()
 	b.onStop("followers", func(context.Context) error {
 		b.replicas.Close()
 		return nil
 	})
 	b.logs.Start(context.Background())
+	b.background("withdrawal of replicas", (&withdrawals{b: b}).run)
 	b.startCleaner()
 	return nil
 }
 
-// apply is called with one delta after the other, in order, on the quorum's publisher.
+// apply is called with one delta after the other, in order, by the applier.
 func (b *Broker) apply(d *metadata.Delta) {
 	if slices.ContainsFunc(d.Configs, b.settings.concerns) {
 		b.reconfigure(d.After)
@@ -416,7 +428,7 @@ func socketBuffer(c *config.Broker, key string) int {
 func (b *Broker) newAPI() *api.Server {
 	d := api.Deps{
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.world.Now, Authorizer: b.authorizer,
-		Config: b.settings.now, Metadata: b.replicas.Image, Random: b.world.Random("client instances"), Logger: b.logger,
+		Config: b.settings.now, Metadata: b.image, Random: b.world.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions, Peers: b.peers,
 		Quotas: b.quotas, LookupNetIP: b.world.Network.LookupNetIP,
 		Sessions: replica.NewSessions(replica.SessionOptions{

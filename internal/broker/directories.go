@@ -223,7 +223,7 @@ func (r *directoryReports) nextAssigned() (partitions []topic.Partition, list []
 }
 
 // compareDirectories reports the replicas that are in another directory than a change of the
-// metadata says.
+// metadata says. Those that are assigned to uuid.Lost are left to withdrawals.
 func (b *Broker) compareDirectories(d *metadata.Delta) {
 	for _, c := range d.ChangedTopics {
 		for n, change := range c.Partitions() {
@@ -232,7 +232,7 @@ func (b *Broker) compareDirectories(d *metadata.Delta) {
 			}
 			p := topic.Partition{Topic: c.New.Name, Partition: n}
 			known, _ := change.New.Directory(b.logs.NodeID())
-			if dir, ok := b.logs.DirectoryID(p); ok && dir != known {
+			if dir, ok := b.logs.DirectoryID(p); ok && dir != known && known != uuid.Lost {
 				b.directories.assigned(p, c.New.ID, dir)
 			}
 		}

@@ -26,6 +26,7 @@ type lifecycle struct {
 	interval  time.Duration                                  // broker.heartbeat.interval.ms
 	timeout   time.Duration                                  // of one heartbeat
 	session   time.Duration                                  // broker.session.timeout.ms
+	disks     func() *diskCondition
 	logger    *slog.Logger
 
 	// These two belong to who has the turn.
@@ -45,7 +46,8 @@ type lifecycle struct {
 		offline  []uuid.UUID // all so far
 		cordoned []uuid.UUID // nil: nobody has said
 		answer   controller.HeartbeatAnswer
-		failing  bool // the last one had no answer
+		answered time.Time // when a controller last responded, even with a rejection
+		logged   heartbeatResult
 	}
 	changed chan struct{} // holds one: there is an answer
 }
@@ -54,6 +56,7 @@ type lifecycle struct {
 func (l *lifecycle) start() {
 	l.turn, l.wake, l.changed = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	l.turn <- struct{}{}
+	l.mu.answered = time.Now()
 	ctx, cancel := context.WithCancel(context.Background())
 	l.cancel = cancel
 	l.ended.Go(func() { l.run(ctx) })
@@ -81,12 +84,17 @@ func (l *lifecycle) run(ctx context.Context) {
 		}
 		if timer.Reset(l.interval); err != nil {
 			timer.Reset(min(l.interval, beatAgain))
+		} else if l.disks().unwritable {
+			timer.Reset(min(l.interval, unwritableInterval))
 		}
 	}
 }
 
 // beatAgain is waited for after a heartbeat without an answer: the next controller gives a broker one session to find it.
 const beatAgain = 200 * time.Millisecond
+
+// unwritableInterval is the interval while this broker cannot write, because each heartbeat withdraws its new replicas.
+const unwritableInterval = 500 * time.Millisecond
 
 // reclaim registers again if somebody has taken this broker's place: the registration of its last life, which was under way when
 // that was killed, may arrive after its own. A broker that was unregistered stays so.
@@ -112,18 +120,63 @@ func (l *lifecycle) reclaim(ctx context.Context) {
 	}
 }
 
-// note logs when heartbeats begin or cease to be answered.
+// A heartbeatResult is the outcome of a heartbeat.
+type heartbeatResult int8
+
+const (
+	heartbeatAccepted heartbeatResult = iota
+	heartbeatRejected                 // the controller has no registration with this broker epoch
+	heartbeatUnanswered
+)
+
+func resultOf(err error) heartbeatResult {
+	switch kind := controller.KindOf(err); {
+	case err == nil:
+		return heartbeatAccepted
+	case kind == controller.StaleBrokerEpoch, kind == controller.BrokerIDNotRegistered:
+		return heartbeatRejected
+	}
+	return heartbeatUnanswered
+}
+
+// note records the result of a heartbeat, and logs it if it differs from the previous one.
 func (l *lifecycle) note(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if failing := err != nil; failing != l.mu.failing {
-		l.mu.failing = failing
-		if failing {
-			l.logger.Warn("the controller does not answer heartbeats", "err", err)
-		} else {
-			l.logger.Info("the controller answers heartbeats again")
-		}
+	result := resultOf(err)
+	if result != heartbeatUnanswered {
+		l.mu.answered = time.Now()
 	}
+	if result == l.mu.logged {
+		return
+	}
+	switch l.mu.logged = result; result {
+	case heartbeatAccepted:
+		l.logger.Info("the controller answers heartbeats again")
+	case heartbeatRejected:
+		l.logger.Error("the controller rejects heartbeats: " + notRegistered)
+	case heartbeatUnanswered:
+		l.logger.Warn("the controller does not answer heartbeats", "err", err)
+	}
+}
+
+const notRegistered = "this broker was unregistered, or another process has registered with its node.id; stop this broker, or restart it to register again"
+
+// problem says why the cluster does not send clients to this broker, or cannot change for it. It is "" if all is well. An
+// election is no problem unless it takes longer than a session.
+func (l *lifecycle) problem() string {
+	self := l.image().Broker(l.broker)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	switch silence := time.Since(l.mu.answered); {
+	case self == nil || l.mu.logged == heartbeatRejected:
+		return notRegistered
+	case l.mu.logged == heartbeatUnanswered && silence > l.session:
+		return noController(silence)
+	case self.Fenced:
+		return "this broker is fenced, so clients are not sent to it; the controller unfences it when its heartbeats arrive again"
+	}
+	return ""
 }
 
 // beat sends a heartbeat.
@@ -157,7 +210,7 @@ func (l *lifecycle) next() controller.Heartbeat {
 	defer l.mu.Unlock()
 	h := controller.Heartbeat{
 		Broker: l.broker, BrokerEpoch: l.epoch.Load(), MetadataOffset: img.Offset, WantFence: !l.mu.ready, WantShutdown: l.mu.stopping,
-		OfflineDirs: slices.Clone(l.mu.offline),
+		OfflineDirs: slices.Clone(l.mu.offline), Unwritable: l.disks().unwritable,
 	}
 	if metadata.TellsCordoned(img.Feature(metadata.MetadataVersion)) {
 		h.CordonedDirs = slices.Clone(l.mu.cordoned)

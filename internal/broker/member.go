@@ -345,6 +345,7 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 	b.lifecycle = &lifecycle{
 		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
 		interval: c.Milliseconds("broker.heartbeat.interval.ms"), timeout: c.Milliseconds("broker.session.timeout.ms") / 2, session: b.member.session,
+		disks: b.disks.current.Load,
 	}
 	r.Alone, r.PreviousEpoch = false, -1
 	b.lifecycle.register = func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) }
@@ -479,6 +480,7 @@ func (b *Broker) controlOnly(context.Context, *config.Broker) error {
 			}
 		}
 	})
+	b.watchQuorum()
 	b.web.Collect(web.Requests(b.member.serving.Load()), web.Cluster(b.logs.NodeID(), b.quorum))
 	b.setState(web.Running)
 	return nil

@@ -5,10 +5,8 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
-	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -65,60 +63,34 @@ func (b *Broker) bindWeb(ctx context.Context, c *config.Broker) error {
 	return nil
 }
 
-// serveWeb begins to answer for health and metrics. A log directory that cannot hold a
-// socket, or has too long a path for one, is no reason not to serve clients.
+// serveWeb starts to answer on gregor.http.listener. It runs before any step that waits for other nodes, so that a liveness
+// probe succeeds meanwhile.
 func (b *Broker) serveWeb(_ context.Context, c *config.Broker) error {
+	b.clustered = c.Membership() != config.Alone
 	b.web = web.New(b.logger, b.health, b.descriptors.web)
-	b.web.Collect(web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs), web.Descriptors(b.descriptorUse), web.Logins(b.channels.describe))
-	if first := b.logs.Dirs()[0]; first.Online && b.world.FS == nil { // and locked; sockets are the host's
-		if err := b.web.ServeSocket(first.Path); err != nil {
-			b.logger.Warn("gregor's own commands cannot reach this broker", "err", err)
-		}
-	}
+	b.onStop("HTTP", b.web.Shutdown) // it stops late, so that the closing of logs can be watched
 	if b.http != nil {
 		b.web.ServeTCP(b.http, b.webAccess(c))
 	}
 	return nil
 }
 
-func (b *Broker) stopWeb(ctx context.Context) error {
-	if b.web == nil {
-		return nil
-	}
-	return b.web.Shutdown(ctx)
-}
-
-func (b *Broker) health() web.Health {
-	h := web.Health{State: web.State(b.state.Load())}
-	if h.State == web.Recovery {
-		h.Reasons = append(h.Reasons, loadingReason(b.logs.Progress()))
-	}
-	if err := b.frozen.Load(); err != nil {
-		h.Reasons = append(h.Reasons, fmt.Sprintf("the metadata does not change any more: %v", *err))
-	}
-	for _, d := range b.logs.Dirs() {
-		if !d.Online {
-			h.Reasons = append(h.Reasons, fmt.Sprintf("log directory %s is offline: %v", d.Path, d.Err))
+// serveSocket adds what needs the log directories. A log directory that cannot hold a
+// socket, or has too long a path for one, is no reason not to serve clients.
+func (b *Broker) serveSocket(context.Context, *config.Broker) error {
+	b.web.Collect(
+		web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs), web.StalledDirs(b.stalledDirs),
+		web.Descriptors(b.descriptorUse), web.Logins(b.channels.describe),
+	)
+	if first := b.logs.Dirs()[0]; first.Online && b.world.FS == nil { // and locked; sockets are the host's
+		if err := b.web.ServeSocket(first.Path); err != nil {
+			b.logger.Warn("gregor's own commands cannot reach this broker", "err", err)
 		}
 	}
-	return h
+	return nil
 }
 
-// loadingReason says how far loading is.
-func loadingReason(p logdir.Progress) string {
-	var logs, done int64
-	for i := range p.Dirs {
-		logs += p.Dirs[i].Logs
-		done += p.Dirs[i].LogsDone
-	}
-	reason := fmt.Sprintf("loading logs: %d of %d", done, logs)
-	if p.Left > 0 {
-		reason += fmt.Sprintf(", about %v left", p.Left.Round(time.Second))
-	}
-	return reason
-}
-
-// collect adds the metrics of the parts that Start makes behind serveWeb.
+// collect adds the metrics of the parts that Start makes after serveSocket.
 func (b *Broker) collect() {
 	b.web.HandleGroups(b.groups)
 	b.web.Collect(

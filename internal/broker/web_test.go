@@ -189,7 +189,7 @@ func TestHealthBeforeLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := &Broker{logger: slog.New(slog.DiscardHandler), world: World{}.complete(), done: make(chan struct{}), endStart: func() {}}
-	for _, step := range []func(context.Context, *config.Broker) error{b.divideDescriptors, b.bind, b.openLogDirs, b.serveWeb} {
+	for _, step := range []func(context.Context, *config.Broker) error{b.divideDescriptors, b.observeDisks, b.bind, b.serveWeb, b.openLogDirs, b.serveSocket} {
 		if err := step(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}

@@ -82,6 +82,7 @@ type given struct {
 	epoch      int32 // of this node's leadership
 
 	mutations *allowance
+	sessions  *sessions
 }
 
 // source returns the randomness of the decision, from its beginning.
@@ -191,7 +192,7 @@ func (c *Controller) Close() {
 
 // give asks the world what the next decision is given.
 func (c *Controller) give(t quorum.Tail) given {
-	return given{Rules: c.opts.Rules, now: c.opts.Now(), nextOffset: t.NextOffset, epoch: t.Epoch, random: &seed{stream: c.opts.Random}}
+	return given{Rules: c.opts.Rules, now: c.opts.Now(), nextOffset: t.NextOffset, epoch: t.Epoch, random: &seed{stream: c.opts.Random}, sessions: c.sessions}
 }
 
 // A decision makes records and an answer of an image. It changes nothing, not even its request: it is

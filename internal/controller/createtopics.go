@@ -56,7 +56,7 @@ func createTopics(img *metadata.Image, topics []NewTopic, g given) ([]metadata.R
 	names := newTopicNames(topics)
 	var manual manualChoices
 	source := g.source()
-	place := newPlacer(img, rand.New(source))
+	place := newPlacer(img, rand.New(source), g.sessions.unwritable()...)
 	for i := range topics {
 		t := topics[i]
 		results[i].Name = t.Name

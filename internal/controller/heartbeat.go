@@ -15,6 +15,7 @@ type Heartbeat struct {
 	MetadataOffset int64 // of the metadata that it has applied
 	WantFence      bool  // it is not ready to serve
 	WantShutdown   bool
+	Unwritable     bool // none of its replicas can write: its disks are full, or one hangs. Kafka has no such field.
 
 	OfflineDirs  []uuid.UUID // all that have failed since its registration
 	CordonedDirs []uuid.UUID // nil: it does not say
@@ -67,6 +68,8 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g given) ([]meta
 	case h.WantShutdown:
 		records = beginShutdown(img, b, &g.Rules)
 		s.setShutdown(b.ID, g.nextOffset+int64(len(records)))
+	case h.Unwritable:
+		records = withdrawAll(img, b.ID, &g.Rules)
 	}
 	return records, a, nil
 }

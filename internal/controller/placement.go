@@ -20,6 +20,8 @@ type placer struct {
 	active int     // how many are in service
 	racks  int
 	next   int // where the next partition begins
+
+	unwritable []int32 // brokers whose disks are full or stalled
 }
 
 // A taker is a broker that takes new replicas.
@@ -29,12 +31,16 @@ type taker struct {
 	placed int // replicas that this placer has put there
 }
 
-func newPlacer(img *metadata.Image, random *rand.Rand) *placer {
-	p := &placer{img: img}
+// newPlacer returns a placer that treats the unwritable brokers like fenced ones, unless no other broker could lead.
+func newPlacer(img *metadata.Image, random *rand.Rand, unwritable ...int32) *placer {
+	p := &placer{img: img, unwritable: unwritable}
 	byRack := takersByRack(img)
+	if len(unwritable) > 0 && len(p.inTurn(byRack, true)) == 0 {
+		p.unwritable = nil
+	}
 	p.racks = len(byRack)
 	for _, active := range []bool{true, false} {
-		p.takers = append(p.takers, inTurn(byRack, active)...)
+		p.takers = append(p.takers, p.inTurn(byRack, active)...)
 		if active {
 			p.active = len(p.takers)
 		}
@@ -46,10 +52,12 @@ func newPlacer(img *metadata.Image, random *rand.Rand) *placer {
 }
 
 // inTurn lists the brokers that are in service, or those that are not: the first of each rack, the second of each, and so on.
-func inTurn(racks [][]*metadata.Broker, active bool) (list []taker) {
+func (p *placer) inTurn(racks [][]*metadata.Broker, active bool) (list []taker) {
 	of, most := make([][]*metadata.Broker, len(racks)), 0
 	for rack, brokers := range racks {
-		of[rack] = slices.DeleteFunc(slices.Clone(brokers), func(b *metadata.Broker) bool { return b.Active() != active })
+		of[rack] = slices.DeleteFunc(slices.Clone(brokers), func(b *metadata.Broker) bool {
+			return (b.Active() && !slices.Contains(p.unwritable, b.ID)) != active
+		})
 		most = max(most, len(of[rack]))
 	}
 	for i := range most {
@@ -223,6 +231,14 @@ func (p *placer) partition(id uuid.UUID, n int32, brokers []int32) (*metadata.Pa
 	}
 	if len(isr) == 0 {
 		return nil, refuse(InvalidReplicaAssignment, "partition %d: none of the assigned brokers is active", n)
+	}
+	if writable := exclude(isr, p.unwritable); len(writable) > 0 && metadata.AssignsDirectories(p.img.Feature(metadata.MetadataVersion)) {
+		isr = writable
+		for i, broker := range brokers {
+			if slices.Contains(p.unwritable, broker) {
+				dirs[i] = uuid.Lost // withdrawn from the start
+			}
+		}
 	}
 	return &metadata.PartitionRecord{
 		TopicID: id, PartitionID: n, Replicas: brokers, ISR: isr, Leader: isr[0], Directories: dirs,

@@ -26,6 +26,7 @@ type session struct {
 	heard       time.Time
 	offset      int64 // of the metadata that it has applied, -1 when it has not told
 	shutdownAt  int64 // where its controlled shutdown ends in the log, 0 outside of one
+	unwritable  bool  // Heartbeat.Unwritable
 }
 
 // newSessions returns nil for a timeout of 0.
@@ -55,7 +56,7 @@ func (s *sessions) hear(h *Heartbeat, now time.Time) {
 	if known.brokerEpoch != h.BrokerEpoch {
 		known = session{brokerEpoch: h.BrokerEpoch}
 	}
-	known.heard, known.offset = now, h.MetadataOffset
+	known.heard, known.offset, known.unwritable = now, h.MetadataOffset, h.Unwritable
 	s.known[h.Broker] = known
 }
 

@@ -100,7 +100,7 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g given)
 	for i := range topics {
 		count[topics[i].Topic]++
 	}
-	place := newPlacer(img, rand.New(g.source()))
+	place := newPlacer(img, rand.New(g.source()), g.sessions.unwritable()...)
 	for i, t := range topics {
 		if count[t.Topic] > 1 {
 			results[i] = refuse(InvalidRequest, "duplicate topic")

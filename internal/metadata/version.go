@@ -54,6 +54,9 @@ func RecordsDiffer(lower, level int16) bool {
 // TellsCordoned reports whether a cluster at a level can note which log directories are cordoned.
 func TellsCordoned(level int16) bool { return level == 0 || level >= Level4_3IV0 }
 
+// AssignsDirectories reports whether a cluster at a level records the log directory of each replica.
+func AssignsDirectories(level int16) bool { return level == 0 || level >= Level3_7IV2 }
+
 // NewEpochByShrink reports whether in a cluster at a level a partition gets a new leader epoch when a replica leaves those
 // in sync (KAFKA-15021).
 func NewEpochByShrink(level int16) bool { return level > 0 && level < Level3_6IV0 }

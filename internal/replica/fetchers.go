@@ -38,7 +38,7 @@ func (fs *fetchers) follow(p *Partition) {
 	s := p.State()
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	wants := !s.Removed && !s.Leading && s.Leader >= 0 && s.Leader != fs.m.o.NodeID && !fs.mu.closed && !fs.isLeaving(s)
+	wants := !s.Removed && !s.Leading && s.Leader >= 0 && s.Leader != fs.m.o.NodeID && !fs.mu.closed && !fs.isLeaving(s) && !s.withdrawn(fs.m.o.NodeID)
 	if old := p.fetcher; old != nil && (!wants || old.key != fs.keyOf(p, s)) {
 		fs.leaveLocked(p, old)
 	}

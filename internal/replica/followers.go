@@ -102,18 +102,19 @@ func (r *ReplicaState) caughtUp(v *View) bool {
 }
 
 // eligible reports whether a follower may join the ISR: it lives, in the life that it fetched in, and will go on
-// (KIP-841, KIP-903).
-func (r *ReplicaState) eligible(brokers Brokers) bool {
+// (KIP-841, KIP-903), and its replica is not offline.
+func (s *PartitionState) eligible(r *ReplicaState, brokers Brokers) bool {
 	b := brokers.Broker(r.ID)
-	return b.Active() && (r.BrokerEpoch == NoBrokerEpoch || r.BrokerEpoch == b.Epoch)
+	dir, _ := s.assigned.Directory(r.ID)
+	return b.Active() && b.Serves(dir) && (r.BrokerEpoch == NoBrokerEpoch || r.BrokerEpoch == b.Epoch)
 }
 
 // shortest returns the end of the shortest log of those that the high watermark waits for.
-func (l *leadership) shortest(isr []int32, v *View) int64 {
-	end := v.End
+func (s *PartitionState) shortest(v *View) int64 {
+	l, isr, end := s.leadership, s.MaximalISR(), v.End
 	for i := range l.followers {
 		r := &l.followers[i]
-		if slices.Contains(isr, r.ID) || r.caughtUp(v) && r.eligible(v.Brokers) {
+		if slices.Contains(isr, r.ID) || r.caughtUp(v) && s.eligible(r, v.Brokers) {
 			end = min(end, r.LogEnd)
 		}
 	}

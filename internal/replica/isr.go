@@ -43,7 +43,7 @@ func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 		return nil
 	case r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart:
 		return nil
-	case !r.eligible(v.Brokers):
+	case !s.eligible(r, v.Brokers):
 		return nil
 	}
 	return s.propose(append(slices.Clone(s.ISR), id), true, v)

@@ -42,7 +42,7 @@ type Options struct {
 	Logger    *slog.Logger                            // nil: no log
 
 	// OnChange, if not nil, is called after the metadata changed a partition's state, in the order of the
-	// metadata, from the goroutine of Apply. Coordinators load and unload by it.
+	// metadata, from the goroutine of Apply, and by Resign. Coordinators load and unload by it.
 	OnChange func(p topic.Partition, s *PartitionState)
 
 	Follow FollowOptions
@@ -70,6 +70,7 @@ type Manager struct {
 	events     [NumEvents]atomic.Int64
 	chores     sync.WaitGroup
 	unhealed   atomic.Pointer[healFailures] // of the healer's last round
+	offline    atomic.Pointer[map[topic.Partition]error]
 
 	leaderQuota, followerQuota throttle.Throttler
 
@@ -101,8 +102,11 @@ func NewManager(o Options) *Manager {
 	return m
 }
 
-// Start begins to look for followers that lag, twice in replica.lag.time.max.ms, and for damage that other replicas can heal.
+// Start begins to look for offline replicas, for followers that lag (twice in replica.lag.time.max.ms), and for corruption that other
+// replicas can repair.
 func (m *Manager) Start() {
+	m.findOffline(m.isrs.life)
+	m.every(offlineInterval, m.findOffline)
 	if m.alter != nil {
 		m.every(time.Duration(m.o.LagTimeMaxMs)*time.Millisecond/2, func(context.Context) { m.ShrinkISRs() })
 	}

@@ -20,6 +20,8 @@ type Partition struct {
 	topic  *Topic
 	index  int32
 	tenure atomic.Uint32
+	// leadsFrom is the first leader epoch in which this broker may lead. See Manager.Resign.
+	leadsFrom atomic.Int32
 	// flushScheduled is set while a timer is about to sync the leader's log.
 	flushScheduled atomic.Bool
 	// log is nil when its directory was offline when the partition came. A move to another
@@ -99,6 +101,9 @@ func (p *Partition) hosted() (*commitlog.Log, *PartitionState, error) {
 	if s.Removed {
 		return nil, s, ErrUnknownTopicOrPartition
 	}
+	if p.resigned(s) {
+		return nil, s, ErrNotLeaderOrFollower
+	}
 	log, err := p.Log()
 	return log, s, err
 }
@@ -160,6 +165,9 @@ func (p *Partition) Append(set []byte, o AppendOptions) (commitlog.AppendInfo, e
 
 // append reports whether somebody may see more than before.
 func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendInfo, more bool, err error) {
+	if p.resigned(p.state.Load()) { // before the lock, which is not released while the disk hangs
+		return info, false, ErrNotLeaderOrFollower
+	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, s, err := p.hosted()
@@ -186,6 +194,9 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 
 // Guard is commitlog.Log.Guard, of the leader.
 func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.VerificationGuard, error) {
+	if p.resigned(p.state.Load()) {
+		return nil, ErrNotLeaderOrFollower
+	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, s, err := p.hosted()

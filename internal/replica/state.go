@@ -126,7 +126,7 @@ func (s *PartitionState) HighWatermark(v *View) (hw int64, moves bool) {
 	}
 	hw = v.End
 	if s.leadership != nil {
-		hw = s.leadership.shortest(s.MaximalISR(), v)
+		hw = s.shortest(v)
 	}
 	return hw, hw > v.HW
 }

@@ -12,7 +12,7 @@ var (
 		"1 starting, 2 loading logs, 3 running, 7 shutting down.")
 	brokerInfo = gauge("gregor_info",
 		"Always 1; the labels say who this is.", "version", "cluster_id", "node_id")
-	ready = gauge("gregor_ready", "1 when clients get what they ask for, as /health has it.")
+	ready = gauge("gregor_ready", "1 when the node can do all its work, as /health reports it.")
 )
 
 // Broker collects the identity of a broker and its state.

@@ -1,0 +1,96 @@
+package broker
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// An applier passes metadata changes from the quorum's publisher to the broker, one at a time and in order. Normally the publisher
+// waits for each change. Applying a change can block on a disk, so while a disk has stalled the publisher continues without
+// waiting. Otherwise one data disk would stop the controller on this node, and clients would get outdated metadata from it.
+type applier struct {
+	apply   func(*metadata.Delta)
+	onStall func() <-chan struct{} // returns a channel that is closed when a disk has stalled
+
+	// mu guards busy and the changes of ahead.
+	mu    sync.Mutex
+	busy  chan struct{}                  // nil when idle; closed when the goroutine that applies changes is done
+	ahead atomic.Pointer[metadata.Image] // the newest image while the publisher is not waiting, otherwise nil
+}
+
+// deliver is the subscriber. Changes that arrive while an earlier one is blocked are merged into one.
+func (a *applier) deliver(_ *metadata.Image, d *metadata.Delta) {
+	done := a.begin(d.After)
+	if done == nil {
+		return
+	}
+	go func() {
+		for next := d; next != nil; next = a.after(next.After) {
+			a.apply(next)
+		}
+	}()
+	select {
+	case <-done:
+	case <-a.onStall():
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		if a.busy != nil {
+			a.ahead.Store(d.After)
+		}
+	}
+}
+
+// begin returns the new value of busy if the caller has to apply img, or nil if the goroutine that is still running will.
+func (a *applier) begin(img *metadata.Image) <-chan struct{} {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.busy != nil {
+		a.ahead.Store(img)
+		return nil
+	}
+	a.busy = make(chan struct{})
+	return a.busy
+}
+
+// after returns the change that follows an applied image, or nil if there is none.
+func (a *applier) after(applied *metadata.Image) *metadata.Delta {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if newest := a.ahead.Load(); newest != nil && newest != applied {
+		return metadata.Diff(applied, newest)
+	}
+	a.ahead.Store(nil)
+	close(a.busy)
+	a.busy = nil
+	return nil
+}
+
+// wait returns when no change is being applied. The publisher must have ended.
+func (a *applier) wait(context.Context) error {
+	a.mu.Lock()
+	busy := a.busy
+	a.mu.Unlock()
+	if busy != nil {
+		<-busy
+	}
+	return nil
+}
+
+// image returns the metadata that clients are served with.
+func (b *Broker) image() *metadata.Image {
+	if img := b.applier.ahead.Load(); img != nil {
+		return img
+	}
+	return b.replicas.Image()
+}
+
+// onStall is applier.onStall. A single node always waits: its responses promise that a change is in effect, and no other node depends on it.
+func (b *Broker) onStall() <-chan struct{} {
+	if b.member == nil {
+		return nil
+	}
+	return b.disks.current.Load().onStall
+}

@@ -1,0 +1,129 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/diskhealth"
+	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A diskWatch keeps track of the directories that are online and cannot take writes.
+type diskWatch struct {
+	monitor *diskhealth.Monitor
+	timeout time.Duration // gregor.disk.stall.timeout.ms
+	logger  *slog.Logger
+
+	current atomic.Pointer[diskCondition]
+	changed chan struct{} // capacity 1
+}
+
+// A diskCondition is the immutable result of one check of all directories.
+type diskCondition struct {
+	problems []diskProblem
+
+	// unwritable says that no replica of this broker can be relied on to write: every log directory is full, or any disk has
+	// stalled. A stall affects the replicas on the other disks too, because they share fetchers and the application of metadata.
+	unwritable bool
+	stalled    bool
+	onStall    chan struct{} // closed when stalled is true, or becomes true
+}
+
+// A diskProblem is a directory that is full, or stalled.
+type diskProblem struct {
+	path    string
+	id      uuid.UUID
+	stalled bool
+}
+
+// blocks reports whether the replicas in a directory cannot write.
+func (c *diskCondition) blocks(dir uuid.UUID) bool {
+	return c.unwritable || slices.ContainsFunc(c.problems, func(p diskProblem) bool { return p.id == dir })
+}
+
+// observeDisks routes all file operations through the monitor.
+func (b *Broker) observeDisks(_ context.Context, c *config.Broker) error {
+	w := &diskWatch{timeout: c.Milliseconds("gregor.disk.stall.timeout.ms"), logger: b.logger, changed: make(chan struct{}, 1)}
+	w.monitor = diskhealth.New(b.fs, append(slices.Clone(c.LogDirs()), metadataDir(c)), w.timeout)
+	w.current.Store(&diskCondition{onStall: make(chan struct{})})
+	b.disks, b.fs = w, w.monitor.FS()
+	return nil
+}
+
+// watchDisks checks the directories until shutdown.
+func (b *Broker) watchDisks(_ context.Context, c *config.Broker) error {
+	if !c.IsBroker() {
+		b.background("free space check", b.logs.WatchSpace)
+	}
+	b.background("disk monitor", func(ctx context.Context) {
+		defer b.disks.monitor.Wait()
+		ticker := time.NewTicker(diskhealth.Interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+				b.disks.check(b.logs.Statuses())
+			}
+		}
+	})
+	return nil
+}
+
+// check publishes a new condition if the state of a directory has changed.
+func (w *diskWatch) check(dirs []logdir.Status) {
+	before := w.current.Load()
+	next, writable := diskCondition{onStall: before.onStall}, false
+	for _, d := range dirs {
+		if d.Err != nil {
+			continue
+		}
+		if s := w.monitor.Check(d.Path); s.Stalled || s.NoSpace || d.Full {
+			next.problems = append(next.problems, diskProblem{d.Path, d.ID, s.Stalled})
+			next.stalled = next.stalled || s.Stalled
+		} else if d.HoldsLogs {
+			writable = true
+		}
+	}
+	next.unwritable = next.stalled || !writable && len(next.problems) > 0
+	if next.unwritable == before.unwritable && slices.Equal(next.problems, before.problems) {
+		return
+	}
+	switch {
+	case next.stalled && !before.stalled:
+		close(next.onStall)
+	case !next.stalled && before.stalled:
+		next.onStall = make(chan struct{})
+	}
+	w.current.Store(new(next))
+	signal(w.changed)
+	w.logChanges(before.problems, next.problems)
+}
+
+func (w *diskWatch) logChanges(before, now []diskProblem) {
+	for _, p := range now {
+		if !slices.Contains(before, p) {
+			w.logger.Error("log directory cannot take writes", "dir", p.path, "reason", w.explain(p))
+		}
+	}
+	for _, p := range before {
+		if !slices.ContainsFunc(now, func(o diskProblem) bool { return o.path == p.path }) {
+			w.logger.Info("log directory is no longer full or stalled", "dir", p.path)
+		}
+	}
+}
+
+// explain returns the cause and the remedy.
+func (w *diskWatch) explain(p diskProblem) string {
+	if p.stalled {
+		return fmt.Sprintf("the disk of log directory %s has stalled: a write or sync did not return within %v (gregor.disk.stall.timeout.ms); check the device and the kernel log", p.path, w.timeout)
+	}
+	return fmt.Sprintf("the disk of log directory %s is full; free space, enlarge the disk or lower the retention", p.path)
+}

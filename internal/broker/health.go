@@ -1,0 +1,136 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/web"
+)
+
+// health says whether this node can do its work, and if not, the causes and remedies. It waits neither for a disk nor for
+// another node. The state tells which parts of the Broker have been set.
+func (b *Broker) health() web.Health {
+	h := web.Health{State: web.State(b.state.Load())}
+	if err := b.frozen.Load(); err != nil {
+		h.Reasons = append(h.Reasons, fmt.Sprintf("the metadata does not change any more: %v", *err))
+	}
+	switch h.State {
+	case web.Starting:
+		if b.clustered {
+			h.Reasons = append(h.Reasons, "joining the cluster, which needs a majority of the controllers to be running and reachable")
+		}
+	case web.Recovery:
+		h.Reasons = slices.Concat(h.Reasons, []string{loadingReason(b.logs.Progress())}, b.storageProblems())
+	case web.Running:
+		h.Reasons = slices.Concat(h.Reasons, b.storageProblems(), b.replicaProblems(), b.clusterProblems())
+	case web.ShuttingDown:
+		h.Reasons = append(h.Reasons, b.storageProblems()...)
+	}
+	return h
+}
+
+// loadingReason says how far loading is.
+func loadingReason(p logdir.Progress) string {
+	var logs, done int64
+	for i := range p.Dirs {
+		logs += p.Dirs[i].Logs
+		done += p.Dirs[i].LogsDone
+	}
+	reason := fmt.Sprintf("loading logs: %d of %d", done, logs)
+	if p.Left > 0 {
+		reason += fmt.Sprintf(", about %v left", p.Left.Round(time.Second))
+	}
+	return reason
+}
+
+func (b *Broker) storageProblems() (list []string) {
+	for _, d := range b.logs.Statuses() {
+		if d.Err != nil {
+			list = append(list, fmt.Sprintf("log directory %s is offline: %v; repair or replace the disk, then restart the broker", d.Path, d.Err))
+		}
+	}
+	for _, p := range b.disks.current.Load().problems {
+		list = append(list, b.disks.explain(p))
+	}
+	if err := b.quorum.Stalled(); err != nil {
+		list = append(list, err.Error())
+	}
+	return list
+}
+
+// replicaProblems names the first offline replica and counts the others.
+func (b *Broker) replicaProblems() []string {
+	if b.replicas == nil {
+		return nil
+	}
+	offline := b.replicas.Offline()
+	if len(offline) == 0 {
+		return nil
+	}
+	first := slices.MinFunc(slices.Collect(maps.Keys(offline)), topic.Partition.Compare)
+	return []string{fmt.Sprintf("offline replicas: %d, the first is %v: %v; the broker's log has the cause of each", len(offline), first, offline[first])}
+}
+
+func (b *Broker) clusterProblems() []string {
+	switch {
+	case b.lifecycle != nil:
+		if problem := b.lifecycle.problem(); problem != "" {
+			return []string{problem}
+		}
+	case b.member != nil:
+		seen := b.controllerSeen.Load()
+		if seen == nil {
+			return []string{"no controller has been elected yet: " + quorumRemedy}
+		}
+		if silence := time.Since(*seen); silence > max(b.member.session, 2*leaderPause) {
+			return []string{noController(silence)}
+		}
+	}
+	return nil
+}
+
+const quorumRemedy = "a majority of the voters must be running and reachable from this node"
+
+func noController(silence time.Duration) string {
+	return fmt.Sprintf("no active controller for %v: %s", silence.Round(time.Second), quorumRemedy)
+}
+
+// watchQuorum records when a node that sends no heartbeats last knew the leader of the quorum. It has its own goroutine because
+// Quorum.Leader can wait for the disk.
+func (b *Broker) watchQuorum() {
+	look := func() {
+		if b.quorum.Leader().ID >= 0 {
+			b.controllerSeen.Store(new(time.Now()))
+		}
+	}
+	look()
+	b.background("quorum watch", func(ctx context.Context) {
+		ticker := time.NewTicker(leaderPause)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+				look()
+			}
+		}
+	})
+}
+
+// stalledDirs says of each directory whether its disk has stalled.
+func (b *Broker) stalledDirs() map[string]bool {
+	dirs := map[string]bool{}
+	for _, d := range b.logs.Statuses() {
+		dirs[d.Path] = false
+	}
+	for _, p := range b.disks.current.Load().problems {
+		dirs[p.path] = p.stalled
+	}
+	return dirs
+}

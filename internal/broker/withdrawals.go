@@ -1,0 +1,180 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/diskhealth"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// withdrawalTimeout limits one request to the controller.
+const withdrawalTimeout = 5 * time.Second
+
+// withdrawals takes the replicas that cannot write out of leadership and out of the ISR, and brings them back when they can write
+// again or when their partition has no other leader (see controller.MayWithdraw). It compares the metadata with the state of
+// the disks, so it also repairs what a crash or a lost request left behind. It never waits for a disk.
+type withdrawals struct {
+	b *Broker
+
+	// sent has the accepted requests whose effect is not in the metadata yet. They are not repeated.
+	sent map[replicaID]sentAssignment
+	// The inputs of the last complete pass.
+	image     *metadata.Image
+	condition *diskCondition
+	offline   int
+	failing   bool // the last request failed, which was logged
+}
+
+type replicaID struct {
+	topicID   uuid.UUID
+	partition int32
+}
+
+type sentAssignment struct {
+	dir            uuid.UUID
+	partitionEpoch int32
+}
+
+// A reassignedReplica is a replica that is to be withdrawn or restored.
+type reassignedReplica struct {
+	controller.DirectoryAssignment
+	name  string
+	state *metadata.Partition
+}
+
+func (w *withdrawals) run(ctx context.Context) {
+	ticker := time.NewTicker(diskhealth.Interval)
+	defer ticker.Stop()
+	for {
+		w.pass(ctx)
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+		case <-w.b.disks.changed:
+			if l := w.b.lifecycle; l != nil {
+				signal(l.wake)
+			}
+		}
+	}
+}
+
+// pass sends the assignments that are due.
+func (w *withdrawals) pass(ctx context.Context) {
+	b := w.b
+	img, condition, offline := b.quorum.Image(), b.disks.current.Load(), b.replicas.Offline()
+	self := img.Broker(b.logs.NodeID())
+	if self == nil || img == w.image && condition == w.condition && len(offline)+w.offline == 0 {
+		return
+	}
+	w.image = nil
+	for batch := range slices.Chunk(w.due(img, self, condition, offline), assignmentsMax) {
+		if err := w.send(ctx, self, batch); err != nil {
+			if ctx.Err() == nil && !w.failing {
+				b.logger.Warn("cannot tell the controller which replicas can write; retrying", "replicas", len(batch), "err", err)
+			}
+			w.failing = true
+			return
+		}
+	}
+	w.image, w.condition, w.offline, w.failing = img, condition, len(offline), false
+}
+
+// due returns the replicas whose directory in the metadata has to change, leaders first.
+func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition *diskCondition, offline map[topic.Partition]error) []reassignedReplica {
+	var leaders, followers []reassignedReplica
+	healthy := len(condition.problems)+len(offline)+len(w.sent) == 0
+	sent := map[replicaID]sentAssignment{}
+	for t := range img.Topics() {
+		for n, p := range t.Partitions {
+			known, hosted := p.Directory(self.ID)
+			if !hosted || healthy && known != uuid.Lost {
+				continue
+			}
+			name, id := topic.Partition{Topic: t.Name, Partition: int32(n)}, replicaID{t.ID, int32(n)}
+			if known == uuid.Lost && p.Leader != self.ID {
+				w.b.replicas.Resign(name, t.ID, p.LeaderEpoch)
+			}
+			actual, _ := w.b.logs.DirectoryID(name)
+			last := w.sent[id]
+			dir, change := wantedDirectory(img, self, p, actual, last.dir, condition.blocks(actual) || offline[name] != nil)
+			r := reassignedReplica{controller.DirectoryAssignment{TopicID: t.ID, Partition: int32(n), Directory: dir}, t.Name, p}
+			switch {
+			case !change:
+			case last == sentAssignment{dir, p.PartitionEpoch}:
+				sent[id] = last
+			case p.Leader == self.ID:
+				leaders = append(leaders, r)
+			default:
+				followers = append(followers, r)
+			}
+		}
+	}
+	w.sent = sent
+	return append(leaders, followers...)
+}
+
+// wantedDirectory returns the directory to which a replica of this broker is to be assigned, and whether a request is needed.
+// actual is the directory of its log, or zero if it has none. lastSent is the directory of the previous request, or zero.
+func wantedDirectory(img *metadata.Image, self *metadata.Broker, p *metadata.Partition, actual, lastSent uuid.UUID, unwritable bool) (dir uuid.UUID, change bool) {
+	known, _ := p.Directory(self.ID)
+	if unwritable && controller.MayWithdraw(img, p, self.ID) {
+		// Kafka's controller lets a withdrawn replica join the ISR if its leader asks for that.
+		return uuid.Lost, self.Serves(known) || known == uuid.Lost && slices.Contains(p.ISR, self.ID)
+	}
+	// Kafka's controller elects by the directory that a replica had before a request, so an election takes a second request.
+	elect := p.Leader == metadata.NoLeader && lastSent == actual
+	return actual, !actual.IsZero() && (known == uuid.Lost || elect)
+}
+
+// send sends one request and records what the controller has accepted.
+func (w *withdrawals) send(ctx context.Context, self *metadata.Broker, batch []reassignedReplica) error {
+	ctx, cancel := context.WithTimeout(ctx, withdrawalTimeout)
+	defer cancel()
+	list := make([]controller.DirectoryAssignment, len(batch))
+	for i, r := range batch {
+		list[i] = r.DirectoryAssignment
+	}
+	rejected, err := w.b.controller.AssignDirectories(ctx, self.ID, self.Epoch, list)
+	if err != nil {
+		return err
+	}
+	withdrawn := 0
+	for i, r := range batch {
+		w.sent[replicaID{r.TopicID, r.Partition}] = sentAssignment{r.Directory, r.state.PartitionEpoch}
+		if r.Directory == uuid.Lost {
+			withdrawn++
+			if rejected[i] == nil {
+				w.b.replicas.Resign(topic.Partition{Topic: r.name, Partition: r.Partition}, r.TopicID, r.state.LeaderEpoch)
+			}
+		}
+	}
+	if withdrawn > 0 {
+		w.b.logger.Warn("replicas that cannot write have given up leadership and left the ISR", "replicas", withdrawn)
+	}
+	if restored := len(batch) - withdrawn; restored > 0 {
+		w.b.logger.Info("replicas are online again", "replicas", restored)
+	}
+	return nil
+}
+
+// previousEpoch is the broker epoch of the last clean shutdown, or -1. It is also -1 if a log directory is gone while a replica
+// is withdrawn: the metadata does not say where that replica was, so it may come back empty and must not stay eligible to lead.
+func (b *Broker) previousEpoch(dirs []uuid.UUID) int64 {
+	img, id := b.quorum.Image(), b.logs.NodeID()
+	if slices.ContainsFunc(b.registeredDirs(id), func(dir uuid.UUID) bool { return !slices.Contains(dirs, dir) }) {
+		for t := range img.Topics() {
+			for _, p := range t.Partitions {
+				if dir, _ := p.Directory(id); dir == uuid.Lost {
+					return -1
+				}
+			}
+		}
+	}
+	return b.logs.PreviousBrokerEpoch()
+}

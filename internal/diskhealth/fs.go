@@ -1,0 +1,76 @@
+package diskhealth
+
+import (
+	"io/fs"
+
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// FS returns the file system through which the Monitor observes the disks. It observes the operations that change something,
+// and Space, which is called even when the broker is idle.
+func (m *Monitor) FS() vfs.FS { return watchedFS{m.fs, m} }
+
+type watchedFS struct {
+	vfs.FS
+	m *Monitor
+}
+
+func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
+	d := w.m.diskOf(name)
+	op := d.begin()
+	f, err := w.FS.OpenFile(name, flag, perm)
+	if op.end(err) != nil || d == nil {
+		return f, err
+	}
+	return &watchedFile{f, d}, nil
+}
+
+func (w watchedFS) Remove(name string) error {
+	op := w.m.diskOf(name).begin()
+	return op.end(w.FS.Remove(name))
+}
+
+func (w watchedFS) Rename(oldname, newname string) error {
+	op := w.m.diskOf(newname).begin()
+	return op.end(w.FS.Rename(oldname, newname))
+}
+
+func (w watchedFS) Mkdir(name string, perm fs.FileMode) error {
+	op := w.m.diskOf(name).begin()
+	return op.end(w.FS.Mkdir(name, perm))
+}
+
+func (w watchedFS) SyncDir(name string) error {
+	op := w.m.diskOf(name).begin()
+	return op.end(w.FS.SyncDir(name))
+}
+
+func (w watchedFS) Space(name string) (total, free int64, err error) {
+	op := w.m.diskOf(name).begin()
+	total, free, err = w.FS.Space(name)
+	return total, free, op.end(err)
+}
+
+type watchedFile struct {
+	vfs.File
+	disk *disk
+}
+
+func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
+	op := f.disk.begin()
+	n, err := f.File.WriteAt(p, off)
+	if err != nil {
+		f.disk.failedBytes.Store(int64(len(p)))
+	}
+	return n, op.end(err)
+}
+
+func (f *watchedFile) Truncate(size int64) error {
+	op := f.disk.begin()
+	return op.end(f.File.Truncate(size))
+}
+
+func (f *watchedFile) Sync() error {
+	op := f.disk.begin()
+	return op.end(f.File.Sync())
+}

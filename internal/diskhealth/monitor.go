@@ -1,0 +1,174 @@
+// Package diskhealth detects disks that cannot take writes although they have not failed: an operation does not return,
+// or it finds no space. It observes the operations of a vfs.FS, and uses a probe file to detect recovery.
+//
+// Nothing here takes a lock that a file operation holds, so the state of a disk that hangs can always be read.
+package diskhealth
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// Interval is how often Monitor.Check must be called.
+const Interval = 250 * time.Millisecond
+
+// ProbeFile is written to an unhealthy directory, synced and removed, to find out whether the disk has recovered.
+const ProbeFile = "gregor-disk-probe"
+
+const (
+	probeInterval = time.Second
+	// A probe is as large as the last write that found no space, within these limits.
+	probeBytesMin, probeBytesMax = 4 << 10, 1 << 20
+)
+
+// A State is what is wrong with a disk. The zero value is a healthy disk.
+type State struct {
+	Stalled bool // an operation has not returned within the timeout
+	NoSpace bool // an operation failed with ENOSPC or EDQUOT
+}
+
+// A Monitor watches the disks of some directories.
+type Monitor struct {
+	fs      vfs.FS
+	timeout time.Duration
+	disks   []*disk
+	probes  sync.WaitGroup
+}
+
+// A disk is one watched directory.
+//
+// Operations read no clock. Each counts itself in the current one of two generations, and Check switches to the other
+// generation whenever that is empty. A generation that does not become empty contains an operation that hangs.
+type disk struct {
+	path, prefix string
+
+	generation atomic.Uint32
+	inFlight   [2]atomic.Int32
+
+	symptoms    atomic.Int64 // counts overdue operations and those that found no space
+	noSpace     atomic.Bool
+	failedBytes atomic.Int64 // size of the last write that found no space
+
+	probing  atomic.Bool
+	probedOK atomic.Int64 // the value of symptoms before the last successful probe
+
+	// The remaining fields belong to Check.
+	stalled    bool
+	waited     time.Duration // for the previous generation to become empty
+	sinceProbe time.Duration
+}
+
+// New returns a Monitor for directories of fsys. A timeout of 0 disables the detection of stalls.
+func New(fsys vfs.FS, dirs []string, timeout time.Duration) *Monitor {
+	m := &Monitor{fs: fsys, timeout: timeout}
+	for _, dir := range dirs {
+		dir = filepath.Clean(dir)
+		if d := m.diskOf(dir); d == nil || d.path != dir {
+			m.disks = append(m.disks, &disk{path: dir, prefix: strings.TrimSuffix(dir, string(filepath.Separator)) + string(filepath.Separator)})
+		}
+	}
+	return m
+}
+
+// diskOf returns the innermost watched directory that contains a path, or nil.
+func (m *Monitor) diskOf(path string) (found *disk) {
+	for _, d := range m.disks {
+		contains := path == d.path || strings.HasPrefix(path, d.prefix) || d.path == "." && filepath.IsLocal(path)
+		if contains && (found == nil || found.path == "." || len(d.path) > len(found.path)) {
+			found = d
+		}
+	}
+	return found
+}
+
+// Check returns the state of a watched directory, and starts a probe if one is due. One goroutine calls it for each
+// directory, once per Interval. It counts calls instead of reading the clock, so that a process that was suspended does not
+// blame its disks.
+func (m *Monitor) Check(dir string) State {
+	d := m.diskOf(filepath.Clean(dir))
+	if d.overdue(m.timeout) {
+		d.stalled = true
+		d.symptoms.Add(1)
+		return State{Stalled: true, NoSpace: d.noSpace.Load()}
+	}
+	symptoms := d.symptoms.Load()
+	if d.probedOK.Load() == symptoms {
+		d.stalled, d.sinceProbe = false, 0
+		d.noSpace.Store(false)
+		return State{}
+	}
+	if d.sinceProbe += Interval; d.sinceProbe >= probeInterval && d.probing.CompareAndSwap(false, true) {
+		d.sinceProbe = 0
+		m.probes.Go(func() {
+			defer d.probing.Store(false)
+			if m.probe(d) == nil {
+				d.probedOK.Store(symptoms)
+			}
+		})
+	}
+	return State{Stalled: d.stalled, NoSpace: d.noSpace.Load() || !d.stalled}
+}
+
+// overdue reports whether an operation has been running for the timeout or longer.
+func (d *disk) overdue(timeout time.Duration) bool {
+	current := d.generation.Load()
+	if d.inFlight[1-current].Load() == 0 {
+		d.generation.Store(1 - current)
+		d.waited = 0
+		return false
+	}
+	d.waited += Interval
+	return timeout > 0 && d.waited >= timeout
+}
+
+// probe writes and syncs a file. It is watched like any other operation, so a probe that hangs is a symptom.
+func (m *Monitor) probe(d *disk) error {
+	fsys, path := m.FS(), filepath.Join(d.path, ProbeFile)
+	size := min(max(d.failedBytes.Load(), probeBytesMin), probeBytesMax)
+	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(make([]byte, size), 0); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close(), fsys.Remove(path))
+}
+
+// Wait returns when no probe is running. Check must not be called any more.
+func (m *Monitor) Wait() { m.probes.Wait() }
+
+// An operation is a call of the file system that has begun. Its disk is nil outside the watched directories.
+type operation struct {
+	disk       *disk
+	generation uint32
+}
+
+func (d *disk) begin() operation {
+	if d == nil {
+		return operation{}
+	}
+	generation := d.generation.Load()
+	d.inFlight[generation].Add(1)
+	return operation{d, generation}
+}
+
+// end records the result of the operation and returns it.
+func (o operation) end(err error) error {
+	if o.disk == nil {
+		return err
+	}
+	o.disk.inFlight[o.generation].Add(-1)
+	if err != nil && vfs.IsFull(err) {
+		o.disk.noSpace.Store(true)
+		o.disk.symptoms.Add(1)
+	}
+	return err
+}

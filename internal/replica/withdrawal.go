@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/commitlog"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// offlineInterval is how often replicas without a usable log are looked for.
+const offlineInterval = time.Second
+
+// findOffline records the replicas whose log is missing or has failed. It also retries the creation of logs that found no space
+// or no descriptor, which no fetcher does for a withdrawn replica. A closed log is being moved or deleted, or its whole directory is offline.
+func (m *Manager) findOffline(context.Context) {
+	var offline map[topic.Partition]error
+	m.Partitions(func(p *Partition) {
+		if _, err := p.Log(); err != nil && !errors.Is(err, commitlog.ErrClosed) {
+			if offline == nil {
+				offline = map[topic.Partition]error{}
+			}
+			offline[p.ID()] = err
+		}
+	})
+	m.offline.Store(&offline)
+}
+
+// Offline returns the replicas that had no usable log at the last check, with the reasons. The caller must not change the map.
+func (m *Manager) Offline() map[topic.Partition]error {
+	if offline := m.offline.Load(); offline != nil {
+		return *offline
+	}
+	return nil
+}
+
+// withdrawn reports whether a broker's replica is out of the ISR because it cannot write. It does not fetch, since a Kafka
+// leader would add it to the ISR of an idle partition again.
+func (s *PartitionState) withdrawn(broker int32) bool {
+	dir, _ := s.assigned.Directory(broker)
+	return dir == uuid.Lost && !slices.Contains(s.ISR, broker)
+}
+
+// Resign ends this broker's leadership of a partition in all leader epochs up to the given one, without waiting for Apply.
+// The caller must know that the controller has ended it. Resign takes no lock that an append holds, so it works while the disk hangs:
+// requests are rejected, those that wait for a commit fail, and coordinators unload.
+func (m *Manager) Resign(id topic.Partition, topicID uuid.UUID, leaderEpoch int32) {
+	p, err := m.Partition(id)
+	if err != nil || p.TopicID() != topicID || p.leadsFrom.Load() > leaderEpoch {
+		return
+	}
+	p.leadsFrom.Store(leaderEpoch + 1)
+	if s := *p.State(); p.resigned(&s) {
+		s.Leading = false
+		m.o.OnChange(id, &s)
+		p.wakeAll()
+	}
+}
+
+// Resigned reports whether Resign has ended the leadership of a partition that this broker leads according to its metadata.
+func (m *Manager) Resigned(id topic.Partition) bool {
+	p, err := m.Partition(id)
+	return err == nil && p.resigned(p.State())
+}
+
+// resigned reports whether s is a leadership that Resign has ended.
+func (p *Partition) resigned(s *PartitionState) bool {
+	from := p.leadsFrom.Load()
+	return from > 0 && s.Leading && s.LeaderEpoch < from
+}
