@@ -2,7 +2,9 @@ package gregortest_test
 
 import (
 	"errors"
+	"fmt"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -13,6 +15,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/bubble"
+	"github.com/gregor-kafka/gregor/internal/client"
 	"github.com/gregor-kafka/gregor/internal/planted"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -57,6 +60,35 @@ func TestInternalTopicsFollowTheCluster(t *testing.T) {
 		third.Stop()
 		if _, _, err := connectTo(t, c, kgo.TransactionalID("x")).ProducerID(t.Context()); err != nil {
 			t.Error(err)
+		}
+	})
+}
+
+// A factor that the operator set is kept: health warns of it without failing, and drain lowers only the other topic's.
+func TestInternalTopicsInClusterCommands(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := gregortest.NewCluster(t, 3, append(smallInternalTopics, gregortest.Set("offsets.topic.replication.factor=2"))...)
+		useCoordinators(t, c)
+		time.Sleep(5 * time.Second)
+		var out strings.Builder
+		commands, err := client.NewCluster(t.Context(), client.Brokers{Addresses: c.Addrs(), Dial: c.Dial}, &out)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer commands.Close()
+		f := func(err error, want string) {
+			t.Helper()
+			if got := fmt.Sprint(out.String(), "error: ", err); !regexp.MustCompile(want).MatchString(got) {
+				t.Errorf("got %s, want %s", got, want)
+			}
+			out.Reset()
+		}
+		f(commands.Health(t.Context()), "^healthy.*\nwarning: __consumer_offsets has a replication factor of 2, and 3 brokers allow 3.*\nerror: <nil>$")
+		f(commands.Drain(t.Context(), []int32{2, 3}, client.MoveOptions{}), "__consumer_offsets-0 has 2 replicas.*add a broker first")
+		f(commands.Drain(t.Context(), []int32{3}, client.MoveOptions{Execute: true}), "(?s)internal topics lose replicas.*error: <nil>$")
+		time.Sleep(5 * time.Second)
+		if got := replicasOf(t, c, 1, topic.TransactionState); len(got) != 2 {
+			t.Errorf("after the drain, __transaction_state has the replicas %v", got)
 		}
 	})
 }

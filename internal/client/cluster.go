@@ -166,6 +166,7 @@ func (c *Cluster) Health(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	defer c.warnOfInternalTopics(ctx, s) // printed last
 	if troubles := s.troubles(); len(troubles) > 0 {
 		fmt.Fprintln(c.out, strings.Join(troubles, "\n"))
 		return ErrUnhealthy

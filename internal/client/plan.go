@@ -76,8 +76,9 @@ func (p *planner) moves() []move {
 	return slices.DeleteFunc(p.all, func(m move) bool { return slices.Equal(m.from, m.to) })
 }
 
-// planDrain takes all replicas from some brokers, which may be down, and moves no others.
-func planDrain(s *clusterState, leaving []int32) ([]move, error) {
+// planDrain takes all replicas from some brokers, which may be down, and moves no others. Where too few brokers are left,
+// the topics that mayShrink names lose replicas.
+func planDrain(s *clusterState, leaving []int32, mayShrink ...string) ([]move, error) {
 	nodes := s.nodes()
 	for _, id := range leaving {
 		if nodes[id] == nil {
@@ -92,11 +93,14 @@ func planDrain(s *clusterState, leaving []int32) ([]move, error) {
 				continue
 			}
 			other, ok := p.best(m, i)
-			if !ok {
+			switch {
+			case ok:
+				p.replace(m, i, other)
+			case len(p.targets) == 0 || !slices.Contains(mayShrink, m.partition.Topic):
 				return nil, fmt.Errorf("%v has %d replicas, and %d brokers that serve would be left: add a broker first", m.partition, len(m.to), len(p.targets))
 			}
-			p.replace(m, i, other)
 		}
+		m.to = slices.DeleteFunc(m.to, func(id int32) bool { return slices.Contains(leaving, id) })
 	}
 	return p.moves(), nil
 }

@@ -24,7 +24,7 @@ type MoveOptions struct {
 
 // Drain moves all replicas away from some brokers.
 func (c *Cluster) Drain(ctx context.Context, brokers []int32, o MoveOptions) error {
-	return c.move(ctx, o, func(s *clusterState) ([]move, error) { return planDrain(s, brokers) })
+	return c.move(ctx, o, func(s *clusterState) ([]move, error) { return planDrain(s, brokers, c.automaticTopics(ctx, s)...) })
 }
 
 // Rebalance gives all brokers about as many replicas, and as many to lead.
@@ -69,6 +69,9 @@ func (c *Cluster) show(moves []move, o MoveOptions) {
 		copies += len(m.added())
 	}
 	fmt.Fprintf(w, "%d partitions change, %d replicas are copied\n", len(moves), copies)
+	if slices.ContainsFunc(moves, func(m move) bool { return len(m.to) < len(m.from) }) {
+		fmt.Fprintf(w, "internal topics lose replicas because too few brokers are left; to let them grow again later, delete the cluster-wide config %s\n", manualKey)
+	}
 	if !o.Execute {
 		fmt.Fprintln(w, "this is the plan; --execute carries it out")
 	}

@@ -1,0 +1,52 @@
+package client
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// clusterWithOffsets has brokers 1 to n, and a partition of __consumer_offsets for each list of replicas.
+func clusterWithOffsets(n int32, partitions ...[]int32) *clusterState {
+	s := &clusterState{brokers: map[int32]kgo.BrokerMetadata{}}
+	for id := range n {
+		s.brokers[id+1] = kgo.BrokerMetadata{}
+	}
+	for i, replicas := range partitions {
+		s.partitions = append(s.partitions, kadm.PartitionDetail{Topic: topic.ConsumerOffsets, Partition: int32(i), Replicas: replicas})
+	}
+	return s
+}
+
+func TestInternalTopicWarnings(t *testing.T) {
+	f := func(s *clusterState, minISR, want string) {
+		t.Helper()
+		if got := strings.Join(s.internalTopicWarnings(minISR), "\n"); !strings.HasPrefix(got, want) || want == "" && got != "" {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f(clusterWithOffsets(3), "", "")
+	f(clusterWithOffsets(1, []int32{1}), "", "")
+	f(clusterWithOffsets(5, []int32{1, 2, 3}), "2", "")
+	f(clusterWithOffsets(5, []int32{1, 2, 3}, []int32{4, 5}), "", "__consumer_offsets has a replication factor of 2, and 5 brokers allow 3.")
+	f(clusterWithOffsets(3), "1", "__transaction_state has min.insync.replicas=1")
+}
+
+// A single node can be replaced by another, although the internal topics have grown to both.
+func TestDrainShrinksAutomaticTopics(t *testing.T) {
+	s := clusterWithOffsets(2, []int32{1, 2})
+	if moves, err := planDrain(s, []int32{1}, topic.ConsumerOffsets); err != nil || len(moves) != 1 || !slices.Equal(moves[0].to, []int32{2}) {
+		t.Errorf("got %+v, %v", moves, err)
+	}
+	if moves, err := planDrain(s, []int32{1}); err == nil {
+		t.Errorf("a factor that the operator set is lowered: %+v", moves)
+	}
+	if moves, err := planDrain(s, []int32{1, 2}, topic.ConsumerOffsets); err == nil {
+		t.Errorf("no broker is left: %+v", moves)
+	}
+}
