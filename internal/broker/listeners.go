@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -26,6 +27,7 @@ func listen(ctx context.Context, network Network, c *config.Broker, controllers 
 		return nil, err
 	}
 	var bound []listener
+	name := sync.OnceValues(func() (string, error) { return machineName(ctx, network) })
 	for _, l := range configured {
 		if l.Controller != controllers {
 			continue
@@ -35,7 +37,7 @@ func listen(ctx context.Context, network Network, c *config.Broker, controllers 
 			closeAll(bound)
 			return nil, fmt.Errorf("listener %s: %w", l.Name, err)
 		}
-		endpoint, err := endpointOf(l, ln.Addr(), network.Name)
+		endpoint, err := endpointOf(l, ln.Addr(), name)
 		bound = append(bound, listener{l.Name, ln, endpoint})
 		if err != nil {
 			closeAll(bound)
