@@ -87,19 +87,20 @@ func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFet
 	if req.Topics != nil {
 		f.Topics = []group.TopicPartitions{}
 	}
+	var failed []kmsg.OffsetFetchResponseGroupTopic // they come last, as in Kafka
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		name := t.Topic
 		if byID {
 			known, missing := findTopic(img, byID, "", t.TopicID)
 			if known == nil {
-				answer.Topics = append(answer.Topics, fetchRefused(t, missing))
+				failed = append(failed, fetchRefused(t, missing))
 				continue
 			}
 			name = known.Name
 		}
 		if err := s.demand(r, acl.Describe, acl.Topic, name); err != nil {
-			answer.Topics = append(answer.Topics, fetchRefused(t, code(err)))
+			failed = append(failed, fetchRefused(t, code(err)))
 			continue
 		}
 		f.Topics = append(f.Topics, group.TopicPartitions{Topic: name, ID: t.TopicID, Partitions: t.Partitions})
@@ -113,6 +114,7 @@ func (s *Server) fetchGroup(ctx context.Context, r *Request, req *kmsg.OffsetFet
 			answer.Topics = append(answer.Topics, fetchedTopic(t))
 		}
 	}
+	answer.Topics = append(answer.Topics, failed...)
 	return answer
 }
 

@@ -51,3 +51,18 @@ func TestFetchOfZstdTopicBeforeVersion10(t *testing.T) {
 		}
 	}
 }
+
+func TestOffsetFetchListsFailedTopicsLast(t *testing.T) {
+	s := cluster(t)
+	known := createTopic(t, s, newTestTopic("t", 1), 0).TopicID
+	answerTo(t, s, "root", &kmsg.FindCoordinatorRequest{})
+	g := kmsg.NewOffsetFetchRequestGroup()
+	g.Group = "g"
+	for _, id := range [][16]byte{{1}, known, {2}} {
+		g.Topics = append(g.Topics, kmsg.OffsetFetchRequestGroupTopic{TopicID: id, Partitions: []int32{0}})
+	}
+	resp := answerTo(t, s, "root", &kmsg.OffsetFetchRequest{Version: 10, Groups: []kmsg.OffsetFetchRequestGroup{g}}).(*kmsg.OffsetFetchResponse)
+	if got := resp.Groups[0].Topics; len(got) != 3 || got[0].TopicID != known || got[1].TopicID != [16]byte{1} || got[2].TopicID != [16]byte{2} {
+		t.Errorf("got %+v", resp.Groups[0])
+	}
+}
