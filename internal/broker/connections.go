@@ -163,7 +163,7 @@ func (l *connectionLimiter) limitsLocked() wire.ConnectionLimits {
 // addressesLocked returns the addresses of a host that are known.
 func (l *connectionLimiter) addressesLocked(host string) []netip.Addr {
 	if addr, err := netip.ParseAddr(host); err == nil {
-		return []netip.Addr{addr}
+		return []netip.Addr{addr.WithZone("")}
 	}
 	return l.mu.addrs[host]
 }

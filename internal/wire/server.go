@@ -213,7 +213,7 @@ func (s *Server) newConn(name string, nc net.Conn) *Conn {
 
 func addrOf(nc net.Conn) netip.Addr {
 	if a, ok := nc.RemoteAddr().(*net.TCPAddr); ok {
-		return a.AddrPort().Addr().Unmap()
+		return a.AddrPort().Addr().Unmap().WithZone("") // limits and quotas ignore the zone, as in Kafka
 	}
 	return netip.Addr{}
 }
