@@ -1,7 +1,7 @@
 package record
 
 import (
-	"runtime"
+	"runtime/debug"
 	"slices"
 	"sync"
 )
@@ -58,6 +58,10 @@ func (l *lease) reserve(n int) {
 	l.bytes += int64(n)
 	if more := l.bytes - leaseFreeBytes - l.charged; more > 0 && l.budget != nil {
 		l.budget.take(l, more)
+		if more > budgetBytes/2 {
+			// One allocation of this size can overshoot the runtime's memory limit, if the previous one is still resident.
+			debug.FreeOSMemory()
+		}
 	}
 }
 
@@ -72,9 +76,6 @@ func (l *lease) unreserve(n int) {
 // release returns all memory. The caller must have dropped its references to it.
 func (l *lease) release() {
 	if l.charged > 0 {
-		if l.charged > l.budget.size {
-			runtime.GC() // otherwise the next overdraft is allocated in addition to the garbage of this one
-		}
 		l.budget.give(l, l.charged)
 	}
 	l.bytes = 0

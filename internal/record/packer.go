@@ -89,9 +89,12 @@ func (p *packer) wrote() {
 		p.buf = p.buf[:copy(p.buf, p.buf[n:])]
 	}
 	if size := len(p.buf) + len(p.out) - p.start; size > p.reserved {
-		more := size + size/4 - p.reserved
-		p.lease.reserve(more)
-		p.reserved += more
+		// Buffers double, because growing by a quarter as append does would leave four times their size as garbage.
+		target := max(min(2*int64(size), int64(p.limit)+packerPiece), int64(size))
+		p.lease.reserve(int(target) - p.reserved)
+		if p.reserved = int(target); p.codec == None && size >= packerPiece {
+			p.buf = slices.Grow(p.buf, p.reserved-size)
+		}
 	}
 }
 

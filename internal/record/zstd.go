@@ -199,8 +199,8 @@ func (s *stream) endZstdStream() {
 // A zstdStream decodes one large frame piece by piece.
 //
 // The decoder allocates the window that a frame declares, up to 128 MiB, but few frames refer back that far. The stream
-// therefore declares a smaller window to the decoder. If decoding then fails, it starts again with a larger window and
-// skips the output that it has already returned.
+// therefore declares a smaller window to the decoder. If decoding then fails, it starts again with the declared window
+// and skips the output that it has already returned.
 type zstdStream struct {
 	frame    zstdFrame
 	lease    *lease
@@ -243,7 +243,7 @@ func (z *zstdStream) read(dst []byte) (int, error) {
 	z.produced += int64(n)
 	// A block cannot refer to data before the start of the frame, so an early error is not caused by the window.
 	if err != nil && err != io.EOF && z.isReduced() && z.produced+zstdBlockMax > int64(z.window) {
-		err = z.open(4 * z.window)
+		err = z.open(windowMax)
 	}
 	return n, err
 }

@@ -1,12 +1,14 @@
 package segment
 
 import (
+	"encoding/binary"
 	"errors"
 	"math"
 	"os"
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/crc32c"
 	"github.com/gregor-kafka/gregor/internal/record"
 )
 
@@ -20,6 +22,31 @@ func TestTimeIndexSkipsEqualAndSmaller(t *testing.T) {
 	got := s.idx.Load().times.Load().view()
 	if len(got) != 3 || got[0] != want[0] || got[1] != want[1] || got[2] != want[2] {
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// A lookup reads a batch whose records expand beyond record.DefaultMaxDecompressed.
+func TestTimestampInLargeBatch(t *testing.T) {
+	const frames, perFrame = 9, 16 << 20
+	value := make([]byte, perFrame)
+	var set record.Batch
+	for i := range int64(frames) { // zstd frames can be concatenated, so the test never holds all records
+		b := record.NewBuilder(record.BuilderOptions{Codec: record.Zstd, Level: 1, DeleteHorizon: t0})
+		must(t, b.Append(record.Record{Offset: i, Timestamp: t0 + i, Value: value}))
+		next := b.Build()
+		if i == 0 {
+			set = make([]byte, record.HeaderSize)
+		}
+		copy(set, next[:record.HeaderSize])
+		set = append(set, next[record.HeaderSize:]...)
+	}
+	binary.BigEndian.PutUint32(set[8:], uint32(len(set)-record.LogOverhead))
+	binary.BigEndian.PutUint32(set[record.HeaderSize-4:], frames)
+	binary.BigEndian.PutUint32(set[17:], crc32c.Checksum(set[21:]))
+	s := create(t, newFS(t), 0, Config{})
+	must(t, s.Append(set))
+	if got, ok, err := s.OffsetByTimestamp(t0+frames-1, 0); got.Offset != frames-1 || !ok || err != nil {
+		t.Errorf("got %+v, %v, %v", got, ok, err)
 	}
 }
 

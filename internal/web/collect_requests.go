@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -29,6 +30,10 @@ var (
 
 	conversionBytes    = gauge("gregor_conversion_bytes", "Memory of records that are being converted for old clients.")
 	conversionBytesMax = gauge("gregor_conversion_max_bytes", "Bound of that memory; conversions beyond it wait.")
+
+	decompressionBytes    = gauge("gregor_decompression_bytes", "Memory that the process has reserved for large compressed batches.")
+	decompressionBytesMax = gauge("gregor_decompression_max_bytes", "Budget for that memory; one batch at a time may exceed it.")
+	decompressionWaiting  = gauge("gregor_decompression_waiting", "Batches that wait for that budget.")
 
 	connections         = gauge("kafka_server_socket_server_metrics_connection_count", "Open connections.", "listener")
 	connectionsAccepted = counter("kafka_server_socket_server_metrics_connection_creation_total", "Connections that were accepted.", "listener")
@@ -81,6 +86,10 @@ func Requests(s *api.Server) Collector {
 		used, most := s.ConversionBytes()
 		w.Single(conversionBytes, used)
 		w.Single(conversionBytesMax, most)
+		used, most, waiting := record.DecompressionMemory()
+		w.Single(decompressionBytes, used)
+		w.Single(decompressionBytesMax, most)
+		w.Single(decompressionWaiting, int64(waiting))
 	}
 }
 
