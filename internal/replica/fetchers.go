@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 )
@@ -21,6 +22,9 @@ type fetchers struct {
 		sync.Mutex
 		running map[fetcherKey]*runningFetcher
 		closed  bool
+
+		perLeader int             // num.replica.fetchers; 0 until SetFetchers overrides FollowOptions
+		retired   []chan struct{} // of fetchers from before a change of perLeader; replaced, never modified
 	}
 }
 
@@ -28,6 +32,7 @@ type fetchers struct {
 type runningFetcher struct {
 	*fetcher
 	partitions int
+	ended      chan struct{} // closed when the goroutine returns
 }
 
 // follow makes the fetcher fetch a partition that should, and no other.
@@ -81,12 +86,13 @@ func (fs *fetchers) joinLocked(p *Partition, s *PartitionState) {
 func (fs *fetchers) fetcherLocked(key fetcherKey) *runningFetcher {
 	f := fs.mu.running[key]
 	if f == nil {
-		f = &runningFetcher{fetcher: newFetcher(fs.m, key)}
+		f = &runningFetcher{fetcher: newFetcher(fs.m, key), ended: make(chan struct{})}
 		if fs.mu.running == nil {
 			fs.mu.running = map[fetcherKey]*runningFetcher{}
 		}
 		fs.mu.running[key] = f
-		fs.done.Go(f.run)
+		retired := fs.mu.retired
+		fs.done.Go(func() { f.runAfter(retired) })
 	}
 	return f
 }
@@ -98,7 +104,7 @@ func (fs *fetchers) keyOf(p *Partition, s *PartitionState) fetcherKey {
 		hash = 31*hash + int32(c)
 	}
 	hash = 31*hash + p.index
-	return fetcherKey{s.Leader, int(uint32(hash)&0x7fffffff) % max(fs.m.o.Follow.FetchersPerLeader, 1)}
+	return fetcherKey{s.Leader, int(uint32(hash)&0x7fffffff) % max(cmp.Or(fs.mu.perLeader, fs.m.o.Follow.FetchersPerLeader), 1)}
 }
 
 // close ends all fetchers and waits for them.
