@@ -13,7 +13,7 @@ const module = "github.com/gregor-kafka/gregor"
 // layers only, never one beside or above it. What lies in a directory below a listed
 // package (vfs/vfstest, coordinator/group) belongs to its layer and may import it.
 var order = [][]string{
-	{"internal/random", "internal/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/metrics", "internal/memlimit", "internal/memnet", "internal/peer", "internal/race", "internal/archtest"},
+	{"internal/random", "internal/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/metrics", "internal/memlimit", "internal/loglevel", "internal/memnet", "internal/peer", "internal/race", "internal/archtest"},
 	{"internal/uuid", "internal/diskhealth"},
 	{"internal/security"},
 	{"internal/golden", "internal/cputime", "internal/planted", "internal/bubble"}, // only tests import them
