@@ -69,3 +69,26 @@ func TestFlushMessagesHoldsBackHighWatermark(t *testing.T) {
 		})
 	}
 }
+
+// A request that waits for a sync gets an error as soon as the partition has another leader, so that it is retried there.
+func TestHangingSyncDoesNotOutlastLeadership(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := gregortest.NewCluster(t, 3, gregortest.Set("log.flush.interval.messages=1"), gregortest.Set("gregor.disk.stall.timeout.ms=2000"))
+		createReplicated(t, c, "t")
+		produceTo(t, c, "t", "first")
+		release := make(chan struct{})
+		defer close(release)
+		c.Node(1).Disk().SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, "/t-0/00000000000000000000.log") {
+				<-release
+			}
+			return nil
+		})
+		began := time.Now()
+		produceTo(t, c, "t", "second")
+		if took := time.Since(began); took > 5*time.Second {
+			t.Errorf("the record was acknowledged after %v of virtual time, want it soon after the stall timeout", took)
+		}
+		wantContent(t, c, "t", "first", "second")
+	})
+}

@@ -517,7 +517,7 @@ func (p *produceWork) writeLeader(w *wire.Response, i int32) {
 func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 	defer p.release()
 	deadline := p.s.Now().Add(p.timeout)
-	p.flushAhead()
+	p.flushAhead(ctx)
 	for i := range p.waits {
 		if err := p.waits[i].wait(ctx, deadline); err != nil {
 			c := p.code(err)
@@ -536,7 +536,7 @@ func (wait *produceWait) wait(ctx context.Context, deadline time.Time) error {
 		return wait.flushErr
 	}
 	if wait.flushTo > 0 {
-		if err := wait.p.FlushTo(wait.flushTo); err != nil {
+		if err := wait.p.AwaitFlushed(ctx, wait.tenure, wait.flushTo); err != nil {
 			return err
 		}
 	}

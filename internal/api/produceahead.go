@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 
@@ -80,7 +81,7 @@ func (p *produceWork) appendAhead(d wire.Decoder, partitions, topics int) {
 }
 
 // flushAhead runs the syncs that flush.messages requires concurrently, if a request needs several.
-func (p *produceWork) flushAhead() {
+func (p *produceWork) flushAhead(ctx context.Context) {
 	syncs := 0
 	for i := range p.waits {
 		if p.waits[i].flushTo > 0 {
@@ -92,7 +93,7 @@ func (p *produceWork) flushAhead() {
 	}
 	p.s.beside(len(p.waits), func(i int) {
 		if wait := &p.waits[i]; wait.flushTo > 0 {
-			wait.flushErr, wait.flushTo = wait.p.FlushTo(wait.flushTo), 0
+			wait.flushErr, wait.flushTo = wait.p.AwaitFlushed(ctx, wait.tenure, wait.flushTo), 0
 		}
 	})
 }

@@ -41,7 +41,7 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 		return -1, uncertain(err)
 	}
 	if info.FlushTo > 0 {
-		if err := partition.FlushTo(info.FlushTo); err != nil {
+		if err := partition.AwaitFlushed(ctx, tenure, info.FlushTo); err != nil {
 			return -1, errors.Join(coordinator.ErrUncertain, err)
 		}
 	}

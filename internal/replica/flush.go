@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -19,15 +20,68 @@ const flushDelay = 5 * time.Millisecond
 // flushWorkers is how many logs a fetcher syncs concurrently, so that the file system can combine their commits.
 const flushWorkers = 8
 
-// FlushTo returns when the leader's records below offset are on disk, and lets the high watermark pass them.
-func (p *Partition) FlushTo(offset int64) error {
-	log, err := p.Log()
-	if err != nil {
-		return err
+// flushWaitMax ends a wait for a sync that neither returns nor costs the partition its leader. A request's own timeout
+// does not apply, because Kafka applies it only to the wait for other replicas.
+const flushWaitMax = 10 * time.Minute
+
+// A leaderFlush is one sync of the leader's log. It has its own goroutine, so that requests can stop waiting for a disk
+// that hangs.
+type leaderFlush struct {
+	end  int64 // the records below it are synced
+	done atomic.Bool
+	err  error // set before done
+}
+
+// AwaitFlushed waits until the leader's records below offset are on disk, and the high watermark has passed them as far
+// as the followers allow. It returns ErrNotLeaderOrFollower when the tenure ends first, and ErrTimedOut when ctx does.
+func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) error {
+	for {
+		log, err := p.Log()
+		if err != nil {
+			return err
+		}
+		if log.RecoveryPoint() >= offset {
+			p.commitFlushed()
+			return nil
+		}
+		f := p.startFlush(log)
+		err = p.await(ctx, time.Now().Add(flushWaitMax), func() (bool, error) {
+			if p.Tenure() != in {
+				return true, ErrNotLeaderOrFollower
+			}
+			if f.done.Load() {
+				return true, f.err
+			}
+			return false, nil
+		})
+		if err != nil || f.end >= offset {
+			return err
+		}
 	}
-	if err := log.FlushTo(offset); err != nil {
-		return err
+}
+
+// startFlush returns the sync that is running, or starts one of the whole log.
+func (p *Partition) startFlush(log *commitlog.Log) *leaderFlush {
+	f := &leaderFlush{end: log.Offsets().End}
+	for !p.flushing.CompareAndSwap(nil, f) {
+		if running := p.flushing.Load(); running != nil {
+			return running
+		}
 	}
+	go func() {
+		f.err = log.FlushTo(f.end)
+		p.flushing.Store(nil)
+		if f.err == nil {
+			p.commitFlushed()
+		}
+		f.done.Store(true)
+		p.produces.WakeAll()
+	}()
+	return f
+}
+
+// commitFlushed moves the high watermark after a sync.
+func (p *Partition) commitFlushed() {
 	p.mu.RLock()
 	log, s, err := p.leading(NoEpoch)
 	moved := err == nil && p.advance(log, s)
@@ -35,7 +89,6 @@ func (p *Partition) FlushTo(offset int64) error {
 	if moved {
 		p.wakeAll()
 	}
-	return nil
 }
 
 // committable returns how far flush.messages lets the leader's high watermark go. If that is below the log end, it
@@ -48,7 +101,7 @@ func (p *Partition) committable(log *commitlog.Log, end int64) int64 {
 	if p.flushScheduled.CompareAndSwap(false, true) {
 		time.AfterFunc(flushDelay, func() {
 			p.flushScheduled.Store(false)
-			_ = p.FlushTo(log.Offsets().End) // the log reports a failed sync itself, and requests get the error
+			p.startFlush(log) // the log reports a failed sync itself
 		})
 	}
 	return synced

@@ -24,6 +24,8 @@ type Partition struct {
 	leadsFrom atomic.Int32
 	// flushScheduled is set while a timer is about to sync the leader's log.
 	flushScheduled atomic.Bool
+	// flushing is the sync of the leader's log that is running, or nil.
+	flushing atomic.Pointer[leaderFlush]
 	// log is nil when its directory was offline when the partition came. A move to another
 	// directory replaces it, with mu held for writing.
 	log atomic.Pointer[commitlog.Log]
