@@ -35,7 +35,7 @@ var acrossSyncs = map[string]string{
 	"internal/logdir.dir.changing":       "a stop of the directory, which nothing comes behind",
 	"internal/logdir.dir.writing":        writesOneFile,
 	"internal/logdir.mover.step":         "a truncation of a log and its copy, which happens together",
-	"internal/quorum.metadataLog.mu":     "truncation, of which nobody may see a half",
+	"internal/quorum.metadataLog.mu":     "repairs at startup, before anything else uses the log",
 	"internal/quorum.quorumState.mu":     writesOneFile,
 	"internal/replica.Partition.mu":      "the first append of a leader epoch",
 	"internal/segment.Segment.flushing":  "is for syncs only",

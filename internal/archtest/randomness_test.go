@@ -31,6 +31,7 @@ var drawsFromProcess = map[string]string{
 	"internal/coordinator/group.New":          hostsByDefault,
 	"internal/logdir.Config.complete":         hostsByDefault,
 	"internal/replica.NewSessions":            hostsByDefault,
+	"internal/quorum.jittered":                "election timers, as raft's own",
 	"internal/security/sasl.newScramServer":   "nonces and keys must not follow from a seed",
 	"internal/api.twiceSeed":                  placesOnly,
 	"internal/metadata.cowEdit.shard":         placesOnly,

@@ -38,7 +38,7 @@ type member struct {
 	voters     []quorum.Voter // controller.quorum.voters
 	bootstrap  []string       // controller.quorum.bootstrap.servers
 	dialer     *dialer
-	timeout    time.Duration // controller.quorum.request.timeout.ms: of requests for the metadata log
+	tuning     quorum.Tuning
 	session    time.Duration // broker.session.timeout.ms
 
 	active  *controllerChannel // to the active controller
@@ -62,9 +62,13 @@ func newMember(c *config.Broker, dialer *dialer) (*member, error) {
 	if err != nil || c.Membership() == config.Alone {
 		return nil, err
 	}
+	tuning, err := quorumTuning(c)
+	if err != nil {
+		return nil, err
+	}
 	m := &member{
 		node: int32(c.Int("node.id")), observes: c.Membership() == config.Observes, bootstrap: c.List("controller.quorum.bootstrap.servers"),
-		dialer: dialer, timeout: c.Milliseconds("controller.quorum.request.timeout.ms"), session: c.Milliseconds("broker.session.timeout.ms"),
+		dialer: dialer, tuning: tuning, session: c.Milliseconds("broker.session.timeout.ms"),
 		joined: make(chan struct{}),
 	}
 	timeout := c.Milliseconds("controller.socket.timeout.ms")
@@ -74,6 +78,23 @@ func newMember(c *config.Broker, dialer *dialer) (*member, error) {
 		m.voters = append(m.voters, quorum.Voter{ID: l.ID, Address: l.Addr()})
 	}
 	return m, nil
+}
+
+// quorumTuning reads the controller.quorum.* timeouts and sizes. An election timeout of 0 stands for the default.
+func quorumTuning(c *config.Broker) (quorum.Tuning, error) {
+	var errs []error
+	timeout := func(key string, zeroAllowed bool) time.Duration {
+		d := c.Milliseconds(key)
+		if d < quorum.MinTimeout && (d != 0 || !zeroAllowed) {
+			errs = append(errs, fmt.Errorf("%s=%d: want at least %d", key, d.Milliseconds(), quorum.MinTimeout.Milliseconds()))
+		}
+		return d
+	}
+	t := quorum.Tuning{
+		ElectionTimeout: timeout("controller.quorum.election.timeout.ms", true),
+		RequestTimeout:  timeout("controller.quorum.request.timeout.ms", false),
+	}
+	return t, errors.Join(errs...)
 }
 
 // sessionTimeout is that of brokers, 0 for the only one.
@@ -99,8 +120,7 @@ func (m *member) peers(c *config.Broker, found *logdir.Evidence) *quorum.Peers {
 		return nil
 	}
 	p := &quorum.Peers{
-		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, RequestTimeout: m.timeout,
-		SilenceMax: c.Milliseconds("controller.quorum.election.timeout.ms"), TakeOver: c.Bool("gregor.take.over.as.only.voter"),
+		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, Tuning: m.tuning, TakeOver: c.Bool("gregor.take.over.as.only.voter"),
 	}
 	if m.observes {
 		p.Source = &api.MetadataSource{ClusterID: found.ClusterID, Ask: m.fetches.ask}
@@ -158,7 +178,7 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 
 func (b *Broker) founding() *quorum.Founding {
 	m := b.member
-	return &quorum.Founding{NodeID: m.node, Voters: m.voters, Dial: m.dial, NewID: b.newClusterID, RequestTimeout: m.timeout, Logger: b.logger}
+	return &quorum.Founding{NodeID: m.node, Voters: m.voters, Dial: m.dial, NewID: b.newClusterID, RequestTimeout: m.tuning.RequestTimeout, Logger: b.logger}
 }
 
 func (b *Broker) newClusterID() string { return uuid.From(b.world.Random("cluster id")).String() }
@@ -277,7 +297,7 @@ func (m *member) askForCluster(ctx context.Context, logger *slog.Logger) (string
 	}
 	for turn := 0; ; turn++ {
 		address := addresses[turn%len(addresses)]
-		within, cancel := context.WithTimeout(ctx, m.timeout)
+		within, cancel := context.WithTimeout(ctx, m.tuning.RequestTimeout)
 		id, voters, err := source.ClusterAt(within, address)
 		cancel()
 		switch {
@@ -343,7 +363,7 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 		return
 	}
 	b.lifecycle = &lifecycle{
-		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
+		heartbeat: b.heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
 		interval: c.Milliseconds("broker.heartbeat.interval.ms"), timeout: c.Milliseconds("broker.session.timeout.ms") / 2, session: b.member.session,
 		disks: b.disks.current.Load,
 	}
@@ -353,6 +373,15 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 	b.lifecycle.mu.ready = b.member.alone
 	b.lifecycle.start()
 	b.onStop("heartbeats", b.lifecycle.close)
+}
+
+// heartbeat sends a broker heartbeat. It asks to be fenced once the metadata disk has been stalled for half a session,
+// because a broker whose metadata is frozen would not notice that it was elected or replaced as a partition's leader.
+func (b *Broker) heartbeat(ctx context.Context, h controller.Heartbeat) (controller.HeartbeatAnswer, error) {
+	if stall, ok := errors.AsType[*quorum.StallError](b.quorum.Stalled()); ok && stall.Waited > b.member.session/2 && !b.quorum.Leads() {
+		h.WantFence = true
+	}
+	return b.controller.Heartbeat(ctx, h)
 }
 
 // enterService waits until the controller of several has put this broker into service, and it knows that itself.

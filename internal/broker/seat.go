@@ -44,7 +44,7 @@ func (b *Broker) keepSeat(c *config.Broker) {
 	m := b.member
 	k := &seatKeeper{
 		quorum: b.quorum, source: api.MetadataSource{ClusterID: b.logs.ClusterID(), Ask: m.fetches.ask}, own: m.sockets[0].socket.Addr().String(),
-		incarnation: uuid.From(b.world.Random("incarnations")), timeout: m.timeout, fail: b.fail, logger: b.logger, wantsVote: c.WantsVote(),
+		incarnation: uuid.From(b.world.Random("incarnations")), timeout: m.tuning.RequestTimeout, fail: b.fail, logger: b.logger, wantsVote: c.WantsVote(),
 	}
 	for _, l := range m.sockets {
 		k.protocols = append(k.protocols, l.endpoint.SecurityProtocol)

@@ -136,6 +136,7 @@ func (p privateFS) OpenFile(name string, flag int, _ fs.FileMode) (vfs.File, err
 
 // writeEpochs notes where the epochs of the log begin, the first one not before the log.
 func (q *Quorum) writeEpochs(path string) error {
+	defer q.log.lockFiles()() // a truncation rewrites the same file
 	entries, err := checkpoint.ReadEpochs(q.opts.FS, path)
 	if !checkpoint.Whole(err) {
 		entries = nil

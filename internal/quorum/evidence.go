@@ -49,7 +49,7 @@ type Claim struct {
 func (q *Quorum) Evidence() Evidence { return q.evidence }
 
 // Dir returns the directory of the metadata log within a log directory, and whether one is there: a
-// segment with something in it, or a snapshot.
+// segment with something in it, or a snapshot, including one that is replacing the log.
 func Dir(fsys vfs.FS, dir string) (path string, found bool) {
 	path = logDir(dir)
 	list, err := fsys.ReadDir(path)
@@ -57,7 +57,7 @@ func Dir(fsys vfs.FS, dir string) (path string, found bool) {
 		return path, false
 	}
 	for _, e := range list {
-		if id, ok := parseCheckpoint(e.Name()); ok && id != bootstrapID {
+		if id, ok := parseCheckpoint(strings.TrimSuffix(e.Name(), checkpoint.ReceivedSuffix)); ok && id != bootstrapID {
 			return path, true
 		}
 		if _, ok := parseSegment(e.Name()); !ok {

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
@@ -36,24 +37,53 @@ const foundingPause = 100 * time.Millisecond
 // has one, the voter with the lowest id makes one, when more than half of the voters are there and new: if
 // those of an older cluster are only away, fewer are.
 func (f *Founding) Agree(ctx context.Context) (string, error) {
-	said := false
+	waiting := f.beginWait("this node is new, and waits for the other voters to know in which cluster it is", "voters", f.addresses())
 	for {
-		id, fresh, err := f.ask(ctx)
+		id, fresh, unreachable, err := f.ask(ctx)
 		switch {
 		case err != nil || id != "":
 			return id, err
 		case fresh > len(f.Voters)/2 && f.founds():
 			return f.NewID(), nil
 		}
-		if !said {
-			said = true
-			f.Logger.Info("this node is new, and waits for the other voters to know in which cluster it is", "voters", f.addresses())
+		if err := waiting.pause(ctx, unreachable); err != nil {
+			return "", fmt.Errorf("no cluster id: this node is new, and of the voters %v more than half must be there and new, or one know the cluster: %w", f.addresses(), err)
 		}
-		select {
-		case <-time.After(foundingPause):
-		case <-ctx.Done():
-			return "", fmt.Errorf("no cluster id: this node is new, and of the voters %v more than half must be there and new, or one know the cluster: %w", f.addresses(), ctx.Err())
+	}
+}
+
+// A foundingWait logs why a new node is still waiting for other controllers.
+type foundingWait struct {
+	logger  *slog.Logger
+	message string
+	logged  time.Time // zero before the first round
+	cause   error     // of the last round that was not interrupted
+}
+
+func (f *Founding) beginWait(message string, args ...any) *foundingWait {
+	return &foundingWait{logger: f.Logger.With(args...), message: message}
+}
+
+// pause waits between two rounds, and returns an error if ctx ends. unreachable says why controllers did not respond.
+// It logs after the first round and then at intervals. The first line is no warning if the other controllers only
+// refuse connections, because that is normal while they start.
+func (w *foundingWait) pause(ctx context.Context, unreachable []error) error {
+	if ctx.Err() == nil {
+		w.cause = errors.Join(unreachable...)
+	}
+	if first := w.logged.IsZero(); ctx.Err() == nil && (first || time.Since(w.logged) >= complaintPause) {
+		level := slog.LevelWarn
+		if first && !slices.ContainsFunc(unreachable, func(err error) bool { return !errors.Is(err, syscall.ECONNREFUSED) }) {
+			level = slog.LevelInfo
 		}
+		w.logged = time.Now()
+		w.logger.Log(ctx, level, w.message, "unreachable", unreachable)
+	}
+	select {
+	case <-time.After(foundingPause):
+		return nil
+	case <-ctx.Done():
+		return errors.Join(ctx.Err(), w.cause)
 	}
 }
 
@@ -69,9 +99,9 @@ func (f *Founding) addresses() (list []string) {
 	return list
 }
 
-// ask asks all others once. It returns the id that those have who have one, and how many have none, this node
-// included.
-func (f *Founding) ask(ctx context.Context) (id string, fresh int, err error) {
+// ask asks all others once. It returns the id that those have who have one, how many have none, this node
+// included, and why the rest did not respond.
+func (f *Founding) ask(ctx context.Context) (id string, fresh int, unreachable []error, err error) {
 	type answer struct {
 		voter Voter
 		id    string
@@ -88,7 +118,8 @@ func (f *Founding) ask(ctx context.Context) (id string, fresh int, err error) {
 	for range f.Voters {
 		a := <-answers
 		switch {
-		case a.err != nil: // it is not there
+		case a.err != nil:
+			unreachable = append(unreachable, fmt.Errorf("voter %d at %s: %w", a.voter.ID, a.voter.Address, a.err))
 		case a.id == "":
 			fresh++
 		case id != "" && a.id != id:
@@ -97,7 +128,7 @@ func (f *Founding) ask(ctx context.Context) (id string, fresh int, err error) {
 			knows, id = a.voter, a.id
 		}
 	}
-	return id, fresh, err
+	return id, fresh, unreachable, err
 }
 
 func (f *Founding) askOne(ctx context.Context, v Voter) (id string, err error) {
@@ -122,41 +153,42 @@ func (f *Founding) question(ctx context.Context, address string, key uint16) (an
 // Meet finds out who the controllers at some addresses are (controller.quorum.bootstrap.servers). If all are there and new,
 // and this node is one of them, they are the first voters. Else there are none to know yet: the log will tell.
 func (f *Founding) Meet(ctx context.Context, addresses []string) ([]Voter, error) {
-	for turn := 0; ; turn++ {
-		switch met, begun := f.meetOnce(ctx, addresses); {
+	waiting := f.beginWait("this controller is new, and waits for one that knows the cluster, or for all to begin it", "controllers", addresses)
+	for {
+		met, begun, unreachable := f.meetOnce(ctx, addresses)
+		switch {
 		case begun:
 			return nil, nil
 		case len(met) == len(addresses) && slices.ContainsFunc(met, func(v Voter) bool { return v.ID == f.NodeID }):
 			slices.SortStableFunc(met, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
 			return slices.CompactFunc(met, func(a, b Voter) bool { return a.ID == b.ID }), nil
-		case turn == int(complaintPause/foundingPause):
-			f.Logger.Warn("this controller is new, and waits for one that knows the cluster, or for all to begin it", "controllers", addresses, "there and new", met)
 		}
-		select {
-		case <-time.After(foundingPause):
-		case <-ctx.Done():
-			return nil, fmt.Errorf("this controller is new, and of %v all must be there and new, or one know the cluster: %w", addresses, ctx.Err())
+		if err := waiting.pause(ctx, unreachable); err != nil {
+			return nil, fmt.Errorf("this controller is new, and of %v all must be there and new, or one know the cluster: %w", addresses, err)
 		}
 	}
 }
 
 const whoFormat = "%d %t"
 
-// meetOnce returns who answers, and whether the cluster of one of them has begun.
-func (f *Founding) meetOnce(ctx context.Context, addresses []string) (met []Voter, begun bool) {
-	answers := make([]string, len(addresses))
+// meetOnce returns the controllers that respond, whether the cluster of one of them has begun, and why the rest did not respond.
+func (f *Founding) meetOnce(ctx context.Context, addresses []string) (met []Voter, begun bool, unreachable []error) {
+	answers, errs := make([]string, len(addresses)), make([]error, len(addresses))
 	var asking sync.WaitGroup
 	for i, address := range addresses {
-		asking.Go(func() { answers[i], _ = f.question(ctx, address, WhoKey) }) // who is not there says nothing
+		asking.Go(func() { answers[i], errs[i] = f.question(ctx, address, WhoKey) })
 	}
 	asking.Wait()
 	for i, answer := range answers {
 		v, has := Voter{Address: addresses[i]}, false
-		if _, err := fmt.Sscanf(answer, whoFormat, &v.ID, &has); err == nil {
-			met, begun = append(met, v), begun || has
+		_, err := fmt.Sscanf(answer, whoFormat, &v.ID, &has)
+		if err := cmp.Or(errs[i], err); err != nil {
+			unreachable = append(unreachable, fmt.Errorf("%s: %w", v.Address, err))
+			continue
 		}
+		met, begun = append(met, v), begun || has
 	}
-	return met, begun
+	return met, begun, unreachable
 }
 
 // AppendWhoAnswer appends the answer to WhoKey.

@@ -154,3 +154,28 @@ func TestFoundingPastASilentVoter(t *testing.T) {
 		}
 	})
 }
+
+// A new node warns at once, and again later, when the name of another controller does not resolve.
+func TestFoundingReportsUnresolvedNames(t *testing.T) {
+	for _, wait := range []func(context.Context, *Founding) error{
+		func(ctx context.Context, f *Founding) error { _, err := f.Agree(ctx); return err },
+		func(ctx context.Context, f *Founding) error {
+			_, err := f.Meet(ctx, []string{"node2:9093"})
+			return err
+		},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			var log lockedLog
+			f := newNodes(t, 1)[1].f
+			f.Voters, f.Logger = votersOf([]int32{1, 2}), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
+			ctx, cancel := context.WithTimeout(t.Context(), complaintPause*3/2)
+			defer cancel()
+			if err := wait(ctx, &f); err == nil || !strings.Contains(err.Error(), "no such host") {
+				t.Errorf("got %v, want the cause", err)
+			}
+			if text := log.String(); strings.Count(text, "\n") != 2 || strings.Count(text, "no such host") != 2 {
+				t.Errorf("want two warnings with the cause:\n%s", text)
+			}
+		})
+	}
+}

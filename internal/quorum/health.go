@@ -16,6 +16,16 @@ import (
 // The deadline is controller.quorum.fetch.timeout.ms in a cluster and loneDiskDeadline on a single node.
 func (q *Quorum) Stalled() error { return q.disk.overdue() }
 
+// A StallError is the error of Stalled.
+type StallError struct {
+	Op, Path string
+	Waited   time.Duration
+}
+
+func (e *StallError) Error() string {
+	return fmt.Sprintf("the disk of the metadata log is not responding: %s of %s has been in progress for %v", e.Op, e.Path, e.Waited.Round(100*time.Millisecond))
+}
+
 // loneDiskDeadline is longer than the deadline in a cluster, because no other node could take over.
 const loneDiskDeadline = 10 * time.Second
 
@@ -71,8 +81,7 @@ func (w *watchedFS) overdue() error {
 	if oldest == nil {
 		return nil
 	}
-	return fmt.Errorf("the disk of the metadata log is not responding: %s of %s has been in progress for %v",
-		oldest.name, oldest.path, time.Since(oldest.began).Round(100*time.Millisecond))
+	return &StallError{Op: oldest.name, Path: oldest.path, Waited: time.Since(oldest.began)}
 }
 
 // OpenFile implements vfs.FS.

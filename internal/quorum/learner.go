@@ -93,7 +93,7 @@ func (l *lesson) run() error {
 		}
 		select {
 		case <-news:
-		case <-time.After(l.q.opts.peers.heartbeat / 4):
+		case <-time.After(l.q.opts.peers.pace()):
 		case <-l.q.stop:
 			return nil
 		}
@@ -115,12 +115,16 @@ func (l *lesson) sendEntries(committed uint64) (err error) {
 		req.Entries = append(req.Entries, entry)
 	}
 	var resp raft.AppendEntriesResponse
-	switch err := l.transport.AppendEntries(raft.ServerID(address), address, req, &resp); {
+	send := func(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+		return l.transport.AppendEntries(raft.ServerID(address), address, req, resp)
+	}
+	switch err := q.appendInParts(send, req, &resp); {
 	case err != nil:
 		return err
 	case resp.Term > req.Term: // of an election that it began as a voter: it listens to no leader before that
-		return errors.Join(ErrUnknownEpoch, q.raft.LeadershipTransfer().Error())
+		return errors.Join(ErrUnknownEpoch, q.transferLeadership())
 	case resp.Success:
+		last, _ = lastEntryOf(req)
 		l.next = last + 1
 		if end, ok := q.log.endOf(last); ok {
 			q.progress.observerAt(l.to, end.Offset, q.committed().Offset, q.opts.Now())

@@ -3,7 +3,9 @@ package quorum
 import (
 	"context"
 	"io"
+	"maps"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -111,6 +113,16 @@ func (l *link) Close() error {
 	return nil
 }
 
+// disconnect closes the connections that are open. New ones can be made.
+func (l *link) disconnect() {
+	l.mu.Lock()
+	conns := slices.Collect(maps.Keys(l.conns))
+	l.mu.Unlock()
+	for _, c := range conns {
+		c.Close()
+	}
+}
+
 // A voterAddr is raft's address of a voter: its id.
 type voterAddr raft.ServerAddress
 
@@ -133,11 +145,47 @@ func (l *link) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	defer cancel()
 	nc, err := l.open(ctx, id)
 	if err != nil {
-		return nil, err
+		return nil, dialError{err}
 	}
 	if c := l.add(nc); c != nil {
-		return c, nil
+		return &requestConn{Conn: c, timeout: timeout}, nil
 	}
 	nc.Close()
 	return nil, net.ErrClosed
+}
+
+// A dialError is the failure to open a connection.
+type dialError struct{ error }
+
+func (e dialError) Unwrap() error { return e.error }
+
+// bytesPerTimeout is the amount of data for which a request gets one more request timeout. raft gives a snapshot the same.
+const bytesPerTimeout = raft.DefaultTimeoutScale
+
+// A requestConn extends the deadline of a request as the request is written, because a single entry can be too large to
+// cross a slow link within the request timeout. It is used by one goroutine at a time.
+type requestConn struct {
+	net.Conn
+	timeout  time.Duration
+	deadline time.Time // raft sets it before each request
+}
+
+// SetDeadline implements net.Conn.
+func (c *requestConn) SetDeadline(t time.Time) error {
+	c.deadline = t
+	return c.Conn.SetDeadline(t)
+}
+
+// Write implements net.Conn.
+func (c *requestConn) Write(b []byte) (written int, err error) {
+	for chunk := range slices.Chunk(b, bytesPerTimeout) {
+		if err := c.SetDeadline(c.deadline.Add(c.timeout / bytesPerTimeout * time.Duration(len(chunk)))); err != nil {
+			return written, err
+		}
+		n, err := c.Conn.Write(chunk)
+		if written += n; err != nil {
+			return written, err
+		}
+	}
+	return written, nil
 }

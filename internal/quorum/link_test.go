@@ -35,24 +35,31 @@ type linkedNode struct {
 // directoryOf is the id of a node's metadata directory.
 func directoryOf(id int32) uuid.UUID { return uuid.UUID{15: byte(id)} }
 
+// quickTuning makes elections take little virtual time.
+var quickTuning = Tuning{FetchTimeout: 200 * time.Millisecond, ElectionTimeout: 200 * time.Millisecond}
+
 // listenAt is the controller listener of every node.
 const listenAt = ":9093"
 
 // newLinked returns nodes that reach each other over a network.
 func newLinked(t *testing.T, ids ...int32) (*cluster, map[int32]*linkedNode) {
 	c := newCluster(t, ids...)
-	network, nodes := new(memnet.Network), map[int32]*linkedNode{}
+	c.network = new(memnet.Network)
+	nodes := map[int32]*linkedNode{}
 	for _, id := range ids {
-		host := network.AddHost(fmt.Sprintf("node%d", id))
+		host := c.network.AddHost(nameOf(id))
 		t.Cleanup(host.Kill)
 		nodes[id] = &linkedNode{voterNode: c.nodes[id], id: id, host: host, options: func(*Options) {}}
 	}
 	return c, nodes
 }
 
+// nameOf is the host name of a node.
+func nameOf(id int32) string { return fmt.Sprintf("node%d", id) }
+
 func votersOf(ids []int32) (voters []Voter) {
 	for _, id := range ids {
-		voters = append(voters, Voter{ID: id, Address: fmt.Sprintf("node%d%s", id, listenAt)})
+		voters = append(voters, Voter{ID: id, Address: nameOf(id) + listenAt})
 	}
 	return voters
 }
@@ -63,7 +70,7 @@ func (n *linkedNode) start(c *cluster) {
 	o := options(n.fs, n.dir)
 	o.NodeID, o.SnapshotBytes = n.id, 4<<10
 	o.Peers = &Peers{
-		Voters: votersOf(c.ids), DirectoryID: directoryOf(n.id), SilenceMax: 200 * time.Millisecond,
+		Voters: votersOf(c.ids), DirectoryID: directoryOf(n.id), Tuning: quickTuning,
 		Dial: func(ctx context.Context, address string) (net.Conn, error) { return n.host.Dial(ctx, "tcp", address) },
 	}
 	n.options(&o)

@@ -39,8 +39,12 @@ type metadataLog struct {
 	// segmentBytes is the size from which on the next batch begins a segment.
 	segmentBytes int64
 
-	// mu guards the fields below. It is held across the removal of what nobody needs, not across
-	// writes and syncs: raft stores, truncates and restarts from one goroutine.
+	// files holds a token while segments are removed or truncated, or leader-epoch-checkpoint is written. It is taken
+	// before mu, and is a channel because it is held across syncs.
+	files chan struct{}
+
+	// mu guards the fields below. It is held across reads of segments, so that none is closed meanwhile. After startup
+	// it is never held across a write or sync: raft stores, truncates and restarts from one goroutine.
 	mu struct {
 		sync.Mutex
 		segments   []*logSegment // ascending by base; the last one is written to
@@ -125,6 +129,12 @@ type entry struct {
 	nextOffset int64
 	control    bool
 	data       []byte // of an entry that load found, until forgetData
+}
+
+// lockFiles takes the token of l.files, and returns the function that gives it back.
+func (l *metadataLog) lockFiles() (unlock func()) {
+	l.files <- struct{}{}
+	return func() { <-l.files }
 }
 
 // lastIndexLocked returns 0 when there is no entry, as raft wants it.

@@ -179,7 +179,7 @@ func (q *Quorum) RemoveVoter(ctx context.Context, who Identity) error {
 }
 
 func (q *Quorum) resign() error {
-	if err := q.raft.LeadershipTransfer().Error(); err != nil {
+	if err := q.transferLeadership(); err != nil {
 		return fmt.Errorf("%w: %w", ErrVotersNotReady, err)
 	}
 	q.leads.Store(false) // raft tells of it in a moment
@@ -253,15 +253,18 @@ func (q *Quorum) replaced() bool {
 	return ok && !q.sole && !voter.admits(q.opts.peers.DirectoryID)
 }
 
-// mayStand refuses the candidacy of a node that has lost its disk. Two of them would be a majority of three, and begin the
-// cluster again over the log of the third.
+// mayStand rejects the candidacy of a node that cannot write its log, and of one that has lost its disk: two of those
+// would be a majority of three, and would begin the cluster again over the log of the third.
 func (q *Quorum) mayStand() error {
 	if q.replaced() {
 		return errAbstains
 	}
+	if err := q.unwritable(); err != nil {
+		return err
+	}
 	if p := q.opts.peers; q.log.NextOffset() == 0 && q.log.voters() == nil {
-		f := Founding{Dial: p.Dial, RequestTimeout: p.heartbeat / 2}
-		if _, begun := f.meetOnce(q.link.life, q.Addresses()); begun {
+		f := Founding{Dial: p.Dial, RequestTimeout: min(p.ElectionTimeout, p.RequestTimeout) / 2}
+		if _, begun, _ := f.meetOnce(q.link.life, q.Addresses()); begun {
 			return errAbstains
 		}
 	}

@@ -1,12 +1,12 @@
 package quorum
 
 import (
-	"context"
 	"errors"
 	"io"
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -39,6 +39,9 @@ type networkTransport struct {
 	q        *Quorum
 	ready    chan struct{} // closed when q has its raft
 	requests chan raft.RPC // for raft
+	blocked  atomic.Bool   // raft did not accept the last request in time
+
+	preVote atomic.Pointer[raft.RequestPreVoteRequest] // of raft's newest round
 
 	mu     sync.Mutex
 	stored map[raft.ServerAddress]chan stored // of each voter's goroutine tellCommits; holds the newest
@@ -51,56 +54,119 @@ type stored struct {
 	told                uint64 // the index that it knows to be committed
 }
 
-// reachPause is between attempts to reach a voter that did not answer.
-const reachPause = 100 * time.Millisecond
+var errSuspended = errors.New("this node sends no requests while the disk of its metadata log is not responding")
 
-// AppendEntries implements raft.Transport. After a failure it tries once more, when the voter can be reached again: with each
-// failure raft waits twice as long, up to ten seconds, and a voter that was away would wait for that.
-func (t *networkTransport) AppendEntries(id raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	if isHeartbeat(args) { // they have a limit of their own, and say nothing of the log
-		return t.NetworkTransport.AppendEntries(id, target, args, resp)
-	}
+// AppendEntries implements raft.Transport. After a failure it waits until the voter responds again and then retries
+// once, because raft doubles its backoff with each failure, up to ten seconds, and a voter that returns would wait for that.
+func (t *networkTransport) AppendEntries(_ raft.ServerID, target raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	<-t.ready
-	s := stored{term: args.Term, lastIndex: args.PrevLogEntry, lastTerm: args.PrevLogTerm}
-	if n := len(args.Entries); n > 0 {
-		s.lastIndex, s.lastTerm = args.Entries[n-1].Index, args.Entries[n-1].Term
+	send := func(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+		return t.appendUnlessSuspended(target, req, resp)
 	}
-	s.told = min(args.LeaderCommitIndex, s.lastIndex) // raft's followers would count what they have behind that, and was not compared
-	args.LeaderCommitIndex = s.told
-	send := func() error { return t.NetworkTransport.AppendEntries(id, target, args, resp) }
-	err := send()
+	if isHeartbeat(args) { // raft limits their backoff, and they say nothing about the log
+		return send(args, resp)
+	}
+	err := t.q.appendInParts(send, args, resp)
 	if err != nil && t.awaitReachable(target, args.Term) {
-		err = pastIdle(send)
+		err = t.q.appendInParts(send, args, resp)
 	}
 	if err == nil && resp.Success {
+		s := stored{term: args.Term}
+		s.lastIndex, s.lastTerm = lastEntryOf(args)
+		s.told = min(args.LeaderCommitIndex, s.lastIndex)
 		t.q.replicated(target, s.lastIndex)
 		t.note(target, s)
 	}
 	return err
 }
 
+// appendUnlessSuspended sends nothing while this node is suspended, so that its followers elect another leader.
+func (t *networkTransport) appendUnlessSuspended(target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	if t.q.suspended.Load() {
+		return errSuspended
+	}
+	return t.appendPastIdle(target, req, resp)
+}
+
+func (t *networkTransport) appendPastIdle(target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	return pastIdle(func() error { return t.NetworkTransport.AppendEntries(raft.ServerID(target), target, req, resp) })
+}
+
+// appendInParts sends the entries of req in as many requests as it takes to finish each one in time. raft limits only
+// their number, but their size, the link and the follower's sync of each entry decide how long a request takes. The
+// first part has one entry. The number doubles while responses are quick, and no part exceeds FetchBytes.
+//
+// If a part fails after others were stored, req is shortened to those entries and the call succeeds.
+func (q *Quorum) appendInParts(send func(*raft.AppendEntriesRequest, *raft.AppendEntriesResponse) error, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+	p, part := q.opts.peers, *req
+	for sent, count := 0, 1; ; {
+		part.Entries = firstEntries(req.Entries[sent:], count, p.FetchBytes)
+		last, lastTerm := lastEntryOf(&part)
+		part.LeaderCommitIndex = min(req.LeaderCommitIndex, last) // a follower would also commit later entries, which were not compared
+		var partResp raft.AppendEntriesResponse
+		began := time.Now()
+		err := send(&part, &partResp)
+		failed := err != nil || !partResp.Success
+		if failed && sent > 0 {
+			req.Entries = req.Entries[:sent]
+			return nil
+		}
+		*resp, sent = partResp, sent+len(part.Entries)
+		if failed || sent == len(req.Entries) {
+			return err
+		}
+		part.PrevLogEntry, part.PrevLogTerm = last, lastTerm
+		if count = len(part.Entries); time.Since(began) < p.pace() {
+			count *= 2
+		}
+	}
+}
+
+// firstEntries returns up to count entries that fit into maxBytes, and the first one whatever its size.
+func firstEntries(entries []*raft.Log, count, maxBytes int) []*raft.Log {
+	for i, e := range entries {
+		if maxBytes -= len(e.Data) + len(e.Extensions); i == count || i > 0 && maxBytes < 0 {
+			return entries[:i]
+		}
+	}
+	return entries
+}
+
+// lastEntryOf returns the entry up to which a follower's log matches the leader's once it has accepted r.
+func lastEntryOf(r *raft.AppendEntriesRequest) (index, term uint64) {
+	if n := len(r.Entries); n > 0 {
+		return r.Entries[n-1].Index, r.Entries[n-1].Term
+	}
+	return r.PrevLogEntry, r.PrevLogTerm
+}
+
 func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 	return r.PrevLogEntry == 0 && r.PrevLogTerm == 0 && len(r.Entries) == 0 && r.LeaderCommitIndex == 0
 }
 
-// awaitReachable reports whether a voter is back while this node leads it.
+// awaitReachable waits until a voter responds to a heartbeat. It returns false if this node stops leading it first.
 func (t *networkTransport) awaitReachable(target raft.ServerAddress, term uint64) bool {
 	q := t.q
-	for {
-		select {
-		case <-q.link.life.Done():
-			return false
-		case <-time.After(reachPause):
-		}
+	for q.sleep(q.opts.peers.RetryBackoff) {
 		votes := slices.ContainsFunc(q.log.configuration().Servers, func(s raft.Server) bool { return s.Address == target })
-		if _, err := q.leadsIn(int32(term)); err != nil || !votes {
+		if !votes || !q.raftLeadsIn(term) {
 			return false
 		}
-		if nc, err := q.link.Dial(target, q.opts.peers.RequestTimeout); err == nil {
-			nc.Close()
+		if t.appendUnlessSuspended(target, &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: term}, new(raft.AppendEntriesResponse)) == nil {
 			return true
 		}
 	}
+	return false
+}
+
+// InstallSnapshot implements raft.Transport. Like AppendEntries, it returns a failure only when the voter responds again.
+func (t *networkTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
+	<-t.ready
+	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
+	if err != nil {
+		t.awaitReachable(target, args.Term)
+	}
+	return err
 }
 
 // note hands what a voter has stored to its goroutine.
@@ -140,86 +206,45 @@ func (t *networkTransport) tellCommits(target raft.ServerAddress, newest <-chan 
 	}
 }
 
-// Consumer implements raft.Transport.
-func (t *networkTransport) Consumer() <-chan raft.RPC { return t.requests }
-
-// receive passes the requests of others on to raft.
-func (t *networkTransport) receive() {
-	for over := t.q.link.life.Done(); ; {
-		select {
-		case <-over:
-			return
-		case rpc := <-t.NetworkTransport.Consumer():
-			if t.q.hasAlready(rpc) {
-				continue
-			}
-			t.q.admitCandidate(rpc)
-			select {
-			case t.requests <- rpc:
-			case <-over:
-			}
-		}
-	}
-}
-
-// hasAlready deals with what a leader sends again, because an answer was lost, and that is in a snapshot here by now: raft would refuse
-// it for ever. It reports whether it has answered.
-func (q *Quorum) hasAlready(rpc raft.RPC) bool {
-	s := q.currentSnapshot()
-	switch r := rpc.Command.(type) {
-	case *raft.AppendEntriesRequest:
-		if r.PrevLogEntry < s.index && !isHeartbeat(r) { // what is committed every leader has
-			r.Entries = r.Entries[min(s.index-r.PrevLogEntry, uint64(len(r.Entries))):]
-			r.PrevLogEntry, r.PrevLogTerm = s.index, uint64(s.id.epoch)
-		}
-	case *raft.InstallSnapshotRequest:
-		if r.LastLogIndex <= s.index || q.log.has(r.LastLogIndex, r.LastLogTerm) {
-			q.done.Go(func() {
-				_, err := io.Copy(io.Discard, rpc.Reader)
-				rpc.Respond(&raft.InstallSnapshotResponse{RPCHeader: q.header(), Term: uint64(q.state.epoch()), Success: true}, err)
-			})
-			return true
-		}
-	}
-	return false
-}
-
-// admitCandidate has raft consider a candidate that is no voter as far as this log goes, if the candidate's has entries that are
-// not here: they may add it. raft would refuse it, and a majority that runs would never elect. Whose votes count the candidate
-// knows by its own log (Ongaro's thesis, 4.1). raft looks at the id for this alone: the vote goes to the address.
-func (q *Quorum) admitCandidate(rpc raft.RPC) {
-	var from *raft.RPCHeader
-	var index, term uint64
-	switch r := rpc.Command.(type) {
-	case *raft.RequestVoteRequest:
-		from, index, term = &r.RPCHeader, r.LastLogIndex, r.LastLogTerm
-	case *raft.RequestPreVoteRequest:
-		from, index, term = &r.RPCHeader, r.LastLogIndex, r.LastLogTerm
-	default:
-		return
-	}
-	voters := q.log.configuration().Servers
-	known := slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == raft.ServerID(from.ID) })
-	if !known && len(voters) > 0 && !q.log.has(index, term) && index > q.currentSnapshot().index {
-		from.ID = []byte(voters[0].ID)
-	}
-}
-
-// RequestPreVote implements raft.WithPreVote.
+// RequestPreVote implements raft.WithPreVote. It repeats a request that failed or was rejected after each election
+// timeout, for as long as raft's round lasts: a round is at least as long as the fetch timeout.
 func (t *networkTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	if err := t.q.mayStand(); err != nil {
-		return err
+	<-t.ready
+	q := t.q
+	t.preVote.Store(args)
+	for {
+		err := q.mayStand()
+		if err == nil {
+			err = pastIdle(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+		}
+		if err == nil && (resp.Granted || resp.Term > args.Term) || !q.sleep(jittered(q.opts.peers.ElectionTimeout)) {
+			return err
+		}
+		if t.preVote.Load() != args || q.raft.State() != raft.Candidate || q.raft.CurrentTerm() >= args.Term {
+			return err
+		}
 	}
-	return pastIdle(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+}
+
+// RequestVote implements raft.Transport.
+func (t *networkTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	return pastIdle(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+}
+
+// TimeoutNow implements raft.Transport.
+func (t *networkTransport) TimeoutNow(id raft.ServerID, target raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
+	return pastIdle(func() error { return t.NetworkTransport.TimeoutNow(id, target, args, resp) })
 }
 
 // idleMax is how many idle connections to a voter are kept.
 const idleMax = 3
 
-// pastIdle sends until that has failed on a new connection: idle ones may be to an earlier life of the voter.
+// pastIdle repeats a request that failed on a broken connection, because the pool may hold connections to an earlier
+// process of the voter. It does not repeat after a timeout or when a new connection could not be opened.
 func pastIdle(send func() error) (err error) {
 	for range idleMax + 1 {
-		if err = send(); err == nil || errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
+		err = send()
+		if _, dialed := errors.AsType[dialError](err); err == nil || dialed || errors.Is(err, os.ErrDeadlineExceeded) {
 			break
 		}
 	}

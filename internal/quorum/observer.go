@@ -22,12 +22,8 @@ type Source interface {
 	FetchSnapshot(ctx context.Context, address string, r SnapshotRequest) (SnapshotAnswer, error)
 }
 
-// What an observer asks for, as Kafka's do, and how long it waits after a failure.
-const (
-	observerWait    = 500 * time.Millisecond
-	observerBytes   = 1 << 20
-	observerBackoff = 50 * time.Millisecond
-)
+// observerWait is how long the leader may delay the response to an observer that has everything, as in Kafka.
+const observerWait = 500 * time.Millisecond
 
 // An observer copies the metadata log from its leader and applies what is committed, without raft and without a
 // vote. (Kafka class KafkaRaftClient, as a follower that is no voter; doc/decisions/0021.)
@@ -84,7 +80,7 @@ func (o *observer) backOff(ctx context.Context, why error) {
 		o.q.opts.Logger.Warn("the metadata log cannot be fetched", "err", why)
 	}
 	select {
-	case <-time.After(observerBackoff):
+	case <-time.After(o.q.opts.peers.RetryBackoff):
 	case <-ctx.Done():
 	}
 }
@@ -94,7 +90,7 @@ func (o *observer) step(ctx context.Context) error {
 	q, address := o.q, o.address
 	r := FetchRequest{
 		Replica: q.identity(), Epoch: o.leader.Load().Epoch, From: o.endOfEpoch(math.MaxInt32), HighWatermark: o.told,
-		MaxBytes: observerBytes, MaxWait: observerWait,
+		MaxBytes: q.opts.peers.FetchBytes, MaxWait: observerWait,
 	}
 	within, cancel := context.WithTimeout(ctx, observerWait+q.opts.peers.RequestTimeout)
 	defer cancel()
@@ -238,7 +234,7 @@ func (o *observer) restore(ctx context.Context, r *FetchRequest, end OffsetAndEp
 	if end.Offset <= o.applied.Offset || end.Epoch < o.applied.Epoch || end.Epoch > r.Epoch {
 		return fmt.Errorf("snapshot %v cannot follow on offset %d of epoch %d in epoch %d", id, o.applied.Offset, o.applied.Epoch, r.Epoch)
 	}
-	b, err := o.download(ctx, SnapshotRequest{Replica: r.Replica.NodeID, Epoch: r.Epoch, Snapshot: end, MaxBytes: observerBytes})
+	b, err := o.download(ctx, SnapshotRequest{Replica: r.Replica.NodeID, Epoch: r.Epoch, Snapshot: end, MaxBytes: q.opts.peers.FetchSnapshotBytes})
 	if err != nil {
 		return fmt.Errorf("snapshot %v: %w", id, err)
 	}

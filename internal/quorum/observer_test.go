@@ -162,7 +162,7 @@ func TestObserverOfKafka(t *testing.T) {
 			t.Helper()
 			a.Leader = leader
 			s.answers <- a
-			time.Sleep(2 * observerBackoff)
+			time.Sleep(2 * reconnectBackoff)
 			synctest.Wait()
 			if s.asked.From.Offset != stored*size || q.Image().NumTopics() != applied || q.fail.get() != nil {
 				t.Fatalf("%s: asks from %v with %d topics, want %d with %d; %v", what, s.asked.From, q.Image().NumTopics(), stored*size, applied, q.fail.get())

@@ -38,12 +38,7 @@ type Peers struct {
 	// Dial connects to the controller listener of another voter and logs in, as far as that asks for it.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 
-	// SilenceMax is how long a follower believes in a leader that it does not hear of, and a candidate
-	// waits for votes, 1 s when 0 (controller.quorum.election.timeout.ms).
-	SilenceMax time.Duration
-
-	// RequestTimeout bounds a request to another voter, 2 s when 0 (controller.quorum.request.timeout.ms).
-	RequestTimeout time.Duration
+	Tuning
 }
 
 // A Voter is a line of controller.quorum.voters.
@@ -58,13 +53,8 @@ const trailing = 1000
 
 // complete returns the Peers as this package has them, with defaults.
 func (p Peers) complete() *peers {
-	if p.SilenceMax == 0 {
-		p.SilenceMax = time.Second
-	}
-	if p.RequestTimeout == 0 {
-		p.RequestTimeout = 2 * time.Second
-	}
-	c := &peers{Peers: p, heartbeat: p.SilenceMax, trailing: trailing}
+	p.Tuning = p.withDefaults()
+	c := &peers{Peers: p, trailing: trailing}
 	for _, v := range p.Voters {
 		c.voters = append(c.voters, v.ID)
 	}
@@ -76,7 +66,6 @@ type peers struct {
 	Peers
 	voters    []int32        // of Peers.Voters
 	transport raft.Transport // nil: one over connections
-	heartbeat time.Duration  // after which a silent leader is replaced
 	trailing  uint64         // entries that stay behind a snapshot
 	counted   ballot
 }
@@ -101,10 +90,9 @@ func (o *Options) ballot() *ballot {
 func (q *Quorum) join() (err error) {
 	p := q.opts.peers
 	conf := q.raftConfig()
-	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = p.heartbeat, p.heartbeat, p.heartbeat/2
+	p.configure(conf)
 	conf.TrailingLogs = p.trailing
 	conf.ShutdownOnRemove = false
-	conf.CommitTimeout = p.heartbeat / 4
 	if q.isNew {
 		if q.log.founding, err = q.foundingVoters(); err != nil {
 			return err
@@ -119,8 +107,10 @@ func (q *Quorum) join() (err error) {
 		}
 	}
 	q.log.forgetData()
-	q.done.Add(1)
-	go q.run()
+	q.startBackground()
+	if q.network != nil {
+		q.done.Go((&monitor{q: q}).run)
+	}
 	return nil
 }
 
@@ -128,9 +118,9 @@ func (q *Quorum) startRaft(conf *raft.Config) (err error) {
 	p := q.opts.peers
 	transport := p.transport
 	if transport == nil {
-		t := q.connect()
-		defer close(t.ready)
-		transport, q.state.replaced = t, q.replaced
+		q.network = q.connect()
+		defer close(q.network.ready)
+		transport, q.state.replaced = q.network, q.replaced
 	}
 	q.raft, err = raft.NewRaft(conf, q.machine, sharedLog{q.log, q}, q.state, q.snapshots, countedTransport{transport, &p.counted})
 	return err
@@ -159,8 +149,21 @@ func (l sharedLog) GetLog(index uint64, log *raft.Log) error {
 	return err
 }
 
-// StoreLogs implements raft.LogStore. The entry with which this node begins to lead is the one no-op without bytes.
+// StoreLogs implements raft.LogStore. A leader whose log has failed, as on a full disk, hands over before raft steps
+// down, so that the other voters need not wait for the fetch timeout.
 func (l sharedLog) StoreLogs(logs []*raft.Log) error {
+	err := l.store(logs)
+	if q := l.q; err != nil && l.fail.get() != nil && q.network != nil {
+		<-q.network.ready
+		if q.raft.State() == raft.Leader && !q.state.alone() {
+			q.abdicate(err)
+		}
+	}
+	return err
+}
+
+// store stores entries. The entry with which this node begins to lead is the only no-op without bytes.
+func (l sharedLog) store(logs []*raft.Log) error {
 	if first := logs[0]; first.Type == raft.LogNoop && len(first.Data) == 0 {
 		if err := l.q.state.lead(int32(first.Term)); err != nil {
 			return err
@@ -169,11 +172,9 @@ func (l sharedLog) StoreLogs(logs []*raft.Log) error {
 	return l.metadataLog.StoreLogs(logs)
 }
 
-// leadAtOnce elects the only voter: a follower whose timeout is made shorter looks for its leader at once.
+// leadAtOnce elects the only voter without waiting for a timeout.
 func (q *Quorum) leadAtOnce() error {
-	conf := q.raft.ReloadableConfig()
-	conf.HeartbeatTimeout--
-	if err := cmp.Or(q.raft.ReloadConfig(conf), q.awaitElection()); err != nil {
+	if err := cmp.Or(q.checkLeaderNow(), q.awaitElection()); err != nil {
 		return err
 	}
 	return q.lead(true)
@@ -322,24 +323,37 @@ func (q *Quorum) lead(leads bool) error {
 func (q *Quorum) ElectionTime() time.Duration { return time.Duration(q.leaderless.Load()) }
 
 // Leads reports whether this node may propose. The only voter always may.
-func (q *Quorum) Leads() bool { return q.opts.peers == nil || q.leads.Load() }
+func (q *Quorum) Leads() bool {
+	return q.opts.peers == nil || q.leads.Load() && !q.suspended.Load() && q.announcedLeader().Epoch <= q.state.epoch()
+}
 
-// Leader returns who leads, -1 when that is not known, and the newest epoch, which is on disk: both may
-// be told to others. raft forgets a leader before it takes a newer term, so that a leader that is seen
-// while the epoch stays is that epoch's.
+// Leader returns the leader, whose ID is -1 when it is not known, and the newest epoch. Both may be passed on to other
+// nodes. It does not wait for a write or sync, and keeps tracking the leader while this node's disk hangs.
 func (q *Quorum) Leader() LeaderAndEpoch {
 	if q.observer != nil {
 		return *q.observer.leader.Load()
 	}
+	l, suspended := q.raftLeader(), q.suspended.Load()
+	switch announced := q.announcedLeader(); {
+	case announced.Epoch > l.Epoch, suspended && announced.Epoch == l.Epoch:
+		l = announced
+	case suspended && l.ID == q.opts.NodeID:
+		l.ID = nobody
+	}
+	if q.opts.peers != nil && l.ID != nobody {
+		l.Address, _, _ = q.locate(l.ID)
+	}
+	return l
+}
+
+// raftLeader returns raft's leader and the epoch that is on disk. raft forgets a leader before it takes a newer term,
+// so a leader that is seen while the epoch stays the same is that epoch's.
+func (q *Quorum) raftLeader() LeaderAndEpoch {
 	epoch := q.state.epoch()
 	address, _ := q.raft.LeaderWithID()
 	id, err := parseAddress(address)
 	if now := q.state.epoch(); err != nil || now != epoch {
 		return LeaderAndEpoch{ID: nobody, Epoch: now}
 	}
-	l := LeaderAndEpoch{ID: id, Epoch: epoch}
-	if q.opts.peers != nil {
-		l.Address, _, _ = q.locate(id)
-	}
-	return l
+	return LeaderAndEpoch{ID: id, Epoch: epoch}
 }

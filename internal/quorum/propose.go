@@ -42,6 +42,8 @@ type proposals struct {
 	queued  chan *convoy  // those that raft has not got yet, in order
 	decided chan *convoy  // those that are committed or have failed, in order
 
+	committing chan struct{} // holds a token while raft has a convoy, or while the leadership is transferred
+
 	// mu is held for no longer than it takes to queue a proposal.
 	mu struct {
 		sync.Mutex
@@ -66,7 +68,10 @@ type convoy struct {
 }
 
 func newProposals() proposals {
-	return proposals{slots: make(chan struct{}, inFlightMax), queued: make(chan *convoy, inFlightMax), decided: make(chan *convoy, inFlightMax)}
+	return proposals{
+		slots: make(chan struct{}, inFlightMax), queued: make(chan *convoy, inFlightMax), decided: make(chan *convoy, inFlightMax),
+		committing: make(chan struct{}, 1),
+	}
 }
 
 // takes reports whether a proposal can still join.
@@ -74,18 +79,26 @@ func (c *convoy) takes(batch record.Batch) bool {
 	return c != nil && !c.left && c.size+len(batch) <= convoySizeMax && c.batches[0].LeaderEpoch() == batch.LeaderEpoch()
 }
 
-// wait waits until the convoy is published, or ctx is over: then it may yet be.
-func (c *convoy) wait(ctx context.Context) error {
-	select {
-	case <-c.done:
-		return c.err
-	default:
-	}
-	select {
-	case <-c.done:
-		return c.err
-	case <-ctx.Done():
-		return ctx.Err()
+// errStalledLeader ends the wait for a proposal when the leader is suspended, so that the caller can turn to the next one.
+var errStalledLeader = fmt.Errorf("%w: its disk is not responding", ErrNotLeader)
+
+// waiter returns a function that waits until the convoy is published. If ctx ends or giveUp is woken first, the convoy
+// may still be committed.
+func (c *convoy) waiter(giveUp *broadcast) func(context.Context) error {
+	return func(ctx context.Context) error {
+		select {
+		case <-c.done:
+			return c.err
+		default:
+		}
+		select {
+		case <-c.done:
+			return c.err
+		case <-giveUp.next():
+			return errStalledLeader
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
 }
 
@@ -116,7 +129,7 @@ func (q *Quorum) Propose(ctx context.Context, t Tail, records []metadata.Record)
 	if next.Image, _, err = t.Image.Apply(records, next.NextOffset-1, t.Image.Epoch); err != nil {
 		return nil, err
 	}
-	return q.submit(ctx, t, next, records)
+	return q.submit(ctx, t, next, records, &q.suspensions)
 }
 
 // awaitTail returns a function that waits for what is in flight: an answer that was made of it must
@@ -131,11 +144,11 @@ func (q *Quorum) awaitTail(t Tail) (func(context.Context) error, error) {
 	if m.last == nil {
 		return func(context.Context) error { return nil }, nil
 	}
-	return m.last.wait, nil
+	return m.last.waiter(&q.suspensions), nil
 }
 
-// submit proposes records behind a Tail; next is the Tail from then on.
-func (q *Quorum) submit(ctx context.Context, t, next Tail, records []metadata.Record) (func(context.Context) error, error) {
+// submit proposes records behind a Tail; next is the Tail from then on. Waking giveUp ends any wait.
+func (q *Quorum) submit(ctx context.Context, t, next Tail, records []metadata.Record, giveUp *broadcast) (func(context.Context) error, error) {
 	if err := errors.Join(ctx.Err(), q.machine.broken()); err != nil {
 		return nil, err
 	}
@@ -148,6 +161,8 @@ func (q *Quorum) submit(ctx context.Context, t, next Tail, records []metadata.Re
 	}
 	select {
 	case q.proposals.slots <- struct{}{}:
+	case <-giveUp.next():
+		return nil, errStalledLeader
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
@@ -156,7 +171,7 @@ func (q *Quorum) submit(ctx context.Context, t, next Tail, records []metadata.Re
 		<-q.proposals.slots
 		return nil, err
 	}
-	return c.wait, nil
+	return c.waiter(giveUp), nil
 }
 
 // enqueue puts a batch into the last convoy or a new one, if the Tail is still the newest.
@@ -202,6 +217,8 @@ func (q *Quorum) commitConvoy(c *convoy) error {
 	if err != nil {
 		return err
 	}
+	q.proposals.committing <- struct{}{}
+	defer func() { <-q.proposals.committing }()
 	future := q.raft.Apply(batch, 0)
 	if err := future.Error(); err != nil {
 		return q.explain(err)
@@ -264,7 +281,7 @@ func (q *Quorum) explain(err error) error {
 		return ErrClosed
 	case failed != nil:
 		return fmt.Errorf("metadata log: %w", failed)
-	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost), errors.Is(err, raft.ErrLeadershipTransferInProgress):
+	case errors.Is(err, raft.ErrNotLeader), errors.Is(err, raft.ErrLeadershipLost):
 		return fmt.Errorf("%w: %w", ErrNotLeader, err)
 	}
 	return err

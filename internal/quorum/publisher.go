@@ -1,6 +1,11 @@
 package quorum
 
-import "github.com/gregor-kafka/gregor/internal/metadata"
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
 
 // publisherQueue bounds what is committed and not yet published. raft applies no further when it is
 // full.
@@ -11,6 +16,8 @@ const publisherQueue = 64
 type publisher struct {
 	queue chan func()
 	ended chan struct{} // closed when the goroutine has gone
+
+	busySince atomic.Pointer[time.Time] // nil while the goroutine is idle
 
 	// Of the goroutine's own.
 	subscribers []func(*metadata.Image, *metadata.Delta)
@@ -50,8 +57,18 @@ func (p *publisher) run() {
 	defer close(p.ended)
 	for !p.over {
 		work := <-p.queue
+		p.busySince.Store(new(time.Now()))
 		work()
+		p.busySince.Store(nil)
 	}
+}
+
+// busyFor returns how long the current piece of work has taken, or 0 if there is none.
+func (p *publisher) busyFor() time.Duration {
+	if since := p.busySince.Load(); since != nil {
+		return time.Since(*since)
+	}
+	return 0
 }
 
 // close waits until all is done that was handed before.

@@ -79,10 +79,11 @@ type Quorum struct {
 	observer  *observer  // nil on a voter
 	progress  progress
 	learners  learners
-	changing  chan struct{} // holds one while the voters are changed or a leadership begins: raft forgets such requests when it ends
-	sole      bool          // see Sole
-	link      *link         // to the other voters, nil when there are none
-	refusals  sync.Map      // int32 of a voter -> the reason that it gave last, a string
+	changing  chan struct{}     // holds one while the voters are changed or a leadership begins: raft forgets such requests when it ends
+	sole      bool              // see Sole
+	link      *link             // to the other voters, nil when there are none
+	network   *networkTransport // over link
+	refusals  sync.Map          // int32 of a voter -> the reason that it gave last, a string
 	fail      *failure
 	isNew     bool // the log was empty when Read found it, and this node may be the one to begin it
 	started   bool // Start has begun
@@ -91,12 +92,18 @@ type Quorum struct {
 	notify     chan bool     // raft: leadership gained or lost
 	wake       chan struct{} // a snapshot is due
 	stop       chan struct{}
-	done       sync.WaitGroup                 // the goroutine run
+	done       sync.WaitGroup                 // the background goroutines
 	completing sync.WaitGroup                 // the goroutines of commitProposals and completeProposals
 	tookOver   atomic.Bool                    // the newest snapshot names voters that are none: nobody can be sent it
 	heard      atomic.Pointer[LeaderAndEpoch] // see NoteLeader
 	leaderless atomic.Int64                   // see ElectionTime
 	leads      atomic.Bool                    // what the leader before left undone is done
+
+	announced   atomic.Pointer[LeaderAndEpoch] // see announcedLeader
+	suspended   atomic.Bool                    // see monitor.checkDisk
+	suspensions broadcast                      // woken repeatedly while this voter is suspended
+
+	snapshotting chan struct{} // holds a token while a snapshot is taken or installed
 
 	proposals proposals
 
@@ -147,12 +154,12 @@ func Read(o Options) (*Quorum, error) {
 	}
 	disk := newWatchedFS(o.FS, loneDiskDeadline)
 	if o.peers != nil {
-		disk.deadline = 2 * o.peers.heartbeat
+		disk.deadline = o.peers.FetchTimeout
 	}
 	o.FS = disk
 	q := &Quorum{
 		opts: o, disk: disk, dir: logDir(o.Dir), fail: newFailure(),
-		proposals: newProposals(), learners: learners{seats: map[Identity]Seat{}}, changing: make(chan struct{}, 1),
+		proposals: newProposals(), learners: learners{seats: map[Identity]Seat{}}, changing: make(chan struct{}, 1), snapshotting: make(chan struct{}, 1),
 		notify: make(chan bool, 8), wake: make(chan struct{}, 1), stop: make(chan struct{}), caughtUp: make(chan struct{}),
 	}
 	q.progress.reset()
@@ -186,8 +193,7 @@ func (q *Quorum) Start() error {
 	if err := q.elect(); err != nil {
 		return err
 	}
-	q.done.Add(1)
-	go q.run()
+	q.startBackground()
 	return q.begin()
 }
 
@@ -208,7 +214,7 @@ func (q *Quorum) load() error {
 	q.machine = &stateMachine{publisher: newPublisher(), now: o.Now, applied: q.applied, onBroken: func(error) {}}
 	q.machine.image.Store(metadata.NewImage(o.ClusterID))
 	q.log = &metadataLog{
-		fs: o.FS, dir: q.dir, nodeID: o.NodeID, static: o.static(), ballot: o.ballot(),
+		fs: o.FS, dir: q.dir, nodeID: o.NodeID, static: o.static(), ballot: o.ballot(), files: make(chan struct{}, 1),
 		now: o.Now, logger: o.Logger, fail: q.fail, segmentBytes: o.SnapshotBytes, copied: o.peers != nil && o.peers.Source != nil,
 	}
 	q.snapshots = &snapshotStore{
@@ -458,7 +464,7 @@ func (q *Quorum) complete(ctx context.Context) error {
 // commit proposes records that make a transaction, or end one, and waits for them. Nobody else
 // proposes yet.
 func (q *Quorum) commit(ctx context.Context, records []metadata.Record) error {
-	wait, err := q.submit(ctx, q.Tail(), Tail{}, records)
+	wait, err := q.submit(ctx, q.Tail(), Tail{}, records, new(broadcast)) // outlasts a suspension, because it is not repeated
 	if err != nil {
 		return err
 	}
@@ -505,11 +511,27 @@ func (q *Quorum) snapshotTaken(s snapshot) {
 	q.log.snapshotTaken(s.index)
 }
 
-// run writes what nobody waits for, takes snapshots when they are due and reports a failure,
-// until Close.
-func (q *Quorum) run() {
-	defer q.done.Done()
+// startBackground starts a voter's goroutines. They are separate so that a slow snapshot does not delay a new leader.
+func (q *Quorum) startBackground() {
+	q.done.Go(q.maintainFiles)
+	q.done.Go(q.followRaft)
+}
+
+// maintainFiles writes the files that no caller waits for, and takes snapshots when they are due, until Close.
+func (q *Quorum) maintainFiles() {
 	q.writeCompanions()
+	for {
+		select {
+		case <-q.stop:
+			return
+		case <-q.wake:
+			q.maybeSnapshot()
+		}
+	}
+}
+
+// followRaft handles changes of leadership and reports a failure of the log, until Close.
+func (q *Quorum) followRaft() {
 	failed := q.fail.done
 	for {
 		select {
@@ -522,8 +544,6 @@ func (q *Quorum) run() {
 			if err := q.lead(leads); err != nil && !errors.Is(err, ErrNotLeader) && !errors.Is(err, ErrClosed) {
 				q.opts.Logger.Error("cannot begin to lead the metadata log", "err", err)
 			}
-		case <-q.wake:
-			q.maybeSnapshot()
 		case <-failed:
 			failed = nil
 			q.reportFailure()
@@ -553,6 +573,8 @@ func (q *Quorum) maybeSnapshot() {
 	if q.machine.transactionOpen() {
 		return // the next batch asks again
 	}
+	q.snapshotting <- struct{}{}
+	defer func() { <-q.snapshotting }()
 	err := q.takeSnapshot()
 	if err == nil {
 		err = q.tidy()
@@ -574,15 +596,14 @@ func (q *Quorum) Close() error {
 	return q.close()
 }
 
-// handOver has another voter lead at once, if this one leads and another one answers, instead of after an election
-// timeout. Then nobody is waited for any more.
+// handOver transfers the leadership, if this node has it, and then closes the connections to the other voters.
 func (q *Quorum) handOver() {
 	if q.link == nil {
 		return
 	}
 	if q.raft != nil && q.raft.State() == raft.Leader && q.fail.get() == nil && !q.state.alone() {
-		if err := q.raft.LeadershipTransfer().Error(); err != nil {
-			q.opts.Logger.Info("nobody takes the leadership over, it is free after the election timeout", "err", err)
+		if err := q.transferLeadership(); err != nil {
+			q.opts.Logger.Info("the leadership was not handed over; the other voters elect a leader after controller.quorum.fetch.timeout.ms", "err", err)
 		}
 	}
 	q.link.Close()

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"sync"
+	"sync/atomic"
 
 	"github.com/hashicorp/raft"
 
@@ -56,6 +57,8 @@ type quorumState struct {
 	// replaced reports that this node is not the voter that raft takes it for; may be nil.
 	replaced func() bool
 
+	newest atomic.Int32 // data.LeaderEpoch, for readers that must not wait for the disk
+
 	mu   sync.Mutex
 	data quorumStateData // as in the file, but for an epoch without a vote
 }
@@ -71,7 +74,7 @@ const (
 func newQuorumState(fsys vfs.FS, dir string, log *metadataLog, epoch int32) *quorumState {
 	s := &quorumState{fs: fsys, path: filepath.Join(dir, checkpoint.QuorumState), nodeID: log.nodeID, log: log, fail: log.fail}
 	s.found = quorumStateData{LeaderID: nobody, VotedID: nobody}
-	s.data = quorumStateData{LeaderID: nobody, VotedID: nobody, LeaderEpoch: epoch}
+	s.setLocked(quorumStateData{LeaderID: nobody, VotedID: nobody, LeaderEpoch: epoch})
 	s.complete()
 	return s
 }
@@ -86,13 +89,14 @@ func openQuorumState(fsys vfs.FS, dir string, log *metadataLog, epoch int32) (*q
 	case err != nil:
 		return nil, err
 	}
-	if s.data, err = parseQuorumState(b); err != nil {
+	if s.found, err = parseQuorumState(b); err != nil {
 		return nil, &CorruptError{Path: s.path, Position: -1, Offset: -1, Err: err}
 	}
-	s.found = s.data
-	if s.data.LeaderEpoch < epoch {
-		s.data.LeaderEpoch, s.data.LeaderID, s.data.VotedID = epoch, nobody, nobody
+	data := s.found
+	if data.LeaderEpoch < epoch {
+		data.LeaderEpoch, data.LeaderID, data.VotedID = epoch, nobody, nobody
 	}
+	s.setLocked(data)
 	s.complete()
 	return s, nil
 }
@@ -143,7 +147,7 @@ func (s *quorumState) writeLocked(data quorumStateData) error {
 		s.fail.set(err)
 		return err
 	}
-	s.data = data
+	s.setLocked(data)
 	return nil
 }
 
@@ -176,12 +180,13 @@ func (s *quorumState) voteLocked() int32 {
 	return s.data.LeaderID
 }
 
-// epoch returns the newest epoch.
-func (s *quorumState) epoch() int32 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.data.LeaderEpoch
+func (s *quorumState) setLocked(data quorumStateData) {
+	s.data = data
+	s.newest.Store(data.LeaderEpoch)
 }
+
+// epoch returns the newest epoch. It does not wait for a write in progress.
+func (s *quorumState) epoch() int32 { return s.newest.Load() }
 
 // alone reports whether this node is the only voter.
 func (s *quorumState) alone() bool {
@@ -202,7 +207,7 @@ func (s *quorumState) SetUint64(key []byte, value uint64) error {
 		if !s.alone() {
 			return s.writeEpochLocked(data)
 		}
-		s.data = data
+		s.setLocked(data)
 		return nil
 	case string(key) == keyLastVoteTerm && value == uint64(s.data.LeaderEpoch):
 		return nil // LastVoteCand follows
@@ -218,7 +223,7 @@ func (s *quorumState) writeEpochLocked(data quorumStateData) error {
 		return err
 	}
 	s.silence()
-	s.data = data
+	s.setLocked(data)
 	return nil
 }
 

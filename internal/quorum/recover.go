@@ -186,15 +186,17 @@ func (l *metadataLog) takeLocked(s *logSegment, batch record.Batch, skip int64) 
 	return nil
 }
 
-// walk calls take with the batches of a file until its end or the first that is bad, which take
-// says by an error. A batch is valid until take returns. err means that the file cannot be read.
+// walk calls take with the batches in the first size bytes of a file, until one is bad, which take says by an error.
+// It ignores later bytes, which a writer may be appending. A batch is valid until take returns. err means that the file
+// cannot be read.
 func walk(file vfs.File, size int64, take func(record.Batch) error) (bad, err error) {
 	buf := make([]byte, 256<<10)
 	var position int64
 	for have := 0; ; { // buf[:have] are the bytes from position on
-		n, err := file.ReadAt(buf[have:], position+int64(have))
-		if err != nil && err != io.EOF {
-			return nil, err
+		want := buf[have:min(int64(len(buf)), size-position)]
+		n, err := file.ReadAt(want, position+int64(have))
+		if n < len(want) {
+			return nil, fmt.Errorf("reading %s at byte %d of %d: %w", file.Name(), position+int64(have+n), size, err)
 		}
 		have += n
 		used, need, bad := walkBuffer(buf[:have], take)

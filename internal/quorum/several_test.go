@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/bubble"
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -29,6 +30,8 @@ type cluster struct {
 	ids   []int32
 	rng   *rand.Rand
 	nodes map[int32]*voterNode
+
+	network *memnet.Network // of newLinked
 }
 
 type voterNode struct {
@@ -56,7 +59,7 @@ func (c *cluster) start(ids ...int32) {
 		_, n.transport = raft.NewInmemTransportWithTimeout(addressOf(id), time.Second)
 		o := options(n.fs, n.dir)
 		o.NodeID, o.SnapshotBytes = id, 4<<10
-		o.peers = &peers{voters: c.ids, transport: n.transport, heartbeat: 200 * time.Millisecond, trailing: 4}
+		o.peers = &peers{Peers: Peers{Tuning: quickTuning.withDefaults()}, voters: c.ids, transport: n.transport, trailing: 4}
 		q, err := Open(o)
 		if err != nil {
 			c.t.Fatal(err)

@@ -79,6 +79,9 @@ func (s *snapshotSink) Close() error {
 	if err == nil && s.snap.id == bootstrapID {
 		err = s.receive()
 	}
+	if newest := s.store.current().id; err == nil && s.snap.id.endOffset < newest.endOffset {
+		err = fmt.Errorf("snapshot %v is obsolete: snapshot %v was installed meanwhile", s.snap.id, newest)
+	}
 	err = errors.Join(err, s.file.Close())
 	s.file = nil
 	if err != nil {

@@ -15,45 +15,58 @@ import (
 // from the end, when another leader's log differs; all of them are the front if the snapshot has them,
 // or else the end. A file that cannot be changed ends all writing.
 func (l *metadataLog) DeleteRange(first, last uint64) error {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	defer l.lockFiles()()
 	if err := l.fail.get(); err != nil {
 		return err
 	}
-	err := l.deleteLocked(first, last)
+	err := l.delete(first, last)
 	if err != nil {
 		l.fail.set(err)
 	}
 	return err
 }
 
-func (l *metadataLog) deleteLocked(first, last uint64) error {
+// delete removes entries. The caller holds l.files, so that no other goroutine removes any meanwhile.
+func (l *metadataLog) delete(first, last uint64) error {
+	l.mu.Lock()
 	l.mu.lost = 0
-	first, last = max(first, l.mu.firstIndex), min(last, l.lastIndexLocked())
+	front, end, snapshot := l.mu.firstIndex, l.lastIndexLocked(), l.mu.snapshot
+	l.mu.Unlock()
+	first, last = max(first, front), min(last, end)
 	switch {
-	case len(l.mu.entries) == 0 || first > last:
+	case end == 0 || first > last:
 		return nil
-	case first == l.mu.firstIndex && (last < l.lastIndexLocked() || last <= l.mu.snapshot):
-		return l.deleteFrontLocked(int(last - first + 1))
-	case last == l.lastIndexLocked():
-		return l.truncateLocked(int(first - l.mu.firstIndex))
+	case first == front && (last < end || last <= snapshot):
+		return l.deleteFront(int(last - first + 1))
+	case last == end:
+		return l.truncate(int(first - front))
 	}
 	return fmt.Errorf("cannot delete entries %d to %d from the middle of the log", first, last)
 }
 
-// deleteFrontLocked forgets n entries and removes the segments that hold no other.
-func (l *metadataLog) deleteFrontLocked(n int) error {
+// deleteFront forgets n entries and removes the segments that hold no other.
+func (l *metadataLog) deleteFront(n int) error {
+	l.mu.Lock()
 	l.mu.firstBase = l.mu.entries[n-1].nextOffset
 	l.mu.entries = slices.Clone(l.mu.entries[n:])
 	l.mu.firstIndex += uint64(n)
+	var unused []*logSegment
 	for len(l.mu.segments) > 1 && l.mu.segments[1].base <= l.mu.firstBase {
-		s := l.mu.segments[0]
-		l.mu.segments = l.mu.segments[1:]
-		if err := errors.Join(s.file.Close(), l.removeSegment(s.base)); err != nil {
-			return err
+		unused, l.mu.segments = append(unused, l.mu.segments[0]), l.mu.segments[1:]
+	}
+	l.mu.Unlock()
+	return l.discard(unused, func() error { return nil })
+}
+
+// discard closes segments that are no longer part of the log, and removes them in order until an error occurs. It calls
+// removed after each removal.
+func (l *metadataLog) discard(segments []*logSegment, removed func() error) (err error) {
+	for _, s := range segments {
+		if err = errors.Join(err, s.file.Close()); err == nil {
+			err = errors.Join(l.removeSegment(s.base), removed())
 		}
 	}
-	return nil
+	return err
 }
 
 // removeSegment removes a segment's files, those of Kafka's indexes too.
@@ -66,27 +79,30 @@ func (l *metadataLog) removeSegment(base int64) error {
 	return nil
 }
 
-// truncateLocked keeps n entries. What says that there were more goes first.
-func (l *metadataLog) truncateLocked(n int) error {
-	e := l.mu.entries[n]
-	end := l.mu.firstBase
+// truncate keeps n entries. The files that say that there were more are changed first.
+func (l *metadataLog) truncate(n int) error {
+	l.mu.Lock()
+	e, end := l.mu.entries[n], l.mu.firstBase
 	if n > 0 {
 		end = l.mu.entries[n-1].nextOffset
 	}
+	l.mu.Unlock()
 	if err := l.unprove(end); err != nil {
 		return err
 	}
-	for {
-		s := l.mu.segments[len(l.mu.segments)-1]
-		if s == e.segment {
-			break
-		}
-		l.mu.segments = l.mu.segments[:len(l.mu.segments)-1]
-		// Synced one by one: a later segment that a crash brings back would follow on nothing.
-		if err := errors.Join(s.file.Close(), l.removeSegment(s.base), l.fs.SyncDir(l.dir)); err != nil {
-			return err
-		}
+	// Each removal is synced: a later segment that a crash brings back would follow on nothing.
+	if err := l.discard(l.forgetTail(n, end), func() error { return l.fs.SyncDir(l.dir) }); err != nil {
+		return err
 	}
+	return errors.Join(e.segment.file.Truncate(e.position), e.segment.file.Sync())
+}
+
+// forgetTail keeps n entries in memory, which end at an offset. It returns the segments after them, last first.
+func (l *metadataLog) forgetTail(n int, end int64) []*logSegment {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	e := l.mu.entries[n]
+	later := l.detachLocked(slices.Index(l.mu.segments, e.segment) + 1)
 	e.segment.size = e.position
 	for _, gone := range l.mu.entries[n:] {
 		l.newBytes.Add(-int64(gone.size))
@@ -96,8 +112,16 @@ func (l *metadataLog) truncateLocked(n int) error {
 	if l.mu.leader.offset >= end {
 		l.mu.leader = noLeader
 	}
-	l.mu.epochs = slices.DeleteFunc(l.mu.epochs, func(start snapshotID) bool { return start.endOffset >= l.mu.nextOffset })
-	return errors.Join(e.segment.file.Truncate(e.position), e.segment.file.Sync())
+	l.mu.epochs = slices.DeleteFunc(l.mu.epochs, func(start snapshotID) bool { return start.endOffset >= end })
+	return later
+}
+
+// detachLocked keeps n segments and returns the others, last first.
+func (l *metadataLog) detachLocked(n int) []*logSegment {
+	later := slices.Clone(l.mu.segments[n:])
+	slices.Reverse(later)
+	l.mu.segments = l.mu.segments[:n]
+	return later
 }
 
 // unprove takes away what the files beside the log prove of its end, where the log is to end before:
@@ -129,20 +153,18 @@ func (l *metadataLog) unprove(end int64) error {
 // restart empties the log and lets it go on behind a received snapshot, whose name says that it takes
 // the place of the log. The empty segment says that nothing is missing behind it.
 func (l *metadataLog) restart(s snapshot) error {
+	defer l.lockFiles()()
 	l.mu.Lock()
-	defer l.mu.Unlock()
 	l.mu.lost = l.lastIndexLocked()
-	var errs []error
-	for _, seg := range slices.Backward(l.mu.segments) {
-		errs = append(errs, seg.file.Close(), l.removeSegment(seg.base))
-	}
-	l.mu.segments = nil
+	replaced := l.detachLocked(0)
 	l.newBytes.Store(0)
 	l.beginLocked(s)
-	if err := errors.Join(errs...); err != nil {
+	l.mu.Unlock()
+	if err := l.discard(replaced, func() error { return nil }); err != nil {
 		return err
 	}
-	return l.addSegmentLocked()
+	_, err := l.writable(s.id.endOffset)
+	return err
 }
 
 // beginLocked makes a snapshot what is before the first entry.

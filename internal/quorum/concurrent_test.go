@@ -1,0 +1,89 @@
+package quorum
+
+import (
+	"errors"
+	"slices"
+	"testing"
+	"testing/synctest"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
+	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// A batch that is written but not yet synced is in the file and not in the log. A reader ignores it.
+func TestRemovedTopicsDuringWrite(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		fsys, dir := memDir(t)
+		q := mustOpen(t, options(fsys, dir))
+		defer mustClose(t, q)
+		proposeTopics(t, q, 1, 3)
+		mustPropose(t, q, &metadata.RemoveTopicRecord{TopicID: topicID(1)})
+		defer hang(fsys, logSuffix)()
+		go tryPropose(q, &metadata.RemoveTopicRecord{TopicID: topicID(2)})
+		synctest.Wait()
+		removed, err := q.RemovedTopics(map[uuid.UUID]bool{topicID(1): true, topicID(2): true})
+		if err != nil || !removed[topicID(1)] || removed[topicID(2)] {
+			t.Errorf("got %v, %v, want only the first topic", removed, err)
+		}
+	})
+}
+
+// A snapshot of the voter's own that finishes after a newer one was installed does not replace it.
+func TestObsoleteSnapshotIsDropped(t *testing.T) {
+	leader, follower := newStore(t, 1), newStore(t, 2)
+	leader.mustStore(t, own(t, 1, 1, raft.LogNoop, raft.LogCommand, raft.LogCommand, raft.LogCommand)...)
+	follower.mustStore(t, own(t, 1, 1, raft.LogNoop, raft.LogCommand)...)
+	sink, err := follower.q.snapshots.create(2, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	c, err := sink.take()
+	err = errors.Join(err, writeCheckpoint(sink, c, slices.Values(topicRecords(2)), metadata.LevelCurrent, 1, 9), leader.snapshotAt(4), follower.receive(leader))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := sink.Close(); err == nil || follower.q.currentSnapshot().index != 4 {
+		t.Errorf("Close() = %v, and the newest snapshot has index %d, want an error and 4", err, follower.q.currentSnapshot().index)
+	}
+}
+
+// Truncation and the work after a snapshot both rewrite leader-epoch-checkpoint, through the same temporary file.
+func TestEpochsAreWrittenDuringTruncation(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		s := newStore(t, 1)
+		s.mustStore(t, slices.Concat(own(t, 1, 1, raft.LogNoop, raft.LogCommand), own(t, 3, 2, raft.LogNoop))...)
+		s.q.noteEpochs()
+		release := hang(s.fs, checkpoint.LeaderEpochs+".tmp")
+		results := make(chan error)
+		go func() { results <- s.q.tidy() }()
+		synctest.Wait()
+		go func() { results <- s.DeleteRange(3, 3) }()
+		synctest.Wait()
+		release()
+		err := errors.Join(<-results, <-results)
+		if epochs, readErr := checkpoint.ReadEpochs(s.fs, s.dir+"/"+checkpoint.LeaderEpochs); err != nil || len(epochs) != 1 {
+			t.Errorf("%v; the file has the epochs %v (%v), want only the first", err, epochs, readErr)
+		}
+	})
+}
+
+// A voter that replaces its log with a snapshot never looks new to the other controllers.
+func TestBegunDuringInstallation(t *testing.T) {
+	leader, follower := newStore(t, 1), newStore(t, 2)
+	leader.mustStore(t, own(t, 1, 1, raft.LogNoop, raft.LogCommand, raft.LogCommand)...)
+	follower.mustStore(t, own(t, 1, 1, raft.LogNoop)...)
+	follower.fs.SetHook(func(op vfs.Op) error {
+		if op.Kind.Changes() && !Begun(follower.fs, "/data") {
+			t.Errorf("the voter looks new before %v", op)
+		}
+		return nil
+	})
+	if err := errors.Join(leader.snapshotAt(3), follower.receive(leader)); err != nil {
+		t.Fatal(err)
+	}
+}

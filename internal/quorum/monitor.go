@@ -1,0 +1,107 @@
+package quorum
+
+import (
+	"cmp"
+	"fmt"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// publisherTimeouts is for how many fetch timeouts the subscribers of a leader may work on one batch before it hands
+// over. It is generous because a batch can create thousands of partitions.
+const publisherTimeouts = 5
+
+// A monitor makes a voter give up a leadership that it cannot exercise, and starts elections on time. raft sends
+// heartbeats from goroutines of their own, which continue while its main goroutine waits for the disk.
+type monitor struct {
+	q            *Quorum
+	term         uint64    // at the last check
+	nextElection time.Time // no election is triggered before this
+	nextTransfer time.Time // no transfer of leadership is attempted before this
+}
+
+// run checks the voter periodically until its connections are closed.
+func (m *monitor) run() {
+	q := m.q
+	m.postponeElection()
+	for q.sleep(jittered(q.opts.peers.pace() / 2)) {
+		m.checkDisk()
+		m.checkLeadership()
+		m.checkElection()
+	}
+}
+
+// checkDisk suspends the voter while its disk is stalled: it sends no heartbeats, does not call itself the leader, and
+// fails the proposals that are waiting. The only voter is not suspended, because no other node could take over.
+func (m *monitor) checkDisk() {
+	q, err := m.q, m.q.Stalled()
+	suspend := err != nil && m.hasOtherVoters()
+	switch was := q.suspended.Swap(suspend); {
+	case suspend && !was:
+		q.opts.Logger.Error("this controller is suspended from the quorum until its disk responds", "err", err)
+		q.machine.news.wake() // observers look for the next leader
+	case was && !suspend:
+		q.opts.Logger.Info("the disk of the metadata log responds again, and this controller rejoins the quorum")
+	}
+	if suspend {
+		q.suspensions.wake()
+	}
+}
+
+// hasOtherVoters asks raft instead of the log, whose mutex may be held by a read that hangs.
+func (m *monitor) hasOtherVoters() bool {
+	return len(m.q.raft.GetConfiguration().Configuration().Servers) > 1
+}
+
+// checkLeadership hands over if this node leads but cannot commit or apply metadata.
+func (m *monitor) checkLeadership() {
+	q, timeout := m.q, m.q.opts.peers.FetchTimeout
+	why := q.unfitToLead(publisherTimeouts * timeout)
+	if why == nil || !m.hasOtherVoters() || time.Now().Before(m.nextTransfer) || !q.raftLeadsIn(q.raft.CurrentTerm()) {
+		return
+	}
+	q.abdicate(why)
+	m.nextTransfer = time.Now().Add(publisherTimeouts * timeout) // an attempt delays the followers' own election
+}
+
+// checkElection starts an election when the leader has been silent for the fetch timeout. After startup or a change of
+// the epoch it first waits for the election timeout, so that it does not disturb an election in progress.
+func (m *monitor) checkElection() {
+	q := m.q
+	switch {
+	case q.raft.State() != raft.Follower || q.raft.CurrentTerm() != m.term:
+		m.postponeElection()
+	case time.Now().After(m.nextElection) && time.Since(q.raft.LastContact()) >= q.opts.peers.FetchTimeout:
+		m.postponeElection()
+		if err := q.checkLeaderNow(); err != nil {
+			q.opts.Logger.Error("cannot start an election", "err", err)
+		}
+	}
+}
+
+func (m *monitor) postponeElection() {
+	m.term, m.nextElection = m.q.raft.CurrentTerm(), time.Now().Add(jittered(m.q.opts.peers.ElectionTimeout))
+}
+
+// unwritable returns why the metadata log cannot be written, or nil.
+func (q *Quorum) unwritable() error { return cmp.Or(q.fail.get(), q.Stalled()) }
+
+// unfitToLead returns why this node should not be the active controller, or nil. busyMax is how long its subscribers
+// may have been working on one batch: they block when the disk of a log directory hangs.
+func (q *Quorum) unfitToLead(busyMax time.Duration) error {
+	if busy := q.machine.busyFor(); busy > busyMax {
+		return cmp.Or(q.unwritable(), fmt.Errorf("applying a metadata batch has been in progress for %v", busy.Round(100*time.Millisecond)))
+	}
+	return q.unwritable()
+}
+
+// sleep waits for d. It returns false if the connections to the other voters are closed first.
+func (q *Quorum) sleep(d time.Duration) bool {
+	select {
+	case <-q.link.life.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

@@ -1,0 +1,151 @@
+package quorum
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+var (
+	errRaftBusy     = errors.New("the voter is not processing requests: it is waiting for its disk or installing a snapshot")
+	errSnapshotting = errors.New("the voter is writing another snapshot")
+)
+
+// busyWait is how long a request waits for a raft that is known to be blocked.
+const busyWait = 10 * time.Millisecond
+
+// Consumer implements raft.Transport.
+func (t *networkTransport) Consumer() <-chan raft.RPC { return t.requests }
+
+// SetHeartbeatHandler implements raft.Transport. It ignores the handler, so that heartbeats go through raft's main
+// goroutine like all other requests. The handler would change term and state concurrently with that goroutine, which
+// can move the term backwards or let a leader write entries in another leader's term (hashicorp/raft issue 695).
+func (t *networkTransport) SetHeartbeatHandler(func(raft.RPC)) {}
+
+// receive passes the requests of other voters on to raft until the connections are closed.
+func (t *networkTransport) receive() {
+	<-t.ready
+	for {
+		select {
+		case <-t.q.link.life.Done():
+			return
+		case rpc := <-t.NetworkTransport.Consumer():
+			if err := t.route(rpc); err != nil {
+				rpc.Respond(nil, err)
+			}
+		}
+	}
+}
+
+// route prepares a request and delivers it to raft. After an error the caller responds.
+func (t *networkTransport) route(rpc raft.RPC) error {
+	q := t.q
+	switch r := rpc.Command.(type) {
+	case *raft.AppendEntriesRequest:
+		q.noteAnnouncement(r)
+		q.skipSnapshotted(r)
+	case *raft.RequestVoteRequest:
+		q.admitCandidate(&r.RPCHeader, r.LastLogIndex, r.LastLogTerm)
+	case *raft.RequestPreVoteRequest:
+		q.admitCandidate(&r.RPCHeader, r.LastLogIndex, r.LastLogTerm)
+	case *raft.TimeoutNowRequest:
+		if err := q.mayTakeOver(r); err != nil {
+			return err
+		}
+	case *raft.InstallSnapshotRequest:
+		q.done.Go(func() { t.receiveSnapshot(rpc, r) })
+		return nil
+	}
+	return t.deliver(rpc)
+}
+
+// deliver hands a request to raft's main goroutine. It gives up when the sender has, and from then on almost at once
+// until raft accepts a request again. Otherwise each request to a blocked voter would keep a connection and its buffers.
+func (t *networkTransport) deliver(rpc raft.RPC) error {
+	wait := t.q.opts.peers.RequestTimeout
+	if t.blocked.Load() || t.q.unwritable() != nil {
+		wait = busyWait
+	}
+	select {
+	case t.requests <- rpc:
+		t.blocked.Store(false)
+		return nil
+	case <-t.q.link.life.Done():
+		return ErrClosed
+	case <-time.After(wait):
+		t.blocked.Store(true)
+		return errRaftBusy
+	}
+}
+
+// skipSnapshotted removes the entries that this node's snapshot contains from a request. A leader sends them again
+// when a response was lost, and raft would reject them forever. They are committed, so every leader has the same.
+func (q *Quorum) skipSnapshotted(r *raft.AppendEntriesRequest) {
+	if s := q.currentSnapshot(); r.PrevLogEntry < s.index && !isHeartbeat(r) {
+		r.Entries = r.Entries[min(s.index-r.PrevLogEntry, uint64(len(r.Entries))):]
+		r.PrevLogEntry, r.PrevLogTerm = s.index, uint64(s.id.epoch)
+	}
+}
+
+// receiveSnapshot has raft install the leader's snapshot, and responds. It excludes a snapshot of this node's own, which
+// raft writes on another goroutine: raft would take whichever finishes last for the newest, and vote accordingly.
+func (t *networkTransport) receiveSnapshot(rpc raft.RPC, r *raft.InstallSnapshotRequest) {
+	q := t.q
+	data := &timedReader{rpc.Reader, q.opts.peers.FetchTimeout, q.link.disconnect}
+	respond := func(resp any, err error) {
+		_, readErr := io.Copy(io.Discard, data) // the connection continues after the snapshot
+		rpc.Respond(resp, errors.Join(err, readErr))
+	}
+	select {
+	case q.snapshotting <- struct{}{}:
+		defer func() { <-q.snapshotting }()
+	case <-q.link.life.Done():
+		return
+	case <-time.After(q.opts.peers.RequestTimeout):
+		respond(nil, errSnapshotting)
+		return
+	}
+	if r.LastLogIndex <= q.currentSnapshot().index || q.log.has(r.LastLogIndex, r.LastLogTerm) { // a response was lost
+		respond(&raft.InstallSnapshotResponse{RPCHeader: q.header(), Term: uint64(q.state.epoch()), Success: true}, nil)
+		return
+	}
+	installed := make(chan raft.RPCResponse, 1)
+	if err := t.deliver(raft.RPC{Command: r, Reader: data, RespChan: installed}); err != nil {
+		respond(nil, err)
+		return
+	}
+	select {
+	case resp := <-installed:
+		rpc.Respond(resp.Response, resp.Error)
+	case <-q.link.life.Done():
+	}
+}
+
+// A timedReader calls interrupt when a read takes longer than timeout. raft reads a snapshot on its main goroutine
+// without a deadline, so a leader that disappears in the middle would keep the voter out of the next election.
+type timedReader struct {
+	r         io.Reader
+	timeout   time.Duration
+	interrupt func()
+}
+
+// Read implements io.Reader.
+func (t *timedReader) Read(b []byte) (int, error) {
+	defer time.AfterFunc(t.timeout, t.interrupt).Stop()
+	return t.r.Read(b)
+}
+
+// admitCandidate makes raft consider a candidate that this log does not list as a voter, if the candidate has entries
+// that are missing here, because they may add it. raft would reject it, and a running majority would never elect a
+// leader. The candidate's own log says whose votes count (Ongaro's thesis, 4.1). raft uses the ID only for this check:
+// the vote goes to the address.
+func (q *Quorum) admitCandidate(from *raft.RPCHeader, index, term uint64) {
+	voters := q.log.configuration().Servers
+	known := slices.ContainsFunc(voters, func(s raft.Server) bool { return s.ID == raft.ServerID(from.ID) })
+	if !known && len(voters) > 0 && !q.log.has(index, term) && index > q.currentSnapshot().index {
+		from.ID = []byte(voters[0].ID)
+	}
+}

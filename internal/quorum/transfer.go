@@ -1,0 +1,146 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+)
+
+// transferPoll is the interval at which a leader checks whether its successor has been elected.
+const transferPoll = 2 * time.Millisecond
+
+// transferLeadership asks a voter that responds and has the whole log to start an election, and waits for the result.
+// It returns nil if this node no longer leads.
+//
+// It sends raft's TimeoutNow request itself instead of calling raft's LeadershipTransfer, for three reasons. That call
+// may choose a dead voter. It needs raft's main goroutine, which may be waiting for the disk. And a second call for an
+// unreachable voter can block forever, after which raft rejects every proposal (hashicorp/raft issue 696).
+func (q *Quorum) transferLeadership() error {
+	p := q.opts.peers
+	if q.network == nil {
+		return errNoPeers
+	}
+	patience := min(p.FetchTimeout, p.RequestTimeout) / 2
+	if q.unwritable() == nil { // hold proposals back, so that the successor's log stays complete
+		select {
+		case q.proposals.committing <- struct{}{}:
+			defer func() { <-q.proposals.committing }()
+		case <-time.After(patience):
+		}
+	}
+	term := q.raft.CurrentTerm()
+	if !q.raftLeadsIn(term) {
+		return nil
+	}
+	ctx, cancel := context.WithCancel(q.link.life)
+	defer cancel()
+	errs := []error{errors.New("no other voter that has the whole metadata log took over")}
+	for candidates := q.successors(ctx, term); q.raftLeadsIn(term); {
+		var voter raft.ServerAddress
+		select {
+		case voter = <-candidates:
+		case <-time.After(patience):
+		}
+		if voter == "" {
+			return errors.Join(errs...)
+		}
+		err := q.network.TimeoutNow(raft.ServerID(voter), voter, &raft.TimeoutNowRequest{RPCHeader: q.header()}, new(raft.TimeoutNowResponse))
+		if err != nil {
+			errs = append(errs, fmt.Errorf("voter %s: %w", voter, err))
+			continue
+		}
+		q.awaitSuccessor(term, patience)
+	}
+	return nil
+}
+
+// successors returns the other voters in the order in which they confirm that they have the whole log. The channel is
+// closed when all of them have confirmed or failed.
+func (q *Quorum) successors(ctx context.Context, term uint64) <-chan raft.ServerAddress {
+	voters := q.raft.GetConfiguration().Configuration().Servers
+	confirmed := make(chan raft.ServerAddress, len(voters))
+	var probes sync.WaitGroup
+	for _, v := range voters {
+		if v.Address == addressOf(q.opts.NodeID) {
+			continue
+		}
+		probes.Go(func() {
+			if q.awaitCaughtUp(ctx, v.Address, term) {
+				confirmed <- v.Address
+			}
+		})
+	}
+	q.done.Go(func() {
+		probes.Wait()
+		close(confirmed)
+	})
+	return confirmed
+}
+
+// awaitCaughtUp reports whether a voter confirms that it has this leader's last entry before a request fails or ctx ends.
+func (q *Quorum) awaitCaughtUp(ctx context.Context, voter raft.ServerAddress, term uint64) bool {
+	for ctx.Err() == nil {
+		req, resp := &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: term, PrevLogEntry: q.raft.LastIndex()}, new(raft.AppendEntriesResponse)
+		var err error
+		if req.PrevLogTerm, err = q.termOf(req.PrevLogEntry); err == nil {
+			err = q.network.appendPastIdle(voter, req, resp)
+		}
+		if err != nil || resp.Success || resp.Term > term {
+			return err == nil && resp.Success
+		}
+		q.sleep(q.opts.peers.pace() / 10)
+	}
+	return false
+}
+
+// awaitSuccessor waits until the leader of a later term is known, because until then the successor may need this node's vote.
+func (q *Quorum) awaitSuccessor(term uint64, patience time.Duration) {
+	for end := time.Now().Add(patience); time.Now().Before(end) && q.sleep(transferPoll); {
+		if uint64(q.announcedLeader().Epoch) > term {
+			return
+		}
+	}
+}
+
+// abdicate hands over because this node cannot do a leader's work.
+func (q *Quorum) abdicate(why error) {
+	if err := q.transferLeadership(); err != nil {
+		q.opts.Logger.Warn("this controller cannot lead the quorum, and could not hand the leadership over", "cause", why, "err", err)
+		return
+	}
+	q.opts.Logger.Warn("this controller has given up the leadership of the quorum", "cause", why)
+}
+
+// mayTakeOver returns why this node rejects a request to start an election, or nil. The request carries no term, so
+// raft would also obey a leader that was deposed long ago.
+func (q *Quorum) mayTakeOver(r *raft.TimeoutNowRequest) error {
+	if leader, _ := q.raft.LeaderWithID(); leader != raft.ServerAddress(r.Addr) {
+		return fmt.Errorf("node %d does not follow node %s", q.opts.NodeID, r.Addr)
+	}
+	return q.unfitToLead(q.opts.peers.FetchTimeout)
+}
+
+// raftLeadsIn reports whether raft leads in a term and no later leader is known, even if this node is suspended.
+func (q *Quorum) raftLeadsIn(term uint64) bool {
+	return q.raft.State() == raft.Leader && q.raft.CurrentTerm() == term && uint64(q.announcedLeader().Epoch) <= term
+}
+
+// announcedLeader returns the newest leader that has sent a request to this node. raft may not have processed that
+// request yet. The epoch is 0 if there was none.
+func (q *Quorum) announcedLeader() LeaderAndEpoch {
+	if l := q.announced.Load(); l != nil {
+		return *l
+	}
+	return LeaderAndEpoch{ID: nobody}
+}
+
+// noteAnnouncement records the sender of a request that only a leader sends. It is called by one goroutine.
+func (q *Quorum) noteAnnouncement(r *raft.AppendEntriesRequest) {
+	if id, err := parseAddress(raft.ServerAddress(r.Addr)); err == nil && r.Term > uint64(q.announcedLeader().Epoch) && r.Term < 1<<31 {
+		q.announced.Store(&LeaderAndEpoch{ID: id, Epoch: int32(r.Term)})
+	}
+}
