@@ -52,6 +52,8 @@
 //     named before anything has changed. What the files beside the log prove of its length, and
 //     who votes, is Evidence for package ownership.
 //   - A failed write or sync ends all writing until the directory is opened again.
+//   - A voter whose disk hangs is suspended: it hands over and sends no heartbeats (monitor). Leader and the readers
+//     of the log never wait for a write or sync.
 //   - Proposals build on each other before they are committed (Tail). If one fails, those behind it
 //     fail too, and the next is made of what is there then.
 //   - raft has one batch of proposals at a time. Those that come meanwhile share the next, up to 1 MiB;
