@@ -13,7 +13,7 @@ import (
 // PrepareTruncation lowers what says that there are records from offset on: recovery point and high
 // watermark. Write both to their checkpoints before TruncateTo that offset, or with 0 before
 // TruncateFullyAndStartAt, so that after a crash in the middle nothing proves that what is gone was
-// lost.
+// lost. A log whose stored log start is its end needs neither.
 func (l *Log) PrepareTruncation(offset int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -232,15 +232,7 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 func (l *Log) restartLocked(base, logStart int64) error {
 	o := l.offsets.Load()
 	l.logger.Info("log truncated fully", "partition", l.partition, "from", o.End, "to", base)
-	gone := slices.Clone(o.segments)
-	slices.Reverse(gone)
-	if err := l.retire(l.dirLocked(), gone); err != nil {
-		return err
-	}
-	if err := l.mu.snapshots.removeIf(func(int64) bool { return true }); err != nil {
-		return err
-	}
-	if err := l.storeLossesLocked(nil); err != nil {
+	if err := l.removeAllLocked(o); err != nil {
 		return err
 	}
 	s, err := l.createCompleteLocked(base, l.config.Load())
@@ -249,13 +241,7 @@ func (l *Log) restartLocked(base, logStart int64) error {
 	}
 	l.voidSyncsLocked(base)
 	l.facts.Store(nil)
-	if l.lost.Load() != nil { // otherwise a reader of the file finds that it is of other records
-		if err := l.cutLostLocked(0, nil); err != nil {
-			return err
-		}
-	}
 	l.mu.unsynced = nil
-	l.epochs.clear()
 	l.mu.producers, l.offsets.data = newProducerState(base), base
 	next := l.offsets.next()
 	next.segments = []*segment.Segment{s}
@@ -265,6 +251,32 @@ func (l *Log) restartLocked(base, logStart int64) error {
 	l.offsets.publish(next, l.mu.producers)
 	l.mu.hollow = false
 	return nil
+}
+
+// removeAllLocked removes the segments, newest first, and everything that describes them. Producer snapshots and
+// leader epochs prove how far a log has come, so those of a segment go before it: otherwise a crash would turn the
+// removal into a loss. Nothing of the old log is left when the first segment of the new one is created.
+func (l *Log) removeAllLocked(o *Offsets) error {
+	for i, s := range slices.Backward(o.segments) {
+		if s.BaseOffset() < o.End {
+			if err := l.forgetLocked(o.segments[:i], s.BaseOffset()); err != nil {
+				return err
+			}
+		}
+		if err := l.retire(l.dirLocked(), []*segment.Segment{s}); err != nil {
+			return err
+		}
+	}
+	if l.lost.Load() != nil { // otherwise a reader of the file finds that it is of other records
+		if err := l.cutLostLocked(0, nil); err != nil {
+			return err
+		}
+	}
+	l.epochs.clear()
+	if len(l.mu.snapshots.offsets) > 0 {
+		return l.forgetLocked(nil, -1)
+	}
+	return errors.Join(l.storeLossesLocked(nil), l.syncEpochsSoon())
 }
 
 // retire takes files of segments that are not in the log any more out of the way: renamed
