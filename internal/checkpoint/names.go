@@ -17,12 +17,16 @@ const (
 	MetaPropertyFile  = "meta.properties"
 	CleanShutdown     = ".kafka_cleanshutdown"
 	LockFile          = ".lock"
-	BootstrapSnapshot = "bootstrap.checkpoint" // of a new cluster, up to Kafka 3.9
+	BootstrapSnapshot = "bootstrap.checkpoint"   // of a new cluster, up to Kafka 3.9
+	RemoteIndexCache  = "remote-log-index-cache" // a directory: Kafka's cache for tiered storage
 
 	// Kafka ignores these.
-	CleanState = "gregor-clean-state" // what each log knew of itself at a clean stop
-	LeftAlone  = "gregor-left-alone"  // partitions that are not served
-	Socket     = "gregor.sock"        // of a running broker, in its first log directory
+	CleanState  = "gregor-clean-state"     // what each log knew of itself at a clean stop
+	LeftAlone   = "gregor-left-alone"      // partitions that are not served
+	LogStarts   = "gregor-log-starts"      // the log start offsets again, with checksums
+	Truncations = "gregor-truncations"     // truncations that the offset checkpoints do not show yet
+	CleanerCopy = "gregor-cleaner-offsets" // a copy of CleanerOffsets; the lower entry counts
+	Socket      = "gregor.sock"            // of a running broker, in its first log directory
 )
 
 // Suffixes of the directories of partitions that are not live: topic-partition.id and one of these.

@@ -1,6 +1,8 @@
 package cleaner
 
 import (
+	"errors"
+	"io/fs"
 	"log/slog"
 	"maps"
 	"path/filepath"
@@ -70,6 +72,9 @@ func (c *checkpoints) set(dir string, offsets map[topic.Partition]int64) error {
 
 // lower notes that a log ends at offset.
 func (c *checkpoints) lower(dir string, p topic.Partition, offset int64) error {
+	if c.get(dir, p) <= offset {
+		return nil // thousands of logs may be truncated at once
+	}
 	return c.change(dir, func(entries map[topic.Partition]int64) {
 		if old, ok := entries[p]; ok {
 			entries[p] = min(old, offset)
@@ -135,8 +140,10 @@ func (c *checkpoints) change(dir string, change func(map[topic.Partition]int64))
 	if maps.Equal(entries, next) {
 		return nil
 	}
-	if err := checkpoint.WriteOffsets(c.fs, c.path(dir), next); err != nil {
-		return err
+	for _, path := range []string{filepath.Join(dir, checkpoint.CleanerCopy), c.path(dir)} {
+		if err := checkpoint.WriteOffsets(c.fs, path, next); err != nil {
+			return err
+		}
 	}
 	d.entries = next
 	return nil
@@ -150,8 +157,30 @@ func (c *checkpoints) loadLocked(d *dirCheckpoint, dir string) map[topic.Partiti
 	if err != nil {
 		c.logger.Error("checkpoint is damaged, logs whose offset cannot be read are cleaned from their start", "file", c.path(dir), "read", len(entries), "err", err)
 	}
+	c.limitToCopy(dir, entries)
 	d.entries = entries
 	return entries
+}
+
+// limitToCopy lowers entries to those of gregor's copy of the file, if there is one. Kafka's file has no checksum,
+// and an offset that is too high would skip records: a skipped tombstone expires, and the value before it stays. An
+// offset that is too low, as the copy has after Kafka has run, only repeats work.
+func (c *checkpoints) limitToCopy(dir string, entries map[topic.Partition]int64) {
+	path := filepath.Join(dir, checkpoint.CleanerCopy)
+	if _, err := c.fs.Stat(path); errors.Is(err, fs.ErrNotExist) {
+		return
+	}
+	copied, err := checkpoint.ReadOffsets(c.fs, path)
+	if err != nil {
+		c.logger.Error("checkpoint is corrupt, logs whose offset cannot be read are cleaned from their start", "file", path, "err", err)
+	}
+	for p, offset := range entries {
+		if limit, ok := copied[p]; ok {
+			entries[p] = min(offset, limit)
+		} else {
+			delete(entries, p)
+		}
+	}
 }
 
 func (c *checkpoints) path(dir string) string { return filepath.Join(dir, checkpoint.CleanerOffsets) }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/segment"
 )
 
@@ -15,6 +16,17 @@ func (l *Log) IncrementLogStart(offset int64) error {
 	if err := l.prepare(); err != nil {
 		return err
 	}
+	if err := l.raiseLogStart(offset); err != nil || l.onLogStart == nil {
+		return err
+	}
+	// Also if another call has raised it: that one may still be storing it, or may have failed to.
+	if err := l.onLogStart(l); err != nil {
+		return l.spare("store the log start offset", err)
+	}
+	return nil
+}
+
+func (l *Log) raiseLogStart(offset int64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.offsets.Load()
@@ -25,6 +37,17 @@ func (l *Log) IncrementLogStart(offset int64) error {
 		l.raiseLogStartLocked(offset, o.segments)
 	}
 	return nil
+}
+
+// StoredLogStart returns what the log directory has to store about the log start. needed is false if the name of
+// the first segment tells it.
+func (l *Log) StoredLogStart() (s checkpoint.LogStart, needed bool) {
+	o := l.offsets.Load()
+	s = checkpoint.LogStart{Offset: o.LogStart, TopicID: l.TopicID(), LeaderEpoch: -1}
+	if epochs := l.epochs.list(); len(epochs) > 0 && epochs[0].StartOffset <= o.LogStart {
+		s.LeaderEpoch = epochs[len(epochs)-1].Epoch
+	}
+	return s, o.LogStart > o.segments[0].BaseOffset()
 }
 
 // raiseLogStartLocked publishes a later log start, and a list of segments without those

@@ -29,6 +29,7 @@ const (
 	MetaProperties FileKind = "meta.properties"
 	CleanShutdown  FileKind = ".kafka_cleanshutdown"
 	CleanState     FileKind = "gregor-clean-state"
+	OwnLogStarts   FileKind = checkpoint.LogStarts
 	Bootstrap      FileKind = "bootstrap.checkpoint"
 
 	MetadataLog       FileKind = "metadata .log"
@@ -44,7 +45,7 @@ const (
 var inDir = map[string]FileKind{
 	checkpoint.RecoveryPoints: RecoveryPoints, checkpoint.LogStartOffsets: LogStarts, checkpoint.HighWatermarks: HighWatermarks,
 	string(CleanerPoints): CleanerPoints, checkpoint.MetaPropertyFile: MetaProperties, checkpoint.CleanShutdown: CleanShutdown,
-	string(CleanState): CleanState, string(Bootstrap): Bootstrap,
+	string(CleanState): CleanState, string(OwnLogStarts): OwnLogStarts, string(Bootstrap): Bootstrap,
 }
 
 // metadataDir is the name of the directory of the metadata log.

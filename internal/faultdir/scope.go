@@ -53,6 +53,9 @@ func scopeOf(f Fault, before, after *Tree) *Scope {
 				s.Apart[p] = true
 			}
 		}
+	case s.Kind == OwnLogStarts: // Kafka's file has the same
+	case s.Kind == LogStarts && len(after.Files[path.Join(path.Dir(f.Path), string(OwnLogStarts))].Data) > 0 && f.Kind != Swapped:
+		// gregor has run on the directory, so the fault may cost nothing.
 	case s.Kind == LogStarts:
 		s.Silent = readable(after.Files[f.Path].Data)
 		s.starts(before.Files[f.Path].Data, after.Files[f.Path].Data)

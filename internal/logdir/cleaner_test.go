@@ -113,7 +113,9 @@ func TestCleanerIsTold(t *testing.T) {
 	}
 	d.want(t, 0)
 	mustMove(t, m, orders0, "/b")
-	d.want(t, 0, "carry orders-0 from /a to /b, pauses 1", "forget [orders-0] in /a")
+	d.want(t, 0, "forget [orders-0] in /b", "carry orders-0 from /a to /b, pauses 1") // the cancelled copy first
+	m.deletions.removeDue(time.Now())
+	d.want(t, 0, "forget [orders-0] in /a")
 
 	if err := m.Move(orders0, "/a"); err != nil {
 		t.Fatal(err)
@@ -131,6 +133,7 @@ func TestCleanerIsTold(t *testing.T) {
 	if err := m.Delete(orders0); err != nil {
 		t.Fatal(err)
 	}
+	m.deletions.removeDue(time.Now())
 	d.want(t, 0, "forget [orders-0] in /b")
 }
 

@@ -77,14 +77,14 @@ func (m *Manager) closeDir(ctx context.Context, d *dir) error {
 	d.mu.Unlock()
 	if err != nil {
 		if ctx.Err() != nil && listed { // what was closed need not be checked at the next start
-			err = errors.Join(err, m.writeCheckpoints(d, recoveryPoints, logStarts, highWatermarks))
+			err = errors.Join(err, m.writeAllCheckpoints(d))
 		}
 		return err
 	}
 	if !listed {
 		return m.renewMarker(d)
 	}
-	if err := m.writeCheckpoints(d, recoveryPoints, logStarts, highWatermarks); err != nil {
+	if err := m.writeAllCheckpoints(d); err != nil {
 		return err
 	}
 	if !mark {

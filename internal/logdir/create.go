@@ -75,6 +75,9 @@ func (m *Manager) createIn(d *dir, p topic.Partition, topicID uuid.UUID, c commi
 	if err := d.failure(); err != nil {
 		return nil, err
 	}
+	if err := m.dropEntries(d, p); err != nil {
+		return nil, err
+	}
 	if err := m.cfg.Cleaner.Forget(d.path, p); err != nil { // of an earlier one, which was put aside
 		return nil, err
 	}
@@ -102,11 +105,12 @@ func (m *Manager) replaceMissing(l *commitlog.Log, was, now *dir) error {
 		return err
 	}
 	was.unpark(l.Partition())
-	for _, d := range []*dir{now, was} {
-		if err := m.writeCheckpoints(d, recoveryPoints, logStarts, highWatermarks); err != nil {
-			m.failSoon(d, err)
-			return err
-		}
+	if was != now {
+		was.noteGone(l.Partition())
 	}
-	return nil
+	err := m.lowerCheckpoints(entry{l, now, -1})
+	if err != nil {
+		m.failSoon(now, err)
+	}
+	return err
 }

@@ -3,34 +3,36 @@ package logdir
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // Delete removes partitions. On return they are gone for good, under a name that ends in
 // -delete, and their names are free; the files go after Config.FileDeleteDelay, so that
-// a reader of one may finish. Deleting many at once costs little more than deleting one.
+// a reader of one may finish. The cost does not depend on the number of other partitions.
 func (m *Manager) Delete(partitions ...topic.Partition) error {
 	leave, err := m.change(partitions...)
 	if err != nil {
 		return err
 	}
 	defer leave()
-	touched := make(map[*dir][]topic.Partition)
+	touched := make(map[*dir]bool)
 	var errs []error
 	for _, p := range partitions {
 		d, err := m.setAside(p)
 		if d != nil {
-			touched[d] = append(touched[d], p)
+			touched[d] = true
 		}
 		errs = append(errs, err)
 	}
-	for d, deleted := range touched {
-		if err := m.recordDeleted(d, deleted); err != nil {
+	for d := range touched {
+		if err := m.cfg.FS.SyncDir(d.path); err != nil {
 			m.failSoon(d, err)
 			errs = append(errs, err)
 		}
@@ -67,11 +69,7 @@ func (m *Manager) setAside(p topic.Partition) (*dir, error) {
 			m.failSoon(e.dir, err)
 			return nil, err
 		}
-		m.deleteLater(m.fileDeleteDelay(), func() {
-			if err := e.log.Delete(); err != nil {
-				m.logger.Warn("cannot remove a deleted partition, the next start will try again", "dir", path, "err", err)
-			}
-		})
+		m.removeLater(e.dir, p, path, e.log.Delete)
 		m.logger.Info("partition deleted", "partition", p, "dir", path)
 		return e.dir, nil
 	}
@@ -87,41 +85,89 @@ func (m *Manager) setAsideParked(p topic.Partition) (*dir, error) {
 			return nil, err
 		}
 		d.unpark(p)
-		m.deleteLater(m.fileDeleteDelay(), func() { m.removeAll(path) })
+		m.removeLater(d, p, path, func() error { return vfs.RemoveAll(m.cfg.FS, path) })
 		return d, nil
 	}
 	if d := m.dirs.missingFrom(p); d != nil {
 		d.unpark(p)
-		return d, nil
+		d.noteGone(p)
+		err := m.dropEntries(d, p) // at once, because no renamed directory tells of this deletion
+		if err != nil {
+			m.failSoon(d, err)
+		}
+		return d, err
 	}
 	return nil, fmt.Errorf("%v: %w", p, ErrUnknownPartition)
 }
 
-// recordDeleted makes renames durable and takes the partitions out of the checkpoints: one
-// created under the same name must not inherit their offsets.
-func (m *Manager) recordDeleted(d *dir, partitions []topic.Partition) error {
-	if err := m.cfg.FS.SyncDir(d.path); err != nil {
+// removeLater queues the removal of a partition's directory that was renamed to -delete. Until then that name
+// tells a startup after a crash that the partition's checkpoint entries are outdated, so they are dropped first.
+func (m *Manager) removeLater(d *dir, p topic.Partition, path string, remove func() error) {
+	d.noteGone(p)
+	m.deleteLater(m.fileDeleteDelay(), func() {
+		if err := m.dropEntries(d, p); err != nil && d.failure() == nil {
+			m.failSoon(d, err) // on a full disk the removal makes room
+		}
+		if err := remove(); err != nil {
+			m.logger.Warn("cannot remove a deleted partition, the next start will try again", "dir", path, "err", err)
+		}
+	})
+}
+
+// noteGone records that a partition has left the directory, and that the checkpoints may still list it.
+func (d *dir) noteGone(p topic.Partition) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.gone[p]++
+}
+
+// dropEntries makes sure that no checkpoint has entries from before p left the directory: a partition created
+// under the same name must not inherit them. It drops those of all other partitions that have left as well, so
+// that many deletions share one write of each file.
+func (m *Manager) dropEntries(d *dir, p topic.Partition) error {
+	d.mu.Lock()
+	gone := d.mu.gone[p] > 0
+	d.mu.Unlock()
+	if !gone {
+		return nil
+	}
+	return m.dropAllEntries(d)
+}
+
+func (m *Manager) dropAllEntries(d *dir) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	d.mu.Lock()
+	seen := maps.Clone(d.mu.gone)
+	d.mu.Unlock()
+	gone := slices.Collect(maps.Keys(seen))
+	if len(gone) == 0 {
+		return nil
+	}
+	if err := m.cfg.Cleaner.Forget(d.path, gone...); err != nil {
 		return err
 	}
-	if err := m.cfg.Cleaner.Forget(d.path, partitions...); err != nil {
-		return err
+	for k := range checkpointKinds {
+		listed := func(p topic.Partition) bool {
+			_, ok := d.written[k][p]
+			return ok || d.written[k] == nil || k == logStarts && d.starts.offset(p) > 0
+		}
+		if !slices.ContainsFunc(gone, listed) {
+			continue
+		}
+		if err := m.writeCheckpointLocked(d, k); err != nil {
+			return err
+		}
 	}
-	return m.writeCheckpoints(d, recoveryPoints, logStarts, highWatermarks)
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	maps.DeleteFunc(d.mu.gone, func(p topic.Partition, times int) bool { return seen[p] == times })
+	d.mu.gone = shrunk(d.mu.gone) // or each call would walk the room that it once needed
+	return nil
 }
 
 func (m *Manager) deleteLater(delay time.Duration, remove func()) {
 	m.deletions.add(m.cfg.Now().Add(delay), remove)
-}
-
-// TruncateTo truncates a log to an offset, and notes its recovery point: a crash after
-// more appends must not find one above what was truncated.
-func (m *Manager) TruncateTo(p topic.Partition, offset int64) error {
-	return m.truncate(p, offset, offset, func(e entry) error { return e.log.TruncateTo(offset) })
-}
-
-// TruncateFullyAndStartAt empties a log, to go on at an offset.
-func (m *Manager) TruncateFullyAndStartAt(p topic.Partition, offset int64) error {
-	return m.truncate(p, offset, 0, func(e entry) error { return e.log.TruncateFullyAndStartAt(offset) })
 }
 
 // Mend is commitlog.Log.Mend, with the cleaner kept off.
@@ -135,50 +181,13 @@ func (m *Manager) Mend(p topic.Partition, base int64, source commitlog.MendSourc
 	return e.log.Mend(base, source)
 }
 
-// truncate lowers what the checkpoints say to where records stay, before any goes.
-func (m *Manager) truncate(p topic.Partition, offset, stays int64, truncate func(entry) error) error {
-	m.cfg.Cleaner.Pause(p)
-	defer m.cfg.Cleaner.Resume(p)
-	m.mover.step.Lock() // the copy of a move loses the same
-	defer m.mover.step.Unlock()
-	e, ok := m.places.entry(p)
-	if !ok {
-		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)
-	}
-	e.log.PrepareTruncation(stays)
-	if err := m.writeCheckpoints(e.dir, recoveryPoints, highWatermarks); err != nil {
-		m.failSoon(e.dir, err)
-		return err
-	}
-	if err := truncate(e); err != nil {
-		return err
-	}
-	if future, ok := m.places.future(p); ok {
-		if err := truncate(future); err != nil {
-			m.logger.Warn("copy of a move is not truncated", "partition", p, "err", err) // it has failed
-		}
-	}
-	err := m.cfg.Cleaner.Truncated(e.dir.path, p, offset)
-	if err == nil {
-		err = m.writeCheckpoints(e.dir, recoveryPoints, logStarts, highWatermarks)
-	}
-	if err != nil {
-		m.failSoon(e.dir, err)
-	}
-	return err
-}
-
-// discard puts a log aside and queues its removal.
+// discard puts a log aside and queues its removal. The caller takes it out of the places, before or right after.
 func (m *Manager) discard(e entry) error {
 	path := e.dir.file(asideName(m.cfg.Random, e.log.Partition(), checkpoint.DeleteDirSuffix))
 	if err := e.log.RenameDir(path); err != nil {
 		m.failSoon(e.dir, err)
 		return err
 	}
-	m.deleteLater(m.fileDeleteDelay(), func() {
-		if err := e.log.Delete(); err != nil {
-			m.logger.Warn("cannot remove a directory, the next start will try again", "dir", path, "err", err)
-		}
-	})
+	m.removeLater(e.dir, e.log.Partition(), path, e.log.Delete)
 	return m.cfg.FS.SyncDir(e.dir.path)
 }

@@ -50,7 +50,9 @@ type dir struct {
 		// missing has the partitions that should lie here, as the checkpoints know them, and have no
 		// directory. Their entries are kept for their creation.
 		missing map[topic.Partition]bool
-		found   offsets // what the checkpoints said at start
+		// gone counts how often partitions have left that may still have checkpoint entries. See dropEntries.
+		gone  map[topic.Partition]int
+		found offsets // what the checkpoints said at start
 		// stale says that the files have entries of partitions that are gone.
 		stale bool
 		// tooHigh says that an offset in the files is above its log's.
@@ -65,8 +67,13 @@ type dir struct {
 	changing sync.RWMutex
 
 	// writing is held by the one who writes checkpoint files; written is what they hold.
-	writing sync.Mutex
-	written offsets
+	writing     sync.Mutex
+	written     offsets // nil for a file whose content is not known
+	truncations truncations
+
+	starts startsFile
+	// startsOutdated is set by Load if the files of log start offsets disagree.
+	startsOutdated bool
 }
 
 // failure returns why the directory is offline, or nil.

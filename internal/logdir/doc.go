@@ -12,6 +12,8 @@
 //	replication-offset-checkpoint          high watermarks
 //	cleaner-offset-checkpoint              package cleaner's
 //	gregor-clean-state                     what the logs knew of themselves at a clean stop; gregor only
+//	gregor-log-starts                      log start offsets with checksums, stored at once; gregor only
+//	gregor-truncations                     limits for checkpoint entries while many logs are truncated; gregor only
 //	gregor-left-alone                      partitions that the metadata does not know; gregor only
 //	orders-0/                              a log: package commitlog
 //	orders-1.0c7e...-delete/               waits for its removal
@@ -32,7 +34,9 @@
 //   - The marker switches off every check of data. So it is removed, durably, before any
 //     log is touched, and written last, only where everything else succeeded.
 //   - Checkpoints are not transactional with the logs or each other. A recovery point on
-//     disk may be too low, never too high: truncation and deletion write it at once.
+//     disk may be too low, never too high: truncation lowers it first, and the entries
+//     of a deleted partition are dropped before its name is used again.
+//   - A step for one partition does not rewrite the files about all of them each time.
 //   - A directory fails as a whole: after the first failed operation its logs are closed
 //     and it stays offline until the broker starts again. The others serve.
 //   - A log whose bytes make no sense is left out, named, and left as it is; so is what

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -37,6 +38,9 @@ type FoundPartition struct {
 	Path      string
 	TopicID   uuid.UUID // as its partition.metadata says; zero if that is missing or damaged
 	IDErr     error     // why there is no id: it matches fs.ErrNotExist or checkpoint.ErrCorrupt
+
+	// HasRecords is set only if partition.metadata is missing, and says that a segment is not empty.
+	HasRecords bool
 
 	// Changed: what Open found was what the last clean stop had left, and has changed since.
 	Changed bool
@@ -112,6 +116,19 @@ func (m *Manager) readTopicID(at *FoundPartition) {
 	if err != nil {
 		at.TopicID = uuid.Zero
 	}
+	at.HasRecords = errors.Is(err, fs.ErrNotExist) && m.hasRecords(at.Path)
+}
+
+// hasRecords reports whether a partition's directory has a segment that is not empty.
+func (m *Manager) hasRecords(dir string) bool {
+	entries, _ := m.cfg.FS.ReadDir(dir) // loading reports the error
+	return slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		if filepath.Ext(e.Name()) != ".log" {
+			return false
+		}
+		info, err := e.Info()
+		return err == nil && info.Size() > 0
+	})
 }
 
 // judge asks the configuration's judge, if there is one, whether the broker may go on.

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -246,6 +247,12 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 			return err
 		}
 	}
+	if err := m.readTruncations(d, read); err != nil {
+		return err
+	}
+	if d.startsOutdated, err = m.resolveLogStarts(d, found.live, read); err != nil {
+		return err
+	}
 	for _, path := range found.deleted {
 		m.deletions.add(m.cfg.Now().Add(m.fileDeleteDelay()), func() { m.removeAll(path) })
 	}
@@ -406,6 +413,7 @@ func (m *Manager) logOptions(d *dir, p topic.Partition, id uuid.UUID, c commitlo
 		Background:           m.ofLogs.soon,
 		Disk:                 &d.disk,
 		OnFailure:            func(err error) { m.logFailed(d, p, err) },
+		OnLogStart:           func(l *commitlog.Log) error { return m.logStartRaised(d, l) },
 	}
 }
 
@@ -420,6 +428,9 @@ func (m *Manager) openLog(o commitlog.Options) (*commitlog.Log, error) {
 
 // openCopy opens the log, empty or not, that is to follow another one.
 func (m *Manager) openCopy(d *dir, name string, live *commitlog.Log) (*commitlog.Log, error) {
+	if err := m.dropEntries(d, live.Partition()); err != nil {
+		return nil, err
+	}
 	o := m.logOptions(d, live.Partition(), live.TopicID(), live.Config())
 	o.Dir = d.file(name)
 	return m.openLog(o)
@@ -435,6 +446,7 @@ func (l *loader) putAside(d *dir, at FoundPartition, reason string) error {
 	d.mu.Lock()
 	d.unparkLocked(at.Partition)
 	d.mu.stale = true
+	d.mu.gone[at.Partition]++ // the cleaner has an entry too
 	d.mu.Unlock()
 	return l.m.cfg.FS.SyncDir(d.path)
 }
@@ -487,23 +499,49 @@ func (l *loader) isGone(p topic.Partition, found listing) bool {
 	if l.o.Belongs != nil && !l.o.Belongs(p) {
 		return true
 	}
-	isIt := func(at FoundPartition) bool { return at.Partition == p }
-	elsewhere := func(other listing) bool { return slices.ContainsFunc(other.live, isIt) }
-	return slices.ContainsFunc(found.aside, func(name string) bool { return isAsideOf(name, p) }) || slices.ContainsFunc(l.found, elsewhere)
+	return found.hasAside(p) || slices.ContainsFunc(l.found, func(other listing) bool { return other.hasLive(p) })
+}
+
+// hasLive reports whether a partition has its directory here. The lists of a listing are sorted by name.
+func (l *listing) hasLive(p topic.Partition) bool {
+	_, ok := slices.BinarySearchFunc(l.live, p.String(), func(at FoundPartition, name string) int { return strings.Compare(filepath.Base(at.Path), name) })
+	return ok
+}
+
+// hasAside reports whether a partition has a directory here that is deleted or a stray.
+func (l *listing) hasAside(p topic.Partition) bool {
+	for _, suffix := range []string{checkpoint.DeleteDirSuffix, checkpoint.StrayDirSuffix} {
+		prefix := asidePrefix(p, suffix)
+		if i, _ := slices.BinarySearch(l.aside, prefix); i < len(l.aside) && strings.HasPrefix(l.aside[i], prefix) && isAsideOf(l.aside[i], p) {
+			return true
+		}
+	}
+	return false
 }
 
 // lowerPoints stores the checkpoints if an offset in them is above its log's, before anything is
-// appended: see commitlog.Open. What was not believed now might be after the next stop.
+// appended: see commitlog.Open. What was not believed now might be after the next stop. It also brings
+// the files of log start offsets into agreement.
 func (m *Manager) lowerPoints(dirs []*dir) {
 	for _, d := range dirs {
 		d.mu.Lock()
-		tooHigh := d.mu.tooHigh && d.mu.err == nil
+		tooHigh, usable := d.mu.tooHigh, d.mu.listed && d.mu.err == nil
 		d.mu.Unlock()
-		if !tooHigh {
+		if !usable {
 			continue
 		}
-		if err := m.writeCheckpoints(d, recoveryPoints, logStarts, highWatermarks); err != nil {
-			m.failed(d, err)
+		if tooHigh {
+			if err := m.writeCheckpoints(d, allCheckpoints...); err != nil {
+				m.failed(d, err)
+				continue
+			}
+		}
+		err := m.foldTruncations(d)
+		if err == nil && d.startsOutdated {
+			err = m.writeCheckpoint(d, logStarts)
+		}
+		if err != nil {
+			m.failSoon(d, err) // the files are as good as before, so a full disk does not prevent the startup
 		}
 	}
 }

@@ -106,9 +106,6 @@ func TestDelete(t *testing.T) {
 	now := time.Now()
 	logtest.WantError(t, m.Delete(orders0, topic.Partition{Topic: "no"}, orders1), ErrUnknownPartition, "no-0")
 	wantLogs(t, m, orders2)
-	if got := checkpointText(t, fsys, "/a", recoveryPoints); got != "1, orders 2 0" {
-		t.Errorf("recovery points: got %q", got)
-	}
 	list := names(t, fsys.CrashClone(nil), "/a")
 	if !slices.Contains(list, "orders-0.ID-delete") || !slices.Contains(list, "orders-1.ID-delete") || slices.Contains(list, "orders-0") {
 		t.Errorf("after a crash: got %v", list)
@@ -117,6 +114,9 @@ func TestDelete(t *testing.T) {
 	l, err := m.Create(orders0, uuid.UUID{0: 2}, commitlog.DefaultConfig(), uuid.Zero, true)
 	if err != nil || state(l) != [3]int64{} {
 		t.Fatalf("created again: %v, %v, want an empty log", state(l), err)
+	}
+	if got := checkpointText(t, fsys, "/a", recoveryPoints); got != "1, orders 2 0" {
+		t.Errorf("recovery points: got %q", got)
 	}
 	m.deletions.removeDue(now.Add(59 * time.Second))
 	if !slices.Contains(names(t, fsys, "/a"), "orders-0.ID-delete") {

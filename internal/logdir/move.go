@@ -81,13 +81,7 @@ func (v *mover) promote(p topic.Partition) (*commitlog.Log, error) {
 	if err := v.unmark(future.dir.file(p.String())); err != nil {
 		v.keeper.failSoon(future.dir, err)
 	}
-	err = v.keeper.writeCheckpoints(live.dir, recoveryPoints, logStarts, highWatermarks)
-	if err == nil {
-		err = v.cleaner.Forget(live.dir.path, p)
-	}
-	if err != nil {
-		v.keeper.failSoon(live.dir, err)
-	}
+	live.dir.noteGone(p) // again, because it was still in its place when it was discarded
 	v.logger.Info("move is complete", "partition", p, "from", live.dir.path, "to", future.dir.path)
 	return future.log, nil
 }
@@ -105,7 +99,7 @@ func (v *mover) nameCopy(p topic.Partition, live, future entry) error {
 	if err := future.log.Flush(); err != nil {
 		return err
 	}
-	if err := v.keeper.writeCheckpoints(future.dir, recoveryPoints, logStarts, highWatermarks); err != nil {
+	if err := v.keeper.checkpointCopy(future); err != nil {
 		return err
 	}
 	if err := v.cleaner.Carry(p, live.dir.path, future.dir.path); err != nil {

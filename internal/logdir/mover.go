@@ -59,7 +59,8 @@ type keeper interface {
 	openCopy(d *dir, name string, live *commitlog.Log) (*commitlog.Log, error)
 	// discard puts a log aside and queues its removal.
 	discard(e entry) error
-	writeCheckpoints(d *dir, kinds ...checkpointKind) error
+	// checkpointCopy stores what a copy needs to become the live log.
+	checkpointCopy(e entry) error
 	failed(d *dir, cause error)
 	failSoon(d *dir, cause error)
 }

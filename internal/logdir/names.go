@@ -16,7 +16,7 @@ import (
 // Names in a log directory, beside those of package checkpoint.
 const (
 	metadataLogName = topic.ClusterMetadata + "-0" // package quorum keeps it
-	remoteIndexName = "remote-log-index-cache"     // Kafka's cache for tiered storage
+	remoteIndexName = checkpoint.RemoteIndexCache  // Kafka's cache for tiered storage
 
 	nameLengthMax = 255
 )
@@ -80,8 +80,14 @@ func futureName(source io.Reader, p topic.Partition) (string, error) {
 func asideName(source io.Reader, p topic.Partition, suffix string) string {
 	var id [16]byte
 	random.Fill(source, id[:])
-	end := "-" + strconv.Itoa(int(p.Partition)) + "." + hex.EncodeToString(id[:]) + suffix
-	return p.Topic[:min(len(p.Topic), nameLengthMax-len(end))] + end
+	return asidePrefix(p, suffix) + hex.EncodeToString(id[:]) + suffix
+}
+
+// asidePrefix is the part of an asideName before the random id.
+func asidePrefix(p topic.Partition, suffix string) string {
+	const idLength = 32
+	number := "-" + strconv.Itoa(int(p.Partition)) + "."
+	return p.Topic[:min(len(p.Topic), nameLengthMax-len(number)-idLength-len(suffix))] + number
 }
 
 // isAsideOf reports whether a directory that was put aside was that of p. Of a topic that was cut it

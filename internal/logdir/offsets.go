@@ -1,6 +1,8 @@
 package logdir
 
 import (
+	"cmp"
+	"errors"
 	"maps"
 	"slices"
 
@@ -19,6 +21,10 @@ const (
 	highWatermarks
 	checkpointKinds
 )
+
+// allCheckpoints has the log start offsets last. When a log restarts below its old start, that old start is what
+// explains a high watermark that is not lowered yet.
+var allCheckpoints = []checkpointKind{recoveryPoints, highWatermarks, logStarts}
 
 var checkpointNames = [checkpointKinds]string{
 	recoveryPoints: checkpoint.RecoveryPoints,
@@ -46,37 +52,38 @@ func (o *offsets) partitions() []topic.Partition {
 	return slices.Collect(maps.Keys(set))
 }
 
-// offsetOf is what the checkpoint has to say about a log. Log start offsets are noted only
-// where the first segment does not tell.
-func (k checkpointKind) offsetOf(l *commitlog.Log) (offset int64, ok bool) {
+// offsetOf is the offset of a log that the checkpoint is about.
+func (k checkpointKind) offsetOf(l *commitlog.Log) int64 {
 	switch k {
 	case recoveryPoints:
-		return l.RecoveryPoint(), true
+		return l.RecoveryPoint()
 	case logStarts:
-		start := l.Offsets().LogStart
-		return start, start > l.Segments()[0].BaseOffset
+		return l.Offsets().LogStart
 	default:
-		return min(l.Offsets().HighWatermark, l.DataEnd()), true
+		return min(l.Offsets().HighWatermark, l.DataEnd())
 	}
 }
 
-// current is what the checkpoint of the directory should hold now.
-func (m *Manager) current(d *dir, k checkpointKind) map[topic.Partition]int64 {
-	entries := make(map[topic.Partition]int64)
-	for _, e := range append(m.places.entriesOf(d), m.places.allFutures(d)...) {
-		if offset, ok := k.offsetOf(e.log); ok {
-			entries[e.log.Partition()] = offset
-		}
+// current is what the checkpoint of the directory should hold now. Log start offsets are listed only where the
+// first segment does not tell, and are stored in gregor's own file first.
+func (m *Manager) current(d *dir, k checkpointKind) (map[topic.Partition]int64, error) {
+	if k == logStarts {
+		return m.replaceLogStarts(d)
 	}
+	entries := d.carriedOver(k)
+	for _, e := range m.places.allOf(d) {
+		entries[e.log.Partition()] = k.offsetOf(e.log)
+	}
+	return entries, nil
+}
+
+// carriedOver returns what a checkpoint said at startup of the partitions that have no open log.
+func (d *dir) carriedOver(k checkpointKind) map[topic.Partition]int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for p := range d.mu.parked {
-		if offset, ok := d.mu.found[k][p]; ok {
-			entries[p] = offset
-		}
-	}
-	for p := range d.mu.missing {
-		if offset, ok := d.mu.found[k][p]; ok {
+	entries := make(map[topic.Partition]int64)
+	for p, offset := range d.mu.found[k] {
+		if _, parked := d.mu.parked[p]; parked || d.mu.missing[p] {
 			entries[p] = offset
 		}
 	}
@@ -84,16 +91,32 @@ func (m *Manager) current(d *dir, k checkpointKind) map[topic.Partition]int64 {
 }
 
 // writeCheckpoint brings one file up to date. It does not touch a file that is.
-func (m *Manager) writeCheckpoint(d *dir, k checkpointKind) error {
+func (m *Manager) writeCheckpoint(d *dir, k checkpointKind) error { return m.writeCheckpoints(d, k) }
+
+func (m *Manager) writeCheckpoints(d *dir, kinds ...checkpointKind) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
-	if err := d.failure(); err != nil {
+	return m.writeCheckpointsLocked(d, kinds...)
+}
+
+func (m *Manager) writeCheckpointsLocked(d *dir, kinds ...checkpointKind) error {
+	for _, k := range kinds {
+		if err := m.writeCheckpointLocked(d, k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m *Manager) writeCheckpointLocked(d *dir, k checkpointKind) error {
+	entries, err := m.current(d, k)
+	if err := cmp.Or(d.failure(), err); err != nil { // the logs of a failed directory may have left the places
 		return err
 	}
-	entries := m.current(d, k)
 	if d.written[k] != nil && maps.Equal(d.written[k], entries) {
 		return nil
 	}
+	d.written[k] = nil // an error may come after the rename
 	if err := checkpoint.WriteOffsets(m.cfg.FS, d.file(checkpointNames[k]), entries); err != nil {
 		return err
 	}
@@ -101,20 +124,28 @@ func (m *Manager) writeCheckpoint(d *dir, k checkpointKind) error {
 	return nil
 }
 
-func (m *Manager) writeCheckpoints(d *dir, kinds ...checkpointKind) error {
-	for _, k := range kinds {
-		if err := m.writeCheckpoint(d, k); err != nil {
-			return err
-		}
+// writeAllCheckpoints leaves no change of the directory's logs out of Kafka's files.
+func (m *Manager) writeAllCheckpoints(d *dir) error {
+	if err := m.writeCheckpoints(d, allCheckpoints...); err != nil {
+		return err
 	}
-	return nil
+	return errors.Join(m.foldTruncations(d), m.dropAllEntries(d))
+}
+
+// checkpointCopy stores what a complete copy needs to become the live log. Its recovery point and high watermark
+// wait for the periodic checkpoints, unless they have to prove that its corrupt ranges are no torn writes.
+func (m *Manager) checkpointCopy(e entry) error {
+	if len(e.log.Quarantine()) > 0 {
+		return m.writeCheckpoints(e.dir, allCheckpoints...)
+	}
+	return errors.Join(m.storeLogStart(e.dir, e.log, true), m.lowerCheckpoints(e))
 }
 
 // checkpointAll writes one kind of checkpoint in every directory; one where that fails
 // goes offline.
 func (m *Manager) checkpointAll(k checkpointKind) {
 	for _, d := range m.dirs.online() {
-		if err := m.writeCheckpoint(d, k); err != nil {
+		if err := errors.Join(m.foldTruncations(d), m.writeCheckpoint(d, k)); err != nil {
 			m.failSoon(d, err)
 		}
 	}

@@ -99,6 +99,8 @@ func newDir(path string, holdsLogs bool) *dir {
 	d := &dir{path: path, holdsLogs: holdsLogs, brokerEpoch: unknownEpoch}
 	d.mu.parked = make(map[topic.Partition]parkedLog)
 	d.mu.missing = make(map[topic.Partition]bool)
+	d.mu.gone = make(map[topic.Partition]int)
+	d.starts.token = make(chan struct{}, 1)
 	return d
 }
 

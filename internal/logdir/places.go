@@ -63,6 +63,17 @@ func (l *places) entriesOf(d *dir) []entry {
 	return slices.DeleteFunc(l.entries(), func(e entry) bool { return e.dir != d })
 }
 
+// allOf returns the live logs and the copies in a directory. A copy that is promoted meanwhile is not missed.
+func (l *places) allOf(d *dir) []entry { return append(l.allFutures(d), l.entriesOf(d)...) }
+
+// holds reports whether a log is in a directory, live or as a copy.
+func (l *places) holds(d *dir, log *commitlog.Log) bool {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	is := func(e entry) bool { return e.log == log && e.dir == d }
+	return is(l.logs[log.Partition()]) || is(l.futures[log.Partition()])
+}
+
 // put adds an open log, putFuture the copy of a move.
 func (l *places) put(p topic.Partition, e entry) error { return l.putIn(l.logs, p, e) }
 

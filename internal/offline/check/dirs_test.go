@@ -73,7 +73,7 @@ func TestCheckLogDirectory(t *testing.T) {
 	f("recovery points empty", func(x *fixture) { x.Put("../recovery-point-offset-checkpoint", nil) },
 		"damage: /data/recovery-point-offset-checkpoint: empty", "note: /data/recovery-point-offset-checkpoint (offset 40): orders-0 is missing")
 	f("log starts empty", func(x *fixture) { x.Put("../log-start-offset-checkpoint", nil) }, "damage: /data/log-start-offset-checkpoint: empty")
-	f("log starts missing", func(x *fixture) { x.Remove("../log-start-offset-checkpoint") }, "note: /data/log-start-offset-checkpoint: missing")
+	f("log starts missing", func(x *fixture) { x.Remove("../log-start-offset-checkpoint") }, "damage: /data/log-start-offset-checkpoint: missing")
 	f("log starts empty after a kill", func(x *fixture) {
 		x.Put("../log-start-offset-checkpoint", nil)
 		x.Remove("../.kafka_cleanshutdown")

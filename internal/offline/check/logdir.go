@@ -15,7 +15,7 @@ import (
 )
 
 // remoteIndexDir is Kafka's cache for tiered storage.
-const remoteIndexDir = "remote-log-index-cache"
+const remoteIndexDir = checkpoint.RemoteIndexCache
 
 // A logDir is what a log directory says about its partitions.
 type logDir struct {
@@ -73,6 +73,9 @@ func (c *checkRun) readLogDir(ctx context.Context, dir string, d *dirCheck) (*lo
 		if err != nil {
 			return nil, err
 		}
+	}
+	if err := s.correctOffsets(c, found); err != nil {
+		return nil, err
 	}
 	s.isDir = s.isDir || len(s.offsets) > 0
 	if s.isDir {

@@ -40,7 +40,11 @@ func (s *logDir) reportOffsets(found *collector, here map[topic.Partition]bool) 
 	s.missing(found, checkpoint.HighWatermarks, checkpoint.RecoveryPoints)
 	s.reportEmpty(found)
 	if _, ok := s.offsets[checkpoint.LogStartOffsets]; !ok && s.kraft && s.offsets[checkpoint.RecoveryPoints] != nil {
-		found.note(filepath.Join(s.dir, checkpoint.LogStartOffsets), -1, -1, "missing; records that were deleted may be back")
+		report := found.note
+		if s.clean { // a clean shutdown writes it
+			report = found.damage
+		}
+		report(filepath.Join(s.dir, checkpoint.LogStartOffsets), -1, -1, "missing; records that were deleted may be back")
 	}
 	for name, m := range s.offsets {
 		path := filepath.Join(s.dir, name)

@@ -119,12 +119,10 @@ func (d *dumper) logStarts(dir string) (map[topic.Partition]int64, error) {
 	if !d.o.JSON {
 		return nil, nil
 	}
-	m, err := checkpoint.ReadOffsets(d.o.FS, filepath.Join(dir, checkpoint.LogStartOffsets))
-	if errors.Is(err, checkpoint.ErrCorrupt) {
+	if _, err := checkpoint.ReadOffsets(d.o.FS, filepath.Join(dir, checkpoint.LogStartOffsets)); errors.Is(err, checkpoint.ErrCorrupt) {
 		d.warn(err)
-		err = nil
 	}
-	return m, err
+	return files.LogStarts(d.o.FS, dir)
 }
 
 func (d *dumper) logDir(path string, entries []fs.DirEntry) error {
@@ -182,7 +180,7 @@ func (d *dumper) file(path, dir string, logStart int64) error {
 		return d.index(path, kind, base)
 	case files.ProducerSnapshot:
 		return d.producers(path)
-	case files.OtherFile, files.Leftover, files.CleanShutdown, files.CleanState, files.LeftAlone, files.LossList, files.Running, files.MetaProperties, files.QuorumState, files.PartitionMetadata, files.OffsetCheckpoint, files.EpochCheckpoint:
+	case files.OtherFile, files.Leftover, files.CleanShutdown, files.CleanState, files.LeftAlone, files.LossList, files.OffsetList, files.Running, files.MetaProperties, files.QuorumState, files.PartitionMetadata, files.OffsetCheckpoint, files.EpochCheckpoint:
 		return d.text(path, kind, dir != "")
 	}
 	return nil

@@ -32,10 +32,11 @@ const (
 	QuorumState
 	CleanShutdown
 	CleanState
-	LeftAlone // by a gregor whose metadata does not know them
-	LossList  // gregor-losses and gregor-transactions
-	Running   // there while a broker runs
-	Leftover  // on its way in or out, or written to replace another one
+	LeftAlone  // by a gregor whose metadata does not know them
+	LossList   // gregor-losses and gregor-transactions
+	OffsetList // gregor-log-starts, gregor-truncations and gregor-cleaner-offsets
+	Running    // there while a broker runs
+	Leftover   // on its way in or out, or written to replace another one
 )
 
 var fixedNames = map[string]Kind{
@@ -49,6 +50,9 @@ var fixedNames = map[string]Kind{
 	checkpoint.LeftAlone:             LeftAlone,
 	checkpoint.Losses:                LossList,
 	checkpoint.TransactionsFile:      LossList,
+	checkpoint.LogStarts:             OffsetList,
+	checkpoint.Truncations:           OffsetList,
+	checkpoint.CleanerCopy:           OffsetList,
 	checkpoint.LockFile:              Running,
 	checkpoint.Socket:                Running,
 }
