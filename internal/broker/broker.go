@@ -310,8 +310,8 @@ func (b *Broker) registerAs(ctx context.Context, r controller.Registration) (epo
 func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	b.setState(web.Recovery)
 	img := b.quorum.Image()
-	b.reconfigureLogs()                                // what was changed at run time lasts
-	defer func() { b.verdict = ownership.Verdict{} }() // it knows every partition
+	b.reconfigureLogs()                                                      // what was changed at run time lasts
+	defer func() { b.verdict = ownership.Verdict{Image: b.verdict.Image} }() // it knows every partition
 	return b.logs.Load(ctx, logdir.LoadOptions{
 		LogConfig: func(name string) commitlog.Config { return b.settings.logConfig(img, name) },
 		Fate:      b.fate,
@@ -349,6 +349,7 @@ func (b *Broker) follow(context.Context, *config.Broker) error {
 
 // apply is called with one delta after the other, in order, by the applier.
 func (b *Broker) apply(d *metadata.Delta) {
+	b.deleteOutdatedLogs(d.After)
 	if slices.ContainsFunc(d.Configs, b.settings.concerns) {
 		b.reconfigure(d.After)
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -64,6 +65,7 @@ func (b *Broker) registeredDirs(nodeID int32) []uuid.UUID {
 func (b *Broker) decide(c *config.Broker, e ownership.Evidence) error {
 	b.verdict = ownership.Judge(e, ownership.Permissions{
 		TakeOver: c.Bool("gregor.take.over.as.only.voter"), AcceptLoss: c.Bool("gregor.accept.metadata.loss"), PutAside: c.Bool("gregor.put.aside.strays"),
+		LocalOnly: c.Bool("gregor.accept.remote.log.loss"),
 	})
 	for _, w := range b.verdict.Warnings {
 		b.logger.Warn(w)
@@ -77,6 +79,7 @@ func (b *Broker) gather(c *config.Broker, found logdir.Evidence, q *quorum.Quoru
 		Roles: c.List("process.roles"), QuorumVoters: c.List("controller.quorum.voters"), BootstrapServers: c.List("controller.quorum.bootstrap.servers"),
 		Several: c.Membership() == config.Votes && !c.Bool("gregor.take.over.as.only.voter"), Sole: q.Sole(),
 		Observes: c.Membership() == config.Observes, Logs: found, Metadata: q.Evidence(), Image: q.Image(),
+		Shared: b.member != nil && !q.Sole(),
 	}
 	for _, d := range found.Dirs {
 		if path, ok := quorum.Dir(b.fs, d.Path); ok && path != e.Metadata.Dir {
@@ -86,9 +89,34 @@ func (b *Broker) gather(c *config.Broker, found logdir.Evidence, q *quorum.Quoru
 	if e.Metadata.Empty {
 		e.Checkpointed = b.checkpointed(found.Dirs)
 	}
+	b.gatherTiered(&e)
 	var err error
 	e.Removed, err = q.RemovedTopics(ownership.UnknownTopics(e.Image, found.Dirs))
+	e.Trimmed = q.Trimmed() // last, because the log may be trimmed at any moment
 	return e, err
+}
+
+// gatherTiered looks for signs that Kafka has run on the directories with tiered storage.
+func (b *Broker) gatherTiered(e *ownership.Evidence) {
+	for _, d := range e.Logs.Dirs {
+		cache := filepath.Join(d.Path, checkpoint.RemoteIndexCache)
+		if _, err := b.fs.Stat(cache); err == nil {
+			e.RemoteIndexCache = cache
+		}
+		var starts map[topic.Partition]int64
+		for _, at := range d.Partitions {
+			if !ownership.IsTiered(e.Image, at.Partition.Topic) {
+				continue
+			}
+			if starts == nil { // loading reports a file that cannot be read
+				starts, _ = checkpoint.ReadOffsets(b.fs, filepath.Join(d.Path, checkpoint.LogStartOffsets))
+			}
+			start, listed := starts[at.Partition]
+			if base, _ := checkpoint.FirstSegment(b.fs, at.Path); listed && start < base {
+				e.StartsBelowSegments = append(e.StartsBelowSegments, at.Partition)
+			}
+		}
+	}
 }
 
 // checkpointed finds checkpoint files with entries, be they damaged or not.
@@ -126,10 +154,30 @@ func (b *Broker) fate(at logdir.FoundPartition) logdir.Decision {
 	return d
 }
 
+// deleteOutdatedLogs deletes the logs that the cluster has removed from this broker while they were being loaded.
+// The verdict was made by an earlier image, and the replica manager knows only its first one, img, and what
+// follows. Calls for later images do nothing.
+func (b *Broker) deleteOutdatedLogs(img *metadata.Image) {
+	judged, node := b.verdict.Image, b.logs.NodeID()
+	if judged == nil {
+		return
+	}
+	b.verdict.Image = nil
+	var outdated []topic.Partition
+	for p := range b.logs.Logs() {
+		if belongs(judged, node, p) && (!belongs(img, node, p) || img.Topic(p.Topic).ID != judged.Topic(p.Topic).ID) {
+			outdated = append(outdated, p)
+		}
+	}
+	if err := b.logs.Delete(outdated...); err != nil {
+		b.logger.Error("cannot delete partitions that were removed during startup", "err", err)
+	}
+}
+
 // takePossession does what the operator has permitted and the verdict asks for.
 func (b *Broker) takePossession() error {
 	if b.verdict.AcceptLoss {
-		b.logger.Warn("metadata is missing, and the broker goes on with what is left, as it was told", "log", b.quorum.Evidence().Dir, "end", b.quorum.NextOffset())
+		b.logger.Warn("metadata is missing; the broker continues with what is left", "log", b.quorum.Evidence().Dir, "end", b.quorum.NextOffset())
 		if err := b.quorum.AcceptLoss(); err != nil {
 			return err
 		}

@@ -27,6 +27,10 @@ type Evidence struct {
 	Observes bool
 	// Partial: the other voters may have committed what is not in Image. Partitions are judged when it is.
 	Partial bool
+	// Shared: other nodes vote on the metadata. Unless Partial is set, this node has caught up with them.
+	Shared bool
+	// Trimmed: the metadata log no longer begins at offset 0, so Removed may lack topics that were deleted.
+	Trimmed bool
 
 	Logs     logdir.Evidence
 	Metadata quorum.Evidence
@@ -39,6 +43,11 @@ type Evidence struct {
 	// Checkpointed are partitions in checkpoint files. They are looked for only when the metadata
 	// log is empty.
 	Checkpointed []Checkpointed
+	// RemoteIndexCache is the path of the cache that Kafka creates when it runs with tiered storage, or empty.
+	RemoteIndexCache string
+	// StartsBelowSegments lists the partitions of tiered topics whose log start offset, by the checkpoint, is
+	// below their first local segment.
+	StartsBelowSegments []topic.Partition
 }
 
 // Checkpointed is a checkpoint file with an entry.
@@ -52,6 +61,7 @@ type Permissions struct {
 	TakeOver   bool // decide alone although others voted
 	AcceptLoss bool // go on with what is left of the metadata
 	PutAside   bool // put aside every partition that the metadata does not know, however many
+	LocalOnly  bool // serve tiered topics without their remote records
 }
 
 // How a permission is given.
@@ -59,6 +69,7 @@ const (
 	takeOverFlag   = "--take-over-as-only-voter (gregor.take.over.as.only.voter=true)"
 	acceptLossFlag = "--accept-metadata-loss (gregor.accept.metadata.loss=true)"
 	putAsideFlag   = "--put-aside-strays (gregor.put.aside.strays=true)"
+	localOnlyFlag  = "gregor.accept.remote.log.loss=true"
 )
 
 // A Verdict says whether a start may go on, and with what.
@@ -67,6 +78,7 @@ type Verdict struct {
 	TakeOver   bool    // others voted, and may be left behind
 	AcceptLoss bool    // metadata is missing, and may be
 	Warnings   []string
+	Image      *metadata.Image // by which the partitions are judged
 
 	partitions *partitions
 }
@@ -79,7 +91,7 @@ func (v *Verdict) Fate(at logdir.FoundPartition) logdir.Decision { return v.part
 
 // Judge makes the verdict.
 func Judge(e Evidence, may Permissions) Verdict {
-	var v Verdict
+	v := Verdict{Image: e.Image}
 	refuse := func(allowed bool, used *bool, refusals []error) {
 		switch {
 		case len(refusals) == 0:
@@ -90,7 +102,13 @@ func Judge(e Evidence, may Permissions) Verdict {
 		}
 	}
 	refuse(may.TakeOver, &v.TakeOver, voterRefusals(&e))
-	refuse(may.AcceptLoss, &v.AcceptLoss, lossRefusals(&e))
+	losses := lossRefusals(&e)
+	if refetches(&e) && len(losses) > 0 {
+		v.Warnings = append(v.Warnings, "this node's copy of the metadata log, "+e.Metadata.Dir+", is missing or incomplete; it is fetched again from the controllers")
+	}
+	refuse(may.AcceptLoss || refetches(&e), &v.AcceptLoss, losses)
+	v.Refusals = append(v.Refusals, featureRefusals(&e)...)
+	v.checkTiered(&e, may.LocalOnly)
 	if !e.Metadata.Empty && len(e.OtherMetadata) > 0 {
 		v.Warnings = append(v.Warnings, e.OtherMetadata[0]+" is a metadata log too, and not used; the one in use is "+e.Metadata.Dir)
 	}

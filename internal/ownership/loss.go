@@ -70,3 +70,9 @@ func endRefusal(m *quorum.Evidence) error {
 	return fmt.Errorf("%w: the metadata log %s ends at offset %d%s but %s: %s. Bring back what is missing of it, or go on without it, as far as that goes, with %s",
 		ErrRefused, m.Dir, m.End, torn, most.Path, most.Says, acceptLossFlag)
 }
+
+// refetches reports whether missing metadata is harmless. A node without a vote holds only a copy of the log, on
+// which no other node relies. A log in the wrong directory and an unknown cluster id are still errors.
+func refetches(e *Evidence) bool {
+	return e.Observes && e.Logs.ClusterKnown && len(e.OtherMetadata) == 0
+}

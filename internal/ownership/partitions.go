@@ -38,6 +38,8 @@ type partitions struct {
 	image    *metadata.Image
 	removed  map[uuid.UUID]bool
 	putAside bool // instead of leaving alone
+	caughtUp bool // image is what a quorum of other nodes has committed
+	trimmed  bool // see Evidence.Trimmed
 
 	paths  map[topic.Partition]int // how many directories have the name
 	claims map[claim]claimants     // which directories have the id
@@ -57,6 +59,7 @@ type claim struct {
 func newPartitions(e *Evidence, putAside bool) *partitions {
 	p := &partitions{
 		node: e.Logs.NodeID, image: e.Image, removed: e.Removed, putAside: putAside,
+		caughtUp: e.Shared && !e.Partial, trimmed: e.Trimmed,
 		paths: make(map[topic.Partition]int), claims: make(map[claim]claimants),
 	}
 	for _, d := range e.Logs.Dirs {
@@ -84,6 +87,15 @@ func (p *partitions) fate(at logdir.FoundPartition) logdir.Decision {
 
 // known decides about a partition by what the metadata knows.
 func (p *partitions) known(at logdir.FoundPartition) logdir.Decision {
+	d := p.cautious(at)
+	if p.caughtUp {
+		return p.inCluster(at, d)
+	}
+	return d
+}
+
+// cautious decides for a node that may have the only copy of both the metadata and the partition.
+func (p *partitions) cautious(at logdir.FoundPartition) logdir.Decision {
 	t := p.image.Topic(at.Partition.Topic)
 	missing, damaged := errors.Is(at.IDErr, fs.ErrNotExist), errors.Is(at.IDErr, checkpoint.ErrCorrupt)
 	switch {
@@ -165,12 +177,13 @@ type count struct {
 
 // count counts all partitions. Those of removed topics are not counted as strays: that a crash came
 // between the removal and the renaming of their directories is nothing strange, however many they are.
+// Neither is any stray of a node that has caught up: the cluster may have moved all its replicas meanwhile.
 func (p *partitions) count(e *Evidence) (c count) {
 	for _, d := range e.Logs.Dirs {
 		for _, at := range d.Partitions {
 			c.all++
 			switch decision := p.known(at); {
-			case decision.Fate == logdir.PutAside && !p.removed[at.TopicID]:
+			case decision.Fate == logdir.PutAside && !p.removed[at.TopicID] && !p.caughtUp:
 				if c.stray++; c.stray == 1 {
 					c.firstStray = at.Path + ": " + decision.Reason
 				}

@@ -1,0 +1,59 @@
+package ownership
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// inCluster revises the cautious decision about a partition for a node that has caught up with the quorum. Its
+// image is complete, but any number of changes may lie between the image and the files.
+func (p *partitions) inCluster(at logdir.FoundPartition, cautious logdir.Decision) logdir.Decision {
+	t := p.image.Topic(at.Partition.Topic)
+	data := p.image.Partition(at.Partition)
+	switch {
+	case cautious.Fate == logdir.PutAside || p.matches(at, t, cautious):
+		return cautious
+	case data != nil && p.othersServe(data):
+		return decide(logdir.PutAside, "it cannot be matched to topic id %s, and node %d leads the partition without this replica", t.ID, data.Leader)
+	case cautious.Fate == logdir.LeaveAlone && p.trimmed && p.wasDeleted(at, t):
+		return decide(logdir.PutAside, "its topic, id %s, is not in the cluster's metadata any more", at.TopicID)
+	}
+	return cautious
+}
+
+// matches reports whether a directory that would be loaded is known to belong to the topic, or holds nothing
+// that could be of an earlier topic of the same name.
+func (p *partitions) matches(at logdir.FoundPartition, t *metadata.Topic, cautious logdir.Decision) bool {
+	switch {
+	case cautious.Fate == logdir.LeaveAlone:
+		return false
+	case cautious.Fate == logdir.Keep && (!errors.Is(at.IDErr, fs.ErrNotExist) || !at.HasRecords):
+		return true
+	}
+	return at.IDErr == nil && nearlyEqual(at.TopicID, t.ID) || p.hadID(at, t)
+}
+
+// hadID reports whether the directory had the topic's id at the last clean shutdown.
+func (p *partitions) hadID(at logdir.FoundPartition, t *metadata.Topic) bool {
+	return p.claims[claim{t.ID, at.Partition.Partition}].first == at.Path
+}
+
+// othersServe reports whether another node leads a partition and the cluster does not count on this node's
+// records, so that an empty replica here is refilled and cannot be elected before that.
+func (p *partitions) othersServe(data *metadata.Partition) bool {
+	return data.Leader != metadata.NoLeader && !slices.Contains(data.ISR, p.node) && !slices.Contains(data.ELR, p.node)
+}
+
+// wasDeleted reports whether a directory has an intact topic id that the image does not have. t is the topic that
+// has its name now, or nil. The id proves a deletion only if the metadata log is trimmed: a whole log without the
+// removal has never had the topic, which means that the controllers have lost their metadata.
+func (p *partitions) wasDeleted(at logdir.FoundPartition, t *metadata.Topic) bool {
+	if at.IDErr != nil || p.image.TopicByID(at.TopicID) != nil {
+		return false
+	}
+	return t == nil || !nearlyEqual(at.TopicID, t.ID) && !p.hadID(at, t)
+}

@@ -1,0 +1,143 @@
+package ownership
+
+import (
+	"fmt"
+	"io/fs"
+	"strings"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
+)
+
+// with applies records to the image of the evidence.
+func with(t *testing.T, e *Evidence, records ...metadata.Record) *Evidence {
+	t.Helper()
+	img, _, err := e.Image.Apply(records, 20, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	e.Image = img
+	return e
+}
+
+// returned is the evidence of a broker without a vote that has caught up. Node 2 leads orders-3, of which this node
+// is out of sync, and orders-4, of which this node is an eligible leader replica.
+func returned(t *testing.T, trimmed bool, found ...logdir.FoundPartition) *Evidence {
+	e := sound(t, found...)
+	e.Shared, e.Observes, e.Trimmed, e.Metadata.Claims = true, true, trimmed, nil
+	return with(t, e,
+		&metadata.PartitionRecord{TopicID: ordersID, PartitionID: 3, Replicas: []int32{1, 2}, ISR: []int32{2}, Leader: 2},
+		&metadata.PartitionRecord{TopicID: ordersID, PartitionID: 4, Replicas: []int32{1, 2}, ISR: []int32{2}, EligibleLeaderReplicas: []int32{1}, Leader: 2})
+}
+
+func TestFateInCluster(t *testing.T) {
+	f := func(found logdir.FoundPartition, wholeLog, trimmedLog logdir.Fate) {
+		t.Helper()
+		for trimmed, want := range map[bool]logdir.Fate{false: wholeLog, true: trimmedLog} {
+			v := Judge(*returned(t, trimmed, found), Permissions{})
+			if d := v.Fate(found); d.Fate != want || v.Err() != nil {
+				t.Errorf("%+v, trimmed %v: got %+v, %v; want fate %d", found, trimmed, d, v.Err(), want)
+			}
+		}
+	}
+	flipped := ordersID
+	flipped[3] ^= 0x10
+	withRecords := func(name string) logdir.FoundPartition {
+		found := at(name, fs.ErrNotExist)
+		found.HasRecords = true
+		return found
+	}
+	// Other replicas serve the partition.
+	f(at("orders-3", ordersID), logdir.Keep, logdir.Keep)
+	f(at("orders-3", fs.ErrNotExist), logdir.Keep, logdir.Keep)
+	f(at("orders-3", flipped), logdir.Heal, logdir.Heal)
+	f(at("orders-3", strangeID), logdir.PutAside, logdir.PutAside)
+	f(at("orders-3", carsID), logdir.PutAside, logdir.PutAside)
+	f(at("orders-3", checkpoint.ErrCorrupt), logdir.PutAside, logdir.PutAside)
+	f(withRecords("orders-3"), logdir.PutAside, logdir.PutAside)
+	// The cluster counts on this replica.
+	for _, name := range []string{"orders-0", "orders-4"} {
+		f(at(name, strangeID), logdir.LeaveAlone, logdir.PutAside)
+		f(at(name, checkpoint.ErrCorrupt), logdir.Heal, logdir.Heal)
+		f(withRecords(name), logdir.Keep, logdir.Keep)
+	}
+	// The topic is gone, or was recreated on other nodes or with fewer partitions.
+	f(at("gone-0", strangeID), logdir.LeaveAlone, logdir.PutAside)
+	f(at("orders-9", strangeID), logdir.LeaveAlone, logdir.PutAside)
+	f(at("orders-2", strangeID), logdir.PutAside, logdir.PutAside)
+}
+
+func TestManyChangesDuringAbsence(t *testing.T) {
+	var deleted, moved []logdir.FoundPartition
+	var elsewhere []metadata.Record
+	for i := range int32(20) {
+		deleted = append(deleted, at(fmt.Sprint("gone-", i), strangeID))
+		moved = append(moved, at(fmt.Sprint("cars-", i+1), carsID))
+		elsewhere = append(elsewhere, &metadata.PartitionRecord{TopicID: carsID, PartitionID: i + 1, Replicas: []int32{2}, ISR: []int32{2}, Leader: 2})
+	}
+	onlyCopy := sound(t, deleted...)
+	onlyCopy.Trimmed = true
+	for name, c := range map[string]struct {
+		e       *Evidence
+		refused bool
+	}{
+		"deleted":                           {returned(t, true, deleted...), false},
+		"moved":                             {with(t, returned(t, false, moved...), elsewhere...), false},
+		"the controllers never had them":    {returned(t, false, deleted...), true},
+		"the only copy does not have them":  {onlyCopy, true},
+		"the only copy has them on another": {with(t, sound(t, moved...), elsewhere...), true},
+	} {
+		if v := Judge(*c.e, Permissions{}); (v.Err() != nil) != c.refused {
+			t.Errorf("%s: got %v, want rejected: %v", name, v.Err(), c.refused)
+		}
+	}
+}
+
+func TestLostCopyOfMetadata(t *testing.T) {
+	e := returned(t, false, at("orders-0", ordersID))
+	e.Partial, e.Metadata = true, quorum.Evidence{Dir: "d/__cluster_metadata-0", Empty: true}
+	if v := Judge(*e, Permissions{}); v.Err() != nil || len(v.Warnings) != 1 {
+		t.Errorf("a broker without a vote: %v, warnings %q", v.Err(), v.Warnings)
+	}
+	e.Observes, e.Several = false, true
+	if v := Judge(*e, Permissions{}); v.Err() == nil {
+		t.Error("a voter starts without its log")
+	}
+}
+
+func TestUnsupportedFeatures(t *testing.T) {
+	f := func(name string, e *Evidence, may Permissions, refusal, warning string) {
+		t.Helper()
+		v := Judge(*e, may)
+		if got := fmt.Sprint(v.Err()); (v.Err() != nil) != (refusal != "") || !strings.Contains(got, refusal) {
+			t.Errorf("%s: got %s, want %q", name, got, refusal)
+		}
+		if got := strings.Join(v.Warnings, "\n"); (got != "") != (warning != "") || !strings.Contains(got, warning) {
+			t.Errorf("%s: got the warnings %q, want %q", name, got, warning)
+		}
+	}
+	tier := func(name, value string) metadata.Record {
+		return &metadata.ConfigRecord{ResourceType: int8(metadata.ResourceTopic), ResourceName: name, Name: "remote.storage.enable", Value: &value}
+	}
+	both := []logdir.FoundPartition{at("orders-0", ordersID), at("cars-0", carsID)}
+	single := with(t, sound(t, both...), tier("orders", "true"), tier("cars", " TRUE"))
+	f("tiered", single, Permissions{AcceptLoss: true, PutAside: true, TakeOver: true}, "true: cars, orders.", "")
+	f("tiered, accepted", single, Permissions{LocalOnly: true}, "", "true: cars, orders.")
+	f("switched off", with(t, sound(t, both...), tier("orders", "false")), Permissions{}, "", "")
+	f("tiered elsewhere", with(t, sound(t, both[0]), tier("cars", "true")), Permissions{}, "", "")
+
+	member := with(t, returned(t, false, both...), tier("cars", "true"))
+	f("a whole replica", member, Permissions{}, "", "true: cars.")
+	member.Partial, member.StartsBelowSegments = true, append(member.StartsBelowSegments, both[1].Partition)
+	f("a replica with remote records", member, Permissions{}, "true: cars.", "")
+	member.StartsBelowSegments, member.RemoteIndexCache = nil, "d/remote-log-index-cache"
+	f("a directory that Kafka has tiered", member, Permissions{}, "true: cars.", "")
+
+	f("unknown feature", with(t, sound(t), &metadata.FeatureLevelRecord{Name: "log.version", FeatureLevel: 1}), Permissions{}, "log.version at level 1", "")
+	f("newer level", with(t, sound(t), &metadata.FeatureLevelRecord{Name: metadata.TransactionVersion, FeatureLevel: 9}), Permissions{}, "level 9", "")
+	f("migration", with(t, sound(t), &metadata.ZkMigrationStateRecord{ZkMigrationState: 1}), Permissions{}, "ZooKeeper", "")
+	f("finished migration", with(t, sound(t), &metadata.ZkMigrationStateRecord{ZkMigrationState: 3}), Permissions{}, "", "")
+}

@@ -1,0 +1,15 @@
+package ownership
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/planted"
+)
+
+func TestPlantedOwnership(t *testing.T) {
+	planted.Find(t, []planted.Fault{
+		{Name: "a node that has caught up distrusts the image", Changes: [][3]string{{"partitions.go", "caughtUp: e.Shared && !e.Partial", "caughtUp: false"}}},
+		{Name: "tiered topics are opened", Changes: [][3]string{{"evidence.go", "v.checkTiered(&e, may.LocalOnly)", ""}}},
+	}, regexp.MustCompile(`cluster_test.go:\d+: .*`), "-run", "TestFateInCluster|TestManyChangesDuringAbsence|TestUnsupportedFeatures")
+}
