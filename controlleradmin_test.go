@@ -1,21 +1,27 @@
 package gregor_test
 
 import (
+	"context"
+	"fmt"
+	"net"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/peer"
 )
 
 // startDedicatedControllers starts the controllers 1 to 3 and broker 4, and returns the active controller.
 func (l *lab) startDedicatedControllers() (active int) {
 	l.Helper()
 	errs := make(chan error)
-	for _, id := range []string{"1", "2", "3"} {
+	for id := 1; id <= 3; id++ {
 		go func() {
-			errs <- l.try(threeVoters+" process.roles=controller listeners=C://n"+id+":9093", int(id[0]-'0'))
+			errs <- l.try(fmt.Sprintf("%s process.roles=controller listeners=C://n%d:9093", threeVoters, id), id)
 		}()
 	}
 	for range 3 {
@@ -39,7 +45,7 @@ func TestControllerListenerForOperators(t *testing.T) {
 	inLab(t, func(l *lab) {
 		active := l.startDedicatedControllers()
 		standby := active%3 + 1
-		standbyName := string(rune('0' + standby))
+		standbyName := strconv.Itoa(standby)
 
 		var served []int16
 		for _, api := range ask[*kmsg.ApiVersionsResponse](l, active, 9093, 2, &kmsg.ApiVersionsRequest{}).ApiKeys {
@@ -64,5 +70,28 @@ func TestControllerListenerForOperators(t *testing.T) {
 		l.wantCode("unregistering the active controller", ask[*kmsg.UnregisterControllerResponse](l, active, 9093, 0, unregister).ErrorCode, kerr.InvalidRequest)
 		list := kmsg.NewPtrListPartitionReassignmentsRequest()
 		l.wantCode("reassignments, from a standby", ask[*kmsg.ListPartitionReassignmentsResponse](l, standby, 9093, 0, list).ErrorCode, kerr.NotController)
+	})
+}
+
+// A dedicated controller applies its own connection limits, but not a cluster-wide one that locks clients out of the brokers.
+func TestConnectionLimitsOfDedicatedController(t *testing.T) {
+	inLab(t, func(l *lab) {
+		active := l.startDedicatedControllers()
+		servesSecondConnection := func() bool {
+			time.Sleep(time.Second)
+			var err error
+			for range 2 {
+				c := peer.New(peer.Options{Dial: func(ctx context.Context) (net.Conn, error) {
+					return l.hosts[0].Dial(ctx, "tcp", fmt.Sprintf("n%d:9093", active))
+				}})
+				defer c.Close()
+				_, err = c.Request(l.Context(), &kmsg.ApiVersionsRequest{}, 2)
+			}
+			return err == nil
+		}
+		l.wantCode("a cluster-wide limit", l.setOnNode(active, 9093, "", "max.connections.per.ip", "1"), nil)
+		l.want("served under it", servesSecondConnection(), true)
+		l.wantCode("its own limit", l.setOnNode(active, 9093, strconv.Itoa(active), "max.connections.per.ip.overrides", "n0:1"), nil)
+		l.want("served under it", servesSecondConnection(), false)
 	})
 }

@@ -47,7 +47,7 @@ func (b *Broker) startLimiter(server *wire.Server) {
 	}
 	b.limiter.Store(l) // from here on it is told of changes
 	ctx, cancel := context.WithCancel(context.Background())
-	l.set(b.settings.now())
+	l.set(b.limitsConfig())
 	<-l.wake
 	l.resolve(ctx)
 	l.ended.Go(func() { l.run(ctx) })
@@ -56,6 +56,16 @@ func (b *Broker) startLimiter(server *wire.Server) {
 		l.ended.Wait()
 		return nil
 	})
+}
+
+// limitsConfig returns the configuration whose connection limits apply to this node. A dedicated controller leaves out the
+// cluster-wide defaults, so that an operator can still undo one that locks clients out of the brokers.
+func (b *Broker) limitsConfig() *config.Broker {
+	c := b.settings.now()
+	if !c.IsBroker() {
+		c, _ = c.With(nil, b.quorum.Image().Configs(b.settings.nodeResource()))
+	}
+	return c
 }
 
 func limitsDiffer(a, b *config.Broker) bool {
@@ -75,11 +85,11 @@ func limitsOf(c *config.Broker) wire.ConnectionLimits {
 	}
 	take(limits.Rates, wire.AllListeners, "max.connection.creation.rate")
 	listeners, _ := c.Listeners() // checked
-	listeners = slices.DeleteFunc(listeners, func(l config.Listener) bool { return l.Controller })
+	listeners = slices.DeleteFunc(listeners, func(l config.Listener) bool { return l.Controller && c.IsBroker() })
 	for _, l := range listeners {
 		take(limits.OfListener, l.Name, c.Channel(l.Name).FullName("max.connections"))
 		take(limits.Rates, l.Name, c.Channel(l.Name).FullName("max.connection.creation.rate"))
-		if l.Name != listeners[0].Name {
+		if l.Name != listeners[0].Name && c.IsBroker() {
 			limits.Protected = c.InterBrokerListener()
 		}
 	}
@@ -144,8 +154,10 @@ func (l *connectionLimiter) resolve(ctx context.Context) {
 func (l *connectionLimiter) limitsLocked() wire.ConnectionLimits {
 	c := l.mu.config
 	limits, hosts := limitsOf(c), map[netip.Addr]string{}
-	limits.Descriptors = l.descriptors
-	limits.Connect = func(addr netip.Addr) time.Duration { return l.quotas.Connect(addr, hosts[addr]) }
+	if c.IsBroker() { // connections between voters are not displaced, and quotas are cluster-wide
+		limits.Descriptors = l.descriptors
+		limits.Connect = func(addr netip.Addr) time.Duration { return l.quotas.Connect(addr, hosts[addr]) }
+	}
 	for _, host := range l.quotas.Hosts() {
 		for _, addr := range l.addressesLocked(host) {
 			hosts[addr.Unmap()] = host

@@ -45,6 +45,7 @@ type member struct {
 	fetches *controllerChannel // to whoever may lead
 
 	sockets []listener                 // controller listeners, in the order of controller.listener.names
+	server  *wire.Server               // of the controller listeners
 	cluster atomic.Pointer[string]     // its id, "" while this node is new, nil until it knows whether it is
 	serving atomic.Pointer[api.Server] // of the controller listeners; nil until the broker has one
 
@@ -215,6 +216,7 @@ func (b *Broker) serveControllers(ctx context.Context, c *config.Broker) (err er
 		Handler: m, Guards: b.guards(m.sockets, m),
 		MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: b.logger,
 	})
+	m.server = server
 	b.onStop("controller connections", server.Shutdown)
 	for _, l := range m.sockets {
 		server.Serve(l.name, l.socket)
@@ -497,10 +499,12 @@ func (m *member) watchLeader(ctx context.Context, asked quorum.LeaderAndEpoch, g
 // controlOnly is the last step of a node that is no broker: it has no partitions and no clients.
 func (b *Broker) controlOnly(context.Context, *config.Broker) error {
 	b.listeners = b.member.sockets
+	b.startLimiter(b.member.server)
 	caughtUp := false
 	b.quorum.Subscribe(func(img *metadata.Image, d *metadata.Delta) {
 		if slices.ContainsFunc(d.Configs, b.settings.concerns) {
 			b.settings.load(img)
+			b.limiter.Load().set(b.limitsConfig())
 		}
 		if !caughtUp && img.Feature(metadata.MetadataVersion) > 0 && b.member.seat.isRegistered(img, b.member.node) {
 			caughtUp = true
