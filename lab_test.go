@@ -78,11 +78,13 @@ func (l *lab) must(err error) {
 // try starts nodes at the same time, with settings that spaces part.
 func (l *lab) try(settings string, ids ...int) error {
 	errs := make([]error, len(ids))
+	ctx, cancel := context.WithTimeout(l.Context(), 3*time.Minute) // new voters wait for each other without a limit
+	defer cancel()
 	var starting sync.WaitGroup
 	for i, id := range ids {
 		set := fmt.Sprintf("node.id=%d log.dirs=/data%[1]d process.roles=broker,controller controller.listener.names=C listeners=PLAINTEXT://n%[1]d:9092,C://n%[1]d:9093 ", id)
 		starting.Go(func() {
-			l.brokers[id], errs[i] = gregor.Start(l.Context(), gregor.Options{
+			l.brokers[id], errs[i] = gregor.Start(ctx, gregor.Options{
 				FS: l.disks[id], Network: l.hosts[id], Set: strings.Fields(set + settings),
 				Logger: slog.New(slog.NewTextHandler(io.MultiWriter(l.Output(), &l.logged), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", id),
 			})

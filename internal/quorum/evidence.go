@@ -162,11 +162,7 @@ func votersClaim(path, says string, r *metadata.VotersRecord) Claim {
 
 // claim is what the file says, as it was found.
 func (s *quorumState) claim() Claim {
-	c := Claim{Path: s.path, Says: fmt.Sprintf("epoch %d", s.found.LeaderEpoch), Leader: s.found.LeaderID}
-	for _, v := range s.found.CurrentVoters {
-		c.Voters = append(c.Voters, v.VoterID)
-	}
-	return c
+	return Claim{Path: s.path, Says: fmt.Sprintf("epoch %d", s.found.LeaderEpoch), Leader: s.found.LeaderID, Voters: s.found.voters()}
 }
 
 // RemovedTopics returns which of the topics are removed by a record in the log.

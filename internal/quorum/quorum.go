@@ -229,12 +229,13 @@ func (q *Quorum) load() error {
 		return err
 	}
 	q.isNew = q.log.NextOffset() == 0 && !q.log.copied
-	if led := q.log.mu.leader.voters; len(q.log.static.Servers) == 0 && !q.log.copied && q.log.voters() == nil && slices.Equal(led, []int32{o.NodeID}) {
-		q.log.static = configurationOf(led) // it has decided alone, and no file says who else votes
-		q.snapshots.static = q.log.static
-	}
+	q.keepOnlyVoter(q.log.mu.leader.voters)
 	if err := q.openState(); err != nil {
 		return err
+	}
+	if q.log.mu.leader.offset < 0 { // a snapshot has replaced the last LeaderChange
+		q.keepOnlyVoter(q.state.found.voters())
+		q.state.complete()
 	}
 	if q.sole = q.votesAlone() && (o.peers == nil || o.peers.TakeOver || !q.replaced() || q.state.found.LeaderID == o.NodeID); q.sole {
 		if err := q.replay(); err != nil {
@@ -243,6 +244,15 @@ func (q *Quorum) load() error {
 	}
 	q.evidence, err = q.gather()
 	return err
+}
+
+// keepOnlyVoter makes this node the only voter if it was that before, and neither the configuration nor the log names
+// any voter. That is a single node that is about to become the first of a cluster.
+func (q *Quorum) keepOnlyVoter(before []int32) {
+	if len(q.log.static.Servers) == 0 && !q.log.copied && q.log.voters() == nil && slices.Equal(before, []int32{q.opts.NodeID}) {
+		q.log.static = configurationOf(before)
+		q.snapshots.static = q.log.static
+	}
 }
 
 // votesAlone reports whether no other node id has a vote, or is to have one.

@@ -29,6 +29,13 @@ type quorumStateData struct {
 	DataVersion      int16     `json:"data_version"`
 }
 
+func (d *quorumStateData) voters() (ids []int32) {
+	for _, v := range d.CurrentVoters {
+		ids = append(ids, v.VoterID)
+	}
+	return ids
+}
+
 type voterID struct {
 	VoterID int32 `json:"voterId"`
 }
