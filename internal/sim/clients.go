@@ -11,7 +11,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/record"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (
@@ -28,19 +27,6 @@ func (s *simulation) connect(n *node) *peer.Client {
 		}
 		return s.heard.tap(nc, n.address()), nil
 	}})
-}
-
-func (s *simulation) createTopic() {
-	c := s.connect(s.nodes[0])
-	defer c.Close()
-	req := kmsg.NewPtrCreateTopicsRequest()
-	req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: topicName, NumPartitions: partitions, ReplicationFactor: 3}, {Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: 3}}
-	for _, name := range []string{topic.ConsumerOffsets, topic.TransactionState} {
-		req.Topics = append(req.Topics, kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: 1, ReplicationFactor: 3})
-	}
-	if _, err := c.Request(s.life, req, req.MaxVersion()); err != nil {
-		s.judge.object("the topic is not created: %v", err)
-	}
 }
 
 // A client asks for no metadata: it stays with a node that serves it, and else tries the next. So it finds every leader that has not
@@ -69,6 +55,7 @@ func (s *simulation) startClients(ctx context.Context) {
 	for p := range int32(transactors) {
 		start(p, func(c *client) { c.transact(s.life, ctx) })
 	}
+	start(0, func(c *client) { c.keepTable(ctx) })
 	for p := range int32(partitions) {
 		start(p, func(c *client) { c.belong(ctx) })
 		start(p, func(c *client) { c.consume(ctx) })
@@ -87,7 +74,7 @@ func (c *client) turn() {
 func (c *client) produce(ctx context.Context, id int64) {
 	for next := (entry{producer: id}); ctx.Err() == nil; {
 		sent, header := time.Now(), record.BuilderOptions{Producer: &record.Producer{ID: id, BaseSequence: next.sequence}}
-		resp, err := c.nodes[c.at].Request(ctx, produceRequest(topicName, c.partition, header, make([]byte, 200)), 9)
+		resp, err := c.nodes[c.at].Request(ctx, produceRequest(topicName, c.partition, header, nil, make([]byte, 200)), 9)
 		if err != nil {
 			c.turn()
 			continue
@@ -106,9 +93,9 @@ func (c *client) produce(ctx context.Context, id int64) {
 	}
 }
 
-func produceRequest(name string, partition int32, header record.BuilderOptions, value []byte) *kmsg.ProduceRequest {
+func produceRequest(name string, partition int32, header record.BuilderOptions, key, value []byte) *kmsg.ProduceRequest {
 	b := record.NewBuilder(header)
-	if err := b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: value}); err != nil {
+	if err := b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Key: key, Value: value}); err != nil {
 		panic("BUG: " + err.Error())
 	}
 	return &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 2500, Topics: []kmsg.ProduceRequestTopic{{

@@ -50,6 +50,9 @@ var faults = []fault{
 	{"kill", 3, (*blow).kill},
 	{"torn disk", 4, func(b *blow) bool { return b.lose(func(d *vfs.Mem) *vfs.Mem { return d.CrashClone(b.rng) }) }},
 	{"wiped disk", 3, (*blow).wipe},
+	{"power loss everywhere", 2, (*blow).powerLoss},
+	{"low on space", 2, (*blow).lowSpace},
+	{"out of space", 1, (*blow).noSpace},
 	{"change voters", 2, (*blow).changeVoters},
 	{"reassign", 3, (*blow).reassign},
 	{"elect preferred", 3, func(b *blow) bool { return b.order(kmsg.NewPtrElectLeadersRequest()) }},
@@ -60,16 +63,27 @@ func (s *simulation) maybeFault() {
 	if upTo(s.rng, faultEvery) >= tick {
 		return
 	}
+	f, b := s.draw(faults)
+	s.strike(f.name, f, b)
+}
+
+// draw picks a fault by its weight, and all that the seed says of it.
+func (s *simulation) draw(from []fault) (fault, *blow) {
 	var urn []fault
-	for _, f := range faults {
+	for _, f := range from {
 		urn = append(urn, slices.Repeat([]fault{f}, f.weight)...)
 	}
 	f := pick(s.rng, urn)
 	b := &blow{simulation: s, node: pick(s.rng, s.nodes), lasts: upTo(s.rng, faultMax) >> s.rng.IntN(2), partition: s.rng.Int32N(partitions), rng: s.fork()}
 	b.other = pick(s.rng, s.others(b.node))
+	return f, b
+}
+
+// strike applies a fault, and counts it under a name if it has happened.
+func (s *simulation) strike(name string, f fault, b *blow) {
 	if f.strike(b) {
-		s.faults[f.name]++
-		s.logger.Info("FAULT "+f.name, "at", b.node.id, "other", b.other.id, "for", b.lasts, "partition", b.partition)
+		s.faults[name]++
+		s.logger.Info("FAULT "+name, "at", b.node.id, "other", b.other.id, "for", b.lasts, "partition", b.partition)
 	}
 }
 
@@ -138,8 +152,8 @@ func (b *blow) jump() bool {
 }
 
 func (b *blow) slowDisk(sync time.Duration) bool {
-	b.node.syncTime.Store(int64(sync))
-	b.node.slowUntil.Store(time.Now().Add(b.lasts).UnixNano())
+	b.node.faults.syncTime.Store(int64(sync))
+	b.node.faults.slowUntil.Store(time.Now().Add(b.lasts).UnixNano())
 	return true
 }
 
@@ -180,6 +194,22 @@ func (b *blow) lose(left func(*vfs.Mem) *vfs.Mem) bool {
 	return true
 }
 
+// powerLoss crashes all nodes at once, which flush.messages=1 promises to survive. They start again in any order.
+func (b *blow) powerLoss() bool {
+	if !b.plan.flush || b.exposed {
+		return false
+	}
+	for _, n := range b.nodes {
+		n.kill()
+		n.disk = n.disk.CrashClone(b.rng)
+		if !n.down {
+			n.down = true
+			b.later(upTo(b.rng, time.Second), func() { n.down = false })
+		}
+	}
+	return true
+}
+
 // wipe spares a quorum that could not do without the disk.
 func (b *blow) wipe() bool {
 	if b.whole() != nil || len(b.node.broker().Quorum().Voters()) < 3 || time.Since(b.votersChanged) < 2*faultMax {
@@ -204,17 +234,18 @@ func (b *blow) changeVoters() bool {
 	return b.order(&kmsg.AddRaftVoterRequest{VoterID: b.node.id, VoterDirectoryID: q.OwnSeat().DirectoryID})
 }
 
-// reassign moves a partition to any three nodes, or cancels its move.
+// reassign moves a partition, or that of the compacted topic, to any three nodes, or cancels its move.
 func (b *blow) reassign() bool {
-	move := kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: b.partition}
-	if b.rng.IntN(5) > 0 {
+	var replicas []int32
+	if b.rng.IntN(4) > 0 {
 		for _, i := range b.rng.Perm(len(b.nodes))[:3] {
-			move.Replicas = append(move.Replicas, b.nodes[i].id)
+			replicas = append(replicas, b.nodes[i].id)
 		}
 	}
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{Topic: topicName, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{move}}}
-	return b.order(req)
+	if b.rng.IntN(4) == 0 {
+		return b.order(reassignRequest(tableTopic, replicas, 0))
+	}
+	return b.order(reassignRequest(topicName, replicas, b.partition))
 }
 
 func (b *blow) deleteRecords() bool {
@@ -228,13 +259,16 @@ func (b *blow) deleteRecords() bool {
 	}}})
 }
 
-// order has an operator ask the other node for something, once.
+// order has an operator ask the other node for something: once, or twice as a client does that has missed the response.
 func (b *blow) order(req kmsg.Request) bool {
+	times := 1 + b.rng.IntN(2)
 	b.running.Go(func() {
 		c := b.connect(b.other)
 		defer c.Close()
-		resp, err := c.Request(b.life, req, req.MaxVersion())
-		b.logger.Info("ORDER "+kmsg.NameForKey(req.Key()), "answer", resp, "err", err)
+		for range times {
+			resp, err := c.Request(b.life, req, req.MaxVersion())
+			b.logger.Info("ORDER "+kmsg.NameForKey(req.Key()), "answer", resp, "err", err)
+		}
 	})
 	return true
 }

@@ -104,6 +104,7 @@ func (c *client) committed(ctx context.Context, name string) (int64, bool) {
 func (m *member) commit(ctx context.Context) {
 	had, _ := m.committed(ctx, topicName)
 	m.sent++
+	began := time.Now()
 	code := func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }
 	resp, final := try(ctx, m.client, &kmsg.OffsetCommitRequest{Group: groupName, MemberID: m.beat.MemberID, Generation: m.beat.MemberEpoch, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: topicName, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Partition: m.partition, Offset: m.sent}}},
@@ -117,5 +118,6 @@ func (m *member) commit(ctx context.Context) {
 	default:
 		m.acked, m.highestEpoch = m.sent, m.beat.MemberEpoch
 		m.judge.commits.Add(1)
+		m.judge.noteServed(&m.judge.commitServed, began)
 	}
 }

@@ -41,6 +41,8 @@ type judge struct {
 	controllers map[int32]int32     // by epoch
 	owners      map[[2]int32]string // by epoch of the group and partition
 	acks        int
+
+	commitServed, transactionServed time.Time // when the last one began that has succeeded
 }
 
 // A ledger is what is known of a partition.
@@ -169,6 +171,30 @@ func (j *judge) servedSince(t time.Time) error {
 	return nil
 }
 
+func (j *judge) noteServed(last *time.Time, began time.Time) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if began.After(*last) {
+		*last = began
+	}
+}
+
+// allServedSince is servedSince for the coordinators, too.
+func (j *judge) allServedSince(t time.Time) error {
+	if err := j.servedSince(t); err != nil {
+		return err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	switch {
+	case j.commitServed.Before(t):
+		return errors.New("no offset is committed")
+	case j.transactionServed.Before(t):
+		return errors.New("no transaction ends")
+	}
+	return nil
+}
+
 // A copyOf is the replica of a partition on a node that runs.
 type copyOf struct {
 	node  int32
@@ -226,7 +252,7 @@ func (j *judge) look(nodes []*node, history *slog.Logger) {
 			history.Info("PARTITION", "partition", p, "leader", s.Leader, "epoch", s.LeaderEpoch, "in sync", s.ISR, "of", s.Replicas(), "committed", l.committed)
 		}
 		for _, r := range all {
-			if err := l.check(r, nodes[r.node-1].process.stopping); err != nil {
+			if err := l.check(r, nodes[r.node-1]); err != nil {
 				j.object("partition %d: %v; %v", p, err, all)
 			}
 		}
@@ -242,9 +268,9 @@ func (l *ledger) note(r copyOf) {
 	}
 }
 
-func (l *ledger) check(r copyOf, stopping bool) error {
+func (l *ledger) check(r copyOf, n *node) error {
 	o := r.log.Offsets()
-	switch inSync := slices.Contains(l.state.ISR, r.node) && !stopping; {
+	switch inSync := slices.Contains(l.state.ISR, r.node) && !n.process.stopping; {
 	case r.state.Leading && once(l.leaders, r.state.LeaderEpoch, r.node) != r.node:
 		return fmt.Errorf("epoch %d has two leaders", r.state.LeaderEpoch)
 	case !inSync:
@@ -255,6 +281,8 @@ func (l *ledger) check(r copyOf, stopping bool) error {
 		return fmt.Errorf("node %d is in sync, and has another record at offset %d than is committed", r.node, l.committed-1)
 	case r.node != l.state.Leader || !r.state.Leading:
 		return nil
+	case n.faults.hang.Load() != nil: // the high watermark waits for the leader's own disk, not for a follower
+		l.stalled = stall{}
 	case r.state != l.stalled.state || o.HighWatermark != l.stalled.highWatermark || o.HighWatermark == o.End || r.state.Pending != nil || len(r.state.ISR) < 2:
 		l.stalled = stall{r.state, o.HighWatermark, time.Now()}
 	case time.Since(l.stalled.since) > 2*lagMax:

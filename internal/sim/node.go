@@ -2,20 +2,16 @@ package sim
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"net"
-	"path/filepath"
-	"runtime/debug"
-	"strings"
+	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
-	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -34,9 +30,10 @@ type node struct {
 	process *process // nil: none
 	down    bool
 
-	skew      atomic.Int64 // of its clock, a time.Duration
-	slowUntil atomic.Int64 // of its disk, in nanoseconds since 1970
-	syncTime  atomic.Int64 // until then, a time.Duration
+	settings []string // those that do not depend on the other nodes
+
+	skew   atomic.Int64 // of its clock, a time.Duration
+	faults diskFaults
 }
 
 // A process is one run of a broker, and its broker.Network.
@@ -46,32 +43,53 @@ type process struct {
 	terminate     context.CancelFunc
 	broker        atomic.Pointer[broker.Broker] // nil while it starts
 	killed, ended atomic.Bool
+	mayEnd        atomic.Bool // its disk was out of space
 	stopping      bool
 }
 
-func newNode(s *simulation, id int32, roles string, static bool) *node {
-	n := &node{s: s, id: id, name: fmt.Sprintf("n%d", id), disk: vfs.NewMem()}
+func newNode(s *simulation, id int32) *node {
+	n := &node{s: s, id: id, name: fmt.Sprintf("n%d", id), disk: vfs.NewMem(), down: true}
 	n.host = s.network.AddHost(n.name)
-	listeners, quorum := "PLAINTEXT://"+n.address(), "bootstrap.servers=n1:9093,n2:9093,n3:9093"
+	snapshotBytes := 1 + s.rng.IntN(4000)
+	if s.plan.absence {
+		snapshotBytes *= 50 // or trimming the metadata log would take a snapshot for each change
+	}
+	n.settings = []string{
+		fmt.Sprintf("node.id=%d", id), "log.dirs=/data", fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", snapshotBytes),
+		"min.insync.replicas=2", fmt.Sprintf("replica.lag.time.max.ms=%d", lagMax.Milliseconds()), "replica.socket.timeout.ms=5000",
+		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500", "initial.broker.registration.timeout.ms=200000",
+		"log.roll.ms=15000", "log.cleaner.backoff.ms=1000", "group.consumer.min.heartbeat.interval.ms=1", "group.consumer.heartbeat.interval.ms=500",
+		"group.consumer.min.session.timeout.ms=1", "group.consumer.session.timeout.ms=4000",
+		"gregor.disk.stall.timeout.ms=3000", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
+	}
+	if s.plan.flush {
+		n.settings = append(n.settings, "log.flush.interval.messages=1")
+	}
+	return n
+}
+
+// The ways in which a node finds the controllers.
+const (
+	staticQuorum  = "voters=1@n1:9093,2@n2:9093,3@n3:9093"
+	dynamicQuorum = "bootstrap.servers=n1:9093,n2:9093,n3:9093"
+)
+
+// join configures the node's next start as that of a member of a cluster.
+func (n *node) join(roles, quorum string) {
+	listeners := "listeners=PLAINTEXT://" + n.address()
 	if roles == bothRoles {
 		listeners += ",C://" + n.name + ":9093"
 	}
-	if static {
-		quorum = "voters=1@n1:9093,2@n2:9093,3@n3:9093"
-	}
+	n.configure(listeners, "process.roles="+roles, "controller.listener.names=C", "controller.quorum."+quorum, "controller.quorum.auto.join.enable=true")
+}
+
+// configure sets the configuration of the node's next start, and lets the supervisor start it.
+func (n *node) configure(more ...string) {
 	var err error
-	n.config, _, err = config.Parse(nil, "", []string{
-		fmt.Sprintf("node.id=%d", id), "process.roles=" + roles, "listeners=" + listeners, "controller.listener.names=C", "log.dirs=/data",
-		"controller.quorum." + quorum, "controller.quorum.auto.join.enable=true", fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", 1+s.rng.IntN(4000)),
-		"min.insync.replicas=2", fmt.Sprintf("replica.lag.time.max.ms=%d", lagMax.Milliseconds()), "replica.socket.timeout.ms=5000",
-		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500", "initial.broker.registration.timeout.ms=200000",
-		"log.roll.ms=15000", "log.cleaner.threads=0", "group.consumer.min.heartbeat.interval.ms=1", "group.consumer.heartbeat.interval.ms=500",
-		"group.consumer.min.session.timeout.ms=1", "group.consumer.session.timeout.ms=4000",
-	})
-	if err != nil {
+	if n.config, _, err = config.Parse(nil, "", slices.Concat(n.settings, more)); err != nil {
 		panic("BUG: " + err.Error())
 	}
-	return n
+	n.down = false
 }
 
 func (n *node) address() string { return n.name + ":9092" }
@@ -88,7 +106,7 @@ func (n *node) supervise() {
 	if n.process != nil && n.process.ended.Load() {
 		n.kill() // what a stop has left behind
 	}
-	if n.process == nil && !n.down {
+	if n.process == nil && !n.down && !n.faults.noSpace.Load() {
 		n.start()
 	}
 }
@@ -97,18 +115,15 @@ func (n *node) start() {
 	ctx, terminate := context.WithCancel(context.Background())
 	p, disk := &process{Host: n.host, heard: &n.s.heard, terminate: terminate}, n.disk
 	n.process = p
-	disk.SetHook(func(op vfs.Op) error {
-		n.watchDisk(disk, op)
-		return nil
-	})
+	disk.SetHook(func(op vfs.Op) error { return n.watchDisk(disk, op) })
 	o := broker.Options{Config: n.config, Logger: slog.New(lastWords{n.s.logger.With("node", n.id).Handler(), p}), World: broker.World{
-		FS: disk, Network: p,
+		FS: faultyDisk{disk, &n.faults}, Network: p,
 		Random: func(purpose string) io.Reader { return n.s.streams.Stream(n.name + " " + purpose) },
 		Now:    func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 	}}
 	n.s.running.Go(func() {
 		defer p.ended.Store(true)
-		if err := p.run(ctx, o); ctx.Err() == nil {
+		if err := p.run(ctx, o); ctx.Err() == nil && !(p.mayEnd.Load() && vfs.IsFull(err)) {
 			n.s.judge.object("node %d has ended by itself: %v", n.id, err)
 		}
 	})
@@ -135,27 +150,9 @@ func (n *node) kill() {
 		p.killed.Store(true)
 		n.process, n.disk = nil, n.disk.Kill()
 		n.host.Kill()
+		n.faults.releaseSyncs()
 		p.terminate()
 	}
-}
-
-// watchDisk shows the judge each vote, and lets a slow disk take its time.
-func (n *node) watchDisk(disk *vfs.Mem, op vfs.Op) {
-	if op.Kind == vfs.OpRename && filepath.Base(op.NewName) == checkpoint.QuorumState {
-		var state struct{ LeaderEpoch, VotedID int32 }
-		if b, err := vfs.ReadFile(disk, op.Name, 1<<20); err == nil && json.Unmarshal(b, &state) == nil {
-			n.s.judge.voted(n.id, state.LeaderEpoch, state.VotedID)
-		}
-	}
-	if left := time.Until(time.Unix(0, n.slowUntil.Load())); op.Kind == vfs.OpSync && left > 0 && mayWait() {
-		time.Sleep(min(left, time.Duration(n.syncTime.Load())))
-	}
-}
-
-// mayWait reports whether the caller syncs without a mutex: virtual time stands still while somebody waits for one.
-func mayWait() bool {
-	stack := string(debug.Stack())
-	return strings.Contains(stack, "quorum.(*metadataLog).write(") || strings.Contains(stack, "quorum.(*snapshotSink).Close(")
 }
 
 // whole says what is missing by this node's metadata. All nodes serve.
@@ -177,7 +174,7 @@ func (n *node) whole(all []*node) error {
 	}
 	for t := range q.Image().Topics() {
 		for i, p := range t.Partitions {
-			if len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+			if len(p.Replicas) != min(len(all), 3) || len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
 				return fmt.Errorf("%s-%d is %+v", t.Name, i, *p)
 			}
 		}

@@ -14,7 +14,10 @@ import (
 const overheardMax = 16
 
 // repeatable are the requests that come twice, and late: as from a connection that its sender has given up.
-var repeatable = []kmsg.Key{kmsg.AlterPartition, kmsg.BrokerHeartbeat, kmsg.BrokerRegistration, kmsg.AssignReplicasToDirs, kmsg.UpdateRaftVoter, kmsg.Fetch, kmsg.Produce}
+var repeatable = []kmsg.Key{
+	kmsg.AlterPartition, kmsg.BrokerHeartbeat, kmsg.BrokerRegistration, kmsg.AssignReplicasToDirs, kmsg.UpdateRaftVoter, kmsg.Fetch, kmsg.Produce,
+	kmsg.CreateTopics, kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.DeleteRecords,
+}
 
 // overheard are the connections that are open, and the last requests on them. It is safe for concurrent use.
 type overheard struct {

@@ -37,11 +37,24 @@ type Result struct {
 	Commits, Transactions int64
 	Virtual               time.Duration
 	Led                   time.Duration // from the last fault until every partition had taken a record
+	Degraded              time.Duration // from the degradation of a node until everything was served again
+}
+
+// A plan is what a seed says about a run before it begins.
+type plan struct {
+	grows   bool // the cluster begins as a single node
+	flush   bool // flush.messages=1, so that all nodes may lose power at once
+	absence bool // a node is away for long
+}
+
+func drawPlan(rng *rand.Rand) plan {
+	return plan{grows: rng.IntN(5) == 0, flush: rng.IntN(2) == 0, absence: rng.IntN(8) == 0}
 }
 
 // A simulation is one run. Its fields are of the goroutine of Run, unless they say otherwise.
 type simulation struct {
 	rng     *rand.Rand
+	plan    plan
 	streams *random.Seeded
 	logger  *slog.Logger
 	network memnet.Network
@@ -70,9 +83,10 @@ func Run(seed uint64, history *slog.Logger) Result {
 	var end context.CancelFunc
 	s.life, end = context.WithCancel(context.Background())
 	began := time.Now()
-	s.build()
-	led := s.run()
-	r := Result{Faults: s.faults, Virtual: time.Since(began), Led: led, Objection: s.judge.verdict(), Acknowledged: s.judge.acknowledged()}
+	s.plan, s.clients = drawPlan(s.rng), s.network.AddHost("clients")
+	r := Result{Faults: s.faults}
+	s.run(&r)
+	r.Virtual, r.Objection, r.Acknowledged = time.Since(began), s.judge.verdict(), s.judge.acknowledged()
 	r.Commits, r.Transactions = s.judge.commits.Load(), s.judge.transactions.Load()
 	end()
 	for _, n := range s.nodes {
@@ -83,49 +97,76 @@ func Run(seed uint64, history *slog.Logger) Result {
 	return r
 }
 
-// build makes three nodes that vote, and for half of the seeds a fourth that does not: a broker, or a controller too.
-func (s *simulation) build() {
-	s.clients = s.network.AddHost("clients")
-	roles := []string{bothRoles, bothRoles, bothRoles}
-	if s.rng.IntN(2) == 0 {
-		roles = append(roles, pick(s.rng, []string{"broker", bothRoles}))
+// addNode makes the machine of a further node, which has no configuration yet.
+func (s *simulation) addNode() *node {
+	n := newNode(s, int32(len(s.nodes)+1))
+	for _, o := range s.nodes {
+		s.delay(n, o, usualDelay)
+		s.delay(o, n, usualDelay)
 	}
-	static := s.rng.IntN(2) == 0
-	for i, r := range roles {
-		s.nodes = append(s.nodes, newNode(s, int32(i+1), r, static))
-	}
-	for _, from := range s.nodes {
-		for _, to := range s.others(from) {
-			s.delay(from, to, usualDelay)
-		}
-		from.start()
-	}
+	s.nodes = append(s.nodes, n)
+	return n
 }
 
-func (s *simulation) run() (led time.Duration) {
-	if !s.await("the start", ledWithin, s.allServe) {
-		return 0
+// build starts three nodes that vote, and for half of the seeds a fourth that does not: a broker, or a controller too.
+// For some seeds a node is down while the topics are created.
+func (s *simulation) build() bool {
+	quorum := pick(s.rng, []string{staticQuorum, dynamicQuorum})
+	for range 3 {
+		s.addNode().join(bothRoles, quorum)
 	}
-	s.running.Go(s.createTopic)
-	if !s.await("the topic", ledWithin, s.whole) {
-		return 0
+	if s.rng.IntN(2) == 0 {
+		s.addNode().join(pick(s.rng, []string{"broker", bothRoles}), quorum)
+	}
+	if !s.await("the start", ledWithin, s.allServe) {
+		return false
+	}
+	if s.rng.IntN(4) == 0 {
+		b := &blow{simulation: s, node: s.nodes[2], other: s.nodes[0], lasts: time.Hour}
+		s.strike("down while topics are created", fault{strike: (*blow).stop}, b)
+		s.await("the stop", ledWithin, b.node.isDown)
+	}
+	defer s.heal()
+	return s.createTopics(3)
+}
+
+func (s *simulation) run(r *Result) {
+	begin := s.build
+	if s.plan.grows {
+		begin = s.grow
+	}
+	if !begin() || !s.await("the topics", wholeWithin, s.whole) {
+		return
 	}
 	producing, stop := context.WithCancel(s.life)
 	defer stop()
 	s.startClients(producing)
+	began := time.Now()
+	ok := s.await("the first requests", ledWithin, func() error { return s.judge.allServedSince(began) })
+	if ok {
+		r.Degraded, ok = s.degrade()
+	}
+	if !ok || s.plan.absence && !s.absence() {
+		return
+	}
 	for until := time.Now().Add(troubled); time.Now().Before(until) && s.judge.verdict() == nil; s.step() {
 		s.maybeFault()
 	}
-	s.logger.Info("all is healed")
-	s.keep(func(appointment) bool { return true })
+	s.heal()
 	healed := time.Now()
 	s.await("service after the last fault", ledWithin, func() error { return s.judge.servedSince(healed) })
-	led = time.Since(healed)
+	r.Led = time.Since(healed)
 	stop()
 	if s.await("the end", wholeWithin, s.settled) {
 		s.judge.last(s.nodes)
+		s.compareTables()
 	}
-	return led
+}
+
+// heal ends all faults.
+func (s *simulation) heal() {
+	s.logger.Info("all is healed")
+	s.keep(func(appointment) bool { return true })
 }
 
 // step lets a tick pass, and the judge look.
@@ -170,9 +211,16 @@ func (s *simulation) await(what string, within time.Duration, lacks func() error
 	return false
 }
 
+func (n *node) isDown() error {
+	if n.process != nil {
+		return fmt.Errorf("node %d runs", n.id)
+	}
+	return nil
+}
+
 func (s *simulation) allServe() error {
 	for _, n := range s.nodes {
-		if n.broker() == nil || n.process.stopping {
+		if n.broker() == nil || n.process.stopping || n.faults.noSpace.Load() {
 			return fmt.Errorf("node %d does not serve", n.id)
 		}
 	}

@@ -35,12 +35,13 @@ func TestSeeds(t *testing.T) {
 		}
 		sum.Acknowledged, sum.Virtual, sum.Led = sum.Acknowledged+r.Acknowledged, sum.Virtual+r.Virtual, max(sum.Led, r.Led)
 		sum.Commits, sum.Transactions = sum.Commits+r.Commits, sum.Transactions+r.Transactions
+		sum.Degraded = max(sum.Degraded, r.Degraded)
 		for name, n := range r.Faults {
 			sum.Faults[name] += n
 		}
 	}
-	t.Logf("%v in %v, %d records acknowledged, %d commits, %d transactions, all partitions served %v after the last fault at the latest\n%v",
-		sum.Virtual.Round(time.Second), time.Since(began).Round(time.Millisecond), sum.Acknowledged, sum.Commits, sum.Transactions, sum.Led, sum.Faults)
+	t.Logf("%v in %v, %d records acknowledged, %d commits, %d transactions, all partitions served %v after the last fault at the latest, and %v after one node was degraded\n%v",
+		sum.Virtual.Round(time.Second), time.Since(began).Round(time.Millisecond), sum.Acknowledged, sum.Commits, sum.Transactions, sum.Led, sum.Degraded, sum.Faults)
 	if sum.Commits == 0 || sum.Transactions == 0 {
 		t.Error("groups or transactions have not been tried")
 	}

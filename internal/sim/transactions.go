@@ -55,12 +55,14 @@ func (x *transactor) init(ctx context.Context) bool {
 // one reports whether the producer goes on; else another takes over, with whatever is open.
 func (x *transactor) one(ctx context.Context) bool {
 	x.number++
+	began, value := time.Now(), binary.BigEndian.AppendUint64([]byte(x.id), uint64(x.number))
 	for p := range int32(transactors) {
-		req := produceRequest(txnTopic, p, record.BuilderOptions{Producer: &x.producer, Transactional: true}, binary.BigEndian.AppendUint64([]byte(x.id), uint64(x.number)))
-		req.TransactionID = &x.id
-		if _, ok := insist(ctx, x.client, req, 12, func(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }); !ok {
+		if !x.write(ctx, txnTopic, p, nil, value) {
 			return false
 		}
+	}
+	if !x.write(ctx, tableTopic, 0, fmt.Append(nil, x.id, "-", x.number), value) {
+		return false
 	}
 	_, ok := insist(ctx, x.client, &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: x.id, ProducerID: x.producer.ID, ProducerEpoch: x.producer.Epoch, Group: groupName, Generation: -1,
@@ -76,9 +78,19 @@ func (x *transactor) one(ctx context.Context) bool {
 	}
 	if ok {
 		x.producer.Epoch = resp.ProducerEpoch
+		x.judge.noteServed(&x.judge.transactionServed, began)
 	}
 	return ok
 }
+
+func (x *transactor) write(ctx context.Context, name string, partition int32, key, value []byte) bool {
+	req := produceRequest(name, partition, record.BuilderOptions{Producer: &x.producer, Transactional: true}, key, value)
+	req.TransactionID = &x.id
+	_, ok := insist(ctx, x.client, req, 12, produceCode)
+	return ok
+}
+
+func produceCode(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }
 
 func (x *transactor) audit(ctx context.Context) {
 	time.Sleep(faultMax) // for all to hear who leads
@@ -104,22 +116,30 @@ func (x *transactor) audit(ctx context.Context) {
 
 // read returns the committed numbers of x in a partition, when nothing is open there.
 func (x *transactor) read(ctx context.Context, p int32) (numbers []int64) {
-	req := kmsg.NewPtrFetchRequest()
+	for _, r := range x.readCommitted(ctx, txnTopic, p, 10) {
+		if number, own := bytes.CutPrefix(r.Value, []byte(x.id)); own {
+			numbers = append(numbers, int64(binary.BigEndian.Uint64(number)))
+		}
+	}
+	return numbers
+}
+
+// readCommitted reads a partition up to its high watermark. With version 10 of Fetch only the leader responds, with later
+// ones any replica does.
+func (c *client) readCommitted(ctx context.Context, name string, p int32, version int16) (records []*kgo.Record) {
+	req, asked := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = 1, 1, 300
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: txnTopic, Partitions: []kmsg.FetchRequestTopicPartition{{Partition: p, CurrentLeaderEpoch: -1, PartitionMaxBytes: 1 << 20}}}}
+	asked.Partition, asked.PartitionMaxBytes = p, 1<<20
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
 	for at := &req.Topics[0].Partitions[0].FetchOffset; ; {
-		resp, ok := insist(ctx, x.client, req, 10, func(r *kmsg.FetchResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+		resp, ok := insist(ctx, c, req, version, func(r *kmsg.FetchResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 		if !ok {
 			return nil
 		}
 		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: *at, IsolationLevel: kgo.ReadCommitted()}, &resp.Topics[0].Partitions[0], nil, nil)
-		for _, r := range got.Records {
-			if number, own := bytes.CutPrefix(r.Value, []byte(x.id)); own {
-				numbers = append(numbers, int64(binary.BigEndian.Uint64(number)))
-			}
-		}
+		records = append(records, got.Records...)
 		if *at = next; next >= got.HighWatermark {
-			return numbers
+			return records
 		}
 	}
 }

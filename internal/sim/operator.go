@@ -1,0 +1,103 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// createTopics creates the topics of the clients, and has the first use of each coordinator create its internal topic.
+func (s *simulation) createTopics(replicas int16) bool {
+	at := s.nodes[0]
+	return s.operate("creating the topics", at, createRequest(
+		kmsg.CreateTopicsRequestTopic{Topic: topicName, NumPartitions: partitions, ReplicationFactor: replicas},
+		kmsg.CreateTopicsRequestTopic{Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: replicas},
+		kmsg.CreateTopicsRequestTopic{Topic: tableTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: tableConfigs()},
+	)) &&
+		s.operate("finding a group coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{groupName}}) &&
+		s.operate("finding a transaction coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"x0"}})
+}
+
+func createRequest(topics ...kmsg.CreateTopicsRequestTopic) *kmsg.CreateTopicsRequest {
+	return &kmsg.CreateTopicsRequest{TimeoutMillis: 2500, Topics: topics}
+}
+
+// reassignRequest moves partitions of a topic to replicas; without any it cancels their moves.
+func reassignRequest(name string, replicas []int32, partitions ...int32) *kmsg.AlterPartitionAssignmentsRequest {
+	moves := kmsg.AlterPartitionAssignmentsRequestTopic{Topic: name}
+	for _, p := range partitions {
+		moves.Partitions = append(moves.Partitions, kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: p, Replicas: replicas})
+	}
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.Topics = append(req.Topics, moves)
+	return req
+}
+
+// operate sends an admin request to a node until it has had its effect, and reports whether it did in time.
+func (s *simulation) operate(what string, at *node, req kmsg.Request) bool {
+	ctx, cancel := context.WithCancel(s.life)
+	defer cancel()
+	results := make(chan error)
+	s.running.Go(func() {
+		c := s.connect(at)
+		defer c.Close()
+		for {
+			resp, err := c.Request(ctx, req, req.MaxVersion())
+			if err == nil {
+				err = adminError(resp)
+			}
+			select {
+			case results <- err:
+			case <-ctx.Done():
+			}
+			if err == nil || ctx.Err() != nil {
+				return
+			}
+			time.Sleep(retryPause)
+		}
+	})
+	last := errors.New("no response")
+	return s.await(what, wholeWithin, func() error {
+		select {
+		case last = <-results:
+		default:
+		}
+		return last
+	})
+}
+
+// adminError returns why a request has not had its effect. An earlier attempt may have had it.
+func adminError(resp kmsg.Response) error {
+	var errs []error
+	add := func(code int16, done *kerr.Error) {
+		if done == nil || code != done.Code {
+			errs = append(errs, kerr.ErrorForCode(code))
+		}
+	}
+	switch r := resp.(type) {
+	case *kmsg.CreateTopicsResponse:
+		for _, t := range r.Topics {
+			add(t.ErrorCode, kerr.TopicAlreadyExists)
+		}
+	case *kmsg.DeleteTopicsResponse:
+		add(r.Topics[0].ErrorCode, kerr.UnknownTopicOrPartition)
+	case *kmsg.FindCoordinatorResponse:
+		add(r.Coordinators[0].ErrorCode, nil)
+	case *kmsg.UpdateFeaturesResponse:
+		add(r.ErrorCode, nil)
+	case *kmsg.AlterPartitionAssignmentsResponse:
+		add(r.ErrorCode, nil)
+		for _, t := range r.Topics {
+			for _, p := range t.Partitions {
+				add(p.ErrorCode, nil)
+			}
+		}
+	default:
+		panic(fmt.Sprintf("BUG: the errors of %T are not known", resp))
+	}
+	return errors.Join(errs...)
+}
