@@ -14,13 +14,13 @@ import (
 )
 
 // describeConfigs answers each resource with all its keys, or those asked for.
-func (s *Server) describeConfigs(_ context.Context, r *Request, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
+func (s *Server) describeConfigs(ctx context.Context, r *Request, req *kmsg.DescribeConfigsRequest) (*kmsg.DescribeConfigsResponse, error) {
 	resp := kmsg.NewPtrDescribeConfigsResponse()
 	for i := range req.Resources {
 		asked := &req.Resources[i]
 		answer := kmsg.NewDescribeConfigsResponseResource()
 		answer.ResourceType, answer.ResourceName = asked.ResourceType, asked.ResourceName
-		entries, err := s.describeResource(int8(asked.ResourceType), asked.ResourceName)
+		entries, err := s.describeResource(ctx, int8(asked.ResourceType), asked.ResourceName)
 		answer.ErrorCode, answer.ErrorMessage = code(err), message(err)
 		for _, e := range entries {
 			if len(asked.ConfigNames) == 0 || slices.Contains(asked.ConfigNames, e.Name) {
@@ -33,7 +33,7 @@ func (s *Server) describeConfigs(_ context.Context, r *Request, req *kmsg.Descri
 }
 
 // describeResource lists the keys of a resource of this broker's image.
-func (s *Server) describeResource(kind int8, name string) ([]config.Entry, error) {
+func (s *Server) describeResource(ctx context.Context, kind int8, name string) ([]config.Entry, error) {
 	img, broker := s.Metadata(), s.Config()
 	switch kind {
 	case metadata.ResourceTopic:
@@ -66,7 +66,7 @@ func (s *Server) describeResource(kind int8, name string) ([]config.Entry, error
 		if err := s.checkOwnID(name); err != nil {
 			return nil, err
 		}
-		return nil, nil // gregor has no loggers whose level can be changed
+		return s.describeLoggers(ctx), nil
 	}
 	return nil, refuse(kerr.InvalidRequest, "unknown resource type "+strconv.Itoa(int(kind)))
 }

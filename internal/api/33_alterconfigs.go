@@ -55,12 +55,19 @@ func (s *Server) alter(ctx context.Context, r *Request, asked []alteration, vali
 	for i := range asked {
 		a := &asked[i]
 		a.Direct = s.ofControllers && !r.Forwarded
+		if a.Resource.Type == metadata.ResourceBrokerLogger {
+			a.err = s.alterLoggers(r, a, validateOnly)
+			continue
+		}
 		if a.err == nil {
 			a.err = s.checkAlterable(a.Resource)
 		}
 		if a.err == nil {
 			allowed, at = append(allowed, a.AlterConfig), append(at, i)
 		}
+	}
+	if len(allowed) == 0 {
+		return
 	}
 	results, err := s.Controller.AlterConfigs(ctx, allowed, validateOnly)
 	for n, i := range at {
@@ -98,8 +105,6 @@ func (a *alteration) answer() (int16, *string) {
 // check in full. To a controller listener they send these on themselves.
 func (s *Server) checkAlterable(r metadata.ConfigResource) error {
 	switch {
-	case r.Type == metadata.ResourceBrokerLogger:
-		return refuse(kerr.InvalidConfig, "gregor has no loggers whose level can be changed")
 	case r.Type == metadata.ResourceBroker && r.Name != "" && s.Brokers == nil:
 		return s.checkOwnID(r.Name)
 	case r.Type == metadata.ResourceTopic && r.Name == "":

@@ -13,7 +13,7 @@ import (
 )
 
 // sendOnChecked is sendOn, but changes of this broker's own configs that it could not put in force are refused here: the controller
-// sees neither its server.properties nor its key stores. (Kafka class ConfigAdminManager.)
+// sees neither its server.properties nor its key stores. Log levels are changed here too. (Kafka class ConfigAdminManager.)
 func (s *Server) sendOnChecked(ctx context.Context, r *Request) ([]byte, error) {
 	req, refused, cordon := s.withoutRefused(r)
 	if len(refused) == 0 && cordon == nil {
@@ -21,9 +21,12 @@ func (s *Server) sendOnChecked(ctx context.Context, r *Request) ([]byte, error) 
 	}
 	rest, resp := *r, req.ResponseKind()
 	rest.Body = req.AppendTo(nil)
-	body, err := sendOn(ctx, s.Active, &rest)
-	if err == nil {
-		err = resp.ReadFrom(body)
+	var err error
+	if reflect.ValueOf(req).Elem().FieldByName("Resources").Len() > 0 { // log levels can be changed while there is no controller
+		var body []byte
+		if body, err = sendOn(ctx, s.Active, &rest); err == nil {
+			err = resp.ReadFrom(body)
+		}
 	}
 	list := fieldOf(resp, "Resources")
 	if err == nil && cordon != nil && accepted(list, s.ownResource()) {
@@ -62,9 +65,14 @@ func (s *Server) withoutRefused(r *Request) (req kmsg.Request, refused []reflect
 	case *kmsg.IncrementalAlterConfigsRequest:
 		asked, validateOnly = increments(req), req.ValidateOnly
 	}
+	result := fieldOf(req.ResponseKind(), "Resources").Type().Elem()
 	keep(reflect.ValueOf(req).Elem().FieldByName("Resources"), func(item reflect.Value) bool {
 		a := asked[0]
-		if asked = asked[1:]; a.Resource.Type != metadata.ResourceBroker || a.Resource.Name == "" {
+		if asked = asked[1:]; a.Resource.Type == metadata.ResourceBrokerLogger {
+			refused = append(refused, echo(result, item, s.alterLoggers(r, &a, validateOnly)))
+			return false
+		}
+		if a.Resource.Type != metadata.ResourceBroker || a.Resource.Name == "" {
 			return true
 		}
 		var configs map[string]string
@@ -76,7 +84,7 @@ func (s *Server) withoutRefused(r *Request) (req kmsg.Request, refused []reflect
 			cordon = new(configs[controller.CordonedKey])
 		}
 		if err != nil {
-			refused = append(refused, echo(fieldOf(req.ResponseKind(), "Resources").Type().Elem(), item, refuse(kerr.InvalidRequest, *message(err))))
+			refused = append(refused, echo(result, item, refuse(kerr.InvalidRequest, *message(err))))
 		}
 		return err == nil
 	})

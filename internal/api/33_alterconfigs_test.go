@@ -88,7 +88,17 @@ func TestAlterBrokerConfigs(t *testing.T) {
 	alter(t, s, kind, "1", kerr.InvalidRequest.Code, "num.partitions", "0", "3")
 	alter(t, s, kind, "", kerr.InvalidRequest.Code, "listeners", "0", "PLAINTEXT://:9092")
 	alter(t, s, kind, "2", kerr.InvalidRequest.Code, "log.retention.ms", "0", "1")
-	alter(t, s, metadata.ResourceBrokerLogger, "1", kerr.InvalidConfig.Code, "root", "0", "DEBUG")
+}
+
+func TestAlterLoggersRejections(t *testing.T) {
+	s, kind := cluster(t), metadata.ResourceBrokerLogger
+	alter(t, s, kind, "1", 0, "root", "0", "DEBUG")
+	alter(t, s, kind, "2", kerr.InvalidRequest.Code, "root", "0", "DEBUG")
+	alter(t, s, kind, "1", kerr.InvalidConfig.Code, "root", "0", "debug")
+	alter(t, s, kind, "1", kerr.InvalidConfig.Code, "nothing", "0", "DEBUG")
+	alter(t, s, kind, "1", kerr.InvalidRequest.Code, "root", "1", "")
+	alter(t, s, kind, "1", kerr.InvalidRequest.Code, "root", "2", "DEBUG")
+	alter(t, s, kind, "1", kerr.InvalidRequest.Code, "root", "0", "DEBUG", "root", "0", "INFO")
 }
 
 func TestAlterConfigsReplaces(t *testing.T) {

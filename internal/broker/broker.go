@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/loglevel"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -96,7 +97,7 @@ type Broker struct {
 
 // Start starts every part. On error nothing is left running.
 func Start(ctx context.Context, o Options) (*Broker, error) {
-	b := &Broker{logger: o.Logger, world: o.World.complete(), done: make(chan struct{})}
+	b := &Broker{logger: loglevel.Wrap(o.Logger), world: o.World.complete(), done: make(chan struct{})}
 	if err := b.parseFirstUsers(o.AddSCRAM); err != nil {
 		return nil, err
 	}
@@ -200,6 +201,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	b.settings.load(q.Image())
+	q.Subscribe(b.settings.warnOfNoEffect)
 	b.channels.users.quorum.Store(q)
 	b.followRights(c)
 	control := controller.New(controller.Options{
@@ -333,7 +335,7 @@ func belongs(img *metadata.Image, nodeID int32, p topic.Partition) bool {
 
 // follow applies the image and, from then on, every change of it.
 func (b *Broker) follow(context.Context, *config.Broker) error {
-	b.throttleReplicas()
+	b.configureReplication()
 	b.applier.apply, b.applier.onStall = b.apply, b.onStall
 	b.quorum.Subscribe(b.applier.deliver)
 	b.replicas.Start()
@@ -378,7 +380,7 @@ func (b *Broker) reconfigure(img *metadata.Image) {
 			b.configureTopic(img, t)
 		}
 	}
-	b.throttleReplicas()
+	b.configureReplication()
 	b.cleaner.Reconfigure(cleaner.BrokerConfig(now))
 	b.reconfigureLogs()
 	if l := b.limiter.Load(); l != nil && limitsDiffer(before, now) {

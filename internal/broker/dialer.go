@@ -71,8 +71,11 @@ func (b *Broker) secureDialer(ctx context.Context, c *config.Broker, d *dialer, 
 
 // configure takes the credentials of a configuration. If it has none, those of before stay.
 func (d *dialer) configure(c config.Channel) {
-	if m, err := sasl.NewClient(c, d.mechanism, d.world); err == nil || d.credentials.Load() == nil {
+	m, err := sasl.NewClient(c, d.mechanism, d.world)
+	if old := d.credentials.Load(); err == nil || old == nil {
 		d.credentials.Store(&credentials{m, err})
+	} else if old.err == nil {
+		d.channel.logger.Warn("the new SASL configuration has no usable credentials: this node keeps the previous ones for connections to other nodes", "err", err)
 	}
 }
 

@@ -32,9 +32,10 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 }
 
-// throttleReplicas puts the rates of replication in force.
-func (b *Broker) throttleReplicas() {
+// configureReplication applies the current throttles and number of fetchers.
+func (b *Broker) configureReplication() {
 	c := b.settings.now()
+	b.replicas.SetFetchers(c.Int("num.replica.fetchers"))
 	b.replicas.SetThrottles(c.Long("leader.replication.throttled.rate"), c.Long("follower.replication.throttled.rate"))
 }
 

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -94,14 +95,14 @@ func (s *settings) validate(r metadata.ConfigResource, configs map[string]string
 
 // checkOwn refuses what would not be in force: nobody is to believe that a listener is secured or gone.
 func (s *settings) checkOwn(next *config.Broker) error {
-	for _, key := range []string{"listeners", "listener.security.protocol.map"} {
+	for _, key := range []string{"listeners", "listener.security.protocol.map", "sasl.mechanism.inter.broker.protocol"} {
 		now, _ := s.now().Get(key)
 		static, _ := next.WithOwn(nil).Get(key)
 		if asked, _ := next.Get(key); asked != now && asked != static {
 			return &config.ReadOnlyError{Key: key}
 		}
 	}
-	return s.channels.check(next)
+	return cmp.Or(next.CheckPrincipalBuilders(), s.channels.check(next))
 }
 
 // subscriptionRefusal gives the mistakes that Kafka does not count as INVALID_CONFIG their
@@ -115,11 +116,7 @@ func subscriptionRefusal(err error) error {
 
 // listConfig reports whether a key of a resource is a list, and its value where none is set.
 func (s *settings) listConfig(r metadata.ConfigResource, key string) (string, bool) {
-	scopes := map[int8]config.Scope{
-		metadata.ResourceTopic: config.ScopeTopic, metadata.ResourceBroker: config.ScopeBroker,
-		metadata.ResourceGroup: config.ScopeGroup, metadata.ResourceClientMetrics: config.ScopeClientMetrics,
-	}
-	scope, ok := scopes[r.Type]
+	scope, _, ok := scopeOf(r)
 	if !ok {
 		return "", false
 	}

@@ -20,6 +20,7 @@ const (
 	SourceDynamicDefaultBroker Source = 3 // of all brokers
 	SourceStaticBroker         Source = 4 // server.properties and --set
 	SourceDefault              Source = 5
+	SourceDynamicLogger        Source = 6
 	SourceDynamicClientMetrics Source = 7
 	SourceDynamicGroup         Source = 8
 )

@@ -1,0 +1,78 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/loglevel"
+)
+
+// describeLoggers lists the loggers of this node with their levels.
+func (s *Server) describeLoggers(ctx context.Context) (entries []config.Entry) {
+	for _, name := range loglevel.Names() {
+		entries = append(entries, config.Entry{Name: name, Value: new(loglevel.Of(s.Logger).Get(ctx, name)), Source: config.SourceDynamicLogger})
+	}
+	return entries
+}
+
+// alterLoggers changes log levels of this node: all that are requested, or none. The levels are not stored, and the controller is
+// not involved. (Kafka class RuntimeLoggerManager.)
+func (s *Server) alterLoggers(r *Request, a *alteration, validateOnly bool) error {
+	if a.Replace {
+		return refuse(kerr.InvalidRequest, "log levels can be changed only with IncrementalAlterConfigs")
+	}
+	if err := s.checkOwnID(a.Resource.Name); err != nil {
+		return err
+	}
+	levels := map[string]*slog.Level{}
+	for _, c := range a.Changes {
+		level, err := requestedLevel(c)
+		if err != nil {
+			return err
+		}
+		if _, twice := levels[c.Key]; twice {
+			return refuse(kerr.InvalidRequest, "logger "+c.Key+" is named twice")
+		}
+		levels[c.Key] = level
+	}
+	if validateOnly {
+		return nil
+	}
+	for _, c := range a.Changes {
+		level := "inherited"
+		if c.Op == controller.ConfigSet {
+			level = *c.Value
+		}
+		s.Logger.Warn("changing the log level", "logger", c.Key, "to", level, "by", r.Caller.Principal, "host", r.Caller.Addr)
+		loglevel.Of(s.Logger).Set(c.Key, levels[c.Key])
+	}
+	return nil
+}
+
+// requestedLevel validates a change of a logger. It returns nil for a logger that is to inherit its level.
+func requestedLevel(c controller.ConfigChange) (*slog.Level, error) {
+	switch names := loglevel.Names(); {
+	case c.Op != controller.ConfigSet && c.Op != controller.ConfigDelete:
+		return nil, refuse(kerr.InvalidRequest, "a log level can only be set or deleted")
+	case c.Op == controller.ConfigSet && c.Value == nil:
+		return nil, refuse(kerr.InvalidRequest, fmt.Sprintf("logger %.200q has no level", c.Key))
+	case !slices.Contains(names, c.Key):
+		return nil, refuse(kerr.InvalidConfig, fmt.Sprintf("logger %.200q does not exist: want one of %s", c.Key, strings.Join(names, ", ")))
+	case c.Op == controller.ConfigDelete && c.Key == loglevel.Root:
+		return nil, refuse(kerr.InvalidRequest, "the level of the root logger cannot be deleted")
+	case c.Op == controller.ConfigDelete:
+		return nil, nil
+	}
+	level, err := loglevel.Parse(*c.Value)
+	if err != nil {
+		return nil, refuse(kerr.InvalidConfig, "logger "+c.Key+": "+err.Error())
+	}
+	return &level, nil
+}

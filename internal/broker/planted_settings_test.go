@@ -1,0 +1,14 @@
+package broker
+
+import (
+	"regexp"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/planted"
+)
+
+func TestPlantedSettings(t *testing.T) {
+	planted.Find(t, []planted.Fault{
+		{Name: "fetchers copied at startup", Changes: [][3]string{{"followers.go", `b.replicas.SetFetchers(c.Int("num.replica.fetchers"))`, ""}}},
+	}, regexp.MustCompile(`\S+ is accepted and ignored[^\n]*`), "-run=TestDynamicKeys/num.replica.fetchers")
+}
