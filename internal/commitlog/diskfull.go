@@ -16,6 +16,10 @@ type Disk struct {
 	// RollSeed is the randomness of segment.jitter.ms. A log and an offset are always given the same of it.
 	RollSeed uint64
 
+	// OnLogStart, if not nil, stores the log start after IncrementLogStart has raised it, because the files of
+	// the log do not show it. It is called without locks of the log, and IncrementLogStart returns its error.
+	OnLogStart func(*Log) error
+
 	full atomic.Bool
 }
 

@@ -45,7 +45,6 @@ func newLog(o Options) *Log {
 		deleteLater: o.DeleteLater,
 		runLater:    o.Background,
 		onFailure:   o.OnFailure,
-		onLogStart:  o.OnLogStart,
 	}
 	if l.disk = o.Disk; l.disk == nil {
 		l.disk = &Disk{}

@@ -66,10 +66,6 @@ type Options struct {
 	// is a *StorageError, and whether the disk has failed vfs.FaultOf tells. The caller may hold
 	// locks of the log: OnFailure must not call it.
 	OnFailure func(error)
-
-	// OnLogStart, if not nil, stores the log start after IncrementLogStart has raised it, because the files of
-	// the log do not show it. It is called without locks of the log, and IncrementLogStart returns its error.
-	OnLogStart func(*Log) error
 }
 
 // A Log is one partition's log. All methods are safe for concurrent use.
@@ -83,7 +79,6 @@ type Log struct {
 	deleteLater func(time.Duration, func())
 	runLater    func(func())
 	onFailure   func(error)
-	onLogStart  func(*Log) error
 	background  sync.WaitGroup // tasks of the default runLater
 
 	config  atomic.Pointer[Config]

@@ -16,11 +16,11 @@ func (l *Log) IncrementLogStart(offset int64) error {
 	if err := l.prepare(); err != nil {
 		return err
 	}
-	if err := l.raiseLogStart(offset); err != nil || l.onLogStart == nil {
+	if err := l.raiseLogStart(offset); err != nil || l.disk.OnLogStart == nil {
 		return err
 	}
 	// Also if another call has raised it: that one may still be storing it, or may have failed to.
-	if err := l.onLogStart(l); err != nil {
+	if err := l.disk.OnLogStart(l); err != nil {
 		return l.spare("store the log start offset", err)
 	}
 	return nil

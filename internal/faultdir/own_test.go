@@ -197,6 +197,7 @@ func (w *writer) transactions(l *commitlog.Log, phase int, leaveOpen bool) {
 // is written. It returns what a kill would leave and what the stop leaves.
 func (w *writer) serve(phase int) (killed, clean *Tree) {
 	w.t.Helper()
+	forgetBrokerEpoch(w.t, w.fs, w.dirs)
 	b, err := start(w.fs, w.dirs, []string{
 		"log.cleaner.enable=true", "log.cleaner.backoff.ms=10", "offsets.topic.num.partitions=3", "log.segment.delete.delay.ms=0",
 		"replica.high.watermark.checkpoint.interval.ms=50", "log.flush.start.offset.checkpoint.interval.ms=50", "log.initial.task.delay.ms=0",

@@ -131,6 +131,17 @@ func adopt(t *testing.T, kafka *Tree, d golden.Dir) *Tree {
 // restarts bring the leader epochs of gregor's metadata above those in Kafka's logs.
 const restarts = 8
 
+// forgetBrokerEpoch empties the markers of a clean shutdown, as old brokers leave them. The next startup then
+// begins new leader epochs.
+func forgetBrokerEpoch(t testing.TB, fs vfs.FS, dirs []string) {
+	t.Helper()
+	for _, dir := range dirs {
+		if err := vfs.WriteFileAtomic(fs, path.Join(dir, checkpoint.CleanShutdown), nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 // served is a directory after a broker has been started on it and stopped.
 func served(t *testing.T, tree *Tree, dirs ...string) *Tree {
 	t.Helper()
@@ -190,6 +201,7 @@ func created(t *testing.T, dirs []string, counts map[string]int32, topics map[st
 		if err := b.stop(limit); err != nil {
 			t.Fatal(err)
 		}
+		forgetBrokerEpoch(t, fs, dirs)
 		if b, err = start(fs, dirs, nil, limit); err != nil {
 			t.Fatal(err)
 		}

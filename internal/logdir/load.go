@@ -413,7 +413,6 @@ func (m *Manager) logOptions(d *dir, p topic.Partition, id uuid.UUID, c commitlo
 		Background:           m.ofLogs.soon,
 		Disk:                 &d.disk,
 		OnFailure:            func(err error) { m.logFailed(d, p, err) },
-		OnLogStart:           func(l *commitlog.Log) error { return m.logStartRaised(d, l) },
 	}
 }
 

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -91,6 +92,7 @@ func (m *Manager) addDirs() error {
 	}
 	for _, d := range m.dirs {
 		d.disk.Caches, d.disk.RollSeed = m.cfg.Caches, random.Uint64(m.cfg.Random)
+		d.disk.OnLogStart = func(l *commitlog.Log) error { return m.logStartRaised(d, l) }
 	}
 	return nil
 }

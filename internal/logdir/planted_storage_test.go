@@ -18,6 +18,6 @@ func TestPlantedSync(t *testing.T) {
 func TestPlantedLogStarts(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "only Kafka's checkpoint is read", Changes: [][3]string{{"logstarts.go", "read[logStarts][p] = start", "_ = p"}}},
-		{Name: "the log start waits for the periodic checkpoint", Changes: [][3]string{{"load.go", "return m.logStartRaised(d, l)", "return nil"}}},
+		{Name: "the log start waits for the periodic checkpoint", Changes: [][3]string{{"open.go", "return m.logStartRaised(d, l)", "return nil"}}},
 	}, regexp.MustCompile(`.*the logs start at.*`), "-run", "TestLogStartSurvivesOneCorruptFile|TestDeletedRecordsStayDeletedAfterCrash")
 }
