@@ -130,6 +130,24 @@ func TestLongRequestInProportionIsServed(t *testing.T) {
 	}
 }
 
+// The key limits both the request's own cost and the length of a response.
+func TestRequestMemoryIsConfigurable(t *testing.T) {
+	n, target := nodeWithOffsets(t, 100, "gregor.request.max.memory.bytes=200000")
+	f := func(req kmsg.Request, wantLimit bool) {
+		t.Helper()
+		if _, _, err := handleMeasured(t.Context(), n.Server, req); isLimit(err) != wantLimit {
+			t.Errorf("%T: got %v, want a LimitError: %v", req, err, wantLimit)
+		}
+	}
+	keys := oversized.Shape{Key: int16(kmsg.FindCoordinator), Version: 4, Fill: oversized.Distinct, Many: ".CoordinatorKeys"}
+	f(keys.Build(target, 100, 0), false)
+	f(keys.Build(target, 500, 0), true)
+	all := &kmsg.OffsetFetchRequest{Version: 2, Group: "g"}
+	f(all, false)
+	n.RequestMemoryMax = 10_000
+	f(all, true)
+}
+
 func TestRepeatedNamesGetOneResult(t *testing.T) {
 	n, target := nodeWithOffsets(t, 3)
 	c := n.client()

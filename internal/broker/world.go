@@ -7,10 +7,12 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -34,6 +36,8 @@ type World struct {
 	Now func() time.Time
 	// Descriptors returns how many descriptors the broker may have, files and connections together.
 	Descriptors func() (int, error)
+	// Memory returns how many bytes the heap may have, or 0 if there is no limit.
+	Memory func() int64
 }
 
 // A Network is how a broker and its clients reach each other. Listen and Dial are those of
@@ -54,6 +58,12 @@ func (w World) complete() World {
 		w.Descriptors = hostDescriptors
 		if w.FS != nil && w.Network != nil {
 			w.Descriptors = func() (int, error) { return descriptorsElsewhere, nil }
+		}
+	}
+	if w.Memory == nil {
+		w.Memory = sync.OnceValue(memlimit.Heap)
+		if w.FS != nil && w.Network != nil {
+			w.Memory = func() int64 { return 0 }
 		}
 	}
 	if w.Random == nil {
