@@ -1,11 +1,11 @@
 // Memory checks that a broker stays within its memory while clients send huge, repetitive and highly compressed
 // requests of every API, and that a well-behaved client is served meanwhile.
 //
-//	go run ./bench/memory -gregor PATH [-limit MIB] [-connections N] [-requests N] [-time DURATION] [-seed N]
+//	go run ./bench/memory -gregor PATH [-limit MIB] [-connections N] [-bursts N] [-time DURATION] [-seed N]
 //
 // It starts its own broker on loopback, in a temporary directory, and sends requests to nothing else. The broker gets
 // GOMEMLIMIT as it would set it in a control group of -limit MiB, and its peak resident memory is read from /proc, so
-// the program needs Linux but no privileges. It stops after -requests requests or after -time, whichever comes first.
+// the program needs Linux but no privileges. It stops after -bursts bursts or after -time, whichever comes first.
 // The seed determines the requests, but not their interleaving.
 //
 // The exit status is 1 if the broker exceeds the limit or exits, or if the well-behaved client fails.
@@ -22,12 +22,12 @@ import (
 )
 
 type options struct {
-	gregor, only          string
-	limitMiB              int
-	connections, requests int
-	duration, patience    time.Duration
-	seed                  uint64
-	verbose               bool
+	gregor, only        string
+	limitMiB            int
+	connections, bursts int
+	duration, patience  time.Duration
+	seed                uint64
+	verbose             bool
 }
 
 func main() {
@@ -35,8 +35,8 @@ func main() {
 	flag.StringVar(&o.gregor, "gregor", "gregor", "the binary")
 	flag.IntVar(&o.limitMiB, "limit", 512, "the broker's memory in MiB")
 	flag.IntVar(&o.connections, "connections", 50, "connections that send oversized requests")
-	flag.IntVar(&o.requests, "requests", 3000, "oversized requests in all")
-	flag.DurationVar(&o.duration, "time", 5*time.Minute, "the longest time to send them")
+	flag.IntVar(&o.bursts, "bursts", 620, "different requests, each of which is sent on all connections")
+	flag.DurationVar(&o.duration, "time", 15*time.Minute, "the longest time to send them")
 	flag.DurationVar(&o.patience, "patience", 10*time.Second, "the longest time that a round of the well-behaved client may take")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of the requests")
 	flag.StringVar(&o.only, "only", "", "send only requests of this API, such as OffsetFetch")

@@ -23,6 +23,7 @@ import (
 
 const (
 	targetPartitions = 1000
+	burstBytesMax    = 1 << 30 // a burst of very long requests has fewer of them
 	// exchangeTimeout is how long a connection of the sweep waits for a response, and abandonAfter how long it stays
 	// when it does not read the response or does not finish its request.
 	exchangeTimeout, abandonAfter = 20 * time.Second, 8 * time.Second
@@ -36,9 +37,9 @@ type sweep struct {
 	apis    []kmsg.ApiVersionsResponseApiKey
 	batches func() [][]byte
 
-	building sync.Mutex // the structs of one request at a time are enough for this process
+	sent int // bursts
 
-	next, bytes                         atomic.Int64
+	bytes                               atomic.Int64
 	served, closed, timedOut, abandoned atomic.Int64
 }
 
@@ -79,36 +80,63 @@ func newSweep(ctx context.Context, o *options, addr string, client *kgo.Client) 
 }
 
 func (s *sweep) String() string {
-	return fmt.Sprintf("%d MiB sent to %d APIs; %d requests served, %d closed by the broker, %d timed out, %d abandoned by the client",
-		s.bytes.Load()>>20, len(s.apis), s.served.Load(), s.closed.Load(), s.timedOut.Load(), s.abandoned.Load())
+	return fmt.Sprintf("%d bursts with %d MiB to %d APIs; %d requests served, %d closed by the broker, %d timed out, %d abandoned by the client",
+		s.sent, s.bytes.Load()>>20, min(s.sent, len(s.apis)), s.served.Load(), s.closed.Load(), s.timedOut.Load(), s.abandoned.Load())
 }
 
+// A job is one request to send.
+type job struct {
+	frame    []byte
+	behavior behavior
+}
+
+type behavior int
+
+const (
+	readsResponse behavior = iota
+	ignoresResponse
+	omitsLastByte
+)
+
+// pickBehavior returns a misbehavior once in so many calls.
+func pickBehavior(rng *rand.Rand, onceIn int) behavior {
+	if rng.IntN(onceIn) > 0 {
+		return readsResponse
+	}
+	return pick(rng, ignoresResponse, ignoresResponse, omitsLastByte)
+}
+
+// run sends bursts. In a burst every connection sends the same request as soon as it is free, so that the broker has
+// many requests of one kind at once, and the stragglers of the bursts before.
 func (s *sweep) run(ctx context.Context) {
+	jobs := make(chan job)
 	var connections sync.WaitGroup
+	defer connections.Wait()
+	defer close(jobs)
 	for range s.connections {
 		connections.Go(func() {
-			for n := s.next.Add(1); n <= int64(s.requests) && ctx.Err() == nil; n = s.next.Add(1) {
-				rng := rand.New(rand.NewPCG(s.seed, uint64(n)))
-				name, frame := s.request(ctx, rng, s.apis[int(n)%len(s.apis)])
-				if s.verbose {
-					fmt.Fprintf(os.Stderr, "%s request %d: %s, %d bytes\n", time.Now().Format("15:04:05.000"), n, name, len(frame))
-				}
-				s.count(ctx, s.exchange(ctx, rng, frame))
+			for j := range jobs {
+				s.count(ctx, s.exchange(ctx, j))
 			}
 		})
 	}
-	connections.Wait()
+	for ; s.sent < s.bursts && ctx.Err() == nil; s.sent++ {
+		rng := rand.New(rand.NewPCG(s.seed, uint64(s.sent)))
+		name, frame := s.request(rng, s.apis[s.sent%len(s.apis)])
+		ofAll := pickBehavior(rng, 40)
+		if s.verbose {
+			fmt.Fprintf(os.Stderr, "%s burst %d: %s, %d bytes, behavior %d\n", time.Now().Format("15:04:05.000"), s.sent, name, len(frame), ofAll)
+		}
+		for range min(s.connections, burstBytesMax/len(frame)) {
+			jobs <- job{frame, max(ofAll, pickBehavior(rng, 50))}
+		}
+	}
 }
 
-// request builds a request of an API. One in sixteen is a highly compressed batch or a search through those instead.
-func (s *sweep) request(ctx context.Context, rng *rand.Rand, api kmsg.ApiVersionsResponseApiKey) (name string, frame []byte) {
-	s.building.Lock()
-	defer s.building.Unlock()
-	if ctx.Err() != nil {
-		return "none", nil
-	}
+// request builds a request of an API. One in sixteen, and every other Produce request, is about highly compressed batches instead.
+func (s *sweep) request(rng *rand.Rand, api kmsg.ApiVersionsResponseApiKey) (name string, frame []byte) {
 	var req kmsg.Request
-	if (s.only == "" || api.ApiKey == int16(kmsg.Produce)) && rng.IntN(16) == 0 {
+	if s.only == "" && rng.IntN(16) == 0 || api.ApiKey == int16(kmsg.Produce) && rng.IntN(2) == 0 {
 		req = compressedRequest(rng, s.target.Topic, s.batches())
 		name = kmsg.NameForKey(req.Key()) + " of compressed batches"
 	} else {
@@ -132,8 +160,8 @@ func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(c
 
 var errAbandoned = errors.New("abandoned")
 
-// exchange sends a request on a new connection. Now and then it leaves out the last byte, or does not read the response.
-func (s *sweep) exchange(ctx context.Context, rng *rand.Rand, frame []byte) error {
+// exchange sends a request on a new connection.
+func (s *sweep) exchange(ctx context.Context, j job) error {
 	c, err := new(net.Dialer).DialContext(ctx, "tcp", s.addr)
 	if err != nil {
 		return err
@@ -141,15 +169,14 @@ func (s *sweep) exchange(ctx context.Context, rng *rand.Rand, frame []byte) erro
 	defer c.Close()
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	c.SetDeadline(time.Now().Add(exchangeTimeout))
-	behavior := rng.IntN(30)
-	if behavior == 0 {
-		frame = frame[:len(frame)-1]
+	if j.behavior == omitsLastByte {
+		j.frame = j.frame[:len(j.frame)-1]
 	}
-	n, err := c.Write(frame)
+	n, err := c.Write(j.frame)
 	if s.bytes.Add(int64(n)); err != nil {
 		return err
 	}
-	if behavior <= 2 {
+	if j.behavior != readsResponse {
 		select {
 		case <-time.After(abandonAfter):
 		case <-ctx.Done():

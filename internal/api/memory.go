@@ -126,7 +126,7 @@ func (s *Server) reserveDecoded(r *Request, req kmsg.Request) error {
 	case *kmsg.DescribeDelegationTokenRequest:
 		existing = 2 * costOfAll(s.Metadata().DelegationTokens())
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
-		r.Release() // it waits for the other members, and the group owns its bytes from here on
+		r.Release() // it waits for the other members, and counts against largeMembers instead
 	}
 	if own > 0 {
 		if err := s.reserveOwn(r, own); err != nil {

@@ -148,6 +148,31 @@ func TestRequestMemoryIsConfigurable(t *testing.T) {
 	f(all, true)
 }
 
+// Members with large metadata share a limit, and those that leave make room for others.
+func TestLargeMembersShareALimit(t *testing.T) {
+	n, _ := nodeWithOffsets(t, 1, "gregor.request.max.memory.bytes=9000000", "group.initial.rebalance.delay.ms=0")
+	join := func(group string) (member string, admitted bool) {
+		c, req := n.client(), newJoin(group, "")
+		req.Protocols[0].Metadata = make([]byte, 1_000_000)
+		c.send(3, req)
+		resp, ok := c.receive(req)
+		if !ok {
+			return "", false
+		}
+		return resp.(*kmsg.JoinGroupResponse).MemberID, true
+	}
+	first, _ := join("a")
+	for group, want := range []bool{true, true, false} {
+		if _, admitted := join(fmt.Sprint(group)); admitted != want {
+			t.Fatalf("group %d: admitted: %v, want %v", group, admitted, want)
+		}
+	}
+	call[*kmsg.LeaveGroupResponse](n.client(), 1, &kmsg.LeaveGroupRequest{Group: "a", MemberID: first})
+	if _, admitted := join("b"); !admitted {
+		t.Error("there is no room after a member has left")
+	}
+}
+
 func TestRepeatedNamesGetOneResult(t *testing.T) {
 	n, target := nodeWithOffsets(t, 3)
 	c := n.client()

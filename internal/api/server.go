@@ -119,6 +119,7 @@ type Server struct {
 
 	memoryMaxIsSet                   bool // gregor.request.max.memory.bytes is configured
 	groupListers, transactionListers *wire.Budget
+	largeMembers                     largeMembers
 }
 
 // An api is one row of a table: the versions of a key that are served, and by what.
@@ -174,6 +175,7 @@ func newServer(d Deps) *Server {
 	s := &Server{Deps: d, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(), helpers: make(chan struct{}, helpersMax)}
 	s.RequestMemoryMax = cmp.Or(d.RequestMemoryMax, DefaultRequestMemoryMax)
 	s.memoryMaxIsSet = d.Config().Long("gregor.request.max.memory.bytes") > 0
+	s.largeMembers.turn = wire.NewBudget(1)
 	s.groupListers, s.transactionListers = wire.NewBudget(listersMax), wire.NewBudget(listersMax)
 	s.consumerProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "consumer")
 	return s
@@ -190,7 +192,11 @@ func (s *Server) serve(table []api) {
 		}
 		a.stats = &requestStats{versions: make([]atomic.Int64, a.max+1)}
 		a.schemas = make([]atomic.Pointer[schema], a.max+1)
-		if key := kmsg.Key(a.key); s.ofControllers || key != kmsg.Produce && key != kmsg.Fetch { // those two use reserveTopic
+		key := kmsg.Key(a.key)
+		if key == kmsg.JoinGroup || key == kmsg.SyncGroup {
+			a.handle = s.joining(a.handle)
+		}
+		if s.ofControllers || key != kmsg.Produce && key != kmsg.Fetch { // those two use reserveTopic
 			a.handle = s.withBodyReserved(&a, a.handle)
 		}
 		s.apis[a.key] = &a

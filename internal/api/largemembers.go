@@ -1,0 +1,56 @@
+package api
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/wire"
+)
+
+// largeMemberMin is the size above which a JoinGroup or SyncGroup request counts against the limit of large members.
+const largeMemberMin = 64 << 10
+
+// largeMembers limits the memory of large JoinGroup and SyncGroup requests. They cannot stay in the shared pools while
+// they wait, because they wait for each other, and a group keeps a member's metadata after the response.
+type largeMembers struct {
+	turn    *wire.Budget // one request at a time is admitted
+	waiting atomic.Int64 // bytes of requests in the coordinator
+	kept    atomic.Int64 // at least the bytes that groups keep; it is recounted when the limit is reached
+}
+
+// joining returns a handler that admits a JoinGroup or SyncGroup request and calls next.
+func (s *Server) joining(next handler) handler {
+	return func(ctx context.Context, r *Request, w *wire.Response) error {
+		size := r.Cost / byteCost // its bytes, and a little for each entry
+		if size <= largeMemberMin {
+			return next(ctx, r, w)
+		}
+		if err := s.admitLargeMember(ctx, size); err != nil {
+			return err
+		}
+		defer func() {
+			s.largeMembers.kept.Add(size)
+			s.largeMembers.waiting.Add(-size)
+		}()
+		return next(ctx, r, w)
+	}
+}
+
+func (s *Server) admitLargeMember(ctx context.Context, size int64) error {
+	m, most := &s.largeMembers, s.RequestMemoryMax/2
+	if err := m.turn.Acquire(ctx, 1); err != nil {
+		return err
+	}
+	defer m.turn.Release(1)
+	total := func() int64 { return 2*(m.waiting.Load()+size) + m.kept.Load() } // a waiting request is held twice
+	if before := m.kept.Load(); total() > most {
+		m.kept.Add(s.Groups.LargeMemberBytes(ctx, largeMemberMin) - before)
+	}
+	if total := total(); total > most {
+		return &wire.LimitError{Limit: wire.LimitRequestMemory, Detail: fmt.Sprintf(
+			"group members with large metadata would hold about %d bytes, and half of the limit, %d, is allowed for them", total, most)}
+	}
+	m.waiting.Add(size)
+	return nil
+}
