@@ -10,7 +10,7 @@ const readBufferSize = 64 << 10
 
 // bufferClasses are the capacities that buffers are kept in. The fifth holds a batch of
 // 1 MB, the default limit of most clients, with what surrounds it.
-var bufferClasses = [...]int{4 << 10, 16 << 10, readBufferSize, 256 << 10, ordinaryMax, 4 << 20}
+var bufferClasses = [...]int{4 << 10, 16 << 10, readBufferSize, smallMax, ordinaryMax, 4 << 20}
 
 var bufferPools [len(bufferClasses)]sync.Pool
 

@@ -8,9 +8,12 @@ import (
 	"sync/atomic"
 )
 
-// ordinaryMax is the size up to which a request or a response may use the last quarter of a pool. It holds a batch
-// of 1 MB, so that a few very large requests never stop ordinary producers.
-const ordinaryMax = 1<<20 + 64<<10
+// Only requests and responses of up to ordinaryMax may use the last quarter of a pool, and only those of up to smallMax
+// its last eighth. ordinaryMax holds a batch of 1 MB, so that very large requests never stop ordinary producers.
+const (
+	ordinaryMax = 1<<20 + 64<<10
+	smallMax    = 256 << 10
+)
 
 // slowBytesPerSecond extends the patience with a client by one second for so many bytes that it has to transfer.
 const slowBytesPerSecond = 16 << 20
@@ -59,8 +62,11 @@ type waiter struct {
 
 // limitFor returns how full the pool may become for a request that will need so many bytes in the end.
 func (p *pool) limitFor(final int64) int64 {
-	if final <= ordinaryMax {
+	switch {
+	case final <= smallMax:
 		return p.size
+	case final <= ordinaryMax:
+		return p.size - p.size/8
 	}
 	return p.size - p.size/4
 }
