@@ -226,7 +226,7 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 		return fmt.Errorf("%w %d of %s", errUnsupportedVersion, r.Version, kmsg.NameForKey(r.Key))
 	}
 	a.stats.versions[r.Version].Add(1)
-	if r.Worked = 0; !s.ofControllers { // there clients come in envelopes
+	if r.Worked, r.Cost = 0, 0; !s.ofControllers { // there clients come in envelopes
 		r.Account = s.Quotas.Begin(r.Account, r.Caller.Principal, r.ClientID, r.Received)
 	}
 	if err := a.handle(ctx, r, w); err != nil {

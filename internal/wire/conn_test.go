@@ -600,7 +600,7 @@ func FuzzHeader(f *testing.F) {
 }
 
 func BenchmarkEcho(b *testing.B) {
-	for _, size := range []int{100, 16 << 10} {
+	for _, size := range []int{100, 16 << 10, 1_000_000} {
 		b.Run(fmt.Sprint(size), func(b *testing.B) {
 			_, addr := startServer(b, Config{Handler: handlerFunc(func(_ context.Context, r *Request, w *Response) error {
 				w.Buf = append(w.Buf, 1, 2, 3, 4)

@@ -93,7 +93,7 @@ func parseHeader(frame []byte, r *Request) (clientID []byte, err error) {
 	if d.bad {
 		return nil, fmt.Errorf("%w: %d bytes", errHeader, len(frame))
 	}
-	r.Body, r.Size, r.Cost = d.b, len(frame), 0
+	r.Body, r.Size = d.b, len(frame)
 	return clientID, nil
 }
 
