@@ -159,7 +159,7 @@ func (p *produceWork) validateTopic(d *wire.Decoder) error {
 	}
 	p.twice.inTopic(name, uuid.UUID{})
 	partitions := d.ArrayLen(p.flexible, 5)
-	if err := p.s.reserveTopic(p.r, len(name), partitions); err != nil {
+	if err := p.s.reserveOwn(p.r, topicCost(len(name), partitions)); err != nil {
 		return err
 	}
 	for range partitions {

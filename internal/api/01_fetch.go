@@ -23,11 +23,12 @@ const fetchPooledMax = 4096
 // A fetchWork is the work on one Fetch request. What it holds are views of the request, or
 // belongs to the session. It is pooled.
 type fetchWork struct {
-	s        *Server
-	version  int16
-	flexible bool
-	listener string
-	impostor bool // it says that it is a follower, and may not be one
+	s          *Server
+	version    int16
+	flexible   bool
+	listener   string
+	replicates *bool // nil until isReplication has found out
+	impostor   bool  // it says that it is a follower, and may not be one
 
 	follower         replica.Follower // its ID is below 0 for a consumer
 	sessionID, epoch int32
@@ -164,7 +165,7 @@ func (f *fetchWork) readTopics(d *wire.Decoder) error {
 	for range d.ArrayLen(f.flexible, 2) {
 		name, id := f.readTopic(d)
 		partitions := d.ArrayLen(f.flexible, 16)
-		if err := f.s.reserveTopic(f.output.r, len(name), partitions); err != nil {
+		if err := f.reserve(topicCost(len(name), partitions)); err != nil {
 			return err
 		}
 		f.parts = slices.Grow(f.parts, partitions)

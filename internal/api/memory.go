@@ -34,6 +34,9 @@ const (
 	// DefaultRequestMemoryMax is gregor.request.max.memory.bytes in a process without a memory limit.
 	DefaultRequestMemoryMax = 1 << 30
 
+	// responseSizeMax leaves room for the header within the 32 bits that give the size of a frame.
+	responseSizeMax = 1<<31 - 1<<10
+
 	// unscannedMax is the length up to which a body is too short to cost much, whatever it contains.
 	unscannedMax = 256
 )
@@ -53,12 +56,19 @@ func (s *Server) ownCostMax(r *Request) int64 {
 // reserveOwn adds n to the request's own cost, and waits until that much memory is free. It fails at once if the
 // cost exceeds the limit.
 func (s *Server) reserveOwn(r *Request, n int64) error {
+	if err := s.addOwnCost(r, n); err != nil {
+		return err
+	}
+	return r.Reserve(n)
+}
+
+func (s *Server) addOwnCost(r *Request, n int64) error {
 	if r.Cost += n; r.Cost > s.ownCostMax(r) {
 		return &wire.LimitError{Limit: wire.LimitRequestMemory, Detail: fmt.Sprintf(
 			"the request would need about %d bytes of memory, and %d are allowed; send fewer entries in one request, or raise the limit",
 			r.Cost, s.ownCostMax(r))}
 	}
-	return r.Reserve(n)
+	return nil
 }
 
 // withBodyReserved returns a handler that calls next when there is memory for the request.
@@ -76,13 +86,8 @@ func (s *Server) reserveBody(a *api, r *Request) error {
 	if len(r.Body) <= unscannedMax {
 		return nil
 	}
-	l := a.schemas[r.Version].Load()
-	if l == nil {
-		l = schemaOf(r.Key, r.Version)
-		a.schemas[r.Version].Store(l)
-	}
 	d := wire.NewDecoder(r.Body)
-	cost := l.entriesCost(&d, r.Flexible(), 0) + byteCost*int64(len(r.Body))
+	cost := a.schema(r.Version).entriesCost(&d, r.Flexible(), 0) + byteCost*int64(len(r.Body))
 	if d.Bad() {
 		return errMalformed
 	}
@@ -92,9 +97,9 @@ func (s *Server) reserveBody(a *api, r *Request) error {
 	return s.reserveOwn(r, cost)
 }
 
-// reserveTopic reserves the memory for one topic of a Produce or Fetch request, whose bytes are not copied.
-func (s *Server) reserveTopic(r *Request, nameLen, partitions int) error {
-	return s.reserveOwn(r, byteCost*int64(nameLen)+entryCost(0)+int64(partitions)*entryCost(nameLen))
+// topicCost is the memory for one topic of a Produce or Fetch request, whose bytes are not copied.
+func topicCost(nameLen, partitions int) int64 {
+	return byteCost*int64(nameLen) + entryCost(0) + int64(partitions)*entryCost(nameLen)
 }
 
 // reserveDecoded reserves the memory that a decoded request needs beyond its entries.
@@ -226,9 +231,9 @@ func gatherAll[T any](ctx context.Context, r *Request, turns *wire.Budget, read 
 
 // reserveEncoded makes room for a response of at most size bytes. Half of what is reserved already was meant for that.
 func (s *Server) reserveEncoded(r *Request, w *wire.Response, size int) error {
-	if int64(size) > s.RequestMemoryMax {
+	if most := min(s.RequestMemoryMax, responseSizeMax); int64(size) > most {
 		return &wire.LimitError{Limit: wire.LimitRequestMemory, Detail: fmt.Sprintf(
-			"the response would have about %d bytes, and %d are allowed; request less at a time, or raise the limit", size, s.RequestMemoryMax)}
+			"the response would have about %d bytes, and %d are allowed; request less at a time, or raise the limit", size, most)}
 	}
 	if err := r.Reserve(max(0, int64(size)-r.Reserved()/2)); err != nil {
 		return err

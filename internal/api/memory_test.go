@@ -148,6 +148,24 @@ func TestRequestMemoryIsConfigurable(t *testing.T) {
 	f(all, true)
 }
 
+func TestIsReplication(t *testing.T) {
+	s := imageServer(t, "node.id=1", testBroker(testNode, false, testListener), testBroker(2, false, testListener))
+	for _, version := range []int16{12, 17} {
+		for id, want := range map[int32]bool{-1: false, testNode: false, 2: true, 3: false} {
+			req := fetchRequest(0, 0)
+			req.Version, req.ReplicaID, req.ReplicaState.ID = version, id, id
+			r := &Request{Key: req.Key(), Version: version, Body: req.AppendTo(nil)}
+			f := &fetchWork{s: s, version: version, flexible: true, output: fetchOutput{r: r}}
+			if f.follower.ID = -1; version < 15 { // as far as read has come
+				f.follower.ID = id
+			}
+			if got := f.isReplication(); got != want {
+				t.Errorf("version %d, replica %d: got %v", version, id, got)
+			}
+		}
+	}
+}
+
 // Members with large metadata share a limit, and those that leave make room for others.
 func TestLargeMembersShareALimit(t *testing.T) {
 	n, _ := nodeWithOffsets(t, 1, "gregor.request.max.memory.bytes=9000000", "group.initial.rebalance.delay.ms=0")

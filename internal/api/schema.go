@@ -34,6 +34,16 @@ const (
 	numbersField // an array that is one value, such as a list of replicas
 )
 
+// schema returns the schema of a version of the API's requests.
+func (a *api) schema(version int16) *schema {
+	s := a.schemas[version].Load()
+	if s == nil {
+		s = schemaOf(a.key, version)
+		a.schemas[version].Store(s)
+	}
+	return s
+}
+
 // schemaOf derives a schema from kmsg's encoder, so that it cannot differ from what kmsg decodes.
 func schemaOf(key, version int16) *schema {
 	req := kmsg.RequestForKey(key)

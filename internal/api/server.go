@@ -196,7 +196,7 @@ func (s *Server) serve(table []api) {
 		if key == kmsg.JoinGroup || key == kmsg.SyncGroup {
 			a.handle = s.joining(a.handle)
 		}
-		if s.ofControllers || key != kmsg.Produce && key != kmsg.Fetch { // those two use reserveTopic
+		if s.ofControllers || key != kmsg.Produce && key != kmsg.Fetch { // those two reserve topic by topic
 			a.handle = s.withBodyReserved(&a, a.handle)
 		}
 		s.apis[a.key] = &a

@@ -17,8 +17,8 @@ type memoryLimits struct {
 // derivedLimitMin keeps a very low memory limit from making ordinary requests wait for each other.
 const derivedLimitMin = 16 << 20
 
-// newMemoryLimits returns the configured limits. One that is not configured is its default, or a fraction of heap if
-// that is less. heap is the memory that the process may use, 0 if there is no limit.
+// newMemoryLimits returns the configured limits. One that is not configured is a fraction of heap, which is the
+// memory that the process may use, or has a fixed default if heap is 0.
 func newMemoryLimits(c *config.Broker, heap int64) memoryLimits {
 	limit := func(key string, withoutHeap, divisor int64) int64 {
 		switch configured := c.Long(key); {
@@ -27,7 +27,7 @@ func newMemoryLimits(c *config.Broker, heap int64) memoryLimits {
 		case heap == 0:
 			return withoutHeap
 		}
-		return min(withoutHeap, max(heap/divisor, derivedLimitMin))
+		return max(heap/divisor, derivedLimitMin)
 	}
 	return memoryLimits{
 		requests:   limit("queued.max.request.bytes", wire.DefaultBufferBytes, 8),

@@ -266,5 +266,15 @@ func (c *Conn) flush() error {
 	return err
 }
 
-// flushHead sends the answers before the current one.
-func (c *Conn) flushHead(upTo int) error { return c.send(&c.out, upTo) }
+// flushHead sends the responses before the current one. If the client does not read them, it is the reason why the
+// current request keeps its memory.
+func (c *Conn) flushHead(upTo int) error {
+	in, out := &c.in.share, c.out.share
+	inSince, outSince := in.idleSince.Load(), out.idleSince.Load()
+	in.beginIdle()
+	out.beginIdle()
+	err := c.send(&c.out, upTo)
+	in.idleSince.Store(inSince)
+	out.idleSince.Store(outSince)
+	return err
+}

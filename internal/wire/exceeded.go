@@ -1,6 +1,7 @@
 package wire
 
 import (
+	"log/slog"
 	"maps"
 	"sync"
 
@@ -59,6 +60,28 @@ func (e *exceeded) snapshot() map[string]int64 {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return maps.Clone(e.counts)
+}
+
+// shortageSeconds is how long requests must have been waiting for a pool until the log says so.
+const shortageSeconds = 30
+
+// A shortage warns when a pool is too small for the load.
+type shortage struct {
+	limit   string
+	seconds int   // in a row in which requests were waiting
+	warnAt  int64 // the tick from which on the next warning is due
+}
+
+// observe is called once a second.
+func (s *shortage) observe(log *slog.Logger, now int64, stats PoolStats) {
+	if s.seconds++; stats.Waiting == 0 {
+		s.seconds = 0
+	}
+	if s.seconds >= shortageSeconds && now >= s.warnAt {
+		s.warnAt = now + warnPause
+		log.Warn("requests keep waiting for memory; raise the limit if this is the normal load",
+			"limit", s.limit, "bytes", stats.BytesMax, "waiting", stats.Waiting)
+	}
 }
 
 // reportLimit counts and logs that the connection is closed because of a limit. r is the request at fault, or nil.

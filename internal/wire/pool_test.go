@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/binary"
+	"errors"
 	"log/slog"
 	"net"
 	"strings"
@@ -200,6 +201,39 @@ func TestClientsThatDoNotReadMakeRoom(t *testing.T) {
 		if got := s.Stats().Exceeded[LimitResponseBytes]; got != 4 {
 			t.Errorf("%d connections are counted, want 4", got)
 		}
+	})
+}
+
+// The memory is held while the responses to earlier requests are sent, which the client does not read.
+func TestUnreadEarlierResponseMakesRoom(t *testing.T) {
+	handler := func(ctx context.Context, r *Request, w *Response) error {
+		return errors.Join(respondSized(ctx, r, w), w.Flush())
+	}
+	withPipeServer(t, Config{Handler: handlerFunc(handler), ResponseBytes: 4 * mib}, func(t *testing.T, s *pipeServer) {
+		go s.dial().Write(append(sizedFrame(0, 10), sizedFrame(0, 2*mib)...))
+		synctest.Wait()
+		s.request(0, 2*mib) // takes the overdraft
+		synctest.Wait()
+		wantResponse(t, s.request(0, 2*mib), 2*mib)
+		if got := s.Stats().Exceeded[LimitResponseBytes]; got != 2 {
+			t.Errorf("%d connections were closed, want both that do not read", got)
+		}
+	})
+}
+
+func TestLastingShortageIsLogged(t *testing.T) {
+	handler := func(ctx context.Context, r *Request, w *Response) error {
+		err := r.Reserve(2 * mib)
+		<-ctx.Done()
+		return err
+	}
+	withPipeServer(t, Config{Handler: handlerFunc(handler), ResponseBytes: mib}, func(t *testing.T, s *pipeServer) {
+		s.request(0, 0)
+		s.request(0, 0)
+		time.Sleep((shortageSeconds - 1) * time.Second)
+		s.wantWarnings(LimitResponseBytes, 0)
+		time.Sleep(warnPause * time.Second)
+		s.wantWarnings(LimitResponseBytes, 1)
 	})
 }
 

@@ -277,6 +277,7 @@ const (
 // reap closes, once a second, the connections that are idle or stalled, and tells those
 // that wait for a client that is gone.
 func (s *Server) reap() {
+	requests, responses := shortage{limit: LimitRequestBytes}, shortage{limit: LimitResponseBytes}
 	for s.pause(time.Second) {
 		now, stalled := s.tick.Add(1), int64(stalledAfter)
 		if s.requests.exhausted() {
@@ -290,6 +291,8 @@ func (s *Server) reap() {
 		s.mu.Unlock()
 		evict(s.requests.victims(now), LimitRequestBytes, "is slow to send its request or waits in a fetch")
 		evict(s.responses.victims(now), LimitResponseBytes, "is slow to read its response or waits in a fetch")
+		requests.observe(s.cfg.Logger, now, s.requests.stats())
+		responses.observe(s.cfg.Logger, now, s.responses.stats())
 	}
 }
 

@@ -1,0 +1,37 @@
+package api
+
+import (
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/wire"
+)
+
+// reserve reserves memory for a part of the request. A follower does not wait for it, because the requests that hold
+// the memory, such as OffsetCommit, may be waiting for that follower.
+func (f *fetchWork) reserve(cost int64) error {
+	r := f.output.r
+	if err := f.s.addOwnCost(r, cost); err != nil || r.TryReserve(cost) {
+		return err
+	}
+	if f.isReplication() && r.Cost <= topicCost(topic.NameLengthMax, 1)*int64(f.s.Metadata().NumPartitions()) {
+		return nil
+	}
+	return r.Reserve(cost)
+}
+
+// isReplication reports whether the request comes from another broker of the cluster, before it is read to its end.
+func (f *fetchWork) isReplication() bool {
+	if f.replicates == nil {
+		r := f.output.r
+		if f.version >= 15 { // the replica id is among the tagged fields at the end
+			d, untagged := wire.NewDecoder(r.Body), schema{fields: f.s.apis[kmsg.Fetch].schema(f.version).fields}
+			untagged.entriesCost(&d, f.flexible, 0)
+			f.readTags(&d)
+		}
+		id := f.follower.ID
+		f.replicates = new(id != f.s.NodeID && f.s.Metadata().Broker(id) != nil && f.s.could(r, acl.ClusterAction, acl.Cluster, acl.ClusterName))
+	}
+	return *f.replicates
+}
