@@ -138,10 +138,22 @@ func (l *places) promote(p topic.Partition) {
 	live.dir.logCount--
 }
 
-// prefer notes where the log of a partition is to be created.
+// preferredMax limits the preferences for partitions that do not exist yet, because a client can name any number of them.
+const preferredMax = 50_000
+
+// prefer records where the log of a partition is to be created. At the limit it forgets an arbitrary other preference.
 func (l *places) prefer(p topic.Partition, d *dir) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	if len(p.Topic) > topic.NameLengthMax {
+		return
+	}
+	for other := range l.preferred {
+		if len(l.preferred) < preferredMax || l.preferred[p] != nil {
+			break
+		}
+		delete(l.preferred, other)
+	}
 	l.preferred[p] = d
 }
 
