@@ -398,7 +398,7 @@ func (b *Broker) configureTopic(img *metadata.Image, t *metadata.Topic) {
 func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.api = b.newAPI()
 	close(b.serving)
-	server := wire.NewServer(wire.Config{
+	server := wire.NewServer(b.withMemoryLimits(wire.Config{
 		Handler:            b.api,
 		Guards:             b.guards(b.listeners, b.api),
 		MaxRequestSize:     c.Int("socket.request.max.bytes"),
@@ -406,7 +406,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 		SendBufferBytes:    socketBuffer(c, "socket.send.buffer.bytes"),
 		ReceiveBufferBytes: socketBuffer(c, "socket.receive.buffer.bytes"),
 		Logger:             b.logger,
-	})
+	}))
 	b.onStop("connections", server.Shutdown)
 	b.server.Store(server)
 	b.startLimiter(server)
@@ -433,9 +433,10 @@ func (b *Broker) newAPI() *api.Server {
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.world.Now, Authorizer: b.authorizer,
 		Config: b.settings.now, Metadata: b.image, Random: b.world.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions, Peers: b.peers,
-		Quotas: b.quotas, LookupNetIP: b.world.Network.LookupNetIP,
+		Quotas: b.quotas, LookupNetIP: b.world.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.world.Random("fetch sessions"),
+			BytesMax: b.memory().sessions,
 		}),
 	}
 	if b.member != nil {

@@ -212,10 +212,10 @@ func (b *Broker) serveControllers(ctx context.Context, c *config.Broker) (err er
 		closeAll(m.sockets)
 		return nil
 	})
-	server := wire.NewServer(wire.Config{
+	server := wire.NewServer(b.withMemoryLimits(wire.Config{
 		Handler: m, Guards: b.guards(m.sockets, m),
 		MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: b.logger,
-	})
+	}))
 	m.server = server
 	b.onStop("controller connections", server.Shutdown)
 	for _, l := range m.sockets {
@@ -330,7 +330,7 @@ func (b *Broker) takePart(c *config.Broker, own *controller.Controller) metadata
 		m.serving.Store(api.NewOfControllers(api.Deps{
 			NodeID: m.node, ClusterID: clusterID, Config: b.settings.now, Metadata: b.quorum.Image, Logger: b.logger,
 			Controller: own, Active: m, Brokers: own, Partitions: own, Quorum: b.quorum, Authorizer: b.authorizer,
-			Quotas: b.quotas, LookupNetIP: b.world.Network.LookupNetIP,
+			Quotas: b.quotas, LookupNetIP: b.world.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		}))
 		b.keepSeat(c)
 	}

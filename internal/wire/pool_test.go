@@ -215,6 +215,7 @@ func TestUnreadEarlierResponseMakesRoom(t *testing.T) {
 		s.request(0, 2*mib) // takes the overdraft
 		synctest.Wait()
 		wantResponse(t, s.request(0, 2*mib), 2*mib)
+		synctest.Wait()
 		if got := s.Stats().Exceeded[LimitResponseBytes]; got != 2 {
 			t.Errorf("%d connections were closed, want both that do not read", got)
 		}
