@@ -174,7 +174,6 @@ func newServer(d Deps) *Server {
 	}
 	s := &Server{Deps: d, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(), helpers: make(chan struct{}, helpersMax)}
 	s.RequestMemoryMax = cmp.Or(d.RequestMemoryMax, DefaultRequestMemoryMax)
-	s.memoryMaxIsSet = d.Config().Long("gregor.request.max.memory.bytes") > 0
 	s.largeMembers.turn = wire.NewBudget(1)
 	s.groupListers, s.transactionListers = wire.NewBudget(listersMax), wire.NewBudget(listersMax)
 	s.consumerProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "consumer")
