@@ -35,13 +35,14 @@ type ISRAnswer struct {
 }
 
 // ExpandISR returns the state in which a follower is about to join the ISR, or nil if it is not to: it must have what
-// is committed, which after an election is all up to the start of the leader's epoch at least.
+// is committed, which after an election is all up to the start of the leader's epoch at least, and must not
+// have what is deleted.
 func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 	r := s.follower(id)
 	switch {
 	case r == nil || s.Pending != nil || slices.Contains(s.ISR, id):
 		return nil
-	case r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart:
+	case r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart || r.LogStart < v.LogStart:
 		return nil
 	case !s.eligible(r, v.Brokers):
 		return nil

@@ -104,12 +104,13 @@ func (s *script) setBroker() {
 	}
 }
 
-// partition [leader=1] [replicas=1,2] [isr=1,2] [new-epoch=1] [on=1,2]: the controller changes the partition; the
+// partition [leader=1] [replicas=1,2] [isr=1,2] [elr=3] [new-epoch=1] [on=1,2]: the controller changes the partition; the
 // brokers learn of it, or those of on, on=0 for none.
 func (s *script) setPartition() {
 	s.change(func(p *metadata.Partition) {
 		p.Leader = int32(s.num("leader", int64(p.Leader)))
 		p.Replicas, p.ISR = s.list("replicas", p.Replicas), s.list("isr", p.ISR)
+		p.ELR = s.list("elr", nil)
 		p.LeaderEpoch += int32(s.num("new-epoch", 0))
 	})
 	s.learn()

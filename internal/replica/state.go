@@ -131,15 +131,17 @@ func (s *PartitionState) HighWatermark(v *View) (hw int64, moves bool) {
 	return hw, hw > v.HW
 }
 
-// LowWatermark returns the smallest log start of the replicas that live: what is below is deleted everywhere. It is -1
-// while one of them is not known.
+// LowWatermark returns the offset below which records are deleted for good: the smallest log start of the replicas that
+// are online or may be elected. Any other replica takes over the log start before it joins the ISR. It is -1 while one
+// of them is not known.
 func (s *PartitionState) LowWatermark(v *View) int64 {
 	low := v.LogStart
 	if s.leadership == nil {
 		return low
 	}
 	for _, r := range s.leadership.followers {
-		if b := v.Brokers.Broker(r.ID); b != nil && !b.Fenced {
+		b := v.Brokers.Broker(r.ID)
+		if b != nil && !b.Fenced && !s.withdrawn(r.ID) || slices.Contains(s.MaximalISR(), r.ID) || slices.Contains(s.assigned.ELR, r.ID) {
 			low = min(low, r.LogStart)
 		}
 	}

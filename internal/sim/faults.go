@@ -56,7 +56,7 @@ var faults = []fault{
 	{"change voters", 2, (*blow).changeVoters},
 	{"reassign", 3, (*blow).reassign},
 	{"elect preferred", 3, func(b *blow) bool { return b.order(kmsg.NewPtrElectLeadersRequest()) }},
-	{"delete records", 1, (*blow).deleteRecords},
+	{"delete records", 2, (*blow).deleteRecords},
 }
 
 func (s *simulation) maybeFault() {
@@ -268,6 +268,9 @@ func (b *blow) order(req kmsg.Request) bool {
 		for range times {
 			resp, err := c.Request(b.life, req, req.MaxVersion())
 			b.logger.Info("ORDER "+kmsg.NameForKey(req.Key()), "answer", resp, "err", err)
+			if err == nil {
+				b.judge.noteResponse(resp)
+			}
 		}
 	})
 	return true

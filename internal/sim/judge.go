@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregor-kafka/gregor/internal/commitlog"
 	"github.com/gregor-kafka/gregor/internal/record"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -51,6 +53,7 @@ type ledger struct {
 	toldEnd  int64            // behind the last of them
 	newest   [producers]int64 // offsets of the last acknowledged records
 	released int64            // what is below may have been deleted
+	deleted  int64            // what is below is deleted, as a response to DeleteRecords has said
 	served   time.Time        // when the last acknowledged record was sent
 
 	leaders        map[int32]int32         // by epoch
@@ -158,6 +161,19 @@ func (j *judge) release(p int32) int64 {
 	l := &j.ledgers[p]
 	l.released = slices.Min(l.newest[:])
 	return l.released
+}
+
+// noteResponse takes note of what the response to an admin request promises.
+func (j *judge) noteResponse(resp kmsg.Response) {
+	r, ok := resp.(*kmsg.DeleteRecordsResponse)
+	if !ok {
+		return
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if p := r.Topics[0].Partitions[0]; p.ErrorCode == 0 {
+		j.ledgers[p.Partition].deleted = max(j.ledgers[p.Partition].deleted, p.LowWatermark)
+	}
 }
 
 func (j *judge) servedSince(t time.Time) error {
@@ -277,6 +293,8 @@ func (l *ledger) check(r copyOf, n *node) error {
 		return nil
 	case o.End < max(l.committed, l.toldEnd) || o.LogStart > l.released:
 		return fmt.Errorf("node %d is in sync, and lacks some of [%d,%d), which is committed", r.node, l.released, max(l.committed, l.toldEnd))
+	case o.LogStart < l.deleted:
+		return fmt.Errorf("node %d is in sync, and has records below offset %d, which were deleted", r.node, l.deleted)
 	case l.committed > o.LogStart && r.log.EpochForOffset(l.committed-1) != l.committedEpoch:
 		return fmt.Errorf("node %d is in sync, and has another record at offset %d than is committed", r.node, l.committed-1)
 	case r.node != l.state.Leader || !r.state.Leading:
