@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"net"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -37,11 +38,12 @@ type client struct {
 	partition int32
 	nodes     []*peer.Client
 	at        int
+	avoided   *atomic.Int32 // see simulation.avoided; nil: none
 }
 
 func (s *simulation) startClients(ctx context.Context) {
 	start := func(partition int32, run func(*client)) {
-		c := &client{judge: s.judge, rng: s.fork(), partition: partition}
+		c := &client{judge: s.judge, rng: s.fork(), partition: partition, avoided: &s.avoided}
 		for _, n := range s.nodes {
 			c.nodes = append(c.nodes, s.connect(n))
 		}
@@ -67,6 +69,9 @@ func (s *simulation) startClients(ctx context.Context) {
 
 func (c *client) turn() {
 	c.at = (c.at + 1) % len(c.nodes)
+	if c.avoided != nil && int(c.avoided.Load()) == c.at+1 {
+		c.at = (c.at + 1) % len(c.nodes)
+	}
 	time.Sleep(retryPause)
 }
 

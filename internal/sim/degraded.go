@@ -27,12 +27,31 @@ func (s *simulation) degrade() (served time.Duration, ok bool) {
 	b.lasts = time.Hour
 	s.strike("degraded: "+f.name, f, b)
 	began := time.Now()
-	if !s.await("service while node "+b.node.name+" is "+f.name, degradedWithin, func() error { return s.judge.allServedSince(began.Add(noticedAfter)) }) {
+	allServed := func() error {
+		if !b.other.seesLeading(b.node) {
+			s.avoided.Store(b.node.id)
+		}
+		return s.judge.allServedSince(began.Add(noticedAfter))
+	}
+	if !s.await("service while node "+b.node.name+" is degraded ("+f.name+")", degradedWithin, allServed) {
 		return 0, false
 	}
+	s.avoided.Store(0)
 	served = time.Since(began)
 	s.heal()
-	return served, s.await("recovery of node "+b.node.name+", which was "+f.name, wholeWithin, s.whole)
+	return served, s.await("recovery of node "+b.node.name+" ("+f.name+")", wholeWithin, s.whole)
+}
+
+// seesLeading reports whether the node's metadata name another node as the leader of any partition.
+func (n *node) seesLeading(other *node) bool {
+	for t := range n.broker().Quorum().Image().Topics() {
+		for _, p := range t.Partitions {
+			if p.Leader == other.id {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func (b *blow) lowSpace() bool {

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing/synctest"
 	"time"
 
@@ -68,6 +69,10 @@ type simulation struct {
 	agenda  []appointment
 	exposed bool // a disk has lost data, and the cluster has not been whole since
 	faults  map[string]int
+
+	// avoided is the id of a degraded node that leads nothing any more, or 0. Clients load it and skip that node, as real
+	// ones do that read the metadata: a timeout there in each round would make every transaction time out.
+	avoided atomic.Int32
 
 	votersChanged time.Time // when that was last asked for
 }
