@@ -39,6 +39,7 @@ func (s *Server) deleteRecords(ctx context.Context, _ *Request, req *kmsg.Delete
 		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.name, Partitions: results})
 	}
 	s.beside(len(deletions), func(i int) { s.beginDeletion(&deletions[i]) }) // each may wait for a sync
+	s.syncDeletions(deletions)
 	for _, d := range deletions {
 		low := int64(-1)
 		if d.err == nil {
@@ -47,6 +48,22 @@ func (s *Server) deleteRecords(ctx context.Context, _ *Request, req *kmsg.Delete
 		d.result.Partition, d.result.LowWatermark, d.result.ErrorCode = d.id.Partition, low, code(d.err)
 	}
 	return resp, nil
+}
+
+// syncDeletions makes the new log start offsets durable, so that a loss of power does not restore deleted records.
+func (s *Server) syncDeletions(deletions []recordDeletion) {
+	var begun []topic.Partition
+	for _, d := range deletions {
+		if d.err == nil {
+			begun = append(begun, d.id)
+		}
+	}
+	failed := s.Logs.SyncLogStarts(begun)
+	for i, d := range deletions {
+		if err := failed[d.id]; err != nil {
+			deletions[i].err = err
+		}
+	}
 }
 
 func (s *Server) beginDeletion(d *recordDeletion) {

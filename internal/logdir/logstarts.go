@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"math"
@@ -39,8 +40,8 @@ func (f *startsFile) offset(p topic.Partition) int64 {
 	return f.entries[p].Offset
 }
 
-// logStartRaised stores a log start offset before DeleteRecords is acknowledged. Like a record it survives the end
-// of the process at once, and a loss of power at once if flush.messages is set, otherwise a moment later.
+// logStartRaised stores a log start offset. Like a record it survives the end of the process at once, and a loss of
+// power at once if flush.messages is set, otherwise after a sync in the background or by SyncLogStarts.
 func (m *Manager) logStartRaised(d *dir, l *commitlog.Log) error {
 	err := m.storeLogStart(d, l, l.Config().FlushMessages != math.MaxInt64)
 	if vfs.IsFull(err) { // deleting records is the remedy for a full disk, so it must not fail
@@ -50,21 +51,46 @@ func (m *Manager) logStartRaised(d *dir, l *commitlog.Log) error {
 	return err
 }
 
+// SyncLogStarts makes the log start offsets of some partitions durable, with one sync for each directory. It
+// returns the errors of the partitions whose directory has failed at that.
+func (m *Manager) SyncLogStarts(partitions []topic.Partition) map[topic.Partition]error {
+	results := make(map[*dir]error)
+	failed := make(map[topic.Partition]error)
+	for _, p := range partitions {
+		e, ok := m.places.entry(p)
+		if !ok || e.dir.starts.offset(p) == 0 {
+			continue
+		}
+		if _, synced := results[e.dir]; !synced {
+			results[e.dir] = m.syncLogStarts(e.dir)
+		}
+		if err := results[e.dir]; err != nil {
+			failed[p] = &commitlog.StorageError{Partition: p, Op: "store the log start offset", Err: err}
+		}
+	}
+	return failed
+}
+
+func (m *Manager) syncLogStarts(d *dir) error {
+	err := checkpoint.Sync(m.cfg.FS, d.file(checkpoint.LogStarts))
+	if err != nil {
+		m.failSoon(d, err)
+	}
+	return cmp.Or(err, d.failure()) // another sync may have taken the error
+}
+
 // storeLogStart brings the entry of one log up to date, at a cost that does not depend on the number of logs.
 func (m *Manager) storeLogStart(d *dir, l *commitlog.Log, durable bool) error {
 	listed, err := m.appendLogStart(d, l)
-	path := d.file(checkpoint.LogStarts)
 	switch {
 	case err != nil || !listed:
 		return err
 	case durable:
-		return checkpoint.Sync(m.cfg.FS, path)
+		return m.syncLogStarts(d)
 	case !d.starts.syncQueued.Swap(true):
 		m.handOff(func() {
 			d.starts.syncQueued.Store(false)
-			if err := checkpoint.Sync(m.cfg.FS, path); err != nil {
-				m.failSoon(d, err)
-			}
+			_ = m.syncLogStarts(d) // it reports its error
 		})
 	}
 	return nil

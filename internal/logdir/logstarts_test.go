@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/commitlog"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -110,6 +112,27 @@ func TestDeletedRecordsStayDeletedAfterCrash(t *testing.T) {
 	must(t, m.Log(orders0).IncrementLogStart(33))
 	for seed := range uint64(10) {
 		wantStarts(t, "loss of power", fsys.CrashClone(rand.New(rand.NewPCG(seed, 0))), 33)
+	}
+}
+
+func TestSyncLogStarts(t *testing.T) {
+	m, fsys := withDeletedRecords(t)
+	m.Halt() // no syncs in the background
+	must(t, m.Log(orders0).IncrementLogStart(33))
+	if failed := m.SyncLogStarts([]topic.Partition{orders0, orders1, orders2}); len(failed) > 0 {
+		t.Fatal(failed)
+	}
+	wantStarts(t, "loss of power", fsys.CrashClone(nil), 33)
+
+	fsys.SetHook(func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync {
+			return syscall.EIO
+		}
+		return nil
+	})
+	must(t, m.Log(orders0).IncrementLogStart(34))
+	if failed := m.SyncLogStarts([]topic.Partition{orders0}); !errors.Is(failed[orders0], commitlog.ErrStorage) {
+		t.Errorf("got %v, want a storage error", failed)
 	}
 }
 
