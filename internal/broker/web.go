@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"net/url"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
@@ -105,9 +106,9 @@ func (b *Broker) HTTPURL() string {
 	case b.http == nil:
 		return ""
 	case b.channels.find(webChannel) != nil:
-		return "https://" + b.HTTPAddr()
+		return (&url.URL{Scheme: "https", Host: b.HTTPAddr()}).String()
 	}
-	return "http://" + b.HTTPAddr()
+	return (&url.URL{Scheme: "http", Host: b.HTTPAddr()}).String() // escapes an IPv6 zone
 }
 
 // HTTPAddr is the host:port of /metrics and /health, or "" if they are not served on TCP.

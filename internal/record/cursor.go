@@ -152,7 +152,7 @@ func errRecordTooLarge(size int64, limit int) error {
 func (c *cursor) field(f span) Field {
 	switch {
 	case f.isNull():
-		return nullField
+		return Field{size: -1}
 	case c.large:
 		return Field{size: f.end - f.start, s: c.s, at: c.largeAt + int64(f.start)}
 	}

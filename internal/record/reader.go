@@ -11,11 +11,9 @@ type Field struct {
 	at   int64   // position in s
 }
 
-var nullField = Field{size: -1}
-
 func heldField(data []byte) Field {
 	if data == nil {
-		return nullField
+		return Field{size: -1}
 	}
 	return Field{data: data, size: len(data)}
 }
