@@ -17,6 +17,8 @@ import (
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
+
+	"github.com/gregor-kafka/gregor/internal/race"
 )
 
 // decompress fills the buffer with all that a stream makes of src.
@@ -138,6 +140,9 @@ func unlimited(o *ValidateOptions) { o.MaxDecompressed, o.MaxMessageBytes = Unli
 
 // A stream gives the same results as the uncompressed batch, for every encoding and every user of streams.
 func TestStreamsMatchUncompressedBatch(t *testing.T) {
+	if race.Enabled {
+		t.Skip("it has one goroutine, and the race detector makes large batches slow")
+	}
 	want := mixedRecords()
 	whole := bytesOf(t, BuilderOptions{}, want...)
 	keep := make([]bool, len(want))
@@ -294,6 +299,9 @@ func allocatedBy(f func()) uint64 {
 
 // Memory does not depend on the decompressed size of a batch or a record.
 func TestMemoryOfLargeBatches(t *testing.T) {
+	if race.Enabled {
+		t.Skip("it has one goroutine, and the race detector makes large batches slow")
+	}
 	const size, limit = 32 << 20, 16 << 20
 	for _, count := range []int{1, 400} {
 		batches := encodings(t, bytesOf(t, BuilderOptions{}, slices.Repeat([]Record{{Timestamp: T, Value: make([]byte, size/count)}}, count)...))
@@ -416,6 +424,9 @@ func TestMaxRecordBytes(t *testing.T) {
 
 // A batch whose messages compress badly becomes several wrappers, and an old consumer gets every record once.
 func TestDownConversionSplitsLargeBatches(t *testing.T) {
+	if race.Enabled {
+		t.Skip("it has one goroutine, and the race detector makes large batches slow")
+	}
 	want := slices.Repeat([]Record{{Value: make([]byte, 60)}}, 150_000)
 	for i := range want {
 		want[i].Timestamp = int64(i % 60 * (i % 59)) // each message gets another CRC

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/crc32c"
+	"github.com/gregor-kafka/gregor/internal/race"
 	"github.com/gregor-kafka/gregor/internal/record"
 )
 
@@ -27,6 +28,9 @@ func TestTimeIndexSkipsEqualAndSmaller(t *testing.T) {
 
 // A lookup reads a batch whose records expand beyond record.DefaultMaxDecompressed.
 func TestTimestampInLargeBatch(t *testing.T) {
+	if race.Enabled {
+		t.Skip("it has one goroutine, and the race detector makes large batches slow")
+	}
 	const frames, perFrame = 9, 16 << 20
 	value := make([]byte, perFrame)
 	var set record.Batch
