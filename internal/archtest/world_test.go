@@ -39,6 +39,7 @@ var takesFromProcess = map[string]string{
 	"internal/memlimit.cgroupHeap":    hostsWorld,
 	"internal/memlimit.Heap":          hostsWorld,
 	"internal/memlimit.Apply":         "is for the program that runs a broker, which never calls it itself",
+	"internal/record.lease":           "frees the memory of the process, whose budget it draws on, before a very large allocation",
 	"vfs.osFS":                        hostsWorld,
 	"vfs.osLock":                      hostsWorld,
 	"vfs.dirEntry":                    hostsWorld,
