@@ -11,8 +11,8 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// Whatever its part in the quorum, a node whose metadata disk hangs stops no change of the metadata. Its broker is
-// fenced while its metadata is frozen, and serves again when the disk responds.
+// Whatever its part in the quorum, a node whose metadata disk hangs stops no change of the metadata. Its broker gives
+// up leadership while its metadata is frozen, and is in sync again when the disk responds.
 func TestMetadataDiskHangs(t *testing.T) {
 	for _, role := range []string{"leader", "follower", "observer"} {
 		t.Run(role, func(t *testing.T) {
@@ -27,6 +27,8 @@ func TestMetadataDiskHangs(t *testing.T) {
 					c.AddBroker()
 					sick = 4
 				}
+				createReplicatedOn(t, c, "led", sick, healthy)
+				awaitTopic(t, c, "led", int(sick))
 				released := make(chan struct{})
 				release := sync.OnceFunc(func() { close(released) })
 				defer release()
@@ -40,9 +42,9 @@ func TestMetadataDiskHangs(t *testing.T) {
 				if createOn(t, c, "t", healthy); time.Since(began) > 4*time.Second {
 					t.Errorf("creating a topic took %v", time.Since(began))
 				}
-				awaitFenced(t, c, healthy, sick, true, 8*time.Second)
+				awaitLeader(t, c, int(healthy), "led", healthy, 8*time.Second)
 				release()
-				awaitFenced(t, c, healthy, sick, false, 4*time.Second)
+				awaitInSync(t, c, int(healthy), "led", 2, 4*time.Second)
 				awaitTopic(t, c, "t", int(sick))
 			})
 		})

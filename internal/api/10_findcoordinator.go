@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,21 +21,23 @@ const (
 // findCoordinator names the broker that leads the partition in which a group or a transactional id is kept.
 func (s *Server) findCoordinator(ctx context.Context, r *Request, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
+	var once sync.Once // one attempt for all keys, because each attempt may wait for the controller
+	create := func(name string) { once.Do(func() { s.ensureTopic(ctx, name) }) }
 	if r.Version < 4 {
-		c := s.coordinatorOf(ctx, r, req.CoordinatorType, req.CoordinatorKey)
+		c := s.coordinatorOf(r, req.CoordinatorType, req.CoordinatorKey, create)
 		resp.ErrorCode, resp.ErrorMessage = c.ErrorCode, c.ErrorMessage
 		resp.NodeID, resp.Host, resp.Port = c.NodeID, c.Host, c.Port
 		return resp, nil
 	}
 	for _, key := range req.CoordinatorKeys {
-		resp.Coordinators = append(resp.Coordinators, s.coordinatorOf(ctx, r, req.CoordinatorType, key))
+		resp.Coordinators = append(resp.Coordinators, s.coordinatorOf(r, req.CoordinatorType, key, create))
 	}
 	return resp, nil
 }
 
-func (s *Server) coordinatorOf(ctx context.Context, r *Request, kind int8, key string) kmsg.FindCoordinatorResponseCoordinator {
+func (s *Server) coordinatorOf(r *Request, kind int8, key string, create func(topic string)) kmsg.FindCoordinatorResponseCoordinator {
 	c := kmsg.FindCoordinatorResponseCoordinator{Key: key}
-	b, err := s.coordinatingBroker(ctx, r, kind, key)
+	b, err := s.coordinatingBroker(r, kind, key, create)
 	if err == nil {
 		var ok bool
 		c.NodeID = b.ID
@@ -48,8 +51,8 @@ func (s *Server) coordinatorOf(ctx context.Context, r *Request, kind int8, key s
 	return c
 }
 
-// coordinatingBroker returns a broker that clients may connect to.
-func (s *Server) coordinatingBroker(ctx context.Context, r *Request, kind int8, key string) (*metadata.Broker, error) {
+// coordinatingBroker returns a broker that clients may connect to. create creates the coordinator's topic if it is missing.
+func (s *Server) coordinatingBroker(r *Request, kind int8, key string, create func(topic string)) (*metadata.Broker, error) {
 	name, on := topic.ConsumerOffsets, acl.Group
 	switch kind {
 	case coordinatorOfGroup:
@@ -61,7 +64,8 @@ func (s *Server) coordinatingBroker(ctx context.Context, r *Request, kind int8, 
 	if err := s.demand(r, acl.Describe, on, key); err != nil {
 		return nil, err
 	}
-	p, err := s.ensureShard(ctx, name, key)
+	create(name)
+	p, err := shardOf(s.Metadata(), name, key)
 	if err != nil {
 		return nil, err
 	}
@@ -75,10 +79,14 @@ func (s *Server) coordinatingBroker(ctx context.Context, r *Request, kind int8, 
 
 // ensureShard is shardOf; the first call of all creates the topic.
 func (s *Server) ensureShard(ctx context.Context, name, key string) (topic.Partition, error) {
+	s.ensureTopic(ctx, name)
+	return shardOf(s.Metadata(), name, key)
+}
+
+func (s *Server) ensureTopic(ctx context.Context, name string) {
 	if s.Metadata().Topic(name) == nil {
 		s.autoCreate(ctx, []string{name})
 	}
-	return shardOf(s.Metadata(), name, key)
 }
 
 // shardOf returns the partition of a coordinator's topic that has a key.

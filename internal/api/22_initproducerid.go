@@ -70,6 +70,8 @@ func (s *Server) initProducerID(ctx context.Context, r *Request, req *kmsg.InitP
 
 // NewProducerID returns an id that nobody had, or an error after which clients try again.
 func (s *Server) NewProducerID(ctx context.Context) (int64, error) {
+	ctx, cancel := s.briefly(ctx)
+	defer cancel()
 	id, err := s.nextProducerID(ctx)
 	if err != nil {
 		s.Logger.Warn("no producer ids could be allocated", "err", err)

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -11,6 +12,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
+
+// storageProblemsTag is the tagged field of a DescribeLogDirs response that has Deps.StorageProblems, one per line, for
+// `gregor cluster health`. Kafka has no such field, and other clients ignore it.
+const storageProblemsTag = 10_000
 
 // describeLogDirs lists every log directory, offline ones too, with the logs in it that
 // are asked for, copies of moves included; no topic asked for means all.
@@ -28,6 +33,11 @@ func (s *Server) describeLogDirs(_ context.Context, _ *Request, req *kmsg.Descri
 	}
 	for _, d := range s.Logs.Dirs() {
 		resp.Dirs = append(resp.Dirs, describedDir(&d, wanted))
+	}
+	if s.StorageProblems != nil {
+		if problems := s.StorageProblems(); len(problems) > 0 {
+			resp.UnknownTags.Set(storageProblemsTag, []byte(strings.Join(problems, "\n")))
+		}
 	}
 	return resp, nil
 }

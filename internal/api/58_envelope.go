@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,7 +32,9 @@ func (s *Server) envelope(ctx context.Context, r *Request, req *kmsg.EnvelopeReq
 	case !known:
 		resp.ErrorCode = kerr.PrincipalDeserializationFailure.Code
 	default:
-		resp.ResponseData, err = s.answerOf(ctx, a, inner)
+		if resp.ResponseData, err = s.answerOf(reroutable(ctx), a, inner); errors.Is(err, ErrNoController) {
+			resp.ResponseData, resp.ErrorCode, err = nil, kerr.NotController.Code, nil
+		}
 	}
 	return resp, err
 }

@@ -26,14 +26,16 @@ type ClusterController struct {
 }
 
 // CreateTopics creates topics that clients use (auto.create.topics.enable) or that are gregor's own.
-// The broker asks in its own name: the client's right is judged before.
+// The broker asks in its own name: the client's right is judged before. It makes one attempt, because a client is waiting and will retry.
 func (c *ClusterController) CreateTopics(ctx context.Context, topics []controller.NewTopic, validateOnly bool) ([]controller.CreatedTopic, error) {
-	resp, found := askActive(ctx, c.Active, createTopicsOf(topics, validateOnly), 7, func(resp *kmsg.CreateTopicsResponse) bool {
-		return len(resp.Topics) == 0 || resp.Topics[0].ErrorCode != kerr.NotController.Code
-	})
-	if !found {
-		return c.Controller.CreateTopics(ctx, topics, validateOnly) // which decides, or says that it is none
+	if c.Active.Leads() {
+		return c.Controller.CreateTopics(ctx, topics, validateOnly)
 	}
+	answer, err := c.Active.Ask(ctx, createTopicsOf(topics, validateOnly), 7)
+	if err != nil {
+		return nil, &controller.Error{Kind: controller.NotController, Message: err.Error()}
+	}
+	resp := answer.(*kmsg.CreateTopicsResponse)
 	created := make([]controller.CreatedTopic, len(resp.Topics))
 	for i, t := range resp.Topics {
 		created[i] = controller.CreatedTopic{

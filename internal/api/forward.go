@@ -36,36 +36,38 @@ const (
 	forwardPause = 50 * time.Millisecond
 )
 
-// sendOn sends a request on to the active controller in an envelope and returns the body of the answer. ErrNoController says that this
-// node has become the controller meanwhile, or that there is none.
+// How long a request waits for the controller if it can be answered without it, such as Metadata for a topic that is created
+// automatically. The client gets a retriable error after that. A single node waits longer, because only its disk can delay it.
+const (
+	controllerWait     = 2 * time.Second
+	loneControllerWait = 10 * time.Second
+)
+
+// briefly limits ctx to controllerWait or loneControllerWait.
+func (s *Server) briefly(ctx context.Context) (context.Context, context.CancelFunc) {
+	if s.Active == nil {
+		return context.WithTimeout(ctx, loneControllerWait)
+	}
+	return context.WithTimeout(ctx, controllerWait)
+}
+
+// sendOn sends a request on to the active controller in an envelope and returns the body of the answer. ErrNoController says that no
+// other node has decided it.
 func sendOn(ctx context.Context, active ActiveController, r *Request) (body []byte, err error) {
 	req := kmsg.NewPtrEnvelopeRequest()
 	req.RequestData, req.RequestPrincipal, req.ClientHostAddress = wire.AppendRequest(nil, r), appendPrincipal(nil, &r.Caller), r.Caller.Addr.AsSlice()
-	answer, found := askActive(ctx, active, req, 0, func(a *kmsg.EnvelopeResponse) bool { return a.ErrorCode != kerr.NotController.Code })
-	switch {
-	case !found:
+	resp, err := active.Ask(ctx, req, 0)
+	if err != nil {
 		return nil, ErrNoController
-	case answer.ErrorCode != 0:
+	}
+	switch answer := resp.(*kmsg.EnvelopeResponse); answer.ErrorCode {
+	case 0:
+		return wire.ParseResponse(answer.ResponseData, r)
+	case kerr.NotController.Code:
+		return nil, ErrNoController
+	default:
 		return nil, kerr.ErrorForCode(answer.ErrorCode)
 	}
-	return wire.ParseResponse(answer.ResponseData, r)
-}
-
-// askActive looks for another node that decides a request, as long as ctx lets it, at most forwardMax.
-func askActive[A kmsg.Response](ctx context.Context, active ActiveController, req kmsg.Request, max int16, decided func(A) bool) (answer A, found bool) {
-	ctx, cancel := context.WithTimeout(ctx, forwardMax)
-	defer cancel()
-	for !active.Leads() {
-		if resp, err := active.Ask(ctx, req, max); err == nil && decided(resp.(A)) {
-			return resp.(A), true
-		}
-		select {
-		case <-ctx.Done():
-			return answer, false
-		case <-time.After(forwardPause):
-		}
-	}
-	return answer, false
 }
 
 // appendPrincipal appends Kafka's DefaultPrincipalData, version 0.
@@ -83,29 +85,54 @@ func callerIn(req *kmsg.EnvelopeRequest) (c security.Caller, ok bool) {
 	return security.Caller{Principal: security.Principal(kind + ":" + name), Addr: addr.Unmap(), ByToken: byToken}, b.Ok() && version == 0
 }
 
-// decided returns a handler that has requests decided by the active controller, where that is: by here on this node.
+// decided returns a handler that has requests decided by the active controller, where that is: by here on this node. It follows a
+// change of the controller, because clients do not retry NOT_CONTROLLER for every API.
 func (s *Server) decided(here handler) handler {
 	return func(ctx context.Context, r *Request, w *wire.Response) error {
-		if s.Active == nil || s.Active.Leads() || barredFromTokens(r) {
+		ctx, cancel := withGrace(ctx)
+		defer cancel()
+		if s.Active == nil || barredFromTokens(r) {
 			return here(ctx, r, w)
 		}
+		r.Body = bytes.Clone(r.Body)
 		if err := w.Flush(); err != nil { // it takes a while
 			return err
 		}
-		r.Account.Waiting(true)
-		inner := *r
-		inner.Body = bytes.Clone(r.Body)
-		body, err := s.sendOnChecked(ctx, &inner)
-		switch {
-		case err == nil:
-			w.Buf = append(w.Buf, s.throttleForwarded(r, body)...)
-		case errors.Is(err, ErrNoController):
-			r.Body = inner.Body
-			return here(ctx, r, w) // which decides, or says NOT_CONTROLLER
-		case errors.Is(err, kerr.UnsupportedVersion): // by a controller of another release: the client is to ask for the versions again
-		default:
-			s.Logger.Warn("the controller refuses a request that was sent on to it", "request", kmsg.NameForKey(r.Key), "err", err)
+		search, cancel := context.WithTimeout(ctx, forwardMax)
+		defer cancel()
+		for search.Err() == nil {
+			var err error
+			if s.Active.Leads() {
+				err = here(reroutable(ctx), r, w)
+			} else {
+				err = s.forward(search, r, w)
+			}
+			if !errors.Is(err, ErrNoController) {
+				return err
+			}
+			select {
+			case <-search.Done():
+			case <-time.After(forwardPause):
+			}
 		}
-		return err
+		if ctx.Err() != nil {
+			return errInterrupted
+		}
+		return here(ctx, r, w) // which decides, or says NOT_CONTROLLER
 	}
+}
+
+// forward makes one attempt to have another node decide a request.
+func (s *Server) forward(ctx context.Context, r *Request, w *wire.Response) error {
+	r.Account.Waiting(true)
+	body, err := s.sendOnChecked(ctx, r)
+	switch {
+	case err == nil:
+		w.Buf = append(w.Buf, s.throttleForwarded(r, body)...)
+	case errors.Is(err, ErrNoController):
+	case errors.Is(err, kerr.UnsupportedVersion): // by a controller of another release: the client is to ask for the versions again
+	default:
+		s.Logger.Warn("the controller refuses a request that was sent on to it", "request", kmsg.NameForKey(r.Key), "err", err)
+	}
+	return err
 }

@@ -52,15 +52,17 @@ func (s *Server) replicaHosts() int {
 }
 
 // autoCreate creates topics that a client asked about. One that cannot be created stays
-// unknown to the client; one that another client has just created is there.
+// unknown to the client; one that another client has just created is there. It waits only briefly for the controller.
 func (s *Server) autoCreate(ctx context.Context, names []string) (partitions int) {
 	slices.Sort(names)
 	var topics []controller.NewTopic
 	for _, name := range slices.Compact(names) {
 		topics = append(topics, s.newTopic(name))
 	}
+	ctx, cancel := s.briefly(ctx)
+	defer cancel()
 	results, err := s.Controller.CreateTopics(ctx, topics, false)
-	if err != nil {
+	if err != nil && controller.KindOf(err) != controller.NotController { // which the heartbeats report once, not for each retry of a client
 		s.Logger.Warn("topics could not be created automatically", "topics", names, "err", err)
 	}
 	for _, r := range results {

@@ -60,6 +60,9 @@ type Deps struct {
 
 	Quotas      *quota.Manager                                                        // nil: none
 	LookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error) // nil: no host is known
+
+	StorageProblems func() []string // what is wrong with this node's disks and replicas, with remedies; nil: nothing
+	Stalled         func() bool     // a disk of this node has stalled; nil: never
 }
 
 // Peers reach other brokers.
@@ -280,6 +283,9 @@ func handle[Q, A any, PQ interface {
 		}
 		resp, err := s.guarded(r, req, func() (kmsg.Response, error) { return f(ctx, r, req) })
 		if err != nil {
+			return err
+		}
+		if err := s.withheld(ctx, resp, codes); err != nil {
 			return err
 		}
 		codes.count(reflect.ValueOf(resp).Elem(), s.apis[r.Key].stats)

@@ -398,7 +398,7 @@ func (b *Broker) configureTopic(img *metadata.Image, t *metadata.Topic) {
 func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.api = b.newAPI()
 	close(b.serving)
-	server := wire.NewServer(b.withMemoryLimits(wire.Config{
+	server := wire.NewServer(b.withMemoryLimits(c, wire.Config{
 		Handler:            b.api,
 		Guards:             b.guards(b.listeners, b.api),
 		MaxRequestSize:     c.Int("socket.request.max.bytes"),
@@ -434,6 +434,8 @@ func (b *Broker) newAPI() *api.Server {
 		Config: b.settings.now, Metadata: b.image, Random: b.world.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions, Peers: b.peers,
 		Quotas: b.quotas, LookupNetIP: b.world.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
+		StorageProblems: func() []string { return append(b.storageProblems(), b.replicaProblems()...) },
+		Stalled:         func() bool { return b.disks.current.Load().stalled },
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.world.Random("fetch sessions"),
 			BytesMax: b.memory().sessions,

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/diskhealth"
 	"github.com/gregor-kafka/gregor/internal/logdir"
+	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -33,6 +35,8 @@ type diskCondition struct {
 	unwritable bool
 	stalled    bool
 	onStall    chan struct{} // closed when stalled is true, or becomes true
+
+	metadataStalled bool // see Broker.metadataStalled; it implies stalled
 }
 
 // A diskProblem is a directory that is full, or stalled.
@@ -70,17 +74,24 @@ func (b *Broker) watchDisks(_ context.Context, c *config.Broker) error {
 			case <-ctx.Done():
 				return
 			case <-ticker.C:
-				b.disks.check(b.logs.Statuses())
+				b.disks.check(b.logs.Statuses(), b.metadataStalled())
 			}
 		}
 	})
 	return nil
 }
 
+// metadataStalled reports whether the metadata disk of a cluster's node has not responded for half a session. That is less than
+// the stall timeout, because a broker whose metadata is frozen does not notice that it was elected or replaced as a partition's leader.
+func (b *Broker) metadataStalled() bool {
+	stall, ok := errors.AsType[*quorum.StallError](b.quorum.Stalled())
+	return ok && b.member != nil && stall.Waited > b.member.session/2
+}
+
 // check publishes a new condition if the state of a directory has changed.
-func (w *diskWatch) check(dirs []logdir.Status) {
+func (w *diskWatch) check(dirs []logdir.Status, metadataStalled bool) {
 	before := w.current.Load()
-	next, writable := diskCondition{onStall: before.onStall}, false
+	next, writable := diskCondition{onStall: before.onStall, stalled: metadataStalled, metadataStalled: metadataStalled}, false
 	for _, d := range dirs {
 		if d.Err != nil {
 			continue
@@ -93,7 +104,7 @@ func (w *diskWatch) check(dirs []logdir.Status) {
 		}
 	}
 	next.unwritable = next.stalled || !writable && len(next.problems) > 0
-	if next.unwritable == before.unwritable && slices.Equal(next.problems, before.problems) {
+	if next.unwritable == before.unwritable && metadataStalled == before.metadataStalled && slices.Equal(next.problems, before.problems) {
 		return
 	}
 	switch {

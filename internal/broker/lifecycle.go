@@ -205,12 +205,13 @@ func (l *lifecycle) beat(ctx context.Context) error {
 
 // next is what there is to say.
 func (l *lifecycle) next() controller.Heartbeat {
-	img := l.image()
+	img, disks := l.image(), l.disks()
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	h := controller.Heartbeat{
-		Broker: l.broker, BrokerEpoch: l.epoch.Load(), MetadataOffset: img.Offset, WantFence: !l.mu.ready, WantShutdown: l.mu.stopping,
-		OfflineDirs: slices.Clone(l.mu.offline), Unwritable: l.disks().unwritable,
+		Broker: l.broker, BrokerEpoch: l.epoch.Load(), MetadataOffset: img.Offset, WantShutdown: l.mu.stopping,
+		WantFence:   !l.mu.ready || disks.metadataStalled, // Kafka's controllers know nothing of Unwritable
+		OfflineDirs: slices.Clone(l.mu.offline), Unwritable: disks.unwritable,
 	}
 	if metadata.TellsCordoned(img.Feature(metadata.MetadataVersion)) {
 		h.CordonedDirs = slices.Clone(l.mu.cordoned)

@@ -212,7 +212,7 @@ func (b *Broker) serveControllers(ctx context.Context, c *config.Broker) (err er
 		closeAll(m.sockets)
 		return nil
 	})
-	server := wire.NewServer(b.withMemoryLimits(wire.Config{
+	server := wire.NewServer(b.withMemoryLimits(c, wire.Config{
 		Handler: m, Guards: b.guards(m.sockets, m),
 		MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: b.logger,
 	}))
@@ -365,7 +365,7 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 		return
 	}
 	b.lifecycle = &lifecycle{
-		heartbeat: b.heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
+		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
 		interval: c.Milliseconds("broker.heartbeat.interval.ms"), timeout: c.Milliseconds("broker.session.timeout.ms") / 2, session: b.member.session,
 		disks: b.disks.current.Load,
 	}
@@ -375,15 +375,6 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 	b.lifecycle.mu.ready = b.member.alone
 	b.lifecycle.start()
 	b.onStop("heartbeats", b.lifecycle.close)
-}
-
-// heartbeat sends a broker heartbeat. It asks to be fenced once the metadata disk has been stalled for half a session,
-// because a broker whose metadata is frozen would not notice that it was elected or replaced as a partition's leader.
-func (b *Broker) heartbeat(ctx context.Context, h controller.Heartbeat) (controller.HeartbeatAnswer, error) {
-	if stall, ok := errors.AsType[*quorum.StallError](b.quorum.Stalled()); ok && stall.Waited > b.member.session/2 && !b.quorum.Leads() {
-		h.WantFence = true
-	}
-	return b.controller.Heartbeat(ctx, h)
 }
 
 // enterService waits until the controller of several has put this broker into service, and it knows that itself.

@@ -38,8 +38,8 @@ func (b *Broker) memory() memoryLimits { return newMemoryLimits(b.settings.now()
 
 // withMemoryLimits completes the configuration of a server. The controller listeners have their own server, so that
 // the clients of a combined node cannot use up the memory that its controller needs.
-func (b *Broker) withMemoryLimits(c wire.Config) wire.Config {
-	m := b.memory()
-	c.BufferBytes, c.ResponseBytes = m.requests, m.responses
-	return c
+func (b *Broker) withMemoryLimits(c *config.Broker, w wire.Config) wire.Config {
+	m := newMemoryLimits(c, b.world.Memory()) // the controller listeners start before there are settings
+	w.BufferBytes, w.ResponseBytes = m.requests, m.responses
+	return w
 }

@@ -88,7 +88,7 @@ func (w *withdrawals) pass(ctx context.Context) {
 // due returns the replicas whose directory in the metadata has to change, leaders first.
 func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition *diskCondition, offline map[topic.Partition]error) []reassignedReplica {
 	var leaders, followers []reassignedReplica
-	healthy := len(condition.problems)+len(offline)+len(w.sent) == 0
+	healthy := !condition.unwritable && len(condition.problems)+len(offline)+len(w.sent) == 0
 	sent := map[replicaID]sentAssignment{}
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {

@@ -15,7 +15,7 @@ type Heartbeat struct {
 	MetadataOffset int64 // of the metadata that it has applied
 	WantFence      bool  // it is not ready to serve
 	WantShutdown   bool
-	Unwritable     bool // none of its replicas can write: its disks are full, or one hangs. Kafka has no such field.
+	Unwritable     bool // none of its replicas can write: its disks are full, or one hangs. It overrides WantFence, which is then meant for Kafka's controllers.
 
 	OfflineDirs  []uuid.UUID // all that have failed since its registration
 	CordonedDirs []uuid.UUID // nil: it does not say
@@ -63,7 +63,7 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g given) ([]meta
 		if a.Shutdown = s.mayStop(img, b); a.Shutdown {
 			records, a.Fenced = fence(img, b, &g.Rules), true
 		}
-	case h.WantFence, h.WantShutdown && !leads(img, b.ID):
+	case h.WantFence && !h.Unwritable, h.WantShutdown && !leads(img, b.ID):
 		records, a.Fenced, a.Shutdown = fence(img, b, &g.Rules), true, h.WantShutdown
 	case h.WantShutdown:
 		records = beginShutdown(img, b, &g.Rules)

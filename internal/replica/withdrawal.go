@@ -55,6 +55,7 @@ func (m *Manager) Resign(id topic.Partition, topicID uuid.UUID, leaderEpoch int3
 	p.leadsFrom.Store(leaderEpoch + 1)
 	if s := *p.State(); p.resigned(&s) {
 		s.Leading = false
+		p.tenure.Add(1)
 		m.o.OnChange(id, &s)
 		p.wakeAll()
 	}

@@ -262,7 +262,7 @@ func (c *Coordinator) List(ctx context.Context) ([]Listing, error) {
 		part, err := ask(ctx, c, p, coordinator.Alone, func(s *Shard, _ *coordinator.Turn, reply func([]Listing)) {
 			reply(s.List())
 		})
-		if err != nil {
+		if err != nil && !errors.Is(err, coordinator.ErrNotCoordinator) { // a partition that has just moved is listed by its new leader
 			return list, err
 		}
 		list = append(list, part...)

@@ -1,0 +1,93 @@
+package api
+
+import (
+	"context"
+	"errors"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// Clients retry an error code for one API and report it to the application for another. All of them retry after a lost
+// connection. So a response that only says that this node is stopping, or is no longer the controller, is not sent. Neither
+// is metadata that is known to be wrong.
+
+// errInterrupted closes the connection of a request that was cut short by shutdown or by the end of the connection.
+var errInterrupted = errors.New("the request was interrupted")
+
+// errOutdated closes the connection of a client that would be sent to this broker for a partition that it has given up.
+var errOutdated = errors.New("this broker cannot update its metadata because a disk has stalled")
+
+// withheld returns why a response must not be sent, or nil. ErrNoController is for a caller that used reroutable.
+func (s *Server) withheld(ctx context.Context, resp kmsg.Response, codes *codeFields) error {
+	switch v := reflect.ValueOf(resp).Elem(); {
+	case errors.Is(ctx.Err(), context.Canceled) && codes.contains(v, kerr.RequestTimedOut.Code):
+		return errInterrupted
+	case ctx.Value(reroutableKey{}) != nil && codes.contains(v, kerr.NotController.Code, kerr.NotLeaderForPartition.Code):
+		return ErrNoController
+	case s.Stalled != nil && s.Stalled() && s.namesResignedLeader(resp):
+		return errOutdated
+	}
+	return nil
+}
+
+// namesResignedLeader reports whether a response names this broker as the leader of a partition that it has given up.
+func (s *Server) namesResignedLeader(resp kmsg.Response) bool {
+	m, ok := resp.(*kmsg.MetadataResponse)
+	return ok && slices.ContainsFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+			return p.Leader == s.NodeID && s.Replicas.Resigned(topic.Partition{Topic: textOf(t.Topic), Partition: p.Partition})
+		})
+	})
+}
+
+type reroutableKey struct{}
+
+// reroutable marks the context of a request that the caller can take to another controller.
+func reroutable(ctx context.Context) context.Context {
+	return context.WithValue(ctx, reroutableKey{}, true)
+}
+
+// contains reports whether a response has one of the error codes.
+func (f *codeFields) contains(v reflect.Value, codes ...int16) bool {
+	if f == nil {
+		return false
+	}
+	if f.code >= 0 && slices.Contains(codes, int16(v.Field(f.code).Int())) {
+		return true
+	}
+	for _, s := range f.slices {
+		list := v.Field(s.index)
+		for i := range list.Len() {
+			if s.fields.contains(list.Index(i), codes...) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// shutdownGrace is how long a request to the controller may continue after shutdown has begun. Without it a change would be
+// committed but not acknowledged, and the retry would fail, for example with TOPIC_ALREADY_EXISTS.
+const shutdownGrace = 500 * time.Millisecond
+
+// withGrace returns a context that ends shutdownGrace after ctx.
+func withGrace(ctx context.Context) (context.Context, context.CancelFunc) {
+	longer, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(shutdownGrace):
+			cancel()
+		case <-longer.Done():
+		}
+	})
+	return longer, func() {
+		stop()
+		cancel()
+	}
+}

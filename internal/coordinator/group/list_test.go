@@ -1,0 +1,48 @@
+package group
+
+import (
+	"context"
+	"regexp"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/bubble"
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/planted"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// A stuckLog waits for a commit until another broker leads.
+type stuckLog struct{ emptyLog }
+
+func (*stuckLog) Append(_ context.Context, _ topic.Partition, _ int32, _ []byte, _ coordinator.AppendOptions) (int64, error) {
+	time.Sleep(2 * time.Minute)
+	return -1, coordinator.ErrUncertain
+}
+
+// Java's admin client does not retry ListGroups after NOT_COORDINATOR.
+func TestListWhileAPartitionMoves(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := New(Options{Config: DefaultConfig(), Log: &stuckLog{}, Partitions: func() int32 { return 1 }})
+		defer c.Close()
+		c.Lead(0, 0)
+		synctest.Wait()
+		go joinFirst(t.Context(), c, "g")
+		go func() {
+			time.Sleep(time.Minute)
+			c.Resign(0, 1)
+		}()
+		time.Sleep(30 * time.Second) // of virtual time: the group's record is being written
+		began := time.Now()
+		if _, err := c.List(t.Context()); err != nil || time.Since(began) == 0 {
+			t.Errorf("List returns %v after %v, want nil when the partition moves", err, time.Since(began))
+		}
+	})
+}
+
+func TestPlantedInList(t *testing.T) {
+	planted.Find(t, []planted.Fault{
+		{Name: "a moved partition fails the list", Changes: [][3]string{{"coordinator.go", "!errors.Is(err, coordinator.ErrNotCoordinator) { // a partition", "!errors.Is(err, nil) { // a partition"}}},
+	}, regexp.MustCompile(`List returns .*`), "-run=TestListWhileAPartitionMoves")
+}
