@@ -45,14 +45,6 @@ const (
 // group and topic, because keys, records and error messages repeat them for each entry.
 func entryCost(names int) int64 { return entryBytes + 2*int64(names) }
 
-// ownCostMax is the limit of a request's own cost.
-func (s *Server) ownCostMax(r *Request) int64 {
-	if s.memoryMaxIsSet {
-		return s.RequestMemoryMax
-	}
-	return min(s.RequestMemoryMax, proportionBase+proportionFactor*int64(len(r.Body)))
-}
-
 // reserveOwn adds n to the request's own cost, and waits until that much memory is free. It fails at once if the
 // cost exceeds the limit.
 func (s *Server) reserveOwn(r *Request, n int64) error {
@@ -63,10 +55,14 @@ func (s *Server) reserveOwn(r *Request, n int64) error {
 }
 
 func (s *Server) addOwnCost(r *Request, n int64) error {
-	if r.Cost += n; r.Cost > s.ownCostMax(r) {
+	r.Cost += n
+	most := min(s.RequestMemoryMax, proportionBase+proportionFactor*int64(len(r.Body)))
+	if r.Cost > most && s.Config().Long("gregor.request.max.memory.bytes") > 0 {
+		most = s.RequestMemoryMax
+	}
+	if r.Cost > most {
 		return &wire.LimitError{Limit: wire.LimitRequestMemory, Detail: fmt.Sprintf(
-			"the request would need about %d bytes of memory, and %d are allowed; send fewer entries in one request, or raise the limit",
-			r.Cost, s.ownCostMax(r))}
+			"the request would need about %d bytes of memory, and %d are allowed; send fewer entries in one request, or raise the limit", r.Cost, most)}
 	}
 	return nil
 }

@@ -130,6 +130,24 @@ func TestLongRequestInProportionIsServed(t *testing.T) {
 	}
 }
 
+// The key limits both the request's own cost and the length of a response.
+func TestRequestMemoryIsConfigurable(t *testing.T) {
+	n, target := nodeWithOffsets(t, 100, "gregor.request.max.memory.bytes=200000")
+	f := func(req kmsg.Request, wantLimit bool) {
+		t.Helper()
+		if _, _, err := handleMeasured(t.Context(), n.Server, req); isLimit(err) != wantLimit {
+			t.Errorf("%T: got %v, want a LimitError: %v", req, err, wantLimit)
+		}
+	}
+	keys := oversized.Shape{Key: int16(kmsg.FindCoordinator), Version: 4, Fill: oversized.Distinct, Many: ".CoordinatorKeys"}
+	f(keys.Build(target, 100, 0), false)
+	f(keys.Build(target, 500, 0), true)
+	all := &kmsg.OffsetFetchRequest{Version: 2, Group: "g"}
+	f(all, false)
+	n.RequestMemoryMax = 10_000
+	f(all, true)
+}
+
 func TestIsReplication(t *testing.T) {
 	s := imageServer(t, "node.id=1", testBroker(testNode, false, testListener), testBroker(2, false, testListener))
 	for _, version := range []int16{12, 17} {
@@ -145,6 +163,31 @@ func TestIsReplication(t *testing.T) {
 				t.Errorf("version %d, replica %d: got %v", version, id, got)
 			}
 		}
+	}
+}
+
+// Members with large metadata share a limit, and those that leave make room for others.
+func TestLargeMembersShareALimit(t *testing.T) {
+	n, _ := nodeWithOffsets(t, 1, "gregor.request.max.memory.bytes=9000000", "group.initial.rebalance.delay.ms=0")
+	join := func(group string) (member string, admitted bool) {
+		c, req := n.client(), newJoin(group, "")
+		req.Protocols[0].Metadata = make([]byte, 1_000_000)
+		c.send(3, req)
+		resp, ok := c.receive(req)
+		if !ok {
+			return "", false
+		}
+		return resp.(*kmsg.JoinGroupResponse).MemberID, true
+	}
+	first, _ := join("a")
+	for group, want := range []bool{true, true, false} {
+		if _, admitted := join(fmt.Sprint(group)); admitted != want {
+			t.Fatalf("group %d: admitted: %v, want %v", group, admitted, want)
+		}
+	}
+	call[*kmsg.LeaveGroupResponse](n.client(), 1, &kmsg.LeaveGroupRequest{Group: "a", MemberID: first})
+	if _, admitted := join("b"); !admitted {
+		t.Error("there is no room after a member has left")
 	}
 }
 

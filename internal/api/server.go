@@ -120,7 +120,6 @@ type Server struct {
 	helpers     chan struct{} // a token for each goroutine that appends beside a handler
 	unserved    unserved
 
-	memoryMaxIsSet                   bool // gregor.request.max.memory.bytes is configured
 	groupListers, transactionListers *wire.Budget
 	largeMembers                     largeMembers
 }

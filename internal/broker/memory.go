@@ -20,16 +20,19 @@ const derivedLimitMin = 16 << 20
 // newMemoryLimits returns the configured limits. One that is not configured is a fraction of heap, which is the
 // memory that the process may use, or has a fixed default if heap is 0.
 func newMemoryLimits(c *config.Broker, heap int64) memoryLimits {
-	limit := func(withoutHeap, divisor int64) int64 {
-		if heap == 0 {
+	limit := func(key string, withoutHeap, divisor int64) int64 {
+		switch configured := c.Long(key); {
+		case configured > 0:
+			return configured
+		case heap == 0:
 			return withoutHeap
 		}
 		return max(heap/divisor, derivedLimitMin)
 	}
 	return memoryLimits{
-		requests:   limit(wire.DefaultBufferBytes, 8),
-		responses:  limit(wire.DefaultResponseBytes, 8),
-		oneRequest: limit(api.DefaultRequestMemoryMax, 4),
+		requests:   limit("queued.max.request.bytes", wire.DefaultBufferBytes, 8),
+		responses:  limit("gregor.queued.max.response.bytes", wire.DefaultResponseBytes, 8),
+		oneRequest: limit("gregor.request.max.memory.bytes", api.DefaultRequestMemoryMax, 4),
 		sessions:   heap / 16,
 	}
 }

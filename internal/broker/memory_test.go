@@ -22,4 +22,13 @@ func TestMemoryLimits(t *testing.T) {
 	f("", 0, memoryLimits{512 * mib, 128 * mib, 1024 * mib, 0})
 	f("", 400*mib, memoryLimits{50 * mib, 50 * mib, 100 * mib, 25 * mib})
 	f("", 32*mib, memoryLimits{16 * mib, 16 * mib, 16 * mib, 2 * mib})
+	f("queued.max.request.bytes=1\ngregor.queued.max.response.bytes=2\ngregor.request.max.memory.bytes=3", 400*mib, memoryLimits{1, 2, 3, 25 * mib})
+}
+
+// The limits reach the server.
+func TestMemoryLimitsAreApplied(t *testing.T) {
+	b := start(t, t.TempDir(), "queued.max.request.bytes=2000000", "gregor.queued.max.response.bytes=3000000")
+	if stats := b.server.Load().Stats(); stats.Requests.BytesMax != 2_000_000 || stats.Responses.BytesMax != 3_000_000 {
+		t.Errorf("got %+v and %+v", stats.Requests, stats.Responses)
+	}
 }
