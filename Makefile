@@ -1,7 +1,7 @@
 # The few commands of daily work. CI calls .ci/run, which calls the same things.
 STATICCHECK = go run honnef.co/go/tools/cmd/staticcheck@v0.8.2
 
-.PHONY: build test race lint bench generate conformance fuzz crash faults models sim planted
+.PHONY: build test race lint bench generate conformance fuzz crash faults models sim planted memory
 
 build: ## one static binary
 	CGO_ENABLED=0 go build -trimpath -ldflags=-s -o gregor ./cmd/gregor
@@ -41,6 +41,9 @@ faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 SUBJECT=kraft 
 
 sim: ## whole clusters through faults, an hour on one core (COUNT=10000 SEED=1); and the faults that are planted in the source
 	go test ./internal/sim -v -timeout=0 -planted -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1)
+
+memory: build ## oversized requests of every API against a broker with 512 MiB, 15 minutes at most (COUNT=620 SEED=1)
+	go run ./bench/memory -gregor ./gregor -bursts=$(or $(COUNT),620) -seed=$(or $(SEED),1)
 
 planted: ## faults that are planted in the index of ACLs
 	go test ./internal/security/acl -v -run=TestPlanted -planted
