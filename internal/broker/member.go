@@ -92,8 +92,12 @@ func quorumTuning(c *config.Broker) (quorum.Tuning, error) {
 		return d
 	}
 	t := quorum.Tuning{
-		ElectionTimeout: timeout("controller.quorum.election.timeout.ms", true),
-		RequestTimeout:  timeout("controller.quorum.request.timeout.ms", false),
+		FetchTimeout:       timeout("controller.quorum.fetch.timeout.ms", false),
+		ElectionTimeout:    timeout("controller.quorum.election.timeout.ms", true),
+		RequestTimeout:     timeout("controller.quorum.request.timeout.ms", false),
+		RetryBackoff:       c.Milliseconds("controller.quorum.retry.backoff.ms"),
+		FetchBytes:         c.Int("controller.quorum.fetch.max.bytes"),
+		FetchSnapshotBytes: c.Int("controller.quorum.fetch.snapshot.max.bytes"),
 	}
 	return t, errors.Join(errs...)
 }

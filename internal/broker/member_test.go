@@ -2,8 +2,11 @@ package broker
 
 import (
 	"errors"
+	"strings"
 	"testing"
+	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -31,5 +34,33 @@ func TestVoterSaysItsCluster(t *testing.T) {
 	}
 	if err := v.Handle(t.Context(), &wire.Request{Key: quorum.HelloKey, Body: []byte{1}}, new(wire.Response)); err == nil {
 		t.Error("a malformed hello is answered")
+	}
+}
+
+func TestQuorumTuning(t *testing.T) {
+	parse := func(settings ...string) (quorum.Tuning, error) {
+		t.Helper()
+		for i := range settings {
+			settings[i] = "controller.quorum." + settings[i]
+		}
+		c, _, err := config.Parse(strings.NewReader(strings.Join(settings, "\n")), "server.properties", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return quorumTuning(c)
+	}
+	const ms = time.Millisecond
+	want := quorum.Tuning{FetchTimeout: 11 * ms, ElectionTimeout: 12 * ms, RequestTimeout: 13 * ms, RetryBackoff: 14 * ms, FetchBytes: 15, FetchSnapshotBytes: 16}
+	got, err := parse("fetch.timeout.ms=11", "election.timeout.ms=12", "request.timeout.ms=13", "retry.backoff.ms=14", "fetch.max.bytes=15", "fetch.snapshot.max.bytes=16")
+	if got != want || err != nil {
+		t.Errorf("got %+v, %v, want %+v", got, err, want)
+	}
+	if _, err := parse("election.timeout.ms=0"); err != nil {
+		t.Error(err)
+	}
+	for _, bad := range []string{"fetch.timeout.ms=0", "fetch.timeout.ms=9", "election.timeout.ms=9", "request.timeout.ms=0"} {
+		if _, err := parse(bad); err == nil || err.Error() != "controller.quorum."+bad+": want at least 10" {
+			t.Errorf("%s: %v", bad, err)
+		}
 	}
 }
