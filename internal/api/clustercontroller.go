@@ -74,6 +74,8 @@ func (c *ClusterController) RegisterBroker(ctx context.Context, r controller.Reg
 		switch controller.KindOf(err) {
 		case controller.DuplicateBrokerRegistration: // which ends with a session
 			pause = time.Second
+		case controller.Kind(kerr.KafkaStorageError.Message), controller.Kind(kerr.RequestTimedOut.Message):
+			// The controller could not commit the registration. It hands its leadership over, or its disk recovers.
 		case "", controller.NotController:
 			if err == nil {
 				return epoch, nil
