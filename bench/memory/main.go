@@ -39,7 +39,7 @@ func main() {
 	flag.DurationVar(&o.duration, "time", 15*time.Minute, "the longest time to send them")
 	flag.DurationVar(&o.patience, "patience", 10*time.Second, "the longest time that a round of the well-behaved client may take")
 	flag.Uint64Var(&o.seed, "seed", 1, "the seed of the requests")
-	flag.StringVar(&o.only, "only", "", "send only requests of this API, such as OffsetFetch")
+	flag.StringVar(&o.only, "only", "", "send only requests of this API, such as OffsetFetch; or \"mixed\" for the heaviest requests together")
 	flag.BoolVar(&o.verbose, "v", false, "print each request and the broker's log")
 	flag.Parse()
 	if err := o.run(); err != nil {

@@ -69,7 +69,7 @@ func newSweep(ctx context.Context, o *options, addr string, client *kgo.Client) 
 		return nil, err
 	}
 	for _, api := range versions.ApiKeys {
-		if o.only == "" || strings.EqualFold(o.only, kmsg.NameForKey(api.ApiKey)) {
+		if o.only == "" || o.only == mixed || strings.EqualFold(o.only, kmsg.NameForKey(api.ApiKey)) {
 			s.apis = append(s.apis, api)
 		}
 	}
@@ -80,8 +80,8 @@ func newSweep(ctx context.Context, o *options, addr string, client *kgo.Client) 
 }
 
 func (s *sweep) String() string {
-	return fmt.Sprintf("%d bursts with %d MiB to %d APIs; %d requests served, %d closed by the broker, %d timed out, %d abandoned by the client",
-		s.sent, s.bytes.Load()>>20, min(s.sent, len(s.apis)), s.served.Load(), s.closed.Load(), s.timedOut.Load(), s.abandoned.Load())
+	return fmt.Sprintf("%d bursts with %d MiB; %d requests served, %d closed by the broker, %d timed out, %d abandoned by the client",
+		s.sent, s.bytes.Load()>>20, s.served.Load(), s.closed.Load(), s.timedOut.Load(), s.abandoned.Load())
 }
 
 // A job is one request to send.
@@ -122,38 +122,67 @@ func (s *sweep) run(ctx context.Context) {
 	}
 	for ; s.sent < s.bursts && ctx.Err() == nil; s.sent++ {
 		rng := rand.New(rand.NewPCG(s.seed, uint64(s.sent)))
-		name, frame := s.request(rng, s.apis[s.sent%len(s.apis)])
+		name, frames := "the heaviest requests together", s.heaviest(rng)
+		if frames == nil {
+			var req kmsg.Request
+			name, req = s.request(rng, s.apis[s.sent%len(s.apis)])
+			frames = [][]byte{frameOf(req)}
+		}
 		ofAll := pickBehavior(rng, 40)
 		if s.verbose {
-			fmt.Fprintf(os.Stderr, "%s burst %d: %s, %d bytes, behavior %d\n", time.Now().Format("15:04:05.000"), s.sent, name, len(frame), ofAll)
+			fmt.Fprintf(os.Stderr, "%s burst %d: %s, behavior %d\n", time.Now().Format("15:04:05.000"), s.sent, name, ofAll)
 		}
-		for range min(s.connections, burstBytesMax/len(frame)) {
+		for i, bytes := 0, 0; i < s.connections && bytes < burstBytesMax; i++ {
+			frame := frames[i%len(frames)]
+			bytes += len(frame)
 			jobs <- job{frame, max(ofAll, pickBehavior(rng, 50))}
 		}
 	}
 }
 
+// mixed is the value of -only for nothing but bursts of the heaviest requests.
+const mixed = "mixed"
+
+// heaviest returns, for one burst in fifty, requests that together exhaust every budget of the broker. Otherwise it returns nil.
+func (s *sweep) heaviest(rng *rand.Rand) [][]byte {
+	if s.only != mixed && (s.only != "" || rng.IntN(50) > 0) {
+		return nil
+	}
+	build := func(key kmsg.Key, version int16, many, long string, size int) []byte {
+		return frameOf(oversized.Shape{Key: int16(key), Version: version, Fill: oversized.Distinct, Many: many, Long: long}.Build(s.target, size, size))
+	}
+	return [][]byte{
+		build(kmsg.Produce, 9, "", ".Topics.Partitions.Records", 99<<20),
+		build(kmsg.DescribeGroups, 6, ".Groups", "", 180_000),
+		build(kmsg.DescribeGroups, 6, "", ".Groups", 15<<20),
+		build(kmsg.JoinGroup, 3, "", ".Protocols.Metadata", 8<<20),
+		build(kmsg.OffsetFetch, 7, "", "", 0),
+		frameOf(compressedRequest(rng, s.target.Topic, s.batches())),
+		frameOf(compressedRequest(rng, s.target.Topic, s.batches())),
+	}
+}
+
+func frameOf(req kmsg.Request) []byte {
+	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("sweep")).AppendRequest(nil, req, 1)
+}
+
 // request builds a request of an API. One in sixteen, and every other Produce request, is about highly compressed batches instead.
-func (s *sweep) request(rng *rand.Rand, api kmsg.ApiVersionsResponseApiKey) (name string, frame []byte) {
-	var req kmsg.Request
+func (s *sweep) request(rng *rand.Rand, api kmsg.ApiVersionsResponseApiKey) (name string, req kmsg.Request) {
 	if s.only == "" && rng.IntN(16) == 0 || api.ApiKey == int16(kmsg.Produce) && rng.IntN(2) == 0 {
 		req = compressedRequest(rng, s.target.Topic, s.batches())
-		name = kmsg.NameForKey(req.Key()) + " of compressed batches"
-	} else {
-		version := api.MaxVersion
-		if rng.IntN(2) == 0 {
-			version -= int16(rng.IntN(int(api.MaxVersion-api.MinVersion) + 1))
-		}
-		shapes := oversized.Shapes(api.ApiKey, version)
-		shape := shapes[rng.IntN(len(shapes))]
-		entries := pick(rng, 1000, 10_000, 10_000, 30_000, 100_000, 180_000, 400_000)
-		length := pick(rng, 30_000, 1<<20, 1<<20, 4<<20, 15<<20, 40<<20, 99<<20) + rng.IntN(3)
-		if shape.Many != "" && shape.Long != "" {
-			entries, length = min(entries, pick(rng, 1000, 100_000)), pick(rng, 250, 30_000)
-		}
-		req, name = shape.Build(s.target, entries, length), fmt.Sprintf("%v entries=%d length=%d", shape, entries, length)
+		return kmsg.NameForKey(req.Key()) + " of compressed batches", req
 	}
-	return name, kmsg.NewRequestFormatter(kmsg.FormatterClientID("sweep")).AppendRequest(nil, req, 1)
+	version := api.MaxVersion
+	if rng.IntN(2) == 0 {
+		version -= int16(rng.IntN(int(api.MaxVersion-api.MinVersion) + 1))
+	}
+	shape := pick(rng, oversized.Shapes(api.ApiKey, version)...)
+	entries := pick(rng, 1000, 10_000, 10_000, 30_000, 100_000, 180_000, 400_000)
+	length := pick(rng, 30_000, 1<<20, 1<<20, 4<<20, 15<<20, 40<<20, 99<<20) + rng.IntN(3)
+	if shape.Many != "" && shape.Long != "" {
+		entries, length = min(entries, pick(rng, 1000, 100_000)), pick(rng, 250, 30_000)
+	}
+	return fmt.Sprintf("%v entries=%d length=%d", shape, entries, length), shape.Build(s.target, entries, length)
 }
 
 func pick[T any](rng *rand.Rand, choices ...T) T { return choices[rng.IntN(len(choices))] }
