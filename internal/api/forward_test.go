@@ -174,8 +174,10 @@ func TestForwardFindsNoController(t *testing.T) {
 			to.leads.Store(true)
 		}()
 		began = time.Now()
-		if ask[kmsg.CreateTopicsResponse](t, s, 7, req); here.asked != 2 || time.Since(began) > 2*time.Second {
-			t.Errorf("after %v the controller here was asked %d times", time.Since(began), here.asked)
+		decides, deletion := &decider{}, kmsg.NewPtrDeleteTopicsRequest()
+		d.Controller, deletion.Topics = decides, []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("orders")}}
+		if ask[kmsg.DeleteTopicsResponse](t, New(d), 6, deletion); decides.deleted != 1 || time.Since(began) > 2*time.Second {
+			t.Errorf("after %v the controller here has deleted %d topics", time.Since(began), decides.deleted)
 		}
 	})
 }
