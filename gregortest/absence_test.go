@@ -66,6 +66,9 @@ func TestReturnAfterMetadataLogIsTrimmed(t *testing.T) {
 		trimMetadata(t, c, "moved")
 
 		away.Start()
+		if _, err := away.Disk().Stat("/data/alone-0"); err == nil {
+			t.Fatal("the partition of a deleted topic still takes its name")
+		}
 		awaitInSync(t, c, 1, "recreated", 2, time.Minute)
 		createReplicatedOn(t, c, "alone", 4)
 		produceTo(t, c, "alone", "new")
