@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,7 +36,8 @@ type lab struct {
 	hosts   [6]*memnet.Host // 0: of clients
 	disks   [6]*vfs.Mem
 	brokers [6]*gregor.Broker
-	logged  logBook // by all nodes
+	killed  [6]atomic.Bool // while crash ends the goroutines of a node
+	logged  logBook        // by all nodes
 }
 
 type logBook struct {
@@ -85,7 +87,7 @@ func (l *lab) try(settings string, ids ...int) error {
 		set := fmt.Sprintf("node.id=%d log.dirs=/data%[1]d process.roles=broker,controller controller.listener.names=C listeners=PLAINTEXT://n%[1]d:9092,C://n%[1]d:9093 ", id)
 		starting.Go(func() {
 			l.brokers[id], errs[i] = gregor.Start(ctx, gregor.Options{
-				FS: l.disks[id], Network: l.hosts[id], Set: strings.Fields(set + settings),
+				FS: l.disks[id], Network: mortalHost{l.hosts[id], &l.killed[id]}, Set: strings.Fields(set + settings),
 				Logger: slog.New(slog.NewTextHandler(io.MultiWriter(l.Output(), &l.logged), &slog.HandlerOptions{Level: slog.LevelWarn})).With("node", id),
 			})
 		})
@@ -123,11 +125,26 @@ func (l *lab) lose(ids ...int) {
 // crash ends nodes as kill -9 does.
 func (l *lab) crash(ids ...int) {
 	for _, id := range ids {
+		l.killed[id].Store(true)
 		l.hosts[id].Kill()
 		l.disks[id] = l.disks[id].Kill()
 		_ = l.brokers[id].Close(context.Background()) // it can do nothing any more
 		l.brokers[id] = nil
+		l.killed[id].Store(false)
 	}
+}
+
+// A mortalHost makes no connections once its process is killed. Otherwise a killed controller would hand its leadership over.
+type mortalHost struct {
+	*memnet.Host
+	killed *atomic.Bool
+}
+
+func (h mortalHost) Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if h.killed.Load() {
+		return nil, net.ErrClosed
+	}
+	return h.Host.Dial(ctx, network, address)
 }
 
 // await waits a minute at most, in small steps.

@@ -190,7 +190,7 @@ func TestKAFKA9133(t *testing.T) {
 // What the cleaner knows goes with the log: to another directory, and away with it.
 func TestCheckpointFollowsTheLog(t *testing.T) {
 	one, two := t.TempDir(), t.TempDir()
-	b := start(t, one+","+two, eager...)
+	b := start(t, one+","+two, append(slices.Clone(eager), "log.segment.delete.delay.ms=1")...) // an entry is dropped with the files of its log
 	a := admin(t, b)
 	createTopic(t, a, "t")
 	c := dial(t, b)
@@ -218,9 +218,7 @@ func TestCheckpointFollowsTheLog(t *testing.T) {
 	if r, err := a.DeleteTopic(testContext(t), "t"); err != nil || r.Err != nil {
 		t.Fatal(err, r.Err)
 	}
-	if got := cleanPoint(t, to, "t"); got != -1 {
-		t.Errorf("of a deleted topic: %d", got)
-	}
+	eventually(t, "the entry of the deleted topic is dropped", func() bool { return cleanPoint(t, to, "t") == -1 })
 }
 
 // A checkpoint of an earlier topic of the same name is none of the new one's.
