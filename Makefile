@@ -39,11 +39,11 @@ faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 SUBJECT=kraft 
 	go test ./internal/faultdir -run='^TestFaults$$' -count=1 -v -timeout=24h -faults.count=$(or $(COUNT),1000) -faults.seed=$(or $(SEED),1) \
 		-faults.atonce=$(or $(ATONCE),1) -faults.subject='$(SUBJECT)' -faults.files='$(FILES)' -faults.one='$(FAULT)'
 
-sim: ## whole clusters through faults, an hour on one core (COUNT=10000 SEED=1); and the faults that are planted in the source
-	go test ./internal/sim -v -timeout=0 -planted -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1)
+sim: ## whole clusters through faults, two hours on one core (COUNT=10000 SEED=1)
+	go test ./internal/sim -v -timeout=0 -run=TestSeeds -history -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1)
 
 memory: build ## oversized requests of every API against a broker with 512 MiB, 15 minutes at most (COUNT=620 SEED=1)
 	go run ./bench/memory -gregor ./gregor -bursts=$(or $(COUNT),620) -seed=$(or $(SEED),1)
 
-planted: ## faults that are planted in the index of ACLs
-	go test ./internal/security/acl -v -run=TestPlanted -planted
+planted: ## builds with each fault that is planted in the source, and wants a test to fail
+	go test -v -timeout=0 -run=TestPlanted $$(grep -rl --include='*_test.go' 'planted.Find(' . | xargs -n1 dirname | sort -u) -planted

@@ -6,6 +6,10 @@ PASSED=0 FAILED=0
 PIDS=()
 LOG4J=(-Dlog4j2.configurationFile="$PWD/java/log4j2.xml" -Dlog4j.configuration="file:$PWD/java/log4j.properties")
 
+# Several runs may install at the same time, which neither apt nor Maven's local repository allows.
+mvn() { flock "${TMPDIR:-/tmp}/gregor-conformance.lock" mvn "$@"; }
+apt-get() { flock "${TMPDIR:-/tmp}/gregor-conformance.lock" apt-get "$@"; }
+
 # prepare: the scratch folder, the binary, the clients.
 prepare() {
   mkdir -p "$WORK"

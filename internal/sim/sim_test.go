@@ -20,8 +20,12 @@ var (
 
 func TestSeeds(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	count := *seeds
+	if testing.Short() {
+		count = min(count, 4)
+	}
 	sum, objections, began := Result{Faults: map[string]int{}}, 0, time.Now()
-	for seed := *first; seed < *first+*seeds && objections < *most; seed++ {
+	for seed := *first; seed < *first+count && objections < *most; seed++ {
 		var r Result
 		var lines bytes.Buffer
 		logger := slog.New(slog.DiscardHandler)
