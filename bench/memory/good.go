@@ -58,8 +58,15 @@ func (c *goodClient) run(ctx context.Context, patience time.Duration) error {
 
 func (c *goodClient) round(ctx context.Context) error {
 	sent := &kgo.Record{Value: make([]byte, 200_000)} // a long request, which needs shared memory
-	if err := c.ProduceSync(ctx, sent).FirstErr(); err != nil {
-		return fmt.Errorf("producing: %w", err)
+	produced := make(chan error, 1)
+	c.Produce(ctx, sent, func(_ *kgo.Record, err error) { produced <- err })
+	select {
+	case err := <-produced:
+		if err != nil {
+			return fmt.Errorf("producing: %w", err)
+		}
+	case <-ctx.Done(): // an idempotent producer never gives up a record that it has sent
+		return fmt.Errorf("producing: %w", ctx.Err())
 	}
 	fetches := c.PollRecords(ctx, 1)
 	if err := fetches.Err(); err != nil {
