@@ -1,3 +1,5 @@
+//lint:file-ignore SA1019 These tests exist to call the deprecated names.
+
 package record
 
 import (
