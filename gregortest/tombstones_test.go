@@ -2,6 +2,7 @@ package gregortest_test
 
 import (
 	"maps"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,14 +14,16 @@ import (
 	"github.com/gregor-kafka/gregor/internal/bubble"
 )
 
-// compacting is a cluster of three whose topic t is compacted within seconds.
+// compacting is a cluster whose topic t is compacted within seconds.
 type compacting struct {
 	*gregortest.Cluster
-	t     *testing.T
-	plain *kgo.Client
+	t        *testing.T
+	replicas []int32
+	plain    *kgo.Client
 }
 
-func newCompacting(t *testing.T) *compacting {
+// newCompacting puts t on three brokers. Those above 3 have no vote.
+func newCompacting(t *testing.T, replicas ...int32) *compacting {
 	var options []gregortest.Option
 	for _, s := range []string{
 		"log.cleanup.policy=compact", "log.cleaner.delete.retention.ms=1000", "log.roll.ms=500", "log.cleaner.min.cleanable.ratio=0.001",
@@ -29,8 +32,11 @@ func newCompacting(t *testing.T) *compacting {
 		options = append(options, gregortest.Set(s))
 	}
 	c := gregortest.NewCluster(t, 3, options...)
-	createReplicated(t, c, "t")
-	return &compacting{c, t, connectTo(t, c, kgo.DefaultProduceTopic("t"))}
+	for range slices.Max(replicas) - 3 {
+		c.AddBroker()
+	}
+	createReplicatedOn(t, c, "t", replicas...)
+	return &compacting{c, t, replicas, connectTo(t, c, kgo.DefaultProduceTopic("t"))}
 }
 
 func (c *compacting) must(err error) {
@@ -88,9 +94,9 @@ func (c *compacting) wantEverywhere(want map[string]string) {
 	c.t.Helper()
 	awaitInSync(c.t, c.Cluster, 1, "t", 3, time.Minute)
 	c.churn()
-	for node := range int32(3) {
-		if got, tombstones := c.table(node + 1); !maps.Equal(got, want) || tombstones > 0 {
-			c.t.Errorf("node %d has %v and %d tombstones, want %v and none", node+1, got, tombstones, want)
+	for _, node := range c.replicas {
+		if got, tombstones := c.table(node); !maps.Equal(got, want) || tombstones > 0 {
+			c.t.Errorf("node %d has %v and %d tombstones, want %v and none", node, got, tombstones, want)
 		}
 	}
 }
@@ -99,7 +105,7 @@ func (c *compacting) wantEverywhere(want map[string]string) {
 // leader that was a follower while it compacted. They are removed once that replica is in sync.
 func TestCompactionWaitsForAbsentReplica(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCompacting(t)
+		c := newCompacting(t, 1, 2, 3)
 		txn := connectTo(t, c.Cluster, kgo.DefaultProduceTopic("t"), kgo.TransactionalID("x"))
 		c.put(c.plain, "deleted", "old")
 		c.must(txn.BeginTransaction())
@@ -123,7 +129,7 @@ func TestCompactionWaitsForAbsentReplica(t *testing.T) {
 // down must not continue with its old log.
 func TestCompactedLogOfEarlierAssignment(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := newCompacting(t)
+		c := newCompacting(t, 1, 2, 3)
 		c.put(c.plain, "deleted", "old")
 		c.Node(3).Stop()
 		c.must(reassign(t, c.Cluster, 1, "t", []int32{1, 2}))
@@ -134,6 +140,28 @@ func TestCompactedLogOfEarlierAssignment(t *testing.T) {
 		}
 		c.must(reassign(t, c.Cluster, 1, "t", []int32{1, 2, 3}))
 		c.Node(3).Start()
+		c.wantEverywhere(map[string]string{"filler": "x"})
+	})
+}
+
+// A follower that is cut off from the controllers does not learn that another replica has left the ISR.
+func TestCompactionWithOutdatedISR(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompacting(t, 4, 5, 6)
+		c.put(c.plain, "deleted", "old")
+		for voter := 1; voter <= 3; voter++ {
+			c.Cut(5, voter)
+			c.Cut(voter, 5)
+		}
+		time.Sleep(20 * time.Second)
+		c.Node(6).Stop()
+		c.put(c.plain, "deleted", "")
+		c.churn()
+		c.Heal()
+		awaitInSync(t, c.Cluster, 1, "t", 2, time.Minute)
+		c.must(reassign(t, c.Cluster, 1, "t", []int32{5, 4, 6}))
+		c.must(elect(t, c.Cluster, 1, 0, "t"))
+		c.Node(6).Start()
 		c.wantEverywhere(map[string]string{"filler": "x"})
 	})
 }

@@ -13,8 +13,18 @@ import (
 func (b *Broker) makeCleaner(c *config.Broker) {
 	b.cleaner = cleaner.NewManager(cleaner.ManagerOptions{
 		FS: b.fs, Config: cleaner.BrokerConfig(c), Random: b.world.Random("keys of the cleaner"), Logger: b.logger,
-		OutOfSync: func(p topic.Partition) []int32 { return b.replicas.OutOfSync(p) }, // b.replicas is set before the cleaner starts
+		OutOfSync: b.outOfSync,
 	})
+}
+
+// outOfSync returns the replicas for which compaction keeps tombstones. A broker that is fenced or has no controller may
+// have an outdated ISR, so it counts itself. The cleaner starts after the parts that are used here.
+func (b *Broker) outOfSync(p topic.Partition) []int32 {
+	lagging := b.replicas.OutOfSync(p)
+	if len(lagging) == 0 && b.lifecycle != nil && b.lifecycle.problem() != "" {
+		return []int32{b.logs.NodeID()}
+	}
+	return lagging
 }
 
 func (b *Broker) startCleaner() {
