@@ -10,13 +10,27 @@ import (
 )
 
 var (
-	bugPackage = regexp.MustCompile("`([a-z/]+)`")
+	bugPackage = regexp.MustCompile("`([a-z/]+|\\.)`")
 	bugTest    = regexp.MustCompile(`\bTest\w+(/[\w-]+)?`)
 )
 
 // Every test that doc/known-bugs.md names exists in the package in front of it.
 func TestKnownBugsHaveTheirTests(t *testing.T) {
-	text, err := os.ReadFile("../../doc/known-bugs.md")
+	checkNamedTests(t, "known-bugs.md", 40, func(columns []string) bool {
+		return len(columns) == 5 && strings.ContainsAny(columns[1], "0123456789")
+	})
+}
+
+// The same holds for doc/guarantees.md.
+func TestGuaranteesHaveTheirTests(t *testing.T) {
+	checkNamedTests(t, "guarantees.md", 25, func(columns []string) bool {
+		return len(columns) == 4 && columns[1] != " guarantee " && columns[1] != "---"
+	})
+}
+
+// checkNamedTests checks the last column of those table rows of a page that isRow picks.
+func checkNamedTests(t *testing.T, page string, minRows int, isRow func(columns []string) bool) {
+	text, err := os.ReadFile("../../doc/" + page)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,15 +38,16 @@ func TestKnownBugsHaveTheirTests(t *testing.T) {
 	rows := 0
 	for line := range strings.Lines(string(text)) {
 		columns := strings.Split(line, "|")
-		if len(columns) != 5 || !strings.ContainsAny(columns[1], "0123456789") {
+		if !isRow(columns) {
 			continue
 		}
 		rows++
-		if !bugTest.MatchString(columns[3]) {
+		tests := columns[len(columns)-2]
+		if !bugTest.MatchString(tests) {
 			t.Errorf("%s: no test", columns[1])
 		}
 		pkg := ""
-		for _, word := range strings.FieldsFunc(columns[3], func(r rune) bool { return r == ',' || r == ' ' }) {
+		for _, word := range strings.FieldsFunc(tests, func(r rune) bool { return r == ',' || r == ' ' }) {
 			if m := bugPackage.FindStringSubmatch(word); m != nil {
 				pkg = m[1]
 			} else if bugTest.MatchString(word) && !hasTest(t, sources, pkg, word) {
@@ -40,8 +55,8 @@ func TestKnownBugsHaveTheirTests(t *testing.T) {
 			}
 		}
 	}
-	if rows < 40 {
-		t.Errorf("got %d rows, want 40 at least", rows)
+	if rows < minRows {
+		t.Errorf("got %d rows, want %d at least", rows, minRows)
 	}
 }
 
