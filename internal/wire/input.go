@@ -2,6 +2,7 @@ package wire
 
 import (
 	"io"
+	"runtime"
 	"syscall"
 )
 
@@ -233,7 +234,14 @@ func (c *Conn) growLongFrame(arrived []byte, size int) error {
 	return err
 }
 
+// collectBeforeMin is the size from which on a buffer is worth a garbage collection, if memory is scarce.
+const collectBeforeMin = 32 << 20
+
 func (c *Conn) moveLongFrame(arrived []byte, capacity int) {
+	if capacity >= collectBeforeMin && int64(capacity) > c.server.requests.size/2 {
+		// Go's memory limit is soft: a heap that garbage has filled to the limit would exceed it by the whole buffer.
+		runtime.GC()
+	}
 	grown := getBuffer(capacity)
 	grown.b = append(grown.b, arrived...)
 	if c.in.long != nil {
