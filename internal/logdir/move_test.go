@@ -298,11 +298,11 @@ func moveCrash(t *testing.T, seed uint64) {
 		if err := errors.Join(l.Flush(), m.writeCheckpoints(m.dirs[0], recoveryPoints, logStarts, highWatermarks)); err != nil {
 			t.Fatal(err)
 		}
-		ops := 0
+		var ops atomic.Int64 // log start offsets are synced in the background
 		var crashed *vfs.Mem
 		var at vfs.Op
 		fsys.SetHook(func(op vfs.Op) error {
-			if ops++; ops == point {
+			if ops.Add(1) == int64(point) {
 				at = op
 				crashed = fsys.CrashClone(rand.New(rand.NewPCG(seed, uint64(point))))
 			}
