@@ -144,20 +144,22 @@ func (w *withdrawals) send(ctx context.Context, self *metadata.Broker, batch []r
 	if err != nil {
 		return err
 	}
-	withdrawn := 0
+	withdrawn, restored := 0, 0
 	for i, r := range batch {
 		w.sent[replicaID{r.TopicID, r.Partition}] = sentAssignment{r.Directory, r.state.PartitionEpoch}
-		if r.Directory == uuid.Lost {
+		switch {
+		case rejected[i] != nil: // the metadata have changed, and a later pass decides again
+		case r.Directory == uuid.Lost:
 			withdrawn++
-			if rejected[i] == nil {
-				w.b.replicas.Resign(topic.Partition{Topic: r.name, Partition: r.Partition}, r.TopicID, r.state.LeaderEpoch)
-			}
+			w.b.replicas.Resign(topic.Partition{Topic: r.name, Partition: r.Partition}, r.TopicID, r.state.LeaderEpoch)
+		default:
+			restored++
 		}
 	}
 	if withdrawn > 0 {
 		w.b.logger.Warn("replicas that cannot write have given up leadership and left the ISR", "replicas", withdrawn)
 	}
-	if restored := len(batch) - withdrawn; restored > 0 {
+	if restored > 0 {
 		w.b.logger.Info("replicas are online again", "replicas", restored)
 	}
 	return nil

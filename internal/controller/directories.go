@@ -36,6 +36,9 @@ func assignDirectories(img *metadata.Image, broker int32, brokerEpoch int64, lis
 		if err == nil && changed[p] {
 			err = refuse(InvalidRequest, "the request names %s-%d twice", t.Name, a.Partition)
 		}
+		if err == nil && a.Directory == uuid.Lost {
+			err = checkWithdrawal(img, t, a.Partition, broker)
+		}
 		if results[i] = err; err != nil {
 			continue
 		}

@@ -17,6 +17,16 @@ func MayWithdraw(img *metadata.Image, p *metadata.Partition, broker int32) bool 
 		slices.ContainsFunc(p.ISR, func(id int32) bool { return id != broker && img.Broker(id).Active() && img.Online(p, id) })
 }
 
+// checkWithdrawal rejects a withdrawal that a broker has decided on outdated metadata. It would leave the partition without a leader,
+// and make the controller forget which replica led last. A replica that is not in an online directory can always be reported as lost.
+func checkWithdrawal(img *metadata.Image, t *metadata.Topic, partition, broker int32) error {
+	p := t.Partitions[partition]
+	if dir, _ := p.Directory(broker); slices.Contains(img.Broker(broker).LogDirs, dir) && !MayWithdraw(img, p, broker) {
+		return refuse(EligibleLeadersNotAvailable, "no other replica of %s-%d is in sync", t.Name, partition)
+	}
+	return nil
+}
+
 // withdrawAll withdraws the in-sync replicas of a broker that cannot write at all. The broker cannot always request that
 // itself: if the disk of its metadata log hangs, it does not learn of new partitions or of changes to the ISR.
 func withdrawAll(img *metadata.Image, broker int32, rules *Rules) []metadata.Record {
