@@ -212,5 +212,8 @@ func TestOneNodeWithTrimmedMetadataGrows(t *testing.T) {
 		l.must(l.operator(1).DynamicVoters(l.Context()))
 		l.start(file+" controller.quorum.auto.join.enable=true", 2, 3)
 		l.want("voters", l.voters(3), "[1 2 3]")
+		l.wantCode("a replicated topic", l.createSpread("u", 1, 3), nil)
+		time.Sleep(time.Second)
+		l.wantHealth(1, nil, "warning: eligible leader replicas are disabled")
 	})
 }

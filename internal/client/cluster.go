@@ -166,7 +166,10 @@ func (c *Cluster) Health(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	defer c.warnOfInternalTopics(ctx, s) // printed last
+	defer func() { // warnings are printed last
+		c.warnOfInternalTopics(ctx, s)
+		c.warnWithoutELR(ctx, s)
+	}()
 	if troubles := s.troubles(); len(troubles) > 0 {
 		fmt.Fprintln(c.out, strings.Join(troubles, "\n"))
 		return ErrUnhealthy

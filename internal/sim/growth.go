@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// grow creates the topics on a single node, and then makes a cluster of three of it as an operator would. The operator
-// reassigns the topics of the clients; the internal topics have to follow by themselves.
+// grow creates the topics on a single node, and then makes a cluster of three of it as doc/cluster.md describes. The
+// operator reassigns the topics of the clients; the internal topics have to follow by themselves.
 func (s *simulation) grow() bool {
 	s.faults["growth from one node"]++
 	first := s.addNode()
@@ -18,10 +18,7 @@ func (s *simulation) grow() bool {
 	first.process.stopping = true
 	first.process.terminate()
 	first.join(bothRoles, "bootstrap.servers=n1:9093")
-	dynamicVoters := &kmsg.UpdateFeaturesRequest{TimeoutMillis: 2500, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
-		{Feature: "kraft.version", MaxVersionLevel: 1, UpgradeType: 1},
-	}}
-	if !s.await("the restart", ledWithin, s.allServe) || !s.operate("allowing voters to change", first, dynamicVoters) {
+	if !s.await("the restart", ledWithin, s.allServe) || !s.operate("allowing voters to change", first, enableRequest("kraft.version")) {
 		return false
 	}
 	first.join(bothRoles, dynamicQuorum)
@@ -33,7 +30,14 @@ func (s *simulation) grow() bool {
 	}
 	return s.operate("reassigning", first, reassignRequest(topicName, []int32{2, 3, 1}, 0, 1, 2)) &&
 		s.operate("reassigning", first, reassignRequest(txnTopic, []int32{3, 1, 2}, 0, 1)) &&
-		s.operate("reassigning", first, reassignRequest(tableTopic, []int32{1, 2, 3}, 0))
+		s.operate("reassigning", first, reassignRequest(tableTopic, []int32{1, 2, 3}, 0)) &&
+		s.operate("enabling eligible leader replicas", first, enableRequest("eligible.leader.replicas.version"))
+}
+
+func enableRequest(feature string) *kmsg.UpdateFeaturesRequest {
+	return &kmsg.UpdateFeaturesRequest{TimeoutMillis: 2500, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: feature, MaxVersionLevel: 1, UpgradeType: 1},
+	}}
 }
 
 func (s *simulation) allVote() error {
