@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -242,10 +243,14 @@ func (b *blow) reassign() bool {
 			replicas = append(replicas, b.nodes[i].id)
 		}
 	}
+	p := topic.Partition{Topic: topicName, Partition: b.partition}
 	if b.rng.IntN(4) == 0 {
-		return b.order(reassignRequest(tableTopic, replicas, 0))
+		p = topic.Partition{Topic: tableTopic}
 	}
-	return b.order(reassignRequest(topicName, replicas, b.partition))
+	if replicas != nil {
+		b.targets[p]++
+	}
+	return b.order(reassignRequest(p.Topic, replicas, p.Partition))
 }
 
 func (b *blow) deleteRecords() bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/memnet"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -174,7 +175,9 @@ func (n *node) whole(all []*node) error {
 	}
 	for t := range q.Image().Topics() {
 		for i, p := range t.Partitions {
-			if len(p.Replicas) != min(len(all), 3) || len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+			// As in Kafka, a cancel keeps the replicas of an earlier target, so a partition with several may end with more.
+			surplus := len(p.Replicas) > 3 && n.s.targets[topic.Partition{Topic: t.Name, Partition: int32(i)}] <= 1
+			if surplus || len(p.Replicas) < 3 || len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
 				return fmt.Errorf("%s-%d is %+v", t.Name, i, *p)
 			}
 		}

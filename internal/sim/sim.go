@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/memnet"
 	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // What is simulated.
@@ -69,6 +70,7 @@ type simulation struct {
 	agenda  []appointment
 	exposed bool // a disk has lost data, and the cluster has not been whole since
 	faults  map[string]int
+	targets map[topic.Partition]int // how many reassignments were requested, not counting repetitions
 
 	// avoided is the id of a degraded node that leads nothing any more, or 0. Clients load it and skip that node, as real
 	// ones do that read the metadata: a timeout there in each round would make every transaction time out.
@@ -85,6 +87,7 @@ type appointment struct {
 // Run simulates a seed; what brokers log and what is done to them goes to history. It is called in a bubble of testing/synctest.
 func Run(seed uint64, history *slog.Logger) Result {
 	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, judge: newJudge(), faults: map[string]int{}}
+	s.targets = map[topic.Partition]int{}
 	var end context.CancelFunc
 	s.life, end = context.WithCancel(context.Background())
 	began := time.Now()

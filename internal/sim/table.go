@@ -2,7 +2,6 @@ package sim
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // tableTopic is compacted. It has one partition, which keepTable and the transactors write to.
@@ -58,7 +58,7 @@ func (s *simulation) compareTables() {
 	})
 	read := func() error {
 		if len(tables) < len(replicas) {
-			return errors.New("a replica cannot be read to its end")
+			return fmt.Errorf("a replica cannot be read to its end: %s", s.nodes[replicas[len(tables)]-1].describeTable())
 		}
 		return nil
 	}
@@ -71,6 +71,18 @@ func (s *simulation) compareTables() {
 			s.judge.object("the tables of the compacted topic differ: node %d alone has %q, node %d alone %q", replicas[0], onlyIn(first, other), id, onlyIn(other, first))
 		}
 	}
+}
+
+// describeTable says what may keep a read_committed consumer from the end of the node's replica.
+func (n *node) describeTable() string {
+	log := n.broker().API().Logs.Log(topic.Partition{Topic: tableTopic})
+	if log == nil {
+		return fmt.Sprintf("node %d has no log", n.id)
+	}
+	undecided, err := log.UndecidedTxns()
+	o := log.Offsets()
+	return fmt.Sprintf("node %d has the last stable offset %d, high watermark %d, undecided transactions %v (%v) and corrupt ranges %v",
+		n.id, o.LastStable, o.HighWatermark, undecided, err, log.Quarantine())
 }
 
 // onlyIn returns the keys of a whose value b does not have.
