@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/bubble"
+	"github.com/gregor-kafka/gregor/internal/checkpoint"
 )
 
 // compacting is a cluster whose topic t is compacted within seconds.
@@ -163,5 +164,25 @@ func TestCompactionWithOutdatedISR(t *testing.T) {
 		c.must(elect(t, c.Cluster, 1, 0, "t"))
 		c.Node(6).Start()
 		c.wantEverywhere(map[string]string{"filler": "x"})
+	})
+}
+
+// A transaction can stay undecided after a compacted segment was repaired. A follower fetches it again before it is in sync.
+func TestFollowerFetchesUndecidedTransactionAgain(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCompacting(t, 1, 2, 3)
+		txn := connectTo(t, c.Cluster, kgo.DefaultProduceTopic("t"), kgo.TransactionalID("x"))
+		c.must(txn.BeginTransaction())
+		c.put(txn, "committed", "yes")
+		c.put(c.plain, "filler", "x")
+		id, _, err := txn.ProducerID(t.Context())
+		c.must(err)
+		c.must(txn.EndTransaction(t.Context(), kgo.TryCommit))
+		time.Sleep(time.Second)
+		c.Node(3).Kill()
+		undecided := []checkpoint.LostTransaction{{ProducerID: id, FirstOffset: 0, EndOffset: 2, Outcome: checkpoint.Undecided}}
+		c.must(checkpoint.WriteTransactions(c.Node(3).Disk(), "/data/t-0/"+checkpoint.TransactionsFile, undecided))
+		c.Node(3).Start()
+		c.wantEverywhere(map[string]string{"committed": "yes", "filler": "x"})
 	})
 }

@@ -57,7 +57,11 @@ func (p *Partition) cutDamage(log *commitlog.Log, v *View) (err error) {
 		m.o.Logger.Warn("the log was missing, the leader fills it again", "partition", p.ID(), "log start", v.LogStart)
 		return p.wipe(0)
 	}
-	for _, d := range log.Quarantine() {
+	corrupt := log.Quarantine()
+	if len(corrupt) == 0 {
+		return p.refetchUndecided(log, v)
+	}
+	for _, d := range corrupt {
 		// Committed batches behind a damage stay if they can: they may be the only good ones.
 		switch outlook := p.outlookOf(d.Segment); {
 		case d.End > v.HW || d.End >= v.End || outlook == cannotBeMended:
@@ -69,6 +73,22 @@ func (p *Partition) cutDamage(log *commitlog.Log, v *View) (err error) {
 		}
 	}
 	return err
+}
+
+// refetchUndecided removes transactions that are still undecided after their segments were repaired, so that the leader
+// sends them again. Otherwise read_committed consumers of this replica would get an error for them for ever. A compacted
+// log is copied whole, because the leader may have removed tombstones that the part before the transaction needs.
+func (p *Partition) refetchUndecided(log *commitlog.Log, v *View) error {
+	undecided, err := log.UndecidedTxns()
+	if err != nil || len(undecided) == 0 {
+		return err
+	}
+	first := max(undecided[0].FirstOffset, v.LogStart)
+	p.topic.manager.o.Logger.Warn("fetching records again, because the outcome of their transaction is not known here", "partition", p.ID(), "offset", first)
+	if log.Config().Compact {
+		return p.wipe(0)
+	}
+	return p.cut(log, first, v)
 }
 
 // truncateToHighWatermark cuts a log of which no more is known to be the leader's.
