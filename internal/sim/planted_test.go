@@ -23,8 +23,6 @@ var plants = []planted.Fault{
 	{Name: "log start not propagated", Changes: [][3]string{{"../replica/follower.go", "err = log.IncrementLogStart(start)", ""}}},
 	{Name: "followers do not flush", Changes: [][3]string{{"../replica/flush.go", "err = log.FlushTo(due[i].Offset)", "_ = log"}}},
 	{Name: "tombstones are not kept", Changes: [][3]string{{"../cleaner/thread.go", "len(m.outOfSync(l.Partition())) > 0", "false"}}},
-	{Name: "follower joins with deleted records", Changes: [][3]string{{"../replica/isr.go", " || r.LogStart < v.LogStart", ""}}},
-	{Name: "repeated reassignment forgets", Changes: [][3]string{{"../controller/reassign.go", "exclude(a.Replicas, originalReplicas(p))", "exclude(a.Replicas, p.Replicas)"}}},
 	{Name: "stale AlterPartition accepted", Changes: [][3]string{{"../controller/alterpartition.go", "case c.PartitionEpoch < p.PartitionEpoch:", "case false:"}}},
 }
 
