@@ -20,6 +20,7 @@ func recreate(t *testing.T, c *gregortest.Cluster, topic string, nodes ...int32)
 	if _, err := kadm.NewClient(clientOf(t, c, 1)).DeleteTopic(t.Context(), topic); err != nil {
 		t.Fatal(err)
 	}
+	time.Sleep(time.Second) // until every broker has applied the deletion, a client could still be given the old topic ID
 	createReplicatedOn(t, c, topic, nodes...)
 }
 
