@@ -116,6 +116,7 @@ func TestSnapshotSenderDisappears(t *testing.T) {
 		go q.network.NetworkTransport.InstallSnapshot("", addressOf(c.followers[0].id), req, new(raft.InstallSnapshotResponse), data)
 		synctest.Wait()
 		c.network.Partition(nameOf(c.first.id))
-		c.successor(5 * time.Second)
+		// raft checks for silence every one to two fetch timeouts, so it notices after three of them at the latest.
+		c.successor(3*2*time.Second + 500*time.Millisecond)
 	})
 }
