@@ -39,6 +39,11 @@ type Env struct {
 	Descriptors func() (int, error)
 	// Memory returns the heap limit in bytes, or 0 if there is none.
 	Memory func() int64
+
+	// FalseAlarm makes the failure detectors wrong, so that tests can show that safety does not depend on them. They ask
+	// it a few times per second about each node that they watch, and treat the node as failed if it returns true. It
+	// must be safe for concurrent use. Nil means never.
+	FalseAlarm func(node int32) bool
 }
 
 // A Network connects a broker to clients and other nodes. Listen, Dial and LookupNetIP behave like the methods of
