@@ -79,6 +79,7 @@ func (q *Quorum) changeLeadership(leads bool) error {
 	}
 	q.progress.reset()
 	defer q.machine.changed.wake()
+	defer q.leaderChanges.wake()
 	if !leads {
 		return nil
 	}
@@ -94,6 +95,7 @@ func (q *Quorum) changeLeadership(leads bool) error {
 	}
 	q.machine.flush() // the barrier only shows that the entries are queued for the publisher
 	q.beginEpoch(int32(epoch))
+	q.succession.record(q.opts.NodeID, int32(epoch))
 	if err := q.completePrevious(context.Background()); err != nil {
 		return err
 	}

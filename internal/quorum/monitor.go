@@ -43,8 +43,10 @@ func (m *monitor) checkDisk() {
 	case suspend && !was:
 		q.opts.Logger.Error("this controller is suspended from the quorum until its disk responds", "err", err)
 		q.machine.changed.wake() // observers look for the next leader
+		q.leaderChanges.wake()
 	case was && !suspend:
 		q.opts.Logger.Info("the disk of the metadata log is responding again; this controller rejoins the quorum")
+		q.leaderChanges.wake()
 	}
 	if suspend {
 		q.suspensions.wake()

@@ -112,6 +112,7 @@ func (o *observer) step(ctx context.Context) error {
 	switch {
 	case err == nil:
 		o.responded, o.since = true, q.opts.Now()
+		q.succession.record(a.Leader.ID, a.Leader.Epoch)
 		return nil
 	case leader != "" && a.Leader.Epoch > r.Epoch:
 		o.address = leader
@@ -144,6 +145,7 @@ func (o *observer) updateLeader(l LeaderAndEpoch) (address string) {
 	}
 	if l != known && o.q.state.RecordLeader(l.ID, l.Epoch) == nil { // a write error stops the observer
 		o.leader.Store(&l)
+		o.q.leaderChanges.wake()
 		if l.ID != metalog.NoNode && (l.ID != known.ID || l.Epoch != known.Epoch) {
 			o.q.logLeader(l.ID, l.Epoch)
 		}

@@ -61,6 +61,9 @@ type Quorum struct {
 	suspended   atomic.Bool                    // see monitor.checkDisk
 	suspensions broadcast                      // woken repeatedly while this voter is suspended
 
+	succession    succession
+	leaderChanges broadcast // see LeaderChanged
+
 	wake          chan struct{} // a snapshot is due
 	snapshotting  chan struct{} // holds a token while a snapshot is taken or installed
 	lastApplied   atomic.Uint64 // index of the last batch that was applied

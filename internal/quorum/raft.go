@@ -116,7 +116,10 @@ func (q *Quorum) startRaft(conf *raft.Config) (err error) {
 		defer close(q.network.ready)
 		transport = q.network
 	}
-	q.raft, err = raft.NewRaft(conf, q.machine, voterLog{q.log, q}, q.state, q.snapshots, voteRecorder{transport, q.log})
+	q.raft, err = raft.NewRaft(conf, q.machine, voterLog{q.log, q}, termReporter{q.state, &q.leaderChanges}, q.snapshots, voteRecorder{transport, q.log})
+	if err == nil {
+		q.observeRaft()
+	}
 	return err
 }
 

@@ -163,7 +163,9 @@ func (q *Quorum) recordAnnouncement(r *raft.AppendEntriesRequest) {
 		return
 	}
 	q.announced.Store(&announcement{LeaderAndEpoch{ID: id, Epoch: int32(r.Term)}, time.Now()})
+	q.succession.record(id, int32(r.Term))
 	if r.Term > known {
+		q.leaderChanges.wake()
 		q.newLeaders.wake()
 		q.logLeader(id, int32(r.Term))
 	}
