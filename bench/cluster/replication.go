@@ -19,6 +19,7 @@ import (
 // ofThreeNodes lists the measurements that run on a cluster of three nodes.
 var ofThreeNodes = map[string]func(*cluster){
 	"copy": copying, "wide": wide, "catchup": catchUp, "idle": idle, "topics": topics,
+	"durable":  durable,
 	"latency":  func(c *cluster) { latency(c, "three nodes", 40) },
 	"failover": func(c *cluster) { stopLeader(c, "failover", syscall.SIGKILL) },
 	"shutdown": func(c *cluster) { stopLeader(c, "controlled shutdown", syscall.SIGTERM) },
