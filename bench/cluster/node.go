@@ -17,6 +17,7 @@ var ofOneNode = map[string]func(*cluster){
 	"node":   singleNode,
 	"commit": commits, "groups": manyGroups, "rebalance": rebalance, "offsets": manyOffsets, "transactions": transactions,
 	"tls": bytesOfTLS, "guarded": guardedProduce, "logins": logins, "crowd": crowd, "hostile": hostile,
+	"changes": smallChanges,
 }
 
 // singleNode measures startup, memory, and the cost of producing and fetching. Lower is better for each of its figures.

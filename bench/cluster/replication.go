@@ -20,6 +20,7 @@ import (
 var ofThreeNodes = map[string]func(*cluster){
 	"copy": copying, "wide": wide, "catchup": catchUp, "idle": idle, "topics": topics,
 	"durable":  durable,
+	"restart":  restart,
 	"latency":  func(c *cluster) { latency(c, "three nodes", 40) },
 	"failover": func(c *cluster) { stopLeader(c, "failover", syscall.SIGKILL) },
 	"shutdown": func(c *cluster) { stopLeader(c, "controlled shutdown", syscall.SIGTERM) },
