@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -19,6 +20,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
 
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -30,6 +32,7 @@ type cluster struct {
 	size      int32
 	command   []string // see server
 	report    func(figure, unit string, value float64)
+	endTurn   func() // lets the other servers run a round of the same measurement
 	dir       string
 	more      string // additional lines for server.properties
 	processes [4]*exec.Cmd
@@ -52,18 +55,23 @@ log.segment.delete.delay.ms=10
 log.initial.task.delay.ms=10
 `
 
-func address(n int32) string { return fmt.Sprint("127.0.0.1:", *port+int(n)-1) }
+func address(n int32) string { return fmt.Sprint("127.0.0.1:", *port+20*turn+int(n)-1) }
 
 func connect(node int32) *peer.Client {
+	to := address(node)
 	return peer.New(peer.Options{Timeout: 2 * time.Minute, Reuse: true, Dial: func(ctx context.Context) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, "tcp", address(node))
+		return new(net.Dialer).DialContext(ctx, "tcp", to)
 	}})
 }
+
+// started lists the clusters that have not been removed.
+var started []*cluster
 
 func (c *cluster) start() {
 	var err error
 	c.dir, err = os.MkdirTemp(*dir, "cluster")
 	c.must(err)
+	started = append(started, c)
 	c.run()
 }
 
@@ -101,11 +109,14 @@ func (c *cluster) remove() {
 		}
 	}
 	os.RemoveAll(c.dir)
+	started = slices.DeleteFunc(started, func(other *cluster) bool { return other == c })
 }
 
 func (c *cluster) must(err error) {
 	if err != nil {
-		c.remove()
+		for _, other := range slices.Clone(started) {
+			other.remove()
+		}
 		log.Fatal(err)
 	}
 }
@@ -121,9 +132,45 @@ func (c *cluster) status(node int32, field int) int64 {
 
 func (c *cluster) processorTime(nodes ...int32) (sum time.Duration) {
 	for _, node := range nodes {
-		sum += time.Duration(c.status(node, 14)+c.status(node, 15)) * 10 * time.Millisecond
+		var t unix.Timespec
+		c.must(unix.ClockGettime(int32(^c.processes[node].Process.Pid<<3|2), &t)) // as clock_getcpuclockid(3) does
+		sum += time.Duration(t.Nano())
 	}
 	return sum
+}
+
+// touchMemory writes and deletes a file. A virtual machine returns free memory to its host within seconds, and the next
+// use of that memory costs several times as much as the write that is being measured.
+func (c *cluster) touchMemory(megabytes int) {
+	f, err := os.Create(filepath.Join(c.dir, "scratch"))
+	c.must(err)
+	block := make([]byte, 1e6)
+	for range megabytes {
+		_, err := f.Write(block)
+		c.must(err)
+	}
+	c.must(errors.Join(f.Close(), os.Remove(f.Name())))
+}
+
+// awaitDeleted waits until the nodes have freed the space of deleted replicas, so that their directories hold no
+// large files.
+func (c *cluster) awaitDeleted(nodes ...int32) {
+	for _, node := range nodes {
+		for began := time.Now(); c.hasLargeFile(node); time.Sleep(10 * time.Millisecond) {
+			if time.Since(began) > 2*time.Minute {
+				c.must(fmt.Errorf("node %d has not removed the files of a deleted replica", node))
+			}
+		}
+	}
+	time.Sleep(100 * time.Millisecond) // a file's name disappears before its pages are freed
+}
+
+func (c *cluster) hasLargeFile(node int32) bool {
+	files, _ := filepath.Glob(filepath.Join(c.dir, fmt.Sprint(node), "[^_]*", "*.log*"))
+	return slices.ContainsFunc(files, func(name string) bool {
+		info, err := os.Stat(name)
+		return err == nil && info.Size() > 1<<20
+	})
 }
 
 func (c *cluster) resident(node int32) int64 { return c.status(node, 24) * int64(os.Getpagesize()) }

@@ -1,18 +1,20 @@
 //go:build linux
 
-// Command cluster measures gregor and Apache Kafka side by side on this machine. It prints the tables of
-// docs/performance.md and draws its chart:
+// Command cluster measures gregor, the replication floor (bench/floor) and Apache Kafka side by side on this machine.
+// It prints the tables of docs/performance.md and draws its charts:
 //
-//	go run ./bench/cluster -server 'gregor=./gregor serve --config' -server 'Kafka=bench/kafka.sh' -what node,copy
+//	go run ./bench/cluster -server 'gregor=./gregor serve --config' -floor ./floor -server 'Kafka=bench/kafka.sh' -what node,copy
 //
-// Each measurement starts a new cluster of each server in turn. It runs on Linux only, because it reads CPU time and
-// memory from /proc.
+// Each measurement starts a new cluster of each server. Those that have rounds let the servers take turns, so that a
+// change in the machine's speed affects all of them. It runs on Linux only, because it reads the CPU time and memory of
+// other processes.
 package main
 
 import (
 	"cmp"
 	"flag"
 	"fmt"
+	"iter"
 	"log"
 	"maps"
 	"os"
@@ -22,21 +24,32 @@ import (
 )
 
 var (
-	dir     = flag.String("dir", os.TempDir(), "directory for the brokers' data")
-	port    = flag.Int("port", 18100, "the first of 13 free ports")
-	what    = flag.String("what", strings.Join(measurements(), ","), "the measurements to run")
-	chart   = flag.String("chart", "", "write an SVG chart of the figures of -what node to this file")
-	fill    = flag.Int("catchup.mb", 10_000, "megabytes that the follower of -what catchup has to fetch")
-	copied  = flag.Int("copy.bytes", 100_000, "batch size of -what copy")
-	stormed = flag.String("storm", "", "only authenticate 1,000 connections at once at this address; used by -what crowd")
-	busy    = flag.Int("busy", 1000, "how many of 1,000 partitions receive records while their leader stops")
+	dir          = flag.String("dir", os.TempDir(), "directory for the brokers' data")
+	port         = flag.Int("port", 18100, "the first of the free ports, of which each server needs 20")
+	what         = flag.String("what", strings.Join(measurements(), ","), "the measurements to run")
+	chart        = flag.String("chart", "", "write an SVG chart of the figures of -what node to this file")
+	chartOfThree = flag.String("chart.replication", "", "write an SVG chart of the replication and failover times to this file")
+	rounds       = flag.Int("rounds", 12, "rounds of -what copy and catchup, of which the first third is a warm-up")
+	fill         = flag.Int("catchup.mb", 1000, "megabytes that the follower of -what catchup has to fetch in each round")
+	stored       = flag.Int("copy.mb", 300, "megabytes that -what copy produces in each round")
+	sampled      = flag.Int("latency.records", 60_000, "records that -what latency produces, of which the first half is a warm-up")
+	copied       = flag.Int("copy.bytes", 100_000, "batch size of -what copy")
+	stormed      = flag.String("storm", "", "only authenticate 1,000 connections at once at this address; used by -what crowd")
+	busy         = flag.Int("busy", 1000, "how many of 1,000 partitions receive records while their leader stops")
 )
 
 // A server is an implementation of a broker.
 type server struct {
 	name    string
 	command []string // starts one node; the path of its server.properties is appended
+	floor   bool     // it serves only the measurements in ofFloor
 }
+
+// ofFloor lists the measurements that the replication floor can serve.
+var ofFloor = []string{"copy", "latency"}
+
+// charted lists the measurements of -chart.replication.
+var charted = []string{"copy", "latency", "outage", "failover", "shutdown"}
 
 var namedCommand = regexp.MustCompile(`^(\w+)=(.*)$`)
 
@@ -62,12 +75,19 @@ func main() {
 		servers = append(servers, s)
 		return err
 	})
+	flag.Func("floor", "`PATH` of a build of bench/floor, which adds a column to -what "+strings.Join(ofFloor, " and "), func(path string) error {
+		servers = append(servers, server{name: "floor", command: []string{path}, floor: true})
+		return nil
+	})
 	if flag.Parse(); *stormed != "" {
 		storm(*stormed)
 		return
 	}
 	if len(servers) == 0 {
-		servers = []server{{"gregor", []string{"gregor", "serve", "--config"}}}
+		servers = []server{{name: "gregor", command: []string{"gregor", "serve", "--config"}}}
+	}
+	if *rounds < 1 || *fill < 1 || *copied < 1 || *stored*1e6 < 4**copied || *sampled < 4000 {
+		log.Fatal("-rounds, -catchup.mb and -copy.bytes must be positive, -copy.mb must hold 4 batches, and -latency.records must be at least 4000")
 	}
 	names := strings.Split(*what, ",")
 	for _, name := range names {
@@ -80,31 +100,62 @@ func main() {
 		all.servers = append(all.servers, s.name)
 	}
 	for _, name := range names {
-		for i, s := range servers {
-			measure(name, s, func(figure, unit string, value float64) {
-				log.Printf("%s: %s: %s %s", s.name, figure, formatValue(value), unit)
-				all.add(name, figure, unit, i, value)
-			})
-		}
+		compare(name, servers, &all)
 	}
 	fmt.Print(all.table())
-	if *chart != "" {
-		if err := os.WriteFile(*chart, []byte(all.chart("node")), 0o644); err != nil {
-			log.Fatal(err)
+	writeChart(*chart, all.chart("node"))
+	writeChart(*chartOfThree, all.chart(charted...))
+}
+
+func writeChart(path, svg string) {
+	if path == "" {
+		return
+	}
+	if err := os.WriteFile(path, []byte(svg), 0o644); err != nil {
+		log.Fatal(err)
+	}
+}
+
+// turn is the index of the server that is being measured. It selects the ports.
+var turn int
+
+// compare runs one measurement on a new cluster of each server. Only one of them runs at a time: until it ends, or
+// until it calls cluster.endTurn.
+func compare(name string, servers []server, all *results) {
+	resume := map[int]func() (struct{}, bool){}
+	for i, s := range servers {
+		if s.floor && !slices.Contains(ofFloor, name) {
+			continue
+		}
+		resume[i], _ = iter.Pull(func(yield func(struct{}) bool) {
+			measure(name, &cluster{command: s.command, endTurn: func() { yield(struct{}{}) }, report: func(figure, unit string, value float64) {
+				log.Printf("%s: %s: %s %s", s.name, figure, formatValue(value), unit)
+				all.add(name, figure, unit, i, value)
+			}})
+		})
+	}
+	for len(resume) > 0 {
+		for _, turn = range slices.Sorted(maps.Keys(resume)) {
+			if _, more := resume[turn](); !more {
+				delete(resume, turn)
+			}
 		}
 	}
 }
 
-// measure runs one measurement on a new cluster.
-func measure(name string, s server, report func(figure, unit string, value float64)) {
-	c, run := &cluster{size: 3, command: s.command, report: report}, ofThreeNodes[name]
-	if run == nil {
+// measure starts the cluster, runs one measurement on it and removes it.
+func measure(name string, c *cluster) {
+	run := ofThreeNodes[name]
+	if c.size = 3; run == nil {
 		c.size, run = 1, ofOneNode[name]
 	}
 	c.start()
 	defer c.remove()
 	run(c)
 }
+
+// afterWarmUp returns the median of the rounds after the first third.
+func afterWarmUp(values []float64) float64 { return quantile(values[len(values)/3:], 0.5) }
 
 // quantile sorts the list and returns its element at the fraction q.
 func quantile[T cmp.Ordered](list []T, q float64) T {

@@ -5,7 +5,6 @@ package main
 import (
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"sync"
@@ -13,7 +12,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-	"golang.org/x/sys/unix"
+
+	"github.com/gregor-kafka/gregor/internal/peer"
 )
 
 // ofThreeNodes lists the measurements that run on a cluster of three nodes.
@@ -21,35 +21,35 @@ var ofThreeNodes = map[string]func(*cluster){
 	"copy": copying, "wide": wide, "catchup": catchUp, "idle": idle, "topics": topics,
 	"durable":  durable,
 	"restart":  restart,
-	"latency":  func(c *cluster) { latency(c, "three nodes", 40) },
+	"latency":  func(c *cluster) { latency(c, "three nodes", *sampled/1000) },
 	"failover": func(c *cluster) { stopLeader(c, "failover", syscall.SIGKILL) },
 	"shutdown": func(c *cluster) { stopLeader(c, "controlled shutdown", syscall.SIGTERM) },
 }
 
 // copying compares the CPU time of three nodes that store three replicas with that of one node that stores one.
 func copying(c *cluster) {
-	const megabytes = 300
+	batches := *stored * 1e6 / 4 / *copied
 	cost := func(round int, replicas ...int32) float64 {
+		c.endTurn()
 		name := fmt.Sprint("t", round, "-", len(replicas))
 		c.create(name, 4, replicas...)
-		before := c.processorTime(replicas...)
-		var producers sync.WaitGroup
 		for p := range int32(4) {
-			producers.Go(func() { c.produceBatches(name, p, *copied, megabytes*1e6/4 / *copied) })
+			c.produceBatches(name, p, 100, 1) // waits until every replica exists
 		}
-		producers.Wait()
+		c.touchMemory(*stored * len(replicas) * 5 / 4)
+		before := c.processorTime(replicas...)
+		together(4, func(p int, _ *peer.Client) { c.produceBatches(name, int32(p), *copied, batches) })
 		spent := c.processorTime(replicas...) - before
 		c.call(1, &kmsg.DeleteTopicsRequest{TimeoutMillis: 10_000, TopicNames: []string{name}}, 4)
-		time.Sleep(time.Second)
-		return float64(spent) / megabytes / 1e6
+		c.awaitDeleted(replicas...)
+		return float64(spent) / float64(4*batches**copied)
 	}
 	var one, three []float64
-	for round := range 9 {
+	for round := range *rounds {
 		one, three = append(one, cost(round, 1)), append(three, cost(round, 1, 2, 3))
 	}
-	a, b := quantile(one[2:], 0.5), quantile(three[2:], 0.5)
-	c.report("CPU time to store one replica", "ns/byte", a)
-	c.report("CPU time of all nodes to store three replicas", "ns/byte", b)
+	c.report("CPU time to store one replica", "ns/byte", afterWarmUp(one))
+	c.report("CPU time of all nodes to store three replicas", "ns/byte", afterWarmUp(three))
 }
 
 // latency produces thousands of records sequentially, alternating between acks=1 and acks=all. The first half is a
@@ -58,6 +58,9 @@ func latency(c *cluster, setting string, thousands int) {
 	c.create("t", 1, 1, 2, 3)
 	times, batch := map[int16][]time.Duration{}, batchOf(100)
 	for i := range thousands * 1000 {
+		if i%2000 == 0 {
+			c.endTurn()
+		}
 		acks, began := int16(1-i/1000%2*2), time.Now()
 		if len(c.produce(c.clients[1], "t", []int32{0}, batch, acks)) == 0 && i >= thousands*500 {
 			times[acks] = append(times[acks], time.Since(began))
@@ -68,6 +71,7 @@ func latency(c *cluster, setting string, thousands int) {
 		c.reportTime(fmt.Sprintf("%s: produce latency, acks=1, p%.0f", setting, 100*q), one)
 		c.reportTime(fmt.Sprintf("%s: produce latency, acks=all, p%.0f", setting, 100*q), all)
 	}
+	c.report(setting+": acks=all against acks=1, p50", ratio, float64(quantile(times[-1], 0.5))/float64(quantile(times[1], 0.5)))
 }
 
 // wide measures requests that contain one record for each of 1,000 partitions.
@@ -93,29 +97,46 @@ func spread(count int) (partitions []int32) {
 	return partitions
 }
 
+// catchUp alternates between a consumer that copies a partition to a file and a new follower that copies it. The
+// follower's time runs from the reassignment until it is in the ISR.
 func catchUp(c *cluster) {
 	c.create("t", 1, 1)
 	c.produceBatches("t", 0, 250_000, *fill*4)
 	syscall.Sync()
-	measure := func(reader string, do func()) {
-		began, before := time.Now(), c.processorTime(1)
-		do()
-		c.report("catch-up of "+reader, "MB/s", float64(*fill)/time.Since(began).Seconds())
-		c.report("the leader's CPU time for "+reader, "ns/byte", float64(c.processorTime(1)-before)/float64(*fill)/1e6)
+	speed := func(read func()) float64 {
+		c.touchMemory(*fill * 5 / 4)
+		began := time.Now()
+		read()
+		return float64(*fill) / time.Since(began).Seconds()
 	}
-	measure("a consumer", func() { c.drain(io.Discard, c.clients[1], "t", int64(*fill*4)) })
-	f, err := os.Create(filepath.Join(c.dir, "copy"))
-	c.must(err)
-	measure("a consumer that writes a file", func() { c.drain(f, c.clients[1], "t", int64(*fill*4)) })
-	c.must(errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())) // keeps the leader's log in the page cache
-	measure("a follower", func() {
-		c.call(1, &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 10_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
-			Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{1, 2}}},
-		}}}, 0)
-		for len(c.metadata(1, "t").Topics[0].Partitions[0].ISR) < 2 {
-			time.Sleep(20 * time.Millisecond)
-		}
-	})
+	var consumer, follower, relative, cost []float64
+	for round := range *rounds {
+		c.endTurn()
+		f, err := os.Create(filepath.Join(c.dir, "copy"))
+		c.must(err)
+		consumer = append(consumer, speed(func() { c.drain(f, c.clients[1], "t", int64(*fill*4)) }))
+		c.must(errors.Join(f.Close(), os.Remove(f.Name())))
+		before := c.processorTime(1, 2)
+		follower = append(follower, speed(func() { c.reassign(1, 2) }))
+		cost = append(cost, float64(c.processorTime(1, 2)-before)/float64(*fill)/1e6)
+		relative = append(relative, follower[round]/consumer[round])
+		c.reassign(1)
+		c.awaitDeleted(2)
+	}
+	c.report("catch-up of a consumer that writes a file", "MB/s", afterWarmUp(consumer))
+	c.report("catch-up of a follower", "MB/s", afterWarmUp(follower))
+	c.report("the follower against the consumer", ratio, afterWarmUp(relative))
+	c.report("CPU time of the leader and the follower", "ns/byte", afterWarmUp(cost))
+}
+
+// reassign moves partition 0 of topic t, and waits until its ISR has as many members as replicas.
+func (c *cluster) reassign(replicas ...int32) {
+	c.call(1, &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 10_000, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		Topic: "t", Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}},
+	}}}, 0)
+	for len(c.metadata(1, "t").Topics[0].Partitions[0].ISR) != len(replicas) {
+		time.Sleep(10 * time.Millisecond)
+	}
 }
 
 // stopLeader stops the leader of 1,000 partitions, which is not the controller, and measures the time until each
