@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/peer"
@@ -53,6 +55,7 @@ func (b *Broker) leader(c *config.Broker, id int32, fetcher int) replica.Leader 
 		Dial:        b.dialBroker(c, id),
 		Expect:      peer.Identity{ClusterID: b.logs.ClusterID(), NodeID: id},
 		Reuse:       true,
+		Serves:      func([]kmsg.ApiVersionsResponseApiKey) { b.replicas.Reached(id) },
 		ClientID:    fmt.Sprintf("broker-%d-fetcher-%d", b.logs.NodeID(), fetcher),
 		Timeout:     c.Milliseconds("replica.socket.timeout.ms"),
 		ResponseMax: c.Int("replica.fetch.response.max.bytes") + c.Int("socket.request.max.bytes"), // one batch may exceed the requested size

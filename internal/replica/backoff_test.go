@@ -55,6 +55,7 @@ func TestFollowerBacksOff(t *testing.T) {
 		})
 	}
 	f(&rejectingLeader{whole: ErrSessionEpoch}, 12, 16, 1)
-	f(&rejectingLeader{each: ErrUnknownLeaderEpoch}, 12, 16, 1)
+	f(&rejectingLeader{each: ErrUnknownTopicID}, 12, 16, 1)
+	f(&rejectingLeader{each: ErrUnknownLeaderEpoch}, 24, 32, 1)           // more often while the leader may lack its election
 	f(&rejectingLeader{each: commitlog.ErrOffsetOutOfRange}, 190, 210, 0) // not a failure: the follower resets its offset
 }

@@ -88,6 +88,7 @@ func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	if req.Follower == nil {
 		return m.fetch(ctx, req, parts)
 	}
+	m.followerFetchMs.Store(m.nowMs())
 	if debt := m.leaderQuota.Debt(); debt > 0 {
 		req.MaxWait = min(req.MaxWait, debt, throttleRecheck) // throttled partitions may be readable by then
 	}
@@ -105,6 +106,10 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 			f.partition, f.unresolved = nil, err
 		}
 	}
+	if req.Follower == nil {
+		awaitElections(ctx, parts)
+	}
+	unfencings := m.unfencings.Load()
 	bytes, respond := read(req, parts, true)
 	if respond || bytes >= req.MinBytes || req.MaxWait <= 0 || len(parts) == 0 && req.wakeups == nil {
 		return nil
@@ -133,6 +138,9 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 		bytes, respond = read(req, parts, false)
 		if respond || bytes >= req.MinBytes || reason != purgatory.Signalled || req.wakeups.any() {
 			return nil
+		}
+		if req.Follower != nil && m.unfencings.Load() != unfencings {
+			return nil // the follower's next fetch may add it to the ISR
 		}
 		op.Expect(int64(req.MinBytes - bytes))
 		reason = op.Wait(ctx, deadline)

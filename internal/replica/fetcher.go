@@ -154,6 +154,9 @@ func (f *fetcher) fetch(round context.Context) {
 	switch {
 	case err != nil:
 		f.session.failed()
+		if round.Err() == nil && f.failingSince.IsZero() {
+			f.m.suspect(f.key.leader)
+		}
 		f.backOff(round, err, leaderAbsenceMax)
 		return
 	case !f.session.handleResponse(a):
@@ -301,7 +304,11 @@ func (f *fetcher) recordResult(w *followedPartition, err error) {
 	}
 	now := time.Now()
 	w.failingSince = cmp.Or(w.failingSince, now)
-	w.reset(f.m.nowMs() + f.retryDelay(now.Sub(w.failingSince)).Milliseconds())
+	failing := now.Sub(w.failingSince)
+	if failing < metadataLagMax && isOneOf(err, ErrUnknownLeaderEpoch, ErrNotLeaderOrFollower) {
+		failing /= 8 // the leader is about to learn of its election, and its producers then wait for this follower
+	}
+	w.reset(f.m.nowMs() + f.retryDelay(failing).Milliseconds())
 	if f.ctx.Err() == nil && w.shouldLog(err, now) {
 		f.m.o.Logger.Warn("cannot replicate the partition from its leader; retrying, but it may become under-replicated", "partition", w.p.ID(), "leader", f.key.leader, "leader epoch", w.LeaderEpoch, "err", err)
 	}

@@ -47,6 +47,10 @@ type Options struct {
 
 	Follow FollowOptions
 
+	// FastFailover lets requests wait for the fencing of a leader that this broker cannot reach
+	// (gregor.fast.failover.enable). See AwaitFailover.
+	FastFailover bool
+
 	// RackAware sends consumers to a replica in their own rack (replica.selector.class).
 	RackAware bool
 
@@ -71,6 +75,10 @@ type Manager struct {
 	tasks      sync.WaitGroup
 	unrepaired atomic.Pointer[repairFailures] // result of the repairer's last round
 	offline    atomic.Pointer[map[topic.Partition]error]
+
+	failover        failover
+	unfencings      atomic.Uint32 // counts the metadata changes that have unfenced a broker
+	followerFetchMs atomic.Int64  // when a follower's fetch last arrived
 
 	leaderQuota, followerQuota throttle.Throttler
 
@@ -197,6 +205,8 @@ func missing(t *metadata.Topic, partition int32, unknown error) error {
 // Apply updates the partitions from a metadata delta. Deltas must be applied one at a time and in order. A failure only
 // takes the affected partitions offline. The returned error names them, and the caller should log it.
 func (m *Manager) Apply(d *metadata.Delta) error {
+	m.failover.beginApply()
+	defer m.failover.endApply(d.After)
 	gone := m.deleteTopics(d.DeletedTopics)
 	m.image.Store(d.After)
 	m.countElections(d)
@@ -209,6 +219,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	for _, p := range changed { // only after all new leaders have taken over
 		m.fetchers.follow(p)
 	}
+	m.brokersChanged(d)
 	return errors.Join(errs...)
 }
 

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,13 +47,13 @@ func (c *ClusterController) alterPartitionRemotely(ctx context.Context, changes 
 		return nil, err
 	}
 	results := make([]replica.ISRResponse, len(changes))
-	for i := range results {
-		results[i].Err = replica.ErrOperationNotAttempted
+	indexes := make(map[replica.PartitionID]int, len(changes))
+	for i, r := range changes {
+		results[i].Err, indexes[r.PartitionID] = replica.ErrOperationNotAttempted, i
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			i := slices.IndexFunc(changes, func(r replica.ISRRequest) bool { return r.TopicID == uuid.UUID(t.TopidID) && r.Index == p.Partition })
-			if i >= 0 {
+			if i, ok := indexes[replica.PartitionID{TopicID: uuid.UUID(t.TopidID), Index: p.Partition}]; ok {
 				results[i] = replica.ISRResponse{Err: isrError(p.ErrorCode), ISR: p.ISR, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch}
 			}
 		}
