@@ -20,6 +20,7 @@ import (
 var ofThreeNodes = map[string]func(*cluster){
 	"copy": copying, "wide": wide, "catchup": catchUp, "idle": idle, "topics": topics,
 	"durable":  durable,
+	"outage":   outage,
 	"restart":  restart,
 	"latency":  func(c *cluster) { latency(c, "three nodes", *sampled/1000) },
 	"failover": func(c *cluster) { stopLeader(c, "failover", syscall.SIGKILL) },
@@ -140,8 +141,8 @@ func (c *cluster) reassign(replicas ...int32) {
 }
 
 // stopLeader stops the leader of 1,000 partitions, which is not the controller, and measures the time until each
-// partition acknowledges a record with acks=all. The time starts when the controller's broker reports the leader as
-// fenced, or when the leader first rejects a request.
+// partition acknowledges a record with acks=all. The quantiles leave out the detection of the failure: they start when the
+// controller's broker reports the leader as fenced, or when the leader first rejects a request.
 func stopLeader(c *cluster, event string, signal syscall.Signal) {
 	controller := c.controller()
 	victim, successor := controller%3+1, (controller+1)%3+1
@@ -151,7 +152,8 @@ func stopLeader(c *cluster, event string, signal syscall.Signal) {
 	time.Sleep(3 * time.Second)
 	usual := quantile(c.awaitAccepted(victim, waiting, batch, time.Now()), 1)
 	c.must(c.processes[victim].Process.Signal(signal))
-	since := time.Now()
+	signaled := time.Now()
+	since := signaled
 	for signal == syscall.SIGKILL && len(c.metadata(controller).Brokers) == 3 || len(c.produce(c.clients[victim], "t", waiting[:1], batch, -1)) == 0 {
 		time.Sleep(time.Millisecond)
 		since = time.Now()
@@ -159,6 +161,7 @@ func stopLeader(c *cluster, event string, signal syscall.Signal) {
 	times := c.awaitAccepted(successor, waiting, batch, since)
 	c.reportTime(fmt.Sprintf("%s of %d busy partitions, p50", event, *busy), quantile(times, 0.5))
 	c.reportTime(fmt.Sprintf("%s of %d busy partitions, p99", event, *busy), quantile(times, 0.99))
+	c.reportTime(fmt.Sprintf("%s of %d busy partitions, from the signal until the last", event, *busy), since.Sub(signaled)+quantile(times, 1))
 	c.reportTime("a record for each of them before the "+event, usual)
 }
 
