@@ -74,7 +74,7 @@ func outage(c *cluster) {
 	c.remove()
 	c.more = outageProperties
 	c.start()
-	r := &outageRun{cluster: c, topics: append([]string{eager}, clients...), grouped: len(clients) > 0}
+	r := &outageRun{cluster: c, topics: append([]string{eager, feed}, clients...), grouped: len(clients) > 0}
 	r.createTopics()
 	defer r.startClients(clients)()
 	for _, signal := range signals {
@@ -129,7 +129,10 @@ func (r *outageRun) startClients(names []string) (stop func()) {
 		return r.streams[len(r.streams)-1].Gaps
 	}
 	acknowledged := add("eager producer")
-	running.Go(func() { runEager(ctx, acknowledged) })
+	running.Go(func() { runEager(ctx, eager, eagerInterval, acknowledged) })
+	if r.grouped {
+		running.Go(func() { runEager(ctx, feed, libraryInterval, probe.NewGaps(outagePartitions)) })
+	}
 	for _, name := range names {
 		produced, consumed := add(name+" producer"), add(name+" consumer")
 		running.Go(func() { r.must(libraries[name](ctx, r.cluster, name, produced, consumed)) })

@@ -21,14 +21,16 @@ import (
 	"github.com/gregor-kafka/gregor/bench/internal/probe"
 )
 
-// eager is the name of the client that has no timeouts and no backoff, and of its topic. All consumers read that topic, so
-// that their figures do not include the delays of another library's producer.
-const eager = "eager"
+// The topics of the two eager producers, which have no timeouts and no backoff.
+const (
+	eager = "eager" // shows the outage of the cluster itself
+	feed  = "feed"  // all consumers read it, so that their figures do not include the delays of a library's producer
+)
 
 // The times between two records of a partition, which are also the resolution of the figures.
 const (
 	eagerInterval   = 10 * time.Millisecond
-	libraryInterval = 25 * time.Millisecond
+	libraryInterval = 50 * time.Millisecond
 )
 
 //go:embed clients/Outage.java clients/outage.py
@@ -46,9 +48,9 @@ var libraries = map[string]library{
 
 func seeds() []string { return []string{address(1), address(2), address(3)} }
 
-func runEager(ctx context.Context, produced *probe.Gaps) {
+func runEager(ctx context.Context, name string, interval time.Duration, produced *probe.Gaps) {
 	p := probe.Producer{
-		Nodes: []int32{1, 2, 3}, Topic: eager, Partitions: outagePartitions, Interval: eagerInterval,
+		Nodes: []int32{1, 2, 3}, Topic: name, Partitions: outagePartitions, Interval: interval,
 		Dial: func(ctx context.Context, node int32) (net.Conn, error) {
 			return new(net.Dialer).DialContext(ctx, "tcp", address(node))
 		},
@@ -63,7 +65,7 @@ func runFranz(ctx context.Context, _ *cluster, name string, produced, consumed *
 		return err
 	}
 	defer producer.Close()
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(seeds()...), kgo.ConsumerGroup(name), kgo.ConsumeTopics(eager), kgo.WithContext(ctx))
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(seeds()...), kgo.ConsumerGroup(name), kgo.ConsumeTopics(feed), kgo.WithContext(ctx))
 	if err != nil {
 		return err
 	}
@@ -101,7 +103,7 @@ func runProgram(file string, interpreter ...string) library {
 		if err := os.WriteFile(path, source, 0o644); err != nil {
 			return err
 		}
-		args := []string{path, strings.Join(seeds(), ","), name, eager, fmt.Sprint(outagePartitions), fmt.Sprint(libraryInterval.Milliseconds())}
+		args := []string{path, strings.Join(seeds(), ","), name, feed, fmt.Sprint(outagePartitions), fmt.Sprint(libraryInterval.Milliseconds())}
 		cmd := exec.CommandContext(ctx, interpreter[0], slices.Concat(interpreter[1:], args)...)
 		cmd.Stderr = os.Stderr
 		in, err := cmd.StdinPipe()
