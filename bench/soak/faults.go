@@ -1,0 +1,134 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// oversubscribe runs busy loops that compete with the nodes for the same CPUs, at the same priority.
+func oversubscribe(ctx context.Context, c *cluster, _ *load) (_ string, err error) {
+	var busy []*exec.Cmd
+	for len(busy) < *loops*runtime.NumCPU() && err == nil {
+		var cmd *exec.Cmd
+		if cmd, err = c.nodes[0].host.start(os.Stderr, "sh", "-c", "while :; do :; done"); err == nil {
+			busy = append(busy, cmd)
+		}
+	}
+	began := time.Now()
+	if err == nil {
+		<-ctx.Done()
+	}
+	for _, cmd := range busy {
+		cmd.Process.Kill()
+	}
+	lasted := time.Since(began)
+	var shares []float64
+	for _, cmd := range busy {
+		cmd.Wait()
+		shares = append(shares, 100*float64(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime())/float64(lasted))
+	}
+	if err != nil {
+		return "", err
+	}
+	least, most := slices.Min(shares), slices.Max(shares)
+	observed := fmt.Sprintf("%d busy loops on %d CPUs each got between %.1f%% and %.1f%% of a CPU", len(busy), runtime.NumCPU(), least, most)
+	if least < most/4 || most > 150/float64(*loops) { // a loop ended early, or did not have to wait for a CPU
+		return "", errors.New(observed)
+	}
+	return observed, nil
+}
+
+// pauseNodes stops and continues each node independently, with 1 to 10 seconds between its pauses.
+func pauseNodes(ctx context.Context, c *cluster, _ *load) (string, error) {
+	counts, errs := make([]int, len(c.nodes)), make([]error, len(c.nodes))
+	var all sync.WaitGroup
+	for i, n := range c.nodes {
+		all.Go(func() {
+			random := rand.New(rand.NewPCG(*seed, uint64(i)))
+			for errs[i] == nil && sleep(ctx, time.Second+time.Duration(random.Int64N(int64(9*time.Second)))) {
+				errs[i] = pauseOnce(n)
+				counts[i]++
+			}
+		})
+	}
+	all.Wait()
+	observed := fmt.Sprintf("the three nodes were seen stopped in %v pauses of %v", counts, *pause)
+	if slices.Contains(counts, 0) {
+		errs = append(errs, errors.New(observed))
+	}
+	return observed, errors.Join(errs...)
+}
+
+func pauseOnce(n *node) error {
+	if err := n.process.Process.Signal(syscall.SIGSTOP); err != nil {
+		return err
+	}
+	time.Sleep(*pause)
+	state, err := processState(n.process)
+	if err == nil && state != "T" {
+		err = fmt.Errorf("node %d was in state %s after SIGSTOP", n.id, state)
+	}
+	return errors.Join(err, n.process.Process.Signal(syscall.SIGCONT))
+}
+
+// The system calls that slowDisks delays. The call write is missing because it also serves sockets.
+const (
+	writeCalls = "pwrite64,pwritev,pwritev2,ftruncate,fallocate"
+	syncCalls  = "fsync,fdatasync,sync_file_range,syncfs"
+)
+
+// slowDisks attaches strace to each node, which delays the calling thread of each write and sync.
+func slowDisks(ctx context.Context, c *cluster, l *load) (string, error) {
+	const calls = writeCalls + "," + syncCalls
+	var tracers []*exec.Cmd
+	detach := sync.OnceFunc(func() {
+		for _, cmd := range tracers {
+			cmd.Process.Signal(syscall.SIGINT)
+			cmd.Wait()
+		}
+	})
+	defer detach()
+	for _, n := range c.nodes {
+		cmd, err := n.host.start(os.Stderr, "strace", "-f", "-qq", "-s0", "-o", n.data+".strace", "-e", "signal=none", "-e", "trace="+calls,
+			"-e", fmt.Sprintf("inject=%s:delay_enter=%d", calls, diskDelay.Microseconds()), "-p", fmt.Sprint(n.process.Process.Pid))
+		if err != nil {
+			return "", err
+		}
+		tracers = append(tracers, cmd)
+	}
+	<-ctx.Done()
+	detach()
+	writes, syncs := make([]int, len(c.nodes)), make([]int, len(c.nodes))
+	for i, n := range c.nodes {
+		trace, err := os.ReadFile(n.data + ".strace")
+		if err != nil {
+			return "", err
+		}
+		for line := range strings.Lines(string(trace)) {
+			switch {
+			case !strings.Contains(line, "(DELAYED)"):
+			case strings.Contains(line, "sync"):
+				syncs[i]++
+			default:
+				writes[i]++
+			}
+		}
+	}
+	observed := fmt.Sprintf("the three nodes had %v writes and %v syncs delayed by %v", writes, syncs, *diskDelay)
+	if median := l.medianLatency(); slices.Contains(writes, 0) || slices.Contains(syncs, 0) || median < *diskDelay {
+		return "", fmt.Errorf("%s, and the median produce latency was %v", observed, median)
+	}
+	return observed, nil
+}
