@@ -149,6 +149,9 @@ func measure(name string, c *cluster) {
 	if c.size = 3; run == nil {
 		c.size, run = 1, ofOneNode[name]
 	}
+	if name == "outage" {
+		c.more = outageProperties
+	}
 	c.start()
 	defer c.remove()
 	run(c)

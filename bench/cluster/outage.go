@@ -71,9 +71,6 @@ func outage(c *cluster) {
 	if len(signals) == 0 || *outageRounds < 1 {
 		c.must(fmt.Errorf("-what outage needs at least one of -outage.signals and of -outage.rounds"))
 	}
-	c.remove()
-	c.more = outageProperties
-	c.start()
 	r := &outageRun{cluster: c, topics: append([]string{eager, feed}, clients...), grouped: len(clients) > 0}
 	r.createTopics()
 	defer r.startClients(clients)()
