@@ -45,7 +45,7 @@ type edit struct {
 	pending      map[*Topic]map[int32]*Partition // partitions that arrived before a lower-numbered one
 	ownedConfigs map[ConfigResource]bool
 	changed      map[string]bool // names of the topics that the records touch
-	owned        struct{ features, brokers, controllers bool }
+	owned        struct{ features, brokers, controllers, counts bool }
 	brokers      map[int32]bool
 }
 
@@ -481,11 +481,13 @@ func (e *edit) finish(offset int64, epoch int32) (*Image, *Delta, error) {
 	}
 	slices.Sort(d.Brokers)
 	d.sortTopics()
+	img.order = img.order.after(d)
 	d.Configs = compactResources(d.Configs)
 	return img, d, nil
 }
 
 func (e *edit) finishTopic(old, now *Topic) {
+	e.recount(old, now)
 	if old != nil {
 		e.img.partitions -= len(old.Partitions)
 	}

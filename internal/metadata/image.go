@@ -35,8 +35,10 @@ type Image struct {
 	controllers  map[int32]*RegisterControllerRecord
 	topics       cowMap[string, *Topic]
 	topicIDs     cowMap[uuid.UUID, *Topic]
-	collisions   cowMap[string, string] // maps topic.CollisionKey to the name, for names with '.' or '_'
-	partitions   int                    // total over all topics
+	collisions   cowMap[string, string]  // maps topic.CollisionKey to the name, for names with '.' or '_'
+	partitions   int                     // total over all topics
+	order        *topicOrder             // nil before the first topic
+	counts       map[int32]ReplicaCounts // by broker
 	configs      cowMap[ConfigResource, map[string]string]
 	clientQuotas cowMap[QuotaKey, *ClientQuota]
 	acls         cowMap[uuid.UUID, *AccessControlEntryRecord]
@@ -180,8 +182,8 @@ func (i *Image) CollidingTopic(name string) string {
 // Topics iterates over all topics in unspecified order.
 func (i *Image) Topics() iter.Seq[*Topic] { return i.topics.values() }
 
-// TopicNames returns the names in ascending order. It sorts them on every call, so avoid it on hot paths.
-func (i *Image) TopicNames() []string { return i.topics.keys(cmp.Compare) }
+// TopicNames returns the names in ascending order. The caller may modify the result.
+func (i *Image) TopicNames() []string { return slices.Clone(i.order.names(i.topics)) }
 
 // NumTopics returns the number of topics.
 func (i *Image) NumTopics() int { return i.topics.size }
