@@ -30,7 +30,8 @@ const adminClientID = "__admin_client"
 // are pooled.
 type produceWork struct {
 	s             *Server
-	r             *Request // valid only until the handler returns
+	r             *Request        // valid only until the handler returns
+	ctx           context.Context // of the connection
 	listener      string
 	received      metrics.Stopwatch
 	worked        time.Duration // the time spent before the request began to wait
@@ -48,6 +49,7 @@ type produceWork struct {
 	failed      error             // the error of the last partition that failed
 	duplicates  duplicateDetector // detects a partition that occurs twice
 	leader      []int32           // the leaders that the response refers to
+	tagsMark    int               // the position of the response's final tag section
 	waits       []produceWait     // what must complete before the response is sent
 
 	admissions map[topic.Partition]admission // the results of transaction verification
@@ -70,6 +72,7 @@ type produceWait struct {
 	flushTo  int64 // the offset up to which the log must be synced; 0 if none
 	flushErr error // set by flushConcurrently
 	required int64 // the offset that the high watermark must reach; 0 if none
+	moved    bool  // the wait has failed because this broker is no longer the leader
 }
 
 var producePool = sync.Pool{New: func() any { return new(produceWork) }}
@@ -77,7 +80,7 @@ var producePool = sync.Pool{New: func() any { return new(produceWork) }}
 func (s *Server) produce(ctx context.Context, r *Request, w *wire.Response) error {
 	p := producePool.Get().(*produceWork)
 	p.s, p.version, p.flexible, p.listener = s, r.Version, r.Flexible(), r.Listener
-	p.r, p.internal, p.received = r, r.ClientID == adminClientID, r.Received
+	p.ctx, p.r, p.internal, p.received = ctx, r, r.ClientID == adminClientID, r.Received
 	body, err := p.check(r.Body)
 	if err == nil && p.transactional {
 		r.Account.Waiting(true)
@@ -212,6 +215,7 @@ func (p *produceWork) run(d *wire.Decoder, w *wire.Response) {
 		w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(ms))
 	}
 	if p.flexible {
+		p.tagsMark = w.Mark()
 		w.Buf = p.s.appendNodeEndpoints(w.Buf, p.leader, p.listener)
 	}
 }
@@ -364,6 +368,9 @@ func (p *produceWork) isLate() bool {
 func (p *produceWork) find(t *produceTopic, i int32) (*replica.Partition, error) {
 	if t.hosted != nil {
 		if partition := t.hosted.Partition(i); partition != nil {
+			if !partition.State().Leading {
+				partition.AwaitLeadership(p.ctx)
+			}
 			return partition, nil
 		}
 	}
@@ -515,16 +522,23 @@ func (p *produceWork) writeLeader(w *wire.Response, i int32) {
 // stay in the log either way.
 func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 	defer p.release()
-	deadline := p.s.Now().Add(p.timeout)
+	deadline, moved := p.s.Now().Add(p.limitedTimeout()), false
 	p.flushConcurrently(ctx)
 	for i := range p.waits {
 		if err := p.waits[i].wait(ctx, deadline); err != nil {
+			if err = p.waitError(&p.waits[i], err); err == errIsolated {
+				return err
+			}
+			moved = moved || p.waits[i].moved
 			c := p.code(err)
 			p.stats().countError(c)
 			result := w.At(p.waits[i].mark)
 			binary.BigEndian.PutUint16(result, uint16(c))
 			binary.BigEndian.PutUint64(result[2:], 1<<64-1)
 		}
+	}
+	if moved && p.version >= 10 {
+		p.insertLeaders(w)
 	}
 	p.stats().times.observe(p.received.Elapsed(), p.worked)
 	return nil

@@ -19,7 +19,7 @@ const (
 	debugReplica    = -2
 )
 
-func (s *Server) listOffsets(_ context.Context, r *Request, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
+func (s *Server) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOffsetsRequest) (*kmsg.ListOffsetsResponse, error) {
 	isolation, err := offsetsIsolation(req)
 	if err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (s *Server) listOffsets(_ context.Context, r *Request, req *kmsg.ListOffset
 			if q.count > 1 {
 				a.ErrorCode = kerr.InvalidRequest.Code
 			} else {
-				s.listOffset(r.Version, req.ReplicaID, topic.Partition{Topic: t.name, Partition: q.index}, q.value, isolation, &a)
+				s.listOffset(ctx, r.Version, req.ReplicaID, topic.Partition{Topic: t.name, Partition: q.index}, q.value, isolation, &a)
 			}
 			result.Partitions = append(result.Partitions, a)
 		}
@@ -64,7 +64,7 @@ func offsetsIsolation(req *kmsg.ListOffsetsRequest) (commitlog.Isolation, error)
 	return 0, errMalformed
 }
 
-func (s *Server) listOffset(version int16, replicaID int32, p topic.Partition, q *kmsg.ListOffsetsRequestTopicPartition,
+func (s *Server) listOffset(ctx context.Context, version int16, replicaID int32, p topic.Partition, q *kmsg.ListOffsetsRequestTopicPartition,
 	isolation commitlog.Isolation, a *kmsg.ListOffsetsResponseTopicPartition) {
 	if q.Timestamp < oldestSpecial(version) {
 		a.ErrorCode = kerr.UnsupportedVersion.Code
@@ -74,6 +74,9 @@ func (s *Server) listOffset(version int16, replicaID int32, p topic.Partition, q
 	if err != nil {
 		a.ErrorCode = errcode.Of(err)
 		return
+	}
+	if replicaID == consumerReplica {
+		partition.AwaitOffsets(ctx)
 	}
 	lookup := replica.Lookup{
 		Timestamp: q.Timestamp, Isolation: isolation, LeaderEpoch: q.CurrentLeaderEpoch, AnyReplica: replicaID == debugReplica,

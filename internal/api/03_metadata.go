@@ -27,6 +27,7 @@ func (s *Server) metadata(ctx context.Context, r *Request, req *kmsg.MetadataReq
 		}
 		return resp, nil
 	}
+	s.awaitTopicFailover(ctx, r, req)
 	img := s.Metadata()
 	m := metadataBuilder{server: s, r: r, img: img, version: r.Version, listener: r.Listener, withOperations: req.IncludeTopicAuthorizedOperations}
 	if r.Version < 4 || req.AllowAutoTopicCreation {

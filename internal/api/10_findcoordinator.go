@@ -23,6 +23,7 @@ const (
 // __consumer_offsets or __transaction_state to which the key maps.
 func (s *Server) findCoordinator(ctx context.Context, r *Request, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
+	s.awaitCoordinatorFailover(ctx, r, req)
 	var once sync.Once // one attempt for all keys, because each attempt may wait for the controller
 	create := func(name string) { once.Do(func() { s.ensureTopic(ctx, name) }) }
 	if r.Version < 4 {

@@ -8,17 +8,21 @@ import (
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
-// leaderOf returns the leader of a partition according to the metadata, or -1 if there is none. It finds the topic by
-// ID unless that is zero.
+// leaderOf returns the leader of a partition according to the metadata, or -1 if there is none or its broker is
+// fenced. It finds the topic by ID unless that is zero.
 func (s *Server) leaderOf(name []byte, id uuid.UUID, partition int32) (leader, epoch int32) {
-	t := s.Metadata().TopicByID(id)
+	img := s.Metadata()
+	t := img.TopicByID(id)
 	if id.IsZero() {
-		t = s.Metadata().Topic(string(name))
+		t = img.Topic(string(name))
 	}
 	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
 		return -1, -1
 	}
 	p := t.Partitions[partition]
+	if b := img.Broker(p.Leader); b != nil && b.Fenced {
+		return -1, -1
+	}
 	return p.Leader, p.LeaderEpoch
 }
 

@@ -1,11 +1,14 @@
 package api
 
 import (
+	"cmp"
 	"context"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/errcode"
@@ -98,26 +101,46 @@ func (s *Server) verify(ctx context.Context, v *verification) {
 }
 
 // queryCoordinator returns the coordinator's result for each unverified partition, or nil if the coordinator cannot be
-// reached.
-func (s *Server) queryCoordinator(ctx context.Context, v *verification) []kmsg.AddPartitionsToTxnResponseTransactionTopic {
+// reached. It follows a failover of the coordinator, because a producer would back off for longer.
+func (s *Server) queryCoordinator(ctx context.Context, v *verification) (results []kmsg.AddPartitionsToTxnResponseTransactionTopic) {
 	x := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: v.id, ProducerID: v.producer.ID, ProducerEpoch: v.producer.Epoch, VerifyOnly: !v.adds}
 	for name, partitions := range txn.ByTopic(v.unverified) {
 		x.Topics = append(x.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: name, Partitions: partitions})
 	}
+	var giveUp time.Time
+	_ = backoff.Retry(ctx, backoff.Exponential(rerouteBackoffMin, rerouteBackoffMax), func() bool { // ends with ctx
+		var moving bool
+		if results, moving = s.queryCoordinatorOnce(ctx, &x); !moving || !s.Replicas.FastFailover() {
+			return true
+		}
+		giveUp = cmp.Or(giveUp, time.Now().Add(replica.FailoverWait))
+		return time.Now().After(giveUp)
+	})
+	return results
+}
+
+// Retries of a verification during a failover back off exponentially between these limits.
+const (
+	rerouteBackoffMin = 2 * time.Millisecond
+	rerouteBackoffMax = 20 * time.Millisecond
+)
+
+// queryCoordinatorOnce makes one attempt. moving reports that the broker named by the metadata is unreachable or is not the
+// coordinator, as during a failover.
+func (s *Server) queryCoordinatorOnce(ctx context.Context, x *kmsg.AddPartitionsToTxnRequestTransaction) (results []kmsg.AddPartitionsToTxnResponseTransactionTopic, moving bool) {
 	img := s.Metadata()
-	shard, err := shardOf(img, topic.TransactionState, v.id)
+	shard, err := shardOf(img, topic.TransactionState, x.TransactionalID)
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	leader, _ := leaderIn(img, shard)
 	if leader == s.NodeID {
-		return s.addToOne(ctx, &Request{Version: rpc.AddPartitionsVersion}, &x).Topics
+		results = s.addToOne(ctx, &Request{Version: rpc.AddPartitionsVersion}, x).Topics
+	} else if results, err = s.Peers.AddPartitionsToTxn(ctx, leader, *x); err != nil {
+		s.Logger.Debug("transaction verification request to the coordinator failed", "id", x.TransactionalID, "broker", leader, "err", err)
+		return nil, leader >= 0
 	}
-	results, err := s.Peers.AddPartitionsToTxn(ctx, leader, x)
-	if err != nil {
-		s.Logger.Debug("transaction verification request to the coordinator failed", "id", v.id, "broker", leader, "err", err)
-	}
-	return results
+	return results, len(results) > 0 && len(results[0].Partitions) > 0 && results[0].Partitions[0].ErrorCode == kerr.NotCoordinator.Code
 }
 
 // producerError translates the coordinator's error into the one that the producer receives.

@@ -89,6 +89,13 @@ func (l *coordinatorLog) AwaitCommitted(ctx context.Context, p topic.Partition) 
 	return err
 }
 
+// AwaitLeadership implements coordinator.FailoverLog.
+func (l *coordinatorLog) AwaitLeadership(ctx context.Context, p topic.Partition) {
+	if partition, err := l.replicas.Partition(p); err == nil {
+		partition.AwaitLeadership(ctx)
+	}
+}
+
 func (l *coordinatorLog) Replay(ctx context.Context, p topic.Partition, visit func(record.Batch) error) error {
 	_, log, err := l.open(p)
 	if err != nil {

@@ -178,6 +178,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	for _, l := range b.listeners {
 		server.Serve(l.name, l.socket)
 	}
+	b.watchIsolation(c, server)
 	b.enableControlledShutdown(c)
 	return nil
 }

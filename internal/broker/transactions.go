@@ -28,7 +28,7 @@ func (b *Broker) makeTransactions(c *config.Broker) {
 	b.producerIDs = &rpc.ProducerIDAllocator{
 		NodeID: b.logs.NodeID(), Controller: b.controller, Metadata: b.image, Timeout: rpc.ControllerWait(b.mode.Clustered()), Logger: b.logger,
 	}
-	sender := &rpc.MarkerSender{NodeID: b.logs.NodeID(), Local: b.markers, Remote: b.peers, Metadata: b.quorum.Image, Logger: b.logger}
+	sender := &rpc.MarkerSender{NodeID: b.logs.NodeID(), Local: b.markers, Remote: b.peers, Metadata: b.quorum.Image, Changed: b.peers.Changed, Logger: b.logger}
 	b.transactions = txn.New(txn.Options{
 		Log: &coordinatorLog{
 			replicas: b.replicas, logger: b.logger,

@@ -31,6 +31,13 @@ type Log interface {
 	Replay(ctx context.Context, p topic.Partition, visit func(record.Batch) error) error
 }
 
+// A FailoverLog is a Log whose partitions can move to this broker. A client may learn of that a moment before Lead is
+// called.
+type FailoverLog interface {
+	// AwaitLeadership waits briefly if this broker may be about to become the leader of p, and otherwise returns at once.
+	AwaitLeadership(ctx context.Context, p topic.Partition)
+}
+
 // AppendOptions are the commitlog append options that transactional batches and markers need.
 type AppendOptions struct {
 	Guard              *commitlog.VerificationGuard

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync"
 	"time"
@@ -20,7 +21,7 @@ type Options[M StateMachine] struct {
 	Now      func() time.Time        // default time.Now
 	MaxBatch func() int              // current max.message.bytes of the topic, which limits a batch after compression; default 1 MiB
 	Codec    record.Codec            // compression of the batches
-	Loaders  int                     // number of logs that are replayed concurrently; default 4
+	Loaders  int                     // number of logs that are replayed concurrently; default one per CPU, from 4 to 16
 	Logger   *slog.Logger            // nil disables logging
 }
 
@@ -34,7 +35,7 @@ func (o *Options[M]) setDefaults() {
 	if o.MaxBatch == nil {
 		o.MaxBatch = DefaultMaxBatch
 	}
-	o.Loaders = cmp.Or(o.Loaders, 4)
+	o.Loaders = cmp.Or(o.Loaders, min(max(runtime.GOMAXPROCS(0), 4), 16))
 }
 
 // A Runtime runs the shards that this broker leads. All methods may be called
@@ -174,14 +175,20 @@ func (r *Runtime[M]) shardOf(partition int32) (*shard[M], error) {
 	return s, nil
 }
 
-// loadWait is how long Call waits for a shard to finish loading. Most shards load in milliseconds, and some clients
-// give up when they receive COORDINATOR_LOAD_IN_PROGRESS.
-const loadWait = 500 * time.Millisecond
+// loadWait is how long Call waits for a shard to finish loading. Most shards load in milliseconds. Clients back off
+// when they receive COORDINATOR_LOAD_IN_PROGRESS, and some give up. The limit is below their request timeouts.
+const loadWait = 3 * time.Second
 
 // submitAfterLoad is like Submit, but waits up to loadWait for a loading shard, and runs the event on the calling
 // goroutine if the shard is idle.
 func (r *Runtime[M]) submitAfterLoad(ctx context.Context, partition int32, e Event[M]) error {
 	s, err := r.shardOf(partition)
+	if err == ErrNotCoordinator {
+		if log, ok := r.o.Log.(FailoverLog); ok {
+			log.AwaitLeadership(ctx, topic.Partition{Topic: r.o.Topic, Partition: partition})
+			s, err = r.shardOf(partition)
+		}
+	}
 	if err != nil || s.tryRunInline(e) {
 		return err
 	}

@@ -14,13 +14,14 @@ import (
 // A client that is sent to a dead leader, or is rejected by a broker that is just becoming the leader, backs off for
 // longer than a failover takes. Requests therefore wait briefly while this broker expects a failover.
 
-// failoverWait limits that wait. It includes the election of a controller, because the dead broker may have been the
+// FailoverWait limits that wait. It includes the election of a controller, because the dead broker may have been the
 // active one.
-const failoverWait = time.Second
+const FailoverWait = time.Second
 
 // A failover tracks the signs that partitions are about to get new leaders. It is safe for concurrent use.
 type failover struct {
 	suspected atomic.Bool // mu.suspects is not empty
+	isolated  atomic.Bool // see SetIsolated
 
 	mu struct {
 		sync.Mutex
@@ -41,7 +42,7 @@ func (m *Manager) suspect(broker int32) {
 	if f.mu.suspects == nil {
 		f.mu.suspects = map[int32]time.Time{}
 	}
-	f.mu.suspects[broker] = time.Now().Add(failoverWait)
+	f.mu.suspects[broker] = time.Now().Add(FailoverWait)
 	f.suspected.Store(true)
 }
 
@@ -102,11 +103,14 @@ func (f *failover) await(ctx context.Context, end func() time.Time) {
 	}
 }
 
+// FastFailover returns Options.FastFailover.
+func (m *Manager) FastFailover() bool { return m.o.FastFailover }
+
 // ExpectsFailover reports whether AwaitFailover may wait. It takes no lock.
 func (m *Manager) ExpectsFailover() bool { return m.failover.suspected.Load() }
 
 // AwaitFailover waits while this broker has just lost its connection to one of the given leaders, and has neither
-// reached it again nor applied its fencing. It returns at most failoverWait after the connection was lost.
+// reached it again nor applied its fencing. It returns at most FailoverWait after the connection was lost.
 func (m *Manager) AwaitFailover(ctx context.Context, leaders []int32) {
 	f := &m.failover
 	f.await(ctx, func() (end time.Time) {
@@ -127,7 +131,7 @@ func (p *Partition) AwaitLeadership(ctx context.Context) {
 	if p.State().Removed || !m.o.FastFailover {
 		return
 	}
-	f, limit := &m.failover, time.Now().Add(failoverWait)
+	f, limit := &m.failover, time.Now().Add(FailoverWait)
 	f.await(ctx, func() time.Time {
 		if mp := m.Image().Partition(p.ID()); f.mu.applying && mp != nil && mp.Leader == m.o.NodeID {
 			return limit
@@ -215,3 +219,10 @@ func (m *Manager) FollowersSilent(d time.Duration) (silent bool) {
 	})
 	return silent
 }
+
+// SetIsolated records whether this broker has lost contact with both the controller and all its followers. Other brokers
+// have then probably taken over its partitions.
+func (m *Manager) SetIsolated(isolated bool) { m.failover.isolated.Store(isolated) }
+
+// Isolated returns the value of the last SetIsolated. It takes no lock.
+func (m *Manager) Isolated() bool { return m.failover.isolated.Load() }

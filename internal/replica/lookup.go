@@ -47,7 +47,7 @@ func (p *Partition) Lookup(q Lookup) (segment.TimestampOffset, error) {
 // forLookup returns the log and the state if this broker may serve q.
 func (p *Partition) forLookup(q Lookup) (*commitlog.Log, *PartitionState, error) {
 	log, s, err := p.leading(q.LeaderEpoch)
-	if err == ErrNotLeaderOrFollower && q.AnyReplica {
+	if err == ErrNotLeaderOrFollower && q.AnyReplica && log != nil { // a resigned leader returns no log
 		err = nil
 	}
 	return log, s, err

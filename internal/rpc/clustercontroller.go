@@ -4,9 +4,11 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -63,8 +65,23 @@ func createTopicsOf(topics []controller.NewTopic, validateOnly bool) *kmsg.Creat
 	return req
 }
 
-// AllocateProducerIDs requests a block of producer IDs from the active controller.
+// Retries of AllocateProducerIDs back off exponentially between these limits.
+const (
+	allocateBackoffMin = 2 * time.Millisecond
+	allocateBackoffMax = 20 * time.Millisecond
+)
+
+// AllocateProducerIDs requests a block of producer IDs from the active controller. It retries until ctx is done while no
+// active controller responds, so that an election costs the waiting producers no backoff.
 func (c *ClusterController) AllocateProducerIDs(ctx context.Context, broker int32, brokerEpoch int64) (first int64, count int, err error) {
+	_ = backoff.Retry(ctx, backoff.Exponential(allocateBackoffMin, allocateBackoffMax), func() bool { // err is more specific
+		first, count, err = c.allocateOnce(ctx, broker, brokerEpoch)
+		return controller.KindOf(err) != controller.NotController
+	})
+	return first, count, err
+}
+
+func (c *ClusterController) allocateOnce(ctx context.Context, broker int32, brokerEpoch int64) (first int64, count int, err error) {
 	if c.Active.Leads() {
 		return c.Controller.AllocateProducerIDs(ctx, broker, brokerEpoch)
 	}
@@ -72,7 +89,7 @@ func (c *ClusterController) AllocateProducerIDs(ctx context.Context, broker int3
 	req.BrokerID, req.BrokerEpoch = broker, brokerEpoch
 	received, err := c.Active.Request(ctx, req, 0)
 	if err != nil {
-		return 0, 0, err
+		return 0, 0, &controller.Error{Kind: controller.NotController, Message: err.Error()}
 	}
 	resp := received.(*kmsg.AllocateProducerIDsResponse)
 	return resp.ProducerIDStart, int(resp.ProducerIDLen), errcode.ToController(resp.ErrorCode, nil)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,7 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// Retries of markers back off exponentially between these limits.
+// Retries of markers back off exponentially between these limits. A change to a partition ends the backoff.
 const (
 	markerBackoffMin = 5 * time.Millisecond
 	markerBackoffMax = 500 * time.Millisecond
@@ -45,28 +46,61 @@ type MarkerSender struct {
 	Local    MarkerWriter
 	Remote   BrokerClient
 	Metadata func() *metadata.Image
+	Changed  func() <-chan struct{} // if set, returns a channel that is closed when Metadata has changed
 	Logger   *slog.Logger
 }
 
 // Send delivers a marker to the leader of each partition. It retries until every partition that still exists has committed
 // the marker or has rejected it permanently, or until ctx is done.
 func (s *MarkerSender) Send(ctx context.Context, m coordinator.Marker, partitions []topic.Partition) {
-	attempts := 0
-	backoff.Retry(ctx, backoff.Exponential(markerBackoffMin, markerBackoffMax), func() bool {
+	delays := backoff.Exponential(markerBackoffMin, markerBackoffMax)
+	for attempts := 1; ; attempts++ {
+		img := s.Metadata()
 		var err error
-		if partitions, err = s.sendToLeaders(ctx, m, partitions); len(partitions) == 0 {
-			return true
+		if partitions, err = s.sendToLeaders(ctx, img, m, partitions); len(partitions) == 0 {
+			return
 		}
-		if attempts++; attempts%markerAttemptsPerWarning == 0 {
+		if attempts%markerAttemptsPerWarning == 0 {
 			s.Logger.Warn("transaction markers have not been written yet; retrying", "producer", m.ProducerID, "partitions", len(partitions), "first", partitions[0], "err", err)
 		}
-		return false
-	})
+		if s.awaitChange(ctx, img, partitions, delays.Next()) {
+			delays.Reset()
+		}
+		if ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// awaitChange waits up to limit for the metadata of one of the partitions to differ from img, and reports whether it does.
+func (s *MarkerSender) awaitChange(ctx context.Context, img *metadata.Image, partitions []topic.Partition, limit time.Duration) bool {
+	timer := time.NewTimer(limit)
+	defer timer.Stop()
+	for {
+		var changed <-chan struct{}
+		if s.Changed != nil {
+			changed = s.Changed()
+		}
+		now := s.Metadata()
+		if slices.ContainsFunc(partitions, func(p topic.Partition) bool {
+			before, after := img.Partition(p), now.Partition(p)
+			return after == nil || after.PartitionEpoch != before.PartitionEpoch
+		}) {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-timer.C:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
 }
 
 // sendToLeaders makes one attempt with all leaders concurrently. It returns the partitions to retry, and the first error.
-func (s *MarkerSender) sendToLeaders(ctx context.Context, m coordinator.Marker, partitions []topic.Partition) (retry []topic.Partition, firstErr error) {
-	img, byLeader := s.Metadata(), map[int32][]topic.Partition{}
+func (s *MarkerSender) sendToLeaders(ctx context.Context, img *metadata.Image, m coordinator.Marker, partitions []topic.Partition) (retry []topic.Partition, firstErr error) {
+	byLeader := map[int32][]topic.Partition{}
 	for _, p := range partitions {
 		if state := img.Partition(p); state != nil {
 			byLeader[state.Leader] = append(byLeader[state.Leader], p)

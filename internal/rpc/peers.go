@@ -25,6 +25,7 @@ type Peers struct {
 		sync.Mutex
 		image    *metadata.Image
 		unfenced map[int32]*unfencedPeriod
+		changed  chan struct{} // closed by the next SetImage; nil if no caller of Changed is waiting
 	}
 	closing sync.WaitGroup // the connections of periods that have ended
 }
@@ -52,6 +53,10 @@ func (p *Peers) SetImage(img *metadata.Image) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.mu.image = img
+	if p.mu.changed != nil {
+		close(p.mu.changed)
+		p.mu.changed = nil
+	}
 	for id, period := range p.mu.unfenced {
 		if isUnfenced(img, id) && img.Broker(id).Epoch == period.epoch {
 			continue
@@ -64,6 +69,16 @@ func (p *Peers) SetImage(img *metadata.Image) {
 			}
 		})
 	}
+}
+
+// Changed returns a channel that the next SetImage closes.
+func (p *Peers) Changed() <-chan struct{} {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.mu.changed == nil {
+		p.mu.changed = make(chan struct{})
+	}
+	return p.mu.changed
 }
 
 func isUnfenced(img *metadata.Image, id int32) bool {
