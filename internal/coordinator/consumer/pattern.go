@@ -3,6 +3,7 @@ package consumer
 import (
 	"context"
 	"fmt"
+	"iter"
 	"regexp"
 	"regexp/syntax"
 	"slices"
@@ -39,15 +40,22 @@ func sizeOf(tree *syntax.Regexp) int {
 
 // Match returns the sorted names of the topics whose whole name matches pattern. The result is incomplete if ctx is
 // done.
-func Match(ctx context.Context, pattern string, img *metadata.Image) (names []string) {
+func Match(ctx context.Context, pattern string, img *metadata.Image) []string {
+	return MatchNames(ctx, pattern, func(yield func(string) bool) {
+		img.Topics()(func(t *metadata.Topic) bool { return yield(t.Name) })
+	})
+}
+
+// MatchNames is like Match for the given topic names.
+func MatchNames(ctx context.Context, pattern string, candidates iter.Seq[string]) (names []string) {
 	re, err := regexp.Compile(pattern)
 	if err != nil { // only possible for a pattern from the log; requests are validated
 		return nil
 	}
 	re.Longest()
-	for t := range img.Topics() {
-		if ctx.Err() == nil && re.FindString(t.Name) == t.Name {
-			names = append(names, t.Name)
+	for name := range candidates {
+		if ctx.Err() == nil && re.FindString(name) == name {
+			names = append(names, name)
 		}
 	}
 	slices.Sort(names)

@@ -102,7 +102,7 @@ func (s *Shard) store(r *CommitRequest, values []*offset, first int64) {
 		if c := &r.Offsets[i]; r.Transaction != nil {
 			s.putPending(r.Transaction.Producer.ID, g, c.Topic, c.Partition, v)
 		} else {
-			g.offsets.put(c.Topic, c.Partition, v)
+			s.putOffset(g, c.Topic, c.Partition, v)
 		}
 	}
 }

@@ -48,8 +48,9 @@ type Coordinator struct {
 // shared holds the options and state that all shards share.
 type shared struct {
 	Options
-	topicCreated   atomic.Int64  // offset of the latest metadata that created a topic
-	resolvers      chan struct{} // semaphore: one token per group whose patterns are being resolved
+	topicCreated   atomic.Int64                 // offset of the latest metadata that created a topic
+	recentTopics   atomic.Pointer[recentTopics] // nil before the first metadata
+	resolvers      chan struct{}                // semaphore: one token per group whose patterns are being resolved
 	rebalanceTimes metrics.Histogram
 }
 
@@ -95,6 +96,7 @@ func (c *Coordinator) Resign(partition, epoch int32) { c.runtime.Resign(partitio
 // Apply handles a metadata change. It records that topics were created, so that regular expressions are resolved again,
 // and starts to delete the offsets of deleted topics. It does not wait for the deletion.
 func (c *Coordinator) Apply(d *metadata.Delta) {
+	c.o.recentTopics.Store(c.o.recentTopics.Load().with(d))
 	if slices.ContainsFunc(d.ChangedTopics, func(t metadata.TopicChange) bool { return t.Old == nil }) {
 		c.o.topicCreated.Store(d.After.Offset)
 	}

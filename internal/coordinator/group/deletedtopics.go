@@ -1,6 +1,7 @@
 package group
 
 import (
+	"iter"
 	"maps"
 	"slices"
 	"time"
@@ -36,7 +37,7 @@ func ofTopic(img *metadata.Image, name string, id uuid.UUID) filter {
 // DropTopics deletes the offsets of deleted topics, but not those of a topic with the same name and another ID. It must
 // run exclusively.
 func (s *Shard) DropTopics(step *coordinator.Step, topics map[string]uuid.UUID) {
-	s.dropOffsets(step, func(name string) filter {
+	s.dropOffsets(step, maps.Keys(topics), func(name string) filter {
 		id, deleted := topics[name]
 		return func(o *offset) bool { return !deleted || !o.isOf(id) }
 	})
@@ -46,14 +47,15 @@ func (s *Shard) DropTopics(step *coordinator.Step, topics map[string]uuid.UUID) 
 // run exclusively.
 func (s *Shard) dropStale(step *coordinator.Step) {
 	img := s.o.Metadata()
-	s.dropOffsets(step, func(name string) filter { return ofTopic(img, name, uuid.Zero) })
+	s.dropOffsets(step, maps.Keys(s.byTopic), func(name string) filter { return ofTopic(img, name, uuid.Zero) })
 	s.timers.Set(timerKey{kind: timerStale}, step.Now.Add(max(s.cfg.ExpiryInterval, staleGrace)))
 }
 
 // dropOffsets writes a tombstone for each partition that has no offset to keep. A tombstone deletes the committed offset and the
-// pending offsets alike, so a partition that has offsets of both a deleted topic and its successor is skipped.
-func (s *Shard) dropOffsets(step *coordinator.Step, keep func(topic string) filter) {
-	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
+// pending offsets alike, so a partition that has offsets of both a deleted topic and its successor is skipped. keep must
+// select all committed offsets of other topics than the given ones.
+func (s *Shard) dropOffsets(step *coordinator.Step, topics iter.Seq[string], keep func(topic string) filter) {
+	for _, id := range s.affectedGroups(topics, keep) {
 		g := s.groups[id]
 		list := slices.DeleteFunc(s.allOffsets(g), func(p partition) bool {
 			o, kept := g.offsets.get(p.topic, p.index), keep(p.topic)
@@ -61,4 +63,25 @@ func (s *Shard) dropOffsets(step *coordinator.Step, keep func(topic string) filt
 		})
 		s.deleteOffsets(step, g, list, s.warnOnError(g, "failed to delete the offsets of deleted topics"))
 	}
+}
+
+// affectedGroups returns the sorted IDs of the groups that have pending offsets, or a committed offset of one of the
+// topics that keep does not select.
+func (s *Shard) affectedGroups(topics iter.Seq[string], keep func(topic string) filter) (ids []string) {
+	for topic := range topics {
+		kept := keep(topic)
+		for g := range s.byTopic[topic] {
+			for _, o := range g.offsets[topic] {
+				if !kept(o) {
+					ids = append(ids, g.id)
+					break
+				}
+			}
+		}
+	}
+	for _, t := range s.transactions {
+		ids = slices.AppendSeq(ids, maps.Keys(t))
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }

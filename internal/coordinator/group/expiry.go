@@ -128,8 +128,7 @@ func (s *Shard) deleteOffsets(step *coordinator.Step, g *group, list []partition
 			return
 		}
 		for _, p := range chunk {
-			g.offsets.remove(p.topic, p.index)
-			s.removePending(g, p.topic, p.index)
+			s.removeOffset(g, p.topic, p.index)
 		}
 		s.deleteOffsets(step, g, list[len(chunk):], done)
 	})

@@ -45,8 +45,8 @@ func TestExpiryIsLogged(t *testing.T) {
 	s := replayed()
 	s.log = slog.New(slog.NewTextHandler(&log, nil))
 	now := time.UnixMilli(1000).Add(s.cfg.OffsetsRetention)
-	s.groupFor("old").offsets.put("t", 0, &offset{committedMs: 1000, expiresMs: noExpiry})
-	s.groupFor("new").offsets.put("t", 0, &offset{committedMs: 1001, expiresMs: noExpiry})
+	s.putOffset(s.groupFor("old"), "t", 0, &offset{committedMs: 1000, expiresMs: noExpiry})
+	s.putOffset(s.groupFor("new"), "t", 0, &offset{committedMs: 1001, expiresMs: noExpiry})
 	s.expire(&coordinator.Step{Now: now})
 	if got := log.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "group=old count=1") {
 		t.Errorf("got %s", got)

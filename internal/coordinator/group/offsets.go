@@ -177,7 +177,7 @@ func (s *Shard) EndTransaction(producerID int64, commit bool) {
 		g := s.groups[groupID]
 		g.pending -= pending.count()
 		if commit {
-			g.offsets.merge(pending)
+			s.mergeOffsets(g, pending)
 		}
 	}
 	delete(s.transactions, producerID)

@@ -56,8 +56,7 @@ func (s *Shard) replayOffset(r coordinator.Replayed) error {
 	}
 	if r.Value == nil {
 		if g := s.groups[key.Group]; g != nil {
-			g.offsets.remove(key.Topic, key.Partition)
-			s.removePending(g, key.Topic, key.Partition)
+			s.removeOffset(g, key.Topic, key.Partition)
 			s.removeIfUnused(g)
 		}
 		return nil
@@ -72,7 +71,7 @@ func (s *Shard) replayOffset(r coordinator.Replayed) error {
 		s.putPending(r.ProducerID, g, key.Topic, key.Partition, o)
 		return nil
 	}
-	g.offsets.put(key.Topic, key.Partition, o)
+	s.putOffset(g, key.Topic, key.Partition, o)
 	return nil
 }
 

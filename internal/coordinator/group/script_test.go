@@ -511,6 +511,7 @@ type testingT interface {
 // checkInvariants checks for states that no sequence of requests may lead to.
 func (h *harness) checkInvariants(t testingT) {
 	t.Helper()
+	h.checkTopicIndex(t)
 	for id, g := range h.shard.groups {
 		if g.id != id || len(g.byID) != len(g.members) {
 			t.Errorf("group %q: %d members, %d by id", id, len(g.members), len(g.byID))

@@ -15,7 +15,8 @@ type Shard struct {
 	newID func() string // returns the unique part of a member ID
 	log   *slog.Logger
 
-	groups map[string]*group
+	groups  map[string]*group
+	byTopic topicIndex
 	// transactions holds the offsets of open transactions, by producer ID.
 	transactions map[int64]transaction
 	timers       coordinator.Timers[timerKey]
@@ -49,6 +50,7 @@ func (o *shared) newShard(newID func() string) *Shard {
 		newID:        newID,
 		log:          o.Logger,
 		groups:       make(map[string]*group),
+		byTopic:      make(topicIndex),
 		transactions: make(map[int64]transaction),
 	}
 }
@@ -147,6 +149,7 @@ func (s *Shard) dropMembers(g *group) {
 func (s *Shard) dropGroup(g *group) {
 	s.dropMembers(g)
 	s.dropPending(g)
+	s.unindexGroup(g)
 	delete(s.groups, g.id)
 }
 
