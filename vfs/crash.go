@@ -71,9 +71,18 @@ type fileChange struct {
 	truncate bool
 }
 
+// doubleMax is the size up to which a file's buffer doubles when it is full. append alone would copy it far more often.
+const doubleMax = 1 << 20
+
 func (c fileChange) applyTo(b []byte) []byte {
 	if c.truncate {
 		return resized(b, c.offset)
+	}
+	if c.offset == int64(len(b)) {
+		if len(c.data) > cap(b)-len(b) {
+			b = slices.Grow(b, max(len(c.data), min(len(b), doubleMax)))
+		}
+		return append(b, c.data...)
 	}
 	if end := c.offset + int64(len(c.data)); end > int64(len(b)) && len(c.data) > 0 {
 		b = resized(b, end)
@@ -100,7 +109,11 @@ func (n *memNode) syncLocked() {
 	for _, c := range n.pending {
 		n.synced = c.applyTo(n.synced)
 	}
-	n.pending = nil
+	if len(n.pending) == 1 { // a file that is synced after each write keeps its list
+		n.pending[0], n.pending = fileChange{}, n.pending[:0]
+	} else {
+		n.pending = nil
+	}
 }
 
 // CrashClone returns a copy of the file system as it might be found after a power failure at this moment. Everything

@@ -135,18 +135,24 @@ func (m *Mem) before(op Op) error {
 	return nil
 }
 
-// split returns the elements of a path, without the volume name that it may have on Windows.
-func split(name string) []string {
-	name = path.Clean("/" + filepath.ToSlash(name[len(filepath.VolumeName(name)):]))[1:]
-	if name == "" {
-		return nil
+// fromRoot returns the shortest form of a path, without a leading slash and without the volume name that it may have on
+// Windows. The root is the empty string.
+func fromRoot(name string) string {
+	name = filepath.ToSlash(name[len(filepath.VolumeName(name)):])
+	if !strings.HasPrefix(name, "/") {
+		name = "/" + name
 	}
-	return strings.Split(name, "/")
+	return path.Clean(name)[1:]
 }
 
-func (m *Mem) findLocked(name string) (*memNode, error) {
+func (m *Mem) findLocked(name string) (*memNode, error) { return m.walkLocked(fromRoot(name)) }
+
+// walkLocked returns the node of a path that is in the form of fromRoot.
+func (m *Mem) walkLocked(rest string) (*memNode, error) {
 	n := m.root
-	for _, elem := range split(name) {
+	for rest != "" {
+		var elem string
+		elem, rest, _ = strings.Cut(rest, "/")
 		if !n.dir {
 			return nil, errNotDir
 		}
@@ -161,16 +167,15 @@ func (m *Mem) findLocked(name string) (*memNode, error) {
 
 // parentLocked returns the parent directory of name, and the last element of name.
 func (m *Mem) parentLocked(name string) (*memNode, string, error) {
-	elems := split(name)
-	if len(elems) == 0 {
+	parent, elem := path.Split(fromRoot(name))
+	if elem == "" {
 		return nil, "", fs.ErrInvalid
 	}
-	last := len(elems) - 1
-	dir, err := m.findLocked(strings.Join(elems[:last], "/"))
+	dir, err := m.walkLocked(parent)
 	if err == nil && !dir.dir {
 		err = errNotDir
 	}
-	return dir, elems[last], err
+	return dir, elem, err
 }
 
 // OpenFile implements FS. The hook sees OpCreate if os.O_CREATE is set and the file is missing, and OpOpen otherwise.
@@ -311,7 +316,7 @@ func (m *Mem) Mkdir(name string, perm fs.FileMode) error {
 	}
 	defer m.mu.Unlock()
 	dir, elem, err := m.parentLocked(name)
-	if len(split(name)) == 0 || err == nil && dir.entries[elem] != nil {
+	if fromRoot(name) == "" || err == nil && dir.entries[elem] != nil {
 		err = fs.ErrExist
 	}
 	if err != nil {

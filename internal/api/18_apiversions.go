@@ -43,6 +43,7 @@ func (s *Server) advertised() (list []kmsg.ApiVersionsResponseApiKey) {
 	if !s.forControllers && !s.isActiveController() {
 		theirs = s.Active.Served()
 	}
+	list = make([]kmsg.ApiVersionsResponseApiKey, 0, len(s.apis))
 	for _, a := range s.apis {
 		if a == nil || a.unlisted && !s.Telemetry.Configured() {
 			continue

@@ -193,7 +193,7 @@ func (l *Log) loadBatchLocked(s *logSegment, batch record.Batch, skip int64) err
 // appending. A batch is valid until take returns. bad is the first framing error or error from take, which ends the
 // walk. err is a read error.
 func walk(file vfs.File, size int64, take func(record.Batch) error) (bad, err error) {
-	buf := make([]byte, 256<<10)
+	buf := make([]byte, min(size, 256<<10))
 	var position int64
 	for have := 0; ; { // buf[:have] holds the file's bytes from position on
 		want := buf[have:min(int64(len(buf)), size-position)]

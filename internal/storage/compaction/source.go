@@ -17,7 +17,7 @@ type source struct {
 	position int64 // file position of the next read
 	last     int64 // last offset read
 	buf      []byte
-	size     int // normal size of buf; it grows for a larger batch
+	size     int // normal size of buf; it is smaller for a small segment, and grows for a larger batch
 	large    int // a batch length above this may be corrupt
 
 	corrupt  bool // a corrupt range was skipped
@@ -28,8 +28,8 @@ type source struct {
 func (r *source) open(s commitlog.CleanSegment, position int64) {
 	r.CleanSegment, r.position, r.corrupt, r.scrubbed = s, position, false, false
 	r.last = s.BaseOffset() - 1
-	if len(r.buf) != r.size {
-		r.buf = make([]byte, r.size)
+	if need := int(min(int64(r.size), s.Bytes)); len(r.buf) < need || len(r.buf) > r.size {
+		r.buf = make([]byte, need)
 	}
 }
 
