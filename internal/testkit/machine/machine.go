@@ -40,13 +40,18 @@ func (m *Machine) NewProcess() *Process {
 
 // Kill acts like SIGKILL on the latest process. Its connections are reset and its file operations fail. Everything that
 // it wrote stays on Disk, synced or not.
-func (m *Machine) Kill() {
+func (m *Machine) Kill() { m.end(m.Host.Kill) }
+
+// Exit is like Kill, but the connections end as they do on Linux; see memnet.Host.Exit.
+func (m *Machine) Exit() { m.end(m.Host.Exit) }
+
+func (m *Machine) end(disconnect func()) {
 	if m.process == nil {
 		return
 	}
 	m.process.killed.Store(true)
 	m.process, m.Disk = nil, m.Disk.Kill()
-	m.Host.Kill()
+	disconnect()
 }
 
 // A Process is one run of a broker, and implements the broker's Network. Once killed, it can neither listen nor connect.

@@ -10,7 +10,7 @@ import (
 
 // A Conn is one end of a connection.
 type Conn struct {
-	host          *Host
+	host, peer    *Host
 	local, remote net.Addr
 	in, out       *stream
 	closed        atomic.Bool
@@ -46,6 +46,12 @@ func (c *Conn) Close() error {
 	if c.closed.Swap(true) {
 		return c.wrapError("close", net.ErrClosed)
 	}
+	c.shut()
+	return nil
+}
+
+// shut closes both directions at this end, and notifies the peer after the data that was written.
+func (c *Conn) shut() {
 	c.host.forget(c)
 	c.out.endWrites(net.ErrClosed)
 	c.in.abandon()
@@ -53,7 +59,6 @@ func (c *Conn) Close() error {
 		c.out.finish()
 		c.in.endWrites(syscall.EPIPE)
 	})
-	return nil
 }
 
 // CloseWrite closes the sending direction, like net.TCPConn.CloseWrite.

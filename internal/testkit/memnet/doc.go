@@ -2,8 +2,9 @@
 // listeners, and connections that behave like TCP.
 //
 // All blocking uses channels or sync.Cond, so virtual time advances in a testing/synctest bubble. Data is never lost
-// or reordered. Tests inject faults explicitly: they kill a host's process (Host.Kill), or cut, heal or delay the
-// one-way link between two hosts (Network.Link).
+// or reordered. Tests inject faults explicitly: they end or freeze a host's process (Host.Kill, Host.Exit,
+// Host.Freeze), or make the one-way link between two hosts hold back or delay data, or refuse connections
+// (Network.Link).
 //
 //	          Write                Read
 //	client ----------> stream ----------> server      a Conn is one end of two streams

@@ -12,6 +12,8 @@ type Link struct {
 	// mu guards the fields below. It is held only briefly, and may be taken while a stream's mutex is held.
 	mu      sync.Mutex
 	cut     bool
+	frozen  int // how many of the two hosts are frozen
+	refuses bool
 	delay   func() time.Duration // nil for no delay
 	changed chan struct{}        // closed when any of the above changes
 	held    map[*stream]struct{} // streams with data to deliver when the link is healed
@@ -38,6 +40,11 @@ func (h *Host) linkLocked(to *Host) *Link {
 	l := h.links[to]
 	if l == nil {
 		l = newLink()
+		for _, end := range []*Host{h, to} {
+			if end.thawed != nil {
+				l.frozen++
+			}
+		}
 		h.links[to] = l
 	}
 	return l
@@ -94,6 +101,19 @@ func (l *Link) Cut() { l.change(func() { l.cut = true }) }
 // Heal unblocks the link. Data that was held back is delivered first.
 func (l *Link) Heal() { l.change(func() { l.cut = false }) }
 
+// SetRefusing makes attempts to connect over the link fail with ECONNREFUSED, like a firewall that rejects them. Open
+// connections are not affected.
+func (l *Link) SetRefusing(refuses bool) { l.change(func() { l.refuses = refuses }) }
+
+func (l *Link) isRefusing() bool {
+	if l == nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.refuses
+}
+
 // SetDelay delays everything that is sent from now on, without reordering it. delay is called once per packet, by one
 // goroutine at a time. nil removes the delay.
 func (l *Link) SetDelay(delay func() time.Duration) { l.change(func() { l.delay = delay }) }
@@ -104,7 +124,7 @@ func (l *Link) change(f func()) {
 	close(l.changed)
 	l.changed = make(chan struct{})
 	var held []*stream
-	if !l.cut {
+	if !l.holdsLocked() {
 		for s := range l.held {
 			held = append(held, s)
 		}
@@ -116,17 +136,19 @@ func (l *Link) change(f func()) {
 	}
 }
 
-// isCut reports whether the link is cut. If so, s.deliver is called when the link is healed.
-func (l *Link) isCut(s *stream) bool {
+func (l *Link) holdsLocked() bool { return l.cut || l.frozen > 0 }
+
+// holds reports whether the link holds data back. If so, s.deliver is called when that ends.
+func (l *Link) holds(s *stream) bool {
 	if l == nil {
 		return false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.cut {
+	if l.holdsLocked() {
 		l.held[s] = struct{}{}
 	}
-	return l.cut
+	return l.holdsLocked()
 }
 
 // draw returns the delay for a packet that is sent now.

@@ -32,15 +32,17 @@ const connectTimeout = 127 * time.Second
 
 // A Host has a name and an IP address, under which other hosts reach its listeners.
 type Host struct {
-	network *Network
-	name    string
-	addr    netip.Addr
+	network  *Network
+	name     string
+	addr     netip.Addr
+	addrText string
 
 	// Guarded by Network.mu.
 	listeners map[uint16]*listener
 	conns     map[*Conn]struct{} // the connection ends on this host
 	next      uint16             // the port to pick next
 	links     map[*Host]*Link    // outgoing links, created on first use
+	thawed    chan struct{}      // closed by Thaw; nil unless the host is frozen
 }
 
 // AddHost adds a host. Its name must be unique.
@@ -54,7 +56,7 @@ func (n *Network) AddHost(name string) *Host {
 	if len(n.hosts) > 0 {
 		addr = n.hosts[len(n.hosts)-1].addr.Next()
 	}
-	h := &Host{network: n, name: name, addr: addr, listeners: map[uint16]*listener{}, conns: map[*Conn]struct{}{}, next: firstPort, links: map[*Host]*Link{}}
+	h := &Host{network: n, name: name, addr: addr, addrText: addr.String(), listeners: map[uint16]*listener{}, conns: map[*Conn]struct{}{}, next: firstPort, links: map[*Host]*Link{}}
 	n.hosts = append(n.hosts, h)
 	return h
 }
@@ -75,7 +77,7 @@ func (n *Network) findLocked(host string) *Host {
 		return h
 	}
 	for _, h := range n.hosts {
-		if h.name == host || h.addr.String() == host {
+		if h.name == host || h.addrText == host {
 			return h
 		}
 	}
@@ -98,7 +100,7 @@ func (h *Host) LookupNetIP(_ context.Context, _, host string) ([]netip.Addr, err
 // isOwn reports whether a host name or address refers to this host.
 func (h *Host) isOwn(host string) bool {
 	switch host {
-	case "", "0.0.0.0", "::", "localhost", "127.0.0.1", "::1", h.name, h.addr.String():
+	case "", "0.0.0.0", "::", "localhost", "127.0.0.1", "::1", h.name, h.addrText:
 		return true
 	}
 	return false
@@ -174,6 +176,9 @@ func (h *Host) dial(ctx context.Context, address string) (*Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := h.awaitThaw(ctx); err != nil {
+		return nil, err
+	}
 	tries, cancel := context.WithTimeoutCause(ctx, connectTimeout, os.NewSyscallError("connect", syscall.ETIMEDOUT))
 	defer cancel()
 	there, back := h.linksWith(peer)
@@ -212,6 +217,9 @@ func (h *Host) linksWith(peer *Host) (there, back *Link) {
 
 // connect connects to the listener on a port of peer. It blocks while the listener's backlog is full.
 func (h *Host) connect(ctx context.Context, peer *Host, port uint16, there, back *Link) (*Conn, error) {
+	if there.isRefusing() {
+		return nil, os.NewSyscallError("connect", syscall.ECONNREFUSED)
+	}
 	near, far, l := h.pair(peer, port, there, back)
 	if l == nil {
 		return nil, os.NewSyscallError("connect", syscall.ECONNREFUSED)
@@ -240,7 +248,7 @@ func (h *Host) pair(peer *Host, port uint16, there, back *Link) (near, far *Conn
 		return nil, nil, nil
 	}
 	near, far = newPair(h.address(h.pickLocked()), peer.address(port), there, back)
-	near.host, far.host = h, peer
+	near.host, near.peer, far.host, far.peer = h, peer, peer, h
 	h.conns[near], peer.conns[far] = struct{}{}, struct{}{}
 	return near, far, l
 }
@@ -254,19 +262,4 @@ func (h *Host) forget(c *Conn) {
 	h.network.mu.Lock()
 	defer h.network.mu.Unlock()
 	delete(h.conns, c)
-}
-
-// Kill closes the host's listeners and resets its connections, as if its process had died. Each peer notices once the
-// reset has crossed the link. A new process may listen again afterwards.
-func (h *Host) Kill() {
-	h.network.mu.Lock()
-	listeners, conns := h.listeners, h.conns
-	h.listeners, h.conns = map[uint16]*listener{}, map[*Conn]struct{}{}
-	h.network.mu.Unlock()
-	for _, l := range listeners {
-		l.close()
-	}
-	for c := range conns {
-		c.reset()
-	}
 }

@@ -50,7 +50,6 @@ func (d *deadline) isOver() bool { return !d.at.IsZero() && !time.Now().Before(d
 func (d *deadline) stop() {
 	if d.timer != nil {
 		d.timer.Stop()
-		d.timer = nil
 	}
 }
 
@@ -110,8 +109,8 @@ func (s *stream) write(p []byte) (n int, err error) {
 // sendLocked sends a copy of data.
 func (s *stream) sendLocked(data []byte) {
 	wait := s.link.draw()
-	if len(s.flight) == 0 && wait == 0 && !s.link.isCut(s) {
-		s.arriveLocked(data)
+	if len(s.flight) == 0 && wait == 0 && !s.link.holds(s) {
+		s.arriveLocked(data, false)
 		return
 	}
 	s.queueLocked(packet{data: bytes.Clone(data)}, wait)
@@ -153,29 +152,39 @@ func (s *stream) deliver() {
 // advanceLocked delivers the data that is due, and returns the signals that are due. It arranges for deliver to be
 // called when the next packet is due or the link is healed.
 func (s *stream) advanceLocked() (signal []func()) {
-	for len(s.flight) > 0 && !s.link.isCut(s) {
+	for len(s.flight) > 0 && !s.link.holds(s) {
 		p := s.flight[0]
 		if wait := time.Until(p.due); wait > 0 {
-			if s.arrival != nil {
-				s.arrival.Stop()
+			if s.arrival == nil {
+				s.arrival = time.AfterFunc(wait, s.deliver)
+			} else {
+				s.arrival.Reset(wait)
 			}
-			s.arrival = time.AfterFunc(wait, s.deliver)
 			break
 		}
-		s.flight = s.flight[1:]
+		if s.flight[0] = (packet{}); len(s.flight) == 1 {
+			s.flight = s.flight[:0] // keeps the capacity
+		} else {
+			s.flight = s.flight[1:]
+		}
 		s.flying -= len(p.data)
 		if p.signal != nil {
 			signal = append(signal, p.signal)
 		} else {
-			s.arriveLocked(p.data)
+			s.arriveLocked(p.data, true)
 		}
 	}
 	return signal
 }
 
-// arriveLocked makes data available to readers, unless the reading end is closed.
-func (s *stream) arriveLocked(data []byte) {
-	if s.readError == nil {
+// arriveLocked makes data available to readers, unless the reading end is closed. If owned is true, the stream may
+// keep data instead of copying it.
+func (s *stream) arriveLocked(data []byte, owned bool) {
+	switch {
+	case s.readError != nil:
+	case owned && len(s.buf) == 0:
+		s.buf = data
+	default:
 		s.buf = append(s.buf, data...)
 	}
 	s.changed.Broadcast()
@@ -222,16 +231,30 @@ func (s *stream) failReads() {
 	s.changed.Broadcast()
 }
 
-// setDeadline changes a deadline, and wakes blocked readers and writers so that they recheck it.
+// setDeadline changes a deadline. Blocked readers and writers are woken when it is over.
 func (s *stream) setDeadline(d *deadline, t time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	d.stop()
 	d.at = t
-	if wait := time.Until(t); !t.IsZero() && wait > 0 {
-		d.timer = time.AfterFunc(wait, s.wake)
+	if t.IsZero() {
+		return
 	}
-	s.changed.Broadcast()
+	switch wait := time.Until(t); {
+	case wait <= 0:
+		s.changed.Broadcast()
+	case d.timer == nil:
+		d.timer = time.AfterFunc(wait, s.wake)
+	default:
+		d.timer.Reset(wait)
+	}
+}
+
+// hasUnread reports whether data has arrived that was not read.
+func (s *stream) hasUnread() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.buf) > 0
 }
 
 func (s *stream) wake() {
