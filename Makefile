@@ -46,8 +46,9 @@ faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 FIXTURE=kraft 
 	go test ./internal/testkit/faultdir -run='^TestFaults$$' -count=1 -v -timeout=24h -faults.count=$(or $(COUNT),1000) -faults.seed=$(or $(SEED),1) \
 		-faults.atonce=$(or $(ATONCE),1) -faults.fixture='$(or $(FIXTURE),$(SUBJECT))' -faults.files='$(FILES)' -faults.one='$(FAULT)'
 
-sim: ## whole clusters through faults, two hours on one core (COUNT=10000 SEED=1)
-	go test ./internal/testkit/sim -v -timeout=0 -run=TestSeeds -history -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1)
+sim: ## whole clusters through faults, on all cores; Ctrl-C prints the totals; failed seeds leave their logs in OUT (COUNT=10000 SEED=1 OUT=nightly-sim)
+	go test -c -o $(or $(OUT),nightly-sim)/sim.test ./internal/testkit/sim
+	exec $(abspath $(or $(OUT),nightly-sim))/sim.test -test.v -test.timeout=0 -test.run='^TestSweep$$' -sweep=$(or $(OUT),nightly-sim) -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1)
 
 memory: build ## oversized requests of every API against a broker with 512 MiB, 15 minutes at most (COUNT=620 SEED=1)
 	go run ./bench/memory -gregor ./gregor -bursts=$(or $(COUNT),620) -seed=$(or $(SEED),1)

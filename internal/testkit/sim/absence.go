@@ -3,7 +3,6 @@ package sim
 import (
 	"context"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -73,10 +72,9 @@ func (s *simulation) changeMetadata(ctx context.Context, at *node) {
 	c := s.connect(at)
 	defer c.Close()
 	for i := 0; ctx.Err() == nil; i++ {
-		value := strings.Repeat("1000:1000,", 100) + fmt.Sprint("1000:", i)
 		req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: recreatedTopic,
-			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "leader.replication.throttled.replicas", Value: &value}},
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.bytes", Value: new(fmt.Sprint(1<<30 + i))}},
 		}}}
 		if _, err := c.Request(ctx, req, 1); err != nil {
 			time.Sleep(retryBackoff)

@@ -226,6 +226,7 @@ func (r liveReplica) String() string {
 }
 
 func replicasOf(nodes []*node, p int32) (list []liveReplica) {
+	list = make([]liveReplica, 0, len(nodes))
 	for _, n := range nodes {
 		if n.broker() == nil {
 			continue

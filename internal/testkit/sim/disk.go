@@ -3,7 +3,8 @@ package sim
 import (
 	"encoding/json"
 	"path/filepath"
-	"runtime/debug"
+	"runtime"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -63,7 +64,7 @@ func (n *node) watchDisk(disk *vfs.Mem, op vfs.Op) error {
 			return syscall.ENOSPC
 		}
 	case vfs.OpSync:
-		if left := time.Until(time.Unix(0, n.faults.slowUntil.Load())); left > 0 && calledFrom(metadataSyncs) {
+		if left := time.Until(time.Unix(0, n.faults.slowUntil.Load())); left > 0 && calledFrom(metadataAppend, snapshotClose) {
 			time.Sleep(min(left, time.Duration(n.faults.syncTime.Load())))
 		}
 		if c := n.faults.hang.Load(); c != nil && mayHang(op) {
@@ -74,19 +75,27 @@ func (n *node) watchDisk(disk *vfs.Mem, op vfs.Op) error {
 }
 
 // Virtual time stands still while a goroutine waits for a mutex, so only syncs that hold no contended mutex may take time.
-var metadataSyncs = []string{"quorum.(*metadataLog).write(", "quorum.(*snapshotSink).Close("}
+// These are the functions that call them.
+const (
+	metadataAppend = "metalog.(*Log).write"
+	snapshotClose  = "metalog.(*snapshotSink).Close"
+	segmentSync    = "commitlog.(*syncJob).run"
+)
 
 func mayHang(op vfs.Op) bool {
-	return calledFrom(metadataSyncs) || strings.Contains(op.Name, "-probe") ||
-		strings.HasSuffix(op.Name, ".log") && calledFrom([]string{"commitlog.(*syncJob).run("})
+	return calledFrom(metadataAppend, snapshotClose) || strings.Contains(op.Name, "-probe") ||
+		strings.HasSuffix(op.Name, ".log") && calledFrom(segmentSync)
 }
 
-func calledFrom(functions []string) bool {
-	stack := string(debug.Stack())
-	for _, f := range functions {
-		if strings.Contains(stack, f) {
+func calledFrom(functions ...string) bool {
+	var callers [64]uintptr
+	for frames := runtime.CallersFrames(callers[:runtime.Callers(2, callers[:])]); ; {
+		frame, more := frames.Next()
+		if slices.ContainsFunc(functions, func(f string) bool { return strings.HasSuffix(frame.Function, f) }) {
 			return true
 		}
+		if !more {
+			return false
+		}
 	}
-	return false
 }

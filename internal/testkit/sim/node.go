@@ -49,7 +49,7 @@ func newNode(s *simulation, id int32) *node {
 	n := &node{s: s, id: id, Machine: machine.New(&s.network, fmt.Sprintf("n%d", id)), down: true}
 	snapshotBytes := 1 + s.rng.IntN(4000)
 	if s.plan.absence {
-		snapshotBytes *= 50 // otherwise trimming the metadata log would write a snapshot for each change
+		snapshotBytes *= 10 // otherwise trimming the metadata log would write a snapshot for each change
 	}
 	n.settings = []string{
 		fmt.Sprintf("node.id=%d", id), "log.dirs=/data", fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", snapshotBytes),

@@ -34,13 +34,16 @@ const (
 
 // A Result is the outcome of a run.
 type Result struct {
-	Violation             error          // the first invariant violation, or nil
+	Violation             string         // the first invariant violation, if there is one
 	Faults                map[string]int // how often each fault was injected
 	Acknowledged          int            // records
 	Commits, Transactions int64
 	Virtual               time.Duration
 	Recovered             time.Duration // from the last fault until every partition had accepted a record
 	Degraded              time.Duration // from the degradation of a node until everything was served again
+
+	// Outages has the longest time without service after a single fault, under a description of the fault.
+	Outages map[string]time.Duration
 }
 
 // A plan holds the choices that a seed makes before a run begins.
@@ -97,7 +100,11 @@ func Run(seed uint64, history *slog.Logger) Result {
 	s.plan, s.clients = drawPlan(s.rng), s.network.AddHost("clients")
 	r := Result{Faults: s.faults}
 	s.run(&r)
-	r.Virtual, r.Violation, r.Acknowledged = time.Since(began), s.checker.firstViolation(), s.checker.acknowledged()
+	if err := s.checker.firstViolation(); err != nil {
+		r.Violation = err.Error()
+		history.Error("VIOLATION", "err", err)
+	}
+	r.Virtual, r.Acknowledged = time.Since(began), s.checker.acknowledged()
 	r.Commits, r.Transactions = s.checker.commits.Load(), s.checker.transactions.Load()
 	end()
 	for _, n := range s.nodes {

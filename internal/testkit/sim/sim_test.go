@@ -3,8 +3,14 @@ package sim
 import (
 	"bytes"
 	"flag"
+	"fmt"
+	"io"
 	"log/slog"
+	"maps"
+	"runtime"
 	"runtime/debug"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -19,34 +25,92 @@ var (
 )
 
 func TestSeeds(t *testing.T) {
-	defer debug.SetGCPercent(debug.SetGCPercent(800))
+	defer tuneCollector()()
 	count := *seeds
 	if testing.Short() {
 		count = min(count, 2)
 	}
-	sum, failures, began := Result{Faults: map[string]int{}}, 0, time.Now()
-	for seed := *first; seed < *first+count && failures < *maxFailures; seed++ {
-		var r Result
+	sum := newTotals()
+	for seed := *first; seed < *first+count && sum.failed < *maxFailures; seed++ {
 		var lines bytes.Buffer
-		logger := slog.New(slog.DiscardHandler)
+		var to io.Writer
 		if *history {
-			logger = slog.New(slog.NewTextHandler(&lines, nil))
+			to = &lines
 		}
-		bubble.Test(t, func(*testing.T) { r = Run(seed, logger) })
-		if r.Violation != nil {
-			failures++
+		r := runSeed(t, seed, to)
+		if sum.add(r); r.Violation != "" {
 			t.Errorf("seed %d: %v\n%s", seed, r.Violation, &lines)
 		}
-		sum.Acknowledged, sum.Virtual, sum.Recovered = sum.Acknowledged+r.Acknowledged, sum.Virtual+r.Virtual, max(sum.Recovered, r.Recovered)
-		sum.Commits, sum.Transactions = sum.Commits+r.Commits, sum.Transactions+r.Transactions
-		sum.Degraded = max(sum.Degraded, r.Degraded)
-		for name, n := range r.Faults {
-			sum.Faults[name] += n
-		}
 	}
-	t.Logf("%v in %v, %d records acknowledged, %d commits, %d transactions, all partitions served %v after the last fault at the latest, and %v after one node was degraded\n%v",
-		sum.Virtual.Round(time.Second), time.Since(began).Round(time.Millisecond), sum.Acknowledged, sum.Commits, sum.Transactions, sum.Recovered, sum.Degraded, sum.Faults)
-	if sum.Commits == 0 || sum.Transactions == 0 {
+	sum.report(t)
+}
+
+// tuneCollector makes the garbage collector run rarely, until restore is called. The ballast is never touched. It keeps
+// the heap's goal steady between seeds, so that the runtime does not return pages that the next seed faults in again.
+func tuneCollector() (restore func()) {
+	ballast, percent := make([]byte, 32<<20), debug.SetGCPercent(200)
+	return func() {
+		debug.SetGCPercent(percent)
+		runtime.KeepAlive(ballast)
+	}
+}
+
+// runSeed runs one seed in a bubble of its own. history may be nil.
+func runSeed(t *testing.T, seed uint64, history io.Writer) (r Result) {
+	handler := slog.DiscardHandler
+	if history != nil {
+		handler = slog.NewTextHandler(history, nil)
+	}
+	bubble.Test(t, func(*testing.T) { r = Run(seed, slog.New(handler)) })
+	return r
+}
+
+// totals are the sums of the counts, and the maximums of the waiting times, of several results.
+type totals struct {
+	Result
+	finished, failed int
+	began            time.Time
+}
+
+func newTotals() *totals {
+	return &totals{Result: Result{Faults: map[string]int{}, Outages: map[string]time.Duration{}}, began: time.Now()}
+}
+
+func (s *totals) add(r Result) {
+	if s.finished++; r.Violation != "" {
+		s.failed++
+	}
+	s.Acknowledged += r.Acknowledged
+	s.Commits += r.Commits
+	s.Transactions += r.Transactions
+	s.Virtual += r.Virtual
+	s.Recovered, s.Degraded = max(s.Recovered, r.Recovered), max(s.Degraded, r.Degraded)
+	for name, n := range r.Faults {
+		s.Faults[name] += n
+	}
+	for name, d := range r.Outages {
+		s.Outages[name] = max(s.Outages[name], d)
+	}
+}
+
+func (s *totals) progress() string {
+	return fmt.Sprintf("%d seeds finished in %v, %d failed", s.finished, time.Since(s.began).Round(time.Second), s.failed)
+}
+
+func (s *totals) report(t *testing.T) {
+	var b strings.Builder
+	fmt.Fprintln(&b, "faults:")
+	for _, name := range slices.Sorted(maps.Keys(s.Faults)) {
+		fmt.Fprintf(&b, "%10d  %s\n", s.Faults[name], name)
+	}
+	fmt.Fprintln(&b, "longest time without service after a single fault:")
+	for _, name := range slices.Sorted(maps.Keys(s.Outages)) {
+		fmt.Fprintf(&b, "%10v  %s\n", s.Outages[name].Round(time.Millisecond), name)
+	}
+	fmt.Fprintf(&b, "all clients were served within %v after a disk was degraded, and all partitions within %v after the last fault\n", s.Degraded, s.Recovered)
+	fmt.Fprintf(&b, "%v of virtual time, %d records acknowledged, %d commits, %d transactions\n", s.Virtual.Round(time.Second), s.Acknowledged, s.Commits, s.Transactions)
+	fmt.Fprintf(t.Output(), "%s%s\n", &b, s.progress())
+	if s.Commits == 0 || s.Transactions == 0 {
 		t.Error("no offset commit or no transaction was verified")
 	}
 }
