@@ -57,6 +57,7 @@ type Client struct {
 	correlation int32
 	in          *bufio.Reader // reads from nc
 	buf         []byte        // see Options.Reuse
+	watch       watch         // see Repeat
 }
 
 // A versionRange is the range of versions of one API that the remote node supports.
@@ -94,16 +95,25 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request, max int16) (kmsg
 	if c.life.Err() != nil {
 		return nil, net.ErrClosed
 	}
+	c.unwatch()
 	if err := c.connect(ctx); err != nil {
 		return nil, err
 	}
+	if err := c.setVersion(req, max); err != nil {
+		return nil, err
+	}
+	return c.roundTrip(ctx, req)
+}
+
+// setVersion gives req the highest version up to max that both nodes support.
+func (c *Client) setVersion(req kmsg.Request, max int16) error {
 	v, served := c.versions[req.Key()]
 	version := min(v.max, max, req.MaxVersion())
 	if !served || version < v.min {
-		return nil, fmt.Errorf("%w: %s up to version %d", ErrVersion, kmsg.NameForKey(req.Key()), max)
+		return fmt.Errorf("%w: %s up to version %d", ErrVersion, kmsg.NameForKey(req.Key()), max)
 	}
 	req.SetVersion(version)
-	return c.roundTrip(ctx, req)
+	return nil
 }
 
 // Close closes the connection and cancels the requests that are in flight or waiting.
@@ -116,19 +126,24 @@ func (c *Client) Close() {
 
 func (c *Client) disconnect() {
 	if c.nc != nil {
+		c.unwatch()
 		c.nc.Close()
 		c.nc = nil
 	}
 }
 
+// isConnected reports whether there is a connection whose SASL session need not be renewed yet.
+func (c *Client) isConnected(now time.Time) bool {
+	s, expires := c.nc.(*session)
+	return c.nc != nil && !(expires && now.After(s.renewAt))
+}
+
 // connect opens a connection and fetches the remote node's API versions, unless a usable connection exists.
 func (c *Client) connect(ctx context.Context) error {
-	if s, expires := c.nc.(*session); expires && time.Now().After(s.renewAt) {
-		c.disconnect()
-	}
-	if c.nc != nil {
+	if c.isConnected(time.Now()) {
 		return nil
 	}
+	c.disconnect()
 	nc, err := c.o.Dial(ctx)
 	if err != nil {
 		return err
@@ -177,14 +192,14 @@ func (c *Client) exchange(req kmsg.Request) (kmsg.Response, error) {
 	if _, err := c.counted.Write(frame); err != nil {
 		return nil, err
 	}
-	body, err := c.readResponse(frame[:0])
+	frame, err := c.readResponse(frame[:0])
 	if c.o.Reuse {
-		c.buf = body
+		c.buf = frame
 	}
 	if err != nil {
 		return nil, err
 	}
-	resp := req.ResponseKind()
+	body, resp := frame[headSize:], req.ResponseKind()
 	if resp.IsFlexible() && resp.Key() != int16(kmsg.ApiVersions) {
 		if body, err = skipTags(body); err != nil {
 			return nil, err
@@ -196,20 +211,28 @@ func (c *Client) exchange(req kmsg.Request) (kmsg.Response, error) {
 	return resp, nil
 }
 
-// readResponse reads a response frame and checks its correlation ID.
+// headSize is the length of a response's size and correlation ID.
+const headSize = 8
+
+// readResponse reads a response frame into buf and checks its correlation ID. If buf is large enough and the whole
+// response has arrived, that takes one read.
 func (c *Client) readResponse(buf []byte) ([]byte, error) {
-	var head [8]byte
-	if _, err := io.ReadFull(c.in, head[:]); err != nil {
+	n, err := io.ReadAtLeast(c.in, buf[:cap(buf)], headSize)
+	if err != nil {
 		return nil, err
 	}
-	size := int(int32(binary.BigEndian.Uint32(head[:])))
+	buf = buf[:n]
+	size := int(int32(binary.BigEndian.Uint32(buf)))
 	if size < 4 || size > c.o.ResponseMax {
 		return nil, fmt.Errorf("invalid response size of %d bytes; expected 4 to %d", size, c.o.ResponseMax)
 	}
-	if got := int32(binary.BigEndian.Uint32(head[4:])); got != c.correlation {
+	if got := int32(binary.BigEndian.Uint32(buf[4:])); got != c.correlation {
 		return nil, fmt.Errorf("the response has correlation ID %d; expected %d", got, c.correlation)
 	}
-	return readBody(c.in, buf, size-4)
+	if n-4 > size {
+		return nil, fmt.Errorf("the response is followed by %d bytes that were not requested", n-4-size)
+	}
+	return readBody(c.in, buf, 4+size)
 }
 
 // bodyStep is the most that is allocated for a response before the bytes have arrived.

@@ -261,3 +261,49 @@ func TestCancelDuringFailure(t *testing.T) {
 		cancel()
 	}
 }
+
+// Repeat ends a request at its timeout, when its context ends and when the Client is closed. A context that ends between
+// two requests does not cost the connection.
+func TestRepeat(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		silent, good := false, metadataOf(0)
+		b := responding(t, func(version int16, correlation int32) []byte {
+			if silent {
+				return nil
+			}
+			return good(version, correlation)
+		})
+		c := b.client(Options{Timeout: 100 * time.Second, Reuse: true})
+		expect := func(ctx context.Context, want error, after time.Duration, dialed int) {
+			t.Helper()
+			began := time.Now()
+			silent = want != nil
+			_, err := c.Repeat(ctx, kmsg.NewPtrMetadataRequest(), 12)
+			if !errors.Is(err, want) || time.Since(began) != after || b.dialed != dialed {
+				t.Fatalf("%v after %v and %d connections; want %v after %v and %d", err, time.Since(began), b.dialed, want, after, dialed)
+			}
+		}
+		first, cancel := context.WithCancel(t.Context())
+		for range 3 {
+			expect(first, nil, 0, 1)
+			time.Sleep(time.Hour) // longer than the timeout
+		}
+		if _, err := request(t, c, 12); err != nil {
+			t.Fatal(err)
+		}
+		expect(first, nil, 0, 1)
+		cancel()
+		expect(first, context.Canceled, 0, 1)
+
+		second, cancel := context.WithCancel(t.Context())
+		expect(second, nil, 0, 1)
+		expect(second, context.DeadlineExceeded, 101*time.Second, 1)
+		expect(second, nil, 0, 2)
+		time.AfterFunc(time.Second, cancel)
+		expect(second, context.Canceled, time.Second, 2)
+
+		expect(t.Context(), nil, 0, 3)
+		time.AfterFunc(time.Second, c.Close)
+		expect(t.Context(), context.Canceled, time.Second, 3)
+	})
+}

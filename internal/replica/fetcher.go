@@ -45,6 +45,7 @@ type fetcher struct {
 	}
 
 	// Only the goroutine uses the fields below.
+	round     context.Context // of the fetches since the last call of cancelRound
 	followed  map[PartitionID]*followedPartition
 	session   clientSession
 	request   LeaderFetch
@@ -98,17 +99,19 @@ func (f *fetcher) change(c followChange) {
 func (f *fetcher) run() {
 	defer f.leader.Close()
 	for f.ctx.Err() == nil {
-		round, cancelRound := context.WithCancel(f.ctx)
-		f.takeChanges(cancelRound)
-		f.fetch(round)
-		cancelRound()
+		f.takeChanges()
+		f.fetch(f.round)
 	}
 }
 
-func (f *fetcher) takeChanges(cancelRound context.CancelFunc) {
+// takeChanges applies the pending changes, and replaces the context of the fetches if a change has canceled it.
+func (f *fetcher) takeChanges() {
 	f.mu.Lock()
 	changes := f.mu.changes
-	f.mu.changes, f.mu.cancelRound = nil, cancelRound
+	f.mu.changes = nil
+	if f.round == nil || f.round.Err() != nil {
+		f.round, f.mu.cancelRound = context.WithCancel(f.ctx)
+	}
 	f.mu.Unlock()
 	for _, c := range changes {
 		f.steady = false

@@ -35,7 +35,7 @@ func (l *Leader) Close() { l.client.Close() }
 // Fetch implements replica.Leader.
 func (l *Leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
 	l.fetch.q = q
-	resp, err := l.client.Request(ctx, &l.fetch, FetchVersion(l.level()))
+	resp, err := l.client.Repeat(ctx, &l.fetch, FetchVersion(l.level()))
 	if err != nil {
 		return nil, err
 	}

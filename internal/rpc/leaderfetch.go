@@ -18,8 +18,9 @@ import (
 // coded by hand, so that records are not copied and a malicious response cannot cause allocations out of proportion to
 // its size.
 type fetchRequest struct {
-	q       *replica.LeaderFetch
-	version int16
+	q        *replica.LeaderFetch
+	version  int16
+	response fetchResponse // reused for each response
 }
 
 // oldestFetch is the first version of Fetch that uses topic IDs.
@@ -43,8 +44,18 @@ func (*fetchRequest) IsFlexible() bool { return true }
 // ReadFrom implements kmsg.Request. It always fails, because this type is only ever sent.
 func (*fetchRequest) ReadFrom([]byte) error { return kerr.UnsupportedVersion }
 
-// ResponseKind implements kmsg.Request.
-func (r *fetchRequest) ResponseKind() kmsg.Response { return &fetchResponse{version: r.version} }
+// ResponseKind implements kmsg.Request. It invalidates the previous response.
+func (r *fetchRequest) ResponseKind() kmsg.Response {
+	list := r.response.result.Partitions
+	if clear(list); cap(list) > partitionsKeptMax {
+		list = nil
+	}
+	r.response = fetchResponse{version: r.version, result: replica.LeaderResponse{Partitions: list[:0]}}
+	return &r.response
+}
+
+// partitionsKeptMax is the longest list of partitions that is kept for the next response.
+const partitionsKeptMax = 4096
 
 // replicaStateTag is the tagged field that holds the follower's ID and broker epoch in version 15 and later.
 const replicaStateTag = 1
