@@ -112,7 +112,8 @@ func (w *Writer) Single(f *Family, value int64) {
 	w.Int(value)
 }
 
-// Histogram writes the samples of a histogram. Like Kafka's metrics, they are in milliseconds.
+// Histogram writes the samples of a histogram. They are in seconds if the family's name ends in _seconds, and otherwise
+// in milliseconds, like Kafka's metrics.
 func (w *Writer) Histogram(h *Histogram, labels ...string) {
 	var count int64
 	for i := range h.buckets {
@@ -125,7 +126,7 @@ func (w *Writer) Histogram(h *Histogram, labels ...string) {
 	}
 	w.name("_sum", labels)
 	w.buf = append(w.buf, ' ')
-	w.buf = appendMilliseconds(w.buf, time.Duration(h.sum.Load()))
+	w.buf = w.appendDuration(w.buf, time.Duration(h.sum.Load()))
 	w.endLine()
 	w.name("_count", labels)
 	w.buf = append(w.buf, ' ')
@@ -144,13 +145,18 @@ func (w *Writer) le(bucket int) {
 	if bucket == bucketCount-1 {
 		w.buf = append(w.buf, "+Inf"...)
 	} else {
-		w.buf = appendMilliseconds(w.buf, boundOf(bucket))
+		w.buf = w.appendDuration(w.buf, boundOf(bucket))
 	}
 	w.buf = append(w.buf, `"}`...)
 }
 
-func appendMilliseconds(b []byte, d time.Duration) []byte {
-	return strconv.AppendFloat(b, float64(d)/float64(time.Millisecond), 'g', -1, 64)
+// appendDuration appends a duration in the unit of the current histogram.
+func (w *Writer) appendDuration(b []byte, d time.Duration) []byte {
+	unit := time.Millisecond
+	if strings.HasSuffix(w.family.Name, "_seconds") {
+		unit = time.Second
+	}
+	return strconv.AppendFloat(b, float64(d)/float64(unit), 'g', -1, 64)
 }
 
 // name writes the name of a sample and its labels.
