@@ -35,7 +35,7 @@ var order = [][]string{
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/check", "internal/offline/offlinetest"}, // only tests import offlinetest
 	{"internal/offline/dump"},
-	{"internal/ownership"},
+	{"internal/ownership", "internal/liveness"},
 	{"internal/controller"},
 	{"internal/replica"},
 	{"internal/wire"},

@@ -1,0 +1,19 @@
+// Package liveness finds failed brokers before their sessions expire. It only advises the active controller, which fences
+// a broker in the same way whatever the reason. A wrong verdict therefore moves leaderships needlessly, but loses nothing.
+//
+// # Evidence
+//
+// A broker has Stopped if the connection of its heartbeats has closed, and its listener, which this controller has
+// reached before, refuses connections. This needs nothing from the broker, so it works for Kafka's brokers too.
+//
+// A broker is Silent if neither the controller nor any other broker has heard from it for SilenceLimit. This applies to
+// brokers that announce frequent heartbeats when they register. Their heartbeats list their recent Contacts with other
+// brokers, which come from replica fetches.
+//
+// # Types
+//
+//	Contacts   on every broker: when it last heard from each other broker
+//	detector   pure decisions on the evidence and the time
+//	history    how patient the detector is with one broker, which depends on its recent silences
+//	Monitor    on every controller: the detector with its timer and its probes
+package liveness

@@ -1,0 +1,111 @@
+package liveness
+
+import (
+	"context"
+	"net"
+	"strconv"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/neterr"
+)
+
+const (
+	// dialTimeout limits a probe's attempt to connect. Windows takes two seconds to report a refusal.
+	dialTimeout = 3 * time.Second
+
+	// verifyHold is how long a connection must stay open to show that a process listens behind it, and not only a proxy.
+	verifyHold = 100 * time.Millisecond
+
+	// closedSoon is the time within which a proxy closes a connection that it cannot pass on.
+	closedSoon = time.Second
+)
+
+// A probeResult is what happened to a connection to a broker's listener.
+type probeResult int8
+
+const (
+	probeFailed  probeResult = iota // no connection, for a reason that says nothing about the process
+	probeRefused                    // nothing listens at the address
+	probeClosed                     // the other side has accepted the connection and closed it
+	probeOpen                       // the connection was still open when the probe ended
+)
+
+// A prober opens connections to brokers and sends nothing on them, so it needs no credentials.
+type prober struct {
+	dial     func(ctx context.Context, address string) (net.Conn, error)
+	listener string // the name of the preferred listener
+}
+
+// address returns the address at which a broker is probed, or "" if it has none.
+func (p *prober) address(b *metadata.Broker) (address string) {
+	for i, e := range b.Endpoints {
+		if i == 0 || e.Name == p.listener {
+			address = net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+		}
+	}
+	return address
+}
+
+// probe connects to an address, and keeps the connection open until ctx ends, or for the time hold if that is not 0.
+func (p *prober) probe(ctx context.Context, address string, hold time.Duration) probeResult {
+	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+	nc, err := p.dial(dialing, address)
+	switch cancel(); {
+	case neterr.Refused(err):
+		return probeRefused
+	case neterr.Reset(err):
+		return probeClosed
+	case err != nil:
+		return probeFailed
+	}
+	defer nc.Close()
+	if hold > 0 {
+		ctx, cancel = context.WithTimeout(ctx, hold)
+		defer cancel()
+	}
+	defer context.AfterFunc(ctx, func() { nc.Close() })()
+	switch n, _ := nc.Read(make([]byte, 1)); {
+	case n > 0: // not a broker, which never sends first
+		return probeFailed
+	case ctx.Err() != nil:
+		return probeOpen
+	}
+	return probeClosed
+}
+
+// verify waits until a broker's address accepts a connection from this node. Only then does a refusal mean something: the
+// address may also be behind a firewall, or mean another machine here. It returns false if ctx ends first.
+func (p *prober) verify(ctx context.Context, address string) bool {
+	err := backoff.Retry(ctx, backoff.Exponential(100*time.Millisecond, 5*time.Minute), func() bool {
+		return p.probe(ctx, address, verifyHold) == probeOpen
+	})
+	return err == nil && ctx.Err() == nil
+}
+
+// awaitEnd keeps a connection to an address open until no process listens there, and returns when the first evidence of
+// that arrived. ok is false if ctx ends first. A proxy accepts connections for a process that has ended, and so does the
+// kernel for a moment, so two connections in a row that are closed count as a refusal.
+func (p *prober) awaitEnd(ctx context.Context, address string) (since time.Time, ok bool) {
+	since, closed := time.Now(), false
+	for {
+		began := time.Now()
+		result := p.probe(ctx, address, 0)
+		soon := time.Since(began) < closedSoon
+		switch {
+		case ctx.Err() != nil:
+			return since, false
+		case result == probeRefused, result == probeClosed && closed && soon:
+			return since, true
+		case result == probeClosed:
+			if closed = true; !soon {
+				since = time.Now()
+			}
+		case backoff.Sleep(ctx, HeartbeatInterval) != nil:
+			return since, false
+		default:
+			since, closed = time.Now(), false
+		}
+	}
+}
