@@ -325,6 +325,7 @@ func (f *fetchWork) close() {
 func (f *fetchWork) limit() {
 	if f.follower.ID >= 0 {
 		f.req.Follower, f.req.Isolation = &f.follower, commitlog.ReadLogEnd
+		f.s.Contacts.Heard(f.follower.ID)
 	} else if a := f.output.r.Account; a != nil {
 		f.req.MaxBytes = min(f.req.MaxBytes, a.FetchMax())
 	}

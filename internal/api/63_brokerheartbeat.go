@@ -7,14 +7,19 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // brokerHeartbeat renews a broker's session, and tells the broker whether it is caught up, is fenced or may shut down
 // (KIP-631).
-func (s *Server) brokerHeartbeat(ctx context.Context, _ *Request, req *kmsg.BrokerHeartbeatRequest) (*kmsg.BrokerHeartbeatResponse, error) {
-	a, err := s.Brokers.Heartbeat(ctx, heartbeatOf(req))
+func (s *Server) brokerHeartbeat(ctx context.Context, r *Request, req *kmsg.BrokerHeartbeatRequest) (*kmsg.BrokerHeartbeatResponse, error) {
+	h := heartbeatOf(req)
+	if r.Conn != nil {
+		h.Connection = r.Conn.Context()
+	}
+	a, err := s.Brokers.Heartbeat(ctx, h)
 	resp := kmsg.NewPtrBrokerHeartbeatResponse()
 	resp.ErrorCode = errcode.Of(err)
 	if err == nil {
@@ -24,13 +29,20 @@ func (s *Server) brokerHeartbeat(ctx context.Context, _ *Request, req *kmsg.Brok
 }
 
 func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
-	unwritable := false
-	req.UnknownTags.Each(func(tag uint32, _ []byte) { unwritable = unwritable || tag == rpc.UnwritableTag })
-	return controller.Heartbeat{
+	h := controller.Heartbeat{
 		Broker: req.BrokerID, BrokerEpoch: req.BrokerEpoch, MetadataOffset: req.CurrentMetadataOffset,
-		WantFence: req.WantFence, WantShutdown: req.WantShutdown, Unwritable: unwritable,
+		WantFence: req.WantFence, WantShutdown: req.WantShutdown,
 		OfflineDirs: uuidsOf(req.OfflineLogDirs), CordonedDirs: uuidsOf(req.CordonedLogDirs),
 	}
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		switch tag {
+		case rpc.UnwritableTag:
+			h.Unwritable = true
+		case rpc.ContactsTag:
+			h.Contacts = liveness.DecodeContacts(value)
+		}
+	})
+	return h
 }
 
 // uuidsOf converts a list of UUIDs. It preserves the difference between nil and an empty list.

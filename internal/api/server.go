@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -53,6 +54,7 @@ type Deps struct {
 	Logs         *logdir.Manager
 	Replicas     *replica.Manager
 	Sessions     *replica.Sessions   // fetch sessions
+	Contacts     *liveness.Contacts  // records the followers that fetch; may be nil
 	Telemetry    *telemetry.Receiver // keeps the metrics that clients push; nil means a new one
 	Groups       *group.Coordinator
 	Transactions *txn.Coordinator

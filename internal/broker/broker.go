@@ -12,9 +12,11 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/loglevel"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -70,6 +72,8 @@ type Broker struct {
 	quorum       *quorum.Quorum
 	member       *member    // nil on a standalone node
 	lifecycle    *lifecycle // nil on a standalone node or a dedicated controller
+	contacts     liveness.Contacts
+	failovers    *controller.FailoverTimes
 	ownership    ownership.Result
 	firstUsers   firstUsers
 	frozen       atomic.Pointer[error] // why metadata changes can no longer be applied

@@ -23,7 +23,9 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 		return replica.FollowOptions{}
 	}
 	return replica.FollowOptions{
-		Leader:            func(id int32, fetcher int) replica.Leader { return b.leader(c, id, fetcher) },
+		Leader: func(id int32, fetcher int) replica.Leader {
+			return witnessedLeader{b.leader(c, id, fetcher), id, &b.contacts}
+		},
 		BrokerEpoch:       func() int64 { return b.lifecycle.epoch.Load() },
 		FetchersPerLeader: c.Int("num.replica.fetchers"),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -24,11 +25,14 @@ type lifecycle struct {
 	broker    int32
 	epoch     atomic.Int64
 	register  func(context.Context) (epoch int64, err error) // registers the broker again
-	interval  time.Duration                                  // broker.heartbeat.interval.ms
+	interval  time.Duration                                  // between two heartbeats
 	timeout   time.Duration                                  // of one heartbeat
 	session   time.Duration                                  // broker.session.timeout.ms
 	disks     func() *diskCondition
+	contacts  *liveness.Contacts
 	logger    *slog.Logger
+
+	leaderChanged func() <-chan struct{} // see quorum.Quorum.LeaderChanged
 
 	// These two fields are guarded by turn.
 	reclaimed      time.Time // when this broker last registered again
@@ -73,13 +77,16 @@ func (l *lifecycle) close(context.Context) error {
 func (l *lifecycle) run(ctx context.Context) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	var elected <-chan struct{}
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
 		case <-l.wake:
+		case <-elected: // a new active controller needs to know soon which brokers are alive
 		}
+		elected = l.leaderChanged()
 		err := l.beat(ctx)
 		if ctx.Err() == nil {
 			l.recordResult(err)
@@ -233,12 +240,20 @@ func (l *lifecycle) next() controller.Heartbeat {
 	h := controller.Heartbeat{
 		Broker: l.broker, BrokerEpoch: l.epoch.Load(), MetadataOffset: img.Offset, WantShutdown: l.mu.stopping,
 		WantFence:   !l.mu.ready || disks.metadataStalled, // Kafka's controllers do not support Unwritable
-		OfflineDirs: slices.Clone(l.mu.offline), Unwritable: disks.unwritable,
+		OfflineDirs: slices.Clone(l.mu.offline), Unwritable: disks.unwritable, Contacts: l.contacts.Recent(),
 	}
 	if metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		h.CordonedDirs = slices.Clone(l.mu.cordoned)
 	}
 	return h
+}
+
+// reportFencing sends a heartbeat at once if a change, which the broker has applied, fences another broker. The controller
+// learns from it that the failover is complete.
+func (l *lifecycle) reportFencing(d *metadata.Delta) {
+	if slices.ContainsFunc(d.Brokers, func(id int32) bool { return d.Before.Broker(id).Active() && !d.After.Broker(id).Active() }) {
+		signal(l.wake)
+	}
 }
 
 // signal sends to a channel of capacity 1 without blocking.

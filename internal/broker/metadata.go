@@ -49,6 +49,9 @@ func (b *Broker) apply(d *metadata.Delta) {
 	}
 	b.compareDirectories(d)
 	b.groups.Apply(d)
+	if b.lifecycle != nil {
+		b.lifecycle.reportFencing(d)
+	}
 }
 
 // reconfigure applies changed dynamic broker configs.

@@ -44,7 +44,7 @@ func (b *Broker) collectQuorum() {
 	if b.member != nil {
 		fetches = &b.member.fetches.Traffic
 	}
-	b.web.Collect(web.Cluster(b.logs.NodeID(), b.quorum), web.Raft(b.quorum, fetches))
+	b.web.Collect(web.Cluster(b.logs.NodeID(), b.quorum), web.Raft(b.quorum, fetches), web.Failovers(b.failovers))
 }
 
 // quorumAvailable reports whether this node has recently been in contact with an active controller. As in health, the

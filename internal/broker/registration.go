@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -21,6 +22,9 @@ const waitNotice = 5 * time.Second
 func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.env.Random("incarnations"))}
 	r.Features = append(metadata.BrokerFeatures(), controller.AnnouncedSettings(c.Int)...)
+	if b.detectsSilence(c) {
+		r.Features = append(r.Features, liveness.Announce(b.heartbeatInterval(c)))
+	}
 	if b.mode.Clustered() && b.isAlone() {
 		r.Standalone, b.member.alone = true, true
 	}
@@ -82,8 +86,8 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 	}
 	b.lifecycle = &lifecycle{
 		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
-		interval: c.Milliseconds("broker.heartbeat.interval.ms"), timeout: c.Milliseconds("broker.session.timeout.ms") / 2, session: b.member.session,
-		disks: b.disks.current.Load,
+		interval: b.heartbeatInterval(c), timeout: c.Milliseconds("broker.session.timeout.ms") / 2, session: b.member.session,
+		disks: b.disks.current.Load, contacts: &b.contacts, leaderChanged: b.quorum.LeaderChanged,
 	}
 	r.Standalone, r.PreviousEpoch = false, -1
 	b.lifecycle.register = func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) }

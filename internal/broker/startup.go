@@ -89,8 +89,9 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.sessionTimeout(),
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
-		Rules: b.settings.rules(), Logger: b.logger,
+		Rules: b.settings.rules(), Logger: b.logger, Liveness: b.watchBrokers(c),
 	})
+	b.failovers = control.FailoverTimes()
 	b.onStop("controller", func(context.Context) error {
 		control.Close()
 		return nil
@@ -197,7 +198,7 @@ func (b *Broker) newAPI() *api.Server {
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.env.Now, Authorizer: b.authorizer,
 		Config: b.settings.now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions,
-		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs,
+		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Contacts: &b.contacts,
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		StorageProblems: func() []string { return append(b.storageProblems(), b.replicaProblems()...) },
 		Health:          b.describeHealth,

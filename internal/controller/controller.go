@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quota"
@@ -37,6 +38,8 @@ type Options struct {
 	// SessionTimeout is how long a broker stays unfenced without a heartbeat (broker.session.timeout.ms). It is 0 in a
 	// single-node cluster, whose broker is unfenced when it registers.
 	SessionTimeout time.Duration
+	// Liveness finds failed brokers before their sessions expire. It may be nil.
+	Liveness *liveness.Monitor
 
 	// BalanceInterval is how often preferred leaders are elected (leader.imbalance.check.interval.seconds). 0 disables
 	// that.
@@ -114,6 +117,8 @@ type Controller struct {
 	unfenced bool // a decision has unfenced a broker since the last upkeep
 	tokens   tokenIndex
 
+	failoverTimes FailoverTimes
+
 	stop  context.Context // canceled by Close
 	close context.CancelFunc
 	ended chan struct{} // closed when the goroutine has exited
@@ -175,6 +180,8 @@ func (c *Controller) run() {
 			}
 		case <-tick:
 			c.runPeriodicTasks()
+		case <-c.opts.Liveness.Alarms():
+			c.fenceFailed()
 		case <-sweep:
 			c.sweepTokens()
 		case <-c.stop.Done():

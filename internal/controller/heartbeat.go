@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -19,6 +20,9 @@ type Heartbeat struct {
 
 	OfflineDirs  []uuid.UUID // all that have failed since the registration
 	CordonedDirs []uuid.UUID // nil if not reported
+
+	Contacts   []liveness.Contact // the other brokers that this one has recently heard from
+	Connection context.Context    // ends when the heartbeat's connection closes; nil for a broker in this process
 }
 
 // A HeartbeatResponse tells a broker its state.
@@ -30,9 +34,18 @@ type HeartbeatResponse struct {
 
 // Heartbeat handles a broker's heartbeat. A broker is unfenced once it is ready and has applied its registration, and
 // is fenced when it requests that. It may shut down once it leads no partition and all other brokers know that.
-// (Kafka's BrokerHeartbeat, KIP-631.)
+// A broker that flaps stays fenced for a while, unless it is needed. (Kafka's BrokerHeartbeat, KIP-631.)
 func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatResponse, error) {
+	img := c.opts.Quorum.Tail().Image
+	if b := img.Broker(h.Broker); b != nil && b.Epoch == h.BrokerEpoch { // recorded here, because the queue may be long
+		defer c.opts.Liveness.Heartbeat(img, b, h.Contacts, h.Connection)()
+	}
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
+		h := h
+		if b := img.Broker(h.Broker); b != nil && b.Fenced && c.opts.Liveness.Holds(b) && !needed(img, b.ID, &g.Rules) {
+			h.WantFence = true
+		}
+		defer c.completeFailovers(img, g.now)
 		return c.sessions.heartbeat(img, &h, g)
 	})
 }

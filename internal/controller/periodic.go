@@ -25,12 +25,12 @@ func (o *Options) periodicTasks() (list []*periodicTask) {
 	return list
 }
 
-// runPeriodicTasks fences expired brokers and runs the tasks that are due. It does not wait for their records to
+// runPeriodicTasks fences failed brokers and runs the tasks that are due. It does not wait for their records to
 // commit.
 func (c *Controller) runPeriodicTasks() {
 	now, leads := c.opts.Now(), c.opts.Leads()
 	if leads {
-		c.fenceExpired()
+		c.fenceFailed()
 		c.upkeep()
 	}
 	for _, d := range c.tasks {

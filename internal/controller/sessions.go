@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"context"
 	"math"
 	"time"
 
@@ -13,11 +12,14 @@ const checksPerSession = 8
 
 // sessions is the active controller's in-memory state for each broker: the time of its last heartbeat and its metadata
 // offset. The state belongs to one leader epoch of the quorum. In a new epoch, every unfenced broker starts with a
-// fresh session. (Kafka class BrokerHeartbeatManager.)
+// fresh session, which package liveness cuts short if the broker has failed.
+// (Kafka class BrokerHeartbeatManager.)
 type sessions struct {
 	timeout time.Duration
 	epoch   int32 // the quorum's leader epoch
 	known   map[int32]session
+
+	failovers []*failover // not yet applied by all active brokers
 }
 
 // A session is the state from one broker's heartbeats.
@@ -42,7 +44,7 @@ func (s *sessions) enterEpoch(img *metadata.Image, g decisionContext) {
 	if s.epoch == g.epoch {
 		return
 	}
-	s.epoch, s.known = g.epoch, map[int32]session{}
+	s.epoch, s.known, s.failovers = g.epoch, map[int32]session{}, nil
 	for _, b := range img.Brokers() {
 		if !b.Fenced {
 			s.known[b.ID] = session{brokerEpoch: b.Epoch, lastHeartbeat: g.now, offset: -1}
@@ -66,6 +68,14 @@ func (s *sessions) valid(b *metadata.Broker, now time.Time) bool {
 	return heard && known.brokerEpoch == b.Epoch && now.Sub(known.lastHeartbeat) <= s.timeout
 }
 
+// lastHeartbeat returns when a broker's session was last renewed, or now if it has none.
+func (s *sessions) lastHeartbeat(b *metadata.Broker, now time.Time) time.Time {
+	if known, heard := s.known[b.ID]; heard {
+		return known.lastHeartbeat
+	}
+	return now
+}
+
 // findExpired returns an unfenced broker whose session has expired, or nil.
 func (s *sessions) findExpired(img *metadata.Image, now time.Time) *metadata.Broker {
 	for _, b := range img.Brokers() {
@@ -85,28 +95,4 @@ func (s *sessions) lowestOffset(img *metadata.Image) int64 {
 		}
 	}
 	return lowest
-}
-
-// fenceExpired fences the brokers whose sessions have expired. It uses one decision per broker, so that each sees the
-// elections of the previous one. It does not wait for the commit.
-func (c *Controller) fenceExpired() {
-	for found := true; found; {
-		found = false
-		var expired int32
-		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, struct{}, error) {
-			c.sessions.enterEpoch(img, g)
-			b := c.sessions.findExpired(img, g.now)
-			if found = b != nil; !found {
-				return nil, struct{}{}, nil
-			}
-			expired = b.ID
-			return fence(img, b, &g.Rules), struct{}{}, nil
-		})
-		if v.err != nil { // no longer the active controller
-			return
-		}
-		if found {
-			c.opts.Logger.Warn("fencing a broker because its session expired: it has crashed or hangs, or cannot reach the controller", "broker", expired)
-		}
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -93,6 +94,9 @@ func (c *ClusterController) Heartbeat(ctx context.Context, h controller.Heartbea
 // Kafka's controllers ignore it.
 const UnwritableTag = 10_000
 
+// ContactsTag is a tagged field of the BrokerHeartbeat request that holds controller.Heartbeat.Contacts.
+const ContactsTag = 10_001
+
 // heartbeatRequest converts a heartbeat to a BrokerHeartbeat request.
 func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
@@ -101,6 +105,9 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	req.OfflineLogDirs, req.CordonedLogDirs = bytesOf(h.OfflineDirs), bytesOf(h.CordonedDirs)
 	if h.Unwritable {
 		req.UnknownTags.Set(UnwritableTag, []byte{1})
+	}
+	if len(h.Contacts) > 0 {
+		req.UnknownTags.Set(ContactsTag, liveness.EncodeContacts(h.Contacts))
 	}
 	return req
 }

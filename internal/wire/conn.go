@@ -73,6 +73,9 @@ type Software struct{ Name, Version string }
 // RemoteAddr returns the client's address.
 func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
 
+// Context returns a context that is canceled when the connection ends.
+func (c *Conn) Context() context.Context { return c.ctx }
+
 // SetSoftware records the client's software name and version.
 func (c *Conn) SetSoftware(s Software) { c.software.Store(&s) }
 

@@ -1,0 +1,62 @@
+package broker
+
+import (
+	"context"
+	"net"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/liveness"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/replica"
+)
+
+// detectsSilence reports whether silent brokers are fenced before their sessions expire. The broker and the active
+// controller must both want that.
+func (b *Broker) detectsSilence(c *config.Broker) bool {
+	return b.mode.Clustered() && c.Bool("gregor.fast.failover.enable") && !c.IsSet("broker.session.timeout.ms")
+}
+
+// heartbeatInterval returns the time between this broker's heartbeats.
+func (b *Broker) heartbeatInterval(c *config.Broker) time.Duration {
+	if b.detectsSilence(c) && !c.IsSet("broker.heartbeat.interval.ms") {
+		return liveness.HeartbeatInterval
+	}
+	return c.Milliseconds("broker.heartbeat.interval.ms")
+}
+
+// watchBrokers starts the failure detector of this node's controller. It returns nil if the node has none.
+func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
+	if !b.mode.Clustered() || !b.mode.Controller() || !c.Bool("gregor.fast.failover.enable") {
+		return nil
+	}
+	m := liveness.New(liveness.Options{
+		NodeID: b.logs.NodeID(), Quorum: b.quorum, Listener: c.InterBrokerListener(), Silence: b.detectsSilence(c), FalseAlarm: b.env.FalseAlarm,
+		Dial: func(ctx context.Context, address string) (net.Conn, error) {
+			return b.env.Network.Dial(ctx, "tcp", address)
+		},
+	})
+	b.quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) {
+		if len(d.Brokers) > 0 {
+			m.BrokersChanged()
+		}
+	})
+	b.background("failure detector", m.Run)
+	return m
+}
+
+// A witnessedLeader records each response of a partition leader as a contact with its broker.
+type witnessedLeader struct {
+	replica.Leader
+	broker   int32
+	contacts *liveness.Contacts
+}
+
+// Fetch implements replica.Leader.
+func (l witnessedLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
+	resp, err := l.Leader.Fetch(ctx, q)
+	if err == nil {
+		l.contacts.Heard(l.broker)
+	}
+	return resp, err
+}

@@ -1,0 +1,144 @@
+package clustertest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+)
+
+// settled starts three nodes with a replicated topic. It returns the active controller and the other two nodes.
+func settled(t *testing.T, settings ...string) (c *testCluster, active, a, b int) {
+	c = startCluster(t, 3, append(settings, withHTTP, "min.insync.replicas=2")...)
+	c.want("creating a topic", c.createSpread("t", 6, 3), 0)
+	time.Sleep(3 * time.Second)
+	active = int(c.activeController(1))
+	return c, active, active%3 + 1, (active+1)%3 + 1
+}
+
+// killNow is like Kill, but does not wait for the goroutines of the dead processes, so that no time passes.
+func (c *testCluster) killNow(ids ...int) {
+	for _, id := range ids {
+		c.Node(id).Machine.Kill()
+	}
+	c.Cleanup(func() { c.Kill(ids...) })
+}
+
+// wantFencedAfter fails the test unless a node sees a broker's state change within a range of time from now.
+func (c *testCluster) wantFencedAfter(node, broker int, fenced bool, least, most time.Duration) {
+	c.Helper()
+	began := time.Now()
+	if c.awaitFenced(int32(node), int32(broker), fenced, most); time.Since(began) < least {
+		c.Fatalf("broker %d has fenced=%t after %v, want at least %v", broker, fenced, time.Since(began), least)
+	}
+}
+
+func TestFailureDetection(t *testing.T) {
+	t.Parallel()
+	const ms = time.Millisecond
+	kill := func(c *testCluster, victim, _ int) { c.killNow(victim) }
+	isolate := func(c *testCluster, victim, _ int) { c.Partition(victim) }
+	cutFromController := func(c *testCluster, victim, active int) {
+		c.Link(victim, active).Cut()
+		c.Link(active, victim).Cut()
+	}
+	for name, test := range map[string]struct {
+		setting     string
+		controller  bool // the victim is the active controller
+		fault       func(c *testCluster, victim, active int)
+		least, most time.Duration
+		reason      string
+	}{
+		"killed":                           {"", false, kill, 0, 100 * ms, "stopped"},
+		"killed controller":                {"", true, kill, 0, 500 * ms, "stopped"},
+		"isolated":                         {"", false, isolate, 2000 * ms, 2700 * ms, "silent"},
+		"isolated controller":              {"", true, isolate, 2000 * ms, 3300 * ms, "silent"},
+		"heard by another broker":          {"", false, cutFromController, 8500 * ms, 10500 * ms, "expired"},
+		"killed, with a session timeout":   {"broker.session.timeout.ms=20000", false, kill, 0, 100 * ms, "stopped"},
+		"isolated, with a session timeout": {"broker.session.timeout.ms=20000", false, isolate, 18000 * ms, 23000 * ms, "expired"},
+		"isolated, with an interval":       {"broker.heartbeat.interval.ms=1000", false, isolate, 4500 * ms, 5200 * ms, "silent"},
+		"killed, as in Kafka":              {"gregor.fast.failover.enable=false", false, kill, 7000 * ms, 10500 * ms, "expired"},
+		"isolated, as in Kafka":            {"gregor.fast.failover.enable=false", false, isolate, 7000 * ms, 10500 * ms, "expired"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c, active, victim, observer := settled(t, test.setting)
+				defer c.Network.Heal()
+				if test.controller {
+					victim = active
+				}
+				began := time.Now()
+				test.fault(c, victim, active)
+				c.wantFencedAfter(observer, victim, true, test.least, test.most)
+				took := time.Since(began)
+
+				time.Sleep(200 * ms)
+				active = int(c.activeController(observer))
+				if want := fmt.Sprintf("broker=%d reason=%s", victim, test.reason); strings.Count(c.Captured.String(), "fencing a broker") != 1 || !strings.Contains(c.Node(active).Logged(), want) {
+					t.Errorf("want one fencing, with %s", want)
+				}
+				label := `{reason="` + test.reason + `"}`
+				c.want("failovers", c.metric(active, "gregor_failover_seconds_count"+label), 1)
+				if got := c.metric(active, "gregor_failover_seconds_sum"+label); got < took.Seconds()-0.1 || got > took.Seconds()+2.1 {
+					t.Errorf("the metric reports %v s for a failover of %v", got, took)
+				}
+			})
+		})
+	}
+}
+
+// A new active controller has never had a heartbeat from a broker that died together with the previous one.
+func TestNewControllerGrantsDeadBrokerNoSession(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, active, observer, _ := settled(t)
+		c.addBroker()
+		time.Sleep(time.Second)
+		c.killNow(active, 4)
+		c.wantFencedAfter(observer, 4, true, 0, 500*time.Millisecond)
+	})
+}
+
+func TestPausesAndDelaysFenceNobody(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, _, _, _ := settled(t)
+		for i := range 9 {
+			c.Partition(i%3 + 1)
+			time.Sleep(time.Second)
+			c.Network.Heal()
+			time.Sleep(1130 * time.Millisecond)
+		}
+		for from := 1; from <= 3; from++ {
+			for _, to := range []int{from%3 + 1, (from+1)%3 + 1} {
+				c.Link(from, to).SetDelay(func() time.Duration { return 300 * time.Millisecond })
+			}
+		}
+		time.Sleep(20 * time.Second)
+		c.want("fencings", strings.Count(c.Captured.String(), "fencing a broker"), 0)
+	})
+}
+
+func TestFlappingBrokerStaysFenced(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, active, flapping, other := settled(t)
+		outage := func() {
+			c.Partition(flapping)
+			c.wantFencedAfter(active, flapping, true, 0, 3*time.Second)
+			time.Sleep(4 * time.Second)
+			c.Network.Heal()
+		}
+		for _, held := range []time.Duration{0, 2 * time.Second, 4 * time.Second} {
+			outage()
+			c.wantFencedAfter(active, flapping, false, held, held+1500*time.Millisecond)
+			time.Sleep(2 * time.Second)
+		}
+		outage()
+		time.Sleep(time.Second)
+		c.killNow(other) // the partitions now need the flapping broker
+		c.wantFencedAfter(active, flapping, false, 0, 1500*time.Millisecond)
+	})
+}
