@@ -56,6 +56,7 @@ func (m *member) Handle(ctx context.Context, r *wire.Request, w *wire.Response) 
 		return m.handleHello(ctx, r, w)
 	}
 	if s := m.serving.Load(); s != nil {
+		m.quorum.AwaitActive(ctx)
 		return s.Handle(ctx, r, w)
 	}
 	return errNotReady

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -114,4 +115,22 @@ func (q *Quorum) checkNumbering(h Hello) error {
 
 // ServeVoter passes a connection to raft after CheckHello has accepted it. It returns when the connection ends, ctx
 // ends, or the Quorum is closed. The caller closes the connection.
-func (q *Quorum) ServeVoter(ctx context.Context, nc net.Conn) { q.link.serve(ctx, nc) }
+func (q *Quorum) ServeVoter(ctx context.Context, nc net.Conn) {
+	q.greetings.wake()
+	q.link.serve(ctx, nc)
+	q.network.watch.doubt() // the leader's process may have ended
+}
+
+// greetVoters connects to each other voter once, so that the leader sends this node its commit index at once.
+func (q *Quorum) greetVoters() {
+	for _, id := range q.log.VoterIDs() {
+		if id == q.opts.NodeID {
+			continue
+		}
+		q.done.Go(func() {
+			if nc, err := q.link.Dial(metalog.AddressOf(id), q.opts.peers.RequestTimeout); err == nil {
+				nc.Close()
+			}
+		})
+	}
+}

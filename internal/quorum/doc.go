@@ -25,4 +25,6 @@
 //     that waits for its proposal also waits for the subscribers.
 //   - A voter whose disk hangs is suspended: it transfers its leadership and sends no heartbeats (see monitor). Leader
 //     and the readers of the log never wait for a write or sync.
+//   - With FastFailover, a follower detects the failure of its leader (leaderWatch) and starts the election without
+//     waiting for raft's timers (campaign), and an observer requests the new leader from all controllers (search).
 package quorum

@@ -49,22 +49,25 @@ type FetchResponse struct {
 }
 
 // Fetch serves an observer. It returns only committed batches, so that the observer never has to truncate them. If
-// there is nothing new, it waits for up to r.MaxWait.
+// there is nothing new, it waits for up to r.MaxWait. A request without a node id that this node cannot serve waits
+// equally long for the leader of a later epoch (see search).
 func (q *Quorum) Fetch(ctx context.Context, r FetchRequest) (FetchResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.MaxWait)
 	defer cancel()
 	for {
-		changed := q.machine.changed.next()
+		changed, elected := q.machine.changed.next(), q.LeaderChanged()
 		a, err := q.fetchNow(&r, q.snapshots.Newest().End)
-		if err != nil || len(a.Batches) > 0 || a.Diverging != nil || a.Snapshot != nil || a.HighWatermark > r.HighWatermark {
+		searching := r.Replica.NodeID < 0 && a.Leader.ID != q.opts.NodeID && !a.Leader.supersedes(r.Epoch)
+		if !searching && (err != nil || len(a.Batches) > 0 || a.Diverging != nil || a.Snapshot != nil || a.HighWatermark > r.HighWatermark) {
 			return a, err
 		}
 		select {
 		case <-changed:
+		case <-elected:
 		case <-ctx.Done():
-			return a, nil
+			return a, err
 		case <-q.stop:
-			return a, nil
+			return a, err
 		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"errors"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
@@ -45,6 +47,24 @@ func (q *Quorum) raftLeader() LeaderAndEpoch {
 		return LeaderAndEpoch{ID: metalog.NoNode, Epoch: now}
 	}
 	return LeaderAndEpoch{ID: id, Epoch: epoch}
+}
+
+// AwaitActive waits briefly while this node has won an election but does not accept proposals yet. Other nodes learn of
+// the election first, and their requests would be rejected and retried after a backoff.
+func (q *Quorum) AwaitActive(ctx context.Context) {
+	elected := func() bool { return !q.leads.Load() && q.raft.State() == raft.Leader }
+	if q.network == nil || q.network.watch == nil || !elected() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, q.opts.peers.pace())
+	defer cancel()
+	for changed := q.LeaderChanged(); elected(); changed = q.LeaderChanged() {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // ElectionTime returns how long this node had been without a leader when it last became the leader.
@@ -99,7 +119,11 @@ func (q *Quorum) changeLeadership(leads bool) error {
 	if err := q.completePrevious(context.Background()); err != nil {
 		return err
 	}
-	if heard := q.raft.LastContact(); !heard.IsZero() {
+	_, heard, followed := q.Predecessor()
+	if !followed {
+		heard = q.raft.LastContact()
+	}
+	if !heard.IsZero() {
 		q.leaderless.Store(int64(time.Since(heard)))
 	}
 	q.leads.Store(true)

@@ -137,6 +137,7 @@ func readFrame(r io.Reader) ([]byte, error) {
 func (n *linkedNode) kill(c *cluster) {
 	c.t.Helper()
 	n.host.Kill()
+	n.q.link.Close() // or Close would connect again and transfer the leadership
 	disk := n.fs.Kill()
 	_ = n.q.Close() // it can no longer reach other nodes
 	n.q, n.voterNode.fs = nil, disk

@@ -21,7 +21,9 @@ func (q *Quorum) connect() *networkTransport {
 	q.state.Attach(func() { q.link.Close() }, q.checkOwnDirectory)
 	t := &networkTransport{
 		NetworkTransport: q.transportOver(q.link), q: q, ready: make(chan struct{}), requests: make(chan raft.RPC), acknowledged: map[raft.ServerAddress]chan acknowledgement{},
+		local: make(chan func()),
 	}
+	t.watch = newLeaderWatch(t)
 	q.done.Go(t.receive)
 	return t
 }
@@ -42,7 +44,11 @@ type networkTransport struct {
 	ready    chan struct{} // closed once q.raft is set
 	requests chan raft.RPC // inbound requests for raft
 	blocked  atomic.Bool   // raft did not accept the last request in time
+	local    chan func()   // see betweenRequests
 	contacts contacts
+	watch    *leaderWatch // nil without fast failover
+
+	electionLogged atomic.Uint64 // see logElection
 
 	preVote atomic.Pointer[raft.RequestPreVoteRequest] // the request of raft's newest pre-vote round
 
@@ -198,16 +204,20 @@ func (t *networkTransport) acknowledge(target raft.ServerAddress, s acknowledgem
 // entry or after CommitTimeout, and until then the voter's broker would not know that it leads a partition.
 func (t *networkTransport) notifyCommits(target raft.ServerAddress, newest <-chan acknowledgement) {
 	var s acknowledgement
-	for q := t.q; ; {
+	for q, greeted := t.q, t.q.greetings.next(); ; {
 		changed := q.machine.changed.next()
 		if committed := min(q.raft.CommitIndex(), s.lastIndex); committed > s.knownCommit && q.log.Has(s.lastIndex, s.lastTerm) {
 			s.knownCommit = committed
 			req := &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: s.term, PrevLogEntry: s.lastIndex, PrevLogTerm: s.lastTerm, LeaderCommitIndex: committed}
-			_ = t.NetworkTransport.AppendEntries(raft.ServerID(target), target, req, new(raft.AppendEntriesResponse)) // raft repeats the commit index later
+			_ = t.appendRetryingStale(target, req, new(raft.AppendEntriesResponse)) // raft repeats the commit index later
 		}
 		select {
 		case s = <-newest:
 		case <-changed:
+		case <-greeted: // the voter may have restarted, and the commit index is not stored
+			if greeted = q.greetings.next(); q.Leads() && q.raftLeadsIn(s.term) {
+				s.knownCommit = 0
+			}
 		case <-q.link.life.Done():
 			return
 		}
@@ -215,15 +225,19 @@ func (t *networkTransport) notifyCommits(target raft.ServerAddress, newest <-cha
 }
 
 // RequestPreVote implements raft.WithPreVote. It repeats a request that failed or was rejected after each election
-// timeout, for as long as raft's round lasts: a round is at least as long as the fetch timeout.
-func (t *networkTransport) RequestPreVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+// timeout, for as long as raft's round lasts: a round is at least as long as the fetch timeout. It sends none
+// while the leaderWatch trusts the leader, because raft's timer also expires when this process was paused.
+func (t *networkTransport) RequestPreVote(_ raft.ServerID, target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
 	<-t.ready
 	q := t.q
 	t.preVote.Store(args)
 	for {
-		err := q.mayStand()
+		err := errLeaderTrusted
+		if t.watch.trusted() == nil {
+			err = q.mayStand()
+		}
 		if err == nil {
-			err = retryStale(func() error { return t.NetworkTransport.RequestPreVote(id, target, args, resp) })
+			err = t.sendPreVote(target, args, resp)
 		}
 		if err == nil && (resp.Granted || resp.Term > args.Term) || !q.sleep(jittered(q.opts.peers.ElectionTimeout)) {
 			return err
@@ -234,8 +248,15 @@ func (t *networkTransport) RequestPreVote(id raft.ServerID, target raft.ServerAd
 	}
 }
 
+var errLeaderTrusted = errors.New("this node has not lost its leader")
+
+func (t *networkTransport) sendPreVote(target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	return retryStale(func() error { return t.NetworkTransport.RequestPreVote(raft.ServerID(target), target, args, resp) })
+}
+
 // RequestVote implements raft.Transport.
 func (t *networkTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
+	t.logElection(args)
 	return retryStale(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
 }
 

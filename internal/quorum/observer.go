@@ -60,19 +60,31 @@ func (q *Quorum) observe() {
 func (o *observer) run(ctx context.Context) {
 	o.q.writeCompanions()
 	for ctx.Err() == nil {
-		err := o.step(ctx)
-		if o.q.store.Err() != nil {
+		if o.advance(ctx); o.q.store.Err() != nil {
 			o.q.reportFailure()
 			return
-		}
-		if err != nil {
-			o.backOff(ctx, err)
 		}
 		select {
 		case <-o.q.wake:
 			o.q.maybeSnapshot()
 		default:
 		}
+	}
+}
+
+// advance repeats step until it succeeds, a search finds a new leader, the log fails, or ctx ends.
+func (o *observer) advance(ctx context.Context) {
+	s := o.prepareSearch(ctx)
+	for s.ctx.Err() == nil {
+		err := o.step(s.ctx)
+		if err == nil || o.q.store.Err() != nil {
+			break
+		}
+		s.start()
+		o.backOff(s.ctx, err)
+	}
+	if found := s.end(o.q); found != nil {
+		o.address = cmp.Or(o.updateLeader(*found), o.address)
 	}
 }
 
@@ -86,7 +98,7 @@ func (o *observer) backOff(ctx context.Context, why error) {
 		o.since = now
 		o.q.opts.Logger.Warn("cannot fetch the metadata log from the controllers", "err", why)
 	}
-	_ = backoff.Sleep(ctx, o.q.opts.peers.RetryBackoff) // run checks ctx
+	_ = backoff.Sleep(ctx, o.q.opts.peers.RetryBackoff) // advance checks ctx
 }
 
 // step sends one fetch request and handles the response.

@@ -73,6 +73,8 @@ type Peers struct {
 	// Dial connects to the controller listener of another voter, and authenticates if the listener requires it.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
 
+	FastFailover *FastFailover // nil leaves only the timeouts
+
 	Tuning
 }
 

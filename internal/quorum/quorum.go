@@ -63,6 +63,7 @@ type Quorum struct {
 
 	succession    succession
 	leaderChanges broadcast // see LeaderChanged
+	greetings     broadcast // woken when another voter connects
 
 	wake          chan struct{} // a snapshot is due
 	snapshotting  chan struct{} // holds a token while a snapshot is taken or installed

@@ -104,6 +104,11 @@ func (q *Quorum) startVoter() error {
 	q.startBackground()
 	if q.network != nil {
 		q.done.Go((&monitor{q: q}).run)
+		if w := q.network.watch; w != nil {
+			q.done.Go(w.run)
+			q.done.Go(w.probeOnDoubt)
+			q.greetVoters()
+		}
 	}
 	return nil
 }

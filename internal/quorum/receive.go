@@ -38,7 +38,34 @@ func (t *networkTransport) receive() {
 			if err := t.route(rpc); err != nil {
 				rpc.Respond(nil, err)
 			}
+		case f := <-t.local:
+			f()
 		}
+	}
+}
+
+// betweenRequests calls f on the goroutine of receive, so that no request of another voter reaches raft meanwhile. It
+// returns when f has returned, or without calling f if the connections are closed.
+func (t *networkTransport) betweenRequests(f func()) {
+	done := make(chan struct{})
+	select {
+	case t.local <- func() { f(); close(done) }:
+		<-done
+	case <-t.q.link.life.Done():
+	}
+}
+
+// call passes a request of this node to its own raft, and returns the response, or nil if raft is blocked.
+func (t *networkTransport) call(request any) any {
+	responses := make(chan raft.RPCResponse, 1)
+	if t.deliver(raft.RPC{Command: request, RespChan: responses}) != nil {
+		return nil
+	}
+	select {
+	case resp := <-responses:
+		return resp.Response
+	case <-t.q.link.life.Done():
+		return nil
 	}
 }
 
@@ -47,12 +74,18 @@ func (t *networkTransport) route(rpc raft.RPC) error {
 	q := t.q
 	switch r := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
-		q.recordAnnouncement(r)
+		if q.recordAnnouncement(r) && t.watch != nil {
+			defer t.watch.receiving()()
+		}
 		q.skipSnapshotted(r)
 		q.activity.receive(r.Entries)
 	case *raft.RequestVoteRequest:
 		q.admitCandidate(&r.RPCHeader, r.LastLogIndex, r.LastLogTerm)
 	case *raft.RequestPreVoteRequest:
+		if rejection := t.watch.screenPreVote(r); rejection != nil {
+			rpc.Respond(rejection, nil)
+			return nil
+		}
 		q.admitCandidate(&r.RPCHeader, r.LastLogIndex, r.LastLogTerm)
 	case *raft.TimeoutNowRequest:
 		if err := q.mayTakeOver(r); err != nil {

@@ -155,12 +155,13 @@ func (q *Quorum) announcedLeader() LeaderAndEpoch {
 	}
 }
 
-// recordAnnouncement records the sender of a request that only a leader sends. It is called by one goroutine.
-func (q *Quorum) recordAnnouncement(r *raft.AppendEntriesRequest) {
+// recordAnnouncement records the sender of a request that only a leader sends, and reports whether that is the newest
+// leader. It is called by one goroutine.
+func (q *Quorum) recordAnnouncement(r *raft.AppendEntriesRequest) bool {
 	known := uint64(q.announcedLeader().Epoch)
 	id, err := metalog.ParseAddress(raft.ServerAddress(r.Addr))
 	if err != nil || r.Term < known || r.Term >= 1<<31 {
-		return
+		return false
 	}
 	q.announced.Store(&announcement{LeaderAndEpoch{ID: id, Epoch: int32(r.Term)}, time.Now()})
 	q.succession.record(id, int32(r.Term))
@@ -169,6 +170,7 @@ func (q *Quorum) recordAnnouncement(r *raft.AppendEntriesRequest) {
 		q.newLeaders.wake()
 		q.logLeader(id, int32(r.Term))
 	}
+	return true
 }
 
 // handOver transfers the leadership, if this node has it, and then closes the connections to the other voters.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 )
@@ -41,6 +40,7 @@ func ControllerWait(clustered bool) time.Duration {
 type LeaderTracker interface {
 	Leads() bool
 	Leader() quorum.LeaderAndEpoch
+	LeaderChanged() <-chan struct{}
 }
 
 // A ControllerClient is the ActiveController that follows the leader of the metadata quorum.
@@ -63,23 +63,27 @@ func (c *ControllerClient) Request(ctx context.Context, req kmsg.Request, max in
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	defer time.AfterFunc(leaderCheckInterval, func() {
+	go func() {
 		c.awaitNewLeader(ctx, leader)
 		cancel()
-	}).Stop()
+	}()
 	target := controllerTarget{leader.Address, peer.Identity{ClusterID: c.ClusterID, NodeID: leader.ID}, leader.Epoch}
 	return c.Channel.client(target, req.Key()).Request(ctx, req, max)
 }
 
-// leaderCheckInterval is how often a request that is waiting for its response checks which controller is the leader.
-const leaderCheckInterval = 100 * time.Millisecond
-
 // awaitNewLeader returns when the quorum is known to have elected a leader after old, or when ctx is done.
 func (c *ControllerClient) awaitNewLeader(ctx context.Context, old quorum.LeaderAndEpoch) {
-	backoff.Retry(ctx, backoff.Fixed(leaderCheckInterval), func() bool {
-		leader := c.Quorum.Leader()
-		return leader.ID >= 0 && (leader.ID != old.ID || leader.Epoch != old.Epoch)
-	})
+	for {
+		changed := c.Quorum.LeaderChanged()
+		if leader := c.Quorum.Leader(); leader.ID >= 0 && (leader.ID != old.ID || leader.Epoch != old.Epoch) {
+			return
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Served implements ActiveController. Broker heartbeats keep the list up to date.
