@@ -1,0 +1,334 @@
+package clustertest
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// The tests in this file limit the virtual time from the fencing of broker 4 until requests succeed, without a retry by
+// the client. Broker 4 is not a controller, so elections of the quorum play no part.
+
+// followLimit is how long after a fencing a request may complete.
+const followLimit = 50 * time.Millisecond
+
+// startFencingCluster starts three voters and broker 4, and assigns the replicas of both coordinators.
+func startFencingCluster(t *testing.T, coordinators []int32, settings ...string) *testCluster {
+	c := startCluster(t, 3, "broker.session.timeout.ms=800 broker.heartbeat.interval.ms=100 min.insync.replicas=2", strings.Join(settings, " "))
+	c.addBroker()
+	time.Sleep(time.Second)
+	c.createTopic(topic.ConsumerOffsets, coordinators...)
+	c.createTopic(topic.TransactionState, coordinators...)
+	return c
+}
+
+// eachFailure runs a test with a broker that is killed, and with one that stops responding.
+func eachFailure(t *testing.T, test func(t *testing.T, killed bool, fail func(*testCluster))) {
+	t.Parallel()
+	t.Run("killed", func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) { test(t, true, func(c *testCluster) { c.Kill(4) }) })
+	})
+	t.Run("silent", func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
+			test(t, false, func(c *testCluster) {
+				c.Partition(4)
+				c.Cleanup(c.Network.Heal)
+			})
+		})
+	})
+}
+
+// awaitBrokers returns the time at which all the nodes list the given number of unfenced brokers.
+func (c *testCluster) awaitBrokers(count int, nodes ...int) time.Time {
+	c.Helper()
+	for _, node := range nodes {
+		conn := c.Connect(node, 9092)
+		defer conn.Close()
+		c.Poll(5*time.Millisecond, time.Minute, func() error {
+			resp, err := conn.Request(c.Context(), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}, 12)
+			if err == nil && len(resp.(*kmsg.MetadataResponse).Brokers) != count {
+				err = fmt.Errorf("node %d does not list %d brokers", node, count)
+			}
+			return err
+		})
+	}
+	return time.Now()
+}
+
+// A pendingRequest is a request that was sent in the background.
+type pendingRequest[R kmsg.Response] struct {
+	c    *testCluster
+	done sync.WaitGroup
+	resp kmsg.Response
+	err  error
+	at   time.Time
+}
+
+func send[R kmsg.Response](c *testCluster, node int, version int16, req kmsg.Request) *pendingRequest[R] {
+	p := &pendingRequest[R]{c: c}
+	p.done.Go(func() {
+		conn := c.Connect(node, 9092)
+		defer conn.Close()
+		p.resp, p.err = conn.Request(c.Context(), req, version)
+		p.at = time.Now()
+	})
+	return p
+}
+
+// soonAfter returns the response, and fails the test if it has arrived more than followLimit after an event.
+func (p *pendingRequest[R]) soonAfter(event time.Time) R {
+	p.c.Helper()
+	p.done.Wait()
+	p.c.Must(p.err)
+	if late := p.at.Sub(event); late > followLimit {
+		p.c.Errorf("the response to %s arrived after %v", kmsg.NameForKey(p.resp.Key()), late)
+	}
+	return p.resp.(R)
+}
+
+// produceRequest returns an acks=all request with one record for each topic. It is transactional if x is not nil.
+func (c *testCluster) produceRequest(x *record.Producer, topics ...string) *kmsg.ProduceRequest {
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000}
+	if x != nil {
+		req.TransactionID = new("x")
+	}
+	for _, name := range topics {
+		b := record.NewBuilder(record.BuilderOptions{Producer: x, Transactional: x != nil})
+		c.Must(b.Append(record.Record{Timestamp: time.Now().UnixMilli()}))
+		req.Topics = append(req.Topics, kmsg.ProduceRequestTopic{Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build()}}})
+	}
+	return req
+}
+
+func (c *testCluster) wantProduced(what string, resp *kmsg.ProduceResponse) {
+	c.Helper()
+	c.wantCode(what, resp.Topics[0].Partitions[0].ErrorCode, nil)
+}
+
+// initProducer initializes the transactional ID x.
+func (c *testCluster) initProducer(node int) *record.Producer {
+	c.Helper()
+	resp := request[*kmsg.InitProducerIDResponse](c, node, 9092, 5, &kmsg.InitProducerIDRequest{TransactionalID: new("x"), TransactionTimeoutMillis: 600_000, ProducerID: -1, ProducerEpoch: -1})
+	c.wantCode("InitProducerId", resp.ErrorCode, nil)
+	return &record.Producer{ID: resp.ProducerID, Epoch: resp.ProducerEpoch}
+}
+
+func joinRequest() *kmsg.JoinGroupRequest {
+	return &kmsg.JoinGroupRequest{
+		Group: "g", SessionTimeoutMillis: 30_000, RebalanceTimeoutMillis: 30_000, ProtocolType: "test", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "p"}},
+	}
+}
+
+// joinGroup makes group g stable with one member, and returns that member's heartbeat.
+func (c *testCluster) joinGroup(node int) *kmsg.HeartbeatRequest {
+	c.Helper()
+	joined := request[*kmsg.JoinGroupResponse](c, node, 9092, 3, joinRequest())
+	synced := request[*kmsg.SyncGroupResponse](c, node, 9092, 3, &kmsg.SyncGroupRequest{Group: "g", Generation: joined.Generation, MemberID: joined.MemberID})
+	c.wantCode("SyncGroup", synced.ErrorCode, nil)
+	return &kmsg.HeartbeatRequest{Group: "g", Generation: joined.Generation, MemberID: joined.MemberID}
+}
+
+func commitRequest(member *kmsg.HeartbeatRequest) *kmsg.OffsetCommitRequest {
+	return &kmsg.OffsetCommitRequest{Group: "g", Generation: member.Generation, MemberID: member.MemberID, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: 1}}},
+	}}
+}
+
+func latestOffsetRequest() *kmsg.ListOffsetsRequest {
+	return &kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{
+		{Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -1, CurrentLeaderEpoch: -1}}},
+	}}
+}
+
+// Broker 4 leads topic t and both coordinators, and follows another topic.
+func TestServiceFollowsFencing(t *testing.T) {
+	eachFailure(t, func(t *testing.T, killed bool, fail func(*testCluster)) {
+		c := startFencingCluster(t, []int32{4, 2, 3})
+		c.createTopic("t", 4, 1, 2)
+		c.createTopic("followed", 1, 4, 2)
+		c.createTopic("other", 1, 2, 3) // so that node 2 has a long poll at node 1
+		c.produce("followed", "deleted")
+		member, x := c.joinGroup(4), c.initProducer(4)
+		c.wantProduced("before the failure", request[*kmsg.ProduceResponse](c, 4, 9092, 12, c.produceRequest(nil, "t")))
+
+		fail(c)
+		time.Sleep(time.Microsecond)
+		waiting := send[*kmsg.ProduceResponse](c, 1, 12, c.produceRequest(nil, "followed"))
+		verified := send[*kmsg.ProduceResponse](c, 1, 12, c.produceRequest(x, "other"))
+		deleted := send[*kmsg.DeleteRecordsResponse](c, 1, 2, &kmsg.DeleteRecordsRequest{TimeoutMillis: 30_000, Topics: []kmsg.DeleteRecordsRequestTopic{
+			{Topic: "followed", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1}}},
+		}})
+		if !killed { // only a closed connection lets the brokers expect the fencing
+			c.awaitBrokers(3, 1, 2, 3)
+		}
+		metadata := send[*kmsg.MetadataResponse](c, 2, 12, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}})
+		found := send[*kmsg.FindCoordinatorResponse](c, 3, 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+		produced := send[*kmsg.ProduceResponse](c, 1, 12, c.produceRequest(nil, "t"))
+		listed := send[*kmsg.ListOffsetsResponse](c, 1, 7, latestOffsetRequest())
+		beat := send[*kmsg.HeartbeatResponse](c, 2, 4, member)
+		committed := send[*kmsg.OffsetCommitResponse](c, 2, 8, commitRequest(member))
+
+		fenced := c.awaitBrokers(3, 1, 2, 3)
+		c.wantProduced("a partition that has lost a follower", waiting.soonAfter(fenced))
+		c.wantProduced("a batch that the coordinator must verify", verified.soonAfter(fenced))
+		c.wantCode("DeleteRecords", deleted.soonAfter(fenced).Topics[0].Partitions[0].ErrorCode, nil)
+		c.want("the leader", metadata.soonAfter(fenced).Topics[0].Partitions[0].Leader, 1)
+		c.want("the coordinator", found.soonAfter(fenced).NodeID, 2)
+		c.wantProduced("the new leader", produced.soonAfter(fenced))
+		c.wantCode("ListOffsets", listed.soonAfter(fenced).Topics[0].Partitions[0].ErrorCode, nil)
+		c.wantCode("Heartbeat", beat.soonAfter(fenced).ErrorCode, nil)
+		c.wantCode("OffsetCommit", committed.soonAfter(fenced).Topics[0].Partitions[0].ErrorCode, nil)
+		ended := send[*kmsg.EndTxnResponse](c, 2, 5, &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: x.ID, ProducerEpoch: x.Epoch, Commit: true})
+		c.wantCode("EndTxn", ended.soonAfter(fenced).ErrorCode, nil)
+
+		if c.Network.Heal(); killed {
+			c.Start(4)
+		}
+		c.awaitBrokers(4, 1)
+		time.Sleep(followLimit)
+		c.want("in-sync replicas after the unfencing", len(c.partition(1, "t").ISR), 3)
+		c.wantCode("Heartbeat in the same generation", request[*kmsg.HeartbeatResponse](c, 2, 9092, 4, member).ErrorCode, nil)
+	})
+}
+
+// A marker that was sent to the failed leader is written by the new one.
+func TestMarkersFollowFencing(t *testing.T) {
+	eachFailure(t, func(t *testing.T, _ bool, fail func(*testCluster)) {
+		c := startFencingCluster(t, []int32{2, 3, 1})
+		c.createTopic("t", 4, 1, 2)
+		x := c.initProducer(2)
+		c.wantProduced("in the transaction", request[*kmsg.ProduceResponse](c, 4, 9092, 12, c.produceRequest(x, "t")))
+		fail(c)
+		ended := request[*kmsg.EndTxnResponse](c, 2, 9092, 5, &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: x.ID, ProducerEpoch: x.Epoch, Commit: true})
+		c.wantCode("EndTxn", ended.ErrorCode, nil)
+		c.awaitBrokers(3, 1, 2)
+		time.Sleep(followLimit)
+		c.want("committed batches, including the marker", len(c.batches(1, t0)), 2)
+	})
+}
+
+// cutFromNodes cuts the links between broker 4 and the other nodes. Clients still reach all of them.
+func (c *testCluster) cutFromNodes() {
+	for node := 1; node <= 3; node++ {
+		c.Link(4, node).Cut()
+		c.Link(node, 4).Cut()
+	}
+	c.Cleanup(c.Network.Heal)
+}
+
+// A broker that learns of its own fencing fails all waiting requests, and names the new leaders (KIP-951).
+func TestFencedBrokerFailsWaitingRequests(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startFencingCluster(t, []int32{4, 2, 3})
+		c.createTopic("t", 4, 1, 2)
+		c.createTopic("u", 4, 3, 2)
+		c.produce("t", "deleted")
+		member := c.joinGroup(4)
+		c.cutFromNodes()
+		produced := send[*kmsg.ProduceResponse](c, 4, 12, c.produceRequest(nil, "t", "missing", "u"))
+		fetch := fetchRequest(t0, 1)
+		fetch.MaxWaitMillis, fetch.MinBytes, fetch.Topics[0].TopicID, fetch.Topics[0].Partitions[0].CurrentLeaderEpoch = 30_000, 1, c.topic(1, "t").TopicID, 0
+		fetched := send[*kmsg.FetchResponse](c, 4, 16, fetch)
+		deleted := send[*kmsg.DeleteRecordsResponse](c, 4, 2, &kmsg.DeleteRecordsRequest{TimeoutMillis: 30_000, Topics: []kmsg.DeleteRecordsRequestTopic{
+			{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1}}},
+		}})
+		joined := send[*kmsg.JoinGroupResponse](c, 4, 3, joinRequest())
+		time.Sleep(time.Millisecond)
+		committed := send[*kmsg.OffsetCommitResponse](c, 4, 8, commitRequest(member))
+		c.awaitBrokers(3, 1, 2, 3)
+		c.Network.Heal()
+		c.Poll(5*time.Millisecond, time.Minute, func() error {
+			if c.partition(4, "t").Leader == 4 {
+				return kerr.NotLeaderForPartition
+			}
+			return nil
+		})
+		learned := time.Now()
+
+		resp := produced.soonAfter(learned)
+		var results []string
+		for _, t := range resp.Topics {
+			results = append(results, fmt.Sprint(t.Partitions[0].ErrorCode, t.Partitions[0].CurrentLeader.LeaderID, t.Partitions[0].CurrentLeader.LeaderEpoch))
+		}
+		for _, b := range resp.Brokers {
+			results = append(results, fmt.Sprint(b.NodeID, "@", b.Host))
+		}
+		c.want("Produce: errors, leaders and endpoints", strings.Join(results, ", "), "6 1 1, 3 -1 -1, 6 3 1, 1@n1, 3@n3")
+		read := fetched.soonAfter(learned)
+		c.wantCode("Fetch", read.Topics[0].Partitions[0].ErrorCode, kerr.FencedLeaderEpoch)
+		c.want("Fetch: leader and endpoints", []int{int(read.Topics[0].Partitions[0].CurrentLeader.LeaderID), len(read.Brokers)}, []int{1, 1})
+		c.wantCode("DeleteRecords", deleted.soonAfter(learned).Topics[0].Partitions[0].ErrorCode, kerr.NotLeaderForPartition)
+		c.wantCode("JoinGroup", joined.soonAfter(learned).ErrorCode, kerr.NotCoordinator)
+		c.wantCode("OffsetCommit", committed.soonAfter(learned).Topics[0].Partitions[0].ErrorCode, kerr.NotCoordinator)
+	})
+}
+
+// A broker that is cut off from all other nodes sends its clients away, unless fast failover is disabled. It still serves
+// the clients that return.
+func TestIsolatedBroker(t *testing.T) {
+	t.Parallel()
+	for _, fast := range []bool{true, false} {
+		t.Run(fmt.Sprint("fast failover ", fast), func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := startFencingCluster(t, []int32{1, 2, 3}, fmt.Sprint("gregor.fast.failover.enable=", fast))
+				c.createTopic("t", 4, 1, 2)
+				client := c.Client(kgo.SeedBrokers(cluster.Addr(4)), kgo.DefaultProduceTopic("t"))
+				c.Must(client.ProduceSync(t.Context(), kgo.StringRecord("a")).FirstErr())
+				c.cutFromNodes()
+				cut, req := time.Now(), c.produceRequest(nil, "t")
+				req.TimeoutMillis = 6000
+				waiting := send[*kmsg.ProduceResponse](c, 4, 12, req)
+				waiting.done.Wait()
+				if !fast {
+					c.wantCode("Produce", waiting.soonAfter(cut.Add(6 * time.Second)).Topics[0].Partitions[0].ErrorCode, kerr.RequestTimedOut)
+					return
+				}
+				if took := waiting.at.Sub(cut); waiting.err == nil || took > 4*time.Second {
+					t.Errorf("after %v, the connection of a waiting request has the error %v", took, waiting.err)
+				}
+				c.Must(client.ProduceSync(t.Context(), kgo.StringRecord("b")).FirstErr())
+				c.want("batches at the new leader", len(c.batches(1, t0)), 2)
+
+				time.Sleep(time.Until(cut.Add(25 * time.Second))) // between two disconnects
+				c.want("batches that the isolated broker serves", len(c.batches(4, t0)), 1)
+				sent := time.Now()
+				late := send[*kmsg.ProduceResponse](c, 4, 12, c.produceRequest(nil, "t"))
+				if late.done.Wait(); late.err == nil || late.at.Sub(sent) > time.Second {
+					t.Errorf("after %v, the connection of a later request has the error %v", late.at.Sub(sent), late.err)
+				}
+			})
+		})
+	}
+}
+
+// Brokers that have lost only the controller keep their clients' connections.
+func TestBrokerWithFollowersIsNotIsolated(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		const voter = "controller.quorum.voters=3@n3:9093"
+		c.Must(c.tryStart(voter+controllerOnly, 3))
+		c.Must(c.tryStart(voter+brokerOnly, 1, 2))
+		c.createFilled(1, 2)
+		c.Kill(3)
+		fetch := fetchRequest(t0, 3)
+		fetch.MaxWaitMillis, fetch.MinBytes = 15_000, 1
+		for _, p := range []*pendingRequest[*kmsg.FetchResponse]{send[*kmsg.FetchResponse](c, 1, 12, fetch), send[*kmsg.FetchResponse](c, 2, 12, fetch)} {
+			p.done.Wait()
+			c.Must(p.err)
+		}
+		c.wantCode("Produce", c.produceBatch(1, 0), nil)
+	})
+}
