@@ -19,12 +19,13 @@ import (
 // ofThreeNodes lists the measurements that run on a cluster of three nodes.
 var ofThreeNodes = map[string]func(*cluster){
 	"copy": copying, "wide": wide, "catchup": catchUp, "idle": idle, "topics": topics,
-	"durable":  durable,
-	"outage":   outage,
-	"restart":  restart,
-	"latency":  func(c *cluster) { latency(c, "three nodes", *sampled/1000) },
-	"failover": func(c *cluster) { stopLeader(c, "failover", syscall.SIGKILL) },
-	"shutdown": func(c *cluster) { stopLeader(c, "controlled shutdown", syscall.SIGTERM) },
+	"durable":      durable,
+	"coordinators": coordinatorFailover,
+	"outage":       outage,
+	"restart":      restart,
+	"latency":      func(c *cluster) { latency(c, "three nodes", *sampled/1000) },
+	"failover":     func(c *cluster) { stopLeader(c, "failover", syscall.SIGKILL) },
+	"shutdown":     func(c *cluster) { stopLeader(c, "controlled shutdown", syscall.SIGTERM) },
 }
 
 // copying compares the CPU time of three nodes that store three replicas with that of one node that stores one.
