@@ -34,7 +34,7 @@ const (
 	// forwardMax is how long a forwarded request waits for an active controller. Kafka's brokers wait equally long.
 	forwardMax = time.Minute
 	// forwardBackoff is the delay between two attempts to reach the active controller.
-	forwardBackoff = 50 * time.Millisecond
+	forwardBackoff = 20 * time.Millisecond
 )
 
 // callerIn returns the principal and address of the client whose request an envelope contains. ok is false if the
