@@ -1,0 +1,72 @@
+package balance
+
+import "slices"
+
+// evenLeaders reorders the replicas of the partitions that may change, so that the brokers are the preferred leaders of
+// equal numbers of partitions and of about equal bytes.
+func (l *layout) evenLeaders(mayChange func(p int) bool) {
+	leaders := newLoad(l,
+		func(p int) []int { return l.now[p][:min(len(l.now[p]), 1)] },
+		func(p, _, to int) bool { return slices.Contains(l.now[p], to) && mayChange(p) },
+		func(p, from, to int) { l.now[p][slices.Index(l.now[p], to)], l.now[p][0] = from, to })
+	for leaders.even(); leaders.passAlong(); {
+		leaders.even()
+	}
+}
+
+// passAlong evens out brokers that have no partition in common: each broker on a path between them hands one leadership to
+// the next. It reports whether it changed anything.
+func (d *load) passAlong() (changed bool) {
+	if len(d.count) == 0 || slices.Max(d.count)-slices.Min(d.count) <= 1 {
+		return false
+	}
+	n := len(d.brokers)
+	shared := make([][][]int, n) // by leader and follower: the partitions, the smallest one last
+	for b := range shared {
+		shared[b] = make([][]int, n)
+	}
+	for _, p := range slices.Backward(d.ascending()) {
+		for i, to := range d.now[p] {
+			if from := d.now[p][0]; i > 0 && d.allows(p, from, to) {
+				shared[from][to] = append(shared[from][to], p)
+			}
+		}
+	}
+	link := func(from, to int) int {
+		list := shared[from][to]
+		for len(list) > 0 && d.now[list[len(list)-1]][0] != from {
+			list = list[:len(list)-1]
+		}
+		if shared[from][to] = list; len(list) == 0 {
+			return -1
+		}
+		return list[len(list)-1]
+	}
+	for start := range n {
+		for d.passFrom(start, link) {
+			changed = true
+		}
+	}
+	return changed
+}
+
+// passFrom passes one leadership along a shortest path from start to a broker that has at least two fewer. link returns a
+// partition that one broker can hand to another, or -1.
+func (d *load) passFrom(start int, link func(from, to int) int) bool {
+	previous := slices.Repeat([]int{-1}, len(d.brokers))
+	previous[start] = start
+	for queue := []int{start}; len(queue) > 0; queue = queue[1:] {
+		for to := range previous {
+			if previous[to] >= 0 || link(queue[0], to) < 0 {
+				continue
+			}
+			if previous[to], queue = queue[0], append(queue, to); d.count[start]-d.count[to] > 1 {
+				for ; to != start; to = previous[to] {
+					d.move(link(previous[to], to), previous[to], to)
+				}
+				return true
+			}
+		}
+	}
+	return false
+}
