@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -22,6 +23,9 @@ func (s *Server) alterPartitionReassignments(ctx context.Context, r *Request, re
 	}
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
+	if command, found := selfrepair.Tagged(&req.UnknownTags); found && s.Repair != nil {
+		return resp, s.commandRepair(ctx, req, string(command), resp)
+	}
 	results, err := s.Controller.AlterReassignments(ctx, requested, r.Version < 1 || req.AllowReplicationFactorChange)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -18,6 +19,11 @@ func (s *Server) listPartitionReassignments(_ context.Context, _ *Request, req *
 		return resp, nil
 	}
 	img := s.Metadata()
+	if _, found := selfrepair.Tagged(&req.UnknownTags); found && s.Repair != nil {
+		if err := setRepairTag(&resp.UnknownTags, s.Repair.Status(img)); err != nil {
+			return nil, err
+		}
+	}
 	requested := req.Topics
 	if requested == nil {
 		requested = everyPartition(img)

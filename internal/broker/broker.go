@@ -78,6 +78,7 @@ type Broker struct {
 	firstUsers   firstUsers
 	frozen       atomic.Pointer[error] // why metadata changes can no longer be applied
 	controller   metadataController
+	repairer     *controller.Repairer // nil unless the node is a controller of a multi-node cluster
 	quotas       *quota.Manager
 	directories  *directoryReports
 	disks        *diskWatch

@@ -45,6 +45,9 @@ func (b *Broker) collectQuorum() {
 		fetches = &b.member.fetches.Traffic
 	}
 	b.web.Collect(web.Cluster(b.logs.NodeID(), b.quorum), web.Raft(b.quorum, fetches), web.Failovers(b.failovers))
+	if b.repairer != nil {
+		b.web.Collect(web.SelfRepair(b.repairer))
+	}
 }
 
 // quorumAvailable reports whether this node has recently been in contact with an active controller. As in health, the

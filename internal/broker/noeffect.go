@@ -65,6 +65,9 @@ func (s *settings) withoutEffect(scope config.Scope, r metadata.ConfigResource, 
 	if reason := c.WithoutEffect(scope, name); reason != "" || scope != config.ScopeBroker {
 		return reason
 	}
+	if reason := repairWithoutEffect(c, r, name); reason != "" {
+		return reason
+	}
 	listener, key := config.ListenerOf(name)
 	isNamed := func(other string) bool { return listener == "" || strings.ToLower(other) == listener }
 	switch tls, sasl := strings.HasPrefix(key, "ssl."), strings.HasPrefix(key, "sasl."); {

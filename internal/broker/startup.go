@@ -97,6 +97,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 		return nil
 	})
 	b.controller = control
+	b.startRepairer(c, control)
 	if b.mode.Clustered() {
 		b.controller = b.joinQuorum(c, control)
 	}
@@ -175,6 +176,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.startLimiter(server)
 	b.collect()
 	b.startRoleLog()
+	b.startDiskReports()
 	b.setState(web.Running) // before the first client can be served
 	for _, l := range b.listeners {
 		server.Serve(l.name, l.socket)
@@ -198,7 +200,7 @@ func (b *Broker) newAPI() *api.Server {
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.env.Now, Authorizer: b.authorizer,
 		Config: b.settings.now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions,
-		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Contacts: &b.contacts,
+		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		StorageProblems: func() []string { return append(b.storageProblems(), b.replicaProblems()...) },
 		Health:          b.describeHealth,

@@ -141,7 +141,7 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 			return nil, err
 		}
 	}
-	if err := cmp.Or(checkCordoned(r, before, after), rules.validate(r.Resource, after), checkMinISR(img, r.Resource, after)); err != nil {
+	if err := cmp.Or(keepRepairState(r, before, after), checkCordoned(r, before, after), rules.validate(r.Resource, after), checkMinISR(img, r.Resource, after)); err != nil {
 		return nil, err
 	}
 	if r.Replace {

@@ -107,6 +107,8 @@ func originalReplicas(p *metadata.Partition) []int32 { return exclude(p.Replicas
 // completeReassignment drops the removing replicas once every adding replica is in the ISR. A replica that stays and is out of
 // sync does not delay that, because the ISR is then at least as large as it would be after a cancel. Only a reassignment that
 // lowers the replication factor waits for all of its target replicas. (KAFKA-19975)
+//
+// A move of self-repair is stricter: it does not drop a replica that is in sync while another one is not.
 func (c *partitionChange) completeReassignment() {
 	if len(c.adding) == 0 && len(c.removing) == 0 {
 		return
@@ -116,7 +118,10 @@ func (c *partitionChange) completeReassignment() {
 	if len(c.adding) < len(c.removing) {
 		awaited = target
 	}
-	if len(isr) > 0 && len(exclude(awaited, isr)) == 0 {
+	if len(isr) == 0 || len(exclude(awaited, isr)) > 0 {
+		return
+	}
+	if losesCopy := len(isr) < len(c.isr) && len(isr) < len(target); !losesCopy || !c.isRepairMove() {
 		c.replicas, c.isr, c.adding, c.removing = target, isr, nil, nil
 	}
 }

@@ -1,0 +1,45 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/selfrepair"
+)
+
+// This file serves the tagged field selfrepair.Tag. Each message needs the permission of the request that carries it.
+
+// reportDisks stores the disk report in an AssignReplicasToDirs request, and returns the error code.
+func (s *Server) reportDisks(req *kmsg.AssignReplicasToDirsRequest, encoded []byte) int16 {
+	report, err := selfrepair.DecodeReport(encoded)
+	if err != nil {
+		return kerr.InvalidRequest.Code
+	}
+	return errcode.Of(s.Repair.Report(req.BrokerID, req.BrokerEpoch, report))
+}
+
+// commandRepair carries out the command in an AlterPartitionReassignments request.
+func (s *Server) commandRepair(ctx context.Context, req *kmsg.AlterPartitionAssignmentsRequest, command string, resp *kmsg.AlterPartitionAssignmentsResponse) error {
+	run := map[string]func(context.Context) ([]selfrepair.Cause, error){selfrepair.Cancel: s.Repair.Cancel, selfrepair.Resume: s.Repair.Resume}[command]
+	if run == nil || len(req.Topics) > 0 {
+		resp.ErrorCode, resp.ErrorMessage = kerr.InvalidRequest.Code, new(fmt.Sprintf("self-repair command %.40q: want cancel or resume, in a request without topics", command))
+		return nil
+	}
+	causes, err := run(ctx)
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
+		return nil
+	}
+	return setRepairTag(&resp.UnknownTags, causes)
+}
+
+func setRepairTag(tags *kmsg.Tags, message any) error {
+	text, err := json.Marshal(message)
+	tags.Set(selfrepair.Tag, text)
+	return err
+}

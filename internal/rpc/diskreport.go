@@ -1,0 +1,38 @@
+package rpc
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/selfrepair"
+)
+
+// ErrNoSelfRepair means that the active controller is one of Apache Kafka or of an earlier gregor release.
+var ErrNoSelfRepair = errors.New("the active controller is Apache Kafka or an earlier gregor release, which has no self-repair")
+
+// SendDiskReport sends a broker's report to the active controller on another node. The report is a tagged field of an
+// AssignReplicasToDirs request without assignments, which changes nothing on a controller that does not know the field.
+func SendDiskReport(ctx context.Context, active ActiveController, broker int32, brokerEpoch int64, report *selfrepair.Report) error {
+	served := active.Served()
+	known := served == nil
+	for _, api := range served {
+		known = known || api.ApiKey == int16(kmsg.AssignReplicasToDirs)
+	}
+	if !known {
+		return ErrNoSelfRepair
+	}
+	req := assignmentRequest(broker, brokerEpoch, nil)
+	req.UnknownTags.Set(selfrepair.Tag, report.Encode())
+	received, err := active.Request(ctx, req, 0)
+	if err != nil {
+		return err
+	}
+	resp := received.(*kmsg.AssignReplicasToDirsResponse)
+	if _, understood := selfrepair.Tagged(&resp.UnknownTags); !understood && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.UnsupportedVersion.Code) {
+		return ErrNoSelfRepair
+	}
+	return kerr.ErrorForCode(resp.ErrorCode)
+}
