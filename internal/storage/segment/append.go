@@ -83,7 +83,9 @@ func (s *Segment) indexSet(set []byte, position int64) {
 		}
 		s.stamps.add(f)
 		s.indexBatch(f, true)
-		set = set[f.size:]
+		if set = set[f.size:]; len(set) == 0 {
+			s.newest.Store(uint64(f.base-s.base)<<32 | uint64(position))
+		}
 		position = f.end()
 	}
 }

@@ -179,12 +179,15 @@ func (s *Segment) locate(f *openFile, offset, from int64) (frame, error) {
 // search scans for offset from the nearest index entry. If the entry turns out to be wrong, it rebuilds the indexes and
 // scans from position from. It returns errTorn if it reaches an incomplete batch.
 func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
+	sc := s.scanner(f)
+	defer sc.release()
+	if fr, ok := s.newestFrame(&sc, offset, from); ok {
+		return fr, nil
+	}
 	idx, err := s.indexes()
 	if err != nil {
 		return frame{}, err
 	}
-	sc := s.scanner(f)
-	defer sc.release()
 	e, hit := searchOffsets(idx.offsets.Load().view(), offset-s.base)
 	if !hit || int64(e.position) <= from {
 		return s.scan(&sc, from, offset)
@@ -201,6 +204,19 @@ func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
 	}
 	s.invalidate(idx)
 	return s.scan(&sc, from, offset)
+}
+
+// newestFrame returns the last appended batch if it begins at offset, and not before position from. Followers and
+// consumers that have caught up request this batch, and finding it takes neither the index nor a scan.
+func (s *Segment) newestFrame(sc *scanner, offset, from int64) (frame, bool) {
+	newest := s.newest.Load()
+	position := int64(uint32(newest))
+	if newest == 0 || s.base+int64(newest>>32) != offset || position < from || sc.quarantine != nil {
+		return frame{}, false
+	}
+	sc.large = true // reads only the header
+	fr, err := sc.at(position)
+	return fr, err == nil && fr.base == offset
 }
 
 // entryFrame returns the batch that an index entry points to. It returns a frameError if that batch does not start

@@ -59,6 +59,7 @@ func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail fun
 	s.health.progress.Store(nil)
 	s.health.setLocked(&s.files, list)
 	r := &Recovery{Cut: s.size.Load() - end, s: s, ranges: list, aborts: aborts}
+	s.newest.Store(0)
 	s.size.Store(end)
 	s.bytes = 0
 	return r, nil

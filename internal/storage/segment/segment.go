@@ -60,9 +60,10 @@ type Segment struct {
 	cfg     Config // IndexIntervalBytes and MaxIndexSize belong to the writer
 	files   fileSet
 	log     cachedFile
-	size    atomic.Int64 // bytes of batches in .log; stored after they are written
-	created atomic.Int64 // UnixNano
-	dirty   atomic.Bool  // .log has changed since its last sync
+	size    atomic.Int64  // bytes of batches in .log; stored after they are written
+	newest  atomic.Uint64 // the last appended batch: its relative offset, then its position, in 32 bits each; or 0
+	created atomic.Int64  // UnixNano
+	dirty   atomic.Bool   // .log has changed since its last sync
 
 	idx  atomic.Pointer[indexes]           // nil: not in memory
 	txns atomic.Pointer[table[AbortedTxn]] // nil: not in memory

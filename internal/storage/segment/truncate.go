@@ -30,6 +30,7 @@ func (s *Segment) TruncateTo(offset int64) (cut int64, err error) {
 		return 0, err
 	}
 	cut = s.size.Load() - fr.position
+	s.newest.Store(0)
 	s.size.Store(fr.position)
 	s.health.truncate(&s.files, fr.position, offset)
 	err = f.Truncate(fr.position)
