@@ -148,8 +148,7 @@ func (c *Client) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.nc, c.counted = nc, c.o.Traffic.Count(nc)
-	c.in = bufio.NewReaderSize(c.counted, 1<<10)
+	c.use(nc)
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version = 0 // every release responds to version 0 in the same format
 	resp, err := c.roundTrip(ctx, req)
@@ -168,6 +167,12 @@ func (c *Client) connect(ctx context.Context) error {
 		c.o.Serves(served)
 	}
 	return nil
+}
+
+// use makes nc the connection. No response may be outstanding.
+func (c *Client) use(nc net.Conn) {
+	c.nc, c.counted = nc, c.o.Traffic.Count(nc)
+	c.in = bufio.NewReaderSize(c.counted, 1<<10)
 }
 
 // roundTrip sends req in the version that is set in it, and returns the response. It closes the connection after an

@@ -40,6 +40,7 @@ func (c *Client) Repeat(ctx context.Context, req kmsg.Request, max int16) (kmsg.
 	}
 	if c.watch.ctx != ctx {
 		c.unwatch()
+		c.use(withDirectReads(c.nc))
 		c.watch.start(ctx, c.life, c.nc)
 	}
 	if t := c.o.Timeout; t > 0 && c.watch.deadline.Sub(now) < t {
