@@ -13,6 +13,8 @@ type input struct {
 
 	frames int // frames handled since the last read
 
+	afterLong bool // nothing has been read since a long frame
+
 	long  *buffer // the frame being handled, when it did not fit into buf
 	share share   // the memory of long, in Server.requests
 }
@@ -62,11 +64,20 @@ type reader struct {
 	read, readLong func(fd uintptr) (done bool)
 }
 
+// afterLongMax limits the first read after a long frame. The next frame is probably long too, and what this read takes
+// of it has to be copied to its own buffer.
+const afterLongMax = 1 << 10
+
 func (c *Conn) initReader() {
 	rd := &c.rd
 	rd.read = func(fd uintptr) bool {
-		rd.n, rd.err = readNow(fd, c.in.room(rd.want))
+		room := c.in.room(rd.want)
+		if c.in.afterLong {
+			room = room[:min(len(room), afterLongMax)]
+		}
+		rd.n, rd.err = readNow(fd, room)
 		if rd.err != syscall.EAGAIN {
+			c.in.afterLong = false
 			return true
 		}
 		if rd.err = c.flush(); rd.err != nil {
@@ -176,6 +187,7 @@ func (c *Conn) longFrame(size int) ([]byte, error) {
 		long.b = long.b[:len(long.b)+k]
 	}
 	c.in.share.idleSince.Store(0)
+	c.in.afterLong = true
 	return c.in.long.b, nil
 }
 

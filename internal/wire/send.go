@@ -25,6 +25,8 @@ func (c *Conn) write(w *Response, n int) error {
 		_, err := c.stream.Write(w.Buf[:n])
 		return err
 	}
+	c.cork(true)
+	defer c.cork(false)
 	var err error
 	at := 0
 	for i := 0; i < files && err == nil; i++ {

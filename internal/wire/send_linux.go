@@ -18,11 +18,15 @@ type writer struct {
 
 	warned bool // the lack of sendfile support has been logged
 
+	corked int // the value that cork gives TCP_CORK
+
 	send, sendfile func(fd uintptr) (done bool)
+	cork           func(fd uintptr)
 }
 
 func (c *Conn) initWriter() {
 	wr := &c.wr
+	wr.cork = func(fd uintptr) { _ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_CORK, wr.corked) }
 	wr.send = func(fd uintptr) bool {
 		for len(wr.b) > 0 {
 			n, err := unix.SendmsgN(int(fd), wr.b, nil, nil, unix.MSG_MORE)
@@ -58,6 +62,19 @@ func (c *Conn) initWriter() {
 		}
 		return true
 	}
+}
+
+// cork makes the kernel hold back packets that are not full, or send them. Without it, the end of each file range and
+// the few bytes after the last one would be packets of their own, and each would wake the client. An error is ignored,
+// because it costs only those packets.
+func (c *Conn) cork(on bool) {
+	if !c.direct() {
+		return
+	}
+	if c.wr.corked = 0; on {
+		c.wr.corked = 1
+	}
+	_ = c.raw.Control(c.wr.cork)
 }
 
 // writeMore writes bytes that a file range follows. It uses MSG_MORE, so that the kernel can put both in one packet.

@@ -7,6 +7,8 @@ type writer struct{}
 
 func (c *Conn) initWriter() {}
 
+func (c *Conn) cork(bool) {}
+
 func (c *Conn) writeMore(b []byte) error {
 	_, err := c.stream.Write(b)
 	return err
