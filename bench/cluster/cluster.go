@@ -4,7 +4,6 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"log"
@@ -139,17 +138,30 @@ func (c *cluster) processorTime(nodes ...int32) (sum time.Duration) {
 	return sum
 }
 
-// touchMemory writes and deletes a file. A virtual machine returns free memory to its host within seconds, and the next
-// use of that memory costs several times as much as the write that is being measured.
+// pins is a deleted file whose pages keep the memory that touchMemory has freed in the virtual machine.
+var pins *os.File
+
+// touchMemory writes and deletes a file. A virtual machine returns free blocks of 2 MiB to its host within seconds, and
+// the next use of that memory costs several times as much as the write that is being measured. So one page after every
+// 512 KiB goes to another file, which stays until this program ends.
 func (c *cluster) touchMemory(megabytes int) {
-	f, err := os.Create(filepath.Join(c.dir, "scratch"))
-	c.must(err)
-	block := make([]byte, 1e6)
-	for range megabytes {
+	unnamed := func() *os.File {
+		f, err := os.CreateTemp(*dir, "scratch")
+		c.must(err)
+		c.must(os.Remove(f.Name()))
+		return f
+	}
+	if pins == nil {
+		pins = unnamed()
+	}
+	f, block := unnamed(), make([]byte, 512<<10)
+	for range 2 * megabytes {
 		_, err := f.Write(block)
 		c.must(err)
+		_, err = pins.Write(block[:4<<10])
+		c.must(err)
 	}
-	c.must(errors.Join(f.Close(), os.Remove(f.Name())))
+	c.must(f.Close())
 }
 
 // awaitDeleted waits until the nodes have freed the space of deleted replicas, so that their directories hold no

@@ -38,7 +38,6 @@ func copying(c *cluster) {
 		for p := range int32(4) {
 			c.produceBatches(name, p, 100, 1) // waits until every replica exists
 		}
-		c.touchMemory(*stored * len(replicas) * 5 / 4)
 		before := c.processorTime(replicas...)
 		together(4, func(p int, _ *peer.Client) { c.produceBatches(name, int32(p), *copied, batches) })
 		spent := c.processorTime(replicas...) - before
@@ -46,6 +45,7 @@ func copying(c *cluster) {
 		c.awaitDeleted(replicas...)
 		return float64(spent) / float64(4*batches**copied)
 	}
+	c.touchMemory(*stored * 4)
 	var one, three []float64
 	for round := range *rounds {
 		one, three = append(one, cost(round, 1)), append(three, cost(round, 1, 2, 3))
@@ -105,8 +105,8 @@ func catchUp(c *cluster) {
 	c.create("t", 1, 1)
 	c.produceBatches("t", 0, 250_000, *fill*4)
 	syscall.Sync()
+	c.touchMemory(*fill * 4 / 3)
 	speed := func(read func()) float64 {
-		c.touchMemory(*fill * 5 / 4)
 		began := time.Now()
 		read()
 		return float64(*fill) / time.Since(began).Seconds()
