@@ -125,13 +125,21 @@ func (c *directConn) chooseMode(now time.Time) {
 	spare := occupied < runtime.GOMAXPROCS(0)
 	runtime.Gosched() // otherwise the runtime preempts this goroutine, and then monitors the process closely for a while
 	c.mu.Lock()
-	defer c.mu.Unlock()
-	if spare && c.detachLocked() == nil {
-		c.checkAt = now.Add(yieldInterval)
-		return
+	direct := spare && c.detachLocked() == nil
+	c.mu.Unlock()
+	if c.checkAt = now.Add(yieldInterval); !direct {
+		suspendDirectReads(c)
 	}
-	c.pollLocked()
-	c.checkAt = now.Add(busyBackoff)
+}
+
+// suspendDirectReads makes a directConn polled for busyBackoff. It must not be called concurrently with Read.
+func suspendDirectReads(nc net.Conn) {
+	if c, ok := nc.(*directConn); ok {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.pollLocked()
+		c.checkAt = time.Now().Add(busyBackoff)
+	}
 }
 
 // detachLocked makes the socket direct. Go removes a socket from its poller only when the descriptor is closed, so the

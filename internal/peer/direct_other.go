@@ -6,3 +6,5 @@ import "net"
 
 // withDirectReads returns nc, because only Linux has direct reads.
 func withDirectReads(nc net.Conn) net.Conn { return nc }
+
+func suspendDirectReads(net.Conn) {}

@@ -60,6 +60,15 @@ func (c *Client) Repeat(ctx context.Context, req kmsg.Request, max int16) (kmsg.
 	return resp, err
 }
 
+// ExpectBlockingCalls tells the Client that its caller makes blocking system calls, such as syncs, between requests.
+// Repeat then waits in Go's network poller for a while. Go gives the processor of a blocked call to another goroutine
+// within microseconds only if the process has recently been idle, which a wait in the kernel prevents.
+func (c *Client) ExpectBlockingCalls() {
+	<-c.turn
+	suspendDirectReads(c.nc)
+	c.turn <- struct{}{}
+}
+
 func (w *watch) start(ctx, life context.Context, nc net.Conn) {
 	interrupt := func() {
 		defer w.running.Done()

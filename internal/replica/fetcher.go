@@ -172,6 +172,7 @@ func (f *fetcher) fetch(round context.Context) {
 	for i := range a.Partitions {
 		f.handleResponse(&a.Partitions[i], sent)
 	}
+	f.request.AfterSync = len(f.unflushed) > 0
 	f.flush()
 }
 

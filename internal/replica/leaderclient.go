@@ -27,6 +27,8 @@ type LeaderFetch struct {
 	SessionEpoch int32
 	Partitions   []RequestedPartition // grouped by topic
 	Forgotten    []PartitionID        // grouped by topic
+
+	AfterSync bool // the follower has synced logs since its previous fetch; not sent to the leader
 }
 
 // A RequestedPartition is one partition of a LeaderFetch.

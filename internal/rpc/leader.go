@@ -34,7 +34,9 @@ func (l *Leader) Close() { l.client.Close() }
 
 // Fetch implements replica.Leader.
 func (l *Leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
-	l.fetch.q = q
+	if l.fetch.q = q; q.AfterSync {
+		l.client.ExpectBlockingCalls()
+	}
 	resp, err := l.client.Repeat(ctx, &l.fetch, FetchVersion(l.level()))
 	if err != nil {
 		return nil, err
