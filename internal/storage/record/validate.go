@@ -244,7 +244,11 @@ func (v *validation) checkInPlace(b Batch) error {
 // checkRecords checks the records of a v2 batch. Their offset deltas must be 0, 1, 2 and so on.
 func (v *validation) checkRecords(b Batch, c *cursor) error {
 	declared, baseTimestamp := b.TimestampType(), b.BaseTimestamp()
-	for c.next() {
+	for fast := declared == CreateTime; ; {
+		fast = fast && v.passOrdinary(c, baseTimestamp)
+		if !c.next() {
+			break
+		}
 		index := c.read - 1
 		if c.offsetDelta != index {
 			return invalid("record %d has offset delta %d, but offset deltas must be consecutive from 0", index, c.offsetDelta)
