@@ -66,13 +66,11 @@ type produceTopic struct {
 
 // A produceWait is a partition whose records have been appended but cannot be acknowledged yet.
 type produceWait struct {
-	tenure   replica.Tenure
-	mark     int // the position of the error code in the response
-	p        *replica.Partition
-	flushTo  int64 // the offset up to which the log must be synced; 0 if none
-	flushErr error // set by flushConcurrently
-	required int64 // the offset that the high watermark must reach; 0 if none
-	moved    bool  // the wait has failed because this broker is no longer the leader
+	tenure replica.Tenure
+	mark   int // the position of the error code in the response
+	p      *replica.Partition
+	end    int64 // the offset after the records
+	moved  bool  // the wait has failed because this broker is no longer the leader
 }
 
 var producePool = sync.Pool{New: func() any { return new(produceWork) }}
@@ -289,19 +287,16 @@ func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
 	p.maybeWait(mark, to, info)
 }
 
-// maybeWait records what must complete before an append is acknowledged: an fsync, replication, or both.
+// maybeWait records that an append cannot be acknowledged yet. With acks=all it must be committed, which includes any
+// sync that flush.messages requires. With acks=1 it must only be synced.
 func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendInfo) {
-	wait := produceWait{mark: mark, p: to.partition, tenure: to.tenure}
-	if p.acks != 0 {
-		wait.flushTo = info.FlushTo
-	}
+	waits := p.acks == 1 && info.FlushTo > 0
 	if p.acks == -1 {
-		if done, err := to.partition.Committed(to.tenure, info.LastOffset+1); !done || err != nil {
-			wait.required = info.LastOffset + 1
-		}
+		done, err := to.partition.Committed(to.tenure, info.LastOffset+1)
+		waits = !done || err != nil
 	}
-	if wait.flushTo > 0 || wait.required > 0 {
-		p.waits = append(p.waits, wait)
+	if waits {
+		p.waits = append(p.waits, produceWait{mark: mark, p: to.partition, tenure: to.tenure, end: info.LastOffset + 1})
 	}
 }
 
@@ -523,9 +518,8 @@ func (p *produceWork) writeLeader(w *wire.Response, i int32) {
 func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 	defer p.release()
 	deadline, moved := p.s.Now().Add(p.limitedTimeout()), false
-	p.flushConcurrently(ctx)
 	for i := range p.waits {
-		if err := p.waits[i].wait(ctx, deadline); err != nil {
+		if err := p.await(ctx, &p.waits[i], deadline); err != nil {
 			if err = p.waitError(&p.waits[i], err); err == errIsolated {
 				return err
 			}
@@ -544,17 +538,21 @@ func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 	return nil
 }
 
-func (wait *produceWait) wait(ctx context.Context, deadline time.Time) error {
-	if wait.flushErr != nil {
-		return wait.flushErr
+// await waits for one partition. The appends have started the syncs, so the waits of a request overlap.
+func (p *produceWork) await(ctx context.Context, wait *produceWait, deadline time.Time) error {
+	if p.acks == 1 {
+		return wait.p.AwaitFlushed(ctx, wait.tenure, wait.end)
 	}
-	if wait.flushTo > 0 {
-		if err := wait.p.AwaitFlushed(ctx, wait.tenure, wait.flushTo); err != nil {
-			return err
+	return wait.p.AwaitCommitted(ctx, wait.tenure, wait.end, deadline)
+}
+
+// Ready reports whether all partitions are known to be committed, so that Finish will not wait.
+func (p *produceWork) Ready() bool {
+	for i := range p.waits {
+		wait := &p.waits[i]
+		if done, err := wait.p.Committed(wait.tenure, wait.end); !done || err != nil {
+			return false
 		}
 	}
-	if wait.required > 0 {
-		return wait.p.AwaitCommitted(ctx, wait.tenure, wait.required, deadline)
-	}
-	return nil
+	return p.acks == -1
 }

@@ -1,8 +1,6 @@
 package api
 
 import (
-	"context"
-
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -68,23 +66,5 @@ func (p *produceWork) appendCold(d wire.Decoder, partitions, topics int) {
 		r := &p.cold[s.setIndex]
 		r.info, r.to, r.err = p.append(&s.topic, s.partition, s.set, n == 0)
 		r.done = true
-	})
-}
-
-// flushConcurrently runs the syncs that flush.messages requires concurrently, if a request needs more than one.
-func (p *produceWork) flushConcurrently(ctx context.Context) {
-	syncs := 0
-	for i := range p.waits {
-		if p.waits[i].flushTo > 0 {
-			syncs++
-		}
-	}
-	if syncs < 2 {
-		return
-	}
-	p.s.pool.Each(len(p.waits), func(i int) {
-		if wait := &p.waits[i]; wait.flushTo > 0 {
-			wait.flushErr, wait.flushTo = wait.p.AwaitFlushed(ctx, wait.tenure, wait.flushTo), 0
-		}
 	})
 }

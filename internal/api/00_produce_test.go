@@ -44,7 +44,7 @@ func TestProduceWaitsForTheLastRecord(t *testing.T) {
 		p.maybeWait(0, appendedTo{partition: partition}, commitlog.AppendInfo{LastOffset: last})
 		got := int64(0)
 		if len(p.waits) == 1 {
-			got = p.waits[0].required
+			got = p.waits[0].end
 		}
 		if got != want || len(p.waits) > 1 {
 			t.Errorf("acks %d, last offset %d: waits %+v, want a high watermark of %d", acks, last, p.waits, want)

@@ -40,11 +40,6 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 	if err != nil {
 		return -1, uncertain(err)
 	}
-	if info.FlushTo > 0 {
-		if err := partition.AwaitFlushed(ctx, tenure, info.FlushTo); err != nil {
-			return -1, errors.Join(coordinator.ErrUncertain, err)
-		}
-	}
 	if err := partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, time.Now().Add(l.timeout())); err != nil {
 		return -1, errors.Join(coordinator.ErrUncertain, err)
 	}

@@ -41,7 +41,7 @@ func TestPlantedInHealth(t *testing.T) {
 func TestPlantedInReplication(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "followers do not flush", Changes: [][3]string{{"../replica/flush.go", "err = log.FlushTo(due[i].Offset)", "_ = log"}}},
-		{Name: "high watermark passes unflushed records", Changes: [][3]string{{"../replica/flush.go", "return synced\n", "return max(synced, end)\n"}}},
+		{Name: "high watermark passes unflushed records", Changes: [][3]string{{"../replica/flush.go", "return min(replicated, synced)\n", "return replicated\n"}}},
 		{Name: "a request waits for a sync on a former leader", Changes: [][3]string{{"../replica/flush.go", "if p.Tenure() != in {", "if false {"}}},
 		{Name: "tombstones are not kept", Changes: [][3]string{{"../storage/cleaner/thread.go", "len(m.outOfSync(l.Partition())) > 0", "false"}}},
 		{Name: "an outdated ISR is trusted", Changes: [][3]string{{"../broker/cleaner.go", "if len(lagging) == 0 &&", "if false &&"}}},

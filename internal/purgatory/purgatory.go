@@ -45,11 +45,26 @@ func (l *List) Wake(n int64) {
 // WakeAll signals every operation. Use it for events other than new bytes.
 func (l *List) WakeAll() { l.Wake(math.MaxInt64 >> 1) }
 
+// Reach reports that a watermark has reached offset. It signals every operation but those that expect a higher offset.
+func (l *List) Reach(offset int64) {
+	if l.count.Load() == 0 {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for w := l.mu.head; w != nil; w = w.next {
+		if w.op.offset <= offset {
+			w.op.wake()
+		}
+	}
+}
+
 // An Operation waits for a signal from any of its Lists. Only one goroutine may call its methods; the Lists signal it
 // from other goroutines.
 type Operation struct {
 	signal  chan struct{} // holds one signal
 	missing atomic.Int64  // bytes until the next signal; if not positive, every Wake signals
+	offset  int64         // Reach signals from this offset on; constant while a List is watched
 	watches []watch
 	timer   *time.Timer
 }
@@ -64,6 +79,7 @@ func New() *Operation {
 // Start prepares o to watch at most n Lists. Until Expect is called, every Wake signals o.
 func (o *Operation) Start(n int) {
 	o.missing.Store(0)
+	o.offset = 0
 	select {
 	case <-o.signal: // discard a signal left from the previous use
 	default:
@@ -93,11 +109,18 @@ func (o *Operation) Watch(l *List) {
 // Expect sets the number of bytes, summed over all Lists, after which o is signalled.
 func (o *Operation) Expect(n int64) { o.missing.Store(n) }
 
+// ExpectOffset makes List.Reach skip o below offset. Call it between Start and the first Watch.
+func (o *Operation) ExpectOffset(offset int64) { o.offset = offset }
+
 func (o *Operation) arrived(n int64) {
 	if o.missing.Add(-n) > 0 {
 		return
 	}
 	o.missing.Store(0) // prevents underflow
+	o.wake()
+}
+
+func (o *Operation) wake() {
 	select {
 	case o.signal <- struct{}{}:
 	default:

@@ -2,9 +2,11 @@ package replica
 
 import (
 	"context"
+	"math"
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
@@ -12,12 +14,9 @@ import (
 // every in-sync replica has synced it. The leader keeps its high watermark below the record, and a follower syncs it
 // before its next fetch tells the leader that it has the record.
 
-// flushDelay is how long the leader leaves a sync to the request that is about to wait for it. No request waits with
-// acks=0, or after its connection has closed.
-const flushDelay = 5 * time.Millisecond
-
-// flushWorkers is how many logs a fetcher syncs concurrently, so that the file system can combine their commits.
-const flushWorkers = 8
+// flushRetryDelay is the backoff after a sync could not start, for example for lack of descriptors. A sync that has
+// started and failed is never retried: it fails the log.
+const flushRetryDelay = 100 * time.Millisecond
 
 // flushWaitMax limits the wait for a sync that hangs while this broker stays the leader. A request's own timeout does
 // not apply, because Kafka applies it only to the wait for other replicas.
@@ -26,9 +25,10 @@ const flushWaitMax = 10 * time.Minute
 // A leaderFlush is one sync of the leader's log. It has its own goroutine, so that requests can stop waiting for a disk
 // that hangs.
 type leaderFlush struct {
-	end  int64 // the records below it are synced
-	done atomic.Bool
-	err  error // set before done
+	end     int64 // the records below it are synced; set before done
+	done    atomic.Bool
+	err     error          // set before done
+	waiters purgatory.List // woken after done is set
 }
 
 // AwaitFlushed waits until the leader's records below offset are on disk, and the high watermark has passed them as far
@@ -44,7 +44,7 @@ func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) e
 			return nil
 		}
 		f := p.startFlush(log)
-		err = p.await(ctx, time.Now().Add(flushWaitMax), func() (bool, error) {
+		err = p.awaitFrom(ctx, time.Now().Add(flushWaitMax), math.MaxInt64, &f.waiters, func() (bool, error) {
 			if p.Tenure() != in {
 				return true, ErrNotLeaderOrFollower
 			}
@@ -61,49 +61,74 @@ func (p *Partition) AwaitFlushed(ctx context.Context, in Tenure, offset int64) e
 
 // startFlush returns the sync that is running, or starts one of the whole log.
 func (p *Partition) startFlush(log *commitlog.Log) *leaderFlush {
-	f := &leaderFlush{end: log.Offsets().End}
+	f := new(leaderFlush)
 	for !p.flushing.CompareAndSwap(nil, f) {
 		if running := p.flushing.Load(); running != nil {
 			return running
 		}
 	}
-	go func() {
-		f.err = log.FlushTo(f.end)
-		p.flushing.Store(nil)
-		if f.err == nil {
-			p.commitFlushed()
-		}
-		f.done.Store(true)
-		p.produces.WakeAll()
-	}()
+	go p.runFlush(log, f)
 	return f
 }
 
-// commitFlushed moves the high watermark after a sync.
+func (p *Partition) runFlush(log *commitlog.Log, f *leaderFlush) {
+	p.flushWanted.Store(false)
+	f.end = log.Offsets().End
+	f.err = log.FlushTo(f.end)
+	p.flushing.Store(nil)
+	switch {
+	case f.err == nil:
+		p.commitFlushed()
+	case log.Failed() != nil:
+		p.produces.WakeAll()
+	default:
+		time.AfterFunc(flushRetryDelay, p.commitFlushed)
+	}
+	f.done.Store(true)
+	f.waiters.WakeAll()
+}
+
+// commitFlushed moves the high watermark after a sync, and starts the next sync if one is due.
 func (p *Partition) commitFlushed() {
 	p.mu.RLock()
 	log, s, err := p.leading(NoEpoch)
 	moved := err == nil && p.advance(log, s)
 	p.mu.RUnlock()
 	if moved {
-		p.wakeAll()
+		p.wakeWatermarks()
 	}
 }
 
-// committable returns how far flush.messages lets the leader's high watermark go. If that is below the log end, it
-// schedules the sync.
-func (p *Partition) committable(log *commitlog.Log, end int64) int64 {
+// committable returns how far flush.messages lets the leader's high watermark go, if the followers would let it go to
+// replicated. It starts the sync that is due.
+//
+// While the leader has synced more than the followers have confirmed, another sync would commit nothing. It starts with
+// the fetch that confirms those records, so it runs while the follower receives and syncs the same records.
+func (p *Partition) committable(log *commitlog.Log, replicated, end int64) int64 {
 	synced, due := log.FlushDue(end)
 	if !due {
-		return end
+		return replicated
 	}
-	if p.flushScheduled.CompareAndSwap(false, true) {
-		time.AfterFunc(flushDelay, func() {
-			p.flushScheduled.Store(false)
-			p.startFlush(log) // the log reports a failed sync itself
-		})
+	if (replicated >= synced || p.flushWanted.Load()) && p.flushing.Load() == nil {
+		p.startFlush(log)
 	}
-	return synced
+	return min(replicated, synced)
+}
+
+// awaitDueFlush is AwaitFlushed if flush.messages requires a sync, and otherwise does not wait.
+func (p *Partition) awaitDueFlush(ctx context.Context, in Tenure, offset int64) error {
+	log, err := p.Log()
+	if err != nil {
+		return err
+	}
+	limit := log.Config().FlushMessages
+	if limit == math.MaxInt64 {
+		return nil
+	}
+	if synced := log.RecoveryPoint(); log.Offsets().End-synced < limit {
+		offset = synced // a sync may just have ended, and not have moved the high watermark yet
+	}
+	return p.AwaitFlushed(ctx, in, offset)
 }
 
 // flush syncs the followed partitions for which flush.messages requires it. A partition whose sync fails is left out of
@@ -114,7 +139,7 @@ func (f *fetcher) flush() {
 		return
 	}
 	errs := make([]error, len(due))
-	forEachConcurrently(len(due), flushWorkers, func(i int) {
+	forEachConcurrently(len(due), commitlog.SyncsPerDisk, func(i int) {
 		log, err := due[i].p.Log()
 		if err == nil {
 			err = log.FlushTo(due[i].Offset)

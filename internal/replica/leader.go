@@ -17,7 +17,7 @@ func (p *Partition) onFollowerFetch(f FollowerFetch, epoch int32, end int64) err
 	moved := (changed || f.Offset > log.Offsets().HighWatermark) && p.advance(log, s)
 	p.mu.RUnlock()
 	if low || moved {
-		p.wakeAll()
+		p.wakeWatermarks()
 	}
 	p.alter(c)
 	return err

@@ -22,8 +22,8 @@ type Partition struct {
 	tenure atomic.Uint32
 	// leadsFrom is the first leader epoch in which this broker may lead. See Manager.Resign.
 	leadsFrom atomic.Int32
-	// flushScheduled is set while a timer is about to sync the leader's log.
-	flushScheduled atomic.Bool
+	// flushWanted is set after an append that no follower has to confirm, until the next sync starts.
+	flushWanted atomic.Bool
 	// flushing is the sync of the leader's log that is running, or nil.
 	flushing atomic.Pointer[leaderFlush]
 	// log is nil if the log could not be opened or created when the partition was assigned. A move to another directory
@@ -150,7 +150,7 @@ type AppendOptions struct {
 
 // Append appends a record set as the leader. It modifies set in place and does not keep it.
 func (p *Partition) Append(set []byte, o AppendOptions) (commitlog.AppendInfo, error) {
-	info, more, err := p.append(set, o)
+	info, more, moved, err := p.append(set, o)
 	if err == nil && !info.Duplicate {
 		stats := p.Stats()
 		stats.Add(MessagesIn, info.Count)
@@ -160,40 +160,44 @@ func (p *Partition) Append(set []byte, o AppendOptions) (commitlog.AppendInfo, e
 	case err != nil || !more:
 	case o.Origin == record.Client:
 		p.fetches.Wake(int64(len(set)))
-		p.produces.WakeAll()
 	default: // a transaction marker can make more bytes readable than its own size
-		p.wakeAll()
+		p.fetches.WakeAll()
+	}
+	if moved {
+		p.wakeProduces()
 	}
 	return info, err
 }
 
-// append is Append without counters and wakeups. more reports whether readers can see new records.
-func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendInfo, more bool, err error) {
+// append is Append without counters and wakeups. more reports whether readers can see new records, and moved whether
+// the high watermark has advanced.
+func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendInfo, more, moved bool, err error) {
 	if p.resigned(p.state.Load()) { // before the lock, which is not released while the disk hangs
-		return info, false, ErrNotLeaderOrFollower
+		return info, false, false, ErrNotLeaderOrFollower
 	}
 	p.mu.RLock()
 	defer p.mu.RUnlock()
 	log, s, err := p.hosted()
 	if err != nil {
-		return info, false, err
+		return info, false, false, err
 	}
 	minISR := log.MinInsyncReplicas()
 	if err := s.CheckAppend(o.LeaderEpoch, o.AllInSync, minISR); err != nil {
-		return info, false, err
+		return info, false, false, err
 	}
 	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil}
-	info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao)
-	switch {
-	case err != nil:
-		return info, false, err
-	case s.leadership != nil:
-		p.advance(log, s)
-		return info, true, nil // followers can read up to the log end
-	case info.FlushTo > 0:
-		return info, p.advance(log, s), nil
+	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
+		return info, false, false, err
 	}
-	return info, ao.Commits && !info.Duplicate, nil
+	if info.FlushTo > 0 && !o.AllInSync {
+		p.flushWanted.Store(true)
+	}
+	if s.leadership != nil || info.FlushTo > 0 {
+		moved = p.advance(log, s)
+	} else {
+		moved = ao.Commits && !info.Duplicate
+	}
+	return info, moved || s.leadership != nil, moved, nil // followers can read up to the log end
 }
 
 // Guard calls commitlog.Log.Guard if this broker is the leader.
@@ -234,13 +238,22 @@ func (p *Partition) advance(log *commitlog.Log, s *PartitionState) bool {
 	}
 	v := p.view(s, log, log.Offsets())
 	hw, _ := s.HighWatermark(&v)
-	hw = min(hw, p.committable(log, v.End))
+	hw = p.committable(log, hw, v.End)
 	return hw > v.HW && log.IncrementHighWatermark(hw)
 }
 
 func (p *Partition) wakeAll() {
 	p.fetches.WakeAll()
 	p.produces.WakeAll()
+}
+
+// wakeProduces wakes the requests whose records the high watermark has passed, and those that wait for something else.
+func (p *Partition) wakeProduces() { p.produces.Reach(p.log.Load().Offsets().HighWatermark) }
+
+// wakeWatermarks is wakeAll for a change of only the high or the low watermark.
+func (p *Partition) wakeWatermarks() {
+	p.fetches.WakeAll()
+	p.wakeProduces()
 }
 
 // A Tenure identifies a period in which this broker leads a partition without interruption. In a later tenure, the
@@ -265,19 +278,40 @@ func (p *Partition) Committed(in Tenure, offset int64) (done bool, err error) {
 }
 
 // AwaitCommitted waits until Committed reports an outcome. It returns ErrTimedOut at the deadline or when ctx is done.
+// As in Kafka, the deadline does not apply to a sync of the leader's log that flush.messages requires.
 func (p *Partition) AwaitCommitted(ctx context.Context, in Tenure, offset int64, deadline time.Time) error {
-	return p.await(ctx, deadline, func() (bool, error) { return p.Committed(in, offset) })
+	committed := func() (bool, error) { return p.Committed(in, offset) }
+	err := p.awaitFrom(ctx, deadline, offset, nil, committed)
+	if err != ErrTimedOut {
+		return err
+	}
+	if err := p.awaitDueFlush(ctx, in, offset); err != nil {
+		return err
+	}
+	return p.awaitFrom(ctx, deadline, offset, nil, committed)
 }
 
 // await waits until done returns true. It calls done again whenever a watermark moves or the state changes.
 func (p *Partition) await(ctx context.Context, deadline time.Time, done func() (bool, error)) error {
+	return p.awaitFrom(ctx, deadline, 0, nil, done)
+}
+
+// awaitFrom is like await, but ignores moves of the watermarks while the high watermark is below offset. It also calls
+// done again when also is woken, unless that is nil.
+func (p *Partition) awaitFrom(ctx context.Context, deadline time.Time, offset int64, also *purgatory.List, done func() (bool, error)) error {
 	if ok, err := done(); ok {
 		return err
 	}
-	op := purgatory.New()
-	op.Start(1)
-	op.Watch(&p.produces)
+	operations := &p.topic.manager.operations
+	op := operations.Get().(*purgatory.Operation)
+	defer operations.Put(op)
+	op.Start(2)
 	defer op.Stop()
+	op.ExpectOffset(offset)
+	op.Watch(&p.produces)
+	if also != nil {
+		op.Watch(also)
+	}
 	for {
 		if ok, err := done(); ok {
 			return err

@@ -39,7 +39,7 @@ func producerSet(t *testing.T, transactional bool, sequence int32, value string)
 func TestAppendWakesReaders(t *testing.T) {
 	f := func(name string, p *Partition, b []byte, want bool) {
 		t.Helper()
-		_, more, err := p.append(b, client)
+		_, more, _, err := p.append(b, client)
 		if err != nil || more != want {
 			t.Errorf("%s: got more=%v, %v, want %v", name, more, err, want)
 		}

@@ -44,7 +44,7 @@ func (r *responder) run() {
 
 // respond completes w and sends it, unless the next queued response can be sent in the same write.
 func (r *responder) respond(w *Response) error {
-	if r.held != nil && (w.deferred != nil || w.share.holds()) { // a response with a share is too large to copy
+	if r.held != nil && (w.mayWait() || w.share.holds()) { // a response with a share is too large to copy
 		if err := r.send(); err != nil {
 			w.release()
 			return err

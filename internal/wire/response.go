@@ -26,6 +26,21 @@ type Deferred interface {
 	Finish(ctx context.Context, w *Response) error
 }
 
+// A ReadyReporter is a Deferred that can tell that its wait is over. Its response can then share a write with earlier
+// ones.
+type ReadyReporter interface {
+	// Ready reports whether Finish would return without waiting.
+	Ready() bool
+}
+
+// mayWait reports whether completing the response may block.
+func (w *Response) mayWait() bool {
+	if r, ok := w.deferred.(ReadyReporter); ok {
+		return !r.Ready()
+	}
+	return w.deferred != nil
+}
+
 // A Response receives the output of a Handler. Buf already holds the response header, and possibly complete earlier
 // responses. The Handler appends its body and must not modify those bytes.
 type Response struct {

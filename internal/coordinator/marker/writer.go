@@ -42,11 +42,11 @@ type Entry struct {
 }
 
 // Write appends the markers and returns the result of each one. It appends all markers before it waits for the first
-// one, so that they are replicated together.
+// one, so that they are synced and replicated together.
 func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 	deadline := time.Now().Add(w.timeout)
 	waits, errs := make([]func() error, len(entries)), make([]error, len(entries))
-	active := 0 // waits that sync or append, and so gain from running concurrently
+	active := 0 // waits that append, and so gain from running concurrently
 	for i, e := range entries {
 		var isActive bool
 		if waits[i], isActive = w.begin(ctx, e, deadline); isActive {
@@ -64,7 +64,7 @@ func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 }
 
 // begin appends one marker and returns a function that waits until it is committed. active reports whether that function
-// still has to sync the log, or has to append the marker through the group coordinator.
+// still has to append the marker through the group coordinator.
 func (w *Writer) begin(ctx context.Context, e Entry, deadline time.Time) (wait func() error, active bool) {
 	m := e.Marker
 	partition, err := w.replicas.Partition(e.Partition)
@@ -83,12 +83,5 @@ func (w *Writer) begin(ctx context.Context, e Entry, deadline time.Time) (wait f
 	if err != nil {
 		return func() error { return err }, false
 	}
-	return func() error {
-		if info.FlushTo > 0 {
-			if err := partition.AwaitFlushed(ctx, tenure, info.FlushTo); err != nil {
-				return err
-			}
-		}
-		return partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, deadline)
-	}, info.FlushTo > 0
+	return func() error { return partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, deadline) }, false
 }

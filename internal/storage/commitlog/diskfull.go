@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"sync"
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -21,6 +22,9 @@ type Disk struct {
 	OnLogStart func(*Log) error
 
 	full atomic.Bool
+
+	makeSyncs sync.Once
+	syncs     chan struct{} // holds one token for each sync that FlushTo is running
 }
 
 // SetFull makes the logs reject appends, or accept them again.

@@ -66,7 +66,7 @@ func (l *Log) FlushTo(offset int64) error {
 			f.done.Wait()
 			continue
 		}
-		if err := l.runSync(l.syncAll); err != nil {
+		if err := l.runSync(l.syncAllInTurn); err != nil {
 			return err
 		}
 	}
@@ -211,6 +211,22 @@ func (l *Log) syncAll() error {
 	j.active = l.offsets.Load().active()
 	l.mu.Unlock()
 	return j.do()
+}
+
+// SyncsPerDisk limits the concurrent syncs of FlushTo in one log directory, because each one occupies a thread. A disk
+// completes concurrent syncs several times faster than consecutive ones, but gains little beyond this number.
+const SyncsPerDisk = 64
+
+// syncAllInTurn is syncAll within the limit of SyncsPerDisk. It also covers what was appended during the wait.
+func (l *Log) syncAllInTurn() error {
+	d := l.disk
+	d.makeSyncs.Do(func() { d.syncs = make(chan struct{}, SyncsPerDisk) })
+	d.syncs <- struct{}{}
+	defer func() { <-d.syncs }()
+	if err := l.Failed(); err != nil {
+		return err
+	}
+	return l.syncAll()
 }
 
 // syncSealed syncs everything below the active segment.

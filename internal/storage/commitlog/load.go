@@ -1,6 +1,7 @@
 package commitlog
 
 import (
+	"fmt"
 	"log/slog"
 	"strings"
 	"time"
@@ -82,6 +83,14 @@ func (l *Log) load(o *Options) error {
 		l.mu.recreated = r.End > 0
 	}
 	l.start(r)
+	if _, due := l.FlushDue(r.End); due {
+		// After a crash of the process, the last records may be only in the page cache. A leader without followers
+		// shows them to consumers at once.
+		if err := l.syncAll(); err != nil {
+			l.Abandon()
+			return fmt.Errorf("%v: sync the recovered records for flush.messages: %w", l.partition, err)
+		}
+	}
 	l.removeLater(r.Retired)
 	if len(l.epochs.Entries()) == 0 && r.LogStart < r.End {
 		l.runLater(func() { l.verifiedEpochs() }) // rebuilds them before the first request needs them
