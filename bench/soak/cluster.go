@@ -39,6 +39,7 @@ type node struct {
 	id      int32
 	data    string
 	host    *host
+	disk    disk
 	process *exec.Cmd
 	client  *peer.Client
 }
@@ -55,8 +56,9 @@ func (n *node) dial(ctx context.Context) (conn net.Conn, _ error) {
 	return conn, err
 }
 
-// start starts the nodes, each in its own network namespace if isolated is set.
-func (c *cluster) start(ctx context.Context, isolated bool) error {
+// start starts the nodes, on the network or the disks that the fault needs.
+func (c *cluster) start(ctx context.Context) error {
+	isolated := *faultName == "network"
 	if isolated {
 		c.network = &network{}
 	}
@@ -65,6 +67,11 @@ func (c *cluster) start(ctx context.Context, isolated bool) error {
 		n := &node{id: id, data: filepath.Join(c.dir, fmt.Sprint(id)), host: newHost()}
 		if isolated {
 			if err := c.network.add(n.host); err != nil {
+				return err
+			}
+		}
+		if *faultName == "disk" {
+			if err := n.disk.attach(n.host); err != nil {
 				return err
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -81,54 +80,4 @@ func pauseOnce(n *node) error {
 		err = fmt.Errorf("node %d was in state %s after SIGSTOP", n.id, state)
 	}
 	return errors.Join(err, n.process.Process.Signal(syscall.SIGCONT))
-}
-
-// The system calls that slowDisks delays. The call write is missing because it also serves sockets.
-const (
-	writeCalls = "pwrite64,pwritev,pwritev2,ftruncate,fallocate"
-	syncCalls  = "fsync,fdatasync,sync_file_range,syncfs"
-)
-
-// slowDisks attaches strace to each node, which delays the calling thread of each write and sync.
-func slowDisks(ctx context.Context, c *cluster, l *load) (string, error) {
-	const calls = writeCalls + "," + syncCalls
-	var tracers []*exec.Cmd
-	detach := sync.OnceFunc(func() {
-		for _, cmd := range tracers {
-			cmd.Process.Signal(syscall.SIGINT)
-			cmd.Wait()
-		}
-	})
-	defer detach()
-	for _, n := range c.nodes {
-		cmd, err := n.host.start(os.Stderr, "strace", "-f", "-qq", "-s0", "-o", n.data+".strace", "-e", "signal=none", "-e", "trace="+calls,
-			"-e", fmt.Sprintf("inject=%s:delay_enter=%d", calls, diskDelay.Microseconds()), "-p", fmt.Sprint(n.process.Process.Pid))
-		if err != nil {
-			return "", err
-		}
-		tracers = append(tracers, cmd)
-	}
-	<-ctx.Done()
-	detach()
-	writes, syncs := make([]int, len(c.nodes)), make([]int, len(c.nodes))
-	for i, n := range c.nodes {
-		trace, err := os.ReadFile(n.data + ".strace")
-		if err != nil {
-			return "", err
-		}
-		for line := range strings.Lines(string(trace)) {
-			switch {
-			case !strings.Contains(line, "(DELAYED)"):
-			case strings.Contains(line, "sync"):
-				syncs[i]++
-			default:
-				writes[i]++
-			}
-		}
-	}
-	observed := fmt.Sprintf("the three nodes had %v writes and %v syncs delayed by %v", writes, syncs, *diskDelay)
-	if median := l.medianLatency(); slices.Contains(writes, 0) || slices.Contains(syncs, 0) || median < *diskDelay {
-		return "", fmt.Errorf("%s, and the median produce latency was %v", observed, median)
-	}
-	return observed, nil
 }
