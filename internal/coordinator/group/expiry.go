@@ -69,7 +69,7 @@ func (s *Shard) expired(g *group, nowMs int64) []partition {
 			continue
 		}
 		for _, p := range partitions {
-			if since(g.offsets[name][p]).isExpired(nowMs, retentionMs) && !s.isPending(g, name, p) {
+			if since(g.offsets.get(name, p)).isExpired(nowMs, retentionMs) && !s.isPending(g, name, p) {
 				list = append(list, partition{name, p})
 			}
 		}

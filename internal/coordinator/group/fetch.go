@@ -102,7 +102,7 @@ func (g *group) committed(img *metadata.Image) []TopicPartitions {
 		if known := img.Topic(topic); known != nil {
 			t.ID = known.ID
 		}
-		t.Partitions = slices.DeleteFunc(partitions, func(p int32) bool { return !valid(g.offsets[topic][p]) })
+		t.Partitions = slices.DeleteFunc(partitions, func(p int32) bool { return !valid(g.offsets.get(topic, p)) })
 		if len(t.Partitions) > 0 {
 			list = append(list, t)
 		}

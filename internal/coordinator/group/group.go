@@ -77,15 +77,8 @@ type classic struct {
 
 func newGroup(id string) *group { return &group{id: id, classic: newClassic(), offsets: make(offsets)} }
 
-func newClassic() classic {
-	return classic{
-		since:              -1,
-		byID:               make(map[string]*member),
-		static:             make(map[string]*member),
-		pendingJoinMembers: make(map[string]struct{}),
-		pendingSyncMembers: make(map[string]struct{}),
-	}
-}
+// newClassic returns an empty membership. Its maps are created on demand, because many groups never have a classic member.
+func newClassic() classic { return classic{since: -1} }
 
 // currentState returns the state of a group of any type.
 func (g *group) currentState() State {
@@ -133,6 +126,9 @@ func (g *group) add(m *member) {
 		g.leader = m.id
 	}
 	g.members = append(g.members, m)
+	if g.byID == nil {
+		g.byID, g.static, g.pendingSyncMembers = map[string]*member{}, map[string]*member{}, map[string]struct{}{}
+	}
 	g.byID[m.id] = m
 	if m.isStatic() {
 		g.static[*m.instanceID] = m

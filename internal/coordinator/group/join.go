@@ -159,6 +159,9 @@ func (s *Shard) joinNew(step *coordinator.Step, g *group, r *JoinRequest, reply 
 	if r.InstanceID == nil {
 		id := s.newMemberID(r.ClientID)
 		if r.NeedKnownID {
+			if g.pendingJoinMembers == nil {
+				g.pendingJoinMembers = map[string]struct{}{}
+			}
 			g.pendingJoinMembers[id] = struct{}{}
 			s.timers.Set(timerKey{timerSession, g.id, id}, step.Now.Add(r.SessionTimeout))
 			reply(joinFailure(id, ErrMemberIDRequired))

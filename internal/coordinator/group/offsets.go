@@ -1,6 +1,7 @@
 package group
 
 import (
+	"cmp"
 	"iter"
 	"maps"
 	"slices"
@@ -18,6 +19,7 @@ const (
 type offset struct {
 	offset      int64
 	leaderEpoch int32 // of the last record read, or noEpoch
+	partition   int32 // set by offsets.put
 	metadata    string
 	topicID     uuid.UUID // zero if not known
 	committedMs int64
@@ -31,22 +33,48 @@ func (o *offset) isOf(id uuid.UUID) bool {
 	return o.topicID == id || o.topicID.IsZero() || id.IsZero()
 }
 
-// offsets maps topic and partition to an offset. A topic without offsets has no entry.
-type offsets map[string]map[int32]*offset
+// offsets maps each topic to its offsets, which are sorted by partition. A topic without offsets has no entry.
+type offsets map[string][]*offset
 
-func (o offsets) get(topic string, partition int32) *offset { return o[topic][partition] }
+// search returns the position of a partition in a topic's offsets, or where to insert it, and whether it is there.
+func search(list []*offset, partition int32) (int, bool) {
+	switch n := len(list); {
+	case n == 0 || list[n-1].partition < partition:
+		return n, false
+	case uint(partition) < uint(n) && list[partition].partition == partition: // most groups consume all partitions
+		return int(partition), true
+	}
+	return slices.BinarySearchFunc(list, partition, func(o *offset, p int32) int { return cmp.Compare(o.partition, p) })
+}
+
+func (o offsets) get(topic string, partition int32) *offset {
+	list := o[topic]
+	if i, found := search(list, partition); found {
+		return list[i]
+	}
+	return nil
+}
 
 func (o offsets) put(topic string, partition int32, v *offset) {
-	if o[topic] == nil {
-		o[topic] = make(map[int32]*offset)
+	v.partition = partition
+	list := o[topic]
+	if i, found := search(list, partition); found {
+		list[i] = v
+	} else {
+		o[topic] = slices.Insert(list, i, v)
 	}
-	o[topic][partition] = v
 }
 
 func (o offsets) remove(topic string, partition int32) {
-	delete(o[topic], partition)
-	if len(o[topic]) == 0 {
+	list := o[topic]
+	switch i, found := search(list, partition); {
+	case !found:
+	case len(list) == 1:
 		delete(o, topic)
+	case i == 0: // a topic's tombstones are in ascending order, so this saves moving the rest each time
+		list[0], o[topic] = nil, list[1:]
+	default:
+		o[topic] = slices.Delete(list, i, i+1)
 	}
 }
 
@@ -61,9 +89,9 @@ func (o offsets) count() (n int) {
 // merge copies the offsets from others, except where o has an offset that was written later to __consumer_offsets.
 func (o offsets) merge(others offsets) {
 	for topic, partitions := range others {
-		for p, v := range partitions {
-			if have := o.get(topic, p); have == nil || have.position < v.position {
-				o.put(topic, p, v)
+		for _, v := range partitions {
+			if have := o.get(topic, v.partition); have == nil || have.position < v.position {
+				o.put(topic, v.partition, v)
 			}
 		}
 	}
@@ -73,7 +101,11 @@ func (o offsets) merge(others offsets) {
 func (o offsets) sortedTopics() iter.Seq2[string, []int32] {
 	return func(yield func(string, []int32) bool) {
 		for _, topic := range slices.Sorted(maps.Keys(o)) {
-			if !yield(topic, slices.Sorted(maps.Keys(o[topic]))) {
+			partitions := make([]int32, len(o[topic]))
+			for i, v := range o[topic] {
+				partitions[i] = v.partition
+			}
+			if !yield(topic, partitions) {
 				return
 			}
 		}

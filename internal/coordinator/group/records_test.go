@@ -81,8 +81,8 @@ func splitOffsetKey(t *testing.T, key []byte) (group, topic string, partition in
 	s := replayed(coordinator.Replayed{Record: coordinator.Record{Key: key, Value: make([]byte, 2+8+2+8)}, ProducerID: -1})
 	for _, g := range s.groups {
 		for topic, partitions := range g.offsets {
-			for p := range partitions {
-				return g.id, topic, p
+			for _, o := range partitions {
+				return g.id, topic, o.partition
 			}
 		}
 	}

@@ -49,29 +49,38 @@ func (s *Shard) removeIfUnused(g *group) {
 // isUnwritten reports whether the log has no classic group record for g, which means that no member has joined it.
 func (g *group) isUnwritten() bool { return g.since < 0 && len(g.members) == 0 && g.isSimple() }
 
+// replayOffset applies an offset commit record. Most records of an uncompacted log replace an offset, and allocate nothing.
 func (s *Shard) replayOffset(r coordinator.Replayed) error {
-	var key kmsg.OffsetCommitKey
-	if err := key.ReadFrom(r.Key); err != nil {
+	id, name, partition, err := decodeOffsetKey(r.Key)
+	if err != nil {
 		return fmt.Errorf("invalid offset commit key: %w", err)
 	}
+	if string(name) != s.replayedTopic {
+		s.replayedTopic = string(name)
+	}
+	g, topic := s.groups[string(id)], s.replayedTopic
 	if r.Value == nil {
-		if g := s.groups[key.Group]; g != nil {
-			s.removeOffset(g, key.Topic, key.Partition)
+		if g != nil {
+			s.removeOffset(g, topic, partition)
 			s.removeIfUnused(g)
 		}
 		return nil
 	}
-	o, err := parseOffset(r.Value)
-	if err != nil {
-		return fmt.Errorf("invalid offset commit of group %q: %w", key.Group, err)
+	var o offset
+	if err := o.decode(r.Value); err != nil {
+		return fmt.Errorf("invalid offset commit of group %q: %w", id, err)
 	}
-	o.position = r.Offset
-	g := s.groupFor(key.Group)
+	o.partition, o.position = partition, r.Offset
+	if g == nil {
+		g = s.groupFor(string(id))
+	}
 	if r.ProducerID >= 0 {
-		s.putPending(r.ProducerID, g, key.Topic, key.Partition, o)
-		return nil
+		s.putPending(r.ProducerID, g, topic, partition, new(o))
+	} else if old := g.offsets.get(topic, partition); old != nil {
+		*old = o
+	} else {
+		s.putOffset(g, topic, partition, new(o))
 	}
-	s.putOffset(g, key.Topic, key.Partition, o)
 	return nil
 }
 

@@ -20,6 +20,8 @@ type Shard struct {
 	// transactions holds the offsets of open transactions, by producer ID.
 	transactions map[int64]transaction
 	timers       coordinator.Timers[timerKey]
+
+	replayedTopic string // of the last offset that was replayed; consecutive records share this string
 }
 
 // A timerKey identifies a timer. Fields that its kind does not need are empty.

@@ -102,14 +102,9 @@ func (s *Shard) stats(budget *detailBudget) (stats Stats) {
 func (g *group) detail(img *metadata.Image) Detail {
 	d := Detail{Listing: g.listing(), Members: g.size(), Rebalances: g.rebalanceCount}
 	for name, partitions := range g.offsets {
-		// The offsets are read in a loop of their own, so that the processor can wait for the memory of many at once.
-		list, offsets := make([]Committed, 0, len(partitions)), make([]*offset, 0, 128)
-		for p, o := range partitions {
-			list, offsets = append(list, Committed{Partition: p}), append(offsets, o)
-		}
-		valid := ofTopic(img, name, uuid.Zero)
-		for i, o := range offsets {
-			if list[i].Offset = o.offset; !valid(o) {
+		list, valid := make([]Committed, len(partitions)), ofTopic(img, name, uuid.Zero)
+		for i, o := range partitions {
+			if list[i].Partition, list[i].Offset = o.partition, o.offset; !valid(o) {
 				list[i].Offset = -1
 			}
 		}

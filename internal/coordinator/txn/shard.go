@@ -43,11 +43,14 @@ func (c *Coordinator) newShard(int32) *shard {
 
 func (s *shard) Replay(r coordinator.Replayed) error {
 	x, err := parse(r.Record)
-	switch {
+	switch e := s.ids[x.ID]; {
 	case err != nil:
 		return err
 	case x.State == Dead:
 		delete(s.ids, x.ID)
+	case e != nil:
+		x.ID = e.ID // the map's key stays the only copy
+		e.Transaction = x
 	default:
 		s.ids[x.ID] = &entry{Transaction: x}
 	}

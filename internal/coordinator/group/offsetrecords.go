@@ -1,0 +1,49 @@
+package group
+
+import "github.com/twmb/franz-go/pkg/kbin"
+
+// A coordinator decodes millions of offset commit records during a failover. The decoders of kmsg take several times as long
+// as those in this file, and allocate.
+
+// decodeOffsetKey decodes the key of an offset commit record. The names point into key.
+func decodeOffsetKey(key []byte) (group, topic []byte, partition int32, err error) {
+	b := kbin.Reader{Src: key}
+	b.Int16()
+	group = b.Span(int(b.Int16()))
+	topic = b.Span(int(b.Int16()))
+	partition = b.Int32()
+	return group, topic, partition, b.Complete()
+}
+
+// decode sets o from the value of an offset commit record.
+func (o *offset) decode(value []byte) error {
+	const topicIDTag = 0
+	*o = offset{leaderEpoch: noEpoch, expiresMs: noExpiry}
+	if err := checkVersion(value, offsetVersionMax); err != nil {
+		return err
+	}
+	b := kbin.Reader{Src: value}
+	version := b.Int16()
+	flexible := version >= 4
+	if o.offset = b.Int64(); version >= 3 {
+		o.leaderEpoch = b.Int32()
+	}
+	if flexible {
+		o.metadata = b.CompactString()
+	} else {
+		o.metadata = b.String()
+	}
+	if o.committedMs = b.Int64(); version == offsetVersionExpiry {
+		o.expiresMs = b.Int64()
+	}
+	if !flexible {
+		return b.Complete()
+	}
+	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
+		tag := b.Uvarint()
+		if field := b.Span(int(b.Uvarint())); tag == topicIDTag && copy(o.topicID[:], field) < len(o.topicID) {
+			return kbin.ErrNotEnoughData
+		}
+	}
+	return b.Complete()
+}
