@@ -28,6 +28,7 @@ type lifecycle struct {
 	interval  time.Duration                                  // between two heartbeats
 	timeout   time.Duration                                  // of one heartbeat
 	session   time.Duration                                  // broker.session.timeout.ms
+	lease     time.Duration                                  // the shortest silence after which the controller may fence this broker
 	disks     func() *diskCondition
 	contacts  *liveness.Contacts
 	logger    *slog.Logger
@@ -199,6 +200,13 @@ func (l *lifecycle) lostController() bool {
 
 func (l *lifecycle) lostControllerLocked() bool {
 	return l.mu.result == heartbeatFailed && time.Since(l.mu.responded) > l.session
+}
+
+// mayBeFenced reports whether the controller has been silent for so long that it may have replaced this broker.
+func (l *lifecycle) mayBeFenced() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return time.Since(l.mu.responded) >= l.lease
 }
 
 // hasController reports whether a controller has just responded. It is meaningful only while await sends heartbeats.

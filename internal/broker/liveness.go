@@ -25,6 +25,14 @@ func (b *Broker) heartbeatInterval(c *config.Broker) time.Duration {
 	return c.Milliseconds("broker.heartbeat.interval.ms")
 }
 
+// silenceLimit returns how long this broker can be silent without being fenced.
+func (b *Broker) silenceLimit(c *config.Broker) time.Duration {
+	if b.detectsSilence(c) {
+		return min(liveness.LimitFor(b.heartbeatInterval(c)), b.member.session)
+	}
+	return b.member.session
+}
+
 // watchBrokers starts the failure detector of this node's controller. It returns nil if the node has none.
 func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
 	if !b.mode.Clustered() || !b.mode.Controller() || !c.Bool("gregor.fast.failover.enable") {

@@ -87,7 +87,7 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 	b.lifecycle = &lifecycle{
 		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
 		interval: b.heartbeatInterval(c), timeout: c.Milliseconds("broker.session.timeout.ms") / 2, session: b.member.session,
-		disks: b.disks.current.Load, contacts: &b.contacts, leaderChanged: b.quorum.LeaderChanged,
+		disks: b.disks.current.Load, contacts: &b.contacts, leaderChanged: b.quorum.LeaderChanged, lease: b.silenceLimit(c),
 	}
 	r.Standalone, r.PreviousEpoch = false, -1
 	b.lifecycle.register = func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) }

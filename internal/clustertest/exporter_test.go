@@ -145,7 +145,7 @@ func TestExporterGroupMetrics(t *testing.T) {
 func TestLagWithFailingLeader(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, oneCoordinator)
+		c := startCluster(t, 3, oneCoordinator, "gregor.fast.failover.enable=false") // a dead leader stays the leader for a while
 		c.commit(c.fillOnePerNode(), "g", 1, 2, 3)
 		coordinator := []int{1}
 		wantAll := func() {

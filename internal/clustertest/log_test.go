@@ -116,7 +116,7 @@ func TestLogOfFailures(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		c.Kill(3)
-		want(20*time.Second, `WARN msg="fencing a broker because its session expired`)
+		want(20*time.Second, `WARN msg="fencing a broker because its process has ended`)
 		want(20*time.Second, `WARN msg="voter is still unreachable`)
 		c.Start(3)
 		want(2*time.Second, "unclean shutdown detected", "log recovery completed", "voter is reachable again")

@@ -15,12 +15,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 )
 
-// A broker that sends no heartbeats is fenced after the session timeout, and one that shuts down cleanly is fenced
-// immediately. A restarted broker is unfenced by the time its startup returns.
+// With Kafka's timeouts, a broker that sends no heartbeats is fenced after its session, and one that shuts down cleanly is
+// fenced immediately. A restarted broker is unfenced by the time its startup returns.
 func TestBrokersAreFenced(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3)
+		c := startCluster(t, 3, "gregor.fast.failover.enable=false")
 		for id := int32(1); id <= 3; id++ {
 			for other := int32(1); other <= 3; other++ {
 				c.awaitFenced(id, other, false, time.Second)

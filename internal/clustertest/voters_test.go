@@ -211,7 +211,11 @@ func TestTwoOfThreeVotersAreLost(t *testing.T) {
 			t.Fatal("two empty disks have outvoted the one with the metadata")
 		}
 		c.wantCode("the quorum", c.quorum(3).ErrorCode, kerr.NotLeaderForPartition)
-		c.wantCode("acks=all", c.produceBatch(3, 0), kerr.RequestTimedOut)
+		rejection := kerr.RequestTimedOut
+		if len(c.partition(3, "t").ISR) == 1 { // the second node was fenced while its voter was still running
+			rejection = kerr.NotEnoughReplicas
+		}
+		c.wantCode("acks=all", c.produceBatch(3, 0), rejection)
 		c.want("committed batches", len(c.batches(3, t0)), 3)
 		c.want("the log names the remedy", strings.Contains(c.Node(3).Logged(), `see --take-over-as-only-voter"`), true)
 		c.wantHealth(3, false, "without a majority of the voters, metadata cannot change")

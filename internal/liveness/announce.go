@@ -28,11 +28,16 @@ func Announce(interval time.Duration) metadata.BrokerFeature {
 	return metadata.BrokerFeature{Name: intervalFeature, MaxSupportedVersion: int16(min(interval.Milliseconds(), math.MaxInt16))}
 }
 
+// LimitFor returns how long a broker that has announced a heartbeat interval may be silent.
+func LimitFor(interval time.Duration) time.Duration {
+	return max(SilenceLimit, missedHeartbeats*interval)
+}
+
 // silenceLimitOf returns how long a broker may be silent, or 0 if only its session limits that.
 func silenceLimitOf(b *metadata.Broker) time.Duration {
 	for _, f := range b.Features {
 		if f.Name == intervalFeature {
-			return max(SilenceLimit, missedHeartbeats*time.Duration(f.MaxSupportedVersion)*time.Millisecond)
+			return LimitFor(time.Duration(f.MaxSupportedVersion) * time.Millisecond)
 		}
 	}
 	return 0

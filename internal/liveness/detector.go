@@ -37,7 +37,8 @@ const (
 
 // A detector decides which brokers have failed. It exists while its controller is active in one epoch of the quorum.
 type detector struct {
-	silence bool // whether the verdict Silent is allowed
+	local   int32 // this node
+	silence bool  // whether the verdict Silent is allowed
 	began   time.Time
 	checked time.Time // the last call of attend
 	resumed time.Time // when the detector began, or when the last stall ended
@@ -59,8 +60,8 @@ type evidence struct {
 	history
 }
 
-func newDetector(silence bool, now time.Time) *detector {
-	return &detector{silence: silence, began: now, checked: now, resumed: now, brokers: map[int32]*evidence{}, predecessor: -1}
+func newDetector(local int32, silence bool, now time.Time) *detector {
+	return &detector{local: local, silence: silence, began: now, checked: now, resumed: now, brokers: map[int32]*evidence{}, predecessor: -1}
 }
 
 // knows reports whether a registration is current. The callers' images may differ in age, and only a current registration
@@ -168,16 +169,23 @@ func (d *detector) due(b *metadata.Broker, now time.Time) (due time.Time, ok boo
 
 // othersOutlast reports whether at least half of the other unfenced brokers have sent heartbeats well after a broker's
 // last sign of life. If not, it is more likely that this controller is cut off, and too few have had the chance to report
-// a contact with the broker. A broker without others is never silent, because no broker could replace it.
+// a contact with the broker. The broker on this node says nothing about the network, so it counts only if it is the only
+// other one. A broker without others is never silent, because no broker could replace it.
 func (d *detector) othersOutlast(img *metadata.Image, b *metadata.Broker) bool {
-	after, others, heard := d.of(b).alive.Add(outlast), 0, 0
+	after, remote, heard, heardLocal := d.of(b).alive.Add(outlast), 0, 0, false
 	for _, other := range img.Brokers() {
 		if other.ID == b.ID || other.Fenced {
 			continue
 		}
-		if others++; d.knows(other) && d.of(other).heartbeat.After(after) {
+		outlasts := d.knows(other) && d.of(other).heartbeat.After(after)
+		if other.ID == d.local {
+			heardLocal = outlasts
+		} else if remote++; outlasts {
 			heard++
 		}
 	}
-	return heard > 0 && 2*heard >= others
+	if remote == 0 {
+		return heardLocal
+	}
+	return 2*heard >= remote
 }

@@ -17,7 +17,7 @@ type bench struct {
 	now time.Time
 
 	witnessed bool // broker 2 reports contacts with broker 1
-	cutOff    bool // brokers 2 and 3 send no heartbeats
+	cutOff    bool // only broker 3, which runs beside the controller, sends heartbeats
 }
 
 // imageOf returns an image with the unfenced brokers 1 to n.
@@ -35,7 +35,7 @@ func imageOf(t *testing.T, n int32, features ...metadata.BrokerFeature) *metadat
 
 func newBench(t *testing.T, features ...metadata.BrokerFeature) *bench {
 	now := time.UnixMilli(1_700_000_000_000)
-	return &bench{T: t, d: newDetector(true, now), img: imageOf(t, 3, features...), now: now}
+	return &bench{T: t, d: newDetector(3, true, now), img: imageOf(t, 3, features...), now: now}
 }
 
 // running returns a bench whose brokers have been sending frequent heartbeats.
@@ -54,9 +54,11 @@ func (b *bench) beat(id int32, contacts ...Contact) {
 func (b *bench) silence(length time.Duration) (verdictAfter time.Duration) {
 	for passed := 50 * ms; passed <= length; passed += 50 * ms {
 		b.now = b.now.Add(50 * ms)
-		if passed%HeartbeatInterval == 0 && !b.cutOff {
-			b.beat(2)
+		if passed%HeartbeatInterval == 0 {
 			b.beat(3)
+			if !b.cutOff {
+				b.beat(2)
+			}
 			if b.witnessed {
 				b.beat(2, Contact{1, 400 * ms})
 			}
@@ -115,7 +117,12 @@ func TestWitnessKeepsBrokerAlive(t *testing.T) {
 func TestControllerDoubtsItself(t *testing.T) {
 	b := running(t)
 	b.cutOff = true
-	b.want("while it hears no broker", b.silence(time.Minute), 0)
+	b.want("while it hears only its own broker", b.silence(time.Minute), 0)
+
+	b = running(t)
+	b.img, _, _ = b.img.Apply([]metadata.Record{&metadata.BrokerRegistrationChangeRecord{BrokerID: 2, BrokerEpoch: 2, Fenced: 1}}, 4, 1)
+	b.cutOff = true
+	b.want("when its own broker is the only other one", b.silence(time.Minute), SilenceLimit)
 
 	b = running(t)
 	b.now = b.now.Add(time.Minute)

@@ -152,7 +152,7 @@ func (m *Monitor) lock() (*detector, time.Time) {
 		}
 	}
 	if m.detector == nil && leads {
-		m.detector, m.epoch = newDetector(m.opts.Silence, now), epoch
+		m.detector, m.epoch = newDetector(m.opts.NodeID, m.opts.Silence, now), epoch
 		if predecessor, deposed, ok := m.opts.Quorum.Predecessor(); ok {
 			m.detector.predecessor, m.detector.deposed = predecessor, deposed
 		}
