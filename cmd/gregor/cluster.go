@@ -14,9 +14,9 @@ const errUnhealthy = finding("the cluster is not healthy")
 
 func clusterCommand() *cobra.Command {
 	f := newAdminFamily("cluster", "Check cluster health, reassign partitions, elect leaders, and add and remove nodes")
-	f.Long = f.Short + ".\n\nThese commands work with gregor and Apache Kafka clusters."
+	f.Long = f.Short + ".\n\nExcept for repair, these commands work with gregor and Apache Kafka clusters."
 	f.add(&cobra.Command{
-		Use: "describe", Short: "Show each node with its quorum role, replicas and leaders", Args: cobra.NoArgs,
+		Use: "describe", Short: "Show each node with its quorum role, replicas and leaders, and what self-repair is doing", Args: cobra.NoArgs,
 		Example: "  gregor cluster describe --broker broker1.example:9092",
 	}, show(render.Cluster, func(c *call) (*admin.Cluster, error) { return c.client.DescribeCluster(c.ctx) }))
 	health := f.add(&cobra.Command{
@@ -29,6 +29,7 @@ Lines that start with "warning:" name settings that put data at risk. They do no
 	}, checkHealth)
 	setExitPolicy(health, oneIfFound, "0 if the cluster is healthy, 1 if it is not, 2 if the check could not be carried out.")
 	addReassignCommands(f)
+	f.AddCommand(repairCommand())
 	addElectLeaders(f)
 	addVoterCommands(f)
 	addUnregister(f)
@@ -56,9 +57,10 @@ func addReassignCommands(f *adminFamily) {
 	var o reassignFlags
 	var leaving []int32
 	rebalance := f.add(&cobra.Command{
-		Use: "rebalance", Short: "Spread replicas and preferred leaders evenly over all brokers", Args: cobra.NoArgs,
-		Long: `Reassign partitions so that all brokers have about the same number of replicas and preferred leaders.
-The plan counts replicas, not bytes, and never reduces the number of racks that a partition spans.`,
+		Use: "rebalance", Short: "Spread replicas, bytes and preferred leaders evenly over all brokers", Args: cobra.NoArgs,
+		Long: `Reassign partitions so that all brokers have about the same number of replicas, bytes and preferred
+leaders, and each partition spans as many racks as it can. The plan copies little more than it must, gives
+no replica to a cordoned broker, and fills no disk beyond 85%. It shows what changes on each broker.`,
 		Example: "  gregor cluster rebalance\n  gregor cluster rebalance --execute --throttle 50MB",
 	}, o.apply(func(c *call) (*admin.ReassignmentPlan, error) { return c.client.PlanRebalance(c.ctx) }))
 	drain := f.add(&cobra.Command{

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -27,6 +28,7 @@ type clusterState struct {
 	quorumErr       error
 	storageProblems []Problem      // set only by stateWithStorage
 	cordoned        map[int32]bool // brokers that accept no new replicas; set only by planningState
+	storage         dirListing     // set only by plan
 }
 
 // controllerTimeout limits the wait for the active controller. A broker would keep looking for one for a minute.
@@ -131,9 +133,11 @@ type Cluster struct {
 	Partitions int       `json:"partitions"`
 	Nodes      []Node    `json:"nodes"` // sorted by ID
 	Problems   []Problem `json:"problems,omitempty"`
+
+	Repair *selfrepair.Status `json:"repair,omitempty"` // nil unless self-repair is on
 }
 
-// DescribeCluster returns the nodes of the cluster and the problems that Health would report.
+// DescribeCluster returns the nodes of the cluster, the problems that Health would report, and the status of self-repair.
 func (c *Client) DescribeCluster(ctx context.Context) (*Cluster, error) {
 	s, err := c.stateWithStorage(ctx)
 	if err != nil {
@@ -142,6 +146,9 @@ func (c *Client) DescribeCluster(ctx context.Context) (*Cluster, error) {
 	d, nodes := &Cluster{ID: s.id, Partitions: len(s.partitions), Problems: s.problems()}, s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		d.Nodes = append(d.Nodes, *nodes[id])
+	}
+	if s.quorumErr == nil {
+		d.Repair = c.activeRepair(ctx)
 	}
 	return d, nil
 }

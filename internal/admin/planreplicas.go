@@ -13,7 +13,7 @@ import (
 // planReplicas gives every partition of the named topics, which must be sorted, the same number of replicas. It only adds or
 // only removes replicas of a partition, so no leader changes and no data is copied needlessly.
 func planReplicas(s *clusterState, names []string, factor int) ([]Move, error) {
-	p := newPlanner(s, nil)
+	p := newPlanner(s)
 	for first, next := 0, 0; first < len(p.all); first = next {
 		name := p.all[first].Partition.Topic
 		for next < len(p.all) && p.all[next].Partition.Topic == name {

@@ -21,7 +21,10 @@ import (
 
 // A ReassignmentPlan lists the moves that Reassign carries out.
 type ReassignmentPlan struct {
-	Moves   []Move   `json:"moves"`
+	Moves    []Move         `json:"moves"`
+	Changes  []BrokerChange `json:"brokers,omitempty"`
+	Warnings []string       `json:"warnings,omitempty"`
+
 	brokers []int32  // the online brokers, which Reassign throttles
 	topics  []string // if not nil, Reassign waits only for these topics, and elects no leaders in others
 }
@@ -31,7 +34,7 @@ func (c *Client) PlanDrain(ctx context.Context, brokers ...int32) (*Reassignment
 	return c.plan(ctx, func(s *clusterState) ([]Move, error) { return planDrain(s, brokers, c.automaticTopics(ctx, s)...) })
 }
 
-// PlanRebalance plans to give all brokers about the same number of replicas and of preferred leaders.
+// PlanRebalance plans to give all brokers about the same replicas, bytes and preferred leaders.
 func (c *Client) PlanRebalance(ctx context.Context) (*ReassignmentPlan, error) {
 	return c.plan(ctx, planRebalance)
 }
@@ -41,18 +44,26 @@ func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, 
 	case err != nil:
 		return nil, err
 	case len(running) > 0: // metadata lists the old and the new replicas of these partitions together, which would mislead the planner
+		if repair := c.activeRepair(ctx); repair != nil && repair.Plan != nil {
+			return nil, fmt.Errorf("self-repair is %v: wait for it, or run `gregor cluster repair cancel`", repair.Plan.Cause)
+		}
 		return nil, fmt.Errorf("a reassignment of %s is already running: run `gregor cluster finish` to wait for it", human.Count(len(running), "partition"))
 	}
 	s, err := c.planningState(ctx)
 	if err != nil {
 		return nil, err
 	}
+	plan := &ReassignmentPlan{brokers: s.brokerIDs()}
+	if s.storage, err = c.listDirs(ctx, plan.brokers, nil); err != nil {
+		plan.Warnings = []string{"the plan lacks some sizes and free space: " + strings.ReplaceAll(err.Error(), "\n", "; ")}
+	}
 	s.quorum, s.quorumErr = c.describeQuorum(ctx)
 	moves, err := compute(s)
 	if err != nil {
 		return nil, err
 	}
-	return &ReassignmentPlan{Moves: append([]Move{}, moves...), brokers: s.brokerIDs()}, nil
+	plan.Moves, plan.Changes = append([]Move{}, moves...), s.brokerChanges(moves)
+	return plan, nil
 }
 
 // planningState returns all partitions, the online brokers, and which of those are cordoned.
@@ -172,7 +183,7 @@ func (c *Client) FinishReassignments(ctx context.Context, o ReassignOptions) err
 	if err != nil {
 		return err
 	}
-	return c.alterThrottles(ctx, throttleConfigs(s.brokerIDs(), newPlanner(s, nil).all, 0))
+	return c.alterThrottles(ctx, throttleConfigs(s.brokerIDs(), newPlanner(s).all, 0))
 }
 
 // PreviewFinishReassignments returns the throttles that FinishReassignments would remove.

@@ -200,7 +200,7 @@ func (c *Client) AlterTopics(ctx context.Context, plan *AlterPlan, o ReassignOpt
 		if len(plan.Moves) == 0 {
 			o.Throttle = 0
 		}
-		if err := c.Reassign(ctx, &ReassignmentPlan{plan.Moves, plan.brokers, names}, o); err != nil {
+		if err := c.Reassign(ctx, &ReassignmentPlan{Moves: plan.Moves, brokers: plan.brokers, topics: names}, o); err != nil {
 			return nil, err
 		}
 	}

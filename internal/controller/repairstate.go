@@ -153,7 +153,7 @@ func keepRepairState(r AlterConfig, before, after map[string]string) error {
 		after[selfrepair.StateKey] = stored
 	}
 	if value, set := after[selfrepair.StateKey]; set && (!isStored || value != stored) {
-		return reject(InvalidConfig, "%s cannot be set, because the controller keeps its state there: use `gregor cluster repair`", selfrepair.StateKey)
+		return reject(InvalidConfig, "%s cannot be set, because the controller keeps its state there: use `gregor cluster repair status`", selfrepair.StateKey)
 	}
 	return nil
 }

@@ -7,7 +7,7 @@ import (
 
 var (
 	repairRemaining = gauge("gregor_self_repair_remaining_moves", "Replicas that the current self-repair plan has yet to move; 0 unless this is the active controller.")
-	repairBlocked   = gauge("gregor_self_repair_blocked", "1 if self-repair has work that it cannot do; gregor cluster repair shows why.")
+	repairBlocked   = gauge("gregor_self_repair_blocked", "1 if self-repair has work that it cannot do; gregor cluster repair status shows why.")
 	repairCompleted = counter("gregor_self_repair_completed_moves_total", "Replicas that self-repair has moved while this was the active controller.")
 	repairGivenUp   = counter("gregor_self_repair_abandoned_moves_total", "Moves that self-repair has started and then abandoned, for example because the target failed.")
 )

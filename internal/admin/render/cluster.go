@@ -9,12 +9,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/human"
 )
 
-// Cluster returns a table of the nodes, followed by one line per problem.
+// Cluster returns a table of the nodes, followed by one line per problem and the summary of self-repair.
 func Cluster(c *admin.Cluster) string {
 	nodes := table("NODE,SERVES AT,RACK,QUORUM,REPLICAS,IN SYNC,LEADS", c.Nodes, func(n admin.Node) []any {
 		return []any{n.ID, n.Address, n.Rack, string(n.Quorum), n.Replicas, n.InSync, n.Leaders}
 	})
-	return fmt.Sprintf("cluster %s, %s\n", c.ID, human.Count(c.Partitions, "partition")) + indent(nodes) + problems(c.Problems)
+	return fmt.Sprintf("cluster %s, %s\n", c.ID, human.Count(c.Partitions, "partition")) + indent(nodes) + problems(c.Problems) + repairSummary(c.Repair)
 }
 
 func problems(list []admin.Problem) string {
@@ -35,12 +35,12 @@ func warnings(list []string) string {
 	return lines(list, func(w string) string { return "warning: " + w })
 }
 
-// ReassignmentPlan returns a table of the moves, followed by their totals.
+// ReassignmentPlan returns a table of the moves and one of their effect on each broker, followed by their totals.
 func ReassignmentPlan(plan *admin.ReassignmentPlan) string {
 	if len(plan.Moves) == 0 {
-		return "nothing to move\n"
+		return warnings(plan.Warnings) + "nothing to move\n"
 	}
-	text := moves(plan.Moves)
+	text := moveTable(plan.Moves) + brokerChanges(plan.Changes) + warnings(plan.Warnings) + moveTotals(plan.Moves)
 	if slices.ContainsFunc(plan.Moves, func(m admin.Move) bool { return len(m.To) < len(m.From) }) {
 		text += "internal topics lose replicas because too few brokers remain; " +
 			"to let them grow again later, delete the cluster-wide config " + admin.ManualFactorsKey + "\n"
@@ -48,13 +48,36 @@ func ReassignmentPlan(plan *admin.ReassignmentPlan) string {
 	return text
 }
 
-func moves(list []admin.Move) string {
+func brokerChanges(list []admin.BrokerChange) string {
+	if len(list) == 0 {
+		return ""
+	}
+	change := func(before, after any) string {
+		if before == after {
+			return fmt.Sprint(before)
+		}
+		return fmt.Sprint(before, " -> ", after)
+	}
+	return "\n" + indent(table("BROKER,RACK,REPLICAS,LEADERS,SIZE,COPIES", list, func(b admin.BrokerChange) []any {
+		return []any{
+			b.ID, b.Rack, change(b.Before.Replicas, b.After.Replicas), change(b.Before.Leaders, b.After.Leaders),
+			change(human.Bytes(b.Before.Bytes), human.Bytes(b.After.Bytes)), human.Bytes(b.Copies),
+		}
+	}))
+}
+
+func moves(list []admin.Move) string { return moveTable(list) + moveTotals(list) }
+
+func moveTable(list []admin.Move) string {
+	return indent(table("PARTITION,FROM,TO", list, func(m admin.Move) []any { return []any{m.Partition, m.From, m.To} }))
+}
+
+func moveTotals(list []admin.Move) string {
 	copies := 0
 	for _, m := range list {
 		copies += len(m.Added())
 	}
-	return indent(table("PARTITION,FROM,TO", list, func(m admin.Move) []any { return []any{m.Partition, m.From, m.To} })) +
-		fmt.Sprintf("%s, %s copied\n", subject(len(list), "partition", "changes", "change"), subject(copies, "replica", "is", "are"))
+	return fmt.Sprintf("%s, %s copied\n", subject(len(list), "partition", "changes", "change"), subject(copies, "replica", "is", "are"))
 }
 
 // subject returns a count followed by the verb that agrees with it.
