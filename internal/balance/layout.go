@@ -15,7 +15,6 @@ type layout struct {
 
 	topics      []int32 // by partition: a number for its topic
 	before, now [][]int // by partition: its brokers
-	bySize      []int   // see ascending
 	replicas    *load
 }
 
@@ -55,8 +54,10 @@ func newLayout(c *Cluster) *layout {
 		all = append(all, l.before[i]...)
 		l.now[i] = all[start+len(p.Replicas):]
 	}
-	l.replicas = newLoad(l, func(p int) []int { return l.now[p] }, l.mayMove, l.replace)
-	l.replicas.closed = func(b int) bool { return l.brokers[b].Closed }
+	l.replicas = newLoad(l, kind{
+		holders: func(p int) []int { return l.now[p] }, allows: l.mayMove, apply: l.replace,
+		closed: func(b int) bool { return l.brokers[b].Closed }, bit: l.rackBit, reach: l.openRacks,
+	})
 	return l
 }
 
@@ -94,6 +95,23 @@ func (l *layout) neighbors(p, except, broker int) (n int) {
 // mayMove reports whether a replica can move without crowding its partition into fewer racks.
 func (l *layout) mayMove(p, from, to int) bool {
 	return l.accepts(p, to) && l.neighbors(p, from, to) <= l.neighbors(p, from, from) && l.movable(p)
+}
+
+// rackBit returns the bit of a broker's rack. The highest bit stands for all racks that have none of their own.
+func (l *layout) rackBit(broker int) uint64 { return 1 << min(l.racks[broker], 63) }
+
+// openRacks returns the bits of the racks to which a replica might move.
+func (l *layout) openRacks(p, from int) uint64 {
+	if l.Partitions[p].Pinned {
+		return 0
+	}
+	open, here := ^uint64(0), l.neighbors(p, from, from)
+	for _, b := range l.now[p] {
+		if l.neighbors(p, from, b) > here {
+			open &^= l.rackBit(b)
+		}
+	}
+	return open | 1<<63
 }
 
 // replace moves a replica. The new one takes the position of the old one. Only load.move calls it.
@@ -145,6 +163,9 @@ func (l *layout) evenReplicas() {
 
 // spreadOverRacks moves replicas to racks that have fewer replicas of their partition. It reports whether it moved any.
 func (l *layout) spreadOverRacks() (changed bool) {
+	if len(l.racks) == 0 || slices.Max(l.racks) < 2 {
+		return false
+	}
 	crowded := func(p int) bool {
 		return slices.ContainsFunc(l.now[p], func(b int) bool { return l.neighbors(p, b, b) > 0 })
 	}

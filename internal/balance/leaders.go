@@ -5,10 +5,20 @@ import "slices"
 // evenLeaders reorders the replicas of the partitions that may change, so that the brokers are the preferred leaders of
 // equal numbers of partitions and of about equal bytes.
 func (l *layout) evenLeaders(mayChange func(p int) bool) {
-	leaders := newLoad(l,
-		func(p int) []int { return l.now[p][:min(len(l.now[p]), 1)] },
-		func(p, _, to int) bool { return slices.Contains(l.now[p], to) && mayChange(p) },
-		func(p, from, to int) { l.now[p][slices.Index(l.now[p], to)], l.now[p][0] = from, to })
+	bit := func(broker int) uint64 { return 1 << (broker % 64) }
+	leaders := newLoad(l, kind{
+		holders: func(p int) []int { return l.now[p][:min(len(l.now[p]), 1)] },
+		allows:  func(p, _, to int) bool { return slices.Contains(l.now[p], to) && mayChange(p) },
+		apply:   func(p, from, to int) { l.now[p][slices.Index(l.now[p], to)], l.now[p][0] = from, to },
+		closed:  func(int) bool { return false },
+		bit:     bit,
+		reach: func(p, _ int) (followers uint64) {
+			for _, b := range l.now[p][1:] {
+				followers |= bit(b)
+			}
+			return followers
+		},
+	})
 	for leaders.even(); leaders.passAlong(); {
 		leaders.even()
 	}
@@ -22,13 +32,14 @@ func (d *load) passAlong() (changed bool) {
 	}
 	n := len(d.brokers)
 	shared := make([][][]int, n) // by leader and follower: the partitions, the smallest one last
-	for b := range shared {
-		shared[b] = make([][]int, n)
-	}
-	for _, p := range slices.Backward(d.ascending()) {
-		for i, to := range d.now[p] {
-			if from := d.now[p][0]; i > 0 && d.allows(p, from, to) {
-				shared[from][to] = append(shared[from][to], p)
+	d.refresh()
+	for from := range shared {
+		shared[from] = make([][]int, n)
+		for _, c := range slices.Backward(d.candidates[from].list) {
+			for _, to := range d.now[c.p][1:] {
+				if d.allows(c.p, from, to) {
+					shared[from][to] = append(shared[from][to], c.p)
+				}
 			}
 		}
 	}

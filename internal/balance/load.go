@@ -2,8 +2,6 @@ package balance
 
 import (
 	"math"
-	"slices"
-	"sort"
 )
 
 const (
@@ -14,32 +12,37 @@ const (
 	negligible = 64 << 10
 )
 
-// A load is what the brokers hold of one kind, either replicas or preferred leaders, by number and by bytes.
-type load struct {
-	*layout
+// A kind is something that brokers hold of partitions: replicas, or preferred leaderships.
+type kind struct {
 	holders func(p int) []int          // the brokers that hold the partition
 	allows  func(p, from, to int) bool // whether the partition may move from a holder to a broker
 	apply   func(p, from, to int)      // changes the layout
 	closed  func(broker int) bool      // whether allows rejects every move to the broker
 
+	// bit and reach are a quick filter before allows: a partition can move to a broker only if reach includes its bit.
+	bit   func(broker int) uint64
+	reach func(p, from int) uint64
+}
+
+// A load is what the brokers hold of one kind, by number and by bytes.
+type load struct {
+	*layout
+	kind
+
 	count, bytes           []int64 // by broker
 	totalCount, totalBytes int64
 	ofTopic                map[[2]int32]int32 // the count by topic and broker, during the first pass of even
-
-	held  [][]int // by broker: its partitions by ascending size, as of the start of the current pass
-	stale []bool  // by broker: held is outdated
+	candidates             []candidateList    // by broker
 }
 
-func newLoad(l *layout, holders func(int) []int, allows func(p, from, to int) bool, apply func(p, from, to int)) *load {
+func newLoad(l *layout, k kind) *load {
 	n := len(l.brokers)
-	d := &load{
-		layout: l, holders: holders, allows: allows, apply: apply, closed: func(int) bool { return false },
-		count: make([]int64, n), bytes: make([]int64, n), held: make([][]int, n), stale: slices.Repeat([]bool{true}, n),
-	}
+	d := &load{layout: l, kind: k, count: make([]int64, n), bytes: make([]int64, n), candidates: make([]candidateList, n)}
 	for p := range l.now {
-		for _, b := range holders(p) {
+		for _, b := range k.holders(p) {
 			d.count[b], d.bytes[b] = d.count[b]+1, d.bytes[b]+l.size(p)
 			d.totalCount, d.totalBytes = d.totalCount+1, d.totalBytes+l.size(p)
+			d.candidates[b].changed = append(d.candidates[b].changed, p)
 		}
 	}
 	return d
@@ -49,7 +52,10 @@ func (d *load) move(p, from, to int) {
 	d.apply(p, from, to)
 	d.count[from], d.bytes[from] = d.count[from]-1, d.bytes[from]-d.size(p)
 	d.count[to], d.bytes[to] = d.count[to]+1, d.bytes[to]+d.size(p)
-	d.stale[from], d.stale[to] = true, true
+	d.candidates[from].changed = append(d.candidates[from].changed, p)
+	for _, b := range d.holders(p) {
+		d.candidates[b].changed = append(d.candidates[b].changed, p)
+	}
 	if d.ofTopic != nil {
 		d.ofTopic[d.topicOn(p, from)]--
 		d.ofTopic[d.topicOn(p, to)]++
@@ -99,8 +105,8 @@ func (d *load) even() {
 // move outward, so a pass looks at each partition at most once for each pair of brokers.
 type search struct {
 	begun, failed bool
-	down, up      int // in held[from]
-	back          int // in held[to]
+	down, up      int // in the candidates of the giving broker
+	back          int // in those of the other one
 }
 
 // level makes one pass. It repeatedly calls step for the brokers with the highest and the lowest measure for which it has
@@ -134,7 +140,7 @@ func (d *load) level(measure []int64, slack int64, step func(from, to int, s *se
 		}
 		for _, to := range order[:top] {
 			s := &searches[from][to]
-			if s.failed || measure[from]-measure[to] <= slack || d.closed(to) {
+			if s.failed || measure[from]-measure[to] <= slack || d.closed(to) || d.candidates[from].reach&d.bit(to) == 0 {
 				continue
 			}
 			if s.failed = !step(from, to, s); !s.failed {
@@ -150,52 +156,6 @@ func (d *load) lighter(measure []int64, a, b int) bool {
 		return measure[a] < measure[b]
 	}
 	return d.bytes[a] < d.bytes[b] || d.bytes[a] == d.bytes[b] && a < b
-}
-
-// refresh rebuilds the outdated lists of held.
-func (d *load) refresh() {
-	for b, stale := range d.stale {
-		if stale {
-			d.held[b] = d.held[b][:0]
-		}
-	}
-	for _, p := range d.ascending() {
-		for _, b := range d.holders(p) {
-			if d.stale[b] {
-				d.held[b] = append(d.held[b], p)
-			}
-		}
-	}
-	clear(d.stale)
-}
-
-// ascending returns all partitions by ascending size.
-func (l *layout) ascending() []int {
-	if l.bySize == nil {
-		l.bySize = l.largestFirst(func(int) bool { return true })
-		slices.Reverse(l.bySize)
-	}
-	return l.bySize
-}
-
-// next advances *at through held[from], in steps of by, to a partition that may move to a broker. It returns that partition,
-// or -1 at the end of the list or at the first size outside of least and most.
-func (d *load) next(from, to int, at *int, by int, least, most int64) int {
-	for list := d.held[from]; *at >= 0 && *at < len(list); *at += by {
-		switch p := list[*at]; {
-		case d.size(p) < least || d.size(p) > most:
-			return -1
-		case !slices.Contains(d.holders(p), from) || !d.allows(p, from, to):
-		case d.ofTopic == nil || d.ofTopic[d.topicOn(p, from)] > d.ofTopic[d.topicOn(p, to)]:
-			return p
-		}
-	}
-	return -1
-}
-
-// above returns the position in held[broker] of the first partition that is larger than size.
-func (d *load) above(broker int, size int64) int {
-	return sort.Search(len(d.held[broker]), func(i int) bool { return d.size(d.held[broker][i]) > size })
 }
 
 // nearest returns the one of two partitions whose size is nearer to size. Either may be -1.
