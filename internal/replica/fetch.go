@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/purgatory"
@@ -125,6 +126,9 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	deadline := time.Now().Add(req.MaxWait)
 	op := m.operations.Get().(*purgatory.Operation)
 	op.Start(len(parts) + 1)
+	if req.Follower != nil {
+		op.ExpectOffset(math.MaxInt64) // see wakeWatermarks
+	}
 	if req.wakeups != nil {
 		op.Watch(&req.wakeups.alarm)
 	}
@@ -290,6 +294,9 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 				r.Read, r.Err = log.Read(at, maxBytes, req.Isolation, first)
 			}
 		}
+	}
+	if req.Follower != nil && r.Read.Slice.Size() == maxBytes {
+		r.Read.Slice = withoutPartialBatch(r.Read.Slice, req.MinBytes)
 	}
 	if r.Read.Slice.FirstBatchIncomplete() {
 		// The client cannot use a partial batch. It gets the whole batch in its next fetch.

@@ -250,9 +250,10 @@ func (p *Partition) wakeAll() {
 // wakeProduces wakes the requests whose records the high watermark has passed, and those that wait for something else.
 func (p *Partition) wakeProduces() { p.produces.Reach(p.log.Load().Offsets().HighWatermark) }
 
-// wakeWatermarks is wakeAll for a change of only the high or the low watermark.
+// wakeWatermarks is wakeAll for a change of only the high or the low watermark. It skips the fetches of followers,
+// which wait for records and get the high watermark with their next response.
 func (p *Partition) wakeWatermarks() {
-	p.fetches.WakeAll()
+	p.fetches.Reach(0)
 	p.wakeProduces()
 }
 
