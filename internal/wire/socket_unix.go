@@ -17,7 +17,7 @@ func rawConn(tcp *net.TCPConn) syscall.RawConn {
 // readNow reads the available bytes without blocking. It fails with EAGAIN if there are none.
 func readNow(fd uintptr, p []byte) (int, error) {
 	for {
-		n, err := syscall.Read(int(fd), p)
+		n, err := readSocket(fd, p)
 		if err == nil && n == 0 {
 			return 0, io.EOF
 		}
