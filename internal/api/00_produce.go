@@ -198,7 +198,7 @@ func (p *produceWork) run(d *wire.Decoder, w *wire.Response) {
 		for at := range partitions {
 			rest := *d
 			i, set := p.readSet(d)
-			if p.cold == nil && p.isCold(i) {
+			if p.cold == nil && (topics > 1 || partitions > 1) && p.isCold(i) {
 				p.appendCold(rest, partitions-at, topics-t-1)
 			}
 			p.partition(i, set, w)

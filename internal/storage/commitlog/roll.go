@@ -40,9 +40,12 @@ func (q rollInput) mustRoll() string {
 	return ""
 }
 
+// hasTimestamps reports whether the age of the segment follows from its records, so that now is not needed.
+func (q rollInput) hasTimestamps() bool { return q.first >= 0 && q.first != math.MaxInt64 }
+
 // waitedMs returns the age of the segment by its record timestamps, or by the clock if it has none.
 func (q rollInput) waitedMs() int64 {
-	if q.first >= 0 && q.first != math.MaxInt64 {
+	if q.hasTimestamps() {
 		return q.largest - q.first
 	}
 	return q.now.Sub(q.created).Milliseconds()
@@ -68,9 +71,11 @@ func (l *Log) maybeRollLocked(s *stampedSet, c *Config) error {
 		first:          first,
 		largest:        s.maxTimestamp,
 		created:        l.mu.created,
-		now:            l.now(),
 		maxSegmentMs:   c.maxSegmentMs() - l.mu.jitterMs,
 		maxSegmentSize: int64(c.SegmentBytes),
+	}
+	if !q.hasTimestamps() {
+		q.now = l.now()
 	}
 	reason := q.mustRoll()
 	if reason == "" {

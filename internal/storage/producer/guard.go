@@ -2,7 +2,7 @@ package producer
 
 import (
 	"fmt"
-	"maps"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -28,18 +28,25 @@ func (s *State) Guard(p record.Producer, ownEpoch bool, nowMs int64) *Verificati
 		return whileOpen
 	}
 	if s.guards == nil {
-		s.guards = map[int64]map[int16]*VerificationGuard{}
+		s.guards = map[int64][]*VerificationGuard{}
 	}
-	if s.guards[p.ID] == nil {
-		s.guards[p.ID] = map[int16]*VerificationGuard{}
-	}
-	g := s.guards[p.ID][p.Epoch]
+	g := s.guardOf(p.ID, p.Epoch)
 	if g == nil {
 		g = &VerificationGuard{epoch: p.Epoch, lowest: p.BaseSequence}
-		s.guards[p.ID][p.Epoch] = g
+		s.guards[p.ID] = append(s.guards[p.ID], g)
 	}
 	g.lowest, g.ownEpoch, g.sinceMs = min(g.lowest, p.BaseSequence), ownEpoch, nowMs
 	return g
+}
+
+// guardOf returns the guard of a producer's epoch, or nil.
+func (s *State) guardOf(id int64, epoch int16) *VerificationGuard {
+	for _, g := range s.guards[id] {
+		if g.epoch == epoch {
+			return g
+		}
+	}
+	return nil
 }
 
 func (s *State) isOpenIn(id int64, epoch int16) bool {
@@ -53,7 +60,7 @@ func (s *State) CheckGuard(b record.Batch, g *VerificationGuard) error {
 	switch {
 	case g == nil || s.isOpenIn(id, epoch):
 		return nil
-	case s.guards[id][epoch] != g:
+	case s.guardOf(id, epoch) != g:
 		return fmt.Errorf("%w: the transaction of producer %d has ended", ErrInvalidTxnState, id)
 	case s.producers[id] == nil && (first > g.lowest || g.ownEpoch && first > 0):
 		return fmt.Errorf("%w: producer %d epoch %d cannot begin with sequence %d", ErrOutOfOrderSequence, id, epoch, first)
@@ -68,8 +75,9 @@ func (s *State) invalidateGuards(marker record.Batch) {
 }
 
 func (s *State) dropGuards(id int64, invalid func(*VerificationGuard) bool) {
-	maps.DeleteFunc(s.guards[id], func(_ int16, g *VerificationGuard) bool { return invalid(g) })
-	if len(s.guards[id]) == 0 {
+	if valid := slices.DeleteFunc(s.guards[id], invalid); len(valid) > 0 {
+		s.guards[id] = valid
+	} else {
 		delete(s.guards, id)
 	}
 }

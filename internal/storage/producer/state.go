@@ -35,8 +35,8 @@ type State struct {
 	// recorded are the entries of gregor-transactions, during a replay.
 	recorded []checkpoint.LostTransaction
 
-	// guards are indexed by producer ID and epoch. Snapshots do not store them.
-	guards map[int64]map[int16]*VerificationGuard
+	// guards are indexed by producer ID, with one for each epoch. Snapshots do not store them.
+	guards map[int64][]*VerificationGuard
 
 	// End is the first offset that the state does not cover.
 	End int64
