@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,6 +47,7 @@ func (s *Server) addToOne(ctx context.Context, r *Request, x *kmsg.AddPartitions
 	resp := kmsg.AddPartitionsToTxnResponseTransaction{TransactionalID: x.TransactionalID}
 	for _, t := range x.Topics {
 		result := kmsg.AddPartitionsToTxnResponseTransactionTopic{Topic: t.Topic}
+		result.Partitions = slices.Grow(result.Partitions, len(t.Partitions))
 		for i, p := range t.Partitions {
 			result.Partitions = append(result.Partitions, kmsg.AddPartitionsToTxnResponseTransactionTopicPartition{Partition: p, ErrorCode: errcode.OfTxn(errs[i], r.Version >= 2)})
 		}

@@ -30,6 +30,8 @@ type verification struct {
 	knowsAbortable bool  // the client knows TRANSACTION_ABORTABLE
 	retriable      error // the error that makes the client retry
 
+	expected int // an estimate of the number of partitions
+
 	producer   txn.Producer
 	unverified []topic.Partition
 	admissions map[topic.Partition]admission
@@ -65,7 +67,8 @@ func (s *Server) verificationEnabled() bool {
 func (s *Server) addToVerification(v *verification, partition *replica.Partition, p record.Producer) {
 	producer := txn.Producer{ID: p.ID, Epoch: p.Epoch}
 	if v.admissions == nil {
-		v.producer, v.admissions = producer, map[topic.Partition]admission{}
+		v.producer, v.admissions = producer, make(map[topic.Partition]admission, v.expected)
+		v.unverified = make([]topic.Partition, 0, v.expected)
 	}
 	var a admission
 	switch {
@@ -85,7 +88,7 @@ func (s *Server) verify(ctx context.Context, v *verification) {
 	if len(v.unverified) == 0 {
 		return
 	}
-	codes := map[topic.Partition]int16{}
+	codes := make(map[topic.Partition]int16, len(v.unverified))
 	for _, t := range s.queryCoordinator(ctx, v) {
 		for _, p := range t.Partitions {
 			codes[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode
@@ -174,7 +177,8 @@ func (p *produceWork) verify(ctx context.Context, body []byte, w *wire.Response)
 	d.Int32()
 	for range d.ArrayLen(p.flexible, 2) {
 		p.readTopic(&d)
-		for range d.ArrayLen(p.flexible, 5) {
+		v.expected = d.ArrayLen(p.flexible, 5)
+		for range v.expected {
 			i, set := p.readSet(&d)
 			b, err := record.First(set)
 			if err != nil || b.Magic() != 2 || !b.IsTransactional() {

@@ -40,6 +40,9 @@ func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch in
 	if err != nil {
 		return -1, uncertain(err)
 	}
+	if done, err := partition.Committed(tenure, info.LastOffset+1); done && err == nil {
+		return info.FirstOffset, nil // without followers and syncs, which saves computing the deadline
+	}
 	if err := partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, time.Now().Add(l.timeout())); err != nil {
 		return -1, errors.Join(coordinator.ErrUncertain, err)
 	}

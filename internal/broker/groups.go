@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -49,8 +50,20 @@ func (b *Broker) partitionCount(name string) func() int32 {
 
 // maxMessageBytes returns a function that reads the current max.message.bytes of a topic.
 func (b *Broker) maxMessageBytes(name string) func() int {
+	type parsed struct {
+		config   *config.Broker
+		override string // of the topic; empty if it has none
+		value    int
+	}
+	var last atomic.Pointer[parsed] // every append of a coordinator needs the value
 	return func() int {
-		return b.settings.now().TopicInt(b.quorum.Image().TopicConfigs(name), "max.message.bytes")
+		const key = "max.message.bytes"
+		c, overrides, p := b.settings.now(), b.quorum.Image().TopicConfigs(name), last.Load()
+		if p == nil || p.config != c || p.override != overrides[key] {
+			p = &parsed{c, overrides[key], c.TopicInt(overrides, key)}
+			last.Store(p)
+		}
+		return p.value
 	}
 }
 

@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -47,6 +48,9 @@ type Runtime[M StateMachine] struct {
 	loads  chan struct{} // semaphore: one token per log being replayed
 	wg     sync.WaitGroup
 
+	tasks       chan func() // unbuffered; idle workers receive from it
+	idleWorkers atomic.Int32
+
 	// mu guards the set of shards. Lock order: Runtime.mu, then shard.mu.
 	mu struct {
 		sync.RWMutex
@@ -58,7 +62,7 @@ type Runtime[M StateMachine] struct {
 // New returns a runtime that does not lead any partition yet.
 func New[M StateMachine](o Options[M]) *Runtime[M] {
 	o.setDefaults()
-	r := &Runtime[M]{o: o, loads: make(chan struct{}, o.Loaders)}
+	r := &Runtime[M]{o: o, loads: make(chan struct{}, o.Loaders), tasks: make(chan func())}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
 	r.mu.shards = make(map[int32]*shard[M])
 	return r
@@ -241,6 +245,10 @@ func Call[M StateMachine, R any](ctx context.Context, r *Runtime[M], partition i
 	})
 	if err != nil {
 		return *new(R), err
+	}
+	if len(results) > 0 { // the step ran inline; a plain receive is much cheaper than a select
+		a := <-results
+		return a.value, a.err
 	}
 	select {
 	case a := <-results:

@@ -198,7 +198,11 @@ func (s *shard[M]) process(events ...Event[M]) {
 	for _, e := range events {
 		if !e.Exclusive {
 			if step := s.runStep(e, true); !step.RetryExclusive {
-				writes = append(writes, step.Writes...)
+				if writes == nil {
+					writes = step.Writes // usually the only ones, so they are not copied
+				} else {
+					writes = append(writes, step.Writes...)
+				}
 				continue
 			}
 		}
@@ -218,7 +222,7 @@ func (s *shard[M]) runStep(e Event[M], shared bool) *Step {
 
 func (s *shard[M]) startTasks(tasks []BackgroundTask) {
 	for _, e := range tasks {
-		s.rt.wg.Go(func() {
+		s.rt.startTask(func() {
 			e.Work(s.ctx, s.epoch)
 			// If Work was canceled, the shard rejects this event: stop cancels the context and changes the phase under
 			// the same lock.

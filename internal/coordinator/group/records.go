@@ -38,9 +38,12 @@ func parseKeyType(key []byte) (keyType, error) {
 	return keyType(binary.BigEndian.Uint16(key)), nil
 }
 
+// The usual sizes of an offset's key and value without their strings. They only size buffers.
+const offsetKeyOverhead, offsetValueOverhead = 10, 48
+
 func offsetKey(group, topic string, partition int32) []byte {
 	k := kmsg.OffsetCommitKey{Version: int16(keyOffset), Group: group, Topic: topic, Partition: partition}
-	return k.AppendTo(nil)
+	return k.AppendTo(make([]byte, 0, offsetKeyOverhead+len(group)+len(topic)))
 }
 
 func offsetRecord(group, topic string, partition int32, o *offset) coordinator.Record {
@@ -51,7 +54,7 @@ func offsetRecord(group, topic string, partition int32, o *offset) coordinator.R
 	if o.expiresMs != noExpiry {
 		v.Version, v.ExpireTimestamp = offsetVersionExpiry, o.expiresMs
 	}
-	return coordinator.Record{Key: offsetKey(group, topic, partition), Value: v.AppendTo(nil)}
+	return coordinator.Record{Key: offsetKey(group, topic, partition), Value: v.AppendTo(make([]byte, 0, offsetValueOverhead+len(o.metadata)))}
 }
 
 func offsetTombstone(group, topic string, partition int32) coordinator.Record {

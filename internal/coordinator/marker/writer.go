@@ -47,9 +47,14 @@ func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 	deadline := time.Now().Add(w.timeout)
 	waits, errs := make([]func() error, len(entries)), make([]error, len(entries))
 	active := 0 // waits that append, and so gain from running concurrently
+	var encoded, batch []byte
 	for i, e := range entries {
+		if i == 0 || e.Marker != entries[i-1].Marker {
+			encoded = e.Marker.Batch(w.now().UnixMilli())
+		}
+		batch = append(batch[:0], encoded...) // an append modifies the batch
 		var isActive bool
-		if waits[i], isActive = w.begin(ctx, e, deadline); isActive {
+		if waits[i], isActive = w.begin(ctx, e, batch, deadline); isActive {
 			active++
 		}
 	}
@@ -63,9 +68,9 @@ func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 	return errs
 }
 
-// begin appends one marker and returns a function that waits until it is committed. active reports whether that function
+// begin appends the batch of a marker and returns a function that waits until it is committed. active reports whether that function
 // still has to append the marker through the group coordinator.
-func (w *Writer) begin(ctx context.Context, e Entry, deadline time.Time) (wait func() error, active bool) {
+func (w *Writer) begin(ctx context.Context, e Entry, batch []byte, deadline time.Time) (wait func() error, active bool) {
 	m := e.Marker
 	partition, err := w.replicas.Partition(e.Partition)
 	switch {
@@ -77,7 +82,7 @@ func (w *Writer) begin(ctx context.Context, e Entry, deadline time.Time) (wait f
 		return func() error { return w.groups.WriteMarker(ctx, e.Partition.Partition, m) }, true
 	}
 	tenure := partition.Tenure()
-	info, err := partition.Append(m.Batch(w.now().UnixMilli()), replica.AppendOptions{
+	info, err := partition.Append(batch, replica.AppendOptions{
 		Origin: record.Coordinator, TransactionVersion: m.TransactionVersion, AllInSync: true, LeaderEpoch: replica.NoEpoch,
 	})
 	if err != nil {

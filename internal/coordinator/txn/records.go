@@ -15,22 +15,23 @@ import (
 // ByTopic groups consecutive partitions of the same topic, and yields each topic with its partition numbers.
 func ByTopic(partitions []topic.Partition) iter.Seq2[string, []int32] {
 	return func(yield func(string, []int32) bool) {
-		var run []int32
+		numbers, start := make([]int32, len(partitions)), 0
 		for i, p := range partitions {
-			run = append(run, p.Partition)
+			numbers[i] = p.Partition
 			if i+1 < len(partitions) && partitions[i+1].Topic == p.Topic {
 				continue
 			}
-			if !yield(p.Topic, run) {
+			if !yield(p.Topic, numbers[start:i+1:i+1]) {
 				return
 			}
-			run = nil
+			start = i + 1
 		}
 	}
 }
 
 // AppendPartitions appends the given partitions of one topic to list.
 func AppendPartitions(list []topic.Partition, name string, numbers []int32) []topic.Partition {
+	list = slices.Grow(list, len(numbers))
 	for _, n := range numbers {
 		list = append(list, topic.Partition{Topic: name, Partition: n})
 	}
@@ -65,7 +66,7 @@ func (x Transaction) storesLastEpoch() bool {
 // uses version 0 of the value, which has no tagged fields. If all brokers can read tagged fields (readsTags), the few
 // records that need one use version 1 even at level 0.
 func (x Transaction) record(level int16, readsTags bool) coordinator.Record {
-	key := (&kmsg.TxnMetadataKey{TransactionalID: x.ID}).AppendTo(nil)
+	key := (&kmsg.TxnMetadataKey{TransactionalID: x.ID}).AppendTo(make([]byte, 0, 4+len(x.ID)))
 	if x.State == Dead {
 		return coordinator.Record{Key: key}
 	}
@@ -86,7 +87,7 @@ func (x Transaction) record(level int16, readsTags bool) coordinator.Record {
 	for name, numbers := range ByTopic(x.Partitions) {
 		v.Topics = append(v.Topics, kmsg.TxnMetadataValueTopic{Topic: name, Partitions: numbers})
 	}
-	return coordinator.Record{Key: key, Value: v.AppendTo(nil)}
+	return coordinator.Record{Key: key, Value: v.AppendTo(make([]byte, 0, 128+4*len(x.Partitions)))}
 }
 
 func parse(r coordinator.Record) (Transaction, error) {
