@@ -8,14 +8,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
 
-// withFastElections adds fastElections to the quorum's options, which are nil on a standalone node.
-func (b *Broker) withFastElections(c *config.Broker, clusterID string, p *quorum.Peers) *quorum.Peers {
-	if p != nil {
-		p.FastFailover = b.fastElections(c, clusterID)
-	}
-	return p
-}
-
 // fastElections returns the quorum's options for gregor.fast.failover.enable, or nil if that is false. An explicit
 // controller.quorum.fetch.timeout.ms replaces the shorter default for a silent leader.
 func (b *Broker) fastElections(c *config.Broker, clusterID string) *quorum.FastFailover {

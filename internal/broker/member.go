@@ -114,6 +114,7 @@ func (b *Broker) quorumPeers(c *config.Broker, found *logdir.Inspection) *quorum
 	m := b.member
 	p := &quorum.Peers{
 		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, Tuning: m.tuning, TakeOver: c.Bool("gregor.take.over.as.only.voter"),
+		FastFailover: b.fastElections(c, found.ClusterID),
 	}
 	if m.mode == mode.Observer {
 		p.Source = &rpc.MetadataSource{ClusterID: found.ClusterID, Request: m.fetches.Request}

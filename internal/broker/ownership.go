@@ -27,7 +27,7 @@ func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error
 		Now: b.env.Now, SnapshotBytes: snapshotBytes(c), FirstUsers: b.firstUserRecords(),
 		WithELR:   []metadata.Record{controller.ClusterMinISRRecord(c.Int("min.insync.replicas"))},
 		OnFailure: func(err error) { b.fail(fmt.Errorf("the metadata log failed: %w", err)) },
-		OnBroken:  b.freeze, Peers: b.withFastElections(c, found.ClusterID, b.quorumPeers(c, &found)),
+		OnBroken:  b.freeze, Peers: b.quorumPeers(c, &found),
 	})
 	if err != nil {
 		return err
