@@ -269,6 +269,7 @@ func TestStructuredOutputParses(t *testing.T) {
 	fails := []string{
 		"cluster add-voter", "cluster drain", "cluster dynamic-voters", "cluster remove-voter", "tokens create", "tokens expire", "tokens list",
 		"tokens renew", "topics decide", "transactions abort", "transactions describe", "cluster unregister", "log-dirs move",
+		"cluster repair status", "cluster repair cancel", "cluster repair resume",
 	}
 	for _, cmd := range leafCommands() {
 		name := nameOf(cmd)
@@ -415,5 +416,8 @@ func TestHealthWithoutPermission(t *testing.T) {
 		if got.code != 2 || got.stdout != "" || !strings.Contains(got.stderr, "permission") {
 			t.Errorf("%s: got %+v, want exit code 2 and the missing permission", line, got)
 		}
+	}
+	for _, line := range []string{"cluster repair status", "cluster repair cancel", "cluster repair resume"} {
+		expect(t, line, 1, "CLUSTER_AUTHORIZATION_FAILED")
 	}
 }

@@ -301,3 +301,19 @@ func TestSelfRepairInternalTopics(t *testing.T) {
 		c.want("manual settings", c.clusterConfigs()["gregor.internal.topics.manual"], "")
 	})
 }
+
+// An absent broker interrupts the plan for a new one. Rebalance names the plan that it has to wait for.
+func TestSelfRepairUrgentWorkComesFirst(t *testing.T) {
+	withRepair(t, 1, 3, stuckRepair, func(c *repairCluster) {
+		c.fill([]int32{1, 2}, []int32{1, 2}, []int32{1, 3})
+		c.addBroker()
+		c.want("reason", c.awaitMoves().Plan.Reason, selfrepair.NewBroker)
+		_, err := c.admin.PlanRebalance(c.Context())
+		c.want("rebalance", err, "self-repair is moving replicas to new broker 4: wait for it, or run `gregor cluster repair cancel`")
+		c.Kill(3)
+		c.await("only the move from broker 3", func(s *selfrepair.Status) bool { return len(s.Moves) == 1 && s.Moves[0].From == 3 })
+		overview, err := c.admin.DescribeCluster(c.Context())
+		c.Must(err)
+		c.want("overview", overview.Repair.Plan.Cause, "re-creating the replicas of absent broker 3")
+	})
+}

@@ -72,7 +72,7 @@ func (r *Repairer) Run(ctx context.Context) {
 		tail := r.c.opts.Quorum.Tail()
 		s, interval := r.settings(tail.Image), repairIdleInterval
 		on := s.Enabled || storedRepairState(tail.Image) != ""
-		if !on || !r.c.opts.Leads() {
+		if !on || !r.c.opts.Leads() || tail.Image.Feature(metadata.MetadataVersion) == 0 { // no record may precede that feature
 			r.reset()
 		} else if r.step(ctx, tail.Image, tail.Epoch, s) {
 			interval = repairBusyInterval

@@ -1,0 +1,67 @@
+package controller
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// Broker 3 sends no reports, like one of Apache Kafka. Partition 0 is on the brokers 1 and 2. The tests of whole clusters are in
+// internal/clustertest.
+func TestRepairTargets(t *testing.T) {
+	id, rules := uuid.UUID{1}, &Rules{Topics: func(*metadata.Image) func(string) TopicRules {
+		return func(string) TopicRules { return TopicRules{MinISR: 1} }
+	}}
+	// f watches for two minutes. free has the free percentage of each broker that reports, and the reports are as old as age.
+	f := func(name, want string, absent bool, free map[int32]int64, age time.Duration) {
+		t.Helper()
+		p := metadata.NewPartitionRecord()
+		p.TopicID, p.PartitionID, p.Replicas, p.ISR, p.Leader = id, 0, []int32{1, 2}, []int32{1, 2}, 1
+		if absent {
+			p.ISR = p.ISR[:1]
+		}
+		img, _, err := metadata.NewImage("").Apply([]metadata.Record{
+			&metadata.RegisterBrokerRecord{BrokerID: 1}, &metadata.RegisterBrokerRecord{BrokerID: 2, Fenced: absent}, &metadata.RegisterBrokerRecord{BrokerID: 3},
+			&metadata.TopicRecord{Name: "t", TopicID: id}, p,
+		}, 4, 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		now := time.Unix(0, 0)
+		w, s := newRepairWatch(0, now), RepairSettings{Enabled: true, Absence: time.Minute, DiskPercent: 85}
+		var v *repairView
+		for range 120 {
+			reports := map[int32]*diskReport{}
+			for broker, n := range free {
+				reports[broker] = &diskReport{&selfrepair.Report{Disks: []selfrepair.Disk{{Total: 100, Free: n}}, Other: 10}, nil, now.Add(-age)}
+			}
+			v, now = w.observe(img, s, reports, now), now.Add(time.Second)
+		}
+		got := "nothing"
+		for _, m := range v.schedule(rules).moves {
+			got = fmt.Sprint(m.From, " to ", m.To)
+		}
+		if got != want {
+			t.Errorf("%s: moves %s, want %s", name, got, want)
+		}
+	}
+	f("an absent broker, and a target without reports", "2 to 3", true, map[int32]int64{1: 50}, 0)
+	f("an absent broker, and a target that has stopped reporting", "nothing", true, map[int32]int64{3: 50}, 2*reportAgeMax)
+	f("an absent broker, and a target without room", "nothing", true, map[int32]int64{1: 50, 3: 20}, 0)
+	f("a filling disk", "2 to 3", false, map[int32]int64{1: 50, 2: 10, 3: 50}, 0)
+	f("a filling disk, and a target without reports", "nothing", false, map[int32]int64{1: 50, 2: 10}, 0)
+	f("a filling disk, and a target that would lose its margin", "nothing", false, map[int32]int64{1: 50, 2: 10, 3: 28}, 0)
+}
+
+// A controller that was suspended for an hour has not watched its brokers for that long.
+func TestRepairClockIgnoresSuspension(t *testing.T) {
+	now := time.Unix(0, 0)
+	w := newRepairWatch(0, now)
+	if w.observe(metadata.NewImage(""), RepairSettings{}, nil, now.Add(time.Hour)); w.clock != clockStepMax {
+		t.Errorf("%v were counted, want %v", w.clock, clockStepMax)
+	}
+}
