@@ -42,6 +42,7 @@ func TestPlantedInReplication(t *testing.T) {
 	planted.Find(t, []planted.Fault{
 		{Name: "followers do not flush", Changes: [][3]string{{"../replica/flush.go", "err = log.FlushTo(due[i].Offset)", "_ = log"}}},
 		{Name: "high watermark passes unflushed records", Changes: [][3]string{{"../replica/flush.go", "return min(replicated, synced)\n", "return replicated\n"}}},
+		{Name: "recovered records are not synced", Changes: [][3]string{{"../storage/commitlog/load.go", "l.FlushDue(r.End); due {", "l.FlushDue(r.End); due && false {"}}},
 		{Name: "a request waits for a sync on a former leader", Changes: [][3]string{{"../replica/flush.go", "if p.Tenure() != in {", "if false {"}}},
 		{Name: "tombstones are not kept", Changes: [][3]string{{"../storage/cleaner/thread.go", "len(m.outOfSync(l.Partition())) > 0", "false"}}},
 		{Name: "an outdated ISR is trusted", Changes: [][3]string{{"../broker/cleaner.go", "if len(lagging) == 0 &&", "if false &&"}}},

@@ -147,3 +147,24 @@ func BenchmarkWakeEmptyList(b *testing.B) {
 		l.Wake(1)
 	}
 }
+
+func TestReachSignalsFromTheExpectedOffset(t *testing.T) {
+	var l List
+	o := New()
+	f := func(expected int64, wake func(), want Reason) {
+		t.Helper()
+		if o.Start(1); expected > 0 {
+			o.ExpectOffset(expected)
+		}
+		o.Watch(&l)
+		defer o.Stop()
+		wake()
+		if got := o.Wait(t.Context(), time.Time{}); got != want {
+			t.Errorf("expecting offset %d: got %v, want %v", expected, got, want)
+		}
+	}
+	f(5, func() { l.Reach(4) }, Expired)
+	f(5, func() { l.Reach(5) }, Signalled)
+	f(5, l.WakeAll, Signalled)
+	f(0, func() { l.Reach(0) }, Signalled) // Start has reset the offset
+}
