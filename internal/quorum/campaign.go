@@ -191,7 +191,10 @@ func (c *campaign) stand() {
 }
 
 // patience is how long a candidate is given to win before others compete with it.
-func (c *campaign) patience() time.Duration { return 4 * c.w.t.q.opts.peers.pace() }
+func (c *campaign) patience() time.Duration {
+	q := c.w.t.q
+	return 4*q.opts.peers.pace() + q.disk.electionTime()
+}
 
 // outranks reports whether this node rejects another voter's request for a pre-vote because it is the better candidate.
 // If it is not, it yields. It is called by receive.

@@ -37,6 +37,7 @@ const bytesPerDeadline = 16 << 20
 type watchedFS struct {
 	vfs.FS
 	deadline time.Duration
+	lastSync atomic.Int64 // how long the newest completed sync took, up to the deadline
 
 	mu      sync.Mutex
 	pending map[*diskOp]struct{}
@@ -65,8 +66,14 @@ func (w *watchedFS) begin(name, path string, bytes int64) *diskOp {
 func (w *watchedFS) end(op *diskOp) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	delete(w.pending, op)
+	if delete(w.pending, op); op.name == "sync" {
+		w.lastSync.Store(int64(min(time.Since(op.began), w.deadline)))
+	}
 }
+
+// electionTime estimates how long an election waits for disks like this one. The candidate and then the voter each store
+// the epoch and the vote, and each store is a write and two syncs.
+func (w *watchedFS) electionTime() time.Duration { return 12 * time.Duration(w.lastSync.Load()) }
 
 // overdue describes the oldest operation that is past its deadline. It returns nil if there is none.
 func (w *watchedFS) overdue() error {

@@ -73,6 +73,9 @@ func (m *monitor) checkLeadership() {
 // the epoch it first waits for the election timeout, so that it does not disturb an election in progress.
 func (m *monitor) checkElection() {
 	q := m.q
+	if err := q.adaptRound(); err != nil {
+		q.opts.Logger.Error("cannot adapt the election timeout to the disk", "err", err)
+	}
 	switch {
 	case q.raft.State() != raft.Follower || q.raft.CurrentTerm() != m.term:
 		m.postponeElection()
@@ -85,7 +88,8 @@ func (m *monitor) checkElection() {
 }
 
 func (m *monitor) postponeElection() {
-	m.term, m.nextElection = m.q.raft.CurrentTerm(), time.Now().Add(jittered(m.q.opts.peers.ElectionTimeout))
+	q := m.q
+	m.term, m.nextElection = q.raft.CurrentTerm(), time.Now().Add(jittered(q.opts.peers.ElectionTimeout)+q.disk.electionTime())
 }
 
 // unwritable returns why the metadata log cannot be written, or nil.

@@ -254,10 +254,18 @@ func (t *networkTransport) sendPreVote(target raft.ServerAddress, args *raft.Req
 	return retryStale(func() error { return t.NetworkTransport.RequestPreVote(raft.ServerID(target), target, args, resp) })
 }
 
-// RequestVote implements raft.Transport.
+// RequestVote implements raft.Transport. It repeats a request that timed out while the election lasts, because a voter
+// with a slow disk may have stored its vote by then.
 func (t *networkTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	t.logElection(args)
-	return retryStale(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+	<-t.ready
+	round := t.preVote.Load() // raft's next round begins with another pre-vote
+	for q := t.q; ; {
+		err := retryStale(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })
+		if !errors.Is(err, os.ErrDeadlineExceeded) || q.raft.State() != raft.Candidate || q.raft.CurrentTerm() != args.Term || t.preVote.Load() != round {
+			return err
+		}
+	}
 }
 
 // TimeoutNow implements raft.Transport.

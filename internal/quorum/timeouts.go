@@ -59,8 +59,22 @@ func (t Tuning) pace() time.Duration {
 func (t Tuning) configure(conf *raft.Config) {
 	conf.HeartbeatTimeout = t.FetchTimeout
 	conf.LeaderLeaseTimeout = t.FetchTimeout - 1 // leaves room for checkLeaderNow
-	conf.ElectionTimeout = max(t.ElectionTimeout, t.FetchTimeout)
+	conf.ElectionTimeout = t.round()
 	conf.CommitTimeout = t.pace()
+}
+
+// round is the least time that raft gives a candidate to collect votes.
+func (t Tuning) round() time.Duration { return max(t.ElectionTimeout, t.FetchTimeout) }
+
+// adaptRound extends the next rounds by the time that an election waits for the disks. Otherwise candidates with slow
+// disks would start over before the votes arrive, and none would ever win.
+func (q *Quorum) adaptRound() error {
+	conf, wanted := q.raft.ReloadableConfig(), q.opts.peers.round()+q.disk.electionTime().Round(q.opts.peers.pace())
+	if conf.ElectionTimeout == wanted {
+		return nil
+	}
+	conf.ElectionTimeout = wanted
+	return q.raft.ReloadConfig(conf)
 }
 
 // checkLeaderNow makes a follower check at once whether its leader has timed out. raft checks at random intervals, so
