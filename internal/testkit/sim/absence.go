@@ -24,7 +24,7 @@ const (
 // absence keeps a node down while a topic is deleted and recreated, logs are compacted and the metadata log is trimmed.
 // The node must then start and catch up by itself. The cluster is healthy before and after.
 func (s *simulation) absence() bool {
-	f, b := s.draw([]fault{{"killed", 1, (*injection).kill}, {"stopped", 1, (*injection).stop}})
+	f, b := s.draw([]fault{{killed, 1, (*injection).kill}, {stopped, 1, (*injection).stop}})
 	b.duration = time.Hour
 	create := createRequest(kmsg.CreateTopicsRequestTopic{Topic: recreatedTopic, NumPartitions: recreatedPartitions, ReplicationFactor: 3})
 	if !s.operate("creating a topic", b.other, create) || !s.await("the topic to recreate", recoveryTimeout, s.healthyWith(recreatedTopic)) {

@@ -49,6 +49,8 @@ type checker struct {
 
 // A ledger is what the checker knows about a partition.
 type ledger struct {
+	lagMax time.Duration // replica.lag.time.max.ms
+
 	observed    map[int64]entry  // records that were acknowledged or consumed, by offset
 	observedEnd int64            // the offset after the last of those
 	newest      [producers]int64 // offsets of the last acknowledged records
@@ -71,10 +73,10 @@ type stall struct {
 	since         time.Time
 }
 
-func newChecker() *checker {
+func newChecker(lagMax time.Duration) *checker {
 	c := &checker{votes: map[[2]int32]int32{}, controllers: map[int32]int32{}, owners: map[[2]int32]string{}}
 	for i := range c.ledgers {
-		c.ledgers[i] = ledger{observed: map[int64]entry{}, leaders: map[int32]int32{}}
+		c.ledgers[i] = ledger{lagMax: lagMax, observed: map[int64]entry{}, leaders: map[int32]int32{}}
 	}
 	return c
 }
@@ -139,6 +141,13 @@ func (c *checker) read(p int32, set []byte) (count int64) {
 		count++
 	}
 	return count
+}
+
+// observe records an acknowledged record whose producer does not limit the deletion of records.
+func (c *checker) observe(p int32, offset int64, e entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.observeLocked(p, offset, e)
 }
 
 func (c *checker) observeLocked(p int32, offset int64, e entry) {
@@ -306,8 +315,8 @@ func (l *ledger) check(r liveReplica, n *node) error {
 		l.stalled = stall{}
 	case r.state != l.stalled.state || o.HighWatermark != l.stalled.highWatermark || o.HighWatermark == o.End || r.state.Pending != nil || len(r.state.ISR) < 2:
 		l.stalled = stall{r.state, o.HighWatermark, time.Now()}
-	case time.Since(l.stalled.since) > 2*lagMax:
-		return fmt.Errorf("node %d keeps the ISR %v, although a follower has lagged for %v", r.node, r.state.ISR, 2*lagMax)
+	case time.Since(l.stalled.since) > 2*l.lagMax:
+		return fmt.Errorf("node %d keeps the ISR %v, although a follower has lagged for %v", r.node, r.state.ISR, 2*l.lagMax)
 	}
 	return nil
 }
@@ -351,7 +360,7 @@ func (c *checker) readAll(p int32, log *commitlog.Log) (all []byte, _ error) {
 func (c *checker) checkSequences(p int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var next [producers]int32
+	var next [probeProducer + 1]int32
 	for offset := range c.ledgers[p].observedEnd {
 		e, ok := c.ledgers[p].observed[offset]
 		if !ok || e.sequence != next[e.producer] {

@@ -12,11 +12,8 @@ const (
 	noticedAfter = 1500 * time.Millisecond
 )
 
-// degradations are the faults that last until the cluster serves without the node.
+// degradations are the disk faults that last until the cluster serves without the node.
 var degradations = []fault{
-	{"killed", 1, (*injection).kill},
-	{"stopped", 1, (*injection).stop},
-	{"isolated", 1, (*injection).isolate},
 	{"low on space", 2, (*injection).lowSpace},
 	{"out of space", 2, (*injection).noSpace},
 	{"syncs hang", 4, (*injection).hangSyncs},

@@ -16,12 +16,17 @@ import (
 
 // diskFaults are the current faults of a node's disk. They outlast the node's process, and are safe for concurrent use.
 type diskFaults struct {
-	slowUntil atomic.Int64 // in nanoseconds since 1970
-	syncTime  atomic.Int64 // how long a sync takes until slowUntil, a time.Duration
+	slow atomic.Pointer[slowness] // the latest fault that makes syncs slow, or nil
 
 	lowSpace atomic.Bool                   // free space is below gregor.disk.reserve.bytes, but writes succeed
 	noSpace  atomic.Bool                   // writes fail with ENOSPC
 	hang     atomic.Pointer[chan struct{}] // if not nil, syncs block until it is closed
+}
+
+// A slowness makes each sync take a time, or less if the fault ends first.
+type slowness struct {
+	sync  time.Duration
+	ended <-chan struct{}
 }
 
 // hangSyncs keeps syncs from returning until releaseSyncs.
@@ -64,8 +69,11 @@ func (n *node) watchDisk(disk *vfs.Mem, op vfs.Op) error {
 			return syscall.ENOSPC
 		}
 	case vfs.OpSync:
-		if left := time.Until(time.Unix(0, n.faults.slowUntil.Load())); left > 0 && calledFrom(metadataAppend, snapshotClose) {
-			time.Sleep(min(left, time.Duration(n.faults.syncTime.Load())))
+		if slow := n.faults.slow.Load(); slow != nil && calledFrom(metadataAppend, snapshotClose) {
+			select {
+			case <-time.After(slow.sync):
+			case <-slow.ended:
+			}
 		}
 		if c := n.faults.hang.Load(); c != nil && mayHang(op) {
 			<-*c

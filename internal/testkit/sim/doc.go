@@ -1,18 +1,22 @@
 // Package sim is a cluster simulator. It injects faults that a seed selects, and checks Kafka's guarantees. The network
 // and the disks are in memory, and time is the virtual time of testing/synctest. Only tests run it:
 //
-//	go test ./internal/testkit/sim -run TestSeeds -seeds 10000 -timeout 0
+//	make sim COUNT=10000
 //	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
 //	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0
 //
-// A run builds a cluster, or grows one from a single node (growth.go). Clients then produce and consume (clients.go),
-// share partitions in a group (groups.go), write in transactions (transactions.go) and maintain a compacted topic
-// (table.go). They keep running through these phases:
+// A run draws its settings (plan.go), and builds a cluster or grows one from a single node (growth.go). Clients then
+// produce and consume (clients.go), share partitions in a group (groups.go), write in transactions (transactions.go)
+// and maintain a compacted topic (table.go). They keep running through these phases:
 //
-//  1. One node is degraded until all clients are served without it (degraded.go).
-//  2. For some seeds, a node is down while topics are recreated and the metadata log is trimmed (absence.go).
-//  3. For one minute, overlapping faults are injected at random (faults.go).
-//  4. All faults end, and the cluster must recover within a time limit.
+//  1. One node fails, and the time without service must stay within a limit (failover.go, probes.go).
+//  2. A harmless fault must cause no failover (failover.go).
+//  3. For most seeds, one node's disk is degraded until all clients are served without it (degraded.go).
+//  4. For some seeds, a node is down until self-repair has replaced its replicas (repair.go).
+//  5. For some seeds, a node is down while topics are recreated and the metadata log is trimmed (absence.go).
+//  6. For one minute, overlapping faults are injected at random (faults.go, network.go). For some seeds, the failure
+//     detectors also raise false alarms (alarms.go).
+//  7. All faults end, and the cluster must recover within a time limit.
 //
 // At every tick, when all goroutines are blocked, the checker tests the invariants on all brokers (checker.go).
 //

@@ -13,9 +13,8 @@ import (
 )
 
 const (
-	faultEvery = 2 * time.Second // on average
+	faultEvery = 1800 * time.Millisecond // on average
 	faultMax   = 8 * time.Second
-	usualDelay = 2 * time.Millisecond
 )
 
 // An injection holds the parameters of one fault. They are all drawn before the cluster's state is inspected, so they
@@ -39,19 +38,19 @@ var faults = []fault{
 	{"cut one way", 3, func(b *injection) bool { return b.cut(b.node.Name, b.other.Name) }},
 	{"cut both ways", 3, func(b *injection) bool { return b.cut(b.node.Name, b.other.Name) && b.cut(b.other.Name, b.node.Name) }},
 	{"isolate", 2, (*injection).isolate},
-	{"pause", 1, func(b *injection) bool {
-		return b.isolate() && b.cut(b.node.Name, "clients") && b.cut("clients", b.node.Name) && b.slowDisk(b.duration)
-	}},
-	{"delay", 3, (*injection).slowLink},
+	{"unplug", 1, (*injection).unplug},
+	{"freeze", 2, (*injection).freeze},
+	{"firewall", 3, (*injection).firewall},
+	{"delay", 3, func(b *injection) bool { return b.delayFor(b.node, b.other, time.Second>>b.rng.IntN(4)) }},
 	{"drop", 2, (*injection).drop},
 	{"duplicate", 4, (*injection).duplicate},
 	{"clock jump", 1, (*injection).jump},
 	{"slow disk", 1, func(b *injection) bool { return b.slowDisk(upTo(b.rng, time.Second)) }},
 	{"stop", 2, (*injection).stop},
 	{"kill", 3, (*injection).kill},
-	{"torn disk", 4, func(b *injection) bool { return b.loseData(func(d *vfs.Mem) *vfs.Mem { return d.CrashClone(b.rng) }) }},
+	{"power loss", 4, (*injection).powerLoss},
 	{"wiped disk", 3, (*injection).wipe},
-	{"power loss everywhere", 2, (*injection).powerLoss},
+	{"power loss everywhere", 2, (*injection).blackout},
 	{"low on space", 2, (*injection).lowSpace},
 	{"out of space", 1, (*injection).noSpace},
 	{"change voters", 2, (*injection).changeVoters},
@@ -88,42 +87,6 @@ func (s *simulation) inject(name string, f fault, b *injection) {
 	}
 }
 
-func (b *injection) cut(from, to string) bool {
-	link := b.network.Link(from, to)
-	link.Cut()
-	b.after(b.duration, link.Heal)
-	return true
-}
-
-func (b *injection) isolate() bool {
-	for _, o := range b.others(b.node) {
-		b.cut(b.node.Name, o.Name)
-		b.cut(o.Name, b.node.Name)
-	}
-	return true
-}
-
-func (s *simulation) delay(from, to *node, most time.Duration) {
-	rng := s.fork()
-	s.network.Link(from.Name, to.Name).SetDelay(func() time.Duration { return upTo(rng, most) })
-}
-
-func (b *injection) slowLink() bool {
-	b.delay(b.node, b.other, time.Second>>b.rng.IntN(4))
-	b.after(b.duration, func() { b.delay(b.node, b.other, usualDelay) })
-	return true
-}
-
-// drop closes half of all connections, which loses the responses in flight. That is how TCP loses messages.
-func (b *injection) drop() bool {
-	for _, c := range b.traffic.connections() {
-		if b.rng.IntN(2) == 0 {
-			c.Close()
-		}
-	}
-	return true
-}
-
 func (b *injection) duplicate() bool {
 	for _, key := range repeatable {
 		for _, r := range b.traffic.last(key) {
@@ -153,8 +116,13 @@ func (b *injection) jump() bool {
 }
 
 func (b *injection) slowDisk(sync time.Duration) bool {
-	b.node.faults.syncTime.Store(int64(sync))
-	b.node.faults.slowUntil.Store(time.Now().Add(b.duration).UnixNano())
+	ctx, end := context.WithCancel(b.ctx)
+	slow := &slowness{sync, ctx.Done()}
+	b.node.faults.slow.Store(slow)
+	b.after(b.duration, func() {
+		b.node.faults.slow.CompareAndSwap(slow, nil)
+		end()
+	})
 	return true
 }
 
@@ -187,25 +155,37 @@ func (b *injection) kill() bool {
 	return true
 }
 
-func (b *injection) loseData(left func(*vfs.Mem) *vfs.Mem) bool {
-	if b.healthy() != nil || !b.kill() {
+// loseData kills the node and replaces its disk with what is left of it. If silent is true, the other hosts learn
+// nothing of that until the node is back.
+func (b *injection) loseData(silent bool, left func(*vfs.Mem) *vfs.Mem) bool {
+	if b.healthy() != nil || b.dataLost || !b.takeDown() {
 		return false
 	}
+	if silent {
+		b.unplug()
+	}
+	b.node.kill()
 	b.node.Disk, b.dataLost = left(b.node.Disk), true
 	return true
 }
 
-// powerLoss crashes all nodes at once, which flush.messages=1 promises to survive. They start again in any order.
 func (b *injection) powerLoss() bool {
+	return b.loseData(true, func(d *vfs.Mem) *vfs.Mem { return d.CrashClone(b.rng) })
+}
+
+// blackout crashes all nodes at once, which flush.messages=1 promises to survive. They start again in any order.
+func (b *injection) blackout() bool {
 	if !b.plan.flush || b.dataLost {
 		return false
 	}
 	for _, n := range b.nodes {
+		one := &injection{simulation: b.simulation, node: n, duration: upTo(b.rng, time.Second)}
+		one.unplug()
 		n.kill()
 		n.Disk = n.Disk.CrashClone(b.rng)
 		if !n.down {
 			n.down = true
-			b.after(upTo(b.rng, time.Second), func() { n.down = false })
+			b.after(one.duration, func() { n.down = false })
 		}
 	}
 	return true
@@ -216,7 +196,7 @@ func (b *injection) wipe() bool {
 	if b.healthy() != nil || len(b.node.broker().Quorum().Voters()) < 3 || time.Since(b.votersChanged) < 2*faultMax {
 		return false
 	}
-	return b.loseData(func(*vfs.Mem) *vfs.Mem {
+	return b.loseData(b.rng.IntN(2) == 0, func(*vfs.Mem) *vfs.Mem {
 		b.checker.forgetVotes(b.node.id)
 		return vfs.NewMem()
 	})

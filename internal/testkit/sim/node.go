@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"sync/atomic"
@@ -28,7 +29,8 @@ type node struct {
 	process *process // nil if none is running
 	down    bool
 
-	settings []string // the settings that do not depend on the other nodes
+	rng      *rand.Rand // for its processes, whose number depends on more than the seed
+	settings []string   // the settings that do not depend on the other nodes
 
 	skew   atomic.Int64 // the error of its clock, a time.Duration
 	faults diskFaults
@@ -46,22 +48,18 @@ type process struct {
 }
 
 func newNode(s *simulation, id int32) *node {
-	n := &node{s: s, id: id, Machine: machine.New(&s.network, fmt.Sprintf("n%d", id)), down: true}
+	n := &node{s: s, id: id, Machine: machine.New(&s.network, fmt.Sprintf("n%d", id)), down: true, rng: s.fork()}
 	snapshotBytes := 1 + s.rng.IntN(4000)
 	if s.plan.absence {
 		snapshotBytes *= 10 // otherwise trimming the metadata log would write a snapshot for each change
 	}
-	n.settings = []string{
+	n.settings = append(s.plan.settings(id),
 		fmt.Sprintf("node.id=%d", id), "log.dirs=/data", fmt.Sprint("metadata.log.max.record.bytes.between.snapshots=", snapshotBytes),
-		"min.insync.replicas=2", fmt.Sprintf("replica.lag.time.max.ms=%d", lagMax.Milliseconds()), "replica.socket.timeout.ms=5000",
-		"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500", "initial.broker.registration.timeout.ms=200000",
+		"min.insync.replicas=2", "replica.socket.timeout.ms=5000", "initial.broker.registration.timeout.ms=200000",
 		"log.roll.ms=15000", "log.cleaner.backoff.ms=1000", "group.consumer.min.heartbeat.interval.ms=1", "group.consumer.heartbeat.interval.ms=500",
 		"group.consumer.min.session.timeout.ms=1", "group.consumer.session.timeout.ms=4000",
 		"gregor.disk.stall.timeout.ms=3000", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-	}
-	if s.plan.flush {
-		n.settings = append(n.settings, "log.flush.interval.messages=1")
-	}
+	)
 	return n
 }
 
@@ -114,23 +112,24 @@ func (n *node) start() {
 	n.process = p
 	disk.SetHook(func(op vfs.Op) error { return n.watchDisk(disk, op) })
 	o := broker.Options{Config: n.config, Logger: p.Logger(n.s.logger.With("node", n.id).Handler()), Env: broker.Env{
-		FS: faultyDisk{disk, &n.faults}, Network: p,
+		FS: faultyDisk{disk, &n.faults}, Network: p, FalseAlarm: n.falseAlarm(),
 		Random: func(purpose string) io.Reader { return n.s.streams.Stream(n.Name + " " + purpose) },
 		Now:    func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 	}}
 	n.s.running.Go(func() {
 		defer p.ended.Store(true)
-		if err := p.run(ctx, o); ctx.Err() == nil && !(p.mayEnd.Load() && vfs.IsFull(err)) {
+		if err := p.run(ctx, o, n.s.metadata); ctx.Err() == nil && !(p.mayEnd.Load() && vfs.IsFull(err)) {
 			n.s.checker.violate("node %d exited unexpectedly: %v", n.id, err)
 		}
 	})
 }
 
-func (p *process) run(ctx context.Context, o broker.Options) error {
+func (p *process) run(ctx context.Context, o broker.Options, watch *metadataWatch) error {
 	b, err := broker.Start(ctx, o)
 	if err != nil {
 		return err
 	}
+	b.Quorum().Subscribe(watch.apply)
 	p.broker.Store(b)
 	select {
 	case <-ctx.Done():
@@ -145,7 +144,7 @@ func (p *process) run(ctx context.Context, o broker.Options) error {
 func (n *node) kill() {
 	if p := n.process; p != nil {
 		n.process = nil
-		n.Kill()
+		n.Exit()
 		n.faults.releaseSyncs()
 		p.terminate()
 	}
@@ -171,8 +170,12 @@ func (n *node) healthy(all []*node) error {
 	for t := range q.Image().Topics() {
 		for i, p := range t.Partitions {
 			// As in Kafka, a cancel keeps the replicas of an earlier target, so a partition with several may end with more.
-			surplus := len(p.Replicas) > 3 && n.s.targets[topic.Partition{Topic: t.Name, Partition: int32(i)}] <= 1
-			if surplus || len(p.Replicas) < 3 || len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
+			targets := n.s.targets[topic.Partition{Topic: t.Name, Partition: int32(i)}]
+			if n.s.plan.repairs {
+				targets++ // that of a move of self-repair
+			}
+			surplus := len(p.Replicas) > replicationFactor && targets <= 1
+			if surplus || len(p.Replicas) < replicationFactor || len(p.ISR) < len(p.Replicas) || len(p.AddingReplicas)+len(p.RemovingReplicas) > 0 {
 				return fmt.Errorf("%s-%d is %+v", t.Name, i, *p)
 			}
 		}

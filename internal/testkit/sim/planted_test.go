@@ -7,7 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/planted"
 )
 
-// plants are bugs that Kafka-compatible brokers have really had.
+// plants are bugs that Kafka-compatible brokers have really had, and mistakes that failover and self-repair could make.
 var plants = []planted.Fault{
 	{Name: "ISR kept too long", Changes: [][3]string{{"../../replica/followers.go", "r.CaughtUpMs <= v.LagTimeMaxMs", "r.CaughtUpMs <= 3*v.LagTimeMaxMs"}}},
 	{Name: "truncation by high watermark", Changes: [][3]string{{"../../replica/fetchstate.go", "if latestEpoch < 0 && v.End > v.HW {", "if v.End > v.HW {"}}},
@@ -24,6 +24,15 @@ var plants = []planted.Fault{
 	{Name: "followers do not flush", Changes: [][3]string{{"../../replica/flush.go", "err = log.FlushTo(due[i].Offset)", "_ = log"}}},
 	{Name: "tombstones are not kept", Changes: [][3]string{{"../../storage/cleaner/thread.go", "len(m.outOfSync(l.Partition())) > 0", "false"}}},
 	{Name: "stale AlterPartition accepted", Changes: [][3]string{{"../../controller/alterpartition.go", "case c.PartitionEpoch < p.PartitionEpoch:", "case false:"}}},
+
+	{Name: "refused connection ignored", Changes: [][3]string{{"../../liveness/detector.go", "if !e.stopped.IsZero() {", "if false {"}}},
+	{Name: "silence detected late", Changes: [][3]string{{"../../liveness/announce.go", "missedHeartbeats = 5", "missedHeartbeats = 9"}}},
+	{Name: "dead leader of the quorum detected late", Changes: [][3]string{{"../../quorum/watch.go", "probeInterval = 5 * time.Millisecond", "probeInterval = time.Hour"}}},
+	{Name: "election after a short pause", Changes: [][3]string{{"../../quorum/watch.go", "DefaultSilence = ", "DefaultSilence = -time.Second + "}}},
+	{Name: "closed connection taken for a dead broker", Changes: [][3]string{{"../../liveness/probe.go", "case result == probeRefused,", "case result == probeRefused, result == probeOpen,"}, {"../../liveness/probe.go", "p.probe(ctx, address, 0)", "p.probe(ctx, address, 1)"}}},
+	{Name: "explicit session timeout ignored", Changes: [][3]string{{"../../broker/liveness.go", ` && !c.IsSet("broker.session.timeout.ms")`, ""}}},
+	{Name: "replicas of an absent broker not replaced", Changes: [][3]string{{"../../controller/repairplan.go", "p.replace()", ""}}},
+	{Name: "repair shrinks the ISR", Changes: [][3]string{{"../../controller/repairedit.go", "c.replicas, c.adding, c.removing = ", "c.isr = []int32{p.Leader}\n\tc.replicas, c.adding, c.removing = "}}},
 }
 
 func TestPlanted(t *testing.T) {

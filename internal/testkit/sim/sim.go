@@ -19,9 +19,9 @@ import (
 
 // The main topic, and the timing of a run.
 const (
-	topicName  = "t"
-	partitions = 3
-	lagMax     = 2 * time.Second // replica.lag.time.max.ms
+	topicName         = "t"
+	partitions        = 3
+	replicationFactor = 3
 
 	faultPhase = time.Minute
 	tick       = 25 * time.Millisecond
@@ -46,34 +46,26 @@ type Result struct {
 	Outages map[string]time.Duration
 }
 
-// A plan holds the choices that a seed makes before a run begins.
-type plan struct {
-	grows   bool // the cluster begins as a single node
-	flush   bool // flush.messages=1, so that all nodes may lose power at once
-	absence bool // one node is down for a long time
-}
-
-func drawPlan(rng *rand.Rand) plan {
-	return plan{grows: rng.IntN(5) == 0, flush: rng.IntN(2) == 0, absence: rng.IntN(8) == 0}
-}
-
 // A simulation is one run. Only the goroutine of Run uses its fields, unless a comment says otherwise.
 type simulation struct {
-	rng     *rand.Rand
-	plan    plan
-	streams *random.Seeded
-	logger  *slog.Logger
-	network memnet.Network
-	clients *memnet.Host
-	nodes   []*node
-	checker *checker
-	traffic traffic
+	rng      *rand.Rand
+	plan     plan
+	streams  *random.Seeded
+	logger   *slog.Logger
+	network  memnet.Network
+	clients  *memnet.Host
+	nodes    []*node
+	checker  *checker
+	traffic  traffic
+	metadata *metadataWatch
+	alarms   falseAlarms
 
 	ctx      context.Context // ends when the run does
 	running  sync.WaitGroup  // all goroutines
 	timers   []timer
 	dataLost bool // a disk has lost data, and the cluster has not been fully replicated since
 	faults   map[string]int
+	cuts     map[*memnet.Link]int    // how many current faults have cut each link
 	targets  map[topic.Partition]int // how many reassignments were requested, not counting repetitions
 
 	// avoided is the ID of a degraded node that no longer leads any partition, or 0. Clients skip that node, as real
@@ -92,14 +84,20 @@ type timer struct {
 // Run simulates one seed. It writes the brokers' logs and the injected faults to history. It must be called in a
 // testing/synctest bubble.
 func Run(seed uint64, history *slog.Logger) Result {
-	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, checker: newChecker(), faults: map[string]int{}}
-	s.targets = map[topic.Partition]int{}
+	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, metadata: newMetadataWatch()}
+	s.faults, s.cuts, s.targets = map[string]int{}, map[*memnet.Link]int{}, map[topic.Partition]int{}
 	var end context.CancelFunc
 	s.ctx, end = context.WithCancel(context.Background())
 	began := time.Now()
 	s.plan, s.clients = drawPlan(s.rng), s.network.AddHost("clients")
-	r := Result{Faults: s.faults}
+	s.checker = newChecker(s.plan.lagMax)
+	history.Info("PLAN", "seed", seed, "plan", fmt.Sprintf("%+v", s.plan))
+	s.faults["seeds with "+s.plan.timeouts()]++
+	r := Result{Faults: s.faults, Outages: map[string]time.Duration{}}
 	s.run(&r)
+	if raised := s.alarms.raised.Load(); raised > 0 {
+		s.faults["seeds with false alarms"], s.faults["false alarm"] = 1, int(raised)
+	}
 	if err := s.checker.firstViolation(); err != nil {
 		r.Violation = err.Error()
 		history.Error("VIOLATION", "err", err)
@@ -126,14 +124,14 @@ func (s *simulation) addNode() *node {
 	return n
 }
 
-// build starts three voters and creates the topics. Half of the seeds add a fourth node, either a broker or a broker
-// and controller. For some seeds, a node is down while the topics are created.
+// build starts three voters and creates the topics. Half of the seeds, and all with self-repair, add a fourth node,
+// either a broker or a broker and controller. For some seeds, a node is down while the topics are created.
 func (s *simulation) build() bool {
 	quorum := pick(s.rng, []string{staticQuorum, dynamicQuorum})
 	for range 3 {
 		s.addNode().join(bothRoles, quorum)
 	}
-	if s.rng.IntN(2) == 0 {
+	if s.rng.IntN(2) == 0 || s.plan.repairs {
 		s.addNode().join(pick(s.rng, []string{"broker", bothRoles}), quorum)
 	}
 	if !s.await("startup", serviceTimeout, s.allServe) {
@@ -145,7 +143,7 @@ func (s *simulation) build() bool {
 		s.await("shutdown", serviceTimeout, b.node.isDown)
 	}
 	defer s.heal()
-	return s.createTopics(3)
+	return s.createTopics(replicationFactor)
 }
 
 func (s *simulation) run(r *Result) {
@@ -161,15 +159,18 @@ func (s *simulation) run(r *Result) {
 	s.startClients(producing)
 	began := time.Now()
 	ok := s.await("the first requests", serviceTimeout, func() error { return s.checker.allServedSince(began) })
-	if ok {
+	ok = ok && s.failover(r.Outages) && s.endure() // first, because the detectors are more patient with a node that has failed before
+	if ok && s.plan.degrades {
 		r.Degraded, ok = s.degrade()
 	}
-	if !ok || s.plan.absence && !s.absence() {
+	if !ok || s.plan.repairs && !s.repair() || s.plan.absence && !s.absence() {
 		return
 	}
+	s.alarms.enabled.Store(true)
 	for until := time.Now().Add(faultPhase); time.Now().Before(until) && s.checker.firstViolation() == nil; s.step() {
 		s.maybeFault()
 	}
+	s.alarms.enabled.Store(false)
 	s.heal()
 	healed := time.Now()
 	s.await("service after the last fault", serviceTimeout, func() error { return s.checker.servedSince(healed) })
