@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/binary"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,38 +12,110 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // metadata returns the brokers and the requested topics from this node's metadata image. Broker addresses are those of
 // the connection's listener. A missing topic that is requested by name is created if both the broker and the client
 // allow auto-creation.
-func (s *Server) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRequest) (*kmsg.MetadataResponse, error) {
+func (s *Server) metadata(ctx context.Context, r *Request, w *wire.Response) error {
+	req := &kmsg.MetadataRequest{Version: r.Version}
+	if err := s.reserveBody(s.apis[r.Key], r); err != nil {
+		return err
+	}
+	if err := s.decode(req, r.Body); err != nil {
+		return err
+	}
+	if err := w.Flush(); err != nil { // send earlier responses, because the request may wait
+		return err
+	}
+	valid := metadataRequestValid(r.Version, req)
+	if valid {
+		s.awaitTopicFailover(ctx, r, req)
+	}
+	m := metadataBuilder{server: s, r: r, img: s.Metadata(), version: r.Version, listener: r.Listener, withOperations: req.IncludeTopicAuthorizedOperations}
 	resp := kmsg.NewPtrMetadataResponse()
-	if !metadataRequestValid(r.Version, req) {
-		resp.ErrorCode = kerr.InvalidRequest.Code
-		for _, t := range req.Topics {
-			topic := kmsg.NewMetadataResponseTopic()
-			topic.ErrorCode, topic.Topic, topic.TopicID = kerr.InvalidRequest.Code, nameOrEmpty(t.Topic), t.TopicID
-			resp.Topics = append(resp.Topics, topic)
+	var named []describedTopic
+	var all visibleTopics
+	var err error
+	switch {
+	case !valid:
+		resp.ErrorCode, named = kerr.InvalidRequest.Code, rejectTopics(req.Topics)
+	case requestsAllTopics(req):
+		all, err = gather(r, func() (visibleTopics, error) { return m.allTopics(), nil }, func(v visibleTopics) int { return 2 * v.size / existingBytes })
+	default:
+		named, err = m.namedTopics(ctx, req)
+	}
+	if err != nil {
+		return err
+	}
+	if resp.ErrorCode == 0 {
+		resp.Brokers, resp.ClusterID, resp.ControllerID = m.brokers(), &s.ClusterID, s.controllerID(m.img)
+		resp.AuthorizedOperations = s.authorizedOperations(r, req.IncludeClusterAuthorizedOperations, acl.Cluster, acl.ClusterName)
+	}
+	if s.Stalled != nil && s.Stalled() && m.namesResignedLeader(named, &all) {
+		return errOutdated
+	}
+	return m.respond(w, resp, named, &all)
+}
+
+// respond appends the response, counts its errors and throttles. Its topics are named and all, not resp.Topics.
+func (m *metadataBuilder) respond(w *wire.Response, resp *kmsg.MetadataResponse, named []describedTopic, all *visibleTopics) error {
+	s, a := m.server, m.server.apis[m.r.Key]
+	size := a.size.of(structOf(resp)) + all.size
+	for i := range named {
+		size += named[i].sizeMax()
+	}
+	if err := s.reserveEncoded(m.r, w, size); err != nil {
+		return err
+	}
+	var failed partitionErrors
+	start := len(w.Buf)
+	b := m.appendHead(w.Buf, resp, len(named)+all.count)
+	for i := range named {
+		a.stats.countError(named[i].errorCode)
+		b = m.appendTopic(b, &named[i], &failed)
+	}
+	if all.count > 0 {
+		b = m.appendVisible(b, all, &failed)
+	}
+	w.Buf = m.appendTail(b, resp)
+	a.stats.countError(resp.ErrorCode)
+	failed.countIn(a.stats)
+	resp.SetVersion(m.version)
+	if s.throttle(m.r, resp); m.version >= 3 {
+		binary.BigEndian.PutUint32(w.Buf[start:], uint32(resp.ThrottleMillis))
+	}
+	return nil
+}
+
+// namesResignedLeader reports whether the response would list this broker as the leader of a partition whose leadership
+// it has resigned.
+func (m *metadataBuilder) namesResignedLeader(named []describedTopic, all *visibleTopics) bool {
+	resigned := func(name string, partitions []*metadata.Partition) bool {
+		for i, p := range partitions {
+			if p.Leader == m.server.NodeID && m.leaderError(p) == 0 && m.server.Replicas.Resigned(topic.Partition{Topic: name, Partition: int32(i)}) {
+				return true
+			}
 		}
-		return resp, nil
+		return false
 	}
-	s.awaitTopicFailover(ctx, r, req)
-	img := s.Metadata()
-	m := metadataBuilder{server: s, r: r, img: img, version: r.Version, listener: r.Listener, withOperations: req.IncludeTopicAuthorizedOperations}
-	if r.Version < 4 || req.AllowAutoTopicCreation {
-		m.createMissing(ctx, req.Topics)
+	if all.count > 0 {
+		for t := range all.all {
+			if resigned(t.topic.Name, t.topic.Partitions) {
+				return true
+			}
+		}
 	}
-	resp.Brokers = m.brokers()
-	resp.ClusterID = kmsg.StringPtr(s.ClusterID)
-	resp.ControllerID = s.controllerID(img)
-	resp.AuthorizedOperations = s.authorizedOperations(r, req.IncludeClusterAuthorizedOperations, acl.Cluster, acl.ClusterName)
-	if requestsAllTopics(req) {
-		resp.Topics = m.allTopics()
-	} else {
-		resp.Topics = m.topicsOf(req.Topics)
+	return slices.ContainsFunc(named, func(t describedTopic) bool { return resigned(textOf(t.name), t.partitions) })
+}
+
+// rejectTopics returns the topics of the response to an invalid request.
+func rejectTopics(requested []kmsg.MetadataRequestTopic) (topics []describedTopic) {
+	for _, t := range requested {
+		topics = append(topics, describedTopic{name: nameOrEmpty(t.Topic), id: t.TopicID, errorCode: kerr.InvalidRequest.Code, operations: operationsUnknown})
 	}
-	return resp, nil
+	return topics
 }
 
 func requestsAllTopics(req *kmsg.MetadataRequest) bool {
@@ -121,19 +194,26 @@ func (m *metadataBuilder) brokers() []kmsg.MetadataResponseBroker {
 	return brokers
 }
 
-func (m *metadataBuilder) allTopics() []kmsg.MetadataResponseTopic {
-	topics := make([]kmsg.MetadataResponseTopic, 0, m.img.NumTopics())
-	for _, name := range m.img.TopicNames() {
-		if m.server.canSeeTopic(m.r, name) {
-			topics = append(topics, m.topic(m.img.Topic(name)))
+// namedTopics describes the topics that a request names, after auto-creating the missing ones.
+func (m *metadataBuilder) namedTopics(ctx context.Context, req *kmsg.MetadataRequest) ([]describedTopic, error) {
+	partitions := 0
+	for _, requested := range req.Topics {
+		if t := m.find(requested); t != nil {
+			partitions += len(t.Partitions)
 		}
 	}
-	return topics
+	if err := m.r.Reserve(existingBytes * int64(min(partitions, m.img.NumPartitions()))); err != nil {
+		return nil, err
+	}
+	if m.img = m.server.Metadata(); m.version < 4 || req.AllowAutoTopicCreation { // Reserve may have waited
+		m.createMissing(ctx, req.Topics)
+	}
+	return m.topicsOf(req.Topics), nil
 }
 
 // topicsOf describes each requested topic once.
-func (m *metadataBuilder) topicsOf(requested []kmsg.MetadataRequestTopic) []kmsg.MetadataResponseTopic {
-	topics := make([]kmsg.MetadataResponseTopic, 0, len(requested))
+func (m *metadataBuilder) topicsOf(requested []kmsg.MetadataRequestTopic) []describedTopic {
+	topics := make([]describedTopic, 0, len(requested))
 	seen := make(map[requestedTopic]bool, len(requested))
 	for _, a := range requested {
 		key := requestedTopic{id: a.TopicID}
@@ -151,18 +231,18 @@ func (m *metadataBuilder) topicsOf(requested []kmsg.MetadataRequestTopic) []kmsg
 
 // describeRequested describes one requested topic. For an unauthorized topic it reveals nothing beyond what the request
 // contained.
-func (m *metadataBuilder) describeRequested(a kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
+func (m *metadataBuilder) describeRequested(a kmsg.MetadataRequestTopic) describedTopic {
 	t := m.find(a)
 	if t != nil && m.server.authorize(m.r, acl.Describe, acl.Topic, t.Name) {
-		return m.topic(t)
+		return describeTopic(t, m.operations(t.Name))
 	}
 	result, name := m.missing(a), textOf(a.Topic)
 	switch {
 	case t == nil && a.TopicID != uuid.Zero:
 	case t != nil || m.uncreated[name] || !m.server.authorize(m.r, acl.Describe, acl.Topic, name):
-		result.ErrorCode, result.IsInternal = kerr.TopicAuthorizationFailed.Code, false
+		result.errorCode, result.internal = kerr.TopicAuthorizationFailed.Code, false
 	default:
-		result.AuthorizedOperations = m.server.authorizedOperations(m.r, m.withOperations, acl.Topic, name)
+		result.operations = m.operations(name)
 	}
 	return result
 }
@@ -183,35 +263,27 @@ func (m *metadataBuilder) find(a kmsg.MetadataRequestTopic) *metadata.Topic {
 	return m.img.Topic(*a.Topic)
 }
 
-func (m *metadataBuilder) missing(a kmsg.MetadataRequestTopic) kmsg.MetadataResponseTopic {
-	t := kmsg.NewMetadataResponseTopic()
-	t.Topic, t.TopicID = a.Topic, a.TopicID
+func (m *metadataBuilder) missing(a kmsg.MetadataRequestTopic) describedTopic {
+	t := describedTopic{name: a.Topic, id: a.TopicID, operations: operationsUnknown}
 	switch {
 	case a.TopicID != uuid.Zero:
-		t.Topic = nil
-		t.ErrorCode = kerr.UnknownTopicID.Code
+		t.name = nil
+		t.errorCode = kerr.UnknownTopicID.Code
 	case a.Topic == nil:
-		t.ErrorCode = kerr.InvalidTopicException.Code
+		t.errorCode = kerr.InvalidTopicException.Code
 	default:
-		t.ErrorCode = whyMissing(*a.Topic).Code
-		t.IsInternal = topic.IsInternal(*a.Topic)
+		t.errorCode = whyMissing(*a.Topic).Code
+		t.internal = topic.IsInternal(*a.Topic)
 	}
 	if m.version < 12 {
-		t.Topic = nameOrEmpty(t.Topic)
+		t.name = nameOrEmpty(t.name)
 	}
 	return t
 }
 
-func (m *metadataBuilder) topic(t *metadata.Topic) kmsg.MetadataResponseTopic {
-	result := kmsg.NewMetadataResponseTopic()
-	result.Topic, result.TopicID = &t.Name, t.ID
-	result.IsInternal = topic.IsInternal(t.Name)
-	result.AuthorizedOperations = m.server.authorizedOperations(m.r, m.withOperations, acl.Topic, t.Name)
-	result.Partitions = make([]kmsg.MetadataResponseTopicPartition, len(t.Partitions))
-	for i, p := range t.Partitions {
-		result.Partitions[i] = m.partition(int32(i), p)
-	}
-	return result
+// operations returns the caller's authorized operations on a topic, if it requested them.
+func (m *metadataBuilder) operations(name string) int32 {
+	return m.server.authorizedOperations(m.r, m.withOperations, acl.Topic, name)
 }
 
 func (m *metadataBuilder) partition(number int32, p *metadata.Partition) kmsg.MetadataResponseTopicPartition {

@@ -26,7 +26,7 @@ func table() []spec {
 			acl: aclRule{each: permission{acl.Describe, acl.Topic}, items: "Topics"},
 		},
 		{
-			key: kmsg.Metadata, min: 0, max: 13, handler: decoded((*Server).metadata),
+			key: kmsg.Metadata, min: 0, max: 13, handler: streaming((*Server).metadata),
 			acl: aclRule{inHandler: "Describe on each topic; to auto-create one, Create on it or on the cluster", items: "Topics", echo: true},
 		},
 		{

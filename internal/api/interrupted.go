@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/rpc"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Clients retry a given error code for some APIs and report it to the application for others, but all of them retry
@@ -33,21 +32,8 @@ func (s *Server) checkSendable(ctx context.Context, resp kmsg.Response, codes *c
 		return errInterrupted
 	case ctx.Value(reroutableKey{}) != nil && codes.contains(v, kerr.NotController.Code, kerr.NotLeaderForPartition.Code):
 		return rpc.ErrNoController
-	case s.Stalled != nil && s.Stalled() && s.namesResignedLeader(resp):
-		return errOutdated
 	}
 	return nil
-}
-
-// namesResignedLeader reports whether a Metadata response lists this broker as the leader of a partition whose
-// leadership it has resigned.
-func (s *Server) namesResignedLeader(resp kmsg.Response) bool {
-	m, ok := resp.(*kmsg.MetadataResponse)
-	return ok && slices.ContainsFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
-		return slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-			return p.Leader == s.NodeID && s.Replicas.Resigned(topic.Partition{Topic: textOf(t.Topic), Partition: p.Partition})
-		})
-	})
 }
 
 type reroutableKey struct{}

@@ -95,8 +95,6 @@ func topicCost(nameLen, partitions int) int64 {
 func (s *Server) reserveDecoded(r *Request, req kmsg.Request) error {
 	var own, existing int64
 	switch req := req.(type) {
-	case *kmsg.MetadataRequest:
-		existing = metadataCost(s.Metadata(), req)
 	case *kmsg.DescribeConfigsRequest:
 		own, existing = describeConfigsCost(s.Metadata(), req)
 	case *kmsg.CreateTopicsRequest:
@@ -130,20 +128,6 @@ func (s *Server) reserveDecoded(r *Request, req kmsg.Request) error {
 
 // createdTopicsMax is the most topics that the controller creates for one request.
 const createdTopicsMax = 10_000
-
-func metadataCost(img *metadata.Image, req *kmsg.MetadataRequest) int64 {
-	all := img.NumTopics() + img.NumPartitions()
-	if requestsAllTopics(req) {
-		return existingBytes * int64(all)
-	}
-	named, m := 0, metadataBuilder{img: img}
-	for _, requested := range req.Topics {
-		if t := m.find(requested); t != nil {
-			named += len(t.Partitions)
-		}
-	}
-	return existingBytes * int64(min(named, all))
-}
 
 // describeConfigsCost estimates the memory for a DescribeConfigs response. Resources other than topics count as the
 // request's own cost, because they have configs under any name that the client chooses.

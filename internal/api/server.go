@@ -126,6 +126,7 @@ type Server struct {
 
 	oldClients  oldClients
 	conversions *conversions
+	listings    listingCache
 	pool        *parallel.Pool // runs the items of one request concurrently
 	unserved    unserved
 	disabled    unserved // see logDisabled

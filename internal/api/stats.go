@@ -49,13 +49,16 @@ func (t *requestTimes) local() *metrics.Histogram {
 const maxErrorCode = 159
 
 // countError counts an error code in a response. It ignores 0.
-func (s *requestStats) countError(code int16) {
+func (s *requestStats) countError(code int16) { s.countErrors(code, 1) }
+
+// countErrors counts n occurrences of an error code.
+func (s *requestStats) countErrors(code int16, n int) {
 	switch {
-	case code == 0:
+	case code == 0 || n == 0:
 	case code < -1 || code > maxErrorCode:
-		s.errors[0].Add(1)
+		s.errors[0].Add(int64(n))
 	default:
-		s.errors[code+1].Add(1)
+		s.errors[code+1].Add(int64(n))
 	}
 }
 
