@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"runtime"
 	"sync"
 )
 
@@ -73,6 +74,9 @@ type osLock struct {
 	f    *os.File
 	info os.FileInfo
 }
+
+// Fd is like File.Fd. It lets the holder of the lock address the file system without a second descriptor.
+func (l *osLock) Fd() (fd uintptr, ok bool) { return l.f.Fd(), runtime.GOOS != "windows" }
 
 // Close removes the file before releasing the lock, so that no other process locks a file that is about to be removed.
 func (l *osLock) Close() error {

@@ -2,7 +2,6 @@ package checkpoint
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strconv"
 
@@ -41,10 +40,19 @@ func ReadOffsets(fsys vfs.FS, path string) (map[topic.Partition]int64, error) {
 // WriteOffsets replaces the file. It sorts the entries by partition.
 func WriteOffsets(fsys vfs.FS, path string, offsets map[topic.Partition]int64) error {
 	b := appendTableHeader(make([]byte, 0, 16+32*len(offsets)), len(offsets))
-	for _, p := range slices.SortedFunc(maps.Keys(offsets), topic.Partition.Compare) {
-		b = append(append(b, p.Topic...), ' ')
-		b = append(strconv.AppendInt(b, int64(p.Partition), 10), ' ')
-		b = append(strconv.AppendInt(b, offsets[p], 10), '\n')
+	type entry struct {
+		topic.Partition
+		offset int64
+	}
+	entries := make([]entry, 0, len(offsets))
+	for p, offset := range offsets {
+		entries = append(entries, entry{p, offset})
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return a.Compare(b.Partition) })
+	for _, e := range entries {
+		b = append(append(b, e.Topic...), ' ')
+		b = append(strconv.AppendInt(b, int64(e.Partition.Partition), 10), ' ')
+		b = append(strconv.AppendInt(b, e.offset, 10), '\n')
 	}
 	return vfs.WriteFileAtomic(fsys, path, b)
 }

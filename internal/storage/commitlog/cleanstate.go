@@ -1,8 +1,6 @@
 package commitlog
 
 import (
-	"encoding/binary"
-	"errors"
 	"io/fs"
 	"path/filepath"
 	"slices"
@@ -29,6 +27,10 @@ type CleanState struct {
 	dirModified int64 // ns
 	files       []fileState
 	epochs      []checkpoint.EpochEntry
+
+	// The findings are what the log had learned from its segments, and need not read again. See AppendFindings.
+	epochsVerified bool
+	timestamps     []int64 // segment.Segment.KnownTimestamp of each segment; nil if unknown
 }
 
 // A fileState describes a file that Open would otherwise read or stat.
@@ -90,12 +92,21 @@ func (l *Log) CleanState() (*CleanState, error) {
 		end:       l.offsets.data,
 		producers: l.mu.producers.Len() > 0,
 		epochs:    l.epochs.Entries(),
+
+		epochsVerified: l.epochs.Verified(),
+	}
+	for _, seg := range l.offsets.Load().segments {
+		s.timestamps = append(s.timestamps, seg.KnownTimestamp())
 	}
 	info, err := l.fs.Stat(l.dirLocked())
 	if err != nil {
 		return nil, err
 	}
 	s.dirModified = info.ModTime().UnixNano()
+	if l.isAsLoadedLocked(s) {
+		s.files = l.mu.loadedFiles.files
+		return s, nil
+	}
 	entries, err := l.fs.ReadDir(l.dirLocked())
 	if err != nil {
 		return nil, err
@@ -119,6 +130,24 @@ func (l *Log) CleanState() (*CleanState, error) {
 		return nil, nil
 	}
 	return s, nil
+}
+
+// loadedFiles is what a log keeps of the CleanState that it was opened from, so that it need not list its directory at
+// shutdown if nothing was written. If another program has modified a file meanwhile, the next Open notices that.
+type loadedFiles struct {
+	dirModified int64
+	files       []fileState
+	epochs      []checkpoint.EpochEntry
+	segments    []*segment.Segment
+}
+
+// isAsLoadedLocked reports whether the log has changed none of its files since it was opened from a CleanState. It does
+// not rely on the modification time of the directory alone, because that may be coarse.
+func (l *Log) isAsLoadedLocked(now *CleanState) bool {
+	loaded, o := l.mu.loadedFiles, l.offsets.Load()
+	return loaded != nil && loaded.dirModified == now.dirModified && l.mu.truncations == 0 && l.mu.losses == nil && l.txns.Recorded().IsEmpty() &&
+		slices.Equal(loaded.epochs, now.epochs) && slices.Equal(loaded.segments, o.segments) &&
+		(&CleanState{files: loaded.files}).describes(o, l.mu.snapshots.Offsets)
 }
 
 // describes reports whether the listed files are exactly the given segments and snapshots.
@@ -194,7 +223,10 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	}
 	r.LogStart = max(o.LogStartOffset, r.Segments[0].BaseOffset())
 	end := s.end
-	for _, seg := range slices.Backward(r.Segments) {
+	for i, seg := range slices.Backward(r.Segments) {
+		if len(s.timestamps) == len(r.Segments) {
+			seg.RecallTimestamp(s.timestamps[i])
+		}
 		seg.OnCorruption(report)
 		seg.EnableQuarantine(end)
 		end = seg.BaseOffset()
@@ -205,11 +237,15 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 		}
 		r.Producers.EndReplay()
 	}
+	if s.epochsVerified {
+		r.Epochs.RecallVerified()
+	}
 	r.Epochs.TruncateFromEnd(r.End)
 	r.Epochs.TruncateFromStart(r.LogStart)
 	id := s.topicID // a pointer into the state would keep all of it alive
 	l.topicID.Store(&id)
 	l.start(&r)
+	l.mu.loadedFiles = &loadedFiles{s.dirModified, s.files, s.epochs, r.Segments}
 	return true, nil
 }
 
@@ -226,102 +262,3 @@ func (s *CleanState) segmentSizes() map[int64]int64 {
 
 // TopicID returns the topic ID of the log, or zero.
 func (s *CleanState) TopicID() uuid.UUID { return s.topicID }
-
-// AppendTo appends the state in a form that ParseCleanState reads.
-func (s *CleanState) AppendTo(b []byte) []byte {
-	b = append(b, s.topicID[:]...)
-	b = binary.AppendVarint(b, s.end)
-	b = append(b, boolByte(s.producers))
-	b = binary.AppendVarint(b, s.dirModified)
-	b = binary.AppendUvarint(b, uint64(len(s.files)))
-	for _, f := range s.files {
-		b = append(b, byte(f.kind))
-		for _, v := range [...]int64{f.offset, f.size, f.modified} {
-			b = binary.AppendVarint(b, v)
-		}
-	}
-	b = binary.AppendUvarint(b, uint64(len(s.epochs)))
-	for _, e := range s.epochs {
-		b = binary.AppendVarint(b, int64(e.Epoch))
-		b = binary.AppendVarint(b, e.StartOffset)
-	}
-	return b
-}
-
-func boolByte(v bool) byte {
-	if v {
-		return 1
-	}
-	return 0
-}
-
-// errBadCleanState is returned for bytes that AppendTo did not produce.
-var errBadCleanState = errors.New("corrupt clean shutdown state of a log")
-
-// ParseCleanState reads a state from the start of b and returns the remaining bytes.
-func ParseCleanState(b []byte) (*CleanState, []byte, error) {
-	d := stateDecoder{b: b}
-	s := &CleanState{}
-	copy(s.topicID[:], d.take(len(s.topicID)))
-	s.end = d.varint()
-	s.producers = d.byte() != 0
-	s.dirModified = d.varint()
-	s.files = make([]fileState, 0, d.count(4))
-	for range cap(s.files) {
-		f := fileState{kind: fileKind(d.byte()), offset: d.varint(), size: d.varint(), modified: d.varint()}
-		d.bad = d.bad || f.kind >= fileKinds || f.offset < 0
-		s.files = append(s.files, f)
-	}
-	s.epochs = make([]checkpoint.EpochEntry, 0, d.count(2))
-	for range cap(s.epochs) {
-		s.epochs = append(s.epochs, checkpoint.EpochEntry{Epoch: int32(d.varint()), StartOffset: d.varint()})
-	}
-	if d.bad {
-		return nil, nil, errBadCleanState
-	}
-	return s, d.b, nil
-}
-
-// A stateDecoder consumes values from b. Its results are valid only while bad is false.
-type stateDecoder struct {
-	b   []byte
-	bad bool
-}
-
-func (d *stateDecoder) take(n int) []byte {
-	if d.bad || n > len(d.b) {
-		d.bad = true
-		return nil
-	}
-	head := d.b[:n]
-	d.b = d.b[n:]
-	return head
-}
-
-func (d *stateDecoder) byte() byte {
-	if b := d.take(1); !d.bad {
-		return b[0]
-	}
-	return 0
-}
-
-func (d *stateDecoder) varint() int64 {
-	v, n := binary.Varint(d.b)
-	if n <= 0 || d.bad {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[n:]
-	return v
-}
-
-// count reads a number of elements, each of which takes at least size bytes.
-func (d *stateDecoder) count(size int) int {
-	v, n := binary.Uvarint(d.b)
-	if n <= 0 || d.bad || v > uint64(len(d.b)/size) {
-		d.bad = true
-		return 0
-	}
-	d.b = d.b[n:]
-	return int(v)
-}

@@ -112,6 +112,8 @@ type Log struct {
 
 		// unsynced lists the sealed segments that have not been synced yet, in ascending order.
 		unsynced []*segment.Segment
+
+		loadedFiles *loadedFiles // nil unless the log was opened from a CleanState
 	}
 
 	offsets offsets // changed under mu, read without it
@@ -333,70 +335,4 @@ func (l *Log) renameDir(dir string) error {
 	l.mu.snapshots.Dir = dir
 	l.txns.DirRenamed()
 	return nil
-}
-
-// Close takes a producer snapshot, flushes the log and closes its files. If it returns nil, everything is on disk and
-// the shutdown may be marked as clean. Later changes fail with ErrClosed. All reads must have ended.
-func (l *Log) Close() error {
-	l.background.Wait()
-	err := l.prepare()
-	if err == nil {
-		err = l.snapshotAndFlush()
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.mu.closed {
-		return nil
-	}
-	l.mu.closed = true
-	l.failure.CompareAndSwap(nil, &StorageError{l.partition, "use", ErrClosed})
-	for _, s := range l.offsets.Load().segments {
-		err = errors.Join(err, s.Close())
-	}
-	return err
-}
-
-func (l *Log) snapshotAndFlush() error {
-	l.mu.Lock()
-	end := l.offsets.dataEnd()
-	l.mu.producers.End = end
-	if end < l.offsets.Load().End { // drop the gap that a truncation left at the end
-		next := l.offsets.next()
-		next.end.Offset = end
-		l.offsets.publish(next, l.mu.producers)
-		l.epochs.TruncateFromEnd(end)
-	}
-	err := l.mu.snapshots.Write(l.mu.producers)
-	l.mu.Unlock()
-	if err != nil {
-		return l.stepError("write producer snapshot", err)
-	}
-	return l.Flush()
-}
-
-// Abandon closes the files without writing or syncing, for a log whose disk has failed. Later changes fail with
-// ErrClosed, unless the log had already failed.
-func (l *Log) Abandon() {
-	l.failure.CompareAndSwap(nil, &StorageError{l.partition, "use", ErrClosed})
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.closed = true
-	for _, s := range l.offsets.Load().segments {
-		s.Abandon()
-	}
-}
-
-// Delete closes the log without flushing it and removes its directory.
-func (l *Log) Delete() error {
-	l.failure.CompareAndSwap(nil, &StorageError{l.partition, "use", ErrClosed})
-	l.background.Wait()
-	l.flush.await() // a running sync has the files open
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.closed = true
-	var err error
-	for _, s := range l.offsets.Load().segments {
-		err = errors.Join(err, s.Remove())
-	}
-	return errors.Join(err, vfs.RemoveAll(l.fs, l.dirLocked()))
 }

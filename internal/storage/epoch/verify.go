@@ -18,6 +18,10 @@ type Range struct {
 // Verified reports whether the entries are known to match the batches.
 func (c *Cache) Verified() bool { return c.verified.Load() }
 
+// RecallVerified records that the entries were verified before a clean shutdown, and that neither they nor the batches
+// have changed since.
+func (c *Cache) RecallVerified() { c.verified.Store(true) }
+
 // Verify reports whether the entries match the first and last batch of the log and the batches on both sides of each
 // epoch boundary. If they do, the cache counts as verified.
 func (c *Cache) Verify(o Range) (bool, error) {
@@ -25,7 +29,8 @@ func (c *Cache) Verify(o Range) (bool, error) {
 	for _, e := range c.Entries() {
 		offsets = append(offsets, e.StartOffset-1, e.StartOffset)
 	}
-	for _, offset := range offsets {
+	slices.Sort(offsets)
+	for _, offset := range slices.Compact(offsets) {
 		if offset < o.LogStart || offset >= o.End {
 			continue
 		}

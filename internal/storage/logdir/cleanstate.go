@@ -20,7 +20,8 @@ import (
 // against its files (commitlog.CleanState).
 //
 //	"GCS1" | CRC-32C of all that follows | modification time of the marker, i64 ns |
-//	count, uvarint | count entries of: topic length, uvarint; topic; partition, uvarint; state
+//	count, uvarint | count entries of: topic length, uvarint; topic; partition, uvarint; state |
+//	optionally the findings of each state, in the same order
 //
 // The file is not synced, because the checksum detects a torn write.
 const (
@@ -91,12 +92,14 @@ func (m *Manager) removeCleanState(d *dir) bool {
 func encodeCleanStates(states cleanStates, markerTime int64) []byte {
 	b := make([]byte, cleanStateHeader, cleanStateHeader+192*len(states))
 	b = binary.AppendUvarint(b, uint64(len(states)))
+	var findings []byte
 	for p, s := range states {
 		b = binary.AppendUvarint(b, uint64(len(p.Topic)))
 		b = append(b, p.Topic...)
 		b = binary.AppendUvarint(b, uint64(p.Partition))
-		b = s.AppendTo(b)
+		b, findings = s.AppendTo(b), s.AppendFindings(findings)
 	}
+	b = append(b, findings...)
 	seal(b, markerTime)
 	return b
 }
@@ -127,6 +130,7 @@ func decodeCleanStates(b []byte, markerTime int64) (cleanStates, error) {
 	}
 	b = b[n:]
 	states := make(cleanStates, count)
+	ordered := make([]*commitlog.CleanState, 0, count)
 	var last string // consecutive partitions of a topic share one string
 	for range count {
 		size, n := binary.Uvarint(b)
@@ -147,6 +151,16 @@ func decodeCleanStates(b []byte, markerTime int64) (cleanStates, error) {
 			return nil, err
 		}
 		states[topic.Partition{Topic: last, Partition: int32(partition)}] = s
+		ordered = append(ordered, s)
+	}
+	if len(b) == 0 {
+		return states, nil
+	}
+	for _, s := range ordered {
+		var err error
+		if b, err = s.ParseFindings(b); err != nil {
+			return nil, err
+		}
 	}
 	return states, nil
 }

@@ -126,25 +126,28 @@ func (m *Manager) closeLogs(ctx context.Context, d *dir) (cleanStates, error) {
 	}
 	errs := make([]error, len(entries))
 	closed := make([]*commitlog.CleanState, len(entries))
-	work := make(chan int)
-	var left atomic.Int64
+	deferred := make([]bool, len(entries)) // closed without syncs
+	shareSync := d.sharesSync(entries)
+	var next, left atomic.Int64
 	var closers sync.WaitGroup
 	for range min(closeWorkers, len(entries)) {
 		closers.Go(func() {
-			for i := range work {
+			for i := int(next.Add(1)) - 1; i < len(entries); i = int(next.Add(1)) - 1 {
 				if ctx.Err() != nil {
 					left.Add(1)
 					continue
 				}
-				closed[i], errs[i] = closeLog(entries[i].log)
+				l := entries[i].log
+				unsynced := shareSync && l.CloseSyncs() && d.fileSystem.holds(l.Dir())
+				closed[i], errs[i] = closeLog(l, unsynced)
+				deferred[i] = unsynced && errs[i] == nil
 			}
 		})
 	}
-	for i := range entries {
-		work <- i
-	}
-	close(work)
 	closers.Wait()
+	if shareSync {
+		errs = append(errs, m.syncClosed(d, entries, deferred))
+	}
 	states := make(cleanStates, live)
 	for i, s := range closed[:live] {
 		if s != nil {
@@ -168,8 +171,12 @@ func (m *Manager) syncNames(d *dir, entries []entry) error {
 	return nil
 }
 
-func closeLog(l *commitlog.Log) (*commitlog.CleanState, error) {
-	if err := l.Close(); err != nil {
+func closeLog(l *commitlog.Log, unsynced bool) (*commitlog.CleanState, error) {
+	closeFiles := l.Close
+	if unsynced {
+		closeFiles = l.CloseUnsynced
+	}
+	if err := closeFiles(); err != nil {
 		return nil, err
 	}
 	return l.CleanState()

@@ -129,14 +129,45 @@ func (m *Manager) renameParkedForDeletion(p topic.Partition) (*dir, error) {
 // shows that the partition's checkpoint entries are stale, so the entries are dropped before the directory is removed.
 func (m *Manager) removeLater(d *dir, p topic.Partition, path string, remove func() error) {
 	d.markGone(p)
-	m.deleteLater(m.fileDeleteDelay(), func() {
+	var run func()
+	run = func() {
+		if wait := m.dropDelay(d, p); wait > 0 {
+			m.deleteLater(wait, run)
+			return
+		}
 		if err := m.dropEntries(d, p); err != nil && d.failure() == nil {
 			m.failSoon(d, err) // continue, because the removal frees space if the disk is full
 		}
 		if err := remove(); err != nil {
 			m.logger.Warn("cannot remove the files of a deleted partition; the next startup will retry", "dir", path, "err", err)
 		}
-	})
+	}
+	m.deleteLater(m.fileDeleteDelay(), run)
+}
+
+// In a directory with at least sharedDropLogs logs, removals rewrite the checkpoints at most once per
+// sharedDropInterval. The rewrite takes time in proportion to all logs, and serves all removals that have waited.
+const (
+	sharedDropLogs     = 1000
+	sharedDropInterval = 5 * time.Second
+)
+
+// dropDelay returns how long the removal of a partition's directory must wait for its turn to drop checkpoint entries.
+func (m *Manager) dropDelay(d *dir, p topic.Partition) time.Duration {
+	if m.registry.count(d) < sharedDropLogs {
+		return 0
+	}
+	now := m.cfg.Now()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.mu.gone[p] == 0 {
+		return 0
+	}
+	if wait := d.nextDrop.Sub(now); wait > 0 && wait <= sharedDropInterval { // it is longer if the clock was set back
+		return wait
+	}
+	d.nextDrop = now.Add(sharedDropInterval)
+	return 0
 }
 
 // markGone records that a partition has left the directory and that the checkpoints may still list it.

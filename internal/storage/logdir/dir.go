@@ -5,6 +5,7 @@ import (
 	"io"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -20,6 +21,8 @@ type dir struct {
 	holdsLogs bool      // false if it holds only the metadata log
 	id        uuid.UUID // set by Open; zero if the directory was offline then
 	lock      io.Closer // set by Open; released when the directory goes offline, or by Close
+
+	fileSystem fileSystem // set by Load and valid as long as lock; nil if it cannot be synced as a whole
 
 	found   FoundDir // the state in which Open found it
 	listing listing  // read by Open and consumed by Load
@@ -71,6 +74,9 @@ type dir struct {
 	writing     sync.Mutex
 	written     offsets // the contents of the checkpoint files; nil where they are unknown
 	truncations truncations
+
+	// nextDrop is when the removal of deleted partitions may next rewrite the checkpoints. mu guards it.
+	nextDrop time.Time
 
 	starts startsFile
 	// startsOutdated is set by Load if the files of log start offsets disagree.

@@ -44,6 +44,7 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 	found := make([]listing, len(dirs))
 	for i, d := range dirs {
 		found[i], d.listing = d.listing, listing{}
+		d.fileSystem = fileSystemOf(d.lock, d.path)
 		if !m.removeCleanState(d) {
 			found[i].states = nil
 		}

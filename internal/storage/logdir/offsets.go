@@ -70,8 +70,10 @@ func (m *Manager) current(d *dir, k checkpointKind) (map[topic.Partition]int64, 
 	if k == logStarts {
 		return m.replaceLogStarts(d)
 	}
-	entries := d.carriedOver(k)
-	for _, e := range m.registry.allOf(d) {
+	carried, logs := d.carriedOver(k), m.registry.allOf(d)
+	entries := make(map[topic.Partition]int64, len(carried)+len(logs))
+	maps.Copy(entries, carried)
+	for _, e := range logs {
 		entries[e.log.Partition()] = k.offsetOf(e.log)
 	}
 	return entries, nil

@@ -59,6 +59,13 @@ func (l *registry) entries() []entry {
 	return list
 }
 
+// count returns the number of logs in a directory.
+func (l *registry) count(d *dir) int {
+	l.mu.RLock()
+	defer l.mu.RUnlock()
+	return d.logCount
+}
+
 func (l *registry) entriesOf(d *dir) []entry {
 	return slices.DeleteFunc(l.entries(), func(e entry) bool { return e.dir != d })
 }

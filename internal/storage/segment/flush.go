@@ -92,29 +92,43 @@ func (s *Segment) flushIndexes() error {
 // Close seals and flushes the segment if it has changed, and releases its descriptor. After an error the shutdown must
 // be treated as unclean, because the files are not in the state that Open expects. Existing slices stay valid.
 func (s *Segment) Close() error {
-	var err error
-	if !s.cfg.ReadOnly {
-		err = s.writeBack()
+	defer s.release()
+	if s.cfg.ReadOnly {
+		return nil
 	}
-	s.release()
-	return err
+	return errors.Join(s.writeBack(), s.Flush())
+}
+
+// CloseUnsynced is like Close, but leaves it to the caller to make the files and their names durable.
+func (s *Segment) CloseUnsynced() error {
+	defer s.release()
+	if s.cfg.ReadOnly {
+		return nil
+	}
+	return s.writeBack()
+}
+
+// CloseSyncs reports whether Close would write or sync a file.
+func (s *Segment) CloseSyncs() bool {
+	s.index.Lock()
+	defer s.index.Unlock()
+	return s.index.owned || s.index.dirty || s.index.unsynced || s.dirty.Load() || s.files.renamed.Load()
 }
 
 // Abandon releases the descriptor like Close, but writes nothing.
 func (s *Segment) Abandon() { s.release() }
 
-// writeBack writes the in-memory state to the files and syncs them.
+// writeBack writes the in-memory state to the files.
 func (s *Segment) writeBack() error {
 	if err := s.Seal(); err != nil {
 		return err
 	}
 	s.index.Lock()
-	var err error
+	defer s.index.Unlock()
 	if s.index.dirty {
-		err = s.storeLocked(true)
+		return s.storeLocked(true)
 	}
-	s.index.Unlock()
-	return errors.Join(err, s.Flush())
+	return nil
 }
 
 // release releases the descriptor and removes the indexes from the cache.

@@ -10,6 +10,10 @@ type timestamps struct {
 	first      int64
 	firstKnown bool
 	shown      shownMax
+
+	// recalled is the largest timestamp as of the last clean shutdown, or 0. It is used only for retention, and only
+	// until max is known. Loading max also verifies the time index, which appends and lookups rely on.
+	recalled int64
 }
 
 // A maxTimestamp is the largest timestamp of a segment, in ms, and the last offset of the batch
@@ -73,7 +77,7 @@ func (t *timestamps) learn(m maxTimestamp) {
 func (t *timestamps) forgetMax() {
 	t.Lock()
 	defer t.Unlock()
-	t.maxKnown = false
+	t.maxKnown, t.recalled = false, 0
 	t.shown = shownMax{}
 }
 
@@ -104,4 +108,26 @@ func (t *timestamps) learnFirst(timestamp int64) {
 	t.Lock()
 	defer t.Unlock()
 	t.first, t.firstKnown = timestamp, true
+}
+
+// KnownTimestamp returns the largest timestamp of the segment's records if that takes no I/O, and otherwise 0.
+func (s *Segment) KnownTimestamp() int64 {
+	t := &s.stamps
+	t.Lock()
+	defer t.Unlock()
+	switch {
+	case !t.maxKnown:
+		return t.recalled
+	case t.max.indexOnly:
+		return 0
+	}
+	return max(t.max.timestamp, 0)
+}
+
+// RecallTimestamp restores a result of KnownTimestamp for a segment that has not changed since, so that retention need
+// not open its files.
+func (s *Segment) RecallTimestamp(timestamp int64) {
+	s.stamps.Lock()
+	defer s.stamps.Unlock()
+	s.stamps.recalled = timestamp
 }

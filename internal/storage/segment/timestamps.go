@@ -143,6 +143,9 @@ func (s *Segment) maxShown() (maxTimestamp, error) {
 // LargestTimestamp returns the timestamp that retention uses, in ms: the largest timestamp, or the modification time of
 // the file if no batch has one.
 func (s *Segment) LargestTimestamp() (int64, error) {
+	if timestamp := s.KnownTimestamp(); timestamp > 0 {
+		return timestamp, nil
+	}
 	timestamp, _, err := s.MaxTimestamp()
 	if err != nil || timestamp >= 0 {
 		return timestamp, err

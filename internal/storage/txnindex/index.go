@@ -103,7 +103,7 @@ func (x *Index) Recorded() Recorded {
 
 func (x *Index) setRecorded(r Recorded) {
 	x.generation.Add(1)
-	if len(r.list) == 0 && !r.corrupt {
+	if r.IsEmpty() {
 		x.recorded.Store(nil)
 		return
 	}

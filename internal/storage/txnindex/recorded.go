@@ -52,6 +52,9 @@ func ReadRecorded(fsys vfs.FS, dir string) (Recorded, error) {
 	return Recorded{list: list, corrupt: !checkpoint.HasAllEntries(err)}, err
 }
 
+// IsEmpty reports whether there is nothing to store in gregor-transactions.
+func (r Recorded) IsEmpty() bool { return len(r.list) == 0 && !r.corrupt }
+
 // List returns the entries. The caller must not modify them.
 func (r Recorded) List() []checkpoint.LostTransaction { return r.list }
 
