@@ -53,18 +53,39 @@ func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
 	return m
 }
 
-// A witnessedLeader records each response of a partition leader as a contact with its broker.
+// overdueAfter is how late the response to a replica fetch must be before clients' requests wait for the fencing of its
+// leader. That wait then includes the end of liveness.SilenceLimit.
+const overdueAfter = liveness.SilenceLimit / 2
+
+// A witnessedLeader records each response of a partition leader as a contact with its broker, and tells the replica manager
+// when a response is overdue.
 type witnessedLeader struct {
 	replica.Leader
-	broker   int32
-	contacts *liveness.Contacts
+	b       *Broker
+	id      int32
+	overdue *time.Timer
+}
+
+// witness returns leader with these duties, if silent brokers are fenced early.
+func (b *Broker) witness(c *config.Broker, id int32, leader replica.Leader) replica.Leader {
+	if !b.detectsSilence(c) {
+		return leader
+	}
+	overdue := time.AfterFunc(time.Hour, func() { b.replicas.Suspect(id) })
+	overdue.Stop()
+	return witnessedLeader{leader, b, id, overdue}
 }
 
 // Fetch implements replica.Leader.
 func (l witnessedLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
+	l.overdue.Reset(q.MaxWait + overdueAfter)
 	resp, err := l.Leader.Fetch(ctx, q)
-	if err == nil {
-		l.contacts.Heard(l.broker)
+	late := !l.overdue.Stop()
+	if err != nil {
+		return nil, err
 	}
-	return resp, err
+	if l.b.contacts.Heard(l.id); late {
+		l.b.replicas.Reached(l.id)
+	}
+	return resp, nil
 }

@@ -101,6 +101,21 @@ func TestNewControllerGrantsDeadBrokerNoSession(t *testing.T) {
 	})
 }
 
+// A client whose request to a silent leader times out shortly before the fencing is not sent back to that leader.
+func TestMetadataWaitsForSilentLeader(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c, active, silent, other := settled(t)
+		defer c.Network.Heal()
+		c.createTopic("u", int32(silent), int32(other), int32(active))
+		time.Sleep(time.Second)
+		c.produce("u", "a")
+		c.Partition(silent)
+		time.Sleep(2 * time.Second)
+		c.want("the leader", c.partition(active, "u").Leader, other)
+	})
+}
+
 func TestPausesAndDelaysFenceNobody(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {

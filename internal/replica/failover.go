@@ -25,14 +25,14 @@ type failover struct {
 
 	mu struct {
 		sync.Mutex
-		suspects map[int32]time.Time // unfenced leaders whose connection has failed, and when the wait for each ends
+		suspects map[int32]time.Time // unfenced leaders that do not respond, and when the wait for each ends
 		applying bool                // Apply is running
 		changed  chan struct{}       // closed when a wait may have ended; nil while no request is waiting
 	}
 }
 
-// suspect records that a fetch from a leader has failed, so that the controller will probably fence that broker.
-func (m *Manager) suspect(broker int32) {
+// Suspect records that a fetch from a leader has failed or is long overdue, so that the controller will probably fence that broker.
+func (m *Manager) Suspect(broker int32) {
 	f := &m.failover
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -46,7 +46,7 @@ func (m *Manager) suspect(broker int32) {
 	f.suspected.Store(true)
 }
 
-// Reached records that a broker has responded on a new connection. Requests no longer wait for its fencing.
+// Reached records that a broker has responded again. Requests no longer wait for its fencing.
 func (m *Manager) Reached(broker int32) {
 	f := &m.failover
 	f.mu.Lock()
@@ -109,8 +109,8 @@ func (m *Manager) FastFailover() bool { return m.o.FastFailover }
 // ExpectsFailover reports whether AwaitFailover may wait. It takes no lock.
 func (m *Manager) ExpectsFailover() bool { return m.failover.suspected.Load() }
 
-// AwaitFailover waits while this broker has just lost its connection to one of the given leaders, and has neither
-// reached it again nor applied its fencing. It returns at most FailoverWait after the connection was lost.
+// AwaitFailover waits while this broker has just lost contact with one of the given leaders, and has neither
+// reached it again nor applied its fencing. It returns at most FailoverWait after that loss.
 func (m *Manager) AwaitFailover(ctx context.Context, leaders []int32) {
 	f := &m.failover
 	f.await(ctx, func() (end time.Time) {

@@ -158,7 +158,7 @@ func (f *fetcher) fetch(round context.Context) {
 	case err != nil:
 		f.session.failed()
 		if round.Err() == nil && f.failingSince.IsZero() {
-			f.m.suspect(f.key.leader)
+			f.m.Suspect(f.key.leader)
 		}
 		f.backOff(round, err, leaderAbsenceMax)
 		return
