@@ -34,6 +34,8 @@ var shared = map[string]string{
 	"internal/web.families":                  "filled during package initialization, for the test that writes docs/metrics.md",
 	"internal/storage/segment.defaultCaches": "for programs that read segments without a broker; brokers have their own",
 	"vfs.locked":                             "the kernel tracks fcntl locks per process",
+	"bench/cluster.pins":                     "a benchmark whose brokers are other processes; the file must stay open until it exits",
+	"bench/cluster.started":                  "a benchmark whose brokers are other processes; a fatal error must stop all of them",
 }
 
 const (
