@@ -6,9 +6,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"sync"
@@ -49,15 +51,29 @@ func oversubscribe(ctx context.Context, c *cluster, _ *load) (_ string, err erro
 	return observed, nil
 }
 
-// pauseNodes stops and continues each node independently, with 1 to 10 seconds between its pauses.
+// pauseNodes stops and continues each node, with 1 to 10 seconds between its pauses. A node waits for the end of another
+// node's pause, unless -pause.overlap is set. The pauses are logged next to the nodes' logs.
 func pauseNodes(ctx context.Context, c *cluster, _ *load) (string, error) {
-	counts, errs := make([]int, len(c.nodes)), make([]error, len(c.nodes))
+	f, err := os.Create(filepath.Join(c.dir, "pauses.log"))
+	if err != nil {
+		return "", err
+	}
+	defer f.Close()
+	logger, atOnce := slog.New(slog.NewTextHandler(f, nil)), 1
+	if *overlap {
+		atOnce = len(c.nodes)
+	}
+	counts, errs, paused := make([]int, len(c.nodes)), make([]error, len(c.nodes)), make(chan struct{}, atOnce)
 	var all sync.WaitGroup
 	for i, n := range c.nodes {
 		all.Go(func() {
 			random := rand.New(rand.NewPCG(*seed, uint64(i)))
 			for errs[i] == nil && sleep(ctx, time.Second+time.Duration(random.Int64N(int64(9*time.Second)))) {
+				paused <- struct{}{}
+				began := time.Now()
 				errs[i] = pauseOnce(n)
+				logger.Info("pause has ended", "node", n.id, "lasted", time.Since(began))
+				<-paused
 				counts[i]++
 			}
 		})
