@@ -32,7 +32,10 @@ func (b *Broker) watchIsolation(c *config.Broker, server *wire.Server) {
 	if b.lifecycle == nil || !b.replicas.FastFailover() {
 		return
 	}
-	w := &isolationWatcher{b: b, server: server, fetchWait: c.Milliseconds("replica.fetch.wait.max.ms")}
+	w := &isolationWatcher{b: b, server: server, silence: isolationSilence, fetchWait: c.Milliseconds("replica.fetch.wait.max.ms")}
+	if c.IsSet("broker.session.timeout.ms") { // the controller then waits that long
+		w.silence = max(w.silence, c.Milliseconds("broker.session.timeout.ms"))
+	}
 	b.background("isolation watcher", w.run)
 }
 
@@ -40,6 +43,7 @@ func (b *Broker) watchIsolation(c *config.Broker, server *wire.Server) {
 type isolationWatcher struct {
 	b         *Broker
 	server    *wire.Server
+	silence   time.Duration // isolationSilence, or a longer session timeout
 	fetchWait time.Duration
 }
 
@@ -57,11 +61,11 @@ func (w *isolationWatcher) untilControllerSilent() time.Duration {
 	l := w.b.lifecycle
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return time.Until(l.mu.responded.Add(l.interval + isolationSilence))
+	return time.Until(l.mu.responded.Add(l.interval + w.silence))
 }
 
 func (w *isolationWatcher) isolated() bool {
-	return w.untilControllerSilent() <= 0 && w.b.replicas.FollowersSilent(w.fetchWait+isolationSilence)
+	return w.untilControllerSilent() <= 0 && w.b.replicas.FollowersSilent(w.fetchWait+w.silence)
 }
 
 // disconnectWhileIsolated returns when the isolation has ended or ctx is done.

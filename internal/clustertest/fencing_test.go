@@ -218,11 +218,13 @@ func TestMarkersFollowFencing(t *testing.T) {
 	})
 }
 
-// cutFromNodes cuts the links between broker 4 and the other nodes. Clients still reach all of them.
-func (c *testCluster) cutFromNodes() {
-	for node := 1; node <= 3; node++ {
-		c.Link(4, node).Cut()
-		c.Link(node, 4).Cut()
+// cutFromNodes cuts the links between a node and all other nodes. Clients still reach all of them.
+func (c *testCluster) cutFromNodes(node int) {
+	for _, other := range c.IDs() {
+		if other != node {
+			c.Link(node, other).Cut()
+			c.Link(other, node).Cut()
+		}
 	}
 	c.Cleanup(c.Network.Heal)
 }
@@ -236,7 +238,7 @@ func TestFencedBrokerFailsWaitingRequests(t *testing.T) {
 		c.createTopic("u", 4, 3, 2)
 		c.produce("t", "deleted")
 		member := c.joinGroup(4)
-		c.cutFromNodes()
+		c.cutFromNodes(4)
 		produced := send[*kmsg.ProduceResponse](c, 4, 12, c.produceRequest(nil, "t", "missing", "u"))
 		fetch := fetchRequest(t0, 1)
 		fetch.MaxWaitMillis, fetch.MinBytes, fetch.Topics[0].TopicID, fetch.Topics[0].Partitions[0].CurrentLeaderEpoch = 30_000, 1, c.topic(1, "t").TopicID, 0
@@ -286,7 +288,7 @@ func TestIsolatedBroker(t *testing.T) {
 				c.createTopic("t", 4, 1, 2)
 				client := c.Client(kgo.SeedBrokers(cluster.Addr(4)), kgo.DefaultProduceTopic("t"))
 				c.Must(client.ProduceSync(t.Context(), kgo.StringRecord("a")).FirstErr())
-				c.cutFromNodes()
+				c.cutFromNodes(4)
 				cut, req := time.Now(), c.produceRequest(nil, "t")
 				req.TimeoutMillis = 6000
 				waiting := send[*kmsg.ProduceResponse](c, 4, 12, req)
@@ -330,5 +332,21 @@ func TestBrokerWithFollowersIsNotIsolated(t *testing.T) {
 			c.Must(p.err)
 		}
 		c.wantCode("Produce", c.produceBatch(1, 0), nil)
+	})
+}
+
+// The active controller notices its isolation too, although its own heartbeats use no network.
+func TestIsolatedActiveController(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3)
+		active := c.activeController(1)
+		c.createFilled(active, active%3+1)
+		c.cutFromNodes(int(active))
+		cut := time.Now()
+		waiting := send[*kmsg.ProduceResponse](c, int(active), 12, c.produceRequest(nil, "t"))
+		if waiting.done.Wait(); waiting.err == nil || waiting.at.Sub(cut) > 8*time.Second {
+			t.Errorf("after %v, the connection of a waiting request has the error %v", waiting.at.Sub(cut), waiting.err)
+		}
 	})
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // A keyType is the number at the start of a record key in __consumer_offsets.
@@ -59,28 +58,6 @@ func offsetRecord(group, topic string, partition int32, o *offset) coordinator.R
 
 func offsetTombstone(group, topic string, partition int32) coordinator.Record {
 	return coordinator.Record{Key: offsetKey(group, topic, partition)}
-}
-
-// parseOffset decodes the value of an offset commit record.
-func parseOffset(value []byte) (*offset, error) {
-	v := kmsg.NewOffsetCommitValue()
-	if err := checkVersion(value, offsetVersionMax); err != nil {
-		return nil, err
-	}
-	if err := v.ReadFrom(value); err != nil {
-		return nil, err
-	}
-	o := &offset{
-		offset: v.Offset, leaderEpoch: noEpoch, metadata: v.Metadata, topicID: uuid.UUID(v.TopicID),
-		committedMs: v.CommitTimestamp, expiresMs: noExpiry,
-	}
-	if v.Version >= 3 {
-		o.leaderEpoch = v.LeaderEpoch
-	}
-	if v.Version == offsetVersionExpiry {
-		o.expiresMs = v.ExpireTimestamp
-	}
-	return o, nil
 }
 
 func checkVersion(value []byte, latest int16) error {
