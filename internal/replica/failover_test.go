@@ -49,7 +49,7 @@ func TestAwaitFailover(t *testing.T) {
 		bubble.Test(t, func(t *testing.T) {
 			b, _, _ := led(t, testNode, 2, 3)
 			b.o.FastFailover = enabled
-			b.suspect(2)
+			b.Suspect(2)
 			began, acted := time.Now(), make(chan struct{})
 			time.AfterFunc(100*time.Millisecond, func() {
 				defer close(acted)
@@ -67,7 +67,7 @@ func TestAwaitFailover(t *testing.T) {
 	nothing := func(*testManager) {}
 	f("fenced", true, 2, func(b *testManager) { b.setFenced(2, true) }, 100*time.Millisecond)
 	f("reached again", true, 2, func(b *testManager) { b.Reached(2) }, 100*time.Millisecond)
-	f("never fenced", true, 2, func(b *testManager) { b.suspect(2) }, FailoverWait)
+	f("never fenced", true, 2, func(b *testManager) { b.Suspect(2) }, FailoverWait)
 	f("another leader", true, 3, nothing, 0)
 	f("disabled", false, 2, nothing, 0)
 }
