@@ -197,7 +197,10 @@ func TestSelfRepairAfterClusterRestart(t *testing.T) {
 func TestSelfRepairYieldsToOperator(t *testing.T) {
 	withRepair(t, 1, 4, slowRepair, func(c *repairCluster) {
 		c.fill([]int32{1, 4}, []int32{1, 2})
-		c.setConfig(kmsg.ConfigResourceTypeBroker, "3", "follower.replication.throttled.rate", "1")
+		setRate := func(rate string) {
+			c.wantCode("the rate", c.alterConfig(3, 9092, kmsg.ConfigResourceTypeBroker, "3", "follower.replication.throttled.rate", rate), nil)
+		}
+		setRate("1")
 		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "follower.replication.throttled.replicas", "0:3")
 		c.Must(c.reassign(1, "t", []int32{1, 3}))
 		c.Kill(2)
@@ -214,7 +217,7 @@ func TestSelfRepairYieldsToOperator(t *testing.T) {
 		c.wantCode("AlterConfigs", request[*kmsg.AlterConfigsResponse](c.testCluster, 1, 9092, 2, replace).Resources[0].ErrorCode, nil)
 		c.want("moves after AlterConfigs", len(c.status().Moves), 1)
 
-		c.setConfig(kmsg.ConfigResourceTypeBroker, "3", "follower.replication.throttled.rate", "1000")
+		setRate("1000")
 		c.awaitReplicas("[[1 4] [1 3]]")
 		c.want("throttles", c.throttles(), []string{"3 rate=1000", "t replicas=0:3"})
 	})
@@ -302,7 +305,8 @@ func TestSelfRepairInternalTopics(t *testing.T) {
 	})
 }
 
-// An absent broker interrupts the plan for a new one. Rebalance names the plan that it has to wait for.
+// An absent broker interrupts the plan for a new one, even if that plan is moving its only partition.
+// Rebalance names the plan that it has to wait for.
 func TestSelfRepairUrgentWorkComesFirst(t *testing.T) {
 	withRepair(t, 1, 3, stuckRepair, func(c *repairCluster) {
 		c.fill([]int32{1, 2}, []int32{1, 2}, []int32{1, 3})

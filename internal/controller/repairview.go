@@ -204,6 +204,8 @@ func (w *repairWatch) observeMoves(v *repairView) {
 				limit = 0
 			}
 			v.waiting = append(v.waiting, fmt.Sprintf("%s-%d keeps its replica on broker %d while it is out of sync on %s", t.Name, m.Partition, m.From, selfrepair.Brokers(lagging)))
+		case m.Reason != selfrepair.AbsentBroker && len(include(lagging, v.gone)) > 0:
+			why, limit = "its partition has lost a replica, which is more urgent", 0
 		case !target.Active():
 			why = "its target is absent"
 		case p.Leader == metadata.NoLeader:
