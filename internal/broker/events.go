@@ -32,8 +32,8 @@ func (b *Broker) logStartup(c *config.Broker, took time.Duration) {
 		args = append(args, "http", b.HTTPURL())
 	}
 	if c.IsBroker() {
-		n := replicasOn(b.quorum.Image(), b.NodeID())
-		args = append(args, "replicas", n.all, "leaders", n.leading)
+		n := b.quorum.Image().ReplicaCounts(b.NodeID())
+		args = append(args, "replicas", n.Replicas, "leaders", n.Leaders)
 	}
 	b.logger.Info("node started", append(args, "took", took.Round(time.Millisecond))...)
 	if c.IsBroker() {
@@ -73,33 +73,6 @@ func (b *Broker) logShutdown(took time.Duration, failure, err error) {
 	default:
 		b.logger.Info("node stopped after a clean shutdown", args...)
 	}
-}
-
-// replicaCounts describes the replicas that the metadata assigns to one broker.
-type replicaCounts struct {
-	all, leading int
-	outOfSync    int             // not in the ISR; replicas that a reassignment is still adding do not count
-	first        topic.Partition // the lowest of those
-}
-
-func replicasOn(img *metadata.Image, node int32) (n replicaCounts) {
-	for t := range img.Topics() {
-		for i, p := range t.Partitions {
-			if !slices.Contains(p.Replicas, node) {
-				continue
-			}
-			if n.all++; p.Leader == node {
-				n.leading++
-			}
-			if !slices.Contains(p.ISR, node) && !slices.Contains(p.AddingReplicas, node) {
-				id := topic.Partition{Topic: t.Name, Partition: int32(i)}
-				if n.outOfSync++; n.outOfSync == 1 || id.Compare(n.first) < 0 {
-					n.first = id
-				}
-			}
-		}
-	}
-	return n
 }
 
 // roleLogInterval is the shortest time between two lines about partition roles.
@@ -227,7 +200,7 @@ func (l *roleLog) flush() {
 	if c.after == nil || !l.logger.Enabled(context.Background(), slog.LevelInfo) {
 		return
 	}
-	n := replicasOn(c.after, l.node)
+	n := c.after.ReplicaCounts(l.node)
 	l.logger.Info("partition roles changed", "becameLeader", c.leader, "becameFollower", c.follower, "removed", c.removed,
-		"first", c.first.String(), "replicas", n.all, "leaders", n.leading)
+		"first", c.first.String(), "replicas", n.Replicas, "leaders", n.Leaders)
 }

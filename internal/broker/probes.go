@@ -2,9 +2,10 @@ package broker
 
 import (
 	"fmt"
-	"slices"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -14,10 +15,23 @@ func (b *Broker) healthInSync() web.Health {
 	if h.State != web.Running {
 		return h
 	}
-	if n := replicasOn(b.quorum.Image(), b.NodeID()); n.outOfSync > 0 {
-		h.Reasons = append(h.Reasons, fmt.Sprintf("replicas that are not in sync: %d of %d, the first is %v", n.outOfSync, n.all, n.first))
+	img := b.quorum.Image()
+	if n := img.ReplicaCounts(b.NodeID()); n.OutOfSync > 0 {
+		h.Reasons = append(h.Reasons, fmt.Sprintf("replicas that are not in sync: %d of %d, the first is %v", n.OutOfSync, n.Replicas, firstOutOfSync(img, b.NodeID())))
 	}
 	return h
+}
+
+// firstOutOfSync returns the lowest partition that counts toward a broker's metadata.ReplicaCounts.OutOfSync.
+func firstOutOfSync(img *metadata.Image, id int32) topic.Partition {
+	for _, name := range img.TopicNames() {
+		for i, p := range img.Topic(name).Partitions {
+			if p.OutOfSync(id) {
+				return topic.Partition{Topic: name, Partition: int32(i)}
+			}
+		}
+	}
+	return topic.Partition{}
 }
 
 // rejoinedCheck returns the readiness check for an orchestrator, which uses one check both to pace a rolling restart and
@@ -46,10 +60,13 @@ func (b *Broker) rejoinedCheck() func() web.Health {
 // replicasCatchingUp counts this broker's replicas that are not in sync. It leaves out those that a reassignment is
 // adding, and those without a leader, which cannot catch up until another node returns.
 func (b *Broker) replicasCatchingUp() (n int) {
-	id := b.NodeID()
-	for t := range b.quorum.Image().Topics() {
+	img, id := b.quorum.Image(), b.NodeID()
+	if counts := img.ReplicaCounts(id); counts.OutOfSync == 0 || counts.Leaderless == 0 {
+		return counts.OutOfSync
+	}
+	for t := range img.Topics() {
 		for _, p := range t.Partitions {
-			if p.Leader >= 0 && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) && !slices.Contains(p.AddingReplicas, id) {
+			if p.Leader >= 0 && p.OutOfSync(id) {
 				n++
 			}
 		}

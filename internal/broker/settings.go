@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"strconv"
 	"sync/atomic"
 
@@ -21,6 +22,9 @@ type settings struct {
 	current  atomic.Pointer[config.Broker]
 	channels *channels
 	logger   *slog.Logger
+
+	// lastLogConfig saves parsing the same values for each of thousands of logs that are loaded or created together.
+	lastLogConfig atomic.Pointer[derivedLogConfig]
 
 	ignoresCase bool // the file system of a log directory does
 }
@@ -57,7 +61,20 @@ func (s *settings) concerns(r metadata.ConfigResource) bool {
 
 // logConfig returns the effective log configuration of a topic.
 func (s *settings) logConfig(img *metadata.Image, topicName string) commitlog.Config {
-	return logdir.LogConfig(s.now().Topic(img.TopicConfigs(topicName)))
+	now, own := s.now(), img.TopicConfigs(topicName)
+	last := s.lastLogConfig.Load()
+	if last == nil || last.broker != now || !maps.Equal(last.topic, own) {
+		last = &derivedLogConfig{now, own, logdir.LogConfig(now.Topic(own))}
+		s.lastLogConfig.Store(last)
+	}
+	return last.log
+}
+
+// A derivedLogConfig is a log configuration with the inputs that it was derived from.
+type derivedLogConfig struct {
+	broker *config.Broker
+	topic  map[string]string
+	log    commitlog.Config
 }
 
 // rules returns the controller's view of the configuration.

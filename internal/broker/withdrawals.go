@@ -89,6 +89,9 @@ func (w *withdrawals) pass(ctx context.Context) {
 func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition *diskCondition, offline map[topic.Partition]error) []reassignedReplica {
 	var leaders, followers []reassignedReplica
 	healthy := !condition.unwritable && len(condition.problems)+len(offline)+len(w.sent) == 0
+	if healthy && img.ReplicaCounts(self.ID).Lost == 0 {
+		return nil
+	}
 	sent := map[replicaID]sentAssignment{}
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
@@ -170,14 +173,8 @@ func (w *withdrawals) send(ctx context.Context, self *metadata.Broker, batch []r
 // must not stay eligible to lead.
 func (b *Broker) previousEpoch(dirs []uuid.UUID) int64 {
 	img, id := b.quorum.Image(), b.logs.NodeID()
-	if slices.ContainsFunc(b.registeredDirs(id), func(dir uuid.UUID) bool { return !slices.Contains(dirs, dir) }) {
-		for t := range img.Topics() {
-			for _, p := range t.Partitions {
-				if dir, _ := p.Directory(id); dir == uuid.Lost {
-					return -1
-				}
-			}
-		}
+	if img.ReplicaCounts(id).Lost > 0 && slices.ContainsFunc(b.registeredDirs(id), func(dir uuid.UUID) bool { return !slices.Contains(dirs, dir) }) {
+		return -1
 	}
 	return b.logs.PreviousBrokerEpoch()
 }

@@ -114,16 +114,7 @@ func directoryChanges(img *metadata.Image, h *Heartbeat, rules *Rules) ([]metada
 }
 
 // leads reports whether a broker leads a partition.
-func leads(img *metadata.Image, id int32) bool {
-	for t := range img.Topics() {
-		for _, p := range t.Partitions {
-			if p.Leader == id {
-				return true
-			}
-		}
-	}
-	return false
-}
+func leads(img *metadata.Image, id int32) bool { return img.ReplicaCounts(id).Leaders > 0 }
 
 // fence returns the records that fence a broker. It loses all leaderships and leaves every ISR. Without ELR it stays in
 // an ISR of which it is the last member.
@@ -141,6 +132,9 @@ func unfence(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.R
 	after.Fenced = false
 	change := metadata.NewBrokerRegistrationChangeRecord()
 	change.BrokerID, change.BrokerEpoch, change.Fenced = b.ID, b.Epoch, -1
+	if img.ReplicaCounts(b.ID).Leaderless == 0 {
+		return []metadata.Record{change}
+	}
 	changes := newPartitionChanges(img, rules, &after)
 	return append([]metadata.Record{change}, changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
 		if p.Leader != metadata.NoLeader || !slices.Contains(p.Replicas, b.ID) {

@@ -11,13 +11,18 @@ import (
 type ReplicaCounts struct {
 	Replicas   int
 	Leaders    int
-	OutOfSync  int // not in the ISR; replicas that a reassignment is still adding do not count
+	OutOfSync  int // see Partition.OutOfSync
 	Leaderless int // their partition has no leader
 	Lost       int // assigned to the directory uuid.Lost
 }
 
 // ReplicaCounts returns the counts of a broker, which need not be registered.
 func (i *Image) ReplicaCounts(broker int32) ReplicaCounts { return i.counts[broker] }
+
+// OutOfSync reports whether a broker has a replica that is not in the ISR, and that no reassignment is still adding.
+func (p *Partition) OutOfSync(broker int32) bool {
+	return !slices.Contains(p.ISR, broker) && slices.Contains(p.Replicas, broker) && !slices.Contains(p.AddingReplicas, broker)
+}
 
 // recount updates the counts for a topic that has changed from old to now. Either may be nil.
 func (e *edit) recount(old, now *Topic) {
@@ -52,7 +57,7 @@ func (e *edit) count(p *Partition, sign int) {
 		case NoLeader:
 			c.Leaderless += sign
 		}
-		if !slices.Contains(p.ISR, id) && !slices.Contains(p.AddingReplicas, id) {
+		if p.OutOfSync(id) {
 			c.OutOfSync += sign
 		}
 		if n < len(p.Directories) && p.Directories[n] == uuid.Lost {
