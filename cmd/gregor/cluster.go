@@ -60,7 +60,7 @@ func addReassignCommands(f *adminFamily) {
 		Use: "rebalance", Short: "Spread replicas, bytes and preferred leaders evenly over all brokers", Args: cobra.NoArgs,
 		Long: `Reassign partitions so that all brokers have about the same number of replicas, bytes and preferred
 leaders, and each partition spans as many racks as it can. The plan copies little more than it must, gives
-no replica to a cordoned broker, and fills no disk beyond 85%. It shows what changes on each broker.`,
+no replica to a cordoned broker, and respects free space. It shows what changes on each broker.`,
 		Example: "  gregor cluster rebalance\n  gregor cluster rebalance --execute --throttle 50MB",
 	}, o.apply(func(c *call) (*admin.ReassignmentPlan, error) { return c.client.PlanRebalance(c.ctx) }))
 	drain := f.add(&cobra.Command{

@@ -418,6 +418,6 @@ func TestHealthWithoutPermission(t *testing.T) {
 		}
 	}
 	for _, line := range []string{"cluster repair status", "cluster repair cancel", "cluster repair resume"} {
-		expect(t, line, 1, "CLUSTER_AUTHORIZATION_FAILED")
+		expect(t, line, 2, "CLUSTER_AUTHORIZATION_FAILED")
 	}
 }

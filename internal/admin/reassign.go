@@ -36,7 +36,15 @@ func (c *Client) PlanDrain(ctx context.Context, brokers ...int32) (*Reassignment
 
 // PlanRebalance plans to give all brokers about the same replicas, bytes and preferred leaders.
 func (c *Client) PlanRebalance(ctx context.Context) (*ReassignmentPlan, error) {
-	return c.plan(ctx, planRebalance)
+	var full []string
+	plan, err := c.plan(ctx, func(s *clusterState) ([]Move, error) {
+		full = s.fullBrokers()
+		return planRebalance(s)
+	})
+	if err == nil {
+		plan.Warnings = append(plan.Warnings, full...)
+	}
+	return plan, err
 }
 
 func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, error)) (*ReassignmentPlan, error) {

@@ -17,16 +17,23 @@ const (
 
 // balanceInput describes the cluster to package balance. The partitions have the order of s.partitions.
 func (s *clusterState) balanceInput(fillMax int) *balance.Cluster {
-	disks := map[int32][]balance.Disk{}
-	for _, d := range s.storage.dirs {
-		if d.Online && !d.Cordoned {
-			disks[d.Broker] = append(disks[d.Broker], balance.Disk{Total: d.Total, Free: d.Free})
+	brokers := func(part func(balance.Disk) balance.Disk) (list []balance.Broker) {
+		disks := map[int32][]balance.Disk{}
+		for _, d := range s.storage.dirs {
+			if d.Online && !d.Cordoned {
+				disks[d.Broker] = append(disks[d.Broker], part(balance.Disk{Total: d.Total, Free: d.Free, Logs: d.Size}))
+			}
 		}
+		for id, b := range s.brokers {
+			list = append(list, balance.Broker{ID: id, Rack: rackOf(b), Closed: s.cordoned[id], Room: balance.RoomOn(disks[id], fillMax)})
+		}
+		return list
 	}
-	c, sizes := &balance.Cluster{Partitions: make([]balance.Partition, len(s.partitions))}, s.storage.partitionSizes()
-	for id, b := range s.brokers {
-		c.Brokers = append(c.Brokers, balance.Broker{ID: id, Rack: rackOf(b), Closed: s.cordoned[id], Room: balance.RoomOn(disks[id], fillMax)})
+	c := &balance.Cluster{Brokers: brokers(func(d balance.Disk) balance.Disk { return d }), Partitions: make([]balance.Partition, len(s.partitions))}
+	if !c.HasRoom() {
+		c.Brokers = brokers(balance.Disk.Available)
 	}
+	sizes := s.storage.partitionSizes()
 	for i, p := range s.partitions {
 		c.Partitions[i] = balance.Partition{Topic: p.Topic, Replicas: p.Replicas, Size: sizes[partitionID(p)]}
 	}
@@ -53,6 +60,17 @@ func planRebalance(s *clusterState) (moves []Move, _ error) {
 		moves = append(moves, s.move(m))
 	}
 	return moves, nil
+}
+
+// fullBrokers returns a warning for each broker that a rebalance gives no replica because of its disks.
+func (s *clusterState) fullBrokers() (warnings []string) {
+	for _, b := range s.balanceInput(rebalanceFillMax).Brokers {
+		if !b.Closed && b.Room != nil && b.Room.Replica < 0 {
+			warnings = append(warnings, fmt.Sprintf("broker %d gets no replicas, because a disk is more than %d%% full", b.ID, rebalanceFillMax))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
 }
 
 // planDrain moves all replicas off the leaving brokers, which may be down, and moves no other replica. If too few brokers

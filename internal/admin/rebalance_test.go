@@ -38,6 +38,14 @@ func TestPlansWeighBytes(t *testing.T) {
 			t.Errorf("broker 2 is %s: got %v, %v", name, moves, err)
 		}
 	}
+	s = cluster(140, false) // other files fill every disk, and leave room for the move
+	if moves, err := planRebalance(s); len(moves) != 2 || err != nil || s.fullBrokers() != nil {
+		t.Errorf("shared disks: got %v, %v, %v", moves, err, s.fullBrokers())
+	}
+	s.storage.dirs[0].Total, s.storage.dirs[0].Free = 1000*mib, 800*mib
+	if moves, _ := planRebalance(s); len(moves) > 0 || fmt.Sprint(s.fullBrokers()) != "[broker 2 gets no replicas, because a disk is more than 85% full]" {
+		t.Errorf("one full disk: got %v, %v", moves, s.fullBrokers())
+	}
 	if moves, err := planDrain(cluster(200, false), []int32{1}); len(moves) != 2 || err != nil {
 		t.Errorf("a drain that just fits: got %v, %v", moves, err)
 	}

@@ -46,7 +46,17 @@ type Move struct {
 }
 
 // A Disk is the volume of a log directory, with its sizes in bytes.
-type Disk struct{ Total, Free int64 }
+type Disk struct {
+	Total, Free int64
+	Logs        int64 // the replicas on it
+}
+
+// Available returns the part of the disk that the broker can use, without other files and the space that the file system
+// reserves. Plans fall back on it when all disks look full, which shared volumes do although they have much free space.
+func (d Disk) Available() Disk {
+	d.Total = min(d.Total, max(d.Logs+d.Free, 1))
+	return d
+}
 
 // Below returns how many bytes can be written until percent of the disk is used. It is negative if more is used already.
 func (d Disk) Below(percent int) int64 {
@@ -72,6 +82,11 @@ func RoomOn(disks []Disk, percent int) *Room {
 		return nil
 	}
 	return &Room{Total: max(min(least, math.MaxInt64/known), -1) * known, Replica: least}
+}
+
+// HasRoom reports whether a broker that is not closed is known to have room.
+func (c *Cluster) HasRoom() bool {
+	return slices.ContainsFunc(c.Brokers, func(b Broker) bool { return !b.Closed && b.Room != nil && b.Room.Replica >= 0 })
 }
 
 // Rebalance evens out a cluster. In the order of priority, it

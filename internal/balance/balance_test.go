@@ -282,10 +282,11 @@ func TestRoomOn(t *testing.T) {
 		}
 	}
 	f("<nil>")
-	f("<nil>", Disk{-1, -1}, Disk{0, 0})
-	f("&{40 40}", Disk{100, 50}, Disk{-1, -1})
-	f("&{20 10}", Disk{100, 50}, Disk{100, 20})
-	f("&{-1 -5}", Disk{100, 5})
+	f("<nil>", Disk{-1, -1, 0}, Disk{0, 0, 0})
+	f("&{40 40}", Disk{100, 50, 0}, Disk{-1, -1, 0})
+	f("&{20 10}", Disk{100, 50, 0}, Disk{100, 20, 0})
+	f("&{400 400}", Disk{10_000, 500, 500}.Available())
+	f("&{-1 -5}", Disk{100, 5, 0})
 }
 
 func BenchmarkRebalance(b *testing.B) {

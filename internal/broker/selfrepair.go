@@ -128,11 +128,13 @@ func (b *Broker) sendDiskReport(ctx context.Context) error {
 		if !d.Online {
 			continue
 		}
-		if total, free, err := d.Space(); err == nil {
-			report.Disks = append(report.Disks, selfrepair.Disk{ID: d.ID, Total: total, Free: free})
-		}
+		var logs int64
 		for _, l := range d.Logs {
-			report.Replicas = append(report.Replicas, selfrepair.Replica{Topic: l.TopicID(), Partition: l.Partition().Partition, Size: l.Size()})
+			replica := selfrepair.Replica{Topic: l.TopicID(), Partition: l.Partition().Partition, Size: l.Size()}
+			report.Replicas, logs = append(report.Replicas, replica), logs+replica.Size
+		}
+		if total, free, err := d.Space(); err == nil {
+			report.Disks = append(report.Disks, selfrepair.Disk{ID: d.ID, Total: total, Free: free, Logs: logs})
 		}
 	}
 	report.Trim()

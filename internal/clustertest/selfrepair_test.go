@@ -210,7 +210,7 @@ func TestSelfRepairYieldsToOperator(t *testing.T) {
 		c.awaitMoves()
 		c.want("throttles", c.throttles(), []string{"3 rate=1", "t replicas=0:3,1:3"})
 
-		c.wantCode("setting the state", c.alterConfig(1, 9092, kmsg.ConfigResourceTypeBroker, "", selfrepair.StateKey, "{}"), kerr.InvalidConfig)
+		c.wantCode("setting the state", c.alterConfig(1, 9092, kmsg.ConfigResourceTypeBroker, "", selfrepair.StateKey, "{}"), kerr.InvalidRequest)
 		replace := &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{
 			ResourceType: kmsg.ConfigResourceTypeBroker, Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: "min.insync.replicas", Value: new("1")}},
 		}}}

@@ -16,6 +16,7 @@ func TestRepairTargets(t *testing.T) {
 	id, rules := uuid.UUID{1}, &Rules{Topics: func(*metadata.Image) func(string) TopicRules {
 		return func(string) TopicRules { return TopicRules{MinISR: 1} }
 	}}
+	logs := int64(100) // the most that replicas use of a disk
 	// f watches for two minutes. free has the free percentage of each broker that reports, and the reports are as old as age.
 	f := func(name, want string, absent bool, free map[int32]int64, age time.Duration) {
 		t.Helper()
@@ -37,7 +38,7 @@ func TestRepairTargets(t *testing.T) {
 		for range 120 {
 			reports := map[int32]*diskReport{}
 			for broker, n := range free {
-				reports[broker] = &diskReport{&selfrepair.Report{Disks: []selfrepair.Disk{{Total: 100, Free: n}}, Other: 10}, nil, now.Add(-age)}
+				reports[broker] = &diskReport{&selfrepair.Report{Disks: []selfrepair.Disk{{Total: 100, Free: n, Logs: min(100-n, logs)}}, Other: 10}, nil, now.Add(-age)}
 			}
 			v, now = w.observe(img, s, reports, now), now.Add(time.Second)
 		}
@@ -55,6 +56,9 @@ func TestRepairTargets(t *testing.T) {
 	f("a filling disk", "2 to 3", false, map[int32]int64{1: 50, 2: 10, 3: 50}, 0)
 	f("a filling disk, and a target without reports", "nothing", false, map[int32]int64{1: 50, 2: 10}, 0)
 	f("a filling disk, and a target that would lose its margin", "nothing", false, map[int32]int64{1: 50, 2: 10, 3: 28}, 0)
+	logs = 0
+	f("an absent broker, and a target that other files fill", "2 to 3", true, map[int32]int64{1: 14, 3: 14}, 0)
+	f("a filling disk, and a target that other files fill", "nothing", false, map[int32]int64{1: 50, 2: 10, 3: 14}, 0)
 }
 
 // A controller that was suspended for an hour has not watched its brokers for that long.

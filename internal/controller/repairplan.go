@@ -72,6 +72,7 @@ type repairPlanner struct {
 
 	cluster    balance.Cluster
 	partitions []plannedPartition // parallel to cluster.Partitions
+	tight      bool               // see loadBrokers
 }
 
 type plannedPartition struct {
@@ -83,13 +84,7 @@ type plannedPartition struct {
 // load describes the cluster as it is after the running moves. Targets may be filled to percent.
 func (p *repairPlanner) load(percent int, movable func(*plannedPartition) bool) {
 	p.cluster.OneAtATime = true
-	for _, b := range p.img.Brokers() {
-		room := balance.RoomOn(p.disks(b.ID, true), percent)
-		if room != nil {
-			room.Total -= p.incoming[b.ID]
-		}
-		p.cluster.Brokers = append(p.cluster.Brokers, balance.Broker{ID: b.ID, Rack: *cmp.Or(b.Rack, new(string)), Closed: !slices.Contains(p.targets, b.ID), Room: room})
-	}
+	p.loadBrokers(percent, false)
 	for _, name := range p.img.TopicNames() {
 		t, minISR := p.img.Topic(name), p.rules(name).MinISR
 		for n, partition := range t.Partitions {
@@ -102,6 +97,18 @@ func (p *repairPlanner) load(percent int, movable func(*plannedPartition) bool) 
 			p.partitions = append(p.partitions, planned)
 			p.cluster.Partitions = append(p.cluster.Partitions, balance.Partition{Topic: name, Replicas: replicas, Size: p.size(planned.id, partition), Pinned: !movable(&planned)})
 		}
+	}
+}
+
+// loadBrokers describes the brokers. With tight, percent applies to the available part of each disk.
+func (p *repairPlanner) loadBrokers(percent int, tight bool) {
+	p.cluster.Brokers, p.tight = nil, tight
+	for _, b := range p.img.Brokers() {
+		room := balance.RoomOn(p.openDisks(b.ID, tight), percent)
+		if room != nil {
+			room.Total -= p.incoming[b.ID]
+		}
+		p.cluster.Brokers = append(p.cluster.Brokers, balance.Broker{ID: b.ID, Rack: *cmp.Or(b.Rack, new(string)), Closed: !slices.Contains(p.targets, b.ID), Room: room})
 	}
 }
 
@@ -120,7 +127,7 @@ func (p *repairPlanner) add(moves []balance.Move) {
 		if from, to := exclude(before.Replicas, m.To), exclude(m.To, before.Replicas); len(from) == 1 {
 			p.schedule.moves = append(p.schedule.moves, repairMove{
 				Reason: p.schedule.Reason, Topic: topicID(id.topic), Partition: id.partition,
-				Before: before.Replicas, From: from[0], To: to[0], Size: before.Size, after: m.To,
+				Before: before.Replicas, From: from[0], To: to[0], Size: before.Size, Tight: p.tight, after: m.To,
 			})
 		}
 	}
@@ -145,6 +152,10 @@ func (p *repairPlanner) replace() {
 	gone := p.schedule.Brokers
 	p.load(p.DiskPercent, func(q *plannedPartition) bool { return mayRepair(q.Partition, selfrepair.AbsentBroker, -1) })
 	moves, stuck := balance.Replace(&p.cluster, gone)
+	if len(moves) == 0 && len(stuck) > 0 { // a fuller disk is better than a missing replica
+		p.loadBrokers(p.DiskPercent, true)
+		moves, stuck = balance.Replace(&p.cluster, gone)
+	}
 	p.add(moves)
 	if len(stuck) > 0 {
 		p.block("no broker can take the replicas of %s from absent %s, because the others have one already or are cordoned, absent or too full: add a broker",
@@ -206,6 +217,9 @@ func (p *repairPlanner) fill() {
 		later = later || !movable && !q.fixed && q.Leader != metadata.NoLeader && (reassigning(q.Partition) || len(include(q.Replicas, p.gone)) == 0)
 		return movable && !q.fixed
 	})
+	if !p.cluster.HasRoom() { // then no plan for a filling disk can undo these moves
+		p.loadBrokers(p.DiskPercent-diskMargin, true)
+	}
 	if p.add(balance.Fill(&p.cluster, arrived)); len(p.schedule.moves) == 0 && !later {
 		p.schedule.filled = include(arrived, p.targets)
 	}
@@ -238,7 +252,7 @@ func (e *repairEdit) updateBrokers(v *repairView, filled []int32) {
 			case selfrepair.AbsentBroker:
 				return !slices.Contains(v.absent, id)
 			case selfrepair.FillingDisk:
-				return e.img.Broker(id) == nil || v.reports[id] != nil && !v.isFull(id, v.DiskPercent-diskMargin, false)
+				return e.img.Broker(id) == nil || v.reports[id] != nil && !isFull(v.disks(id, nil), v.DiskPercent-diskMargin)
 			}
 			return e.img.Broker(id) == nil || slices.Contains(s.Known, id)
 		})

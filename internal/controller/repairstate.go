@@ -38,6 +38,7 @@ type repairMove struct {
 	From      int32             `json:"from"`
 	To        int32             `json:"to"`
 	Size      int64             `json:"size"`
+	Tight     bool              `json:"tight,omitempty"`  // only balance.Disk.Available had room for it
 	Listed    bool              `json:"listed,omitempty"` // self-repair has added To to the topic's throttled replicas
 
 	after []int32 // the target replicas, until the move starts

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 const (
@@ -210,7 +211,7 @@ func (w *repairWatch) observeMoves(v *repairView) {
 			why = "its target is absent"
 		case p.Leader == metadata.NoLeader:
 			why = "its partition has no leader"
-		case !v.img.Online(p, m.To), v.isFull(m.To, v.DiskPercent, true):
+		case !v.img.Online(p, m.To), isFull(v.openDisks(m.To, m.Tight), v.DiskPercent):
 			why, limit, w.avoid[m.To] = "the disk of its target is full or has failed", 0, w.clock+avoidFactor*v.patience()
 		}
 		if why != "" && w.lasted(condition{what: why, move: m.id()}) >= limit {
@@ -229,7 +230,7 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 	if !avoided && !b.Cordoned() && (report == nil && active >= reportWait || report != nil && now.Sub(report.received) <= reportAgeMax) {
 		v.targets = append(v.targets, b.ID)
 	}
-	if v.isFull(b.ID, v.DiskPercent, false) {
+	if isFull(v.disks(b.ID, nil), v.DiskPercent) {
 		if v.full = append(v.full, b.ID); w.lasted(condition{what: "full", broker: b.ID}) >= v.patience() {
 			v.filling = append(v.filling, b.ID)
 		}
@@ -243,21 +244,32 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 	}
 }
 
-// disks returns the disks of a broker that has reported them. With open, it omits those that are cordoned.
-func (v *repairView) disks(id int32, open bool) (list []balance.Disk) {
-	if report, b := v.reports[id], v.img.Broker(id); report != nil && b != nil {
+// disks returns the disks that a broker has reported, except for some log directories.
+func (v *repairView) disks(id int32, except []uuid.UUID) (list []balance.Disk) {
+	if report := v.reports[id]; report != nil {
 		for _, d := range report.Disks {
-			if !open || !slices.Contains(b.CordonedLogDirs, d.ID) {
-				list = append(list, balance.Disk{Total: d.Total, Free: d.Free})
+			if !slices.Contains(except, d.ID) {
+				list = append(list, balance.Disk{Total: d.Total, Free: d.Free, Logs: d.Logs})
 			}
 		}
 	}
 	return list
 }
 
-// isFull reports whether more than percent of one of a broker's disks is used.
-func (v *repairView) isFull(id int32, percent int, open bool) bool {
-	room := balance.RoomOn(v.disks(id, open), percent)
+// openDisks returns the disks of a registered broker that are not cordoned. With tight, it returns their available parts.
+func (v *repairView) openDisks(id int32, tight bool) []balance.Disk {
+	list := v.disks(id, v.img.Broker(id).CordonedLogDirs)
+	for i := range list {
+		if tight {
+			list[i] = list[i].Available()
+		}
+	}
+	return list
+}
+
+// isFull reports whether more than percent of one of the disks is used.
+func isFull(disks []balance.Disk, percent int) bool {
+	room := balance.RoomOn(disks, percent)
 	return room != nil && room.Replica < 0
 }
 

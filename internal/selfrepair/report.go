@@ -32,6 +32,7 @@ type Report struct {
 type Disk struct {
 	ID          uuid.UUID
 	Total, Free int64
+	Logs        int64 // the replicas in the directory
 }
 
 // A Replica is the size of a log, in bytes.

@@ -8,7 +8,7 @@ import (
 )
 
 func TestReport(t *testing.T) {
-	r := &Report{Disks: []Disk{{uuid.UUID{1}, 100, 40}}, OwnRate: true}
+	r := &Report{Disks: []Disk{{uuid.UUID{1}, 100, 40, 50}}, OwnRate: true}
 	for n := range int32(replicasMax + 3) {
 		r.Replicas = append(r.Replicas, Replica{uuid.UUID{2}, n, int64(n) * 10})
 	}
