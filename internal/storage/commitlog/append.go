@@ -332,7 +332,7 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 	l.mu.producers.End, l.offsets.data = s.last+1, s.last+1
 	next := l.offsets.next()
 	next.end = segment.Place{Offset: s.last + 1, Segment: active, Position: active.Size()}
-	l.offsets.recent.add(next.end)
+	l.offsets.addRecent(next.end)
 	flushTo := l.flushTarget(s.last+1, c)
 	if s.commits && flushTo == 0 {
 		next.highWatermark = next.end

@@ -21,10 +21,22 @@ type Disk struct {
 	// the log do not show it. It is called without locks of the log, and IncrementLogStart returns its error.
 	OnLogStart func(*Log) error
 
-	full atomic.Bool
+	full       atomic.Bool
+	lastConfig atomic.Pointer[Config] // see shareConfig
 
 	makeSyncs sync.Once
 	syncs     chan struct{} // holds one token for each sync that FlushTo is running
+}
+
+// shareConfig returns an immutable copy of c. Logs that get the same configuration one after another share one copy.
+func (d *Disk) shareConfig(c Config) *Config {
+	shared := d.lastConfig.Load()
+	if shared == nil || *shared != c {
+		shared = new(Config)
+		*shared = c
+		d.lastConfig.Store(shared)
+	}
+	return shared
 }
 
 // SetFull makes the logs reject appends, or accept them again.

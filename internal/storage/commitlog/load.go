@@ -63,8 +63,7 @@ func newLog(o Options) *Log {
 		l.runLater = l.background.Go
 	}
 	l.flush.done.L = &l.flush.mu
-	config := o.Config // a pointer into the Options would keep all of them alive
-	l.config.Store(&config)
+	l.config.Store(l.disk.shareConfig(o.Config))
 	return l
 }
 

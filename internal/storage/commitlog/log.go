@@ -174,7 +174,7 @@ func (l *Log) MinInsyncReplicas() int { return l.config.Load().MinInsyncReplicas
 func (l *Log) SetConfig(c Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.config.Store(&c)
+	l.config.Store(l.disk.shareConfig(c))
 	l.offsets.Load().active().SetIndexLimits(c.indexInterval(), c.SegmentIndexBytes)
 }
 

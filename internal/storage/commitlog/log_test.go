@@ -96,7 +96,7 @@ func TestReadLimits(t *testing.T) {
 	_, err := l.AppendAsLeader(spec{records: 2}.build(t), 0, AppendOptions{})
 	must(t, err)
 	for hw, wantEnd := range []int64{0, 0, 2, 2, 4, 4, 6, 6, 8} {
-		l.offsets.recent.clear() // makes readers look up the position
+		l.offsets.clearRecent() // makes readers look up the position
 		l.SetHighWatermark(int64(hw))
 		if _, end := readAll(t, l, 0, ReadUncommitted); end != wantEnd {
 			t.Errorf("high watermark %d: read up to %d, want %d", hw, end, wantEnd)

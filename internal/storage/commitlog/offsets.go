@@ -77,7 +77,7 @@ type offsets struct {
 
 	data   int64 // offset after the last batch; below the log end after some truncations
 	block  offsetsBlock
-	recent recentAppends
+	recent *recentAppends // nil until the first append, and after clearRecent
 }
 
 // dataEnd returns the offset after the last batch, or the log start offset if that is higher.
@@ -147,22 +147,22 @@ func (w *offsets) synced(end int64) { w.recoveryPoint.Store(max(w.recoveryPoint.
 // truncated lowers the recovery point and forgets the cached file positions.
 func (w *offsets) truncated(offset int64) {
 	w.recoveryPoint.Store(min(w.recoveryPoint.Load(), offset))
-	w.recent.clear()
+	w.clearRecent()
 }
 
-// An offsetsBlock allocates Offsets in blocks, so that an append rarely allocates. The block size doubles up to
-// blockMax, which keeps idle logs small.
+// An offsetsBlock allocates Offsets in blocks, so that an append rarely allocates. The first few are allocated
+// singly, and then the block size doubles up to blockMax, which keeps idle logs small.
 type offsetsBlock struct {
 	block []Offsets
-	size  int
+	used  int // Offsets allocated so far, up to the number that gives the largest blocks
 }
 
-const blockMax = 16
+const blockMax, singleOffsets = 16, 6
 
 func (s *offsetsBlock) next() *Offsets {
 	if len(s.block) == 0 {
-		s.size = min(max(1, 2*s.size), blockMax)
-		s.block = make([]Offsets, s.size)
+		size := min(max(1, s.used-singleOffsets+1), blockMax)
+		s.block, s.used = make([]Offsets, size), min(s.used+size, singleOffsets+blockMax)
 	}
 	o := &s.block[0]
 	s.block = s.block[1:]
@@ -176,12 +176,20 @@ type recentAppends struct {
 	next      int
 }
 
-func (t *recentAppends) add(p segment.Place) {
+// addRecent remembers where an append has ended.
+func (w *offsets) addRecent(p segment.Place) {
+	if w.recent == nil {
+		w.recent = new(recentAppends)
+	}
+	t := w.recent
 	t.positions[t.next] = p
 	t.next = (t.next + 1) % len(t.positions)
 }
 
 func (t *recentAppends) find(offset int64) (segment.Place, bool) {
+	if t == nil {
+		return segment.Place{}, false
+	}
 	for _, p := range t.positions {
 		if p.Segment != nil && p.Offset == offset {
 			return p, true
@@ -190,7 +198,7 @@ func (t *recentAppends) find(offset int64) (segment.Place, bool) {
 	return segment.Place{}, false
 }
 
-func (t *recentAppends) clear() { *t = recentAppends{} }
+func (w *offsets) clearRecent() { w.recent = nil }
 
 // CleanSegments describes the segments for the cleaner, oldest first. Unlike a CleanerView it takes no lock and does not
 // keep the files from being deleted.

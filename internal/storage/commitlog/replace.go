@@ -151,7 +151,7 @@ func (l *Log) publish(cleaned, old []*segment.Segment) error {
 	if slices.Contains(old, next.highWatermark.Segment) {
 		next.highWatermark = segment.Place{Offset: next.highWatermark.Offset}
 	}
-	l.offsets.recent.clear()
+	l.offsets.clearRecent()
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(old, s) })
 	l.txns.Replaced(next.segments, cleaned, old)
 	l.offsets.publish(next, l.mu.producers)

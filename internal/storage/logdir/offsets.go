@@ -111,6 +111,9 @@ func (m *Manager) writeCheckpointsLocked(d *dir, kinds ...checkpointKind) error 
 }
 
 func (m *Manager) writeCheckpointLocked(d *dir, k checkpointKind) error {
+	if m.isCurrentLocked(d, k) {
+		return d.failure()
+	}
 	entries, err := m.current(d, k)
 	if err := cmp.Or(d.failure(), err); err != nil { // the logs of a failed directory may no longer be registered
 		return err
@@ -124,6 +127,20 @@ func (m *Manager) writeCheckpointLocked(d *dir, k checkpointKind) error {
 	}
 	d.written[k] = entries
 	return nil
+}
+
+// isCurrentLocked reports whether a checkpoint is known to list exactly the open logs with their offsets. It builds no
+// map, because it runs every few seconds for all logs of an idle broker.
+func (m *Manager) isCurrentLocked(d *dir, k checkpointKind) bool {
+	written := d.written[k]
+	if k == logStarts || written == nil || len(d.carriedOver(k)) > 0 || len(m.registry.allFutures(d)) > 0 {
+		return false
+	}
+	logs := m.registry.entriesOf(d)
+	return len(logs) == len(written) && !slices.ContainsFunc(logs, func(e entry) bool {
+		offset, ok := written[e.log.Partition()]
+		return !ok || offset != k.offsetOf(e.log)
+	})
 }
 
 // writeAllCheckpoints brings Kafka's checkpoint files completely up to date, including pending truncations and
