@@ -3,6 +3,7 @@ package commitlog
 import (
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"strings"
 	"time"
 
@@ -83,9 +84,7 @@ func (l *Log) load(o *Options) error {
 	}
 	l.start(r)
 	if _, due := l.FlushDue(r.End); due {
-		// After a crash of the process, the last records may be only in the page cache. A leader without followers
-		// shows them to consumers at once.
-		if err := l.syncAll(); err != nil {
+		if err := l.syncRecovered(r); err != nil {
 			l.Abandon()
 			return fmt.Errorf("%v: sync the recovered records for flush.messages: %w", l.partition, err)
 		}
@@ -95,6 +94,22 @@ func (l *Log) load(o *Options) error {
 		l.runLater(func() { l.verifiedEpochs() }) // rebuilds them before the first request needs them
 	}
 	return nil
+}
+
+// syncRecovered syncs the records above the recovery point. After a crash of the process they may be only in the page
+// cache, and a leader without followers shows them to consumers at once. Unlike a flush it writes no file, so it also
+// works on a full disk.
+func (l *Log) syncRecovered(r *recovery.Result) error {
+	if err := l.fs.SyncDir(filepath.Dir(l.Dir())); err != nil {
+		return err
+	}
+	l.DirIsDurable()
+	for _, s := range r.Unsynced {
+		if err := s.Flush(); err != nil {
+			return err
+		}
+	}
+	return r.Segments[len(r.Segments)-1].Flush()
 }
 
 func (l *Log) recoveryOptions(o *Options) *recovery.Options {
