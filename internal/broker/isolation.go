@@ -64,8 +64,9 @@ func (w *isolationWatcher) untilControllerSilent() time.Duration {
 	return time.Until(l.mu.responded.Add(l.interval + w.silence))
 }
 
+// isolated also asks the quorum, because a controller that is busy with a large change delays its responses to heartbeats.
 func (w *isolationWatcher) isolated() bool {
-	return w.untilControllerSilent() <= 0 && w.b.replicas.FollowersSilent(w.fetchWait+w.silence)
+	return w.untilControllerSilent() <= 0 && !w.b.quorum.InContact(w.silence) && w.b.replicas.FollowersSilent(w.fetchWait+w.silence)
 }
 
 // disconnectWhileIsolated returns when the isolation has ended or ctx is done.

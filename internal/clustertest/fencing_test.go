@@ -350,3 +350,26 @@ func TestIsolatedActiveController(t *testing.T) {
 		}
 	})
 }
+
+// A controller that is slow to respond to heartbeats still serves the metadata log, which shows that it is reachable.
+func TestBrokerWithSlowControllerIsNotIsolated(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		const voter = "controller.quorum.voters=3@n3:9093 controller.quorum.fetch.timeout.ms=20000"
+		c.Must(c.tryStart(voter+controllerOnly, 3))
+		c.Must(c.tryStart(voter+brokerOnly, 1, 2))
+		c.createFilled(1, 2)
+		release := c.Node(3).HangDisk(cluster.SyncOf("__cluster_metadata"))
+		creation := send[*kmsg.CreateTopicsResponse](c, 2, 7, createRequest(assigned("u", 2)))
+		c.Link(2, 1).Cut()
+		fetch := fetchRequest(t0, 3)
+		fetch.MaxWaitMillis, fetch.MinBytes = 6000, 1
+		waiting := send[*kmsg.FetchResponse](c, 1, 12, fetch)
+		waiting.done.Wait()
+		release()
+		c.Network.Heal()
+		creation.done.Wait()
+		c.Must(waiting.err)
+	})
+}

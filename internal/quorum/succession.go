@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"math"
 	"sync"
 	"time"
 
@@ -17,6 +18,11 @@ func (q *Quorum) LeaderChanged() <-chan struct{} { return q.leaderChanges.next()
 func (q *Quorum) Predecessor() (id int32, lastHeard time.Time, ok bool) {
 	t := q.succession.before(q.Leader().Epoch)
 	return t.id, t.heard, t.epoch > 0 && t.id != q.opts.NodeID
+}
+
+// InContact reports whether this node is the leader, or has heard from a leader within the given time.
+func (q *Quorum) InContact(within time.Duration) bool {
+	return q.Leads() || time.Since(q.succession.before(math.MaxInt32).heard) < within
 }
 
 // A succession holds the last two leaders that this node has known. Its methods may be called concurrently.
