@@ -225,6 +225,7 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 	active, report := w.lasted(condition{what: "active", broker: b.ID}), v.reports[b.ID]
 	if report == nil && active < reportWait && w.clock < 2*reportWait { // a flapping broker must not delay everything
 		v.paused = true
+		v.waiting = append(v.waiting, fmt.Sprintf("broker %d has not reported its disks yet", b.ID))
 	}
 	_, avoided := w.avoid[b.ID]
 	if !avoided && !b.Cordoned() && (report == nil && active >= reportWait || report != nil && now.Sub(report.received) <= reportAgeMax) {
