@@ -202,8 +202,8 @@ func (l *lifecycle) lostControllerLocked() bool {
 	return l.mu.result == heartbeatFailed && time.Since(l.mu.responded) > l.session
 }
 
-// mayBeFenced reports whether the controller has been silent for so long that it may have replaced this broker.
-func (l *lifecycle) mayBeFenced() bool {
+// leaseEnded reports whether the controller has not responded for so long that it may have fenced this broker.
+func (l *lifecycle) leaseEnded() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return time.Since(l.mu.responded) >= l.lease

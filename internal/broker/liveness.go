@@ -33,6 +33,12 @@ func (b *Broker) silenceLimit(c *config.Broker) time.Duration {
 	return b.member.session
 }
 
+// mayBeFenced reports whether this broker may have been replaced without knowing it. The responses to its heartbeats are
+// not enough to tell, because a controller on this node responds until it notices that it has lost the quorum.
+func (b *Broker) mayBeFenced() bool {
+	return b.lifecycle != nil && (b.lifecycle.leaseEnded() || !b.quorum.InContact(b.lifecycle.lease))
+}
+
 // watchBrokers starts the failure detector of this node's controller. It returns nil if the node has none.
 func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
 	if !b.mode.Clustered() || !b.mode.Controller() || !c.Bool("gregor.fast.failover.enable") {

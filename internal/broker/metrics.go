@@ -31,7 +31,7 @@ func (b *Broker) collectClusterView(c *config.Broker) {
 	view := &web.ClusterView{
 		NodeID: b.logs.NodeID(), Metadata: b.image, Replicas: b.replicas, Limits: b.seriesLimits,
 		Current: func() bool {
-			return b.frozen.Load() == nil && len(b.clusterProblems()) == 0 && (b.lifecycle == nil || !b.lifecycle.mayBeFenced())
+			return b.frozen.Load() == nil && len(b.clusterProblems()) == 0 && !b.mayBeFenced()
 		},
 	}
 	b.web.Collect(web.Exporter(view), web.Groups(b.groups, view, leaders, b.logger))

@@ -203,7 +203,9 @@ func TestTwoOfThreeVotersAreLost(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		const file = threeVoters + " controlled.shutdown.enable=false min.insync.replicas=2 metadata.log.max.record.bytes.between.snapshots=500"
+		// Without fast failover, neither node is fenced before the quorum is lost, and the last one keeps its connections.
+		const file = threeVoters + " controlled.shutdown.enable=false gregor.fast.failover.enable=false min.insync.replicas=2" +
+			" metadata.log.max.record.bytes.between.snapshots=500"
 		c.start(file, 1, 2, 3)
 		c.createFilled(3, 1, 2)
 		c.loseDisks(1, 2)
@@ -211,11 +213,7 @@ func TestTwoOfThreeVotersAreLost(t *testing.T) {
 			t.Fatal("two empty disks have outvoted the one with the metadata")
 		}
 		c.wantCode("the quorum", c.quorum(3).ErrorCode, kerr.NotLeaderForPartition)
-		rejection := kerr.RequestTimedOut
-		if len(c.partition(3, "t").ISR) == 1 { // the second node was fenced while its voter was still running
-			rejection = kerr.NotEnoughReplicas
-		}
-		c.wantCode("acks=all", c.produceBatch(3, 0), rejection)
+		c.wantCode("acks=all", c.produceBatch(3, 0), kerr.RequestTimedOut)
 		c.want("committed batches", len(c.batches(3, t0)), 3)
 		c.want("the log names the remedy", strings.Contains(c.Node(3).Logged(), `see --take-over-as-only-voter"`), true)
 		c.wantHealth(3, false, "without a majority of the voters, metadata cannot change")

@@ -39,9 +39,9 @@ const (
 // The configuration keys that more than one package reads.
 const (
 	KeyPrefix = "gregor.self.repair."
-	EnableKey = KeyPrefix + "enable"
+	EnableKey = "gregor.self.repair.enable"
 	// StateKey is the cluster-wide config in which the controller keeps its state. It is set while self-repair is on.
-	StateKey = KeyPrefix + "state"
+	StateKey = "gregor.self.repair.state"
 )
 
 // A Reason is the kind of problem that a plan solves.
