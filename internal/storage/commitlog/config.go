@@ -104,6 +104,9 @@ func (c *Config) Level(codec record.Codec) int {
 	return 0
 }
 
+// durable reports whether every record is synced before it is acknowledged or consumed.
+func (c *Config) durable() bool { return c.FlushMessages == 1 }
+
 // maxSegmentMs returns the age at which a segment rolls. In a compacted log max.compaction.lag.ms can lower it, because
 // the active segment is never cleaned.
 func (c *Config) maxSegmentMs() int64 {

@@ -119,6 +119,7 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		RecoveryPoint: o.RecoveryPoint, HighWatermark: o.HighWatermark, LogStart: o.LogStartOffset,
 		Clean: o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix), // a log that is being deleted is never read
 		Now:   now, Cutoff: l.expiryCutoff(now), Meter: o.Recovery, Logger: l.logger, OnCorruption: l.logCorruption,
+		Durable: o.Config.durable(),
 	}
 	if r.Clean && o.CleanState != nil {
 		r.SizesAtShutdown = o.CleanState.segmentSizes()

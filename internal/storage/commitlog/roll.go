@@ -112,8 +112,8 @@ func (l *Log) Roll() error {
 	return l.rollLocked(l.offsets.data, "requested", l.config.Load())
 }
 
-// rollLocked seals the active segment and starts a new one at base. The sealed segment is synced in the background. If
-// the disk is full, the log is unchanged.
+// rollLocked seals the active segment and starts a new one at base. The sealed segment is synced in the background,
+// or first if the log is durable. If the disk is full, the log is unchanged.
 func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	old := l.offsets.Load()
 	if active := old.active(); base <= active.BaseOffset() {
@@ -122,8 +122,9 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	if err := old.active().Seal(); err != nil {
 		return l.stepError("seal segment", err)
 	}
-	if l.offsets.recoveryPoint.Load() >= base {
-		// The checkpoint may already be at base, and then recovery would not verify the sealed segment.
+	if l.offsets.recoveryPoint.Load() >= base || c.durable() {
+		// The checkpoint may already be at base, and then recovery would not verify the sealed segment. In a durable
+		// log, a power loss must tear only the last segment, because recovery quarantines what the others lack.
 		if err := old.active().Flush(); err != nil {
 			return l.fail("flush sealed segment", err)
 		}

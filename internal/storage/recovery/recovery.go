@@ -19,6 +19,7 @@ type Options struct {
 	Partition topic.Partition
 	Segment   segment.Config
 	Compact   bool // cleanup.policy includes compact
+	Durable   bool // flush.messages is 1, so no record after an unsynced byte was acknowledged or consumed
 
 	// RecoveryPoint, HighWatermark and LogStart come from the checkpoints of the log directory. 0 means no entry.
 	RecoveryPoint, HighWatermark, LogStart int64

@@ -74,6 +74,9 @@ type scanner struct {
 	retry bool // a hint was added, which makes this pass void
 
 	trusted producer.Snapshots // read-only; the snapshots that are still believed
+
+	// unsyncedEnd is true if the last segment of a durable log may end where a power loss interrupted its writes.
+	unsyncedEnd bool
 }
 
 // hints are discoveries at the end of a pass that change how earlier data must be read. Only corrupt logs have any.
@@ -248,6 +251,13 @@ func (s *scanner) inputs(found int64, intact bool) endOffsetInputs {
 	in.intact = intact && !slices.ContainsFunc(s.missing, func(f missingFile) bool { return f.indexed && f.base >= found })
 	if latest, ok := s.epochs.Latest(); ok {
 		in.offsets[fromEpoch] = latest.StartOffset
+	}
+	if s.unsyncedEnd {
+		// An epoch, and a snapshot that is not from a roll, can reach the disk before the records below them.
+		in.offsets[fromEpoch] = 0
+		if in.offsets[fromSnapshot] > s.segments[len(s.segments)-1].base {
+			in.offsets[fromSnapshot] = 0
+		}
 	}
 	return in
 }

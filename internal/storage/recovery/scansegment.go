@@ -40,7 +40,8 @@ func (c *crashScan) readSegment(i int) (err error) {
 			return err
 		}
 	}
-	if v.pending, err = seg.BeginRecovery(s.visit, limit, s.keepTail); err != nil {
+	c.unsyncedEnd = s.isLast && c.options.Durable // a roll syncs the earlier segments of such a log
+	if v.pending, err = seg.BeginRecovery(s.visit, limit, s.keepTail, s.startsTornTail); err != nil {
 		return err
 	}
 	if err := s.finish(indexed, limit); err != nil {
@@ -151,6 +152,27 @@ func (s *segmentScan) findBitFlip(b record.Batch, afterCorruption bool) (err err
 		s.hints.flippedBase = b.BaseOffset()
 	}
 	return err
+}
+
+// startsTornTail reports whether a corrupt range is a write that a power loss interrupted in a durable log. Valid
+// batches after it were then never acknowledged either. Quarantining the range would stop consumers, or duplicate the
+// batch if its producer retries it and another replica has the first copy.
+func (s *segmentScan) startsTornTail(d segment.Damage) (bool, error) {
+	if !s.unsyncedEnd {
+		return false, nil
+	}
+	unwritten, err := s.seg.LooksUnwritten(d)
+	if err != nil {
+		return false, err
+	}
+	if unwritten && resolveLogEnd(s.inputs(d.First, false)).end <= d.First {
+		s.short = true
+		return true, nil
+	}
+	if !unwritten && d.Position+d.Size == s.size {
+		s.unsyncedEnd = false // a power loss does not explain the end of the file, so all sources count
+	}
+	return false, nil
 }
 
 // keepTail reports whether the corrupt bytes at the end of the segment held records, the first of which had the offset

@@ -20,7 +20,7 @@ import (
 // matches ErrOffsetOverflow. In both cases nothing is truncated, and the caller must recover the segment again or
 // abandon it.
 func (s *Segment) Recover(visit func(Located) error, bound int64, tail func(first int64) (end int64, keep bool, err error)) (cut int64, err error) {
-	r, err := s.BeginRecovery(visit, bound, tail)
+	r, err := s.BeginRecovery(visit, bound, tail, nil)
 	if err != nil {
 		return 0, err
 	}
@@ -38,7 +38,10 @@ type Recovery struct {
 
 // BeginRecovery is the first half of Recover, and changes no file. Afterwards the segment can be read as if it had been
 // recovered. The caller must then call either Commit or Abandon before it writes to the segment or closes it.
-func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail func(first int64) (end int64, keep bool, err error)) (*Recovery, error) {
+//
+// If torn is not nil, it is called first for each corrupt range. If it returns true, the range is truncated together
+// with all later batches.
+func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail func(first int64) (end int64, keep bool, err error), torn func(Damage) (bool, error)) (*Recovery, error) {
 	if s.cfg.ReadOnly {
 		return nil, ErrReadOnly
 	}
@@ -51,7 +54,7 @@ func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail fun
 	s.health.mu.Lock()
 	defer s.health.mu.Unlock()
 	aborts := map[int64]int64{}
-	end, list, err := s.recoverBatches(f, visit, bound, tail, aborts)
+	end, list, err := s.recoverBatches(f, visit, bound, tail, torn, aborts)
 	if err != nil {
 		return nil, err
 	}
@@ -106,11 +109,16 @@ func (s *Segment) resetIndexes() {
 
 // recoverBatches verifies and indexes all batches. It returns the new size of the file and the corrupt ranges within
 // it. It records the producer ID of each ABORT marker in aborts, keyed by offset.
-func (s *Segment) recoverBatches(f *openFile, visit func(Located) error, bound int64, tail func(int64) (int64, bool, error), aborts map[int64]int64) (end int64, list corruptRanges, err error) {
+func (s *Segment) recoverBatches(f *openFile, visit func(Located) error, bound int64, tail func(int64) (int64, bool, error), torn func(Damage) (bool, error), aborts map[int64]int64) (end int64, list corruptRanges, err error) {
 	p := newVerifier(&s.files, f, s.size.Load(), bound)
 	defer p.release()
 	for {
 		l, d, err := p.step()
+		if err == nil && d.Size > 0 && torn != nil {
+			if cut, err := torn(d); cut || err != nil {
+				return end, list, err
+			}
+		}
 		switch {
 		case err == io.EOF:
 			return end, list, nil

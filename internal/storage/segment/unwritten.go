@@ -1,0 +1,128 @@
+package segment
+
+import (
+	"encoding/binary"
+	"hash/crc32"
+	"math/bits"
+
+	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+const (
+	// sectorSize is the smallest unit that a disk writes.
+	sectorSize = 512
+
+	// maxUnwritten is the size of the largest batch that LooksUnwritten reads.
+	maxUnwritten = 64 << 20
+
+	// maxByteSearch is the size of the largest batch in which one changed byte counts as the cause of a wrong checksum.
+	// In larger batches, too many wrong checksums would match some byte by chance.
+	maxByteSearch = 64 << 10
+
+	magicAt       = 16 // position of the magic byte in a batch
+	checksummedAt = 21 // position of the first byte that the checksum of a v2 batch covers
+)
+
+// LooksUnwritten reports whether the first batch of a corrupt range looks like a write that did not reach the disk
+// completely: the file ends within it, or its start, its end or a whole sector consists of zeros. Records can contain
+// zeros too, so the result is false if a bit flip also explains the corruption.
+func (s *Segment) LooksUnwritten(d Damage) (bool, error) {
+	endsFile := d.end() >= s.size.Load()
+	if d.Size < record.HeaderSize {
+		return endsFile, nil
+	}
+	f, err := s.log.acquire()
+	if err != nil {
+		return false, err
+	}
+	defer f.release()
+	b := make(record.Batch, record.HeaderSize)
+	if _, err := f.ReadAt(b, d.Position); err != nil {
+		return false, err
+	}
+	if startsUnwritten(b, d) || allZero(b[magicAt:]) {
+		return true, nil
+	}
+	size := record.LogOverhead + int64(binary.BigEndian.Uint32(b[8:]))
+	if b[magicAt] != 2 || size < record.HeaderSize || size > maxUnwritten {
+		return false, nil
+	}
+	b = make(record.Batch, min(d.Size, maxUnwritten))
+	if _, err := f.ReadAt(b, d.Position); err != nil {
+		return false, err
+	}
+	switch {
+	case syndrome(b) == 0: // only a field outside the checksum is corrupt, which may be the length
+		return false, nil
+	case size > d.Size:
+		return endsFile, nil
+	}
+	b = b[:size]
+	return (endsUnwritten(b) || hasZeroSector(b, d.Position)) && !hasFlip(b), nil
+}
+
+// startsUnwritten reports whether a header has only zeros in its first sector, where at least two bits should be set.
+func startsUnwritten(head []byte, d Damage) bool {
+	var want [magicAt + 1]byte
+	binary.BigEndian.PutUint64(want[:], uint64(d.First))
+	binary.BigEndian.PutUint32(want[8:], uint32(d.Size-record.LogOverhead))
+	want[magicAt] = 2
+	n, missing := min(sectorSize-d.Position%sectorSize, int64(len(want))), 0
+	for _, c := range want[:n] {
+		missing += bits.OnesCount8(c)
+	}
+	return missing > 1 && allZero(head[:n])
+}
+
+// endsUnwritten reports whether other bytes in place of the zeros at the end of b would make its checksum correct. That
+// always holds for four zeros or more. Fewer need the test, because most valid batches end with a zero.
+func endsUnwritten(b record.Batch) bool {
+	s := syndrome(b)
+	for n := 1; n <= crc32.Size && b[len(b)-n] == 0; n++ {
+		if s = unshift(s); uint64(s)>>(8*n) == 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// hasZeroSector reports whether b, which is at position in its file, contains a whole sector of zeros.
+func hasZeroSector(b []byte, position int64) bool {
+	for i := int(-position & (sectorSize - 1)); i+sectorSize <= len(b); i += sectorSize {
+		if allZero(b[i : i+sectorSize]) {
+			return true
+		}
+	}
+	return false
+}
+
+// hasFlip reports whether the checksum of b is correct except for at most one bit, or one byte that is not zero now.
+func hasFlip(b record.Batch) bool {
+	s := syndrome(b)
+	if bits.OnesCount32(s) <= 1 {
+		return true
+	}
+	for i := len(b) - 1; i >= checksummedAt; i-- {
+		if s = unshift(s); s <= 0xff && (bits.OnesCount32(s) == 1 || b[i] != 0 && len(b) <= maxByteSearch) {
+			return true
+		}
+	}
+	return false
+}
+
+// syndrome returns the XOR of the stored and the computed checksum. It depends only on which bits of b have changed.
+func syndrome(b record.Batch) uint32 { return crc32c.Checksum(b[checksummedAt:]) ^ b.CRC() }
+
+// unshift runs the CRC register backwards by one byte. After n calls on a syndrome, the result is the change that would
+// cause it in the bytes from the nth last one on, in little-endian order.
+func unshift(s uint32) uint32 {
+	for range 8 {
+		if s>>31 == 0 {
+			s <<= 1
+		} else {
+			s = (s^crc32.Castagnoli)<<1 | 1
+		}
+	}
+	return s
+}
