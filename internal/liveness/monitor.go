@@ -148,7 +148,7 @@ func (m *Monitor) lock() (*detector, time.Time) {
 	if m.detector != nil && (!leads || epoch != m.epoch) {
 		m.detector = nil
 		for _, t := range m.targets {
-			t.watch(nil, nil)
+			t.stopWatching()
 		}
 	}
 	if m.detector == nil && leads {
@@ -165,7 +165,7 @@ func (m *Monitor) lock() (*detector, time.Time) {
 func (m *Monitor) updateTargets(ctx context.Context, img *metadata.Image) {
 	for id, t := range m.targets {
 		if b := img.Broker(id); b == nil || b.Epoch != t.epoch {
-			t.watch(nil, nil)
+			t.stopWatching()
 			t.cancel()
 			delete(m.targets, id)
 		} else if b.Fenced {
@@ -212,16 +212,22 @@ func (m *Monitor) startProbe(b *metadata.Broker, t *target) {
 	})
 }
 
-// watch ends the probe, and calls closed when a connection ends. It does the latter only if connection is not nil.
+// watch ends the probe, and calls closed when the connection of a heartbeat ends. connection may be nil.
 func (t *target) watch(connection context.Context, closed func()) {
-	if t.stopProbe(); connection == t.connection {
+	if connection != nil && connection == t.connection {
+		t.stopProbe()
 		return
 	}
-	if t.connection != nil {
-		t.unwatch()
+	if t.stopWatching(); connection != nil {
+		t.connection, t.unwatch = connection, context.AfterFunc(connection, closed)
 	}
-	if t.connection = connection; connection != nil {
-		t.unwatch = context.AfterFunc(connection, closed)
+}
+
+// stopWatching ends the probe and forgets the connection.
+func (t *target) stopWatching() {
+	if t.stopProbe(); t.connection != nil {
+		t.unwatch()
+		t.connection = nil
 	}
 }
 
