@@ -95,8 +95,8 @@ type Log struct {
 
 	// mu is the append lock. It guards every change of the log: append, roll, truncation, retention and the high
 	// watermark. It is held across writes. It is held across a sync only for a truncation, for a roll when everything
-	// before it is on disk, and to write gregor-losses, gregor-transactions or a rebuilt transaction index. Readers
-	// never scan a segment while they hold it.
+	// before it is on disk or flush.messages is 1, and to write gregor-losses, gregor-transactions or a rebuilt
+	// transaction index. Readers never scan a segment while they hold it.
 	mu struct {
 		sync.Mutex
 		closed          bool

@@ -122,11 +122,18 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	if err := old.active().Seal(); err != nil {
 		return l.stepError("seal segment", err)
 	}
-	if l.offsets.recoveryPoint.Load() >= base || c.durable() {
-		// The checkpoint may already be at base, and then recovery would not verify the sealed segment. In a durable
-		// log, a power loss must tear only the last segment, because recovery quarantines what the others lack.
+	if l.offsets.recoveryPoint.Load() >= base {
+		// The checkpoint may already be at base, and then recovery would not verify the sealed segment.
 		if err := old.active().Flush(); err != nil {
 			return l.fail("flush sealed segment", err)
+		}
+	} else if c.durable() {
+		// A power loss must tear only the last segment, because recovery quarantines what the others lack.
+		switch err := old.active().WriteBack(); {
+		case vfs.FaultOf(err) == vfs.ProcessFault: // out of descriptors
+			return l.stepError("sync sealed segment", err)
+		case err != nil:
+			return l.fail("sync sealed segment", err)
 		}
 	}
 	s, err := l.createLocked(base, c)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -118,4 +119,33 @@ func TestTornBatchBeforeValidBatch(t *testing.T) {
 			f(fmt.Sprint("bit ", bit), small, quarantined, func(_ *Options, b []byte, _ int) { b[at] ^= 1 << (bit % 8) })
 		}
 	}
+}
+
+// A roll holds the append lock, so it must not queue behind a sync that is already slow.
+func TestRollOfDurableLogDoesNotWaitForFlush(t *testing.T) {
+	mem := vfs.NewMem()
+	must(t, vfs.MkdirAll(mem, "/data", 0o755))
+	l, err := Open(durableOptions(mem))
+	must(t, err)
+	defer l.Abandon()
+	_, err = l.AppendAsFollower(replicated(t, spec{size: 8}, 0, 0), 1)
+	must(t, err)
+
+	var syncs atomic.Int32
+	began, release, flushed := make(chan struct{}), make(chan struct{}), make(chan error)
+	mem.SetHook(func(op vfs.Op) error {
+		if op.Kind == vfs.OpSync && strings.HasSuffix(op.Name, logName(0)) && syncs.Add(1) == 1 {
+			close(began)
+			<-release
+		}
+		return nil
+	})
+	go func() { flushed <- l.Flush() }()
+	<-began
+	must(t, l.Roll())
+	if got := syncs.Load(); got != 2 {
+		t.Errorf("the sealed segment was synced %d times, want once by Flush and once by Roll", got)
+	}
+	close(release)
+	must(t, <-flushed)
 }

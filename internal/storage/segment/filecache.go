@@ -168,6 +168,16 @@ func (c *cachedFile) open() (*openFile, error) {
 	return f, nil
 }
 
+// openUncached opens the file once more. The caller must close the result.
+func (c *cachedFile) openUncached() (vfs.File, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.closed {
+		return nil, fs.ErrClosed
+	}
+	return c.opener()
+}
+
 // close releases the cache's reference and makes later opens fail. Current users keep their references.
 func (c *cachedFile) close() {
 	c.mu.Lock()
