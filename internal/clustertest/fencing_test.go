@@ -325,9 +325,13 @@ func TestBrokerWithFollowersIsNotIsolated(t *testing.T) {
 		c.Must(c.tryStart(voter+brokerOnly, 1, 2))
 		c.createFilled(1, 2)
 		c.Kill(3)
-		fetch := fetchRequest(t0, 3)
-		fetch.MaxWaitMillis, fetch.MinBytes = 15_000, 1
-		for _, p := range []*pendingRequest[*kmsg.FetchResponse]{send[*kmsg.FetchResponse](c, 1, 12, fetch), send[*kmsg.FetchResponse](c, 2, 12, fetch)} {
+		var waiting []*pendingRequest[*kmsg.FetchResponse]
+		for node := 1; node <= 2; node++ {
+			fetch := fetchRequest(t0, 3)
+			fetch.MaxWaitMillis, fetch.MinBytes = 15_000, 1
+			waiting = append(waiting, send[*kmsg.FetchResponse](c, node, 12, fetch))
+		}
+		for _, p := range waiting {
 			p.done.Wait()
 			c.Must(p.err)
 		}

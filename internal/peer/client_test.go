@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -175,7 +176,7 @@ func TestRequestTimesOut(t *testing.T) {
 		silent := true
 		good := metadataOf(0)
 		b := responding(t, func(version int16, correlation int32) []byte {
-			if silent {
+			if silent.Load() {
 				return nil
 			}
 			return good(version, correlation)
@@ -266,7 +267,8 @@ func TestCancelDuringFailure(t *testing.T) {
 // two requests does not cost the connection.
 func TestRepeat(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		silent, good := false, metadataOf(0)
+		var silent atomic.Bool
+		good := metadataOf(0)
 		b := responding(t, func(version int16, correlation int32) []byte {
 			if silent {
 				return nil
@@ -277,7 +279,7 @@ func TestRepeat(t *testing.T) {
 		expect := func(ctx context.Context, want error, after time.Duration, dialed int) {
 			t.Helper()
 			began := time.Now()
-			silent = want != nil
+			silent.Store(want != nil)
 			_, err := c.Repeat(ctx, kmsg.NewPtrMetadataRequest(), 12)
 			if !errors.Is(err, want) || time.Since(began) != after || b.dialed != dialed {
 				t.Fatalf("%v after %v and %d connections; want %v after %v and %d", err, time.Since(began), b.dialed, want, after, dialed)
