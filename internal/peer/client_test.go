@@ -176,7 +176,7 @@ func TestRequestTimesOut(t *testing.T) {
 		silent := true
 		good := metadataOf(0)
 		b := responding(t, func(version int16, correlation int32) []byte {
-			if silent.Load() {
+			if silent {
 				return nil
 			}
 			return good(version, correlation)
@@ -270,7 +270,7 @@ func TestRepeat(t *testing.T) {
 		var silent atomic.Bool
 		good := metadataOf(0)
 		b := responding(t, func(version int16, correlation int32) []byte {
-			if silent {
+			if silent.Load() {
 				return nil
 			}
 			return good(version, correlation)
