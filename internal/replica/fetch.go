@@ -32,6 +32,7 @@ type FetchRequest struct {
 	Gate interface{ Admit(*FetchPartition) error }
 
 	wakeups *wakeups // of a follower's session; a wakeup of an idle partition ends the wait
+	waited  bool     // the request has waited, and is read again because of such a wakeup
 	last    *Topic   // the topic found last, which the next partition or fetch probably needs too
 }
 
@@ -220,7 +221,7 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 		} else {
 			p.partition.fetch(p, req, min(max(p.MaxBytes, 0), max(left, 0)), segment.FirstBatch(bytes == 0))
 			if first && req.Follower != nil {
-				p.recordPosition(*req.Follower)
+				p.recordPosition(*req.Follower, req.waited)
 			}
 		}
 		r := &p.Result
@@ -233,7 +234,7 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 }
 
 // recordPosition records the follower's position with the partition, unless the read failed or found a divergence.
-func (f *FetchPartition) recordPosition(from Follower) {
+func (f *FetchPartition) recordPosition(from Follower, waited bool) {
 	r := &f.Result
 	var end int64
 	switch {
@@ -244,7 +245,7 @@ func (f *FetchPartition) recordPosition(from Follower) {
 	default:
 		return
 	}
-	fetch := FollowerFetch{Follower: from, Offset: f.Offset, LogStart: f.LogStart}
+	fetch := FollowerFetch{Follower: from, Offset: f.Offset, LogStart: f.LogStart, Waited: waited}
 	if err := f.partition.onFollowerFetch(fetch, f.LeaderEpoch, end); err != nil {
 		r.Read.Slice.Release()
 		*r = FetchResult{Err: err}

@@ -46,6 +46,9 @@ type FollowerFetch struct {
 	Follower
 	Offset   int64 // the fetch offset, which is the follower's log end offset
 	LogStart int64
+
+	// Waited means that the request has been waiting at the leader. The follower may have abandoned it and sent a later one.
+	Waited bool
 }
 
 // CheckFollower returns an error if the broker is not a follower of the partition. A broker that has the current leader

@@ -69,7 +69,7 @@ func (m *Manager) FetchIncremental(ctx context.Context, req *FetchRequest, s *Se
 			}
 		}
 	}
-	req.wakeups = &s.wakeups
+	req.wakeups, req.waited = &s.wakeups, false
 	for deadline := now.Add(req.MaxWait); ; req.MaxWait = time.Until(deadline) {
 		s.activateWoken()
 		list = s.Append(list[:0])
@@ -80,6 +80,7 @@ func (m *Manager) FetchIncremental(ctx context.Context, req *FetchRequest, s *Se
 			break
 		}
 		Release(list)
+		req.waited = true
 	}
 	for _, f := range list {
 		if s.useIDs && !f.Changed() && f.partition.markIdle(f, req.Follower.ID) {

@@ -28,6 +28,9 @@ func (p *Partition) onFollowerFetch(f FollowerFetch, epoch int32, end int64) err
 func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f FollowerFetch, end int64) (low, changed bool, c *ISRChange, err error) {
 	p.followers.Lock()
 	defer p.followers.Unlock()
+	if r := s.follower(f.ID); f.Waited && r != nil && r.LogEnd > f.Offset {
+		return false, false, nil, nil // the old position would hold back the high watermark until the next fetch
+	}
 	v := p.view(s, log, log.Offsets())
 	before := s.LowWatermark(&v)
 	v.End = end

@@ -166,7 +166,7 @@ func (s *script) fetch() {
 // end is its log end offset at the time of the read.
 func (s *script) heard() {
 	by := s.node("by")
-	f := FollowerFetch{Follower{int32(s.num("from", 2)), s.num("broker-epoch", -1)}, s.num("offset", 0), s.num("start", 0)}
+	f := FollowerFetch{Follower: Follower{int32(s.num("from", 2)), s.num("broker-epoch", -1)}, Offset: s.num("offset", 0), LogStart: s.num("start", 0)}
 	epoch := int32(s.num("epoch", -1))
 	err := by.state.CheckLeader(epoch)
 	if err == nil {
