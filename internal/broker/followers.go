@@ -24,7 +24,7 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 	return replica.FollowOptions{
 		Leader: func(id int32, fetcher int) replica.Leader {
-			return b.witness(c, id, b.leader(c, id, fetcher))
+			return b.monitorLeader(c, id, b.leader(c, id, fetcher))
 		},
 		BrokerEpoch:       func() int64 { return b.lifecycle.epoch.Load() },
 		FetchersPerLeader: c.Int("num.replica.fetchers"),

@@ -63,27 +63,27 @@ func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
 // leader. That wait then includes the end of liveness.SilenceLimit.
 const overdueAfter = liveness.SilenceLimit / 2
 
-// A witnessedLeader records each response of a partition leader as a contact with its broker, and tells the replica manager
+// A monitoredLeader records each response of a partition leader as a contact with its broker, and tells the replica manager
 // when a response is overdue.
-type witnessedLeader struct {
+type monitoredLeader struct {
 	replica.Leader
 	b       *Broker
 	id      int32
 	overdue *time.Timer
 }
 
-// witness returns leader with these duties, if silent brokers are fenced early.
-func (b *Broker) witness(c *config.Broker, id int32, leader replica.Leader) replica.Leader {
+// monitorLeader wraps leader in a monitoredLeader if silent brokers are fenced early, and otherwise returns it unchanged.
+func (b *Broker) monitorLeader(c *config.Broker, id int32, leader replica.Leader) replica.Leader {
 	if !b.detectsSilence(c) {
 		return leader
 	}
 	overdue := time.AfterFunc(time.Hour, func() { b.replicas.Suspect(id) })
 	overdue.Stop()
-	return witnessedLeader{leader, b, id, overdue}
+	return monitoredLeader{leader, b, id, overdue}
 }
 
 // Fetch implements replica.Leader.
-func (l witnessedLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
+func (l monitoredLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
 	l.overdue.Reset(q.MaxWait + overdueAfter)
 	resp, err := l.Leader.Fetch(ctx, q)
 	late := !l.overdue.Stop()

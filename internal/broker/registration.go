@@ -144,7 +144,7 @@ func (b *Broker) enableControlledShutdown(c *config.Broker) {
 		switch err := b.lifecycle.shutDown(ctx); {
 		case err == nil:
 		case b.lifecycle.hasController():
-			b.logger.Warn("controlled shutdown failed; the controller will elect new leaders when this broker's session expires", "err", err)
+			b.logger.Warn("controlled shutdown failed; the controller will elect new leaders when it detects that this broker has stopped", "err", err)
 		default: // the last nodes of a cluster that shuts down have no quorum
 			b.logger.Info("stopping without a controlled shutdown because no active controller responds")
 		}

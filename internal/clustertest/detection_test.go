@@ -116,7 +116,7 @@ func TestMetadataWaitsForSilentLeader(t *testing.T) {
 	})
 }
 
-func TestPausesAndDelaysFenceNobody(t *testing.T) {
+func TestPausesAndDelaysFenceNoBroker(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		c, _, _, _ := settled(t)

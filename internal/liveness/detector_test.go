@@ -16,8 +16,8 @@ type bench struct {
 	img *metadata.Image
 	now time.Time
 
-	witnessed bool // broker 2 reports contacts with broker 1
-	cutOff    bool // only broker 3, which runs beside the controller, sends heartbeats
+	reported bool // broker 2 reports contacts with broker 1
+	cutOff   bool // only broker 3, which runs beside the controller, sends heartbeats
 }
 
 // imageOf returns an image with the unfenced brokers 1 to n.
@@ -59,7 +59,7 @@ func (b *bench) silence(length time.Duration) (verdictAfter time.Duration) {
 			if !b.cutOff {
 				b.beat(2)
 			}
-			if b.witnessed {
+			if b.reported {
 				b.beat(2, Contact{1, 400 * ms})
 			}
 		}
@@ -106,11 +106,11 @@ func TestSilenceLimits(t *testing.T) {
 	b.want("with an explicit session timeout", b.silence(time.Minute), 0)
 }
 
-func TestWitnessKeepsBrokerAlive(t *testing.T) {
+func TestReportedContactKeepsBrokerAlive(t *testing.T) {
 	b := running(t)
-	b.witnessed = true
+	b.reported = true
 	b.want("while another broker hears it", b.silence(time.Minute), 0)
-	b.witnessed = false
+	b.reported = false
 	b.want("after its last contact", b.silence(time.Minute), SilenceLimit-400*ms)
 }
 
@@ -147,7 +147,7 @@ func TestPredecessorGetsNoFreshSession(t *testing.T) {
 	b.want("the previous active controller", b.silence(time.Minute), SilenceLimit-2*time.Second)
 
 	b = newBench(t, Announce(HeartbeatInterval))
-	b.d.predecessor, b.d.deposed, b.witnessed = 1, b.now.Add(-2*time.Second), true
+	b.d.predecessor, b.d.deposed, b.reported = 1, b.now.Add(-2*time.Second), true
 	b.beat(2, Contact{1, 0})
 	b.want("the previous active controller, which a broker still hears", b.silence(time.Minute), 0)
 }
