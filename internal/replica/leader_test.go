@@ -416,3 +416,20 @@ func TestFetchOfADeletedTopicID(t *testing.T) {
 	b.create("t", 2, testNode, one, one)
 	fetch(ErrInconsistentTopicID)
 }
+
+// A follower abandons a waiting fetch when it gets another partition. The abandoned request can be read again after the next one.
+func TestAbandonedFetchKeepsTheLaterPosition(t *testing.T) {
+	b, p, _ := led(t, testNode, 2, 3)
+	mustAppend(t, p, "a", "b")
+	b.follow(2, 2, nil)
+	b.follow(2, 0, func(r *FetchRequest, _ *FetchPartition) { r.waited = true })
+	b.follow(3, 2, nil)
+	wantHighWatermark(t, p, 2)
+
+	// A new request with a lower offset counts, because the follower has truncated its log.
+	mustAppend(t, p, "c")
+	b.follow(2, 3, nil)
+	b.follow(2, 2, nil)
+	b.follow(3, 3, nil)
+	wantHighWatermark(t, p, 2)
+}
