@@ -67,18 +67,24 @@ func (t Tuning) configure(conf *raft.Config) {
 func (t Tuning) round() time.Duration { return max(t.ElectionTimeout, t.FetchTimeout) }
 
 // adaptRound extends the next rounds by the time that an election waits for the disks. Otherwise candidates with slow
-// disks would start over before the votes arrive, and none would ever win.
+// disks would start over before the votes arrive, and none would ever win. If the disk has become faster, it also shortens
+// the current round, which may have begun after a single slow sync.
 func (q *Quorum) adaptRound() error {
 	conf, wanted := q.raft.ReloadableConfig(), q.opts.peers.round()+q.disk.electionTime().Round(q.opts.peers.pace())
 	if conf.ElectionTimeout == wanted {
 		return nil
 	}
+	shortened := wanted < conf.ElectionTimeout
 	conf.ElectionTimeout = wanted
-	return q.raft.ReloadConfig(conf)
+	if err := q.raft.ReloadConfig(conf); err != nil || !shortened || q.raft.State() != raft.Candidate {
+		return err
+	}
+	return q.checkLeaderNow()
 }
 
 // checkLeaderNow makes a follower check at once whether its leader has timed out. raft checks at random intervals, so
-// that it may take three times the timeout to notice, but it also checks whenever the timeout is lowered.
+// that it may take three times the timeout to notice, but it also checks whenever the timeout is lowered. A candidate
+// then restarts its timer if the election timeout has changed.
 func (q *Quorum) checkLeaderNow() error {
 	conf := q.raft.ReloadableConfig()
 	lowered := conf
