@@ -88,7 +88,7 @@ func (s *Server) misrouted(version int16, req *kmsg.ApiVersionsRequest) int16 {
 func (s *Server) addFeatures(resp *kmsg.ApiVersionsResponse, version int16) {
 	img := s.Metadata()
 	resp.FinalizedFeaturesEpoch = max(img.Offset, 0) // the Java client ignores features with a negative epoch
-	for _, f := range metadata.ServedFeatures() {
+	for _, f := range metadata.BrokerFeatures() {
 		if f.MinSupportedVersion > 0 || version >= 4 { // older clients fail on a range that starts at 0 (KAFKA-17011)
 			resp.SupportedFeatures = append(resp.SupportedFeatures,
 				kmsg.ApiVersionsResponseSupportedFeature{Name: f.Name, MinVersion: f.MinSupportedVersion, MaxVersion: f.MaxSupportedVersion})

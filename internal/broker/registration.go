@@ -115,9 +115,6 @@ func (b *Broker) catchUp(ctx context.Context, c *config.Broker, epoch int64) err
 		return err
 	}
 	e.CaughtUp, b.member.found = true, logdir.Inspection{}
-	if img := b.quorum.Image(); img.Feature("share.version") > 0 || img.Feature("streams.version") > 0 {
-		b.logger.Warn("the cluster has share or streams groups enabled, which this broker does not support; do not let it lead the __consumer_offsets partitions that hold such groups")
-	}
 	return b.runOwnershipCheck(c, e)
 }
 

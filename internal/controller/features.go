@@ -79,7 +79,7 @@ func checkDirection(u FeatureUpdate, from int16) string {
 
 // findUnsupported describes a node that is not known to support the new level, or returns "".
 func findUnsupported(img *metadata.Image, u FeatureUpdate, voters []int32) string {
-	why := describeUnsupported("this controller", metadata.ServedFeatures(), u.Name, u.Level)
+	why := describeUnsupported("this controller", metadata.BrokerFeatures(), u.Name, u.Level)
 	for _, b := range img.Brokers() {
 		why = cmp.Or(why, describeUnsupported(fmt.Sprintf("broker %d", b.ID), b.Features, u.Name, u.Level))
 	}

@@ -37,7 +37,8 @@ func TestUpdateFeatures(t *testing.T) {
 	f("controller 9 supports 0 to 0", FeatureUpdate{elr, 1, false})
 	voters.IDs = nil
 	f("broker 1 supports 7 to 30", FeatureUpdate{version, 31, false})
-	f("this controller supports 0 to 0", FeatureUpdate{"share.version", 1, false})
+	f("this controller supports 0 to 0", FeatureUpdate{"unknown.version", 1, false})
+	f("broker 1 supports 0 to 0", FeatureUpdate{metadata.ShareVersion, 1, false})
 	f("needs metadata.version 23", FeatureUpdate{elr, 1, false})
 	f("needs metadata.version 21", FeatureUpdate{kraft, 1, false})
 	f("twice", FeatureUpdate{version, 16, false}, FeatureUpdate{version, 17, false})

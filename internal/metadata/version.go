@@ -34,17 +34,13 @@ const (
 	GroupVersion = "group.version"
 	// KRaftVersion enables dynamic voters (KIP-853). Its level is stored in control records, not in the Image.
 	KRaftVersion = "kraft.version"
+	// ShareVersion enables share groups at level 1 (KIP-932), and their dead letter queues at level 2 (KIP-1191).
+	ShareVersion = "share.version"
+	// StreamsVersion enables streams groups (KIP-1071).
+	StreamsVersion = "streams.version"
 	// TransactionVersion enables tagged fields in transaction state records at level 1, and KIP-890 at level 2.
 	TransactionVersion = "transaction.version"
 )
-
-// ServedFeatures returns those of BrokerFeatures that gregor implements. Only these are advertised to clients and can
-// be enabled.
-func ServedFeatures() []BrokerFeature {
-	return slices.DeleteFunc(BrokerFeatures(), func(f BrokerFeature) bool {
-		return !slices.Contains([]string{ELRVersion, GroupVersion, KRaftVersion, MetadataVersion, TransactionVersion}, f.Name)
-	})
-}
 
 // RecordsDiffer reports whether the metadata.version level has records or fields that the version lower cannot store.
 func RecordsDiffer(lower, level int16) bool {
@@ -103,17 +99,16 @@ func registrationChangeVersion(r *BrokerRegistrationChangeRecord) int16 {
 	return 0
 }
 
-// BrokerFeatures returns the features that a broker registers with. They are those of Apache Kafka 4.4, because gregor
-// can follow the metadata log and replicate partitions at all of their levels. Controllers reject a broker that lacks a
-// finalized level, and a level that a broker lacks. Clients are offered only ServedFeatures.
+// BrokerFeatures returns the features that a broker registers with and advertises to clients. They are those of Apache
+// Kafka 4.4. Controllers reject a broker that lacks a finalized level, and a level that a broker lacks.
 func BrokerFeatures() []BrokerFeature {
 	return []BrokerFeature{
 		{Name: ELRVersion, MaxSupportedVersion: 1},
 		{Name: GroupVersion, MaxSupportedVersion: 1},
 		{Name: KRaftVersion, MaxSupportedVersion: 1},
 		{Name: MetadataVersion, MinSupportedVersion: LevelMin, MaxSupportedVersion: LevelCurrent},
-		{Name: "share.version", MaxSupportedVersion: 2},
-		{Name: "streams.version", MaxSupportedVersion: 1},
+		{Name: ShareVersion, MaxSupportedVersion: 2},
+		{Name: StreamsVersion, MaxSupportedVersion: 1},
 		{Name: TransactionVersion, MaxSupportedVersion: 2},
 	}
 }

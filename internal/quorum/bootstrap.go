@@ -13,6 +13,8 @@ func defaultRecords(extra ...metadata.Record) []metadata.Record {
 		&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.LevelCurrent},
 		&metadata.FeatureLevelRecord{Name: metadata.TransactionVersion, FeatureLevel: 2},
 		&metadata.FeatureLevelRecord{Name: metadata.GroupVersion, FeatureLevel: 1},
+		&metadata.FeatureLevelRecord{Name: metadata.ShareVersion, FeatureLevel: 2},
+		&metadata.FeatureLevelRecord{Name: metadata.StreamsVersion, FeatureLevel: 1},
 	}, extra...)
 }
 
