@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -106,6 +107,11 @@ var codes = []struct {
 	{txn.ErrConcurrent, kerr.ConcurrentTransactions, nil},
 	{txn.ErrInvalidState, kerr.InvalidTxnState, nil},
 	{txn.ErrNotAdded, kerr.TransactionAbortable, nil},
+	{sharestate.ErrInvalidRequest, kerr.InvalidRequest, nil},
+	{sharestate.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch, nil},
+	{sharestate.ErrFencedStateEpoch, kerr.FencedStateEpoch, nil},
+	{sharestate.ErrUnknownTopicOrPartition, kerr.UnknownTopicOrPartition, nil},
+	{sharestate.ErrCoordinatorNotAvailable, kerr.CoordinatorNotAvailable, nil},
 
 	{telemetry.ErrInstance, kerr.InvalidRequest, nil},
 	{telemetry.ErrTooEarly, kerr.ThrottlingQuotaExceeded, nil},

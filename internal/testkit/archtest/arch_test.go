@@ -40,6 +40,7 @@ var order = [][]string{
 	{"internal/replica"},
 	{"internal/wire"},
 	{"internal/coordinator"},
+	{"internal/share"},
 	{"internal/errcode"},
 	{"internal/rpc"},
 	{"internal/api"},
