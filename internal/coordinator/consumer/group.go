@@ -228,10 +228,12 @@ func (g *Group) subscribed(m *Member, img *metadata.Image) func(AssignedPartitio
 	}
 }
 
-// hashTopics hashes the assignors' inputs from the metadata: the ID and partition count of each subscribed topic. Kafka
+func (g *Group) hashTopics(img *metadata.Image) int64 { return HashTopics(img, g.topics.keys) }
+
+// HashTopics hashes the assignors' inputs from the metadata: the ID and partition count of each named topic. Kafka
 // uses a different hash function, so a group that moves between Kafka and gregor gets one extra epoch bump.
-func (g *Group) hashTopics(img *metadata.Image) (sum int64) {
-	for name := range g.topics.keys {
+func HashTopics(img *metadata.Image, names iter.Seq[string]) (sum int64) {
+	for name := range names {
 		if t := img.Topic(name); t != nil {
 			h := fnv.New64a()
 			h.Write(append(binary.BigEndian.AppendUint32(make([]byte, 0, 20), uint32(len(t.Partitions))), t.ID[:]...))

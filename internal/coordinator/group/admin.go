@@ -45,10 +45,10 @@ type ConsumerDescription struct {
 // DescribeConsumer describes a consumer group. It must run exclusively, so that it sees only committed state.
 func (s *Shard) DescribeConsumer(id string) ConsumerDescription {
 	g := s.groups[id]
-	if g == nil || g.consumer == nil {
-		return ConsumerDescription{Err: errNoConsumerGroup(g)}
+	c := g.consumer()
+	if c == nil {
+		return ConsumerDescription{Err: errWrongType(g, typeConsumer)}
 	}
-	c := g.consumer
 	return ConsumerDescription{nil, g.currentState().String(), c.Epoch, c.TargetEpoch, c.Assignor(s.cfg.Assignors), c.Members()}
 }
 
@@ -127,7 +127,10 @@ func (s *Shard) DeleteOffsets(step *coordinator.Step, id string, topics []TopicP
 	case g == nil:
 		reply(nil, ErrGroupIDNotFound)
 		return
-	case len(g.members) > 0 && !g.isConsumer():
+	case !g.storesOffsets():
+		reply(nil, errWrongType(g, typeConsumer))
+		return
+	case g.size() > 0 && !g.knowsSubscriptions():
 		reply(nil, ErrNonEmptyGroup)
 		return
 	}

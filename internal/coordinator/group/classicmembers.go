@@ -14,6 +14,16 @@ import (
 // of such a member as a heartbeat, and responds immediately with the member epoch as the generation and no leader. The
 // member's SyncGroup then fetches the resulting assignment.
 
+// join handles JoinGroup for a consumer group. An empty one becomes a classic group.
+func (c *consumerGroup) join(s *Shard, step *coordinator.Step, g *group, r *JoinRequest, reply func(*JoinResponse)) {
+	switch {
+	case c.Size() == 0:
+		s.convertEmptyAndJoin(step, g, r, reply)
+	case r.InstanceID == nil || step.RequireExclusive():
+		s.classicMemberJoin(step, g, r, reply)
+	}
+}
+
 // classicMemberJoin handles JoinGroup for a consumer group. For a static member it must run exclusively, because
 // replacing the last member that uses the consumer protocol downgrades the group.
 func (s *Shard) classicMemberJoin(step *coordinator.Step, g *group, r *JoinRequest, reply func(*JoinResponse)) {
@@ -21,7 +31,7 @@ func (s *Shard) classicMemberJoin(step *coordinator.Step, g *group, r *JoinReque
 	if id == "" {
 		id = s.newID()
 	}
-	sub, err := s.checkClassicJoin(g.consumer, r)
+	sub, err := s.checkClassicJoin(g.consumer(), r)
 	if err != nil {
 		if err != ErrMemberIDRequired {
 			id = "" // as in Kafka, where only classic groups echo the member ID with an error
@@ -29,8 +39,8 @@ func (s *Shard) classicMemberJoin(step *coordinator.Step, g *group, r *JoinReque
 		reply(joinFailure(id, err))
 		return
 	}
-	change, replaced, epoch := s.beginChange(step, g), g.consumer.instance(r.InstanceID), g.consumer.Epoch
-	m := g.consumer.Member(id)
+	change, replaced, epoch := s.beginChange(step, g), g.consumer().instance(r.InstanceID), g.consumer().Epoch
+	m := g.consumer().Member(id)
 	if m == nil {
 		m = change.joiningMember(id, r.InstanceID)
 	}
@@ -45,7 +55,7 @@ func (s *Shard) classicMemberJoin(step *coordinator.Step, g *group, r *JoinReque
 			return
 		}
 		s.scheduleTimeouts(step, g, m, 0)
-		s.timers.Set(timerKey{timerConsumerRebalance, g.id, id}, step.Now.Add(r.RebalanceTimeout))
+		s.timers.Set(timerKey{timerMemberRebalance, g.id, id}, step.Now.Add(r.RebalanceTimeout))
 		resp := &JoinResponse{Generation: m.Epoch, ProtocolType: consumerType, Protocol: r.Protocols[0].Name, MemberID: id}
 		if replaced != nil && replaced.Classic == nil && s.maybeDowngrade(step, g, epoch) {
 			resp.Generation = min(m.Epoch, epoch)
@@ -59,7 +69,7 @@ func (s *Shard) classicMemberJoin(step *coordinator.Step, g *group, r *JoinReque
 // their targets for that epoch.
 func (s *Shard) maybeDowngrade(step *coordinator.Step, g *group, epoch int32) bool {
 	var reason string
-	if g.currentState() != Stable || g.consumer.Epoch != epoch {
+	if g.currentState() != Stable || g.consumer().Epoch != epoch {
 		reason = "the group was downgraded because all members use the classic protocol"
 	}
 	return s.mayDowngrade(g, nil) && s.downgrade(step, g, epoch, reason, nil, s.warnOnError(g, "failed to downgrade consumer group to a classic group"))
@@ -103,17 +113,17 @@ func (c *consumerGroup) findClassicMember(id string, instanceID *string, generat
 
 // requestRejoin starts the rebalance timer of a classic member, and returns the error that makes it rejoin.
 func (s *Shard) requestRejoin(step *coordinator.Step, g *group, m *consumer.Member) error {
-	s.timers.SetIfAbsent(timerKey{timerConsumerRebalance, g.id, m.ID}, step.Now.Add(m.RebalanceTimeout))
+	s.timers.SetIfAbsent(timerKey{timerMemberRebalance, g.id, m.ID}, step.Now.Add(m.RebalanceTimeout))
 	return ErrRebalanceInProgress
 }
 
-func (s *Shard) classicMemberSync(step *coordinator.Step, g *group, r *SyncRequest, reply func(*SyncResponse)) {
-	m, err := g.consumer.findClassicMember(r.MemberID, r.InstanceID, r.Generation)
+func (c *consumerGroup) sync(s *Shard, step *coordinator.Step, g *group, r *SyncRequest, reply func(*SyncResponse)) {
+	m, err := c.findClassicMember(r.MemberID, r.InstanceID, r.Generation)
 	switch {
 	case err != nil:
 	case !r.expects(consumerType, m.Classic.Protocols[0].Name):
 		err = ErrInconsistentGroupProtocol
-	case m.Epoch < g.consumer.TargetEpoch && m.State != consumer.Unrevoked:
+	case m.Epoch < c.TargetEpoch && m.State != consumer.Unrevoked:
 		err = s.requestRejoin(step, g, m)
 	}
 	if err != nil {
@@ -131,29 +141,29 @@ func (s *Shard) classicMemberSync(step *coordinator.Step, g *group, r *SyncReque
 	})
 }
 
-func (s *Shard) classicMemberHeartbeat(step *coordinator.Step, g *group, id string, instanceID *string, generation int32) error {
-	m, err := g.consumer.findClassicMember(id, instanceID, generation)
+func (c *consumerGroup) heartbeat(s *Shard, step *coordinator.Step, g *group, id string, instanceID *string, generation int32) error {
+	m, err := c.findClassicMember(id, instanceID, generation)
 	if err != nil {
 		return err
 	}
 	s.scheduleTimeouts(step, g, m, 0)
 	// If all members are classic, no ConsumerGroupHeartbeat will compute the target for a new epoch, so a JoinGroup
 	// must.
-	if c := g.consumer; c.CanProgress(m) || c.Epoch > c.TargetEpoch && c.ClassicSize() == c.Size() {
+	if c.CanProgress(m) || c.Epoch > c.TargetEpoch && c.ClassicSize() == c.Size() {
 		return s.requestRejoin(step, g, m)
 	}
 	return nil
 }
 
-// classicLeave handles LeaveGroup for a consumer group. It removes members of either protocol, because admin clients
+// leave handles LeaveGroup for a consumer group. It removes members of either protocol, because admin clients
 // use LeaveGroup to remove static members.
-func (s *Shard) classicLeave(step *coordinator.Step, g *group, leaving []LeavingMember, reply func([]error, error)) {
+func (c *consumerGroup) leave(s *Shard, step *coordinator.Step, g *group, leaving []LeavingMember, reply func([]error, error)) {
 	errs := make([]error, len(leaving))
 	var members []*consumer.Member
 	for i, l := range leaving {
-		m := g.consumer.instance(l.InstanceID)
+		m := c.instance(l.InstanceID)
 		if m == nil || l.MemberID != "" {
-			m, errs[i] = g.consumer.find(l.MemberID, l.InstanceID)
+			m, errs[i] = c.find(l.MemberID, l.InstanceID)
 		}
 		if m != nil && !slices.Contains(members, m) {
 			members = append(members, m)

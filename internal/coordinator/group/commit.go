@@ -107,13 +107,14 @@ func (s *Shard) store(r *CommitRequest, values []*offset, first int64) {
 	}
 }
 
-// checkCommit returns an error if the sender may not commit. A valid commit from a member of a classic group refreshes
-// its session.
+// checkCommit returns an error if the sender may not commit.
 func (s *Shard) checkCommit(step *coordinator.Step, r *CommitRequest) error {
 	g := s.groups[r.Group]
 	switch {
 	case g == nil && r.Generation < 0 && s.isFull():
 		return ErrTooManyGroups
+	case g != nil && !g.storesOffsets():
+		return errWrongType(g, typeConsumer)
 	case r.Generation < 0 && (g == nil || g.currentState() == Empty):
 		return nil
 	case g == nil && r.KnowsEpochs:
@@ -124,9 +125,13 @@ func (s *Shard) checkCommit(step *coordinator.Step, r *CommitRequest) error {
 		return s.checkIdle(g, r.Offsets)
 	case r.Transaction != nil && r.Generation < 0 && r.MemberID == "" && r.InstanceID == nil: // a producer older than KIP-447
 		return nil
-	case g.consumer != nil:
-		return g.consumer.checkCommit(r)
 	}
+	return g.checkCommit(s, step, r)
+}
+
+// checkCommit validates a commit to a classic group. A valid commit from a consumer refreshes its session.
+func (c classicGroup) checkCommit(s *Shard, step *coordinator.Step, r *CommitRequest) error {
+	g := c.g
 	m, err := g.validateMember(r.MemberID, r.InstanceID)
 	switch {
 	case err != nil:
@@ -144,7 +149,7 @@ func (s *Shard) checkCommit(step *coordinator.Step, r *CommitRequest) error {
 
 // checkCommit validates a commit to a consumer group. It accepts an older member epoch if the member has held all the
 // partitions since that epoch (KIP-1251).
-func (c *consumerGroup) checkCommit(r *CommitRequest) error {
+func (c *consumerGroup) checkCommit(_ *Shard, _ *coordinator.Step, r *CommitRequest) error {
 	m, err := c.find(r.MemberID, nil)
 	lost := func(o CommitOffset) bool { return !m.HeldSince(o.partition(), r.Generation) }
 	switch {
@@ -176,7 +181,7 @@ func epochError(m *consumer.Member) error {
 // can be consuming the partitions: either no member subscribes to the topic, or the leader of a stable classic group
 // has not assigned them.
 func (s *Shard) checkIdle(g *group, list []CommitOffset) error {
-	if g.consumer == nil && !g.isConsumer() {
+	if !g.knowsSubscriptions() {
 		return ErrNonEmptyGroup
 	}
 	assigned, known := map[consumer.Partition]bool{}, g.state == Stable

@@ -223,7 +223,7 @@ func (c *consumerModel) sendClassic(step *coordinator.Step, r *modelClient, onRe
 func (c *consumerModel) read(t *rapid.T) map[consumer.Partition]string {
 	all := map[consumer.Partition]string{}
 	for _, r := range c.clients {
-		if g := c.shard.groups["g"]; g == nil || g.consumer.Member(r.MemberID) == nil {
+		if g := c.shard.groups["g"]; g == nil || g.consumer().Member(r.MemberID) == nil {
 			continue
 		}
 		for _, s := range r.Owned {

@@ -47,7 +47,8 @@ type writeCallback func(step *coordinator.Step, err error)
 
 // isAbandoned reports whether the group can be deleted once its offsets have expired.
 func (g *group) isAbandoned() bool {
-	return g.currentState() == Empty && g.pending == 0 && len(g.pendingJoinMembers) == 0 && !g.isUnsupported()
+	_, expires := g.expiryBase()
+	return expires && g.currentState() == Empty && g.pending == 0 && len(g.pendingJoinMembers) == 0
 }
 
 // A partition identifies one of a group's offsets.
@@ -84,30 +85,14 @@ type age struct {
 	expiresMs int64 // or noExpiry
 }
 
+// sinceCommit starts the retention period of an offset at its commit.
+func sinceCommit(o *offset) age { return age{o.committedMs, o.expiresMs} }
+
 func (a age) isExpired(nowMs, retentionMs int64) bool {
 	if a.expiresMs != noExpiry {
 		return nowMs >= a.expiresMs
 	}
 	return nowMs-a.sinceMs >= retentionMs
-}
-
-// expiryBase returns a function that gives the start of an offset's retention period, or false if the group's offsets
-// cannot expire now. For an empty classic group, the period starts when the last member left. It starts at the commit
-// if the group has never had classic members, or if it is a stable group of consumers, whose unsubscribed topics can
-// expire. Offsets do not expire while a classic group rebalances, or in share and streams groups.
-func (g *group) expiryBase() (since func(*offset) age, ok bool) {
-	sinceCommit := func(o *offset) age { return age{o.committedMs, o.expiresMs} }
-	switch {
-	case g.isUnsupported():
-		return nil, false
-	case g.isSimple():
-		return sinceCommit, true
-	case g.state == Empty && g.since >= 0:
-		return func(o *offset) age { return age{g.since, o.expiresMs} }, true
-	case g.state == Empty, g.state == Stable && g.isConsumer():
-		return sinceCommit, true
-	}
-	return nil, false
 }
 
 // deleteOffsets writes tombstones in chunks, and removes each offset from memory once its tombstone is committed. It

@@ -17,7 +17,7 @@ func TestExpiryBase(t *testing.T) {
 		g := newGroup("g")
 		g.state, g.since, g.protocolType = state, since, protocolType
 		if unsupported {
-			g.unsupportedKeys = map[string]bool{"key": true}
+			g.membership = typeOfKey(11).empty("g")
 		}
 		got := int64(-1)
 		if age, ok := g.expiryBase(); ok {

@@ -87,18 +87,22 @@ func (s *Shard) explain(step *coordinator.Step, id string) *Explanation {
 		return nil
 	}
 	e := &Explanation{Group: id, Type: g.kind(), State: g.currentState().String(), Members: g.size(), Now: step.Now, Rebalances: slices.Clone(g.rebalances)}
-	switch {
-	case g.initial.active:
+	g.explain(s, g, e)
+	return e
+}
+
+func (classicGroup) explain(s *Shard, g *group, e *Explanation) {
+	if g.initial.active {
 		e.Waits = "more members to join (group.initial.rebalance.delay.ms)"
-	case g.currentState() == Assigning:
+	}
+	e.Holdups = s.blockingClassicMembers(g)
+}
+
+func (c *consumerGroup) explain(s *Shard, g *group, e *Explanation) {
+	if c.currentState() == Assigning {
 		e.Waits = "the first heartbeat after consumer.assignment.interval.ms, which computes the next assignment"
 	}
-	if g.consumer != nil {
-		e.Holdups = s.blockingConsumerMembers(g)
-	} else {
-		e.Holdups = s.blockingClassicMembers(g)
-	}
-	return e
+	e.Holdups = s.blockingConsumerMembers(g)
 }
 
 func (s *Shard) blockingClassicMembers(g *group) (list []BlockingMember) {
@@ -122,17 +126,17 @@ func (s *Shard) blockingClassicMembers(g *group) (list []BlockingMember) {
 }
 
 func (s *Shard) blockingConsumerMembers(g *group) (list []BlockingMember) {
-	for _, m := range g.consumer.Members() {
+	for _, m := range g.consumer().Members() {
 		why := "has not sent a heartbeat to receive its new assignment"
 		switch {
-		case !g.consumer.CanProgress(m):
+		case !g.consumer().CanProgress(m):
 			continue
 		case m.Epoch == consumer.EpochStaticLeave:
 			why = fmt.Sprintf("left temporarily; %d partitions are reserved for instance %s", len(m.Assigned), orBlank(m.InstanceID))
 		case m.State == consumer.Unrevoked:
 			why = fmt.Sprintf("has not revoked %d partitions", len(m.Revoking))
 		}
-		until := s.timers.First(timerKey{timerConsumerSession, g.id, m.ID}, timerKey{timerConsumerRebalance, g.id, m.ID})
+		until := s.timers.First(timerKey{timerMemberSession, g.id, m.ID}, timerKey{timerMemberRebalance, g.id, m.ID})
 		list = append(list, BlockingMember{m.ID, m.ClientID, m.ClientHost, why, until})
 	}
 	return list

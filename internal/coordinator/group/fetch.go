@@ -42,13 +42,17 @@ type PartitionOffset struct {
 	Err         error
 }
 
-// checkFetch returns an error if the request names an unknown member or a wrong member epoch of a consumer group.
+// checkFetch returns an error if the request names an unknown member or a wrong member epoch.
 func (s *Shard) checkFetch(r *FetchRequest) error {
 	g := s.groups[r.Group]
-	if g == nil || g.consumer == nil || r.MemberID == nil && r.Epoch < 0 {
+	if g == nil || r.MemberID == nil && r.Epoch < 0 {
 		return nil
 	}
-	m, err := g.consumer.find(orBlank(r.MemberID), nil)
+	return g.checkFetch(r)
+}
+
+func (c *consumerGroup) checkFetch(r *FetchRequest) error {
+	m, err := c.find(orBlank(r.MemberID), nil)
 	if err == nil && r.Epoch != m.Epoch {
 		return epochError(m)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 )
 
-// A State is the state of a classic group or a consumer group.
+// A State is the state of a group of any type.
 type State int8
 
 // The group states. The package comment has a diagram of the classic ones. Dead is reported for a group that does not
@@ -16,15 +16,16 @@ const (
 	Empty State = iota
 	PreparingRebalance
 	CompletingRebalance
-	Assigning   // a consumer group whose target assignment is older than its epoch
-	Reconciling // a consumer group whose members have not all reached their targets
+	Assigning   // a consumer or streams group whose target assignment is older than its epoch
+	Reconciling // a consumer or streams group whose members have not all reached their targets
 	Stable
+	NotReady // a streams group whose topics are missing or have the wrong partition counts
 	Dead
 )
 
 // String returns Kafka's name of the state.
 func (s State) String() string {
-	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "Dead"}[s]
+	return [...]string{"Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Stable", "NotReady", "Dead"}[s]
 }
 
 // consumerType is the only protocol type whose member metadata the coordinator can decode.
@@ -33,9 +34,8 @@ const consumerType = "consumer"
 // A group holds the state of one group ID. A group that only stores offsets is Empty and has no protocol type.
 type group struct {
 	id string
-	classic
-	consumer        *consumerGroup  // nil unless this is a consumer group
-	unsupportedKeys map[string]bool // record keys of a share or streams group
+	membership
+	classic // Empty unless this is a classic group, or its conversion to another type is not committed yet
 
 	offsets offsets
 	pending int // number of this group's offsets in Shard.transactions
@@ -45,7 +45,7 @@ type group struct {
 	rebalanceStart time.Time // when the current rebalance began; zero if there is none
 }
 
-// classic is the membership of a classic group. For a group of another type, it is Empty.
+// classic is the state of a classic group.
 type classic struct {
 	state State
 	since int64 // Unix time in ms when the state was entered; -1 if unknown
@@ -75,33 +75,17 @@ type classic struct {
 	}
 }
 
-func newGroup(id string) *group { return &group{id: id, classic: newClassic(), offsets: make(offsets)} }
+func newGroup(id string) *group {
+	g := &group{id: id, classic: newClassic(), offsets: make(offsets)}
+	g.becomeClassic()
+	return g
+}
+
+// becomeClassic makes g.classic the membership of the group.
+func (g *group) becomeClassic() { g.membership = classicGroup{g} }
 
 // newClassic returns an empty membership. Its maps are created on demand, because many groups never have a classic member.
 func newClassic() classic { return classic{since: -1} }
-
-// currentState returns the state of a group of any type.
-func (g *group) currentState() State {
-	switch c := g.consumer; {
-	case c == nil:
-		return g.state
-	case c.Size() == 0:
-		return Empty
-	case c.Epoch > c.TargetEpoch:
-		return Assigning
-	case !c.Reconciled():
-		return Reconciling
-	}
-	return Stable
-}
-
-// size returns the number of members of a group of any type.
-func (g *group) size() int {
-	if g.consumer != nil {
-		return g.consumer.Size()
-	}
-	return len(g.members)
-}
 
 // failWaiting fails all waiting JoinGroup and SyncGroup requests with err.
 func (g *group) failWaiting(err error) {
@@ -260,24 +244,6 @@ func (g *group) nextGeneration(nowMs int64) {
 	}
 	g.protocol = g.selectProtocol()
 	g.enter(CompletingRebalance, nowMs)
-}
-
-// isSubscribed reports whether a member may be consuming the topic. It returns true if a consumer's subscription cannot
-// be decoded, and false for protocol types other than "consumer".
-func (g *group) isSubscribed(topic string) bool {
-	if g.consumer != nil {
-		return g.consumer.Subscribes(topic)
-	}
-	if !g.isConsumer() {
-		return false
-	}
-	for _, m := range g.members {
-		topics, err := subscription(m.metadata(g.protocol))
-		if err != nil || slices.Contains(topics, topic) {
-			return true
-		}
-	}
-	return false
 }
 
 // subscription decodes the topics from a consumer's metadata. It ignores the fields after them, which vary by version

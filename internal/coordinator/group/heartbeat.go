@@ -103,12 +103,12 @@ func (r *HeartbeatRequest) applyTo(m consumer.Metadata) consumer.Metadata {
 // ConsumerHeartbeat handles a heartbeat with which a member joins, stays in or leaves a consumer group.
 func (s *Shard) ConsumerHeartbeat(step *coordinator.Step, r *HeartbeatRequest, reply func(HeartbeatResponse)) {
 	switch g := s.groups[r.Group]; {
-	case g != nil && g.consumer != nil && r.Epoch < 0:
+	case g.consumer() != nil && r.Epoch < 0:
 		s.consumerLeave(step, g, r, reply)
-	case g != nil && g.consumer != nil:
+	case g.consumer() != nil:
 		s.applyHeartbeat(step, s.beginChange(step, g), r, reply)
-	case r.Epoch != consumer.EpochJoin || g != nil && g.isUnsupported():
-		reply(HeartbeatResponse{Err: errNoConsumerGroup(g)})
+	case r.Epoch != consumer.EpochJoin || g != nil && g.kind() != typeClassic:
+		reply(HeartbeatResponse{Err: errWrongType(g, typeConsumer)})
 	case g == nil && s.isFull():
 		reply(HeartbeatResponse{Err: ErrTooManyGroups})
 	case g == nil:
@@ -123,20 +123,13 @@ func (s *Shard) ConsumerHeartbeat(step *coordinator.Step, r *HeartbeatRequest, r
 	}
 }
 
-func errNoConsumerGroup(g *group) error {
-	if g == nil {
-		return ErrGroupIDNotFound
-	}
-	return fmt.Errorf("%w as a consumer group: it is a %s group", ErrGroupIDNotFound, g.kind())
-}
-
 func (s *Shard) applyHeartbeat(step *coordinator.Step, change *pendingChange, r *HeartbeatRequest, reply func(HeartbeatResponse)) {
 	before, err := s.heartbeatMember(change, r)
 	if err == nil && r.badPattern != nil {
 		err = fmt.Errorf("%w: %.200v", ErrInvalidRegularExpression, r.badPattern)
 	}
 	if err != nil {
-		s.discard(change)
+		s.undo(change.applied())
 		reply(HeartbeatResponse{Err: err})
 		return
 	}
@@ -161,7 +154,7 @@ func (s *Shard) applyHeartbeat(step *coordinator.Step, change *pendingChange, r 
 
 // heartbeatMember validates the member ID and epoch of a heartbeat, and returns its member, which may be new.
 func (s *Shard) heartbeatMember(change *pendingChange, r *HeartbeatRequest) (*consumer.Member, error) {
-	c := change.g.consumer
+	c := change.g.consumer()
 	if c.isFullFor(r.MemberID, r.InstanceID, s.cfg.ConsumerMaxSize) {
 		return nil, ErrGroupMaxSizeReached
 	}
@@ -184,10 +177,10 @@ func (s *Shard) heartbeatMember(change *pendingChange, r *HeartbeatRequest) (*co
 // joiningMember returns the member for a join: the replacement of a static member, an existing member that rejoins, or
 // a new member.
 func (change *pendingChange) joiningMember(id string, instanceID *string) *consumer.Member {
-	if old := change.g.consumer.instance(instanceID); old != nil {
+	if old := change.g.consumer().instance(instanceID); old != nil {
 		return change.Replace(old, id)
 	}
-	return cmp.Or(change.g.consumer.Member(id), consumer.NewMember(id))
+	return cmp.Or(change.g.consumer().Member(id), consumer.NewMember(id))
 }
 
 func (c *consumerGroup) instance(id *string) *consumer.Member {
@@ -219,11 +212,11 @@ func (c *consumerGroup) find(id string, instanceID *string) (*consumer.Member, e
 func (s *Shard) consumerLeave(step *coordinator.Step, g *group, r *HeartbeatRequest, reply func(HeartbeatResponse)) {
 	done := func(_ *coordinator.Step, err error) {
 		if err == nil { // the session timer of a static member that leaves temporarily keeps running
-			s.timers.Cancel(timerKey{timerConsumerRebalance, g.id, r.MemberID})
+			s.timers.Cancel(timerKey{timerMemberRebalance, g.id, r.MemberID})
 		}
 		reply(HeartbeatResponse{Err: err, MemberID: r.MemberID, Epoch: r.Epoch})
 	}
-	switch m, err := g.consumer.find(r.MemberID, r.InstanceID); {
+	switch m, err := g.consumer().find(r.MemberID, r.InstanceID); {
 	case err != nil:
 		done(step, err)
 	case r.Epoch == consumer.EpochStaticLeave:

@@ -60,22 +60,17 @@ func (s *Shard) Join(step *coordinator.Step, r *JoinRequest, reply func(*JoinRes
 		reply(joinFailure(r.MemberID, ErrInvalidSessionTimeout))
 	case tooLong(r.MemberID, orBlank(r.InstanceID), r.ProtocolType), slices.ContainsFunc(r.Protocols, func(p Protocol) bool { return tooLong(p.Name) }):
 		reply(joinFailure("", ErrInvalidRequest))
-	case g == nil || g.consumer == nil:
-		s.joinClassic(step, g, r, reply)
-	case g.size() == 0 && r.MemberID != "":
-		reply(joinFailure(r.MemberID, ErrUnknownMemberID))
-	case (g.size() == 0 || r.InstanceID != nil) && !step.RequireExclusive():
-	case g.size() == 0:
-		s.convertEmptyAndJoin(step, g, r, reply)
+	case g == nil:
+		s.joinClassic(step, nil, r, reply)
 	default:
-		s.classicMemberJoin(step, g, r, reply)
+		g.join(s, step, g, r, reply)
 	}
 }
 
 // newMemberID generates a member ID that starts with name, which is the client ID or the instance ID.
 func (s *Shard) newMemberID(name string) string { return fmt.Sprintf("%.1000s-%s", name, s.newID()) }
 
-// joinClassic handles JoinGroup for a group that is not a consumer group. g is nil if the group does not exist.
+// joinClassic handles JoinGroup for a classic group. g is nil if the group does not exist.
 func (s *Shard) joinClassic(step *coordinator.Step, g *group, r *JoinRequest, reply func(*JoinResponse)) {
 	switch {
 	case g == nil && r.MemberID != "":
@@ -104,7 +99,7 @@ func acceptedBy(g *group, r *JoinRequest) bool {
 	if g == nil {
 		return newGroup("").accepts(r.ProtocolType, r.Protocols)
 	}
-	return !g.isUnsupported() && g.accepts(r.ProtocolType, r.Protocols)
+	return g.accepts(r.ProtocolType, r.Protocols)
 }
 
 // hasRoom reports whether group.max.size allows the member to join. In PreparingRebalance, only the members that have

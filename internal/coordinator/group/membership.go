@@ -1,84 +1,75 @@
 package group
 
 import (
-	"cmp"
-	"slices"
-
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 )
 
-// Heartbeat refreshes the session of a classic member. It returns ErrRebalanceInProgress if the member must rejoin.
-func (s *Shard) Heartbeat(step *coordinator.Step, groupID, memberID string, instanceID *string, generation int32) error {
-	if g := s.groups[groupID]; g != nil && g.consumer != nil {
-		return s.classicMemberHeartbeat(step, g, memberID, instanceID, generation)
-	}
-	g, m, err := s.find(groupID, memberID, instanceID)
-	switch {
-	case err != nil:
-		return err
-	case g.generation != generation:
-		return ErrIllegalGeneration
-	case g.state == Empty:
-		return ErrUnknownMemberID
-	}
-	s.refreshSession(step, g, m)
-	if g.state == PreparingRebalance {
-		return ErrRebalanceInProgress
-	}
-	return nil
+// A membership is the part of a group that depends on its type: classic, consumer, share or streams. The rest of a group,
+// such as its offsets and its rebalance history, is the same for all types.
+//
+// A request that exists for one type only, such as ConsumerGroupHeartbeat, gets its implementation from membershipOf.
+// All other requests, and the shard's timers, use these methods.
+type membership interface {
+	// kind returns the type of the group, as ListGroups reports it.
+	kind() string
+	currentState() State
+	// size returns the number of members.
+	size() int
+	// tombstones returns the records that delete the group, excluding its offsets.
+	tombstones() []coordinator.Record
+
+	// activate starts the timers of a group that was just loaded, or that a committed change has just given this type.
+	activate(s *Shard, step *coordinator.Step, g *group)
+	// timerDue handles an expired timer. The timer may have outlived its member, or an earlier group with the same ID.
+	// timerDue returns true if it has started to convert the group to another type, which ends the Tick.
+	timerDue(s *Shard, step *coordinator.Step, g *group, key timerKey) (converts bool)
+	// explain adds to e what the group is waiting for.
+	explain(s *Shard, g *group, e *Explanation)
+
+	offsetRules
+	classicRequests
 }
 
-// A LeavingMember identifies a member in a LeaveGroup request. A static member may be identified by its instance ID
-// alone.
-type LeavingMember struct {
-	MemberID   string
-	InstanceID *string
-	Reason     string // why the client leaves (KIP-800)
+// offsetRules are the methods with which a type of group controls its committed offsets.
+type offsetRules interface {
+	// storesOffsets reports whether clients may commit and delete offsets at all.
+	storesOffsets() bool
+	// checkCommit returns an error if the member that r names may not commit. It is not called for the commits that
+	// need no member.
+	checkCommit(s *Shard, step *coordinator.Step, r *CommitRequest) error
+	// checkFetch returns an error if the member that r names may not fetch offsets. It is not called if r names none.
+	checkFetch(r *FetchRequest) error
+	// knowsSubscriptions reports whether the coordinator can tell which topics the members consume.
+	knowsSubscriptions() bool
+	// isSubscribed reports whether a member may be consuming the topic.
+	isSubscribed(topic string) bool
+	// expiryBase returns a function that gives the start of an offset's retention period. It returns false if neither
+	// the offsets nor the group can expire now.
+	expiryBase() (since func(*offset) age, ok bool)
 }
 
-// Leave removes members from a group, and replies with one error per member. If the group does not exist, each member
-// gets ErrUnknownMemberID.
-func (s *Shard) Leave(step *coordinator.Step, groupID string, leaving []LeavingMember, reply func(errs []error, err error)) {
-	switch g := s.groups[groupID]; {
-	case g == nil:
-		reply(slices.Repeat([]error{ErrUnknownMemberID}, len(leaving)), nil)
-	case g.consumer != nil:
-		s.classicLeave(step, g, leaving, reply)
-	default:
-		reply(s.leaveClassic(step, g, leaving), nil)
-	}
+// classicRequests are the requests of the classic protocol, which a client can send to a group of any type.
+type classicRequests interface {
+	join(s *Shard, step *coordinator.Step, g *group, r *JoinRequest, reply func(*JoinResponse))
+	sync(s *Shard, step *coordinator.Step, g *group, r *SyncRequest, reply func(*SyncResponse))
+	heartbeat(s *Shard, step *coordinator.Step, g *group, memberID string, instanceID *string, generation int32) error
+	leave(s *Shard, step *coordinator.Step, g *group, leaving []LeavingMember, reply func(errs []error, err error))
 }
 
-func (s *Shard) leaveClassic(step *coordinator.Step, g *group, leaving []LeavingMember) (errs []error) {
-	count := len(g.members)
-	for _, l := range leaving {
-		errs = append(errs, s.leave(g, l))
-	}
-	if len(g.members) < count {
-		l := leaving[slices.Index(errs, nil)]
-		s.memberLeft(step, g, rebalanceReason(cmp.Or(l.MemberID, orBlank(l.InstanceID)), "left", l.Reason))
-	} else {
-		s.completeJoinIfReady(step, g)
-	}
-	return errs
+// An epochMembership is the membership of a group whose assignment the coordinator computes, and whose members have
+// epochs: a consumer, share or streams group. Implementations embed epochGroup.
+type epochMembership interface {
+	membership
+	// Replay applies one record of the group, and reports whether the group still exists. If it returns an error, the
+	// group is unchanged.
+	Replay(r coordinator.Record) (exists bool, err error)
+	base() *epochGroup
 }
 
-func (s *Shard) leave(g *group, l LeavingMember) error {
-	if _, ok := g.pendingJoinMembers[l.MemberID]; ok {
-		s.removePendingJoinMember(g, l.MemberID)
-		return nil
+// membershipOf returns the membership of g if it has type M. It returns nil if it has another type or if g is nil.
+func membershipOf[M membership](g *group) (m M) {
+	if g != nil {
+		m, _ = g.membership.(M)
 	}
-	if l.MemberID == "" && l.InstanceID != nil {
-		m := g.static[*l.InstanceID]
-		if m == nil {
-			return ErrUnknownMemberID
-		}
-		s.dropMember(g, m)
-		return nil
-	}
-	m, err := g.validateMember(l.MemberID, l.InstanceID)
-	if err == nil {
-		s.dropMember(g, m)
-	}
-	return err
+	return m
 }

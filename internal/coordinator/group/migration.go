@@ -69,7 +69,7 @@ func (s *Shard) endClassic(g *group) {
 
 // mayDowngrade reports whether a consumer group should become a classic group once the leaving members are gone.
 func (s *Shard) mayDowngrade(g *group, leaving []*consumer.Member) bool {
-	left, classic := g.consumer.Size()-len(leaving), g.consumer.ClassicSize()
+	left, classic := g.consumer().Size()-len(leaving), g.consumer().ClassicSize()
 	for _, m := range leaving {
 		if m.Classic != nil {
 			classic--
@@ -82,7 +82,7 @@ func (s *Shard) mayDowngrade(g *group, leaving []*consumer.Member) bool {
 // false and writes nothing if the members have no common protocol or the records do not fit in a batch. If reason is
 // not empty, the classic group starts a rebalance.
 func (s *Shard) downgrade(step *coordinator.Step, g *group, generation int32, reason string, leaving []*consumer.Member, done writeCallback) bool {
-	next, members := newGroup(g.id), g.consumer.Members()
+	next, members := newGroup(g.id), g.consumer().Members()
 	for _, m := range members {
 		if !slices.Contains(leaving, m) {
 			next.add(downgraded(m, s.o.Metadata()))
@@ -99,6 +99,9 @@ func (s *Shard) downgrade(step *coordinator.Step, g *group, generation int32, re
 	}
 	step.Write(records, func(step *coordinator.Step, _ int64, err error) {
 		if err == nil {
+			for _, m := range members {
+				s.cancelTimeouts(g, m.ID)
+			}
 			s.becomeClassic(step, g, next.classic, reason)
 		}
 		done(step, g.appendError(err))
@@ -114,10 +117,8 @@ func downgraded(m *consumer.Member, img *metadata.Image) *member {
 }
 
 func (s *Shard) becomeClassic(step *coordinator.Step, g *group, next classic, reason string) {
-	for _, m := range g.consumer.Members() {
-		s.cancelTimeouts(g, m.ID)
-	}
-	g.classic, g.consumer = next, nil
+	g.classic = next
+	g.becomeClassic()
 	for _, m := range g.members {
 		s.refreshSession(step, g, m)
 	}
@@ -126,8 +127,16 @@ func (s *Shard) becomeClassic(step *coordinator.Step, g *group, next classic, re
 	}
 }
 
-// convertEmptyAndJoin converts an empty consumer group to a classic group, and then lets a classic member join it.
+// convertEmptyAndJoin converts an empty consumer or streams group to a classic group, and then lets a classic member
+// join it.
 func (s *Shard) convertEmptyAndJoin(step *coordinator.Step, g *group, r *JoinRequest, reply func(*JoinResponse)) {
+	if r.MemberID != "" {
+		reply(joinFailure(r.MemberID, ErrUnknownMemberID))
+		return
+	}
+	if !step.RequireExclusive() {
+		return
+	}
 	next := newGroup(g.id)
 	next.enter(Empty, step.NowMs())
 	step.Write(append(g.tombstones(), next.record(nil)), func(step *coordinator.Step, _ int64, err error) {

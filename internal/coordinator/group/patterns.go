@@ -16,7 +16,7 @@ const resolveInterval = time.Second
 // maybeResolve starts a background task that resolves the group's regular expressions that are new or whose matches may
 // be outdated.
 func (s *Shard) maybeResolve(step *coordinator.Step, g *group, hidden func(string) bool) {
-	c := g.consumer
+	c := g.consumer()
 	if c == nil || c.resolving || step.Now.Before(c.resolveAfter) {
 		return
 	}
@@ -38,7 +38,7 @@ func (s *Shard) maybeResolve(step *coordinator.Step, g *group, hidden func(strin
 }
 
 func (s *Shard) resolve(step *coordinator.Step, g *group, patterns map[string]*consumer.Resolved, hidden func(string) bool) {
-	c, found, nowMs := g.consumer, map[string]*consumer.Resolved{}, step.NowMs()
+	c, found, nowMs := g.consumer(), map[string]*consumer.Resolved{}, step.NowMs()
 	c.resolving = true
 	step.Go(func(ctx context.Context, _ int32) {
 		s.o.resolvers <- struct{}{}
@@ -54,7 +54,7 @@ func (s *Shard) resolve(step *coordinator.Step, g *group, patterns map[string]*c
 		}
 	}, func(step *coordinator.Step) {
 		c.resolving, c.resolveAfter = false, step.Now.Add(resolveInterval)
-		if s.groups[g.id] == g && g.consumer == c {
+		if s.groups[g.id] == g && g.consumer() == c {
 			change := s.beginChange(step, g)
 			change.Resolve(found)
 			s.writeChange(step, change, s.warnOnError(g, "failed to write the topics that match the group's regular expressions"))

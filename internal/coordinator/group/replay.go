@@ -3,10 +3,10 @@ package group
 import (
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
 )
 
 // Replay applies one record of the log. It skips unknown key types, because a later release may have written them.
@@ -20,8 +20,9 @@ func (s *Shard) Replay(r coordinator.Replayed) error {
 		return s.replayOffset(r)
 	case k == keyGroup:
 		return s.replayGroup(r)
-	case unsupportedType(k) != "" || consumer.IsKeyType(int16(k)):
-		return s.replayNonClassic(r.Record)
+	}
+	if t := typeOfKey(k); t.name != "" {
+		return s.replayEpochGroup(t, r.Record)
 	}
 	return nil
 }
@@ -102,24 +103,32 @@ func (s *Shard) replayGroup(r coordinator.Replayed) error {
 		return fmt.Errorf("group %q: %w", key.Group, err)
 	}
 	g := s.groupFor(key.Group)
-	g.classic, g.consumer = parsed.classic, nil
+	g.classic = parsed.classic
+	g.becomeClassic()
 	return nil
 }
 
-func (s *Shard) replayConsumer(id string, r coordinator.Record) error {
+// replayEpochGroup applies a record of a consumer, share or streams group. If the group has another type, a value
+// replaces its membership, and a tombstone is ignored.
+func (s *Shard) replayEpochGroup(t groupType, r coordinator.Record) error {
+	key := kbin.Reader{Src: r.Key}
+	_, id := key.Int16(), key.String()
+	if !key.Ok() {
+		return key.Complete()
+	}
 	g := s.groupFor(id)
 	defer s.removeIfUnused(g)
-	c := g.consumer
-	if c == nil {
-		c = &consumerGroup{Group: consumer.NewGroup(id)}
+	m, same := membershipOf[epochMembership](g), g.kind() == t.name
+	if !same {
+		m = t.empty(id)
 	}
-	switch exists, err := c.Replay(r); {
+	switch exists, err := m.Replay(r); {
 	case err != nil:
 		return fmt.Errorf("group %q: %w", id, err)
-	case !exists:
-		g.consumer = nil
-	case g.consumer == nil && r.Value != nil:
-		g.classic, g.consumer = newClassic(), c
+	case same && !exists:
+		g.becomeClassic()
+	case !same && r.Value != nil:
+		g.classic, g.membership = newClassic(), m
 	}
 	return nil
 }

@@ -40,8 +40,8 @@ const (
 	timerSync                     // end of the wait for SyncGroup
 	timerSession                  // session of a classic member or a pending member ID
 
-	timerConsumerSession   // session of a member of a consumer group
-	timerConsumerRebalance // deadline to revoke partitions or, for a classic member, to join or sync
+	timerMemberSession   // session of a member of a consumer, share or streams group
+	timerMemberRebalance // deadline to revoke partitions or tasks or, for a classic member, to join or sync
 )
 
 // newShard returns an empty shard. newID generates the unique part of member IDs.
@@ -62,15 +62,7 @@ func (s *Shard) Loaded(step *coordinator.Step) {
 	s.timers.Set(timerKey{kind: timerExpiry}, step.Now.Add(s.cfg.ExpiryInterval))
 	s.timers.Set(timerKey{kind: timerStale}, step.Now.Add(staleGrace))
 	for _, g := range s.groups {
-		for _, m := range g.members {
-			s.refreshSession(step, g, m)
-		}
-		if g.consumer != nil {
-			s.scheduleAllTimeouts(step, g)
-		}
-		if len(g.members) > s.cfg.MaxSize {
-			s.prepareRebalance(step, g, "the group was loaded with more members than group.max.size")
-		}
+		g.activate(s, step, g)
 	}
 }
 
@@ -84,25 +76,14 @@ func (s *Shard) Tick(step *coordinator.Step) {
 		if !ok {
 			return
 		}
-		if key.kind == timerExpiry {
+		switch g := s.groups[key.group]; {
+		case key.kind == timerExpiry:
 			s.expire(step)
 			s.timers.Set(key, step.Now.Add(s.cfg.ExpiryInterval))
-			continue
-		}
-		g := s.groups[key.group]
-		switch key.kind {
-		case timerStale:
+		case key.kind == timerStale:
 			s.dropStale(step)
-		case timerJoin:
-			s.joinDue(step, g)
-		case timerSync:
-			s.syncDue(step, g)
-		case timerSession:
-			s.sessionDue(step, g, key.member)
-		default:
-			if s.consumerDue(step, g, key) {
-				return // the group is being downgraded; the next Tick sees the result
-			}
+		case g != nil && g.timerDue(s, step, g, key):
+			return // the next Tick sees the converted group
 		}
 	}
 }
@@ -153,16 +134,6 @@ func (s *Shard) dropGroup(g *group) {
 	s.dropPending(g)
 	s.unindexGroup(g)
 	delete(s.groups, g.id)
-}
-
-// find returns the classic group and the member that a request names.
-func (s *Shard) find(groupID, memberID string, instanceID *string) (*group, *member, error) {
-	g := s.groups[groupID]
-	if g == nil {
-		return nil, nil, ErrUnknownMemberID
-	}
-	m, err := g.validateMember(memberID, instanceID)
-	return g, m, err
 }
 
 // validateMember returns the member that a request names. It returns ErrFencedInstanceID if the instance ID now belongs

@@ -34,8 +34,10 @@ type Stats struct {
 	Shards         int           // partitions of __consumer_offsets
 	Loading        int           // shards that are still loading
 	Unresponsive   int           // shards that did not reply in time
-	Groups         [Dead + 1]int // groups other than consumer groups, by state; Dead is always 0
+	Groups         [Dead + 1]int // classic groups, by state; Dead is always 0
 	ConsumerGroups [Dead + 1]int
+	ShareGroups    [Dead + 1]int
+	StreamsGroups  [Dead + 1]int
 	Members        int
 	Offsets        int      // committed offsets
 	Details        []Detail // omits the groups beyond detailGroupsMax and detailOffsetsMax
@@ -61,10 +63,25 @@ type Committed struct {
 	Offset    int64
 }
 
+// ofType returns the counts of the groups of one type.
+func (s *Stats) ofType(kind string) *[Dead + 1]int {
+	switch kind {
+	case typeConsumer:
+		return &s.ConsumerGroups
+	case typeShare:
+		return &s.ShareGroups
+	case typeStreams:
+		return &s.StreamsGroups
+	}
+	return &s.Groups
+}
+
 func (s *Stats) add(o Stats) {
 	for state := range o.Groups {
 		s.Groups[state] += o.Groups[state]
 		s.ConsumerGroups[state] += o.ConsumerGroups[state]
+		s.ShareGroups[state] += o.ShareGroups[state]
+		s.StreamsGroups[state] += o.StreamsGroups[state]
 	}
 	s.Members += o.Members
 	s.Offsets += o.Offsets
@@ -74,7 +91,7 @@ func (s *Stats) add(o Stats) {
 // NumGroups returns the number of groups of all types and states.
 func (s *Stats) NumGroups() (n int) {
 	for state := range s.Groups {
-		n += s.Groups[state] + s.ConsumerGroups[state]
+		n += s.Groups[state] + s.ConsumerGroups[state] + s.ShareGroups[state] + s.StreamsGroups[state]
 	}
 	return n
 }
@@ -83,11 +100,7 @@ func (s *Stats) NumGroups() (n int) {
 func (s *Shard) stats(budget *detailBudget) (stats Stats) {
 	img := s.o.Metadata()
 	for _, g := range s.groups {
-		if g.consumer != nil {
-			stats.ConsumerGroups[g.currentState()]++
-		} else {
-			stats.Groups[g.state]++
-		}
+		stats.ofType(g.kind())[g.currentState()]++
 		offsets := g.offsets.count()
 		stats.Members += g.size()
 		stats.Offsets += offsets

@@ -29,11 +29,15 @@ type SyncResponse struct {
 
 // Sync handles a SyncGroup request. It replies immediately, or once the leader's assignment has been written.
 func (s *Shard) Sync(step *coordinator.Step, r *SyncRequest, reply func(*SyncResponse)) {
-	if g := s.groups[r.Group]; g != nil && g.consumer != nil {
-		s.classicMemberSync(step, g, r, reply)
-		return
+	if g := s.groups[r.Group]; g != nil {
+		g.sync(s, step, g, r, reply)
+	} else {
+		reply(&SyncResponse{Err: ErrUnknownMemberID})
 	}
-	g, m, err := s.find(r.Group, r.MemberID, r.InstanceID)
+}
+
+func (classicGroup) sync(s *Shard, step *coordinator.Step, g *group, r *SyncRequest, reply func(*SyncResponse)) {
+	m, err := g.validateMember(r.MemberID, r.InstanceID)
 	if err == nil {
 		err = g.checkSync(r)
 	}
