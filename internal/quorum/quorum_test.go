@@ -85,12 +85,12 @@ func TestOpenEmpty(t *testing.T) {
 	if img := q.Image(); img.Feature(metadata.MetadataVersion) != metadata.LevelCurrent || img.ClusterID != clusterID || img.Epoch != 1 {
 		t.Errorf("image of a new cluster: %+v", img)
 	}
-	if got := q.NextOffset(); got != 6 { // leader change, begin, three features, end
-		t.Errorf("next offset %d, want 6", got)
+	if got := q.NextOffset(); got != 8 { // leader change, begin, five features, end
+		t.Errorf("next offset %d, want 8", got)
 	}
 	mustClose(t, q)
 	want := []string{
-		"00000000000000000000-0000000000.checkpoint", "00000000000000000000.log", "00000000000000000006.snapshot",
+		"00000000000000000000-0000000000.checkpoint", "00000000000000000000.log", "00000000000000000008.snapshot",
 		"leader-epoch-checkpoint", "partition.metadata", "quorum-state",
 	}
 	if got := metatest.Names(t, fsys, dir, ""); !slices.Equal(got, want) {
