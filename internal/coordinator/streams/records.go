@@ -1,0 +1,162 @@
+package streams
+
+import (
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+)
+
+// A keyType is the number at the start of a record key, before the group ID. All values have version 0 and use the
+// flexible encoding.
+type keyType int16
+
+const (
+	keyEpoch       keyType = 17 // StreamsGroupMetadata
+	keyMember      keyType = 19 // StreamsGroupMemberMetadata, with a member ID
+	keyTargetEpoch keyType = 20 // StreamsGroupTargetAssignmentMetadata
+	keyTarget      keyType = 21 // StreamsGroupTargetAssignmentMember, with a member ID
+	keyCurrent     keyType = 22 // StreamsGroupCurrentMemberAssignment, with a member ID
+	keyTopology    keyType = 23 // StreamsGroupTopology
+)
+
+// IsKeyType reports whether k is the key type of a streams group record. Kafka no longer reads type 18, which only its
+// early access release wrote.
+func IsKeyType(k int16) bool {
+	return keyType(k) == keyEpoch || keyType(k) >= keyMember && keyType(k) <= keyTopology
+}
+
+func (k keyType) of(names ...string) []byte {
+	b := kbin.AppendInt16(nil, int16(k))
+	for _, name := range names {
+		b = kbin.AppendString(b, name)
+	}
+	return b
+}
+
+func newValue() []byte { return make([]byte, 2, 64) }
+
+// endStruct appends the tagged fields that end a struct. The index of a field is its tag, and a nil field is omitted.
+func endStruct(b []byte, tagged ...[]byte) []byte {
+	count := len(b)
+	b = append(b, 0)
+	for tag, field := range tagged {
+		if field != nil {
+			b[count]++
+			b = append(kbin.AppendUvarint(append(b, byte(tag)), uint32(len(field))), field...)
+		}
+	}
+	return b
+}
+
+func appendArray[T any](b []byte, list []T, element func([]byte, T) []byte) []byte {
+	b = kbin.AppendCompactArrayLen(b, len(list))
+	for _, e := range list {
+		b = element(b, e)
+	}
+	return b
+}
+
+func appendKeyValue(b []byte, kv KeyValue) []byte {
+	return endStruct(kbin.AppendCompactString(kbin.AppendCompactString(b, kv.Key), kv.Value))
+}
+
+func (r *epochRecord) value() []byte {
+	optional := func(epoch int32) []byte {
+		if epoch == -1 {
+			return nil
+		}
+		return kbin.AppendInt32(nil, epoch)
+	}
+	b := kbin.AppendInt64(kbin.AppendInt32(newValue(), r.Epoch), r.hash)
+	return endStruct(b, optional(r.validated), appendArray(nil, r.configs, appendKeyValue), optional(r.storedDescription), optional(r.failedDescription))
+}
+
+func targetEpochValue(epoch int32, timeMs int64) []byte {
+	var tagged []byte
+	if timeMs != 0 {
+		tagged = kbin.AppendInt64(nil, timeMs)
+	}
+	return endStruct(kbin.AppendInt32(newValue(), epoch), tagged)
+}
+
+// value encodes the member's record of type k.
+func (m *Member) value(k keyType) []byte {
+	switch k {
+	case keyTarget:
+		return endStruct(appendTasks(newValue(), m.Target, false))
+	case keyCurrent:
+		b := append(kbin.AppendInt32(kbin.AppendInt32(newValue(), m.Epoch), m.PreviousEpoch), byte(m.State))
+		return endStruct(appendTasks(appendTasks(b, m.Assigned, true), m.Revoking, true))
+	}
+	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(newValue(), m.InstanceID), m.Rack)
+	b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.ClientID), m.ClientHost)
+	b = kbin.AppendInt32(kbin.AppendInt32(b, int32(m.RebalanceTimeout.Milliseconds())), m.TopologyEpoch)
+	if b = kbin.AppendCompactString(b, m.ProcessID); m.Endpoint == nil {
+		b = kbin.AppendInt8(b, -1)
+	} else {
+		b = endStruct(kbin.AppendUint16(kbin.AppendCompactString(append(b, 1), m.Endpoint.Host), m.Endpoint.Port))
+	}
+	return endStruct(appendArray(b, m.Tags, appendKeyValue))
+}
+
+// appendTasks appends one list for each role. Only active tasks can have epochs.
+func appendTasks(b []byte, tasks Tasks, withEpochs bool) []byte {
+	for role := range roles {
+		var parts []Tasks
+		for _, part := range tasks.In(role).Subtopologies() {
+			parts = append(parts, part)
+		}
+		b = appendArray(b, parts, func(b []byte, part Tasks) []byte {
+			var epochs []byte
+			if withEpochs && role == Active {
+				epochs = appendArray(nil, part, func(b []byte, t AssignedTask) []byte { return kbin.AppendInt32(b, t.Epoch) })
+			}
+			return endStruct(appendArray(kbin.AppendCompactString(b, part[0].Subtopology), part.Partitions(), kbin.AppendInt32), epochs)
+		})
+	}
+	return b
+}
+
+func (t *Topology) value() []byte {
+	return endStruct(appendArray(kbin.AppendInt32(newValue(), t.Epoch), t.Subtopologies, appendSubtopology))
+}
+
+func appendSubtopology(b []byte, s Subtopology) []byte {
+	b = kbin.AppendCompactString(b, s.ID)
+	b = appendArray(b, s.Sources, kbin.AppendCompactString)
+	b = appendArray(b, s.SourcePatterns, kbin.AppendCompactString)
+	b = appendArray(b, s.Changelogs, appendInternalTopic)
+	b = appendArray(b, s.RepartitionSinks, kbin.AppendCompactString)
+	b = appendArray(b, s.RepartitionSources, appendInternalTopic)
+	return endStruct(appendArray(b, s.Copartitioned, func(b []byte, g CopartitionGroup) []byte {
+		for _, indexes := range [][]int16{g.Sources, g.SourcePatterns, g.RepartitionSources} {
+			b = appendArray(b, indexes, kbin.AppendInt16)
+		}
+		return endStruct(b)
+	}))
+}
+
+func appendInternalTopic(b []byte, t InternalTopic) []byte {
+	b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Name), t.Partitions), t.ReplicationFactor)
+	return endStruct(appendArray(b, t.Configs, appendKeyValue))
+}
+
+// Tombstones returns the records that delete the group, in the order that Kafka requires when it loads them.
+func (g *Group) Tombstones() (records []coordinator.Record) {
+	members := slices.Sorted(maps.Keys(g.members))
+	for _, k := range []keyType{keyCurrent, keyTarget, keyTargetEpoch, keyMember, keyEpoch, keyTopology} {
+		if !k.hasMember() {
+			records = append(records, coordinator.Record{Key: k.of(g.id)})
+			continue
+		}
+		for _, id := range members {
+			records = append(records, coordinator.Record{Key: k.of(g.id, id)})
+		}
+	}
+	return records
+}
+
+func (k keyType) hasMember() bool { return k == keyMember || k == keyTarget || k == keyCurrent }
