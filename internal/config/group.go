@@ -33,6 +33,9 @@ func (b *Broker) ValidateGroup(overrides map[string]string) error {
 	if err := validate(ScopeGroup, overrides); err != nil {
 		return err
 	}
+	if err := validateShareGroup(overrides); err != nil {
+		return err
+	}
 	for _, limit := range groupLimits {
 		if err := b.checkGroupLimits(overrides, limit.key, limit.low, limit.high); err != nil {
 			return err
