@@ -18,7 +18,7 @@ const configResourceHelp = `RESOURCE is one of the following. A space may replac
   topic:NAME            a topic
   broker:ID             one broker
   cluster               the dynamic defaults of all brokers
-  group:ID              a consumer group
+  group:ID              a consumer, share or streams group
   client-metrics:NAME   a subscription to client metrics (KIP-714)
   loggers:ID            the log levels of one broker, which last until it restarts`
 

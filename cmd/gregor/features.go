@@ -25,10 +25,11 @@ func featuresCommand() *cobra.Command {
 		Use: "upgrade [FEATURE[=LEVEL]...]", Short: "Raise feature levels",
 		Long: `Raise feature levels, all or none. A feature without a level gets the highest that the broker supports. The level
 of metadata.version may be a release, such as 4.1 or 4.1-IV0. Every registered node must support the new levels.
-Most upgrades of metadata.version cannot be undone.
+Most upgrades of metadata.version cannot be undone. share.version and streams.version are raised only if every
+online broker serves their APIs.
 
 ` + releaseHelp,
-		Example: "  gregor features upgrade group.version=1\n  gregor features upgrade --release-version latest --dry-run",
+		Example: "  gregor features upgrade group.version=1\n  gregor features upgrade share.version streams.version\n  gregor features upgrade --release-version latest --dry-run",
 	})
 	addFeatureChange(f, admin.FeatureOptions{Downgrade: true}, &cobra.Command{
 		Use: "downgrade [FEATURE=LEVEL...]", Short: "Lower feature levels",

@@ -1,7 +1,11 @@
 package main
 
 import (
+	"cmp"
+	"fmt"
 	"os"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,18 +19,21 @@ import (
 const positionHelp = "beginning, end, an offset (42), a number of records before the end (-10), a duration before now (90m) or a time (2026-11-30T08:00:00Z)"
 
 func groupsCommand() *cobra.Command {
-	f := newAdminFamily("groups", "List consumer groups, show their lag, and reset or delete their offsets")
-	f.add(&cobra.Command{
-		Use: "list", Short: "List all groups with their type, state and coordinator", Args: cobra.NoArgs,
-		Example: "  gregor groups list",
-	}, show(render.Groups, func(c *call) ([]admin.Group, error) { return c.client.ListGroups(c.ctx) }))
+	f := newAdminFamily("groups", "List groups, show their lag, and reset or delete their offsets")
+	f.Long = f.Short + `. The commands work with classic,
+consumer, share and streams groups. To show or change the configs of a group, use "gregor configs" with group:ID.`
+	addGroupsList(f)
 	f.add(&cobra.Command{
 		Use: "describe GROUP", Short: "Show the members, assignments and lag of a group", Args: cobra.ExactArgs(1),
 		Long: `Show the members, assignments and lag of a group. LAG counts the unread offsets, and SECONDS is the age
 of the first unread record. An unknown value appears as - in text and as -1 in JSON.
 
 The table has every partition of the topics that the group subscribes to or has committed offsets for.
-A partition without a committed offset has no lag, so the totals report it separately.`,
+A partition without a committed offset has no lag, so the totals report it separately.
+
+A share group has a start offset instead of a committed one, and its LAG leaves out the records after that
+offset that are already acknowledged. For a streams group, the command also shows each member's tasks, the
+topology, and its source and internal topics.`,
 		Example: "  gregor groups describe billing\n  gregor groups describe billing --json | jq .totals.lag",
 	}, show(render.Group, func(c *call) (*admin.Group, error) { return c.client.DescribeGroup(c.ctx, c.args[0]) }))
 	addGroupsReset(f)
@@ -37,6 +44,8 @@ A partition without a committed offset has no lag, so the totals report it separ
 		show(render.DeletedGroups, func(c *call) ([]string, error) { return c.client.DeleteGroups(c.ctx, c.args...) })))
 	deleteOffsets := f.add(&cobra.Command{
 		Use: "delete-offsets GROUP TOPIC[:0,1,2]...", Short: "Delete a group's offsets for topics that no member subscribes to",
+		Long: `Delete a group's offsets for topics that no member subscribes to. A share group must be empty, and its
+offsets can be deleted only for whole topics.`,
 		Args:    cobra.MatchAll(cobra.MinimumNArgs(2), selections(1, new([]admin.Selection))),
 		Example: "  gregor groups delete-offsets billing refunds orders:0,1",
 	}, destructive(render.Changes, func(c *call) ([]admin.Change, error) {
@@ -48,6 +57,29 @@ A partition without a committed offset has no lag, so the totals report it separ
 	return f.Command
 }
 
+func addGroupsList(f *adminFamily) {
+	var types []string
+	cmd := f.add(&cobra.Command{
+		Use: "list", Short: "List all groups with their type, state and coordinator",
+		Args: cobra.MatchAll(cobra.NoArgs, func(*cobra.Command, []string) error {
+			for i, name := range types {
+				if types[i] = strings.ToLower(name); !slices.Contains(admin.GroupTypes(), types[i]) {
+					return fmt.Errorf("--type %q: want one of %s", name, strings.Join(admin.GroupTypes(), ", "))
+				}
+			}
+			return nil
+		}),
+		Example: "  gregor groups list\n  gregor groups list --type share",
+	}, show(render.Groups, func(c *call) ([]admin.Group, error) {
+		list, err := c.client.ListGroups(c.ctx)
+		return slices.DeleteFunc(list, func(g admin.Group) bool { // brokers before Kafka 3.8 report no type
+			return len(types) > 0 && !slices.Contains(types, cmp.Or(g.Type, admin.ClassicGroup))
+		}), err
+	}))
+	cmd.Flags().StringSliceVar(&types, "type", nil, "list only groups of these `types`: "+strings.Join(admin.GroupTypes(), ", "))
+	completeWords(cmd, "type", admin.GroupTypes()...)
+}
+
 func addGroupsReset(f *adminFamily) {
 	var o admin.ResetOptions
 	cmd := f.add(&cobra.Command{
@@ -57,8 +89,13 @@ func addGroupsReset(f *adminFamily) {
 Give exactly one of --to, --shift and --file. New offsets are clamped to the range of the log.
 
 A partition that is assigned to a member cannot be reset. On gregor, other partitions can be reset
-while the group has members. Apache Kafka requires an empty group.`,
-		Example: "  gregor groups reset billing --to 90m\n  gregor groups reset billing orders:3 --shift 1 --execute",
+while the group has members. Apache Kafka requires an empty group.
+
+A group that does not exist is created as a classic group, or with --share as a share group. A share group
+must be empty. Its reset sets the start offset, and forgets all acknowledgements and delivery counts. The
+repartition topics of a streams group are reset only if they are named.`,
+		Example: "  gregor groups reset billing --to 90m\n  gregor groups reset billing orders:3 --shift 1 --execute\n" +
+			"  gregor groups reset workers jobs --share --to beginning --execute",
 	}, func(c *call) error { return resetOffsets(c, o) })
 	cmd.Flags().Func("to", "new `position`: "+positionHelp, func(text string) error {
 		to, err := admin.ParsePosition(text, time.Now())
@@ -75,6 +112,7 @@ while the group has members. Apache Kafka requires an empty group.`,
 		return err
 	})
 	cmd.Flags().Int64Var(&o.Shift, "shift", 0, "add this number to each offset: positive skips records, negative reads them again")
+	cmd.Flags().BoolVar(&o.Share, "share", false, "create the group as a share group if it does not exist")
 	addExecuteFlags("commit the new offsets instead of only printing them", cmd)
 	cmd.MarkFlagsOneRequired("to", "shift", "file")
 	cmd.MarkFlagsMutuallyExclusive("to", "shift", "file")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -60,11 +61,15 @@ func (c *Client) PreviewDeleteGroups(ctx context.Context, ids ...string) (list [
 			err = errors.Join(err, fmt.Errorf("group %q is not empty (%s): stop its consumers first", id, state))
 			continue
 		}
-		offsets, failure := c.committedOffsets(ctx, id)
+		offsets, failure := c.groupOffsets(ctx, &groups[i])
 		if failure != nil {
 			return list, errors.Join(err, failure)
 		}
-		list = append(list, deletion("group "+id, human.Count(len(offsets.Sorted()), "committed offset")))
+		noun := "committed offset"
+		if groups[i].Type == ShareGroup {
+			noun = "start offset"
+		}
+		list = append(list, deletion("group "+id, human.Count(len(offsets), noun)))
 	}
 	return list, err
 }
@@ -75,13 +80,17 @@ func (c *Client) PreviewDeleteOffsets(ctx context.Context, id string, topics ...
 	if err != nil {
 		return nil, err
 	}
-	if _, err := c.group(ctx, id); err != nil {
+	g, err := c.group(ctx, id)
+	if err == nil && g.Type == ShareGroup {
+		err = c.checkShareDeletion(ctx, g, in)
+	}
+	if err != nil {
 		return nil, err
 	}
-	offsets, err := c.committedOffsets(ctx, id)
-	for _, o := range offsets.Sorted() {
-		if in.Lookup(o.Topic, o.Partition) {
-			list = append(list, deletion(fmt.Sprintf("offset of %s-%d", o.Topic, o.Partition), fmt.Sprint(o.At)))
+	offsets, err := c.groupOffsets(ctx, g)
+	for _, p := range slices.SortedFunc(maps.Keys(offsets), topic.Partition.Compare) {
+		if in.Lookup(p.Topic, p.Partition) {
+			list = append(list, deletion("offset of "+p.String(), fmt.Sprint(offsets[p].offset)))
 		}
 	}
 	return list, err

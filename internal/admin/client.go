@@ -59,12 +59,15 @@ func Connect(ctx context.Context, brokers Brokers) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Client{kafka: kafka, adm: kadm.NewClient(kafka)}
+	c := NewClient(kafka)
 	if brokers.Timeout > 0 {
 		c.adm.SetTimeoutMillis(int32(min(brokers.Timeout.Milliseconds(), math.MaxInt32)))
 	}
 	return c, nil
 }
+
+// NewClient returns a Client that uses the connections of a franz-go client. Closing either closes both.
+func NewClient(kafka *kgo.Client) *Client { return &Client{kafka: kafka, adm: kadm.NewClient(kafka)} }
 
 // Close closes the connections.
 func (c *Client) Close() { c.kafka.Close() }

@@ -38,6 +38,10 @@ func describeFeatures(ctx context.Context, from kmsg.Requestor) (map[string]Feat
 	if err != nil {
 		return nil, err
 	}
+	return featuresOf(resp), nil
+}
+
+func featuresOf(resp *kmsg.ApiVersionsResponse) map[string]Feature {
 	features := map[string]Feature{}
 	for _, f := range resp.SupportedFeatures {
 		features[f.Name] = Feature{Name: f.Name, MinLevel: f.MinVersion, MaxLevel: f.MaxVersion}
@@ -47,7 +51,7 @@ func describeFeatures(ctx context.Context, from kmsg.Requestor) (map[string]Feat
 		f.Name, f.Level, f.Release = finalized.Name, finalized.MaxVersionLevel, releaseOf(finalized.Name, finalized.MaxVersionLevel)
 		features[f.Name] = f
 	}
-	return features, nil
+	return features
 }
 
 // ListFeatures returns the features that a broker supports or that the cluster has enabled, sorted by name.
@@ -110,6 +114,7 @@ type FeatureChange struct {
 // A FeaturePlan lists the changes that UpdateFeatures makes.
 type FeaturePlan struct {
 	Changes     []FeatureChange `json:"changes"` // sorted by name
+	Warnings    []string        `json:"warnings,omitempty"`
 	upgradeType int8
 }
 
@@ -130,6 +135,9 @@ func (c *Client) PlanFeatures(ctx context.Context, o FeatureOptions) (*FeaturePl
 		return nil, err
 	}
 	plan, err := planFeatures(features, o)
+	if err == nil {
+		err = c.checkFeatureAPIs(ctx, plan, o.Levels)
+	}
 	if err == nil {
 		err = c.validateFeatures(ctx, plan)
 	}

@@ -17,6 +17,17 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
+// The types of groups.
+const (
+	ClassicGroup  = "classic"
+	ConsumerGroup = "consumer"
+	ShareGroup    = "share"
+	StreamsGroup  = "streams"
+)
+
+// GroupTypes returns all types of groups.
+func GroupTypes() []string { return []string{ClassicGroup, ConsumerGroup, ShareGroup, StreamsGroup} }
+
 // A Group is a group of any type. ListGroups sets only the first four fields.
 type Group struct {
 	Group       string            `json:"group"`
@@ -27,6 +38,8 @@ type Group struct {
 	Members     []GroupMember     `json:"members,omitempty"`
 	Partitions  []*GroupPartition `json:"partitions,omitempty"`
 	Totals      *GroupTotals      `json:"totals,omitempty"`
+	Topology    *Topology         `json:"topology,omitempty"` // of a streams group
+	Configs     map[string]string `json:"configs,omitempty"`  // those set on a share group or streams group
 }
 
 // GroupTotals sums up the partitions of a group.
@@ -64,18 +77,20 @@ type GroupMember struct {
 	Host       string             `json:"host"`
 	Assigned   map[string][]int32 `json:"assigned"`
 	Subscribed []string           `json:"subscribed,omitempty"` // topic names, without the matches of a broker-side pattern
+	Streams    *StreamsMember     `json:"streams,omitempty"`
 }
 
 // A GroupPartition is a group's progress in one partition. Each offset and lag may be Unknown.
 type GroupPartition struct {
-	Topic      string `json:"topic"`
-	Partition  int32  `json:"partition"`
-	Committed  int64  `json:"committed"`
-	Start      int64  `json:"start"`
-	End        int64  `json:"end"`
-	Lag        int64  `json:"lag"`
-	LagSeconds int64  `json:"lagSeconds"` // age of the first unread record
-	Member     string `json:"member,omitempty"`
+	Topic      string   `json:"topic"`
+	Partition  int32    `json:"partition"`
+	Committed  int64    `json:"committed"` // for a share group, its start offset
+	Start      int64    `json:"start"`
+	End        int64    `json:"end"`
+	Lag        int64    `json:"lag"`
+	LagSeconds int64    `json:"lagSeconds"` // age of the first unread record
+	Member     string   `json:"member,omitempty"`
+	Members    []string `json:"members,omitempty"` // in a share group, instead of Member
 }
 
 // ListGroups returns the groups of all brokers, sorted by ID. If some brokers fail, it returns the groups of the others
@@ -97,17 +112,26 @@ func (c *Client) ListGroups(ctx context.Context) (list []Group, _ error) {
 	return list, errors.Join(errs...)
 }
 
-// ErrNoGroup means that no classic group and no consumer group has the given ID.
-var ErrNoGroup = errors.New("no such classic or consumer group")
+// ErrNoGroup means that no group has the given ID.
+var ErrNoGroup = errors.New("no such group")
 
-// group returns the state and the members of a group. It tries the classic protocol first.
-func (c *Client) group(ctx context.Context, id string) (*Group, error) {
+// group returns the state and the members of a group of any type. Each type has its own request.
+func (c *Client) group(ctx context.Context, id string) (g *Group, err error) {
+	for _, describe := range []func(context.Context, string) (*Group, error){c.classicGroup, c.consumerGroup, c.shareGroup, c.streamsGroup} {
+		if g, err = describe(ctx, id); !errors.Is(err, ErrNoGroup) {
+			break
+		}
+	}
+	return g, err
+}
+
+func (c *Client) classicGroup(ctx context.Context, id string) (*Group, error) {
 	described, err := c.adm.DescribeGroups(ctx, id)
 	d := described[id]
 	if d.State == "Dead" || errors.Is(d.Err, kerr.GroupIDNotFound) {
-		return c.consumerGroup(ctx, id)
+		return nil, groupError(id, ErrNoGroup)
 	}
-	g := &Group{Group: id, Type: "classic", State: d.State, Coordinator: d.Coordinator.NodeID, Assignor: d.Protocol}
+	g := &Group{Group: id, Type: ClassicGroup, State: d.State, Coordinator: d.Coordinator.NodeID, Assignor: d.Protocol}
 	for _, m := range d.Members {
 		assigned := map[string][]int32{}
 		if a, ok := m.Assigned.AsConsumer(); ok {
@@ -119,7 +143,7 @@ func (c *Client) group(ctx context.Context, id string) (*Group, error) {
 		if join, ok := m.Join.AsConsumer(); ok {
 			subscribed = join.Topics
 		}
-		g.Members = append(g.Members, GroupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned, subscribed})
+		g.Members = append(g.Members, GroupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned, subscribed, nil})
 	}
 	return g, cmp.Or(err, d.Err)
 }
@@ -128,15 +152,15 @@ func (c *Client) consumerGroup(ctx context.Context, id string) (*Group, error) {
 	described, err := c.adm.DescribeConsumerGroups(ctx, id)
 	d := described[id]
 	if errors.Is(d.Err, kerr.GroupIDNotFound) || errors.Is(d.Err, kerr.UnsupportedVersion) {
-		return nil, fmt.Errorf("group %q: %w", id, ErrNoGroup)
+		return nil, groupError(id, ErrNoGroup)
 	}
-	g := &Group{Group: id, Type: "consumer", State: d.State, Coordinator: d.Coordinator.NodeID, Assignor: d.AssignorName}
+	g := &Group{Group: id, Type: ConsumerGroup, State: d.State, Coordinator: d.Coordinator.NodeID, Assignor: d.AssignorName}
 	for _, m := range d.Members {
 		assigned := map[string][]int32{}
 		for _, t := range m.Assignment.Sorted() {
 			assigned[t.Topic] = t.Partitions
 		}
-		g.Members = append(g.Members, GroupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned, m.SubscribedTopics})
+		g.Members = append(g.Members, GroupMember{m.MemberID, m.InstanceID, m.ClientID, m.ClientHost, assigned, m.SubscribedTopics, nil})
 	}
 	return g, cmp.Or(err, d.Err)
 }
@@ -149,29 +173,45 @@ func (c *Client) DescribeGroup(ctx context.Context, id string) (*Group, error) {
 		return nil, err
 	}
 	wholeTopics := func(used kadm.TopicsSet) (kadm.TopicsSet, error) { return c.allPartitions(ctx, g, used) }
-	if err := c.loadSelectedOffsets(ctx, g, wholeTopics); err != nil {
+	if err := c.loadSelectedOffsets(ctx, g, true, wholeTopics); err != nil {
 		return nil, err
 	}
 	if err := c.loadTimeLag(ctx, g.Partitions); err != nil {
 		return nil, err
 	}
 	g.Totals = totalsOf(g.Partitions)
-	return g, nil
+	if g.Type == ShareGroup || g.Type == StreamsGroup {
+		g.Configs, err = c.groupConfigs(ctx, id)
+	}
+	return g, err
 }
 
-// allPartitions adds the other partitions of the used topics and of the members' subscriptions to used, and returns it. It
-// adds nothing for a topic that does not exist or that the user may not describe.
+// allPartitions adds the other partitions of the used topics, of the members' subscriptions and of the topology's inputs to
+// used, and returns it.
 func (c *Client) allPartitions(ctx context.Context, g *Group, used kadm.TopicsSet) (kadm.TopicsSet, error) {
 	names := used.Topics()
 	for _, m := range g.Members {
 		names = append(names, m.Subscribed...)
 	}
+	if g.Topology != nil {
+		for _, s := range g.Topology.Subtopologies {
+			names = append(names, s.inputs()...)
+		}
+	}
+	existing, err := c.existingPartitions(ctx, names)
+	existing.Each(func(name string, index int32) { used.Add(name, index) })
+	return used, err
+}
+
+// existingPartitions returns the partitions of topics. It has none for a topic that does not exist or that the user may not
+// describe.
+func (c *Client) existingPartitions(ctx context.Context, names []string) (set kadm.TopicsSet, _ error) {
 	var req kmsg.MetadataRequest // not kadm, which fails if one topic is not authorized
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
 	if len(req.Topics) == 0 {
-		return used, nil
+		return nil, nil
 	}
 	resp, err := req.RequestWith(ctx, c.kafka)
 	if err != nil {
@@ -180,17 +220,36 @@ func (c *Client) allPartitions(ctx context.Context, g *Group, used kadm.TopicsSe
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if t.Topic != nil {
-				used.Add(*t.Topic, p.Partition)
+				set.Add(*t.Topic, p.Partition)
 			}
 		}
 	}
-	return used, nil
+	return set, nil
 }
 
-// loadOffsets fills g.Partitions for the given partitions. If in is nil, it uses every partition that has a committed
-// offset or is assigned to a member.
-func (c *Client) loadOffsets(ctx context.Context, g *Group, in kadm.TopicsSet) error {
-	return c.loadSelectedOffsets(ctx, g, func(used kadm.TopicsSet) (kadm.TopicsSet, error) {
+// progress is what a coordinator reports about one partition of a group. Either number may be Unknown.
+type progress struct{ offset, lag int64 }
+
+// groupOffsets returns the committed offsets of a group, or the start offsets of a share group.
+func (c *Client) groupOffsets(ctx context.Context, g *Group) (map[topic.Partition]progress, error) {
+	if g.Type == ShareGroup {
+		return c.shareOffsets(ctx, g.Group)
+	}
+	committed, err := c.adm.FetchOffsets(ctx, g.Group)
+	if err = cmp.Or(err, committed.Error()); err != nil {
+		return nil, groupError(g.Group, err)
+	}
+	offsets := map[topic.Partition]progress{}
+	committed.Each(func(o kadm.OffsetResponse) {
+		offsets[topic.Partition{Topic: o.Topic, Partition: o.Partition}] = progress{offset: o.At, lag: Unknown}
+	})
+	return offsets, nil
+}
+
+// loadOffsets fills g.Partitions for the given partitions. If in is nil, it uses every partition that has an offset or is
+// assigned to a member.
+func (c *Client) loadOffsets(ctx context.Context, g *Group, exists bool, in kadm.TopicsSet) error {
+	return c.loadSelectedOffsets(ctx, g, exists, func(used kadm.TopicsSet) (kadm.TopicsSet, error) {
 		if in == nil {
 			return used, nil
 		}
@@ -199,18 +258,24 @@ func (c *Client) loadOffsets(ctx context.Context, g *Group, in kadm.TopicsSet) e
 }
 
 // loadSelectedOffsets fills g.Partitions for the partitions that choose returns. choose receives the partitions that have
-// a committed offset or are assigned to a member.
-func (c *Client) loadSelectedOffsets(ctx context.Context, g *Group, choose func(used kadm.TopicsSet) (kadm.TopicsSet, error)) error {
-	committed, err := c.adm.FetchOffsets(ctx, g.Group)
-	if err = cmp.Or(err, committed.Error()); err != nil {
-		return err
+// an offset or are assigned to a member.
+func (c *Client) loadSelectedOffsets(ctx context.Context, g *Group, exists bool, choose func(used kadm.TopicsSet) (kadm.TopicsSet, error)) (err error) {
+	var offsets map[topic.Partition]progress
+	if exists {
+		if offsets, err = c.groupOffsets(ctx, g); err != nil {
+			return err
+		}
 	}
-	all, owners := committed.Partitions(), map[topic.Partition]string{}
+	all, owners := kadm.TopicsSet{}, map[topic.Partition][]string{}
+	for p := range offsets {
+		all.Add(p.Topic, p.Partition)
+	}
 	for _, m := range g.Members {
 		for name, partitions := range m.Assigned {
-			for _, p := range partitions {
-				all.Add(name, p)
-				owners[topic.Partition{Topic: name, Partition: p}] = m.ID
+			for _, index := range partitions {
+				p := topic.Partition{Topic: name, Partition: index}
+				all.Add(name, index)
+				owners[p] = append(owners[p], m.ID)
 			}
 		}
 	}
@@ -219,16 +284,22 @@ func (c *Client) loadSelectedOffsets(ctx context.Context, g *Group, choose func(
 		return err
 	}
 	in.Sorted().Each(func(name string, index int32) {
-		p := &GroupPartition{name, index, Unknown, Unknown, Unknown, Unknown, Unknown, owners[topic.Partition{Topic: name, Partition: index}]}
-		if o, ok := committed.Lookup(name, index); ok {
-			p.Committed = o.At
+		key := topic.Partition{Topic: name, Partition: index}
+		p := &GroupPartition{Topic: name, Partition: index, Committed: Unknown, Start: Unknown, End: Unknown, Lag: Unknown, LagSeconds: Unknown}
+		if o, ok := offsets[key]; ok {
+			p.Committed, p.Lag = o.offset, max(o.lag, Unknown)
+		}
+		if g.Type == ShareGroup {
+			p.Members = owners[key]
+		} else if ids := owners[key]; len(ids) > 0 {
+			p.Member = ids[len(ids)-1]
 		}
 		g.Partitions = append(g.Partitions, p)
 	})
 	return c.loadLogOffsets(ctx, g.Partitions, in.Topics())
 }
 
-// loadLogOffsets sets Start, End and Lag. They stay Unknown for a partition without a leader.
+// loadLogOffsets sets Start, End and, unless the coordinator has reported it, Lag. They stay Unknown for a partition without a leader.
 func (c *Client) loadLogOffsets(ctx context.Context, list []*GroupPartition, topics []string) error {
 	if len(topics) == 0 {
 		return nil
@@ -236,7 +307,7 @@ func (c *Client) loadLogOffsets(ctx context.Context, list []*GroupPartition, top
 	starts, startErr := c.adm.ListStartOffsets(ctx, topics...)
 	ends, endErr := c.adm.ListEndOffsets(ctx, topics...)
 	for _, p := range list {
-		if p.Start, p.End = p.offsetIn(starts), p.offsetIn(ends); p.End >= 0 && p.Committed >= 0 {
+		if p.Start, p.End = p.offsetIn(starts), p.offsetIn(ends); p.End >= 0 && p.Committed >= 0 && p.Lag < 0 {
 			p.Lag = max(0, p.End-p.Committed)
 		}
 	}
@@ -265,7 +336,7 @@ func (c *Client) loadTimeLag(ctx context.Context, list []*GroupPartition) error 
 	for _, p := range list {
 		switch at := max(p.Start, p.Committed); {
 		case p.Lag < 0:
-		case at >= p.End:
+		case at >= p.End, p.Lag == 0:
 			p.LagSeconds = 0
 		default:
 			if from[p.Topic] == nil {

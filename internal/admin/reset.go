@@ -20,6 +20,7 @@ type ResetOptions struct {
 	To      *Position
 	Offsets kadm.Offsets // explicit offsets, which also select the partitions
 	Shift   int64        // added to each committed offset
+	Share   bool         // the group must be a share group, and is created as one if it does not exist
 }
 
 // partitionsOf resolves names of the form TOPIC or TOPIC:0,1,2. It returns nil if there are no names.
@@ -57,10 +58,12 @@ type ResetPlan struct {
 	Group      string         `json:"group"`
 	Changes    []OffsetChange `json:"changes"` // sorted by topic and partition
 	hasMembers bool
+	share      bool
 }
 
 // PlanReset computes new offsets for a group, which does not have to exist yet. It clamps each offset to the range of
-// its log, and fails for a partition that is assigned to a member.
+// its log, and fails for a partition that is assigned to a member, and for a share group that has members. The repartition
+// topics of a streams group are reset only if they are named, because the application writes their records again.
 func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*ResetPlan, error) {
 	in, err := c.partitionsOf(ctx, o.Topics)
 	if err != nil {
@@ -69,15 +72,20 @@ func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*Res
 	if o.Offsets != nil {
 		in = o.Offsets.TopicsSet()
 	}
-	g, err := c.group(ctx, id)
-	if errors.Is(err, ErrNoGroup) && in != nil {
-		g, err = &Group{Group: id}, nil
+	g, exists, err := c.groupToReset(ctx, id, o.Share)
+	switch {
+	case err != nil:
+		return nil, err
+	case !exists && in == nil:
+		return nil, fmt.Errorf("%w; to create it, name its topics", groupError(id, ErrNoGroup))
+	case g.Type == ShareGroup && len(g.Members) > 0:
+		return nil, shareMembersError(id)
 	}
-	if err != nil {
+	if err := c.loadOffsets(ctx, g, exists, in); err != nil {
 		return nil, err
 	}
-	if err := c.loadOffsets(ctx, g, in); err != nil {
-		return nil, err
+	if in == nil {
+		g.Partitions = slices.DeleteFunc(g.Partitions, func(p *GroupPartition) bool { return g.Topology.topic(p.Topic).Role == repartitionRole })
 	}
 	if len(g.Partitions) == 0 {
 		return nil, fmt.Errorf("group %q has no committed offsets: name the topics to reset", id)
@@ -86,7 +94,17 @@ func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*Res
 	if err != nil {
 		return nil, err
 	}
-	return &ResetPlan{Group: id, Changes: changes, hasMembers: len(g.Members) > 0}, nil
+	return &ResetPlan{Group: id, Changes: changes, hasMembers: len(g.Members) > 0, share: g.Type == ShareGroup}, nil
+}
+
+func (c *Client) groupToReset(ctx context.Context, id string, share bool) (g *Group, exists bool, err error) {
+	if share {
+		return c.asShareGroup(ctx, id)
+	}
+	if g, err = c.group(ctx, id); errors.Is(err, ErrNoGroup) {
+		return &Group{Group: id}, false, nil
+	}
+	return g, true, err
 }
 
 func (c *Client) offsetChanges(ctx context.Context, partitions []*GroupPartition, o *ResetOptions) (changes []OffsetChange, err error) {
@@ -125,6 +143,9 @@ func (o *ResetOptions) target(p *GroupPartition, atTime int64) (int64, error) {
 
 // ResetOffsets commits the offsets of a plan. Only a gregor coordinator accepts that while the group has members.
 func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
+	if plan.share {
+		return c.alterShareOffsets(ctx, plan)
+	}
 	topics, err := c.adm.ListTopicsWithInternal(ctx)
 	if err != nil {
 		return err
@@ -156,10 +177,16 @@ func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
 }
 
 // DeleteOffsets deletes a group's offsets for the given topics (each TOPIC or TOPIC:0,1,2), and returns the partitions
-// whose offsets it deleted. The coordinator rejects topics that a member subscribes to.
+// whose offsets it deleted. The coordinator rejects topics that a member subscribes to. A share group must be empty, and
+// loses the offsets of whole topics.
 func (c *Client) DeleteOffsets(ctx context.Context, id string, topics ...string) (deleted []topic.Partition, _ error) {
 	in, err := c.partitionsOf(ctx, topics)
 	if err != nil {
+		return nil, err
+	}
+	if g, err := c.shareGroup(ctx, id); err == nil {
+		return c.deleteShareOffsets(ctx, g, in)
+	} else if !errors.Is(err, ErrNoGroup) {
 		return nil, err
 	}
 	committed, err := c.committedOffsets(ctx, id) // the coordinator also reports success for a partition without an offset

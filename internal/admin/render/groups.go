@@ -17,22 +17,38 @@ func Groups(list []admin.Group) string {
 	return table("GROUP,TYPE,STATE,COORDINATOR", list, func(g admin.Group) []any { return []any{g.Group, g.Type, g.State, g.Coordinator} })
 }
 
-// Group returns a summary line, a table of partitions with its totals and, if the group has members, a table of them.
+// Group returns a summary line, the configs that are set, a table of partitions with its totals, the members and the topology.
 func Group(g *admin.Group) string {
-	text := fmt.Sprintf("group %s: %s, %s, coordinator %d, assignor %s\n\n", g.Group, g.Type, g.State, g.Coordinator, human.Printable(cmp.Or(g.Assignor, "-")))
-	text += table("TOPIC,PARTITION,COMMITTED,END,LAG,SECONDS,MEMBER", g.Partitions, func(p *admin.GroupPartition) []any {
-		return []any{p.Topic, p.Partition, p.Committed, p.End, p.Lag, p.LagSeconds, p.Member}
-	})
-	if text += groupTotals(g.Totals); len(g.Members) == 0 {
-		return text
+	text := fmt.Sprintf("group %s: %s, %s, coordinator %d, assignor %s\n", g.Group, g.Type, g.State, g.Coordinator, human.Printable(cmp.Or(g.Assignor, "-")))
+	text += lines(slices.Sorted(maps.Keys(g.Configs)), func(key string) string { return "  " + human.Printable(key+"="+g.Configs[key]) })
+	return text + "\n" + groupPartitions(g) + groupMembers(g) + topology(g.Topology)
+}
+
+func groupPartitions(g *admin.Group) string {
+	if g.Type == admin.ShareGroup {
+		return table("TOPIC,PARTITION,START,END,LAG,SECONDS,MEMBERS", g.Partitions, func(p *admin.GroupPartition) []any {
+			return []any{p.Topic, p.Partition, p.Committed, p.End, p.Lag, p.LagSeconds, len(p.Members)}
+		}) + groupTotals(g.Totals, "start offset")
 	}
-	return text + "\n" + table("MEMBER,INSTANCE,CLIENT,HOST,ASSIGNED", g.Members, func(m admin.GroupMember) []any {
+	return table("TOPIC,PARTITION,COMMITTED,END,LAG,SECONDS,MEMBER", g.Partitions, func(p *admin.GroupPartition) []any {
+		return []any{p.Topic, p.Partition, p.Committed, p.End, p.Lag, p.LagSeconds, p.Member}
+	}) + groupTotals(g.Totals, "committed offset")
+}
+
+func groupMembers(g *admin.Group) string {
+	switch {
+	case len(g.Members) == 0:
+		return ""
+	case g.Type == admin.StreamsGroup:
+		return "\n" + streamsMembers(g.Members)
+	}
+	return "\n" + table("MEMBER,INSTANCE,CLIENT,HOST,ASSIGNED", g.Members, func(m admin.GroupMember) []any {
 		return []any{m.ID, *cmp.Or(m.Instance, new("")), m.ClientID, strings.TrimPrefix(m.Host, "/"), partitionsByTopic(m.Assigned, ":")}
 	})
 }
 
 // groupTotals returns the total lag, and one line for each kind of partition that the total leaves out.
-func groupTotals(t *admin.GroupTotals) string {
+func groupTotals(t *admin.GroupTotals, offsetName string) string {
 	if t == nil {
 		return ""
 	}
@@ -41,7 +57,7 @@ func groupTotals(t *admin.GroupTotals) string {
 		text += ", at most " + human.Count(t.LagSeconds, "second")
 	}
 	if text += "\n"; t.Uncommitted > 0 {
-		text += fmt.Sprintf("not counted: %s in %s without a committed offset\n", human.Count(t.UncommittedOffsets, "offset"), human.Count(t.Uncommitted, "partition"))
+		text += fmt.Sprintf("not counted: %s in %s without a %s\n", human.Count(t.UncommittedOffsets, "offset"), human.Count(t.Uncommitted, "partition"), offsetName)
 	}
 	if t.Unavailable > 0 {
 		text += fmt.Sprintf("not counted: %s whose end offset is unavailable\n", human.Count(t.Unavailable, "partition"))
