@@ -29,7 +29,7 @@ var (
 	what         = flag.String("what", strings.Join(measurements(), ","), "the measurements to run")
 	chart        = flag.String("chart", "", "write an SVG chart of the figures of -what node to this file")
 	chartOfThree = flag.String("chart.replication", "", "write an SVG chart of the replication and failover times to this file")
-	rounds       = flag.Int("rounds", 12, "rounds of -what copy and catchup, of which the first third is a warm-up")
+	rounds       = flag.Int("rounds", 12, "rounds of -what basics, catchup, copy, share and sharelatency, of which the first third is a warm-up")
 	fill         = flag.Int("catchup.mb", 1000, "megabytes that the follower of -what catchup has to fetch in each round")
 	stored       = flag.Int("copy.mb", 300, "megabytes that -what copy produces in each round")
 	sampled      = flag.Int("latency.records", 60_000, "records that -what latency produces, of which the first half is a warm-up")
@@ -88,6 +88,9 @@ func main() {
 	}
 	if *rounds < 1 || *fill < 1 || *copied < 1 || *stored*1e6 < 4**copied || *sampled < 4000 {
 		log.Fatal("-rounds, -catchup.mb and -copy.bytes must be positive, -copy.mb must hold 4 batches, and -latency.records must be at least 4000")
+	}
+	if *shareTime <= 0 || !slices.ContainsFunc(acknowledgementStyles, acknowledgementStyle.selected) {
+		log.Fatal(`-share.time must be positive, and -share.acks must match a style, as "request", "type" and "ranges" do`)
 	}
 	names := strings.Split(*what, ",")
 	for _, name := range names {
@@ -151,6 +154,8 @@ func measure(name string, c *cluster) {
 	}
 	if name == "outage" {
 		c.more = outageProperties
+	} else if strings.HasPrefix(name, "share") {
+		c.more = shareProperties
 	}
 	c.start()
 	defer c.remove()

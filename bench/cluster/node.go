@@ -17,7 +17,8 @@ var ofOneNode = map[string]func(*cluster){
 	"node":   singleNode,
 	"commit": commits, "groups": manyGroups, "rebalance": rebalance, "offsets": manyOffsets, "transactions": transactions,
 	"tls": bytesOfTLS, "guarded": guardedProduce, "logins": logins, "crowd": crowd, "hostile": hostile,
-	"changes": smallChanges,
+	"changes": smallChanges, "basics": basics,
+	"share": shareThroughput, "sharelatency": shareLatency, "shareidle": shareIdle,
 }
 
 // singleNode measures startup, memory, and the cost of producing and fetching. Lower is better for each of its figures.
