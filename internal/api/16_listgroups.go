@@ -21,7 +21,8 @@ func (s *Server) listGroups(ctx context.Context, r *Request, req *kmsg.ListGroup
 	}
 	states, types := filterMatcher(req.StatesFilter), filterMatcher(req.TypesFilter)
 	for _, g := range list {
-		if states(g.State) && types(g.Type) {
+		// Kafka's filter spells NotReady with an underscore.
+		if (states(g.State) || g.State == group.NotReady.String() && states("not_ready")) && types(g.Type) {
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{
 				Group: g.Group, ProtocolType: g.ProtocolType, GroupState: g.State, GroupType: g.Type,
 			})

@@ -275,6 +275,18 @@ func table() []spec {
 			acl: aclRule{request: onCluster(acl.Alter)},
 		},
 		{
+			key: kmsg.StreamsGroupHeartbeat, min: 0, max: 1, handler: decoded((*Server).streamsGroupHeartbeat), waits: true,
+			acl: aclRule{request: onGroup(acl.Read), inHandler: "Describe on each topic of the topology; Create on the cluster or on each missing internal topic"},
+		},
+		{
+			key: kmsg.StreamsGroupDescribe, min: 0, max: 1, handler: decoded((*Server).streamsGroupDescribe),
+			acl: aclRule{each: permission{acl.Describe, acl.Group}, items: "Groups", inHandler: "Describe on all of a group's topics"},
+		},
+		{
+			key: kmsg.StreamsGroupTopologyDescriptionUpdate, min: 0, max: 0, handler: decoded((*Server).streamsTopologyDescriptionUpdate),
+			acl: aclRule{request: onGroup(acl.Read)},
+		},
+		{
 			key: kmsg.UnregisterController, min: 0, max: 0, handler: decoded((*Server).unregisterController), route: forwarded,
 			acl: aclRule{request: onCluster(acl.Alter)},
 		},

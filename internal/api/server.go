@@ -121,6 +121,7 @@ type Server struct {
 	forControllers   bool
 	fetchMaxBytes    int  // fetch.max.bytes
 	consumerProtocol bool // group.coordinator.rebalance.protocols includes "consumer"
+	streamsProtocol  bool // it includes "streams"
 
 	verificationSetting atomic.Pointer[verificationSetting] // see verificationEnabled
 
@@ -170,6 +171,7 @@ func newServer(d Deps, forControllers bool) *Server {
 	s.largeMembers.turn = wire.NewBudget(1)
 	s.groupListers, s.transactionListers = wire.NewBudget(listersMax), wire.NewBudget(listersMax)
 	s.consumerProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "consumer")
+	s.streamsProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "streams")
 	for _, row := range specs() {
 		if !row.servedOn(forControllers) {
 			continue

@@ -28,6 +28,7 @@ func (b *Broker) groupOptions() group.Options {
 		Partitions: b.partitionCount(topic.ConsumerOffsets),
 		Metadata:   b.quorum.Image,
 		Settings:   b.groupSettings,
+		Streams:    b.streamsOptions(c),
 		MaxBatch:   b.maxMessageBytes(topic.ConsumerOffsets),
 		Codec:      record.Codec(c.Int("offsets.topic.compression.codec")),
 		Random: func(partition int32) io.Reader {

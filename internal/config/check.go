@@ -20,7 +20,7 @@ func (b *Broker) combinationErrors() []error {
 		b.familyErrors("log.roll.jitter.ms", 0), b.familyErrors("log.flush.interval.ms", 0),
 		[]error{
 			b.checkLoadFactor(), b.checkCleaner(), b.checkCordoned(), b.checkQuotaCallback(), b.checkConnections(),
-			b.checkAssignors(), b.checkShareGroups(), b.checkConsumerGroups(), b.Topic(nil).checkCombinations(),
+			b.checkAssignors(), b.checkShareGroups(), b.checkStreamsGroups(), b.checkConsumerGroups(), b.Topic(nil).checkCombinations(),
 		})
 }
 

@@ -36,6 +36,9 @@ func (b *Broker) ValidateGroup(overrides map[string]string) error {
 	if err := validateShareGroup(overrides); err != nil {
 		return err
 	}
+	if err := validateStreamsGroup(overrides); err != nil {
+		return err
+	}
 	for _, limit := range groupLimits {
 		if err := b.checkGroupLimits(overrides, limit.key, limit.low, limit.high); err != nil {
 			return err
@@ -84,18 +87,40 @@ func (b *Broker) groupInt(overrides map[string]string, key string) int {
 	return b.Int("group." + key)
 }
 
-// GroupMilliseconds returns the group's override of a broker key, clamped to the broker's current limits. Without an
+// GroupLong returns the group's override of a numeric broker key, clamped to the broker's current limits. Without an
 // override it returns the broker's value.
-func (b *Broker) GroupMilliseconds(overrides map[string]string, name string) time.Duration {
+func (b *Broker) GroupLong(overrides map[string]string, name string) int64 {
 	key := strings.TrimPrefix(name, "group.")
-	if _, own := overrides[key]; own {
-		for _, limit := range groupLimits {
-			if limit.key == key {
-				return time.Duration(min(max(b.groupInt(overrides, key), b.Int(limit.low)), b.Int(limit.high))) * time.Millisecond
-			}
+	text, own := overrides[key]
+	if !own {
+		return b.Long(name)
+	}
+	n, err := parseInteger(text, 64)
+	if err != nil {
+		return b.Long(name)
+	}
+	for _, limit := range groupLimits {
+		if limit.key == key && limit.low != "" {
+			n = max(n, b.Long(limit.low))
+		}
+		if limit.key == key && limit.high != "" {
+			n = min(n, b.Long(limit.high))
 		}
 	}
-	return b.Milliseconds(name)
+	return n
+}
+
+// GroupList returns the group's override of a broker key that is a list, or else the broker's value.
+func (b *Broker) GroupList(overrides map[string]string, name string) []string {
+	if text, own := overrides[strings.TrimPrefix(name, "group.")]; own {
+		return SplitList(text)
+	}
+	return b.List(name)
+}
+
+// GroupMilliseconds is GroupLong for a key that counts milliseconds.
+func (b *Broker) GroupMilliseconds(overrides map[string]string, name string) time.Duration {
+	return time.Duration(b.GroupLong(overrides, name)) * time.Millisecond
 }
 
 // Assignors returns group.consumer.assignors, with short names for Kafka's classes.

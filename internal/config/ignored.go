@@ -26,7 +26,6 @@ var ignoreReasons = []*IgnoreReason{
 	{"assertions", "OAuth assertions", "it does not request tokens with JWT bearer assertions", SeverityWarning},
 	{"scopes", "OAuth scopes", "it authorizes by the token's subject and does not read the scopes of signed tokens", SeverityInfo},
 	{"share", "Share groups", "it does not implement share groups", SeverityInfo},
-	{"streams", "Streams groups", "it does not implement the streams rebalance protocol", SeverityInfo},
 	{"tiered", "Tiered storage", "it does not implement tiered storage", SeverityWarning},
 	{"unreleased", "Features in development", "it does not implement features that Kafka has not finished", SeverityWarning},
 	{"removed", "Keys of older Kafka releases", "only older Kafka releases support the setting", SeverityWarning},

@@ -22,6 +22,10 @@ var readHere = []string{
 	"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "cordoned.log.dirs", "gregor.http.listener",
 	"max.connections.per.ip.overrides", "controller.quorum.voters", "controller.quorum.auto.join.enable", "group.consumer.assignors",
 	"client.quota.callback.class",
+	"group.streams.assignors", "group.streams.assignor.name", "group.streams.topology.description.plugin.class",
+	"group.streams.min.assignment.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.min.session.timeout.ms",
+	"group.streams.max.assignment.interval.ms", "group.streams.max.heartbeat.interval.ms", "group.streams.max.session.timeout.ms",
+	"group.streams.max.standby.replicas", "group.streams.min.task.offset.interval.ms",
 	"group.consumer.min.assignment.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.min.session.timeout.ms",
 	"group.consumer.max.assignment.interval.ms", "group.consumer.max.heartbeat.interval.ms", "group.consumer.max.session.timeout.ms",
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
+	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -99,6 +100,10 @@ var codes = []struct {
 	{group.ErrUnsupportedAssignor, kerr.UnsupportedAssignor, nil},
 	{group.ErrInvalidRegularExpression, kerr.InvalidRegularExpression, nil},
 	{group.ErrNoMemberEpochs, kerr.UnsupportedVersion, nil},
+	{group.ErrDescriptionsDisabled, kerr.UnsupportedVersion, nil},
+	{group.ErrDescriptionNotStored, kerr.StreamsTopologyDescriptionUpdateFailed, nil},
+	{streams.ErrInvalidTopology, kerr.StreamsInvalidTopology, nil},
+	{streams.ErrInvalidRequest, kerr.InvalidRequest, nil},
 	{txn.ErrInvalidID, kerr.InvalidRequest, nil},
 	{txn.ErrInvalidTimeout, kerr.InvalidTransactionTimeout, nil},
 	{txn.ErrUnknownID, kerr.TransactionalIDNotFound, nil},

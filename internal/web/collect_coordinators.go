@@ -27,6 +27,8 @@ var (
 	}
 	consumerGroups = gauge("kafka_server_group_coordinator_metrics_consumer_group_count",
 		"Groups that use the consumer protocol (KIP-848), by state.", "state")
+	streamsGroups = gauge("kafka_server_group_coordinator_metrics_streams_group_count",
+		"Groups that use the streams protocol (KIP-1071), by state.", "state")
 	groupMembers = gauge("gregor_group_members", "Members of the groups that this broker coordinates.")
 	groupShards  = gauge("gregor_group_coordinator_partitions",
 		"Partitions of __consumer_offsets that this broker leads.")
@@ -59,6 +61,10 @@ func writeGroupCounts(w *metrics.Writer, stats *group.Stats) {
 	w.Begin(consumerGroups)
 	for _, state := range []group.State{group.Empty, group.Assigning, group.Reconciling, group.Stable} {
 		w.Int(int64(stats.ConsumerGroups[state]), strings.ToLower(state.String()))
+	}
+	w.Begin(streamsGroups)
+	for _, state := range []group.State{group.Empty, group.Assigning, group.Reconciling, group.Stable, group.NotReady} {
+		w.Int(int64(stats.StreamsGroups[state]), strings.ToLower(state.String()))
 	}
 	w.Single(groupMembers, int64(stats.Members))
 	w.Single(groupShards, int64(stats.Shards))

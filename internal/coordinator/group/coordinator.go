@@ -29,6 +29,7 @@ type Options struct {
 	Partitions func() int32
 	Metadata   func() *metadata.Image
 	Settings   func(group string) Settings
+	Streams    StreamsOptions   // default: Kafka's defaults
 	MaxBatch   func() int       // current max.message.bytes of the topic; default 1 MiB
 	Codec      record.Codec     // offsets.topic.compression.codec
 	Now        func() time.Time // default time.Now
@@ -64,6 +65,9 @@ func New(o Options) *Coordinator {
 	}
 	if o.Random == nil {
 		o.Random = func(int32) io.Reader { return random.Host("members") }
+	}
+	if o.Streams.Settings == nil {
+		o.Streams = defaultStreamsOptions()
 	}
 	if o.MaxBatch == nil {
 		o.MaxBatch = coordinator.DefaultMaxBatch

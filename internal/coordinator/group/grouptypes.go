@@ -1,6 +1,9 @@
 package group
 
-import "github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+import (
+	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
+)
 
 // The group types, as ListGroups reports them.
 const (
@@ -23,9 +26,8 @@ func typeOfKey(k keyType) groupType {
 		return groupType{typeConsumer, newConsumerGroup}
 	case k >= 9 && k <= 15:
 		return groupType{typeShare, opaque(typeShare)}
-	// Key type 16 belongs to consumer groups.
-	case k >= 17 && k <= 23:
-		return groupType{typeStreams, opaque(typeStreams)}
+	case streams.IsKeyType(int16(k)):
+		return groupType{typeStreams, newStreamsGroup}
 	}
 	return groupType{}
 }

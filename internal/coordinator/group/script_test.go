@@ -389,7 +389,7 @@ func (h *harness) rawRecord(t *testing.T, a args) {
 		key = append(key, 0, byte(len(s)))
 		key = append(key, s...)
 	}
-	r := coordinator.Record{Key: key, Value: make([]byte, 7)}
+	r := coordinator.Record{Key: key, Value: make([]byte, 15)}
 	if a.has("tombstone") {
 		r.Value = nil
 	}

@@ -33,11 +33,11 @@ type Heartbeat struct {
 
 // A Result is the content of a StreamsGroupHeartbeat response.
 type Result struct {
-	Member       *Member
-	TasksChanged bool // the member's assignment differs from that before the heartbeat
-	Status       []Status
-	Missing      []InternalTopic // topics to create, with their partition counts
-	Topology     *Topology
+	Member    *Member
+	SendTasks bool // the client may not know the member's assignment
+	Status    []Status
+	Missing   []InternalTopic // topics to create, with their partition counts
+	Topology  *Topology
 
 	EndpointEpoch int32
 	Endpoints     []*Member // the members that have an endpoint; nil if the client knows EndpointEpoch
@@ -79,6 +79,31 @@ func (h *Heartbeat) Validate() error {
 		return h.Topology.Validate()
 	}
 	return nil
+}
+
+// Texts returns the strings of the request that the group would write to the log, other than topic names and
+// subtopology IDs. Kafka cannot load a record with a string of more than 32,767 bytes.
+func (h *Heartbeat) Texts() []string {
+	texts, pairs := []string{h.MemberID}, slices.Clone(h.Tags)
+	for _, text := range []*string{h.InstanceID, h.Rack, h.ProcessID} {
+		if text != nil {
+			texts = append(texts, *text)
+		}
+	}
+	if h.Endpoint != nil {
+		texts = append(texts, h.Endpoint.Host)
+	}
+	if h.Topology != nil {
+		for _, s := range h.Topology.Subtopologies {
+			for _, t := range slices.Concat(s.Changelogs, s.RepartitionSources) {
+				pairs = append(pairs, t.Configs...)
+			}
+		}
+	}
+	for _, pair := range pairs {
+		texts = append(texts, pair.Key, pair.Value)
+	}
+	return texts
 }
 
 func compareKeys(a, b KeyValue) int { return strings.Compare(a.Key, b.Key) }
@@ -138,8 +163,11 @@ func (c *Change) Heartbeat(before *Member, h *Heartbeat) (Result, error) {
 		c.RequestShutdown(m.ID)
 	}
 
-	r := Result{Member: m, TasksChanged: !slices.Equal(before.Assigned, m.Assigned), Status: c.status(m, delayed), Missing: g.configured.missing, Topology: g.Topology}
-	endpointsChanged := !equalOptional(before.Endpoint, m.Endpoint) || r.TasksChanged && m.Endpoint != nil
+	tasksChanged := !slices.Equal(before.Assigned, m.Assigned)
+	// Kafka sends tasks only on a join or a change, so a client that has missed a response never learns them.
+	missed := h.Epoch != before.Epoch
+	r := Result{Member: m, SendTasks: tasksChanged || h.Epoch == EpochJoin || missed, Status: c.status(m, delayed), Missing: g.configured.missing, Topology: g.Topology}
+	endpointsChanged := !equalOptional(before.Endpoint, m.Endpoint) || tasksChanged && m.Endpoint != nil
 	if endpointsChanged && !creates {
 		g.endpointEpoch++
 	}

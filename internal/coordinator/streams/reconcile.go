@@ -58,3 +58,10 @@ func (g *Group) reconcile(m *Member, owned Tasks) Current {
 func (g *Group) isHeldElsewhere(m *Member, t AssignedTask) bool {
 	return t.Role == Active && g.active[t.Task] > 0 || g.local[localTask{m.ProcessID, t.Task}] > m.Assigned.copies(t.Task)
 }
+
+// CanProgress reports whether the member's next heartbeat, with its tasks revoked, would bring it closer to its target.
+func (g *Group) CanProgress(m *Member) bool {
+	next := g.reconcile(m, Tasks{})
+	next.PreviousEpoch = m.PreviousEpoch
+	return !next.equal(&m.Current)
+}

@@ -1,0 +1,51 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	descriptionPluginKey = "group.streams.topology.description.plugin.class"
+	inMemoryDescriptions = "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin"
+)
+
+// StoresTopologyDescriptions reports whether the broker keeps the topology descriptions of streams groups (KIP-1331).
+func (b *Broker) StoresTopologyDescriptions() bool {
+	return b.String(descriptionPluginKey) == inMemoryDescriptions
+}
+
+// validateStreamsGroup enforces the rules for a streams group's overrides that keys.tsv cannot express.
+func validateStreamsGroup(overrides map[string]string) error {
+	const assignor, tags = "streams.assignor.name", "streams.rack.aware.assignment.tags"
+	if name, own := overrides[assignor]; own && trim(name) != "sticky" {
+		return &ValueError{Key: assignor, Value: name, Want: "sticky, the only task assignor"}
+	}
+	list := slices.Sorted(slices.Values(SplitList(overrides[tags])))
+	if slices.Contains(list, "") || len(slices.Compact(list)) != len(list) {
+		return &ValueError{Key: tags, Value: overrides[tags], Want: "a list of different tag keys"}
+	}
+	return nil
+}
+
+// checkStreamsGroups checks the broker's settings for streams groups: the defaults must be within their limits.
+func (b *Broker) checkStreamsGroups() error {
+	const key = "group.streams.assignors"
+	if name := strings.Join(b.List(key), ","); name != "sticky" && name != "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor" {
+		return &ValueError{Key: key, Value: name, Want: "sticky; gregor cannot load Java classes"}
+	}
+	if class := b.String(descriptionPluginKey); class != "" && class != inMemoryDescriptions {
+		return &ValueError{Key: descriptionPluginKey, Value: class, Want: inMemoryDescriptions + " or no value; gregor cannot load Java classes"}
+	}
+	defaults := map[string]string{}
+	for _, k := range Keys(ScopeGroup) {
+		if strings.HasPrefix(k.Name, "streams.") && k.HasDefault {
+			defaults[k.Name], _ = b.Get("group." + k.Name)
+		}
+	}
+	if err := b.ValidateGroup(defaults); err != nil {
+		return fmt.Errorf("group.%w", err)
+	}
+	return nil
+}
