@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -17,10 +18,11 @@ import (
 const (
 	coordinatorOfGroup       = 0
 	coordinatorOfTransaction = 1
+	coordinatorOfShare       = 2 // since version 6
 )
 
-// findCoordinator returns the coordinator of a group or transactional ID. That is the leader of the partition of
-// __consumer_offsets or __transaction_state to which the key maps.
+// findCoordinator returns the coordinator of a group, transactional ID or share partition. That is the leader of the
+// partition of __consumer_offsets, __transaction_state or __share_group_state to which the key maps.
 func (s *Server) findCoordinator(ctx context.Context, r *Request, req *kmsg.FindCoordinatorRequest) (*kmsg.FindCoordinatorResponse, error) {
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	s.awaitCoordinatorFailover(ctx, r, req)
@@ -57,17 +59,23 @@ func (s *Server) coordinatorOf(r *Request, kind int8, key string, create func(to
 // coordinatingBroker returns the coordinator of a key, if that broker is unfenced. It calls create to create the
 // coordinator's topic if it is missing.
 func (s *Server) coordinatingBroker(r *Request, kind int8, key string, create func(topic string)) (*metadata.Broker, error) {
-	name, on := topic.ConsumerOffsets, acl.Group
-	switch kind {
-	case coordinatorOfGroup:
-	case coordinatorOfTransaction:
-		name, on = topic.TransactionState, acl.TransactionalID
+	var err error
+	switch {
+	case kind == coordinatorOfGroup:
+		err = s.require(r, acl.Describe, acl.Group, key)
+	case kind == coordinatorOfTransaction:
+		err = s.require(r, acl.Describe, acl.TransactionalID, key)
+	case kind == coordinatorOfShare && r.Version >= 6:
+		if err = s.require(r, acl.ClusterAction, acl.Cluster, acl.ClusterName); err == nil {
+			key, err = canonicalShareKey(key)
+		}
 	default:
-		return nil, errcode.New(kerr.InvalidRequest, "unsupported coordinator type: only group and transaction coordinators are available")
+		err = errcode.New(kerr.InvalidRequest, "unsupported coordinator type: want 0 (group), 1 (transaction) or, since version 6, 2 (share)")
 	}
-	if err := s.require(r, acl.Describe, on, key); err != nil {
+	if err != nil {
 		return nil, err
 	}
+	name := coordinatorTopic(kind)
 	create(name)
 	p, err := shardOf(s.Metadata(), name, key)
 	if err != nil {
@@ -79,6 +87,23 @@ func (s *Server) coordinatingBroker(r *Request, kind int8, key string, create fu
 		return nil, kerr.CoordinatorNotAvailable
 	}
 	return b, nil
+}
+
+// coordinatorTopic returns the topic of a type of coordinator.
+func coordinatorTopic(kind int8) string {
+	switch kind {
+	case coordinatorOfTransaction:
+		return topic.TransactionState
+	case coordinatorOfShare:
+		return topic.ShareGroupState
+	}
+	return topic.ConsumerOffsets
+}
+
+// canonicalShareKey returns the spelling of a share coordinator key that determines its shard.
+func canonicalShareKey(key string) (string, error) {
+	k, err := sharestate.ParseKey(key)
+	return k.String(), err
 }
 
 // ensureShard is like shardOf, but first creates the coordinator's topic if it is missing.

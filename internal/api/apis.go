@@ -39,7 +39,7 @@ func table() []spec {
 		},
 		{
 			key: kmsg.FindCoordinator, min: 0, max: 6, handler: decoded((*Server).findCoordinator), waits: true,
-			acl: aclRule{inHandler: "Describe on each group or transactional ID"},
+			acl: aclRule{inHandler: "Describe on each group or transactional ID; ClusterAction on the cluster for a share coordinator"},
 		},
 		{
 			key: kmsg.JoinGroup, min: 0, max: 9, handler: decoded((*Server).joinGroup), waits: true, groupMember: true,
@@ -285,6 +285,26 @@ func table() []spec {
 		{
 			key: kmsg.StreamsGroupTopologyDescriptionUpdate, min: 0, max: 0, handler: decoded((*Server).streamsTopologyDescriptionUpdate),
 			acl: aclRule{request: onGroup(acl.Read)},
+		},
+		{
+			key: kmsg.InitializeShareGroupState, min: 0, max: 0, handler: decoded((*Server).initializeShareGroupState), waits: true,
+			acl: aclRule{request: onCluster(acl.ClusterAction), items: "Topics"},
+		},
+		{
+			key: kmsg.ReadShareGroupState, min: 0, max: 0, handler: decoded((*Server).readShareGroupState), waits: true,
+			acl: aclRule{request: onCluster(acl.ClusterAction), items: "Topics"},
+		},
+		{
+			key: kmsg.WriteShareGroupState, min: 0, max: 1, handler: decoded((*Server).writeShareGroupState), waits: true,
+			acl: aclRule{request: onCluster(acl.ClusterAction), items: "Topics"},
+		},
+		{
+			key: kmsg.DeleteShareGroupState, min: 0, max: 0, handler: decoded((*Server).deleteShareGroupState), waits: true,
+			acl: aclRule{request: onCluster(acl.ClusterAction), items: "Topics"},
+		},
+		{
+			key: kmsg.ReadShareGroupStateSummary, min: 0, max: 1, handler: decoded((*Server).readShareGroupStateSummary), waits: true,
+			acl: aclRule{request: onCluster(acl.ClusterAction), items: "Topics"},
 		},
 		{
 			key: kmsg.UnregisterController, min: 0, max: 0, handler: decoded((*Server).unregisterController), route: forwarded,

@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Clients refresh their metadata as soon as a connection breaks, and back off if the response still names the dead broker.
@@ -44,10 +43,7 @@ func (s *Server) awaitCoordinatorFailover(ctx context.Context, r *Request, req *
 	if !s.expectsFailover() {
 		return
 	}
-	name, keys := topic.ConsumerOffsets, req.CoordinatorKeys
-	if req.CoordinatorType == coordinatorOfTransaction {
-		name = topic.TransactionState
-	}
+	name, keys := coordinatorTopic(req.CoordinatorType), req.CoordinatorKeys
 	if r.Version < 4 {
 		keys = []string{req.CoordinatorKey}
 	}

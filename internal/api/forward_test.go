@@ -304,7 +304,7 @@ func TestClusterController(t *testing.T) {
 	if _, _, err := c.AllocateProducerIDs(t.Context(), 7, epoch-1); controller.KindOf(err) != controller.StaleBrokerEpoch {
 		t.Errorf("an old epoch: %v", err)
 	}
-	there := follower.newTopic("made")
+	there := NewTopic(follower.Config(), follower.Metadata(), "made")
 	there.Assignments = []controller.Assignment{{Brokers: []int32{7}}} // the running broker would correct the directory assignment below
 	created, err := c.CreateTopics(t.Context(), []controller.NewTopic{there, {Name: "bad name", Partitions: 1, ReplicationFactor: 1}}, false)
 	if err != nil || len(created) != 2 || created[0].Err != nil || controller.KindOf(created[1].Err) != controller.InvalidTopic {

@@ -5,42 +5,57 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// newTopic returns the settings for auto-creating a topic. Internal topics have their own partition counts, replication
+// NewTopic returns the settings for auto-creating a topic. Internal topics have their own partition counts, replication
 // factors and configs.
-func (s *Server) newTopic(name string) controller.NewTopic {
-	c, brokers := s.Config(), s.replicaHosts()
+func NewTopic(c *config.Broker, img *metadata.Image, name string) controller.NewTopic {
+	brokers := replicaHosts(img)
 	switch name {
 	case topic.ConsumerOffsets:
 		return internalTopic(name, c.Int("offsets.topic.num.partitions"), c.InternalTopicFactor("offsets.topic.replication.factor", brokers),
 			map[string]string{
+				"cleanup.policy":   "compact",
 				"compression.type": "producer",
 				"segment.bytes":    strconv.Itoa(c.Int("offsets.topic.segment.bytes")),
 			})
 	case topic.TransactionState:
 		return internalTopic(name, c.Int("transaction.state.log.num.partitions"), c.InternalTopicFactor("transaction.state.log.replication.factor", brokers),
 			map[string]string{
+				"cleanup.policy":                 "compact",
 				"compression.type":               "uncompressed",
 				"segment.bytes":                  strconv.Itoa(c.Int("transaction.state.log.segment.bytes")),
 				"min.insync.replicas":            strconv.Itoa(c.InternalTopicFactor("transaction.state.log.min.isr", brokers)),
 				"unclean.leader.election.enable": "false",
 			})
+	case topic.ShareGroupState: // its coordinator deletes the records that it no longer needs
+		t := internalTopic(name, c.Int("share.coordinator.state.topic.num.partitions"), c.InternalTopicFactor("share.coordinator.state.topic.replication.factor", brokers),
+			map[string]string{
+				"cleanup.policy":      "delete",
+				"compression.type":    "producer",
+				"segment.bytes":       strconv.Itoa(c.Int("share.coordinator.state.topic.segment.bytes")),
+				"min.insync.replicas": strconv.Itoa(c.InternalTopicFactor("share.coordinator.state.topic.min.isr", brokers)),
+				"retention.ms":        "-1",
+			})
+		if c.Long("log.retention.bytes") >= 0 { // unlike Kafka, do not let that limit delete live state
+			t.Configs["retention.bytes"] = new("-1")
+		}
+		return t
 	}
 	return controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
 }
 
-// internalTopic returns the settings of a compacted internal topic.
+// internalTopic returns the settings of an internal topic.
 func internalTopic(name string, partitions, replicas int, configs map[string]string) controller.NewTopic {
 	t := controller.NewTopic{
 		Name: name, Partitions: int32(partitions), ReplicationFactor: int16(replicas),
-		Configs: make(map[string]*string, len(configs)+1),
+		Configs: make(map[string]*string, len(configs)),
 	}
-	configs["cleanup.policy"] = "compact"
 	for key, value := range configs {
 		t.Configs[key] = &value
 	}
@@ -48,8 +63,8 @@ func internalTopic(name string, partitions, replicas int, configs map[string]str
 }
 
 // replicaHosts counts the brokers that can be assigned a new replica. Fenced brokers count, because they are expected back.
-func (s *Server) replicaHosts() int {
-	return len(slices.DeleteFunc(s.Metadata().Brokers(), (*metadata.Broker).Cordoned))
+func replicaHosts(img *metadata.Image) int {
+	return len(slices.DeleteFunc(img.Brokers(), (*metadata.Broker).Cordoned))
 }
 
 // autoCreate creates missing topics for a client and returns the number of partitions created. Errors are only logged,
@@ -59,7 +74,7 @@ func (s *Server) autoCreate(ctx context.Context, names []string) (partitions int
 	slices.Sort(names)
 	var topics []controller.NewTopic
 	for _, name := range slices.Compact(names) {
-		topics = append(topics, s.newTopic(name))
+		topics = append(topics, NewTopic(s.Config(), s.Metadata(), name))
 	}
 	ctx, cancel := context.WithTimeout(ctx, rpc.ControllerWait(s.Mode.Clustered()))
 	defer cancel()

@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -65,6 +66,8 @@ type Deps struct {
 	Now          func() time.Time // defaults to time.Now
 	Random       io.Reader        // for client instance IDs; must not fail; defaults to the host's
 	Logger       *slog.Logger     // nil discards the log
+
+	ShareCoordinator *sharestate.Coordinator
 
 	RequestMemoryMax int64 // gregor.request.max.memory.bytes; 0 means DefaultRequestMemoryMax
 

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/loglevel"
@@ -92,6 +93,11 @@ type Broker struct {
 	api          *api.Server // nil until clients are served
 	server       atomic.Pointer[wire.Server]
 	limiter      atomic.Pointer[connectionLimiter]
+
+	shareCoordinator *sharestate.Coordinator
+	shareStates      *rpc.ShareStates
+	topicCreator     *rpc.TopicCreator
+	coordinators     map[string]shardLeader // by the name of their topic
 
 	controllerSeen atomic.Pointer[time.Time] // see watchQuorum
 

@@ -101,7 +101,7 @@ func (l *coordinatorLog) Replay(ctx context.Context, p topic.Partition, visit fu
 	}
 	skipped, err := replayLog(ctx, log, l.loadBuffer(), visit)
 	if skipped > 0 {
-		l.logger.Error("skipped corrupt offsets while loading a coordinator partition; the group or transaction state in them is lost", "partition", p, "count", skipped)
+		l.logger.Error("skipped corrupt offsets while loading a coordinator partition; the group, transaction or share partition state in them is lost", "partition", p, "count", skipped)
 	}
 	return err
 }
@@ -116,6 +116,10 @@ func replayLog(ctx context.Context, log *commitlog.Log, sizeMax int, visit func(
 			return skipped, ctx.Err()
 		}
 		if buf, err = readSet(log, at, sizeMax, buf); err != nil {
+			if start := log.Offsets().LogStart; at < start { // the previous share coordinator has just pruned the log
+				at = start
+				continue
+			}
 			if corrupt, ok := errors.AsType[*segment.CorruptError](err); ok && corrupt.End > at {
 				skipped += corrupt.End - at
 				at = corrupt.End

@@ -49,6 +49,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	}
 	b.compareDirectories(d)
 	b.groups.Apply(d)
+	b.shareCoordinator.Apply(d)
 	if b.lifecycle != nil {
 		b.lifecycle.reportFencing(d)
 	}
@@ -79,17 +80,20 @@ func (b *Broker) configureTopic(img *metadata.Image, t *metadata.Topic) {
 	}
 }
 
+// A shardLeader is a coordinator, which runs a shard for each partition of its topic that this broker leads.
+type shardLeader interface {
+	Lead(partition, epoch int32)
+	Resign(partition, epoch int32)
+}
+
 // partitionChanged tells the coordinators which of their partitions this broker leads.
 func (b *Broker) partitionChanged(p topic.Partition, s *replica.PartitionState) {
-	switch {
-	case p.Topic == topic.ConsumerOffsets && s.Leading:
-		b.groups.Lead(p.Partition, s.LeaderEpoch)
-	case p.Topic == topic.ConsumerOffsets:
-		b.groups.Resign(p.Partition, s.LeaderEpoch)
-	case p.Topic == topic.TransactionState && s.Leading:
-		b.transactions.Lead(p.Partition, s.LeaderEpoch)
-	case p.Topic == topic.TransactionState:
-		b.transactions.Resign(p.Partition, s.LeaderEpoch)
+	switch c := b.coordinators[p.Topic]; {
+	case c == nil:
+	case s.Leading:
+		c.Lead(p.Partition, s.LeaderEpoch)
+	default:
+		c.Resign(p.Partition, s.LeaderEpoch)
 	}
 }
 

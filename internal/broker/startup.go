@@ -133,12 +133,17 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 
 		AlterPartition: b.alterPartition(),
 	})
+	b.makePeers(c)
+	b.makeShareStates(c)
 	b.groups = group.New(b.groupOptions())
 	b.onStop("group coordinator", func(context.Context) error {
 		b.groups.Close()
 		return nil
 	})
 	b.makeTransactions(c)
+	b.coordinators = map[string]shardLeader{
+		topic.ConsumerOffsets: b.groups, topic.TransactionState: b.transactions, topic.ShareGroupState: b.shareCoordinator,
+	}
 	return nil
 }
 
@@ -201,7 +206,8 @@ func (b *Broker) newAPI() *api.Server {
 		Config: b.settings.now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions,
 		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
-		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
+		ShareCoordinator: b.shareCoordinator,
+		Quotas:           b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		StorageProblems: func() []string { return append(b.storageProblems(), b.replicaProblems()...) },
 		Health:          b.describeHealth,
 		Stalled:         func() bool { return b.disks.current.Load().stalled },

@@ -14,9 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// makeTransactions creates the transaction coordinator, after the parts through which it writes markers and allocates
-// producer IDs.
-func (b *Broker) makeTransactions(c *config.Broker) {
+// makePeers prepares the connections through which coordinators and partition leaders reach each other.
+func (b *Broker) makePeers(c *config.Broker) {
 	b.peers = rpc.NewPeers(func(id int32) peer.Options {
 		return peer.Options{
 			Dial: b.dialBroker(c, id), Expect: peer.Identity{ClusterID: b.logs.ClusterID(), NodeID: id},
@@ -24,6 +23,15 @@ func (b *Broker) makeTransactions(c *config.Broker) {
 		}
 	})
 	b.quorum.Subscribe(func(img *metadata.Image, _ *metadata.Delta) { b.peers.SetImage(img) })
+	b.onStop("connections to coordinators", func(context.Context) error {
+		b.peers.Close()
+		return nil
+	})
+}
+
+// makeTransactions creates the transaction coordinator, after the parts through which it writes markers and allocates
+// producer IDs.
+func (b *Broker) makeTransactions(c *config.Broker) {
 	b.markers = marker.NewWriter(b.replicas, b.groups, b.env.Now, c.Milliseconds("request.timeout.ms"))
 	b.producerIDs = &rpc.ProducerIDAllocator{
 		NodeID: b.logs.NodeID(), Controller: b.controller, Metadata: b.image, Timeout: rpc.ControllerWait(b.mode.Clustered()), Logger: b.logger,
@@ -49,7 +57,6 @@ func (b *Broker) makeTransactions(c *config.Broker) {
 	})
 	b.onStop("transaction coordinator", func(context.Context) error {
 		b.transactions.Close()
-		b.peers.Close()
 		return nil
 	})
 }

@@ -193,6 +193,15 @@ func OfTxn(err error, knowsFenced bool) int16 {
 	return Of(err)
 }
 
+// OfShareState returns the error code for an error of the share coordinator.
+func OfShareState(err error) int16 {
+	if _, failed := errors.AsType[*sharestate.AppendError](err); failed {
+		_, k := kafkaErrors(err)
+		return k.Code
+	}
+	return Of(err)
+}
+
 // kafkaErrors returns the Kafka error for err, and the one to use if err occurred in a coordinator's log.
 func kafkaErrors(err error) (k, inGroup *kerr.Error) {
 	if errors.As(err, &k) {

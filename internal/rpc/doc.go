@@ -5,17 +5,18 @@
 //	                          MarkerSender         WriteTxnMarkers of the transaction coordinator
 //	                          EndOffsets           ListOffsets and OffsetForLeaderEpoch, for the consumer lag metrics
 //	to a txn coordinator      Peers                AddPartitionsToTxn, to verify a produce request
+//	to a share coordinator    ShareStates          the five APIs for the state of share partitions
 //	to the active controller  ClusterController    registration, heartbeats, ISR changes, directories, new topics
 //	                          ProducerIDAllocator  AllocateProducerIds
 //	                          Forwarder            client requests, wrapped in an Envelope
 //	to a given controller     MetadataSource       the metadata log and its snapshots, voter changes
 //
-// Peers holds the connections for transactions and ControllerChannel those to controllers; a Leader and EndOffsets have
-// their own. Each connection is a peer.Client.
+// Peers holds the connections for transactions and share groups, and ControllerChannel those to controllers; a Leader and
+// EndOffsets have their own. Each connection is a peer.Client.
 //
 // # Rules
 //
 //   - Responses may come from any release of Kafka or gregor, so their lengths and contents are checked.
-//   - When the destination is this node, ClusterController and MarkerSender make a direct call instead of a request.
+//   - When the destination is this node, ClusterController, MarkerSender and ShareStates make a direct call instead.
 //   - A method makes one attempt unless its comment says that it retries.
 package rpc

@@ -15,7 +15,7 @@ import (
 // connections, because a verification may have to wait until a marker has been written.
 const connectionsPerAPI = 8
 
-// Peers sends transaction requests to other brokers, over connections that it opens on demand. Its methods may be called
+// Peers sends the requests of transactions and share groups to other brokers, over connections that it opens on demand. Its methods may be called
 // concurrently.
 type Peers struct {
 	options func(broker int32) peer.Options

@@ -1,8 +1,11 @@
 package sharestate
 
 import (
+	"fmt"
 	"strconv"
+	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -17,6 +20,23 @@ type Key struct {
 func (k Key) String() string {
 	return k.Group + ":" + k.TopicID.String() + ":" + strconv.Itoa(int(k.Partition))
 }
+
+// ParseKey is the inverse of Key.String. The group ID may contain colons. An error matches ErrInvalidRequest.
+func ParseKey(s string) (Key, error) {
+	if last := strings.LastIndexByte(s, ':'); last >= 0 {
+		if first := strings.LastIndexByte(s[:last], ':'); first >= 0 && strings.TrimSpace(s[:first]) != "" {
+			id, idErr := uuid.Parse(s[first+1 : last])
+			partition, err := strconv.ParseInt(s[last+1:], 10, 32)
+			if idErr == nil && err == nil {
+				return Key{s[:first], id, int32(partition)}, nil
+			}
+		}
+	}
+	return Key{}, invalidRequest(fmt.Sprintf("the share coordinator key %.200q does not have the form groupId:topicId:partition", s))
+}
+
+// Shard returns the partition of __share_group_state that stores k, if that topic has count partitions.
+func (k Key) Shard(count int32) int32 { return topic.PartitionFor(k.String(), count) }
 
 // A RecordState is the delivery state of a record. The values are those of Kafka's protocol and records.
 type RecordState int8
@@ -53,4 +73,16 @@ type State struct {
 	// DeliveryCompleteCount is the number of acknowledged or archived offsets at or after StartOffset, or -1 if unknown.
 	DeliveryCompleteCount int32
 	Batches               []Batch
+}
+
+// Merge adds a change to s. It appends the batches without combining them, and ignores the epochs. The start offset never
+// decreases, so a late change cannot make acknowledged records available again.
+func (s *State) Merge(change State) {
+	switch {
+	case change.StartOffset > s.StartOffset:
+		s.StartOffset, s.DeliveryCompleteCount = change.StartOffset, change.DeliveryCompleteCount
+	case change.StartOffset == s.StartOffset:
+		s.DeliveryCompleteCount = max(s.DeliveryCompleteCount, change.DeliveryCompleteCount)
+	}
+	s.Batches = append(s.Batches, change.Batches...)
 }

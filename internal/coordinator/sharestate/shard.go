@@ -1,0 +1,262 @@
+package sharestate
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// uncombinedMax is how many batches an entry collects, in addition to twice its combined ones, before it combines them.
+// A write therefore costs amortized time in proportion to its own batches, and not to the whole state.
+const uncombinedMax = 32
+
+// A shard is the state of one partition of __share_group_state. It implements coordinator.StateMachine.
+type shard struct {
+	c         *Coordinator
+	partition int32
+	entries   map[Key]*entry
+
+	lastOffset int64 // of the last committed record; -1 if there is none
+	replayed   int   // records that were loaded
+	pruned     int64 // records before this offset have been deleted
+
+	coldAt, pruneAt, dropAt time.Time // when each periodic task is due; zero if it has nothing to do
+}
+
+// An entry is the state of one share partition.
+type entry struct {
+	revocable
+	snapshotOffset int64  // of the latest committed snapshot
+	updateKey      []byte // encoded on first use
+}
+
+// revocable is the part of an entry that changes before the write is committed. A copy of it undoes later changes,
+// because they only append to Batches or replace the slice.
+type revocable struct {
+	value
+	combined       int   // length of Batches when they were last combined
+	updates        int   // since the latest snapshot
+	leaderEpochMax int32 // fences leaders; unlike LeaderEpoch, initialization does not reset it
+}
+
+func (e *revocable) setSnapshot(v value) {
+	*e = revocable{value: v, combined: len(v.Batches), leaderEpochMax: max(e.leaderEpochMax, v.LeaderEpoch)}
+}
+
+func (e *revocable) addUpdate(v *value) {
+	if v.StartOffset != -1 {
+		if v.StartOffset < e.StartOffset { // older Kafka releases write this; offsets that were dropped must not return
+			e.combine()
+		}
+		e.StartOffset = v.StartOffset
+	}
+	if v.LeaderEpoch != -1 {
+		e.LeaderEpoch = v.LeaderEpoch
+	}
+	e.leaderEpochMax, e.DeliveryCompleteCount = max(e.leaderEpochMax, v.LeaderEpoch), v.DeliveryCompleteCount
+	e.updates++
+	if e.Batches = append(e.Batches, v.Batches...); len(e.Batches) > 2*e.combined+uncombinedMax {
+		e.combine()
+	}
+}
+
+func (e *revocable) combine() {
+	e.Batches = combine(e.Batches, e.StartOffset)
+	e.combined = len(e.Batches)
+}
+
+// Replay applies a record. An update without a snapshot is normal at the start of a pruned log, and starts a new entry.
+func (s *shard) Replay(r coordinator.Replayed) error {
+	s.lastOffset = r.Offset
+	s.replayed++
+	recordType, k, err := decodeKey(r.Key)
+	if err != nil {
+		return err
+	}
+	if r.Value == nil {
+		if recordType == typeSnapshot {
+			delete(s.entries, k)
+		}
+		return nil
+	}
+	v, err := decodeValue(recordType, r.Value)
+	if err != nil {
+		return err
+	}
+	e := s.entries[k]
+	if e == nil {
+		e = &entry{snapshotOffset: r.Offset}
+		e.StartOffset, e.snapshotEpoch = -1, v.snapshotEpoch
+		s.entries[k] = e
+	}
+	if recordType == typeSnapshot {
+		e.setSnapshot(v)
+		e.snapshotOffset = r.Offset
+	} else {
+		e.addUpdate(&v)
+	}
+	return nil
+}
+
+// EndTransaction does nothing, because __share_group_state has no transactional records.
+func (s *shard) EndTransaction(int64, bool) {}
+
+// Stop does nothing, because requests wait only for their writes, which the runtime completes.
+func (s *shard) Stop(error) {}
+
+// serve runs one request. It calls done once the request's record and all earlier ones are committed.
+func (s *shard) serve(step *coordinator.Step, r *Request, done func(Result)) {
+	e := s.entries[r.Key]
+	var result State
+	var change coordinator.Write
+	err := s.check(r, e)
+	if err == nil {
+		result, change, err = s.decide(step, r, e)
+	}
+	s.write(step, change, func(appendErr error) {
+		if appendErr != nil {
+			done(Result{Err: &AppendError{appendErr}})
+			return
+		}
+		done(Result{result, err})
+	})
+	if change.Records != nil {
+		schedule(&s.coldAt, step.Now, s.c.o.ColdSnapshotInterval)
+	}
+}
+
+// check returns the error for a request that conflicts with the entry or the metadata, in Kafka's order. e may be nil.
+func (s *shard) check(r *Request, e *entry) error {
+	switch {
+	case r.Op == Read && e == nil:
+		return invalidRequest("Read operation on uninitialized share partition not allowed.")
+	case r.Op == Write && e == nil:
+		return invalidRequest("Write operation on uninitialized share partition not allowed.")
+	case (r.Op == Read || r.Op == Write) && r.State.LeaderEpoch < e.leaderEpochMax:
+		return ErrFencedLeaderEpoch
+	case (r.Op == Initialize || r.Op == Write) && e != nil && r.State.StateEpoch < e.StateEpoch:
+		return ErrFencedStateEpoch
+	case !r.Key.ExistsIn(s.c.o.Metadata()):
+		return ErrUnknownTopicOrPartition
+	}
+	return nil
+}
+
+// decide applies a valid request. It returns the result, and the write that stores the change, if there is one.
+func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result State, w coordinator.Write, err error) {
+	switch r.Op {
+	case Initialize:
+		v := value{State: State{StateEpoch: r.State.StateEpoch, StartOffset: r.State.StartOffset}, createdMs: step.NowMs(), writtenMs: step.NowMs()}
+		if v.StartOffset == -1 {
+			v.DeliveryCompleteCount = -1
+		}
+		w, err = s.snapshot(r.Key, e, v)
+	case Read:
+		result = e.State
+		result.Batches = combine(e.Batches, e.StartOffset)
+		if r.State.LeaderEpoch != e.leaderEpochMax {
+			w, err = s.update(step, r.Key, e, State{LeaderEpoch: r.State.LeaderEpoch, StartOffset: -1, DeliveryCompleteCount: -1})
+		}
+	case Write:
+		change := r.State
+		change.LeaderEpoch = e.LeaderEpoch // as in Kafka, only a read stores a leader epoch
+		w, err = s.update(step, r.Key, e, change)
+	case Summarize:
+		if result = (State{StartOffset: -1, DeliveryCompleteCount: -1}); e != nil {
+			result = e.State
+			result.Batches = nil
+		}
+	case Delete:
+		if e != nil {
+			w = s.tombstone(r.Key, e)
+		}
+	}
+	return result, w, err
+}
+
+// update applies a change to an entry, and returns its write. That is a snapshot if the entry has had enough updates.
+func (s *shard) update(step *coordinator.Step, k Key, e *entry, change State) (coordinator.Write, error) {
+	v := e.value
+	v.LeaderEpoch = change.LeaderEpoch
+	v.Merge(State{StartOffset: change.StartOffset, DeliveryCompleteCount: change.DeliveryCompleteCount})
+	if e.updates >= s.c.o.UpdatesPerSnapshot {
+		v.Batches = combine(slices.Concat(e.Batches, change.Batches), v.StartOffset)
+		v.createdMs, v.writtenMs = step.NowMs(), step.NowMs()
+		return s.snapshot(k, e, v)
+	}
+	if e.updateKey == nil {
+		e.updateKey = encodeKey(typeUpdate, k)
+	}
+	v.Batches = combine(change.Batches, v.StartOffset)
+	records, err := s.fitting(e.updateKey, encodeValue(typeUpdate, &v))
+	if err != nil {
+		return coordinator.Write{}, err
+	}
+	before := e.revocable
+	e.addUpdate(&v)
+	return coordinator.Write{Records: records, Undo: func() { e.revocable = before }}, nil
+}
+
+// snapshot replaces the state of a share partition with v, and returns the write. e is nil for a new share partition.
+func (s *shard) snapshot(k Key, e *entry, v value) (coordinator.Write, error) {
+	isNew := e == nil
+	if isNew {
+		e = &entry{}
+	} else {
+		v.snapshotEpoch = e.snapshotEpoch + 1
+	}
+	records, err := s.fitting(encodeKey(typeSnapshot, k), encodeValue(typeSnapshot, &v))
+	if err != nil {
+		return coordinator.Write{}, err
+	}
+	before := e.revocable
+	e.setSnapshot(v)
+	s.entries[k] = e
+	return coordinator.Write{
+		Records: records,
+		Undo: func() {
+			if e.revocable = before; isNew {
+				delete(s.entries, k)
+			}
+		},
+		Done: func(step *coordinator.Step, offset int64, _ error) {
+			e.snapshotOffset = offset
+			schedule(&s.pruneAt, step.Now, s.c.o.PruneInterval)
+		},
+	}, nil
+}
+
+// tombstone removes a share partition, and returns the write.
+func (s *shard) tombstone(k Key, e *entry) coordinator.Write {
+	delete(s.entries, k)
+	return coordinator.Write{
+		Records: []coordinator.Record{{Key: encodeKey(typeSnapshot, k)}},
+		Undo:    func() { s.entries[k] = e },
+		Done:    func(step *coordinator.Step, _ int64, _ error) { schedule(&s.pruneAt, step.Now, s.c.o.PruneInterval) },
+	}
+}
+
+// fitting returns the record if it fits in a batch. Left to the runtime, one that does not would also fail the writes after it.
+func (s *shard) fitting(key, value []byte) ([]coordinator.Record, error) {
+	records := []coordinator.Record{{Key: key, Value: value}}
+	if limit := s.c.o.MaxBatch(); !coordinator.Fits(records, s.c.o.Codec, limit) {
+		return nil, &AppendError{coordinator.TooLargeError(topic.ShareGroupState, limit)}
+	}
+	return records, nil
+}
+
+// write requests w, which has at most one record, and calls done with its outcome. w.Done runs only on success.
+func (s *shard) write(step *coordinator.Step, w coordinator.Write, done func(error)) {
+	committed, hasRecord := w.Done, w.Records != nil
+	w.Done = func(step *coordinator.Step, offset int64, err error) {
+		if err == nil && hasRecord {
+			if s.lastOffset = offset; committed != nil {
+				committed(step, offset, nil)
+			}
+		}
+		done(err)
+	}
+	step.Writes = append(step.Writes, w)
+}
