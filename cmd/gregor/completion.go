@@ -95,14 +95,23 @@ func completeTopics(cmd *cobra.Command, _ []string, prefix string) ([]string, co
 	})
 }
 
-func completeGroups(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
-	return completeFromCluster(cmd, prefix, func(ctx context.Context, c *admin.Client) (names []string, _ error) {
-		groups, err := c.ListGroups(ctx)
-		for _, g := range groups {
-			names = append(names, g.Group)
-		}
-		return names, err
-	})
+func completeGroups(cmd *cobra.Command, args []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	return completeGroupsOf("")(cmd, args, prefix)
+}
+
+// completeGroupsOf completes the groups of one type, or of all types if groupType is empty.
+func completeGroupsOf(groupType string) cobra.CompletionFunc {
+	return func(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+		return completeFromCluster(cmd, prefix, func(ctx context.Context, c *admin.Client) (names []string, _ error) {
+			groups, err := c.ListGroups(ctx)
+			for _, g := range groups {
+				if groupType == "" || g.Type == groupType {
+					names = append(names, g.Group)
+				}
+			}
+			return names, err
+		})
+	}
 }
 
 // completeFromCluster offers the names that list returns within completionTimeout. It reports no error.

@@ -23,6 +23,7 @@ import (
 type consumeFlags struct {
 	from, to, grep, format              string
 	fromBeginning, toEnd, regex, follow bool
+	share                               shareFlags
 	output                              *output
 	timeout                             *timeout
 }
@@ -47,17 +48,26 @@ records, it retries without limit; an explicit --timeout ends it once no record 
 
 If the broker reports corrupt records, the command skips them and prints their offsets to standard
 error. After the first 1,000 corrupt offsets it searches in growing steps for the next readable one.
-With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".`,
+With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".
+
+` + shareHelp,
 		Args: cobra.MinimumNArgs(1),
 		Example: `  gregor consume orders --to-end
   gregor consume orders --tail 10 --format '%p %o %k=%v\n'
   gregor consume orders --from 2d --to 1d --grep alice -o json
   gregor consume --regex 'orders.*' --from-beginning
-  gregor consume orders --group billing`,
+  gregor consume orders --group billing
+  gregor consume jobs --share workers --from-beginning`,
 		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := flags.share.check(cmd); err != nil {
+				return usageError{err}
+			}
 			encode, err := flags.encoder(cmd)
 			if err = errors.Join(err, flags.selectTopics(&o, args), flags.selectRecords(cmd, &o)); err != nil {
 				return usageError{err}
+			}
+			if flags.share.group != "" {
+				return flags.share.consume(cmd, o, encode)
 			}
 			return consume(cmd, o, encode)
 		},
@@ -81,6 +91,7 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	f.StringVarP(&o.Group, "group", "g", "", "join this consumer group, resume at its committed offsets, and commit")
 	f.BoolVar(&o.ReadCommitted, "read-committed", false, "leave out aborted and open transactions (isolation.level=read_committed)")
 	f.StringVarP(&flags.format, "format", "f", `%v\n`, "output `pattern`: "+records.FormatHelp)
+	flags.share.add(cmd)
 	excludeFlags(cmd, "format", "json")
 	excludeFlags(cmd, "from", "from-beginning")
 	excludeFlags(cmd, "group", "partition", "to-end", "to", "tail")
@@ -181,6 +192,9 @@ func (f *consumeFlags) encoder(cmd *cobra.Command) (records.Encoder, error) {
 		pattern, err := records.ParseFormat(f.format)
 		if err != nil {
 			return nil, err
+		}
+		if pattern.HasDeliveryCount() && f.share.group == "" {
+			return nil, errors.New("--format has %D, the delivery count, which needs --share")
 		}
 		pattern.Escape = isTerminal(cmd.OutOrStdout())
 		return pattern.Append, nil

@@ -2,6 +2,7 @@ package records
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -28,7 +29,8 @@ type formatPart struct {
 
 // FormatHelp lists the placeholders of a pattern.
 const FormatHelp = `%t topic, %p partition, %o offset, %k key, %v or %s value, %K and %S key and value size (-1 for null),
-%h headers as name=value,..., %T timestamp in ms, %d timestamp as a date, %e leader epoch, %% a percent sign; the escapes are \n, \r, \t, \0 and \\`
+%h headers as name=value,..., %T timestamp in ms, %d timestamp as a date, %e leader epoch,
+%D delivery count in a share group, %% a percent sign; the escapes are \n, \r, \t, \0 and \\`
 
 // ParseFormat parses a pattern. See FormatHelp.
 func ParseFormat(pattern string) (*Format, error) {
@@ -49,7 +51,7 @@ func ParseFormat(pattern string) (*Format, error) {
 				return nil, fmt.Errorf("format %q: %w", pattern, err)
 			}
 			f.parts = append(f.parts, formatPart{b, true})
-		case strings.IndexByte("%tpokvsKShTde", next) < 0:
+		case strings.IndexByte("%tpokvsKShTdeD", next) < 0:
 			return nil, fmt.Errorf("format %q: unknown placeholder %%%c; want %s", pattern, next, FormatHelp)
 		default:
 			f.parts = append(f.parts, formatPart{next, next == '%'})
@@ -57,6 +59,9 @@ func ParseFormat(pattern string) (*Format, error) {
 	}
 	return f, nil
 }
+
+// HasDeliveryCount reports whether the pattern has %D.
+func (f *Format) HasDeliveryCount() bool { return slices.Contains(f.parts, formatPart{c: 'D'}) }
 
 // unescape returns the byte that a backslash followed by c stands for.
 func unescape(c byte) (byte, error) {
@@ -121,6 +126,8 @@ func (f *Format) appendField(dst []byte, placeholder byte, r *kgo.Record) []byte
 		return r.Timestamp.AppendFormat(dst, time.RFC3339Nano)
 	case 'e':
 		return strconv.AppendInt(dst, int64(r.LeaderEpoch), 10)
+	case 'D':
+		return strconv.AppendInt(dst, int64(DeliveryCount(r)), 10)
 	}
 	return f.appendData(dst, r.Value)
 }

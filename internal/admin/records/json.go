@@ -64,6 +64,9 @@ func appendMetadata(dst []byte, r *kgo.Record) []byte {
 	dst = appendString(append(dst, `{"topic":`...), []byte(r.Topic))
 	dst = strconv.AppendInt(append(dst, `,"partition":`...), int64(r.Partition), 10)
 	dst = strconv.AppendInt(append(dst, `,"offset":`...), r.Offset, 10)
+	if n := DeliveryCount(r); n > 0 {
+		dst = strconv.AppendInt(append(dst, `,"deliveryCount":`...), int64(n), 10)
+	}
 	dst = strconv.AppendInt(append(dst, `,"timestamp":`...), r.Timestamp.UnixMilli(), 10)
 	dst = append(append(dst, `,"timestampType":"`...), timestampType(r)...)
 	dst = append(dst, `","leaderEpoch":`...)

@@ -85,7 +85,7 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 		return nil, fmt.Errorf("found an array: convert it to one record per line with jq -c '.[]'\n%s", recordShape)
 	}
 	f, err := parseFields(line, "key", "keyEncoding", "value", "valueEncoding", "headers", "timestamp", "partition",
-		"topic", "offset", "timestampType", "leaderEpoch", "decoded", "control")
+		"topic", "offset", "timestampType", "leaderEpoch", "deliveryCount", "decoded", "control")
 	switch {
 	case err != nil && p.Input == Base64JSON:
 		return nil, fmt.Errorf("%w\nWith --json, keys and values are base64.\n%s", err, recordShape)

@@ -74,6 +74,22 @@ func partitionsByTopic(partitions map[string][]int32, separator string) string {
 	return strings.Join(parts, " ")
 }
 
+// ShareStart returns what a new member of a share group should know about the records that it will not get, or "".
+func ShareStart(s admin.ShareStart, group string, topics []string) string {
+	reset := func(to string) string {
+		return fmt.Sprintf("stop its members and run: gregor groups reset --to %s --execute -- %s %s\n", to, shellQuote(group), strings.Join(topics, " "))
+	}
+	switch name := human.Printable(group); {
+	case s.Skipped > 0:
+		return fmt.Sprintf("share group %s starts at the end (share.auto.offset.reset=latest), and skips up to %s\n", name, human.Count(s.Skipped, "existing record")) +
+			"--from-beginning prevents that for a new group; for this one, " + reset("beginning")
+	case s.Resumed > 0:
+		return fmt.Sprintf("share group %s resumes at its start offsets in %s; --from and --from-beginning apply only where it has none\n", name, human.Count(s.Resumed, "partition")) +
+			"to move them, " + reset("POSITION")
+	}
+	return ""
+}
+
 // OffsetChanges returns a table of old and new offsets.
 func OffsetChanges(list []admin.OffsetChange) string {
 	return table("TOPIC,PARTITION,FROM,TO", list, func(c admin.OffsetChange) []any { return []any{c.Topic, c.Partition, c.From, c.To} })
