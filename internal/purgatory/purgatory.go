@@ -54,7 +54,7 @@ func (l *List) Reach(offset int64) {
 	defer l.mu.Unlock()
 	for w := l.mu.head; w != nil; w = w.next {
 		if w.op.offset <= offset {
-			w.op.wake()
+			w.op.Signal()
 		}
 	}
 }
@@ -67,6 +67,7 @@ type Operation struct {
 	offset  int64         // Reach signals from this offset on; constant while a List is watched
 	watches []watch
 	timer   *time.Timer
+	call    func() // if not nil, is called instead of signalling
 }
 
 // New returns an Operation that watches no List. It can be reused after Stop.
@@ -74,6 +75,12 @@ func New() *Operation {
 	t := time.NewTimer(time.Hour)
 	t.Stop()
 	return &Operation{signal: make(chan struct{}, 1), timer: t}
+}
+
+// NewCallback returns an Operation that can watch one List, and calls f instead of being waited for. f runs on the waking
+// goroutine while the List is locked, so it must be quick and must not use the List.
+func NewCallback(f func()) *Operation {
+	return &Operation{call: f, watches: make([]watch, 0, 1)}
 }
 
 // Start prepares o to watch at most n Lists. Until Expect is called, every Wake signals o.
@@ -117,10 +124,15 @@ func (o *Operation) arrived(n int64) {
 		return
 	}
 	o.missing.Store(0) // prevents underflow
-	o.wake()
+	o.Signal()
 }
 
-func (o *Operation) wake() {
+// Signal ends the current or the next Wait. Any goroutine may call it.
+func (o *Operation) Signal() {
+	if o.call != nil {
+		o.call()
+		return
+	}
 	select {
 	case o.signal <- struct{}{}:
 	default:

@@ -1,3 +1,14 @@
 // Package share is the partition leader's side of share groups (KIP-932): it hands a partition's records to the members
 // of a group, and tracks each record until it is acknowledged or archived.
+//
+// A Manager holds the share sessions of a broker. A session's fetches load share partitions, each of which has a window
+// of records in flight. The window is a pure state machine. The partition around it reads the log, runs one timer for
+// all acquisition locks, and stores changes with the share coordinator, one write at a time: acknowledgements that
+// arrive during a write share the next one.
+//
+// Fetches that find no records wait in a queue on each of their partitions. A change wakes only the first of them, which
+// wakes the next one if it leaves records behind.
+//
+// The lock order is Session.mu, Manager.mu; and partition.fetching, partition.mu, waitQueue.mu. Only
+// partition.fetching is held while the log is read, and no lock is held during a call to the coordinator.
 package share

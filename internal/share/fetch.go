@@ -1,0 +1,275 @@
+package share
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/purgatory"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+const (
+	// readsMax is how often one attempt reads a partition again after it has found only offsets to skip.
+	readsMax = 8
+	// committedReadMax limits a read under read_committed, which looks up the aborted transactions of all its bytes.
+	committedReadMax = 4 << 20
+
+	// While more than crowd fetches are waiting, their deadlines are rounded up to a multiple of deadlineStep, if that
+	// adds at most a tenth to the wait. Idle consumers then share the cost of waking the process.
+	crowd        = 64
+	deadlineStep = 25 * time.Millisecond
+)
+
+// A Fetch holds the parameters and the results of a ShareFetch request. It can be reused after Reset.
+type Fetch struct {
+	MaxWait            time.Duration
+	MinBytes, MaxBytes int
+	MaxRecords         int
+	BatchSize          int  // the preferred length of an acquired range
+	RecordLimit        bool // MaxRecords is exact; otherwise whole batches are acquired (KIP-1206)
+
+	// Caller, if not nil, can reject partitions, and is flushed once before the fetch waits.
+	Caller interface {
+		Admit(ID) error
+		Flush() error
+	}
+
+	Parts []Part // the results for all partitions of the session
+
+	acquired       []Range // holds Part.Acquired of all parts
+	records, bytes int
+}
+
+// Reset clears f, but keeps its buffers.
+func (f *Fetch) Reset() {
+	clear(f.Parts)
+	*f = Fetch{Parts: f.Parts[:0], acquired: f.acquired[:0]}
+}
+
+// A Part is the result of a fetch for one partition.
+type Part struct {
+	ID
+	Err      error
+	Records  segment.Slice // the batches that contain the acquired records; the caller must release it
+	Acquired []Range
+
+	entry     *entry
+	partition *partition
+	waiter    waiter
+}
+
+// Source returns the replica that was read, or nil if none was found.
+func (p *Part) Source() Source {
+	if p.partition == nil {
+		return nil
+	}
+	return p.partition.source
+}
+
+// Report reports whether the response must include the partition, and assumes that it will. A partition without records
+// or an error is included only when it is new in the session, or after an error.
+func (p *Part) Report() bool {
+	previous := p.entry.reported.Load()
+	if p.Err != nil {
+		p.entry.reported.Store(reportedError)
+	} else if previous != reportedOK {
+		p.entry.reported.Store(reportedOK)
+	}
+	return p.Err != nil || previous != reportedOK || len(p.Acquired) > 0
+}
+
+// Fetch acquires records from the session's partitions, starting with another one each time. If there are too few, it
+// waits until there are enough, a partition fails, MaxWait passes or ctx is done. It fails only if Caller.Flush does.
+func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
+	if f.MaxRecords <= 0 || f.MaxBytes <= 0 {
+		return nil
+	}
+	s.resolve(f)
+	if f.attempt(s, f.MaxWait <= 0) {
+		return nil
+	}
+	if f.Caller != nil {
+		if err := f.Caller.Flush(); err != nil {
+			return err
+		}
+	}
+	m := s.group.m
+	deadline := m.now() + f.MaxWait
+	if m.waiting.Add(1) > crowd && f.MaxWait >= 10*deadlineStep {
+		deadline = (deadline + deadlineStep - 1).Truncate(deadlineStep)
+	}
+	op := m.operations.Get().(*purgatory.Operation)
+	op.Start(0)
+	for i := range f.Parts {
+		if p := &f.Parts[i]; p.Err == nil {
+			p.waiter = waiter{op: op, minBytes: min(f.MinBytes, 1<<30)}
+			p.partition.waiters.add(&p.waiter)
+		}
+	}
+	for reason := purgatory.Signalled; reason != purgatory.Cancelled && !s.closed.Load() && !f.attempt(s, reason == purgatory.Expired); {
+		if reason = op.Wait(ctx, m.began.Add(deadline)); reason == purgatory.Signalled && m.now() >= deadline {
+			reason = purgatory.Expired
+		}
+	}
+	for i := range f.Parts {
+		f.Parts[i].stopWaiting()
+	}
+	m.operations.Put(op)
+	m.waiting.Add(-1)
+	return nil
+}
+
+// stopWaiting leaves the partition's queue, and passes on a signal that this fetch has not used up.
+func (p *Part) stopWaiting() {
+	if p.waiter.op != nil {
+		p.partition.waiters.remove(&p.waiter)
+		p.partition.wakeNext()
+	}
+}
+
+// resolve lists the session's partitions in f.Parts, and starts to load those that are not loaded.
+func (s *Session) resolve(f *Fetch) {
+	entries, settings := *s.entries.Load(), s.group.settings()
+	turn := int(s.fetches.Add(1)-1) & (1<<31 - 1)
+	f.Parts = slices.Grow(f.Parts, len(entries))[:len(entries)]
+	for i := range entries {
+		e, p := entries[(turn%len(entries)+i)%len(entries)], &f.Parts[i]
+		if p.ID, p.entry = e.id, e; f.Caller != nil {
+			p.Err = f.Caller.Admit(e.id)
+		}
+		if p.Err != nil {
+			continue
+		}
+		if p.partition = e.partition.Load(); p.partition == nil || !p.partition.isUsable() {
+			p.partition, p.Err = s.load(e.id)
+			e.partition.Store(p.partition)
+		}
+		if p.Err == nil {
+			p.partition.configure(settings)
+		}
+	}
+}
+
+// attempt acquires records if there are MinBytes, or in any case if it is the last attempt. It reports whether the fetch
+// is complete. An error that the client already knows does not complete it while other partitions work.
+func (f *Fetch) attempt(s *Session, last bool) (complete bool) {
+	enough, working := last || f.MinBytes <= 1 || f.hasMinBytes(), false
+	for i := range f.Parts {
+		p := &f.Parts[i]
+		if p.Err == nil {
+			var log *commitlog.Log
+			log, p.Err = p.partition.log()
+			for n := 0; n < readsMax && enough && p.Err == nil && p.Acquired == nil && f.wantsMore() && p.partition.hasRecords(log); n++ {
+				p.Err = p.partition.acquire(log, f, p, s.member)
+			}
+		}
+		if p.Err == nil {
+			working = true
+			continue
+		}
+		p.stopWaiting()
+		complete = complete || p.entry.reported.Load() != reportedError
+	}
+	return complete || last || !working || f.records > 0
+}
+
+func (f *Fetch) wantsMore() bool { return f.records < f.MaxRecords && f.bytes < f.MaxBytes }
+
+// hasMinBytes reports whether the logs have MinBytes after the first offsets that can be acquired.
+func (f *Fetch) hasMinBytes() bool {
+	missing := f.MinBytes
+	for i := range f.Parts {
+		if f.Parts[i].Err != nil {
+			continue
+		}
+		p := f.Parts[i].partition
+		log, err := p.log()
+		next := p.next.Load()
+		if err != nil || next >= log.Offsets().End {
+			continue
+		}
+		read, err := log.Read(next, missing, isolation(p.settings.Load()), segment.CutFirst)
+		missing -= read.Slice.Size()
+		if read.Slice.Release(); missing <= 0 || err != nil { // acquire handles the error
+			return true
+		}
+	}
+	return false
+}
+
+// acquire reads the log once, and locks records for m.
+func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member) (err error) {
+	p.fetching.Lock()
+	defer p.fetching.Unlock()
+	p.mu.Lock()
+	settings := p.settings.Load()
+	p.offers = p.window.offer(p.offers[:0], settings)
+	s := selection{
+		offers: p.offers, end: p.window.end, room: p.window.room(settings), records: int64(f.MaxRecords - f.records), exact: f.RecordLimit,
+		acquired: f.acquired[len(f.acquired):], skipped: p.skipped[:0],
+	}
+	p.mu.Unlock()
+	if !f.RecordLimit {
+		s.batchSize = int64(f.BatchSize)
+	}
+
+	offsets := log.Offsets()
+	limit, exhausted := offsets.Limit(isolation(settings)), false
+	if s.skip(offsets.LogStart - 1); len(s.offers) > 0 && s.offers[0].First < limit {
+		maxBytes := f.MaxBytes - f.bytes
+		if settings.ReadCommitted {
+			maxBytes = min(maxBytes, committedReadMax)
+		}
+		var read commitlog.ReadResult
+		switch read, err = log.Read(s.offers[0].First, maxBytes, isolation(settings), segment.FirstBatch(f.bytes == 0)); {
+		case err == commitlog.ErrOffsetOutOfRange && s.offers[0].First < read.Offsets.LogStart:
+			err = nil // the log start offset has just moved
+		case err != nil:
+		case read.Slice.FirstBatchIncomplete():
+			read.Slice.Release()
+			f.MaxBytes = f.bytes // the response is full
+		default:
+			part.Records, err = s.scan(read, read.Offsets.Limit(isolation(settings)))
+			exhausted = err == nil && len(s.acquired)+len(s.skipped) == 0
+		}
+	}
+	p.skipped = s.skipped
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if len(s.acquired) > 0 {
+		expires, records := p.m.now()+settings.LockDuration, f.MaxRecords-f.records-int(s.records)
+		p.window.acquire(s.acquired, m, expires)
+		p.expireAt(expires)
+		p.m.stats.countAcquired(s.acquired)
+		f.acquired = append(f.acquired, s.acquired...)
+		part.Acquired = f.acquired[len(f.acquired)-len(s.acquired):]
+		f.records, f.bytes = f.records+records, f.bytes+part.Records.Size()
+	} else if len(s.skipped) > 0 {
+		p.writeSoon() // no acknowledgement will store the change, and the lag depends on it
+	}
+	p.window.skip(s.skipped)
+	if exhausted && p.window.next(settings) == s.offers[0].First {
+		p.next.Store(limit) // the offsets below the limit have no batch, which only a later batch can confirm
+		p.wakeNext()
+	} else {
+		p.publish()
+	}
+	return err
+}
+
+// GiveBack makes the records of a part available again, because they cannot be sent. That does not count as a delivery.
+// It does not release part.Records.
+func (s *Session) GiveBack(part *Part) {
+	if len(part.Acquired) == 0 {
+		return
+	}
+	p := part.partition
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.window.giveBack(part.Acquired, s.member)
+	p.publish()
+	part.Acquired = nil
+}

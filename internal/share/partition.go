@@ -1,0 +1,315 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
+	"github.com/gregor-kafka/gregor/internal/purgatory"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+)
+
+// drainTimeout is how long a share partition waits for the writes of its retired predecessor before it cancels them.
+const drainTimeout = 5 * time.Second
+
+// A partition is a share partition that this broker leads. It has one goroutine, which loads it, writes the changes that
+// no request writes itself, and cleans up.
+type partition struct {
+	m           *Manager
+	group       *group
+	key         sharestate.Key
+	source      Source
+	leaderEpoch int32 // in which the state was read; it is sent with every write
+
+	ctx    context.Context // ends when the partition is closed; the cause is the error for clients
+	cancel context.CancelCauseFunc
+	wake   chan struct{}  // wakes the goroutine
+	busy   sync.WaitGroup // counts the writes of state and dead letters
+	done   chan struct{}  // closed when the partition has ended and will not write again
+
+	// These are read without a lock.
+	seenEpoch atomic.Int32             // the latest leader epoch of uninterrupted leadership
+	settings  atomic.Pointer[Settings] // written under mu
+	next      atomic.Int64             // records can be acquired once the log has this offset; written under mu
+	retired   atomic.Bool              // the group has no session any more, so the partition closes after its writes
+	waiters   waitQueue
+
+	// fetching is held from the window's offer until the records are acquired, so that they stay available while the
+	// log is read. It also guards the two buffers.
+	fetching        sync.Mutex
+	offers, skipped []Range
+
+	mu         sync.Mutex
+	loaded     bool
+	window     window
+	stateEpoch int32
+	timer      *time.Timer   // expires locks; nil until the first one
+	timerAt    time.Duration // when the timer fires, or never
+	pending    *commit       // the next write; nil if none is due
+	writing    bool
+	sending    bool // dead letters are being written
+}
+
+func newPartition(g *group, key sharestate.Key, source Source, leaderEpoch int32) *partition {
+	p := &partition{
+		m: g.m, group: g, key: key, source: source, leaderEpoch: leaderEpoch,
+		wake: make(chan struct{}, 1), done: make(chan struct{}), timerAt: never,
+	}
+	p.ctx, p.cancel = context.WithCancelCause(context.Background())
+	p.seenEpoch.Store(leaderEpoch)
+	p.settings.Store(g.settings())
+	p.next.Store(never)
+	return p
+}
+
+// run is the partition's goroutine. previous is an earlier instance of the same share partition that has not ended yet,
+// or nil.
+func (p *partition) run(previous *partition) {
+	watch := purgatory.NewCallback(p.logChanged)
+	p.source.WatchReads(watch)
+	p.logChanged()
+	if previous != nil {
+		timeout := time.AfterFunc(drainTimeout, func() { previous.close(errUnloaded) })
+		<-previous.done // otherwise its writes could change the state after it has been read
+		timeout.Stop()
+	}
+	began := time.Now()
+	if err := p.load(); err == nil {
+		p.m.stats.LoadTimes.Observe(time.Since(began))
+	} else {
+		p.logFailure("cannot load a share partition", err)
+		p.close(err)
+	}
+	for p.ctx.Err() == nil {
+		select {
+		case <-p.wake:
+			p.flush(p.ctx)
+		case <-p.ctx.Done():
+		}
+	}
+	watch.Stop()
+	p.mu.Lock()
+	if p.timer != nil {
+		p.timer.Stop()
+	}
+	if p.pending != nil {
+		p.pending.finish(p.err())
+		p.pending = nil
+	}
+	p.mu.Unlock()
+	p.busy.Wait()
+	p.m.forget(p)
+	close(p.done)
+}
+
+// load reads the stored state. If that has no start offset yet, it chooses and stores one. Otherwise the next leader
+// would choose again, and skip the records in between.
+func (p *partition) load() error {
+	if err := p.err(); err != nil {
+		return err
+	}
+	s, err := p.m.o.States.Read(p.ctx, p.key, p.leaderEpoch)
+	if err == nil && s.StartOffset < 0 {
+		if s.StartOffset, err = p.resetOffset(); err != nil {
+			return err
+		}
+		err = p.m.o.States.Write(p.ctx, p.key, sharestate.State{StateEpoch: s.StateEpoch, LeaderEpoch: p.leaderEpoch, StartOffset: s.StartOffset})
+	}
+	if _, err := stateError(err); err != nil {
+		return err
+	}
+	w, err := newWindow(s, int16(p.settings.Load().DeliveryCountLimit))
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.window, p.stateEpoch, p.loaded = w, s.StateEpoch, true
+	if w.start != w.storedStart {
+		p.writeSoon()
+	}
+	p.sendLetters()
+	p.publish()
+	p.closeIfDrained()
+	return nil
+}
+
+// resetOffset applies share.auto.offset.reset. If no record is as recent as by_duration requires, the group starts at the
+// end of the log.
+func (p *partition) resetOffset() (int64, error) {
+	p.source.AwaitOffsets(p.ctx)
+	q := replica.Lookup{Timestamp: commitlog.Latest, LeaderEpoch: replica.NoEpoch}
+	s := p.settings.Load()
+	if s.Reset.Earliest {
+		q.Timestamp = commitlog.Earliest
+	}
+	found, err := p.source.Lookup(q)
+	if err != nil || !s.Reset.ByDuration {
+		return found.Offset, err
+	}
+	q.Timestamp = max(0, p.m.o.Now().UnixMilli()-s.Reset.Duration.Milliseconds())
+	recent, err := p.source.Lookup(q)
+	if recent.Offset < 0 {
+		return found.Offset, err
+	}
+	return recent.Offset, err
+}
+
+// logFailure logs an error of the share coordinator, unless it is the ordinary result of a leader change or a deletion.
+// Clients retry at once, so a broker logs at most one such error a second.
+func (p *partition) logFailure(what string, err error) {
+	if p.ctx.Err() != nil || errors.Is(err, replica.ErrNotLeaderOrFollower) || errors.Is(err, replica.ErrUnknownTopicOrPartition) {
+		return
+	}
+	if now, due := int64(p.m.now()), p.m.nextWarning.Load(); now >= due && p.m.nextWarning.CompareAndSwap(due, now+int64(time.Second)) {
+		p.m.o.Logger.Warn(what, "group", p.key.Group, "partition", p.source.ID(), "err", err)
+	}
+}
+
+// close ends the partition, and fails its waiting and later requests with err. It does not block.
+func (p *partition) close(err error) {
+	p.cancel(err)
+	p.waiters.wakeAll()
+}
+
+// err returns why the partition was closed, or nil.
+func (p *partition) err() error {
+	if p.ctx.Err() == nil {
+		return nil
+	}
+	return context.Cause(p.ctx)
+}
+
+// isUsable reports whether new requests may use the partition.
+func (p *partition) isUsable() bool {
+	_, err := p.log()
+	return err == nil && !p.retired.Load()
+}
+
+// retire closes the partition once its changes and dead letters have been written.
+func (p *partition) retire() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.retired.Store(true); !p.loaded {
+		p.close(errUnloaded)
+	}
+	p.closeIfDrained()
+}
+
+// closeIfDrained requires mu.
+func (p *partition) closeIfDrained() {
+	if p.retired.Load() && p.pending == nil && !p.writing && !p.sending {
+		p.close(errUnloaded)
+	}
+}
+
+// log returns the log. It closes the partition if another broker leads it, or may have led it in the meantime.
+func (p *partition) log() (*commitlog.Log, error) {
+	if err := p.err(); err != nil {
+		return nil, err
+	}
+	seen := p.seenEpoch.Load()
+	log, epoch, err := p.source.LeaderLog()
+	switch {
+	case err != nil:
+	case epoch == seen:
+		return log, nil
+	case epoch == seen+1: // a change of leader and back takes two epochs
+		p.seenEpoch.CompareAndSwap(seen, epoch)
+		return log, nil
+	default:
+		err = errUnloaded
+	}
+	p.close(err)
+	return nil, err
+}
+
+// hasRecords reports whether a fetch may find records to acquire.
+func (p *partition) hasRecords(log *commitlog.Log) bool {
+	return p.next.Load() < log.Offsets().Limit(isolation(p.settings.Load()))
+}
+
+// logChanged is called by the appends and leader changes of the replica. It takes no lock that is held for long.
+func (p *partition) logChanged() {
+	if log, err := p.log(); err == nil && p.waiters.len.Load() > 0 && p.hasRecords(log) {
+		p.waiters.wakeFirst()
+	}
+}
+
+// wakeNext wakes a waiting fetch if there are records for it.
+func (p *partition) wakeNext() {
+	if p.waiters.len.Load() > 0 {
+		p.logChanged()
+	}
+}
+
+// publish makes a change of the window visible to fetches. It requires mu.
+func (p *partition) publish() {
+	p.next.Store(p.window.next(p.settings.Load()))
+	p.wakeNext()
+}
+
+// configure applies the group's current settings.
+func (p *partition) configure(s *Settings) {
+	if p.settings.Load() == s {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.settings.Store(s); p.loaded {
+		p.publish()
+	}
+}
+
+func (p *partition) policy() policy {
+	return policy{int16(p.group.settings().DeliveryCountLimit), p.m.o.DeadLetters != nil && p.m.o.DeadLetters.Enabled(p.key.Group)}
+}
+
+// expireAt makes the timer fire no later than at. Acknowledgements do not stop the timer, so a busy partition sets it
+// once per lock duration. It requires mu.
+func (p *partition) expireAt(at time.Duration) {
+	if at >= p.timerAt || p.ctx.Err() != nil {
+		return
+	}
+	if p.timerAt = at; p.timer == nil {
+		p.timer = time.AfterFunc(at-p.m.now(), p.expire)
+	} else {
+		p.timer.Reset(at - p.m.now())
+	}
+}
+
+// expire releases the records whose locks have expired.
+func (p *partition) expire() {
+	now := p.m.now()
+	p.m.stats.ExpiredLocks.Add(p.unlock(func(d *delivery) bool { return d.expires <= now }))
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.timerAt = never
+	p.expireAt(p.window.nextExpiry())
+}
+
+// release releases the records that a member holds.
+func (p *partition) release(member string) {
+	p.unlock(func(d *delivery) bool { return d.holder.ID == member })
+}
+
+// unlock releases the acquired records that match, and returns their number.
+func (p *partition) unlock(match func(*delivery) bool) int64 {
+	policy := p.policy()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.ctx.Err() != nil {
+		return 0
+	}
+	released, exhausted := p.window.unlock(policy, match)
+	if released > 0 {
+		p.m.stats.Exhausted.Add(exhausted)
+		p.writeSoon()
+		p.publish()
+	}
+	return released
+}

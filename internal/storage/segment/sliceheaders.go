@@ -1,0 +1,70 @@
+package segment
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// headerOnlyMin is the batch size from which reading each header alone costs less than reading blocks.
+const headerOnlyMin = 4 << 10
+
+// A BatchHeader describes a batch of a Slice.
+type BatchHeader struct {
+	BatchPosition
+	First, Last int64 // First is -1 for a compressed v0 or v1 wrapper, whose header does not have it
+	ProducerID  int64
+
+	Transactional, Control bool
+	Empty                  bool // compaction has removed all records
+}
+
+// Headers calls yield for each complete batch of the slice, until it returns false. It reads only the headers of large
+// batches, and does not allocate.
+func (sl Slice) Headers(yield func(BatchHeader) bool) error {
+	if sl.size == 0 {
+		return nil
+	}
+	file := sl.file
+	if file == nil {
+		var err error
+		if file, err = sl.scarce.acquire(); err != nil {
+			return err
+		}
+		defer file.release()
+	}
+	sc := scanner{file: file, limit: sl.first.Position + int64(sl.size)}
+	defer sc.release()
+	for position, size := sl.first.Position, sl.first.Size; ; position += int64(size) {
+		sc.large = size >= headerOnlyMin
+		f, err := sc.at(position)
+		switch {
+		case err == io.EOF || err == errTorn:
+			return nil
+		case isBadFrame(err):
+			return fmt.Errorf("%w: byte %d: %v", ErrCorrupt, position, err)
+		case err != nil:
+			return err
+		}
+		b := record.Batch(sc.block[position-sc.start : sc.n])
+		h := BatchHeader{
+			BatchPosition: f.location(), First: f.base, Last: f.last, ProducerID: b.ProducerID(),
+			Transactional: b.IsTransactional(), Control: b.IsControl(), Empty: b.Count() == 0,
+		}
+		if size = f.size; f.wrapper {
+			h.First = -1
+		}
+		if !yield(h) {
+			return nil
+		}
+	}
+}
+
+// From returns the part of the slice that starts with one of its batches. The result replaces the original: release only
+// one of them.
+func (sl Slice) From(b BatchPosition) Slice {
+	sl.size -= int(b.Position - sl.first.Position)
+	sl.first = b
+	return sl
+}
