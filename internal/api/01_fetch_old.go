@@ -236,7 +236,7 @@ func (o *oldRecords) WriteTo(w io.Writer) (int64, error) {
 		n, err := w.Write(o.ready)
 		return int64(n), err
 	}
-	held := share{budget: o.conversions.sending}
+	held := sendShare{budget: o.conversions.sending}
 	defer held.release()
 	defer o.batches.forget() // other partitions of the response may need the memory next
 	left := o.size
@@ -262,7 +262,7 @@ func (o *oldRecords) WriteTo(w io.Writer) (int64, error) {
 
 // writePiece converts a few batches and writes at most left bytes of them. more reports whether further batches may
 // follow.
-func (o *oldRecords) writePiece(w io.Writer, held *share, left int) (n int, more bool, err error) {
+func (o *oldRecords) writePiece(w io.Writer, held *sendShare, left int) (n int, more bool, err error) {
 	piece := getOldBuffer(oldPiece)
 	defer func() { putOldBuffer(piece) }()
 	var bad error

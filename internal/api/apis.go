@@ -267,6 +267,14 @@ func table() []spec {
 			acl: aclRule{inHandler: "Describe on each topic"},
 		},
 		{
+			key: kmsg.ShareFetch, min: 1, max: 2, handler: streaming((*Server).shareFetch), topicIDsSince: 1,
+			acl: aclRule{inHandler: "Read on the group and on each topic"},
+		},
+		{
+			key: kmsg.ShareAcknowledge, min: 1, max: 2, handler: streaming((*Server).shareAcknowledge), topicIDsSince: 1,
+			acl: aclRule{inHandler: "Read on the group and on each topic"},
+		},
+		{
 			key: kmsg.AddRaftVoter, min: 0, max: 1, handler: decoded((*Server).addRaftVoter), route: forwarded,
 			acl: aclRule{request: onCluster(acl.Alter)},
 		},

@@ -64,15 +64,15 @@ const (
 // errSlowClient is the reason for closing the connection of a client that exceeds sendingMax.
 var errSlowClient = errors.New("the client reads down-converted records too slowly while other clients wait for the conversion memory")
 
-// A share is the part of conversions.sending that one response holds.
-type share struct {
+// A sendShare is the part of conversions.sending that one response holds.
+type sendShare struct {
 	budget *wire.Budget
 	size   int64
 	since  time.Time
 }
 
 // acquire waits until it can reserve n bytes. The share must be empty.
-func (h *share) acquire(ctx context.Context, n int64) error {
+func (h *sendShare) acquire(ctx context.Context, n int64) error {
 	if err := h.budget.Acquire(ctx, n); err != nil {
 		return err
 	}
@@ -80,7 +80,7 @@ func (h *share) acquire(ctx context.Context, n int64) error {
 	return nil
 }
 
-func (h *share) release() {
+func (h *sendShare) release() {
 	if h.size > 0 {
 		h.budget.Release(h.size)
 		h.size = 0
@@ -92,7 +92,7 @@ func tooLong(held time.Duration, contended bool) bool { return contended && held
 
 // write writes b to the client. If the client stalls while other responses wait for the memory, write closes the connection
 // and returns errSlowClient. It does not poll with write deadlines, because a TLS connection is unusable after a timeout.
-func (h *share) write(w io.Writer, b []byte) (int, error) {
+func (h *sendShare) write(w io.Writer, b []byte) (int, error) {
 	socket, ok := w.(net.Conn)
 	if !ok {
 		return w.Write(b)

@@ -58,7 +58,7 @@ func TestConversionsShareMemory(t *testing.T) {
 func TestSlowClientGivesUpItsShare(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		budget := wire.NewBudget(100)
-		slow := share{budget: budget}
+		slow := sendShare{budget: budget}
 		if err := slow.acquire(t.Context(), 60); err != nil {
 			t.Fatal(err)
 		}
@@ -76,7 +76,7 @@ func TestSlowClientGivesUpItsShare(t *testing.T) {
 		if budget.InUse() != 60 {
 			t.Fatal("the share was given up although no other response was waiting")
 		}
-		waiting := share{budget: budget}
+		waiting := sendShare{budget: budget}
 		began := time.Now()
 		if err := waiting.acquire(t.Context(), 60); err != nil {
 			t.Fatal(err)
@@ -97,7 +97,7 @@ func TestSlowClientGivesUpItsShare(t *testing.T) {
 // A client that keeps reading its response keeps its share.
 func TestSteadyClientKeepsItsShare(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		held := share{budget: wire.NewBudget(100)}
+		held := sendShare{budget: wire.NewBudget(100)}
 		if err := held.acquire(t.Context(), 60); err != nil {
 			t.Fatal(err)
 		}
@@ -136,7 +136,7 @@ func TestPausingTLSClientKeepsItsShare(t *testing.T) {
 			_, readErr := io.ReadFull(client, make([]byte, 1000))
 			received <- errors.Join(err, readErr)
 		}()
-		held := share{budget: wire.NewBudget(100)}
+		held := sendShare{budget: wire.NewBudget(100)}
 		if err := held.acquire(t.Context(), 60); err != nil {
 			t.Fatal(err)
 		}
@@ -173,11 +173,11 @@ func TestConversionsEndWithTheirConnection(t *testing.T) {
 	if err := c.inTurn(ctx, func() error { return nil }); !errors.Is(err, context.Canceled) {
 		t.Errorf("turn: got %v", err)
 	}
-	all := share{budget: c.sending}
+	all := sendShare{budget: c.sending}
 	if err := all.acquire(t.Context(), c.sending.Size()); err != nil {
 		t.Fatal(err)
 	}
-	other := share{budget: c.sending}
+	other := sendShare{budget: c.sending}
 	if err := other.acquire(ctx, 1); !errors.Is(err, context.Canceled) {
 		t.Errorf("share: got %v", err)
 	}

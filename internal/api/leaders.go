@@ -40,10 +40,20 @@ func (s *Server) appendNodeEndpoints(b []byte, leaders []int32, listener string)
 	if len(leaders) == 0 {
 		return append(b, 0)
 	}
+	nodes, n := s.nodeEndpoints(leaders, listener)
+	if n == 0 {
+		return append(b, 0)
+	}
+	field := append(wire.AppendArrayLen(nil, n, true), nodes...)
+	b = append(b, 1, 0) // one tag, number 0
+	b = binary.AppendUvarint(b, uint64(len(field)))
+	return append(b, field...)
+}
+
+// nodeEndpoints encodes the endpoints of those leaders that have the listener, and returns their number.
+func (s *Server) nodeEndpoints(leaders []int32, listener string) (nodes []byte, n int) {
 	slices.Sort(leaders)
 	img := s.Metadata()
-	var nodes []byte
-	n := 0
 	for _, id := range slices.Compact(leaders) {
 		b := img.Broker(id)
 		if b == nil {
@@ -58,11 +68,5 @@ func (s *Server) appendNodeEndpoints(b []byte, leaders []int32, listener string)
 			nodes = append(nodes, 0)
 		}
 	}
-	if n == 0 {
-		return append(b, 0)
-	}
-	field := append(wire.AppendArrayLen(nil, n, true), nodes...)
-	b = append(b, 1, 0) // one tag, number 0
-	b = binary.AppendUvarint(b, uint64(len(field)))
-	return append(b, field...)
+	return nodes, n
 }

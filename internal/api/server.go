@@ -31,6 +31,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/share"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -68,6 +69,7 @@ type Deps struct {
 	Logger       *slog.Logger     // nil discards the log
 
 	ShareCoordinator *sharestate.Coordinator
+	Shares           *share.Manager // share sessions and share partitions
 
 	RequestMemoryMax int64 // gregor.request.max.memory.bytes; 0 means DefaultRequestMemoryMax
 

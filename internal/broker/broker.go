@@ -27,6 +27,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/share"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -96,6 +97,7 @@ type Broker struct {
 
 	shareCoordinator *sharestate.Coordinator
 	shareStates      *rpc.ShareStates
+	shares           *share.Manager
 	topicCreator     *rpc.TopicCreator
 	coordinators     map[string]shardLeader // by the name of their topic
 

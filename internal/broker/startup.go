@@ -141,6 +141,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		return nil
 	})
 	b.makeTransactions(c)
+	b.makeShares(c)
 	b.coordinators = map[string]shardLeader{
 		topic.ConsumerOffsets: b.groups, topic.TransactionState: b.transactions, topic.ShareGroupState: b.shareCoordinator,
 	}
@@ -206,8 +207,8 @@ func (b *Broker) newAPI() *api.Server {
 		Config: b.settings.now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions,
 		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
-		ShareCoordinator: b.shareCoordinator,
-		Quotas:           b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
+		ShareCoordinator: b.shareCoordinator, Shares: b.shares,
+		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		StorageProblems: func() []string { return append(b.storageProblems(), b.replicaProblems()...) },
 		Health:          b.describeHealth,
 		Stalled:         func() bool { return b.disks.current.Load().stalled },

@@ -100,11 +100,12 @@ func (b *Broker) serveSocket(context.Context, *config.Broker) error {
 // collect adds the metrics of the components that start after serveSocket.
 func (b *Broker) collect() {
 	b.web.HandleGroups(b.groups)
+	b.web.HandleShares(b.shares)
 	b.collectQuorum()
 	b.collectClusterView(b.settings.now())
 	b.web.Collect(
 		web.Replicas(b.replicas, b.api.Sessions, b.seriesLimits), web.Requests(b.api), web.Connections(b.server.Load()),
-		web.Transactions(b.transactions), web.ShareCoordinator(b.shareCoordinator), web.Cleaner(b.cleaner), web.Telemetry(b.api.Telemetry),
+		web.Transactions(b.transactions), web.ShareCoordinator(b.shareCoordinator), web.Cleaner(b.cleaner), web.Telemetry(b.api.Telemetry), web.Shares(b.shares, b.seriesLimits),
 	)
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/share"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -112,6 +113,11 @@ var codes = []struct {
 	{txn.ErrConcurrent, kerr.ConcurrentTransactions, nil},
 	{txn.ErrInvalidState, kerr.InvalidTxnState, nil},
 	{txn.ErrNotAdded, kerr.TransactionAbortable, nil},
+	{share.ErrInvalidRequest, kerr.InvalidRequest, nil},
+	{share.ErrInvalidRecordState, kerr.InvalidRecordState, nil},
+	{share.ErrSessionNotFound, kerr.ShareSessionNotFound, nil},
+	{share.ErrSessionEpoch, kerr.InvalidShareSessionEpoch, nil},
+	{share.ErrSessionLimit, kerr.ShareSessionLimitReached, nil},
 	{sharestate.ErrInvalidRequest, kerr.InvalidRequest, nil},
 	{sharestate.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch, nil},
 	{sharestate.ErrFencedStateEpoch, kerr.FencedStateEpoch, nil},

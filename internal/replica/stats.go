@@ -28,6 +28,10 @@ const (
 	FailedFetchRequests
 	FetchConversions        // batches that were converted for old clients
 	InvalidOffsetOrSequence // record sets that violate other record or producer rules
+	ShareFetchRequests
+	FailedShareFetchRequests
+	ShareAcknowledgeRequests
+	FailedShareAcknowledgeRequests
 	NumTopicStats
 )
 

@@ -34,6 +34,14 @@ var topicFamilies = [replica.NumTopicStats]*metrics.Family{
 		"Produced record sets rejected as corrupt.", "topic"),
 	replica.InvalidOffsetOrSequence: counter(topicMetrics+"invalidoffsetorsequencerecords_total",
 		"Produced record sets rejected by another record or producer check, such as of offsets or sequence numbers.", "topic"),
+	replica.ShareFetchRequests: counter(topicMetrics+"totalsharefetchrequests_total",
+		"ShareFetch requests, counted once per partition.", "topic"),
+	replica.FailedShareFetchRequests: counter(topicMetrics+"failedsharefetchrequests_total",
+		"Failed ShareFetch requests, counted once per partition.", "topic"),
+	replica.ShareAcknowledgeRequests: counter(topicMetrics+"totalshareacknowledgementrequests_total",
+		"Requests that acknowledge records of a share group, counted once per partition.", "topic"),
+	replica.FailedShareAcknowledgeRequests: counter(topicMetrics+"failedshareacknowledgementrequests_total",
+		"Failed acknowledgements of a share group's records, counted once per request and partition.", "topic"),
 }
 
 func writeTopics(w *metrics.Writer, sum *replica.TopicStats, topics []*replica.Topic) {
