@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // streamsGroupHeartbeat is the single API through which a stream thread joins, stays in and leaves a streams group
@@ -59,6 +60,16 @@ func streamsHeartbeatError(err error) *kmsg.StreamsGroupHeartbeatResponse {
 	resp := newStreamsHeartbeatResponse()
 	resp.ErrorCode, resp.ErrorMessage = errcode.OfGroup(err), errcode.Message(err)
 	return resp
+}
+
+// streamsHeartbeatTooLarge returns the response to a heartbeat that is too large to decode. Only a joining member sends a
+// topology.
+func streamsHeartbeatTooLarge(r *Request, limit *wire.LimitError) kmsg.Response {
+	d, err := wire.NewDecoder(r.Body), streams.ErrInvalidRequest
+	if _, _, epoch := d.String(true), d.String(true), d.Int32(); epoch == streams.EpochJoin {
+		err = streams.ErrInvalidTopology
+	}
+	return streamsHeartbeatError(fmt.Errorf("%w: %w", err, limit))
 }
 
 // checkStreamsProtocol returns an error if the streams rebalance protocol (KIP-1071) is disabled.

@@ -283,7 +283,7 @@ func table() []spec {
 			acl: aclRule{request: onCluster(acl.Alter)},
 		},
 		{
-			key: kmsg.StreamsGroupHeartbeat, min: 0, max: 1, handler: decoded((*Server).streamsGroupHeartbeat), waits: true,
+			key: kmsg.StreamsGroupHeartbeat, min: 0, max: 1, handler: decoded((*Server).streamsGroupHeartbeat), waits: true, tooLarge: streamsHeartbeatTooLarge,
 			acl: aclRule{request: onGroup(acl.Read), inHandler: "Describe on each topic of the topology; Create on the cluster or on each missing internal topic"},
 		},
 		{

@@ -248,7 +248,7 @@ func (s *Server) dispatch(ctx context.Context, a *api, r *Request, w *wire.Respo
 		return a.handler.stream(s, ctx, r, w)
 	}
 	if err := s.reserveBody(a, r); err != nil {
-		return err
+		return a.rejectTooLarge(r, w, err)
 	}
 	switch {
 	case a.groupMember:
@@ -257,6 +257,20 @@ func (s *Server) dispatch(ctx context.Context, a *api, r *Request, w *wire.Respo
 		return s.serveOnController(ctx, a, r, w)
 	}
 	return s.serveDecoded(ctx, a, r, w)
+}
+
+// rejectTooLarge responds to a request for which reserveBody has failed, if its API has a response for that. Otherwise it
+// returns err.
+func (a *api) rejectTooLarge(r *Request, w *wire.Response, err error) error {
+	limit, ok := errors.AsType[*wire.LimitError](err)
+	if !ok || limit.Limit != wire.LimitRequestMemory || a.tooLarge == nil {
+		return err
+	}
+	resp := a.tooLarge(r, limit)
+	a.codes.count(structOf(resp), a.stats)
+	resp.SetVersion(r.Version)
+	w.Buf = resp.AppendTo(w.Buf)
+	return nil
 }
 
 // serveDecoded serves a request on this node with a handler that works on kmsg's structs. It decodes the request, reserves

@@ -35,6 +35,10 @@ type spec struct {
 	// forward replaces ActiveController.Forward for an API that the broker has to process partly itself.
 	forward func(s *Server, ctx context.Context, r *Request) (body []byte, err error)
 
+	// tooLarge, if set, returns the response to a request that exceeds gregor.request.max.memory.bytes. Otherwise the
+	// connection is closed, and the client may retry forever.
+	tooLarge func(r *Request, limit *wire.LimitError) kmsg.Response
+
 	// Set by resolve.
 	check, interBrokerCheck *aclCheck
 	codes                   *codeFields // of the response

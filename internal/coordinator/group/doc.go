@@ -2,8 +2,9 @@
 // offsets that groups commit. It corresponds to Kafka's GroupMetadataManager, ClassicGroup and OffsetMetadataManager.
 //
 // The state of a consumer group (KIP-848) is in package consumer, and its requests are handled in heartbeat.go and
-// classicmembers.go. migration.go converts between the two group types. The states and membership rules below apply to
-// classic groups.
+// classicmembers.go. migration.go converts between the two group types. The state of a streams group (KIP-1071) is in
+// package streams, and its requests are handled in streams*.go. The states and membership rules below apply to classic
+// groups.
 //
 // # States of a classic group
 //

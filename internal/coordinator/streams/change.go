@@ -103,8 +103,11 @@ func (c *Change) setTargetEpoch(timeMs int64) {
 // delay or the assignment interval prevents that.
 func (c *Change) Assign() *Status {
 	g := c.g
+	if left := g.DelayedToMs - c.in.NowMs; left <= 0 || left > c.in.InitialDelay.Milliseconds() { // the clock may have been set back
+		g.DelayedToMs = 0
+	}
 	switch age := c.in.NowMs - g.targetMs; {
-	case c.in.NowMs < g.DelayedToMs:
+	case g.DelayedToMs != 0:
 		return &Status{AssignmentDelayed, "Assignment delayed due to the configured initial rebalance delay."}
 	case g.TargetEpoch >= g.Epoch || len(g.members) == 0 || g.configured == nil:
 		return nil
@@ -135,7 +138,7 @@ func (c *Change) Replace(old *Member, id string) *Member {
 	}
 	c.remove(old)
 	m := *old
-	m.ID, m.Epoch, m.PreviousEpoch = id, 0, 0
+	m.ID, m.Epoch, m.PreviousEpoch, m.Target = id, 0, 0, append(Tasks{}, m.Target...)
 	return c.set(m, keyMember, keyTarget, keyCurrent)
 }
 

@@ -33,7 +33,7 @@ type summary struct {
 	// The remaining fields are not stored in the log.
 	configured    *configuration // nil until the first heartbeat after loading
 	configuredAt  int64          // metadata offset at which configured was last checked
-	DelayedToMs   int64          // end of the initial rebalance delay
+	DelayedToMs   int64          // end of the initial rebalance delay; 0 once it has passed
 	endpointEpoch int32
 	shutdownBy    string // the member that has requested a shutdown of the application
 }

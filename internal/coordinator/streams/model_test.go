@@ -1,0 +1,106 @@
+package streams
+
+import (
+	"slices"
+	"strconv"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// A client is a stream thread. It runs the tasks of its last response from the moment of that response, and stops the
+// others just before the heartbeat that reports this.
+type client struct {
+	process  string
+	epoch    int32
+	assigned Tasks
+	running  Tasks
+}
+
+type model struct {
+	*fixture
+	clients map[string]*client
+}
+
+func (m *model) receive(c *client, r Result) {
+	if c.epoch = r.Member.Epoch; r.SendTasks {
+		c.assigned = r.Member.Assigned
+	}
+	c.running = slices.Concat(Tasks{}, c.running, c.assigned).Sorted()
+}
+
+// heartbeat sends a heartbeat of a client. A client that is fenced stops.
+func (m *model) heartbeat(id string, revokes, reports, lost bool) {
+	c := m.clients[id]
+	if revokes {
+		c.running = slices.Clone(c.assigned)
+	}
+	h := Heartbeat{MemberID: id, Epoch: c.epoch}
+	if reports {
+		h.Owned = append(Tasks{}, c.running...)
+	}
+	if !m.Member(id).Accepts(h.Epoch, h.Owned) {
+		m.leave(id)
+		return
+	}
+	r := m.send(h)
+	if lost && r.Member.Epoch == c.epoch && r.SendTasks { // the client cannot recover before its rebalance or session timeout
+		m.leave(id)
+	} else if !lost {
+		m.receive(c, r)
+	}
+}
+
+func (m *model) leave(id string) {
+	delete(m.clients, id)
+	m.fence(id)
+}
+
+func (m *model) checkExclusive() {
+	active, local := map[Task]string{}, map[localTask]string{}
+	for id, c := range m.clients {
+		for _, t := range c.running {
+			key := localTask{c.process, t.Task}
+			if other := local[key]; other != "" && other != id || t.Role == Active && active[t.Task] != "" {
+				m.t.Fatalf("%s and %s%s both run %v", id, other, active[t.Task], t.Task)
+			}
+			if local[key] = id; t.Role == Active {
+				active[t.Task] = id
+			}
+		}
+	}
+}
+
+// With any order of joins, departures, slow revocations, lost responses and coordinator restarts, no task is active
+// twice or open twice in one process, and all clients end up running their targets.
+func TestModel(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		m := &model{newFixture(t, sizes{"in": 2, "words": 2, "log": 2}), map[string]*client{}}
+		for step := range 25 {
+			switch action := rapid.IntRange(0, 9).Draw(t, "action"); {
+			case len(m.clients) == 0 || action == 9 && len(m.clients) < 4:
+				id, c := strconv.Itoa(step), &client{process: rapid.SampledFrom([]string{"p", "q", "r"}).Draw(t, "process")}
+				m.clients[id] = c
+				m.receive(c, m.send(joining(id, c.process, wordCount())))
+			case action == 8:
+				m.leave(rapid.SampledFrom(sortedKeys(m.clients)).Draw(t, "leaves"))
+			case action == 7:
+				m.in.Standbys = rapid.IntRange(0, 2).Draw(t, "standbys")
+				m.Group = m.replayed(m.log)
+			default:
+				m.heartbeat(rapid.SampledFrom(sortedKeys(m.clients)).Draw(t, "member"), action != 6, action != 5, action == 4)
+			}
+			m.checkExclusive()
+		}
+		for range 6 {
+			for _, id := range sortedKeys(m.clients) {
+				m.heartbeat(id, true, true, false)
+				m.checkExclusive()
+			}
+		}
+		for id, c := range m.clients {
+			m.want("tasks of "+id, show(c.running), show(m.Member(id).Target))
+		}
+		m.want("reconciled", m.Reconciled(), true)
+	})
+}
