@@ -192,7 +192,10 @@ func planFeatures(features map[string]Feature, o FeatureOptions) (_ *FeaturePlan
 			level = max(f.MaxLevel, f.Level)
 		}
 		old, wanted := LevelName(name, f.Level), LevelName(name, level)
+		_, isRecent := featureAPI(name)
 		switch {
+		case !known && isRecent:
+			err = errors.Join(err, fmt.Errorf("%s cannot be changed, because a broker does not support it: upgrade all brokers first", name))
 		case !known:
 			err = errors.Join(err, fmt.Errorf("unknown feature %q: want one of %s", name, strings.Join(slices.Sorted(maps.Keys(features)), ", ")))
 		case level != f.Level && (level < f.MinLevel || level > f.MaxLevel):

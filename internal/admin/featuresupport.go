@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -28,19 +29,28 @@ func featureAPI(feature string) (kmsg.Key, bool) {
 // checkFeatureAPIs checks that all brokers serve the features that a plan raises. If one does not, a feature that the user
 // has named causes an error, and a feature that only a release implies keeps its level. A broker that cannot be checked causes a
 // warning.
-func (c *Client) checkFeatureAPIs(ctx context.Context, plan *FeaturePlan, named map[string]int16) (err error) {
-	var ids []int32
-	var versions []*kmsg.ApiVersionsResponse
-	for i := range plan.Changes {
-		change := &plan.Changes[i]
-		key, needed := featureAPI(change.Name)
-		if !needed || change.New <= change.Old {
+func (c *Client) checkFeatureAPIs(ctx context.Context, plan *FeaturePlan, named map[string]int16) error {
+	if !slices.ContainsFunc(plan.Changes, func(change FeatureChange) bool { _, needed := change.neededAPI(); return needed }) {
+		return nil
+	}
+	ids, versions, err := c.brokerVersions(ctx)
+	if err != nil {
+		return err
+	}
+	return plan.checkAPIs(named, ids, versions)
+}
+
+func (change FeatureChange) neededAPI() (kmsg.Key, bool) {
+	key, ok := featureAPI(change.Name)
+	return key, ok && change.New > change.Old
+}
+
+func (p *FeaturePlan) checkAPIs(named map[string]int16, ids []int32, versions []*kmsg.ApiVersionsResponse) (err error) {
+	for i := range p.Changes {
+		change := &p.Changes[i]
+		key, needed := change.neededAPI()
+		if !needed {
 			continue
-		}
-		if ids == nil {
-			if ids, versions, err = c.brokerVersions(ctx); err != nil {
-				return err
-			}
 		}
 		var lacking, unknown []int32
 		for j, v := range versions {
@@ -56,9 +66,9 @@ func (c *Client) checkFeatureAPIs(ctx context.Context, plan *FeaturePlan, named 
 			err = errors.Join(err, fmt.Errorf("%s cannot be raised, because %s", change.Name, reason))
 		case lacking != nil:
 			change.New = change.Old
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf("%s keeps its level, because %s", change.Name, reason))
+			p.Warnings = append(p.Warnings, fmt.Sprintf("%s keeps its level, because %s", change.Name, reason))
 		case unknown != nil:
-			plan.Warnings = append(plan.Warnings, fmt.Sprintf(
+			p.Warnings = append(p.Warnings, fmt.Sprintf(
 				"brokers %v are offline or do not respond, so their support of %s was not checked: upgrade them before they start again", unknown, change.Name))
 		}
 	}
