@@ -16,7 +16,7 @@ func explainCommand() *cobra.Command {
 	var isGroup bool
 	cmd := &cobra.Command{
 		Use:   "explain TOPIC|GROUP",
-		Short: "Explain why a topic is not being compacted, or why a group rebalances",
+		Short: "Explain why a topic is not being compacted, why a group rebalances, or what a share group has in flight",
 		Long: `Explain the state of a topic or a group on one running broker. Name the broker by its data directory
 with --data, or by its HTTP listener with --http.
 
@@ -25,8 +25,10 @@ open transaction, the high watermark, min.compaction.lag.ms or the active segmen
 due, the progress of a running compaction, and what the last one removed. For any topic, it lists
 undecided transactions, whose marker was lost to corruption. Resolve those with "gregor topics decide".
 
-For a group, run it against the group's coordinator. It shows the reasons for the recent rebalances,
-which members are delaying the current one, and when they time out.`,
+For a group, any broker will do, because it collects the reports of the others. The command shows the
+reasons for the recent rebalances, which members are delaying the current one, and when they time out.
+For a streams group, it also shows why the topology is not ready. For a share group, it shows which
+records are in flight, which members hold them, and which records keep being redelivered.`,
 		Args: cobra.ExactArgs(1),
 		Example: `  gregor explain orders
   gregor explain __consumer_offsets --data /var/lib/gregor -o json | jq '.partitions[] | select(.due)'
@@ -53,9 +55,9 @@ which members are delaying the current one, and when they time out.`,
 }
 
 func explainGroup(c *call, node *web.Client) error {
-	r, err := node.ExplainGroup(c.ctx, c.args[0])
+	r, err := node.ExplainClusterGroup(c.ctx, c.args[0])
 	if err != nil {
 		return err
 	}
-	return write(c, (*web.GroupReport).Text, r)
+	return write(c, (*web.ClusterGroupReport).Text, r)
 }

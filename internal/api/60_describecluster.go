@@ -18,11 +18,12 @@ const (
 )
 
 // describeCluster lists the brokers like Metadata does, including fenced ones if the client requests them.
-func (s *Server) describeCluster(_ context.Context, r *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
 	resp := s.clusterOf(r, req, endpointsOfBrokers, "the request was sent to a broker listener, which supports only endpoint type 1 (brokers)")
 	if resp.ErrorCode != 0 {
 		return resp, nil
 	}
+	s.addGroupView(ctx, r, req, resp)
 	img := s.Metadata()
 	resp.ControllerID = s.controllerID(img)
 	for _, b := range img.Brokers() {

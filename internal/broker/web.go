@@ -100,6 +100,7 @@ func (b *Broker) serveSocket(context.Context, *config.Broker) error {
 // collect adds the metrics of the components that start after serveSocket.
 func (b *Broker) collect() {
 	b.web.HandleGroups(b.groups)
+	b.web.HandleClusterGroups(b.api.ExplainGroup)
 	b.web.HandleShares(b.shares)
 	b.collectQuorum()
 	b.collectClusterView(b.settings.now())
