@@ -117,7 +117,9 @@ func (p permission) resolve(t reflect.Type) (resourceCheck, error) {
 	case acl.Topic:
 		name, c.topicID = "Topic", findField(t, "TopicID", reflect.TypeFor[[16]byte]())
 	case acl.Group:
-		name = "Group"
+		if name = "Group"; findField(t, "GroupID", str).present() { // in the APIs of share groups
+			name = "GroupID"
+		}
 	case acl.TransactionalID:
 		name = "TransactionalID"
 	case configResource:

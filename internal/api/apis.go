@@ -267,6 +267,14 @@ func table() []spec {
 			acl: aclRule{inHandler: "Describe on each topic"},
 		},
 		{
+			key: kmsg.ShareGroupHeartbeat, min: 1, max: 1, handler: decoded((*Server).shareGroupHeartbeat), waits: true,
+			acl: aclRule{request: onGroup(acl.Read), inHandler: "Describe on each subscribed topic"},
+		},
+		{
+			key: kmsg.ShareGroupDescribe, min: 1, max: 1, handler: decoded((*Server).shareGroupDescribe),
+			acl: aclRule{each: permission{acl.Describe, acl.Group}, items: "GroupIDs", results: "Groups", inHandler: "Describe on each assigned topic"},
+		},
+		{
 			key: kmsg.ShareFetch, min: 1, max: 2, handler: streaming((*Server).shareFetch), topicIDsSince: 1,
 			acl: aclRule{inHandler: "Read on the group and on each topic"},
 		},
@@ -289,6 +297,18 @@ func table() []spec {
 		{
 			key: kmsg.StreamsGroupDescribe, min: 0, max: 1, handler: decoded((*Server).streamsGroupDescribe),
 			acl: aclRule{each: permission{acl.Describe, acl.Group}, items: "Groups", inHandler: "Describe on all of a group's topics"},
+		},
+		{
+			key: kmsg.DescribeShareGroupOffsets, min: 0, max: 1, handler: decoded((*Server).describeShareGroupOffsets), waits: true,
+			acl: aclRule{inHandler: "Describe on each group and topic"},
+		},
+		{
+			key: kmsg.AlterShareGroupOffsets, min: 0, max: 0, handler: decoded((*Server).alterShareGroupOffsets), waits: true,
+			acl: aclRule{request: onGroup(acl.Read), each: permission{acl.Read, acl.Topic}, items: "Topics"},
+		},
+		{
+			key: kmsg.DeleteShareGroupOffsets, min: 0, max: 0, handler: decoded((*Server).deleteShareGroupOffsets), waits: true,
+			acl: aclRule{request: onGroup(acl.Delete), each: permission{acl.Read, acl.Topic}, items: "Topics"},
 		},
 		{
 			key: kmsg.StreamsGroupTopologyDescriptionUpdate, min: 0, max: 0, handler: decoded((*Server).streamsTopologyDescriptionUpdate),

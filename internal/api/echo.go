@@ -122,7 +122,7 @@ type fieldCopy struct{ from, to field }
 func newItemEcho(item, result reflect.Type) *itemEcho {
 	e := &itemEcho{result: result, errors: findErrorFields(result)}
 	if item.Kind() != reflect.Struct {
-		for _, name := range []string{"Partition", "Group", "TransactionalID"} {
+		for _, name := range []string{"Partition", "Group", "GroupID", "TransactionalID"} {
 			if to := findField(result, name, item); to.present() {
 				e.names = append(e.names, fieldCopy{to: to})
 			}

@@ -63,6 +63,7 @@ type Deps struct {
 	Transactions *txn.Coordinator
 	Markers      *marker.Writer
 	ProducerIDs  *rpc.ProducerIDAllocator
+	EndOffsets   *rpc.EndOffsets  // reads high watermarks from other brokers, for the lag of share groups; may be nil
 	Peers        *rpc.Peers       // reaches transaction coordinators on other brokers
 	Now          func() time.Time // defaults to time.Now
 	Random       io.Reader        // for client instance IDs; must not fail; defaults to the host's

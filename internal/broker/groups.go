@@ -25,12 +25,14 @@ func (b *Broker) groupOptions() group.Options {
 			loadBuffer: func() int { return b.settings.now().Int("offsets.load.buffer.size") },
 			logger:     b.logger,
 		},
-		Partitions: b.partitionCount(topic.ConsumerOffsets),
-		Metadata:   b.quorum.Image,
-		Settings:   b.groupSettings,
-		Streams:    b.streamsOptions(c),
-		MaxBatch:   b.maxMessageBytes(topic.ConsumerOffsets),
-		Codec:      record.Codec(c.Int("offsets.topic.compression.codec")),
+		Partitions:    b.partitionCount(topic.ConsumerOffsets),
+		Metadata:      b.quorum.Image,
+		ShareSettings: b.shareGroupSettings,
+		ShareStates:   b.shareStates,
+		Settings:      b.groupSettings,
+		Streams:       b.streamsOptions(c),
+		MaxBatch:      b.maxMessageBytes(topic.ConsumerOffsets),
+		Codec:         record.Codec(c.Int("offsets.topic.compression.codec")),
 		Random: func(partition int32) io.Reader {
 			return b.env.Random(fmt.Sprintf("members in partition %d", partition))
 		},
@@ -78,6 +80,16 @@ func (b *Broker) groupSettings(id string) group.Settings {
 	}
 }
 
+// shareGroupSettings returns the current settings of a share group's membership.
+func (b *Broker) shareGroupSettings(id string) group.Settings {
+	c, own := b.settings.now(), b.quorum.Image().Configs(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: id})
+	return group.Settings{
+		SessionTimeout:     c.GroupMilliseconds(own, "group.share.session.timeout.ms"),
+		HeartbeatInterval:  c.GroupMilliseconds(own, "group.share.heartbeat.interval.ms"),
+		AssignmentInterval: c.GroupMilliseconds(own, "group.share.assignment.interval.ms"),
+	}
+}
+
 func groupConfig(c *config.Broker) group.Config {
 	policy := strings.ToLower(c.String("group.consumer.migration.policy"))
 	return group.Config{
@@ -93,6 +105,8 @@ func groupConfig(c *config.Broker) group.Config {
 		Assignors:             c.Assignors(),
 		Upgrade:               policy == "upgrade" || policy == "bidirectional",
 		Downgrade:             policy == "downgrade" || policy == "bidirectional",
+		ShareMaxSize:          c.Int("group.share.max.size"),
+		ShareRetryMax:         c.Milliseconds("group.share.initialize.retry.interval.ms"),
 		PatternRefresh:        c.Milliseconds("group.consumer.regex.refresh.interval.ms"),
 	}
 }

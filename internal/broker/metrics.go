@@ -19,15 +19,21 @@ func (b *Broker) seriesLimits() (partitions, groupOffsets int) {
 	return c.Int("gregor.metrics.max.partitions"), c.Int("gregor.metrics.max.group.offsets")
 }
 
-// collectClusterView adds the metrics of partitions and groups that only one broker of a cluster may report.
-func (b *Broker) collectClusterView(c *config.Broker) {
+// newEndOffsets returns a client for the end offsets that other brokers have. It is closed when the broker stops.
+func (b *Broker) newEndOffsets(c *config.Broker, purpose string) *rpc.EndOffsets {
 	leaders := rpc.NewEndOffsets(func(id int32) peer.Options {
-		return peer.Options{Dial: b.dialBroker(c, id), ClientID: fmt.Sprintf("broker-%d-consumer-lag", b.logs.NodeID())}
+		return peer.Options{Dial: b.dialBroker(c, id), ClientID: fmt.Sprintf("broker-%d-%s-lag", b.logs.NodeID(), purpose)}
 	})
-	b.onStop("consumer lag", func(context.Context) error {
+	b.onStop(purpose+" lag", func(context.Context) error {
 		leaders.Close()
 		return nil
 	})
+	return leaders
+}
+
+// collectClusterView adds the metrics of partitions and groups that only one broker of a cluster may report.
+func (b *Broker) collectClusterView(c *config.Broker) {
+	leaders := b.newEndOffsets(c, "consumer")
 	view := &web.ClusterView{
 		NodeID: b.logs.NodeID(), Metadata: b.image, Replicas: b.replicas, Limits: b.seriesLimits,
 		Current: func() bool {

@@ -29,6 +29,7 @@ var (
 		"Groups that use the consumer protocol (KIP-848), by state.", "state")
 	streamsGroups = gauge("kafka_server_group_coordinator_metrics_streams_group_count",
 		"Groups that use the streams protocol (KIP-1071), by state.", "state")
+	shareGroups  = gauge("kafka_server_group_coordinator_metrics_share_group_count", "Share groups (KIP-932), by state.", "state")
 	groupMembers = gauge("gregor_group_members", "Members of the groups that this broker coordinates.")
 	groupShards  = gauge("gregor_group_coordinator_partitions",
 		"Partitions of __consumer_offsets that this broker leads.")
@@ -65,6 +66,10 @@ func writeGroupCounts(w *metrics.Writer, stats *group.Stats) {
 	w.Begin(streamsGroups)
 	for _, state := range []group.State{group.Empty, group.Assigning, group.Reconciling, group.Stable, group.NotReady} {
 		w.Int(int64(stats.StreamsGroups[state]), strings.ToLower(state.String()))
+	}
+	w.Begin(shareGroups)
+	for _, state := range []group.State{group.Empty, group.Stable} {
+		w.Int(int64(stats.ShareGroups[state]), state.String()) // in Kafka, only these states are capitalized
 	}
 	w.Single(groupMembers, int64(stats.Members))
 	w.Single(groupShards, int64(stats.Shards))

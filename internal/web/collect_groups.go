@@ -19,9 +19,9 @@ var (
 	groupRebalances = counter("gregor_group_rebalances_total",
 		"Events that triggered a rebalance of a group since this broker became its coordinator.", "group")
 	groupOffset = gauge("gregor_group_committed_offset",
-		"Offset that a group has committed for a partition.", "group", "topic", "partition")
+		"Offset that a group has committed for a partition. For a share group, it is the start offset.", "group", "topic", "partition")
 	groupLag = gauge("gregor_group_lag_records",
-		"Consumer lag: the high watermark minus the committed offset, and at least 0. If the leader does not respond, the high watermark is that of the coordinator's replica, if it has one.", "group", "topic", "partition")
+		"Consumer lag: the high watermark minus the committed offset, and at least 0. For a share group, it is the number of records that are neither acknowledged nor archived. If the leader does not respond, the high watermark is that of the coordinator's replica, if it has one.", "group", "topic", "partition")
 
 	groupsLeftOut = gauge("gregor_groups_without_series",
 		"Groups that have no per-group series, because their ID is longer than 255 bytes or not UTF-8, or because the broker coordinates more than 100,000 groups or 2,000,000 offsets.")
@@ -118,7 +118,7 @@ func committedOffset(_ *topicEnds, o group.Committed) int64 { return o.Offset }
 // lag is negative if the group has committed an offset beyond the end of the log.
 func lag(t *topicEnds, o group.Committed) int64 {
 	if end := t.ends[o.Partition]; end != noSample {
-		return end - o.Offset
+		return end - o.Offset - int64(o.Complete)
 	}
 	return noSample
 }
@@ -141,7 +141,7 @@ func writeGroups(w *metrics.Writer, s *lagSnapshot, shown shownOffsets, replicas
 		if end == noSample {
 			return noSample
 		}
-		return max(0, end-o.Offset)
+		return max(0, end-o.Offset-int64(o.Complete))
 	})
 }
 

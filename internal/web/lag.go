@@ -92,6 +92,9 @@ func (r *lagReader) take() *lagSnapshot {
 	s := &lagSnapshot{stats: r.groups.Stats(ctx), current: r.view.Current(), unknown: map[int32]int{}}
 	s.groups = slices.DeleteFunc(s.stats.Details, func(d group.Detail) bool { return len(d.Group) > groupIDMax || !utf8.ValidString(d.Group) })
 	slices.SortFunc(s.groups, func(a, b group.Detail) int { return cmp.Compare(a.Group, b.Group) })
+	shares, cancelShares := context.WithTimeout(context.Background(), leaderTimeout)
+	defer cancelShares()
+	r.groups.AddShareOffsets(shares, s.groups)
 	topics := s.listTopics(r.view.Metadata())
 	if remote := r.readLocal(topics); s.current {
 		r.readRemote(topics, remote)

@@ -99,3 +99,13 @@ func (a Assignment) split(by func(AssignedPartition) bool) (yes, no Assignment) 
 }
 
 func (a Assignment) union(b Assignment) Assignment { return slices.Concat(a, b).Sorted() }
+
+// OfTopic returns the partitions of one topic, without copying them.
+func (a Assignment) OfTopic(id uuid.UUID) Assignment {
+	start, _ := a.find(Partition{id, 0})
+	end := start
+	for end < len(a) && a[end].Topic == id {
+		end++
+	}
+	return a[start:end:end]
+}

@@ -29,31 +29,7 @@ func IsKeyType(k int16) bool {
 	return keyType(k) >= keyEpoch && keyType(k) <= keyCurrent || keyType(k) == keyPattern
 }
 
-func (k keyType) of(names ...string) []byte {
-	b := kbin.AppendInt16(nil, int16(k))
-	for _, name := range names {
-		b = kbin.AppendString(b, name)
-	}
-	return b
-}
-
-func newValue() []byte { return make([]byte, 2, 64) }
-
-// endStruct appends the tagged fields that end a struct: tagged as tag 0, or no field if tagged is nil.
-func endStruct(b, tagged []byte) []byte {
-	if tagged == nil {
-		return append(b, 0)
-	}
-	return append(kbin.AppendUvarint(append(b, 1, 0), uint32(len(tagged))), tagged...)
-}
-
-func appendArray[T any](b []byte, list []T, element func([]byte, T) []byte) []byte {
-	b = kbin.AppendCompactArrayLen(b, len(list))
-	for _, e := range list {
-		b = element(b, e)
-	}
-	return b
-}
+func (k keyType) of(names ...string) []byte { return coordinator.AppendKey(nil, int16(k), names...) }
 
 func appendMs(b []byte, d time.Duration) []byte { return kbin.AppendInt32(b, int32(d.Milliseconds())) }
 
@@ -63,46 +39,49 @@ func epochValue(epoch int32, with int64) []byte {
 	if with != 0 {
 		tagged = kbin.AppendInt64(nil, with)
 	}
-	return endStruct(kbin.AppendInt32(newValue(), epoch), tagged)
+	return coordinator.EndStruct(kbin.AppendInt32(coordinator.NewValue(), epoch), tagged)
 }
 
 func (m *Metadata) value() []byte {
-	b := kbin.AppendCompactNullableString(newValue(), m.InstanceID)
+	b := kbin.AppendCompactNullableString(coordinator.NewValue(), m.InstanceID)
 	b = kbin.AppendCompactNullableString(b, m.Rack)
 	b = kbin.AppendCompactString(b, m.ClientID)
 	b = kbin.AppendCompactString(b, m.ClientHost)
-	b = appendArray(b, m.Topics, kbin.AppendCompactString)
+	b = coordinator.AppendArray(b, m.Topics, kbin.AppendCompactString)
 	b = kbin.AppendCompactString(b, m.Pattern)
 	b = appendMs(b, m.RebalanceTimeout)
 	b = kbin.AppendCompactNullableString(b, m.Assignor)
 	if m.Classic == nil {
-		return endStruct(b, []byte{0}) // an explicit null, because null is not the field's default
+		return coordinator.EndStruct(b, []byte{0}) // an explicit null, because null is not the field's default
 	}
-	classic := appendArray(appendMs([]byte{1}, m.Classic.SessionTimeout), m.Classic.Protocols, func(b []byte, p Protocol) []byte {
-		return endStruct(kbin.AppendCompactBytes(kbin.AppendCompactString(b, p.Name), p.Metadata), nil)
+	classic := coordinator.AppendArray(appendMs([]byte{1}, m.Classic.SessionTimeout), m.Classic.Protocols, func(b []byte, p Protocol) []byte {
+		return coordinator.EndStruct(kbin.AppendCompactBytes(kbin.AppendCompactString(b, p.Name), p.Metadata), nil)
 	})
-	return endStruct(b, endStruct(classic, nil))
+	return coordinator.EndStruct(b, coordinator.EndStruct(classic, nil))
 }
 
-func appendAssignment(b []byte, a Assignment, withEpochs bool) []byte {
+// AppendAssignment appends a list of topic partitions, optionally with their assignment epochs.
+func AppendAssignment(b []byte, a Assignment, withEpochs bool) []byte {
 	var topics []Assignment
 	for _, part := range a.Topics() {
 		topics = append(topics, part)
 	}
-	return appendArray(b, topics, func(b []byte, part Assignment) []byte {
+	return coordinator.AppendArray(b, topics, func(b []byte, part Assignment) []byte {
 		var epochs []byte
 		if withEpochs {
-			epochs = appendArray(nil, part, func(b []byte, s AssignedPartition) []byte { return kbin.AppendInt32(b, s.Epoch) })
+			epochs = coordinator.AppendArray(nil, part, func(b []byte, s AssignedPartition) []byte { return kbin.AppendInt32(b, s.Epoch) })
 		}
-		return endStruct(appendArray(kbin.AppendUuid(b, part[0].Topic), part.Indexes(), kbin.AppendInt32), epochs)
+		return coordinator.EndStruct(coordinator.AppendArray(kbin.AppendUuid(b, part[0].Topic), part.Indexes(), kbin.AppendInt32), epochs)
 	})
 }
 
-func targetValue(a Assignment) []byte { return endStruct(appendAssignment(newValue(), a, false), nil) }
+func targetValue(a Assignment) []byte {
+	return coordinator.EndStruct(AppendAssignment(coordinator.NewValue(), a, false), nil)
+}
 
 func (c *Current) value() []byte {
-	b := append(kbin.AppendInt32(kbin.AppendInt32(newValue(), c.Epoch), c.PreviousEpoch), byte(c.State))
-	return endStruct(appendAssignment(appendAssignment(b, c.Assigned, true), c.Revoking, true), nil)
+	b := append(kbin.AppendInt32(kbin.AppendInt32(coordinator.NewValue(), c.Epoch), c.PreviousEpoch), byte(c.State))
+	return coordinator.EndStruct(AppendAssignment(AppendAssignment(b, c.Assigned, true), c.Revoking, true), nil)
 }
 
 // value encodes r. It returns nil, a tombstone, if r is nil.
@@ -110,8 +89,8 @@ func (r *Resolved) value() []byte {
 	if r == nil {
 		return nil
 	}
-	b := appendArray(newValue(), r.Topics, kbin.AppendCompactString)
-	return endStruct(kbin.AppendInt64(kbin.AppendInt64(b, r.Offset), r.TimeMs), nil)
+	b := coordinator.AppendArray(coordinator.NewValue(), r.Topics, kbin.AppendCompactString)
+	return coordinator.EndStruct(kbin.AppendInt64(kbin.AppendInt64(b, r.Offset), r.TimeMs), nil)
 }
 
 // Tombstones returns the records that delete the group, in the order that Kafka requires when it loads them.

@@ -61,10 +61,10 @@ func (g *Group) read(k keyType, name string, b *kbin.Reader) (apply func()) {
 	case keyLegacy:
 		return func() { g.legacy = true }
 	case keyEpoch:
-		epoch, hash := b.Int32(), readTagged(b, (*kbin.Reader).Int64)
+		epoch, hash := b.Int32(), coordinator.ReadTagged(b, (*kbin.Reader).Int64)
 		return func() { g.Epoch, g.hash = epoch, hash }
 	case keyTargetEpoch:
-		epoch, timeMs := b.Int32(), readTagged(b, (*kbin.Reader).Int64)
+		epoch, timeMs := b.Int32(), coordinator.ReadTagged(b, (*kbin.Reader).Int64)
 		return func() { g.TargetEpoch, g.targetMs = epoch, timeMs }
 	case keyPattern:
 		r := &Resolved{readTopics(b), b.Int64(), b.Int64()}
@@ -72,46 +72,25 @@ func (g *Group) read(k keyType, name string, b *kbin.Reader) (apply func()) {
 	case keyMember:
 		m.Metadata = readMetadata(b)
 	case keyTarget:
-		m.Target = readAssignment(b, 0)
+		m.Target = ReadAssignment(b, 0)
 	case keyCurrent:
 		m.Epoch, m.PreviousEpoch, m.State = b.Int32(), b.Int32(), MemberState(b.Int8())
-		m.Assigned, m.Revoking = readAssignment(b, max(m.Epoch, 0)), readAssignment(b, max(m.Epoch, 0))
+		m.Assigned, m.Revoking = ReadAssignment(b, max(m.Epoch, 0)), ReadAssignment(b, max(m.Epoch, 0))
 	}
 	return func() { g.put(name, &m) }
 }
 
-// readTagged reads the tagged fields at the end of a struct. It returns the value of tag 0, or the zero value if that
-// is absent.
-func readTagged[T any](b *kbin.Reader, read func(*kbin.Reader) T) (v T) {
-	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
-		tag, field := b.Uvarint(), kbin.Reader{Src: b.Span(int(b.Uvarint()))}
-		if tag == 0 {
-			v = read(&field)
-		}
-		if !field.Ok() {
-			*b = field
-		}
-	}
-	return v
+func readInts(b *kbin.Reader) []int32 { return coordinator.ReadArray(b, (*kbin.Reader).Int32) }
+func readTopics(b *kbin.Reader) []string {
+	return TopicSet(coordinator.ReadArray(b, (*kbin.Reader).CompactString))
 }
-
-// readArray reads a compact array. It does not preallocate, so that a corrupt length cannot cause a large allocation.
-func readArray[T any](b *kbin.Reader, element func(*kbin.Reader) T) (list []T) {
-	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		list = append(list, element(b))
-	}
-	return list
-}
-
-func readInts(b *kbin.Reader) []int32     { return readArray(b, (*kbin.Reader).Int32) }
-func readTopics(b *kbin.Reader) []string  { return TopicSet(readArray(b, (*kbin.Reader).CompactString)) }
 func readMs(b *kbin.Reader) time.Duration { return time.Duration(b.Int32()) * time.Millisecond }
 
 func readMetadata(b *kbin.Reader) *Metadata {
 	return &Metadata{
 		InstanceID: b.CompactNullableString(), Rack: b.CompactNullableString(), ClientID: b.CompactString(), ClientHost: b.CompactString(),
 		Topics: readTopics(b), Pattern: *cmp.Or(b.CompactNullableString(), new("")), RebalanceTimeout: readMs(b),
-		Assignor: b.CompactNullableString(), Classic: readTagged(b, readClassic),
+		Assignor: b.CompactNullableString(), Classic: coordinator.ReadTagged(b, readClassic),
 	}
 }
 
@@ -119,9 +98,9 @@ func readClassic(b *kbin.Reader) *Classic {
 	if b.Int8() <= 0 {
 		return nil
 	}
-	c := &Classic{readMs(b), readArray(b, func(b *kbin.Reader) Protocol {
+	c := &Classic{readMs(b), coordinator.ReadArray(b, func(b *kbin.Reader) Protocol {
 		p := Protocol{b.CompactString(), bytes.Clone(b.CompactBytes())}
-		readTagged(b, (*kbin.Reader).Ok) // skips the tagged fields; none is defined
+		coordinator.SkipTagged(b)
 		return p
 	})}
 	if len(c.Protocols) == 0 {
@@ -130,11 +109,11 @@ func readClassic(b *kbin.Reader) *Classic {
 	return c
 }
 
-// readAssignment reads a list of topic partitions. Partitions for which the record has no assignment epoch get epoch.
-func readAssignment(b *kbin.Reader, epoch int32) (a Assignment) {
+// ReadAssignment reads a list of topic partitions. Partitions for which the record has no assignment epoch get epoch.
+func ReadAssignment(b *kbin.Reader, epoch int32) (a Assignment) {
 	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
 		part := Assignment{}.With(b.Uuid(), readInts(b)).WithEpoch(epoch)
-		if epochs := readTagged(b, readInts); len(epochs) == len(part) {
+		if epochs := coordinator.ReadTagged(b, readInts); len(epochs) == len(part) {
 			for i := range part {
 				part[i].Epoch = epochs[i]
 			}

@@ -48,7 +48,7 @@ func TestReplayRejectsInvalidRecords(t *testing.T) {
 			check(r.Key, r.Value[:n], "invalid record value")
 		}
 	}
-	check(keyEpoch.of("g"), endStruct([]byte{0, 0, 0, 0, 0, 9}, []byte{1}), "invalid record value") // a hash of one byte
+	check(keyEpoch.of("g"), coordinator.EndStruct([]byte{0, 0, 0, 0, 0, 9}, []byte{1}), "invalid record value") // a hash of one byte
 	f.want("state after the invalid records", dump(f.Group), before)
 }
 
@@ -64,7 +64,7 @@ func TestReplaySkipsUnknownTags(t *testing.T) {
 func TestReplayWithoutAssignmentEpochs(t *testing.T) {
 	f := newFixture(t)
 	value := []byte{0, 0, 0, 0, 0, 7, 0, 0, 0, 6, byte(Unrevoked)}
-	value = endStruct(appendAssignment(appendAssignment(value, ofT0(0), false), ofT0(1), false), nil)
+	value = coordinator.EndStruct(AppendAssignment(AppendAssignment(value, ofT0(0), false), ofT0(1), false), nil)
 	f.Group = replay(t, []coordinator.Record{{Key: keyCurrent.of("g", "a"), Value: value}})
 	f.wantMember("a", "7 Unrevoked t0[0] revoking t0[1]")
 	f.want("assignment epochs", [2]int32(epochsOf(f.Member("a").Held())), [2]int32{7, 7})

@@ -113,6 +113,8 @@ func (s *Shard) Delete(step *coordinator.Step, ids []string, reply func(errs []e
 			done(step, ErrGroupIDNotFound)
 		case g.currentState() != Empty:
 			done(step, ErrNonEmptyGroup)
+		case g.checkDelete() != nil:
+			done(step, g.checkDelete())
 		default:
 			s.deleteGroup(step, g, done)
 		}

@@ -20,6 +20,8 @@ func (c classicGroup) tombstones() []coordinator.Record {
 	return []coordinator.Record{{Key: groupKey(c.g.id)}}
 }
 
+func (classicGroup) checkDelete() error { return nil }
+
 func (classicGroup) activate(s *Shard, step *coordinator.Step, g *group) {
 	for _, m := range g.members {
 		s.refreshSession(step, g, m)

@@ -22,9 +22,12 @@ type Config struct {
 	Assignors          []string      // group.consumer.assignors
 	Upgrade, Downgrade bool          // group.consumer.migration.policy
 	PatternRefresh     time.Duration // group.consumer.regex.refresh.interval.ms
+
+	ShareMaxSize  int           // group.share.max.size
+	ShareRetryMax time.Duration // group.share.initialize.retry.interval.ms
 }
 
-// Settings are the settings that each consumer group can override.
+// Settings are the settings that each consumer group can override. A share group has the same ones, with the prefix share.
 type Settings struct {
 	SessionTimeout     time.Duration // consumer.session.timeout.ms
 	HeartbeatInterval  time.Duration // consumer.heartbeat.interval.ms
@@ -47,7 +50,13 @@ func DefaultConfig() Config {
 		Upgrade:               true,
 		Downgrade:             true,
 		PatternRefresh:        10 * time.Minute,
+		ShareMaxSize:          200,
+		ShareRetryMax:         30 * time.Second,
 	}
+}
+
+func defaultShareSettings(string) Settings {
+	return Settings{45 * time.Second, 5 * time.Second, time.Second}
 }
 
 // newMemberTimeout limits how long a new member waits for its first generation. It replaces the session timeout,

@@ -37,6 +37,9 @@ type Options struct {
 	// is nil, the host's source is used.
 	Random func(partition int32) io.Reader
 	Logger *slog.Logger // nil disables logging
+
+	ShareSettings func(group string) Settings // default: Kafka's defaults
+	ShareStates   ShareStates                 // if nil, the share coordinator is unavailable
 }
 
 // A Coordinator is this broker's part of the group coordinator. All methods may be called concurrently. They return the
@@ -68,6 +71,9 @@ func New(o Options) *Coordinator {
 	}
 	if o.Streams.Settings == nil {
 		o.Streams = defaultStreamsOptions()
+	}
+	if o.ShareSettings == nil {
+		o.ShareSettings = defaultShareSettings
 	}
 	if o.MaxBatch == nil {
 		o.MaxBatch = coordinator.DefaultMaxBatch
@@ -314,6 +320,9 @@ func (c *Coordinator) Delete(ctx context.Context, groups []string) []error {
 			errs[index] = err
 			if err == nil {
 				errs[index] = results[i]
+			}
+			if errs[index] == errHasShareState {
+				errs[index] = c.deleteShareGroup(ctx, groups[index])
 			}
 		}
 	}

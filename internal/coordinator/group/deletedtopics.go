@@ -37,6 +37,7 @@ func ofTopic(img *metadata.Image, name string, id uuid.UUID) filter {
 // DropTopics deletes the offsets of deleted topics, but not those of a topic with the same name and another ID. It must
 // run exclusively.
 func (s *Shard) DropTopics(step *coordinator.Step, topics map[string]uuid.UUID) {
+	s.forgetShareTopics(step, func(name string, id uuid.UUID) bool { return topics[name] == id })
 	s.dropOffsets(step, maps.Keys(topics), func(name string) filter {
 		id, deleted := topics[name]
 		return func(o *offset) bool { return !deleted || !o.isOf(id) }
@@ -47,6 +48,7 @@ func (s *Shard) DropTopics(step *coordinator.Step, topics map[string]uuid.UUID) 
 // run exclusively.
 func (s *Shard) dropStale(step *coordinator.Step) {
 	img := s.o.Metadata()
+	s.forgetShareTopics(step, func(_ string, id uuid.UUID) bool { return img.Offset >= 0 && img.TopicByID(id) == nil })
 	s.dropOffsets(step, maps.Keys(s.byTopic), func(name string) filter { return ofTopic(img, name, uuid.Zero) })
 	s.timers.Set(timerKey{kind: timerStale}, step.Now.Add(max(s.cfg.ExpiryInterval, staleGrace)))
 }

@@ -19,6 +19,8 @@ type epochGroup struct {
 
 func (e *epochGroup) base() *epochGroup { return e }
 
+func (*epochGroup) checkDelete() error { return nil }
+
 func (*epochGroup) storesOffsets() bool { return true }
 
 func (*epochGroup) knowsSubscriptions() bool { return true }

@@ -2,6 +2,7 @@ package group
 
 import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
 	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
 )
 
@@ -24,8 +25,8 @@ func typeOfKey(k keyType) groupType {
 	switch {
 	case consumer.IsKeyType(int16(k)):
 		return groupType{typeConsumer, newConsumerGroup}
-	case k >= 9 && k <= 15:
-		return groupType{typeShare, opaque(typeShare)}
+	case sharegroup.IsKeyType(int16(k)):
+		return groupType{typeShare, newShareGroup}
 	case streams.IsKeyType(int16(k)):
 		return groupType{typeStreams, newStreamsGroup}
 	}

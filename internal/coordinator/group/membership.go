@@ -17,6 +17,8 @@ type membership interface {
 	size() int
 	// tombstones returns the records that delete the group, excluding its offsets.
 	tombstones() []coordinator.Record
+	// checkDelete returns an error if the tombstones must not be written yet, although the group has no members.
+	checkDelete() error
 
 	// activate starts the timers of a group that was just loaded, or that a committed change has just given this type.
 	activate(s *Shard, step *coordinator.Step, g *group)

@@ -17,6 +17,8 @@ type Shard struct {
 
 	groups  map[string]*group
 	byTopic topicIndex
+	// shareGroups indexes the share groups whose creation is committed. It is nil until there is one.
+	shareGroups map[*group]*shareGroup
 	// transactions holds the offsets of open transactions, by producer ID.
 	transactions map[int64]transaction
 	timers       coordinator.Timers[timerKey]
@@ -93,6 +95,9 @@ func (s *Shard) Stop(err error) {
 	for _, g := range s.groups {
 		g.failWaiting(err)
 	}
+	for _, sg := range s.shareGroups {
+		sg.endTask()
+	}
 }
 
 // refreshSession restarts the member's session timeout.
@@ -133,6 +138,7 @@ func (s *Shard) dropGroup(g *group) {
 	s.dropMembers(g)
 	s.dropPending(g)
 	s.unindexGroup(g)
+	delete(s.shareGroups, g)
 	delete(s.groups, g.id)
 }
 

@@ -49,6 +49,7 @@ type Detail struct {
 	Members    int
 	Rebalances int // since this broker loaded the group
 	Topics     []CommittedTopic
+	Shares     []TopicPartitions // the partitions of a share group; see Coordinator.AddShareOffsets
 }
 
 // A CommittedTopic holds the committed offsets of a group in one topic, in no particular order.
@@ -60,6 +61,7 @@ type CommittedTopic struct {
 // Committed is one committed offset of a group.
 type Committed struct {
 	Partition int32
+	Complete  int32 // for a share group: the number of records after Offset that are acknowledged or archived
 	Offset    int64
 }
 
@@ -104,16 +106,20 @@ func (s *Shard) stats(budget *detailBudget) (stats Stats) {
 		offsets := g.offsets.count()
 		stats.Members += g.size()
 		stats.Offsets += offsets
+		shares := g.sharePartitions(img)
+		for _, t := range shares {
+			offsets += len(t.Partitions)
+		}
 		if budget.take(offsets) {
-			stats.Details = append(stats.Details, g.detail(img))
+			stats.Details = append(stats.Details, g.detail(img, shares))
 		}
 	}
 	return stats
 }
 
 // detail omits the offsets of deleted topics, and the negative offsets with which clients withdraw a commit.
-func (g *group) detail(img *metadata.Image) Detail {
-	d := Detail{Listing: g.listing(), Members: g.size(), Rebalances: g.rebalanceCount}
+func (g *group) detail(img *metadata.Image, shares []TopicPartitions) Detail {
+	d := Detail{Listing: g.listing(), Members: g.size(), Rebalances: g.rebalanceCount, Shares: shares}
 	for name, partitions := range g.offsets {
 		list, valid := make([]Committed, len(partitions)), ofTopic(img, name, uuid.Zero)
 		for i, o := range partitions {

@@ -1,0 +1,45 @@
+package api
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// deleteShareGroupOffsets deletes the state that a share group without members has in some topics.
+func (s *Server) deleteShareGroupOffsets(ctx context.Context, r *Request, req *kmsg.DeleteShareGroupOffsetsRequest) (*kmsg.DeleteShareGroupOffsetsResponse, error) {
+	resp := kmsg.NewPtrDeleteShareGroupOffsetsResponse()
+	img, seen := s.Metadata(), map[string]bool{}
+	var topics []*metadata.Topic
+	for _, t := range req.Topics {
+		switch known := img.Topic(t.Topic); {
+		case seen[t.Topic]:
+		case known == nil:
+			resp.Topics = append(resp.Topics, deletedShareTopic(&metadata.Topic{Name: t.Topic}, errUnknownSharePartition))
+		default:
+			topics = append(topics, known)
+		}
+		seen[t.Topic] = true
+	}
+	var errs []error
+	err := s.checkShareGroups()
+	if err != nil {
+		s.logDisabled(r, err)
+	} else {
+		errs, err = s.Groups.DeleteShareOffsets(ctx, req.GroupID, topics)
+	}
+	if err != nil {
+		return &kmsg.DeleteShareGroupOffsetsResponse{ErrorCode: errcode.OfGroup(err), ErrorMessage: errcode.Message(err)}, nil
+	}
+	for i, t := range topics {
+		resp.Topics = append(resp.Topics, deletedShareTopic(t, errs[i]))
+	}
+	return resp, nil
+}
+
+func deletedShareTopic(t *metadata.Topic, err error) kmsg.DeleteShareGroupOffsetsResponseTopic {
+	return kmsg.DeleteShareGroupOffsetsResponseTopic{Topic: t.Name, TopicID: t.ID, ErrorCode: errcode.Of(err), ErrorMessage: errcode.Message(err)}
+}
