@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -56,6 +57,10 @@ func (s *Server) shareFetch(ctx context.Context, r *Request, w *wire.Response) e
 		if err := session.Fetch(ctx, f); err != nil {
 			return err
 		}
+		// Otherwise the waiting fetches of a few crashed consumers could use up all deliveries of a record.
+		if f.WaitedForRecords() && r.ClientGone() {
+			q.withhold(session)
+		}
 	}
 	q.writeFetch(session)
 	return nil
@@ -103,7 +108,7 @@ func (q *shareWork) openFetch(conn context.Context) (*share.Session, error) {
 	case len(q.acks) > 0:
 		return nil, errcode.New(kerr.InvalidRequest, "the request that opens a share session cannot acknowledge records")
 	}
-	member := share.Member{ID: string(q.member), ClientID: q.r.ClientID, ClientHost: clientHost(q.r)}
+	member := share.Member{ID: string(q.member), ClientID: strings.Clone(q.r.ClientID[:min(len(q.r.ClientID), shareClientIDMax)]), ClientHost: clientHost(q.r)}
 	return q.s.Shares.Open(conn, string(q.group), member, q.ids)
 }
 
@@ -139,13 +144,20 @@ func (q *shareWork) throttleFetch(session *share.Session) int32 {
 		records += q.fetch.Parts[i].Records.Size()
 	}
 	throttleTime, send := q.r.Account.EndFetch(records, others)
-	for i := 0; !send && i < len(q.fetch.Parts); i++ {
+	if !send {
+		q.withhold(session)
+	}
+	return mute(q.r, throttleTime)
+}
+
+// withhold removes the records from the response, and makes them available to other members.
+func (q *shareWork) withhold(session *share.Session) {
+	for i := range q.fetch.Parts {
 		p := &q.fetch.Parts[i]
 		session.GiveBack(p)
 		p.Records.Release()
 		p.Records = segment.Slice{}
 	}
-	return mute(q.r, throttleTime)
 }
 
 func (q *shareWork) writeFetch(session *share.Session) {

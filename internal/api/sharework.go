@@ -25,7 +25,8 @@ const (
 	// The memory for one acknowledgement batch and for one forgotten partition, including the growth of their lists.
 	ackCost, forgottenCost = 256, 128
 
-	shareMemberIDMax = 36 // characters
+	shareMemberIDMax = 36  // characters
+	shareClientIDMax = 255 // bytes that a session keeps for gregor explain
 )
 
 // A shareWork holds the state of one ShareFetch or ShareAcknowledge request. Its byte slices point into the request

@@ -132,7 +132,7 @@ func (p *partition) flush(ctx context.Context) {
 	}
 
 	p.mu.Lock()
-	p.writing = false
+	p.writing, p.unsure = false, err != nil
 	if p.window.endWrite(number, state.StartOffset, err == nil); err != nil {
 		p.expireAt(p.window.nextExpiry())
 	}

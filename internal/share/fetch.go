@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -15,6 +16,8 @@ const (
 	readsMax = 8
 	// committedReadMax limits a read under read_committed, which looks up the aborted transactions of all its bytes.
 	committedReadMax = 4 << 20
+	// verifyTimeout limits how long a fetch checks whether the offsets of its new partitions have been reset.
+	verifyTimeout = 250 * time.Millisecond
 
 	// While more than crowd fetches are waiting, their deadlines are rounded up to a multiple of deadlineStep, if that
 	// adds at most a tenth to the wait. Idle consumers then share the cost of waking the process.
@@ -40,7 +43,11 @@ type Fetch struct {
 
 	acquired       []Range // holds Part.Acquired of all parts
 	records, bytes int
+	waited         bool
 }
+
+// WaitedForRecords reports whether the fetch acquired records after it had waited.
+func (f *Fetch) WaitedForRecords() bool { return f.waited && f.records > 0 }
 
 // Reset clears f, but keeps its buffers.
 func (f *Fetch) Reset() {
@@ -86,7 +93,7 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
 	if f.MaxRecords <= 0 || f.MaxBytes <= 0 {
 		return nil
 	}
-	s.resolve(f)
+	s.resolve(ctx, f)
 	if f.attempt(s, f.MaxWait <= 0) {
 		return nil
 	}
@@ -96,6 +103,7 @@ func (s *Session) Fetch(ctx context.Context, f *Fetch) error {
 		}
 	}
 	m := s.group.m
+	f.waited = true
 	deadline := m.now() + f.MaxWait
 	if m.waiting.Add(1) > crowd && f.MaxWait >= 10*deadlineStep {
 		deadline = (deadline + deadlineStep - 1).Truncate(deadlineStep)
@@ -130,10 +138,11 @@ func (p *Part) stopWaiting() {
 }
 
 // resolve lists the session's partitions in f.Parts, and starts to load those that are not loaded.
-func (s *Session) resolve(f *Fetch) {
+func (s *Session) resolve(ctx context.Context, f *Fetch) {
 	entries, settings := *s.entries.Load(), s.group.settings()
 	turn := int(s.fetches.Add(1)-1) & (1<<31 - 1)
 	f.Parts = slices.Grow(f.Parts, len(entries))[:len(entries)]
+	var verifyUntil time.Time
 	for i := range entries {
 		e, p := entries[(turn%len(entries)+i)%len(entries)], &f.Parts[i]
 		if p.ID, p.entry = e.id, e; f.Caller != nil {
@@ -143,7 +152,13 @@ func (s *Session) resolve(f *Fetch) {
 			continue
 		}
 		if p.partition = e.partition.Load(); p.partition == nil || !p.partition.isUsable() {
-			p.partition, p.Err = s.load(e.id)
+			isFirst := p.partition == nil
+			if p.partition, p.Err = s.load(e.id); p.Err == nil && isFirst {
+				verifyUntil = cmp.Or(verifyUntil, time.Now().Add(verifyTimeout))
+				if p.partition.closeIfReset(ctx, verifyUntil) {
+					p.partition, p.Err = s.load(e.id)
+				}
+			}
 			e.partition.Store(p.partition)
 		}
 		if p.Err == nil {

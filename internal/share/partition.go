@@ -51,6 +51,7 @@ type partition struct {
 	timerAt    time.Duration // when the timer fires, or never
 	pending    *commit       // the next write; nil if none is due
 	writing    bool
+	unsure     bool // the last write failed, but may have been stored
 	sending    bool // dead letters are being written
 }
 
@@ -157,6 +158,31 @@ func (p *partition) resetOffset() (int64, error) {
 		return found.Offset, err
 	}
 	return recent.Offset, err
+}
+
+// closeIfReset closes a loaded partition, and reports true, if its stored state has been reset or deleted. A session
+// that outlives its member keeps the partition loaded during a reset, and the next member must not get records from the
+// old position. If the coordinator does not respond in time, the next write finds out.
+func (p *partition) closeIfReset(ctx context.Context, deadline time.Time) bool {
+	p.mu.Lock()
+	loaded, write, settled := p.loaded, p.window.write, !p.writing && !p.unsure
+	p.mu.Unlock()
+	if !loaded || !time.Now().Before(deadline) {
+		return false
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	s, err := p.m.o.States.Read(ctx, p.key, p.leaderEpoch)
+	stale, _ := stateError(err)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil { // Kafka's group coordinator can reset offsets without changing the state epoch
+		stale = s.StateEpoch != p.stateEpoch || settled && write == p.window.write && s.StartOffset != p.window.storedStart
+	}
+	if stale {
+		p.close(errUnloaded)
+	}
+	return stale
 }
 
 // logFailure logs an error of the share coordinator, unless it is the ordinary result of a leader change or a deletion.
