@@ -85,6 +85,10 @@ func variants(key kmsg.Key, version int16, of Subject) []map[string]any {
 		return all{{"MemberEpoch": 7}}
 	case kmsg.ConsumerGroupDescribe:
 		return all{{"Groups": of.Name + "-consumers"}}
+	case kmsg.ShareFetch: // opens a session, and reads a partition that no broker leads
+		return all{{"GroupID": of.Name, "AcknowledgementBatches": nil, "ForgottenTopicsData": nil, "MaxRecords": 1, "Partition": 99}}
+	case kmsg.ShareAcknowledge: // closes that session
+		return all{{"GroupID": of.Name, "ShareSessionEpoch": -1, "Partition": 99}}
 	case kmsg.CreateDelegationToken:
 		return since(3, all{{}, {"OwnerPrincipalType": "User", "OwnerPrincipalName": of.Name}})
 	case kmsg.DescribeDelegationToken:

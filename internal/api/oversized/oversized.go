@@ -130,7 +130,7 @@ func (b *builder) fill(v reflect.Value, path string, entry int) {
 	case t.Kind() == reflect.String:
 		v.SetString(b.text(path, name, entry))
 	case t.Kind() == reflect.Pointer:
-		if t.Elem().Kind() == reflect.String && (name == "Topic" || path == b.Long) || t.Elem().Kind() == reflect.Struct && b.leadsOn(path) {
+		if t.Elem().Kind() == reflect.String && (name == "Topic" || name == "GroupID" || name == "MemberID" && b.isShareSession() || path == b.Long) || t.Elem().Kind() == reflect.Struct && b.leadsOn(path) {
 			v.Set(reflect.New(t.Elem()))
 			b.fill(v.Elem(), path, entry)
 		}
@@ -154,6 +154,11 @@ func (b *builder) fill(v reflect.Value, path string, entry int) {
 	case v.CanInt():
 		v.SetInt(b.number(name, v.Int(), entry))
 	}
+}
+
+// isShareSession reports whether the request belongs to a share session, which needs a member ID.
+func (b *builder) isShareSession() bool {
+	return kmsg.Key(b.Key) == kmsg.ShareFetch || kmsg.Key(b.Key) == kmsg.ShareAcknowledge
 }
 
 // leadsOn reports whether the large array or the long field is at a path or below it.
@@ -207,6 +212,10 @@ func (b *builder) number(name string, byDefault int64, entry int) int64 {
 	switch {
 	case (name == "Partition" || name == "Partitions") && b.Fill == Distinct:
 		return int64(max(entry, 0))
+	case name == "ShareSessionEpoch" && kmsg.Key(b.Key) == kmsg.ShareAcknowledge:
+		return -1
+	case name == "MaxRecords" && b.Fill != Extreme: // which would wait for weeks
+		return 1
 	case name == "BrokerID" || name == "ControllerID" || name == "VoterID":
 		return 999_999
 	case b.Fill == Extreme && slices.ContainsFunc([]string{"Count", "NumPartitions", "Bytes", "WaitMillis", "Limit", "NumOffsets"},
