@@ -28,6 +28,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/share"
+	"github.com/gregor-kafka/gregor/internal/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -98,6 +99,7 @@ type Broker struct {
 	shareCoordinator *sharestate.Coordinator
 	shareStates      *rpc.ShareStates
 	shares           *share.Manager
+	deadLetters      *deadletter.Writer
 	topicCreator     *rpc.TopicCreator
 	coordinators     map[string]shardLeader // by the name of their topic
 

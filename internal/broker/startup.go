@@ -135,6 +135,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 	})
 	b.makePeers(c)
 	b.makeShareStates(c)
+	b.makeDeadLetters(c)
 	b.groups = group.New(b.groupOptions())
 	b.onStop("group coordinator", func(context.Context) error {
 		b.groups.Close()

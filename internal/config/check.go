@@ -68,8 +68,10 @@ func (b *Broker) staticErrors() (errs []error) {
 	if b.IsSet("node.id") && b.IsSet("broker.id") && node != broker {
 		errs = append(errs, fmt.Errorf("node.id=%d and broker.id=%d: want the same ID in both, or only node.id", node, broker))
 	}
-	if codec := b.Int("offsets.topic.compression.codec"); codec < 0 || codec > 4 {
-		errs = append(errs, fmt.Errorf("offsets.topic.compression.codec=%d: want 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)", codec))
+	for _, key := range []string{"offsets.topic.compression.codec", "share.coordinator.state.topic.compression.codec"} {
+		if codec := b.Int(key); codec < 0 || codec > 4 {
+			errs = append(errs, fmt.Errorf("%s=%d: want 0 (none), 1 (gzip), 2 (snappy), 3 (lz4) or 4 (zstd)", key, codec))
+		}
 	}
 	if acks, ok := b.static["offsets.commit.required.acks"]; ok && trim(acks) != "-1" {
 		errs = append(errs, fmt.Errorf("offsets.commit.required.acks=%s: gregor acknowledges offsets when all in-sync replicas have them; want -1, or remove the key", acks))

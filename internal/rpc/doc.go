@@ -4,6 +4,7 @@
 //	to a partition leader     Leader               Fetch and ListOffsets of a follower
 //	                          MarkerSender         WriteTxnMarkers of the transaction coordinator
 //	                          EndOffsets           ListOffsets and OffsetForLeaderEpoch, for the consumer lag metrics
+//	                          DeadLetterProducer   Produce, for the dead letters of share groups
 //	to a txn coordinator      Peers                AddPartitionsToTxn, to verify a produce request
 //	to a share coordinator    ShareStates          the five APIs for the state of share partitions
 //	to the active controller  ClusterController    registration, heartbeats, ISR changes, directories, new topics

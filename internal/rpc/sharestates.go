@@ -18,7 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// Retries of share state requests and dead letters back off exponentially between these limits. A metadata change ends the backoff.
+// Retries of share state requests back off exponentially between these limits. A metadata change ends the backoff.
 const (
 	shareBackoffMin = 2 * time.Millisecond
 	shareBackoffMax = 500 * time.Millisecond

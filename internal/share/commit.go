@@ -165,10 +165,7 @@ func (p *partition) sendLetters() {
 	p.sending = true
 	p.busy.Go(func() {
 		if dead := p.m.o.DeadLetters; dead != nil && dead.Enabled(p.key.Group) {
-			if err := dead.Write(p.ctx, letters); err != nil && p.ctx.Err() == nil {
-				p.m.o.Logger.Error("cannot write to the dead letter topic; the records are archived without a copy", "group", p.key.Group,
-					"partition", p.source.ID(), "firstOffset", ranges[0].First, "lastOffset", ranges[len(ranges)-1].Last, "err", err)
-			}
+			_ = dead.Write(p.ctx, letters) // it logs and counts a failure
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()

@@ -13,8 +13,8 @@ type DeadLetters interface {
 	Enabled(group string) bool
 
 	// Write produces one record for each offset of each letter. All letters are of one share partition, in offset
-	// order. Write blocks and retries, and may be called concurrently. The records are archived afterwards even if it
-	// fails, as in Kafka, unless ctx has ended.
+	// order. Write blocks and retries, and may be called concurrently. It logs its failures. The records are archived
+	// afterwards even if it fails, as in Kafka, unless ctx has ended.
 	Write(ctx context.Context, letters []DeadLetter) error
 }
 

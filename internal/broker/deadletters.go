@@ -1,0 +1,50 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/share/deadletter"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// deadLetterReadBytes is how much the dead letter writer reads at a time. Most letters are single records.
+const deadLetterReadBytes = 16 << 10
+
+// makeDeadLetters creates the writer of the share groups' dead letters.
+func (b *Broker) makeDeadLetters(c *config.Broker) {
+	producer := &rpc.DeadLetterProducer{NodeID: b.logs.NodeID(), Local: b.replicas, Remote: b.peers, Timeout: c.Milliseconds("request.timeout.ms") / 2}
+	b.deadLetters = deadletter.New(deadletter.Options{
+		Config: b.settings.now, Metadata: b.quorum.Image, Read: b.readDeadLetters, Produce: producer.Produce,
+		CreateTopic: func(ctx context.Context, t controller.NewTopic) error {
+			return b.topicCreator.Create(ctx, t.Name, func() controller.NewTopic { return t })
+		},
+		Now: b.env.Now, Logger: b.logger,
+	})
+}
+
+// readDeadLetters implements deadletter.Options.Read.
+func (b *Broker) readDeadLetters(p topic.Partition, offset int64) ([]byte, error) {
+	partition, err := b.replicas.Partition(p)
+	var log *commitlog.Log
+	if err == nil {
+		log, err = partition.Log()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
+	}
+	set, err := readSet(log, offset, deadLetterReadBytes, nil)
+	switch {
+	case err == nil:
+		return set, nil
+	case errors.Is(err, commitlog.ErrStorage) || vfs.FaultOf(err) > vfs.ValueFault:
+		return nil, fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
+	}
+	return nil, err
+}
