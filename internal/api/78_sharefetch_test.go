@@ -217,10 +217,7 @@ func TestThrottledShareFetch(t *testing.T) {
 	c := n.client()
 	c.produceValues(0, "a")
 	c.produceValues(0, "b")
-	first := shareFetchRequest("a", 0, 0)
-	first.MaxRecords = 1
-	responseTo(t, n.Server, "p", first) // it has no client ID, and so no quota
-	c.share(2, shareFetchRequest("large", 0, 2), "0 p2:6,0")
+	c.share(2, shareFetchRequest("a", 0, 0), "0 p0:0,0 0-0#1 [a]") // one batch exceeds the quota
 	resp := n.client().share(2, shareFetchRequest("a", 1, 0, acked(0, 0, share.Accept)), "0 p0:0,0").(*kmsg.ShareFetchResponse)
 	if got := describeShare(t, responseTo(t, n.Server, "p", shareFetchRequest("b", 0, 0))); resp.ThrottleMillis == 0 || got != "0 p0:0,0 1-1#1 [b]" {
 		t.Errorf("throttled for %d ms, and then got %s", resp.ThrottleMillis, got)
