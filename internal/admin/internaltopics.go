@@ -16,10 +16,14 @@ import (
 var factorKeys = map[string]string{
 	topic.ConsumerOffsets:  "offsets.topic.replication.factor",
 	topic.TransactionState: "transaction.state.log.replication.factor",
+	topic.ShareGroupState:  "share.coordinator.state.topic.replication.factor",
 }
 
+// minISRTopics maps the internal topics that have their own min.insync.replicas to the state that they store.
+var minISRTopics = map[string]string{topic.TransactionState: "transactions", topic.ShareGroupState: "share groups"}
+
 const (
-	internalReplicas = 3 // Kafka's default for both replication factors
+	internalReplicas = 3 // Kafka's default for these replication factors
 
 	// ManualFactorsKey is the cluster-wide config that lists the replication factors that the controller leaves unchanged.
 	ManualFactorsKey = "gregor.internal.topics.manual"
@@ -35,21 +39,27 @@ func (s *clusterState) fewestReplicas(name string) (fewest int) {
 	return fewest
 }
 
-// transactionMinISR returns min.insync.replicas of the transaction state topic. It returns "" if the topic is not fully
-// replicated or the config cannot be read.
-func (c *Client) transactionMinISR(ctx context.Context, s *clusterState) string {
-	if s.fewestReplicas(topic.TransactionState) < internalReplicas {
-		return ""
+// internalMinISRs returns min.insync.replicas of the minISRTopics, by topic. It omits a topic that is not fully replicated or
+// whose config cannot be read.
+func (c *Client) internalMinISRs(ctx context.Context, s *clusterState) map[string]string {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(minISRTopics)), func(name string) bool { return s.fewestReplicas(name) < internalReplicas })
+	if len(names) == 0 {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
-	described, _ := c.adm.DescribeTopicConfigs(ctx, topic.TransactionState) // the user may not be authorized
-	config, _ := findConfig(described, "min.insync.replicas")
-	return config.MaybeValue()
+	described, _ := c.adm.DescribeTopicConfigs(ctx, names...) // the user may not be authorized
+	values := map[string]string{}
+	for _, r := range described {
+		if config, ok := findConfig(kadm.ResourceConfigs{r}, "min.insync.replicas"); ok {
+			values[r.Name] = config.MaybeValue()
+		}
+	}
+	return values
 }
 
 // internalTopicWarnings returns a warning for each internal topic that is less durable than the cluster's size allows.
-func (s *clusterState) internalTopicWarnings(transactionMinISR string) (list []string) {
+func (s *clusterState) internalTopicWarnings(minISRs map[string]string) (list []string) {
 	for _, name := range slices.Sorted(maps.Keys(factorKeys)) {
 		if has, want := s.fewestReplicas(name), min(len(s.brokers), internalReplicas); has > 0 && has < want {
 			list = append(list, fmt.Sprintf("%s has a replication factor of %d, and %d brokers allow %d. "+
@@ -57,9 +67,11 @@ func (s *clusterState) internalTopicWarnings(transactionMinISR string) (list []s
 				"remove the setting, or run `gregor topics alter %[1]s --replicas %[4]d`", name, has, len(s.brokers), want, factorKeys[name], ManualFactorsKey))
 		}
 	}
-	if transactionMinISR == "1" {
-		list = append(list, fmt.Sprintf("%s has min.insync.replicas=1, so the loss of one disk can lose the state of transactions: "+
-			"run `gregor configs set topic:%[1]s min.insync.replicas=2`", topic.TransactionState))
+	for _, name := range slices.Sorted(maps.Keys(minISRs)) {
+		if minISRs[name] == "1" {
+			list = append(list, fmt.Sprintf("%s has min.insync.replicas=1, so the loss of one disk can lose the state of %s: "+
+				"run `gregor configs set topic:%[1]s min.insync.replicas=2`", name, minISRTopics[name]))
+		}
 	}
 	return list
 }

@@ -26,7 +26,7 @@ func clusterWithOffsets(n int32, partitions ...[]int32) *clusterState {
 func TestInternalTopicWarnings(t *testing.T) {
 	f := func(s *clusterState, minISR, want string) {
 		t.Helper()
-		if got := strings.Join(s.internalTopicWarnings(minISR), "\n"); !strings.HasPrefix(got, want) || want == "" && got != "" {
+		if got := strings.Join(s.internalTopicWarnings(map[string]string{topic.TransactionState: minISR}), "\n"); !strings.HasPrefix(got, want) || want == "" && got != "" {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -35,6 +35,14 @@ func TestInternalTopicWarnings(t *testing.T) {
 	f(clusterWithOffsets(5, []int32{1, 2, 3}), "2", "")
 	f(clusterWithOffsets(5, []int32{1, 2, 3}, []int32{4, 5}), "", "__consumer_offsets has a replication factor of 2, and 5 brokers allow 3.")
 	f(clusterWithOffsets(3), "1", "__transaction_state has min.insync.replicas=1")
+
+	s := clusterWithOffsets(3)
+	s.partitions = append(s.partitions, kadm.PartitionDetail{Topic: topic.ShareGroupState, Replicas: []int32{1}})
+	f(s, "", "__share_group_state has a replication factor of 1")
+	got := clusterWithOffsets(3).internalTopicWarnings(map[string]string{topic.ShareGroupState: "1"})
+	if len(got) != 1 || !strings.Contains(got[0], "share groups: run `gregor configs set topic:__share_group_state min.insync.replicas=2`") {
+		t.Errorf("got %q, want a warning about __share_group_state", got)
+	}
 }
 
 // A single node can be replaced by another, even though the internal topics have gained a replica on each of the two.

@@ -13,6 +13,8 @@ const (
 	offsetsFactorKey     = "offsets.topic.replication.factor"
 	transactionFactorKey = "transaction.state.log.replication.factor"
 	transactionMinISRKey = "transaction.state.log.min.isr"
+	shareFactorKey       = "share.coordinator.state.topic.replication.factor"
+	shareMinISRKey       = "share.coordinator.state.topic.min.isr"
 	minISRKey            = "min.insync.replicas"
 )
 
@@ -22,7 +24,7 @@ const settingPrefix = "gregor.setting."
 // AnnouncedSettings returns the features that a broker adds to its registration to announce its static configuration. Each
 // supports the levels from 0 to the value of its key and is never finalized, so Kafka's controllers store and ignore it.
 func AnnouncedSettings(value func(key string) int) (features []metadata.BrokerFeature) {
-	for _, key := range []string{offsetsFactorKey, transactionFactorKey, transactionMinISRKey, minISRKey} {
+	for _, key := range []string{offsetsFactorKey, transactionFactorKey, transactionMinISRKey, shareFactorKey, shareMinISRKey, minISRKey} {
 		features = append(features, metadata.BrokerFeature{Name: settingPrefix + key, MaxSupportedVersion: int16(min(value(key), math.MaxInt16))})
 	}
 	return features

@@ -22,8 +22,11 @@ type internalSetting struct {
 }
 
 var (
-	internalFactors   = []internalSetting{{topic.ConsumerOffsets, offsetsFactorKey, 3}, {topic.TransactionState, transactionFactorKey, 3}}
+	internalFactors = []internalSetting{
+		{topic.ConsumerOffsets, offsetsFactorKey, 3}, {topic.TransactionState, transactionFactorKey, 3}, {topic.ShareGroupState, shareFactorKey, 3},
+	}
 	transactionMinISR = internalSetting{topic.TransactionState, transactionMinISRKey, 2}
+	shareMinISR       = internalSetting{topic.ShareGroupState, shareMinISRKey, 2}
 )
 
 // manualKey lists the keys of the internal settings that an operator has lowered by hand.
@@ -85,10 +88,9 @@ func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.R
 	return records[:min(len(records), recordsMax)]
 }
 
-// raiseTransactionMinISR raises the min.insync.replicas of __transaction_state once every partition has more in-sync replicas
-// than the new value, so that transactions continue when one broker stops.
-func raiseTransactionMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
-	s := transactionMinISR
+// raiseMinISR raises the min.insync.replicas of the setting's topic once every partition has more in-sync replicas than the
+// new value, so that its coordinator continues when one broker stops.
+func (s internalSetting) raiseMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
 	t := img.Topic(s.topic)
 	current, err := strconv.Atoi(img.TopicConfigs(s.topic)[minISRKey])
 	if t == nil || err != nil { // without a value of its own, the topic follows the cluster's
@@ -115,6 +117,7 @@ func (m *manualChoices) factor(name string, replicas int) {
 func (m *manualChoices) minISR(name, value string) {
 	if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil {
 		m.add(transactionMinISR, name, n)
+		m.add(shareMinISR, name, n)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // join registers and unfences a broker whose file has these settings; other keys have Kafka's defaults.
 func (f *fleet) join(id int32, rack string, set map[string]int) {
 	f.t.Helper()
-	defaults := map[string]int{offsetsFactorKey: 3, transactionFactorKey: 3, transactionMinISRKey: 2, minISRKey: 1}
+	defaults := map[string]int{offsetsFactorKey: 3, transactionFactorKey: 3, transactionMinISRKey: 2, shareFactorKey: 3, shareMinISRKey: 2, minISRKey: 1}
 	r := fleetRegistration(id, 1)
 	r.Rack = &rack
 	r.Features = slices.Concat(metadata.BrokerFeatures(), AnnouncedSettings(func(key string) int { return cmp.Or(set[key], defaults[key]) }))
@@ -85,6 +85,31 @@ func TestInternalTopicsGrow(t *testing.T) {
 	f.wantInternal("offsets [3], transactions [3], min.isr 2")
 	f.join(4, "a", nil)
 	f.wantInternal("offsets [3], transactions [3], min.isr 2")
+}
+
+func TestShareGroupStateGrows(t *testing.T) {
+	check := func(set map[string]int, byClient bool, want string) {
+		t.Helper()
+		f := newFleet(t)
+		f.join(1, "a", set)
+		records, _, err := createTopics(f.img, []NewTopic{
+			{Name: topic.ShareGroupState, Partitions: 1, ReplicationFactor: 1, ByClient: byClient, Configs: map[string]*string{minISRKey: new("1")}},
+		}, f.newContext())
+		if err := f.apply(records, err); err != nil {
+			t.Fatal(err)
+		}
+		f.join(2, "a", nil)
+		f.join(3, "a", nil)
+		f.settle()
+		replicas := len(f.img.Topic(topic.ShareGroupState).Partitions[0].Replicas)
+		if got := fmt.Sprintf("%d replicas, min.isr %s", replicas, f.img.TopicConfigs(topic.ShareGroupState)[minISRKey]); got != want {
+			t.Errorf("%v: got %s, want %s", set, got, want)
+		}
+	}
+	check(nil, false, "3 replicas, min.isr 2")
+	check(map[string]int{shareFactorKey: 2}, false, "2 replicas, min.isr 1")
+	check(map[string]int{shareMinISRKey: 1}, false, "3 replicas, min.isr 1")
+	check(nil, true, "1 replicas, min.isr 1")
 }
 
 // New replicas go to active brokers, to other racks first, and evenly.

@@ -116,7 +116,7 @@ func (p *repairPlanner) loadBrokers(percent int, tight bool) {
 // all groups or transactions depend on them.
 func (p *repairPlanner) add(moves []balance.Move) {
 	rank := func(m balance.Move) int {
-		if name := p.cluster.Partitions[m.Index].Topic; name == topic.ConsumerOffsets || name == topic.TransactionState {
+		if topic.IsInternal(p.cluster.Partitions[m.Index].Topic) {
 			return 2 * len(p.partitions[m.Index].ISR)
 		}
 		return 2*len(p.partitions[m.Index].ISR) + 1

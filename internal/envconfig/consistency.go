@@ -34,5 +34,8 @@ func (t *translation) checkConsistency() {
 
 // replicaKeys lists the keys whose value is a number of brokers that must exist.
 func replicaKeys() []string {
-	return []string{"offsets.topic.replication.factor", "default.replication.factor", "transaction.state.log.replication.factor", "min.insync.replicas"}
+	return []string{
+		"offsets.topic.replication.factor", "default.replication.factor", "transaction.state.log.replication.factor",
+		"share.coordinator.state.topic.replication.factor", "min.insync.replicas",
+	}
 }

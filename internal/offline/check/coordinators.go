@@ -2,15 +2,17 @@ package check
 
 import (
 	"encoding/binary"
+	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-// coordinatorPartitions returns the partition count of __consumer_offsets or __transaction_state. It returns 0 for
-// other topics, and if there is no metadata log.
+// coordinatorPartitions returns the partition count of a coordinator's topic. It returns 0 for other topics, and if
+// there is no metadata log.
 func (t *topics) coordinatorPartitions(name string) int32 {
-	if t.image == nil || name != topic.ConsumerOffsets && name != topic.TransactionState {
+	if t.image == nil || !topic.IsInternal(name) {
 		return 0
 	}
 	if found := t.image.Topic(name); found != nil {
@@ -20,14 +22,14 @@ func (t *topics) coordinatorPartitions(name string) int32 {
 }
 
 // checkCoordinatorPartition detects a coordinator segment that was copied from another partition, which its offsets
-// cannot reveal. It checks that the group or transactional ID in the first record of a batch hashes to this partition.
+// cannot reveal. It checks that the coordinator key in the first record of a batch hashes to this partition.
 // It reports at most one finding per file, and only a note, because partitions may have been added to the topic.
 func (s *segmentCheck) checkCoordinatorPartition(position int64, b record.Batch) {
 	if s.coordinatorPartitions == 0 || s.misplaced || b.IsControl() {
 		return
 	}
 	for r, err := range b.AllRecords() {
-		id, ok := coordinatorID(r.Key)
+		id, ok := coordinatorID(s.name.Topic, r.Key)
 		if want := topic.PartitionFor(id, s.coordinatorPartitions); err == nil && ok && want != s.name.Partition {
 			s.misplaced = true
 			s.note(s.path, position, r.Offset, "record for %q belongs to partition %d of %d; the segment comes from another partition, or the topic's partition count has changed",
@@ -37,8 +39,9 @@ func (s *segmentCheck) checkCoordinatorPartition(position int64, b record.Batch)
 	}
 }
 
-// coordinatorID returns the group or transactional ID that follows the version in the key of a coordinator record.
-func coordinatorID(key []byte) (string, bool) {
+// coordinatorID returns the group or transactional ID that follows the version in the key of a coordinator record. For
+// __share_group_state, it adds the topic ID and the partition, as "group:topicId:partition".
+func coordinatorID(topicName string, key []byte) (string, bool) {
 	const version, length = 2, 2
 	if len(key) < version+length {
 		return "", false
@@ -47,5 +50,13 @@ func coordinatorID(key []byte) (string, bool) {
 	if size > len(rest) {
 		return "", false
 	}
-	return string(rest[:size]), true
+	id, rest := string(rest[:size]), rest[size:]
+	if topicName != topic.ShareGroupState {
+		return id, true
+	}
+	const topicID, partition = 16, 4
+	if len(rest) < topicID+partition {
+		return "", false
+	}
+	return fmt.Sprintf("%s:%s:%d", id, uuid.UUID(rest), int32(binary.BigEndian.Uint32(rest[topicID:]))), true
 }

@@ -45,5 +45,9 @@ func TestCheckCoordinatorPartitions(t *testing.T) {
 	f(topic.TransactionState, wrong, "belongs to partition 0 of 4")
 	f(topic.ConsumerOffsets, "\x00\x02\x00\x06g-txn", "") // truncated key
 	f(topic.ConsumerOffsets, "", "")
+	share := "\x00\x01\x00\x01g" + strings.Repeat("\x00", 19)
+	f(topic.ShareGroupState, share+"\x02", "")
+	f(topic.ShareGroupState, share+"\x03", `record for "g:AAAAAAAAAAAAAAAAAAAAAA:3" belongs to partition 0 of 4`)
+	f(topic.ShareGroupState, share, "") // truncated key
 	f("orders-of", wrong, "")
 }
