@@ -3,6 +3,7 @@ package broker
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -204,6 +205,7 @@ func TestInvalidStreamsRequestsChangeNothing(t *testing.T) {
 			chain(1), chain(10_000), make([]subtopology, 10_001), make([]subtopology, 300_000),
 			{{SourceTopics: []string{"__consumer_offsets"}}},
 			{{SourceTopics: []string{"no spaces"}}},
+			{{SourceTopics: slices.Repeat([]string{strings.Repeat("t", 200)}, 6000)}},
 			{{SourceTopics: []string{"t"}, CopartitionGroups: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopologyCopartitionGroup{{SourceTopics: make([]int16, 100_000)}}}},
 			{{RepartitionSourceTopics: []kmsg.TopicInfo{{Topic: "r", NumPartitions: 1<<31 - 1}}}},
 		} {

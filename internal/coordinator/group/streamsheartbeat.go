@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/streams"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A StreamsRequest is a StreamsGroupHeartbeat request.
@@ -82,6 +83,9 @@ func (s *Shard) applyStreamsHeartbeat(step *coordinator.Step, change *streamsCha
 	before, err := s.streamsMember(change, r)
 	if err == nil {
 		result, err = change.Heartbeat(before, &r.Heartbeat)
+	}
+	if err == nil && change.creates && !coordinator.Fits(change.Records, s.o.Codec, s.o.MaxBatch()) {
+		err = fmt.Errorf("%w: the records of the new group exceed max.message.bytes=%d of %s", streams.ErrInvalidTopology, s.o.MaxBatch(), topic.ConsumerOffsets)
 	}
 	if err != nil {
 		s.undo(change.applied())

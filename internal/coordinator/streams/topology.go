@@ -12,7 +12,7 @@ import (
 )
 
 // Limits that Kafka does not have. They keep the work of one heartbeat, which delays all other groups of its shard,
-// within some tens of milliseconds.
+// well below a second.
 const (
 	MaxSubtopologies = 10_000
 	MaxEntries       = 100_000   // topic names, topic configs and copartition indexes in a topology
