@@ -137,6 +137,7 @@ func TestStreamsGroupLifecycle(t *testing.T) {
 			Group: "g", SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000, ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "stream"}},
 		}
 		l.wantText("INCONSISTENT_GROUP_PROTOCOL", kerr.ErrorForCode(call[*kmsg.JoinGroupResponse](l.wire(), 2, join).ErrorCode))
+		l.wantText("INCONSISTENT_GROUP_PROTOCOL", kerr.ErrorForCode(call[*kmsg.SyncGroupResponse](l.wire(), 2, &kmsg.SyncGroupRequest{Group: "g"}).ErrorCode))
 
 		l.wantStreams("epoch -1", streamsBeat("b", -1))
 		for epoch, end := int32(4), time.Now().Add(7*time.Minute); time.Now().Before(end); time.Sleep(40 * time.Second) {

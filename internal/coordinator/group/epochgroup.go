@@ -31,7 +31,11 @@ func (*epochGroup) join(_ *Shard, _ *coordinator.Step, _ *group, _ *JoinRequest,
 	reply(joinFailure("", ErrInconsistentGroupProtocol))
 }
 
-func (*epochGroup) sync(_ *Shard, _ *coordinator.Step, _ *group, _ *SyncRequest, reply func(*SyncResponse)) {
+func (*epochGroup) sync(_ *Shard, _ *coordinator.Step, g *group, _ *SyncRequest, reply func(*SyncResponse)) {
+	if g.size() > 0 {
+		reply(&SyncResponse{Err: ErrInconsistentGroupProtocol})
+		return
+	}
 	reply(&SyncResponse{Err: ErrUnknownMemberID})
 }
 
