@@ -210,6 +210,7 @@ func (b *Broker) newAPI() *api.Server {
 		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
 		ShareCoordinator: b.shareCoordinator, Shares: b.shares,
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
+		EndOffsets:      b.newEndOffsets(b.settings.now(), "share"),
 		StorageProblems: func() []string { return append(b.storageProblems(), b.replicaProblems()...) },
 		Health:          b.describeHealth,
 		Stalled:         func() bool { return b.disks.current.Load().stalled },

@@ -26,6 +26,9 @@ var readHere = []string{
 	"group.streams.min.assignment.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.min.session.timeout.ms",
 	"group.streams.max.assignment.interval.ms", "group.streams.max.heartbeat.interval.ms", "group.streams.max.session.timeout.ms",
 	"group.streams.max.standby.replicas", "group.streams.min.task.offset.interval.ms",
+	"group.share.assignors",
+	"group.share.min.assignment.interval.ms", "group.share.min.heartbeat.interval.ms", "group.share.min.session.timeout.ms",
+	"group.share.max.assignment.interval.ms", "group.share.max.heartbeat.interval.ms", "group.share.max.session.timeout.ms",
 	"group.consumer.min.assignment.interval.ms", "group.consumer.min.heartbeat.interval.ms", "group.consumer.min.session.timeout.ms",
 	"group.consumer.max.assignment.interval.ms", "group.consumer.max.heartbeat.interval.ms", "group.consumer.max.session.timeout.ms",
 }

@@ -1,10 +1,15 @@
-// Package group is the group coordinator. It implements the classic and the consumer rebalance protocols, and stores the
-// offsets that groups commit. It corresponds to Kafka's GroupMetadataManager, ClassicGroup and OffsetMetadataManager.
+// Package group is the group coordinator. It manages classic, consumer, share and streams groups, and stores the offsets
+// that groups commit. It corresponds to Kafka's GroupMetadataManager, ClassicGroup and OffsetMetadataManager.
 //
-// The state of a consumer group (KIP-848) is in package consumer, and its requests are handled in heartbeat.go and
-// classicmembers.go. migration.go converts between the two group types. The state of a streams group (KIP-1071) is in
-// package streams, and its requests are handled in streams*.go. The states and membership rules below apply to classic
-// groups.
+// Each type of group implements the interface in membership.go. epochgroup.go has what the three newer types share.
+//
+//	type                state               requests
+//	classic             group.go            join.go, sync.go, leave.go, classicgroup.go
+//	consumer (KIP-848)  package consumer    heartbeat.go, classicmembers.go; migration.go converts from and to classic
+//	share (KIP-932)     package sharegroup  share*.go
+//	streams (KIP-1071)  package streams     streams*.go
+//
+// The states and membership rules below apply to classic groups.
 //
 // # States of a classic group
 //
@@ -39,9 +44,6 @@
 //
 // Offsets committed in a transaction are pending until the producer's marker. A commit marker applies them, unless a
 // later offset has been committed outside the transaction. An abort marker discards them.
-//
-// Share groups and streams groups are not implemented. The coordinator tracks only the keys of their records, so that it
-// can list such a group and delete it with a tombstone for each key.
 //
 // # Membership
 //
