@@ -72,6 +72,9 @@ func (w Env) complete() Env {
 			w.Memory = func() int64 { return 0 }
 		}
 	}
+	if w.Now == nil {
+		w.Now = time.Now
+	}
 	if w.Random == nil {
 		w.Random = random.Host
 	}
