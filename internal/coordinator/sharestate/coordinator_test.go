@@ -237,7 +237,7 @@ func TestRejectedRequestsChangeNothing(t *testing.T) {
 		for _, c := range cases {
 			requests = append(requests, c.Request)
 		}
-		for i, result := range h.DoAll(t.Context(), requests) {
+		for i, result := range h.DoAll(h.t.Context(), requests) {
 			if !errors.Is(result.Err, cases[i].want) {
 				t.Errorf("case %d: got %v, want %v", i, result.Err, cases[i].want)
 			}
@@ -261,7 +261,7 @@ func TestConcurrentWritesShareABatch(t *testing.T) {
 			synctest.Wait()
 		}
 		go func() {
-			state, _ := h.Do(t.Context(), Request{Op: Read, Key: key})
+			state, _ := h.Do(h.t.Context(), Request{Op: Read, Key: key})
 			h.want(state.Batches, []Batch{{0, 9, Acknowledged, 1}})
 			returned.Add(1)
 		}()
@@ -292,7 +292,7 @@ func TestStateIsTheCommittedWrites(t *testing.T) {
 			if rng.IntN(5) == 0 {
 				h.onAppend(func() error { return errRejected })
 			}
-			for i, result := range h.DoAll(t.Context(), requests) {
+			for i, result := range h.DoAll(h.t.Context(), requests) {
 				switch r := requests[i]; {
 				case result.Err != nil:
 				case r.Op == Initialize:
@@ -313,7 +313,7 @@ func TestStateIsTheCommittedWrites(t *testing.T) {
 			h.onAppend(nil)
 			for p := range int32(2) {
 				k := Key{"g", topicID, p}
-				got, err := h.Do(t.Context(), Request{Op: Read, Key: k})
+				got, err := h.Do(h.t.Context(), Request{Op: Read, Key: k})
 				m := models[k]
 				if m == nil {
 					h.want(errors.Is(err, ErrInvalidRequest), true)
@@ -344,7 +344,7 @@ func TestColdSnapshotsAndPruning(t *testing.T) {
 		h.want(h.logged(), "S0 S0 u u S1 u S1")
 		time.Sleep(time.Hour)
 		h.want(h.logged(), "S2 S2")
-		h.want(h.Stats(t.Context()), []ShardStats{{SharePartitions: 2, PrunedOffset: 7}})
+		h.want(h.Stats(h.t.Context()), []ShardStats{{SharePartitions: 2, PrunedOffset: 7}})
 		h.reload()
 		time.Sleep(time.Hour)
 		h.want(h.logged(), "S2 S2")

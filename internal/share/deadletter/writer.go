@@ -41,7 +41,7 @@ type Destination struct {
 	Leader    int32
 }
 
-// Options configure a Writer. All fields are required.
+// Options configure a Writer. All fields except Now are required.
 type Options struct {
 	Config   func() *config.Broker
 	Metadata func() *metadata.Image
@@ -66,7 +66,12 @@ type Writer struct {
 }
 
 // New returns a Writer.
-func New(o Options) *Writer { return &Writer{o: o, attempts: make(chan struct{}, attemptsMax)} }
+func New(o Options) *Writer {
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	return &Writer{o: o, attempts: make(chan struct{}, attemptsMax)}
+}
 
 // Enabled reports whether the group has a dead letter topic and share.version allows it.
 func (w *Writer) Enabled(group string) bool {
