@@ -35,7 +35,7 @@ func (s *Server) streamsGroupDescribe(ctx context.Context, r *Request, req *kmsg
 		}
 		g := kmsg.StreamsGroupDescribeResponseGroup{
 			ErrorCode: errcode.OfGroup(d.Err), ErrorMessage: errcode.Message(d.Err), Group: id, State: d.State, Epoch: d.Epoch, AssignmentEpoch: d.TargetEpoch,
-			Topology: describeTopology(d.Topology, s.Metadata()), Members: mapList(d.Members, describeStreamsMember),
+			Topology: describeTopology(d.Topology, s.Metadata(), d.Ready), Members: mapList(d.Members, describeStreamsMember),
 			AuthorizedOperations: s.authorizedOperations(r, req.IncludeAuthorizedOperations && d.Err == nil, acl.Group, id),
 		}
 		if d.Err == nil {
@@ -66,7 +66,7 @@ func streamsEntries(d group.StreamsDescription) int {
 	return n
 }
 
-func describeTopology(t *streams.Topology, img *metadata.Image) *kmsg.StreamsGroupDescribeResponseGroupTopology {
+func describeTopology(t *streams.Topology, img *metadata.Image, ready bool) *kmsg.StreamsGroupDescribeResponseGroupTopology {
 	if t == nil {
 		return nil
 	}
@@ -77,7 +77,7 @@ func describeTopology(t *streams.Topology, img *metadata.Image) *kmsg.StreamsGro
 		}
 	}
 	d := &kmsg.StreamsGroupDescribeResponseGroupTopology{Epoch: t.Epoch, Subtopologies: []kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{}}
-	for _, s := range t.Describe(img) {
+	for _, s := range t.Describe(img, ready) {
 		d.Subtopologies = append(d.Subtopologies, kmsg.StreamsGroupDescribeResponseGroupTopologySubtopology{
 			SubtopologyID: s.ID, SourceTopics: s.Sources, RepartitionSinkTopics: s.RepartitionSinks,
 			StateChangelogTopics: mapList(s.Changelogs, internal), RepartitionSourceTopics: mapList(s.RepartitionSources, internal),

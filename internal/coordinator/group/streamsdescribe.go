@@ -18,6 +18,7 @@ type StreamsDescription struct {
 	State               string
 	Epoch, TargetEpoch  int32
 	Topology            *streams.Topology // may be nil
+	Ready               bool              // the topology's topics existed in the group's epoch
 	Members             []*streams.Member
 	TopologyDescription []byte // as passed to SetTopologyDescription; nil if none is stored
 }
@@ -30,7 +31,7 @@ func (c *Coordinator) DescribeStreams(ctx context.Context, id string) StreamsDes
 			reply(StreamsDescription{Err: errWrongType(s.groups[id], typeStreams)})
 			return
 		}
-		reply(StreamsDescription{nil, sg.currentState().String(), sg.Epoch, sg.TargetEpoch, sg.Topology, sg.Members(), sg.description.encoded})
+		reply(StreamsDescription{nil, sg.currentState().String(), sg.Epoch, sg.TargetEpoch, sg.Topology, sg.Ready(), sg.Members(), sg.description.encoded})
 	})
 	d.Err = cmp.Or(err, d.Err)
 	return d

@@ -156,9 +156,6 @@ func (c *Change) LeaveStatic(old *Member) {
 func (c *Change) Fence(reason string, m *Member) {
 	c.remove(m)
 	c.bump(reason)
-	if m.Endpoint != nil {
-		c.g.endpointEpoch++
-	}
 	if len(c.g.members) == 0 {
 		c.g.shutdownBy = ""
 		c.setTargetEpoch(0)

@@ -154,11 +154,11 @@ func (g *Group) count(m *Member, n int, withTasks bool) {
 	}
 }
 
-// Describe returns the subtopologies as StreamsGroupDescribe shows them: with all lists sorted and, once the topology is
+// Describe returns the subtopologies as StreamsGroupDescribe shows them: with all lists sorted and, if the group is
 // ready, with the partition counts of the internal topics. It may be called on any goroutine.
-func (t *Topology) Describe(img *metadata.Image) []Subtopology {
+func (t *Topology) Describe(img *metadata.Image, ready bool) []Subtopology {
 	c, err := t.configure(countsOf(img))
-	if err != nil || c.problem != nil {
+	if !ready || err != nil || c.problem != nil {
 		c = &configuration{}
 	}
 	internal := func(topics []InternalTopic) (list []InternalTopic) {

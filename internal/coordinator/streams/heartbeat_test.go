@@ -103,10 +103,9 @@ func TestEndpoints(t *testing.T) {
 	}
 	f.want("endpoints after a revocation", len(f.beat("a").Endpoints), 2)
 	f.want("endpoints without a change", f.beat("a").Endpoints == nil, true)
-	known := f.endpointEpoch
 	f.want("inputs", f.Topology.Inputs(f.Member("a").Assigned, f.in.Image), "map[in:[0]]")
 	f.fence("b")
-	f.want("a departure changes the epoch", f.endpointEpoch, known+1)
+	f.want("endpoints after a departure", len(f.beat("a").Endpoints), 1)
 }
 
 func TestReportedOffsets(t *testing.T) {
