@@ -60,7 +60,7 @@ func deadLetterProbes() map[string]*probe {
 
 // A dead letter reaches a leader on another broker, and waits while that broker is down.
 func TestDeadLettersOnAnotherBroker(t *testing.T) {
-	(&probe{replicas: []int32{1}}).run(t, func(l *probeRun) {
+	(&probe{replicas: []int32{1}, static: []string{"gregor.http.listener=n{id}:9644"}}).run(t, func(l *probeRun) {
 		l.create("dlq.g", []int32{2}, deadLetterEnableKey+"=true")
 		l.Must(l.set(&config.Key{Scope: config.ScopeGroup}, deadLetterTopicKey+"=dlq.g", "errors.deadletterqueue.copy.record.enable=true"))
 		l.write(1, 20)
@@ -73,6 +73,8 @@ func TestDeadLettersOnAnotherBroker(t *testing.T) {
 			t.Fatalf("the write has ended without a leader: %v", <-written)
 		}
 		l.wantText("dead letters have not been written yet", l.logged())
+		_, page := l.Get(1, "/metrics")
+		l.wantText(`gregor_share_dead_letters_pending{group="g"} 1`, page)
 		l.Start(2)
 		l.Must(<-written)
 		got, want := l.firstRecord(l.broker(2), "dlq.g"), l.firstRecord(l.Broker, "t")

@@ -76,7 +76,7 @@ func TestShareStatesInACluster(t *testing.T) {
 // A single node creates the state topic on first use, prunes it, and loads the pruned log after a restart.
 func TestShareStateTopicIsPruned(t *testing.T) {
 	static := []string{
-		"share.coordinator.state.topic.num.partitions=1", "log.retention.bytes=1000000",
+		"share.coordinator.state.topic.num.partitions=1", "log.retention.bytes=1000000", "gregor.http.listener=n1:9644",
 		"share.coordinator.state.topic.prune.interval.ms=1000", "share.coordinator.cold.partition.snapshot.interval.ms=1000",
 	}
 	(&probe{static: static}).run(t, func(l *probeRun) {
@@ -100,6 +100,9 @@ func TestShareStateTopicIsPruned(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		if o := l.logs.Log(shareStateShard).Offsets(); o.LogStart != 2 || o.End != 3 {
 			t.Errorf("the log has offsets %d to %d, want only the snapshot at 2", o.LogStart, o.End)
+		}
+		if n := l.countSeries("kafka_server_share_coordinator_metrics_last_pruned_offset"); n != 1 {
+			t.Errorf("got %v series of the pruned offset, want 1", n)
 		}
 		l.Stop(1)
 		l.Start(1)

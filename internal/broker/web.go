@@ -106,6 +106,7 @@ func (b *Broker) collect() {
 	b.collectClusterView(b.settings.now())
 	b.web.Collect(
 		web.Replicas(b.replicas, b.api.Sessions, b.seriesLimits), web.Requests(b.api), web.Connections(b.server.Load()),
+		web.ShareCoordinator(b.shareCoordinator), web.DeadLetters(b.deadLetters),
 		web.Transactions(b.transactions), web.Cleaner(b.cleaner), web.Telemetry(b.api.Telemetry), web.Shares(b.shares, b.seriesLimits),
 	)
 }
