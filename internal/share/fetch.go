@@ -246,7 +246,10 @@ func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member)
 			read.Slice.Release()
 			f.MaxBytes = f.bytes // the response is full
 		default:
-			part.Records, err = s.scan(read, read.Offsets.Limit(isolation(settings)))
+			readLimit, found := read.Offsets.Limit(isolation(settings)), false
+			if part.Records, found = s.seek(log, read, readLimit); !found {
+				part.Records, err = s.scan(read, readLimit)
+			}
 			exhausted = err == nil && len(s.acquired)+len(s.skipped) == 0
 		}
 	}

@@ -203,6 +203,12 @@ func (h *harness) configure(change func(*Settings)) {
 	h.image.Store(metadata.NewImage(""))
 }
 
+func (h *harness) enableCompaction() {
+	c := commitlog.DefaultConfig()
+	c.Compact = true
+	h.source.log.SetConfig(c)
+}
+
 // lead changes the leader epoch, or ends the leadership if epoch is negative.
 func (h *harness) lead(epoch int32) {
 	h.source.epoch.Store(epoch)

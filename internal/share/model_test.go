@@ -40,6 +40,9 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			run(t, func(h *harness) {
 				m := &model{harness: h, rng: rand.New(rand.NewPCG(seed, 0))}
+				if seed%2 == 0 {
+					h.enableCompaction()
+				}
 				h.configure(func(s *Settings) { s.DeliveryCountLimit, s.MaxRecordLocks = 2+int(seed%5), 24 })
 				for i := range 3 {
 					m.consumers = append(m.consumers, h.join(fmt.Sprint("m", i)))
@@ -88,7 +91,7 @@ func (m *model) setFailing(failing bool) {
 }
 
 func (m *model) append() {
-	if len(m.records) > 0 && m.rng.IntN(8) == 0 {
+	if m.source.log.Config().Compact && len(m.records) > 0 && m.rng.IntN(8) == 0 {
 		m.records = append(m.records, slices.Repeat([]modelRecord{{missing: true}}, 1+m.rng.IntN(5))...)
 	}
 	n := 1 + m.rng.IntN(8)

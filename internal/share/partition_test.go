@@ -35,6 +35,28 @@ func TestAcquireModes(t *testing.T) {
 	})
 }
 
+// Finding the last batch in the index gives the same result as reading all headers, also at the end of a segment.
+func TestManySmallBatches(t *testing.T) {
+	for _, compacted := range []bool{false, true} {
+		run(t, func(h *harness) {
+			if compacted {
+				h.enableCompaction()
+			}
+			h.produce(slices.Repeat([]int{2}, 40)...)
+			h.must(h.source.log.Roll())
+			h.produce(slices.Repeat([]int{2}, 30)...)
+			c := h.join("a")
+			c.expect(Fetch{MaxRecords: 15, BatchSize: 15}, "0-15#1")
+			c.expect(Fetch{MaxRecords: 15, RecordLimit: true}, "16-30#1")
+			c.expect(Fetch{MaxRecords: 500, MaxBytes: 10 * len(h.batch(record.BuilderOptions{}, 2))}, "31-49#1")
+			c.gets("50-79#1")
+			c.gets("80-99#1")
+			c.acks(nil, ack(0, 99, Accept))
+			c.gets("100-139#1")
+		})
+	}
+}
+
 func TestInvalidAcknowledgementsChangeNothing(t *testing.T) {
 	run(t, func(h *harness) {
 		h.produce(10, 10)

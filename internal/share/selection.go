@@ -113,6 +113,33 @@ func (s *selection) scan(read commitlog.ReadResult, limit int64) (segment.Slice,
 	return read.Slice.From(from).Cut(int(to - from.Position)), nil // the next fetch meets the error, if there was one
 }
 
+// seekBatchesMin is the number of batches from which seek costs less than scan.
+const seekBatchesMin = 6
+
+// seek is like scan, but finds the last batch in the log's index instead of reading all headers before it. That is
+// possible for new records of a log without compaction, if no transaction has to be skipped. Otherwise it changes
+// nothing and reports false.
+func (s *selection) seek(log *commitlog.Log, read commitlog.ReadResult, limit int64) (segment.Slice, bool) {
+	first, wanted, all := s.offers[0].First, min(s.records, s.room), read.Slice
+	if first < s.end || all.First().BaseOffset > first || all.Size() < seekBatchesMin*all.First().Size ||
+		s.batchSize > 0 && s.batchSize < wanted || len(read.Aborted) > 0 || log.Config().Compact {
+		return segment.Slice{}, false
+	}
+	target := first + min(wanted, limit-first) - 1
+	tail, err := log.Read(target, 0, commitlog.ReadUncommitted, segment.WholeFirst)
+	defer tail.Slice.Release()
+	if err != nil || !all.Contains(tail.Slice) {
+		return segment.Slice{}, false
+	}
+	last := segment.BatchHeader{Last: -1}
+	err = tail.Slice.Headers(func(h segment.BatchHeader) bool { last = h; return false })
+	if err != nil || last.First > target || last.Last < target || last.Last >= limit {
+		return segment.Slice{}, false
+	}
+	s.take(last.Last)
+	return all.Cut(int(last.Position-all.Position()) + last.Size), true
+}
+
 func isAborted(h *segment.BatchHeader, aborted []segment.AbortedTxn) bool {
 	return h.Transactional && !h.Control && slices.ContainsFunc(aborted, func(t segment.AbortedTxn) bool {
 		return t.ProducerID == h.ProducerID && t.FirstOffset <= h.Last && h.Last <= t.LastOffset

@@ -61,6 +61,12 @@ func (sl Slice) Headers(yield func(BatchHeader) bool) error {
 	}
 }
 
+// Contains reports whether other is a part of the slice.
+func (sl Slice) Contains(other Slice) bool {
+	return sl.file == other.file && sl.scarce == other.scarce &&
+		other.Position() >= sl.Position() && other.Position()+int64(other.size) <= sl.Position()+int64(sl.size)
+}
+
 // From returns the part of the slice that starts with one of its batches. The result replaces the original: release only
 // one of them.
 func (sl Slice) From(b BatchPosition) Slice {
