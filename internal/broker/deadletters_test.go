@@ -60,7 +60,7 @@ func deadLetterProbes() map[string]*probe {
 
 // A dead letter reaches a leader on another broker, and waits while that broker is down.
 func TestDeadLettersOnAnotherBroker(t *testing.T) {
-	(&probe{replicas: []int32{1}, static: []string{"gregor.http.listener=n{id}:9644"}}).run(t, func(l *probeRun) {
+	(&probe{replicas: []int32{1}, static: []string{"gregor.http.listener=n{id}:80"}}).run(t, func(l *probeRun) {
 		l.create("dlq.g", []int32{2}, deadLetterEnableKey+"=true")
 		l.Must(l.set(&config.Key{Scope: config.ScopeGroup}, deadLetterTopicKey+"=dlq.g", "errors.deadletterqueue.copy.record.enable=true"))
 		l.write(1, 20)
