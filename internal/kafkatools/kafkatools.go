@@ -12,10 +12,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/kafkatools/cluster"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/configs"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/console"
-	"github.com/gregor-kafka/gregor/internal/kafkatools/consumergroups"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/dumplog"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/features"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/getoffsets"
+	"github.com/gregor-kafka/gregor/internal/kafkatools/groups"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/metadataquorum"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/replicas"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/serverstart"
@@ -40,17 +40,21 @@ func All() []Tool {
 		{"kafka-configs", configs.Main},
 		{"kafka-console-consumer", console.Consumer},
 		{"kafka-console-producer", console.Producer},
-		{"kafka-consumer-groups", consumergroups.Main},
+		{"kafka-console-share-consumer", console.ShareConsumer},
+		{"kafka-consumer-groups", groups.Consumer},
 		{"kafka-delete-records", replicas.DeleteRecords},
 		{"kafka-dump-log", dumplog.Main},
 		{"kafka-features", features.Main},
 		{"kafka-get-offsets", getoffsets.Main},
+		{"kafka-groups", groups.List},
 		{"kafka-leader-election", replicas.LeaderElection},
 		{"kafka-log-dirs", replicas.LogDirs},
 		{"kafka-metadata-quorum", metadataquorum.Main},
 		{"kafka-reassign-partitions", replicas.Reassign},
 		{"kafka-server-start", serverstart.Main},
+		{"kafka-share-groups", groups.Share},
 		{"kafka-storage", storage.Main},
+		{"kafka-streams-groups", groups.Streams},
 		{"kafka-topics", topics.Main},
 		{"kafka-transactions", transactions.Main},
 	}

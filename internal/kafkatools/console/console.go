@@ -1,4 +1,4 @@
-// Package console implements kafka-console-producer and kafka-console-consumer.
+// Package console implements kafka-console-producer, kafka-console-consumer and kafka-console-share-consumer.
 package console
 
 import (
@@ -127,11 +127,11 @@ func (h connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, conn
 	}
 }
 
-// connect creates a client. kind is "producer" or "consumer".
+// connect creates a client. kind names it in an error, as in "kafka producer".
 func connect(ctx context.Context, env *tool.Env, kind string, target tool.Target, opts []kgo.Opt) (*tool.Client, error) {
 	c, err := tool.Connect(ctx, env, target, opts...)
 	if e, ok := errors.AsType[*tool.Exception](err); ok && e.Class == tool.KafkaException {
-		e.Message = "Failed to construct kafka " + kind
+		e.Message = "Failed to construct " + kind
 	}
 	return c, err
 }

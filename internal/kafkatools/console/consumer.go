@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,52 +16,32 @@ import (
 )
 
 type consumerOptions struct {
-	*jopt.Parser
-	servers, topic, include, whitelist, partition, offset *jopt.Option
-	group, isolation, fromBeginning, limit, timeout       *jopt.Option
-	formatter, formatterConfig, keyClass, valueClass      *jopt.Option
-	skipErrors, events                                    *jopt.Option
-	config, property, formatterProperty                   renamed
+	*sessionOptions
+	include, whitelist, partition, offset *jopt.Option
+	isolation, fromBeginning, skipErrors  *jopt.Option
 }
 
 func newConsumerOptions() *consumerOptions {
 	p := jopt.New("Reads records from topics and prints them.")
-	return &consumerOptions{
-		Parser:          p,
-		servers:         p.String("bootstrap-server", "host:port", "REQUIRED: The brokers to connect to, separated by commas."),
-		topic:           p.String("topic", "topic", "The topic to read."),
-		include:         p.String("include", "regex", "Read all topics whose whole name matches this RE2 expression."),
-		whitelist:       p.String("whitelist", "regex", "").Hidden(),
-		partition:       p.Int("partition", "number", "Read one partition of --topic, without joining a group."),
-		offset:          p.String("offset", "offset", "Where to start in --partition: a number, earliest or latest.").Default("latest"),
-		group:           p.String("group", "group", "The group to join. Offsets are committed only if a group is given."),
-		isolation:       p.String("isolation-level", "level", "read_committed omits aborted and open transactions.").Default("read_uncommitted"),
-		fromBeginning:   p.Flag("from-beginning", "Start at the first record where the group has no committed offset."),
-		limit:           p.Int("max-messages", "count", "Exit after this many records."),
-		timeout:         p.Long("timeout-ms", "ms", "Exit if no record arrives for this long."),
-		formatter:       p.String("formatter", "class", "One of the formatters in "+formatterPackage+"*.").Default(formatterPackage + "DefaultMessageFormatter"),
-		formatterConfig: p.String("formatter-config", "file", "A file with formatter properties, which --formatter-property overrides."),
-		keyClass:        p.String("key-deserializer", "class", "One of the deserializers in "+deserializerPackage+"*, for keys."),
-		valueClass:      p.String("value-deserializer", "class", "One of the deserializers in "+deserializerPackage+"*, for values."),
-		skipErrors:      p.Flag("skip-message-on-error", "Continue after a record that cannot be formatted."),
-		events:          p.Flag("enable-systest-events", "Print shutdown_complete at the end."),
-		config:          rename(p, "command-config", "consumer.config", "file", "A file with consumer properties, which --command-property overrides."),
-		property:        rename(p, "command-property", "consumer-property", "key=value", "A consumer property.").repeatable(),
-		formatterProperty: rename(p, "formatter-property", "property", "key=value", "What to print: print.timestamp, print.partition, "+
-			"print.offset, print.headers, print.key, print.value, key.separator, line.separator, headers.separator, null.literal, "+
-			"key.deserializer, value.deserializer and headers.deserializer.").repeatable(),
+	o := &consumerOptions{
+		sessionOptions: newSessionOptions(p, "consumer.config"),
+		include:        p.String("include", "regex", "Read all topics whose whole name matches this RE2 expression."),
+		whitelist:      p.String("whitelist", "regex", "").Hidden(),
+		partition:      p.Int("partition", "number", "Read one partition of --topic, without joining a group."),
+		offset:         p.String("offset", "offset", "Where to start in --partition: a number, earliest or latest.").Default("latest"),
+		isolation:      p.String("isolation-level", "level", "read_committed omits aborted and open transactions.").Default("read_uncommitted"),
+		fromBeginning:  p.Flag("from-beginning", "Start at the first record where the group has no committed offset."),
+		skipErrors:     p.Flag("skip-message-on-error", "Continue after a record that cannot be formatted."),
 	}
+	o.group = p.String("group", "group", "The group to join. Offsets are committed only if a group is given.")
+	o.timeout = p.Long("timeout-ms", "ms", "Exit if no record arrives for this long.")
+	return o
 }
 
 // Consumer runs kafka-console-consumer.
 func Consumer(ctx context.Context, env *tool.Env, args []string) int {
 	o := newConsumerOptions()
-	if err := o.Parse(args); jopt.IsValueError(err) {
-		return env.Uncaught(err)
-	} else if err != nil {
-		return o.Usage(env, tool.Message(err))
-	}
-	if code, done := o.HelpOrVersion(env); done {
+	if code, done := o.parse(env, args); done {
 		return code
 	}
 	p, err := o.properties(env)
@@ -73,27 +52,12 @@ func Consumer(ctx context.Context, env *tool.Env, args []string) int {
 		env.Errorln("Can't simultaneously specify --from-beginning and 'auto.offset.reset=" + reset + "', please remove one option")
 		return 1
 	}
-	s := &session{env: env, log: &logger{env: env}, topic: o.topic.Value(), skipErrors: o.skipErrors.Has(), limit: -1, idleTimeout: math.MaxInt64}
-	if s.offset, err = o.startOffset(); err == nil {
-		s.format, err = o.newFormatter(env)
+	s := o.newSession(env)
+	s.skipErrors = o.skipErrors.Has()
+	if s.offset, err = o.startOffset(); err != nil {
+		return o.Usage(env, tool.Message(err))
 	}
-	if err != nil {
-		return reportMisuse(env, o.Parser, err, func(err error) int { return o.Usage(env, tool.Message(err)) })
-	}
-	o.WarnUnused(env)
-	if err = o.open(ctx, s, p); err == nil {
-		err = s.run(ctx)
-		if o.events.Has() {
-			env.Println("shutdown_complete")
-		}
-	}
-	if err != nil {
-		return reportMisuse(env, o.Parser, err, func(err error) int {
-			s.log.error("Unknown error when running consumer: ", err)
-			return 1
-		})
-	}
-	return exitCode(ctx)
+	return o.run(ctx, s, func() error { return o.open(ctx, s, p) })
 }
 
 func (o *consumerOptions) pattern() *jopt.Option {
@@ -115,31 +79,16 @@ func (o *consumerOptions) properties(env *tool.Env) (*settings, error) {
 	case o.offset.Has() && !o.partition.Has():
 		err = jopt.UsageError("The partition is required when offset is specified.")
 	}
-	err = cmp.Or(err, jopt.Require(o.servers), notBoth(o.property.deprecated, o.property.current), notBoth(o.config.deprecated, o.config.current))
+	if err = cmp.Or(err, jopt.Require(o.servers)); err != nil {
+		return nil, err
+	}
+	p, err := o.clientProperties(env)
 	if err != nil {
 		return nil, err
 	}
-	o.property.warn(env, "Option")
-	o.config.warn(env, "Option")
-	p, err := loadSettings(o.config.used())
-	if err != nil {
-		return nil, err
-	}
-	groups := slices.Clone(o.group.Values())
-	for _, arguments := range [][]string{nil, o.property.used().Values()} { // the file alone, then with the arguments
-		p.add(arguments)
-		if id, ok := p.values["group.id"]; ok && !slices.Contains(groups, id) {
-			groups = append(groups, id)
-		}
-	}
-	switch {
-	case len(groups) > 1:
-		return nil, jopt.UsageError("The group ids provided in different places (directly using '--group', via '--consumer-property', or via " +
-			"'--consumer.config') do not match. Detected group ids: '" + strings.Join(tool.HashOrder(groups, tool.StringHash), "', '") + "'")
-	case len(groups) == 1 && o.partition.Has():
+	if p.has("group.id") && o.partition.Has() {
 		return nil, jopt.UsageError("Options group and partition cannot be specified together.")
 	}
-	p.override("group.id", o.group)
 	p.override("isolation.level", o.isolation)
 	return p, nil
 }
@@ -159,32 +108,8 @@ func (o *consumerOptions) startOffset() (int64, error) {
 	return 0, jopt.UsageError("The provided offset value '" + text + "' is incorrect. Valid values are 'earliest', 'latest', or a non-negative long.")
 }
 
-func (o *consumerOptions) newFormatter(env *tool.Env) (formatter, error) {
-	if err := notBoth(o.formatterProperty.deprecated, o.formatterProperty.current); err != nil {
-		return nil, err
-	}
-	o.formatterProperty.warn(env, "Option")
-	p, err := loadSettings(o.formatterConfig)
-	if err != nil {
-		return nil, err
-	}
-	for key, class := range map[string]*jopt.Option{"key.deserializer": o.keyClass, "value.deserializer": o.valueClass} {
-		if class.Value() != "" {
-			p.override(key, class)
-		}
-	}
-	p.add(o.formatterProperty.used().Values())
-	return newFormatter(o.formatter.Value(), p, isTerminal(env.Stdout))
-}
-
 // open converts the consumer properties and creates the client of a session.
 func (o *consumerOptions) open(ctx context.Context, s *session, p *settings) (err error) {
-	if o.limit.Has() && o.limit.Int() != -1 {
-		s.limit = max(o.limit.Long(), 0)
-	}
-	if ms := o.timeout.Long(); o.timeout.Has() && ms >= 0 && ms < math.MaxInt64/int64(time.Millisecond) {
-		s.idleTimeout = time.Duration(ms) * time.Millisecond
-	}
 	s.committed = p.oneOf("isolation.level", "read_uncommitted", "read_committed", "read_uncommitted") == "read_committed"
 	s.reset = resetPolicy(p, o.fromBeginning.Has())
 	s.createTopic = p.boolean("allow.auto.create.topics", true)
@@ -218,19 +143,20 @@ func (o *consumerOptions) open(ctx context.Context, s *session, p *settings) (er
 	}
 	s.ready, s.positions = make(chan struct{}), map[tool.Partition]kgo.EpochOffset{}
 	defer close(s.ready)
-	target := tool.Target{Servers: o.servers.Value(), ConfigFile: o.config.used().Value(), Properties: o.property.used().Values()}
-	s.client, err = connect(ctx, s.env, "consumer", target, append(opts, subscription...))
+	s.client, err = connect(ctx, s.env, "kafka consumer", o.target(), append(opts, subscription...))
 	return err
 }
 
 // newGroup returns a name for the group of a consumer that was given none.
 func newGroup() string { return fmt.Sprint("console-consumer-", rand.IntN(100_000)) }
 
+const emptyTopic = "Topic collection to subscribe to cannot contain null or empty topic"
+
 // subscription returns the options for --include. A session adds a single topic once that topic exists.
 func (o *consumerOptions) subscription(p *settings) ([]kgo.Opt, error) {
 	switch {
 	case o.topic.Has() && strings.TrimSpace(o.topic.Value()) == "":
-		return nil, tool.IllegalArgument("Topic collection to subscribe to cannot contain null or empty topic")
+		return nil, tool.IllegalArgument(emptyTopic)
 	case o.topic.Has():
 		return nil, nil
 	case !p.boolean("exclude.internal.topics", true):
@@ -273,19 +199,11 @@ func (s *session) fetchOptions(p *settings) []kgo.Opt {
 	opts := []kgo.Opt{
 		// Markers advance the position, and franz-go would retry a corrupt batch forever.
 		kgo.KeepControlRecords(), kgo.KeepRetryableFetchErrors(), kgo.ConsumeResetOffset(offset),
-		kgo.FetchMinBytes(int32(p.integer("fetch.min.bytes", 1, 0))),
-		kgo.FetchMaxBytes(int32(min(p.integer("fetch.max.bytes", 50<<20, 0), 1<<30))), kgo.BrokerMaxReadBytes(1 << 30),
-		kgo.FetchMaxPartitionBytes(int32(p.integer("max.partition.fetch.bytes", 1<<20, 0))),
-		kgo.FetchMaxWait(max(p.millis("fetch.max.wait.ms", 500), 10*time.Millisecond)),
-		kgo.Rack(p.word("client.rack", "")),
 	}
 	if s.committed {
 		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	}
-	if !p.boolean("check.crcs", true) {
-		opts = append(opts, kgo.DisableFetchCRCValidation())
-	}
-	return opts
+	return append(opts, p.fetchOptions(500)...)
 }
 
 func (s *session) groupOptions(p *settings, serverSide bool) []kgo.Opt {

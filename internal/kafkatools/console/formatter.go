@@ -76,7 +76,7 @@ func defaultFormatter(p *settings, terminal bool) formatter {
 		{"offset", func(dst []byte, r *kgo.Record) ([]byte, error) {
 			return strconv.AppendInt(append(dst, "Offset:"...), r.Offset, 10), nil
 		}},
-		{"delivery", constant("Delivery:NOT_PRESENT")},
+		{"delivery", appendDelivery},
 		{"epoch", constant("Epoch:NOT_PRESENT")}, // Kafka's console consumer does not pass the epoch to its formatter
 		{"headers", headersFormatter(field("headers.deserializer"), p.text("headers.separator", ","), terminal)},
 		{"key", func(dst []byte, r *kgo.Record) ([]byte, error) { return key(dst, r.Key) }},
@@ -100,6 +100,14 @@ func defaultFormatter(p *settings, terminal bool) formatter {
 		}
 		return dst, nil
 	}
+}
+
+// appendDelivery prints the delivery count, which only the records of a share group have.
+func appendDelivery(dst []byte, r *kgo.Record) ([]byte, error) {
+	if n := r.DeliveryCount(); n > 0 {
+		return strconv.AppendInt(append(dst, "Delivery:"...), int64(n), 10), nil
+	}
+	return append(dst, "Delivery:NOT_PRESENT"...), nil
 }
 
 func appendTimestamp(dst []byte, r *kgo.Record) ([]byte, error) {

@@ -90,7 +90,7 @@ func (s *sender) client(ctx context.Context, large bool) (*tool.Client, error) {
 	if large {
 		limit = s.requestSize + requestMargin
 	}
-	c, err := connect(ctx, s.env, "producer", s.target, append(slices.Clip(s.opts), kgo.ProducerBatchMaxBytes(int32(max(limit, batchSizeMin)))))
+	c, err := connect(ctx, s.env, "kafka producer", s.target, append(slices.Clip(s.opts), kgo.ProducerBatchMaxBytes(int32(max(limit, batchSizeMin)))))
 	if err == nil {
 		s.clients[large] = c
 	}

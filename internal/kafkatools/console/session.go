@@ -18,7 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
 
-// A session is one run of the console consumer.
+// A session is one run of the console consumer or the console share consumer.
 type session struct {
 	env    *tool.Env
 	log    *logger
@@ -30,6 +30,7 @@ type session struct {
 	partition *int32 // with --partition
 	offset    int64  // with --partition: an offset, tool.EarliestTimestamp or tool.LatestTimestamp
 	reset     func() int64
+	ack       kgo.AckStatus // in a share group: the acknowledgement of a printed record; otherwise 0
 
 	format                             formatter
 	limit, count                       int64 // limit is -1 for no limit
@@ -123,6 +124,8 @@ func (s *session) start(ctx context.Context) error {
 		switch {
 		case err != nil:
 			return err
+		case s.ack != 0:
+			return s.joinShareGroup(ctx)
 		case s.partition == nil:
 			s.client.Kafka.AddConsumeTopics(s.topic)
 			return nil
@@ -138,6 +141,9 @@ func (s *session) start(ctx context.Context) error {
 
 // print writes the fetched records, up to the limit. The positions advance only past records that were written.
 func (s *session) print(out *bufio.Writer, fetches kgo.Fetches) (err error) {
+	if s.ack != 0 {
+		return s.printAcquired(out, fetches)
+	}
 	reached := map[tool.Partition]kgo.EpochOffset{}
 	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
 		var last *kgo.Record
@@ -146,7 +152,9 @@ func (s *session) print(out *bufio.Writer, fetches kgo.Fetches) (err error) {
 				if err != nil || s.count == s.limit {
 					break
 				}
-				err = s.write(out, r)
+				if err = s.write(out, r); s.skips(err, "skipping") {
+					err = nil
+				}
 			}
 			last = r
 		}
@@ -171,14 +179,19 @@ func (s *session) write(out *bufio.Writer, r *kgo.Record) error {
 	if _, err := out.Write(text); err != nil {
 		return outputError{err}
 	}
-	switch {
-	case err == nil:
-	case s.skipErrors:
-		s.log.error("Error processing message, skipping this message: ", err)
-	default:
+	if err != nil {
 		return formatError{err}
 	}
 	return nil
+}
+
+// skips reports whether the session continues after an error of write, and logs the error if so.
+func (s *session) skips(err error, action string) bool {
+	failure, ok := errors.AsType[formatError](err)
+	if ok && s.skipErrors {
+		s.log.error("Error processing message, "+action+" this message: ", failure.error)
+	}
+	return ok && s.skipErrors
 }
 
 // checkErrors returns the first error of a poll that a retry cannot fix, and backs off after the others.
@@ -217,12 +230,13 @@ func (s *session) checkErrors(ctx context.Context, fetches kgo.Fetches) error {
 	return nil
 }
 
-// close commits the positions and leaves the group. It gives up on a cluster that does not respond.
+// close sends the acknowledgements or commits the positions, and leaves the group. It gives up on a cluster that does not respond.
 func (s *session) close(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), shutdownTimeout)
 	defer cancel()
 	done := make(chan struct{})
 	go func() {
+		_ = s.client.Kafka.FlushAcks(ctx) // it fails only at the time limit, which is reported below
 		s.commit(ctx)
 		s.mu.Lock()
 		clear(s.positions)

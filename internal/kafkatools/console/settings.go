@@ -149,3 +149,19 @@ func (s *settings) clientOptions(log *logger, clientID string) []kgo.Opt {
 		kgo.WithHooks(connectHook{log, s.integer("send.buffer.bytes", -1, -1), s.integer("receive.buffer.bytes", -1, -1)}),
 	}
 }
+
+// fetchOptions converts the properties that both consumers apply to fetch requests. wait is the default of
+// fetch.max.wait.ms.
+func (s *settings) fetchOptions(wait int64) []kgo.Opt {
+	opts := []kgo.Opt{
+		kgo.FetchMinBytes(int32(s.integer("fetch.min.bytes", 1, 0))),
+		kgo.FetchMaxBytes(int32(min(s.integer("fetch.max.bytes", 50<<20, 0), 1<<30))), kgo.BrokerMaxReadBytes(1 << 30),
+		kgo.FetchMaxPartitionBytes(int32(s.integer("max.partition.fetch.bytes", 1<<20, 0))),
+		kgo.FetchMaxWait(max(s.millis("fetch.max.wait.ms", wait), 10*time.Millisecond)),
+		kgo.Rack(s.word("client.rack", "")),
+	}
+	if !s.boolean("check.crcs", true) {
+		opts = append(opts, kgo.DisableFetchCRCValidation())
+	}
+	return opts
+}

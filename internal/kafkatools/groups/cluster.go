@@ -1,4 +1,4 @@
-package consumergroups
+package groups
 
 import (
 	"cmp"
@@ -14,12 +14,13 @@ import (
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
 
-// A group is the description of a consumer group of either protocol.
+// A group is the description of a group of any kind.
 type group struct {
 	name, state, assignor string
 	coordinator           kmsg.FindCoordinatorResponseCoordinator
 	epoch, targetEpoch    *int32
 	members               []member
+	streams               *kmsg.StreamsGroupDescribeResponseGroup // only for a streams group
 	err                   error
 }
 
@@ -30,10 +31,11 @@ type member struct {
 	upgraded                   *bool
 }
 
-// A commit is a committed offset.
+// A commit is a committed offset, or the start offset of a share partition, which is negative until it is known.
 type commit struct {
 	offset int64
 	epoch  int32
+	lag    int64 // only for a share partition; negative if unknown
 }
 
 // groupsPerRequest keeps responses small.
@@ -41,9 +43,9 @@ const groupsPerRequest = 500
 
 // request sends req to the coordinators or leaders that it names, and repeats it while any of the response's error
 // codes is retriable.
-func request[R kmsg.Response](ctx context.Context, c *command, name string, req kmsg.Request, codes func(R) []int16) (R, error) {
-	return tool.Do(ctx, c.client.Call(name), func(ctx context.Context) (resp R, _ error) {
-		untyped, err := c.client.Call(name).Request(ctx, req)
+func request[R kmsg.Response](ctx context.Context, client *tool.Client, name string, req kmsg.Request, codes func(R) []int16) (R, error) {
+	return tool.Do(ctx, client.Call(name), func(ctx context.Context) (resp R, _ error) {
+		untyped, err := client.Call(name).Request(ctx, req)
 		if err != nil {
 			if code := tool.AsException(err).Code; code != kerr.RequestTimedOut.Code && kerr.IsRetriable(kerr.ErrorForCode(code)) {
 				err = tool.Retry(err)
@@ -58,6 +60,36 @@ func request[R kmsg.Response](ctx context.Context, c *command, name string, req 
 		}
 		return resp, nil
 	})
+}
+
+// toCoordinator sends a request about one located group, and finds the coordinator again if it has moved or is
+// unreachable. result returns the error fields of the response, which become the error. franz-go does not do this for
+// all APIs of share groups and streams groups.
+func toCoordinator[R kmsg.Response](ctx context.Context, c *command, name string, g *group, req kmsg.Request, result func(R) (int16, *string)) (R, error) {
+	at, stale := *g, false
+	return tool.Do(ctx, c.client.Call(name), func(ctx context.Context) (resp R, _ error) {
+		if stale {
+			at = *c.locate(ctx, []string{at.name})[at.name]
+		}
+		if stale = true; at.err != nil {
+			return resp, at.err
+		}
+		untyped, err := c.client.Call(name).To(at.coordinator.NodeID).Once().Request(ctx, req)
+		if err == nil {
+			resp = untyped.(R)
+			err = tool.ErrorForCode(result(resp))
+		}
+		if errors.Is(err, kerr.NotCoordinator) || errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.CoordinatorLoadInProgress) ||
+			err != nil && tool.AsException(err).Class == tool.KafkaErrors+"DisconnectException" {
+			err = tool.Retry(err)
+		}
+		return resp, err
+	})
+}
+
+// withoutGroup returns the error fields for a response that lacks the requested group.
+func withoutGroup() (int16, *string) {
+	return kerr.UnknownServerError.Code, new("The response has no entry for the group.")
 }
 
 func each[T, U any](items []T, f func(T) U) []U {
@@ -75,7 +107,7 @@ func (c *command) locate(ctx context.Context, names []string) map[string]*group 
 	for chunk := range slices.Chunk(names, groupsPerRequest) {
 		var resp *kmsg.FindCoordinatorResponse
 		if failure == nil {
-			resp, failure = request(ctx, c, "findCoordinator", &kmsg.FindCoordinatorRequest{CoordinatorKeys: chunk}, func(r *kmsg.FindCoordinatorResponse) []int16 {
+			resp, failure = request(ctx, c.client, "findCoordinator", &kmsg.FindCoordinatorRequest{CoordinatorKeys: chunk}, func(r *kmsg.FindCoordinatorResponse) []int16 {
 				return each(r.Coordinators, func(c kmsg.FindCoordinatorResponseCoordinator) int16 { return c.ErrorCode })
 			})
 		}
@@ -121,7 +153,7 @@ func (c *command) describeAll(ctx context.Context, names []string) (map[string]*
 }
 
 func (c *command) describeModern(ctx context.Context, names []string, groups map[string]*group) error {
-	resp, err := request(ctx, c, "describeConsumerGroups", &kmsg.ConsumerGroupDescribeRequest{Groups: names}, func(r *kmsg.ConsumerGroupDescribeResponse) []int16 {
+	resp, err := request(ctx, c.client, "describeConsumerGroups", &kmsg.ConsumerGroupDescribeRequest{Groups: names}, func(r *kmsg.ConsumerGroupDescribeResponse) []int16 {
 		return each(r.Groups, func(g kmsg.ConsumerGroupDescribeResponseGroup) int16 { return g.ErrorCode })
 	})
 	if err != nil {
@@ -160,7 +192,7 @@ func (c *command) describeClassic(ctx context.Context, names []string, groups ma
 	if len(names) == 0 {
 		return nil
 	}
-	resp, err := request(ctx, c, "describeConsumerGroups", &kmsg.DescribeGroupsRequest{Groups: names}, func(r *kmsg.DescribeGroupsResponse) []int16 {
+	resp, err := request(ctx, c.client, "describeConsumerGroups", &kmsg.DescribeGroupsRequest{Groups: names}, func(r *kmsg.DescribeGroupsResponse) []int16 {
 		return each(r.Groups, func(g kmsg.DescribeGroupsResponseGroup) int16 { return g.ErrorCode })
 	})
 	if err != nil {
@@ -222,7 +254,7 @@ func (c *command) committed(ctx context.Context, names ...string) (map[string]ma
 		req.Groups = each(chunk, func(name string) kmsg.OffsetFetchRequestGroup {
 			return kmsg.OffsetFetchRequestGroup{Group: name, MemberEpoch: -1}
 		})
-		resp, err := request(ctx, c, "offsetFetch", req, func(r *kmsg.OffsetFetchResponse) []int16 {
+		resp, err := request(ctx, c.client, "offsetFetch", req, func(r *kmsg.OffsetFetchResponse) []int16 {
 			return each(r.Groups, func(g kmsg.OffsetFetchResponseGroup) int16 { return g.ErrorCode })
 		})
 		if err != nil {
@@ -236,7 +268,7 @@ func (c *command) committed(ctx context.Context, names ...string) (map[string]ma
 			for _, t := range g.Topics {
 				for _, p := range t.Partitions {
 					if p.ErrorCode == 0 && p.Offset >= 0 {
-						commits[g.Group][tool.Partition{Topic: t.Topic, Number: p.Partition}] = commit{p.Offset, p.LeaderEpoch}
+						commits[g.Group][tool.Partition{Topic: t.Topic, Number: p.Partition}] = commit{offset: p.Offset, epoch: p.LeaderEpoch}
 					}
 				}
 			}

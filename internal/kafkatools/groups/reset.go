@@ -1,4 +1,4 @@
-package consumergroups
+package groups
 
 import (
 	"cmp"
@@ -25,8 +25,11 @@ import (
 type plan map[tool.Partition]int64
 
 // partitions returns the partitions in the order of Kafka's tool.
-func (p plan) partitions() []tool.Partition {
-	return tool.HashOrder(slices.SortedFunc(maps.Keys(p), tool.Partition.Compare), tool.Partition.Hash)
+func (p plan) partitions() []tool.Partition { return partitionsIn(p) }
+
+// partitionsIn returns the keys of a map in the order of Java's HashMap.
+func partitionsIn[V any](m map[tool.Partition]V) []tool.Partition {
+	return tool.HashOrder(slices.SortedFunc(maps.Keys(m), tool.Partition.Compare), tool.Partition.Hash)
 }
 
 func (c *command) resetOffsets(ctx context.Context, names []string) error {
@@ -34,18 +37,28 @@ func (c *command) resetOffsets(ctx context.Context, names []string) error {
 	if err != nil {
 		return callFailed(err)
 	}
+	return c.resetInactive(names, groups, c.printPlans, func(g *group) (plan, error) {
+		offsets, err := c.newPlan(ctx, g.name)
+		if err == nil && c.execute.Has() {
+			err = c.commit(ctx, g.name, offsets)
+		}
+		return offsets, err
+	})
+}
+
+// resetInactive calls reset for each described group that has no members or does not exist, and prints the plans.
+func (c *command) resetInactive(names []string, groups map[string]*group, printPlans func([]string, map[string]plan),
+	reset func(*group) (plan, error),
+) (err error) {
 	plans := map[string]plan{}
 	for _, name := range resultOrder(names) {
 		switch g := groups[name]; {
 		case g.err != nil && !errors.Is(g.err, kerr.GroupIDNotFound):
 			return callFailed(g.err)
-		case g.err == nil && g.state != "Empty" && g.state != "Dead":
+		case g.active():
 			c.printError(fmt.Sprintf("Assignments can only be reset if the group '%s' is inactive, but the current state is %s.", human.Printable(name), g.state))
 		default:
-			if plans[name], err = c.newPlan(ctx, name); err == nil && c.execute.Has() {
-				err = c.commit(ctx, name, plans[name])
-			}
-			if err != nil {
+			if plans[name], err = reset(g); err != nil {
 				return err
 			}
 		}
@@ -54,41 +67,54 @@ func (c *command) resetOffsets(ctx context.Context, names []string) error {
 	if c.export.Has() {
 		c.env.Println(formatPlans(names, plans, c.group.Count() != 1))
 	} else {
-		c.printPlans(names, plans)
+		printPlans(names, plans)
 	}
 	return nil
 }
 
+func (g *group) active() bool { return g.err == nil && g.state != "Empty" && g.state != "Dead" }
+
 func (c *command) printPlans(names []string, plans map[string]plan) {
+	width := 15
+	for _, name := range names {
+		width = max(width, length(name))
+	}
+	c.printPlanTable([]column{{title: "GROUP", width: width}, {title: "TOPIC", width: 15, grows: true}, {title: "PARTITION", width: 10}, {title: "NEW-OFFSET"}}, names, plans)
+}
+
+func (c *command) printPlanTable(columns []column, names []string, plans map[string]plan) {
 	if len(names) == 0 {
 		c.env.Println("")
 		return
 	}
-	width := 15
 	var rows [][]string
 	for _, name := range names {
-		width = max(width, length(name))
 		for _, p := range plans[name].partitions() {
 			rows = append(rows, []string{name, p.Topic, fmt.Sprint(p.Number), fmt.Sprint(plans[name][p])})
 		}
 	}
-	c.printTable([]column{{title: "GROUP", width: width}, {title: "TOPIC", width: 15, grows: true}, {title: "PARTITION", width: 10}, {title: "NEW-OFFSET"}}, rows)
+	c.printTable(columns, rows)
 }
 
-// scope returns the partitions that --all-topics or --topic selects.
+// scope returns the partitions that --all-topics or --topic selects. It fails unless all of them are online.
 func (c *command) scope(ctx context.Context, commits map[tool.Partition]commit) ([]tool.Partition, error) {
 	switch {
 	case c.allTopics.Has():
-		return tool.HashOrder(slices.SortedFunc(maps.Keys(commits), tool.Partition.Compare), tool.Partition.Hash), nil
+		partitions := partitionsIn(commits)
+		return partitions, c.checkOnline(ctx, partitions)
 	case !c.topic.Has() && !c.fromFile.Has():
-		return nil, jopt.UsageError("One of the reset scopes should be defined: --all-topics, --topic.")
+		return nil, jopt.UsageError("One of the reset scopes should be defined: --" + optionName(c.allTopics) + ", --" + optionName(c.topic) + ".")
 	}
 	partitions, topics, err := parseTopics(c.topic.Values())
 	if err != nil {
 		return nil, err
 	}
 	leaders, err := c.leaders(ctx, topics)
-	return distinct(append(partitions, slices.SortedFunc(maps.Keys(leaders), tool.Partition.Compare)...)), err
+	if err != nil {
+		return nil, err
+	}
+	partitions = distinct(append(partitions, slices.SortedFunc(maps.Keys(leaders), tool.Partition.Compare)...))
+	return partitions, c.checkOnline(ctx, partitions)
 }
 
 // checkOnline fails unless every partition exists and has a leader.
@@ -124,12 +150,14 @@ func (c *command) newPlan(ctx context.Context, name string) (plan, error) {
 		commits = all[name]
 	}
 	partitions, err := c.scope(ctx, commits)
-	if err == nil {
-		err = c.checkOnline(ctx, partitions)
-	}
 	if err != nil {
 		return nil, err
 	}
+	return c.planScenario(ctx, name, partitions, commits)
+}
+
+// planScenario returns the offsets that the command line selects. commits has the current offsets of the group.
+func (c *command) planScenario(ctx context.Context, name string, partitions []tool.Partition, commits map[tool.Partition]commit) (plan, error) {
 	switch {
 	case c.toEarliest.Has():
 		return c.offsetsAt(ctx, partitions, tool.EarliestTimestamp)
@@ -140,7 +168,7 @@ func (c *command) newPlan(ctx context.Context, name string) (plan, error) {
 	case c.toCurrent.Has():
 		offsets, err := c.offsetsAt(ctx, partitions, tool.LatestTimestamp)
 		for p := range offsets {
-			if at, ok := commits[p]; ok {
+			if at, ok := commits[p]; ok && at.offset >= 0 {
 				offsets[p] = at.offset
 			}
 		}

@@ -1,4 +1,4 @@
-package consumergroups
+package groups
 
 import (
 	"cmp"
@@ -40,7 +40,7 @@ func (c *command) describeGroups(ctx context.Context, names []string) error {
 
 // announce explains a state other than Stable, and reports whether the group exists.
 func (c *command) announce(g *group) bool {
-	switch name := human.Printable(g.name); canonical(states, g.state) {
+	switch name := human.Printable(g.name); canonical(c.kind.states, g.state) {
 	case "Stable":
 	case "Dead":
 		c.printError("Consumer group '" + name + "' does not exist.")
@@ -64,7 +64,7 @@ func (c *command) printState(g *group) {
 		{title: "GROUP-EPOCH", width: 15, hidden: brief}, {title: "TARGET-ASSIGNMENT-EPOCH", width: 25, hidden: brief}, {title: "#MEMBERS"},
 	}, [][]string{{
 		g.name, fmt.Sprintf("%s:%d  (%d)", g.coordinator.Host, g.coordinator.Port, g.coordinator.NodeID), cmp.Or(g.assignor, missing),
-		cmp.Or(canonical(states, g.state), g.state), optional(g.epoch), optional(g.targetEpoch), fmt.Sprint(len(g.members)),
+		cmp.Or(canonical(c.kind.states, g.state), g.state), optional(g.epoch), optional(g.targetEpoch), fmt.Sprint(len(g.members)),
 	}})
 }
 
@@ -77,7 +77,7 @@ func (c *command) printMembers(g *group) {
 			protocols[*m.upgraded] = true
 		}
 		return []string{g.name, m.id, m.instance, m.host, m.client, fmt.Sprint(len(m.assigned)), "",
-			optional(m.epoch), formatAssignment(m.assigned), optional(g.targetEpoch), formatAssignment(m.target), optional(m.upgraded)}
+			optional(m.epoch), cmp.Or(formatAssignment(m.assigned), missing), optional(g.targetEpoch), cmp.Or(formatAssignment(m.target), missing), optional(m.upgraded)}
 	})
 	brief := !c.verbose.Has()
 	c.printTable([]column{
@@ -99,7 +99,7 @@ func formatAssignment(partitions []tool.Partition) string {
 	}
 	topics := each(topicsOf(partitions), func(topic string) string { return topic + ":" + tool.Join(numbers[topic], ",") })
 	slices.Sort(topics)
-	return cmp.Or(strings.Join(topics, ";"), missing)
+	return strings.Join(topics, ";")
 }
 
 // owners returns the members, those with the most partitions first, and then a placeholder with the partitions that
@@ -168,11 +168,5 @@ func (c *command) printOffsets(ctx context.Context, groups []*group) error {
 func lag(p tool.Partition, commits map[tool.Partition]commit, ends map[tool.Partition]int64) []string {
 	at, hasCommit := commits[p]
 	end, hasEnd := ends[p]
-	cell := func(known bool, value any) string {
-		if !known {
-			return missing
-		}
-		return fmt.Sprint(value)
-	}
 	return []string{cell(hasCommit && at.epoch >= 0, at.epoch), cell(hasCommit, at.offset), cell(hasEnd, end), cell(hasCommit && hasEnd, end-at.offset)}
 }

@@ -1,4 +1,4 @@
-package consumergroups
+package groups
 
 import (
 	"fmt"
@@ -58,4 +58,17 @@ func optional[T any](value *T) string {
 		return missing
 	}
 	return fmt.Sprint(*value)
+}
+
+// cell formats a value that may be unknown.
+func cell(known bool, value any) string {
+	if !known {
+		return missing
+	}
+	return fmt.Sprint(value)
+}
+
+// printRows prints a table without a blank line before it.
+func (c *command) printRows(columns []column, rows [][]string) {
+	c.env.Println(strings.Join(table(columns, rows), "\n"))
 }

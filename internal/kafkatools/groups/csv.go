@@ -1,4 +1,4 @@
-package consumergroups
+package groups
 
 import (
 	"bytes"

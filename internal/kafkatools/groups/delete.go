@@ -1,4 +1,4 @@
-package consumergroups
+package groups
 
 import (
 	"cmp"
@@ -16,30 +16,73 @@ import (
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
 
-func (c *command) deleteGroups(ctx context.Context, names []string) {
+// deleteGroups deletes the groups that have no entry in failures, and adds the new failures to it.
+func (c *command) deleteGroups(ctx context.Context, names []string, failures map[string]error) (deleted []string, _ map[string]error) {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return failures[name] != nil })
 	groups := c.locate(ctx, names)
 	for chunk := range slices.Chunk(located(names, groups), groupsPerRequest) {
 		c.deleteChunk(ctx, chunk, groups)
 	}
-	var deleted, failed []string
 	for _, name := range resultOrder(names) {
-		if groups[name].err == nil {
-			deleted = append(deleted, name)
+		if err := groups[name].err; err != nil {
+			failures[name] = err
 		} else {
-			failed = append(failed, name)
+			deleted = append(deleted, name)
 		}
 	}
-	list := strings.Join(each(tool.HashOrder(deleted, tool.StringHash), func(name string) string { return "'" + human.Printable(name) + "'" }), ", ")
-	if len(failed) == 0 {
-		c.env.Println("Deletion of requested consumer groups (" + list + ") was successful.")
+	return tool.HashOrder(deleted, tool.StringHash), failures
+}
+
+// deletable returns the groups to delete, and an error for each one that is not an empty group of the tool's kind.
+// DeleteGroups itself deletes a group of any kind. absent returns the error for a group that is not listed.
+func (c *command) deletable(ctx context.Context, absent func(name string) error) (names []string, failures map[string]error, _ error) {
+	listed, err := c.listing(ctx, nil, nil)
+	if err != nil {
+		return nil, nil, err
+	}
+	states := map[string]string{}
+	for _, g := range listed {
+		names, states[g.Group] = append(names, g.Group), g.GroupState
+	}
+	if !c.allGroups.Has() {
+		names = distinct(c.group.Values())
+	}
+	failures = map[string]error{}
+	for _, name := range names {
+		switch state, ok := states[name]; {
+		case !ok:
+			failures[name] = absent(name)
+		case state == "Dead":
+			failures[name] = tool.Throw(illegalState, "%s group '%s' group state is DEAD.", c.kind.types, name)
+		case state != "Empty":
+			failures[name] = tool.Throw(tool.KafkaErrors+"GroupNotEmptyException", "%s group '%s' is not EMPTY.", c.kind.types, name)
+		}
+	}
+	return names, failures, nil
+}
+
+// quoted returns text such as 'a', 'b'.
+func quoted(names []string) string {
+	return strings.Join(each(names, func(name string) string { return "'" + human.Printable(name) + "'" }), ", ")
+}
+
+// printDeletion prints the result of deleteGroups. end follows the list of deleted groups after a partial failure.
+func (c *command) printDeletion(deleted, end string, failures map[string]error) {
+	if len(failures) == 0 {
+		c.env.Println("Deletion of requested " + c.kind.name + " groups (" + deleted + ") was successful.")
 		return
 	}
-	c.printError("Deletion of some consumer groups failed:")
-	for _, name := range tool.HashOrder(failed, tool.StringHash) {
-		c.env.Println(human.Printable(fmt.Sprintf("* Group '%s' could not be deleted due to: %v", name, tool.AsException(groups[name].err))))
+	c.printError("Deletion of some " + c.kind.name + " groups failed:")
+	c.printFailures("Group", failures)
+	if deleted != "" {
+		c.env.Println("\nThese " + c.kind.name + " groups were deleted successfully: " + deleted + end)
 	}
-	if len(deleted) > 0 {
-		c.env.Println("\nThese consumer groups were deleted successfully: " + list)
+}
+
+// printFailures prints a line for each group for which a deletion has failed.
+func (c *command) printFailures(what string, failures map[string]error) {
+	for _, name := range tool.HashOrder(slices.Sorted(maps.Keys(failures)), tool.StringHash) {
+		c.env.Println(human.Printable(fmt.Sprintf("* %s '%s' could not be deleted due to: %v", what, name, tool.AsException(failures[name]))))
 	}
 }
 
@@ -74,7 +117,7 @@ func (c *command) deleteChunk(ctx context.Context, names []string, groups map[st
 
 func (c *command) deleteGroupOffsets(ctx context.Context) error {
 	if c.group.Count() > 1 {
-		return jopt.UsageError("Found multiple arguments for option group, but you asked for only one")
+		return jopt.UsageError(severalGroups)
 	}
 	partitions, topics, err := parseTopics(c.topic.Values())
 	if err != nil {
@@ -90,6 +133,12 @@ func (c *command) deleteGroupOffsets(ctx context.Context) error {
 			partitions = append(partitions, tool.Partition{Topic: name, Number: p.Partition})
 		}
 	}
+	c.deleteCommits(ctx, partitions, results)
+	return nil
+}
+
+// deleteCommits deletes the committed offsets of --group, and prints their results along with the given ones.
+func (c *command) deleteCommits(ctx context.Context, partitions []tool.Partition, results map[tool.Partition]error) {
 	partitions = tool.HashOrder(distinct(partitions), tool.Partition.Hash)
 	codes, failure := c.offsetDelete(ctx, c.group.Value(), partitions)
 	first := failure
@@ -113,7 +162,6 @@ func (c *command) deleteGroupOffsets(ctx context.Context) error {
 			}
 			return row
 		}))
-	return nil
 }
 
 func (c *command) offsetDelete(ctx context.Context, name string, partitions []tool.Partition) (map[tool.Partition]int16, error) {
@@ -127,7 +175,7 @@ func (c *command) offsetDelete(ctx context.Context, name string, partitions []to
 	req := &kmsg.OffsetDeleteRequest{Group: name, Topics: each(topicsOf(partitions), func(topic string) kmsg.OffsetDeleteRequestTopic {
 		return kmsg.OffsetDeleteRequestTopic{Topic: topic, Partitions: byTopic[topic]}
 	})}
-	resp, err := request(ctx, c, "offsetDelete", req, func(r *kmsg.OffsetDeleteResponse) []int16 { return []int16{r.ErrorCode} })
+	resp, err := request(ctx, c.client, "offsetDelete", req, func(r *kmsg.OffsetDeleteResponse) []int16 { return []int16{r.ErrorCode} })
 	if err != nil {
 		return nil, err
 	}

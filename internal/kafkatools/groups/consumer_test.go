@@ -1,4 +1,4 @@
-package consumergroups
+package groups
 
 import (
 	"os"
@@ -16,7 +16,7 @@ import (
 // shows requires that the output has the words of want, in that order and without others between them.
 func shows(f *tooltest.Fixture, line, want string) {
 	f.Helper()
-	if got := strings.Join(strings.Fields(f.Succeeds(Main, line)), " "); !strings.Contains(got, want) {
+	if got := strings.Join(strings.Fields(f.Succeeds(Consumer, line)), " "); !strings.Contains(got, want) {
 		f.Errorf("%s printed %q, want %q", line, got, want)
 	}
 }
@@ -36,17 +36,17 @@ func TestOffsets(t *testing.T) {
 		shows(f, reset+"--topic t:0 --by-duration PT1H --export", "t,0,0")
 		shows(f, reset+"--topic t --to-datetime 2100-01-01T00:00:00.000", "Falling back to latest known offset. GROUP TOPIC PARTITION NEW-OFFSET g t 0 3")
 		shows(f, reset+"--topic t:5 --to-latest --execute", `The partitions "t-5" do not exist`)
-		f.Prints(Main, "@ --describe --group g", "\n"+
+		f.Prints(Consumer, "@ --describe --group g", "\n"+
 			"GROUP           TOPIC           PARTITION  CURRENT-OFFSET  LOG-END-OFFSET  LAG             CONSUMER-ID     HOST            CLIENT-ID\n"+
 			"g               t               0          1               3               2               -               -               -\n")
-		f.Succeeds(Main, reset+"--execute --from-file", file)
+		f.Succeeds(Consumer, reset+"--execute --from-file", file)
 		shows(f, "@ --describe --all-groups", "g t 0 2 3 1")
 
-		f.Fails(Main, "@ --delete --group g --dry-run", "can't be used with")
+		f.Fails(Consumer, "@ --delete --group g --dry-run", "can't be used with")
 		shows(f, "@ --delete-offsets --group g --topic t", "t 0 Successful")
 		shows(f, "@ --list --state", "g Empty")
 		shows(f, "@ --delete --group g --group absent", "The group id does not exist. These consumer groups were deleted successfully: 'g'")
-		f.Prints(Main, "@ --list", "")
+		f.Prints(Consumer, "@ --list", "")
 	})
 }
 
@@ -69,7 +69,7 @@ func TestMembers(t *testing.T) {
 		shows(f, "@ --describe --group modern", "modern t 0 - 1 -")
 		shows(f, "@ --reset-offsets --group modern --topic t --to-latest --execute", "is inactive, but the current state is Stable.")
 		shows(f, "@ --delete --group classic", "GroupNotEmptyException")
-		if got := f.Succeeds(Main, "@ --describe --all-groups --members"); strings.Contains(got, "\x1b") {
+		if got := f.Succeeds(Consumer, "@ --describe --all-groups --members"); strings.Contains(got, "\x1b") {
 			f.Errorf("a control character was printed: %q", got)
 		}
 	})
