@@ -19,10 +19,9 @@ import (
 
 const plainLogin = `org.apache.kafka.common.security.plain.PlainLoginModule required `
 
-// freePort returns an unused port. Servers bind it later, so it is below the range from which the kernel picks ports for
-// other processes, and above the range of free_port in lib.sh.
+// freePort returns an unused port in the range of -first-port and -ports.
 func (h *harness) freePort() (_ string, err error) {
-	const first, count = 17000, 5000
+	first, count := h.firstPort, max(h.ports, 1)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for range count {
@@ -91,6 +90,10 @@ func (d *side) nodeConfig(id, size int) map[string]string {
 		"transaction.state.log.num.partitions":      "1",
 		"transaction.state.log.replication.factor":  replicas,
 		"transaction.state.log.min.isr":             "1",
+
+		"share.coordinator.state.topic.num.partitions":     "1",
+		"share.coordinator.state.topic.replication.factor": replicas,
+		"share.coordinator.state.topic.min.isr":            "1",
 	}
 }
 

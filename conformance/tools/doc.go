@@ -3,6 +3,7 @@
 //	go run ./conformance/tools -gregor BINARY -jars FOLDER [-v] [-show] [-real] [TOOL[:LINE]...]
 //
 // It runs the case files cases/TOOL.txt, or all of them. TOOL:LINE runs only the section that contains the line.
+// The files in cases/nightly run only if they are named, or with the argument nightly.
 // There are two sides, each with a cluster and a directory of its own. Kafka's tool runs on one side and gregor's on
 // the other. The clusters are gregor, or Apache Kafka with -real. -v prints every result. -show runs only Kafka's
 // side and prints its results. Each compared step prints "ok NAME" or "FAIL NAME".
@@ -36,6 +37,8 @@
 //	produce TOPIC [KEY=VALUE...] writes one record per input line: PARTITION TIMESTAMP KEY VALUE [HEADER=VALUE...].
 //	                             The word null is null. The settings are transaction=ID and end=commit|abort|open.
 //	commit GROUP TOPIC:PARTITION=OFFSET...  commits offsets.
+//	streams join GROUP TOPIC     adds a member to a streams group of a single node, and waits for its tasks.
+//	streams leave GROUP          removes that member.
 //	node stop|start N            shuts a node down, or starts it again.
 //	interrupt NAME               sends SIGTERM to a background step and compares its results.
 //

@@ -19,6 +19,7 @@ type harness struct {
 	gregor, jars, conformance string
 	work                      string
 	real, verbose, show       bool
+	firstPort, ports          int
 	jvm                       *jvm
 
 	mu                             sync.Mutex // guards the fields below and the standard output
@@ -35,6 +36,10 @@ func main() {
 	flag.BoolVar(&h.real, "real", false, "run the clusters with Apache Kafka")
 	flag.BoolVar(&h.verbose, "v", false, "print every result")
 	flag.BoolVar(&h.show, "show", false, "run only Kafka's side, and print its results")
+	// Servers bind their ports later, so the range is below the one from which the kernel picks ports for other
+	// processes, and above the range of free_port in lib.sh.
+	flag.IntVar(&h.firstPort, "first-port", 17000, "the lowest `port` for the clusters")
+	flag.IntVar(&h.ports, "ports", 5000, "the `number` of ports for the clusters")
 	lanes := flag.Int("parallel", 3, "the `number` of sections that run at the same time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
@@ -86,16 +91,25 @@ func (h *harness) run(ctx context.Context, names []string, lanes int) (err error
 	return ctx.Err()
 }
 
-// selectSections reads the named case files, or all of them.
+// selectSections reads the named case files. A folder stands for its files, and the default is dir itself.
 func selectSections(dir string, names []string) (selected [][]*step, err error) {
 	if len(names) == 0 {
-		if names, _ = filepath.Glob(filepath.Join(dir, "*.txt")); len(names) == 0 {
-			return nil, fmt.Errorf("%s has no case files", dir)
+		names = []string{"."}
+	}
+	var files []string
+	for _, name := range names {
+		if inFolder, _ := filepath.Glob(filepath.Join(dir, name, "*.txt")); len(inFolder) > 0 {
+			files = append(files, inFolder...)
+		} else {
+			files = append(files, name)
 		}
 	}
-	for _, name := range names {
+	for _, name := range files {
 		name, at, one := strings.Cut(strings.Replace(filepath.Base(name), ".txt", "", 1), ":")
 		text, err := os.ReadFile(filepath.Join(dir, name+".txt"))
+		if errors.Is(err, os.ErrNotExist) {
+			text, err = os.ReadFile(filepath.Join(dir, "nightly", name+".txt"))
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -58,7 +58,7 @@ func parseCases(file, text string) (sections [][]*step, err error) {
 }
 
 func (s *step) validate() error {
-	least, ok := map[string]int{"cluster": 1, "$": 1, "java": 1, "sh": 0, "gregor": 1, "file": 1, "topic": 2, "produce": 1, "commit": 2, "node": 2, "interrupt": 1}[s.verb]
+	least, ok := map[string]int{"cluster": 1, "$": 1, "java": 1, "sh": 0, "gregor": 1, "file": 1, "topic": 2, "produce": 1, "commit": 2, "streams": 2, "node": 2, "interrupt": 1}[s.verb]
 	if !ok {
 		return fmt.Errorf("unknown step %q", s.verb)
 	}

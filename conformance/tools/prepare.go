@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/kafkatools/groups/groupstest"
 )
 
 func (d *side) client(opts ...kgo.Opt) (*kgo.Client, error) {
@@ -137,4 +139,20 @@ func (d *side) commit(ctx context.Context, group string, words []string) error {
 	}
 	defer client.Close()
 	return kadm.NewClient(client).CommitAllOffsets(ctx, group, offsets)
+}
+
+// controlStreams adds or removes the member of a streams group. The cluster must have one node.
+func (d *side) controlStreams(ctx context.Context, words []string) error {
+	client, err := d.client()
+	if err != nil {
+		return err
+	}
+	defer client.Close()
+	switch {
+	case words[0] == "join" && len(words) == 3:
+		return groupstest.Join(ctx, client.SeedBrokers()[0], words[1], words[2])
+	case words[0] == "leave" && len(words) == 2:
+		return groupstest.Leave(ctx, client.SeedBrokers()[0], words[1])
+	}
+	return errors.New("want join GROUP TOPIC, or leave GROUP")
 }

@@ -105,6 +105,8 @@ func (d *side) run(ctx context.Context, s *step) (result, error) {
 		return result{}, d.produce(ctx, words[0], settings(words[1:]), stdin)
 	case "commit":
 		return result{}, d.commit(ctx, words[0], words[1:])
+	case "streams":
+		return result{}, d.controlStreams(ctx, words)
 	case "interrupt":
 		command := d.background[words[0]]
 		if command == nil {
