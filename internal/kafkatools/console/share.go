@@ -3,6 +3,7 @@ package console
 import (
 	"bufio"
 	"context"
+	"errors"
 	"slices"
 	"strings"
 
@@ -97,21 +98,29 @@ func (s *session) acquireOptions(p *settings) []kgo.Opt {
 	return opts
 }
 
-// joinShareGroup subscribes to the topic. It fails if the name belongs to a group of another kind, because franz-go
+// joinShareGroup subscribes to the topic. It fails if the name belongs to a group of another type, because franz-go
 // would retry that forever. The heartbeat reports all other errors.
 func (s *session) joinShareGroup(ctx context.Context) error {
 	resp, err := (&kmsg.ShareGroupDescribeRequest{GroupIDs: []string{s.group}}).RequestWith(ctx, s.client.Call("describeShareGroups"))
-	if err == nil && len(resp.Groups) == 1 {
-		err = tool.ErrorForCode(resp.Groups[0].ErrorCode, resp.Groups[0].ErrorMessage)
-	}
-	if err != nil {
-		e := tool.AsException(err)
-		if e.Code == kerr.UnsupportedVersion.Code || e.Code == kerr.GroupIDNotFound.Code && strings.HasSuffix(e.Message, " is not a share group.") {
-			return err
-		}
+	switch {
+	case errors.Is(err, kerr.UnsupportedVersion):
+		return err
+	case err == nil && len(resp.Groups) == 1 && resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code && s.hasOtherType(ctx):
+		return tool.ErrorForCode(kerr.GroupIDNotFound.Code, new("Group "+s.group+" is not a share group."))
 	}
 	s.client.Kafka.AddConsumeTopics(s.topic)
 	return nil
+}
+
+// hasOtherType reports whether the coordinator lists the session's group as something other than a share group.
+func (s *session) hasOtherType(ctx context.Context) bool {
+	found, err := (&kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{s.group}}).RequestWith(ctx, s.client.Call("findCoordinator"))
+	if err != nil || len(found.Coordinators) != 1 || found.Coordinators[0].ErrorCode != 0 {
+		return false
+	}
+	req := &kmsg.ListGroupsRequest{TypesFilter: []string{"classic", "consumer", "streams"}}
+	resp, err := req.RequestWith(ctx, s.client.Call("listGroups").To(found.Coordinators[0].NodeID).Once())
+	return err == nil && slices.ContainsFunc(resp.Groups, func(g kmsg.ListGroupsResponseGroup) bool { return g.Group == s.group })
 }
 
 // printAcquired writes the acquired records, up to the limit, and acknowledges them once they are written. Records stay
