@@ -5,7 +5,6 @@ import (
 	"math"
 	"net"
 	"runtime"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -151,7 +150,7 @@ func TestShareFetchAndAcknowledge(t *testing.T) {
 }
 
 func TestInvalidShareRequests(t *testing.T) {
-	n := startShareNode(t, "group.share.max.share.sessions=1")
+	n := startShareNode(t, "group.share.max.share.sessions=1", "group.share.max.size=1")
 	c := n.client()
 	c.produceValues(0, "a", "b")
 	c.share(2, shareFetchRequest("a", 0, 0), "0 p0:0,0 0-1#1 [a b]")
@@ -237,7 +236,7 @@ func TestShareFetchOfClosedConnection(t *testing.T) {
 		crashed = append(crashed, c)
 	}
 	n.await(func() bool { return n.Shares.Usage().Waiting == len(crashed) })
-	for c := range slices.Values(crashed) {
+	for _, c := range crashed {
 		c.c.(*net.TCPConn).CloseWrite()
 	}
 	c := n.client()

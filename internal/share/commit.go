@@ -118,6 +118,7 @@ func (p *partition) flush(ctx context.Context) {
 	p.pending, p.writing = nil, true
 	number, state := p.window.beginWrite()
 	state.StateEpoch, state.LeaderEpoch = p.stateEpoch, p.leaderEpoch
+	p.sentStart = max(p.sentStart, state.StartOffset)
 	p.busy.Add(1)
 	defer p.busy.Done()
 	p.mu.Unlock()
@@ -132,7 +133,7 @@ func (p *partition) flush(ctx context.Context) {
 	}
 
 	p.mu.Lock()
-	p.writing, p.unsure = false, err != nil
+	p.writing = false
 	if p.window.endWrite(number, state.StartOffset, err == nil); err != nil {
 		p.expireAt(p.window.nextExpiry())
 	}

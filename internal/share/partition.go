@@ -51,8 +51,8 @@ type partition struct {
 	timerAt    time.Duration // when the timer fires, or never
 	pending    *commit       // the next write; nil if none is due
 	writing    bool
-	unsure     bool // the last write failed, but may have been stored
-	sending    bool // dead letters are being written
+	sentStart  int64 // the highest start offset that may be stored; a failed write may have been
+	sending    bool  // dead letters are being written
 }
 
 func newPartition(g *group, key sharestate.Key, source Source, leaderEpoch int32) *partition {
@@ -129,7 +129,7 @@ func (p *partition) load() error {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.window, p.stateEpoch, p.loaded = w, s.StateEpoch, true
+	p.window, p.stateEpoch, p.sentStart, p.loaded = w, s.StateEpoch, s.StartOffset, true
 	if w.start != w.storedStart {
 		p.writeSoon()
 	}
@@ -165,7 +165,7 @@ func (p *partition) resetOffset() (int64, error) {
 // old position. If the coordinator does not respond in time, the next write finds out.
 func (p *partition) closeIfReset(ctx context.Context, deadline time.Time) bool {
 	p.mu.Lock()
-	loaded, write, settled := p.loaded, p.window.write, !p.writing && !p.unsure
+	loaded, least := p.loaded, p.window.storedStart
 	p.mu.Unlock()
 	if !loaded || !time.Now().Before(deadline) {
 		return false
@@ -177,7 +177,7 @@ func (p *partition) closeIfReset(ctx context.Context, deadline time.Time) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err == nil { // Kafka's group coordinator can reset offsets without changing the state epoch
-		stale = s.StateEpoch != p.stateEpoch || settled && write == p.window.write && s.StartOffset != p.window.storedStart
+		stale = s.StateEpoch != p.stateEpoch || s.StartOffset < least || s.StartOffset > p.sentStart
 	}
 	if stale {
 		p.close(errUnloaded)

@@ -296,6 +296,20 @@ func TestResetAndDeletedOffsets(t *testing.T) {
 	})
 }
 
+// A write that failed, but was stored, is not taken for a reset, which would end the locks of all members.
+func TestAmbiguousWriteIsNoReset(t *testing.T) {
+	run(t, func(h *harness) {
+		h.produce(4)
+		a := h.join("a")
+		a.gets("0-3#1")
+		h.store.with(func() { h.store.err, h.store.start = errors.New("timed out"), 2 })
+		a.acks(sharestate.ErrCoordinatorNotAvailable, ack(0, 1, Accept))
+		h.store.with(func() { h.store.err = nil })
+		a.acks(nil, ack(3, 3, Accept))
+		h.join("b").gets("")
+	})
+}
+
 func TestInvalidStoredState(t *testing.T) {
 	for _, batches := range [][]sharestate.Batch{
 		{{First: 5, Last: 4}}, {{First: 0, Last: 5}, {First: 5, Last: 6}}, {{State: 9}}, {{Last: math.MaxInt64}},
