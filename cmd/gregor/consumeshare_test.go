@@ -1,6 +1,7 @@
 package main
 
 import (
+	"archive/zip"
 	"context"
 	"os"
 	"regexp"
@@ -42,7 +43,12 @@ func TestShareFlagMisuse(t *testing.T) {
 func TestEnableGroupFeaturesInOlderDirectory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS("testdata/before-share-groups")); err != nil {
+	archive, err := zip.OpenReader("testdata/before-share-groups.zip")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer archive.Close()
+	if err := os.CopyFS(dir, archive); err != nil {
 		t.Fatal(err)
 	}
 	b, err := gregor.Start(t.Context(), gregor.Options{DataDir: dir, Listen: "127.0.0.1:0", Set: queueSettings()})

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -42,11 +43,21 @@ func requestCoordinator[R kmsg.Response](ctx context.Context, c *Client, group s
 		resp = response.(R)
 		return status(resp)
 	}
+	err = awaitCoordinator(ctx, attempt)
+	return resp, id, err
+}
+
+// awaitCoordinator repeats attempt for a while if the coordinator is moving or loading, or its topic is being created.
+func awaitCoordinator(ctx context.Context, attempt func() error) error {
 	for began := time.Now(); ; {
-		err = attempt()
-		moving := isAny(err, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
+		err := attempt()
+		cause := err
+		if some, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(some.Errs) > 0 {
+			cause = some.Errs[0].Err
+		}
+		moving := isAny(cause, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
 		if !moving || time.Since(began) > coordinatorTimeout || sleep(ctx, coordinatorBackoff) != nil {
-			return resp, id, err
+			return err
 		}
 	}
 }

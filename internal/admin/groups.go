@@ -117,11 +117,14 @@ var ErrNoGroup = errors.New("no such group")
 
 // group returns the state and the members of a group of any type. Each type has its own request.
 func (c *Client) group(ctx context.Context, id string) (g *Group, err error) {
-	for _, describe := range []func(context.Context, string) (*Group, error){c.classicGroup, c.consumerGroup, c.shareGroup, c.streamsGroup} {
-		if g, err = describe(ctx, id); !errors.Is(err, ErrNoGroup) {
-			break
+	err = awaitCoordinator(ctx, func() (err error) {
+		for _, describe := range []func(context.Context, string) (*Group, error){c.classicGroup, c.consumerGroup, c.shareGroup, c.streamsGroup} {
+			if g, err = describe(ctx, id); !errors.Is(err, ErrNoGroup) {
+				break
+			}
 		}
-	}
+		return err
+	})
 	return g, err
 }
 

@@ -96,6 +96,7 @@ type shareMember struct {
 	shared struct {
 		sync.Mutex
 		leaders   map[int32][]sharePartition // has an entry for each broker with a fetcher
+		responded map[int32]time.Time        // when each leader last had no records
 		stale     bool                       // a leader may have moved
 		troubles  map[string]*trouble        // by source
 		busy      int                        // the number of fetchers that hold records
@@ -115,6 +116,7 @@ func newShareMember(s *session, o ShareOptions, deliver func(*kgo.Record) error)
 	m := &shareMember{session: s, o: o, subject: ConsumeOptions{Topics: o.Topics}.subject(), deliver: deliver,
 		output: make(chan struct{}, 1), budget: newBudget(o.Count)}
 	m.shared.leaders, m.shared.troubles = map[int32][]sharePartition{}, map[string]*trouble{}
+	m.shared.responded = map[int32]time.Time{}
 	return m
 }
 
@@ -166,6 +168,11 @@ func (m *shareMember) run(parent context.Context) error {
 func (m *shareMember) checkIdle(told *bool) error {
 	m.shared.Lock()
 	idle, delivered, healthy := time.Since(m.shared.idleSince), m.shared.delivered, len(m.shared.troubles) == 0
+	for id, partitions := range m.shared.leaders {
+		if since := time.Since(m.shared.responded[id]); len(partitions) > 0 && since > min(idle, silenceMax) {
+			healthy = false
+		}
+	}
 	if m.shared.busy > 0 {
 		idle = 0
 	}
@@ -182,6 +189,8 @@ func (m *shareMember) checkIdle(told *bool) error {
 		}
 		return nil
 	case len(m.assigned) == 0:
+	case !healthy && idle < limit+fetchWaitMax+noticeDelay: // a fetch may take longer than a short limit
+		return nil
 	case !healthy:
 		what = "a response from the brokers of " + m.subject
 	case m.o.Count > 0:

@@ -130,3 +130,21 @@ func TestShareFollowsLeaders(t *testing.T) {
 		f.wantMatch("records", <-done, "^a1 b1 c1 d1 <nil>$")
 	})
 }
+
+// An idle timeout is a success only if the leaders have reported that they have no records.
+func TestShareIdleTimeout(t *testing.T) {
+	withQueue(t, 1, func(f *fixture, _ *gregortest.Cluster) {
+		f.mustProduce(0, "a")
+		got, err := f.work(f.Context(), records.ShareOptions{From: &admin.Position{}, IdleTimeout: time.Millisecond}, nil)
+		f.wantMatch("short timeout", fmt.Sprint(got, " ", err), "^a1 <nil>$")
+
+		done := make(chan error)
+		go func() {
+			_, err := f.work(f.Context(), records.ShareOptions{IdleTimeout: 10 * time.Second}, nil)
+			done <- err
+		}()
+		time.Sleep(5 * time.Second)
+		f.node.Kill()
+		f.wantMatch("no broker", <-done, "timed out after 10s while waiting for a response")
+	})
+}

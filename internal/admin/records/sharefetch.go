@@ -83,6 +83,11 @@ func (f *shareFetcher) poll(ctx context.Context, partitions []sharePartition) er
 		return err
 	}
 	records, others, err := f.decode(resp, partitions)
+	if len(records) == 0 {
+		f.m.shared.Lock()
+		f.m.shared.responded[f.id] = time.Now()
+		f.m.shared.Unlock()
+	}
 	if int64(len(records)) > limit { // the broker lacks recordLimitMode; deliver the records that are closest to being archived
 		slices.SortStableFunc(records, func(a, b acquisition) int { return DeliveryCount(b.record) - DeliveryCount(a.record) })
 		records, others = records[:limit], append(others, records[limit:]...)
