@@ -23,11 +23,17 @@ type (
 	describedSharePartition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 )
 
-// shareLagTimeout limits how long a request waits for the end offsets from other brokers.
-const shareLagTimeout = 3 * time.Second
+const (
+	// shareDescribeTimeout limits a whole request, however many groups wait for an unavailable share coordinator.
+	shareDescribeTimeout = 25 * time.Second
+	// shareLagTimeout limits how long one group waits for the end offsets from other brokers.
+	shareLagTimeout = 3 * time.Second
+)
 
 // describeShareGroupOffsets returns the start offsets of share groups and, from version 1 on, their lag.
 func (s *Server) describeShareGroupOffsets(ctx context.Context, r *Request, req *kmsg.DescribeShareGroupOffsetsRequest) (*kmsg.DescribeShareGroupOffsetsResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, shareDescribeTimeout)
+	defer cancel()
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	for _, g := range mergeShareGroups(req.Groups) {
 		topics, err := s.describeShareOffsets(ctx, r, g)
