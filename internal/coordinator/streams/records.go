@@ -28,39 +28,10 @@ func IsKeyType(k int16) bool {
 	return keyType(k) == keyEpoch || keyType(k) >= keyMember && keyType(k) <= keyTopology
 }
 
-func (k keyType) of(names ...string) []byte {
-	b := kbin.AppendInt16(nil, int16(k))
-	for _, name := range names {
-		b = kbin.AppendString(b, name)
-	}
-	return b
-}
-
-func newValue() []byte { return make([]byte, 2, 64) }
-
-// endStruct appends the tagged fields that end a struct. The index of a field is its tag, and a nil field is omitted.
-func endStruct(b []byte, tagged ...[]byte) []byte {
-	count := len(b)
-	b = append(b, 0)
-	for tag, field := range tagged {
-		if field != nil {
-			b[count]++
-			b = append(kbin.AppendUvarint(append(b, byte(tag)), uint32(len(field))), field...)
-		}
-	}
-	return b
-}
-
-func appendArray[T any](b []byte, list []T, element func([]byte, T) []byte) []byte {
-	b = kbin.AppendCompactArrayLen(b, len(list))
-	for _, e := range list {
-		b = element(b, e)
-	}
-	return b
-}
+func (k keyType) of(names ...string) []byte { return coordinator.AppendKey(nil, int16(k), names...) }
 
 func appendKeyValue(b []byte, kv KeyValue) []byte {
-	return endStruct(kbin.AppendCompactString(kbin.AppendCompactString(b, kv.Key), kv.Value))
+	return coordinator.EndStruct(kbin.AppendCompactString(kbin.AppendCompactString(b, kv.Key), kv.Value))
 }
 
 func (r *epochRecord) value() []byte {
@@ -70,8 +41,8 @@ func (r *epochRecord) value() []byte {
 		}
 		return kbin.AppendInt32(nil, epoch)
 	}
-	b := kbin.AppendInt64(kbin.AppendInt32(newValue(), r.Epoch), r.hash)
-	return endStruct(b, optional(r.validated), appendArray(nil, r.configs, appendKeyValue), optional(r.storedDescription), optional(r.failedDescription))
+	b := kbin.AppendInt64(kbin.AppendInt32(coordinator.NewValue(), r.Epoch), r.hash)
+	return coordinator.EndStruct(b, optional(r.validated), coordinator.AppendArray(nil, r.configs, appendKeyValue), optional(r.storedDescription), optional(r.failedDescription))
 }
 
 func targetEpochValue(epoch int32, timeMs int64) []byte {
@@ -79,27 +50,27 @@ func targetEpochValue(epoch int32, timeMs int64) []byte {
 	if timeMs != 0 {
 		tagged = kbin.AppendInt64(nil, timeMs)
 	}
-	return endStruct(kbin.AppendInt32(newValue(), epoch), tagged)
+	return coordinator.EndStruct(kbin.AppendInt32(coordinator.NewValue(), epoch), tagged)
 }
 
 // value encodes the member's record of type k.
 func (m *Member) value(k keyType) []byte {
 	switch k {
 	case keyTarget:
-		return endStruct(appendTasks(newValue(), m.Target, false))
+		return coordinator.EndStruct(appendTasks(coordinator.NewValue(), m.Target, false))
 	case keyCurrent:
-		b := append(kbin.AppendInt32(kbin.AppendInt32(newValue(), m.Epoch), m.PreviousEpoch), byte(m.State))
-		return endStruct(appendTasks(appendTasks(b, m.Assigned, true), m.Revoking, true))
+		b := append(kbin.AppendInt32(kbin.AppendInt32(coordinator.NewValue(), m.Epoch), m.PreviousEpoch), byte(m.State))
+		return coordinator.EndStruct(appendTasks(appendTasks(b, m.Assigned, true), m.Revoking, true))
 	}
-	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(newValue(), m.InstanceID), m.Rack)
+	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(coordinator.NewValue(), m.InstanceID), m.Rack)
 	b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.ClientID), m.ClientHost)
 	b = kbin.AppendInt32(kbin.AppendInt32(b, int32(m.RebalanceTimeout.Milliseconds())), m.TopologyEpoch)
 	if b = kbin.AppendCompactString(b, m.ProcessID); m.Endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
-		b = endStruct(kbin.AppendUint16(kbin.AppendCompactString(append(b, 1), m.Endpoint.Host), m.Endpoint.Port))
+		b = coordinator.EndStruct(kbin.AppendUint16(kbin.AppendCompactString(append(b, 1), m.Endpoint.Host), m.Endpoint.Port))
 	}
-	return endStruct(appendArray(b, m.Tags, appendKeyValue))
+	return coordinator.EndStruct(coordinator.AppendArray(b, m.Tags, appendKeyValue))
 }
 
 // appendTasks appends one list for each role. Only active tasks can have epochs.
@@ -109,39 +80,39 @@ func appendTasks(b []byte, tasks Tasks, withEpochs bool) []byte {
 		for _, part := range tasks.In(role).Subtopologies() {
 			parts = append(parts, part)
 		}
-		b = appendArray(b, parts, func(b []byte, part Tasks) []byte {
+		b = coordinator.AppendArray(b, parts, func(b []byte, part Tasks) []byte {
 			var epochs []byte
 			if withEpochs && role == Active {
-				epochs = appendArray(nil, part, func(b []byte, t AssignedTask) []byte { return kbin.AppendInt32(b, t.Epoch) })
+				epochs = coordinator.AppendArray(nil, part, func(b []byte, t AssignedTask) []byte { return kbin.AppendInt32(b, t.Epoch) })
 			}
-			return endStruct(appendArray(kbin.AppendCompactString(b, part[0].Subtopology), part.Partitions(), kbin.AppendInt32), epochs)
+			return coordinator.EndStruct(coordinator.AppendArray(kbin.AppendCompactString(b, part[0].Subtopology), part.Partitions(), kbin.AppendInt32), epochs)
 		})
 	}
 	return b
 }
 
 func (t *Topology) value() []byte {
-	return endStruct(appendArray(kbin.AppendInt32(newValue(), t.Epoch), t.Subtopologies, appendSubtopology))
+	return coordinator.EndStruct(coordinator.AppendArray(kbin.AppendInt32(coordinator.NewValue(), t.Epoch), t.Subtopologies, appendSubtopology))
 }
 
 func appendSubtopology(b []byte, s Subtopology) []byte {
 	b = kbin.AppendCompactString(b, s.ID)
-	b = appendArray(b, s.Sources, kbin.AppendCompactString)
-	b = appendArray(b, s.SourcePatterns, kbin.AppendCompactString)
-	b = appendArray(b, s.Changelogs, appendInternalTopic)
-	b = appendArray(b, s.RepartitionSinks, kbin.AppendCompactString)
-	b = appendArray(b, s.RepartitionSources, appendInternalTopic)
-	return endStruct(appendArray(b, s.Copartitioned, func(b []byte, g CopartitionGroup) []byte {
+	b = coordinator.AppendArray(b, s.Sources, kbin.AppendCompactString)
+	b = coordinator.AppendArray(b, s.SourcePatterns, kbin.AppendCompactString)
+	b = coordinator.AppendArray(b, s.Changelogs, appendInternalTopic)
+	b = coordinator.AppendArray(b, s.RepartitionSinks, kbin.AppendCompactString)
+	b = coordinator.AppendArray(b, s.RepartitionSources, appendInternalTopic)
+	return coordinator.EndStruct(coordinator.AppendArray(b, s.Copartitioned, func(b []byte, g CopartitionGroup) []byte {
 		for _, indexes := range [][]int16{g.Sources, g.SourcePatterns, g.RepartitionSources} {
-			b = appendArray(b, indexes, kbin.AppendInt16)
+			b = coordinator.AppendArray(b, indexes, kbin.AppendInt16)
 		}
-		return endStruct(b)
+		return coordinator.EndStruct(b)
 	}))
 }
 
 func appendInternalTopic(b []byte, t InternalTopic) []byte {
 	b = kbin.AppendInt16(kbin.AppendInt32(kbin.AppendCompactString(b, t.Name), t.Partitions), t.ReplicationFactor)
-	return endStruct(appendArray(b, t.Configs, appendKeyValue))
+	return coordinator.EndStruct(coordinator.AppendArray(b, t.Configs, appendKeyValue))
 }
 
 // Tombstones returns the records that delete the group, in the order that Kafka requires when it loads them.

@@ -59,7 +59,7 @@ func (g *Group) read(k keyType, name string, b *kbin.Reader) (apply func()) {
 	case keyEpoch:
 		r := epochRecord{Epoch: b.Int32(), hash: b.Int64(), validated: -1, storedDescription: -1, failedDescription: -1}
 		readTagged(b,
-			func(b *kbin.Reader) { r.validated = b.Int32() }, func(b *kbin.Reader) { r.configs = readArray(b, readKeyValue) },
+			func(b *kbin.Reader) { r.validated = b.Int32() }, func(b *kbin.Reader) { r.configs = coordinator.ReadArray(b, readKeyValue) },
 			func(b *kbin.Reader) { r.storedDescription = b.Int32() }, func(b *kbin.Reader) { r.failedDescription = b.Int32() })
 		slices.SortFunc(r.configs, compareKeys)
 		return func() { g.epochRecord = r }
@@ -68,7 +68,7 @@ func (g *Group) read(k keyType, name string, b *kbin.Reader) (apply func()) {
 		readTagged(b, func(b *kbin.Reader) { timeMs = b.Int64() })
 		return func() { g.TargetEpoch, g.targetMs = epoch, timeMs }
 	case keyTopology:
-		epoch, subtopologies := b.Int32(), readArray(b, readSubtopology)
+		epoch, subtopologies := b.Int32(), coordinator.ReadArray(b, readSubtopology)
 		return func() { g.Topology = NewTopology(epoch, subtopologies) }
 	case keyMember:
 		m.Metadata = readMetadata(b)
@@ -101,16 +101,10 @@ func ended[T any](b *kbin.Reader, v T) T {
 	return v
 }
 
-// readArray reads a compact array. It does not preallocate, so that a corrupt length cannot cause a large allocation.
-func readArray[T any](b *kbin.Reader, element func(*kbin.Reader) T) (list []T) {
-	for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-		list = append(list, element(b))
-	}
-	return list
+func readStrings(b *kbin.Reader) []string {
+	return coordinator.ReadArray(b, (*kbin.Reader).CompactString)
 }
-
-func readStrings(b *kbin.Reader) []string { return readArray(b, (*kbin.Reader).CompactString) }
-func readIndexes(b *kbin.Reader) []int16  { return readArray(b, (*kbin.Reader).Int16) }
+func readIndexes(b *kbin.Reader) []int16 { return coordinator.ReadArray(b, (*kbin.Reader).Int16) }
 
 func readKeyValue(b *kbin.Reader) KeyValue {
 	return ended(b, KeyValue{b.CompactString(), b.CompactString()})
@@ -124,7 +118,7 @@ func readMetadata(b *kbin.Reader) *Metadata {
 	if b.Int8() >= 0 {
 		m.Endpoint = ended(b, &Endpoint{b.CompactString(), b.Uint16()})
 	}
-	m.Tags = readArray(b, readKeyValue)
+	m.Tags = coordinator.ReadArray(b, readKeyValue)
 	slices.SortFunc(m.Tags, compareKeys)
 	return m
 }
@@ -133,9 +127,9 @@ func readMetadata(b *kbin.Reader) *Metadata {
 func readTasks(b *kbin.Reader, epoch int32) (tasks Tasks) {
 	for role := range roles {
 		for n := b.CompactArrayLen(); n > 0 && b.Ok(); n-- {
-			part := Tasks{}.With(role, b.CompactString(), readArray(b, (*kbin.Reader).Int32))
+			part := Tasks{}.With(role, b.CompactString(), coordinator.ReadArray(b, (*kbin.Reader).Int32))
 			var epochs []int32
-			readTagged(b, func(b *kbin.Reader) { epochs = readArray(b, (*kbin.Reader).Int32) })
+			readTagged(b, func(b *kbin.Reader) { epochs = coordinator.ReadArray(b, (*kbin.Reader).Int32) })
 			for i := range part {
 				switch {
 				case role != Active:
@@ -153,14 +147,14 @@ func readTasks(b *kbin.Reader, epoch int32) (tasks Tasks) {
 
 func readSubtopology(b *kbin.Reader) Subtopology {
 	return ended(b, Subtopology{
-		ID: b.CompactString(), Sources: readStrings(b), SourcePatterns: readStrings(b), Changelogs: readArray(b, readInternalTopic),
-		RepartitionSinks: readStrings(b), RepartitionSources: readArray(b, readInternalTopic),
-		Copartitioned: readArray(b, func(b *kbin.Reader) CopartitionGroup {
+		ID: b.CompactString(), Sources: readStrings(b), SourcePatterns: readStrings(b), Changelogs: coordinator.ReadArray(b, readInternalTopic),
+		RepartitionSinks: readStrings(b), RepartitionSources: coordinator.ReadArray(b, readInternalTopic),
+		Copartitioned: coordinator.ReadArray(b, func(b *kbin.Reader) CopartitionGroup {
 			return ended(b, CopartitionGroup{readIndexes(b), readIndexes(b), readIndexes(b)})
 		}),
 	})
 }
 
 func readInternalTopic(b *kbin.Reader) InternalTopic {
-	return ended(b, InternalTopic{b.CompactString(), b.Int32(), b.Int16(), readArray(b, readKeyValue)})
+	return ended(b, InternalTopic{b.CompactString(), b.Int32(), b.Int16(), coordinator.ReadArray(b, readKeyValue)})
 }
