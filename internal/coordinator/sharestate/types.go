@@ -36,7 +36,9 @@ func ParseKey(s string) (Key, error) {
 }
 
 // Shard returns the partition of __share_group_state that stores k, if that topic has count partitions.
-func (k Key) Shard(count int32) int32 { return topic.PartitionFor(k.String(), count) }
+func (k Key) Shard(count int32) int32 {
+	return topic.PartitionForParts(count, k.Group, ":", k.TopicID.String(), ":", strconv.Itoa(int(k.Partition)))
+}
 
 // A RecordState is the delivery state of a record. The values are those of Kafka's protocol and records.
 type RecordState int8
