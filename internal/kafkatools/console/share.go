@@ -106,7 +106,7 @@ func (s *session) joinShareGroup(ctx context.Context) error {
 	case errors.Is(err, kerr.UnsupportedVersion):
 		return err
 	case err == nil && len(resp.Groups) == 1 && resp.Groups[0].ErrorCode == kerr.GroupIDNotFound.Code && s.hasOtherType(ctx):
-		return tool.ErrorForCode(kerr.GroupIDNotFound.Code, new("Group "+s.group+" is not a share group."))
+		return tool.ErrorForCode(resp.Groups[0].ErrorCode, resp.Groups[0].ErrorMessage)
 	}
 	s.client.Kafka.AddConsumeTopics(s.topic)
 	return nil

@@ -33,7 +33,7 @@ func TestShareConsumer(t *testing.T) {
 		f.Fails(ShareConsumer, consume+"--command-property auto.offset.reset=earliest", "cannot be set when using a share group")
 
 		f.Succeeds(groups.Consumer, "@ --reset-offsets --group billing --topic t --to-earliest --execute")
-		if _, stderr, _ := f.Run(ShareConsumer, "@ --topic t --group billing"); !strings.Contains(stderr, "is not a share group") {
+		if _, stderr, _ := f.Run(ShareConsumer, "@ --topic t --group billing"); !strings.Contains(stderr, "GroupIdNotFoundException") {
 			f.Errorf("the consumer printed:\n%s", stderr)
 		}
 	})
