@@ -274,7 +274,7 @@ func (c *consumer) try(f Fetch) ([]Range, error) {
 	p := &f.Parts[0]
 	defer p.Records.Release()
 	var batches []segment.BatchHeader
-	err := p.Records.Headers(func(h segment.BatchHeader) bool { batches = append(batches, h); return true })
+	err := segment.SliceHeaders(p.Records, func(h segment.BatchHeader) bool { batches = append(batches, h); return true })
 	if n := len(batches) - 1; n >= 0 || len(p.Acquired) > 0 {
 		first, last := p.Acquired[0].First, p.Acquired[len(p.Acquired)-1].Last
 		if first < batches[0].First || first > batches[0].Last || last < batches[n].First || last > batches[n].Last {

@@ -86,7 +86,7 @@ func (s *selection) take(last int64) (taken bool) {
 func (s *selection) scan(read commitlog.ReadResult, limit int64) (segment.Slice, error) {
 	var from segment.BatchPosition
 	to, previous, misplaced := int64(0), int64(-1), false
-	err := read.Slice.Headers(func(h segment.BatchHeader) bool {
+	err := segment.SliceHeaders(read.Slice, func(h segment.BatchHeader) bool {
 		if misplaced = h.Last <= previous || h.Last >= limit; misplaced {
 			return false
 		}
@@ -110,7 +110,7 @@ func (s *selection) scan(read commitlog.ReadResult, limit int64) (segment.Slice,
 		read.Slice.Release()
 		return segment.Slice{}, err
 	}
-	return read.Slice.From(from).Cut(int(to - from.Position)), nil // the next fetch meets the error, if there was one
+	return segment.SliceFrom(read.Slice, from).Cut(int(to - from.Position)), nil // the next fetch meets the error, if there was one
 }
 
 // seekBatchesMin is the number of batches from which seek costs less than scan.
@@ -128,11 +128,11 @@ func (s *selection) seek(log *commitlog.Log, read commitlog.ReadResult, limit in
 	target := first + min(wanted, limit-first) - 1
 	tail, err := log.Read(target, 0, commitlog.ReadUncommitted, segment.WholeFirst)
 	defer tail.Slice.Release()
-	if err != nil || !all.Contains(tail.Slice) {
+	if err != nil || !segment.SliceContains(all, tail.Slice) {
 		return segment.Slice{}, false
 	}
 	last := segment.BatchHeader{Last: -1}
-	err = tail.Slice.Headers(func(h segment.BatchHeader) bool { last = h; return false })
+	err = segment.SliceHeaders(tail.Slice, func(h segment.BatchHeader) bool { last = h; return false })
 	if err != nil || last.First > target || last.Last < target || last.Last >= limit {
 		return segment.Slice{}, false
 	}

@@ -7,6 +7,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
+// The functions in this file are not methods, because the methods of Slice are part of the public API.
+
 // headerOnlyMin is the batch size from which reading each header alone costs less than reading blocks.
 const headerOnlyMin = 4 << 10
 
@@ -20,9 +22,9 @@ type BatchHeader struct {
 	Empty                  bool // compaction has removed all records
 }
 
-// Headers calls yield for each complete batch of the slice, until it returns false. It reads only the headers of large
+// SliceHeaders calls yield for each complete batch of the slice, until it returns false. It reads only the headers of large
 // batches, and does not allocate.
-func (sl Slice) Headers(yield func(BatchHeader) bool) error {
+func SliceHeaders(sl Slice, yield func(BatchHeader) bool) error {
 	if sl.size == 0 {
 		return nil
 	}
@@ -61,15 +63,15 @@ func (sl Slice) Headers(yield func(BatchHeader) bool) error {
 	}
 }
 
-// Contains reports whether other is a part of the slice.
-func (sl Slice) Contains(other Slice) bool {
+// SliceContains reports whether other is a part of the slice.
+func SliceContains(sl, other Slice) bool {
 	return sl.file == other.file && sl.scarce == other.scarce &&
 		other.Position() >= sl.Position() && other.Position()+int64(other.size) <= sl.Position()+int64(sl.size)
 }
 
-// From returns the part of the slice that starts with one of its batches. The result replaces the original: release only
+// SliceFrom returns the part of the slice that starts with one of its batches. The result replaces the original: release only
 // one of them.
-func (sl Slice) From(b BatchPosition) Slice {
+func SliceFrom(sl Slice, b BatchPosition) Slice {
 	sl.size -= int(b.Position - sl.first.Position)
 	sl.first = b
 	return sl

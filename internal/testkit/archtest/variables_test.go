@@ -14,6 +14,7 @@ import (
 // process may share it.
 var shared = map[string]string{
 	"internal/api.fetchPool":                 bufferPool,
+	"internal/api.sharePool":                 bufferPool,
 	"internal/api.oldBuffers":                bufferPool,
 	"internal/api.producePool":               bufferPool,
 	"internal/offline/files.buffers":         bufferPool,
