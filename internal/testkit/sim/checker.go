@@ -36,6 +36,8 @@ type checker struct {
 	violation             atomic.Pointer[error]
 	commits, transactions atomic.Int64 // how many were verified
 	audits                atomic.Int64 // how many transactors have finished their final check
+	shares                shareChecker
+	tasks                 taskChecker
 
 	mu          sync.Mutex
 	ledgers     [partitions]ledger
@@ -73,8 +75,10 @@ type stall struct {
 	since         time.Time
 }
 
-func newChecker(lagMax time.Duration) *checker {
+func newChecker(lagMax time.Duration, history *slog.Logger) *checker {
 	c := &checker{votes: map[[2]int32]int32{}, controllers: map[int32]int32{}, owners: map[[2]int32]string{}}
+	c.shares.violate, c.shares.history, c.shares.records = c.violate, history, map[position]*recordHistory{}
+	c.tasks.violate = c.violate
 	for i := range c.ledgers {
 		c.ledgers[i] = ledger{lagMax: lagMax, observed: map[int64]entry{}, leaders: map[int32]int32{}}
 	}
@@ -206,7 +210,8 @@ func (c *checker) recordServed(last *time.Time, began time.Time) {
 	}
 }
 
-// allServedSince is like servedSince, but also requires an offset commit and a completed transaction.
+// allServedSince is like servedSince, but also requires an offset commit, a completed transaction and a confirmed
+// acknowledgement of a share consumer.
 func (c *checker) allServedSince(t time.Time) error {
 	if err := c.servedSince(t); err != nil {
 		return err
@@ -218,6 +223,8 @@ func (c *checker) allServedSince(t time.Time) error {
 		return errors.New("no offset commit has succeeded")
 	case c.transactionServed.Before(t):
 		return errors.New("no transaction has completed")
+	case !c.shares.servedSince(t):
+		return errors.New("no acknowledgement of a share consumer has been confirmed")
 	}
 	return nil
 }

@@ -41,18 +41,36 @@ type client struct {
 	avoided   *atomic.Int32 // see simulation.avoided; nil: none
 }
 
-func (s *simulation) startClients(ctx context.Context) {
-	start := func(partition int32, run func(*client)) {
-		c := &client{checker: s.checker, rng: s.fork(), partition: partition, avoided: &s.avoided}
-		for _, n := range s.nodes {
-			c.nodes = append(c.nodes, s.connect(n))
+// startClient runs a client in a goroutine of its own.
+func (s *simulation) startClient(partition int32, run func(*client)) {
+	c := &client{checker: s.checker, rng: s.fork(), partition: partition, avoided: &s.avoided}
+	for _, n := range s.nodes {
+		c.nodes = append(c.nodes, s.connect(n))
+	}
+	s.running.Go(func() {
+		run(c)
+		for _, n := range c.nodes {
+			n.Close()
 		}
-		s.running.Go(func() {
-			run(c)
-			for _, n := range c.nodes {
-				n.Close()
-			}
-		})
+	})
+}
+
+func (s *simulation) startShareFeeders(ctx context.Context) {
+	for p := range int32(transactors) {
+		s.startClient(p, func(c *client) { c.feedQueue(ctx) })
+	}
+}
+
+// startClients starts all clients. They stop when ctx ends, except for the share consumers, which finish their backlog.
+func (s *simulation) startClients(ctx context.Context) {
+	start := s.startClient
+	s.startShareFeeders(ctx)
+	start(0, func(c *client) { c.runShareMember(ctx) })
+	for i := range int32(shareConsumers * transactors) {
+		start(i%transactors, func(c *client) { c.consumeShares(s.ctx, s) })
+	}
+	for i := range int32(streamsMembers) {
+		start(i, func(c *client) { c.runStreamsMember(ctx) })
 	}
 	for p := range int32(transactors) {
 		start(p, func(c *client) { c.transact(s.ctx, ctx) })
@@ -104,8 +122,12 @@ func produceRequest(name string, partition int32, header record.BuilderOptions, 
 	if err := b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Key: key, Value: value}); err != nil {
 		panic("BUG: " + err.Error())
 	}
+	return batchRequest(name, partition, b.Build())
+}
+
+func batchRequest(name string, partition int32, batch []byte) *kmsg.ProduceRequest {
 	return &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 2500, Topics: []kmsg.ProduceRequestTopic{{
-		Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: b.Build()}},
+		Topic: name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 	}}}
 }
 

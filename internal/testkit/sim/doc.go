@@ -7,7 +7,8 @@
 //
 // A run draws its settings (plan.go), and builds a cluster or grows one from a single node (growth.go). Clients then
 // produce and consume (clients.go), share partitions in a group (groups.go), write in transactions (transactions.go)
-// and maintain a compacted topic (table.go). They keep running through these phases:
+// and maintain a compacted topic (table.go). Others work in a share group (shares.go, sharechecker.go) and in a streams
+// group (streams.go). They keep running through these phases:
 //
 //  1. One node fails, and the time without service must stay within a limit (failover.go, probes.go).
 //  2. A harmless fault must cause no failover (failover.go).
@@ -17,6 +18,7 @@
 //  6. For one minute, overlapping faults are injected at random (faults.go, network.go). For some seeds, the failure
 //     detectors also raise false alarms (alarms.go).
 //  7. All faults end, and the cluster must recover within a time limit.
+//  8. The share group must finish its backlog, and each record must have been accepted or dead-lettered (shareaudit.go).
 //
 // At every tick, when all goroutines are blocked, the checker tests the invariants on all brokers (checker.go).
 //

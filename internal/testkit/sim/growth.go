@@ -31,6 +31,7 @@ func (s *simulation) grow() bool {
 	return s.operate("reassigning", first, reassignRequest(topicName, []int32{2, 3, 1}, 0, 1, 2)) &&
 		s.operate("reassigning", first, reassignRequest(txnTopic, []int32{3, 1, 2}, 0, 1)) &&
 		s.operate("reassigning", first, reassignRequest(tableTopic, []int32{1, 2, 3}, 0)) &&
+		s.operate("reassigning", first, reassignRequest(deadLetterTopic, []int32{2, 1, 3}, 0)) &&
 		s.operate("enabling eligible leader replicas", first, enableRequest("eligible.leader.replicas.version"))
 }
 

@@ -29,6 +29,8 @@ type node struct {
 	process *process // nil if none is running
 	down    bool
 
+	started atomic.Pointer[process] // the latest process, for other goroutines
+
 	rng      *rand.Rand // for its processes, whose number depends on more than the seed
 	settings []string   // the settings that do not depend on the other nodes
 
@@ -59,6 +61,12 @@ func newNode(s *simulation, id int32) *node {
 		"log.roll.ms=15000", "log.cleaner.backoff.ms=1000", "group.consumer.min.heartbeat.interval.ms=1", "group.consumer.heartbeat.interval.ms=500",
 		"group.consumer.min.session.timeout.ms=1", "group.consumer.session.timeout.ms=4000",
 		"gregor.disk.stall.timeout.ms=3000", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
+		"share.coordinator.state.topic.num.partitions=1", "share.coordinator.state.topic.prune.interval.ms=20000",
+		"share.coordinator.cold.partition.snapshot.interval.ms=20000", "group.share.initialize.retry.interval.ms=2000",
+		"group.share.min.heartbeat.interval.ms=1", "group.share.heartbeat.interval.ms=500", "group.share.min.session.timeout.ms=1", "group.share.session.timeout.ms=4000",
+		"group.share.min.record.lock.duration.ms=1000", fmt.Sprint("group.share.record.lock.duration.ms=", lockDuration.Milliseconds()),
+		fmt.Sprint("group.share.delivery.count.limit=", deliveryLimit), "group.streams.initial.rebalance.delay.ms=500",
+		"group.streams.min.heartbeat.interval.ms=1", "group.streams.heartbeat.interval.ms=500", "group.streams.min.session.timeout.ms=1", "group.streams.session.timeout.ms=4000",
 	)
 	return n
 }
@@ -110,6 +118,7 @@ func (n *node) start() {
 	ctx, terminate := context.WithCancel(context.Background())
 	p, disk := &process{Process: n.NewProcess(), traffic: &n.s.traffic, terminate: terminate}, n.Disk
 	n.process = p
+	n.started.Store(p)
 	disk.SetHook(func(op vfs.Op) error { return n.watchDisk(disk, op) })
 	o := broker.Options{Config: n.config, Logger: p.Logger(n.s.logger.With("node", n.id).Handler()), Env: broker.Env{
 		FS: faultyDisk{disk, &n.faults}, Network: p, FalseAlarm: n.falseAlarm(),

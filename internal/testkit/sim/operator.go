@@ -10,14 +10,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// createTopics creates the clients' topics, and looks up both coordinators so that the internal topics are created.
+// createTopics creates the clients' topics, configures the share group, and looks up each kind of coordinator so that the
+// internal topics are created.
 func (s *simulation) createTopics(replicas int16) bool {
 	at := s.nodes[0]
 	return s.operate("creating the topics", at, createRequest(
 		kmsg.CreateTopicsRequestTopic{Topic: topicName, NumPartitions: partitions, ReplicationFactor: replicas},
 		kmsg.CreateTopicsRequestTopic{Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: replicas},
 		kmsg.CreateTopicsRequestTopic{Topic: tableTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: tableConfigs()},
+		kmsg.CreateTopicsRequestTopic{Topic: deadLetterTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: []kmsg.CreateTopicsRequestTopicConfig{
+			{Name: "errors.deadletterqueue.group.enable", Value: new("true")},
+		}},
 	)) &&
+		s.operate("configuring the share group", at, s.plan.shareGroupConfigs()) &&
+		s.operate("finding a share coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorType: 2, CoordinatorKeys: []string{shareGroupName + ":AAAAAAAAAAAAAAAAAAAAAQ:0"}}) &&
 		s.operate("finding a group coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{groupName}}) &&
 		s.operate("finding a transaction coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"x0"}})
 }
@@ -87,6 +93,8 @@ func adminError(resp kmsg.Response) error {
 		add(r.Topics[0].ErrorCode, kerr.UnknownTopicOrPartition)
 	case *kmsg.FindCoordinatorResponse:
 		add(r.Coordinators[0].ErrorCode, nil)
+	case *kmsg.IncrementalAlterConfigsResponse:
+		add(r.Resources[0].ErrorCode, nil)
 	case *kmsg.UpdateFeaturesResponse:
 		add(r.ErrorCode, nil)
 	case *kmsg.AlterPartitionAssignmentsResponse:

@@ -21,6 +21,9 @@ type plan struct {
 	absence  bool // one node is down for a long time
 	repairs  bool // self-repair is on, and there is a spare broker
 
+	shareCommitted bool // the share group has share.isolation.level=read_committed
+	shareSnapshots int  // share.coordinator.snapshot.update.records.per.snapshot
+
 	lagMax  time.Duration // replica.lag.time.max.ms
 	session time.Duration // broker.session.timeout.ms, or 0 to leave it unset
 	slow    nodeSet       // the nodes with gregor.fast.failover.enable=false
@@ -54,6 +57,7 @@ func drawPlan(rng *rand.Rand) plan {
 	if rng.IntN(3) == 0 && p.slow != allNodes {
 		p.falseAlarms = pick(rng, []float64{0.005, 0.02, 0.08})
 	}
+	p.shareCommitted, p.shareSnapshots = rng.IntN(4) > 0, pick(rng, []int{3, 20, 500})
 	return p
 }
 
@@ -73,6 +77,7 @@ func (p plan) timeouts() string {
 // settings returns the part of a node's configuration that the plan decides.
 func (p plan) settings(id int32) []string {
 	list := []string{fmt.Sprint("replica.lag.time.max.ms=", p.lagMax.Milliseconds())}
+	list = append(list, fmt.Sprint("share.coordinator.snapshot.update.records.per.snapshot=", p.shareSnapshots))
 	if p.flush {
 		list = append(list, "log.flush.interval.messages=1")
 	}

@@ -7,7 +7,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/planted"
 )
 
-// plants are bugs that Kafka-compatible brokers have really had, and mistakes that failover and self-repair could make.
+// plants are bugs that Kafka-compatible brokers have really had, and mistakes that failover, self-repair, share
+// groups and streams groups could make.
 var plants = []planted.Fault{
 	{Name: "ISR kept too long", Changes: [][3]string{{"../../replica/followers.go", "r.CaughtUpMs <= v.LagTimeMaxMs", "r.CaughtUpMs <= 3*v.LagTimeMaxMs"}}},
 	{Name: "truncation by high watermark", Changes: [][3]string{{"../../replica/fetchstate.go", "if latestEpoch < 0 && v.End > v.HW {", "if v.End > v.HW {"}}},
@@ -33,6 +34,15 @@ var plants = []planted.Fault{
 	{Name: "explicit session timeout ignored", Changes: [][3]string{{"../../broker/liveness.go", ` && !c.IsSet("broker.session.timeout.ms")`, ""}}},
 	{Name: "replicas of an absent broker not replaced", Changes: [][3]string{{"../../controller/repairplan.go", "p.replace()", ""}}},
 	{Name: "repair shrinks the ISR", Changes: [][3]string{{"../../controller/repairedit.go", "c.replicas, c.adding, c.removing = ", "c.isr = []int32{p.Leader}\n\tc.replicas, c.adding, c.removing = "}}},
+
+	{Name: "first expiry ends all locks", Changes: [][3]string{{"../../share/partition.go", "d.expires <= now", "d.expires <= now+time.Hour"}}},
+	{Name: "renewal ignored", Changes: [][3]string{{"../../share/acknowledgement.go", "d.expires = expires", ""}}},
+	{Name: "acceptances after the start offset not stored", Changes: [][3]string{{"../../share/window.go", "sp.write == 0 ||", "sp.write == 0 || b.State == acknowledged ||"}}},
+	{Name: "aborted records acquired", Changes: [][3]string{{"../../share/selection.go", "h.Empty || isAborted(&h, read.Aborted)", "h.Empty"}}},
+	{Name: "no dead letter at the delivery limit", Changes: [][3]string{{"../../share/window.go", "return p.discarded()", "return archived"}}},
+	{Name: "accepted records dead-lettered", Changes: [][3]string{{"../../share/acknowledgement.go", "d.target = acknowledged", "d.target = p.discarded()"}}},
+	{Name: "one delivery too many", Changes: [][3]string{{"../../share/window.go", "count >= p.limit", "count > p.limit"}}},
+	{Name: "active task assigned before its release", Changes: [][3]string{{"../../coordinator/streams/reconcile.go", "t.Role == Active && g.active[t.Task] > 0", "false"}}},
 }
 
 func TestPlanted(t *testing.T) {

@@ -38,6 +38,9 @@ type Result struct {
 	Faults                map[string]int // how often each fault was injected
 	Acknowledged          int            // records
 	Commits, Transactions int64
+	Shares                int // confirmed acceptances and rejections of share consumers
+	DeadLetters           int
+	Tasks                 int // active tasks that streams members have received
 	Virtual               time.Duration
 	Recovered             time.Duration // from the last fault until every partition had accepted a record
 	Degraded              time.Duration // from the degradation of a node until everything was served again
@@ -90,7 +93,7 @@ func Run(seed uint64, history *slog.Logger) Result {
 	s.ctx, end = context.WithCancel(context.Background())
 	began := time.Now()
 	s.plan, s.clients = drawPlan(s.rng), s.network.AddHost("clients")
-	s.checker = newChecker(s.plan.lagMax)
+	s.checker = newChecker(s.plan.lagMax, history)
 	history.Info("PLAN", "seed", seed, "plan", fmt.Sprintf("%+v", s.plan))
 	s.faults["seeds with "+s.plan.timeouts()]++
 	r := Result{Faults: s.faults, Outages: map[string]time.Duration{}}
@@ -104,6 +107,7 @@ func Run(seed uint64, history *slog.Logger) Result {
 	}
 	r.Virtual, r.Acknowledged = time.Since(began), s.checker.acknowledged()
 	r.Commits, r.Transactions = s.checker.commits.Load(), s.checker.transactions.Load()
+	r.Shares, r.Tasks = s.checker.shares.confirmations(), s.checker.tasks.granted()
 	end()
 	for _, n := range s.nodes {
 		n.kill()
@@ -179,6 +183,8 @@ func (s *simulation) run(r *Result) {
 	if s.await("recovery after the last fault", recoveryTimeout, s.settled) {
 		s.checker.checkFinal(s.nodes)
 		s.compareTables()
+		s.startShareFeeders(s.ctx)
+		r.DeadLetters = s.auditShares()
 	}
 }
 

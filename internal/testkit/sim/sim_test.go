@@ -83,6 +83,9 @@ func (s *totals) add(r Result) {
 	s.Acknowledged += r.Acknowledged
 	s.Commits += r.Commits
 	s.Transactions += r.Transactions
+	s.Shares += r.Shares
+	s.DeadLetters += r.DeadLetters
+	s.Tasks += r.Tasks
 	s.Virtual += r.Virtual
 	s.Recovered, s.Degraded = max(s.Recovered, r.Recovered), max(s.Degraded, r.Degraded)
 	for name, n := range r.Faults {
@@ -109,8 +112,9 @@ func (s *totals) report(t *testing.T) {
 	}
 	fmt.Fprintf(&b, "all clients were served within %v after a disk was degraded, and all partitions within %v after the last fault\n", s.Degraded, s.Recovered)
 	fmt.Fprintf(&b, "%v of virtual time, %d records acknowledged, %d commits, %d transactions\n", s.Virtual.Round(time.Second), s.Acknowledged, s.Commits, s.Transactions)
+	fmt.Fprintf(&b, "%d records acknowledged by share consumers, %d dead letters, %d streams tasks assigned\n", s.Shares, s.DeadLetters, s.Tasks)
 	fmt.Fprintf(t.Output(), "%s%s\n", &b, s.progress())
-	if s.Commits == 0 || s.Transactions == 0 {
-		t.Error("no offset commit or no transaction was verified")
+	if s.Commits == 0 || s.Transactions == 0 || s.Shares == 0 || s.DeadLetters == 0 || s.Tasks == 0 {
+		t.Error("no offset commit, transaction, share acknowledgement, dead letter or streams task was verified")
 	}
 }

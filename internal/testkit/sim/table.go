@@ -48,7 +48,7 @@ func (s *simulation) compareTables() {
 		for _, id := range replicas {
 			c := &client{nodes: []*peer.Client{s.connect(s.nodes[id-1])}}
 			table := map[string]string{}
-			for _, r := range c.readCommitted(s.ctx, tableTopic, 0, 12) {
+			for _, r := range c.readPartition(s.ctx, tableTopic, 0, 12, true) {
 				if table[string(r.Key)] = string(r.Value); r.Value == nil {
 					delete(table, string(r.Key))
 				}

@@ -17,7 +17,7 @@ const recordedMax = 16
 // has abandoned.
 var repeatable = []kmsg.Key{
 	kmsg.AlterPartition, kmsg.BrokerHeartbeat, kmsg.BrokerRegistration, kmsg.AssignReplicasToDirs, kmsg.UpdateRaftVoter, kmsg.Fetch, kmsg.Produce,
-	kmsg.CreateTopics, kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.DeleteRecords,
+	kmsg.CreateTopics, kmsg.AlterPartitionAssignments, kmsg.ElectLeaders, kmsg.DeleteRecords, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState,
 }
 
 // A traffic tracks the open connections and the latest requests on them. It is safe for concurrent use.

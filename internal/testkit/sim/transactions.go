@@ -118,7 +118,7 @@ func (x *transactor) audit(ctx context.Context) {
 
 // read returns the numbers of x's committed transactions in a partition. It waits for open transactions to end.
 func (x *transactor) read(ctx context.Context, p int32) (numbers []int64) {
-	for _, r := range x.readCommitted(ctx, txnTopic, p, 10) {
+	for _, r := range x.readPartition(ctx, txnTopic, p, 10, true) {
 		if number, own := bytes.CutPrefix(r.Value, []byte(x.id)); own {
 			numbers = append(numbers, int64(binary.BigEndian.Uint64(number)))
 		}
@@ -126,11 +126,15 @@ func (x *transactor) read(ctx context.Context, p int32) (numbers []int64) {
 	return numbers
 }
 
-// readCommitted reads a partition up to its high watermark. With version 10 of Fetch only the leader responds, with later
+// readPartition reads a partition up to its high watermark. With version 10 of Fetch only the leader responds, with later
 // ones any replica does.
-func (c *client) readCommitted(ctx context.Context, name string, p int32, version int16) (records []*kgo.Record) {
+func (c *client) readPartition(ctx context.Context, name string, p int32, version int16, committed bool) (records []*kgo.Record) {
 	req, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.IsolationLevel, req.MinBytes, req.MaxWaitMillis = 1, 1, 300
+	req.MinBytes, req.MaxWaitMillis = 1, 300
+	isolation := kgo.ReadUncommitted()
+	if committed {
+		req.IsolationLevel, isolation = 1, kgo.ReadCommitted()
+	}
 	wanted.Partition, wanted.PartitionMaxBytes = p, 1<<20
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
 	for at := &req.Topics[0].Partitions[0].FetchOffset; ; {
@@ -138,7 +142,7 @@ func (c *client) readCommitted(ctx context.Context, name string, p int32, versio
 		if !ok {
 			return nil
 		}
-		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: *at, IsolationLevel: kgo.ReadCommitted()}, &resp.Topics[0].Partitions[0], nil, nil)
+		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: *at, IsolationLevel: isolation}, &resp.Topics[0].Partitions[0], nil, nil)
 		records = append(records, got.Records...)
 		if *at = next; next >= got.HighWatermark {
 			return records
