@@ -186,6 +186,13 @@ func TestParseWarnings(t *testing.T) {
 		f(key+"=a.B", "server.properties:1: "+key+"=a.B: the policy is not enforced, because gregor cannot load Java classes; restrict these requests with ACLs instead")
 	}
 	f("replica.selector.class=a.B", "server.properties:1: replica.selector.class=a.B has no effect, because gregor cannot load Java classes; consumers fetch from the leader")
+	for key, instead := range map[string]string{
+		"group.share.assignors": "share groups use the simple assignor", "group.streams.assignors": "streams groups use the sticky assignor",
+		descriptionPluginKey: "topology descriptions are not stored",
+	} {
+		f(key+"=a.B", "server.properties:1: "+key+"=a.B has no effect, because gregor cannot load Java classes; "+instead)
+	}
+	f("group.streams.assignors=sticky\n" + descriptionPluginKey + "=" + inMemoryDescriptions)
 	f("zookeeper.connect=localhost:2181\nlog.message.format.version=2.8\ninter.broker.protocol.version=3.9", "keys of older Kafka releases, ignored: inter.broker.protocol.version, zookeeper.connect")
 }
 

@@ -73,13 +73,3 @@ func (r *Report) addUnknown(s *setting) {
 	p.group, p.item = "unknown configuration keys, ignored", item
 	r.add(p)
 }
-
-// checkSelector warns of a replica selector other than the two that come with Kafka.
-func (r *Report) checkSelector(b *Broker) {
-	const key = "replica.selector.class"
-	class := b.String(key)
-	if name := class[strings.LastIndexByte(class, '.')+1:]; class != "" && name != "RackAwareReplicaSelector" && name != "LeaderSelector" {
-		s := r.settings.find(key)
-		r.add(s.problem(SeverityWarning, fmt.Errorf("%s has no effect, because gregor cannot load Java classes; consumers fetch from the leader", s.shown())))
-	}
-}

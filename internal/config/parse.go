@@ -62,7 +62,7 @@ func Load(in Input) (*Broker, *Report) {
 	}
 	b.copyNodeID()
 	b.resolveTopics()
-	r.checkSelector(b)
+	r.checkOptionalClasses(b)
 	for _, err := range slices.Concat(b.combinationErrors(), b.staticErrors()) {
 		r.AddError(err)
 	}

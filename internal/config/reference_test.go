@@ -129,7 +129,12 @@ func referencePage() string {
 	section("Topic keys", "All topic keys can be changed at any time. A topic that does not set a key inherits the value of the broker key.",
 		ScopeTopic, all, "Broker key", func(k *Key) string { return code(k.BrokerKey) })
 	section("Group keys", "All group keys can be changed at any time. A group that does not set a key inherits the value of the broker key.",
-		ScopeGroup, all, "Broker key", func(k *Key) string { return code("group." + k.Name) })
+		ScopeGroup, all, "Broker key", func(k *Key) string {
+			if _, ok := Lookup(ScopeBroker, "group."+k.Name); !ok {
+				return ""
+			}
+			return code("group." + k.Name)
+		})
 	b.WriteString(ignoredIntro)
 	logged := map[Severity]string{
 		SeverityInfo:    "Setting one in ´server.properties´ causes no warning.",

@@ -77,10 +77,6 @@ func validateShareGroup(overrides map[string]string) error {
 
 // checkShareGroups checks the broker's settings for share groups: the defaults must be within their limits.
 func (b *Broker) checkShareGroups() error {
-	const key = "group.share.assignors"
-	if name := strings.Join(b.List(key), ","); name != "simple" && name != "org.apache.kafka.coordinator.group.assignor.SimpleAssignor" {
-		return &ValueError{Key: key, Value: name, Want: "simple; gregor cannot load Java classes"}
-	}
 	defaults := map[string]string{}
 	for _, limit := range groupLimits {
 		if strings.HasPrefix(limit.key, "share.") {

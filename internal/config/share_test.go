@@ -24,7 +24,7 @@ func TestShareDelivery(t *testing.T) {
 			t.Errorf("%s=%s: got %v", key, value, err)
 		}
 	}
-	for _, setting := range []string{"group.share.assignors=com.example.Mine", "group.share.record.lock.duration.ms=1000"} {
+	for _, setting := range []string{"group.share.partition.max.record.locks=9000", "group.share.record.lock.duration.ms=1000"} {
 		if _, _, err := Parse(nil, "", []string{setting}); !strings.Contains(errorText(err), setting) {
 			t.Errorf("%s: got %v", setting, err)
 		}

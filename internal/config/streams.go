@@ -31,13 +31,6 @@ func validateStreamsGroup(overrides map[string]string) error {
 
 // checkStreamsGroups checks the broker's settings for streams groups: the defaults must be within their limits.
 func (b *Broker) checkStreamsGroups() error {
-	const key = "group.streams.assignors"
-	if name := strings.Join(b.List(key), ","); name != "sticky" && name != "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor" {
-		return &ValueError{Key: key, Value: name, Want: "sticky; gregor cannot load Java classes"}
-	}
-	if class := b.String(descriptionPluginKey); class != "" && class != inMemoryDescriptions {
-		return &ValueError{Key: descriptionPluginKey, Value: class, Want: inMemoryDescriptions + " or no value; gregor cannot load Java classes"}
-	}
 	defaults := map[string]string{}
 	for _, k := range Keys(ScopeGroup) {
 		if strings.HasPrefix(k.Name, "streams.") && k.HasDefault {

@@ -7,10 +7,8 @@ import (
 
 func TestStreamsKeys(t *testing.T) {
 	for setting, want := range map[string]string{
-		"group.streams.assignors=com.example.Assignor":                       "cannot load Java classes",
-		"group.streams.topology.description.plugin.class=com.example.Plugin": "cannot load Java classes",
-		"group.streams.num.standby.replicas=3":                               "group.streams.max.standby.replicas",
-		"group.streams.session.timeout.ms=1000":                              "group.streams.min.session.timeout.ms",
+		"group.streams.num.standby.replicas=3":  "group.streams.max.standby.replicas",
+		"group.streams.session.timeout.ms=1000": "group.streams.min.session.timeout.ms",
 	} {
 		if _, _, err := Parse(nil, "", []string{setting}); !strings.Contains(errorText(err), want) {
 			t.Errorf("%s: got %v, want %q", setting, err, want)
