@@ -3,8 +3,6 @@ package records
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
-	"encoding/base64"
 	"errors"
 	"fmt"
 	"maps"
@@ -18,6 +16,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // joinIntervalMin is the shortest interval between heartbeats. The first heartbeats of a new group return no partitions, so a
@@ -40,6 +39,8 @@ type membership struct {
 	heartbeatAt time.Time
 	metadataAt  time.Time
 }
+
+func newMemberID() string { return uuid.New().String() }
 
 func (m *shareMember) admin() *kadm.Client { return kadm.NewClient(m.client) }
 
@@ -113,9 +114,7 @@ func (m *shareMember) heartbeat(ctx context.Context) error {
 		m.coordinator = m.client.Broker(int(id))
 	}
 	if m.id == "" {
-		var id [16]byte // Kafka 4.1 accepts only UUIDs
-		_, _ = rand.Read(id[:])
-		m.id, m.joined = base64.RawURLEncoding.EncodeToString(id[:]), time.Now()
+		m.id, m.joined = newMemberID(), time.Now()
 	}
 	// With the topics in every request, every response has the assignment, so a lost response does not matter. The request
 	// outlasts an interrupt, because the coordinator could otherwise process it after the one that leaves the group.

@@ -28,6 +28,7 @@ var drawsFromProcess = map[string]string{
 	"internal/security/scram.NewSalt":         "the salt of a password",
 	"internal/kafkatools/storage.newID":       "cluster and directory IDs of a command that runs outside any broker",
 	"internal/kafkatools/console.newGroup":    "the group name of a client that runs outside any broker",
+	"internal/admin/records.newMemberID":      "the member ID of a client that runs outside any broker",
 	"internal/api.newServer":                  defaultOnly,
 	"internal/storage/compaction.New":         defaultOnly,
 	"internal/controller.New":                 defaultOnly,
