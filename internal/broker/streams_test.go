@@ -138,6 +138,10 @@ func TestStreamsGroupLifecycle(t *testing.T) {
 		}
 		l.wantText("INCONSISTENT_GROUP_PROTOCOL", kerr.ErrorForCode(call[*kmsg.JoinGroupResponse](l.wire(), 2, join).ErrorCode))
 		l.wantText("INCONSISTENT_GROUP_PROTOCOL", kerr.ErrorForCode(call[*kmsg.SyncGroupResponse](l.wire(), 2, &kmsg.SyncGroupRequest{Group: "g"}).ErrorCode))
+		left := call[*kmsg.LeaveGroupResponse](l.wire(), 5, &kmsg.LeaveGroupRequest{Group: "g", Members: []kmsg.LeaveGroupRequestMember{{MemberID: "a"}}})
+		if left.ErrorCode != 0 || len(left.Members) != 1 || left.Members[0].ErrorCode != kerr.UnknownMemberID.Code {
+			t.Errorf("LeaveGroup: got %+v, want UNKNOWN_MEMBER_ID for the member", left)
+		}
 
 		l.wantStreams("epoch -1", streamsBeat("b", -1))
 		for epoch, end := int32(4), time.Now().Add(7*time.Minute); time.Now().Before(end); time.Sleep(40 * time.Second) {

@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
@@ -43,8 +44,8 @@ func (*epochGroup) heartbeat(*Shard, *coordinator.Step, *group, string, *string,
 	return ErrUnknownMemberID
 }
 
-func (*epochGroup) leave(_ *Shard, _ *coordinator.Step, _ *group, _ []LeavingMember, reply func([]error, error)) {
-	reply(nil, ErrUnknownMemberID)
+func (*epochGroup) leave(_ *Shard, _ *coordinator.Step, _ *group, leaving []LeavingMember, reply func([]error, error)) {
+	reply(slices.Repeat([]error{ErrUnknownMemberID}, len(leaving)), nil)
 }
 
 // errWrongType returns the error for a request that needs a group of the given type. g is nil or has another type.
