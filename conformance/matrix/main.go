@@ -72,18 +72,14 @@ func reportCoverage(total int, leftOut []string) {
 	if total < cellsMin || leftOut != nil {
 		fmt.Printf("FAIL %d cells, want at least %d; Kafka APIs that were not compared: %v\n", total, cellsMin, leftOut)
 	} else {
-		fmt.Printf("ok   %d cells, covering every API that is not known to be missing\n", total)
+		fmt.Printf("ok   %d cells, covering every API\n", total)
 	}
 }
 
-// missing lists the APIs that gregor does not implement: share groups (76 to 79, 83 to 87, 90 to 92) and streams
-// groups.
-var missing = []kmsg.Key{76, 77, 78, 79, 83, 84, 85, 86, 87, 90, 91, 92, 88, 89, 93}
-
-// leftOut returns the APIs that Kafka offers and that were not compared, except for those that are known to be missing.
+// leftOut returns the APIs that Kafka offers and that were not compared.
 func (both sides) leftOut(cells map[kmsg.Key]int) (names []string) {
 	for _, key := range slices.Sorted(maps.Keys(both[0].versions)) {
-		if _, served := both[1].versions[key]; cells[key] == 0 && (served || !slices.Contains(missing, key)) {
+		if cells[key] == 0 {
 			names = append(names, fmt.Sprintf("%s (%d)", key.Name(), key))
 		}
 	}
@@ -139,6 +135,7 @@ func newSide(address string) *side {
 	for kind := range int8(2) {
 		s.retry(3, &kmsg.FindCoordinatorRequest{CoordinatorKey: "there", CoordinatorType: kind}, succeeded)
 	}
+	s.retry(6, apitest.Requests(kmsg.FindCoordinator, 6, apitest.Subject{Name: "there"})[2], succeeded) // the share coordinator
 	token := s.retry(3, &kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: new("User"), OwnerPrincipalName: new("there")}, succeeded)
 	s.there.HMAC = token.(*kmsg.CreateDelegationTokenResponse).HMAC
 	s.restore()
@@ -155,6 +152,11 @@ func (s *side) restore() {
 	s.there.Name, s.there.TopicID = name, found.(*kmsg.MetadataResponse).Topics[0].TopicID
 	s.retry(8, &kmsg.OffsetCommitRequest{Group: name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{Topic: name, Partitions: make([]kmsg.OffsetCommitRequestTopicPartition, 1)}}}, succeeded)
 	s.retry(1, &kmsg.ConsumerGroupHeartbeatRequest{Group: name + "-consumers", MemberID: "m", SubscribedTopicNames: []string{name}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{}}, succeeded)
+	s.retry(0, apitest.Requests(kmsg.AlterShareGroupOffsets, 0, s.there)[0], succeeded)
+	s.retry(0, &kmsg.StreamsGroupHeartbeatRequest{
+		Group: name + "-streams", MemberID: "m", ProcessID: new("p"), ActiveTasks: []kmsg.TaskIDs{}, StandbyTasks: []kmsg.TaskIDs{}, WarmupTasks: []kmsg.TaskIDs{},
+		Topology: &kmsg.StreamsGroupHeartbeatRequestTopology{Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{{SubtopologyID: "0", SourceTopics: []string{name}}}},
+	}, succeeded)
 	p := s.retry(2, &kmsg.InitProducerIDRequest{TransactionalID: new(name), TransactionTimeoutMillis: 900_000}, succeeded).(*kmsg.InitProducerIDResponse)
 	s.retry(3, &kmsg.AddPartitionsToTxnRequest{
 		TransactionalID: name, ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: name, Partitions: []int32{0}}},
@@ -202,12 +204,26 @@ func (both sides) cell(key kmsg.Key, version int16, variant int, exists bool) st
 		if !exists {
 			of = apitest.Subject{Name: "gone", TopicID: [16]byte{7}, HMAC: []byte("gone")}
 		}
+		if key == kmsg.ShareAcknowledge { // needs a share session
+			call(s.admin, 1, apitest.Requests(kmsg.ShareFetch, 1, of)[0])
+		}
 		got[i] = s.try(apitest.Requests(key, version, of)[variant])
 	}
-	if got[0] == got[1] || differsWhenAllowed(key, variant) && !denied.MatchString(got[0]+" "+got[1]) {
+	if intended(key, got[0]) == got[1] || differsWhenAllowed(key, variant) && !denied.MatchString(got[0]+" "+got[1]) {
 		return ""
 	}
 	return fmt.Sprintf("version %d, variant %d, exists %t\n kafka:  %s\n gregor: %s", version, variant, exists, got[0], got[1])
+}
+
+// intended returns the outline that gregor must have where Kafka has the given one (docs/compatibility.md).
+func intended(key kmsg.Key, outline string) string {
+	switch {
+	case (key == kmsg.ShareFetch || key == kmsg.ShareAcknowledge) && outline == "ErrorCode=-1": // Kafka's authorizer fails on an unknown topic ID
+		return "Topics[id Partitions[ErrorCode=100]]"
+	case key == kmsg.AlterShareGroupOffsets: // Kafka reveals the ID of a topic that it denies
+		return strings.Replace(outline, " id Partitions[ErrorCode=29]", " Partitions[ErrorCode=29]", 1)
+	}
+	return outline
 }
 
 var denied = regexp.MustCompile(`ErrorCode=(29|30|31|53)\b`)
@@ -241,7 +257,7 @@ func (s *side) try(req kmsg.Request) string {
 			got += ", expired: " + apitest.Outline(call(s.user, 2, &kmsg.ExpireDelegationTokenRequest{HMAC: resp.(*kmsg.CreateDelegationTokenResponse).HMAC, ExpiryPeriodMillis: -1}))
 			s.settle()
 		}
-	case kmsg.DeleteTopics, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.InitProducerID, kmsg.CreateACLs, kmsg.DeleteACLs:
+	case kmsg.DeleteTopics, kmsg.DeleteGroups, kmsg.OffsetDelete, kmsg.InitProducerID, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.DeleteShareGroupOffsets:
 		if succeeded(got) {
 			s.restore()
 		}

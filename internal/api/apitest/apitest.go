@@ -34,10 +34,11 @@ func Requests(key kmsg.Key, version int16, of Subject) []kmsg.Request {
 		"BrokerID": 77, "ControllerID": 77, "ClientSoftwareName": "t", "ClientSoftwareVersion": "1", "Dir": "/none", "Feature": "none", "MaxVersionLevel": 1,
 		"ResourceType": 2, "Principal": "User:none", "Host": "*", "Operation": 3, "PermissionType": 3, "Name": "none", "EntityType": "user",
 		"MatchType": 2, "ResourceTypes": 4, "PrincipalType": "User", "PrincipalName": of.Name, "HMAC": of.HMAC,
+		"GroupID": of.Name + "-shares", "GroupIDs": of.Name + "-shares",
 	}
 	for _, empty := range []string{
 		"Configs", "ConfigNames", "ReplicaAssignment", "Assignment", "ForgottenTopics", "StatesFilter", "TypesFilter", "StateFilters", "ProducerIDFilters",
-		"Replicas",
+		"Replicas", "StateBatches",
 	} {
 		values[empty] = nil
 	}
@@ -76,12 +77,13 @@ func variants(key kmsg.Key, version int16, of Subject) []map[string]any {
 	case kmsg.DescribeTopicPartitions:
 		return all{{}, {"Topics": nil}}
 	case kmsg.FindCoordinator:
-		return since(1, all{{}, {"CoordinatorType": 1}})
+		shareKey := map[string]any{"CoordinatorType": 2, "CoordinatorKeys": of.Name + ":AAAAAAAAAAAAAAAAAAAAAQ:0"}
+		return since(1, since(6, all{{}, {"CoordinatorType": 1}, shareKey}))
 	case kmsg.InitProducerID:
 		return all{{"ProducerID": -1}, {"ProducerID": -1, "TransactionalID": nil}}
 	case kmsg.DescribeConfigs, kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs:
 		return all{{}, {"ResourceType": 32}, {"ResourceType": 4, "ResourceName": ""}}
-	case kmsg.ConsumerGroupHeartbeat:
+	case kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat:
 		return all{{"MemberEpoch": 7}}
 	case kmsg.ConsumerGroupDescribe:
 		return all{{"Groups": of.Name + "-consumers"}}
@@ -89,6 +91,17 @@ func variants(key kmsg.Key, version int16, of Subject) []map[string]any {
 		return all{{"GroupID": of.Name, "AcknowledgementBatches": nil, "ForgottenTopicsData": nil, "MaxRecords": 1, "Partition": 99}}
 	case kmsg.ShareAcknowledge: // closes that session
 		return all{{"GroupID": of.Name, "ShareSessionEpoch": -1, "Partition": 99}}
+	case kmsg.DescribeShareGroupOffsets:
+		return all{{}, {"Topics": nil}}
+	case kmsg.InitializeShareGroupState, kmsg.ReadShareGroupState, kmsg.WriteShareGroupState, kmsg.DeleteShareGroupState, kmsg.ReadShareGroupStateSummary:
+		return all{{"GroupID": of.Name + "-state"}}
+	case kmsg.StreamsGroupHeartbeat:
+		return all{{"Group": of.Name + "-streams", "MemberEpoch": 1000}, {
+			"Group": of.Name + "-streams", "MemberEpoch": 1000, "Topology": true, "SourceTopics": of.Name, "RepartitionSinkTopics": of.Name,
+			"SourceTopicRegex": nil, "CopartitionGroups": nil,
+		}}
+	case kmsg.StreamsGroupDescribe:
+		return all{{"Groups": of.Name + "-streams"}}
 	case kmsg.CreateDelegationToken:
 		return since(3, all{{}, {"OwnerPrincipalType": "User", "OwnerPrincipalName": of.Name}})
 	case kmsg.DescribeDelegationToken:
