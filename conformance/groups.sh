@@ -1,9 +1,5 @@
 # Groups and transactions beside a real Kafka; sourced by run.
 
-GROUP_KEYS=(group.initial.rebalance.delay.ms=0 group.consumer.assignment.interval.ms=0 group.consumer.assignors=range
-  group.consumer.min.heartbeat.interval.ms=300 group.consumer.heartbeat.interval.ms=300 offsets.topic.num.partitions=2
-  transaction.state.log.num.partitions=2 transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1)
-
 both_up() {
   go build -o "$WORK/differential" ./differential && rm -rf "$WORK/groups-gregor" &&
     new_real_kafka "$WORK/groups" "${GROUP_KEYS[@]}" && real_kafka up && start_gregor "$WORK/groups-gregor" "${GROUP_KEYS[@]/#/--set=}"
@@ -43,28 +39,9 @@ begin_live() {
   "$GREGOR" topics create live -p 4 -b "$BROKER" && join_live a consumer && join_live b classic && all_read 1
 }
 
-# kafka_takes_over starts Kafka twice, first on a port that the members do not know, as docs/migration.md advises. A single
-# gregor node stays registered as the leader when it stops, so Kafka's first startup loads its group coordinator, fences the
-# broker and loads the coordinator again. If the two loads overlap, Kafka 4.4 serves the groups before they are loaded.
-kafka_takes_over() {
-  local port
-  port=$(free_port)
-  sed "s/:$REAL_PORT\b/:$port/" "$REAL_DIR/server.properties" >"$REAL_DIR/unknown-port.properties" &&
-    start_kafka "$REAL_DIR/unknown-port.properties" && KAFKA_PID=$! && await 150 "$GREGOR" topics list -b "127.0.0.1:$port" &&
-    real_kafka down && real_kafka up
-}
-
-# decodes DIR TOPIC DECODER: kafka-dump-log says of each record what gregor dump says.
-decodes() {
-  local files
-  files=$(ls "$1/$2"-*/*.log | paste -sd,)
-  dump_log "--$3-decoder" --files "$files" >"$REAL_DIR/dump" && grep -c payload "$REAL_DIR/dump" && ! grep -i 'error\|unknown' "$REAL_DIR/dump" &&
-    "$GREGOR" dump "--$3-decoder" ${files//,/ } | cmp - "$REAL_DIR/dump"
-}
-
 POLL=0.5
 check "kafka and gregor start" both_up
-counted "$WORK/differential" -seeds 60 "127.0.0.1:$REAL_PORT" "$BROKER"
+counted "$WORK/differential" -seeds 60 -only groups,transactions,api-versions "127.0.0.1:$REAL_PORT" "$BROKER"
 stop "$GREGOR_PID"
 check "kafka-dump-log decodes gregor's records of groups" decodes "$WORK/groups-gregor" __consumer_offsets offsets
 check "and those of transactions" decodes "$WORK/groups-gregor" __transaction_state transaction-log

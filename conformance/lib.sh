@@ -6,6 +6,13 @@ PASSED=0 FAILED=0
 PIDS=()
 LOG4J=(-Dlog4j2.configurationFile="$PWD/java/log4j2.xml" -Dlog4j.configuration="file:$PWD/java/log4j.properties")
 
+# The configuration that conformance/differential needs. The short intervals spare live members long waits.
+GROUP_KEYS=(group.initial.rebalance.delay.ms=0 group.streams.initial.rebalance.delay.ms=0 group.consumer.assignors=range
+  group.{consumer,share,streams}.{assignment.interval.ms=0,{min.,}heartbeat.interval.ms=300}
+  group.share.min.record.lock.duration.ms=1000 group.share.max.size=50 group.share.max.share.sessions=64
+  errors.deadletterqueue.auto.create.topics.enable=true offsets.topic.num.partitions=2
+  {transaction.state.log,share.coordinator.state.topic}.{num.partitions=2,replication.factor=1,min.isr=1})
+
 # Several runs may install at the same time, which neither apt nor Maven's local repository allows.
 mvn() { flock "${TMPDIR:-/tmp}/gregor-conformance.lock" mvn "$@"; }
 apt-get() { flock "${TMPDIR:-/tmp}/gregor-conformance.lock" apt-get "$@"; }
@@ -156,6 +163,25 @@ gregor_in_place() {
   GREGOR_PID=$!
   PIDS+=($!)
   await 20 "$GREGOR" topics list -b "127.0.0.1:$REAL_PORT"
+}
+
+# kafka_takes_over starts Kafka twice, first on a port that the members do not know, as docs/migration.md advises. A single
+# gregor node stays registered as the leader when it stops, so Kafka's first startup loads its group coordinator, fences the
+# broker and loads the coordinator again. If the two loads overlap, Kafka 4.4 serves the groups before they are loaded.
+kafka_takes_over() {
+  local port
+  port=$(free_port)
+  sed "s/:$REAL_PORT\b/:$port/" "$REAL_DIR/server.properties" >"$REAL_DIR/unknown-port.properties" &&
+    start_kafka "$REAL_DIR/unknown-port.properties" && KAFKA_PID=$! && await 150 "$GREGOR" topics list -b "127.0.0.1:$port" &&
+    real_kafka down && real_kafka up
+}
+
+# decodes DIR TOPIC DECODER: kafka-dump-log says of each record what gregor dump says.
+decodes() {
+  local files
+  files=$(ls "$1/$2"-*/*.log | paste -sd,)
+  dump_log "--$3-decoder" --files "$files" >"$REAL_DIR/dump" && grep -c payload "$REAL_DIR/dump" && ! grep -i 'error\|unknown' "$REAL_DIR/dump" &&
+    "$GREGOR" dump "--$3-decoder" ${files//,/ } | cmp - "$REAL_DIR/dump"
 }
 
 stop() { # stop PID [SIGNAL]: how the process ended does not matter

@@ -1,10 +1,11 @@
-// Command differential sends the same random group and transaction requests to Kafka and gregor, and compares the
-// responses and the state after each request:
+// Command differential sends the same requests to Kafka and gregor, and compares the responses and the state after each
+// request. Random sequences cover the four types of groups, share partitions, the share coordinator and transactions.
+// Fixed sequences cover ApiVersions and the limits.
 //
-//	differential [-first 1] [-seeds 100] [-only groups] KAFKA GREGOR
+//	differential [-first 1] [-seeds 100] [-only groups,transactions] [-v] KAFKA GREGOR
 //
-// Both must be single nodes with group.initial.rebalance.delay.ms=0, group.consumer.assignment.interval.ms=0 and
-// group.consumer.assignors=range. docs/compatibility.md lists the intentional differences.
+// Both must be single nodes with the configuration GROUP_KEYS of conformance/lib.sh. docs/compatibility.md lists the
+// intentional differences.
 package main
 
 import (
@@ -36,25 +37,95 @@ const (
 // A scenario returns a function that performs its next step and describes the result.
 type scenario func(*target) (step func() string)
 
+// A part is a scenario that runs with many seeds, or a fixed sequence that runs once, while nothing else does.
+type part struct {
+	name   string
+	random scenario
+	fixed  func(*target) []string
+}
+
+var parts = []part{
+	{name: "groups", random: groups},
+	{name: "transactions", random: transactions},
+	{name: "share-groups", random: shareGroups},
+	{name: "share-partitions", random: sharePartitions},
+	{name: "share-state", random: shareState},
+	{name: "streams-groups", random: streamsGroups},
+	{name: "api-versions", fixed: apiVersions},
+	{name: "share-limits", fixed: shareLimits},
+	{name: "streams-limits", fixed: streamsLimits},
+}
+
+var verbose = flag.Bool("v", false, "also print the steps that match")
+
 func main() {
 	first, seeds := flag.Uint64("first", 1, "the first seed"), flag.Uint64("seeds", 100, "how many seeds")
-	only := flag.String("only", "", "groups or transactions")
+	only := flag.String("only", "", "the names of the parts to run, separated by commas")
 	if flag.Parse(); flag.NArg() != 2 {
 		log.Fatal("expected two arguments: the addresses of Kafka and gregor")
 	}
-	exit := 0
-	for name, p := range map[string]scenario{"groups": groups, "transactions": transactions} {
-		if *only != "" && *only != name {
-			continue
+	chosen := parts
+	if *only != "" {
+		chosen = nil
+		for name := range strings.SplitSeq(*only, ",") {
+			i := slices.IndexFunc(parts, func(p part) bool { return p.name == name })
+			if i < 0 {
+				log.Fatalf("-only: no part is named %q", name)
+			}
+			chosen = append(chosen, parts[i])
 		}
-		if n, equal := compareAll(p, *first, *first+*seeds); n > 0 {
-			fmt.Printf("FAIL %s: %d of %d seeds differ\n", name, n, *seeds)
+	}
+	exit := 0
+	for _, p := range chosen {
+		if !p.run(*first, *seeds) {
 			exit = 1
-		} else {
-			fmt.Printf("ok   %s: %d steps match Kafka's responses and state, %d were skipped after an intentional difference\n", name, equal, *seeds*steps-equal)
 		}
 	}
 	os.Exit(exit)
+}
+
+// run prints one line with the result, and reports whether the brokers agree.
+func (p part) run(first, seeds uint64) bool {
+	if p.fixed != nil {
+		return p.runFixed()
+	}
+	n, equal := compareAll(p.random, first, first+seeds)
+	if n > 0 {
+		fmt.Printf("FAIL %s: %d of %d seeds differ\n", p.name, n, seeds)
+		return false
+	}
+	fmt.Printf("ok   %s: %d steps match Kafka's responses and state, %d were skipped after an intentional difference\n", p.name, equal, seeds*steps-equal)
+	return true
+}
+
+func (p part) runFixed() bool {
+	var results [2][]string
+	for i := range results {
+		s := newTarget(flag.Arg(i), 0, 200*time.Millisecond)
+		results[i] = p.fixed(s)
+		s.close()
+	}
+	for i, line := range results[0] {
+		if name, _, _ := strings.Cut(line, ": "); intendedResults[name] != "" {
+			results[0][i] = name + ": " + intendedResults[name]
+		}
+	}
+	if slices.Equal(results[0], results[1]) {
+		if *verbose {
+			log.Printf("%s\n%s", p.name, strings.Join(results[0], "\n"))
+		}
+		fmt.Printf("ok   %s: %d results match Kafka's, or differ as intended\n", p.name, len(results[0]))
+		return true
+	}
+	for i, side := range []string{"want:", "got: "} {
+		for _, line := range results[i] {
+			if !slices.Contains(results[1-i], line) {
+				log.Println(side, line)
+			}
+		}
+	}
+	fmt.Printf("FAIL %s: the results differ\n", p.name)
+	return false
 }
 
 // compareAll returns the number of seeds that differ and the number of steps that match.
@@ -100,6 +171,9 @@ func compare(p scenario, seed uint64, patience time.Duration) (equal int, differ
 		}
 		history = append(history, "        "+got)
 	}
+	if *verbose {
+		log.Printf("seed %d\n%s", seed, strings.Join(history, "\n"))
+	}
 	return len(history), ""
 }
 
@@ -113,6 +187,7 @@ type target struct {
 	client   *peer.Client
 	ctx      context.Context
 	cancel   context.CancelFunc
+	cleanups []func()
 
 	intentional bool // in this step, gregor intentionally differs from Kafka
 }
@@ -135,6 +210,9 @@ func newTarget(address string, seed uint64, patience time.Duration) *target {
 }
 
 func (s *target) close() {
+	for _, cleanup := range s.cleanups {
+		cleanup()
+	}
 	call[kmsg.Response](s, 5, &kmsg.DeleteTopicsRequest{TopicNames: []string{s.name}, TimeoutMillis: 60_000})
 	s.cancel()
 	s.client.Close()
@@ -147,9 +225,13 @@ func (s *target) connect(clientID string) *peer.Client {
 }
 
 func call[R kmsg.Response](s *target, version int16, req kmsg.Request) R {
-	resp, err := s.client.Request(s.ctx, req, version)
+	return callOn[R](s, s.client, version, req)
+}
+
+func callOn[R kmsg.Response](s *target, c *peer.Client, version int16, req kmsg.Request) R {
+	resp, err := c.Request(s.ctx, req, version)
 	if err != nil {
-		log.Fatalf("%s: %+v: %v", s.address, req, err)
+		log.Fatalf("%s: %T%.2000s: %v", s.address, req, s.render(req), err)
 	}
 	return resp.(R)
 }
