@@ -8,6 +8,7 @@ import (
 	"net/url"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -100,7 +101,8 @@ func (b *Broker) serveSocket(context.Context, *config.Broker) error {
 // collect adds the metrics of the components that start after serveSocket.
 func (b *Broker) collect() {
 	b.web.HandleGroups(b.groups)
-	b.web.HandleClusterGroups(b.api.ExplainGroup)
+	explainer := &rpc.GroupExplainer{NodeID: b.logs.NodeID(), Metadata: b.image, Groups: b.groups, Shares: b.shares, Peers: b.peers}
+	b.web.HandleClusterGroups(explainer.Views)
 	b.web.HandleShares(b.shares)
 	b.collectQuorum()
 	b.collectClusterView(b.settings.now())

@@ -11,15 +11,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/share"
 )
 
 // HandleClusterGroups registers the route that collects what all brokers know about a group:
 //
 //	GET /cluster/group?id=GROUP   returns a ClusterGroupReport
-func (s *Server) HandleClusterGroups(explain func(ctx context.Context, id string) []api.BrokerView) {
+func (s *Server) HandleClusterGroups(explain func(ctx context.Context, id string) []rpc.BrokerView) {
 	s.Handle("GET /cluster/group", JSON(func(r *http.Request) (any, error) {
 		id := r.URL.Query().Get("id")
 		return mergeViews(id, explain(r.Context(), id))
@@ -55,7 +55,7 @@ type MissingBroker struct {
 // unknownState is the state of a share group whose coordinator has not reported.
 const unknownState = "Unknown"
 
-func mergeViews(id string, views []api.BrokerView) (*ClusterGroupReport, error) {
+func mergeViews(id string, views []rpc.BrokerView) (*ClusterGroupReport, error) {
 	r, shares := new(ClusterGroupReport), &ShareReport{Partitions: []SharePartition{}}
 	for _, v := range views {
 		if v.Group != nil {
@@ -81,7 +81,7 @@ func mergeViews(id string, views []api.BrokerView) (*ClusterGroupReport, error) 
 	case r.Type == "share":
 		r.Shares = shares
 	case r.Type != "":
-	case shares.Missing == nil || slices.ContainsFunc(views, func(v api.BrokerView) bool { return v.Coordinator }):
+	case shares.Missing == nil || slices.ContainsFunc(views, func(v rpc.BrokerView) bool { return v.Coordinator }):
 		return nil, statusErrorf(http.StatusNotFound, "group %q does not exist", id)
 	default:
 		return nil, statusErrorf(http.StatusNotFound, "this broker is not the coordinator of group %q, and broker %d has not reported: %s",

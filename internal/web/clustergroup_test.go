@@ -8,22 +8,21 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/share"
 )
 
 func TestShareReportWithoutCoordinator(t *testing.T) {
-	leader := func(id, partition int32, now time.Time, held share.RecordRange) api.BrokerView {
+	leader := func(id, partition int32, now time.Time, held share.RecordRange) rpc.BrokerView {
 		p := share.PartitionExplanation{Topic: "t", Partition: partition, StartOffset: 7, EndOffset: 10, HighWatermark: 12, InFlight: []share.RecordRange{held}}
 		if held.DeliveryCount > 1 {
 			p.Redelivered, p.Full, p.Omitted = p.InFlight, true, 2
 		}
 		e := &share.Explanation{Now: now, DeliveryCountLimit: 5, MaxRecordLocks: 100, Partitions: []share.PartitionExplanation{p}}
-		return api.BrokerView{Broker: id, GroupView: rpc.GroupView{Shares: e}}
+		return rpc.BrokerView{Broker: id, GroupView: rpc.GroupView{Shares: e}}
 	}
-	now, skewed, silent := time.Unix(1000, 0), time.Unix(5000, 0), api.BrokerView{Broker: 3, Err: errors.New("timed out")}
-	r, err := mergeViews("g", []api.BrokerView{
+	now, skewed, silent := time.Unix(1000, 0), time.Unix(5000, 0), rpc.BrokerView{Broker: 3, Err: errors.New("timed out")}
+	r, err := mergeViews("g", []rpc.BrokerView{
 		leader(1, 1, now, share.RecordRange{First: 7, Last: 7, State: "available", DeliveryCount: 4}),
 		leader(2, 0, skewed, share.RecordRange{First: 7, Last: 9, State: "acquired", DeliveryCount: 1, Member: "m\x1b", ClientID: "c", ClientHost: "/h", LockExpires: skewed.Add(20 * time.Second)}),
 		silent,
@@ -44,7 +43,7 @@ the partitions that broker 3 leads are missing: timed out
 	if diff := cmp.Diff(want, r.Text()); diff != "" {
 		t.Error(diff)
 	}
-	for want, views := range map[string][]api.BrokerView{
+	for want, views := range map[string][]rpc.BrokerView{
 		"does not exist":            {{Broker: 1, GroupView: rpc.GroupView{Coordinator: true}}, silent},
 		"broker 3 has not reported": {{Broker: 1}, silent},
 	} {
