@@ -3,11 +3,8 @@ package api
 import (
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -33,34 +30,16 @@ func kafkaAPIs(t *testing.T) (names map[int16]string, versions map[int16][2]int1
 	return names, versions
 }
 
-// docs/compatibility.md lists exactly the Kafka APIs that gregor does not serve.
-func TestUnsupportedAPIsAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/compatibility.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, list, _ := strings.Cut(string(page), "\n## Unsupported APIs")
-	list, _, _ = strings.Cut(list, "\n## ")
-	var named []string // the middle column
-	for line := range strings.Lines(list) {
-		if columns := strings.Split(line, "|"); len(columns) == 5 {
-			for name := range strings.SplitSeq(columns[2], ",") {
-				named = append(named, strings.TrimSpace(name))
-			}
-		}
-	}
-	want := []string{"---", "missing APIs"}
+func TestEveryKafkaAPIIsServed(t *testing.T) {
 	names, _ := kafkaAPIs(t)
+	if len(names) == 0 {
+		t.Fatal("the list of Kafka's APIs is empty")
+	}
 	n := startNode(t, vfs.NewMem(), "data")
 	for key, name := range names {
 		if n.find(key) == nil {
-			want = append(want, name)
+			t.Errorf("%s is not served", name)
 		}
-	}
-	slices.Sort(named)
-	slices.Sort(want)
-	if diff := cmp.Diff(want, named); diff != "" {
-		t.Errorf("APIs that are missing (-) and what docs/compatibility.md names (+):\n%s", diff)
 	}
 }
 

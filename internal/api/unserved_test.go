@@ -40,10 +40,10 @@ func TestUnservedIsLoggedOnce(t *testing.T) {
 			t.Errorf("key %d version %d of %q: got the line %q, want %q", key, version, clientID, got, line)
 		}
 	}
-	f("a", int16(kmsg.ShareFetch), 0, errUnknownKey, `api=ShareFetch version=0 client=a`)
-	f("a", int16(kmsg.ShareFetch), 0, errUnknownKey, "")
-	f("a", int16(kmsg.ShareFetch), 3, errUnknownKey, `api=ShareFetch version=3 client=a`)
-	f("b", int16(kmsg.ShareFetch), 0, errUnknownKey, `api=ShareFetch version=0 client=b`)
+	f("a", int16(kmsg.LeaderAndISR), 0, errUnknownKey, `api=LeaderAndISR version=0 client=a`)
+	f("a", int16(kmsg.LeaderAndISR), 0, errUnknownKey, "")
+	f("a", int16(kmsg.LeaderAndISR), 3, errUnknownKey, `api=LeaderAndISR version=3 client=a`)
+	f("b", int16(kmsg.LeaderAndISR), 0, errUnknownKey, `api=LeaderAndISR version=0 client=b`)
 	f("a", 999, 0, errUnknownKey, "api=999")
 	f("a", -1, 0, errUnknownKey, "api=-1")
 	f("a", kmsg.MaxKey+1, 0, errUnknownKey, fmt.Sprintf("api=%d", kmsg.MaxKey+1)) // the first key past the end of the table
