@@ -1,6 +1,6 @@
 # shellcheck shell=bash
 # Share groups and streams groups, compared with a real Kafka; sourced by run. PARTS chooses among differential, clients
-# and moves.
+# and moves. SEEDS is the number of random sequences in each part of differential.
 
 GROUP_CLASSES=$WORK/group-classes
 
@@ -66,7 +66,7 @@ move_live_groups() {
 }
 
 share_streams() {
-  local failed=$FAILED
+  local failed=$FAILED part
   local -x POLL=0.5
   GROUP_JAVA=(java -Xmx512m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 "${LOG4J[@]}" -Djava.io.tmpdir="$WORK/share-tmp"
     -cp "$JARS/*:$GROUP_CLASSES/$KAFKA/*:$GROUP_CLASSES")
@@ -74,8 +74,9 @@ share_streams() {
   check "kafka and gregor start" start_both_brokers
   [ "$FAILED" = "$failed" ] || return
   if has_part differential; then
-    counted "$WORK/differential" -seeds "${SEEDS:-30}" -only share-groups,share-partitions,share-state,streams-groups,share-limits,streams-limits \
-      "127.0.0.1:$REAL_PORT" "$BROKER"
+    for part in share-{groups,partitions,state,limits} streams-{groups,limits}; do
+      counted "$WORK/differential" -seeds "${SEEDS:-30}" -only "$part" "127.0.0.1:$REAL_PORT" "$BROKER"
+    done
   fi
   if has_part clients; then
     counted "${GROUP_JAVA[@]}" Checks "kafka=127.0.0.1:$REAL_PORT" "gregor=$BROKER"

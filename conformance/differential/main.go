@@ -163,7 +163,7 @@ func compare(p scenario, seed uint64, patience time.Duration) (equal int, differ
 	for kafka, gregor := p(a), p(b); len(history) < steps; {
 		a.intentional = false
 		want, got := kafka(), gregor()
-		if got != want && a.intentional {
+		if got != want && (a.intentional || a.reassigned && slices.Equal(errorCodes(got), errorCodes(want))) {
 			break
 		}
 		if got != want {
@@ -175,6 +175,10 @@ func compare(p scenario, seed uint64, patience time.Duration) (equal int, differ
 		log.Printf("seed %d\n%s", seed, strings.Join(history, "\n"))
 	}
 	return len(history), ""
+}
+
+func errorCodes(step string) []string {
+	return slices.DeleteFunc(strings.Fields(step), func(word string) bool { return !strings.Contains(word, "ErrorCode=") })
 }
 
 // A target is one broker under test, with a unique name that serves as topic, group and transactional ID.
@@ -190,6 +194,7 @@ type target struct {
 	cleanups []func()
 
 	intentional bool // in this step, gregor intentionally differs from Kafka
+	reassigned  bool // the brokers may have chosen different assignments, so only error codes must match
 }
 
 func newTarget(address string, seed uint64, patience time.Duration) *target {

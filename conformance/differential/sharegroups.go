@@ -122,7 +122,11 @@ func (g *shareScenario) deleteOffsets(*actor) string {
 	req := &kmsg.DeleteShareGroupOffsetsRequest{
 		GroupID: mostly(g.target, g.name, g.name, ""), Topics: rarelyNone(g.target, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: mostly(g.target, g.name, "none")}),
 	}
-	return "delete offsets " + g.render(req) + ": " + g.render(call[kmsg.Response](g.target, 0, req))
+	resp := call[*kmsg.DeleteShareGroupOffsetsResponse](g.target, 0, req)
+	if len(resp.Topics) > 0 && resp.Topics[0].ErrorCode != 0 { // only gregor has the topic ID then
+		resp.Topics[0].TopicID = [16]byte{}
+	}
+	return "delete offsets " + g.render(req) + ": " + g.render(resp)
 }
 
 // foreign sends a request that is meant for another type of group.

@@ -152,6 +152,8 @@ func (c *session) sendFetch(version int16, req *kmsg.ShareFetchRequest) string {
 				// Beyond MaxRecords, Kafka redelivers up to the end of the earlier acquisition, and gregor up to the end of the batch.
 				acquired += r.LastOffset - r.FirstOffset + 1
 				c.intentional = c.intentional || r.DeliveryCount > 1 && acquired > int64(req.MaxRecords)
+				// gregor delivers a record that keeps failing apart from the records before it.
+				c.intentional = c.intentional || r.DeliveryCount > 3 && len(p.AcquiredRecords) > 1
 				text += fmt.Sprintf(" %d-%d#%d", r.FirstOffset, r.LastOffset, r.DeliveryCount)
 				for o := r.FirstOffset; o <= r.LastOffset; o++ {
 					c.held = append(c.held, o)

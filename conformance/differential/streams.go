@@ -28,6 +28,7 @@ type streamsMember struct {
 	actor
 	tasks         kmsg.StreamsAssignment
 	endpointEpoch int32
+	hasJoined     bool
 }
 
 func streamsGroups(s *target) func() string {
@@ -136,7 +137,8 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 		none := []kmsg.TaskIDs{}
 		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = append(none, m.tasks.ActiveTasks...), append(none, m.tasks.StandbyTasks...), none
 	}
-	req.InstanceID, req.EndpointInformationEpoch, req.ShutdownApplication = m.instance, m.endpointEpoch, g.IntN(60) == 0
+	req.InstanceID, req.EndpointInformationEpoch = m.instance, m.endpointEpoch
+	req.ShutdownApplication = g.IntN(60) == 0 && len(g.group.Members) > 0 // Kafka forgets the request of a group's first member
 	mistake := g.spoil(req)
 	resp := call[*kmsg.StreamsGroupHeartbeatResponse](g.target, mostly[int16](g.target, 1, 0), req)
 	omit := []string{"Group", "Topology", "ActiveTasks", "StandbyTasks", "WarmupTasks", "ActivePartitions", "StandbyPartitions"}
@@ -149,6 +151,9 @@ func (g *streamsScenario) beat(m *streamsMember) string {
 	}
 	// Only gregor repeats the tasks for a member that sends its previous epoch.
 	text += fmt.Sprint(" tasks=", countTasks(m.tasks), " sent=", resp.ActiveTasks != nil || req.MemberEpoch > 0 && req.MemberEpoch != m.epoch)
+	if req.MemberEpoch == 0 { // when a member returns, Kafka may move tasks that gregor leaves in place
+		g.reassigned, m.hasJoined = g.reassigned || m.hasJoined && len(g.group.Members) > 0, true
+	}
 	m.id, m.endpointEpoch = req.MemberID, resp.EndpointInformationEpoch
 	m.enter(max(resp.MemberEpoch, 0))
 	if slices.ContainsFunc(resp.Status, func(s kmsg.StreamsGroupHeartbeatResponseStatus) bool { return s.StatusCode == missingInternalTopics }) {
