@@ -166,8 +166,8 @@ func TestKAFKA18659(t *testing.T) {
 		if f := served[kmsg.Fetch]; f[0] > 4 || f[1] < 11 {
 			t.Errorf("version %d: Fetch %v, want 4 to 11 in it", version, f)
 		}
-		// APIs that are not implemented are not advertised.
-		for _, key := range []kmsg.Key{kmsg.StreamsGroupHeartbeat, kmsg.ShareFetch} {
+		// The APIs that Kafka has removed with ZooKeeper are not advertised.
+		for _, key := range []kmsg.Key{kmsg.LeaderAndISR, kmsg.UpdateMetadata} {
 			if v, ok := served[key]; ok {
 				t.Errorf("version %d: %s %v is advertised", version, kmsg.NameForKey(int16(key)), v)
 			}
