@@ -9,6 +9,7 @@
 //	kafka-4.4.0-old-formats                          the logs of the oldest three, after an upgrade; `cleaned` after compaction
 //	kafka-4.4.0-three-nodes                          data1 to data3, and a log with a tail that was truncated later
 //	compaction-4.4.0                                 the same logs before and after each of three cleanings
+//	kafka-4.4.0-tiered                               tiered storage; see TieredSet and AivenSet
 //	kafka-4.4.0-crash                                after kill -9 under load
 //	kafka-4.4.0-torn                                 the crash set, with the corruption that Damage lists
 //
@@ -22,6 +23,7 @@
 //	sets/SET.tar.gz                   the log directories
 //	sets/SET.topics.json.gz           ids and configurations of the topics
 //	sets/SET.DIR.offsets.json.gz      ListOffsets results; for the crash and torn sets, after Kafka's recovery
+//	sets/SET.DIR.tiered-offsets.json.gz   ListOffsets results for the special timestamps
 //	sets/SET.DIR.records.jsonl.gz     what a read_uncommitted consumer reads, one record per line
 //	sets/SET.DIR.uncommitted.txt      which of these a read_committed consumer does not get
 //	sets/SET.dump.gz                  what kafka-dump-log of 4.4.0 prints for all logs

@@ -19,7 +19,9 @@ func TestSets(t *testing.T) {
 	for _, e := range entries {
 		left[e.Name()] = true
 	}
-	for set, dirs := range Sets() {
+	sets := Sets()
+	sets[TieredSet] = []Dir{Tiered()}
+	for set, dirs := range sets {
 		fsys := vfs.NewMem()
 		Unpack(t, fsys, "root", set)
 		if len(Topics(t, set)) == 0 {
@@ -35,7 +37,7 @@ func TestSets(t *testing.T) {
 			if d.Expected {
 				checkExpected(t, fsys, d)
 			}
-			for _, suffix := range []string{"records.jsonl.gz", "offsets.json.gz", "uncommitted.txt"} {
+			for _, suffix := range []string{"records.jsonl.gz", "offsets.json.gz", "tiered-offsets.json.gz", "uncommitted.txt"} {
 				delete(left, d.name(suffix))
 			}
 		}
@@ -44,6 +46,14 @@ func TestSets(t *testing.T) {
 		t.Errorf("got %d corrupted files, want 13", len(Damage(t)))
 	}
 	delete(left, "kafka-4.4.0-torn.damage.txt")
+	buckets := vfs.NewMem()
+	Unpack(t, buckets, "root", AivenSet)
+	for _, name := range AivenVariants() {
+		if list, err := buckets.ReadDir(path.Join("root", name)); err != nil || len(list) == 0 {
+			t.Errorf("bucket %s: %d entries, %v", name, len(list), err)
+		}
+	}
+	delete(left, AivenSet+".tar.gz")
 	if len(left) > 0 {
 		t.Errorf("unused files: %v", slices.Sorted(maps.Keys(left)))
 	}
