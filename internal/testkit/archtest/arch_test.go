@@ -14,7 +14,7 @@ const module = "github.com/gregor-kafka/gregor"
 var order = [][]string{
 	{"internal/backoff", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
-	{"internal/uuid", "internal/diskhealth", "internal/testkit/machine"},
+	{"internal/uuid", "internal/objectstore", "internal/diskhealth", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/selfrepair"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
 	{"internal/testkit/cluster"},
@@ -73,7 +73,7 @@ var neverImports = map[string][]string{
 // storage lists the packages of the storage engine. They may import only each other, the standard library and
 // storageLibraries.
 var storage = []string{
-	"internal/backoff", "internal/random", "internal/uuid", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
+	"internal/backoff", "internal/random", "internal/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
 	"internal/storage/checkpoint", "internal/config", "internal/storage/segment", "internal/storage/epoch", "internal/storage/producer",
 	"internal/storage/txnindex", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
 }
