@@ -1,0 +1,120 @@
+package config
+
+import (
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/security"
+)
+
+// TierKey names the store of tiered storage as a URL. It is gregor's short form of the plugin keys.
+const TierKey = "gregor.tier"
+
+// A Tier is the static configuration of tiered storage: the store, the format of its objects, and the metadata topic.
+// Kafka's own remote.* keys, some of which are dynamic, are read from the Broker. A Tier must not be modified.
+type Tier struct {
+	// URL names the store in messages, as s3://BUCKET/PREFIX or file:///PATH. It holds no secret.
+	URL string
+	// Key is the configuration key that names the bucket or the folder.
+	Key string
+
+	// Exactly one of Folder and S3 is set.
+	Folder string
+	S3     *S3
+
+	// LocalLayout selects the layout of Kafka's LocalTieredStorage instead of that of Aiven's plugin. Folder is then
+	// the directory kafka-tiered-storage itself.
+	LocalLayout bool
+	// Prefix starts the key of every object. The store does not add it, and no slash is added after it.
+	Prefix string
+
+	ChunkSize            int
+	Compression          bool
+	CompressionHeuristic bool // do not compress a segment whose first batch is compressed
+
+	// EncryptionKeyID names the pair in KeyPairs that encrypts new segments. It is "" without encryption.
+	EncryptionKeyID string
+	KeyPairs        []KeyPair
+
+	// CustomMetadata lists what a segment's record stores: REMOTE_SIZE, OBJECT_PREFIX or OBJECT_KEY.
+	CustomMetadata []string
+
+	// The following values are 0 if they are not set. The sizes are in bytes.
+	UploadRate     int64 // per second
+	CacheSize      int64
+	PrefetchSize   int64
+	IndexCacheSize int64
+
+	Metadata TierMetadata
+}
+
+// A KeyPair names the PEM files of an RSA key pair.
+type KeyPair struct{ ID, PublicKeyFile, PrivateKeyFile string }
+
+// TierMetadata configures the topic __remote_log_metadata.
+type TierMetadata struct {
+	Partitions  int
+	RetentionMs int64
+
+	replicationFactor, minISR int // 0 if not set
+}
+
+// ReplicationFactor returns the configured replication factor, or else Kafka's default capped at the number of brokers.
+func (m TierMetadata) ReplicationFactor(brokers int) int {
+	if m.replicationFactor > 0 {
+		return m.replicationFactor
+	}
+	return min(3, max(brokers, 1))
+}
+
+// MinISR returns the configured min.insync.replicas, or else Kafka's default capped at the replication factor.
+func (m TierMetadata) MinISR(brokers int) int {
+	if m.minISR > 0 {
+		return m.minISR
+	}
+	return min(2, m.ReplicationFactor(brokers))
+}
+
+// S3 configures the client of an S3 bucket.
+type S3 struct {
+	Bucket       string
+	Region       string // "" to take it from the environment or the store
+	Endpoint     string // http://HOST:PORT or https://HOST:PORT; "" to take it from the environment, or else for AWS
+	PathStyle    *bool  // nil to choose by the endpoint
+	StorageClass string
+	PartSize     int64
+
+	// CallTimeout limits an operation with its retries, and AttemptTimeout one request. 0 means no limit.
+	CallTimeout, AttemptTimeout time.Duration
+
+	AccessKeyID, SecretAccessKey, SessionToken security.Secret
+	// CredentialsFile is a properties file with the plugin's keys for the three values above.
+	CredentialsFile string
+	// Credentials is the source of the credentials if none of the four values above is set.
+	Credentials CredentialSource
+
+	SkipCertificateCheck bool
+	CAFile               string // PEM certificates that replace the system's
+	Checksums            bool   // sign the SHA-256 of each upload, in addition to sending its MD5
+
+	// Keys holds the configuration keys of some settings, for messages.
+	Keys struct{ Region, Endpoint, Credentials string }
+}
+
+// A CredentialSource says where the S3 client finds its credentials.
+type CredentialSource string
+
+const (
+	// CredentialsDefault tries the environment, web identity and the profile. It contacts no metadata address.
+	CredentialsDefault CredentialSource = "default"
+	// CredentialsChain is the AWS SDK's chain: CredentialsDefault, then the container, then the instance.
+	CredentialsChain       CredentialSource = "chain"
+	CredentialsEnvironment CredentialSource = "environment"
+	CredentialsWebIdentity CredentialSource = "web-identity"
+	CredentialsProfile     CredentialSource = "profile"
+	CredentialsContainer   CredentialSource = "container"
+	CredentialsInstance    CredentialSource = "instance"
+	CredentialsAnonymous   CredentialSource = "anonymous"
+)
+
+// Tier returns the configuration of tiered storage. It is nil if tiered storage is off, or if its settings are unusable.
+func (b *Broker) Tier() *Tier { return b.tier }
