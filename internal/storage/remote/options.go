@@ -1,0 +1,66 @@
+package remote
+
+import (
+	"cmp"
+	"crypto/rsa"
+	"time"
+)
+
+// A Layout is a way to name and encode the objects of a segment.
+type Layout int8
+
+const (
+	// Aiven is the layout of Aiven's tiered storage plugin: PREFIX TOPIC-TOPICID/PARTITION/BASE-ID with the suffixes
+	// .log, .indexes and .rsm-manifest.
+	Aiven Layout = iota
+
+	// Local is the layout of Kafka's LocalTieredStorage: PREFIX kafka-tiered-storage/TOPIC-PARTITION-TOPICID/BASE-ID
+	// with the suffix of each file. The store's root is rsm.config.dir. It has no room for checksums or outcomes.
+	Local
+)
+
+// Defaults of Options.
+const (
+	DefaultChunkSize = 4 << 20
+	DefaultCacheSize = 256 << 20
+
+	defaultDownloads       = 32
+	defaultReadAhead       = 64 << 20
+	defaultDownloadTimeout = 2 * time.Minute
+)
+
+// Options configure a Storage. The zero value writes plain objects in Aiven's layout. Reading does not depend on the
+// options for uploads, because each manifest describes its segment.
+type Options struct {
+	Layout Layout
+	Prefix string // precedes every key; no slash is added
+
+	ChunkSize            int    // unit of compression and encryption in uploads
+	Compress             bool   // uploads are compressed with zstd
+	CompressionHeuristic bool   // except segments whose first batch is compressed
+	EncryptWith          string // ID of the key pair that encrypts uploads, or empty
+
+	// CustomFields are the fields of the CustomMetadata that Upload returns: REMOTE_SIZE, OBJECT_PREFIX, OBJECT_KEY.
+	CustomFields []string
+
+	Keys map[string]KeyPair // by ID
+
+	CacheSize       int64         // bytes of cached chunks, indexes and manifests; downloads may use half as much again
+	Downloads       int           // concurrent downloads
+	ReadAhead       int64         // bytes that are downloaded ahead of one sequential reader at most; negative: none
+	DownloadTimeout time.Duration // for one download, including the store's retries
+}
+
+func (o *Options) complete() {
+	o.ChunkSize = cmp.Or(o.ChunkSize, DefaultChunkSize)
+	o.CacheSize = cmp.Or(o.CacheSize, DefaultCacheSize)
+	o.Downloads = cmp.Or(o.Downloads, defaultDownloads)
+	o.ReadAhead = cmp.Or(o.ReadAhead, defaultReadAhead)
+	o.DownloadTimeout = cmp.Or(o.DownloadTimeout, defaultDownloadTimeout)
+}
+
+// A KeyPair wraps and unwraps the keys of segments. Uploads need Public, and reads need Private.
+type KeyPair struct {
+	Public  *rsa.PublicKey
+	Private *rsa.PrivateKey
+}
