@@ -25,7 +25,7 @@ var order = [][]string{
 	{"internal/storage/segment", "internal/testkit/logtest"}, // only tests import logtest
 	{"internal/storage/epoch", "internal/storage/producer"},
 	{"internal/storage/txnindex"},
-	{"internal/storage/recovery"},
+	{"internal/storage/recovery", "internal/storage/remote"},
 	{"internal/storage/commitlog"},
 	{"internal/storage/compaction"},
 	{"internal/storage/logdir", "internal/storage/cleaner"},
@@ -75,7 +75,7 @@ var neverImports = map[string][]string{
 var storage = []string{
 	"internal/backoff", "internal/random", "internal/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
 	"internal/storage/checkpoint", "internal/config", "internal/storage/segment", "internal/storage/epoch", "internal/storage/producer",
-	"internal/storage/txnindex", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
+	"internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
 }
 
 var storageLibraries = []string{
