@@ -75,6 +75,7 @@ Troubleshooting:
 		configsCommand(),
 		featuresCommand(),
 		logDirsCommand(),
+		tierCommand(),
 		groupsCommand(),
 		transactionsCommand(),
 		healthCommand(),
