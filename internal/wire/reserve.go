@@ -1,5 +1,7 @@
 package wire
 
+import "github.com/gregor-kafka/gregor/internal/storage/segment"
+
 const (
 	// unchargedMax is the memory that a request may use for its response without a share of the pool. Small requests
 	// therefore take no lock and never wait.
@@ -75,11 +77,17 @@ func (r *Request) Release() {
 // longer than uncharged.
 func (c *Conn) settle(uncharged int) {
 	c.reserved = reservation{}
-	if len(c.out.Buf) <= uncharged {
+	pinned := 0 // records from tiered storage stay in memory until they are sent
+	for i := range c.out.files {
+		if s := &c.out.files[i].slice; segment.SliceInMemory(*s) {
+			pinned += s.Size()
+		}
+	}
+	if len(c.out.Buf)+pinned <= uncharged {
 		c.out.share.release()
 		return
 	}
-	c.out.share.resize(int64(cap(c.out.Buf) + cap(c.out.files)*fileSize))
+	c.out.share.resize(int64(cap(c.out.Buf) + cap(c.out.files)*fileSize + pinned))
 	c.out.share.beginIdle()
 }
 

@@ -3,6 +3,8 @@ package wire
 import (
 	"fmt"
 	"io"
+
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // copyStep is how many bytes of a file are read at a time when sendfile is unavailable.
@@ -43,6 +45,9 @@ func (c *Conn) write(w *Response, n int) error {
 }
 
 func (c *Conn) sendFile(f *file) error {
+	if segment.SliceInMemory(f.slice) {
+		return c.sendPieces(f.slice)
+	}
 	if f.body == nil {
 		return c.sendSlice(f)
 	}
@@ -51,6 +56,16 @@ func (c *Conn) sendFile(f *file) error {
 		panic(fmt.Sprintf("BUG: body of %d bytes wrote %d", f.body.Size(), n))
 	}
 	return err
+}
+
+// sendPieces sends a slice that is in memory without copying it.
+func (c *Conn) sendPieces(s segment.Slice) error {
+	for piece := range segment.SlicePieces(s) {
+		if _, err := c.stream.Write(piece); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // copySlice sends a file range through memory, skipping the first sent bytes.

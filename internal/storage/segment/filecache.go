@@ -89,7 +89,7 @@ func CloseIdle() { defaultCaches.CloseIdle() }
 // An openFile is a reference-counted descriptor. The cache holds one of the references.
 type openFile struct {
 	vfs.File
-	cache *FileCache
+	cache *FileCache // nil for a memoryFile
 	refs  atomic.Int32
 	slot  slot
 }
@@ -112,8 +112,9 @@ func (f *openFile) retain() bool {
 func (f *openFile) release() {
 	switch n := f.refs.Add(-1); {
 	case n == 0:
-		f.Close()
-		f.cache.open.Add(-1)
+		if f.Close(); f.cache != nil {
+			f.cache.open.Add(-1)
+		}
 	case n < 0:
 		panic("BUG: segment file released twice")
 	}
