@@ -76,6 +76,9 @@ type Options struct {
 	// FS is the file system that holds the data directories. If it is nil, the operating system's is used. On any other,
 	// such as vfs.NewMem(), the broker does not create the socket gregor.sock for the gregor command.
 	FS vfs.FS
+	// TierFS is the file system that holds the folder of tiered storage (gregor.tier=file:///PATH). All brokers of a
+	// cluster must share it. If it is nil, the folder is on the same file system as the data directories.
+	TierFS vfs.FS
 	// Network provides the broker's listeners and connections. If it is nil, the operating system's network is used.
 	Network Network
 	// Random replaces the system's randomness, to make IDs and replica placement repeatable in tests. It returns a stream
@@ -120,7 +123,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	}
 	b, err := broker.Start(ctx, broker.Options{
 		Config: c.Broker, AddSCRAM: slices.Concat(c.AddSCRAM, o.AddSCRAM), ClusterID: id, Logger: o.Logger,
-		Env: broker.Env{FS: o.FS, Network: o.Network, Random: o.Random},
+		Env: broker.Env{FS: o.FS, TierFS: o.TierFS, Network: o.Network, Random: o.Random},
 	})
 	if err != nil {
 		return nil, c.Explain(err)

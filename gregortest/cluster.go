@@ -34,12 +34,16 @@ type Cluster struct {
 // NewCluster starts a cluster of n nodes with the IDs 1 to n, and shuts them down when the test ends. Each node is both
 // a broker and a controller. With several nodes, partitions can be replicated, and leaders and the controller fail over
 // as in production. The options apply to every node, on top of the defaults of [NewBroker].
+//
+// Set("gregor.tier=file:///tier") turns on tiered storage, in an in-memory folder that all nodes share.
 func NewCluster(tb testing.TB, n int, options ...Option) *Cluster {
 	tb.Helper()
 	if n < 1 {
 		tb.Fatalf("gregortest.NewCluster: %d brokers: want at least one", n)
 	}
 	tb.Cleanup(record.ForgetZstd) // runs after all nodes have stopped
+	tier := vfs.NewMem()
+	options = slices.Concat([]Option{func(o *gregor.Options) { o.TierFS = tier }}, options)
 	c := &Cluster{options: options}
 	c.clients = c.network.AddHost("clients")
 	for range n {

@@ -103,6 +103,8 @@ type Broker struct {
 	topicCreator     *rpc.TopicCreator
 	coordinators     map[string]shardLeader // by the name of their topic
 
+	tier *tiering // nil without tiered storage
+
 	controllerSeen atomic.Pointer[time.Time] // see watchQuorum
 
 	started []component // the started components, in startup order
@@ -130,7 +132,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		b.openLogDirs, b.serveSocket, b.watchDisks, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
-		steps = append(steps, b.makeReplicas, b.register, b.loadLogs, b.followMetadata, b.awaitUnfenced, b.serve)
+		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.followMetadata, b.awaitUnfenced, b.serve)
 	} else {
 		steps = append(steps, b.runAsController)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/memlimit"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -21,6 +22,11 @@ import (
 type Env struct {
 	FS      vfs.FS // holds the log directories; gregor.sock exists only on the host's
 	Network Network
+
+	// TierFS holds a tier that is a folder. Nil means FS. TierStore, if not nil, replaces the configured store; the
+	// configuration must still turn tiered storage on. The brokers of a cluster must share either.
+	TierFS    vfs.FS
+	TierStore objectstore.Store
 
 	// Random returns the random stream for a purpose. All IDs, replica placements, names and delays come from it. Calls
 	// with the same purpose continue the same stream, even for the next broker that starts in this Env. The streams
@@ -96,6 +102,17 @@ func (w Env) fileSystem(giveBack func()) vfs.FS {
 		return vfs.OnShortage(vfs.OS, giveBack)
 	}
 	return vfs.OnShortage(w.FS, giveBack)
+}
+
+// tierFileSystem returns the file system of a tier that is a folder.
+func (w Env) tierFileSystem() vfs.FS {
+	switch {
+	case w.TierFS != nil:
+		return w.TierFS
+	case w.FS != nil:
+		return w.FS
+	}
+	return vfs.OS
 }
 
 // hostFileMax limits the size of a key store or other configured file.

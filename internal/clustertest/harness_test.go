@@ -45,7 +45,7 @@ const (
 func newCluster(tb testing.TB) *testCluster {
 	c := new(testCluster)
 	c.Cluster = cluster.New(tb, func(ctx context.Context, env cluster.Env) (cluster.Broker, error) {
-		return gregor.Start(ctx, gregor.Options{Set: env.Settings, FS: env.FS, Network: env.Network, Logger: env.Logger, Random: c.random})
+		return gregor.Start(ctx, gregor.Options{Set: env.Settings, FS: env.FS, TierFS: env.TierFS, Network: env.Network, Logger: env.Logger, Random: c.random})
 	})
 	return c
 }

@@ -37,6 +37,7 @@ var order = [][]string{
 	{"internal/offline/dump"},
 	{"internal/ownership", "internal/liveness"},
 	{"internal/controller"},
+	{"internal/tier"},
 	{"internal/replica"},
 	{"internal/wire"},
 	{"internal/coordinator"},

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // A Cluster is a set of nodes on one in-memory network. It embeds its test, which it fails when an operation fails.
@@ -24,6 +25,9 @@ type Cluster struct {
 	LogLevel slog.Level
 	// Captured holds the log lines of all nodes. Each line begins with the node's host name.
 	Captured Log
+
+	// TierFS is a file system that all nodes share, for a tier that is a folder.
+	TierFS vfs.FS
 
 	launch  Launcher
 	clients *memnet.Host
@@ -41,7 +45,7 @@ func Run(t *testing.T, launch Launcher, test func(*Cluster)) {
 // New returns a cluster without nodes. When the test ends, the nodes that are still running are shut down in
 // descending order of their IDs, because the controllers usually have the lowest ones.
 func New(tb testing.TB, launch Launcher) *Cluster {
-	c := &Cluster{TB: tb, LogLevel: slog.LevelWarn, launch: launch, nodes: map[int]*Node{}}
+	c := &Cluster{TB: tb, LogLevel: slog.LevelWarn, TierFS: vfs.NewMem(), launch: launch, nodes: map[int]*Node{}}
 	c.clients = c.Network.AddHost("clients")
 	tb.Cleanup(func() {
 		for _, id := range slices.Backward(c.IDs()) {

@@ -27,6 +27,7 @@ type Env struct {
 	ID       int
 	Settings []string // key=value
 	FS       vfs.FS
+	TierFS   vfs.FS
 	Network  *machine.Process
 	Logger   *slog.Logger
 }
@@ -68,7 +69,7 @@ func (n *Node) tryStart() error {
 	defer cancel()
 	p := n.NewProcess()
 	handler := slog.NewTextHandler(nodeLog{n}, &slog.HandlerOptions{Level: n.c.LogLevel})
-	b, err := n.c.launch(ctx, Env{ID: n.id, Settings: settings, FS: n.Disk, Network: p, Logger: p.Logger(handler)})
+	b, err := n.c.launch(ctx, Env{ID: n.id, Settings: settings, FS: n.Disk, TierFS: n.c.TierFS, Network: p, Logger: p.Logger(handler)})
 	if err != nil {
 		return fmt.Errorf("starting node %d: %w", n.id, err)
 	}

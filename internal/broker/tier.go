@@ -1,0 +1,44 @@
+package broker
+
+import (
+	"context"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier"
+)
+
+// tiering holds the components of tiered storage. A broker without tiered storage has none.
+type tiering struct {
+	store   *tier.Store
+	storage *remote.Storage
+}
+
+// makeTier creates the components of tiered storage, if it is configured. It runs before makeReplicas.
+func (b *Broker) makeTier(ctx context.Context, c *config.Broker) error {
+	t := c.Tier()
+	if t == nil {
+		return nil
+	}
+	options, err := storageOptions(t, b.env)
+	if err != nil {
+		return err
+	}
+	inner, err := b.openStore(ctx, t)
+	if err != nil {
+		return err
+	}
+	store := tier.NewStore(inner)
+	storage, err := remote.New(store, options)
+	if err != nil {
+		store.Close()
+		return err
+	}
+	b.tier = &tiering{store: store, storage: storage}
+	b.onStop("remote storage", func(context.Context) error {
+		storage.Close()
+		store.Close()
+		return nil
+	})
+	return nil
+}

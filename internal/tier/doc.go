@@ -1,0 +1,11 @@
+// Package tier copies sealed segments to the object store and deletes them there (Kafka class RemoteLogManager).
+//
+// The leader of a partition copies and deletes. A follower only tracks the tiered end, so that it can apply local
+// retention. Every decision is derived again from the log and from the catalog, so a crash loses no work:
+//
+//   - An upload has a COPY_SEGMENT_STARTED record before its first object. If it never finishes, the leader deletes its
+//     objects after a grace period.
+//   - A segment is deleted only after the log start offset has passed it on all in-sync replicas. It has a
+//     DELETE_SEGMENT_STARTED record before its first object is removed, and any later leader completes the deletion.
+//   - Only segments in this cluster's catalog are ever deleted, so clusters can share a bucket.
+package tier

@@ -1,0 +1,71 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/objectstore"
+)
+
+// A Store is an objectstore.Store that counts its requests and their failures.
+type Store struct {
+	inner objectstore.Store
+
+	Puts, Gets, Deletes, Lists Requests
+}
+
+// Requests counts the calls of one method of a store. Retries within a call do not count.
+type Requests struct{ Total, Failed atomic.Int64 }
+
+// count records a call and returns its error. A missing object and a canceled call are not failures of the store.
+func (r *Requests) count(err error) error {
+	r.Total.Add(1)
+	if err != nil && !errors.Is(err, objectstore.ErrNotFound) && !errors.Is(err, context.Canceled) {
+		r.Failed.Add(1)
+	}
+	return err
+}
+
+// NewStore returns a Store that passes all calls to inner.
+func NewStore(inner objectstore.Store) *Store { return &Store{inner: inner} }
+
+// Put implements objectstore.Store.
+func (s *Store) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
+	return s.Puts.count(s.inner.Put(ctx, key, body, size))
+}
+
+// Get implements objectstore.Store.
+func (s *Store) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	body, err := s.inner.Get(ctx, key, offset, length)
+	return body, s.Gets.count(err)
+}
+
+// Delete implements objectstore.Store.
+func (s *Store) Delete(ctx context.Context, keys ...string) error {
+	return s.Deletes.count(s.inner.Delete(ctx, keys...))
+}
+
+// List implements objectstore.Store.
+func (s *Store) List(ctx context.Context, prefix string, each func(objectstore.Object) error) error {
+	var stopped error
+	err := s.inner.List(ctx, prefix, func(o objectstore.Object) error {
+		stopped = each(o)
+		return stopped
+	})
+	if stopped != nil {
+		s.Lists.Total.Add(1)
+		return err
+	}
+	return s.Lists.count(err)
+}
+
+// AbortUploads calls objectstore.AbortUploads for the inner store.
+func (s *Store) AbortUploads(ctx context.Context, prefix string, before time.Time) (int, error) {
+	return objectstore.AbortUploads(ctx, s.inner, prefix, before)
+}
+
+// Close calls objectstore.Close for the inner store.
+func (s *Store) Close() { objectstore.Close(s.inner) }
