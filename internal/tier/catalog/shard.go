@@ -1,0 +1,188 @@
+package catalog
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+type partitionKey struct {
+	topicID uuid.UUID
+	index   int32
+}
+
+func keyOf(p remote.Partition) partitionKey { return partitionKey{p.TopicID, p.Index} }
+
+// A partition is the replayed state of one user partition, including changes that are not published yet.
+type partition struct {
+	View
+	byID    map[uuid.UUID]*entry
+	changed bool // it is in shard.changed
+}
+
+// A position says how far a partition of __remote_log_metadata has been replayed.
+type position struct {
+	next int64 // the first offset that is not replayed
+
+	// These identify the last replayed batch, if next is above 0.
+	base  int64
+	epoch int32
+	crc   uint32
+
+	skipped int64 // malformed records so far
+}
+
+// A shard is the replay of one partition of __remote_log_metadata. It has one writer at a time.
+type shard struct {
+	index int32
+
+	// These belong to the writer.
+	partitions map[partitionKey]*partition
+	changed    []*partition
+	at         position
+	decoded    change
+
+	// mu guards the published state. It is not held while records are applied or other locks are taken.
+	mu struct {
+		sync.Mutex
+		views    map[partitionKey]*View
+		at       position
+		ready    bool          // the replay has reached the end of the log once
+		progress chan struct{} // closed by the next change; nil if no caller waits
+	}
+}
+
+func newShard(index int32) *shard {
+	s := &shard{index: index, partitions: map[partitionKey]*partition{}}
+	s.mu.views = map[partitionKey]*View{}
+	return s
+}
+
+// allowed reports whether a segment may move from one state to another (Kafka class RemoteLogSegmentState).
+func allowed(from, to remote.State) bool {
+	return to == from || to == from+1 || from == remote.CopyStarted && to == remote.DeleteStarted
+}
+
+// apply applies a decoded record. Like Kafka, it drops an invalid transition and an update of an unknown segment, which
+// retries and former leaders cause.
+func (s *shard) apply(c *change) error {
+	p := s.partitions[keyOf(c.Partition)]
+	switch {
+	case c.kind == kindSegment && c.State != remote.CopyStarted:
+		return fmt.Errorf("segment %s is added in state %d", c.ID, c.State)
+	case c.kind == kindSegment:
+		if p == nil {
+			p = s.newPartition(c.Partition, 0)
+		}
+		if p.byID[c.ID] != nil {
+			return nil
+		}
+		p.put(newEntry(&c.Segment))
+	case p == nil:
+		return nil
+	case c.kind == kindPartitionDeletion:
+		if c.State != partitionDeletionFinished {
+			return nil
+		}
+		p.segments, p.highest, p.byID = nil, nil, nil
+	default:
+		e := p.byID[c.ID]
+		if e == nil || !allowed(e.state, c.State) {
+			return nil
+		}
+		p.update(e, &c.Segment)
+	}
+	s.touch(p)
+	return nil
+}
+
+func (s *shard) newPartition(name remote.Partition, segments int) *partition {
+	p := &partition{View: View{partition: name}, byID: make(map[uuid.UUID]*entry, segments)}
+	s.partitions[keyOf(name)] = p
+	return p
+}
+
+func (s *shard) touch(p *partition) {
+	if !p.changed {
+		p.changed, s.changed = true, append(s.changed, p)
+	}
+}
+
+func (p *partition) put(e *entry) {
+	if p.byID == nil {
+		p.byID = map[uuid.UUID]*entry{}
+	}
+	p.byID[e.id], p.segments = e, p.segments.put(e)
+}
+
+func (p *partition) update(e *entry, to *remote.Segment) {
+	if to.State == remote.DeleteFinished {
+		delete(p.byID, e.id)
+		if p.segments = p.segments.remove(e); p.segments == nil {
+			p.byID = nil // a map does not shrink
+		}
+		return
+	}
+	p.put(e.updated(to))
+	if to.State == remote.CopyFinished {
+		var buf [1]checkpoint.EpochEntry
+		epochs := e.epochs(&buf)
+		for i, epoch := range epochs {
+			p.raise(epoch.Epoch, epochEnd(epochs, i, e.end))
+		}
+	}
+}
+
+// raise raises the highest offset of a leader epoch.
+func (p *partition) raise(epoch int32, offset int64) {
+	if highest, ok := p.Highest(epoch); !ok || offset > highest {
+		p.highest = p.highest.put(&entry{start: int64(epoch), end: offset})
+	}
+}
+
+// publish makes the applied records visible, and returns the views that have changed.
+func (s *shard) publish() []*View {
+	views := make([]*View, len(s.changed))
+	for i, p := range s.changed {
+		views[i], p.changed = &View{p.partition, p.segments.seal(), p.highest.seal()}, false
+	}
+	s.changed = s.changed[:0]
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, v := range views {
+		s.mu.views[keyOf(v.partition)] = v
+	}
+	s.mu.at = s.at
+	s.wakeLocked()
+	return views
+}
+
+func (s *shard) wakeLocked() {
+	if s.mu.progress != nil {
+		close(s.mu.progress)
+		s.mu.progress = nil
+	}
+}
+
+// view returns the published state of p, and whether the shard is ready.
+func (s *shard) view(p remote.Partition) (*View, bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if v := s.mu.views[keyOf(p)]; v != nil {
+		return v, s.mu.ready
+	}
+	return &View{partition: p}, s.mu.ready
+}
+
+// published returns the published views and the position that they reflect.
+func (s *shard) published() (views []*View, at position, ready bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, v := range s.mu.views {
+		views = append(views, v)
+	}
+	return views, s.mu.at, s.mu.ready
+}
