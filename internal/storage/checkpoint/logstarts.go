@@ -119,6 +119,7 @@ type FoundLog struct {
 	LogStart      int64     // from Kafka's checkpoint; 0 without an entry
 	RecoveryPoint int64     // from Kafka's checkpoint; 0 without an entry
 	Clean         bool      // the directory has a clean shutdown marker
+	Tiered        bool      // the log may start below its first segment
 }
 
 // Resolve returns the log start offset of a log. If the two files disagree, Kafka's file is corrupt or lags, or
@@ -131,6 +132,9 @@ func (t LogStartTable) Resolve(fsys vfs.FS, l FoundLog) (int64, error) {
 		return l.LogStart, nil
 	}
 	base, err := FirstSegment(fsys, l.Dir)
+	if l.Tiered {
+		base = 0
+	}
 	if err != nil || max(own.Offset, l.LogStart) <= base {
 		return l.LogStart, err
 	}

@@ -63,5 +63,5 @@ func (l *Log) checkProducersLocked(o *Offsets) error {
 	if len(l.txns.Recorded().List()) > 0 || len(l.Quarantine()) > 0 {
 		return nil // the batches to compare with may be corrupt
 	}
-	return l.mu.producers.CheckAgainst(o.segments, o.LogStart)
+	return l.mu.producers.CheckAgainst(o.segments, o.LocalStart())
 }

@@ -221,7 +221,10 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 			r.Snapshots.Offsets = append(r.Snapshots.Offsets, f.offset)
 		}
 	}
-	r.LogStart = max(o.LogStartOffset, r.Segments[0].BaseOffset())
+	localStart := max(o.LogStartOffset, r.Segments[0].BaseOffset())
+	if r.LogStart = localStart; o.Config.Tiered {
+		r.LogStart = recovery.TieredLogStart(o.LogStartOffset, o.LogStartKnown, s.epochs, localStart)
+	}
 	end := s.end
 	for i, seg := range slices.Backward(r.Segments) {
 		if len(s.timestamps) == len(r.Segments) {
@@ -232,7 +235,7 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 		end = seg.BaseOffset()
 	}
 	if s.producers {
-		if r.Producers, err = l.replayProducers(&r.Snapshots, txnindex.Recorded{}, r.Segments, r.LogStart, r.End); err != nil {
+		if r.Producers, err = l.replayProducers(&r.Snapshots, txnindex.Recorded{}, r.Segments, localStart, r.End); err != nil {
 			return false, err
 		}
 		r.Producers.EndReplay()

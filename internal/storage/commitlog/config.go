@@ -23,6 +23,14 @@ type Config struct {
 	RetentionMs       int64 // retention.ms: negative is no limit
 	FileDeleteDelayMs int64 // file.delete.delay.ms
 
+	Tiered              bool  // remote.storage.enable, on a broker with tiered storage
+	CopyDisabled        bool  // remote.log.copy.disable
+	DeleteOnDisable     bool  // remote.log.delete.on.disable
+	LocalRetentionMs    int64 // local.retention.ms; see LocalRetention
+	LocalRetentionBytes int64 // local.retention.bytes
+	CopyLagMs           int64 // remote.copy.lag.ms
+	CopyLagBytes        int64 // remote.copy.lag.bytes
+
 	Compact            bool    // cleanup.policy has "compact"
 	Delete             bool    // cleanup.policy has "delete"
 	DeleteRetentionMs  int64   // delete.retention.ms: how long a tombstone is kept
@@ -72,6 +80,9 @@ func DefaultConfig() Config {
 		RetentionBytes:              -1,
 		RetentionMs:                 7 * 24 * 3600 * 1000,
 		FileDeleteDelayMs:           60_000,
+		LocalRetentionMs:            AsTotalRetention,
+		LocalRetentionBytes:         AsTotalRetention,
+		CopyLagBytes:                AsLocalRetention,
 		Delete:                      true,
 		DeleteRetentionMs:           24 * 3600 * 1000,
 		MaxCompactionLagMs:          math.MaxInt64,

@@ -171,7 +171,12 @@ func (l *Log) CopyStateFrom(from *Log) error {
 	}
 	l.epochs.CopyFrom(epochs)
 	l.mu.producers = producers
-	l.offsets.publish(l.offsets.next(), l.mu.producers)
+	next := l.offsets.next()
+	if l.Tiered() {
+		next.LogStart = min(next.LogStart, from.Offsets().LogStart)
+		l.uploaded.Store(from.uploaded.Load())
+	}
+	l.offsets.publish(next, l.mu.producers)
 	if err := l.txns.CopyFrom(l.txnViewLocked(), from.txns.Recorded(), from.Offsets().segments); err != nil {
 		return err
 	}

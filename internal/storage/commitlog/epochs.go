@@ -18,7 +18,7 @@ func (l *Log) verifiedEpochs() *epoch.Cache {
 }
 
 func (l *Log) verifyEpochs(o *Offsets) error {
-	r := epoch.Range{Segments: o.segments, LogStart: o.LogStart, End: o.End}
+	r := epoch.Range{Segments: o.segments, LogStart: o.LocalStart(), End: o.End}
 	if ok, err := l.epochs.Verify(r); ok || err != nil {
 		return err
 	}
@@ -34,6 +34,9 @@ func (l *Log) replaceEpochs(o *Offsets, entries []checkpoint.EpochEntry) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	now, old := l.offsets.Load(), l.epochs.Entries()
+	if o.LogStart < o.LocalStart() { // no batch shows the epochs of remote records
+		entries = withEarlierEpochs(old, entries, o.LocalStart())
+	}
 	if now.End >= o.End && l.epochs.Rebuild(entries, now.LogStart, o.End) {
 		l.logger.Warn("leader epoch cache did not match the batches and was rebuilt", "partition", l.partition, "old", old, "new", l.epochs.Entries())
 	}

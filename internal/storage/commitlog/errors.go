@@ -24,6 +24,9 @@ var (
 	ErrInconsistentTopicID          = errors.New("inconsistent topic id")
 )
 
+// ErrOffsetRemote means that an offset is in the log, but only in remote storage. Read returns it unwrapped.
+var ErrOffsetRemote = errors.New("offset has moved to tiered storage")
+
 // ErrMessageTooLarge means that a batch is larger than max.message.bytes.
 var ErrMessageTooLarge = record.ErrTooLarge
 

@@ -24,6 +24,7 @@ var ErrStopped = recovery.ErrStopped
 // If the log's recovery point is then below Options.RecoveryPoint, the checkpoint was wrong, and the caller must
 // correct it before the first append.
 func Open(o Options) (*Log, error) {
+	o.Config = o.Config.forPartition(o.Partition)
 	l := newLog(o)
 	if ok, err := l.loadClean(&o); ok || err != nil {
 		return l, err
@@ -119,7 +120,7 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		RecoveryPoint: o.RecoveryPoint, HighWatermark: o.HighWatermark, LogStart: o.LogStartOffset,
 		Clean: o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix), // a log that is being deleted is never read
 		Now:   now, Cutoff: l.expiryCutoff(now), Meter: o.Recovery, Logger: l.logger, OnCorruption: l.logCorruption,
-		Durable: o.Config.durable(),
+		Durable: o.Config.durable(), Tiered: o.Config.Tiered, LogStartKnown: o.LogStartKnown,
 	}
 	if r.Clean && o.CleanState != nil {
 		r.SizesAtShutdown = o.CleanState.segmentSizes()

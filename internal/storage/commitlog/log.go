@@ -38,6 +38,8 @@ type Options struct {
 	RecoveryPoint  int64
 	HighWatermark  int64
 	LogStartOffset int64
+	// LogStartKnown is true if LogStartOffset has an entry even if it is 0. Only a tiered log needs to know.
+	LogStartKnown bool
 
 	// Clean is true if the last shutdown was clean, so the files are trusted. Otherwise everything from the recovery
 	// point on is verified.
@@ -118,6 +120,8 @@ type Log struct {
 
 	offsets offsets // changed under mu, read without it
 
+	uploaded atomic.Int64 // the offset after the tiered end; changed under mu
+
 	txns   *txnindex.Index
 	epochs *epoch.Cache
 	flush  flusher
@@ -170,11 +174,15 @@ func (l *Log) Recreated() bool {
 // MinInsyncReplicas returns min.insync.replicas. Every append needs it, and this avoids copying the Config.
 func (l *Log) MinInsyncReplicas() int { return l.config.Load().MinInsyncReplicas }
 
-// SetConfig changes the configuration. A change of preallocate takes effect with the next segment.
+// SetConfig changes the configuration. A change of preallocate takes effect with the next segment. Switching
+// tiering off raises the log start to the local start.
 func (l *Log) SetConfig(c Config) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.config.Store(l.disk.shareConfig(c))
+	l.config.Store(l.disk.shareConfig(c.forPartition(l.partition)))
+	if !l.Tiered() {
+		l.endTieringLocked()
+	}
 	l.offsets.Load().active().SetIndexLimits(c.indexInterval(), c.SegmentIndexBytes)
 }
 

@@ -40,14 +40,14 @@ func (l *Log) raiseLogStart(offset int64) error {
 }
 
 // StoredLogStart returns what the log directory must store about the log start offset. needed is false if the name of
-// the first segment already gives the offset.
+// the first segment already gives the offset, which it never does for a tiered log.
 func (l *Log) StoredLogStart() (s checkpoint.LogStart, needed bool) {
 	o := l.offsets.Load()
 	s = checkpoint.LogStart{Offset: o.LogStart, TopicID: l.TopicID(), LeaderEpoch: -1}
 	if epochs := l.epochs.Entries(); len(epochs) > 0 && epochs[0].StartOffset <= o.LogStart {
 		s.LeaderEpoch = epochs[len(epochs)-1].Epoch
 	}
-	return s, o.LogStart > o.segments[0].BaseOffset()
+	return s, l.Tiered() || o.LogStart > o.segments[0].BaseOffset()
 }
 
 // raiseLogStartLocked publishes a higher log start offset together with the remaining segments. The next flush writes
@@ -67,13 +67,29 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
-	o := l.offsets.Load()
 	c := l.config.Load()
+	if c.Tiered {
+		if err := l.expireTiered(now); err != nil {
+			return 0, err
+		}
+	}
+	o := l.offsets.Load()
 	infos, err := o.retentionInfos()
 	if err != nil {
 		return 0, fmt.Errorf("%v: %w", l.partition, err)
 	}
 	count, reason := expired(infos, c, o.LogStart, o.HighWatermark, now)
+	if c.Tiered {
+		var roll bool
+		if count, reason, roll, err = l.planLocalRetention(o, infos, c, now); err != nil {
+			return 0, fmt.Errorf("%v: %w", l.partition, err)
+		}
+		if roll {
+			if err := l.Roll(); err != nil && count == 0 { // deleting the others may free the space for the roll
+				return 0, err
+			}
+		}
+	}
 	if count == 0 {
 		return 0, nil
 	}
@@ -118,11 +134,15 @@ func (l *Log) dropOldestLocked(seen *Offsets, count int, c *Config) ([]*segment.
 	if err := l.usableLocked(); err != nil {
 		return nil, err
 	}
+	if c.Tiered != l.Tiered() {
+		return nil, nil // count follows from the other rules
+	}
 	o := l.offsets.Load()
+	if count == len(seen.segments) && o.End != seen.End {
+		count-- // also if that segment has been sealed since
+	}
 	if count == len(o.segments) {
-		if o.End != seen.End {
-			count--
-		} else if err := l.rollLocked(l.offsets.data, "retention", c); err == nil {
+		if err := l.rollLocked(l.offsets.data, "retention", c); err == nil {
 			o = l.offsets.Load()
 		} else if _, full := errors.AsType[*DiskFullError](err); full && count > 1 {
 			count-- // deleting the others frees the space for the roll
@@ -137,6 +157,10 @@ func (l *Log) dropOldestLocked(seen *Offsets, count int, c *Config) ([]*segment.
 		}
 	}
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(gone, s) })
-	l.raiseLogStartLocked(max(o.LogStart, o.segments[count].BaseOffset()), slices.Clone(o.segments[count:]))
+	start := o.LogStart
+	if !c.Tiered {
+		start = max(start, o.segments[count].BaseOffset())
+	}
+	l.raiseLogStartLocked(start, slices.Clone(o.segments[count:]))
 	return gone, nil
 }

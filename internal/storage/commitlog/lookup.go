@@ -26,7 +26,8 @@ type LookupRequest struct {
 
 // Lookup returns the first record, in offset order, whose timestamp is at least the requested one and whose offset is
 // below the isolation's limit. ok is false if there is none. For MaxTimestamp it returns the first record with the
-// largest timestamp; for the other special timestamps it returns an offset with the timestamp -1. Lookup takes no lock.
+// largest timestamp; for the other special timestamps it returns an offset with the timestamp -1. Lookup takes no lock,
+// and searches only the local records.
 func (l *Log) Lookup(r LookupRequest) (t segment.TimestampOffset, ok bool, err error) {
 	for {
 		o := l.offsets.Load()
@@ -47,13 +48,17 @@ func (l *Log) lookup(o *Offsets, r LookupRequest) (segment.TimestampOffset, bool
 		offset := o.Limit(r.Isolation)
 		epoch, _ := l.epochs.EpochFor(offset, o.End) // nearly always the last epoch, so verification is skipped
 		return segment.TimestampOffset{Timestamp: -1, Offset: offset, LeaderEpoch: epoch}, true, nil
-	case Earliest, EarliestLocal:
-		return segment.TimestampOffset{Timestamp: -1, Offset: o.LogStart, LeaderEpoch: l.EpochForOffset(o.LogStart)}, true, nil
+	case Earliest:
+		return l.withEpoch(o.LogStart)
+	case EarliestLocal:
+		return l.withEpoch(o.LocalStart())
 	case MaxTimestamp:
 		t, ok, err := l.lookupMax(o)
 		return t, ok && t.Offset < o.Limit(r.Isolation), err
-	case LatestTiered, EarliestPendingUpload:
-		return segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}, false, nil
+	case LatestTiered:
+		return l.withEpoch(l.TieredEnd())
+	case EarliestPendingUpload:
+		return l.withEpoch(l.pendingUpload(o))
 	}
 	for _, s := range o.segments {
 		largest, err := s.LargestTimestamp()
@@ -75,6 +80,14 @@ func (l *Log) lookup(o *Offsets, r LookupRequest) (segment.TimestampOffset, bool
 		}
 	}
 	return segment.TimestampOffset{}, false, nil
+}
+
+// withEpoch returns the result of a lookup that has found offset, or nothing if it is -1.
+func (l *Log) withEpoch(offset int64) (segment.TimestampOffset, bool, error) {
+	if offset < 0 {
+		return segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -1}, false, nil
+	}
+	return segment.TimestampOffset{Timestamp: -1, Offset: offset, LeaderEpoch: l.EpochForOffset(offset)}, true, nil
 }
 
 // lookupMax tries the segments in descending order of their largest timestamp. The first one has the record, unless its

@@ -13,7 +13,7 @@ import (
 //
 // Invariant: LogStart <= LastStable <= HighWatermark <= End.
 type Offsets struct {
-	LogStart      int64 // first offset that may be read
+	LogStart      int64 // first offset that may be read; see also LocalStart
 	LastStable    int64 // limit for read_committed: first offset of an open transaction
 	HighWatermark int64 // limit for consumers: all in-sync replicas have the records below it
 	End           int64 // offset of the next record
@@ -75,6 +75,8 @@ type offsets struct {
 	// recoveryPoint is the offset below which everything is known to be on disk.
 	recoveryPoint atomic.Int64
 
+	onStable func() // see Log.NotifyUploads
+
 	data   int64 // offset after the last batch; below the log end after some truncations
 	block  offsetsBlock
 	recent *recentAppends // nil until the first append, and after clearRecent
@@ -121,7 +123,9 @@ func (w *offsets) publish(o *Offsets, producers *producer.State) {
 		}
 	}
 	o.LastStable = o.lastStable.Offset
-	w.Store(o)
+	if old := w.Swap(o); w.onStable != nil && o.stableBase() > old.stableBase() {
+		w.onStable()
+	}
 }
 
 // locate returns the place of an offset, with its file position if that is known without reading.

@@ -49,7 +49,7 @@ func (l *Log) resetProducersLocked(next *Offsets, ongoing []segment.OpenTxn) err
 // rebuildProducersLocked replays the producer state up to the log end. Transactions that were open before, or are in
 // ongoing, stay open even if the replay meets a corrupt range.
 func (l *Log) rebuildProducersLocked(next *Offsets, ongoing []segment.OpenTxn) error {
-	state, err := l.replayProducers(&l.mu.snapshots, l.txns.Recorded(), next.segments, next.LogStart, next.End)
+	state, err := l.replayProducers(&l.mu.snapshots, l.txns.Recorded(), next.segments, next.LocalStart(), next.End)
 	if err != nil {
 		return err
 	}

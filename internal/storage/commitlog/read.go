@@ -22,8 +22,8 @@ type ReadResult struct {
 
 // Read returns at most maxBytes, starting with the batch that contains start, or with the next batch after a gap, and
 // ending before the isolation's limit. WholeFirst lets the first batch exceed maxBytes. At or above the limit the slice
-// is empty. Outside the log the error matches ErrOffsetOutOfRange, and the result still has Offsets. Read takes no
-// lock, except briefly when it has to verify a transaction index.
+// is empty. Outside the log the error matches ErrOffsetOutOfRange. Below the local start it is ErrOffsetRemote. In both
+// cases the result still has Offsets. Read takes no lock, except briefly to verify a transaction index.
 func (l *Log) Read(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch) (r ReadResult, err error) {
 	for {
 		o := l.offsets.Load()
@@ -45,6 +45,9 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 	limit := o.limit(upTo)
 	if start >= limit.Offset {
 		return nil
+	}
+	if start < o.segments[0].BaseOffset() {
+		return ErrOffsetRemote
 	}
 	limit, err := l.locate(o, limit)
 	if err != nil {

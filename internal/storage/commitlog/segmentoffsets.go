@@ -29,6 +29,7 @@ func (l *Log) segmentOffsets(o *Offsets, before int64) ([]int64, error) {
 	for _, s := range o.segments {
 		starts = append(starts, max(s.BaseOffset(), o.LogStart))
 	}
+	starts[0] = o.LogStart // the remote records count as part of the first segment
 	if o.active().Size() > 0 {
 		starts = append(starts, o.End)
 	}

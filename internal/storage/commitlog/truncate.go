@@ -61,6 +61,7 @@ func (l *Log) truncateLocked(offset int64) error {
 		return nil
 	}
 	if offset < o.segments[0].BaseOffset() {
+		offset = o.TruncationEnd(offset)
 		return l.restartLocked(offset, offset)
 	}
 	l.logger.Debug("log truncated", "partition", l.partition, "from", o.End, "to", offset)
@@ -92,10 +93,20 @@ func (l *Log) truncateLocked(offset int64) error {
 	return l.rollAfterLossLocked(active, offset)
 }
 
+// TruncationEnd returns the log end after a truncation to offset. A log cannot continue at a remote offset, because it
+// lacks the producer state there, so it is emptied instead. The leader then tells the follower where to start.
+func (o *Offsets) TruncationEnd(offset int64) int64 {
+	if offset < o.segments[0].BaseOffset() {
+		return min(offset, o.LogStart)
+	}
+	return offset
+}
+
 // shrinkLocked publishes a lower log end, which lies in the last of the kept segments.
 func (l *Log) shrinkLocked(kept []*segment.Segment, end segment.Place) *Offsets {
 	active := kept[len(kept)-1]
 	l.invalidateSyncsLocked(end.Offset)
+	l.uploaded.Store(min(l.uploaded.Load(), end.Offset))
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool {
 		return s == active || !slices.Contains(kept, s)
 	})
@@ -241,6 +252,7 @@ func (l *Log) restartLocked(base, logStart int64) error {
 		return err
 	}
 	l.invalidateSyncsLocked(base)
+	l.uploaded.Store(0)
 	l.mu.unsynced = nil
 	l.mu.producers, l.offsets.data = producer.NewState(base), base
 	next := l.offsets.next()
@@ -258,6 +270,12 @@ func (l *Log) restartLocked(base, logStart int64) error {
 // the old log is left when the first segment of the new one is created.
 func (l *Log) removeAllLocked(o *Offsets) error {
 	for i, s := range slices.Backward(o.segments) {
+		if i == 0 && o.LogStart < s.BaseOffset() { // see RestartIncomplete
+			l.epochs.Clear()
+			if err := l.syncEpochsSoon(); err != nil {
+				return err
+			}
+		}
 		if s.BaseOffset() < o.End {
 			if err := l.removeEndSourcesLocked(o.segments[:i], s.BaseOffset()); err != nil {
 				return err

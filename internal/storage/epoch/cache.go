@@ -294,3 +294,12 @@ func (c *Cache) Recover(b record.Batch) {
 		c.Assign(b.LeaderEpoch(), b.BaseOffset())
 	}
 }
+
+// Replace makes entries the contents of the cache, without those that contradict a later one.
+func (c *Cache) Replace(entries []checkpoint.EpochEntry) {
+	valid := New(nil, "")
+	for _, e := range entries {
+		valid.Assign(e.Epoch, e.StartOffset)
+	}
+	c.store(valid.Entries())
+}

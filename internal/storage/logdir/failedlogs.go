@@ -108,6 +108,7 @@ func (m *Manager) reopen(p topic.Partition) (*commitlog.Log, error) {
 	before := e.log.Offsets()
 	o := m.logOptions(e.dir, p, e.log.TopicID(), e.log.Config())
 	o.Clean, o.RecoveryPoint, o.LogStartOffset = false, e.log.RecoveryPoint(), before.LogStart
+	o.LogStartKnown = true
 	l, err := m.openLog(o)
 	if err != nil {
 		return nil, err

@@ -252,7 +252,7 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 	if err := m.readTruncations(d, read); err != nil {
 		return err
 	}
-	if d.startsOutdated, err = m.resolveLogStarts(d, found.live, read); err != nil {
+	if d.startsOutdated, err = m.resolveLogStarts(d, found.live, read, l.o.LogConfig); err != nil {
 		return err
 	}
 	for _, path := range found.deleted {
@@ -384,6 +384,7 @@ func (d *dir) setCheckpointOffsets(o *commitlog.Options, p topic.Partition) {
 	o.RecoveryPoint = max(d.foundOffset(recoveryPoints, p), 0)
 	o.HighWatermark = max(d.foundOffset(highWatermarks, p), 0)
 	o.LogStartOffset = max(d.foundOffset(logStarts, p), 0)
+	o.LogStartKnown = d.foundOffset(logStarts, p) >= 0
 }
 
 // cleanState returns and forgets the state of a log at the last clean shutdown. It returns nil if there is none.

@@ -13,8 +13,8 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// A startsFile is the file gregor-log-starts of a directory. It does not exist until a log start offset is above the
-// base offset of the log's first segment.
+// A startsFile is the file gregor-log-starts of a directory. It does not exist until a log is tiered or its log start
+// offset is above the base offset of its first segment.
 type startsFile struct {
 	// token is a channel of capacity 1 that locks the fields below. It is held across a sync while requests wait for
 	// it, and waiting on a mutex would stop the virtual clock of tests.
@@ -107,7 +107,7 @@ func (m *Manager) appendLogStart(d *dir, l *commitlog.Log) (listed bool, err err
 	start, needed := l.StoredLogStart()
 	stored, listed := f.entries[p]
 	switch {
-	case stored.Offset == start.Offset || stored.Offset < start.Offset && !needed:
+	case stored.Offset == start.Offset && (listed || !needed) || stored.Offset < start.Offset && !needed:
 		return listed, nil
 	case f.size == 0 || f.appended >= max(appendedMin, len(f.entries)):
 		_, err := m.replaceLogStartsLocked(d)
@@ -162,7 +162,7 @@ func (m *Manager) replaceLogStartsLocked(d *dir) (map[topic.Partition]int64, err
 
 // resolveLogStarts reads gregor-log-starts at startup and uses it to correct the entries of Kafka's checkpoint in read.
 // It reports whether the files must be rewritten.
-func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets) (outdated bool, err error) {
+func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, configOf func(topic string) commitlog.Config) (outdated bool, err error) {
 	path := d.file(checkpoint.LogStarts)
 	table, err := checkpoint.ReadLogStarts(m.cfg.FS, path)
 	if vfs.FaultOf(err) == vfs.ProcessFault {
@@ -182,8 +182,10 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets) 
 	for _, at := range live {
 		p := at.Partition
 		listed := read[logStarts][p]
+		own, stored := table.Entries[p]
 		start, err := table.Resolve(m.cfg.FS, checkpoint.FoundLog{
 			Partition: p, Dir: at.Path, TopicID: at.TopicID, LogStart: listed, RecoveryPoint: read[recoveryPoints][p], Clean: d.startedClean,
+			Tiered: own.Offset != listed && configOf(p.Topic).Tiered, // the configuration matters only if the files disagree
 		})
 		if vfs.FaultOf(err) == vfs.ProcessFault {
 			return false, err
@@ -193,10 +195,9 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets) 
 		if start != listed && (d.startedClean || start < listed) { // after a crash Kafka's file may just lag
 			m.logger.Error(checkpoint.LogStartOffsets+" is missing or corrupt; the log start offset is restored", "dir", d.path, "partition", p, "found", listed, "restored", start)
 		}
-		if start != listed {
+		if start != listed || stored && start == own.Offset { // a tiered log also needs an entry of 0
 			read[logStarts][p] = start
 		}
-		own := table.Entries[p]
 		outdated = outdated || start != listed || start != own.Offset || start > 0 && own.TopicID != at.TopicID
 	}
 	return outdated, nil

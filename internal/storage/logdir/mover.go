@@ -249,12 +249,19 @@ func appendCopied(to *commitlog.Log, set []byte) error {
 func align(from, to *commitlog.Log) error {
 	live, copied := from.Offsets(), to.Offsets()
 	switch {
+	case live.LogStart < live.LocalStart() && (copied.End < live.LocalStart() || to.RestartIncomplete() && !from.RestartIncomplete()):
+		r, err := from.RemoteState()
+		if err != nil {
+			return err
+		}
+		return to.RestartAfter(r)
 	case copied.End < live.LogStart:
 		return to.TruncateFullyAndStartAt(live.LogStart)
 	case copied.End > live.End:
 		return to.TruncateTo(live.End)
 	}
 	to.SetHighWatermark(live.HighWatermark)
+	to.SetTieredEnd(from.TieredEnd())
 	if start := min(live.LogStart, to.Offsets().HighWatermark); start > copied.LogStart {
 		return to.IncrementLogStart(start)
 	}

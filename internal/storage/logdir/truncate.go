@@ -13,7 +13,7 @@ import (
 
 // TruncateTo truncates a log to an offset. No checkpoint is above its new end afterwards.
 func (m *Manager) TruncateTo(p topic.Partition, offset int64) error {
-	return m.truncate(p, offset, func(entry) int64 { return offset }, func(l *commitlog.Log) error { return l.TruncateTo(offset) })
+	return m.truncate(p, offset, func(e entry) int64 { return e.log.Offsets().TruncationEnd(offset) }, func(l *commitlog.Log) error { return l.TruncateTo(offset) })
 }
 
 // TruncateFullyAndStartAt empties a log, which continues at an offset.
@@ -25,6 +25,18 @@ func (m *Manager) TruncateFullyAndStartAt(p topic.Partition, offset int64) error
 		return 0
 	}
 	return m.truncate(p, offset, stays, func(l *commitlog.Log) error { return l.TruncateFullyAndStartAt(offset) })
+}
+
+// RestartAfter empties a tiered log, which continues after its remote records.
+func (m *Manager) RestartAfter(p topic.Partition, r commitlog.RemoteState) error {
+	if err := r.Validate(); err != nil {
+		return fmt.Errorf("%v: %w", p, err)
+	}
+	// This stores the log start offset first, because the files of the restarted log do not show it.
+	if err := m.TruncateFullyAndStartAt(p, r.LogStart); err != nil {
+		return err
+	}
+	return m.truncate(p, r.End, func(entry) int64 { return r.LogStart }, func(l *commitlog.Log) error { return l.RestartAfter(r) })
 }
 
 // truncate lowers the checkpoints before any record is removed, so that a crash does not look like data loss. stays
@@ -74,10 +86,14 @@ type truncations struct {
 const rewritesMax = 8
 
 // lowerCheckpoints ensures that no checkpointed offset of a log is above the log's actual offset. A lower one is safe
-// and is left for the periodic checkpoint.
+// and is left for the periodic checkpoint, except for the log start offset of a tiered log.
 func (m *Manager) lowerCheckpoints(e entry) error {
-	if err := m.lowerKafkaCheckpoints(e); err != nil || e.dir.starts.offset(e.log.Partition()) <= e.log.Offsets().LogStart {
+	if err := m.lowerKafkaCheckpoints(e); err != nil {
 		return err
+	}
+	stored, start := e.dir.starts.offset(e.log.Partition()), e.log.Offsets().LogStart
+	if stored == start || stored < start && !e.log.Tiered() {
+		return nil
 	}
 	return m.storeLogStart(e.dir, e.log, true)
 }

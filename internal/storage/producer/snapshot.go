@@ -60,8 +60,8 @@ func (p *entry) encode(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(p.txn.Offset))
 }
 
-// decodeSnapshot is the inverse of Encode. end is the offset in the name of the file.
-func decodeSnapshot(b []byte, end int64) (*State, error) {
+// DecodeSnapshot is the inverse of Encode. end is the offset in the name of the file.
+func DecodeSnapshot(b []byte, end int64) (*State, error) {
 	if len(b) < snapshotHeaderSize {
 		return nil, fmt.Errorf("producer snapshot of %d bytes is too short", len(b))
 	}
@@ -183,7 +183,7 @@ func (s *Snapshots) Load(logStart, end int64, cutoff int64) (*State, error) {
 		}
 		data, err := vfs.ReadFile(s.FS, s.Path(offset), snapshotSizeMax)
 		if err == nil {
-			if state, err := decodeSnapshot(data, offset); err == nil {
+			if state, err := DecodeSnapshot(data, offset); err == nil {
 				state.Expire(cutoff)
 				return state, nil
 			}
@@ -228,7 +228,7 @@ func (s *Snapshots) Read(offset int64) (*State, error) {
 		}
 		return nil, err
 	}
-	state, _ := decodeSnapshot(data, offset)
+	state, _ := DecodeSnapshot(data, offset)
 	return state, nil
 }
 

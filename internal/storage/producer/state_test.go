@@ -197,7 +197,7 @@ func TestSnapshotVectors(t *testing.T) {
 	s.insertOpen(p)
 	f(s, "00010ab1918e000000010000000000000fa00003000000130000000000000068000000020000018bcfe56800000000020000000000000064")
 
-	again, err := decodeSnapshot(s.Encode(), 105)
+	again, err := DecodeSnapshot(s.Encode(), 105)
 	must(t, err)
 	if diff := cmp.Diff(s.Infos(), again.Infos()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
@@ -219,11 +219,11 @@ func FuzzDecodeSnapshot(f *testing.F) {
 	f.Add(s.Encode())
 	f.Add([]byte{0, 1, 0, 0, 0, 0, 0x7f, 0xff, 0xff, 0xff})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		s, err := decodeSnapshot(b, 9)
+		s, err := DecodeSnapshot(b, 9)
 		if err != nil {
 			return
 		}
-		again, err := decodeSnapshot(s.Encode(), 9)
+		again, err := DecodeSnapshot(s.Encode(), 9)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -38,7 +38,7 @@ func (f *Findings) extent() extent {
 		return x
 	}
 	switch {
-	case x.front >= 0:
+	case x.front >= 0, f.options.Tiered:
 	case x.logStart > 0:
 		x.front = x.logStart
 	default:
@@ -49,6 +49,16 @@ func (f *Findings) extent() extent {
 	}
 	x.newActive = x.front >= 0
 	return x
+}
+
+// TieredLogStart returns the log start offset of a tiered log, given its checkpoint entry and its first local offset.
+// It is not raised to the first segment (KAFKA-15351). Without an entry, the topic became tiered while the broker was
+// down, or the checkpoints are lost. The first leader epoch then starts at the log start or below it.
+func TieredLogStart(entry int64, known bool, epochs []checkpoint.EpochEntry, localStart int64) int64 {
+	if entry == 0 && !known && len(epochs) > 0 {
+		return min(epochs[0].StartOffset, localStart)
+	}
+	return entry
 }
 
 // endOf returns the offset at which the range of segments[i] ends.

@@ -93,6 +93,9 @@ func NewPlan(f *Findings) *Plan {
 	switch {
 	case f.dir == nil:
 		p.planNewDirectory(resolveLogEnd(f.end))
+		if o := f.options; o.Tiered {
+			p.LogStart = min(o.LogStart, p.End)
+		}
 	case f.swap != nil:
 		p.planSwap(f.swap, f.dir)
 	case f.overflow != nil:
@@ -108,6 +111,9 @@ func NewPlan(f *Findings) *Plan {
 		p.planTransactions(f, bases, lost)
 		p.planCleanup(f, bases)
 		p.LogStart, p.End, p.RecoveryPoint = max(x.logStart, bases[0]), x.end, x.end
+		if o := f.options; o.Tiered {
+			p.LogStart = TieredLogStart(x.logStart, o.LogStartKnown, f.epochs.Entries(), p.LogStart)
+		}
 		if f.recoverFrom >= 0 && !(x.newActive && x.logStart == x.end) {
 			p.RecoveryPoint = min(f.recoveryPoint(), x.end)
 		}

@@ -20,9 +20,11 @@ type Options struct {
 	Segment   segment.Config
 	Compact   bool // cleanup.policy includes compact
 	Durable   bool // flush.messages is 1, so no record after an unsynced byte was acknowledged or consumed
+	Tiered    bool // the offsets between the log start and the first segment are in remote storage, and not lost
 
 	// RecoveryPoint, HighWatermark and LogStart come from the checkpoints of the log directory. 0 means no entry.
 	RecoveryPoint, HighWatermark, LogStart int64
+	LogStartKnown                          bool // LogStart has an entry, even if it is 0
 
 	// Clean is true if the last shutdown was clean.
 	Clean bool

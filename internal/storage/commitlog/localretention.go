@@ -1,0 +1,91 @@
+package commitlog
+
+import (
+	"fmt"
+	"time"
+)
+
+// Values of the tiering keys that stand for another key.
+const (
+	AsTotalRetention = -2 // in local.retention.ms and local.retention.bytes
+	AsLocalRetention = -1 // in remote.copy.lag.ms and remote.copy.lag.bytes
+)
+
+// LocalRetention returns the limits of a tiered log's local segments. A negative value is no limit.
+func (c *Config) LocalRetention() (ms, bytes int64) {
+	return orElse(c.LocalRetentionMs, AsTotalRetention, c.RetentionMs), orElse(c.LocalRetentionBytes, AsTotalRetention, c.RetentionBytes)
+}
+
+// copyLag returns how long uploads are delayed. A negative value is no limit.
+func (c *Config) copyLag() (ms, bytes int64) {
+	ms, bytes = c.LocalRetention()
+	return orElse(c.CopyLagMs, AsLocalRetention, ms), orElse(c.CopyLagBytes, AsLocalRetention, bytes)
+}
+
+func orElse(value, unset, other int64) int64 {
+	if value == unset {
+		return other
+	}
+	return value
+}
+
+// expireTiered applies total retention to the local segments of a tiered log by raising its log start, whether or not
+// they are uploaded, so that the disk does not fill while the store is down (KAFKA-19952). While older records are
+// remote, only retention.bytes applies: a local segment with old timestamps must not expire the records before it.
+// The log start is stored in any case, because the segments that are deleted next no longer show it.
+func (l *Log) expireTiered(now time.Time) error {
+	o, c := l.offsets.Load(), l.Config()
+	infos, err := o.retentionInfos()
+	if err != nil {
+		return fmt.Errorf("%v: %w", l.partition, err)
+	}
+	if o.LogStart < o.LocalStart() {
+		c.RetentionMs = -1
+	}
+	start := o.LogStart
+	if count, reason := expired(infos, &c, o.LogStart, o.HighWatermark, now); count > 0 && infos[count-1].end > start {
+		start = infos[count-1].end
+		if first := max(l.TieredEnd()+1, o.LogStart); first < start && !c.CopyDisabled {
+			l.logger.Info("retention expires records that are not known to be in remote storage", "partition", l.partition, "first", first, "end", start, "reason", reason)
+		}
+	}
+	return l.IncrementLogStart(start)
+}
+
+// expiredLocally returns how many of the oldest segments of a tiered log to delete: those below the log start, and
+// those beyond local retention that end at or below uploaded. roll is true if only the active segment is left and it
+// is beyond local retention too, because it cannot be uploaded before it is sealed.
+func expiredLocally(segments []retentionInfo, c *Config, logStart, uploaded int64, now time.Time) (count int, reason string, roll bool) {
+	used := func(s retentionInfo) bool { return !s.last || s.size > 0 }
+	for count < len(segments) && segments[count].end <= logStart && used(segments[count]) {
+		count, reason = count+1, "log start offset"
+	}
+	ms, bytes := c.LocalRetention()
+	due, rule := count, ""
+	if n := beyondSize(segments[due:], bytes, used); n > 0 {
+		due, rule = due+n, "local.retention.bytes"
+	}
+	if n := beyondTime(segments[due:], ms, now, used); n > 0 {
+		due, rule = due+n, "local.retention.ms"
+	}
+	for count < due && segments[count].end <= uploaded {
+		count, reason = count+1, rule
+	}
+	return count, reason, count < due && segments[count].last && !c.CopyDisabled
+}
+
+// planLocalRetention applies expiredLocally to the log. A segment whose largest timestamp is in the future counts by
+// the time of its file, or it would keep all later segments on the disk (KAFKA-20609).
+func (l *Log) planLocalRetention(o *Offsets, infos []retentionInfo, c *Config, now time.Time) (count int, reason string, roll bool, err error) {
+	for i := range infos {
+		if infos[i].largest > now.UnixMilli() {
+			modified, err := o.segments[i].ModTime()
+			if err != nil {
+				return 0, "", false, err
+			}
+			infos[i].largest = modified.UnixMilli()
+		}
+	}
+	count, reason, roll = expiredLocally(infos, c, o.LogStart, min(l.TieredEnd()+1, o.LastStable), now)
+	return count, reason, roll, nil
+}

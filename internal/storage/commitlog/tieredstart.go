@@ -1,0 +1,109 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
+)
+
+// A RemoteState is what a tiered log must know about its remote records to continue after them.
+type RemoteState struct {
+	LogStart int64
+	End      int64                   // offset after the last remote record; the local log starts here
+	Epochs   []checkpoint.EpochEntry // from the log start, or earlier, to End
+	Snapshot []byte                  // the producer snapshot at End
+}
+
+// Validate reports why a log cannot start from the state.
+func (r *RemoteState) Validate() error {
+	_, err := r.producers()
+	return err
+}
+
+func (r *RemoteState) producers() (*producer.State, error) {
+	if r.LogStart < 0 || r.End < r.LogStart {
+		return nil, fmt.Errorf("%w: the remote records end at %d, but the log starts at %d", ErrOffsetOutOfRange, r.End, r.LogStart)
+	}
+	state, err := producer.DecodeSnapshot(r.Snapshot, r.End)
+	if err != nil {
+		return nil, fmt.Errorf("producer snapshot at offset %d: %w", r.End, err)
+	}
+	return state, nil
+}
+
+// RestartAfter removes all local data and continues the log after its remote records. As for TruncateFullyAndStartAt,
+// the caller must have lowered the checkpoints. The new state is durable when RestartAfter returns. The leader epochs
+// are written last, so that a crash before that leaves a log for which RestartIncomplete is true.
+func (l *Log) RestartAfter(r RemoteState) error {
+	state, err := r.producers()
+	if err != nil {
+		return fmt.Errorf("%v: %w", l.partition, err)
+	}
+	if err := l.prepare(); err != nil {
+		return err
+	}
+	l.files.Lock()
+	defer l.files.Unlock()
+	l.mu.Lock()
+	if !l.Tiered() {
+		l.mu.Unlock()
+		return fmt.Errorf("%v: cannot start after remote records, because tiered storage is off for the topic or this broker", l.partition)
+	}
+	err = l.restartAfterLocked(&r, state)
+	l.mu.Unlock()
+	if err != nil {
+		return l.fail("restart after the remote records", err)
+	}
+	return l.Flush()
+}
+
+func (l *Log) restartAfterLocked(r *RemoteState, state *producer.State) error {
+	if err := l.usableLocked(); err != nil {
+		return err
+	}
+	if err := l.restartLocked(r.End, r.LogStart); err != nil {
+		return err
+	}
+	l.mu.producers = state
+	l.offsets.publish(l.offsets.next(), state)
+	if err := l.mu.snapshots.Write(state); err != nil {
+		return err
+	}
+	if err := errors.Join(producer.SyncSnapshot(l.fs, l.mu.snapshots.Path(r.End)), l.fs.SyncDir(l.dirLocked())); err != nil {
+		return err
+	}
+	l.epochs.Replace(r.Epochs)
+	l.epochs.TruncateFromEnd(r.End)
+	l.epochs.TruncateFromStart(r.LogStart)
+	l.uploaded.Store(r.End)
+	return nil
+}
+
+// RestartIncomplete reports whether the log has remote offsets, but neither local records nor leader epochs. A crash
+// during RestartAfter leaves it so, and its producer state may be missing too.
+func (l *Log) RestartIncomplete() bool {
+	o := l.offsets.Load()
+	return o.LogStart < o.End && o.LocalStart() == o.End && len(l.epochs.Entries()) == 0
+}
+
+// RemoteState returns the state with which a copy of this log starts at its first segment. LogStart must be below that
+// segment.
+func (l *Log) RemoteState() (RemoteState, error) {
+	epochs, snapshots, o := l.Epochs(), l.snapshotsNow(), l.offsets.Load()
+	r := RemoteState{LogStart: o.LogStart, End: o.LocalStart(), Epochs: slices.Clone(epochs)}
+	state, err := snapshots.Read(r.End)
+	if err != nil {
+		return r, fmt.Errorf("%v: %w", l.partition, err)
+	}
+	if state == nil && l.offsets.Load().LocalStart() != r.End {
+		return l.RemoteState() // retention has just deleted the snapshot
+	}
+	if state == nil {
+		state = producer.NewState(r.End) // CopyStateFrom adds the producers
+	}
+	r.Snapshot = state.Encode()
+	return r, nil
+}
