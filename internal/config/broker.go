@@ -35,7 +35,8 @@ type Broker struct {
 	// topic holds the value of each topic key for topics that do not set it.
 	topic map[string]string
 
-	tier *Tier // see Tier
+	tier    *Tier // see Tier
+	tierErr error // see TierError
 }
 
 // Format implements fmt.Formatter. It hides the whole configuration, so that passwords never appear in a log or a
@@ -55,7 +56,7 @@ func Default() *Broker {
 // entries, which another release may have stored. If the remaining values contradict each other, it returns b.
 func (b *Broker) With(cluster, node map[string]string) (*Broker, []error) {
 	var rejected []error
-	next := &Broker{static: b.static, tier: b.tier, cluster: keepValid(cluster, &rejected), node: keepValid(node, &rejected)}
+	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, cluster: keepValid(cluster, &rejected), node: keepValid(node, &rejected)}
 	next.resolveTopics()
 	if err := next.checkCombinations(); err != nil {
 		return b, append(rejected, err)

@@ -181,7 +181,6 @@ func TestParseWarnings(t *testing.T) {
 	f("retention.ms=1", "unknown configuration keys, ignored: retention.ms (a topic key; did you mean log.retention.ms?)")
 	f("num.io.threads=4\nlistener.name.plaintext.num.network.threads=2\nshare.coordinator.state.topic.min.isr=1")
 	f("remote.log.storage.system.enable=FALSE\nmetric.reporters=\nreplica.selector.class=org.apache.kafka.common.replica.LeaderSelector")
-	f("remote.log.storage.system.enable=true", "Kafka keys that have no effect in gregor, because it does not implement tiered storage: remote.log.storage.system.enable")
 	for _, key := range []string{"create.topic.policy.class.name", "alter.config.policy.class.name"} {
 		f(key+"=a.B", "server.properties:1: "+key+"=a.B: the policy is not enforced, because gregor cannot load Java classes; restrict these requests with ACLs instead")
 	}

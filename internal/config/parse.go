@@ -38,7 +38,7 @@ const DefaultDataDir = "gregor-data"
 
 // Load validates a configuration and returns all its problems. If they include errors, the Broker lacks the invalid
 // values and must not be used to start a node. Load changes no file. It inspects a path only if its spelling is
-// ambiguous.
+// ambiguous, or if Kafka's keys for tiered storage are set.
 func Load(in Input) (*Broker, *Report) {
 	r := &Report{variableOf: in.VariableOf}
 	b := &Broker{static: make(map[string]string)}
@@ -61,6 +61,7 @@ func Load(in Input) (*Broker, *Report) {
 		}
 	}
 	b.copyNodeID()
+	r.loadTier(b, in.FS)
 	b.resolveTopics()
 	r.checkOptionalClasses(b)
 	for _, err := range slices.Concat(b.combinationErrors(), b.staticErrors()) {
@@ -97,7 +98,7 @@ func LoadFile(in Input) (*Broker, *Report, error) {
 func (r *Report) check(s *setting) (canon string, ok bool) {
 	k, known := Lookup(ScopeBroker, s.name)
 	switch {
-	case strings.HasPrefix(s.name, providersKey+"."):
+	case strings.HasPrefix(s.name, providersKey+"."), !known && r.isPluginKey(s.name):
 		return s.value, true
 	case !known:
 		r.addUnknown(s)

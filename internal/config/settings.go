@@ -46,8 +46,12 @@ func (s *setting) shown() string {
 	return s.name + "=" + trim(s.raw)
 }
 
-// secret reports whether the key holds a password, or is unknown and might.
+// secret reports whether the key holds a password, or is unknown and might. A URL of a store that is not valid might too.
 func (s *setting) secret() bool {
+	if s.name == TierKey {
+		_, err := ParseTierURL(trim(s.value))
+		return err != nil
+	}
 	k, known := Lookup(ScopeBroker, s.name)
 	return known && k.Sensitive() || !known && !slices.Contains(clientWords, s.name)
 }

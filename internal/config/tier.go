@@ -16,13 +16,16 @@ type Tier struct {
 	URL string
 	// Key is the configuration key that names the bucket or the folder.
 	Key string
+	// Optional is set if a release that ignored these keys may have started the node. A store that rejects the settings
+	// then prevents the startup only if there are tiered topics.
+	Optional bool
 
 	// Exactly one of Folder and S3 is set.
 	Folder string
 	S3     *S3
 
-	// LocalLayout selects the layout of Kafka's LocalTieredStorage instead of that of Aiven's plugin. Folder is then
-	// the directory kafka-tiered-storage itself.
+	// LocalLayout selects the layout of Kafka's LocalTieredStorage instead of that of Aiven's plugin. Folder then
+	// contains the directory kafka-tiered-storage.
 	LocalLayout bool
 	// Prefix starts the key of every object. The store does not add it, and no slash is added after it.
 	Prefix string
@@ -48,7 +51,11 @@ type Tier struct {
 }
 
 // A KeyPair names the PEM files of an RSA key pair.
-type KeyPair struct{ ID, PublicKeyFile, PrivateKeyFile string }
+type KeyPair struct {
+	ID, PublicKeyFile, PrivateKeyFile string
+
+	Key string // the common prefix of the configuration keys of the two files, for messages
+}
 
 // TierMetadata configures the topic __remote_log_metadata.
 type TierMetadata struct {
@@ -97,7 +104,7 @@ type S3 struct {
 	Checksums            bool   // sign the SHA-256 of each upload, in addition to sending its MD5
 
 	// Keys holds the configuration keys of some settings, for messages.
-	Keys struct{ Region, Endpoint, Credentials string }
+	Keys struct{ Region, Endpoint, StorageClass, Credentials, CredentialsProvider string }
 }
 
 // A CredentialSource says where the S3 client finds its credentials.
@@ -118,3 +125,6 @@ const (
 
 // Tier returns the configuration of tiered storage. It is nil if tiered storage is off, or if its settings are unusable.
 func (b *Broker) Tier() *Tier { return b.tier }
+
+// TierError returns the first problem of the settings if it has turned tiered storage off, and otherwise nil.
+func (b *Broker) TierError() error { return b.tierErr }

@@ -22,6 +22,7 @@ var readHere = []string{
 	"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "cordoned.log.dirs", "gregor.http.listener",
 	"max.connections.per.ip.overrides", "controller.quorum.voters", "controller.quorum.auto.join.enable", "group.consumer.assignors",
 	"client.quota.callback.class",
+	TierKey, tierEnableKey, storageClassKey, storagePrefixKey, catalogClassKey, catalogPrefixKey,
 	"group.streams.assignors", "group.streams.assignor.name", "group.streams.topology.description.plugin.class",
 	"group.streams.min.assignment.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.min.session.timeout.ms",
 	"group.streams.max.assignment.interval.ms", "group.streams.max.heartbeat.interval.ms", "group.streams.max.session.timeout.ms",
