@@ -17,10 +17,14 @@ var factorKeys = map[string]string{
 	topic.ConsumerOffsets:  "offsets.topic.replication.factor",
 	topic.TransactionState: "transaction.state.log.replication.factor",
 	topic.ShareGroupState:  "share.coordinator.state.topic.replication.factor",
+
+	topic.RemoteLogMetadata: "rlmm.config.remote.log.metadata.topic.replication.factor",
 }
 
 // minISRTopics maps the internal topics that have their own min.insync.replicas to the state that they store.
-var minISRTopics = map[string]string{topic.TransactionState: "transactions", topic.ShareGroupState: "share groups"}
+var minISRTopics = map[string]string{
+	topic.TransactionState: "transactions", topic.ShareGroupState: "share groups", topic.RemoteLogMetadata: "tiered storage",
+}
 
 const (
 	internalReplicas = 3 // Kafka's default for these replication factors
@@ -96,8 +100,8 @@ func (c *Client) automaticTopics(ctx context.Context, s *clusterState) (names []
 	for name, key := range factorKeys {
 		setByOperator := func(broker kadm.ResourceConfig) bool {
 			_, isGregor := findConfig(kadm.ResourceConfigs{broker}, ManualFactorsKey)
-			factor, _ := findConfig(kadm.ResourceConfigs{broker}, key)
-			return !isGregor || factor.Source != kmsg.ConfigSourceDefaultConfig
+			factor, described := findConfig(kadm.ResourceConfigs{broker}, key) // a plugin's key is described only if it is set
+			return !isGregor || described && factor.Source != kmsg.ConfigSourceDefaultConfig
 		}
 		if !slices.ContainsFunc(described, setByOperator) {
 			names = append(names, name)

@@ -46,8 +46,30 @@ func NewTopic(c *config.Broker, img *metadata.Image, name string) controller.New
 			t.Configs["retention.bytes"] = new("-1")
 		}
 		return t
+	case topic.RemoteLogMetadata:
+		if tier := c.Tier(); tier != nil {
+			return remoteLogTopic(c, tier.Metadata, brokers)
+		}
 	}
 	return controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
+}
+
+// remoteLogTopic returns the settings of __remote_log_metadata.
+func remoteLogTopic(c *config.Broker, m config.TierMetadata, brokers int) controller.NewTopic {
+	t := internalTopic(topic.RemoteLogMetadata, m.Partitions, m.ReplicationFactor(brokers), map[string]string{
+		"cleanup.policy":        "delete",
+		"retention.ms":          strconv.FormatInt(m.RetentionMs, 10),
+		"remote.storage.enable": "false",
+		"min.insync.replicas":   strconv.Itoa(m.MinISR(brokers)),
+	})
+	// Unlike Kafka, do not let the broker's defaults delete live metadata.
+	if c.Long("log.retention.bytes") >= 0 {
+		t.Configs["retention.bytes"] = new("-1")
+	}
+	if c.Bool("unclean.leader.election.enable") {
+		t.Configs["unclean.leader.election.enable"] = new("false")
+	}
+	return t
 }
 
 // internalTopic returns the settings of an internal topic.

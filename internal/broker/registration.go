@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -22,6 +23,9 @@ const waitNotice = 5 * time.Second
 func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.env.Random("incarnations"))}
 	r.Features = append(metadata.BrokerFeatures(), controller.AnnouncedSettings(c.Int)...)
+	if t := c.Tier(); t != nil {
+		r.Features = append(r.Features, controller.AnnouncedTierSettings(t.Metadata.ReplicationFactor(math.MaxInt), t.Metadata.MinISR(math.MaxInt))...)
+	}
 	if b.detectsSilence(c) {
 		r.Features = append(r.Features, liveness.Announce(b.heartbeatInterval(c)))
 	}

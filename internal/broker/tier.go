@@ -4,14 +4,19 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 
 // tiering holds the components of tiered storage. A broker without tiered storage has none.
 type tiering struct {
 	store   *tier.Store
 	storage *remote.Storage
+
+	catalog    *catalog.Catalog
+	catalogLog *rpc.RemoteLogMetadata
 }
 
 // makeTier creates the components of tiered storage, if it is configured. It runs before makeReplicas.
@@ -35,6 +40,7 @@ func (b *Broker) makeTier(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	b.tier = &tiering{store: store, storage: storage}
+	b.makeCatalog(c)
 	b.onStop("remote storage", func(context.Context) error {
 		storage.Close()
 		store.Close()

@@ -15,6 +15,8 @@ const (
 	transactionMinISRKey = "transaction.state.log.min.isr"
 	shareFactorKey       = "share.coordinator.state.topic.replication.factor"
 	shareMinISRKey       = "share.coordinator.state.topic.min.isr"
+	tierFactorKey        = "rlmm.config.remote.log.metadata.topic.replication.factor"
+	tierMinISRKey        = "rlmm.config.remote.log.metadata.topic.min.isr"
 	minISRKey            = "min.insync.replicas"
 )
 
@@ -25,9 +27,18 @@ const settingPrefix = "gregor.setting."
 // supports the levels from 0 to the value of its key and is never finalized, so Kafka's controllers store and ignore it.
 func AnnouncedSettings(value func(key string) int) (features []metadata.BrokerFeature) {
 	for _, key := range []string{offsetsFactorKey, transactionFactorKey, transactionMinISRKey, shareFactorKey, shareMinISRKey, minISRKey} {
-		features = append(features, metadata.BrokerFeature{Name: settingPrefix + key, MaxSupportedVersion: int16(min(value(key), math.MaxInt16))})
+		features = append(features, announcement(key, value(key)))
 	}
 	return features
+}
+
+// AnnouncedTierSettings returns the features that a broker with tiered storage adds, for __remote_log_metadata.
+func AnnouncedTierSettings(replicationFactor, minISR int) []metadata.BrokerFeature {
+	return []metadata.BrokerFeature{announcement(tierFactorKey, replicationFactor), announcement(tierMinISRKey, minISR)}
+}
+
+func announcement(key string, value int) metadata.BrokerFeature {
+	return metadata.BrokerFeature{Name: settingPrefix + key, MaxSupportedVersion: int16(min(value, math.MaxInt16))}
 }
 
 // announced returns a broker's value of a key, or 0 for a broker that announces none, such as one of Apache Kafka.

@@ -24,9 +24,11 @@ type internalSetting struct {
 var (
 	internalFactors = []internalSetting{
 		{topic.ConsumerOffsets, offsetsFactorKey, 3}, {topic.TransactionState, transactionFactorKey, 3}, {topic.ShareGroupState, shareFactorKey, 3},
+		{topic.RemoteLogMetadata, tierFactorKey, 3},
 	}
 	transactionMinISR = internalSetting{topic.TransactionState, transactionMinISRKey, 2}
 	shareMinISR       = internalSetting{topic.ShareGroupState, shareMinISRKey, 2}
+	tierMinISR        = internalSetting{topic.RemoteLogMetadata, tierMinISRKey, 2}
 )
 
 // manualKey lists the keys of the internal settings that an operator has lowered by hand.
@@ -118,6 +120,7 @@ func (m *manualChoices) minISR(name, value string) {
 	if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil {
 		m.add(transactionMinISR, name, n)
 		m.add(shareMinISR, name, n)
+		m.add(tierMinISR, name, n)
 	}
 }
 

@@ -113,10 +113,10 @@ func (p *repairPlanner) loadBrokers(percent int, tight bool) {
 }
 
 // add schedules moves. The partitions with the fewest in-sync replicas come first, and among those the internal topics, because
-// all groups or transactions depend on them.
+// all groups, transactions or tiered topics depend on them.
 func (p *repairPlanner) add(moves []balance.Move) {
 	rank := func(m balance.Move) int {
-		if topic.IsInternal(p.cluster.Partitions[m.Index].Topic) {
+		if topic.IsBrokerState(p.cluster.Partitions[m.Index].Topic) {
 			return 2 * len(p.partitions[m.Index].ISR)
 		}
 		return 2*len(p.partitions[m.Index].ISR) + 1

@@ -147,7 +147,7 @@ func (s *RepairSettings) patience() time.Duration { return min(s.Absence, patien
 func holders(img *metadata.Image, internalTopics bool) []int32 {
 	var ids []int32
 	for t := range img.Topics() {
-		if !internalTopics && topic.IsInternal(t.Name) {
+		if !internalTopics && topic.IsBrokerState(t.Name) {
 			continue
 		}
 		for _, p := range t.Partitions {

@@ -19,6 +19,7 @@ var upkeepSteps = []upkeepStep{
 	{"adding replicas to internal topics because the cluster has grown", growInternalTopics},
 	{"raising min.insync.replicas of __transaction_state because it has enough replicas now", transactionMinISR.raiseMinISR},
 	{"raising min.insync.replicas of __share_group_state because it has enough replicas now", shareMinISR.raiseMinISR},
+	{"raising min.insync.replicas of __remote_log_metadata because it has enough replicas now", tierMinISR.raiseMinISR},
 }
 
 // upkeep runs the upkeep steps on the active controller. It runs periodically, and directly after a broker is unfenced: a

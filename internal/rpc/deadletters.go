@@ -6,12 +6,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/share/deadletter"
-	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // A DeadLetterProducer appends batches to dead letter topics, on this broker or on another one. Produce may be called
@@ -27,9 +25,9 @@ type DeadLetterProducer struct {
 func (p *DeadLetterProducer) Produce(ctx context.Context, to deadletter.Destination, batch []byte) error {
 	var err error
 	if to.Leader == p.NodeID {
-		err = p.produceLocal(ctx, to, batch)
+		_, err = produceLocal(ctx, p.Local, to.Partition, to.TopicID, batch, p.Timeout)
 	} else {
-		err = p.produceRemote(ctx, to, batch)
+		_, err = produceRemote(ctx, p.Remote, to.Leader, to.Partition, to.TopicID, batch, p.Timeout)
 	}
 	if err == nil {
 		return nil
@@ -40,45 +38,6 @@ func (p *DeadLetterProducer) Produce(ctx context.Context, to deadletter.Destinat
 		return fmt.Errorf("%w: %v", deadletter.ErrTooLarge, err)
 	case noResponse || k.Retriable && k != kerr.CorruptMessage:
 		return fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
-	}
-	return err
-}
-
-func (p *DeadLetterProducer) produceLocal(ctx context.Context, to deadletter.Destination, batch []byte) error {
-	partition, err := p.Local.Partition(to.Partition)
-	if err != nil {
-		return err
-	}
-	if t := p.Local.Image().Topic(to.Partition.Topic); t == nil || t.ID != to.TopicID {
-		return replica.ErrUnknownTopicID
-	}
-	tenure := partition.Tenure()
-	info, err := partition.Append(batch, replica.AppendOptions{Origin: record.Client, AllInSync: true, LeaderEpoch: replica.NoEpoch})
-	if err != nil {
-		return err
-	}
-	return partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, time.Now().Add(p.Timeout))
-}
-
-func (p *DeadLetterProducer) produceRemote(ctx context.Context, to deadletter.Destination, batch []byte) error {
-	const version = 13
-	resp, err := p.Remote.Request(ctx, to.Leader, &kmsg.ProduceRequest{
-		Acks: -1, TimeoutMillis: int32(p.Timeout.Milliseconds()),
-		Topics: []kmsg.ProduceRequestTopic{{
-			Topic: to.Partition.Topic, TopicID: to.TopicID,
-			Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition.Partition, Records: batch}},
-		}},
-	}, version)
-	if err != nil {
-		return unreachable{fmt.Errorf("broker %d: %w", to.Leader, err)}
-	}
-	topics := resp.(*kmsg.ProduceResponse).Topics
-	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-		return errUnexpectedResponse
-	}
-	result := &topics[0].Partitions[0]
-	if err = kerr.ErrorForCode(result.ErrorCode); err != nil && result.ErrorMessage != nil {
-		return fmt.Errorf("%w: %.500s", err, *result.ErrorMessage)
 	}
 	return err
 }

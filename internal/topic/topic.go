@@ -21,6 +21,10 @@ const (
 	ShareGroupState  = "__share_group_state"
 )
 
+// RemoteLogMetadata is the topic that lists the segments in tiered storage. It is not internal, because Kafka's brokers
+// write it as ordinary clients.
+const RemoteLogMetadata = "__remote_log_metadata"
+
 // A Partition names one partition of a topic.
 type Partition struct {
 	Topic     string
@@ -80,3 +84,6 @@ func CollisionKey(name string) string { return strings.ReplaceAll(name, ".", "_"
 func IsInternal(name string) bool {
 	return name == ConsumerOffsets || name == TransactionState || name == ShareGroupState
 }
+
+// IsBrokerState reports whether the brokers create the topic to store their own state.
+func IsBrokerState(name string) bool { return IsInternal(name) || name == RemoteLogMetadata }

@@ -5,12 +5,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 var (
@@ -22,28 +25,52 @@ var (
 	ErrTransition = errors.New("the remote segment's state does not allow the change")
 )
 
+// SnapshotFile is the name of the snapshot in a log directory. Kafka ignores the file.
+const SnapshotFile = "gregor-remote-log-metadata"
+
+// Options configure a Catalog.
+type Options struct {
+	Log        Log
+	Partitions int // the configured partition count of the topic
+	NodeID     int32
+	Now        func() time.Time
+	Logger     *slog.Logger
+
+	FS       vfs.FS
+	Snapshot string // the path of the snapshot, or "" for none
+}
+
 // A Catalog is the remote log metadata of a cluster. Its methods may be called concurrently.
 type Catalog struct {
-	shard   *shard
-	writing sync.Mutex
+	o        Options
+	replay   atomic.Pointer[replay] // nil until Run has found the topic
+	wanted   chan struct{}          // see want
+	creation failure
+
+	writing sync.Mutex // makes Replay the only writer of its shard
 
 	// mu is not held while other locks are taken.
 	mu struct {
 		sync.Mutex
 		watchers []func(*View)
+		progress chan struct{} // closed by the next step of the replay; nil if no caller waits
 	}
 }
 
-// NewMemory returns a catalog without a topic, which applies every change at once. It starts no goroutine.
+// New returns a catalog that is not ready until Run is called.
+func New(o Options) *Catalog { return &Catalog{o: o, wanted: make(chan struct{}, 1)} }
+
+// NewMemory returns a catalog without a topic, which applies every change at once. Run must not be called.
 func NewMemory() *Catalog {
-	c := &Catalog{shard: newShard(0)}
-	c.shard.mu.ready = true
+	c, r := New(Options{Now: time.Now}), newReplay(uuid.Zero, 1, 1)
+	r.shards[0].setReady()
+	c.replay.Store(r)
 	return c
 }
 
 // Replay applies values of __remote_log_metadata to a catalog that NewMemory returned. It stops at a malformed value.
 func (c *Catalog) Replay(values ...[]byte) (err error) {
-	s := c.shard
+	s := c.replay.Load().shards[0]
 	c.writing.Lock()
 	for i := 0; i < len(values) && err == nil; i++ {
 		if err = s.decoded.decode(values[i]); err == nil {
@@ -78,19 +105,43 @@ func (c *Catalog) notify(views []*View) {
 // Partition returns the segments of p that this broker has replayed. It never blocks. The error matches ErrNotReady
 // until the replay has reached the end of the topic once.
 func (c *Catalog) Partition(p remote.Partition) (*View, error) {
-	v, _ := c.shard.view(p)
+	r := c.replay.Load()
+	if r == nil {
+		c.want()
+		return nil, ErrNotReady
+	}
+	if err := r.usable(); err != nil {
+		return nil, err
+	}
+	v, ready := r.shardOf(p).view(p)
+	if !ready {
+		return nil, ErrNotReady
+	}
 	return v, nil
 }
 
-// Await returns a view of p that has every change that any broker completed before the call. A new leader must call it
-// before it acts on the remote segments. It costs a request to another broker, and retries until ctx is done.
-func (c *Catalog) Await(_ context.Context, p remote.Partition) (*View, error) { return c.Partition(p) }
-
 // Partitions returns the views of all partitions that have segments, including those of deleted topics. It never
 // blocks. If some are not replayed yet, it returns the others and an error that matches ErrNotReady.
-func (c *Catalog) Partitions() ([]*View, error) {
-	views, _, _ := c.shard.published()
-	return sorted(views), nil
+// It does not create the topic, and returns nothing if the topic does not exist.
+func (c *Catalog) Partitions() (all []*View, err error) {
+	r := c.replay.Load()
+	if r == nil {
+		if t, _ := c.o.Log.Topic(); len(t.Leaders) == 0 {
+			return nil, nil
+		}
+		return nil, ErrNotReady
+	}
+	if err := r.usable(); err != nil {
+		return nil, err
+	}
+	for _, s := range r.shards {
+		if views, _, ready := s.published(); ready {
+			all = append(all, views...)
+		} else {
+			err = ErrNotReady
+		}
+	}
+	return sorted(all), err
 }
 
 // sorted removes the views without segments, and sorts the others by partition.
@@ -101,13 +152,6 @@ func sorted(views []*View) []*View {
 		return cmp.Or(cmp.Compare(p.Topic, q.Topic), uuid.Compare(p.TopicID, q.TopicID), cmp.Compare(p.Index, q.Index))
 	})
 	return views
-}
-
-func (c *Catalog) write(_ context.Context, p remote.Partition, values ...[]byte) (*View, error) {
-	if err := c.Replay(values...); err != nil {
-		return nil, err
-	}
-	return c.Partition(p)
 }
 
 // Add records that the copy of s has started, whatever s.State is. It returns when the record has been read back, and
@@ -151,7 +195,7 @@ func (c *Catalog) Update(ctx context.Context, s *remote.Segment, to remote.State
 		return fmt.Errorf("%w: segment %s cannot be updated to state %d", ErrTransition, s.ID, to)
 	}
 	u := *s
-	u.State, u.EventTimestamp = to, time.Now().UnixMilli()
+	u.State, u.BrokerID, u.EventTimestamp = to, c.o.NodeID, c.o.Now().UnixMilli()
 	v, err := c.write(ctx, s.Partition, AppendUpdate(nil, &u))
 	if err != nil {
 		return err

@@ -37,7 +37,8 @@ type position struct {
 
 // A shard is the replay of one partition of __remote_log_metadata. It has one writer at a time.
 type shard struct {
-	index int32
+	index   int32
+	failure failure // of reading the partition
 
 	// These belong to the writer.
 	partitions map[partitionKey]*partition
@@ -48,10 +49,9 @@ type shard struct {
 	// mu guards the published state. It is not held while records are applied or other locks are taken.
 	mu struct {
 		sync.Mutex
-		views    map[partitionKey]*View
-		at       position
-		ready    bool          // the replay has reached the end of the log once
-		progress chan struct{} // closed by the next change; nil if no caller waits
+		views map[partitionKey]*View
+		at    position
+		ready bool // the replay has reached the end of the log once
 	}
 }
 
@@ -156,15 +156,30 @@ func (s *shard) publish() []*View {
 		s.mu.views[keyOf(v.partition)] = v
 	}
 	s.mu.at = s.at
-	s.wakeLocked()
 	return views
 }
 
-func (s *shard) wakeLocked() {
-	if s.mu.progress != nil {
-		close(s.mu.progress)
-		s.mu.progress = nil
-	}
+// reset discards all records, and reports whether the shard was ready.
+func (s *shard) reset(at position) (wasReady bool) {
+	s.partitions, s.changed, s.at = map[partitionKey]*partition{}, nil, at
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wasReady = s.mu.ready
+	s.mu.views, s.mu.at, s.mu.ready = map[partitionKey]*View{}, at, false
+	return wasReady
+}
+
+func (s *shard) setReady() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.ready = true
+}
+
+// progress returns the published position.
+func (s *shard) progress() (at position, ready bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.at, s.mu.ready
 }
 
 // view returns the published state of p, and whether the shard is ready.

@@ -27,6 +27,14 @@ type node struct {
 	maxTimestamp    int64
 }
 
+// len returns the number of entries of a sealed tree.
+func (n *node) len() int {
+	if n == nil {
+		return 0
+	}
+	return n.count
+}
+
 func (n *node) writable() *node {
 	if !n.sealed {
 		return n

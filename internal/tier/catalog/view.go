@@ -20,12 +20,7 @@ type View struct {
 func (v *View) Partition() remote.Partition { return v.partition }
 
 // Len returns the number of segments in all states.
-func (v *View) Len() int {
-	if v.segments == nil {
-		return 0
-	}
-	return v.segments.count
-}
+func (v *View) Len() int { return v.segments.len() }
 
 // Finished returns the number and the total size of the finished segments, including those of other lineages.
 func (v *View) Finished() (segments int, bytes int64) {
