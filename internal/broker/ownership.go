@@ -84,6 +84,7 @@ func permissions(c *config.Broker) ownership.Permissions {
 func configInputs(c *config.Broker) ownership.Inputs {
 	return ownership.Inputs{
 		Roles: c.List("process.roles"), QuorumVoters: c.List("controller.quorum.voters"), BootstrapServers: c.List("controller.quorum.bootstrap.servers"),
+		Tiering: c.Tier() != nil,
 	}
 }
 
@@ -99,14 +100,16 @@ func (b *Broker) ownershipInputs(c *config.Broker, found logdir.Inspection, q *q
 	if e.Metadata.Empty {
 		e.Checkpointed = b.checkpointed(found.Dirs)
 	}
-	b.gatherTiered(&e)
+	if !e.Tiering {
+		b.gatherTiered(&e)
+	}
 	var err error
 	e.Removed, err = q.RemovedTopics(ownership.UnknownTopics(e.Image, found.Dirs))
 	e.Trimmed = q.Trimmed() // last, because the log may be trimmed at any moment
 	return e, err
 }
 
-// gatherTiered looks for signs that Kafka has used the directories with tiered storage.
+// gatherTiered looks for signs that the directories have been used with tiered storage.
 func (b *Broker) gatherTiered(e *ownership.Inputs) {
 	for _, d := range e.Logs.Dirs {
 		cache := filepath.Join(d.Path, checkpoint.RemoteIndexCache)

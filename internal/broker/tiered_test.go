@@ -11,7 +11,7 @@ func TestTieredDirectoryIsRejected(t *testing.T) {
 	b := start(t, dir)
 	createTopic(t, admin(t, b), "cold")
 	createTopic(t, admin(t, b), "local")
-	enable := "true" // only Kafka's controller accepts this
+	enable := "true" // only a controller with tiered storage accepts this
 	wait, err := b.quorum.Propose(testContext(t), b.quorum.Tail(), []metadata.Record{
 		&metadata.ConfigRecord{ResourceType: int8(metadata.ResourceTopic), ResourceName: "cold", Name: "remote.storage.enable", Value: &enable},
 	})
@@ -22,7 +22,7 @@ func TestTieredDirectoryIsRejected(t *testing.T) {
 		t.Fatal(err)
 	}
 	stop(t, b)
-	wantRejected(t, dir, dir, "remote.storage.enable=true: cold.", "gregor.accept.remote.log.loss=true")
+	wantRejected(t, dir, dir, "remote.storage.enable=true: cold.", "--tier", "gregor.accept.remote.log.loss=true")
 	if err := tryStart(t, dir, "gregor.accept.remote.log.loss=true"); err != nil {
 		t.Error(err)
 	}

@@ -269,8 +269,8 @@ func TestValidateTopic(t *testing.T) {
 	f("unknown configuration key retention.mss (did you mean retention.ms?)", "retention.mss", "1")
 	f("unknown configuration key something.else.entirely", "something.else.entirely", "1")
 	f("min.compaction.lag.ms=10: want at most max.compaction.lag.ms, which is 5", "min.compaction.lag.ms", "10", "max.compaction.lag.ms", "5")
-	f("remote.storage.enable=true: gregor has no tiered storage; want false", "remote.storage.enable", "true")
-	f("", "local.retention.ms", "20", "retention.ms", "10") // not compared, because gregor has no tiered storage
+	f("remote.storage.enable=true: tiered storage is off on this node; start all brokers and controllers with --tier or remote.log.storage.system.enable=true", "remote.storage.enable", "true")
+	f("", "local.retention.ms", "20", "retention.ms", "10") // not compared, because the topic is not tiered
 }
 
 func errorText(err error) string {

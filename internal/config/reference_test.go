@@ -50,11 +50,11 @@ func TestEveryKeyHasItsOwnDescription(t *testing.T) {
 
 func TestDescriptionGivesTheReasonForIgnoring(t *testing.T) {
 	used, _ := Lookup(ScopeBroker, "num.partitions")
-	ignored, _ := Lookup(ScopeTopic, "local.retention.ms")
+	ignored, _ := Lookup(ScopeBroker, "create.topic.policy.class.name")
 	if got := used.Description(); got != used.Doc {
 		t.Errorf("got %q, want %q", got, used.Doc)
 	}
-	if got, want := ignored.Description(), ignored.Doc+" gregor ignores this key because it does not implement tiered storage."; got != want {
+	if got, want := ignored.Description(), ignored.Doc+" gregor ignores this key because it cannot load Java classes."; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -102,10 +102,7 @@ func (t Topic) checkCombinations() error {
 	if t.String("gregor.compaction.strategy") == "header" && t.String("gregor.compaction.strategy.header") == "" {
 		return errors.New("gregor.compaction.strategy=header: want the name of the header in gregor.compaction.strategy.header")
 	}
-	if t.Bool("remote.storage.enable") {
-		return errors.New("remote.storage.enable=true: gregor has no tiered storage; want false")
-	}
-	return nil
+	return t.checkTiering()
 }
 
 // Get returns the text of a topic key; ok is false when it has no value.

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -110,6 +111,17 @@ func (o *Rules) validate(r metadata.ConfigResource, configs map[string]string) e
 	return reject(InvalidConfig, "%v", err)
 }
 
+// checkTopicChange enforces the rules that depend on a topic's previous configs.
+func checkTopicChange(r metadata.ConfigResource, before, after map[string]string) error {
+	if r.Type != metadata.ResourceTopic {
+		return nil
+	}
+	if err := config.ValidateTopicChange(before, after); err != nil {
+		return reject(InvalidConfig, "%v", err)
+	}
+	return nil
+}
+
 // CheckConfig returns the configs that a resource would have after a change, or the error with which a controller with
 // these rules would reject it.
 func (o *Rules) CheckConfig(img *metadata.Image, r AlterConfig) (map[string]string, error) {
@@ -141,7 +153,7 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 			return nil, err
 		}
 	}
-	if err := cmp.Or(keepRepairState(r, before, after), checkCordoned(r, before, after), rules.validate(r.Resource, after), checkMinISR(img, r.Resource, after)); err != nil {
+	if err := cmp.Or(keepRepairState(r, before, after), checkCordoned(r, before, after), rules.validate(r.Resource, after), checkTopicChange(r.Resource, before, after), checkMinISR(img, r.Resource, after)); err != nil {
 		return nil, err
 	}
 	if r.Replace {

@@ -20,6 +20,8 @@ type Inputs struct {
 	QuorumVoters     []string // controller.quorum.voters, id@host:port
 	BootstrapServers []string // controller.quorum.bootstrap.servers
 
+	Tiering bool // the broker has tiered storage
+
 	// Mode is the part that this node plays in the quorum.
 	Mode mode.Mode
 	// CaughtUp is set once a node that shares the metadata has everything that the quorum has committed. Until then its

@@ -127,6 +127,9 @@ func TestUnsupportedFeatures(t *testing.T) {
 	single := with(t, healthy(t, both...), tier("orders", "true"), tier("cars", " TRUE"))
 	f("tiered", single, Permissions{AcceptLoss: true, RenameStrays: true, TakeOver: true}, "true: cars, orders.", "")
 	f("tiered, accepted", single, Permissions{LocalOnly: true}, "", "true: cars, orders.")
+	configured := *single
+	configured.Tiering = true
+	f("tiered storage is configured", &configured, Permissions{}, "", "")
 	f("switched off", with(t, healthy(t, both...), tier("orders", "false")), Permissions{}, "", "")
 	f("tiered elsewhere", with(t, healthy(t, both[0]), tier("cars", "true")), Permissions{}, "", "")
 

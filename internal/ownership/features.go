@@ -14,12 +14,16 @@ func IsTiered(img *metadata.Image, topic string) bool {
 	return strings.EqualFold(strings.TrimSpace(img.TopicConfigs(topic)["remote.storage.enable"]), "true")
 }
 
-// checkTiered rejects directories with partitions of tiered topics. Their oldest records may exist only in the remote
-// store. gregor would hide those records and raise the log start offset, after which Kafka deletes them.
+// checkTiered rejects directories with partitions of tiered topics on a broker without tiered storage. Their oldest
+// records may exist only in the remote store. The broker would hide those records and raise the log start offset, after
+// which a leader with tiered storage deletes them.
 //
 // In a cluster with Kafka's controllers, a topic can become tiered while gregor has a complete replica of it. That
-// deserves only a warning, so a node that shares the metadata is rejected only if Kafka has tiered its directories.
+// deserves only a warning, so a node that shares the metadata is rejected only if its directories have been tiered.
 func (v *Result) checkTiered(e *Inputs, allowed bool) {
+	if e.Tiering {
+		return
+	}
 	tiered := make(map[string]bool)
 	for _, d := range e.Logs.Dirs {
 		for _, at := range d.Partitions {
@@ -31,10 +35,10 @@ func (v *Result) checkTiered(e *Inputs, allowed bool) {
 	if len(tiered) == 0 {
 		return
 	}
-	problem := "gregor does not support tiered storage, but these topics have remote.storage.enable=true: " + strings.Join(slices.Sorted(maps.Keys(tiered)), ", ")
+	problem := "tiered storage is not configured on this broker, but these topics have remote.storage.enable=true: " + strings.Join(slices.Sorted(maps.Keys(tiered)), ", ")
 	if !allowed && (!e.Mode.Shared() || e.RemoteIndexCache != "" || len(e.StartsBelowSegments) > 0) {
-		v.Errors = append(v.Errors, fmt.Errorf("%w: %s. Records that exist only in the remote store would be missing. Run Apache Kafka on "+
-			"these directories until the topics are deleted, reassigned to other brokers, or have tiered storage disabled. To lose their remote records permanently, start with %s",
+		v.Errors = append(v.Errors, fmt.Errorf("%w: %s. Records that exist only in the remote store would be missing. Name the store "+
+			"with --tier, or with remote.log.storage.system.enable=true and the rsm.config.* keys that Kafka used. To lose their remote records permanently, start with %s",
 			ErrRejected, problem, localOnlyFlag))
 	} else if !e.partial() {
 		v.Warnings = append(v.Warnings, problem+". Only their local records are served")

@@ -22,10 +22,12 @@ func (o *Offsets) LocalStart() int64 { return max(o.LogStart, o.segments[0].Base
 // Tiered reports Config.Tiered without copying the Config.
 func (l *Log) Tiered() bool { return l.config.Load().Tiered }
 
-// forPartition returns the configuration as it applies to a partition. As in Kafka, compacted and internal topics are
-// never tiered.
+// forPartition returns the configuration as it applies to a partition. As in Kafka, internal topics are never tiered.
+// A tiered topic can become compacted only through the broker's default. It stays tiered and is not compacted, because
+// its remote records would otherwise be deleted.
 func (c Config) forPartition(p topic.Partition) Config {
-	c.Tiered = c.Tiered && !c.Compact && !topic.IsInternal(p.Topic) && p.Topic != "__remote_log_metadata"
+	c.Tiered = c.Tiered && !topic.IsInternal(p.Topic) && p.Topic != "__remote_log_metadata"
+	c.Compact = c.Compact && !c.Tiered
 	return c
 }
 

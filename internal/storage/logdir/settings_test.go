@@ -30,6 +30,9 @@ func TestLogConfig(t *testing.T) {
 		"unclean.leader.election.enable": "true", "preallocate": "true",
 		"message.format.version": "0.10.2", "message.downconversion.enable": "false",
 		"gregor.compaction.strategy": "header", "gregor.compaction.strategy.header": "version",
+		"local.retention.ms": "16", "local.retention.bytes": "17", "remote.copy.lag.ms": "18", "remote.copy.lag.bytes": "19",
+		"remote.log.copy.disable": "true", "remote.log.delete.on.disable": "true",
+		"remote.storage.enable": "true", // the broker has no tiered storage
 	}))
 	want := commitlog.Config{
 		SegmentBytes: 1048576, SegmentMs: 2, SegmentJitterMs: 1, SegmentIndexBytes: 83,
@@ -41,6 +44,7 @@ func TestLogConfig(t *testing.T) {
 		TimestampBeforeMaxMs: 14, TimestampAfterMaxMs: 15, MinInsyncReplicas: 2,
 		UncleanLeaderElection: true, Preallocate: true,
 		CompactionStrategy: commitlog.CompactByHeader, CompactionHeader: "version",
+		LocalRetentionMs: 16, LocalRetentionBytes: 17, CopyLagMs: 18, CopyLagBytes: 19, CopyDisabled: true, DeleteOnDisable: true,
 	}
 	if d := cmp.Diff(want, got); d != "" {
 		t.Errorf("(-want +got)\n%s", d)
