@@ -19,6 +19,8 @@ var order = [][]string{
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
+	{"internal/objectstore/s3"},
+	{"internal/objectstore/connect"},
 	{"internal/security/tlsconf"},
 	{"internal/security/sasl"},
 	{"internal/admin"},
@@ -91,6 +93,7 @@ var importers = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kerr": knowsCodes,
 	"github.com/hashicorp/raft":         {"internal/quorum", "internal/quorum/metalog"},
 	"github.com/spf13/cobra":            {"cmd"},
+	"github.com/minio/minio-go/v7":      {"internal/objectstore/s3"},
 }
 
 // knowsCodes lists the packages that may use the protocol's error codes.

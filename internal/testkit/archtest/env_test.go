@@ -56,6 +56,8 @@ var takesFromProcess = map[string]string{
 	"internal/security/sasl/jaas.Runtime.property":            "only for a JAAS file that asks for the user's home or the working directory",
 	"internal/security/sasl/kerberos.Options.readTicketCache": "only for a JAAS entry that asks for the ticket cache of the process",
 
+	"internal/objectstore/s3.getenv": "AWS's variables, which minio-go also reads from the process; the configuration takes precedence",
+
 	"internal/web.dialSocket": client,
 	"internal/web.dialTCP":    client,
 	"internal/web.exists":     client,
