@@ -2,7 +2,9 @@ package remote
 
 import (
 	"cmp"
-	"crypto/rsa"
+	"errors"
+	"fmt"
+	"slices"
 	"time"
 )
 
@@ -24,6 +26,7 @@ const (
 	DefaultChunkSize = 4 << 20
 	DefaultCacheSize = 256 << 20
 
+	defaultCacheRetention  = 10 * time.Minute
 	defaultDownloads       = 32
 	defaultReadAhead       = 64 << 20
 	defaultDownloadTimeout = 2 * time.Minute
@@ -46,6 +49,7 @@ type Options struct {
 	Keys map[string]KeyPair // by ID
 
 	CacheSize       int64         // bytes of cached chunks, indexes and manifests; downloads may use half as much again
+	CacheRetention  time.Duration // an unused item is dropped after one to two such periods; negative: never
 	Downloads       int           // concurrent downloads
 	ReadAhead       int64         // bytes that are downloaded ahead of one sequential reader at most; negative: none
 	DownloadTimeout time.Duration // for one download, including the store's retries
@@ -54,13 +58,33 @@ type Options struct {
 func (o *Options) complete() {
 	o.ChunkSize = cmp.Or(o.ChunkSize, DefaultChunkSize)
 	o.CacheSize = cmp.Or(o.CacheSize, DefaultCacheSize)
+	o.CacheRetention = cmp.Or(o.CacheRetention, defaultCacheRetention)
 	o.Downloads = cmp.Or(o.Downloads, defaultDownloads)
 	o.ReadAhead = cmp.Or(o.ReadAhead, defaultReadAhead)
 	o.DownloadTimeout = cmp.Or(o.DownloadTimeout, defaultDownloadTimeout)
 }
 
-// A KeyPair wraps and unwraps the keys of segments. Uploads need Public, and reads need Private.
-type KeyPair struct {
-	Public  *rsa.PublicKey
-	Private *rsa.PrivateKey
+func (o *Options) validate() error {
+	transformed := o.Compress || o.EncryptWith != ""
+	switch {
+	case o.Layout != Aiven && o.Layout != Local:
+		return fmt.Errorf("unknown layout %d", o.Layout)
+	case o.Layout == Local && (transformed || len(o.CustomFields) > 0):
+		return errors.New("the layout of LocalTieredStorage has no compression, encryption or custom metadata")
+	case o.ChunkSize < 0 || transformed && o.ChunkSize > maxChunkSize:
+		return fmt.Errorf("chunk size %d is not between 1 and %d", o.ChunkSize, maxChunkSize)
+	case o.CacheSize < 0 || o.Downloads < 0 || o.DownloadTimeout < 0:
+		return errors.New("the cache size, the number of downloads and their timeout must not be negative")
+	}
+	for _, field := range o.CustomFields {
+		if !slices.Contains(customFields(), field) {
+			return fmt.Errorf("unknown custom metadata field %q: want one of %v", field, customFields())
+		}
+	}
+	if o.EncryptWith != "" {
+		if _, _, err := newEncryption(o.EncryptWith, o.Keys[o.EncryptWith]); err != nil {
+			return err
+		}
+	}
+	return nil
 }

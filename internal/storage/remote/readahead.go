@@ -1,0 +1,169 @@
+package remote
+
+import (
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+const (
+	maxReaders          = 4096
+	readersPerPartition = 8
+	readerLifetime      = 10 * time.Second
+
+	// These limit the work of one call of ReadAhead if segments or blocks are tiny.
+	aheadSegments = 32
+	aheadBlocks   = 4 * requestBlocks
+)
+
+// ReadAhead records that a consumer has read the bytes [from, to) of the log, and starts the downloads that it will
+// need next if it reads sequentially. following, which may be nil, yields the segments after seg. It never waits.
+//
+// The distance grows with the bytes that the consumer has read in sequence, so a single fetch causes few downloads.
+// All consumers together get a third of the cache, so that blocks are not evicted before they are read.
+func (s *Storage) ReadAhead(seg *Segment, from, to int64, following iter.Seq[Segment]) {
+	if s.options.ReadAhead < 0 || from < 0 || to <= from {
+		return
+	}
+	wanted, readers := s.readers.advance(seg, from, to, time.Now())
+	distance := min(wanted, s.options.ReadAhead, s.options.CacheSize/3/int64(readers))
+	// A long distance advances in steps of whole requests.
+	step := int64(1)
+	if distance >= 2*requestSize {
+		step = requestSize
+	}
+	if !s.readAhead(seg, to, to+distance, step) || following == nil {
+		return
+	}
+	distance -= seg.Size - to
+	if distance <= 0 {
+		return
+	}
+	n := 0
+	for next := range following {
+		ok := s.readAhead(&next, 0, distance, step)
+		distance -= next.Size
+		if n++; !ok || distance <= 0 || n == aheadSegments {
+			return
+		}
+	}
+}
+
+// readAhead starts the downloads that reads of the bytes [from, to) need. It returns false if a limit was reached.
+func (s *Storage) readAhead(seg *Segment, from, to, step int64) bool {
+	if from >= seg.Size {
+		return true
+	}
+	m := s.cachedManifest(seg)
+	if m == nil {
+		return s.options.Layout == Aiven && s.prefetchItem(seg, manifestItem, func() download {
+			d, seg := s.manifestDownload(*seg), *seg
+			d.then = func() { s.readAhead(&seg, from, to, step) }
+			return d
+		})
+	}
+	if from == 0 && !s.lacksIndex(m, OffsetIndex) &&
+		!s.prefetchItem(seg, indexItem(OffsetIndex), func() download { return s.indexDownload(*seg, m, OffsetIndex) }) {
+		return false
+	}
+	if to < seg.Size {
+		to -= to % step
+	}
+	if to <= from {
+		return true
+	}
+	first := m.at(from)
+	last := first + min(m.at(min(to, seg.Size)-1)-first, aheadBlocks)
+	return s.prefetch(seg, m, first, last, last, forReadAhead)
+}
+
+// prefetchItem starts a download if the cache lacks the item. It returns false if a limit forbids that.
+func (s *Storage) prefetchItem(seg *Segment, item int32, plan func() download) bool {
+	s.cache.mu.Lock()
+	defer s.cache.mu.Unlock()
+	return !s.cache.lacks(seg, item, forReadAhead) || s.cache.start(seg, plan(), forReadAhead)
+}
+
+// prefetch starts parallel downloads of the blocks from first to last that the cache lacks. The last request may extend
+// to the block through. It returns false if a limit was reached.
+func (s *Storage) prefetch(seg *Segment, m *manifest, first, last, through int32, p priority) bool {
+	s.cache.mu.Lock()
+	defer s.cache.mu.Unlock()
+	for i := first; i <= last; i++ {
+		if s.cache.lacks(seg, i, p) && !s.cache.start(seg, s.blockDownload(*seg, m, i, through, p), p) {
+			return false
+		}
+	}
+	return true
+}
+
+// sequentialReaders recognizes consumers by where their last read ended.
+type sequentialReaders struct {
+	mu          sync.Mutex
+	byPartition map[Partition][]sequentialReader // the most recent one is last
+	count       int
+	swept       time.Time
+}
+
+type sequentialReader struct {
+	segment    uuid.UUID
+	from, to   int64 // the last read
+	nextOffset int64 // after the segment if the last read reached its end, otherwise -1
+	bytes      int64 // read in sequence
+	seen       time.Time
+}
+
+// continuesWith allows a gap before the read, because a fetch ends with a whole batch and a caller may skip some.
+func (r *sequentialReader) continuesWith(seg *Segment, from int64) bool {
+	if r.segment == seg.ID {
+		return r.from <= from && from <= r.to+plainBlockSize
+	}
+	return seg.Start <= r.nextOffset && r.nextOffset <= seg.End
+}
+
+// advance records a read. It returns how far to read ahead, and the number of recent readers.
+func (r *sequentialReaders) advance(seg *Segment, from, to int64, now time.Time) (distance int64, readers int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byPartition == nil || now.Sub(r.swept) > readerLifetime {
+		r.sweep(now)
+	}
+	next := sequentialReader{segment: seg.ID, from: from, to: to, nextOffset: -1, bytes: to - from, seen: now}
+	if to >= seg.Size {
+		next.nextOffset = seg.End + 1
+	}
+	distance = 2 * next.bytes
+	list := r.byPartition[seg.Partition]
+	switch i := slices.IndexFunc(list, func(old sequentialReader) bool { return old.continuesWith(seg, from) }); {
+	case i >= 0:
+		if list[i].segment == seg.ID {
+			next.bytes = max(0, to-max(from, list[i].to))
+		}
+		next.bytes += list[i].bytes
+		distance, list = 8*next.bytes, slices.Delete(list, i, i+1)
+	case len(list) == readersPerPartition:
+		list = slices.Delete(list, 0, 1)
+	case r.count == maxReaders:
+		return 0, r.count
+	default:
+		r.count++
+	}
+	r.byPartition[seg.Partition] = append(list, next)
+	return distance, r.count
+}
+
+// sweep forgets the readers that have stopped.
+func (r *sequentialReaders) sweep(now time.Time) {
+	old := r.byPartition
+	r.byPartition, r.count, r.swept = map[Partition][]sequentialReader{}, 0, now
+	for p, list := range old {
+		list = slices.DeleteFunc(list, func(reader sequentialReader) bool { return now.Sub(reader.seen) > readerLifetime })
+		if len(list) > 0 {
+			r.byPartition[p] = list
+			r.count += len(list)
+		}
+	}
+}
