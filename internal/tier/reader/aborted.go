@@ -1,0 +1,116 @@
+package reader
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+	"sort"
+
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+const txnEntrySize = 34
+
+// transactions tracks the transactions that have records in a read, so that indexes are consulted only for those whose
+// outcome matters and is not known.
+type transactions struct {
+	wanted  bool           // the read is read_committed
+	open    map[int64]bool // the producers whose last transaction has no marker in the read
+	aborted bool           // a transaction was aborted within the read
+}
+
+// add records a transactional batch. whole is needed only for a marker.
+func (t *transactions) add(b *batch, whole record.Batch) {
+	if !b.control {
+		if t.open == nil {
+			t.open = map[int64]bool{}
+		}
+		t.open[b.producerID] = true
+		return
+	}
+	if t.open[b.producerID] {
+		kind, ok := whole.ControlType()
+		t.aborted = t.aborted || !ok || kind != record.Commit
+		delete(t.open, b.producerID)
+	}
+}
+
+// An abortSearch collects the aborted transactions that have records below upper.
+type abortSearch struct {
+	*transactions
+	upper int64
+	list  []segment.AbortedTxn
+	done  bool
+}
+
+// add takes the next transaction in the order of the markers.
+func (s *abortSearch) add(t segment.AbortedTxn) {
+	if t.FirstOffset < s.upper {
+		if s.list = append(s.list, t); t.LastOffset >= s.upper {
+			delete(s.open, t.ProducerID)
+		}
+	}
+	s.done = t.LastStableOffset >= s.upper || t.LastOffset >= s.upper && len(s.open) == 0
+}
+
+// aborted returns the aborted transactions that have records in the offsets of first below upper. Their markers are in
+// that segment, in a later remote one, or in the local log.
+func (a *attempt) aborted(first span, upper int64, txns *transactions) ([]segment.AbortedTxn, error) {
+	if !txns.aborted && len(txns.open) == 0 {
+		return nil, nil
+	}
+	search := abortSearch{transactions: txns, upper: upper}
+	scan := func(s span) error { return a.scanAborted(s, &search) }
+	s, err := a.use(first, remote.TxnIndex, scan)
+	offset := s.to
+	finished := func() bool { return err != nil || search.done || offset >= upper && len(txns.open) == 0 }
+
+	skip, skipping := hintKey{first.ID, -1, a.source.Log.LatestEpoch()}, offset == first.to
+	if to, ok := a.hints.get(skip); ok && skipping {
+		offset = max(offset, to)
+	}
+	for !finished() {
+		s, ok := a.spanFrom(offset, math.MinInt64)
+		if skipping && (!ok || !s.TxnIndexEmpty) {
+			skipping = false
+			a.hints.put(skip, offset)
+		}
+		if ok {
+			s, err = a.use(s, remote.TxnIndex, scan)
+			offset = s.to
+			continue
+		}
+		var local []segment.AbortedTxn
+		local, err = a.source.Log.AbortedIn(first.from, upper)
+		if a.source.Log.Offsets().LocalStart() != a.offsets.LocalStart() { // retention has deleted a segment meanwhile
+			err = a.refresh()
+			continue
+		}
+		local = slices.DeleteFunc(local, func(t segment.AbortedTxn) bool { return t.LastOffset < offset }) // listed already
+		return slices.Concat(search.list, local), err
+	}
+	return search.list, err
+}
+
+// scanAborted passes the transactions whose markers are in s to the search.
+func (a *attempt) scanAborted(s span, search *abortSearch) error {
+	if s.TxnIndexEmpty {
+		return nil
+	}
+	index, err := a.index(s, remote.TxnIndex)
+	entry := func(i int) segment.AbortedTxn {
+		field := func(n int) int64 { return int64(binary.BigEndian.Uint64(index[i*txnEntrySize+2+8*n:])) }
+		return segment.AbortedTxn{ProducerID: field(0), FirstOffset: field(1), LastOffset: field(2), LastStableOffset: field(3)}
+	}
+	n := len(index) / txnEntrySize
+	for i := sort.Search(n, func(i int) bool { return entry(i).LastOffset >= s.from }); i < n && !search.done; i++ {
+		t := entry(i)
+		if t.LastOffset >= s.to {
+			break
+		}
+		search.add(t)
+	}
+	return err
+}
