@@ -86,6 +86,10 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	if err := f.fetch(ctx); err != nil {
 		return err
 	}
+	if err := f.reserveRemote(); err != nil {
+		f.withhold()
+		return err
+	}
 	if f.throttle(r) {
 		f.withhold()
 	}

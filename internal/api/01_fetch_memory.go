@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -19,6 +20,29 @@ func (f *fetchWork) reserve(cost int64) error {
 		return nil
 	}
 	return r.Reserve(cost)
+}
+
+// reserveRemote reserves memory for the records from tiered storage, which stay in memory until they are sent. If
+// memory is short, it waits only if the response would otherwise have no records. The next fetch gets the other
+// partitions from the cache.
+func (f *fetchWork) reserveRemote() error {
+	r, empty := f.output.r, true
+	for _, p := range f.refs {
+		read := &p.Result.Read
+		size := int64(read.Slice.Size())
+		switch {
+		case !segment.SliceInMemory(read.Slice) || r.TryReserve(size):
+		case empty:
+			if err := r.Reserve(size); err != nil {
+				return err
+			}
+		default:
+			read.Slice.Release()
+			read.Slice, read.Aborted = segment.Slice{}, nil
+		}
+		empty = empty && size == 0
+	}
+	return nil
 }
 
 // isReplication reports whether the request comes from another broker of the cluster. It can be called before the

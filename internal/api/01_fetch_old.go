@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 )
 
 // Fetch versions 0 to 3 support only message formats v0 and v1, so records are down-converted for them. A short range
@@ -140,8 +141,9 @@ func (f *fetchWork) readBatch(log *commitlog.Log, p *replica.FetchPartition) boo
 	if p.MaxBytes <= 0 || p.Offset >= r.Read.Offsets.HighWatermark {
 		return false
 	}
-	if r.Read, r.Err = log.Read(p.Offset, p.MaxBytes, commitlog.ReadUncommitted, segment.WholeFirst); r.Err != nil {
-		return false
+	r.Read, r.Err = p.Partition().Read(log, reader.Query{Offset: p.Offset, MaxBytes: p.MaxBytes, First: segment.WholeFirst})
+	if r.Err == reader.ErrPending {
+		r.Err = nil // the next fetch gets the records
 	}
 	return r.Read.Slice.Size() > 0
 }

@@ -3,6 +3,9 @@ package api
 import (
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,22 +37,52 @@ func (s *Server) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOffs
 		}
 	}
 	resp := kmsg.NewPtrListOffsetsResponse()
+	var remote []func(context.Context) // the lookups that may wait for tiered storage
 	for _, t := range once.topics {
 		result := kmsg.NewListOffsetsResponseTopic()
 		result.Topic = t.name
-		for _, q := range t.partitions {
-			a := kmsg.NewListOffsetsResponseTopicPartition()
+		result.Partitions = make([]kmsg.ListOffsetsResponseTopicPartition, len(t.partitions))
+		for i, q := range t.partitions {
+			a := &result.Partitions[i]
+			a.Default()
 			a.Partition, a.Timestamp, a.Offset, a.LeaderEpoch = q.index, -1, -1, -1
 			if q.count > 1 {
 				a.ErrorCode = kerr.InvalidRequest.Code
-			} else {
-				s.listOffset(ctx, r.Version, req.ReplicaID, topic.Partition{Topic: t.name, Partition: q.index}, q.value, isolation, &a)
+			} else if rest := s.listOffset(ctx, r.Version, req.ReplicaID, topic.Partition{Topic: t.name, Partition: q.index}, q.value, isolation, a); rest != nil {
+				remote = append(remote, rest)
 			}
-			result.Partitions = append(result.Partitions, a)
 		}
 		resp.Topics = append(resp.Topics, result)
 	}
+	if len(remote) > 0 {
+		s.lookUpRemotely(ctx, r, req, remote)
+	}
 	return resp, nil
+}
+
+// remoteLookupsMax is how many partitions of one request are looked up in tiered storage at a time.
+const remoteLookupsMax = 16
+
+// lookUpRemotely runs lookups concurrently. They share the request's timeout, or else the broker's (KIP-1075).
+func (s *Server) lookUpRemotely(ctx context.Context, r *Request, req *kmsg.ListOffsetsRequest, lookups []func(context.Context)) {
+	timeout := s.Replicas.RemoteLookupTimeout()
+	if r.Version >= 10 && req.TimeoutMillis > 0 {
+		timeout = time.Duration(req.TimeoutMillis) * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	r.BeginWait()
+	r.Account.Waiting(true)
+	var workers sync.WaitGroup
+	var next atomic.Int64
+	for range min(len(lookups), remoteLookupsMax) {
+		workers.Go(func() {
+			for i := next.Add(1); i <= int64(len(lookups)); i = next.Add(1) {
+				lookups[i-1](ctx)
+			}
+		})
+	}
+	workers.Wait()
 }
 
 func offsetsIsolation(req *kmsg.ListOffsetsRequest) (commitlog.Isolation, error) {
@@ -64,16 +97,17 @@ func offsetsIsolation(req *kmsg.ListOffsetsRequest) (commitlog.Isolation, error)
 	return 0, errMalformed
 }
 
+// listOffset fills in a. If that may wait for tiered storage, it returns a function that does it instead.
 func (s *Server) listOffset(ctx context.Context, version int16, replicaID int32, p topic.Partition, q *kmsg.ListOffsetsRequestTopicPartition,
-	isolation commitlog.Isolation, a *kmsg.ListOffsetsResponseTopicPartition) {
+	isolation commitlog.Isolation, a *kmsg.ListOffsetsResponseTopicPartition) func(context.Context) {
 	if q.Timestamp < oldestSpecial(version) {
 		a.ErrorCode = kerr.UnsupportedVersion.Code
-		return
+		return nil
 	}
 	partition, err := s.Replicas.Partition(p)
 	if err != nil {
 		a.ErrorCode = errcode.Of(err)
-		return
+		return nil
 	}
 	if replicaID == consumerReplica {
 		partition.AwaitOffsets(ctx)
@@ -84,9 +118,17 @@ func (s *Server) listOffset(ctx context.Context, version int16, replicaID int32,
 	if version == 0 {
 		a.OldStyleOffsets, err = partition.SegmentOffsets(lookup, int(q.MaxNumOffsets))
 		a.ErrorCode = errcode.Of(err)
-		return
+		return nil
 	}
-	found, err := partition.Lookup(lookup)
+	if partition.LookupWaits(lookup) {
+		return func(ctx context.Context) { lookUp(ctx, version, partition, lookup, a) }
+	}
+	lookUp(ctx, version, partition, lookup, a)
+	return nil
+}
+
+func lookUp(ctx context.Context, version int16, p *replica.Partition, lookup replica.Lookup, a *kmsg.ListOffsetsResponseTopicPartition) {
+	found, err := p.LookupContext(ctx, lookup)
 	switch {
 	case errors.Is(err, replica.ErrOffsetNotAvailable) && version < 5:
 		a.ErrorCode = kerr.LeaderNotAvailable.Code

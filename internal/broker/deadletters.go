@@ -4,18 +4,25 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // deadLetterReadBytes is how much the dead letter writer reads at a time. Most letters are single records.
 const deadLetterReadBytes = 16 << 10
+
+// deadLetterReadWait is how long the writer waits for tiered storage. The download continues until it tries again.
+const deadLetterReadWait = time.Second
 
 // makeDeadLetters creates the writer of the share groups' dead letters.
 func (b *Broker) makeDeadLetters(c *config.Broker) {
@@ -39,11 +46,17 @@ func (b *Broker) readDeadLetters(p topic.Partition, offset int64) ([]byte, error
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
 	}
-	set, err := readSet(log, offset, deadLetterReadBytes, nil)
+	q := reader.Query{Offset: offset, MaxBytes: deadLetterReadBytes, First: segment.WholeFirst}
+	read, err := partition.ReadWaiting(context.Background(), log, q, time.Now().Add(deadLetterReadWait))
+	defer read.Slice.Release()
+	set := make([]byte, read.Slice.Size())
+	if len(set) > 0 {
+		_, err = read.Slice.ReadAt(set, 0)
+	}
 	switch {
 	case err == nil:
 		return set, nil
-	case errors.Is(err, commitlog.ErrStorage) || vfs.FaultOf(err) > vfs.ValueFault:
+	case err == reader.ErrPending || errors.Is(err, catalog.ErrNotReady) || errors.Is(err, commitlog.ErrStorage) || vfs.FaultOf(err) > vfs.ValueFault:
 		return nil, fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
 	}
 	return nil, err

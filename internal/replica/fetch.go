@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -34,6 +35,8 @@ type FetchRequest struct {
 	wakeups *wakeups // of a follower's session; a wakeup of an idle partition ends the wait
 	waited  bool     // the request has waited, and is read again because of such a wakeup
 	last    *Topic   // the topic found last, which the next partition or fetch probably needs too
+
+	awaitsRemote bool // in the last read, a partition had to wait for tiered storage
 }
 
 // Reset clears the request for reuse, but keeps its cached topic.
@@ -113,7 +116,8 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	}
 	unfencings := m.unfencings.Load()
 	bytes, respond := read(req, parts, true)
-	if respond || bytes >= req.MinBytes || req.MaxWait <= 0 || len(parts) == 0 && req.wakeups == nil {
+	wait := m.waitOf(req, bytes)
+	if respond || req.hasEnough(bytes) || wait <= 0 || len(parts) == 0 && req.wakeups == nil {
 		return nil
 	}
 	if req.Output != nil {
@@ -124,7 +128,7 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	}
 	m.delayedFetches.Add(1)
 	defer m.delayedFetches.Add(-1)
-	deadline := time.Now().Add(req.MaxWait)
+	deadline := time.Now().Add(wait)
 	op := m.operations.Get().(*purgatory.Operation)
 	op.Start(len(parts) + 1)
 	if req.Follower != nil {
@@ -141,7 +145,10 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	for reason := purgatory.Signalled; ; {
 		Release(parts)
 		bytes, respond = read(req, parts, false)
-		if respond || bytes >= req.MinBytes || reason != purgatory.Signalled || req.wakeups.any() {
+		if req.awaitsRemote && reason == purgatory.Expired {
+			m.o.RemoteReader.Stats.ExpiredFetches.Add(1)
+		}
+		if respond || req.hasEnough(bytes) || reason != purgatory.Signalled || req.wakeups.any() {
 			return nil
 		}
 		if req.Follower != nil && m.unfencings.Load() != unfencings {
@@ -214,6 +221,7 @@ func Release(parts []*FetchPartition) {
 // The first read of a follower's fetch also records the follower's position.
 func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, respond bool) {
 	left := req.MaxBytes
+	req.awaitsRemote = false
 	for _, p := range parts {
 		p.Result = FetchResult{}
 		if p.partition == nil {
@@ -227,6 +235,7 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 		r := &p.Result
 		respond = respond || r.Err != nil || r.Diverging || r.Redirected || req.wakeups != nil && p.startMoved()
 		n := r.Read.Slice.Size()
+		respond = respond || segment.SliceInMemory(r.Read.Slice) // waiting would add nothing to a remote segment
 		bytes += n
 		left -= n
 	}
@@ -285,6 +294,9 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		maxBytes, first = 0, segment.CutFirst
 	}
 	r.Read, r.Err = log.Read(f.Offset, maxBytes, req.Isolation, first)
+	if r.Err == commitlog.ErrOffsetRemote && req.Follower == nil {
+		p.fetchRemote(log, f, req, reader.Query{Offset: f.Offset, MaxBytes: maxBytes, Isolation: req.Isolation, First: first})
+	}
 	if r.Err != nil && req.Follower != nil {
 		for at := f.Offset; ; { // corrupt ranges can be adjacent
 			end, lost := p.lostEverywhere(log, r.Err)

@@ -23,6 +23,11 @@ var noOffset = segment.TimestampOffset{Timestamp: -1, Offset: -1, LeaderEpoch: -
 // Lookup returns the first record whose timestamp is at least the requested one, or the offset that a special timestamp
 // stands for. The offset is -1 if there is none.
 func (p *Partition) Lookup(q Lookup) (segment.TimestampOffset, error) {
+	return p.LookupContext(context.Background(), q)
+}
+
+// LookupContext is like Lookup, but stops waiting for tiered storage when ctx is done.
+func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.TimestampOffset, error) {
 	log, s, err := p.forLookup(q)
 	if err != nil {
 		return noOffset, err
@@ -31,7 +36,7 @@ func (p *Partition) Lookup(q Lookup) (segment.TimestampOffset, error) {
 	if unavailable != nil && q.Timestamp == commitlog.Latest {
 		return noOffset, unavailable
 	}
-	t, ok, err := log.Lookup(commitlog.LookupRequest{Timestamp: q.Timestamp, Isolation: q.Isolation})
+	t, ok, err := p.lookupInTiers(ctx, log, q)
 	switch {
 	case err == nil && !ok && (q.Timestamp >= 0 || q.Timestamp == commitlog.MaxTimestamp):
 		return noOffset, unavailable

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/throttle"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -46,6 +47,9 @@ type Options struct {
 	OnChange func(p topic.Partition, s *PartitionState)
 
 	Follow FollowOptions
+
+	// RemoteReader serves consumers from tiered storage. It is nil if the broker has none.
+	RemoteReader *reader.Reader
 
 	// FastFailover lets requests wait for the fencing of a leader that this broker cannot reach
 	// (gregor.fast.failover.enable). See AwaitFailover.

@@ -32,6 +32,9 @@ const (
 	FailedShareFetchRequests
 	ShareAcknowledgeRequests
 	FailedShareAcknowledgeRequests
+	RemoteFetchRequests // reads from tiered storage; Partition.Read and Fetch update these three
+	RemoteFetchBytes
+	RemoteFetchErrors
 	NumTopicStats
 )
 

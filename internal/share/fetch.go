@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 )
 
 const (
@@ -16,6 +17,8 @@ const (
 	readsMax = 8
 	// committedReadMax limits a read under read_committed, which looks up the aborted transactions of all its bytes.
 	committedReadMax = 4 << 20
+	// remoteReadMax limits a read from tiered storage, which verifies all its bytes.
+	remoteReadMax = 1 << 20
 	// verifyTimeout limits how long a fetch checks whether the offsets of its new partitions have been reset.
 	verifyTimeout = 250 * time.Millisecond
 
@@ -237,8 +240,16 @@ func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member)
 		if settings.ReadCommitted {
 			maxBytes = min(maxBytes, committedReadMax)
 		}
+		if s.offers[0].First < offsets.LocalStart() {
+			maxBytes = min(maxBytes, remoteReadMax)
+		}
+		q := reader.Query{Offset: s.offers[0].First, MaxBytes: maxBytes, Isolation: isolation(settings), First: f.bytes == 0}
 		var read commitlog.ReadResult
-		switch read, err = log.Read(s.offers[0].First, maxBytes, isolation(settings), segment.FirstBatch(f.bytes == 0)); {
+		switch read, err = p.source.Read(log, q); {
+		case err == reader.ErrPending:
+			if err = nil; len(s.skipped) == 0 {
+				return nil // waking the next fetch would only make the fetches wake each other until the download ends
+			}
 		case err == commitlog.ErrOffsetOutOfRange && s.offers[0].First < read.Offsets.LogStart:
 			err = nil // the log start offset has just moved
 		case err != nil:

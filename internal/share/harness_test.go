@@ -24,6 +24,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -55,7 +56,11 @@ func (s *testSource) LeaderLog() (*commitlog.Log, int32, error) {
 	return nil, 0, replica.ErrNotLeaderOrFollower
 }
 
-func (s *testSource) Lookup(q replica.Lookup) (segment.TimestampOffset, error) {
+func (s *testSource) Read(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
+	return log.Read(q.Offset, q.MaxBytes, q.Isolation, q.First)
+}
+
+func (s *testSource) LookupContext(_ context.Context, q replica.Lookup) (segment.TimestampOffset, error) {
 	found, ok, err := s.log.Lookup(commitlog.LookupRequest{Timestamp: q.Timestamp})
 	if !ok {
 		found.Offset = -1

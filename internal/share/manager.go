@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -33,7 +34,8 @@ type Source interface {
 	LeaderLog() (log *commitlog.Log, leaderEpoch int32, err error)
 	WatchReads(*purgatory.Operation)
 	AwaitOffsets(context.Context)
-	Lookup(replica.Lookup) (segment.TimestampOffset, error)
+	Read(*commitlog.Log, reader.Query) (commitlog.ReadResult, error)
+	LookupContext(context.Context, replica.Lookup) (segment.TimestampOffset, error)
 }
 
 // States stores the state of share partitions with their share coordinators. Its methods block and retry.

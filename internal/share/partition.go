@@ -148,12 +148,12 @@ func (p *partition) resetOffset() (int64, error) {
 	if s.Reset.Earliest {
 		q.Timestamp = commitlog.Earliest
 	}
-	found, err := p.source.Lookup(q)
+	found, err := p.source.LookupContext(p.ctx, q)
 	if err != nil || !s.Reset.ByDuration {
 		return found.Offset, err
 	}
 	q.Timestamp = max(0, p.m.o.Now().UnixMilli()-s.Reset.Duration.Milliseconds())
-	recent, err := p.source.Lookup(q)
+	recent, err := p.source.LookupContext(p.ctx, q)
 	if recent.Offset < 0 {
 		return found.Offset, err
 	}

@@ -42,6 +42,11 @@ var topicFamilies = [replica.NumTopicStats]*metrics.Family{
 		"Requests that acknowledge records of a share group, counted once per partition.", "topic"),
 	replica.FailedShareAcknowledgeRequests: counter(topicMetrics+"failedshareacknowledgementrequests_total",
 		"Failed acknowledgements of a share group's records, counted once per request and partition.", "topic"),
+	replica.RemoteFetchRequests: counter(topicMetrics+"remotefetchrequests_total",
+		"Reads from tiered storage that returned records or failed.", "topic"),
+	replica.RemoteFetchBytes: counter(topicMetrics+"remotefetchbytes_total",
+		"Bytes of records that were read from tiered storage for consumers.", "topic"),
+	replica.RemoteFetchErrors: counter(topicMetrics+"remotefetcherrors_total", "Failed reads from tiered storage.", "topic"),
 }
 
 func writeTopics(w *metrics.Writer, sum *replica.TopicStats, topics []*replica.Topic) {

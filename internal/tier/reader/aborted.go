@@ -32,7 +32,7 @@ func (t *transactions) add(b *batch, whole record.Batch) {
 	}
 	if t.open[b.producerID] {
 		kind, ok := whole.ControlType()
-		t.aborted = t.aborted || !ok || kind != record.Commit
+		t.aborted = t.aborted || !ok || kind != record.ControlCommit
 		delete(t.open, b.producerID)
 	}
 }
