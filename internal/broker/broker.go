@@ -32,6 +32,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/wire"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -103,7 +104,8 @@ type Broker struct {
 	topicCreator     *rpc.TopicCreator
 	coordinators     map[string]shardLeader // by the name of their topic
 
-	tier *tiering // nil without tiered storage
+	tier         *tiering                      // nil without tiered storage
+	remoteReader atomic.Pointer[reader.Reader] // nil without tiered storage, and until the replicas exist
 
 	controllerSeen atomic.Pointer[time.Time] // see watchQuorum
 

@@ -17,6 +17,7 @@ import (
 // background tasks of the logs.
 func (b *Broker) followMetadata(context.Context, *config.Broker) error {
 	b.configureReplication()
+	b.configureRemoteReads()
 	b.applier.apply, b.applier.onStall = b.apply, b.onStall
 	b.quorum.Subscribe(b.applier.deliver)
 	b.replicas.Start()
@@ -66,6 +67,7 @@ func (b *Broker) reconfigure(img *metadata.Image) {
 		}
 	}
 	b.configureReplication()
+	b.configureRemoteReads()
 	b.cleaner.Reconfigure(cleaner.BrokerConfig(now))
 	b.reconfigureLogs()
 	if l := b.limiter.Load(); l != nil && limitsDiffer(before, now) {

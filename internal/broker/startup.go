@@ -129,6 +129,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		LagTimeMaxMs: c.Long("replica.lag.time.max.ms"),
 		Follow:       b.followOptions(c),
 		RackAware:    rackAware(c),
+		RemoteReader: b.makeRemoteReader(c),
 		FastFailover: b.mode.Clustered() && c.Bool("gregor.fast.failover.enable"),
 
 		AlterPartition: b.alterPartition(),

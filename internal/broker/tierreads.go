@@ -24,9 +24,9 @@ func (b *Broker) makeRemoteReader(c *config.Broker) *reader.Reader {
 }
 
 // configureRemoteReads applies the current values of the dynamic keys.
-func (b *Broker) configureRemoteReads(c *config.Broker) {
+func (b *Broker) configureRemoteReads() {
 	if r := b.remoteReader.Load(); r != nil {
-		r.Configure(readerSettings(c))
+		r.Configure(readerSettings(b.settings.now()))
 	}
 }
 

@@ -87,7 +87,7 @@ func (b *Broker) serveWeb(ctx context.Context, c *config.Broker) error {
 // cannot hold a socket or its path is too long for one.
 func (b *Broker) serveSocket(context.Context, *config.Broker) error {
 	b.web.Collect(
-		web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs, b.seriesLimits), web.StalledDirs(b.stalledDirs),
+		web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs, b.seriesLimits, b.remoteCorruption), web.StalledDirs(b.stalledDirs),
 		web.Descriptors(b.descriptorUse), web.Authentication(b.channels.describe),
 	)
 	if first := b.logs.Dirs()[0]; first.Online && b.env.FS == nil { // the directory is locked, and on the host's file system

@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -57,6 +58,7 @@ var codes = []struct {
 	{replica.ErrOffsetNotAvailable, kerr.OffsetNotAvailable, nil},
 	{replica.ErrNotEnoughReplicas, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable},
 	{replica.ErrNotEnoughReplicasAfterAppend, kerr.NotEnoughReplicasAfterAppend, kerr.CoordinatorNotAvailable},
+	{catalog.ErrNotReady, kerr.ReplicaNotAvailable, nil},
 	{replica.ErrTimedOut, kerr.RequestTimedOut, kerr.CoordinatorNotAvailable},
 	{replica.ErrPolicyViolation, kerr.PolicyViolation, nil},
 	{replica.ErrSessionNotFound, kerr.FetchSessionIDNotFound, nil},

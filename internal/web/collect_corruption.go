@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -17,7 +18,7 @@ const corruptionRowsMax = 1000
 
 var (
 	quarantinedRanges = gauge("gregor_log_quarantined_stretches",
-		"Corrupt ranges in log segments. A fetch of their offsets returns CORRUPT_MESSAGE.")
+		"Corrupt ranges in log segments, including the corrupt and missing objects that reads from tiered storage have found. A fetch of their offsets returns CORRUPT_MESSAGE.")
 	quarantinedBytes = gauge("gregor_log_quarantined_bytes",
 		"Size of each corrupt range, by file and start position. The series without labels is the total.",
 		"topic", "partition", "file", "position")
@@ -98,6 +99,23 @@ func (d *corruption) addRanges(l *commitlog.Log, ranges []commitlog.Quarantined)
 		if len(d.rows) < corruptionRowsMax {
 			file := filepath.Join(l.Dir(), fmt.Sprintf("%020d.log", q.Segment))
 			d.rows = append(d.rows, corruptRange{l.Partition(), file, q.Position, q.Size})
+		}
+	}
+}
+
+// addRemote adds corrupt objects of tiered storage. The size of a corrupt range is not known, so a whole object counts
+// with the size of its segment, and a part of it with one byte.
+func (d *corruption) addRemote(list []reader.Corruption) {
+	for _, c := range list {
+		size := int64(1)
+		if c.Position < 0 {
+			size = c.Segment.Size
+		}
+		d.ranges++
+		d.bytes += size
+		if len(d.rows) < corruptionRowsMax {
+			p := topic.Partition{Topic: c.Segment.Topic, Partition: c.Segment.Index}
+			d.rows = append(d.rows, corruptRange{p, c.Object, c.Position, size})
 		}
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -50,7 +51,7 @@ func logStates(logs []*commitlog.Log) []logState {
 }
 
 // Logs collects the metrics of the log directories: partitions, disk space, corruption and loading progress.
-func Logs(m *logdir.Manager, limits SeriesLimits) Collector {
+func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corruption) Collector {
 	return func(w *metrics.Writer) {
 		dirs := m.Dirs()
 		var logs []*commitlog.Log
@@ -58,6 +59,7 @@ func Logs(m *logdir.Manager, limits SeriesLimits) Collector {
 			logs = append(logs, dirs[i].Logs...)
 		}
 		states, corrupt := logStates(logs), corruptionOf(logs)
+		corrupt.addRemote(remote())
 		failed := 0
 		for _, l := range logs {
 			if l.Failed() != nil {
