@@ -97,7 +97,9 @@ func (r *Reader) download(s Source, q Query) (found records, err error) {
 			return found, r.failure(s, err)
 		}
 		ctx, cancel := context.WithTimeout(r.ctx, r.Settings().MaxWait/2) // the fetch still waits when this ends
-		_, err = r.catalog.Await(ctx, s.Partition)
+		if _, err = r.catalog.Await(ctx, s.Partition); err != nil {
+			<-ctx.Done() // a prompt error would make clients spin
+		}
 		if cancel(); err != nil {
 			return found, catalog.ErrNotReady
 		}
