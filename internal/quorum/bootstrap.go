@@ -7,8 +7,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
-// defaultRecords returns the initial records of a cluster that kafka-storage has not formatted.
-func defaultRecords(extra ...metadata.Record) []metadata.Record {
+// DefaultRecords returns the initial records of a cluster that kafka-storage has not formatted.
+func DefaultRecords(extra ...metadata.Record) []metadata.Record {
 	return append([]metadata.Record{
 		&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: metadata.LevelCurrent},
 		&metadata.FeatureLevelRecord{Name: metadata.TransactionVersion, FeatureLevel: 2},
@@ -20,7 +20,7 @@ func defaultRecords(extra ...metadata.Record) []metadata.Record {
 
 // writeCompanions writes the files that Kafka expects next to the log.
 func (q *Quorum) writeCompanions() {
-	q.store.WriteCompanions(defaultRecords(q.opts.peers.FirstRecords...))
+	q.store.WriteCompanions(DefaultRecords(q.opts.peers.FirstRecords...))
 }
 
 // versionBelow reports whether bootstrap records set a metadata.version below level.
@@ -32,14 +32,14 @@ func versionBelow(records []metadata.Record, level int16) bool {
 }
 
 // bootstrapRecords returns the first records of a cluster as one transaction. They come from the checkpoint of
-// kafka-storage format if there is one, and from defaultRecords otherwise.
+// kafka-storage format if there is one, and from DefaultRecords otherwise.
 func (q *Quorum) bootstrapRecords() ([]metadata.Record, error) {
 	records, err := q.store.FormattedRecords()
 	if err != nil {
 		return nil, err
 	}
 	if records == nil {
-		records = defaultRecords(q.opts.peers.FirstRecords...)
+		records = DefaultRecords(q.opts.peers.FirstRecords...)
 	} else if lacksClusterMinISR(records) {
 		records = slices.Concat(records, q.opts.WithELR)
 	}

@@ -21,7 +21,7 @@ func TestFormattedClusterGetsMinISR(t *testing.T) {
 	}
 	f := func(want string, formatted ...metadata.Record) {
 		t.Helper()
-		fsys, records := vfs.NewMem(), append(defaultRecords(), formatted...)
+		fsys, records := vfs.NewMem(), append(DefaultRecords(), formatted...)
 		b, err := metalog.BootstrapCheckpoint(records, nil, 1)
 		if err != nil {
 			t.Fatal(err)

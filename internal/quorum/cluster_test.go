@@ -461,7 +461,7 @@ func formatVoters(t *testing.T, n *voterNode, ids ...int32) {
 	for _, id := range ids {
 		voters = append(voters, voterInfo(id, 1))
 	}
-	b, err := metalog.BootstrapCheckpoint(defaultRecords(), voters, 1)
+	b, err := metalog.BootstrapCheckpoint(DefaultRecords(), voters, 1)
 	if err := errors.Join(err, vfs.MkdirAll(n.fs, metatest.LogDir(n.dir), 0o755), n.fs.SyncDir(n.dir)); err != nil {
 		t.Fatal(err)
 	}

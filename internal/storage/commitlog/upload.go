@@ -158,14 +158,17 @@ func (l *Log) outcomes(o *Offsets, i int, open []segment.OpenTxn) ([]remote.Outc
 			committed[t.ProducerID] = &list[k]
 		}
 	}
+	continued := map[int64]bool{} // has records after the segment
 	for _, s := range o.segments[i+1:] {
 		if len(committed) == 0 || len(s.CorruptRanges()) > 0 { // a corrupt range may hide the marker
 			break
 		}
 		err := s.Headers(0, s.Size(), func(h segment.Header) bool {
 			if t := committed[h.ProducerID]; t != nil && h.Control {
-				t.LastOffset = h.Last
+				t.LastOffset, t.Whole = h.Last, !continued[h.ProducerID]
 				delete(committed, h.ProducerID)
+			} else if t != nil {
+				continued[h.ProducerID] = true
 			}
 			return len(committed) > 0
 		})

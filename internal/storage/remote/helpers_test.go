@@ -55,7 +55,7 @@ func sample(n, size int) (*Segment, Files, []byte) {
 	seg := &Segment{Partition: Partition{"my-topic", uuid.UUID{1}, 3}, ID: uuid.UUID{2, byte(n)}, Start: start, End: start + 999,
 		MaxTimestamp: 77, EventTimestamp: 78, Size: int64(size), BrokerID: 4, State: CopyFinished, TxnIndexEmpty: true,
 		Epochs: []checkpoint.EpochEntry{{Epoch: 2, StartOffset: start}, {Epoch: 10, StartOffset: start + 5}}}
-	f := Files{Log: bytes.NewReader(log), LeaderEpochs: checkpoint.EncodeEpochs(seg.Epochs), Outcomes: []Outcome{{9, start + 7, start + 1200, true}}}
+	f := Files{Log: bytes.NewReader(log), LeaderEpochs: checkpoint.EncodeEpochs(seg.Epochs), Outcomes: []Outcome{{9, start + 7, start + 1200, true, false}}}
 	for i := 1; i < 1000 && 100*i < size; i++ {
 		f.OffsetIndex = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(f.OffsetIndex, uint32(i)), uint32(100*i))
 	}

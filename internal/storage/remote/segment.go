@@ -84,6 +84,8 @@ type Outcome struct {
 	FirstOffset int64 `json:"firstOffset"`
 	LastOffset  int64 `json:"lastOffset"` // offset of the marker, or -1 if it is not known
 	Aborted     bool  `json:"aborted"`
+	// Whole is set for a committed transaction that is known to have no records after the segment.
+	Whole bool `json:"whole,omitempty"`
 }
 
 // An IndexKind selects one of the files that are stored with a segment's log.

@@ -34,7 +34,7 @@ func TestRoundTrip(t *testing.T) {
 				t.Errorf("%s %v: read past the end: %d, %v", name, c, n, err)
 			}
 			described, outcomes, err := open(t, store, Options{}).Describe(t.Context(), listAll(t, s)[0]) // without keys
-			if diff := cmp.Diff(*seg, described); err != nil || diff != "" || !slices.Equal(outcomes, []Outcome{{9, 1007, 2200, true}}) {
+			if diff := cmp.Diff(*seg, described); err != nil || diff != "" || !slices.Equal(outcomes, []Outcome{{9, 1007, 2200, true, false}}) {
 				t.Errorf("%s %v: %v %v %s", name, c, err, outcomes, diff)
 			}
 			var frame zstd.Header

@@ -43,16 +43,16 @@ var order = [][]string{
 	{"internal/replica"},
 	{"internal/wire"},
 	{"internal/coordinator"},
-	{"internal/share"},
+	{"internal/share", "internal/restore"},
 	{"internal/errcode"},
 	{"internal/rpc"},
 	{"internal/api"},
 	{"internal/web"},
 	{"internal/broker"},
 	{"internal/testkit/faultdir", "internal/testkit/sim"}, // only tests run them
-	{"record"},          // public, on top of internal/storage/record
-	{"segment"},         // public, on top of internal/storage/segment
-	{".", "gregortest"}, // "." is the package gregor itself
+	{"record"},                                            // public, on top of internal/storage/record
+	{"segment"},                                           // public, on top of internal/storage/segment
+	{".", "gregortest"},                                   // "." is the package gregor itself
 	{"internal/launch"},
 	{"internal/kafkatools"},
 	{"cmd", "conformance", "bench", "examples", "internal/clustertest", "internal/testkit/tooltest"},

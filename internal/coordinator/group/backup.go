@@ -1,0 +1,73 @@
+package group
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// Backup returns the committed offsets and share partition start offsets of the groups in one partition of
+// __consumer_offsets, sorted by group, topic and partition. Offsets of open transactions are not included.
+func (c *Coordinator) Backup(ctx context.Context, partition int32) (backup.Groups, error) {
+	groups, err := call(ctx, c, partition, coordinator.Exclusive, func(s *Shard, _ *coordinator.Step, reply func(backup.Groups)) { reply(s.backup()) })
+	if err != nil {
+		return nil, err
+	}
+	for i := range groups {
+		g := &groups[i]
+		if !g.Share {
+			continue
+		}
+		keys := make([]sharestate.Key, len(g.Offsets))
+		for j, o := range g.Offsets {
+			keys[j] = sharestate.Key{Group: g.ID, TopicID: uuid.UUID(o.TopicID), Partition: o.Partition}
+		}
+		for j, o := range c.ShareOffsets(ctx, keys) {
+			if o.Err != nil {
+				return nil, o.Err
+			}
+			g.Offsets[j].Offset = o.Start
+		}
+		g.Offsets = slices.DeleteFunc(g.Offsets, func(o backup.Offset) bool { return o.Offset < 0 })
+	}
+	return groups, nil
+}
+
+// backup lists the groups that have offsets. For a share group it lists only the partitions.
+func (s *Shard) backup() (groups backup.Groups) {
+	img := s.o.Metadata()
+	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
+		g := s.groups[id]
+		saved, topics := backup.Group{ID: id}, g.sharePartitions(img)
+		if saved.Share = topics != nil; !saved.Share {
+			topics = g.committed(img)
+		}
+		for _, t := range topics {
+			for _, p := range t.Partitions {
+				o := backup.Offset{TopicID: backup.ID(t.ID), Partition: p}
+				if !saved.Share {
+					committed := g.offsets.get(t.Topic, p)
+					o.Offset, o.Metadata = committed.offset, []byte(committed.metadata)
+				}
+				saved.Offsets = append(saved.Offsets, o)
+			}
+		}
+		if saved.Offsets != nil {
+			groups = append(groups, saved)
+		}
+	}
+	return groups
+}
+
+// RestoredOffset returns the record of __consumer_offsets that commits an offset from a backup. It has no leader epoch,
+// because the restored log may lack the record that the group read last.
+func RestoredOffset(group, topic string, o backup.Offset, nowMs int64) coordinator.Record {
+	return offsetRecord(group, topic, o.Partition, &offset{
+		offset: o.Offset, leaderEpoch: noEpoch, metadata: string(o.Metadata), topicID: uuid.UUID(o.TopicID), committedMs: nowMs, expiresMs: noExpiry,
+	})
+}

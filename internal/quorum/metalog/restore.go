@@ -1,0 +1,25 @@
+package metalog
+
+import (
+	"bytes"
+	"path/filepath"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// WriteRestored gives a log directory without a metadata log a snapshot of img, which ends after img.Offset in epoch
+// img.Epoch. The snapshot names no voters, so they come from the configuration. All nodes of a cluster must get the same
+// image and the same timestamp now, in ms.
+func WriteRestored(fsys vfs.FS, dir string, img *metadata.Image, now int64) error {
+	var data bytes.Buffer
+	if err := writeCheckpoint(&data, checkpointData{timestamp: now}, img.Records(), img.Feature(metadata.MetadataVersion), img.Epoch, now); err != nil {
+		return err
+	}
+	if err := vfs.MkdirAll(fsys, logDir(dir), 0o755); err != nil {
+		return err
+	}
+	name := snapshotID{img.Offset + 1, img.Epoch}.String() + checkpoint.SnapshotSuffix
+	return vfs.WriteFileAtomic(privateFS{fsys}, filepath.Join(logDir(dir), name), data.Bytes())
+}

@@ -1,0 +1,24 @@
+// Package restore builds the log directories of a new cluster from a bucket of tiered storage.
+//
+// # Steps
+//
+//	survey   read the backup (package backup) and the manifests of all segments
+//	plan     choose the topics and, for each partition, one lineage of segments; this writes nothing
+//	copy     copy those segments to the new cluster's tier, unless it takes over the source
+//	write    store the new cluster's first backup, and write one log directory for each node
+//
+// The records stay in the tier. A log directory gets a snapshot of the metadata, the records of __remote_log_metadata,
+// __consumer_offsets and __share_group_state, and for each tiered partition a log that starts after its last segment.
+// All replicas of a partition get the same log, so all of them are in sync.
+//
+// # Rules
+//
+//   - The source is only read, unless the new cluster takes it over. A node refuses to use a source that it has not taken
+//     over as its tier; see CheckDir.
+//   - A transaction that is open at the end of the last segment gets a marker. It is committed only if the bucket shows
+//     that it was committed and has all of its records in that partition.
+//   - Leader epochs and producer IDs continue far above the highest ones in the bucket, because the lost cluster may have
+//     used more after its last backup.
+//   - A group's offset is moved into the restored log, so the group reads every record that is produced later.
+//   - An interrupted restore can be repeated. A directory is marked as incomplete until all nodes are written.
+package restore

@@ -1,0 +1,208 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+)
+
+// A plannedPartition is a partition of the new cluster. The log of a topic that is not tiered is empty and starts at 0.
+type plannedPartition struct {
+	id          remote.Partition
+	replicas    []int32
+	leaderEpoch int32
+
+	start, end int64 // the log start offset, and the offset after the last record in the tier
+	epochs     history
+	segments   []*upload // in the order of the log
+	fillers    []filler
+
+	snapshot      []byte          // of the producers at end
+	markers       []record.EndTxn // for the transactions that are open at end
+	producerIDMax int64
+	aborted       int // incomplete transactions
+	missing       []Missing
+}
+
+// planLogs plans the logs of all partitions. It returns errUnusable if it has found corrupt segments.
+func (p *plan) planLogs(ctx context.Context) error {
+	type key struct {
+		topic     backup.ID
+		partition int32
+	}
+	positions := map[key]backup.Position{} // the most advanced replica's
+	for _, at := range p.old.Positions {
+		k := key{at.TopicID, at.Partition}
+		positions[k] = backup.Position{LogStart: max(at.LogStart, positions[k].LogStart), HighWatermark: max(at.HighWatermark, positions[k].HighWatermark)}
+	}
+	var all []*plannedPartition
+	for _, t := range p.sortedTopics() {
+		for i, log := range t.partitions {
+			log.id = remote.Partition{Topic: t.name, TopicID: t.id, Index: int32(i)}
+			all = append(all, log)
+		}
+	}
+	var unusable atomic.Bool
+	err := p.o.each(ctx, "choosing segments", len(all), concurrentReads, func(ctx context.Context, i int) (err error) {
+		log := all[i]
+		switch old := positions[key{backup.ID(log.id.TopicID), log.id.Index}]; {
+		case p.topics[log.id.Topic].tiered():
+			err = p.planTiered(ctx, log, old)
+		case !isInternal(log.id.Topic):
+			log.lacks(old.LogStart, old.HighWatermark-1, notTiered)
+		}
+		if log.leaderEpoch += epochMargin; errors.Is(err, errUnusable) {
+			unusable.Store(true)
+			return nil
+		}
+		return err
+	})
+	if err == nil && unusable.Load() {
+		return errUnusable
+	}
+	for _, log := range all {
+		p.report.Missing = append(p.report.Missing, log.missing...)
+		if p.topics[log.id.Topic].tiered() {
+			p.report.Partitions = append(p.report.Partitions, log.summary())
+		}
+	}
+	return err
+}
+
+func (log *plannedPartition) lacks(first, last int64, reason string) {
+	if first <= last {
+		log.missing = append(log.missing, Missing{log.id.Topic, log.id.Index, first, last, reason})
+	}
+}
+
+func (log *plannedPartition) summary() Partition {
+	s := Partition{
+		Topic: log.id.Topic, TopicID: log.id.TopicID.String(), Partition: log.id.Index, LogStart: log.start, End: log.end,
+		Segments: len(log.segments), AbortedTransactions: log.aborted,
+	}
+	for _, u := range log.segments {
+		s.Bytes += u.Size
+	}
+	return s
+}
+
+// planTiered chooses the segments of a partition. old is its position in the backup.
+func (p *plan) planTiered(ctx context.Context, log *plannedPartition, old backup.Position) error {
+	log.start, log.end = old.LogStart, old.LogStart
+	if uploads := p.survey.uploads(log.id); len(uploads) > 0 {
+		top := newest(uploads)
+		text, err := p.o.Source.Storage.Index(ctx, &top.Segment, remote.LeaderEpochs)
+		if err != nil {
+			return p.survey.drop(top, err)
+		}
+		h, err := checkpoint.ParseEpochs(text)
+		if err != nil || len(h) == 0 {
+			h = top.Epochs
+		}
+		if len(h) > 0 { // a leader's epochs begin at its log start offset, which may be later than that of the backup
+			log.start, log.leaderEpoch = max(log.start, h[0].StartOffset), max(log.leaderEpoch, h[len(h)-1].Epoch)
+		}
+		log.end = max(log.start, top.End+1)
+		if err := p.follow(ctx, log, chain(uploads, top, h, log.start), h); err != nil {
+			return err
+		}
+	}
+	log.lacks(log.end, old.HighWatermark-1, notUploaded)
+	return nil
+}
+
+// follow makes links the records of log.
+func (p *plan) follow(ctx context.Context, log *plannedPartition, links []link, h history) error {
+	if len(links) == 0 {
+		return nil
+	}
+	if first := links[0]; first.upload == nil {
+		log.lacks(first.first, first.last, expired)
+		log.start, links = first.last+1, links[1:]
+	}
+	log.epochs = h.within(log.start, log.end-1)
+	for i, l := range links {
+		if l.upload != nil {
+			log.segments = append(log.segments, l.upload)
+			continue
+		}
+		log.lacks(l.first, l.last, lost)
+		before := links[i-1].upload
+		_, markers, err := p.endTransactions(ctx, log, before, l.first, l.last)
+		if err != nil {
+			return err
+		}
+		log.fillers = append(log.fillers, newFiller(before, l, log.epochs, markers))
+	}
+	snapshot, markers, err := p.endTransactions(ctx, log, links[len(links)-1].upload, log.end, -1)
+	for _, m := range markers {
+		log.markers = append(log.markers, m.EndTxn)
+	}
+	log.snapshot = snapshot
+	return err
+}
+
+// A marker ends a transaction whose own marker is not in the bucket.
+type marker struct {
+	record.EndTxn
+	firstOffset int64 // of the transaction
+}
+
+// endTransactions returns the producer snapshot of u, and markers for the transactions that are open at its end. They have
+// consecutive offsets from first on. If last is not -1, the log continues after last, and transactions that are known to
+// end there get no marker.
+func (p *plan) endTransactions(ctx context.Context, log *plannedPartition, u *upload, first, last int64) (snapshot []byte, markers []marker, _ error) {
+	snapshot, err := p.o.Source.Storage.Index(ctx, &u.Segment, remote.ProducerSnapshot)
+	if err != nil {
+		return nil, nil, p.survey.drop(u, err)
+	}
+	state := producer.NewState(u.End + 1)
+	if len(snapshot) == 0 {
+		snapshot = state.Encode()
+	} else if state, err = producer.DecodeSnapshot(snapshot, u.End+1); err != nil {
+		return nil, nil, p.survey.drop(u, &remote.CorruptError{Object: p.o.Source.Storage.Object(&u.Segment), Position: -1, Start: u.Start, End: u.End, Err: err})
+	}
+	producers := state.Infos()
+	slices.SortFunc(producers, func(a, b producer.Info) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
+	for _, info := range producers {
+		log.producerIDMax = max(log.producerIDMax, info.ProducerID)
+		if info.TxnStartOffset < 0 || info.TxnStartOffset >= first {
+			continue
+		}
+		outcome, at := u.outcome(info), first+int64(len(markers))
+		if last >= 0 && (outcome.LastOffset > last || at > last) {
+			continue
+		}
+		m := marker{record.EndTxn{
+			Type: record.ControlAbort, ProducerID: info.ProducerID, ProducerEpoch: info.ProducerEpoch, CoordinatorEpoch: max(info.CoordinatorEpoch, 0),
+			Timestamp: p.now.UnixMilli(), BaseOffset: at,
+		}, info.TxnStartOffset}
+		switch {
+		case outcome.Aborted:
+		case first == u.End+1 && outcome.Whole:
+			m.Type = record.ControlCommit
+		default:
+			log.aborted++
+		}
+		markers = append(markers, m)
+	}
+	return snapshot, markers, nil
+}
+
+// outcome returns how a producer's open transaction has ended. Its LastOffset is -1 if that is not known.
+func (u *upload) outcome(info producer.Info) remote.Outcome {
+	for _, o := range u.outcomes {
+		if o.ProducerID == info.ProducerID && o.FirstOffset == info.TxnStartOffset {
+			return o
+		}
+	}
+	return remote.Outcome{LastOffset: -1}
+}

@@ -1,0 +1,191 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+const (
+	// The distances between the highest leader epoch and producer ID in the bucket and those of the new cluster. Clients
+	// that outlive the lost cluster ignore metadata with a lower leader epoch than they have seen.
+	epochMargin      = 10_000
+	producerIDMargin = 1_000_000_000
+
+	defaultFactor = 3 // of a topic that no backup describes, if there are enough brokers
+)
+
+// A plan is the whole state of the new cluster.
+type plan struct {
+	o      *Options
+	survey *survey
+	old    *backup.Backup // has the records of a new cluster if the bucket has no backup
+	now    time.Time
+
+	brokers, controllers []int32
+	topics               map[string]*plannedTopic
+	image                *metadata.Image
+	groups               backup.Groups
+	report               *Report
+}
+
+func newPlan(ctx context.Context, o *Options, s *survey) (_ *plan, err error) {
+	p := &plan{o: o, survey: s, old: s.backup, now: o.Now(), topics: map[string]*plannedTopic{}}
+	p.report = &Report{
+		DryRun: o.DryRun, Source: o.Source.Config.URL, Tier: o.tier().Config.URL,
+		Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: []MovedOffset{}, Warnings: append([]string{}, slices.Sorted(slices.Values(s.warnings))...),
+	}
+	if p.old != nil {
+		p.report.Backup, p.report.BackupTime = p.old.Generation.String(), p.old.Time.UTC()
+	} else if err := p.withoutBackup(); err != nil {
+		return nil, err
+	}
+	for _, secret := range p.old.Omitted {
+		p.warnf("not in the backup, because the tier is not encrypted: %s", secret)
+	}
+	p.chooseNodes()
+	if err := p.chooseTopics(); err != nil {
+		return nil, err
+	}
+	p.place()
+	if err := p.planLogs(ctx); err != nil {
+		return nil, err
+	}
+	if p.image, err = p.buildImage(); err != nil {
+		return nil, fmt.Errorf("cannot build the metadata of the new cluster: %w", err)
+	}
+	p.planGroups()
+	p.report.ClusterID, p.report.Topics, p.report.Groups = p.image.ClusterID, countTopics(p.image), len(p.groups)
+	for range p.image.ACLs() {
+		p.report.ACLs++
+	}
+	return p, nil
+}
+
+func (p *plan) warnf(format string, args ...any) {
+	p.report.Warnings = append(p.report.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (p *plan) withoutBackup() (err error) {
+	p.warnf("the bucket has no backup, so there are no configs, ACLs or groups; topics get unlimited retention and no partitions after the last one with a segment, " +
+		"and deleted topics and records come back if their objects still exist")
+	p.old = &backup.Backup{Source: backup.Source{ClusterID: uuid.From(p.o.Random).String()}}
+	p.old.Image, _, err = metadata.NewImage(p.old.ClusterID).Apply(quorum.DefaultRecords(), 0, 0)
+	return err
+}
+
+func (p *plan) chooseNodes() {
+	sorted := func(ids ...[]int32) []int32 {
+		return slices.Compact(slices.Sorted(slices.Values(slices.Concat(ids...))))
+	}
+	switch o := p.o; {
+	case len(o.Brokers) > 0:
+		p.brokers, p.controllers = sorted(o.Brokers), sorted(o.Controllers)
+	case len(p.old.Brokers) == 0:
+		p.brokers, p.controllers = []int32{1}, sorted(o.Controllers)
+	case len(o.Controllers) > 0:
+		p.brokers, p.controllers = p.old.Brokers, sorted(o.Controllers)
+	default:
+		p.brokers, p.controllers = p.old.Brokers, p.old.Controllers
+	}
+	nodes := sorted(p.brokers, p.controllers)
+	for _, id := range nodes {
+		dir := p.o.Dir
+		if len(nodes) > 1 && dir != "" {
+			dir = filepath.Join(dir, strconv.Itoa(int(id)))
+		}
+		p.report.Nodes = append(p.report.Nodes, Node{id, dir})
+	}
+}
+
+// buildImage returns the metadata of the new cluster. No partition has a leader; the controller elects one when the
+// first of its brokers is unfenced.
+func (p *plan) buildImage() (*metadata.Image, error) {
+	var records []metadata.Record
+	for r := range p.old.Image.Records() {
+		switch r := r.(type) {
+		case *metadata.TopicRecord, *metadata.PartitionRecord, *metadata.ProducerIdsRecord:
+			continue
+		case *metadata.ConfigRecord:
+			if r.ResourceType == metadata.ResourceTopic {
+				continue
+			}
+			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" { // such as listeners and key stores
+				p.warnf("the config %s of broker %s was skipped, because it may not fit the new node", r.Name, r.ResourceName)
+				continue
+			}
+		}
+		records = append(records, r)
+	}
+	producerID := p.old.Image.NextProducerID
+	for _, t := range p.sortedTopics() {
+		records = append(records, &metadata.TopicRecord{Name: t.name, TopicID: t.id})
+		for i, partition := range t.partitions {
+			records = append(records, &metadata.PartitionRecord{
+				TopicID: t.id, PartitionID: int32(i), Replicas: partition.replicas, ISR: partition.replicas,
+				Directories: slices.Repeat([]uuid.UUID{uuid.Unassigned}, len(partition.replicas)), Leader: metadata.NoLeader, LeaderEpoch: partition.leaderEpoch,
+			})
+			producerID = max(producerID, partition.producerIDMax)
+		}
+		for _, key := range slices.Sorted(maps.Keys(t.configs)) {
+			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.name, Name: key, Value: new(t.configs[key])})
+		}
+	}
+	records = append(records, &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: producerID + producerIDMargin})
+	img, _, err := metadata.NewImage(cmp.Or(p.o.ClusterID, p.old.ClusterID)).Apply(records, int64(len(records))-1, 1)
+	return img, err
+}
+
+// planGroups keeps the offsets of the restored partitions, and moves them into the restored logs.
+func (p *plan) planGroups() {
+	for _, g := range slices.SortedFunc(slices.Values(p.old.Groups), func(a, b backup.Group) int { return cmp.Compare(a.ID, b.ID) }) {
+		if p.topics[topic.ConsumerOffsets] == nil || g.Share && p.topics[topic.ShareGroupState] == nil {
+			p.warnf("group %s was skipped, because the backup of the metadata is older than its coordinator's topic", g.ID)
+			continue
+		}
+		restored := backup.Group{ID: g.ID, Share: g.Share}
+		for _, o := range g.Offsets {
+			t := p.image.TopicByID(uuid.UUID(o.TopicID))
+			if t == nil || o.Partition < 0 || int(o.Partition) >= len(t.Partitions) {
+				continue
+			}
+			log := p.topics[t.Name].partitions[o.Partition]
+			if to := min(max(o.Offset, log.start), log.end); to != o.Offset && o.Offset >= 0 {
+				p.report.MovedOffsets = append(p.report.MovedOffsets, MovedOffset{g.ID, t.Name, o.Partition, o.Offset, to})
+				o.Offset = to
+			}
+			restored.Offsets = append(restored.Offsets, o)
+		}
+		if restored.Offsets != nil {
+			p.groups = append(p.groups, restored)
+		}
+	}
+}
+
+// firstBackup returns the backup of the new cluster.
+func (p *plan) firstBackup() *backup.Backup {
+	b := &backup.Backup{
+		Source:   backup.Source{ClusterID: p.image.ClusterID, Generation: p.topics[topic.RemoteLogMetadata].id},
+		Metadata: backup.MetadataOf(p.image, p.o.tier().Storage.Encrypts()), Image: p.image, Time: p.now, Groups: p.groups,
+	}
+	b.Brokers, b.Controllers, b.Deleted, b.Replaces = p.brokers, p.controllers, p.old.Deleted, p.survey.replaces
+	for _, t := range p.sortedTopics() {
+		for i, log := range t.partitions {
+			if log.end > 0 {
+				b.Positions = append(b.Positions, backup.Position{TopicID: backup.ID(t.id), Partition: int32(i), LogStart: log.start, HighWatermark: log.end})
+			}
+		}
+	}
+	return b
+}

@@ -1,0 +1,139 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// A Bucket is a tier and its configuration.
+type Bucket struct {
+	Config  *config.Tier
+	Storage *remote.Storage
+}
+
+// Options configure a restore. Source, FS, Random and Now must be set.
+type Options struct {
+	Source Bucket
+	// Target is the tier of the new cluster, to which the segments are copied. If it is nil, the new cluster takes over
+	// the source.
+	Target *Bucket
+
+	FS vfs.FS
+	// Dir is the log directory of the only node. With several nodes, each gets the subdirectory that is named by its ID.
+	Dir string
+
+	// Brokers and Controllers are the node IDs of the new cluster. Without Brokers, those of the backup are used.
+	Brokers, Controllers []int32
+
+	Backup    string   // the generation or cluster ID of the backup to use, if the bucket has several
+	ClusterID string   // of the new cluster; "" keeps that of the backup
+	Exclude   []string // names or IDs of topics to leave out
+	DryRun    bool
+
+	Random   io.Reader
+	Now      func() time.Time
+	Progress func(step string, done, total int) // may be nil; not called concurrently
+}
+
+// Run restores a cluster, or with DryRun only reports what it would restore.
+func Run(ctx context.Context, o Options) (*Report, error) {
+	if o.Target != nil && overlap(o.Source.Config, o.Target.Config) {
+		return nil, fmt.Errorf("the new tier %s overlaps with the source %s; choose a separate prefix, or take the source over", o.Target.Config.URL, o.Source.Config.URL)
+	}
+	if err := checkEmpty(o.FS, o.Dir); err != nil {
+		return nil, err
+	}
+	s, err := newSurvey(ctx, &o)
+	if err != nil {
+		return nil, err
+	}
+	var c *copier
+	if o.Target != nil {
+		if c, err = newCopier(ctx, &o, s); err != nil {
+			return nil, err
+		}
+	}
+	for {
+		p, err := newPlan(ctx, &o, s)
+		if err == nil && !o.DryRun && c != nil {
+			err = c.copy(ctx, p)
+		}
+		if errors.Is(err, errUnusable) {
+			continue // the survey no longer has those segments
+		}
+		if err == nil && !o.DryRun {
+			err = p.write(ctx)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return p.report, nil
+	}
+}
+
+// tier returns the tier of the new cluster.
+func (o *Options) tier() *Bucket {
+	if o.Target != nil {
+		return o.Target
+	}
+	return &o.Source
+}
+
+// location identifies the place of a tier's objects, without its endpoint.
+func location(t *config.Tier) string {
+	if t.S3 != nil {
+		return "s3://" + t.S3.Bucket + "/" + t.Prefix
+	}
+	folder, err := filepath.Abs(t.Folder)
+	if err != nil {
+		folder = t.Folder
+	}
+	return "file://" + strings.TrimSuffix(filepath.ToSlash(folder), "/") + "/" + t.Prefix
+}
+
+// overlap reports whether the keys of one tier can be keys of the other. Buckets of the same name count as the same
+// bucket, because one store can have several endpoints.
+func overlap(a, b *config.Tier) bool {
+	x, y := location(a), location(b)
+	return strings.HasPrefix(x, y) || strings.HasPrefix(y, x)
+}
+
+// The limits of concurrent requests for manifests and indexes, and of concurrent copies of segments.
+const concurrentReads, concurrentCopies = 32, 8
+
+// each calls do for the numbers below count, on several goroutines. It stops at the first error and returns it.
+func (o *Options) each(ctx context.Context, step string, count, workers int, do func(ctx context.Context, i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	var running sync.WaitGroup
+	var next atomic.Int64
+	var reporting sync.Mutex
+	done := 0
+	for range min(workers, count) {
+		running.Go(func() {
+			for i := int(next.Add(1) - 1); i < count && ctx.Err() == nil; i = int(next.Add(1) - 1) {
+				if err := do(ctx, i); err != nil {
+					cancel(err)
+				} else if o.Progress != nil {
+					reporting.Lock()
+					done++
+					o.Progress(step, done, count)
+					reporting.Unlock()
+				}
+			}
+		})
+	}
+	running.Wait()
+	return context.Cause(ctx)
+}

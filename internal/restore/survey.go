@@ -1,0 +1,194 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// errUnusable means that a segment has turned out to be corrupt and was removed from the survey, so a new plan is needed.
+var errUnusable = errors.New("a segment is unusable")
+
+// A survey is the content of the source.
+type survey struct {
+	backup *backup.Backup   // nil if the bucket has none
+	others []*backup.Backup // of other clusters, and of the clusters that backup replaces
+	topics map[uuid.UUID]*foundTopic
+
+	// replaces lists the generations that the new cluster supersedes in its tier.
+	replaces []backup.ID
+
+	mu       sync.Mutex // guards warnings and the uploads of the topics during drop
+	warnings []string
+}
+
+// A foundTopic is the segments that have one topic ID.
+type foundTopic struct {
+	name       string
+	id         uuid.UUID
+	partitions map[int32][]*upload // sorted by start offset; a partition may have none
+
+	// The times of the first and the last upload. They are zero if no segment is complete.
+	first, last time.Time
+}
+
+func newSurvey(ctx context.Context, o *Options) (*survey, error) {
+	s := &survey{topics: map[uuid.UUID]*foundTopic{}}
+	if err := s.chooseBackup(ctx, o); err != nil {
+		return nil, err
+	}
+	var list []remote.Listed
+	incomplete := 0
+	err := o.Source.Storage.List(ctx, func(l remote.Listed) error {
+		p := l.Segment.Partition
+		if s.topics[p.TopicID] == nil {
+			s.topics[p.TopicID] = &foundTopic{name: p.Topic, id: p.TopicID, partitions: map[int32][]*upload{}}
+		}
+		if s.topics[p.TopicID].partitions[p.Index] = nil; l.Complete {
+			list = append(list, l)
+		} else {
+			incomplete++
+		}
+		return nil
+	})
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("cannot list %s: %w", o.Source.Config.URL, err)
+	case s.backup == nil && len(list) == 0:
+		return nil, fmt.Errorf("%s has neither a backup nor a segment; check the bucket and the prefix", o.Source.Config.URL)
+	case incomplete > 0:
+		s.warnings = append(s.warnings, fmt.Sprintf("segments that lack some of their objects were ignored: %d; an interrupted upload or deletion leaves such segments", incomplete))
+	}
+	uploads := make([]*upload, len(list))
+	err = o.each(ctx, "reading manifests", len(list), concurrentReads, func(ctx context.Context, i int) error {
+		segment, outcomes, err := o.Source.Storage.Describe(ctx, list[i])
+		if err == nil {
+			uploads[i] = &upload{segment, outcomes}
+		} else if !s.skips(err) {
+			return fmt.Errorf("cannot read a segment of %v: %w", list[i].Segment.Partition, err)
+		}
+		return nil
+	})
+	for i, u := range uploads {
+		if u != nil {
+			s.topics[u.TopicID].add(u, list[i].Modified)
+		}
+	}
+	for _, t := range s.topics {
+		for _, uploads := range t.partitions {
+			slices.SortFunc(uploads, func(a, b *upload) int { return cmp.Or(cmp.Compare(a.Start, b.Start), uuid.Compare(a.ID, b.ID)) })
+		}
+	}
+	return s, err
+}
+
+// add prefers the time in the manifest to that of the objects, which changes when a bucket is copied.
+func (t *foundTopic) add(u *upload, at time.Time) {
+	if u.EventTimestamp > 0 {
+		at = time.UnixMilli(u.EventTimestamp)
+	}
+	if t.first.IsZero() || at.Before(t.first) {
+		t.first = at
+	}
+	if at.After(t.last) {
+		t.last = at
+	}
+	t.partitions[u.Index] = append(t.partitions[u.Index], u)
+}
+
+// skips reports whether err means that a segment is corrupt, and records a warning if so.
+func (s *survey) skips(err error) bool {
+	if !errors.As(err, new(*remote.CorruptError)) {
+		return false
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.warnings = append(s.warnings, "a segment was skipped: "+err.Error())
+	return true
+}
+
+// drop removes u from the survey if err means that it is corrupt. It returns errUnusable then, and otherwise err.
+func (s *survey) drop(u *upload, err error) error {
+	if !s.skips(err) {
+		return fmt.Errorf("%v: %w", u.Segment, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	partitions := s.topics[u.TopicID].partitions
+	partitions[u.Index] = slices.DeleteFunc(slices.Clone(partitions[u.Index]), func(other *upload) bool { return other == u })
+	return errUnusable
+}
+
+// uploads returns the usable segments of a partition.
+func (s *survey) uploads(p remote.Partition) []*upload {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if t := s.topics[p.TopicID]; t != nil {
+		return t.partitions[p.Index]
+	}
+	return nil
+}
+
+// chooseBackup selects the requested backup, or else the only one that no other replaces.
+func (s *survey) chooseBackup(ctx context.Context, o *Options) error {
+	all, err := backup.Find(ctx, o.Source.Storage)
+	if err != nil {
+		return err
+	}
+	replaces := func(a, b *backup.Backup) bool { return slices.Contains(a.Replaces, backup.ID(b.Generation)) }
+	var candidates []*backup.Backup
+	for _, b := range all {
+		// A cluster that has never run adds nothing to the backup from which it was restored.
+		obsolete := slices.ContainsFunc(all, func(other *backup.Backup) bool {
+			return replaces(other, b) && (other.Started || !b.Started) || !b.Started && other.Started && replaces(b, other)
+		})
+		if b.Generation.String() == o.Backup || !obsolete && (o.Backup == "" || o.Backup == b.ClusterID) {
+			candidates = append(candidates, b)
+		}
+	}
+	switch {
+	case len(candidates) > 1:
+		return fmt.Errorf("%s has backups of several clusters; choose one with --backup:%s", o.Source.Config.URL, describeBackups(candidates))
+	case len(candidates) == 0 && o.Backup != "":
+		return fmt.Errorf("%s has no backup %q%s", o.Source.Config.URL, o.Backup, describeBackups(all))
+	case len(candidates) == 0:
+		return nil
+	}
+	chosen := candidates[0]
+	s.others = slices.DeleteFunc(all, func(b *backup.Backup) bool { return b == chosen })
+	s.replaces = append(slices.Clone(chosen.Replaces), backup.ID(chosen.Generation))
+	for _, b := range s.others {
+		if !b.Started && replaces(b, chosen) {
+			s.replaces = append(s.replaces, backup.ID(b.Generation))
+		}
+	}
+	if err := chosen.Load(ctx); err != nil {
+		return err
+	}
+	if s.warnings = append(s.warnings, chosen.Corrupt...); chosen.Image != nil {
+		s.backup = chosen
+	}
+	return nil
+}
+
+func describeBackups(list []*backup.Backup) string {
+	var b strings.Builder
+	for _, found := range list {
+		fmt.Fprintf(&b, "\n  %s  cluster %s, ", found.Generation, found.ClusterID)
+		if found.Image == nil {
+			b.WriteString("corrupt")
+		} else {
+			fmt.Fprintf(&b, "%d topics, metadata of %s", countTopics(found.Image), found.Time.UTC().Format(time.RFC3339))
+		}
+	}
+	return b.String()
+}

@@ -1,0 +1,196 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
+	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// batchBytes is the size at which a batch of an internal topic is closed.
+const batchBytes = 256 << 10
+
+// contents holds the records of the partitions of the internal topics.
+type contents map[topic.Partition][]coordinator.Record
+
+func (c contents) add(name string, index int32, records ...coordinator.Record) {
+	p := topic.Partition{Topic: name, Partition: index}
+	c[p] = append(c[p], records...)
+}
+
+// write completes the new cluster's tier and writes the log directories.
+func (p *plan) write(ctx context.Context) error {
+	fsys, tier := p.o.FS, p.o.tier()
+	if err := prepareDir(fsys, p.o.Dir); err != nil {
+		return err
+	}
+	records := contents{}
+	for _, t := range p.sortedTopics() {
+		for _, log := range t.partitions {
+			for i := range log.fillers {
+				if err := log.fillers[i].upload(ctx, tier.Storage); err != nil {
+					return fmt.Errorf("cannot store a segment in place of the lost offsets of %v: %w", log.id, err)
+				}
+			}
+			if t.tiered() {
+				p.addSegments(records, log)
+			}
+		}
+	}
+	for _, g := range p.groups {
+		p.addGroup(records, g)
+	}
+	if err := p.firstBackup().Save(ctx, tier.Storage); err != nil {
+		return fmt.Errorf("cannot store the backup of the new cluster in %s: %w", tier.Config.URL, err)
+	}
+	nodes := p.report.Nodes
+	err := p.o.each(ctx, "writing log directories", len(nodes), 1, func(ctx context.Context, i int) error {
+		return p.writeNode(ctx, nodes[i], records)
+	})
+	done := note{Complete: true, Tier: tier.Config.URL}
+	if p.o.Target != nil {
+		done.Source = location(p.o.Source.Config)
+	}
+	for _, node := range nodes {
+		if err == nil {
+			err = writeNote(fsys, node.Dir, done)
+		}
+	}
+	if err == nil && len(nodes) > 1 {
+		if err = fsys.Remove(filepath.Join(p.o.Dir, NoteFile)); err == nil {
+			err = fsys.SyncDir(p.o.Dir)
+		}
+	}
+	return err
+}
+
+// addSegments adds the records of __remote_log_metadata for a partition. In a source that is taken over, the segments
+// that the log does not need are recorded as unfinished copies, so that the leader deletes them.
+func (p *plan) addSegments(records contents, log *plannedPartition) {
+	index := catalog.PartitionFor(log.id, len(p.topics[topic.RemoteLogMetadata].partitions))
+	add := func(s remote.Segment, finished bool) {
+		s.Custom, s.State = nil, remote.CopyStarted
+		records.add(topic.RemoteLogMetadata, index, coordinator.Record{Value: catalog.AppendSegment(nil, &s)})
+		if s.State = remote.CopyFinished; finished {
+			records.add(topic.RemoteLogMetadata, index, coordinator.Record{Value: catalog.AppendUpdate(nil, &s)})
+		}
+	}
+	used, fillers := map[uuid.UUID]bool{}, log.fillers
+	for _, u := range log.segments { // Kafka needs them in the order of the log
+		for ; len(fillers) > 0 && fillers[0].Start < u.Start; fillers = fillers[1:] {
+			add(fillers[0].Segment, true)
+			used[fillers[0].ID] = true
+		}
+		add(u.Segment, true)
+		used[u.ID] = true
+	}
+	for _, u := range p.survey.uploads(log.id) {
+		if p.o.Target == nil && !used[u.ID] {
+			add(u.Segment, false)
+		}
+	}
+}
+
+// addGroup adds the records of a group without members.
+func (p *plan) addGroup(records contents, g backup.Group) {
+	index, now := topic.PartitionFor(g.ID, int32(len(p.topics[topic.ConsumerOffsets].partitions))), p.now.UnixMilli()
+	var shared []sharegroup.Topic
+	for _, o := range g.Offsets { // those of one topic are adjacent and ascending
+		t := p.image.TopicByID(uuid.UUID(o.TopicID))
+		if !g.Share {
+			records.add(topic.ConsumerOffsets, index, group.RestoredOffset(g.ID, t.Name, o, now))
+			continue
+		}
+		if len(shared) == 0 || shared[len(shared)-1].ID != t.ID {
+			shared = append(shared, sharegroup.Topic{ID: t.ID, Name: t.Name})
+		}
+		last, key := &shared[len(shared)-1], sharestate.Key{Group: g.ID, TopicID: t.ID, Partition: o.Partition}
+		last.Initialized = append(last.Initialized, o.Partition)
+		records.add(topic.ShareGroupState, key.Shard(int32(len(p.topics[topic.ShareGroupState].partitions))),
+			sharestate.RestoredRecord(key, sharegroup.RestoredEpoch, o.Offset, now))
+	}
+	if g.Share {
+		records.add(topic.ConsumerOffsets, index, sharegroup.RestoredRecords(g.ID, shared)...)
+	}
+}
+
+// writeNode writes a log directory, and leaves it as a clean shutdown does.
+func (p *plan) writeNode(ctx context.Context, node Node, records contents) (err error) {
+	if err := prepareDir(p.o.FS, node.Dir); err != nil {
+		return err
+	}
+	c := logdir.DefaultConfig()
+	c.FS, c.Dirs, c.NodeID, c.ClusterID, c.Random, c.Now, c.DiskReserve = p.o.FS, []string{node.Dir}, node.ID, p.image.ClusterID, p.o.Random, p.o.Now, 0
+	logs, err := logdir.Open(c)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, logs.Close(ctx)) }()
+	if err := metalog.WriteRestored(p.o.FS, node.Dir, p.image, p.now.UnixMilli()); err != nil {
+		return err
+	}
+	if err := logs.Load(ctx, logdir.LoadOptions{}); err != nil {
+		return err
+	}
+	for _, t := range p.sortedTopics() {
+		settings := commitlog.DefaultConfig()
+		settings.Tiered = t.tiered()
+		for i, planned := range t.partitions {
+			if !slices.Contains(planned.replicas, node.ID) {
+				continue
+			}
+			id := topic.Partition{Topic: t.name, Partition: int32(i)}
+			log, err := logs.Create(id, t.id, settings, uuid.Zero, true)
+			if err == nil {
+				err = p.writeLog(logs, log, planned, records[id])
+			}
+			if err = errors.Join(err, ctx.Err()); err != nil {
+				return fmt.Errorf("cannot write %v in %s: %w", id, node.Dir, err)
+			}
+		}
+	}
+	return nil
+}
+
+// writeLog starts a log after its remote segments, and appends its markers or the records of an internal topic.
+func (p *plan) writeLog(logs *logdir.Manager, log *commitlog.Log, planned *plannedPartition, records []coordinator.Record) (err error) {
+	switch {
+	case len(planned.segments) > 0:
+		err = logs.RestartAfter(log.Partition(), commitlog.RemoteState{LogStart: planned.start, End: planned.end, Epochs: planned.epochs, Snapshot: planned.snapshot})
+	case planned.end > 0:
+		err = logs.TruncateFullyAndStartAt(log.Partition(), planned.end)
+	}
+	appendBatch := func(batch []byte) {
+		if err == nil {
+			_, err = log.AppendAsFollower(batch, planned.leaderEpoch)
+		}
+	}
+	for _, m := range planned.markers {
+		m.LeaderEpoch = &planned.leaderEpoch
+		appendBatch(record.EndTxnMarker(m))
+	}
+	for at := 0; at < len(records) && err == nil; {
+		b := record.NewBuilder(record.BuilderOptions{BaseOffset: int64(at), LeaderEpoch: &planned.leaderEpoch})
+		for ; at < len(records) && b.Size() < batchBytes && err == nil; at++ {
+			err = b.Append(record.Record{Offset: int64(at), Timestamp: p.now.UnixMilli(), Key: records[at].Key, Value: records[at].Value})
+		}
+		appendBatch(b.Build())
+	}
+	log.SetHighWatermark(log.Offsets().End)
+	return err
+}

@@ -1,0 +1,23 @@
+// Package backup keeps a copy of a cluster's state in its tier, so that package restore can rebuild the cluster from
+// the bucket alone.
+//
+// # Objects
+//
+//	gregor-state/CLUSTER/GENERATION/SERIES/EPOCH-SEQUENCE-DIGEST
+//
+// GENERATION is the topic ID of __remote_log_metadata. It separates clusters that have the same cluster ID, so a node
+// that starts with an empty disk cannot replace the copies of the cluster that was lost. The series are:
+//
+//	metadata   the Metadata; the broker with the lowest ID writes it, and the others write it if that broker does not
+//	groups-N   the Groups of partition N of __consumer_offsets, written by their coordinator
+//	logs-N     the Positions of all replicas on broker N
+//
+// An object is gzip-compressed JSON, and is encrypted if the tier is. DIGEST is the start of the SHA-256 of its content.
+//
+// # Rules
+//
+//   - No object is overwritten. The newest copy of a series is the one whose name sorts last, so a late write of a
+//     former leader, which has a lower epoch, does no harm.
+//   - A copy is written only if its digest differs from that of the newest one.
+//   - The newest three copies of a series are kept. A reader that finds a corrupt copy uses the previous one.
+package backup

@@ -1,0 +1,282 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"log/slog"
+	"slices"
+	"strconv"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+const (
+	// promptInterval is the time after which changed metadata and log start offsets are stored. It is short, because a
+	// restore brings back the topics and records whose deletion is not stored yet.
+	promptInterval = 2 * time.Second
+
+	roundTimeout     = 5 * time.Minute
+	concurrentWrites = 8
+)
+
+// Options configure a Writer. All fields must be set.
+type Options struct {
+	Storage  *remote.Storage
+	NodeID   int32
+	Interval time.Duration
+
+	Image     func() *metadata.Image
+	Groups    func(ctx context.Context, partition int32) (Groups, error)
+	Positions iter.Seq[Position]
+
+	// Moved reports whether an error of Groups only means that the coordinator is loading or has moved.
+	Moved func(error) bool
+
+	Now    func() time.Time
+	Logger *slog.Logger
+}
+
+// A Writer stores one broker's part of the backup.
+type Writer struct {
+	o Options
+
+	source   Source
+	metadata series
+	logs     series
+	groups   map[int32]*shard // the coordinator partitions that this broker leads
+
+	image       *metadata.Image // the last one that was compared with the store
+	previous    previous
+	logsListed  bool
+	tieredStart int64 // sum of the stored log start offsets of the tiered replicas
+
+	failure   atomic.Pointer[error] // of the last round
+	completed atomic.Int64          // when the last full round without an error began, in ms
+}
+
+// A shard is the series of a coordinator partition, which was listed in the given leader epoch.
+type shard struct {
+	series
+	epoch int32
+}
+
+// previous is what the next copy of the metadata takes over from the newest one.
+type previous struct {
+	version           version
+	topics            []uuid.UUID
+	deleted, replaces []ID
+}
+
+// NewWriter returns a Writer. It sends no request.
+func NewWriter(o Options) *Writer {
+	w := &Writer{o: o}
+	w.completed.Store(o.Now().UnixMilli())
+	return w
+}
+
+// Failure returns the error of the last round, or nil. It is safe for concurrent use.
+func (w *Writer) Failure() error {
+	if err := w.failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Age returns the time since this broker's part of the backup was last complete, or since startup. It is safe for
+// concurrent use.
+func (w *Writer) Age() time.Duration { return w.o.Now().Sub(time.UnixMilli(w.completed.Load())) }
+
+// Run writes until ctx ends. A round that has failed or was incomplete is repeated after the short interval.
+func (w *Writer) Run(ctx context.Context) {
+	var due time.Time
+	for backoff.Sleep(ctx, min(promptInterval, w.o.Interval)) == nil {
+		full := !time.Now().Before(due)
+		within, cancel := context.WithTimeout(ctx, roundTimeout)
+		complete, err := w.Write(within, full)
+		if cancel(); ctx.Err() != nil {
+			return
+		}
+		switch failing := w.Failure() != nil; {
+		case err != nil && !failing:
+			w.o.Logger.Warn("cannot store the backup of the metadata and group offsets in the tier; retrying", "err", err)
+		case err == nil && failing:
+			w.o.Logger.Info("the backup of the metadata and group offsets is stored in the tier again")
+		}
+		if w.failure.Store(&err); err != nil {
+			due = time.Time{}
+		} else if full && complete {
+			due = time.Now().Add(w.o.Interval)
+		}
+	}
+}
+
+// Write stores what has changed. Unless full is set, that is only the metadata and the log start offsets. complete is
+// false if some part was not available yet. Write must not run concurrently with itself or with Run.
+func (w *Writer) Write(ctx context.Context, full bool) (complete bool, err error) {
+	now := w.o.Now() // before the image, so that a topic that the image lacks has no earlier upload
+	img := w.o.Image()
+	catalog := img.Topic(topic.RemoteLogMetadata)
+	if catalog == nil {
+		return false, nil
+	}
+	if source := (Source{img.ClusterID, catalog.ID}); source != w.source {
+		w.source, w.groups, w.image, w.previous, w.logsListed = source, map[int32]*shard{}, nil, previous{}, false
+		w.metadata, w.logs = source.series(w.o.Storage, metadataSeries), source.series(w.o.Storage, logsSeries+strconv.Itoa(int(w.o.NodeID)))
+	}
+	if img != w.image && (full || w.writesFirst(img)) {
+		if err := w.writeMetadata(ctx, img, now); err != nil {
+			return false, fmt.Errorf("metadata: %w", err)
+		}
+		w.image = img
+	}
+	if err := w.writePositions(ctx, full, now); err != nil {
+		return false, fmt.Errorf("log start offsets: %w", err)
+	}
+	if !full {
+		return true, nil
+	}
+	if complete, err = w.writeGroups(ctx, img, now); complete {
+		w.completed.Store(now.UnixMilli())
+	}
+	return complete, err
+}
+
+// writesFirst reports whether this broker has the lowest ID of the active brokers.
+func (w *Writer) writesFirst(img *metadata.Image) bool {
+	return !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return b.Active() && b.ID < w.o.NodeID })
+}
+
+func (w *Writer) writeMetadata(ctx context.Context, img *metadata.Image, now time.Time) error {
+	m := MetadataOf(img, w.o.Storage.Encrypts())
+	if w.previous.version != (version{}) && w.previous.complete(m, img).digest() == w.previous.version.digest {
+		return nil // the change does not concern the backup
+	}
+	if err := w.metadata.list(ctx); err != nil {
+		return err
+	}
+	if newest := w.metadata.newest(); newest != w.previous.version {
+		var stored Metadata
+		if _, _, err := w.metadata.read(ctx, &stored); err != nil {
+			return err
+		}
+		w.previous = previousOf(newest, &stored)
+	}
+	next := w.previous.complete(m, img)
+	if err := w.metadata.write(ctx, img.Epoch, img.Offset, next, now); err != nil {
+		return err
+	}
+	if newest := w.metadata.newest(); newest != w.previous.version {
+		w.previous = previousOf(newest, next)
+	}
+	return nil
+}
+
+func previousOf(v version, m *Metadata) previous {
+	p := previous{version: v, deleted: m.Deleted, replaces: m.Replaces}
+	for _, value := range m.Records {
+		if r, err := metadata.Decode(value); err == nil {
+			if t, ok := r.(*metadata.TopicRecord); ok {
+				p.topics = append(p.topics, t.TopicID)
+			}
+		}
+	}
+	return p
+}
+
+// complete adds the history to m, which is the Metadata of img.
+func (p *previous) complete(m Metadata, img *metadata.Image) *Metadata {
+	m.Deleted, m.Replaces = slices.Clone(p.deleted), p.replaces
+	for _, id := range p.topics {
+		if img.TopicByID(id) == nil {
+			m.Deleted = append(m.Deleted, ID(id))
+		}
+	}
+	m.Deleted = m.Deleted[max(len(m.Deleted)-deletedMax, 0):]
+	return &m
+}
+
+func (w *Writer) writePositions(ctx context.Context, full bool, now time.Time) error {
+	if !full && tieredStart(w.o.Positions) == w.tieredStart {
+		return nil
+	}
+	if !w.logsListed {
+		if err := w.logs.list(ctx); err != nil {
+			return err
+		}
+		w.logsListed = true
+	}
+	list := slices.SortedFunc(w.o.Positions, func(a, b Position) int {
+		return cmp.Or(uuid.Compare(uuid.UUID(a.TopicID), uuid.UUID(b.TopicID)), cmp.Compare(a.Partition, b.Partition))
+	})
+	if err := w.logs.next(ctx, 0, list, now); err != nil {
+		w.logsListed = false // the copy may exist
+		return err
+	}
+	w.tieredStart = tieredStart(slices.Values(list))
+	return nil
+}
+
+func tieredStart(positions iter.Seq[Position]) (sum int64) {
+	for p := range positions {
+		if p.Tiered {
+			sum += p.LogStart
+		}
+	}
+	return sum
+}
+
+func (w *Writer) writeGroups(ctx context.Context, img *metadata.Image, now time.Time) (complete bool, _ error) {
+	offsets := img.Topic(topic.ConsumerOffsets)
+	if offsets == nil {
+		return true, nil
+	}
+	errs, slots := make([]error, len(offsets.Partitions)), make(chan struct{}, concurrentWrites)
+	var writing sync.WaitGroup
+	for i, p := range offsets.Partitions {
+		index := int32(i)
+		if p.Leader != w.o.NodeID {
+			delete(w.groups, index)
+			continue
+		}
+		if w.groups[index] == nil {
+			w.groups[index] = &shard{w.source.series(w.o.Storage, groupsSeries+strconv.Itoa(i)), -1}
+		}
+		s := w.groups[index]
+		slots <- struct{}{}
+		writing.Go(func() {
+			errs[i] = w.writeShard(ctx, s, index, p.LeaderEpoch, now)
+			<-slots
+		})
+	}
+	writing.Wait()
+	for i, err := range errs {
+		if err != nil && !w.o.Moved(err) {
+			return false, fmt.Errorf("offsets of the groups in %s-%d: %w", topic.ConsumerOffsets, i, err)
+		}
+	}
+	return errors.Join(errs...) == nil, nil
+}
+
+func (w *Writer) writeShard(ctx context.Context, s *shard, index, epoch int32, now time.Time) error {
+	groups, err := w.o.Groups(ctx, index)
+	if err == nil && s.epoch != epoch {
+		err = s.list(ctx)
+	}
+	if err == nil && len(groups)+len(s.versions) > 0 {
+		err = s.next(ctx, epoch, groups, now)
+	}
+	if s.epoch = epoch; err != nil {
+		s.epoch = -1 // list again, because the copy may exist
+	}
+	return err
+}
