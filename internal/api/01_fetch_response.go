@@ -204,12 +204,16 @@ func (f *fetchWork) writeFailed(w *wire.Response, p *replica.FetchPartition) {
 	}
 	w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(p.Index))
 	w.Buf = binary.BigEndian.AppendUint16(w.Buf, uint16(c))
-	w.Buf = binary.BigEndian.AppendUint64(w.Buf, 1<<64-1) // high watermark
+	highWatermark, logStart := int64(-1), int64(-1)
+	if o := p.Result.Read.Offsets; o != nil && p.Result.Err == commitlog.ErrOffsetRemote { // a Kafka follower needs them
+		highWatermark, logStart = o.HighWatermark, o.LogStart
+	}
+	w.Buf = binary.BigEndian.AppendUint64(w.Buf, uint64(highWatermark))
 	if f.version >= 4 {
 		w.Buf = binary.BigEndian.AppendUint64(w.Buf, 1<<64-1) // last stable offset
 	}
 	if f.version >= 5 {
-		w.Buf = binary.BigEndian.AppendUint64(w.Buf, 1<<64-1) // log start
+		w.Buf = binary.BigEndian.AppendUint64(w.Buf, uint64(logStart))
 	}
 	if f.version >= 4 {
 		w.Buf = wire.AppendNullArray(w.Buf, f.flexible)

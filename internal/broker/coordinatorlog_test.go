@@ -163,6 +163,8 @@ func (l oneLog) Create(topic.Partition, uuid.UUID, commitlog.Config, uuid.UUID, 
 	return l.log, nil
 }
 
+func (l oneLog) RestartAfter(topic.Partition, commitlog.RemoteState) error { return nil }
+
 func (l oneLog) Delete(...topic.Partition) error { return nil }
 
 func (l oneLog) TruncateTo(_ topic.Partition, offset int64) error { return l.log.TruncateTo(offset) }

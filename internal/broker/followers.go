@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/tier"
 )
 
 // followOptions returns the options of the replica fetchers. A standalone node has no fetchers.
@@ -27,12 +28,24 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 			return b.monitorLeader(c, id, b.leader(c, id, fetcher))
 		},
 		BrokerEpoch:       func() int64 { return b.lifecycle.epoch.Load() },
+		Tier:              b.followTier(),
 		FetchersPerLeader: c.Int("num.replica.fetchers"),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),
 		MinBytes:          c.Int("replica.fetch.min.bytes"),
 		MaxBytes:          c.Int("replica.fetch.response.max.bytes"),
 		PartitionMaxBytes: c.Int("replica.fetch.max.bytes"),
 		Backoff:           c.Milliseconds("replica.fetch.backoff.ms"),
+	}
+}
+
+// followTier returns the followers' access to remote storage, or nil without tiered storage.
+func (b *Broker) followTier() *replica.FollowTier {
+	if b.tier == nil {
+		return nil
+	}
+	return &replica.FollowTier{
+		StateAfter:   tier.States{Catalog: b.tier.catalog, Storage: b.tier.storage}.After,
+		SkipUploaded: func() bool { return b.settings.now().Bool("follower.fetch.last.tiered.offset.enable") },
 	}
 }
 

@@ -14,6 +14,8 @@ import (
 
 // A rejectingLeader has an empty log, and returns one error for every request or for every partition.
 type rejectingLeader struct {
+	Leader // nil; a follower of an empty log needs no other method
+
 	whole, each error
 	fetches     atomic.Int32
 }

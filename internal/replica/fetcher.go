@@ -18,6 +18,8 @@ type FollowOptions struct {
 	Leader func(broker int32, fetcher int) Leader
 	// BrokerEpoch returns the epoch of this broker's current registration.
 	BrokerEpoch func() int64
+	// Tier is nil on a broker without tiered storage.
+	Tier *FollowTier
 
 	FetchersPerLeader int           // num.replica.fetchers
 	MaxWait           time.Duration // replica.fetch.wait.max.ms
@@ -72,6 +74,11 @@ type followedPartition struct {
 	p            *Partition
 	lastLogged   string    // the last error that was logged
 	failingSince time.Time // when replication of the partition began to fail
+
+	load *stateLoad // in phaseLoading
+	// otherStart exchanges the leader's local start and its tiered end as the place to start, because the remote
+	// segment before the usual one is unusable.
+	otherStart bool
 }
 
 func newFetcher(m *Manager, key fetcherKey) *fetcher {
@@ -90,6 +97,11 @@ func (f *fetcher) change(c followChange) {
 		f.mu.cancelRound()
 	}
 	f.mu.Unlock()
+	f.wakeUp()
+}
+
+// wakeUp ends the fetcher's sleep.
+func (f *fetcher) wakeUp() {
 	select {
 	case f.wake <- struct{}{}:
 	default:
@@ -119,6 +131,9 @@ func (f *fetcher) takeChanges() {
 		if _, ok := f.session.known[id]; ok { // the last response may have been dropped, and this session would not repeat it
 			f.session.failed()
 		}
+		if w := f.followed[id]; w != nil && w.load != nil {
+			w.load.cancel()
+		}
 		if c.remove {
 			delete(f.followed, id)
 		} else {
@@ -132,6 +147,9 @@ func (f *fetcher) takeChanges() {
 func (f *fetcher) startPartitions() {
 	now := f.m.nowMs()
 	for _, w := range f.followed {
+		if w.phase == phaseLoading {
+			f.continueTieredStart(w)
+		}
 		if w.phase > phaseTruncating || now < w.WaitUntilMs {
 			continue
 		}
@@ -268,7 +286,11 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 	if w == nil || !ok {
 		return
 	}
-	switch w.stepFor(req.LeaderEpoch, req.Offset, a.Err, a.Diverging != nil) {
+	step := w.stepFor(req.LeaderEpoch, req.Offset, a.Err, a.Diverging != nil)
+	if step == stepRestart && f.skipsUploaded(w) {
+		step = stepTieredStart
+	}
+	switch step {
 	case stepAppend:
 		if w.p.throttlesOwnFetch() {
 			f.m.followerQuota.Charge(len(a.Records))
@@ -279,6 +301,10 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 		f.recordResult(w, w.p.truncateDiverging(&w.fetchState, *a.Diverging))
 	case stepRestart:
 		f.recordResult(w, f.restart(w))
+	case stepTieredStart:
+		if err := f.beginTieredStart(w); err != nil { // success must not reset the backoff: the load may still fail
+			f.recordResult(w, err)
+		}
 	case stepWait:
 		f.recordResult(w, a.Err)
 	case stepFail:

@@ -22,7 +22,8 @@ const (
 	phaseNew        followPhase = iota // the log must be checked before fetching
 	phaseTruncating                    // the log must be truncated to the high watermark
 	phaseFetching
-	phaseFailed // no fetches until the metadata changes
+	phaseLoading // the state at the end of the remote records is being loaded
+	phaseFailed  // no fetches until the metadata changes
 )
 
 // A fetchState is a follower's position in one partition. It is pure: the time and the log's offsets are passed in.
@@ -60,12 +61,13 @@ type followStep int8
 
 // The steps of a follower.
 const (
-	stepIgnore   followStep = iota // the response belongs to an outdated request
-	stepAppend                     // append the records, adopt the leader's watermarks
-	stepTruncate                   // truncate where the logs diverge (TruncationFor), then fetch again
-	stepRestart                    // look up the leader's start and end offsets, and reset (RestartFor)
-	stepWait                       // back off, then fetch again
-	stepFail                       // wait for new metadata
+	stepIgnore      followStep = iota // the response belongs to an outdated request
+	stepAppend                        // append the records, adopt the leader's watermarks
+	stepTruncate                      // truncate where the logs diverge (TruncationFor), then fetch again
+	stepRestart                       // look up the leader's start and end offsets, and reset (RestartFor)
+	stepTieredStart                   // continue after the records in remote storage
+	stepWait                          // back off, then fetch again
+	stepFail                          // wait for new metadata
 )
 
 // stepFor returns what to do with the response to a fetch of fetchOffset in fetchEpoch.
@@ -79,6 +81,8 @@ func (f *fetchState) stepFor(fetchEpoch int32, fetchOffset int64, err error, div
 		return stepAppend
 	case errors.Is(err, commitlog.ErrOffsetOutOfRange):
 		return stepRestart
+	case errors.Is(err, commitlog.ErrOffsetRemote):
+		return stepTieredStart
 	case errors.Is(err, ErrFencedLeaderEpoch): // metadata with the later epoch is about to arrive
 		return stepFail
 	}

@@ -546,3 +546,27 @@ func (h *replicaHarness) wantEqual(partitions int) {
 		}
 	}
 }
+
+func (l *callLeader) partition(name string, index int32) (*Partition, error) {
+	to, err := l.reach()
+	if err != nil {
+		return nil, err
+	}
+	return to.Partition(topic.Partition{Topic: name, Partition: index})
+}
+
+func (l *callLeader) Lookup(_ context.Context, name string, index, epoch int32, timestamp int64) (segment.TimestampOffset, error) {
+	p, err := l.partition(name, index)
+	if err != nil {
+		return noOffset, err
+	}
+	return p.Lookup(Lookup{Timestamp: timestamp, Isolation: commitlog.ReadLogEnd, LeaderEpoch: epoch})
+}
+
+func (l *callLeader) EpochEnd(_ context.Context, name string, index, epoch, requested int32) (e EpochEnd, _ error) {
+	p, err := l.partition(name, index)
+	if err == nil {
+		e.Epoch, e.End, err = p.EndOffset(epoch, requested)
+	}
+	return e, err
+}

@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // A Leader is a connection to a broker that leads partitions that this broker follows. It is not safe for concurrent
@@ -12,6 +14,10 @@ type Leader interface {
 	Fetch(ctx context.Context, q *LeaderFetch) (*LeaderResponse, error)
 	// LogOffsets returns the leader's log start and end offsets. epoch is the caller's current leader epoch.
 	LogOffsets(ctx context.Context, topic string, index, epoch int32) (start, end int64, err error)
+	// Lookup returns the offset for one of commitlog's special timestamps. It is -1 if the leader cannot tell.
+	Lookup(ctx context.Context, topic string, index, epoch int32, timestamp int64) (segment.TimestampOffset, error)
+	// EpochEnd returns the leader's largest epoch up to requested, and its end offset.
+	EpochEnd(ctx context.Context, topic string, index, epoch, requested int32) (EpochEnd, error)
 	// Close closes the connection.
 	Close()
 }

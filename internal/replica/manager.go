@@ -31,6 +31,8 @@ type Logs interface {
 	// offset. Both also truncate the copy of a log that is moving to another directory.
 	TruncateTo(p topic.Partition, offset int64) error
 	TruncateFullyAndStartAt(p topic.Partition, offset int64) error
+	// RestartAfter empties a tiered log and its copy, which continue after the remote records.
+	RestartAfter(p topic.Partition, r commitlog.RemoteState) error
 	// Repair rewrites a corrupt segment with batches from source.
 	Repair(p topic.Partition, base int64, source commitlog.RepairSource) error
 }

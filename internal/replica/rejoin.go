@@ -25,6 +25,7 @@ type followerLog struct {
 	reliedOn   bool // see isReliedOn
 	compacted  bool
 	recreated  bool // the directory was missing at startup, and an empty log took its place
+	incomplete bool // see commitlog.Log.RestartIncomplete
 	newlyAdded bool // a reassignment is adding this replica, and it has not followed since
 
 	corrupt   []corruptRange // in offset order
@@ -61,6 +62,8 @@ func planRejoin(l *followerLog) rejoinPlan {
 		return rejoinPlan{}
 	case l.recreated:
 		return rejoinPlan{action: copyLog, reason: "the partition directory was missing at startup"}
+	case l.incomplete:
+		return rejoinPlan{action: copyLog, reason: "a crash interrupted the start after the remote records"}
 	case l.newlyAdded && l.compacted && l.end > l.logStart:
 		// The log may be left from an earlier assignment that ended while this broker was down, and no replica has kept
 		// tombstones for it since. A restart during the reassignment looks the same, so it also copies the log again.
@@ -111,7 +114,7 @@ func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
 	l := followerLog{
 		logStart: v.LogStart, highWatermark: v.HW, end: v.End,
 		reliedOn: isReliedOn(assigned, m.o.NodeID), compacted: log.Config().Compact, recreated: log.Recreated(),
-		newlyAdded: adding && !p.beingAdded,
+		newlyAdded: adding && !p.beingAdded, incomplete: log.RestartIncomplete(),
 	}
 	if err := p.findDefects(log, &l); err != nil {
 		return err

@@ -87,6 +87,8 @@ const (
 	LeaderElections
 	UncleanLeaderElections
 	SegmentsRepaired
+	RemoteStateLoads // by followers that start after the records in remote storage
+	FailedRemoteStateLoads
 	NumEvents
 )
 

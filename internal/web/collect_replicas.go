@@ -49,6 +49,10 @@ var (
 			"Unclean leader elections, in which the new leader may have lacked committed records."),
 		replica.SegmentsRepaired: counter("gregor_segments_healed_total",
 			"Corrupt segments that were repaired with batches from other replicas."),
+		replica.RemoteStateLoads: counter("kafka_server_brokertopicmetrics_buildremotelogauxstaterequests_total",
+			"Attempts of followers to load the leader epochs and the producer snapshot of a remote segment."),
+		replica.FailedRemoteStateLoads: counter("kafka_server_brokertopicmetrics_buildremotelogauxstateerrors_total",
+			"Failed attempts of followers to continue after a remote segment."),
 	}
 	lagRecords = gauge("gregor_follower_lag_records",
 		"Records that a follower has not replicated yet, summed over the partitions led by this broker.", "follower")
