@@ -42,6 +42,9 @@ type Options struct {
 	// HTTP is the host:port on which to serve /metrics and /health. If it is not empty, it overrides
 	// gregor.http.listener. By default there is no HTTP port.
 	HTTP string
+	// Tier turns on tiered storage and names its store, as s3://BUCKET/PREFIX or file:///PATH. If it is not empty, it
+	// overrides gregor.tier. Only topics with remote.storage.enable=true are tiered.
+	Tier string
 
 	// Environment lists variables as "NAME=value", usually those of os.Environ. If it is not nil, the broker reads its
 	// configuration as the Kafka container images of Apache, Bitnami and Confluent do, like gregor serve --env. The
@@ -158,6 +161,9 @@ func (o Options) overrides() []string {
 	if o.Listen != "" {
 		set = append(set, "listeners=PLAINTEXT://"+o.Listen)
 	}
+	if o.Tier != "" {
+		set = append(set, config.TierKey+"="+o.Tier)
+	}
 	if o.HTTP != "" {
 		set = append(set, "gregor.http.listener="+o.HTTP)
 	}
@@ -199,6 +205,9 @@ func (b *Broker) HTTPAddr() string { return b.b.HTTPAddr() }
 // HTTPURL returns [Broker.HTTPAddr] as a URL, or "" if there is no HTTP port. The scheme is https if gregor.http.tls is
 // set, and http otherwise.
 func (b *Broker) HTTPURL() string { return b.b.HTTPURL() }
+
+// TierURL returns the store of tiered storage as s3://BUCKET/PREFIX or file:///PATH, or "" if the node uses none.
+func (b *Broker) TierURL() string { return b.b.TierURL() }
 
 // DataDirs returns the absolute paths of the data directories.
 func (b *Broker) DataDirs() []string {

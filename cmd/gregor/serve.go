@@ -54,6 +54,16 @@ single node instead, see "Grow one node into three" in docs/cluster.md.
 --join adds this broker to a running gregor or Apache Kafka cluster, through a controller listener.
 Without --node-id, the broker picks a random ID and keeps it across restarts.
 
+--tier turns on tiered storage. Topics with remote.storage.enable=true then move their older segments to an S3
+bucket or a folder (docs/tiered-storage.md). The credentials of a bucket come from AWS's usual variables and
+files. Its URL takes these parameters, after ? and separated by &:
+
+  endpoint=URL        a server other than AWS (default: AWS_ENDPOINT_URL)
+  region=NAME         the bucket's region (default: AWS_REGION, or else the one that the store names)
+  credentials=chain   also allows the role of the container or the instance
+  path-style=BOOL     puts the bucket in the path instead of the host name (default: depends on the endpoint)
+  ca-file=FILE        trusts these PEM certificates instead of the system's
+
 --env reads the KAFKA_* variables of Kafka's container images (docs/environment.md), and prints the lines
 of Kafka's log that Testcontainers modules wait for to standard output.
 
@@ -63,6 +73,8 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 		Example: `  gregor serve
   gregor serve --data /var/lib/gregor --listen 0.0.0.0:9092 --advertise broker.example:9092
   gregor serve server.properties --override num.partitions=4 --log-format json
+  gregor serve --tier file:///var/lib/gregor-tier
+  gregor serve --tier 's3://logs/prod?endpoint=http://127.0.0.1:9000'
   gregor serve --cluster 3
   gregor serve --ephemeral --ready-file ready.json
   gregor serve --join 127.0.0.1:9095 --node-id 4 --listen 127.0.0.1:9098 --data gregor-data/4`,
@@ -85,6 +97,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	cmd.MarkFlagsMutuallyExclusive("cluster", "node-id")
 	cmd.MarkFlagsMutuallyExclusive("add-scram", "join")
 	f.StringVar(&o.HTTP, "http", "", "serve /metrics and /health on this `host:port`; sets gregor.http.listener")
+	f.StringVar(&o.Tier, "tier", "", "store of tiered storage, as a `URL`: s3://BUCKET/PREFIX or file:///PATH; sets "+config.TierKey)
 	f.BoolVar(&o.TakeOverAsOnlyVoter, "take-over-as-only-voter", false, "make this node the only voter of the controller quorum; the other voters must never start again with their old data")
 	f.BoolVar(&o.AcceptMetadataLoss, "accept-metadata-loss", false, "start with an incomplete metadata log; partitions that it does not list stay on disk but are not loaded")
 	f.BoolVar(&o.PutAsideStrays, "rename-strays", false, "add the suffix -stray to every partition directory that the metadata does not assign to this broker, however many there are")
@@ -185,10 +198,13 @@ func (s *serveFlags) options(cmd *cobra.Command, args []string) (o gregor.Option
 	if o.Logger, err = launch.NewLogger(cmd.ErrOrStderr(), s.env.logLevel(cmd, s.level), s.format); err != nil {
 		return o, err
 	}
-	for _, name := range []string{"config", "join", "jaas-file", "cluster-id"} { // usually an unset shell variable
+	for _, name := range []string{"config", "join", "jaas-file", "cluster-id", "tier"} { // usually an unset shell variable
 		if f := cmd.Flag(name); f.Changed && f.Value.String() == "" {
 			return o, fmt.Errorf("--%s is empty: give a value, or leave the flag out", name)
 		}
+	}
+	if _, err := config.ParseTierURL(o.Tier); o.Tier != "" && err != nil {
+		return o, fmt.Errorf("--tier: %w", err)
 	}
 	for _, name := range []string{"listen", "advertise"} {
 		if value := cmd.Flag(name).Value.String(); value != "" && !strings.Contains(value, ":") {

@@ -26,7 +26,7 @@ func banner(out io.Writer, b *gregor.Broker, took time.Duration) {
 	if b.ControllerAddr() != "" {
 		text += fmt.Sprintf("  quorum   %s   (controller listener, for --join)\n", b.ControllerAddr())
 	}
-	fmt.Fprint(out, text, metricsLine(b), suggestions(b))
+	fmt.Fprint(out, text, tierLine(b), metricsLine(b), suggestions(b))
 }
 
 func clusterBanner(out io.Writer, brokers []*gregor.Broker, took time.Duration) {
@@ -34,7 +34,7 @@ func clusterBanner(out io.Writer, brokers []*gregor.Broker, took time.Duration) 
 	for _, b := range brokers {
 		fmt.Fprintf(out, "  node %d   %s   (controller %s, data %s)\n%s", b.NodeID(), b.AdvertisedAddr(), b.ControllerAddr(), strings.Join(b.DataDirs(), ", "), metricsLine(b))
 	}
-	fmt.Fprint(out, suggestions(brokers[0]))
+	fmt.Fprint(out, tierLine(brokers[0]), suggestions(brokers[0]))
 	next, last := len(brokers)+1, brokers[len(brokers)-1]
 	if host, port, err := splitPort(last.ControllerAddr()); err == nil && port < 65535 {
 		fmt.Fprintf(out, "add a broker\n  %s serve --join %s --node-id %d --listen %s --data %s\n", invocation(), brokers[0].ControllerAddr(), next,
@@ -57,6 +57,14 @@ func suggestions(b *gregor.Broker) string {
   echo hello | %[2]s produce greetings%[3]s
   %[2]s consume greetings --from beginning%[3]s
 `, heading, invocation(), flags)
+}
+
+// tierLine returns the banner line with the store of tiered storage, or "" if there is none.
+func tierLine(b *gregor.Broker) string {
+	if b.TierURL() == "" {
+		return ""
+	}
+	return fmt.Sprintf("  tier     %s   (for topics with remote.storage.enable=true)\n", b.TierURL())
 }
 
 // metricsLine returns the banner line with the metrics URL, or "" if there is no HTTP listener.

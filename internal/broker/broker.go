@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/loglevel"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
@@ -104,7 +105,9 @@ type Broker struct {
 	topicCreator     *rpc.TopicCreator
 	coordinators     map[string]shardLeader // by the name of their topic
 
-	tier         *tiering                      // nil without tiered storage
+	tier         *tiering          // nil without tiered storage
+	objects      objectstore.Store // the store of tier, which connectTier opens
+	tierURL      string
 	remoteReader atomic.Pointer[reader.Reader] // nil without tiered storage, and until the replicas exist
 
 	controllerSeen atomic.Pointer[time.Time] // see watchQuorum
@@ -126,6 +129,10 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	}
 	b.setState(web.Starting)
 	o.Config = withNodeID(o.Config, b.env)
+	var err error
+	if o.Config, err = b.connectTier(ctx, o.Config); err != nil {
+		return nil, err
+	}
 	b.mode = o.Config.Mode()
 	ctx, b.cancelStartup = context.WithCancel(ctx)
 	defer b.cancelStartup()

@@ -65,6 +65,9 @@ func (b *Broker) registeredDirs(nodeID int32) []uuid.UUID {
 
 // runOwnershipCheck runs ownership.Check, stores the result and logs its warnings.
 func (b *Broker) runOwnershipCheck(c *config.Broker, e ownership.Inputs) error {
+	if err := rejectUnusableTier(c, e.Image); err != nil {
+		return err
+	}
 	b.ownership = ownership.Check(e, permissions(c))
 	for _, w := range b.ownership.Warnings {
 		b.logger.Warn(w)

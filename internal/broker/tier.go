@@ -29,11 +29,7 @@ func (b *Broker) makeTier(ctx context.Context, c *config.Broker) error {
 	if err != nil {
 		return err
 	}
-	inner, err := b.openStore(ctx, t)
-	if err != nil {
-		return err
-	}
-	store := tier.NewStore(inner)
+	store := tier.NewStore(b.objects)
 	storage, err := remote.New(store, options)
 	if err != nil {
 		store.Close()

@@ -1,24 +1,77 @@
 package broker
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
+	storeconnect "github.com/gregor-kafka/gregor/internal/objectstore/connect"
+	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 )
 
-// openStore returns the object store that the configuration names, or the one in the Env.
-func (b *Broker) openStore(_ context.Context, t *config.Tier) (objectstore.Store, error) {
-	switch {
-	case b.env.TierStore != nil:
-		return b.env.TierStore, nil
-	case t.S3 != nil:
-		return nil, fmt.Errorf("%s: S3 is not supported", t.Key)
+// connectTier opens the object store, if there is one, and tests its settings before anything is written to the log
+// directories. A store that is merely unavailable does not prevent the startup. If the settings are wrong but
+// optional, it returns a configuration without tiered storage.
+func (b *Broker) connectTier(ctx context.Context, c *config.Broker) (*config.Broker, error) {
+	t := c.Tier()
+	if t == nil || !c.IsBroker() {
+		return c, nil
 	}
-	return objectstore.NewFolder(b.env.tierFileSystem(), t.Folder), nil
+	store, err := b.probedStore(ctx, t, c.Int("node.id"))
+	switch {
+	case err == nil:
+		b.objects, b.tierURL = store, t.URL
+		return c, nil
+	case !t.Optional || ctx.Err() != nil:
+		return nil, err
+	}
+	b.logger.Warn("tiered storage stays off, because its settings are wrong", "err", err)
+	return c.WithoutTier(err), nil
 }
+
+func (b *Broker) probedStore(ctx context.Context, t *config.Tier, node int) (objectstore.Store, error) {
+	if _, err := storageOptions(t, b.env); err != nil || b.env.TierStore != nil {
+		return b.env.TierStore, err
+	}
+	store, err := storeconnect.Open(t, storeconnect.Env{FS: b.env.tierFileSystem(), Dial: b.env.Network.Dial, ReadFile: b.env.ReadFile})
+	if err != nil {
+		return nil, err
+	}
+	err = storeconnect.Probe(ctx, store, t, strconv.Itoa(node))
+	if _, wrong := errors.AsType[*storeconnect.SettingError](err); wrong || ctx.Err() != nil {
+		objectstore.Close(store)
+		return nil, cmp.Or(ctx.Err(), err)
+	} else if err != nil {
+		b.logger.Warn("the object store is unavailable; records stay on the local disks until it is back", "store", t.URL, "err", err)
+	}
+	b.onStop("object store", func(context.Context) error {
+		objectstore.Close(store)
+		return nil
+	})
+	return store, nil
+}
+
+// rejectUnusableTier rejects a broker whose wrong settings have turned tiered storage off, if any topic needs it.
+func rejectUnusableTier(c *config.Broker, image *metadata.Image) error {
+	if c.TierError() == nil || permissions(c).LocalOnly {
+		return nil
+	}
+	for t := range image.Topics() {
+		if ownership.IsTiered(image, t.Name) {
+			return fmt.Errorf("topic %s needs tiered storage: %w", t.Name, c.TierError())
+		}
+	}
+	return nil
+}
+
+// TierURL returns the store of tiered storage as a URL without secrets, or "" if the node uses none.
+func (b *Broker) TierURL() string { return b.tierURL }
 
 // storageOptions returns the format of the objects and the sizes of the cache. It reads the encryption keys.
 func storageOptions(t *config.Tier, env Env) (remote.Options, error) {
@@ -36,7 +89,7 @@ func storageOptions(t *config.Tier, env Env) (remote.Options, error) {
 	for _, pair := range t.KeyPairs {
 		var err error
 		if o.Keys[pair.ID], err = readKeyPair(pair, env.ReadFile); err != nil {
-			return o, fmt.Errorf("rsm.config.encryption.key.pairs.%s: %w", pair.ID, err)
+			return o, fmt.Errorf("%s: %w", pair.Key, err)
 		}
 	}
 	return o, nil

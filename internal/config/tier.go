@@ -1,6 +1,7 @@
 package config
 
 import (
+	"maps"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/security"
@@ -128,3 +129,11 @@ func (b *Broker) Tier() *Tier { return b.tier }
 
 // TierError returns the first problem of the settings if it has turned tiered storage off, and otherwise nil.
 func (b *Broker) TierError() error { return b.tierErr }
+
+// WithoutTier returns a copy of b in which tiered storage is off because of a problem.
+func (b *Broker) WithoutTier(problem error) *Broker {
+	next := *b
+	next.static, next.tier, next.tierErr = maps.Clone(b.static), nil, problem
+	next.static[tierEnableKey] = "false"
+	return &next
+}

@@ -22,6 +22,8 @@ func (t Topic) Tiered() bool { return t.broker.tier != nil && t.Bool(tieredKey) 
 func (t Topic) checkTiering() error {
 	available := t.broker.tier != nil || t.broker.Bool("remote.log.storage.system.enable")
 	switch enabled := t.Bool(tieredKey); {
+	case enabled && t.broker.tierErr != nil:
+		return fmt.Errorf("%s=true: tiered storage is off on this node: %v", tieredKey, t.broker.tierErr)
 	case enabled && !available:
 		return errors.New(tieredKey + "=true: tiered storage is off on this node; start all brokers and controllers with --tier or remote.log.storage.system.enable=true")
 	case enabled && slices.Contains(t.List("cleanup.policy"), "compact"):
