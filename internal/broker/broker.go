@@ -141,7 +141,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		b.openLogDirs, b.serveSocket, b.watchDisks, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
-		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.serve)
+		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve)
 	} else {
 		steps = append(steps, b.runAsController)
 	}

@@ -42,6 +42,9 @@ func (b *Broker) apply(d *metadata.Delta) {
 			b.configureTopic(d.After, d.After.Topic(r.Name))
 		}
 	}
+	if b.tier != nil {
+		b.applyToTier(d)
+	}
 	switch err := b.replicas.Apply(d); {
 	case errors.Is(err, logdir.ErrClosed):
 		b.logger.Info("shutdown interrupted the creation of partitions; the next startup creates them")
@@ -88,8 +91,11 @@ type shardLeader interface {
 	Resign(partition, epoch int32)
 }
 
-// partitionChanged tells the coordinators which of their partitions this broker leads.
+// partitionChanged tells the coordinators and tiered storage which of their partitions this broker leads.
 func (b *Broker) partitionChanged(p topic.Partition, s *replica.PartitionState) {
+	if b.tier != nil {
+		b.tier.manager.Changed(p)
+	}
 	switch c := b.coordinators[p.Topic]; {
 	case c == nil:
 	case s.Leading:

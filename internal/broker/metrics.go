@@ -36,11 +36,14 @@ func (b *Broker) collectClusterView(c *config.Broker) {
 	leaders := b.newEndOffsets(c, "consumer")
 	view := &web.ClusterView{
 		NodeID: b.logs.NodeID(), Metadata: b.image, Replicas: b.replicas, Limits: b.seriesLimits,
-		Current: func() bool {
-			return b.frozen.Load() == nil && len(b.clusterProblems()) == 0 && !b.mayBeFenced()
-		},
+		Current: b.hasCurrentMetadata,
 	}
 	b.web.Collect(web.Exporter(view), web.Groups(b.groups, view, leaders, b.logger))
+}
+
+// hasCurrentMetadata reports whether this broker is unfenced, in contact with the controller, and applies its changes.
+func (b *Broker) hasCurrentMetadata() bool {
+	return b.frozen.Load() == nil && len(b.clusterProblems()) == 0 && !b.mayBeFenced()
 }
 
 // processMetrics collects the metrics that Linux keeps for the whole process.

@@ -212,7 +212,7 @@ func (b *Broker) newAPI() *api.Server {
 		ShareCoordinator: b.shareCoordinator, Shares: b.shares,
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		EndOffsets:      b.newEndOffsets(b.settings.now(), "share"),
-		StorageProblems: func() []string { return append(b.storageProblems(), b.replicaProblems()...) },
+		StorageProblems: func() []string { return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems()) },
 		Health:          b.describeHealth,
 		Stalled:         func() bool { return b.disks.current.Load().stalled },
 		Sessions: replica.NewSessions(replica.SessionOptions{

@@ -14,6 +14,7 @@ import (
 type tiering struct {
 	store   *tier.Store
 	storage *remote.Storage
+	manager *tier.Manager
 
 	catalog    *catalog.Catalog
 	catalogLog *rpc.RemoteLogMetadata
@@ -37,6 +38,7 @@ func (b *Broker) makeTier(ctx context.Context, c *config.Broker) error {
 	}
 	b.tier = &tiering{store: store, storage: storage}
 	b.makeCatalog(c)
+	b.makeTierManager(c)
 	b.onStop("remote storage", func(context.Context) error {
 		storage.Close()
 		store.Close()

@@ -17,7 +17,7 @@ type Status struct {
 type PartitionStatus struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	Leader    bool   `json:"leader"` // only the leader reports the remote sizes and what it waits for
+	Leader    bool   `json:"leader"` // only the leader reports the lags, the explanations and the errors
 
 	LogStart   int64 `json:"logStart"`   // first offset in either tier
 	LocalStart int64 `json:"localStart"` // first offset on this broker's disk
@@ -29,6 +29,8 @@ type PartitionStatus struct {
 	RemoteBytes    int64 `json:"remoteBytes"` // before compression
 	RemoteSegments int   `json:"remoteSegments"`
 
+	MetadataEntries int `json:"metadataEntries"` // also counts the segments that are being copied or deleted
+
 	// LagBytes and LagSegments count the sealed segments that are not uploaded. LagMs is the age of the oldest record
 	// that is not uploaded, which may be in the active segment.
 	LagBytes    int64 `json:"lagBytes"`
@@ -38,6 +40,12 @@ type PartitionStatus struct {
 	// DeleteLagBytes and DeleteLagSegments count the segments that are due for deletion.
 	DeleteLagBytes    int64 `json:"deleteLagBytes"`
 	DeleteLagSegments int   `json:"deleteLagSegments"`
+
+	// RetentionPercent and LocalRetentionPercent are the sizes relative to retention.bytes and local.retention.bytes, or 0.
+	RetentionPercent      int64 `json:"retentionPercent"`
+	LocalRetentionPercent int64 `json:"localRetentionPercent"`
+
+	RetentionCheck time.Duration `json:"-"` // how long the last one took
 
 	Upload    string `json:"upload,omitempty"`    // what the next upload is doing or waiting for
 	Retention string `json:"retention,omitempty"` // why the oldest remote segment is not deleted yet

@@ -36,6 +36,9 @@ func (s State) String() string {
 type Health struct {
 	State   State
 	Reasons []string // why the broker is not ready
+
+	// Warnings are problems that leave the broker ready, because sending its clients elsewhere would not help.
+	Warnings []string
 }
 
 // Ready reports whether the broker is running and has no problems.
@@ -43,9 +46,10 @@ func (h Health) Ready() bool { return h.State == Running && len(h.Reasons) == 0 
 
 // A HealthResponse is the body of /health.
 type HealthResponse struct {
-	Ready   bool     `json:"ready"`
-	State   string   `json:"state"`
-	Reasons []string `json:"reasons,omitempty"`
+	Ready    bool     `json:"ready"`
+	State    string   `json:"state"`
+	Reasons  []string `json:"reasons,omitempty"`
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // The paths of the health checks.
@@ -86,7 +90,7 @@ func readiness(health func() Health) http.Handler {
 }
 
 func (h Health) response() HealthResponse {
-	return HealthResponse{h.Ready(), h.State.String(), h.Reasons}
+	return HealthResponse{h.Ready(), h.State.String(), h.Reasons, h.Warnings}
 }
 
 // Health requests one of the health checks. A node that is not ready is not an error.

@@ -1,0 +1,40 @@
+package replica
+
+import "slices"
+
+// LeaderEpoch returns the partition's leader epoch, and whether this broker leads in it with a usable log.
+func (p *Partition) LeaderEpoch() (epoch int32, leads bool) {
+	_, s, err := p.leading(NoEpoch)
+	return s.LeaderEpoch, err == nil
+}
+
+// AdvanceLogStart raises the log start offset for remote retention, at most to the high watermark, and stores it. It
+// returns the lowest log start offset of the in-sync replicas, or -1 while one of them is unknown. It fails unless this
+// broker leads in the given epoch.
+func (p *Partition) AdvanceLogStart(epoch int32, offset int64) (replicated int64, err error) {
+	log, _, err := p.leading(epoch)
+	if err != nil {
+		return -1, err
+	}
+	before := log.Offsets()
+	if err := log.IncrementLogStart(min(offset, before.HighWatermark)); err != nil {
+		return -1, err
+	}
+	if replicated = log.Offsets().LogStart; replicated > before.LogStart {
+		p.mu.RLock()
+		p.wakeIdle()
+		p.mu.RUnlock()
+		p.wakeAll()
+	}
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	s := p.State()
+	if s.leadership != nil {
+		for _, r := range s.leadership.followers {
+			if slices.Contains(s.MaximalISR(), r.ID) {
+				replicated = min(replicated, r.LogStart)
+			}
+		}
+	}
+	return replicated, s.CheckLeader(epoch)
+}

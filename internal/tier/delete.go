@@ -1,0 +1,160 @@
+package tier
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+)
+
+const (
+	// deleteBatch is how many segments a partition deletes before the next partition has its turn.
+	deleteBatch = 100
+	// deleteFailuresMax ends a batch. One object that cannot be deleted does not keep the others.
+	deleteFailuresMax = 3
+	deleteTimeout     = time.Minute
+)
+
+// deleteDue is the job that deletes the segments that retention has made due.
+func (m *Manager) deleteDue(p *partition) error {
+	if p.orphan != nil {
+		return m.deleteOrphan(p)
+	}
+	t, log := p.leading()
+	if t == nil {
+		return nil
+	}
+	rules, view, err := m.policy(p, t, log)
+	if err != nil {
+		return err
+	}
+	batch := firstDue(view, rules.isDue)
+	if len(batch) == 0 {
+		return nil
+	}
+	// A replica with a lower log start offset could become the leader, and would offer the deleted records again.
+	if replicated, err := p.replica.AdvanceLogStart(t.epoch, rules.logStart); err != nil || replicated < rules.logStart {
+		return cmp.Or(err, errWaiting)
+	}
+	err = m.deleteSegments(p, t, batch, func() bool {
+		return p.leads(t) && m.o.Cluster.Current() && !(rules.dropAll && log.Tiered())
+	})
+	if err == nil && len(batch) == deleteBatch {
+		m.deletions.wake(p)
+	} else if err == nil {
+		m.surveys.wake(p)
+	}
+	return err
+}
+
+// firstDue returns up to deleteBatch segments.
+func firstDue(view *catalog.View, isDue func(*remote.Segment) bool) (batch []remote.Segment) {
+	for seg := range view.All() {
+		if isDue(&seg) {
+			if batch = append(batch, seg); len(batch) == deleteBatch {
+				break
+			}
+		}
+	}
+	return batch
+}
+
+// deleteSegments deletes a batch in order. It calls allowed before each deletion, and reports the outcome.
+func (m *Manager) deleteSegments(p *partition, t *tenure, batch []remote.Segment, allowed func() bool) (err error) {
+	deleted, failures := 0, 0
+	for i := 0; i < len(batch) && failures < deleteFailuresMax; i++ {
+		seg := &batch[i]
+		if !allowed() {
+			err = cmp.Or(err, errWaiting)
+			break
+		}
+		if seg.State == remote.CopyStarted && !m.isAbandoned(p, t, seg) {
+			continue
+		}
+		m.count(p, func(c *Counters) { c.DeleteRequests.Add(1) })
+		if failed := m.deleteSegment(t.ctx, seg); failed != nil {
+			m.count(p, func(c *Counters) { c.DeleteErrors.Add(1) })
+			err, failures = cmp.Or(err, failed), failures+1
+			if seg.State != remote.DeleteStarted { // skipping it could leave a gap in the remote log
+				break
+			}
+			continue
+		}
+		deleted++
+		t.set(func(s *progress) { s.dueSegments, s.dueBytes = max(s.dueSegments-1, 0), max(s.dueBytes-seg.Size, 0) })
+	}
+	if deleted > 0 {
+		m.o.Logger.Info("remote segments deleted", "partition", p.id, "count", deleted)
+	}
+	switch {
+	case err == nil:
+		t.record(deleting, nil, m.o.Now())
+	case !errors.Is(err, errWaiting) && t.ctx.Err() == nil:
+		m.report(p, t, deleting, err)
+	}
+	return err
+}
+
+// isAbandoned reports whether an upload is still unfinished, and is not the one that is running on this broker.
+func (m *Manager) isAbandoned(p *partition, t *tenure, seg *remote.Segment) bool {
+	if running := t.get().uploading; running != nil && running.ID == seg.ID {
+		return false
+	}
+	view, err := m.o.Catalog.Partition(p.id)
+	if err != nil {
+		return false
+	}
+	for other := range view.Unfinished() {
+		if other.ID == seg.ID {
+			return true
+		}
+	}
+	return false
+}
+
+// deleteSegment removes a segment's objects between its two records. The Storage deletes only under its own prefix, so
+// the objects of the cluster that this one was restored from stay.
+func (m *Manager) deleteSegment(ctx context.Context, seg *remote.Segment) error {
+	if seg.State == remote.CopyStarted {
+		if err := m.abortUpload(ctx, seg); err != nil {
+			return err
+		}
+	}
+	if seg.State != remote.DeleteStarted {
+		if err := m.transition(ctx, seg, remote.DeleteStarted); err != nil {
+			return err
+		}
+	}
+	limited, cancel := context.WithTimeout(ctx, deleteTimeout)
+	defer cancel()
+	if err := m.o.Storage.Delete(limited, seg); err != nil {
+		if ctx.Err() == nil {
+			m.monitor.suspect()
+		}
+		return fmt.Errorf("delete %v: %w", seg, err)
+	}
+	return m.transition(ctx, seg, remote.DeleteFinished)
+}
+
+// abortUpload frees the parts that a crash has left of an abandoned upload. A store that works but does not permit this
+// must not keep the segment's objects from being deleted.
+func (m *Manager) abortUpload(ctx context.Context, seg *remote.Segment) error {
+	limited, cancel := context.WithTimeout(ctx, deleteTimeout)
+	defer cancel()
+	key := m.o.Storage.Object(seg)
+	if _, err := m.o.Store.AbortUploads(limited, key, time.Now().Add(-m.Settings().grace()/2)); err != nil {
+		if !m.monitor.reachable(ctx) {
+			return fmt.Errorf("abort the upload of %v: %w", seg, err)
+		}
+		if suppressed, ok := m.abortReports.allow(); ok {
+			m.o.Logger.Warn("cannot abort an unfinished multipart upload; permit that, or give the bucket a lifecycle rule",
+				"object", key, "err", err, "suppressed", suppressed)
+		}
+	}
+	m.abandoned.Add(1)
+	return nil
+}

@@ -1,0 +1,187 @@
+package tier
+
+import (
+	"hash/crc32"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// An orphan is a partition that has segments in the catalog, although its topic is not in the metadata. That alone does
+// not show a deletion: this broker's metadata may lag, or the cluster may have lost metadata. Its segments are deleted
+// only if the deletion is recorded, or if the record may have been trimmed and the topic stays unknown for the grace period.
+//
+// The partition's last leader deletes at once. In case it is down, the other brokers take over one after the other while
+// the catalog shows no progress. Two brokers that delete the same segment do no harm.
+type orphan struct {
+	deleted atomic.Bool // the topic is known to be deleted
+	active  atomic.Bool // this broker has taken over
+
+	// Only the rounds use the following fields.
+	checked   bool          // the metadata log has been searched
+	mayLack   bool          // see Cluster.RemovedTopics
+	known     time.Time     // the last round in which this broker's metadata may have been outdated
+	seen      *catalog.View // in the last round
+	unchanged time.Time     // since when the view is seen
+}
+
+// TopicDeleted tells the Manager that the metadata has deleted a topic. Call it before the replicas are removed.
+func (m *Manager) TopicDeleted(t *metadata.Topic) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.removed[t.ID] = time.Now()
+	for i, state := range t.Partitions {
+		id := remote.Partition{Topic: t.Name, TopicID: t.ID, Index: int32(i)}
+		if p := m.partitions[localID(id)]; p != nil && p.id == id && state.Leader == m.o.NodeID {
+			m.untrackLocked(p)
+			p = m.orphanLocked(id)
+			p.orphan.deleted.Store(true)
+			p.orphan.active.Store(true)
+			m.deletions.wake(p)
+		}
+	}
+}
+
+func (m *Manager) orphanLocked(id remote.Partition) *partition {
+	p := m.orphans[id]
+	if p == nil {
+		p = &partition{id: id, orphan: &orphan{known: time.Now()}, counters: m.countersLocked(id.Topic)}
+		p.lead(m.ctx, -1)
+		m.orphans[id] = p
+	}
+	return p
+}
+
+// findOrphans updates the orphans from the catalog's partitions, and wakes the deletions that are this broker's turn.
+// complete is false if the catalog has not replayed all partitions.
+func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
+	img, current, grace := m.o.Cluster.Image(), m.o.Cluster.Current(), m.Settings().grace()
+	found, unchecked := map[*partition]*catalog.View{}, map[uuid.UUID]bool{}
+	m.mu.Lock()
+	for _, v := range views {
+		id := v.Partition()
+		if img.TopicByID(id.TopicID) != nil {
+			continue
+		}
+		p := m.orphanLocked(id)
+		found[p] = v
+		if _, removed := m.removed[id.TopicID]; removed {
+			p.orphan.deleted.Store(true)
+		} else if !p.orphan.checked && !p.orphan.deleted.Load() {
+			unchecked[id.TopicID] = true
+		}
+	}
+	for id, p := range m.orphans {
+		if t := p.tenure.Load(); found[p] == nil && complete && (!p.orphan.active.Load() || time.Since(t.began) > m.Settings().Interval) {
+			p.resign()
+			delete(m.orphans, id)
+		}
+	}
+	if complete { // a cut-off leader may add segments later, and then the metadata log is searched
+		maps.DeleteFunc(m.removed, func(_ uuid.UUID, at time.Time) bool { return time.Since(at) > grace })
+	}
+	m.mu.Unlock()
+
+	m.searchMetadataLog(found, unchecked)
+	for p, v := range found {
+		o := p.orphan
+		if !current {
+			o.known = time.Now()
+			continue
+		}
+		if o.mayLack && time.Since(o.known) >= grace {
+			o.deleted.Store(true)
+		}
+		if v != o.seen {
+			o.seen, o.unchanged = v, time.Now()
+		}
+		if o.active.Load() || time.Since(o.unchanged) >= m.Settings().rounds(1+2*m.rank(img, p.id)) {
+			o.active.Store(true)
+			m.deletions.wake(p)
+		}
+	}
+}
+
+// searchMetadataLog looks for the deletion of topics, once for each orphan. A later deletion reaches TopicDeleted.
+func (m *Manager) searchMetadataLog(found map[*partition]*catalog.View, topics map[uuid.UUID]bool) {
+	if len(topics) == 0 {
+		return
+	}
+	removed, mayLack, err := m.o.Cluster.RemovedTopics(topics)
+	if err != nil {
+		if suppressed, ok := m.dropReports.allow(); ok {
+			m.o.Logger.Warn("cannot search the metadata log for deleted topics that have remote segments", "err", err, "suppressed", suppressed)
+		}
+		return
+	}
+	for p := range found {
+		if topics[p.id.TopicID] {
+			p.orphan.checked, p.orphan.mayLack = true, mayLack
+		}
+		if removed[p.id.TopicID] {
+			p.orphan.deleted.Store(true)
+		}
+	}
+}
+
+// rank returns how many brokers take over an orphan before this one. The order differs between partitions.
+func (m *Manager) rank(img *metadata.Image, p remote.Partition) int {
+	var ids []int32
+	for _, b := range img.Brokers() {
+		if !b.Fenced {
+			ids = append(ids, b.ID)
+		}
+	}
+	slices.Sort(ids)
+	own := slices.Index(ids, m.o.NodeID)
+	if own < 0 {
+		return len(ids)
+	}
+	return int((crc32.ChecksumIEEE(p.TopicID[:]) + uint32(p.Index) + uint32(own)) % uint32(len(ids)))
+}
+
+// deleteOrphan is the deletion job of an orphan. Unless the topic is known to be deleted, it only completes the deletions
+// that have started.
+func (m *Manager) deleteOrphan(p *partition) error {
+	t := p.tenure.Load()
+	if t == nil {
+		return nil
+	}
+	view, err := m.o.Catalog.Partition(p.id)
+	if err != nil {
+		return err
+	}
+	deleted := p.orphan.deleted.Load()
+	if deleted {
+		// These records keep the deletion known if the store is down for longer than the metadata log is retained.
+		for seg := range view.All() {
+			if seg.State != remote.CopyFinished {
+				continue
+			}
+			if err := m.transition(t.ctx, &seg, remote.DeleteStarted); err != nil {
+				if t.ctx.Err() == nil {
+					m.report(p, t, deleting, err)
+				}
+				return err
+			}
+		}
+		if view, err = m.o.Catalog.Partition(p.id); err != nil {
+			return err
+		}
+	}
+	abandonedBefore := m.o.Now().Add(-m.Settings().grace()).UnixMilli()
+	batch := firstDue(view, func(seg *remote.Segment) bool {
+		return seg.State == remote.DeleteStarted || deleted && seg.State == remote.CopyStarted && seg.EventTimestamp < abandonedBefore
+	})
+	err = m.deleteSegments(p, t, batch, func() bool { return t.ctx.Err() == nil })
+	if err == nil && len(batch) == deleteBatch {
+		m.deletions.wake(p)
+	}
+	return err
+}

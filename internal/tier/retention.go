@@ -1,0 +1,191 @@
+package tier
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// An extent describes a log for the decisions about its remote segments.
+type extent struct {
+	logStart, localStart, end int64
+	epochs                    []checkpoint.EpochEntry
+}
+
+// shared returns the first and the last offset at which a segment has the records of this log. ok is false if there are
+// none, because the segment is below the log start offset or an unclean election has discarded its records. Such an
+// election can also discard only the end of a segment.
+func (x *extent) shared(seg *remote.Segment) (first, last int64, ok bool) {
+	for i, e := range seg.Epochs {
+		j, found := slices.BinarySearchFunc(x.epochs, e.Epoch, func(own checkpoint.EpochEntry, epoch int32) int {
+			return int(int64(own.Epoch) - int64(epoch))
+		})
+		if !found {
+			continue
+		}
+		from, to := max(e.StartOffset, x.epochs[j].StartOffset, x.logStart), min(seg.End, x.end-1)
+		if i+1 < len(seg.Epochs) {
+			to = min(to, seg.Epochs[i+1].StartOffset-1)
+		}
+		if j+1 < len(x.epochs) {
+			to = min(to, x.epochs[j+1].StartOffset-1)
+		}
+		if from > to {
+			continue
+		}
+		if !ok {
+			first = from
+		}
+		last, ok = to, true
+	}
+	return first, last, ok
+}
+
+// A policy is the input to remote retention, other than the segments.
+type policy struct {
+	extent
+	now         time.Time
+	leaderEpoch int32
+
+	retentionMs, retentionBytes int64 // negative: no limit
+	pendingBytes                int64 // of the local segments above the tiered end
+
+	dropAll bool // tiering was switched off for the topic
+
+	// abandonedBefore is the time in milliseconds before which an unfinished upload must have begun to be deleted.
+	abandonedBefore int64
+	uploading       uuid.UUID // the upload that is running on this broker
+}
+
+// A plan is the outcome of remote retention for one partition.
+type plan struct {
+	logStart int64 // the new log start offset, which is at least the old one
+
+	bytes int64 // of the finished segments that hold records of the log
+
+	// dueSegments and dueBytes count the segments that may be deleted once the log starts at logStart.
+	dueSegments int
+	dueBytes    int64
+
+	oldest *remote.Segment // the first segment that is retained, or nil
+	excess int64           // by how much the log will still exceed retention.bytes
+}
+
+// plan applies the retention limits to the segments, which are ordered by start offset.
+func (p *policy) plan(segments iter.Seq[remote.Segment]) plan {
+	out, firstRemote := plan{logStart: p.logStart}, p.localStart
+	p.eachLive(segments, func(_ *remote.Segment, first, _, weight int64) bool {
+		firstRemote = min(firstRemote, first)
+		out.bytes += weight
+		return true
+	})
+	// A former leader may have deleted segments without this replica having seen its log start offset.
+	out.logStart = max(out.logStart, firstRemote)
+	if p.dropAll {
+		out.logStart = max(out.logStart, p.localStart)
+	} else {
+		p.expire(segments, &out)
+	}
+	after := *p
+	after.logStart = out.logStart
+	for seg := range segments {
+		if after.isDue(&seg) {
+			out.dueSegments++
+			out.dueBytes += seg.Size
+		}
+	}
+	return out
+}
+
+// expire moves the plan's log start offset past the oldest segments that exceed a limit.
+func (p *policy) expire(segments iter.Seq[remote.Segment], out *plan) {
+	if p.retentionBytes >= 0 {
+		out.excess = out.bytes + p.pendingBytes - p.retentionBytes
+	}
+	p.eachLive(segments, func(seg *remote.Segment, _, last, weight int64) bool {
+		if last >= out.logStart && !p.tooOld(seg) && (out.excess <= 0 || weight > out.excess) {
+			out.oldest = new(*seg)
+			return false
+		}
+		out.logStart, out.excess = max(out.logStart, last+1), out.excess-weight
+		return true
+	})
+}
+
+// eachLive calls f, until it returns false, for the finished segments that hold records of the log. weight is the segment's
+// size, or 0 if the segments before it have all of its records, as they do after two leaders have uploaded the same range.
+func (p *policy) eachLive(segments iter.Seq[remote.Segment], f func(seg *remote.Segment, first, last, weight int64) bool) {
+	covered := int64(-1)
+	var seg remote.Segment // outside the loop, so that it is allocated once
+	for seg = range segments {
+		if seg.State != remote.CopyFinished {
+			continue
+		}
+		first, last, ok := p.shared(&seg)
+		if !ok {
+			continue
+		}
+		var weight int64
+		if last > covered {
+			covered, weight = last, seg.Size
+		}
+		if !f(&seg, first, last, weight) {
+			return
+		}
+	}
+}
+
+// isDue reports whether a segment may be deleted, given that the log starts at p.logStart on all in-sync replicas.
+func (p *policy) isDue(seg *remote.Segment) bool {
+	switch n := len(seg.Epochs); {
+	case seg.State == remote.DeleteStarted:
+		return true
+	case seg.State == remote.DeleteFinished, n > 0 && seg.Epochs[n-1].Epoch > p.leaderEpoch: // a later leader wrote it
+		return false
+	case seg.State == remote.CopyStarted:
+		return seg.EventTimestamp < p.abandonedBefore && seg.ID != p.uploading
+	case p.dropAll, seg.End < p.logStart:
+		return true
+	}
+	// Another unclean election can bring back discarded records, so they stay as long as retention would have kept them.
+	_, _, live := p.shared(seg)
+	return !live && seg.Start <= p.logStart && p.tooOld(seg)
+}
+
+func (p *policy) tooOld(seg *remote.Segment) bool {
+	return p.retentionMs >= 0 && p.now.UnixMilli()-newest(seg) > p.retentionMs
+}
+
+// newest returns the time in milliseconds from which a segment's age is counted.
+func newest(seg *remote.Segment) int64 {
+	if seg.MaxTimestamp < 0 {
+		return seg.EventTimestamp
+	}
+	return seg.MaxTimestamp
+}
+
+// explain says why the oldest remote segment is not deleted yet.
+func (p *policy) explain(out *plan) string {
+	switch {
+	case out.dueSegments > 0:
+		return fmt.Sprintf("deleting %s, after the in-sync replicas have moved their log start to %d", human.Count(out.dueSegments, "segment"), out.logStart)
+	case out.oldest == nil:
+		return ""
+	}
+	byTime, bySize := "retention.ms is unlimited", "retention.bytes is unlimited"
+	if p.retentionMs >= 0 {
+		const century = 100 * 365 * 24 * 3600_000 // keeps the sum within a Duration
+		left := min(p.retentionMs, century) + min(newest(out.oldest)-p.now.UnixMilli(), century)
+		byTime = "retention.ms expires it in " + human.Duration(time.Duration(left)*time.Millisecond)
+	}
+	if p.retentionBytes >= 0 {
+		bySize = "retention.bytes expires it after " + human.Bytes(max(out.oldest.Size-out.excess, 1)) + " more"
+	}
+	return fmt.Sprintf("the oldest segment has offsets %d to %d; %s, and %s", out.oldest.Start, out.oldest.End, byTime, bySize)
+}
