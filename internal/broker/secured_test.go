@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
@@ -34,6 +35,8 @@ type securedCluster struct {
 
 	// probing makes the nodes' randomness repeatable and tolerates configuration warnings, for TestDynamicKeys.
 	probing bool
+
+	tierStore objectstore.Store // if not nil, replaces the store of tiered storage
 }
 
 const plainEntry = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="pw-of-admin" user_admin="pw-of-admin" user_bob="pw-of-bob";`
@@ -53,7 +56,7 @@ func (f *securedCluster) launch(ctx context.Context, env cluster.Env) (cluster.B
 	if err != nil || len(warnings) > 0 && !f.probing {
 		return nil, fmt.Errorf("%w %v", err, warnings)
 	}
-	o := Options{Config: c, Logger: env.Logger, Env: Env{FS: env.FS, Network: env.Network, ReadFile: f.readFile}}
+	o := Options{Config: c, Logger: env.Logger, Env: Env{FS: env.FS, Network: env.Network, ReadFile: f.readFile, TierStore: f.tierStore}}
 	if f.probing {
 		o.Env.Random = random.NewSeeded(uint64(env.ID)).Stream
 	}
