@@ -122,7 +122,7 @@ func fill(ctx context.Context, file vfs.File, body io.ReaderAt, size int64) erro
 
 // publish renames a complete file to path, and makes the path durable.
 func (f *Folder) publish(temporary, path string) (err error) {
-	const attempts = 10 // a concurrent Delete may remove the directory while it is empty
+	const attempts = 100 // a concurrent Delete may remove the directory while it is empty
 	for range attempts {
 		if err = vfs.MkdirAll(f.fs, filepath.Dir(path), 0o755); err == nil {
 			err = f.fs.Rename(temporary, path)
