@@ -41,8 +41,9 @@ func keyOf(seg *Segment, item int32) itemKey {
 // content is the result of a download.
 type content struct {
 	data      []byte
-	pooled    bool  // data comes from cache.buffer
-	blockSize int64 // of the manifest under which a block was downloaded
+	pooled    bool          // data comes from cache.buffer
+	blockSize int64         // of the manifest under which a block was downloaded
+	mismatch  *CorruptError // data is a plain block that does not match its checksum
 	manifest  *manifest
 	size      int64 // memory of the manifest
 	err       error
@@ -191,9 +192,9 @@ func (c *cache) finish(e *entry, result content) {
 	e.content, e.finished = result, true
 	if e.err != nil {
 		e.failedAt = time.Now()
-		if errors.Is(e.err, record.ErrCorrupt) {
-			c.stats.Corrupt++
-		}
+	}
+	if e.mismatch != nil || errors.Is(e.err, record.ErrCorrupt) {
+		c.stats.Corrupt++
 	}
 	close(e.done)
 	c.touch(e)

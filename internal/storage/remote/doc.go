@@ -6,8 +6,9 @@
 //
 // In Aiven's layout gregor adds a CRC-32C for each chunk and index, and one for the manifest itself. They are in a
 // member of the manifest that the plugin ignores. Encrypted objects are authenticated by AES-GCM. The structure of
-// every index is checked. Only the log of a segment that has neither checksums nor encryption is returned unverified.
-// Chunk.Verified is false then, and the caller must verify the batches and pass a failure to Storage.Reject.
+// every index is checked. Chunk.Verified is false for a log that has neither checksums nor encryption, and for a plain
+// block with a wrong checksum, so that a bit flip costs one batch and not the whole block. The caller must verify the
+// batches then, and pass a failure to Storage.Reject.
 //
 // # Cache
 //

@@ -173,22 +173,27 @@ func (s *Storage) getBlocks(ctx context.Context, seg *Segment, m *manifest, firs
 		return storeError(seg, object, err)
 	}
 	defer body.Close()
+	corruptBlock := func(i int32, reason error) *CorruptError {
+		return &CorruptError{Object: object, Position: m.start(i), Length: m.length(i), Start: seg.Start, End: seg.End, Err: reason}
+	}
 	for i := first; i < end; i++ {
 		stored := s.cache.buffer(m.storedLength(i))
 		n, err := io.ReadFull(body, stored)
 		s.cache.downloaded.Add(int64(n))
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
-			err = fmt.Errorf("object is truncated: it should have %d bytes", m.storedSize)
-			deliver(content{err: corrupt(seg, object, m.start(i), err)})
+			deliver(content{err: corruptBlock(i, fmt.Errorf("object is truncated: it should have %d bytes", m.storedSize))})
 			continue
 		} else if err != nil {
 			return storeError(seg, object, err)
 		}
-		if data, err := s.decode(m, c, i, stored); err != nil {
-			deliver(content{err: corrupt(seg, object, m.start(i), err)})
-		} else {
-			deliver(content{data: data, pooled: true, blockSize: m.blockSize})
+		data, err := s.decode(m, c, i, stored)
+		result := content{data: data, pooled: true, blockSize: m.blockSize}
+		if err != nil && m.isPlain() {
+			result.mismatch = corruptBlock(i, err)
+		} else if err != nil {
+			result = content{err: corruptBlock(i, err)}
 		}
+		deliver(result)
 	}
 	return nil
 }

@@ -23,6 +23,7 @@ var (
 type CorruptError struct {
 	Object     string // key in the store
 	Position   int64  // first affected byte of the segment's log, or -1 if the error is not about a part of the log
+	Length     int64  // of the affected bytes, or 0 if it is not known
 	Start, End int64  // the affected offsets are in this range, which includes End; End is -1 if it is not known
 	Err        error  // what is wrong
 }

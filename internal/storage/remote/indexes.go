@@ -17,6 +17,7 @@ const (
 	timeEntrySize      = 12
 	txnEntrySize       = 34
 	snapshotHeaderSize = 10
+	snapshotEntrySize  = 46
 )
 
 func int32At(b []byte, position int) int64 {

@@ -119,7 +119,7 @@ func (l *Listed) Committed() bool {
 }
 
 // Describe reads a segment's metadata from its objects. The state is CopyFinished. The layout Local does not record the
-// end offset, so End is that of the last batch, and it has neither the broker nor the outcomes.
+// end offset, so End is the last one that the objects show, and it has neither the broker nor the outcomes.
 func (s *Storage) Describe(ctx context.Context, l Listed) (Segment, []Outcome, error) {
 	seg := l.Segment
 	seg.End = -1
@@ -159,7 +159,7 @@ func (s *Storage) describeLocal(ctx context.Context, seg *Segment, l *Listed) er
 	}
 	seg.End = seg.Start + min(math.MaxInt32, math.MaxInt64-1-seg.Start)
 	var indexes [indexKinds][]byte
-	for _, kind := range []IndexKind{OffsetIndex, TimeIndex, LeaderEpochs} {
+	for _, kind := range []IndexKind{OffsetIndex, TimeIndex, ProducerSnapshot, LeaderEpochs} {
 		var err error
 		if indexes[kind], err = s.Index(ctx, seg, kind); err != nil {
 			return err
@@ -185,6 +185,12 @@ func (s *Storage) describeLocal(ctx context.Context, seg *Segment, l *Listed) er
 			return s.Reject(seg, position, int64(n), errors.New("invalid batch header, or truncated object"))
 		}
 		position, end, seg.MaxTimestamp = position+size, header.LastOffset(), max(seg.MaxTimestamp, header.MaxTimestamp())
+	}
+	// Compaction may have removed the last batches, whose offsets the producer snapshot still has.
+	for snapshot, i := indexes[ProducerSnapshot], snapshotHeaderSize; i+snapshotEntrySize <= len(snapshot); i += snapshotEntrySize {
+		if last := int64At(snapshot, i+14); last <= seg.End {
+			end = max(end, last)
+		}
 	}
 	seg.End = end
 	epochs, _ := checkpoint.ParseEpochs(indexes[LeaderEpochs]) // Index has checked them

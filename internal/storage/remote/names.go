@@ -16,7 +16,8 @@ const (
 	indexesSuffix  = ".indexes"
 	manifestSuffix = ".rsm-manifest"
 
-	localRoot = "kafka-tiered-storage/"
+	// LocalRoot precedes the keys of the layout Local.
+	LocalRoot = "kafka-tiered-storage/"
 	idLength  = 22 // of a UUID's text
 )
 
@@ -36,7 +37,7 @@ func (l Layout) suffixes() []string {
 // directory returns the part of a partition's keys between the prefix and the name of the segment.
 func (l Layout) directory(p Partition) string {
 	if l == Local {
-		return fmt.Sprintf("%s%s-%d-%s/", localRoot, p.Topic, p.Index, p.TopicID)
+		return fmt.Sprintf("%s%s-%d-%s/", LocalRoot, p.Topic, p.Index, p.TopicID)
 	}
 	return fmt.Sprintf("%s-%s/%d/", p.Topic, p.TopicID, p.Index)
 }
@@ -54,7 +55,7 @@ func (l Layout) parse(key string) (seg Segment, suffix string, ok bool) {
 	}
 	directory, index := key[:slash], ""
 	if l == Local {
-		directory, seg.TopicID = cutID(strings.TrimPrefix(directory, localRoot))
+		directory, seg.TopicID = cutID(strings.TrimPrefix(directory, LocalRoot))
 		seg.Topic, index = cutLast(directory, '-')
 	} else {
 		directory, index = cutLast(directory, '/')
@@ -97,6 +98,17 @@ func (s *Storage) readStem(seg *Segment) string {
 		}
 	}
 	return prefix + name
+}
+
+// ParseKey returns the partition, ID and start offset in the key of a segment's object.
+func (s *Storage) ParseKey(key string) (Segment, bool) {
+	seg, suffix, ok := s.options.Layout.parse(strings.TrimPrefix(key, s.options.Prefix))
+	return seg, ok && slices.Contains(s.options.Layout.suffixes(), suffix)
+}
+
+// IsState reports whether a key is that of an object of PutState.
+func (s *Storage) IsState(key string) bool {
+	return strings.HasPrefix(key, s.options.Prefix+StatePrefix)
 }
 
 // Object returns the key of a segment's log.

@@ -13,6 +13,10 @@ type Chunk struct {
 	Data     []byte // must not be modified, and is valid until Release
 	Verified bool   // false: the caller must verify the batches, and pass a failure to Reject
 
+	// Mismatch is not nil if Data is from a plain block that does not match its checksum. Verified is false then. As on
+	// disk, the batches that pass the caller's verification are still usable.
+	Mismatch *CorruptError
+
 	entry *entry
 }
 
@@ -118,7 +122,7 @@ func (s *Storage) appendChunk(dst []Chunk, seg *Segment, m *manifest, e *entry, 
 		return dst, false
 	}
 	to := min(end-m.start(i), m.length(i))
-	return append(dst, Chunk{e.data[max(position-m.start(i), 0):to:to], m.isVerified(), e}), true
+	return append(dst, Chunk{e.data[max(position-m.start(i), 0):to:to], m.isVerified() && e.mismatch == nil, e.mismatch, e}), true
 }
 
 // Chunks appends the bytes [position, position+length) of the log to dst without copying them; the range is cut at
@@ -144,7 +148,7 @@ func (s *Storage) Chunks(ctx context.Context, dst []Chunk, seg *Segment, positio
 	for i := first; i <= last; i++ {
 		e, err := s.cache.await(ctx, seg, i, func() download { return s.blockDownload(*seg, m, i, through, forReader) })
 		if err != nil {
-			return dst, s.withOffsets(ctx, seg, err, m.start(i+1))
+			return dst, s.withOffsets(ctx, seg, err)
 		}
 		var ok bool
 		if dst, ok = s.appendChunk(dst, seg, m, e, position, end); !ok {
@@ -154,15 +158,15 @@ func (s *Storage) Chunks(ctx context.Context, dst []Chunk, seg *Segment, positio
 	return dst, nil
 }
 
-// withOffsets narrows the offsets in the error about a corrupt block that ends at end, if the offset index is readable.
-func (s *Storage) withOffsets(ctx context.Context, seg *Segment, err error, end int64) error {
+// withOffsets narrows the offsets in the error about a corrupt block, if the offset index is readable.
+func (s *Storage) withOffsets(ctx context.Context, seg *Segment, err error) error {
 	shared, ok := errors.AsType[*CorruptError](err)
 	if !ok || shared.Position < 0 {
 		return err
 	}
 	e := *shared
 	index, _ := s.Index(ctx, seg, OffsetIndex)
-	e.narrow(seg, index, end)
+	e.narrow(seg, index, e.Position+e.Length)
 	return &e
 }
 
@@ -190,14 +194,20 @@ func (s *Storage) CachedChunks(dst []Chunk, seg *Segment, position, length int64
 	return dst, true
 }
 
-// ReadAt copies bytes of the log, like io.ReaderAt. It does not read ahead. The caller must verify the batches, because
-// the segment may have no checksums.
+// ReadAt copies bytes of the log, like io.ReaderAt. It does not read ahead. A block that does not match its checksum is
+// an error. The caller must still verify the batches, because the segment may have no checksums.
 func (s *Storage) ReadAt(ctx context.Context, seg *Segment, p []byte, position int64) (n int, _ error) {
 	var room [4]Chunk
 	chunks, err := s.Chunks(ctx, room[:0], seg, position, int64(len(p)))
 	for _, c := range chunks {
+		defer c.Release()
+	}
+	for _, c := range chunks {
+		if c.Mismatch != nil {
+			s.cache.drop(seg, c.entry.key.item, c.entry.key.item)
+			return n, s.withOffsets(ctx, seg, c.Mismatch)
+		}
 		n += copy(p[n:], c.Data)
-		c.Release()
 	}
 	if err == nil && n < len(p) {
 		err = io.EOF
@@ -212,6 +222,7 @@ func (s *Storage) Reject(seg *Segment, position, length int64, reason error) *Co
 	e := corrupt(seg, s.Object(seg), position, reason)
 	if end := clip(seg, position, max(length, 1)); end > position {
 		index, _ := s.CachedIndex(seg, OffsetIndex)
+		e.Length = end - position
 		e.narrow(seg, index, end)
 		if m := s.cachedManifest(seg); m != nil {
 			s.cache.drop(seg, m.at(position), m.at(end-1))

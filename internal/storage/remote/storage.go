@@ -28,6 +28,9 @@ func New(store objectstore.Store, o Options) (*Storage, error) {
 	return s, nil
 }
 
+// Layout returns Options.Layout.
+func (s *Storage) Layout() Layout { return s.options.Layout }
+
 // Close cancels the downloads, waits for them and empties the cache.
 func (s *Storage) Close() { s.cache.close() }
 

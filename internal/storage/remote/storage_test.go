@@ -101,6 +101,12 @@ func TestCorruptBlockAffectsOnlyItsOffsets(t *testing.T) {
 	if _, err := s.ReadAt(t.Context(), seg, p[:4000], 6000); err != nil || !bytes.Equal(p[:4000], log[6000:]) {
 		t.Errorf("after the corrupt block: %v", err)
 	}
+	for i, c := range must(s.Chunks(t.Context(), nil, seg, 0, seg.Size)) {
+		if c.Verified != (i != 5) || (c.Mismatch == nil) != c.Verified {
+			t.Errorf("chunk %d: verified %v, mismatch %v", i, c.Verified, c.Mismatch)
+		}
+	}
+	s.Reject(seg, 5400, 200, errors.New("wrong CRC"))
 	store.Corrupt(s.Object(seg), 5500)
 	if got := must(readAll(t, s, seg)); !bytes.Equal(got[0], log) {
 		t.Error("wrong log after the repair")
