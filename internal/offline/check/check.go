@@ -91,7 +91,7 @@ func Dirs(ctx context.Context, dirs []string, o Options) (*Report, error) {
 	}
 	report := &Report{}
 	for _, d := range all {
-		err = errors.Join(err, c.run(ctx, d))
+		err = errors.Join(err, c.run(ctx, d), c.checkTiered(ctx, d, all))
 		report.Findings = append(report.Findings, d.take(d.path)...)
 		for _, p := range d.partitions {
 			report.Findings = append(report.Findings, p.take(p.dir)...)

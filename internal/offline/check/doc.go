@@ -18,6 +18,9 @@
 //     log's offsets and with the topics in the metadata log.
 //   - The log directories of one broker agree with each other.
 //   - Losses that gregor has already recorded are reported once, as known data loss.
+//   - Tiered partitions: __remote_log_metadata lists remote segments for the offsets below the first local segment.
+//
+// Bucket runs the checks of a segment on the objects in tiered storage; it implements `gregor tier check`.
 //
 // # Checking a running broker
 //

@@ -157,7 +157,7 @@ func (s *logDir) fillContext(partitions []*partition) {
 			recoveryPoint: get(checkpoint.RecoveryPoints, name), highWatermark: get(checkpoint.HighWatermarks, name),
 			logStart: get(checkpoint.LogStartOffsets, name), cleaned: get(checkpoint.CleanerOffsets, name),
 			hasLogDir: s.isDir, clean: s.clean, listed: s.lists(name), kraft: s.kraft, topicID: s.topics.ids[name.Topic], compacted: s.topics.compact[name.Topic],
-			sizes: s.sizes[name],
+			sizes: s.sizes[name], tiered: s.topics.isTiered(name.Topic, get(checkpoint.LogStartOffsets, name)),
 		}
 		switch {
 		case name.Topic == topic.ClusterMetadata:

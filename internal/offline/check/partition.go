@@ -62,6 +62,7 @@ type dirContext struct {
 	topicID   uuid.UUID // from the metadata log, or zero
 	kraft     bool      // every partition must have a topic ID
 	compacted bool      // cleanup.policy includes compact
+	tiered    bool      // records below the first segment may be in tiered storage
 	inactive  bool      // a -delete, -stray or -future directory
 
 	sizes map[int64]int64 // .log file sizes at gregor's last clean shutdown, by base offset
@@ -180,9 +181,10 @@ func (p *partition) end() int64 {
 }
 
 // checkStart checks that the first leader epoch does not begin below the log start offset. The broker advances both
-// together, so they must agree after a clean shutdown. reportEarly covers the opposite case.
+// together, so they must agree after a clean shutdown. reportEarly covers the opposite case. A tiered log keeps
+// the epochs of its remote records; see checkTiered.
 func (p *partition) checkStart() {
-	if !p.clean || len(p.epochs.entries) == 0 || len(p.logs) == 0 {
+	if !p.clean || p.tiered || len(p.epochs.entries) == 0 || len(p.logs) == 0 {
 		return
 	}
 	start := max(p.logStart, p.logs[0])

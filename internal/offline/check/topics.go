@@ -21,6 +21,7 @@ const metadataDir = topic.ClusterMetadata + "-0"
 type topics struct {
 	ids     map[string]uuid.UUID
 	compact map[string]bool
+	tiered  map[string]bool
 	image   *metadata.Image // at the end of the log; nil if it cannot be replayed
 }
 
@@ -31,7 +32,7 @@ func (c *checkRun) readTopics(ctx context.Context, dir string, t *topics) error 
 	if err != nil {
 		return err
 	}
-	t.ids, t.compact = map[string]uuid.UUID{}, map[string]bool{}
+	t.ids, t.compact, t.tiered = map[string]uuid.UUID{}, map[string]bool{}, map[string]bool{}
 	names := map[uuid.UUID]string{}
 	b := imageBuilder{image: metadata.NewImage("")}
 	for _, want := range []files.Kind{files.KRaftSnapshot, files.LogFile} {
@@ -64,7 +65,11 @@ func (t *topics) apply(r metadata.Record, names map[uuid.UUID]string) {
 		t.ids[r.Name], names[r.TopicID] = r.TopicID, r.Name
 	case *metadata.RemoveTopicRecord:
 		delete(t.ids, names[r.TopicID])
+		delete(t.tiered, names[r.TopicID])
 	case *metadata.ConfigRecord:
+		if r.ResourceType == topicResource && r.Name == "remote.storage.enable" {
+			t.tiered[r.ResourceName] = r.Value != nil && strings.EqualFold(strings.TrimSpace(*r.Value), "true")
+		}
 		if r.ResourceType == topicResource && r.Name == "cleanup.policy" && r.Value != nil && strings.Contains(*r.Value, "compact") {
 			t.compact[r.ResourceName] = true // never cleared, because a log that was once compacted keeps its gaps
 		}

@@ -72,7 +72,7 @@ func (d *dumper) newLogDump(path string, logStart int64) *logDump {
 	if !ok {
 		p = topic.Partition{Topic: filepath.Base(dir), Partition: -1}
 	}
-	l := &logDump{dumper: d, path: path, partition: p, decoder: d.o.Decoder, logStart: logStart}
+	l := &logDump{dumper: d, path: d.name(path), partition: p, decoder: d.o.Decoder, logStart: logStart}
 	l.ofMetadata = isMetadata(path) || l.decoder == schema.ClusterMetadataDecoder
 	l.hides = !d.o.Secrets && (l.ofMetadata || !ok)
 	l.deep = d.o.DeepIteration || d.o.PrintDataLog

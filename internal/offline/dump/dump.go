@@ -49,10 +49,15 @@ func Files(ctx context.Context, w io.Writer, paths []string, o Options) error {
 	d := &dumper{ctx: ctx, o: o, out: &output{w: w}}
 	for _, path := range paths {
 		if err := d.path(filepath.Clean(path)); err != nil {
-			return errors.Join(d.out.flush(), err)
+			return d.finish(err)
 		}
 	}
-	if err := d.out.flush(); err != nil {
+	return d.finish(nil)
+}
+
+// finish writes the rest of the output, and returns the result of a dump that ended with err.
+func (d *dumper) finish(err error) error {
+	if err := errors.Join(d.out.flush(), err); err != nil {
 		return err
 	}
 	if d.corrupt > 0 {
@@ -67,6 +72,7 @@ type dumper struct {
 	o       Options
 	out     *output
 	corrupt int
+	remote  *files.Remote // the current segment, in a call to Remote
 }
 
 // An output buffers text and writes it in large pieces.
@@ -199,7 +205,7 @@ func (d *dumper) file(path, dir string, logStart int64) error {
 // heading prints the line that precedes the contents of a file.
 func (d *dumper) heading(path string) {
 	if !d.o.JSON {
-		d.out.printf("Dumping %s\n", path)
+		d.out.printf("Dumping %s\n", d.name(path))
 	}
 }
 

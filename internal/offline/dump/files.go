@@ -46,7 +46,7 @@ func (d *dumper) index(path string, kind files.Kind, base int64) error {
 				"lastOffset", a.LastOffset, "lastStableOffset", a.LastStableOffset)
 		}
 		if err != nil {
-			d.warn(fmt.Errorf("%s: %w", path, err))
+			d.warn(fmt.Errorf("%s: %w", d.name(path), err))
 		}
 	}
 	return d.out.flushFull()
@@ -62,7 +62,7 @@ func (d *dumper) padding(size int) {
 func (d *dumper) entry(path string, pairs ...any) {
 	b := d.out.b
 	if d.o.JSON {
-		b = text.AppendString(append(b, `{"file":`...), []byte(path))
+		b = text.AppendString(append(b, `{"file":`...), []byte(d.name(path)))
 	}
 	for i := 0; i < len(pairs); i += 2 {
 		name := pairs[i].(string)
@@ -95,7 +95,7 @@ func (d *dumper) verifyIndex(path string) (err error) {
 	}
 	d.corrupt += len(found)
 	if len(found) == 0 && d.o.IndexSanityCheck {
-		d.out.printf("%s passed sanity check.\n", path)
+		d.out.printf("%s passed sanity check.\n", d.name(path))
 	}
 	return nil
 }
@@ -108,7 +108,7 @@ func (d *dumper) producers(path string) error {
 	d.heading(path)
 	list, err := files.DecodeProducers(data)
 	if err != nil {
-		d.warn(fmt.Errorf("%s: %w", path, err))
+		d.warn(fmt.Errorf("%s: %w", d.name(path), err))
 		return nil
 	}
 	for _, e := range list {
@@ -145,7 +145,7 @@ func (d *dumper) text(path string, kind files.Kind, found bool) error {
 	d.heading(path)
 	switch {
 	case d.o.JSON:
-		d.out.b = text.AppendString(append(text.AppendString(append(d.out.b, `{"file":`...), []byte(path)), `,"text":`...), data)
+		d.out.b = text.AppendString(append(text.AppendString(append(d.out.b, `{"file":`...), []byte(d.name(path))), `,"text":`...), data)
 		d.out.b = append(d.out.b, '}', '\n')
 	case kind == files.CleanState && files.ValidCleanState(data):
 		d.out.printf("%d bytes of log state from a clean shutdown; the checksum is valid.\n", len(data))
