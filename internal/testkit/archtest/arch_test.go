@@ -35,11 +35,12 @@ var order = [][]string{
 	{"internal/metadata"},
 	{"internal/quorum/metalog", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/offline/files", "internal/offline/text"},
-	{"internal/offline/schema", "internal/offline/check", "internal/offline/offlinetest"}, // only tests import offlinetest
-	{"internal/offline/dump"},
+	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
 	{"internal/ownership", "internal/liveness"},
 	{"internal/controller"},
 	{"internal/tier"},
+	{"internal/offline/check"},
+	{"internal/offline/dump"},
 	{"internal/replica"},
 	{"internal/wire"},
 	{"internal/coordinator"},
@@ -50,9 +51,9 @@ var order = [][]string{
 	{"internal/web"},
 	{"internal/broker"},
 	{"internal/testkit/faultdir", "internal/testkit/sim"}, // only tests run them
-	{"record"},                                            // public, on top of internal/storage/record
-	{"segment"},                                           // public, on top of internal/storage/segment
-	{".", "gregortest"},                                   // "." is the package gregor itself
+	{"record"},          // public, on top of internal/storage/record
+	{"segment"},         // public, on top of internal/storage/segment
+	{".", "gregortest"}, // "." is the package gregor itself
 	{"internal/launch"},
 	{"internal/kafkatools"},
 	{"cmd", "conformance", "bench", "examples", "internal/clustertest", "internal/testkit/tooltest"},
