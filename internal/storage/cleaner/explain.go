@@ -231,10 +231,10 @@ func (r *PartitionReport) explainLimit(l *commitlog.Log, s *logLayout, a *assess
 	return nil
 }
 
-// timeAt returns the timestamp of the batch that holds an offset, or the zero time if the batch was deleted.
+// timeAt returns the timestamp of the batch that holds an offset, or the zero time if the batch is not on disk.
 func timeAt(l *commitlog.Log, offset int64) (time.Time, error) {
 	read, err := l.Read(offset, 1, commitlog.ReadLogEnd, segment.WholeFirst)
-	if errors.Is(err, commitlog.ErrOffsetOutOfRange) {
+	if errors.Is(err, commitlog.ErrOffsetOutOfRange) || err == commitlog.ErrOffsetRemote {
 		return time.Time{}, nil
 	}
 	defer read.Slice.Release()

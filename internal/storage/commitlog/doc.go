@@ -14,6 +14,8 @@
 //	    log start             last stable offset       |      log end
 //	                                      high watermark
 //
+// A tiered log may start below its first segment; see Offsets.LocalStart, NextUpload and RestartAfter.
+//
 // In addition to its segments, a partition directory has these files:
 //
 //	OFFSET.snapshot           the producer state below OFFSET (see package producer)
@@ -49,5 +51,6 @@
 //     (see Quarantined), and offsets are never reused.
 //   - Files below the recovery point, and all files after a clean shutdown, are verified when they are first read.
 //
-// Sources: KIP-98 (transactions), KIP-101 (leader epochs), KIP-360 and KIP-890 (producer epochs), KIP-33 (time index).
+// Sources: KIP-98 (transactions), KIP-101 (leader epochs), KIP-360 and KIP-890 (producer epochs), KIP-33 (time index),
+// KIP-405 (tiered storage).
 package commitlog

@@ -2,7 +2,11 @@ package commitlog
 
 import (
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // Values of the tiering keys that stand for another key.
@@ -75,7 +79,8 @@ func expiredLocally(segments []retentionInfo, c *Config, logStart, uploaded int6
 }
 
 // planLocalRetention applies expiredLocally to the log. A segment whose largest timestamp is in the future counts by
-// the time of its file, or it would keep all later segments on the disk (KAFKA-20609).
+// the time of its file, or it would keep all later segments on the disk (KAFKA-20609). An uploaded segment that has
+// become corrupt is deleted early, with those before it, so that reads use its intact copy in remote storage.
 func (l *Log) planLocalRetention(o *Offsets, infos []retentionInfo, c *Config, now time.Time) (count int, reason string, roll bool, err error) {
 	for i := range infos {
 		if infos[i].largest > now.UnixMilli() {
@@ -86,6 +91,43 @@ func (l *Log) planLocalRetention(o *Offsets, infos []retentionInfo, c *Config, n
 			infos[i].largest = modified.UnixMilli()
 		}
 	}
-	count, reason, roll = expiredLocally(infos, c, o.LogStart, min(l.TieredEnd()+1, o.LastStable), now)
-	return count, reason, roll, nil
+	uploaded := min(l.TieredEnd()+1, o.LastStable)
+	count, reason, roll = expiredLocally(infos, c, o.LogStart, uploaded, now)
+	for i := count; i+1 < len(infos) && infos[i].end <= uploaded; i++ {
+		if len(o.segments[i].CorruptRanges()) > 0 {
+			count, reason = i+1, "corrupt, and intact in remote storage"
+		}
+	}
+	if count > 0 && count < len(infos) && o.LogStart < infos[count].base {
+		err = l.keepProducers(o, count)
+	}
+	return count, reason, roll, err
+}
+
+// keepProducers makes sure that the producer snapshot at segments[i] is on disk. Once the segments before it are
+// deleted, only that snapshot knows the transactions that begin in remote records. The caller must hold l.files.
+func (l *Log) keepProducers(o *Offsets, i int) error {
+	base, snapshots := o.segments[i].BaseOffset(), l.snapshotsNow()
+	state, err := snapshots.Read(base)
+	if err != nil {
+		return err
+	}
+	if state == nil || !slices.Contains(snapshots.Offsets, base) {
+		state, err = producer.Replay(&snapshots, o.segments[:i], l.txns.Recorded().List(), o.segments[0].BaseOffset(), base, noExpiry)
+		if err != nil {
+			return err
+		}
+		l.mu.Lock()
+		if err = l.usableLocked(); err == nil {
+			err = l.mu.snapshots.Restore(state)
+		}
+		l.mu.Unlock()
+	}
+	if err == nil {
+		err = producer.SyncSnapshot(l.fs, snapshots.Path(base))
+	}
+	if vfs.IsFull(err) { // the deletion is the remedy for a full disk
+		return nil
+	}
+	return err
 }

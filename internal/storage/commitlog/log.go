@@ -260,7 +260,7 @@ func (l *Log) SetHighWatermark(offset int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	o := l.offsets.Load()
-	offset = min(max(offset, o.LogStart), o.End)
+	offset = min(max(offset, o.LocalStart()), o.End)
 	if offset != o.HighWatermark {
 		l.offsets.moveHighWatermark(offset, l.mu.producers)
 	}

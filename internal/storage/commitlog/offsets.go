@@ -93,7 +93,7 @@ func (w *offsets) begin(logStart, end, recoveryPoint int64, segments []*segment.
 	o := w.block.next()
 	*o = Offsets{LogStart: logStart, segments: segments}
 	o.end = segment.Place{Offset: end, Segment: active, Position: active.Size()}
-	o.highWatermark = segment.Place{Offset: logStart}
+	o.highWatermark = segment.Place{Offset: o.LocalStart()} // remote records are committed
 	return o
 }
 

@@ -223,7 +223,7 @@ func TestUploadWaitsForTransactions(t *testing.T) {
 		t.Fatalf("a transaction is open: got %v, %v, %d notifications", u, err, calls)
 	}
 	mustMark(t, l, marker(1, 0, false, 0))
-	want := []remote.Outcome{{ProducerID: 0, FirstOffset: 0, LastOffset: 12, Aborted: true}, {ProducerID: 1, FirstOffset: 1, LastOffset: 13}}
+	want := []remote.Outcome{{ProducerID: 0, FirstOffset: 0, LastOffset: 12, Aborted: true}, {ProducerID: 1, FirstOffset: 1, LastOffset: 13, Whole: true}}
 	for _, from := range []int64{0, 2} {
 		if u := mustUpload(t, l, from); !slices.Equal(u.Files.Outcomes, want) || !u.Segment.TxnIndexEmpty || calls != 1 {
 			t.Errorf("from %d: got %+v, %d notifications", from, u.Files.Outcomes, calls)
@@ -359,4 +359,37 @@ func TestTruncateTieredLog(t *testing.T) {
 	if wantStarts(t, l, 0, 0); l.TieredEnd() != -1 || l.Offsets().End != 0 {
 		t.Errorf("tiered end %d, log end %d", l.TieredEnd(), l.Offsets().End)
 	}
+}
+
+func TestLocalRetentionRestoresTheFirstSnapshot(t *testing.T) {
+	fs := vfs.NewMem()
+	l := openLog(t, tieredOptions(fs))
+	mustAppend(t, l, spec{producer: &record.Producer{ID: 7}, txn: true}.build(t))
+	must(t, l.Roll())
+	mustMark(t, l, marker(7, 0, true, 0))
+	must(t, l.Flush())
+	must(t, fs.Remove("/data/t-0/"+producer.SnapshotName(1)))
+	l.SetTieredEnd(0)
+	reconfigure(l, func(c *Config) { c.LocalRetentionBytes = 1 })
+	retainAt(t, l, testTime)
+	l = openLog(t, tieredOptions(fs.CrashClone(nil)))
+	wantStarts(t, l, 0, 1)
+	if list, err := l.AbortedIn(0, 1); err != nil || len(list) != 1 || list[0].FirstOffset != 0 || l.Offsets().HighWatermark != 1 {
+		t.Errorf("got %+v, %v, and the high watermark %d", list, err, l.Offsets().HighWatermark)
+	}
+}
+
+func TestCorruptSegmentYieldsToItsRemoteCopy(t *testing.T) {
+	fs := vfs.NewMem()
+	o := tieredOptions(fs)
+	o.Config.LocalRetentionBytes = -1
+	l := openLog(t, o)
+	addSegments(t, l, spec{}, 0, 0, 0, 0)
+	for _, i := range []int{1, 3} {
+		logtest.Flip(t, fs, l.Offsets().segments[i].Path(segment.LogFile), 100)
+	}
+	must(t, l.Scrub(nil))
+	l.SetTieredEnd(29)
+	retainAt(t, l, testTime)
+	wantStarts(t, l, 0, 20)
 }

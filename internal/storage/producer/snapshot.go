@@ -163,6 +163,17 @@ func (s *Snapshots) Add(offset int64, data []byte) error {
 	return nil
 }
 
+// Restore writes the snapshot at state.End, which may be below others, without syncing it.
+func (s *Snapshots) Restore(state *State) error {
+	if err := writeFile(s.FS, s.Path(state.End), state.Encode()); err != nil {
+		return err
+	}
+	if i, found := slices.BinarySearch(s.Offsets, state.End); !found {
+		s.Offsets = slices.Insert(s.Offsets, i, state.End)
+	}
+	return nil
+}
+
 // Matches reports whether there is a snapshot at offset whose file has exactly the given content.
 func (s *Snapshots) Matches(offset int64, data []byte) bool {
 	if !slices.Contains(s.Offsets, offset) {
