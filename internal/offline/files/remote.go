@@ -38,7 +38,9 @@ type skippedRange struct{ from, to int64 }
 // OpenRemote returns the files of a segment. Until AddIndex is called there is only the log. corrupt is called once for
 // each corrupt index and each unreadable range of the log. Such a range reads as zeros.
 func OpenRemote(ctx context.Context, storage *remote.Storage, seg remote.Segment, corrupt func(*remote.CorruptError)) (*Remote, error) {
-	seg.TxnIndexEmpty = false // read what is stored
+	if storage.Layout() == remote.Aiven {
+		seg.TxnIndexEmpty = false // read what the manifest lists
+	}
 	r := &Remote{FS: vfs.NewMem(), Dir: filepath.Join(string(filepath.Separator), seg.Partition.String()), ctx: ctx, storage: storage, segment: seg, corrupt: corrupt}
 	r.Log = filepath.Join(r.Dir, segment.Name(seg.Start, segment.LogFile, ""))
 	r.objects = map[string]string{r.Log: storage.Object(&seg)}

@@ -20,7 +20,9 @@ const (
 	// for a reader that gave up before the failure.
 	failureLifetime = time.Second
 
+	// A pooled buffer has a capacity of a power of two, and room for the overhead of encryption.
 	minPooledSize = 64 << 10
+	bufferSlack   = 64
 )
 
 // An item is a part of a segment that is cached as a whole. The items from 0 on are the blocks of the log.
@@ -41,7 +43,7 @@ func keyOf(seg *Segment, item int32) itemKey {
 // content is the result of a download.
 type content struct {
 	data      []byte
-	pooled    bool          // data comes from cache.buffer
+	buffer    []byte        // the result of cache.buffer that holds data, or nil
 	blockSize int64         // of the manifest under which a block was downloaded
 	mismatch  *CorruptError // data is a plain block that does not match its checksum
 	manifest  *manifest
@@ -65,7 +67,7 @@ type entry struct {
 	newer, older *entry
 }
 
-func (e *entry) cost() int64 { return entryOverhead + int64(cap(e.data)) + e.size }
+func (e *entry) cost() int64 { return entryOverhead + int64(max(cap(e.data), cap(e.buffer))) + e.size }
 
 // A cache holds the least recently used items and limits their downloads.
 type cache struct {
@@ -241,9 +243,9 @@ func (c *cache) remove(e *entry) {
 }
 
 func (c *cache) recycleIfUnused(e *entry) {
-	if e.pooled && e.newer == nil && e.references == 0 {
-		c.recycle(e.data)
-		e.data, e.pooled = nil, false
+	if e.buffer != nil && e.newer == nil && e.references == 0 {
+		c.recycle(e.buffer)
+		e.data, e.buffer = nil, nil
 	}
 }
 
@@ -334,19 +336,19 @@ func (c *cache) await(ctx context.Context, seg *Segment, item int32, plan func()
 // buffer returns memory for a block, which is not cleared. Sizes near a power of two are pooled, so a sequential
 // reader causes no allocation and no garbage collection.
 func (c *cache) buffer(size int64) []byte {
-	class := bits.Len64(uint64(size - 1))
+	class := bits.Len64(uint64(size - bufferSlack - 1))
 	if size < minPooledSize || size < 7<<class/8 {
 		return make([]byte, size)
 	}
 	if b, ok := c.buffers[class].Get().(*[]byte); ok {
 		return (*b)[:size]
 	}
-	return make([]byte, size, 1<<class)
+	return make([]byte, size, 1<<class+bufferSlack)
 }
 
 // recycle takes back a result of buffer.
 func (c *cache) recycle(b []byte) {
-	if size := uint(cap(b)); size >= minPooledSize && bits.OnesCount(size) == 1 {
-		c.buffers[bits.Len(size-1)].Put(&b)
+	if size := cap(b) - bufferSlack; size >= minPooledSize && bits.OnesCount(uint(size)) == 1 {
+		c.buffers[bits.Len(uint(size-1))].Put(&b)
 	}
 }

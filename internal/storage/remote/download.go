@@ -1,6 +1,7 @@
 package remote
 
 import (
+	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // One request for consecutive blocks takes as many as fit in these limits, and at least one.
@@ -97,7 +99,10 @@ func (s *Storage) getIndex(ctx context.Context, seg *Segment, m *manifest, kind 
 	if s.options.Layout == Local {
 		index, err = s.get(ctx, seg, object, 0, maxIndexSize)
 		if kind == TxnIndex && errors.Is(err, ErrMissing) {
-			err = nil // Kafka before 4.0 does not record that a segment has none
+			// Kafka before 4.0 does not record that a segment has none, so the log has to show whether it is lost.
+			if aborts, scanErr := s.hasAbortMarker(ctx, seg); !aborts {
+				err = scanErr
+			}
 		}
 	} else {
 		var c *segmentCipher
@@ -123,6 +128,38 @@ func (s *Storage) getIndex(ctx context.Context, seg *Segment, m *manifest, kind 
 		return nil, corrupt(seg, object, -1, fmt.Errorf("%s: %w", kind, reason))
 	}
 	return index, nil
+}
+
+// hasAbortMarker searches a plain log, up to its first invalid batch header.
+func (s *Storage) hasAbortMarker(ctx context.Context, seg *Segment) (bool, error) {
+	body, err := s.store.Get(ctx, s.Object(seg), 0, seg.Size)
+	if err != nil {
+		return false, storeError(seg, s.Object(seg), err)
+	}
+	defer body.Close()
+	const markerSizeMax = 256
+	for r := bufio.NewReaderSize(body, minPooledSize); err == nil; {
+		var head []byte
+		if head, err = r.Peek(markerSizeMax); err != nil && err != io.EOF {
+			break
+		}
+		batch, invalid := record.First(head)
+		if len(head) < record.LogOverhead || invalid != nil && invalid != record.ErrShort {
+			return false, nil
+		}
+		if batch != nil && batch.IsControl() {
+			for marker := range batch.Records() {
+				if kind, err := record.ParseControl(marker.Key); err == nil && kind == record.ControlAbort {
+					return true, nil
+				}
+			}
+		}
+		_, err = io.CopyN(io.Discard, r, record.LogOverhead+int32At(head, 8))
+	}
+	if err == io.EOF {
+		return false, nil
+	}
+	return false, storeError(seg, s.Object(seg), err)
 }
 
 func checkCRC(data []byte, want uint32) error {
@@ -187,7 +224,11 @@ func (s *Storage) getBlocks(ctx context.Context, seg *Segment, m *manifest, firs
 			return storeError(seg, object, err)
 		}
 		data, err := s.decode(m, c, i, stored)
-		result := content{data: data, pooled: true, blockSize: m.blockSize}
+		result := content{data: data, buffer: stored, blockSize: m.blockSize}
+		if m.compressed {
+			s.cache.recycle(stored)
+			result.buffer = data
+		}
 		if err != nil && m.isPlain() {
 			result.mismatch = corruptBlock(i, err)
 		} else if err != nil {
@@ -198,7 +239,8 @@ func (s *Storage) getBlocks(ctx context.Context, seg *Segment, m *manifest, firs
 	return nil
 }
 
-// decode decrypts, decompresses and verifies a block. It takes over stored, and returns one of the cache's buffers.
+// decode decrypts, decompresses and verifies a block. The result is a new buffer of the cache if the block is
+// compressed, and otherwise a part of stored.
 func (s *Storage) decode(m *manifest, c *segmentCipher, i int32, stored []byte) (data []byte, err error) {
 	data = stored
 	if c != nil {
@@ -210,7 +252,6 @@ func (s *Storage) decode(m *manifest, c *segmentCipher, i int32, stored []byte) 
 		if data, err = s.zstd.decompress(s.cache.buffer(m.length(i)), data); err != nil {
 			return nil, fmt.Errorf("decompress chunk %d: %w", i, err)
 		}
-		s.cache.recycle(stored)
 	}
 	if int64(len(data)) != m.length(i) {
 		return nil, fmt.Errorf("chunk %d has %d bytes, want %d", i, len(data), m.length(i))

@@ -118,3 +118,28 @@ func TestCustomMetadata(t *testing.T) {
 		t.Errorf("Delete left %v of another prefix, error %v", store.Keys("old/"), err)
 	}
 }
+
+// A missing transaction index must not make aborted records look committed.
+func TestLocalLayoutWithoutTxnIndex(t *testing.T) {
+	fsys, _ := goldenFS(t)
+	s := open(t, objectstore.NewFolder(fsys, "/g/remote"), Options{Layout: Local})
+	lost := 0
+	for _, l := range listAll(t, s) {
+		if l.Segment.Topic != "txn" {
+			continue
+		}
+		seg, _, err := s.Describe(t.Context(), l)
+		must(0, err)
+		had := fsys.Remove("/g/remote/"+s.IndexObject(&seg, TxnIndex)) == nil
+		seg.TxnIndexEmpty = false // as Kafka 3.9 records it
+		if _, err := s.Index(t.Context(), &seg, TxnIndex); had {
+			wantCorrupt(t, err, s.IndexObject(&seg, TxnIndex))
+			lost++
+		} else if err != nil {
+			t.Error(err)
+		}
+	}
+	if lost == 0 {
+		t.Error("no segment has a transaction index")
+	}
+}
