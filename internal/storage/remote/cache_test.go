@@ -4,12 +4,15 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"io"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -165,6 +168,40 @@ func TestReadAhead(t *testing.T) {
 		consume(t, s, segments, fetch, func() { time.Sleep(pause) })
 		if waited := time.Since(start) - 20*size/fetch*pause; waited > 4*latency || store.Counts().BytesGot > stored {
 			t.Errorf("waited %v, and downloaded %d bytes of %d", waited, store.Counts().BytesGot, stored)
+		}
+	})
+}
+
+// blankStore has empty indexes, and logs of any size whose bytes cost no time because they are not written.
+type blankStore struct{ objectstore.Store }
+
+type blankReader struct{}
+
+func (blankReader) Read(p []byte) (int, error) { return len(p), nil }
+
+func (blankStore) Get(_ context.Context, key string, _, length int64) (io.ReadCloser, error) {
+	if !strings.HasSuffix(key, logSuffix) {
+		length = 0
+	}
+	return io.NopCloser(io.LimitReader(blankReader{}, length)), nil
+}
+
+// In virtual time only the latency counts. BenchmarkColdRead also includes the CPU.
+func TestReadAheadKeepsUpWithParallelRequests(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const count, size, parallel, latency = 16, 64 << 20, 16, 30 * time.Millisecond
+		s := open(t, distantStore{blankStore{}, latency}, Options{Layout: Local})
+		var segments []Segment
+		for n := range count {
+			seg, _, _ := sample(n, 0)
+			seg.Size = size
+			segments = append(segments, *seg)
+		}
+		start := time.Now()
+		consume(t, s, segments, 1<<20, func() {})
+		ratio := (count * size / requestSize / parallel * latency).Seconds() / time.Since(start).Seconds()
+		if t.Logf("%.2fx", ratio); ratio < 0.8 || s.Stats().DownloadedBytes != count*size {
+			t.Errorf("%.2f times the speed of %d parallel requests; %+v", ratio, parallel, s.Stats())
 		}
 	})
 }

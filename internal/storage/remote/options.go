@@ -28,7 +28,7 @@ const (
 
 	defaultCacheRetention  = 10 * time.Minute
 	defaultDownloads       = 32
-	defaultReadAhead       = 64 << 20
+	defaultReadAhead       = 128 << 20
 	defaultDownloadTimeout = 2 * time.Minute
 )
 

@@ -143,7 +143,7 @@ func (r *sequentialReaders) advance(seg *Segment, from, to int64, now time.Time)
 			next.bytes = max(0, to-max(from, list[i].to))
 		}
 		next.bytes += list[i].bytes
-		distance, list = 8*next.bytes, slices.Delete(list, i, i+1)
+		distance, list = 16*next.bytes, slices.Delete(list, i, i+1)
 	case len(list) == readersPerPartition:
 		list = slices.Delete(list, 0, 1)
 	case r.count == maxReaders:
