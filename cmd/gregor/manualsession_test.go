@@ -28,7 +28,7 @@ var (
 	pageHost    = regexp.MustCompile(`(\w+)\.example\.org`)
 	// Commands that report on the cluster are repeated until they succeed, because replication and the metadata of
 	// other nodes catch up asynchronously. A person at a terminal is too slow to notice that.
-	repeatable = regexp.MustCompile(`^gregor cluster (health|describe)\b`)
+	repeatable = regexp.MustCompile(`^gregor (cluster (health|describe)|tier status)\b`)
 )
 
 // A manualSession is the terminal of a reader who follows one page. It runs the gregor executable that TestMain puts

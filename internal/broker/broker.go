@@ -137,11 +137,11 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	ctx, b.cancelStartup = context.WithCancel(ctx)
 	defer b.cancelStartup()
 	steps := []func(context.Context, *config.Broker) error{
-		b.makeAuthorizer, b.setUpSecurity, b.divideDescriptors, b.observeDisks, b.rejectNestedDirs, b.bind, b.serveWeb, b.becomeMember,
+		b.makeAuthorizer, b.setUpSecurity, b.divideDescriptors, b.observeDisks, b.rejectNestedDirs, b.checkRestoredDirs, b.bind, b.serveWeb, b.becomeMember,
 		b.openLogDirs, b.serveSocket, b.watchDisks, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
-		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve)
+		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve, b.startBackup)
 	} else {
 		steps = append(steps, b.runAsController)
 	}

@@ -2,11 +2,13 @@ package broker
 
 import (
 	"context"
+	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 
@@ -15,6 +17,7 @@ type tiering struct {
 	store   *tier.Store
 	storage *remote.Storage
 	manager *tier.Manager
+	backup  atomic.Pointer[backup.Writer] // nil until the startup has ended, and if the backup is disabled
 
 	catalog    *catalog.Catalog
 	catalogLog *rpc.RemoteLogMetadata

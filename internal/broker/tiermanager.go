@@ -65,7 +65,10 @@ func (b *Broker) tierProblems() []string {
 	if b.tier == nil {
 		return nil
 	}
-	return b.tier.manager.Problems()
+	if list := b.tier.manager.Problems(); len(list) > 0 {
+		return list // a failing store also fails the backup
+	}
+	return b.backupProblems()
 }
 
 // tierCluster implements tier.Cluster.

@@ -25,6 +25,7 @@ const (
 	// restore brings back the topics and records whose deletion is not stored yet.
 	promptInterval = 2 * time.Second
 
+	overdue          = 30 * time.Second
 	roundTimeout     = 5 * time.Minute
 	concurrentWrites = 8
 )
@@ -96,6 +97,14 @@ func (w *Writer) Failure() error {
 // concurrent use.
 func (w *Writer) Age() time.Duration { return w.o.Now().Sub(time.UnixMilli(w.completed.Load())) }
 
+// Problems describes the failure of a backup that is overdue. It is safe for concurrent use.
+func (w *Writer) Problems() []string {
+	if err := w.Failure(); err != nil && w.Age()-w.o.Interval > overdue {
+		return []string{fmt.Sprintf("tiered storage cannot store the backup of the cluster's state: %v", err)}
+	}
+	return nil
+}
+
 // Run writes until ctx ends. A round that has failed or was incomplete is repeated after the short interval.
 func (w *Writer) Run(ctx context.Context) {
 	var due time.Time
@@ -126,7 +135,8 @@ func (w *Writer) Write(ctx context.Context, full bool) (complete bool, err error
 	now := w.o.Now() // before the image, so that a topic that the image lacks has no earlier upload
 	img := w.o.Image()
 	catalog := img.Topic(topic.RemoteLogMetadata)
-	if catalog == nil {
+	if catalog == nil { // no topic has been tiered yet
+		w.completed.Store(now.UnixMilli())
 		return false, nil
 	}
 	if source := (Source{img.ClusterID, catalog.ID}); source != w.source {
