@@ -31,7 +31,8 @@ func checkCommand() *cobra.Command {
 batches, checksums, records, offsets, indexes, leader epochs, snapshots and checkpoints, and that they
 are consistent with each other. If a broker has several log directories, name all of them, so that
 they can be compared. A directory that holds the log directories of several nodes, as after
-"gregor serve --cluster 3", stands for all of them.
+"gregor serve --cluster 3", stands for all of them. For a tiered partition, the command checks that
+__remote_log_metadata lists the offsets below the first local segment; "gregor tier check" checks the bucket.
 
 It works offline, takes no lock and never writes. It can also run while a broker is using the
 directory: files that change during the check are checked again.

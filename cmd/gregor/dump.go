@@ -2,8 +2,10 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,15 +29,20 @@ whole log directories. The command works offline, takes no lock and never writes
 text output are those of kafka-dump-log.
 
 The other output formats have one object per record, with keys, values and header values in base64. For a
-directory they start at the log start offset. For a file they include every record.`,
+directory they start at the log start offset. For a file they include every record.
+
+With --tier or --config, the arguments select segments in tiered storage instead: TOPIC, TOPIC:PARTITION,...,
+the ID of a segment, or the key of one of its objects. They are decrypted, decompressed and verified.`,
 		Example: `  gregor dump orders-0/00000000000000000000.log --print-data-log
   gregor dump gregor-data/orders-0 --json | jq -r '.key | @base64d'
   gregor dump gregor-data/__consumer_offsets-3 --print-data-log
-  gregor dump 00000000000000000000.index 00000000000000004200.snapshot`,
+  gregor dump 00000000000000000000.index 00000000000000004200.snapshot
+  gregor dump --tier s3://logs/prod orders:0 --print-data-log`,
 	}
+	bucket := addBucketFlags(cmd)
 	cmd.PreRunE = func(_ *cobra.Command, args []string) (err error) {
 		if len(args)+len(files) == 0 {
-			return errors.New("nothing to dump: name files or directories")
+			return errors.New("nothing to dump: name files or directories, or topics with --tier")
 		}
 		var keyErr, valueErr error
 		o.KeyClass, keyErr = decoderClass("key", keyClass)
@@ -50,7 +57,18 @@ directory they start at the log start offset. For a file they include every reco
 		if chosen.jsonFlag {
 			chosen.format = render.JSONLines
 		}
-		return dumpFiles(cmd, append(args, files...), o, chosen.format, limit)
+		args = append(args, files...)
+		return runDump(cmd, o, chosen.format, limit, func(ctx context.Context, out io.Writer, o dump.Options) error {
+			if f := cmd.Flags(); !f.Changed("tier") && !f.Changed("config") && !f.Changed("set") {
+				return dump.Files(ctx, out, args, o)
+			}
+			storage, closeStorage, err := bucket.openToRead(ctx, cmd)
+			if err != nil {
+				return err
+			}
+			defer closeStorage()
+			return dump.Remote(ctx, out, storage, args, o)
+		})
 	}
 	setExitPolicy(cmd, oneIfFound, "0 on success, 1 if corrupt data could not be printed, 2 if the command was used incorrectly or could not read everything.")
 	f := cmd.Flags()
@@ -69,7 +87,7 @@ directory they start at the log start offset. For a file they include every reco
 	return cmd
 }
 
-func dumpFiles(cmd *cobra.Command, paths []string, o dump.Options, format render.Format, limit *timeout) (err error) {
+func runDump(cmd *cobra.Command, o dump.Options, format render.Format, limit *timeout, print func(context.Context, io.Writer, dump.Options) error) (err error) {
 	ctx, deadline := limit.start(cmd, "the dump to complete")
 	deadline.quiet()
 	o.JSON, o.Warnings = format != render.Text, cmd.ErrOrStderr()
@@ -79,7 +97,7 @@ func dumpFiles(cmd *cobra.Command, paths []string, o dump.Options, format render
 		defer func() { err = cmp.Or(err, stream.Close()) }()
 		out = stream
 	}
-	if err = deadline.finish(dump.Files(ctx, out, paths, o)); errors.Is(err, dump.ErrDamaged) {
+	if err = deadline.finish(print(ctx, out, o)); errors.Is(err, dump.ErrDamaged) {
 		return finding(err.Error())
 	}
 	return err

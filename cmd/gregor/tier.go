@@ -14,6 +14,7 @@ import (
 func tierCommand() *cobra.Command {
 	f := newAdminFamily("tier", "Show the progress of tiered storage, verify a bucket, or restore a cluster from it")
 	addTierStatus(f)
+	f.AddCommand(tierCheckCommand())
 	f.AddCommand(tierRestoreCommand())
 	return f.Command
 }
