@@ -26,7 +26,7 @@ import (
 // probes returns the probes of TestDynamicKeys by key. The probe of a topic key also covers the broker key that is its default.
 func probes() map[string]*probe {
 	all := map[string]*probe{}
-	for _, some := range []map[string]*probe{appendProbes(), segmentProbes(), cleanerProbes(), replicationProbes(), groupProbes(), streamsProbes(), shareMembershipProbes(), shareDeliveryProbes(), networkProbes(), securityProbes(), telemetryProbes(), metricsProbes(), repairProbes(), deadLetterProbes(), remoteReadProbes()} {
+	for _, some := range []map[string]*probe{appendProbes(), segmentProbes(), cleanerProbes(), replicationProbes(), groupProbes(), streamsProbes(), shareMembershipProbes(), shareDeliveryProbes(), networkProbes(), securityProbes(), telemetryProbes(), metricsProbes(), repairProbes(), deadLetterProbes(), remoteReadProbes(), tieredLogProbes()} {
 		maps.Copy(all, some)
 	}
 	return all
@@ -113,7 +113,6 @@ func appendProbes() map[string]*probe {
 		"message.timestamp.before.max.ms": {value: "1000", scenario: code(plain, -5000)},
 		"message.timestamp.type":          {value: "LogAppendTime", scenario: code(plain, 24*time.Hour.Milliseconds())},
 		"message.format.version":          {value: "0.10.2", scenario: size},
-		"remote.storage.enable":           {value: "true"},
 		"message.downconversion.enable": {value: "false", scenario: func(l *probeRun) any {
 			l.write(1, 1)
 			return call[*kmsg.FetchResponse](l.wire(), 1, fetchRequest("t", 0, 1000)).Topics[0].Partitions[0].ErrorCode
