@@ -32,8 +32,7 @@ func (s *simulation) absence() bool {
 	}
 	known, began := b.node.broker().Quorum().NextOffset(), time.Now()
 	s.inject("long absence: "+f.name, f, b)
-	remove := &kmsg.DeleteTopicsRequest{Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: new(recreatedTopic)}}, TimeoutMillis: 2500}
-	if !s.operate("deleting a topic", b.other, remove) || !s.operate("recreating a topic", b.other, create) {
+	if !s.operate("deleting a topic", b.other, deleteRequest(recreatedTopic)) || !s.operate("recreating a topic", b.other, create) {
 		return false
 	}
 	changing, stop := context.WithCancel(s.ctx)

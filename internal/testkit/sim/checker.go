@@ -19,6 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // An entry identifies a record by its producer and sequence number.
@@ -168,14 +169,31 @@ func (c *checker) known(p int32) int64 {
 	return c.ledgers[p].observedEnd
 }
 
-// release returns the offset below which records may be deleted. The last record of each producer is kept, so that a
-// new replica knows the producer.
-func (c *checker) release(p int32) int64 {
+// release permits the deletion of a part of the records, and returns the offset below which they may be deleted. The
+// last record of each producer is kept, so that a new replica knows the producer.
+func (c *checker) release(p int32, part float64) int64 {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	l := &c.ledgers[p]
-	l.released = slices.Min(l.newest[:])
+	l.released += int64(part * float64(slices.Min(l.newest[:])-l.released))
 	return l.released
+}
+
+// releaseAll permits the deletion of all records.
+func (c *checker) releaseAll(p int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.ledgers[p].released = c.ledgers[p].committed
+}
+
+// lowestKept returns the offset from which a partition of the main topic or of txnTopic must have all records.
+func (c *checker) lowestKept(p topic.Partition) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if p.Topic != topicName {
+		return 0
+	}
+	return c.ledgers[p.Partition].released
 }
 
 // recordResponse records what the response to an admin request promises.
@@ -238,17 +256,23 @@ type liveReplica struct {
 
 func (r liveReplica) String() string {
 	o := r.log.Offsets()
-	return fmt.Sprintf("node %d has [%d,%d) with high watermark %d and leader %d", r.node, o.LogStart, o.End, o.HighWatermark, r.state.Leader)
+	return fmt.Sprintf("node %d has [%d,%d) with local start %d, high watermark %d and leader %d", r.node, o.LogStart, o.End, o.LocalStart(), o.HighWatermark, r.state.Leader)
 }
 
-func replicasOf(nodes []*node, p int32) (list []liveReplica) {
+// replicasOf returns the replicas of a partition of the main topic.
+func replicasOf(nodes []*node, p int32) []liveReplica {
+	return replicasOfTopic(nodes, topic.Partition{Topic: topicName, Partition: p}, uuid.UUID{})
+}
+
+// replicasOfTopic returns the replicas of a partition whose topic has an ID, or any ID if that is zero.
+func replicasOfTopic(nodes []*node, p topic.Partition, id uuid.UUID) (list []liveReplica) {
 	list = make([]liveReplica, 0, len(nodes))
 	for _, n := range nodes {
 		if n.broker() == nil {
 			continue
 		}
-		hosted, err := n.broker().API().Replicas.Partition(topic.Partition{Topic: topicName, Partition: p})
-		if err != nil {
+		hosted, err := n.broker().API().Replicas.Partition(p)
+		if err != nil || id != (uuid.UUID{}) && hosted.TopicID() != id {
 			continue
 		}
 		if log, err := hosted.Log(); err == nil {
@@ -329,12 +353,17 @@ func (l *ledger) check(r liveReplica, n *node) error {
 }
 
 // checkFinal checks a cluster that has settled. All replicas must have the same bytes, and must contain every
-// acknowledged or consumed record exactly once.
-func (c *checker) checkFinal(nodes []*node) {
+// acknowledged or consumed record exactly once. If the topic is tiered, it compares only what the replicas have on their
+// disks, and auditTier must have read the rest.
+func (c *checker) checkFinal(nodes []*node, tiered bool) {
 	for p := range int32(partitions) {
 		var first []byte
 		for i, r := range replicasOf(nodes, p) {
-			set, err := c.readAll(p, r.log)
+			start := r.log.Offsets().LogStart
+			if tiered {
+				start = r.log.Offsets().LocalStart()
+			}
+			set, err := c.readAll(p, r.log, start)
 			if i == 0 {
 				first = set
 			}
@@ -346,8 +375,8 @@ func (c *checker) checkFinal(nodes []*node) {
 	}
 }
 
-func (c *checker) readAll(p int32, log *commitlog.Log) (all []byte, _ error) {
-	for o, at := log.Offsets(), log.Offsets().LogStart; at < o.End; {
+func (c *checker) readAll(p int32, log *commitlog.Log, start int64) (all []byte, _ error) {
+	for o, at := log.Offsets(), start; at < o.End; {
 		r, err := log.Read(at, math.MaxInt32, commitlog.ReadLogEnd, segment.WholeFirst)
 		if err != nil {
 			return nil, err
@@ -367,7 +396,7 @@ func (c *checker) readAll(p int32, log *commitlog.Log) (all []byte, _ error) {
 func (c *checker) checkSequences(p int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var next [probeProducer + 1]int32
+	var next [producers + maxProbeRounds]int32
 	for offset := range c.ledgers[p].observedEnd {
 		e, ok := c.ledgers[p].observed[offset]
 		if !ok || e.sequence != next[e.producer] {

@@ -61,13 +61,14 @@ func (s *simulation) startShareFeeders(ctx context.Context) {
 	}
 }
 
-// startClients starts all clients. They stop when ctx ends, except for the share consumers, which finish their backlog.
-func (s *simulation) startClients(ctx context.Context) {
+// startClients starts all clients. They stop when ctx ends, except for the share consumers, which finish their backlog
+// and stop when sharing ends.
+func (s *simulation) startClients(ctx, sharing context.Context) {
 	start := s.startClient
 	s.startShareFeeders(ctx)
 	start(0, func(c *client) { c.runShareMember(ctx) })
 	for i := range int32(shareConsumers * transactors) {
-		start(i%transactors, func(c *client) { c.consumeShares(s.ctx, s) })
+		start(i%transactors, func(c *client) { c.consumeShares(sharing, s) })
 	}
 	for i := range int32(streamsMembers) {
 		start(i, func(c *client) { c.runStreamsMember(ctx) })
@@ -82,6 +83,9 @@ func (s *simulation) startClients(ctx context.Context) {
 		for id := range int64(producers) {
 			start(p, func(c *client) { c.produce(ctx, id) })
 		}
+	}
+	if s.plan.tier.enabled {
+		s.startTierClients(ctx)
 	}
 }
 
@@ -135,11 +139,7 @@ func batchRequest(name string, partition int32, batch []byte) *kmsg.ProduceReque
 func (c *client) consume(ctx context.Context) {
 	for ; ctx.Err() == nil; c.nextNode() {
 		time.Sleep(upTo(c.rng, produceInterval))
-		wanted := kmsg.NewFetchRequestTopicPartition()
-		wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = c.partition, max(0, c.checker.known(c.partition)-c.rng.Int64N(8)), 1<<20
-		req := kmsg.NewPtrFetchRequest()
-		req.MaxWaitMillis, req.MinBytes = 300, 1
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: topicName, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
+		req := fetchRequest(topicName, c.partition, max(0, c.checker.known(c.partition)-c.rng.Int64N(8)), 1<<20)
 		if resp, err := c.nodes[c.at].Request(ctx, req, 12); err == nil {
 			c.checker.read(c.partition, resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches)
 		}

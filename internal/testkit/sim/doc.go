@@ -2,6 +2,7 @@
 // and the disks are in memory, and time is the virtual time of testing/synctest. Only tests run it:
 //
 //	make sim COUNT=10000
+//	make sim COUNT=10000 TIERED=1
 //	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
 //	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0
 //
@@ -19,6 +20,11 @@
 //     detectors also raise false alarms (alarms.go).
 //  7. All faults end, and the cluster must recover within a time limit.
 //  8. The share group must finish its backlog, and each record must have been accepted or dead-lettered (shareaudit.go).
+//
+// Some seeds use tiered storage (tier.go) on an object store with faults of its own (bucket.go). They add a consumer of
+// old offsets (tierreads.go), a topic that expires and is recreated (expiring.go), a phase in which only the store
+// fails, and more invariants (tierchecker.go). At the end, every replica is read across both tiers, and all tiered
+// records are deleted, which must empty the store (tieraudit.go).
 //
 // At every tick, when all goroutines are blocked, the checker tests the invariants on all brokers (checker.go).
 //

@@ -110,8 +110,8 @@ func (s *simulation) replay(r request) {
 
 func (b *injection) jump() bool {
 	by := int64(upTo(b.rng, 20*time.Second) - 10*time.Second)
-	b.node.skew.Add(by)
-	b.after(b.duration, func() { b.node.skew.Add(-by) })
+	b.expiring.clockSkewed(time.Duration(b.node.skew.Add(by)))
+	b.after(b.duration, func() { b.expiring.clockSkewed(time.Duration(b.node.skew.Add(-by))) })
 	return true
 }
 
@@ -219,9 +219,7 @@ func (b *injection) changeVoters() bool {
 func (b *injection) reassign() bool {
 	var replicas []int32
 	if b.rng.IntN(4) > 0 {
-		for _, i := range b.rng.Perm(len(b.nodes))[:3] {
-			replicas = append(replicas, b.nodes[i].id)
-		}
+		replicas = b.drawReplicas()
 	}
 	p := topic.Partition{Topic: topicName, Partition: b.partition}
 	if b.rng.IntN(4) == 0 {
@@ -233,15 +231,26 @@ func (b *injection) reassign() bool {
 	return b.sendAdmin(reassignRequest(p.Topic, replicas, p.Partition))
 }
 
+func (b *injection) drawReplicas() (replicas []int32) {
+	for _, i := range b.rng.Perm(len(b.nodes))[:replicationFactor] {
+		replicas = append(replicas, b.nodes[i].id)
+	}
+	return replicas
+}
+
+// deleteRecords deletes all records that may be deleted. With tiered storage it deletes a random part of them, so that
+// the log start moves into a remote segment.
 func (b *injection) deleteRecords() bool {
+	part := 1.0
+	if b.plan.tier.enabled {
+		part = min(1, 1.25*b.rng.Float64())
+	}
 	for _, r := range replicasOf(b.nodes, b.partition) {
 		if r.state.Leading {
 			b.other = b.nodes[r.node-1]
 		}
 	}
-	return b.sendAdmin(&kmsg.DeleteRecordsRequest{TimeoutMillis: 1000, Topics: []kmsg.DeleteRecordsRequestTopic{{
-		Topic: topicName, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: b.partition, Offset: b.checker.release(b.partition)}},
-	}}})
+	return b.sendAdmin(deleteRecordsRequest(b.partition, b.checker.release(b.partition, part)))
 }
 
 // sendAdmin sends an admin request to the other node, either once, or twice like a client that has missed the response.

@@ -46,6 +46,7 @@ type process struct {
 	broker    atomic.Pointer[broker.Broker] // nil while it starts
 	ended     atomic.Bool
 	mayEnd    atomic.Bool // its disk was out of space, so it may exit by itself
+	killed    atomic.Bool
 	stopping  bool
 }
 
@@ -125,6 +126,9 @@ func (n *node) start() {
 		Random: func(purpose string) io.Reader { return n.s.streams.Stream(n.Name + " " + purpose) },
 		Now:    func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 	}}
+	if n.s.bucket != nil {
+		o.Env.TierStore = bucketClient{n.s.bucket, p.killed.Load}
+	}
 	n.s.running.Go(func() {
 		defer p.ended.Store(true)
 		if err := p.run(ctx, o, n.s.metadata); ctx.Err() == nil && !(p.mayEnd.Load() && vfs.IsFull(err)) {
@@ -153,6 +157,7 @@ func (p *process) run(ctx context.Context, o broker.Options, watch *metadataWatc
 func (n *node) kill() {
 	if p := n.process; p != nil {
 		n.process = nil
+		p.killed.Store(true)
 		n.Exit()
 		n.faults.releaseSyncs()
 		p.terminate()

@@ -15,8 +15,8 @@ import (
 func (s *simulation) createTopics(replicas int16) bool {
 	at := s.nodes[0]
 	return s.operate("creating the topics", at, createRequest(
-		kmsg.CreateTopicsRequestTopic{Topic: topicName, NumPartitions: partitions, ReplicationFactor: replicas},
-		kmsg.CreateTopicsRequestTopic{Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: replicas},
+		kmsg.CreateTopicsRequestTopic{Topic: topicName, NumPartitions: partitions, ReplicationFactor: replicas, Configs: s.plan.tier.topicConfigs()},
+		kmsg.CreateTopicsRequestTopic{Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: replicas, Configs: s.plan.tier.topicConfigs()},
 		kmsg.CreateTopicsRequestTopic{Topic: tableTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: tableConfigs()},
 		kmsg.CreateTopicsRequestTopic{Topic: deadLetterTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: []kmsg.CreateTopicsRequestTopicConfig{
 			{Name: "errors.deadletterqueue.group.enable", Value: new("true")},
@@ -30,6 +30,17 @@ func (s *simulation) createTopics(replicas int16) bool {
 
 func createRequest(topics ...kmsg.CreateTopicsRequestTopic) *kmsg.CreateTopicsRequest {
 	return &kmsg.CreateTopicsRequest{TimeoutMillis: 2500, Topics: topics}
+}
+
+func deleteRequest(name string) *kmsg.DeleteTopicsRequest {
+	return &kmsg.DeleteTopicsRequest{TimeoutMillis: 2500, Topics: []kmsg.DeleteTopicsRequestTopic{{Topic: &name}}}
+}
+
+// deleteRecordsRequest deletes the records below an offset from a partition of the main topic.
+func deleteRecordsRequest(partition int32, offset int64) *kmsg.DeleteRecordsRequest {
+	return &kmsg.DeleteRecordsRequest{TimeoutMillis: 1000, Topics: []kmsg.DeleteRecordsRequestTopic{{
+		Topic: topicName, Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Partition: partition, Offset: offset}},
+	}}}
 }
 
 // reassignRequest moves partitions of a topic to replicas. If replicas is nil, it cancels their reassignments.
@@ -91,6 +102,8 @@ func adminError(resp kmsg.Response) error {
 		}
 	case *kmsg.DeleteTopicsResponse:
 		add(r.Topics[0].ErrorCode, kerr.UnknownTopicOrPartition)
+	case *kmsg.DeleteRecordsResponse:
+		add(r.Topics[0].Partitions[0].ErrorCode, nil)
 	case *kmsg.FindCoordinatorResponse:
 		add(r.Coordinators[0].ErrorCode, nil)
 	case *kmsg.IncrementalAlterConfigsResponse:

@@ -31,6 +31,8 @@ type plan struct {
 	// falseAlarms is the probability that a failure detector is wrong each time it checks a node during the overlapping
 	// faults.
 	falseAlarms float64
+
+	tier tierPlan
 }
 
 // A nodeSet has one bit for each node ID.
@@ -90,5 +92,5 @@ func (p plan) settings(id int32) []string {
 	if p.repairs {
 		list = append(list, "gregor.self.repair.enable=true", fmt.Sprint("gregor.self.repair.absence.ms=", repairAbsence.Milliseconds()))
 	}
-	return list
+	return append(list, p.tier.settings()...)
 }

@@ -16,8 +16,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// probeProducer is the producer ID of the probes. The other producers have the IDs below it.
-const probeProducer = producers
+// maxProbeRounds is how many times a run may start probes. Each round has a producer ID of its own, after the IDs of the
+// other producers.
+const maxProbeRounds = 2
 
 // A probe is an eager client that measures the time without service. It learns of a new leader as soon as any node
 // does, and then abandons its request to the old one. It does not abandon a request while the leader stays the same.
@@ -53,6 +54,7 @@ func (s *simulation) startProbes(ctx context.Context) *probes {
 	for p := range int32(partitions) {
 		all.list = append(all.list, &probe{name: fmt.Sprint("partition ", p), partition: topic.Partition{Topic: topicName, Partition: p}, send: s.probeProduce(p)})
 	}
+	s.probeRounds++
 	for _, p := range all.list {
 		var nodes []*peer.Client
 		for _, n := range s.nodes {
@@ -169,7 +171,7 @@ func (all *probes) longest() (time.Duration, string) {
 }
 
 func (s *simulation) probeProduce(partition int32) func(context.Context, *peer.Client) error {
-	next := entry{producer: probeProducer}
+	next := entry{producer: producers + s.probeRounds}
 	return func(ctx context.Context, to *peer.Client) error {
 		header := record.BuilderOptions{Producer: &record.Producer{ID: next.producer, BaseSequence: next.sequence}}
 		resp, err := to.Request(ctx, produceRequest(topicName, partition, header, nil, nil), 9)

@@ -31,7 +31,7 @@ func (s *simulation) repair() bool {
 	if !s.await("fencing before a repair", serviceTimeout, fenced) {
 		return false
 	}
-	s.metadata.setCheck(s.keepsInSyncReplicas())
+	s.metadata.setCheck(s.keepsInSyncReplicas("self-repair"))
 	defer s.metadata.setCheck(nil)
 	if !s.await("self-repair without node "+b.node.Name, repairTimeout, func() error { return s.replicatedWithout(b.node) }) {
 		return false
@@ -41,14 +41,14 @@ func (s *simulation) repair() bool {
 }
 
 // keepsInSyncReplicas returns a check that no ISR shrinks, except from more than the replication factor down to it.
-func (s *simulation) keepsInSyncReplicas() func(*metadata.Image) {
+func (s *simulation) keepsInSyncReplicas(cause string) func(*metadata.Image) {
 	reached := map[topic.Partition]int{}
 	return func(img *metadata.Image) {
 		for t := range img.Topics() {
 			for i, p := range t.Partitions {
 				key := topic.Partition{Topic: t.Name, Partition: int32(i)}
 				if len(p.ISR) < reached[key] {
-					s.checker.violate("self-repair has lowered the in-sync replicas of %v from %d to %v", key, reached[key], p.ISR)
+					s.checker.violate("%s has lowered the in-sync replicas of %v from %d to %v", cause, key, reached[key], p.ISR)
 				}
 				reached[key] = min(len(p.ISR), replicationFactor)
 			}

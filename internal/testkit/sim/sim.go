@@ -41,12 +41,18 @@ type Result struct {
 	Shares                int // confirmed acceptances and rejections of share consumers
 	DeadLetters           int
 	Tasks                 int // active tasks that streams members have received
+	Uploads, RemoteReads  int // segments; responses with records from the store
 	Virtual               time.Duration
 	Recovered             time.Duration // from the last fault until every partition had accepted a record
 	Degraded              time.Duration // from the degradation of a node until everything was served again
 
 	// Outages has the longest time without service after a single fault, under a description of the fault.
 	Outages map[string]time.Duration
+}
+
+// Options change what a seed would choose.
+type Options struct {
+	Tiered bool // use tiered storage
 }
 
 // A simulation is one run. Only the goroutine of Run uses its fields, unless a comment says otherwise.
@@ -62,6 +68,14 @@ type simulation struct {
 	traffic  traffic
 	metadata *metadataWatch
 	alarms   falseAlarms
+
+	// The state of tiered storage. bucket is nil without it. Any goroutine may use all but tier.
+	bucket   *bucket
+	expiring expiringLedger
+	reads    committedReads
+	tier     tierChecker
+
+	probeRounds int64 // how many times probes were started
 
 	ctx      context.Context // ends when the run does
 	running  sync.WaitGroup  // all goroutines
@@ -86,7 +100,7 @@ type timer struct {
 
 // Run simulates one seed. It writes the brokers' logs and the injected faults to history. It must be called in a
 // testing/synctest bubble.
-func Run(seed uint64, history *slog.Logger) Result {
+func Run(seed uint64, o Options, history *slog.Logger) Result {
 	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, metadata: newMetadataWatch()}
 	s.faults, s.cuts, s.targets = map[string]int{}, map[*memnet.Link]int{}, map[topic.Partition]int{}
 	var end context.CancelFunc
@@ -94,6 +108,9 @@ func Run(seed uint64, history *slog.Logger) Result {
 	began := time.Now()
 	s.plan, s.clients = drawPlan(s.rng), s.network.AddHost("clients")
 	s.checker = newChecker(s.plan.lagMax, history)
+	if s.plan.tier = drawTierPlan(seed, o); s.plan.tier.enabled {
+		s.prepareTier()
+	}
 	history.Info("PLAN", "seed", seed, "plan", fmt.Sprintf("%+v", s.plan))
 	s.faults["seeds with "+s.plan.timeouts()]++
 	r := Result{Faults: s.faults, Outages: map[string]time.Duration{}}
@@ -108,6 +125,9 @@ func Run(seed uint64, history *slog.Logger) Result {
 	r.Virtual, r.Acknowledged = time.Since(began), s.checker.acknowledged()
 	r.Commits, r.Transactions = s.checker.commits.Load(), s.checker.transactions.Load()
 	r.Shares, r.Tasks = s.checker.shares.confirmations(), s.checker.tasks.granted()
+	if s.plan.tier.enabled {
+		r.Uploads, r.RemoteReads = s.bucket.uploaded(), s.reads.remoteResponses()
+	}
 	end()
 	for _, n := range s.nodes {
 		n.kill()
@@ -160,10 +180,13 @@ func (s *simulation) run(r *Result) {
 	}
 	producing, stop := context.WithCancel(s.ctx)
 	defer stop()
-	s.startClients(producing)
+	sharing, stopSharing := context.WithCancel(s.ctx)
+	defer stopSharing()
+	s.startClients(producing, sharing)
 	began := time.Now()
 	ok := s.await("the first requests", serviceTimeout, func() error { return s.checker.allServedSince(began) })
 	ok = ok && s.failover(r.Outages) && s.endure() // first, because the detectors are more patient with a node that has failed before
+	ok = ok && s.endureStoreFault()
 	if ok && s.plan.degrades {
 		r.Degraded, ok = s.degrade()
 	}
@@ -173,6 +196,7 @@ func (s *simulation) run(r *Result) {
 	s.alarms.enabled.Store(true)
 	for until := time.Now().Add(faultPhase); time.Now().Before(until) && s.checker.firstViolation() == nil; s.step() {
 		s.maybeFault()
+		s.maybeTierFault()
 	}
 	s.alarms.enabled.Store(false)
 	s.heal()
@@ -181,10 +205,13 @@ func (s *simulation) run(r *Result) {
 	r.Recovered = time.Since(healed)
 	stop()
 	if s.await("recovery after the last fault", recoveryTimeout, s.settled) {
-		s.checker.checkFinal(s.nodes)
+		s.auditTier()
+		s.checker.checkFinal(s.nodes, s.plan.tier.enabled)
 		s.compareTables()
-		s.startShareFeeders(s.ctx)
+		s.startShareFeeders(sharing)
 		r.DeadLetters = s.auditShares()
+		stopSharing()
+		s.emptyBucket()
 	}
 }
 
@@ -199,6 +226,7 @@ func (s *simulation) step() {
 	time.Sleep(tick)
 	synctest.Wait()
 	s.checker.checkNodes(s.nodes, s.logger)
+	s.checkTier()
 	s.dataLost = s.dataLost && s.healthy() != nil
 	s.runTimers(func(a timer) bool { return !a.at.After(time.Now()) })
 	for _, n := range s.nodes {

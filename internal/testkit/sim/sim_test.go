@@ -21,6 +21,7 @@ var (
 	first       = flag.Uint64("first", 1, "the first seed")
 	seeds       = flag.Uint64("seeds", 20, "number of seeds")
 	history     = flag.Bool("history", false, "print the faults and broker logs of each failed run")
+	tiered      = flag.Bool("tiered", false, "use tiered storage in all seeds")
 	maxFailures = flag.Int("failures", 1, "number of failed seeds after which to stop")
 )
 
@@ -61,7 +62,7 @@ func runSeed(t *testing.T, seed uint64, history io.Writer) (r Result) {
 	if history != nil {
 		handler = slog.NewTextHandler(history, nil)
 	}
-	bubble.Test(t, func(*testing.T) { r = Run(seed, slog.New(handler)) })
+	bubble.Test(t, func(*testing.T) { r = Run(seed, Options{Tiered: *tiered}, slog.New(handler)) })
 	return r
 }
 
@@ -86,6 +87,8 @@ func (s *totals) add(r Result) {
 	s.Shares += r.Shares
 	s.DeadLetters += r.DeadLetters
 	s.Tasks += r.Tasks
+	s.Uploads += r.Uploads
+	s.RemoteReads += r.RemoteReads
 	s.Virtual += r.Virtual
 	s.Recovered, s.Degraded = max(s.Recovered, r.Recovered), max(s.Degraded, r.Degraded)
 	for name, n := range r.Faults {
@@ -113,8 +116,12 @@ func (s *totals) report(t *testing.T) {
 	fmt.Fprintf(&b, "all clients were served within %v after a disk was degraded, and all partitions within %v after the last fault\n", s.Degraded, s.Recovered)
 	fmt.Fprintf(&b, "%v of virtual time, %d records acknowledged, %d commits, %d transactions\n", s.Virtual.Round(time.Second), s.Acknowledged, s.Commits, s.Transactions)
 	fmt.Fprintf(&b, "%d records acknowledged by share consumers, %d dead letters, %d streams tasks assigned\n", s.Shares, s.DeadLetters, s.Tasks)
+	fmt.Fprintf(&b, "%d segments uploaded, %d responses with remote records\n", s.Uploads, s.RemoteReads)
 	fmt.Fprintf(t.Output(), "%s%s\n", &b, s.progress())
 	if s.Commits == 0 || s.Transactions == 0 || s.Shares == 0 || s.DeadLetters == 0 || s.Tasks == 0 {
 		t.Error("no offset commit, transaction, share acknowledgement, dead letter or streams task was verified")
+	}
+	if s.Faults[tieredSeed] > 0 && (s.Uploads == 0 || s.RemoteReads == 0) {
+		t.Error("no segment was uploaded, or no remote record was read")
 	}
 }

@@ -9,7 +9,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -46,7 +45,7 @@ func (s *simulation) compareTables() {
 	tables := make(chan map[string]string, len(replicas))
 	s.running.Go(func() {
 		for _, id := range replicas {
-			c := &client{nodes: []*peer.Client{s.connect(s.nodes[id-1])}}
+			c := s.clientOf(id)
 			table := map[string]string{}
 			for _, r := range c.readPartition(s.ctx, tableTopic, 0, 12, true) {
 				if table[string(r.Key)] = string(r.Value); r.Value == nil {

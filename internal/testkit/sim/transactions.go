@@ -129,16 +129,12 @@ func (x *transactor) read(ctx context.Context, p int32) (numbers []int64) {
 // readPartition reads a partition up to its high watermark. With version 10 of Fetch only the leader responds, with later
 // ones any replica does.
 func (c *client) readPartition(ctx context.Context, name string, p int32, version int16, committed bool) (records []*kgo.Record) {
-	req, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	req.MinBytes, req.MaxWaitMillis = 1, 300
-	isolation := kgo.ReadUncommitted()
+	req, isolation := fetchRequest(name, p, 0, 1<<20), kgo.ReadUncommitted()
 	if committed {
 		req.IsolationLevel, isolation = 1, kgo.ReadCommitted()
 	}
-	wanted.Partition, wanted.PartitionMaxBytes = p, 1<<20
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
 	for at := &req.Topics[0].Partitions[0].FetchOffset; ; {
-		resp, ok := retry(ctx, c, req, version, func(r *kmsg.FetchResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+		resp, ok := retry(ctx, c, req, version, fetchCode)
 		if !ok {
 			return nil
 		}
