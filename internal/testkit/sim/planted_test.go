@@ -45,6 +45,25 @@ var plants = []planted.Fault{
 	{Name: "active task assigned before its release", Changes: [][3]string{{"../../coordinator/streams/reconcile.go", "t.Role == Active && g.active[t.Task] > 0", "false"}}},
 }
 
+// tierPlants are mistakes of tiered storage, at least one for each of its invariants.
+var tierPlants = []planted.Fault{
+	{Name: "local segment deleted before its upload", Changes: [][3]string{{"../../storage/commitlog/localretention.go", "segments[count].end <= uploaded", "!segments[count].last"}}},
+	{Name: "local aborts ignored in remote reads", Changes: [][3]string{{"../../tier/reader/aborted.go", "slices.Concat(search.list, local)", "slices.Concat(search.list, local[:0])"}}},
+	{Name: "remote aborts ignored", Changes: [][3]string{{"../../tier/reader/aborted.go", "if s.TxnIndexEmpty {", "if true {"}}},
+	{Name: "log start becomes the local start", Changes: [][3]string{{"../../tier/retention.go", "max(out.logStart, firstRemote)", "max(out.logStart, firstRemote, p.localStart)"}}},
+	{Name: "restarted follower forgets the log start", Changes: [][3]string{{"../../replica/tieredstart.go", "load.state.LogStart = start", "load.state.LogStart = 0"}}},
+	{Name: "retention by time too early", Changes: [][3]string{{"../../tier/retention.go", "newest(seg) > p.retentionMs", "newest(seg) > p.retentionMs/2"}}},
+	{Name: "retention by size too early", Changes: [][3]string{{"../../tier/retention.go", "out.bytes + p.pendingBytes - p.retentionBytes", "2*out.bytes + p.pendingBytes - p.retentionBytes"}}},
+	{Name: "abandoned uploads not swept", Changes: [][3]string{{"../../tier/retention.go", "return seg.EventTimestamp < p.abandonedBefore && seg.ID != p.uploading", "return false"}}},
+	{Name: "failed deletion taken for finished", Changes: [][3]string{{"../../tier/delete.go", "m.o.Storage.Delete(limited, seg); err != nil", "m.o.Storage.Delete(limited, seg); false"}}},
+	{Name: "producers wait for uploads", Changes: [][3]string{{"../../replica/partition.go", "\tinfo, more, moved, err := p.append(set, o)",
+		"\tif log, err := p.Log(); err == nil && log.Tiered() && log.UploadLag().Segments > 1 {\n\t\treturn commitlog.AppendInfo{}, ErrFencedLeaderEpoch\n\t}\n\tinfo, more, moved, err := p.append(set, o)"}}},
+}
+
+func TestPlantedInTier(t *testing.T) {
+	planted.Find(t, tierPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=1000", "-tiered")
+}
+
 func TestPlanted(t *testing.T) {
 	planted.Find(t, plants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=1000")
 }

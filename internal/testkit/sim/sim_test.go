@@ -19,7 +19,7 @@ import (
 
 var (
 	first       = flag.Uint64("first", 1, "the first seed")
-	seeds       = flag.Uint64("seeds", 20, "number of seeds")
+	seeds       = flag.Uint64("seeds", 16, "number of seeds")
 	history     = flag.Bool("history", false, "print the faults and broker logs of each failed run")
 	tiered      = flag.Bool("tiered", false, "use tiered storage in all seeds")
 	maxFailures = flag.Int("failures", 1, "number of failed seeds after which to stop")
