@@ -126,7 +126,7 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	r.Commits, r.Transactions = s.checker.commits.Load(), s.checker.transactions.Load()
 	r.Shares, r.Tasks = s.checker.shares.confirmations(), s.checker.tasks.granted()
 	if s.plan.tier.enabled {
-		r.Uploads, r.RemoteReads = s.bucket.uploaded(), s.reads.remoteResponses()
+		r.Uploads, r.RemoteReads = s.bucket.uploaded(), int(s.reads.remote.Load())
 	}
 	end()
 	for _, n := range s.nodes {

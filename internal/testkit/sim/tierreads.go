@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,9 +20,10 @@ import (
 // committedReads are the responses that read_committed consumers of txnTopic have received. They are safe for concurrent
 // use.
 type committedReads struct {
-	mu     sync.Mutex
-	list   []committedRead
-	remote int // responses of any topic with records that the node did not have on its disk
+	remote atomic.Int64 // responses of any topic with records that the node did not have on its disk
+
+	mu   sync.Mutex
+	list []committedRead
 }
 
 // A committedRead has the offsets in [from,to) that a response has shown as committed records.
@@ -76,17 +78,35 @@ func (c *client) reread(ctx context.Context, s *simulation, p topic.Partition) {
 	if first := record.Batch(got.RecordBatches); first.BaseOffset() > offset || first.LastOffset() < offset {
 		s.checker.violate("node %d serves offset %d of %v instead of offset %d", n.id, first.BaseOffset(), p, offset)
 	}
-	s.reads.mu.Lock()
-	defer s.reads.mu.Unlock()
 	if offset < before.LocalStart() {
-		s.reads.remote++
+		s.reads.remote.Add(1)
 	}
 	if p.Topic == topicName {
 		s.checker.read(p.Partition, wholeBatches(got.RecordBatches))
+		c.lookUp(ctx, p, record.Batch(got.RecordBatches))
 		return
 	}
+	s.reads.mu.Lock()
+	defer s.reads.mu.Unlock()
 	records, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: offset, IsolationLevel: kgo.ReadCommitted()}, got, nil, nil)
 	s.reads.list = append(s.reads.list, committedRead{n.id, p.Partition, offset, next, offsetsOf(records.Records)})
+}
+
+// lookUp checks that a lookup of a batch's timestamp on the current node finds that batch or an earlier one.
+func (c *client) lookUp(ctx context.Context, p topic.Partition, b record.Batch) {
+	const anyReplica = -2
+	wanted := kmsg.NewListOffsetsRequestTopicPartition()
+	wanted.Partition, wanted.Timestamp = p.Partition, b.MaxTimestamp()
+	resp, err := c.nodes[c.at].Request(ctx, &kmsg.ListOffsetsRequest{ReplicaID: anyReplica, Topics: []kmsg.ListOffsetsRequestTopic{
+		{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{wanted}},
+	}}, 7)
+	if err != nil || b.BaseOffset() < c.checker.lowestKept(p) {
+		return
+	}
+	// A replica that has lost its log since the fetch finds nothing.
+	if got := resp.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0]; got.ErrorCode == 0 && got.Offset >= 0 && (got.Offset > b.BaseOffset() || got.Timestamp < wanted.Timestamp) {
+		c.checker.violate("node %d finds offset %d of %v for the timestamp of offset %d", c.at+1, got.Offset, p, b.BaseOffset())
+	}
 }
 
 // wholeBatches removes the partial batch that a fetch response may end with.
@@ -120,12 +140,6 @@ func (r *committedReads) check(partition int32, committed []int64) error {
 		}
 	}
 	return nil
-}
-
-func (r *committedReads) remoteResponses() int {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.remote
 }
 
 // currentLog returns the log of a partition in the node's latest process, or nil. Any goroutine may call it.
