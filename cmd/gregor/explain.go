@@ -25,6 +25,10 @@ open transaction, the high watermark, min.compaction.lag.ms or the active segmen
 due, the progress of a running compaction, and what the last one removed. For any topic, it lists
 undecided transactions, whose marker was lost to corruption. Resolve those with "gregor topics decide".
 
+For each partition of a tiered topic, it shows the offsets and sizes of both tiers. On the leader, it also
+shows why the next segment is not uploaded yet, and why the oldest remote one is not deleted yet.
+TOPIC-NUMBER selects one partition.
+
 For a group, any broker will do, because it collects the reports of the others. The command shows the
 reasons for the recent rebalances, which members are delaying the current one, and when they time out.
 For a streams group, it also shows why the topology is not ready. For a share group, it shows which
@@ -38,7 +42,7 @@ records are in flight, which members hold them, and which records keep being red
 		if isGroup {
 			return explainGroup(c, node)
 		}
-		r, err := node.Explain(c.ctx, c.args[0])
+		r, err := node.ExplainWithTier(c.ctx, c.args[0])
 		if e, rejected := errors.AsType[*web.StatusError](err); rejected && e.Status == http.StatusNotFound {
 			if groupErr := explainGroup(c, node); groupErr != nil {
 				return fmt.Errorf("%w, and %w", err, groupErr)

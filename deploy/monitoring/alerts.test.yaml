@@ -369,6 +369,63 @@ tests:
               summary: "Partitions that node 1 cannot compact: 1."
               runbook: docs/runbook.md#gregorcompactionfailed
       - {alertname: GregorCompactionFailed, eval_time: 59m, exp_alerts: []}
+  - name: GregorTierStoreFailing
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_tier_store_failing{job="j", instance="a"}'
+        values: 0x19 1x19 0x20
+    alert_rule_test:
+      - {alertname: GregorTierStoreFailing, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorTierStoreFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Node 1 cannot write to its object store or read from it."
+              runbook: docs/runbook.md#gregortierstorefailing
+      - {alertname: GregorTierStoreFailing, eval_time: 59m, exp_alerts: []}
+  - name: GregorTierPartitionsFailing
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_tier_failing_partitions{job="j", instance="a"}'
+        values: 0x19 1x19 0x20
+      - series: 'gregor_tier_store_failing{job="j", instance="a"}'
+        values: 0x29 1x9 0x20
+    alert_rule_test:
+      - {alertname: GregorTierPartitionsFailing, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorTierPartitionsFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Partitions whose uploads or remote deletions keep failing on node 1: 1."
+              runbook: docs/runbook.md#gregortierpartitionsfailing
+      - {alertname: GregorTierPartitionsFailing, eval_time: 35m, exp_alerts: []}
+      - {alertname: GregorTierPartitionsFailing, eval_time: 59m, exp_alerts: []}
+  - name: GregorTierUploadsLagging
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_tier_lagging_partitions{job="j", instance="a"}'
+        values: 0x19 1x19 0x20
+      - series: 'gregor_tier_store_failing{job="j", instance="a"}'
+        values: 0x29 1x9 0x20
+    alert_rule_test:
+      - {alertname: GregorTierUploadsLagging, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorTierUploadsLagging
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Partitions that node 1 writes faster than it uploads them: 1."
+              runbook: docs/runbook.md#gregortieruploadslagging
+      - {alertname: GregorTierUploadsLagging, eval_time: 35m, exp_alerts: []}
+      - {alertname: GregorTierUploadsLagging, eval_time: 59m, exp_alerts: []}
   - name: GregorConsumerGroupStuck
     interval: 1m
     input_series:

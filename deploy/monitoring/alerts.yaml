@@ -174,6 +174,33 @@ groups:
         annotations:
           summary: "Partitions that node {{ $labels.node_id }} cannot compact: {{ $value }}."
           runbook: docs/runbook.md#gregorcompactionfailed
+      - alert: GregorTierStoreFailing
+        expr: |
+          (gregor_tier_store_failing > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot write to its object store or read from it."
+          runbook: docs/runbook.md#gregortierstorefailing
+      - alert: GregorTierPartitionsFailing
+        expr: |
+          (gregor_tier_failing_partitions > 0 unless gregor_tier_store_failing > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Partitions whose uploads or remote deletions keep failing on node {{ $labels.node_id }}: {{ $value }}."
+          runbook: docs/runbook.md#gregortierpartitionsfailing
+      - alert: GregorTierUploadsLagging
+        expr: |
+          (gregor_tier_lagging_partitions > 0 unless gregor_tier_store_failing > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Partitions that node {{ $labels.node_id }} writes faster than it uploads them: {{ $value }}."
+          runbook: docs/runbook.md#gregortieruploadslagging
   - name: gregor-clients
     rules:
       # A lag of 1 is ignored, because many clients do not commit past the marker of the last transaction.

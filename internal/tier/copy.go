@@ -38,6 +38,7 @@ func (m *Manager) copyNext(p *partition) error {
 		return nil
 	}
 	if c := log.Config(); !c.Tiered || c.CopyDisabled {
+		t.recordBacklog(false, 0)
 		t.record(copying, nil, m.o.Now())
 		return nil
 	}
@@ -46,9 +47,11 @@ func (m *Manager) copyNext(p *partition) error {
 		return err
 	}
 	if unwritable, _ := m.monitor.failure(); unwritable {
+		t.recordBacklog(false, 0) // the backlog of an outage says nothing about the store's speed
 		return errWaiting
 	}
 	u, err := log.NextUpload(end+1, m.o.Now())
+	t.recordBacklog(u != nil, log.UploadLag().Bytes)
 	switch {
 	case err != nil:
 	case u == nil:
@@ -75,6 +78,17 @@ func (m *Manager) copyNext(p *partition) error {
 		m.surveys.wake(p) // for retention.bytes
 	}
 	return nil
+}
+
+// recordBacklog records whether a segment is due for upload, and the size of all that are not uploaded.
+func (t *tenure) recordBacklog(due bool, bytes int64) {
+	t.set(func(s *progress) {
+		if s.backlog = bytes; !due {
+			s.behindSince = time.Time{}
+		} else if s.behindSince.IsZero() {
+			s.behindSince, s.firstBacklog = time.Now(), bytes
+		}
+	})
 }
 
 // limitLag rolls an active segment whose oldest record would exceed gregor.tier.upload.lag.max.ms before the next check.

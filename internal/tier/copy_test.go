@@ -119,6 +119,21 @@ func TestStoreFailureLosesNothing(t *testing.T) {
 	}
 }
 
+func TestSlowStoreIsReported(t *testing.T) {
+	run(t, func(w *world) {
+		n := w.node(1).lead(0)
+		w.failOn(storetest.Put, ".log", storetest.Fault{Delay: 2 * time.Minute})
+		for range 11 {
+			n.write(0, 1)
+			pass(time.Minute)
+		}
+		w.wantText("problems", strings.Join(n.Problems(), "\n"), "written faster than they are uploaded: 1, the first is t-0")
+		w.store.Heal()
+		pass(2 * time.Minute)
+		w.want("problems", n.Problems(), []string{})
+	})
+}
+
 // The store works, but one partition's objects are rejected.
 func TestPartitionFailureIsReported(t *testing.T) {
 	run(t, func(w *world) {

@@ -83,9 +83,8 @@ func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
 			delete(m.orphans, id)
 		}
 	}
-	if complete { // a cut-off leader may add segments later, and then the metadata log is searched
-		maps.DeleteFunc(m.removed, func(_ uuid.UUID, at time.Time) bool { return time.Since(at) > grace })
-	}
+	// If segments of a forgotten topic appear later, the metadata log is searched.
+	maps.DeleteFunc(m.removed, func(_ uuid.UUID, at time.Time) bool { return time.Since(at) > grace && (complete || time.Since(at) > 24*time.Hour) })
 	m.mu.Unlock()
 
 	m.searchMetadataLog(found, unchecked)

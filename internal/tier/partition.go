@@ -54,6 +54,11 @@ type progress struct {
 	stopped       bool            // copying has failed in a way that a retry would repeat
 	untieredSince time.Time       // when the survey first found tiering switched off, or zero
 
+	// behindSince is when the current backlog of due segments began, or zero. backlog is the size of the sealed segments
+	// that are not uploaded, and firstBacklog what it was then.
+	behindSince           time.Time
+	firstBacklog, backlog int64
+
 	dueSegments int
 	dueBytes    int64
 	checkTime   time.Duration
@@ -306,6 +311,7 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 // policy returns the inputs of remote retention. The view is newer than the log's offsets, so it has every segment that
 // local retention has relied on.
 func (m *Manager) policy(p *partition, t *tenure, log *commitlog.Log) (*policy, *catalog.View, error) {
+	uploaded := log.TieredEnd()
 	pending := log.UploadLag().OnlyLocal
 	epochs := log.Epochs() // before the offsets, because raising the log start offset shortens them
 	c, s, o, now := log.Config(), m.Settings(), log.Offsets(), m.o.Now()
@@ -333,7 +339,7 @@ func (m *Manager) policy(p *partition, t *tenure, log *commitlog.Log) (*policy, 
 		}
 	})
 	view, err := m.o.Catalog.Partition(p.id)
-	if err == nil && c.Tiered && tieredEnd(view, catalog.History{Epochs: epochs, End: o.End}, o.LocalStart()) != log.TieredEnd() {
+	if err == nil && c.Tiered && tieredEnd(view, catalog.History{Epochs: epochs, End: o.End}, o.LocalStart()) != uploaded {
 		rules.pendingBytes = 0 // an upload has just finished, and must not count twice
 	}
 	return rules, view, err

@@ -65,6 +65,7 @@ type Stats struct {
 
 	StoreFailing bool
 	Failing      int           // partitions whose uploads or deletions keep failing
+	Lagging      int           // partitions that are written faster than they are uploaded
 	Abandoned    int64         // unfinished uploads that were swept
 	Throttled    time.Duration // total wait for the copy quota
 	Idle         float64       // fraction of the copiers that are idle
@@ -74,11 +75,13 @@ type Stats struct {
 func (m *Manager) Stats() Stats {
 	_, err := m.monitor.failure()
 	running, limit := m.copies.load()
-	failing, _ := m.failing(m.sorted())
+	partitions := m.sorted()
+	failing, _ := m.failing(partitions)
+	lagging, _ := lagging(partitions)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return Stats{
-		Total: &m.total, Topics: maps.Clone(m.counters), Store: m.o.Store, StoreFailing: err != nil, Failing: failing,
+		Total: &m.total, Topics: maps.Clone(m.counters), Store: m.o.Store, StoreFailing: err != nil, Failing: failing, Lagging: lagging,
 		Abandoned: m.abandoned.Load(), Throttled: time.Duration(m.throttled.Load()), Idle: 1 - min(float64(running)/float64(max(limit, 1)), 1),
 	}
 }
@@ -108,6 +111,25 @@ func (m *Manager) failing(list []*partition) (n int, first string) {
 	return n, first
 }
 
+// laggingAfter is how long a backlog of uploads must last to be a problem.
+const laggingAfter = 10 * time.Minute
+
+// lagging counts the partitions whose backlog of uploads has lasted and grown, and describes the first.
+func lagging(list []*partition) (n int, first string) {
+	for _, p := range list {
+		t := p.tenure.Load()
+		if t == nil {
+			continue
+		}
+		if s := t.get(); !s.behindSince.IsZero() && time.Since(s.behindSince) >= laggingAfter && s.backlog > s.firstBacklog {
+			if n++; n == 1 {
+				first = fmt.Sprintf("%v, whose backlog has grown to %s in %s", p.id, human.Bytes(s.backlog), human.Duration(time.Since(s.behindSince)))
+			}
+		}
+	}
+	return n, first
+}
+
 // Problems describes what keeps tiered storage from working, in at most two lines. It never waits for a disk or for
 // the store.
 func (m *Manager) Problems() (list []string) {
@@ -116,6 +138,9 @@ func (m *Manager) Problems() (list []string) {
 		list = append(list, problem)
 	} else if n, first := m.failing(partitions); n > 0 {
 		list = append(list, fmt.Sprintf("partitions whose tiering fails: %d, the first is %s; gregor explain TOPIC shows each", n, first))
+	} else if n, first := lagging(partitions); n > 0 {
+		list = append(list, fmt.Sprintf("partitions that are written faster than they are uploaded: %d, the first is %s; check the store's speed, "+
+			"remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size", n, first))
 	}
 	for _, p := range partitions {
 		t := p.tenure.Load()

@@ -2,13 +2,17 @@ package web
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"net/url"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/tier"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/web/explain"
 )
 
-// HandleTier registers the route that `gregor tier status` and `gregor explain` use. status is nil without tiered storage.
+// HandleTier registers the route that `gregor explain` uses. status is nil without tiered storage.
 //
 //	GET /tier?topic=TOPIC   returns a tier.Status, of all topics if none is named
 func (s *Server) HandleTier(status func(topicName string) tier.Status) {
@@ -27,4 +31,34 @@ func (c *Client) TierStatus(ctx context.Context, topicName string) (*tier.Status
 		return nil, err
 	}
 	return &s, nil
+}
+
+// ExplainWithTier is like Explain, but adds the state of tiered storage. If no topic has the name, it may be TOPIC-NUMBER,
+// which selects one partition.
+func (c *Client) ExplainWithTier(ctx context.Context, name string) (*explain.Report, error) {
+	r, err := c.Explain(ctx, name)
+	if p, parseErr := topic.ParsePartition(name); parseErr == nil && isNotFound(err) {
+		if whole, topicErr := c.Explain(ctx, p.Topic); topicErr == nil {
+			whole.Partitions = slices.DeleteFunc(whole.Partitions, func(other explain.Partition) bool { return other.Partition != p.Partition })
+			if len(whole.Partitions) > 0 {
+				r, err = whole, nil
+			}
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	status, err := c.TierStatus(ctx, r.Topic)
+	switch {
+	case err == nil:
+		r.AddTier(status)
+	case !isNotFound(err):
+		return nil, err
+	}
+	return r, nil
+}
+
+func isNotFound(err error) bool {
+	s, ok := errors.AsType[*StatusError](err)
+	return ok && s.Status == http.StatusNotFound
 }

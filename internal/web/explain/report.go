@@ -1,11 +1,12 @@
-// Package explain presents the state of log compaction. Its types define the JSON that a broker returns to `gregor
-// explain` and `gregor topics clean`, and that --json prints. They also render themselves as text.
+// Package explain presents the state of log compaction and tiering. Its types define the JSON that a broker returns to
+// `gregor explain` and `gregor topics clean`, and that --json prints. They also render themselves as text.
 package explain
 
 import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
+	"github.com/gregor-kafka/gregor/internal/tier"
 )
 
 // A Report explains the compaction of a topic: why records are retained and when they will be removed.
@@ -13,6 +14,9 @@ type Report struct {
 	Topic      string      `json:"topic"`
 	Partitions []Partition `json:"partitions"`
 	Cleaner    Overview    `json:"cleaner"`
+
+	// TierProblems lists the broker's problems with tiered storage, if the topic is tiered.
+	TierProblems []string `json:"tierProblems,omitempty"`
 }
 
 // An Overview is the state of the log cleaner, which all topics share.
@@ -83,6 +87,8 @@ type Partition struct {
 
 	// Undecided lists the transactions whose marker was lost to corruption.
 	Undecided []UndecidedTxn `json:"undecided,omitempty"`
+
+	Tier *tier.PartitionStatus `json:"tier,omitempty"` // nil unless the partition is tiered
 
 	Progress *Progress `json:"progress,omitempty"`
 	Last     *Outcome  `json:"last,omitempty"` // most recent compaction since startup

@@ -17,6 +17,9 @@ func (r *Report) Text(now time.Time) string {
 	for i := range r.Partitions {
 		r.Partitions[i].text(&b, r.Topic, now)
 	}
+	for _, problem := range r.TierProblems {
+		fmt.Fprintf(&b, "tier     %s\n", human.Printable(problem))
+	}
 	r.Cleaner.text(&b)
 	return b.String()
 }
@@ -29,6 +32,9 @@ func (p *Partition) text(b *strings.Builder, topicName string, now time.Time) {
 	for _, u := range p.Undecided {
 		line("undecided", "the transaction of producer %d at offsets %d to %d lost its marker to corruption; read_committed consumers get CORRUPT_MESSAGE until you run:", u.ProducerID, u.FirstOffset, u.EndOffset)
 		line("", "gregor topics decide %s-%d --producer %d --first %d {--commit|--abort}", topicName, p.Partition, u.ProducerID, u.FirstOffset)
+	}
+	if p.Tier != nil {
+		tierText(line, p.Tier, now)
 	}
 	if !p.Compacted {
 		line("policy", "not compacted: cleanup.policy does not include compact")
