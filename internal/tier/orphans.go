@@ -84,7 +84,9 @@ func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
 		}
 	}
 	// If segments of a forgotten topic appear later, the metadata log is searched.
-	maps.DeleteFunc(m.removed, func(_ uuid.UUID, at time.Time) bool { return time.Since(at) > grace && (complete || time.Since(at) > 24*time.Hour) })
+	maps.DeleteFunc(m.removed, func(_ uuid.UUID, at time.Time) bool {
+		return time.Since(at) > grace && (complete || time.Since(at) > 24*time.Hour)
+	})
 	m.mu.Unlock()
 
 	m.searchMetadataLog(found, unchecked)

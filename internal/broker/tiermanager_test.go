@@ -1,0 +1,33 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/tier"
+)
+
+func tierManagerProbes() map[string]*probe {
+	// TestLaneLimitsConcurrency in package tier shows what the sizes of the pools do.
+	pool := func(value string, size func(tier.Settings) int) *probe {
+		return remoteReadProbe(value, func(l *probeRun, _ *storetest.Store) any { return size(l.tier.manager.Settings()) })
+	}
+	return map[string]*probe{
+		"remote.log.manager.copier.thread.pool.size":     pool("11", func(s tier.Settings) int { return s.Copiers }),
+		"remote.log.manager.expiration.thread.pool.size": pool("11", func(s tier.Settings) int { return s.Deleters }),
+		"remote.log.manager.follower.thread.pool.size":   pool("3", func(s tier.Settings) int { return s.Trackers }),
+		"remote.log.manager.copy.max.bytes.per.second": remoteReadProbe("1", func(l *probeRun, _ *storetest.Store) any {
+			for range 2 {
+				l.write(1, 100)
+				l.Must(l.tLog().Roll())
+			}
+			time.Sleep(3 * time.Second)
+			return l.tLog().TieredEnd()
+		}),
+		"gregor.tier.upload.lag.max.ms": remoteReadProbe("1000", func(l *probeRun, _ *storetest.Store) any {
+			l.write(1, 100)
+			time.Sleep(3 * time.Second)
+			return l.tLog().TieredEnd()
+		}, "log.retention.check.interval.ms=60000"),
+	}
+}
