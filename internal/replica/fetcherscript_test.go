@@ -101,7 +101,7 @@ func (s *fetcherScript) response() string {
 	if step == stepFail {
 		f.fail()
 	}
-	return []string{"ignore", "append", "truncate", "restart", "wait", "fail"}[step] + "\n"
+	return []string{"ignore", "append", "truncate", "restart", "tiered start", "wait", "fail"}[step] + "\n"
 }
 
 // reset p=0 at=1000: reset the partition after an error.
@@ -135,5 +135,5 @@ func (s *fetcherScript) known() []int32 {
 }
 
 func (f *fetchState) String() string {
-	return fmt.Sprintf("%s from %d in %d after %d until %d\n", []string{"new", "truncating", "fetching", "failed"}[f.phase], f.Offset, f.LeaderEpoch, f.LastEpoch, f.WaitUntilMs)
+	return fmt.Sprintf("%s from %d in %d after %d until %d\n", []string{"new", "truncating", "fetching", "loading", "failed"}[f.phase], f.Offset, f.LeaderEpoch, f.LastEpoch, f.WaitUntilMs)
 }
