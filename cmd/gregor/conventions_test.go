@@ -19,6 +19,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/gregor-kafka/gregor/gregortest"
+	"github.com/gregor-kafka/gregor/internal/testkit/golden"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // An outcome is what a command line did.
@@ -257,13 +259,16 @@ func exampleCluster(t *testing.T) (password, httpAddress string) {
 
 func TestStructuredOutputParses(t *testing.T) {
 	password, httpAddress := exampleCluster(t)
-	dir := partitionDir(t)
+	dir, buckets := partitionDir(t), t.TempDir()
+	golden.UnpackIf(t, vfs.OS, buckets, golden.AivenSet, func(name string) bool { return strings.Contains(name, "zstd/") })
+	tier := "--tier file:///" + strings.TrimPrefix(filepath.ToSlash(buckets), "/") + "/zstd"
 	t.Chdir(t.TempDir())
 	// These replace the examples that need something else than one broker without authentication.
 	instead := map[string]string{
 		"check": dir, "dump": dir, "consume": "orders --from beginning -e", "topics create": "new --if-not-exists", "profiles add": "new -b x --replace",
 		"explain": "orders --http " + httpAddress, "topics clean": "compacted --http " + httpAddress,
 		"users add": "bob --password-file " + password, "config check": "-",
+		"tier check": tier, "tier restore": tier, // the examples name a bucket in the cloud
 	}
 	// These fail here, so they must print nothing. Their own tests cover their output.
 	fails := []string{
