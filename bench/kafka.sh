@@ -13,7 +13,14 @@ if [ ! -f "$jars/.complete" ]; then
 fi
 [ $# -gt 0 ] || exit 0
 
-java=(java -Dlog4j2.configurationFile="$conformance/java/log4j2.xml" -cp "$jars/*")
+classes="$jars/*"
+if grep -q '^remote.log.storage.manager.class.name=.*LocalTieredStorage' "$1"; then
+  fixtures=$jars/fixtures/kafka-storage-$version-test-fixtures.jar
+  [ -f "$fixtures" ] || mvn -q -B -f "$conformance/java/pom.xml" -Dkafka.version="$version" dependency:copy \
+    -Dartifact="org.apache.kafka:kafka-storage:$version:jar:test-fixtures" -DoutputDirectory="$jars/fixtures" >&2
+  classes+=":$fixtures"
+fi
+java=(java -Dlog4j2.configurationFile="$conformance/java/log4j2.xml" -cp "$classes")
 if [ ! -f "$(sed -n 's/^log.dirs=//p' "$1")/meta.properties" ]; then
   "${java[@]}" kafka.tools.StorageTool format -t MkU3OEVBNTcwNTJENDM2Qk -c "$1" >/dev/null
 fi

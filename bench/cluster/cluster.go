@@ -66,11 +66,14 @@ func connect(node int32) *peer.Client {
 // started lists the clusters that have not been removed.
 var started []*cluster
 
-func (c *cluster) start() {
+// start creates the cluster's directory and runs the nodes. tier, if not nil, prepares tiered storage.
+func (c *cluster) start(tier func(*cluster) string) {
 	var err error
 	c.dir, err = os.MkdirTemp(*dir, "cluster")
 	c.must(err)
-	started = append(started, c)
+	if started = append(started, c); tier != nil {
+		c.more = tier(c)
+	}
 	c.run()
 }
 
@@ -281,10 +284,15 @@ func (c *cluster) produceBatches(name string, partition int32, size, count int) 
 
 // drain copies partition 0 as fast as possible, in fetches of 1 MiB as a follower does, and verifies the checksums.
 func (c *cluster) drain(to io.Writer, client *peer.Client, name string, end int64) {
+	c.copyRange(to, client, name, 0, end)
+}
+
+// copyRange is drain from an offset on. It returns the offset after the last batch that it has copied.
+func (c *cluster) copyRange(to io.Writer, client *peer.Client, name string, start, end int64) int64 {
 	req := kmsg.NewPtrFetchRequest()
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: name, Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()}}}
 	requested := &req.Topics[0].Partitions[0]
-	for requested.PartitionMaxBytes = 1 << 20; requested.FetchOffset < end; {
+	for requested.FetchOffset, requested.PartitionMaxBytes = start, 1<<20; requested.FetchOffset < end; {
 		resp, err := client.Request(context.Background(), req, 12)
 		c.must(err)
 		response := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
@@ -299,4 +307,5 @@ func (c *cluster) drain(to io.Writer, client *peer.Client, name string, end int6
 		_, err = to.Write(response.RecordBatches[:whole])
 		c.must(err)
 	}
+	return requested.FetchOffset
 }

@@ -48,6 +48,9 @@ type server struct {
 // ofFloor lists the measurements that the replication floor can serve.
 var ofFloor = []string{"copy", "latency"}
 
+// needS3 lists the measurements that bench/kafka.sh cannot serve, because Kafka has no S3 plugin.
+var needS3 = []string{"tiers3", "tierlatency"}
+
 // charted lists the measurements of -chart.replication.
 var charted = []string{"copy", "latency", "outage", "failover", "shutdown"}
 
@@ -83,6 +86,9 @@ func main() {
 		storm(*stormed)
 		return
 	}
+	if *s3Served {
+		serveS3()
+	}
 	if len(servers) == 0 {
 		servers = []server{{name: "gregor", command: []string{"gregor", "serve", "--config"}}}
 	}
@@ -91,6 +97,9 @@ func main() {
 	}
 	if *shareTime <= 0 || !slices.ContainsFunc(acknowledgementStyles, acknowledgementStyle.selected) {
 		log.Fatal(`-share.time must be positive, and -share.acks must match a style, as "request", "type" and "ranges" do`)
+	}
+	if *tierMB < 300 || *tierRounds < 1 || *tierTime <= 0 || *s3Parallel < 1 {
+		log.Fatal("-tier.mb must be at least 300, and -tier.rounds, -tier.time and -s3.parallel must be positive")
 	}
 	names := strings.Split(*what, ",")
 	for _, name := range names {
@@ -127,7 +136,7 @@ var turn int
 func compare(name string, servers []server, all *results) {
 	resume := map[int]func() (struct{}, bool){}
 	for i, s := range servers {
-		if s.floor && !slices.Contains(ofFloor, name) {
+		if s.floor && !slices.Contains(ofFloor, name) || strings.HasSuffix(s.command[0], "kafka.sh") && slices.Contains(needS3, name) {
 			continue
 		}
 		resume[i], _ = iter.Pull(func(yield func(struct{}) bool) {
@@ -157,7 +166,7 @@ func measure(name string, c *cluster) {
 	} else if strings.HasPrefix(name, "share") {
 		c.more = shareProperties
 	}
-	c.start()
+	c.start(tiers[name])
 	defer c.remove()
 	run(c)
 }

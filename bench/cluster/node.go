@@ -19,6 +19,7 @@ var ofOneNode = map[string]func(*cluster){
 	"tls": bytesOfTLS, "guarded": guardedProduce, "logins": logins, "crowd": crowd, "hostile": hostile,
 	"changes": smallChanges, "basics": basics,
 	"share": shareThroughput, "sharelatency": shareLatency, "shareidle": shareIdle,
+	"tierfolder": tierFolder, "tiers3": tierS3, "tierlatency": tierLatency,
 }
 
 // singleNode measures startup, memory, and the cost of producing and fetching. Lower is better for each of its figures.

@@ -22,6 +22,7 @@ var ofThreeNodes = map[string]func(*cluster){
 	"durable":      durable,
 	"coordinators": coordinatorFailover,
 	"outage":       outage,
+	"tierjoin":     tierJoin,
 	"restart":      restart,
 	"latency":      func(c *cluster) { latency(c, "three nodes", *sampled/1000) },
 	"failover":     func(c *cluster) { stopLeader(c, "failover", syscall.SIGKILL) },
