@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // makeCatalog creates the remote log metadata of b.tier. It is not ready until runCatalog has been called.
@@ -47,6 +48,7 @@ func (b *Broker) makeCatalog(c *config.Broker) {
 func (b *Broker) runCatalog(context.Context, *config.Broker) error {
 	if b.tier != nil {
 		b.tier.catalogLog.Local = b.replicas
+		b.web.Collect(web.RemoteLogMetadata(b.tier.catalog))
 		b.background("remote log metadata", b.tier.catalog.Run)
 	}
 	return nil

@@ -65,6 +65,9 @@ func (b *Broker) tierProblems() []string {
 	if b.tier == nil {
 		return nil
 	}
+	if list := b.tier.catalog.Problems(); len(list) > 0 {
+		return append(list, b.tier.manager.Problems()...)
+	}
 	if list := b.tier.manager.Problems(); len(list) > 0 {
 		return list // a failing store also fails the backup
 	}
