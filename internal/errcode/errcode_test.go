@@ -26,6 +26,7 @@ var uncoded = map[string]string{
 	"commitlog.ErrMessageTooLarge":  "record.ErrTooLarge",
 	"commitlog.ErrGap":              "only from segment repair, which clients do not request",
 	"commitlog.ErrNotRepaired":      "only from segment repair, which clients do not request",
+	"commitlog.ErrNoLeaderEpoch":    "only from uploads, which clients do not request",
 	"commitlog.ErrNotUndecided":     "only returned on gregor.sock",
 	"commitlog.ErrStopped":          "only from a load that shutdown interrupts",
 	"commitlog.ErrSegmentsChanged":  "only from compaction and repair, which retry",
