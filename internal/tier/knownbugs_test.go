@@ -37,6 +37,8 @@ func TestKAFKA15168(t *testing.T) {
 		next.write(1, 10, 10)
 		next.lead(1).dropLocal()
 		w.wantSegments("0-9 5-39 10-19 20-29 40-49")
+		next.configure(retainBatches(45)) // offsets 5 to 9 count once, so deleting a segment would leave too little
+		w.wantSegments("0-9 5-39 10-19 20-29 40-49")
 		next.configure(retainMs(50 * time.Second))
 		w.wantSegments("5-39 10-19 20-29 40-49")
 		next.wantOffsets(10, 50, 49)

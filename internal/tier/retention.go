@@ -118,8 +118,9 @@ func (p *policy) expire(segments iter.Seq[remote.Segment], out *plan) {
 	})
 }
 
-// eachLive calls f, until it returns false, for the finished segments that hold records of the log. weight is the segment's
-// size, or 0 if the segments before it have all of its records, as they do after two leaders have uploaded the same range.
+// eachLive calls f, until it returns false, for the finished segments that hold records of the log. weight is the part of
+// the segment's size that it adds to the log, estimated from its offsets. It excludes the records that earlier segments also
+// have, because two leaders have uploaded the same range, and those that an unclean election has discarded.
 func (p *policy) eachLive(segments iter.Seq[remote.Segment], f func(seg *remote.Segment, first, last, weight int64) bool) {
 	covered := int64(-1)
 	var seg remote.Segment // outside the loop, so that it is allocated once
@@ -133,7 +134,11 @@ func (p *policy) eachLive(segments iter.Seq[remote.Segment], f func(seg *remote.
 		}
 		var weight int64
 		if last > covered {
+			added := last - max(covered, seg.Start-1)
 			covered, weight = last, seg.Size
+			if all := seg.End - seg.Start + 1; added < all {
+				weight = int64(float64(seg.Size) * float64(added) / float64(all))
+			}
 		}
 		if !f(&seg, first, last, weight) {
 			return

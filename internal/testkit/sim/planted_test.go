@@ -47,7 +47,7 @@ var plants = []planted.Fault{
 
 // tierPlants are mistakes of tiered storage, at least one for each of its invariants.
 var tierPlants = []planted.Fault{
-	{Name: "local segment deleted before its upload", Changes: [][3]string{{"../../storage/commitlog/localretention.go", "segments[count].end <= uploaded", "!segments[count].last"}}},
+	{Name: "local segment deleted before its upload", Changes: [][3]string{{"../../tier/partition.go", "log.SetTieredEnd(end)", "log.SetTieredEnd(o.End - 1)"}}},
 	{Name: "local aborts ignored in remote reads", Changes: [][3]string{{"../../tier/reader/aborted.go", "slices.Concat(search.list, local)", "slices.Concat(search.list, local[:0])"}}},
 	{Name: "remote aborts ignored", Changes: [][3]string{{"../../tier/reader/aborted.go", "if s.TxnIndexEmpty {", "if true {"}}},
 	{Name: "log start becomes the local start", Changes: [][3]string{{"../../tier/retention.go", "max(out.logStart, firstRemote)", "max(out.logStart, firstRemote, p.localStart)"}}},
