@@ -153,5 +153,15 @@ func addExitCodesToHelp(root *cobra.Command) {
 			fmt.Fprintf(cmd.OutOrStdout(), "\nExit codes:\n  %s\n", exitCodesOf(cmd))
 		}
 	})
-	root.SetUsageTemplate(strings.Replace(root.UsageTemplate(), "{{if .Runnable}}", "{{if not .HasAvailableSubCommands}}", 1))
+	// A command with subcommands runs only to report misuse, so its usage must not offer to run it. A usage template
+	// would be simpler, but text/template makes the linker keep every exported method, which adds megabytes.
+	usage := root.UsageFunc()
+	root.SetUsageFunc(func(cmd *cobra.Command) error {
+		if cmd.HasAvailableSubCommands() {
+			run, runE := cmd.Run, cmd.RunE
+			cmd.Run, cmd.RunE = nil, nil
+			defer func() { cmd.Run, cmd.RunE = run, runE }()
+		}
+		return usage(cmd)
+	})
 }
