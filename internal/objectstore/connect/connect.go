@@ -68,6 +68,13 @@ func Probe(ctx context.Context, store objectstore.Store, t *config.Tier, node st
 
 func roundTrip(ctx context.Context, store objectstore.Store, key string) error {
 	const content = "gregor tests its access to this store. This object may be deleted.\n"
+	// Some stores create a missing bucket at the first write, so a read comes first. Its other errors prove nothing,
+	// because S3 denies the read of a missing key without the permission to list.
+	if body, err := store.Get(ctx, key, 0, 0); err == nil {
+		body.Close()
+	} else if e, ok := errors.AsType[*s3.Error](err); ok && e.Setting == s3.Bucket {
+		return err
+	}
 	if err := store.Put(ctx, key, strings.NewReader(content), int64(len(content))); err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func TestWrongSettings(t *testing.T) {
 		"file:///new/tier":                         "",
 		"file:///ca/tier":                          "gregor.tier: put gregor-probe-1",
 		"s3://logs/p?ca-file=/ca":                  "",
-		"s3://typo/p?ca-file=/ca":                  "gregor.tier: put s3://typo/p/gregor-probe-1: NoSuchBucket",
+		"s3://typo/p?ca-file=/ca":                  "gregor.tier: get s3://typo/p/gregor-probe-1: NoSuchBucket",
 		"s3://logs/p":                              "rsm.config.storage.s3.endpoint.url: put s3://logs/p/gregor-probe-1: tls: failed to verify",
 		"s3://logs/p?ca-file=/ca&region=eu-west-1": "",
 	} {
