@@ -1,0 +1,238 @@
+# The variables and functions are shared with lib.sh, which shellcheck does not see.
+# shellcheck shell=bash disable=SC2034,SC2153,SC2317,SC2329
+# Tiered storage; sourced by run. gregor tiers to SeaweedFS, and shares a LocalTieredStorage folder with a real Kafka.
+# PARTS can name s3, in-place and mixed.
+
+TIERED=$WORK/tiered
+TIER_KEYS=(log.retention.check.interval.ms=500 log.initial.task.delay.ms=0 log.segment.delete.delay.ms=0
+  remote.log.manager.task.interval.ms=500 log.cleaner.enable=false offsets.topic.num.partitions=1
+  transaction.state.log.{num.partitions=1,replication.factor=1,min.isr=1}
+  rlmm.config.remote.log.metadata.topic.{num.partitions=2,replication.factor=1,min.isr=1})
+
+# tiered_topic TOPIC [SEGMENT_BYTES] creates a topic whose segments leave the disk as soon as they are uploaded.
+tiered_topic() {
+  : >"$TIERED/$1.sent"
+  "$GREGOR" topics create "$1" -b "$BROKER" -c remote.storage.enable=true -c local.retention.ms=1 -c retention.ms=-1 \
+    -c "segment.bytes=${2:-1048576}"
+}
+
+# send TOPIC COUNT [KCAT_FLAGS...] appends records of 1 KB, which continue the numbers of the earlier ones.
+send() {
+  local sent=$TIERED/$1.sent from
+  from=$(wc -l <"$sent")
+  seq -f %01000g "$((from + 1))" "$((from + $2))" | tee -a "$sent" |
+    timeout 120 kcat -P -b "$BROKER" -t "$1" -X enable.idempotence=true -X batch.size=200000 "${@:3}"
+}
+
+# abort_some TOPIC leaves a transaction open across several segments. The next producer with its ID aborts it.
+abort_some() {
+  local fifo=$TIERED/fifo before
+  before=$(list_offset "$1" uncommitted)
+  rm -f "$fifo" && mkfifo "$fifo" || return 1
+  kcat -P -b "$BROKER" -t "$1" -X transactional.id=tiered -X batch.size=200000 -m 60 <>"$fifo" &
+  PIDS+=($!)
+  timeout 60 seq -f aborted%01000g 2500 >"$fifo" && await 60 has_reached "$1" "$((before + 2400))" || return 1
+  stop "${PIDS[-1]}" -KILL
+  send "$1" 1500 -X transactional.id=tiered -m 60
+}
+
+list_offset() { kcat -Q -b "$BROKER" -t "$1:0:-1" -X "isolation.level=read_$2" | awk '{ print $NF }'; }
+has_reached() { [ "$(list_offset "$1" uncommitted)" -ge "$2" ]; }
+
+# only_remote DIR TOPIC: no record of the topic is on the disk any more.
+only_remote() { [ -d "$1/$2-0" ] && [ -z "$(find "$1/$2-0" -name '*.log' -size +0)" ]; }
+
+# reads_all TOPIC: a read_committed consumer gets exactly the records that were sent.
+reads_all() { timeout 120 kcat -C -q -e -b "$BROKER" -t "$1" -o beginning -X check.crcs=true | cmp - "$TIERED/$1.sent"; }
+
+tiers_and_reads() { await 120 only_remote "$1" "$2" && reads_all "$2"; } # DIR TOPIC
+
+# The S3 part.
+
+S3_SECRET=conformance-secret
+
+s3_request() { # PATH [CURL_FLAGS...]
+  curl -fsS -m 10 --noproxy '*' --aws-sigv4 aws:amz:us-east-1:s3 -u "test:$S3_SECRET" -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD' \
+    "${@:2}" "http://127.0.0.1:${S3_PORTS[0]}/$1"
+}
+
+# start_store runs SeaweedFS on the loopback interface and without telemetry, neither of which is its default.
+start_store() {
+  local dir=$TIERED/store p=("${S3_PORTS[@]}")
+  mkdir -p "$dir" || return 1
+  (cd "$dir" && AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=$S3_SECRET exec weed server -dir="$dir" -ip=127.0.0.1 -ip.bind=127.0.0.1 \
+    -master.telemetry=false -master.peers=none -master.port="${p[1]}" -master.port.grpc="${p[2]}" -volume.port="${p[3]}" \
+    -volume.port.grpc="${p[4]}" -filer.port="${p[5]}" -filer.port.grpc="${p[6]}" -s3 -s3.port="${p[0]}" -s3.port.grpc="${p[7]}" \
+    -s3.port.iceberg=0 -master.volumeSizeLimitMB=256 -volume.max=100 -volume.preStopSeconds=0 -volume.minFreeSpace=10MiB \
+    -filer.localSocket=f.sock -s3.localSocket=s.sock) >>"$dir.log" 2>&1 &
+  STORE_PID=$!
+  PIDS+=($!)
+  await 120 store_works || { tail "$dir.log" && return 1; }
+}
+
+store_works() {
+  s3_request logs -X PUT # fails if the bucket exists
+  s3_request logs/ready -X PUT -d ready
+}
+
+s3_url() { echo "s3://${1:-logs}/prod?endpoint=http://127.0.0.1:${S3_PORTS[0]}&region=us-east-1"; }
+
+with_secret() { AWS_EC2_METADATA_DISABLED=true AWS_ACCESS_KEY_ID=test AWS_SECRET_ACCESS_KEY=$1 AWS_SESSION_TOKEN='' "${@:2}"; }
+
+restart_on_s3() {
+  stop "${S3_GREGOR:-}"
+  with_secret "$S3_SECRET" start_gregor "$TIERED/s3" --tier "$(s3_url)" "${TIER_KEYS[@]/#/--set=}" \
+    --set rsm.config.storage.s3.multipart.upload.part.size=5242880 "$@"
+  local status=$?
+  S3_GREGOR=$GREGOR_PID
+  return $status
+}
+
+# is_rejected SECRET BUCKET PATTERN. Callers repeat it, because a store that responds too slowly counts as down.
+is_rejected() {
+  rm -rf "$TIERED/rejected"
+  ! with_secret "$1" timeout 10 "$GREGOR" serve --data "$TIERED/rejected" --listen 127.0.0.1:0 --tier "$(s3_url "$2")" >"$TIERED/rejected.txt" 2>&1 &&
+    tee -a "$LOG" <"$TIERED/rejected.txt" && grep -q "$3" "$TIERED/rejected.txt" && [ ! -e "$TIERED/rejected" ]
+}
+
+objects_of() { s3_request "logs?list-type=2&prefix=prod%2F$1-" | { grep -o '<Key>[^<]*' || true; }; }
+
+tiers_to_s3() {
+  restart_on_s3 && tiered_topic small && send small 5000 && tiers_and_reads "$TIERED/s3" small &&
+    objects_of small | grep '/0/00000000000000000000-.*\.rsm-manifest'
+}
+
+# The first object is a plain segment of more than one part, which gregor dump can read.
+uploads_parts() {
+  local key
+  tiered_topic large 20000000 && "$GREGOR" topics alter large -b "$BROKER" -c local.retention.ms=-2 && send large 12000 &&
+    "$GREGOR" topics alter large -b "$BROKER" -c local.retention.ms=1 && tiers_and_reads "$TIERED/s3" large || return 1
+  key=$(objects_of large | sed -n 's/<Key>\(.*\.log\)$/\1/p')
+  s3_request "logs/$key" -o "$TIERED/00000000000000000000.log" -D - | grep -i '^etag: .*-3' && "$GREGOR" dump "$TIERED/00000000000000000000.log" | tail -n 1
+}
+
+compresses() {
+  restart_on_s3 --set rsm.config.compression.enabled=true --set rsm.config.chunk.size=100000 --set rsm.config.storage.aws.checksum.check.enabled=true &&
+    abort_some small && await 120 only_remote "$TIERED/s3" small && restart_on_s3 && reads_all small
+}
+
+reports_store() { "$GREGOR" cluster health -b "$BROKER" | grep -i 'store\|tier'; }
+
+store_is_down() {
+  stop "$STORE_PID" -KILL
+  send small 3000 && await 120 reports_store && restart_on_s3 && send small 1000 && ! only_remote "$TIERED/s3" small
+}
+
+store_is_back() { start_store && tiers_and_reads "$TIERED/s3" small && reads_all large && await 120 "$GREGOR" cluster health -b "$BROKER"; }
+
+has_no_objects() { s3_request "logs?list-type=2&prefix=prod%2F$1-" >"$TIERED/listing" && ! grep '<Key>' "$TIERED/listing"; }
+
+deletes_objects() { "$GREGOR" topics delete small -b "$BROKER" --yes && await 120 has_no_objects small && reads_all large; }
+
+tiered_s3() {
+  read -ra S3_PORTS < <(free_port 8)
+  next "SeaweedFS starts" eval 'need curl && from_conda_forge seaweedfs && start_store'
+  next "a missing bucket is rejected" await 60 is_rejected "$S3_SECRET" missing 'gregor.tier: .*NoSuchBucket'
+  next "a wrong secret is rejected" await 60 is_rejected "wrong-$S3_SECRET" logs 'AWS_ACCESS_KEY_ID: .*SignatureDoesNotMatch'
+  next "gregor uploads segments and reads them back" tiers_to_s3
+  next "a large segment is uploaded in parts" uploads_parts
+  next "compressed segments with an aborted transaction are read after a restart" compresses
+  next "without the store, gregor reports it, restarts and keeps its records" store_is_down
+  next "with the store back, the uploads catch up" store_is_back
+  next "deleting a topic deletes its objects" deletes_objects
+  next "the log shows no secret" eval "! grep -c '$S3_SECRET' '$LOG'"
+  stop "${S3_GREGOR:-}"
+  stop "${STORE_PID:-}" -KILL # a clean shutdown takes 30 seconds
+}
+
+# The parts with Kafka.
+
+# local_tier_keys DIR sets LOCAL_TIER to the keys of LocalTieredStorage, which is in one of Kafka's test jars.
+local_tier_keys() {
+  local plugin=$JARS/tiered
+  [ -f "$plugin/kafka-storage-$KAFKA-test-fixtures.jar" ] ||
+    mvn -q -B -f java/pom.xml dependency:copy -Dartifact="org.apache.kafka:kafka-storage:$KAFKA:jar:test-fixtures" -DoutputDirectory="$plugin" || return 1
+  mkdir -p "$1"
+  LOCAL_TIER=("${TIER_KEYS[@]}" remote.log.storage.system.enable=true "remote.log.storage.manager.class.path=$plugin/*" "rsm.config.dir=$1"
+    remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage
+    remote.log.metadata.manager.listener.name=PLAINTEXT)
+}
+
+tiers_more() { send "$2" 2500 && abort_some "$2" && tiers_and_reads "$1" "$2"; } # DIR TOPIC
+
+kafka_tiers() {
+  local_tier_keys "$TIERED/in-place-tier" && new_real_kafka "$TIERED/in-place" "${LOCAL_TIER[@]}" && real_kafka up || return 1
+  BROKER=127.0.0.1:$REAL_PORT
+  tiered_topic moved && tiers_more "$REAL_DIR/data" moved
+}
+
+tiered_in_place() {
+  next "Kafka tiers a topic" kafka_tiers
+  next "gregor takes over and reads it" eval 'real_kafka down && gregor_in_place && reads_all moved'
+  next "gregor tiers more" tiers_more "$TIERED/in-place/data" moved
+  stop "${GREGOR_PID:-}"
+  next "Kafka takes over again and reads everything" eval 'real_kafka up && reads_all moved'
+  next "Kafka tiers more" tiers_more "$TIERED/in-place/data" moved
+  stop "${KAFKA_PID:-}" -KILL
+}
+
+# tiered_node ID ROLES LISTENERS writes the configuration of a node of the mixed cluster.
+tiered_node() {
+  printf '%s\n' "node.id=$1" "process.roles=$2" "listeners=$3" "log.dirs=$TIERED/mixed-$1" controller.listener.names=CONTROLLER \
+    "controller.quorum.voters=1@127.0.0.1:${MIXED_PORTS[0]}" broker.session.timeout.ms=30000 "${LOCAL_TIER[@]}" >"$TIERED/mixed-$1.properties"
+}
+
+gregor_tiers() {
+  read -ra MIXED_PORTS < <(free_port 3)
+  BROKER=127.0.0.1:${MIXED_PORTS[1]}
+  local_tier_keys "$TIERED/mixed-tier" || return 1
+  tiered_node 1 broker,controller "PLAINTEXT://$BROKER,CONTROLLER://127.0.0.1:${MIXED_PORTS[0]}"
+  tiered_node 2 broker "PLAINTEXT://127.0.0.1:${MIXED_PORTS[2]}"
+  format_storage "$TIERED/mixed-1.properties" && format_storage "$TIERED/mixed-2.properties" || return 1
+  "$GREGOR" serve "$TIERED/mixed-1.properties" &
+  GREGOR_PID=$!
+  PIDS+=($!)
+  await 60 "$GREGOR" topics list -b "$BROKER" && tiered_topic shared && tiers_more "$TIERED/mixed-1" shared
+}
+
+has_kafka() { kcat -L -b "$BROKER" | grep 'broker 2 at'; }
+
+kafka_joins() {
+  start_kafka "$TIERED/mixed-2.properties"
+  KAFKA_PID=$!
+  await 150 has_kafka
+}
+
+# moves_to FROM TO: the new replica starts at the tiered end, so it can serve the older records only from the tier.
+moves_to() {
+  timeout 200 "$GREGOR" cluster drain "$1" --execute -b "$BROKER" && kcat -L -b "$BROKER" -t shared | grep "leader $2," &&
+    only_remote "$TIERED/mixed-$2" shared && reads_all shared
+}
+
+tiered_mixed() {
+  next "gregor tiers a topic" gregor_tiers
+  next "a Kafka broker joins" kafka_joins
+  next "the partition moves to Kafka, which reads gregor's segments" moves_to 1 2
+  next "Kafka tiers more" tiers_more "$TIERED/mixed-2" shared
+  next "the partition moves back to gregor, which reads Kafka's segments" moves_to 2 1
+  next "gregor tiers more" tiers_more "$TIERED/mixed-1" shared
+  stop "${KAFKA_PID:-}" -KILL
+  stop "${GREGOR_PID:-}"
+}
+
+tiered_suite() {
+  local part failed POLL=0.5
+  next() { [ "$FAILED" -gt "$failed" ] || check "tiered, $part: $1" "${@:2}"; } # each step builds on the earlier ones
+  rm -rf "$TIERED" && mkdir -p "$TIERED" || return 1
+  for part in ${PARTS:-s3 in-place mixed}; do
+    failed=$FAILED
+    case $part in
+      s3) tiered_s3 ;;
+      in-place) tiered_in_place ;;
+      mixed) tiered_mixed ;;
+      *) check "tiered: PARTS has only s3, in-place and mixed, not $part" false ;;
+    esac
+  done
+}
+
+tiered_suite
