@@ -23,6 +23,10 @@ const (
 	epochMargin      = 10_000
 	producerIDMargin = 1_000_000_000
 
+	// brokerEpoch is in the registration and in the clean shutdown marker of every broker. Otherwise the controller would
+	// assume that all replicas have lost records, and would elect none of them.
+	brokerEpoch = 1
+
 	defaultFactor = 3 // of a topic that no backup describes, if there are enough brokers
 )
 
@@ -109,8 +113,8 @@ func (p *plan) chooseNodes() {
 	}
 }
 
-// buildImage returns the metadata of the new cluster. No partition has a leader; the controller elects one when the
-// first of its brokers is unfenced.
+// buildImage returns the metadata of the new cluster. It looks like that of a cluster that was shut down cleanly: all
+// brokers are fenced, and no partition has a leader.
 func (p *plan) buildImage() (*metadata.Image, error) {
 	var records []metadata.Record
 	for r := range p.old.Image.Records() {
@@ -127,6 +131,9 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 			}
 		}
 		records = append(records, r)
+	}
+	for _, id := range p.brokers {
+		records = append(records, &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch, Features: metadata.BrokerFeatures(), Fenced: true})
 	}
 	producerID := p.old.Image.NextProducerID
 	for _, t := range p.sortedTopics() {

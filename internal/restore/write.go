@@ -140,6 +140,7 @@ func (p *plan) writeNode(ctx context.Context, node Node, records contents) (err 
 	if err != nil {
 		return err
 	}
+	logs.SetBrokerEpoch(brokerEpoch)
 	defer func() { err = errors.Join(err, logs.Close(ctx)) }()
 	if err := metalog.WriteRestored(p.o.FS, node.Dir, p.image, p.now.UnixMilli()); err != nil {
 		return err

@@ -2,7 +2,6 @@ package metalog
 
 import (
 	"bytes"
-	"fmt"
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -22,7 +21,7 @@ func WriteRestored(fsys vfs.FS, dir string, img *metadata.Image, now int64) erro
 		return err
 	}
 	// Without a segment at its end, the snapshot would be a sign of a truncated log.
-	if err := vfs.WriteFileAtomic(privateFS{fsys}, filepath.Join(logDir(dir), fmt.Sprintf("%020d.log", img.Offset+1)), nil); err != nil {
+	if err := vfs.WriteFileAtomic(privateFS{fsys}, filepath.Join(logDir(dir), segmentName(img.Offset+1)), nil); err != nil {
 		return err
 	}
 	name := snapshotID{img.Offset + 1, img.Epoch}.String() + checkpoint.SnapshotSuffix
