@@ -146,11 +146,11 @@ func TestKAFKA19795(t *testing.T) {
 func TestShareGroupReadsRemoteRecords(t *testing.T) {
 	runRemoteReads(t, func(l *probeRun, store *storetest.Store) {
 		l.writeRemote(1, 10)
-		time.Sleep(time.Hour)
+		time.Sleep(5 * time.Minute)
 		l.writeRemote(2, 10)
 		l.create("dlq.g", nil, deadLetterEnableKey+"=true")
 		l.Must(l.set(&config.Key{Scope: config.ScopeGroup},
-			"share.auto.offset.reset=by_duration:PT30M", deadLetterTopicKey+"=dlq.g", "errors.deadletterqueue.copy.record.enable=true"))
+			"share.auto.offset.reset=by_duration:PT2M", deadLetterTopicKey+"=dlq.g", "errors.deadletterqueue.copy.record.enable=true"))
 		store.Slow(100 * time.Millisecond)
 		s, resp := openShareSession(l)
 		l.wantText("[{1 1 1 ", shareOutcome(resp))
