@@ -16,7 +16,7 @@ import (
 )
 
 // positionHelp lists the forms that admin.ParsePosition accepts.
-const positionHelp = "beginning, end, an offset (42), a number of records before the end (-10), a duration before now (90m) or a time (2026-11-30T08:00:00Z)"
+const positionHelp = "beginning, end, earliest-local (the first offset that is not only in tiered storage), an offset (42), a number of records before the end (-10), a duration before now (90m) or a time (2026-11-30T08:00:00Z)"
 
 func groupsCommand() *cobra.Command {
 	f := newAdminFamily("groups", "List groups, show their lag, and reset or delete their offsets")

@@ -74,7 +74,7 @@ func (c *Client) planDeletion(ctx context.Context, selected []Selection, positio
 	// The end is read before the time, because a partition without a record after that time is deleted up to the end.
 	ends, err := c.offsetsAt(ctx, s.partitions, latestTimestamp)
 	var times map[topic.Partition]int64
-	if err == nil && common.kind == atTime {
+	if err == nil && (common.kind == atTime || common.kind == atLocalStart) {
 		times, err = c.offsetsAt(ctx, s.partitions, common.millis())
 	}
 	if err != nil {

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A Position identifies an offset in any partition: the beginning, the end, a fixed offset, a distance from the end, or
-// a time. The zero value is the beginning.
+// A Position identifies an offset in any partition: the beginning, the end, a fixed offset, a distance from the end, a
+// time, or the first offset on the leader's disk. The zero value is the beginning.
 type Position struct {
 	kind   positionKind
 	offset int64 // for atOffset the offset, for beforeEnd the distance
@@ -27,6 +27,7 @@ const (
 	beforeEnd
 	atOffset
 	atTime
+	atLocalStart // with tiered storage, the records before it are remote
 )
 
 // End returns the position after the last record.
@@ -34,11 +35,13 @@ func End() Position { return Position{kind: beforeEnd} }
 
 // ParsePosition reads "beginning" or "earliest", "end" or "latest", an offset ("42"), records before the end ("-10"),
 // a duration before now ("90m", "1d12h", "-2h"), or a time ("2026-11-30", "2026-11-30T08:00:00Z", "@1700000000000" in
-// milliseconds). A time without a zone is in the zone of now.
+// milliseconds). A time without a zone is in the zone of now. "earliest-local" is the first offset on the leader's disk.
 func ParsePosition(s string, now time.Time) (Position, error) {
 	switch strings.ToLower(s) {
 	case "beginning", "earliest", "start", "oldest":
 		return Position{kind: atBeginning}, nil
+	case "earliest-local":
+		return Position{kind: atLocalStart}, nil
 	case "end", "latest", "newest", "-0":
 		return End(), nil
 	}
@@ -88,19 +91,32 @@ func parseAge(s string) (age time.Duration, ok bool) {
 	return age + d, err == nil && d >= 0 && age+d >= 0
 }
 
-// ListTimeOffsets requests the first offset at or after p's time in each partition. It returns nil if p is not a time.
+// IsLocalStart reports whether p is the first offset on the leader's disk, which ResetOffset cannot express.
+func (p Position) IsLocalStart() bool { return p.kind == atLocalStart }
+
+// ListTimeOffsets requests the first offset at or after p's time, or the local start, in each partition. It returns nil
+// for any other position.
 func (p Position) ListTimeOffsets(ctx context.Context, adm *kadm.Client, topics ...string) (kadm.ListedOffsets, error) {
-	if p.kind != atTime {
-		return nil, nil
+	switch p.kind {
+	case atTime:
+		return adm.ListOffsetsAfterMilli(ctx, p.millis(), topics...)
+	case atLocalStart:
+		return adm.ListLocalLogStartOffsets(ctx, topics...)
 	}
-	return adm.ListOffsetsAfterMilli(ctx, p.millis(), topics...)
+	return nil, nil
 }
 
-// millis returns the timestamp for ListOffsets. It is never negative, because negative timestamps have special meanings.
-func (p Position) millis() int64 { return max(p.time.UnixMilli(), 0) }
+// millis returns the timestamp for ListOffsets. For a time it is never negative, because negative timestamps have
+// special meanings.
+func (p Position) millis() int64 {
+	if p.kind == atLocalStart {
+		return -4
+	}
+	return max(p.time.UnixMilli(), 0)
+}
 
-// Resolve returns the offset of p in a partition that holds [earliest, latest). If p is a time, at must be the offset that
-// ListTimeOffsets returned.
+// Resolve returns the offset of p in a partition that holds [earliest, latest). If p is a time or the local start, at
+// must be the offset that ListTimeOffsets returned.
 func (p Position) Resolve(earliest, latest, at int64) int64 {
 	switch p.kind {
 	case atBeginning:

@@ -20,6 +20,7 @@ func TestParsePosition(t *testing.T) {
 	}
 	f("beginning", 100)
 	f("end", 200)
+	f("earliest-local", 150)
 	f("earliest", 100)
 	f("LATEST", 200)
 	f("-0", 200)

@@ -55,6 +55,9 @@ type ConsumeOptions struct {
 // error. It commits offsets only after deliver has returned nil. Consume skips offsets that the broker reports as corrupt,
 // and then returns ErrCorrupt at the end. deliver may keep the records, but not the slice.
 func Consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) error) error {
+	if o.Group != "" && o.From.IsLocalStart() {
+		return errors.New("a group cannot start at earliest-local by itself: set its offsets first with gregor groups reset --to earliest-local")
+	}
 	corrupt, report := false, o.OnCorrupt
 	o.OnCorrupt = func(r CorruptRange) {
 		if corrupt = true; report != nil {

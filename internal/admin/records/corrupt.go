@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -165,11 +166,36 @@ func (p *prober) fetch(at int64) (*kmsg.FetchResponseTopicPartition, error) {
 	if len(fetched.Topics) != 1 || len(fetched.Topics[0].Partitions) != 1 {
 		return nil, errors.New("the fetch response does not match the requested partition")
 	}
-	return &fetched.Topics[0].Partitions[0], nil
+	result := &fetched.Topics[0].Partitions[0]
+	if result.ErrorCode == 0 && len(result.RecordBatches) == 0 && at < result.HighWatermark && p.isRemote(at) {
+		return nil, errDownloading
+	}
+	return result, nil
+}
+
+// errDownloading means that a fetch returned no records because the broker is still reading them from tiered storage.
+var errDownloading = errors.New("the records are being read from tiered storage")
+
+// isRemote reports whether the leader has an offset only in tiered storage.
+func (p *prober) isRemote(offset int64) bool {
+	const earliestLocal, since = -4, 8
+	q := kmsg.NewListOffsetsRequestTopicPartition()
+	q.Partition, q.Timestamp = p.partition, earliestLocal
+	request := kmsg.NewPtrListOffsetsRequest()
+	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{q}}}
+	response, err := p.leader.RetriableRequest(p.ctx, request)
+	if err != nil || response.GetVersion() < since {
+		return false
+	}
+	topics := response.(*kmsg.ListOffsetsResponse).Topics
+	return len(topics) == 1 && len(topics[0].Partitions) == 1 && offset < topics[0].Partitions[0].Offset
 }
 
 func (p *prober) probe(at int64) (int64, bool, error) {
 	result, err := p.fetch(at)
+	for ; err == errDownloading; result, err = p.fetch(at) {
+		time.Sleep(10 * time.Millisecond) // the broker does most of the waiting
+	}
 	if err != nil {
 		return 0, false, err
 	}
