@@ -142,7 +142,7 @@ func (m *Manager) copySegment(p *partition, t *tenure, log *commitlog.Log, u *co
 		ctx, cancel := context.WithTimeout(m.ctx, cleanupTimeout)
 		defer cancel()
 		_ = m.o.Storage.Delete(ctx, &seg)
-		return fmt.Errorf("%v: %w", seg, err)
+		return err
 	}
 	m.count(p, func(c *Counters) { c.CopyBytes.Add(seg.Size) })
 	m.o.Logger.Info("segment uploaded", "partition", p.id, "first", seg.Start, "last", seg.End, "bytes", seg.Size, "id", seg.ID)
@@ -192,7 +192,7 @@ func (m *Manager) upload(parent context.Context, seg *remote.Segment, files remo
 	watchdog.Go(func() { cancel(m.watch(source, wanted)) })
 	custom, err := m.o.Storage.Upload(ctx, seg, files)
 	if err != nil && ctx.Err() != nil {
-		err = context.Cause(ctx)
+		err = fmt.Errorf("upload %v: %w", seg, context.Cause(ctx))
 	}
 	cancel(nil)
 	watchdog.Wait()

@@ -135,7 +135,7 @@ func (m *Manager) deleteSegment(ctx context.Context, seg *remote.Segment) error 
 		if ctx.Err() == nil {
 			m.monitor.suspect()
 		}
-		return fmt.Errorf("delete %v: %w", seg, err)
+		return err
 	}
 	return m.transition(ctx, seg, remote.DeleteFinished)
 }
