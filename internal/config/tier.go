@@ -43,10 +43,9 @@ type Tier struct {
 	CustomMetadata []string
 
 	// The following values are 0 if they are not set. The sizes are in bytes.
-	UploadRate     int64 // per second
-	CacheSize      int64
-	PrefetchSize   int64
-	IndexCacheSize int64
+	UploadRate   int64 // per second
+	CacheSize    int64
+	PrefetchSize int64
 
 	Metadata TierMetadata
 }

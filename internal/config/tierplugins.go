@@ -124,7 +124,6 @@ func (p *tierReader) aiven(t *Tier, rsm string) {
 		t.CacheSize = max(p.number(rsm+"fetch.chunk.cache.size", 0, -1, math.MaxInt64), 0)
 	}
 	t.PrefetchSize = p.number(rsm+"fetch.chunk.cache.prefetch.max.size", 0, 0, math.MaxInt32)
-	t.IndexCacheSize = max(p.number(rsm+"fetch.indexes.cache.size", 0, -1, math.MaxInt64), 0)
 	if t.S3 != nil {
 		p.s3(t.S3, rsm+"storage.")
 		p.credentials(t.S3, rsm+"storage.aws.")
