@@ -20,6 +20,9 @@ func WriteRestored(fsys vfs.FS, dir string, img *metadata.Image, now int64) erro
 	if err := vfs.MkdirAll(fsys, logDir(dir), 0o755); err != nil {
 		return err
 	}
+	if err := checkpoint.WritePartitionMetadata(fsys, filepath.Join(logDir(dir), checkpoint.PartitionMetadataFile), metadataTopicID); err != nil {
+		return err
+	}
 	// Without a segment at its end, the snapshot would be a sign of a truncated log.
 	if err := vfs.WriteFileAtomic(privateFS{fsys}, filepath.Join(logDir(dir), segmentName(img.Offset+1)), nil); err != nil {
 		return err
