@@ -25,7 +25,15 @@ const (
 
 func isKey(key string) bool {
 	_, known := config.Lookup(config.ScopeBroker, key)
-	return known || strings.HasPrefix(key, "config.providers")
+	return known || strings.HasPrefix(key, "config.providers") || isPluginKey(key)
+}
+
+// isPluginKey reports whether a key has the default prefix of a tiered storage plugin. Only three such keys end in
+// .file. In any other, that suffix comes from a variable NAME_FILE.
+func isPluginKey(key string) bool {
+	base, isFile := strings.CutSuffix(key, ".file")
+	return (strings.HasPrefix(key, "rsm.config.") || strings.HasPrefix(key, "rlmm.config.")) &&
+		(!isFile || strings.HasSuffix(base, ".public.key") || strings.HasSuffix(base, ".private.key") || strings.HasSuffix(base, ".credentials"))
 }
 
 // KeyOf returns the broker key that a variable sets, if there is one.
