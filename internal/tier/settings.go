@@ -23,17 +23,17 @@ type Settings struct {
 
 // BrokerSettings returns the settings in a broker's configuration.
 func BrokerSettings(c *config.Broker) Settings {
-	const prefix = "remote.log.manager."
 	s := Settings{
-		Interval:   c.Milliseconds(prefix + "task.interval.ms"),
-		FirstRetry: c.Milliseconds(prefix + "task.retry.backoff.ms"), LongestRetry: c.Milliseconds(prefix + "task.retry.backoff.max.ms"),
+		Interval:          c.Milliseconds("remote.log.manager.task.interval.ms"),
+		FirstRetry:        c.Milliseconds("remote.log.manager.task.retry.backoff.ms"),
+		LongestRetry:      c.Milliseconds("remote.log.manager.task.retry.backoff.max.ms"),
 		CustomMetadataMax: c.Int("remote.log.metadata.custom.metadata.max.bytes"),
-		Copiers:           c.Int(prefix + "copier.thread.pool.size"),
-		Deleters:          c.Int(prefix + "expiration.thread.pool.size"),
-		Trackers:          c.Int(prefix + "follower.thread.pool.size"),
+		Copiers:           c.Int("remote.log.manager.copier.thread.pool.size"),
+		Deleters:          c.Int("remote.log.manager.expiration.thread.pool.size"),
+		Trackers:          c.Int("remote.log.manager.follower.thread.pool.size"),
 		UploadLagMax:      c.Milliseconds("gregor.tier.upload.lag.max.ms"),
 	}
-	if rate := c.Long(prefix + "copy.max.bytes.per.second"); rate < math.MaxInt64 {
+	if rate := c.Long("remote.log.manager.copy.max.bytes.per.second"); rate < math.MaxInt64 {
 		s.CopyBytesPerSecond = rate
 	}
 	if t := c.Tier(); t != nil {

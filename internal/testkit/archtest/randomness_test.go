@@ -29,6 +29,8 @@ var drawsFromProcess = map[string]string{
 	"internal/kafkatools/storage.newID":       "cluster and directory IDs of a command that runs outside any broker",
 	"internal/kafkatools/console.newGroup":    "the group name of a client that runs outside any broker",
 	"internal/admin/records.newMemberID":      "the member ID of a client that runs outside any broker",
+	"cmd/gregor.tierRestoreCommand":           "the IDs of a new cluster, in a command that runs outside any broker",
+	"bench/cluster.cluster.inflateTier":       "segment IDs in a benchmark's data",
 	"internal/api.newServer":                  defaultOnly,
 	"internal/storage/compaction.New":         defaultOnly,
 	"internal/controller.New":                 defaultOnly,

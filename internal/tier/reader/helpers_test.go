@@ -7,7 +7,6 @@ import (
 	"math"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
@@ -15,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -49,7 +49,7 @@ func inLayouts(t *testing.T, test func(*fixture)) {
 func run(t *testing.T, o remote.Options, test func(*fixture)) {
 	record.ForgetZstd()
 	defer record.ForgetZstd()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fixture{T: t, store: storetest.New(), woken: make(chan struct{}, 1), seqs: map[int64]int32{}}
 		storage, err := remote.New(f.store, o)
 		f.must(err)
