@@ -4,7 +4,7 @@
 // transfers need:
 //
 //   - Every request must make progress, or it is cancelled (transport.go).
-//   - A failed request is signed anew and retried with exponential backoff (retry.go).
+//   - A failed request is signed again and retried with exponential backoff (retry.go).
 //   - A broken download resumes where it broke, and Content-Range decides what a response holds (get.go).
 //   - Every upload carries Content-MD5, and no newer checksum header, which some stores reject (put.go).
 //

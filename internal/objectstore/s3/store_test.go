@@ -43,7 +43,7 @@ func TestRetries(t *testing.T) {
 		}
 		s.wantRequests("", maxAttempts)
 		if all := s.seen(""); all[0].Header.Get("Authorization") == all[len(all)-1].Header.Get("Authorization") {
-			s.Error("a retry was not signed anew")
+			s.Error("a retry was not signed again")
 		}
 	})
 }

@@ -47,7 +47,7 @@ type Request struct {
 // A Fault says what happens to a request. The zero value lets it succeed at once.
 type Fault struct {
 	Delay time.Duration // passes before anything else
-	Hang  bool          // the request waits until its context ends, or until the faults change and decide anew
+	Hang  bool          // the request waits until its context ends, or until the faults change
 	Err   error         // the request fails
 	// AfterEffect makes Err come late: a Put or Delete takes effect, the body of a Get breaks after half of its bytes, and
 	// a List fails after half of its objects.
