@@ -24,30 +24,35 @@ type storeCluster struct {
 	store *storetest.Store
 }
 
-func withStore(t *testing.T, test func(storeCluster)) {
+func withStore(t *testing.T, test func(storeCluster), settings ...string) {
 	bubble.Test(t, func(t *testing.T) {
 		c := storeCluster{new(testCluster), storetest.New()}
 		c.Cluster = cluster.New(t, func(ctx context.Context, env cluster.Env) (cluster.Broker, error) {
-			settings, _, err := config.Parse(nil, "", env.Settings)
+			parsed, _, err := config.Parse(nil, "", env.Settings)
 			if err != nil {
 				return nil, err
 			}
-			return broker.Start(ctx, broker.Options{Config: settings, Logger: env.Logger, Env: broker.Env{FS: env.FS, Network: env.Network, TierStore: c.store}})
+			return broker.Start(ctx, broker.Options{Config: parsed, Logger: env.Logger, Env: broker.Env{FS: env.FS, Network: env.Network, TierStore: c.store}})
 		})
 		c.Must(c.tryStart(threeVoters+" "+withHTTP+" gregor.tier=file:///tier rlmm.config.remote.log.metadata.topic.num.partitions=1"+
 			" remote.log.manager.task.interval.ms=1000 gregor.tier.upload.lag.max.ms=1000"+
-			" log.initial.task.delay.ms=0 log.retention.check.interval.ms=1000", 1, 2, 3))
+			" log.initial.task.delay.ms=0 log.retention.check.interval.ms=1000 "+strings.Join(settings, " "), 1, 2, 3))
 		test(c)
 	})
 }
 
+// tieredTopic describes a topic that keeps nothing locally.
+func tieredTopic(name string, replicas ...int32) kmsg.CreateTopicsRequestTopic {
+	t := assigned(name, replicas...)
+	t.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.bytes", Value: new("0")}}
+	return t
+}
+
 // createTiered creates topic t, which keeps nothing locally.
 func (c storeCluster) createTiered(replicas ...int32) {
-	t := assigned("t", replicas...)
-	t.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.bytes", Value: new("0")}}
 	client := c.clientOf(1)
 	defer client.Close()
-	c.Must(tryCreate(c.Context(), client, t))
+	c.Must(tryCreate(c.Context(), client, tieredTopic("t", replicas...)))
 	c.awaitTopic("t", 1, 2, 3)
 }
 

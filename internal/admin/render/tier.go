@@ -21,7 +21,8 @@ func TierStatus(s *admin.TierStatus) (text string) {
 		}
 		if p.Problem != "" {
 			status = p.Problem
-		} else if p.TieredEnd < 0 {
+		}
+		if p.TieredEnd < 0 && p.Pending != admin.Unknown {
 			tiered = "none"
 		}
 		return []any{
