@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -72,4 +73,25 @@ func TestRemoteLogMetadataFollowsTheCluster(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		c.want("the tiered end after a restart", tieredEnd(1), int64(2))
 	})
+}
+
+// A topic that was created on one broker gets three replicas and min.insync.replicas=2, unless the plugin's keys limit them.
+func TestRemoteLogMetadataGrowsFromOneBroker(t *testing.T) {
+	t.Parallel()
+	const name, prefix = topic.RemoteLogMetadata, " rlmm.config.remote.log.metadata.topic."
+	for limit, want := range map[string]string{"": "3 2", prefix + "replication.factor=1": "1 1", prefix + "min.isr=1": "3 1"} {
+		bubble.Test(t, func(t *testing.T) {
+			c := newCluster(t)
+			state := func() string {
+				return fmt.Sprint(len(c.partition(1, name).Replicas), " ", c.describeConfig(1, 9092, kmsg.ConfigResourceTypeTopic, name, "min.insync.replicas"))
+			}
+			settings := "controller.quorum.voters=1@n1:9093 gregor.tier=file:///tier" + prefix + "num.partitions=1" + limit
+			c.start(settings, 1)
+			c.Must(tryCreate(t.Context(), c.client(), tieredTopic("t", 1)))
+			c.awaitTopic(name, 1)
+			c.want("replicas and min.insync.replicas with one broker"+limit, state(), "1 1")
+			c.start(settings+brokerOnly, 2, 3)
+			c.want("replicas and min.insync.replicas with three brokers"+limit, state(), want)
+		})
+	}
 }

@@ -35,18 +35,30 @@ const restoreSettings = "offsets.topic.num.partitions=2 transaction.state.log.nu
 // If to is empty, the new cluster takes the tier over.
 func (c *testCluster) restoreFrom(from, to string, nodes ...int32) *restore.Report {
 	c.Helper()
-	open := func(url string) *restore.Bucket {
+	parse := func(url string) *config.Tier {
+		if url == "" {
+			return nil
+		}
 		tier, err := config.ParseTierURL(url)
 		c.Must(err)
 		tier.Metadata.Partitions = 2
-		storage, closeTier, err := broker.OpenTier(c.Context(), tier, broker.Env{TierFS: c.TierFS})
+		return tier
+	}
+	return c.restoreTier(broker.Env{TierFS: c.TierFS}, parse(from), parse(to), nodes...)
+}
+
+// restoreTier is like restoreFrom, for tiers that need more than a URL. to is nil for a take-over.
+func (c *testCluster) restoreTier(env broker.Env, from, to *config.Tier, nodes ...int32) *restore.Report {
+	c.Helper()
+	open := func(tier *config.Tier) *restore.Bucket {
+		storage, closeTier, err := broker.OpenTier(c.Context(), tier, env)
 		c.Must(err)
 		c.Cleanup(closeTier)
 		return &restore.Bucket{Config: tier, Storage: storage}
 	}
 	disk := vfs.NewMem()
 	o := restore.Options{Source: *open(from), FS: disk, Dir: "/restored", Brokers: nodes, Random: random.Host("restore"), Now: time.Now}
-	if to != "" {
+	if to != nil {
 		o.Target = open(to)
 	}
 	report, err := restore.Run(c.Context(), o)

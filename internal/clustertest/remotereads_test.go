@@ -1,0 +1,165 @@
+package clustertest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/admin/records"
+	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// produceRemote writes each value to its own segment of t, and waits until a node has it only in tiered storage.
+func (c storeCluster) produceRemote(node int, values ...string) {
+	c.Helper()
+	for _, v := range values {
+		c.produce("t", v)
+		c.awaitBody(node, "/tier?topic=t", fmt.Sprintf(`"localStart": %d,`, c.logEnd("t", int32(node))))
+	}
+}
+
+// fetched returns the values and errors in a response, by topic. It leaves out partitions that have neither.
+func (c *testCluster) fetched(resp *kmsg.FetchResponse) (list []string) {
+	c.Helper()
+	c.wantCode("Fetch", resp.ErrorCode, nil)
+	for _, t := range resp.Topics {
+		if err := kerr.ErrorForCode(t.Partitions[0].ErrorCode); err != nil {
+			list = append(list, t.Topic+":"+err.(*kerr.Error).Message)
+		}
+		for b, err := range record.Batches(t.Partitions[0].RecordBatches) {
+			c.Must(err)
+			for r, err := range b.Records() {
+				c.Must(err)
+				list = append(list, t.Topic+":"+string(r.Value))
+			}
+		}
+	}
+	slices.Sort(list)
+	return list
+}
+
+// A partition whose download is under way stays in the session. Its records arrive although no request names it again.
+func TestRemoteReadsInAFetchSession(t *testing.T) {
+	t.Parallel()
+	withStore(t, func(c storeCluster) {
+		c.createTiered(1)
+		c.createTopic("local", 1)
+		c.produceRemote(1, "a", "b", "c")
+		c.produce("local", "x")
+		var id, epoch int32
+		fetch := func(changed map[string]int64) []string {
+			req := kmsg.NewPtrFetchRequest()
+			req.SessionID, req.SessionEpoch, req.MinBytes, req.MaxWaitMillis = id, epoch, 1, 400
+			for name, offset := range changed {
+				wanted := fetchRequest(topic.Partition{Topic: name}, offset).Topics[0]
+				wanted.Partitions[0].PartitionMaxBytes = 100 // one batch
+				req.Topics = append(req.Topics, wanted)
+			}
+			resp := request[*kmsg.FetchResponse](c.testCluster, 1, 9092, 12, req)
+			if id, epoch = resp.SessionID, epoch+1; id == 0 {
+				t.Fatalf("no session: %+v", resp)
+			}
+			return c.fetched(resp)
+		}
+		c.store.Hang()
+		c.want("full fetch", fetch(map[string]int64{"t": 0, "local": 0}), "[local:x]")
+		c.want("during the download", fetch(map[string]int64{"local": 1}), "[]")
+		c.produce("local", "y")
+		c.want("new local record", fetch(nil), "[local:y]")
+		c.want("still during the download", fetch(map[string]int64{"local": 2}), "[]")
+		c.store.Heal()
+		time.Sleep(time.Second)
+		c.want("download that ends between requests", fetch(nil), "[t:a]")
+		c.produce("local", "z")
+		c.want("both tiers", fetch(nil), "[local:z t:a]")
+		c.want("next segment", fetch(map[string]int64{"t": 1, "local": 3}), "[t:b]")
+		c.want("end", fetch(map[string]int64{"t": 3}), "[]")
+		c.produceRemote(1, "d")
+		c.store.Slow(50 * time.Millisecond)
+		c.want("record that became remote while the session was idle", fetch(nil), "[t:d]")
+	})
+}
+
+func TestRemoteReadsFromAFollower(t *testing.T) {
+	t.Parallel()
+	withStore(t, func(c storeCluster) {
+		c.createTiered(1, 2, 3)
+		producer := c.Client(kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"))
+		c.produceRemote(2, "a")
+		c.Must(producer.BeginTransaction())
+		c.Must(errors.Join(producer.ProduceSync(c.Context(), kgo.StringRecord("aborted")).FirstErr(), producer.EndTransaction(c.Context(), kgo.TryAbort)))
+		c.produceRemote(2, "b", "end")
+		c.store.Slow(time.Second)
+		c.want("records", valuesOf(c.readCommitted(kgo.ConsumeTopics("t"), kgo.Rack("r2"))), "[a b end]")
+		for node := 1; node <= 3; node++ {
+			read := c.metric(node, "kafka_server_brokertopicmetrics_remotefetchbytes_total")
+			c.want(fmt.Sprintf("node %d has read from the tier", node), read > 0, node == 2)
+		}
+	}, smallInternalTopics, "broker.rack=r{id} replica.selector.class=org.apache.kafka.common.replica.RackAwareReplicaSelector")
+}
+
+func TestLagInSecondsOfARemoteOffset(t *testing.T) {
+	t.Parallel()
+	withStore(t, func(c storeCluster) {
+		c.createTiered(1)
+		c.produceRemote(1, "a")
+		written := time.Now()
+		c.produceRemote(1, "b", "c")
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, 1, -1)
+		c.Must(kadm.NewClient(c.Client()).CommitAllOffsets(c.Context(), "g", offsets))
+		describe := func() *admin.GroupPartition {
+			g, err := c.operator(1).DescribeGroup(c.Context(), "g")
+			c.Must(err)
+			c.want("lag", g.Partitions[0].Lag, 2)
+			return g.Partitions[0]
+		}
+		c.store.Down()
+		c.want("seconds while the store is down", describe().LagSeconds, admin.Unknown)
+		c.store.Slow(time.Second) // longer than remote.fetch.max.wait.ms
+		time.Sleep(10 * time.Second)
+		got := describe().LagSeconds
+		if age := int64(time.Since(written).Seconds()); got < age-1 || got > age {
+			t.Errorf("got a lag of %d seconds, want %d", got, age)
+		}
+	}, smallInternalTopics)
+}
+
+// A broker returns no records while it downloads them. "gregor consume" must not take that for an empty range.
+func TestConsumeWaitsForDownloads(t *testing.T) {
+	t.Parallel()
+	withStore(t, func(c storeCluster) {
+		c.createTiered(1)
+		c.produceRemote(1, "a", "b", "c")
+		consume := func(timeout time.Duration) (values []string, err error) {
+			err = records.Consume(c.Context(), records.ConsumeOptions{
+				Brokers: admin.Brokers{Addresses: c.Addrs(), Dial: c.Dial}, Topics: []string{"t"}, Partition: -1, To: new(admin.End()), Timeout: timeout,
+				OnCorrupt: func(r records.CorruptRange) { values = append(values, fmt.Sprint(r.First, "-", r.Last)) },
+			}, func(list []*kgo.Record) error {
+				values = append(values, valuesOf(list)...)
+				return nil
+			})
+			return values, err
+		}
+		logs := slices.DeleteFunc(c.store.Keys("t-"), func(key string) bool { return !strings.HasSuffix(key, ".log") })
+		c.store.Corrupt(logs[1], 65)
+		c.store.Hang()
+		if values, err := consume(5 * time.Second); err == nil || !strings.Contains(err.Error(), "t-0 from offset 0") {
+			t.Errorf("with a store that hangs: got %q and %v, want a timeout", values, err)
+		}
+		c.store.SetFault(storetest.Fault{Delay: 3 * time.Second}, storetest.Get)
+		values, err := consume(time.Minute)
+		c.want("with a slow store", fmt.Sprint(values, err), fmt.Sprint([]string{"a", "1-1", "c"}, records.ErrCorrupt))
+	})
+}
