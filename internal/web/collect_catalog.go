@@ -6,7 +6,8 @@ import (
 )
 
 var (
-	catalogFailing = gauge("gregor_tier_metadata_failing", "1 if this broker has been unable to read __remote_log_metadata for 30 seconds.")
+	catalogFailing = gauge("gregor_tier_metadata_failing",
+		"1 if this broker has been unable to create or read __remote_log_metadata for 30 seconds, or if the topic's records were written for another number of partitions.")
 	catalogSkipped = gauge("gregor_tier_metadata_skipped_records", "Unknown or malformed records in __remote_log_metadata, which this broker has skipped.")
 )
 
