@@ -22,8 +22,8 @@ type node struct {
 	process      *exec.Cmd
 }
 
-// startCluster starts three combined nodes and waits until they are ready. The metadata logs are on the normal disk,
-// because a node exits if it cannot write its metadata log.
+// startCluster starts three combined nodes that share a folder as their tier, and waits until they are ready. The
+// metadata logs are on the normal disk, because a node exits if it cannot write its metadata log.
 func startCluster(ctx context.Context, gregor, work string) (*cluster, error) {
 	c := &cluster{}
 	for id := 1; id <= 3; id++ {
@@ -45,6 +45,12 @@ func startCluster(ctx context.Context, gregor, work string) (*cluster, error) {
 			"offsets.topic.num.partitions=3",
 			"transaction.state.log.num.partitions=3",
 			"group.initial.rebalance.delay.ms=0",
+			"gregor.tier=file://" + filepath.Join(work, "tier"),
+			"rlmm.config.remote.log.metadata.topic.num.partitions=3",
+			// Records are uploaded and leave the local disk within seconds.
+			"gregor.tier.upload.lag.max.ms=500",
+			"log.initial.task.delay.ms=0",
+			"log.retention.check.interval.ms=500",
 		} {
 			args = append(args, "--set", setting)
 		}

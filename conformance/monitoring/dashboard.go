@@ -46,6 +46,10 @@ func readPanels(path string) ([]panel, error) {
 	return panels, nil
 }
 
+// positivePanels must show a value above 0. Their series exist as soon as the topic does, even if nothing is uploaded
+// or read.
+var positivePanels = []string{"Tier throughput"}
+
 // hasData checks that each query returns a number, and that its series have the labels that the legend shows.
 func (p panel) hasData(server prometheus) error {
 	if len(p.Targets) == 0 {
@@ -59,6 +63,9 @@ func (p panel) hasData(server prometheus) error {
 		}
 		if !slices.ContainsFunc(samples, func(s sample) bool { return s.Value[1] != "NaN" }) {
 			return fmt.Errorf("no result for %s", t.Expr)
+		}
+		if slices.Contains(positivePanels, p.Title) && !slices.ContainsFunc(samples, func(s sample) bool { return s.Value[1] != "0" }) {
+			return fmt.Errorf("every result of %s is 0", t.Expr)
 		}
 		for _, label := range regexp.MustCompile(`\{\{(\w+)\}\}`).FindAllStringSubmatch(t.LegendFormat, -1) {
 			if slices.ContainsFunc(samples, func(s sample) bool { return s.Metric[label[1]] == "" }) {

@@ -96,7 +96,8 @@ func run(gregor, deploy, work string) error {
 	firing("alerts fire for under-replicated partitions", []string{"GregorNodeDown", "GregorBrokerFenced", "GregorUnderReplicatedPartitions"})
 	c.nodes[1].stop(syscall.SIGKILL)
 	firing("alerts fire for a lost quorum", []string{"GregorNodeDown", "GregorQuorumLost", "GregorNodeNotReady"},
-		"GregorUnderReplicatedPartitions", "GregorUnderMinISR")
+		"GregorUnderReplicatedPartitions", "GregorUnderMinISR",
+		"GregorTierMetadataFailing", "GregorTierPartitionsFailing") // if __remote_log_metadata has been unavailable for 30 seconds
 	c.nodes[0].stop(syscall.SIGKILL)
 	firing("alerts fire when all nodes are down", []string{"GregorNodeDown", "GregorClusterDown"})
 	return nil

@@ -386,6 +386,23 @@ tests:
               summary: "Node 1 cannot write to its object store or read from it."
               runbook: docs/runbook.md#gregortierstorefailing
       - {alertname: GregorTierStoreFailing, eval_time: 59m, exp_alerts: []}
+  - name: GregorTierMetadataFailing
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_tier_metadata_failing{job="j", instance="a"}'
+        values: 0x19 1x19 0x20
+    alert_rule_test:
+      - {alertname: GregorTierMetadataFailing, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorTierMetadataFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Node 1 cannot create or read __remote_log_metadata."
+              runbook: docs/runbook.md#gregortiermetadatafailing
+      - {alertname: GregorTierMetadataFailing, eval_time: 59m, exp_alerts: []}
   - name: GregorTierPartitionsFailing
     interval: 1m
     input_series:

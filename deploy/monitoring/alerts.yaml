@@ -183,6 +183,15 @@ groups:
         annotations:
           summary: "Node {{ $labels.node_id }} cannot write to its object store or read from it."
           runbook: docs/runbook.md#gregortierstorefailing
+      - alert: GregorTierMetadataFailing
+        expr: |
+          (gregor_tier_metadata_failing > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot create or read __remote_log_metadata."
+          runbook: docs/runbook.md#gregortiermetadatafailing
       - alert: GregorTierPartitionsFailing
         expr: |
           (gregor_tier_failing_partitions > 0 unless gregor_tier_store_failing > 0)
