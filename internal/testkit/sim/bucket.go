@@ -36,6 +36,7 @@ type bucket struct {
 	rng      *rand.Rand
 	faults   []*storeFault
 	segments map[string]storedSegment // those that have all their objects, by key without the suffix
+	faulted  int                      // how many requests a fault has affected
 	uploads  int                      // how many segments were completed
 }
 
@@ -60,6 +61,7 @@ func (b *bucket) chooseFault(r storetest.Request) (f storetest.Fault) {
 	defer b.mu.Unlock()
 	for _, fault := range slices.Backward(b.faults) {
 		if f = (*fault)(b.rng, r); f != (storetest.Fault{}) {
+			b.faulted++
 			break
 		}
 	}
@@ -173,10 +175,11 @@ func (b *bucket) storedUpTo(p partitionID, from int64) int64 {
 	return from
 }
 
-func (b *bucket) uploaded() int {
+// counts returns how many segments were completed, and how many requests a fault has affected.
+func (b *bucket) counts() (uploads, faulted int) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.uploads
+	return b.uploads, b.faulted
 }
 
 // deleted returns the number of complete segments that have lost an object.

@@ -36,6 +36,7 @@ func (e entry) String() string {
 type checker struct {
 	violation             atomic.Pointer[error]
 	commits, transactions atomic.Int64 // how many were verified
+	aborts                atomic.Int64 // how many aborts of transactions were acknowledged
 	audits                atomic.Int64 // how many transactors have finished their final check
 	shares                shareChecker
 	tasks                 taskChecker

@@ -74,7 +74,7 @@ func (s *simulation) startClients(ctx, sharing context.Context) {
 		start(i, func(c *client) { c.runStreamsMember(ctx) })
 	}
 	for p := range int32(transactors) {
-		start(p, func(c *client) { c.transact(s.ctx, ctx) })
+		start(p, func(c *client) { c.transact(ctx, s) })
 	}
 	start(0, func(c *client) { c.keepTable(ctx) })
 	for p := range int32(partitions) {

@@ -59,11 +59,12 @@ var faults = []fault{
 	{"delete records", 2, (*injection).deleteRecords},
 }
 
-func (s *simulation) maybeFault() {
-	if upTo(s.rng, faultEvery) >= tick {
+// maybeFault is called at every tick, and injects one of the faults at an average interval.
+func (s *simulation) maybeFault(from []fault, every time.Duration) {
+	if upTo(s.rng, every) >= tick {
 		return
 	}
-	f, b := s.draw(faults)
+	f, b := s.draw(from)
 	s.inject(f.name, f, b)
 }
 
@@ -222,7 +223,7 @@ func (b *injection) reassign() bool {
 		replicas = b.drawReplicas()
 	}
 	p := topic.Partition{Topic: topicName, Partition: b.partition}
-	if b.rng.IntN(4) == 0 {
+	if b.rng.IntN(4) == 0 && !b.plan.focused {
 		p = topic.Partition{Topic: tableTopic}
 	}
 	if replicas != nil {

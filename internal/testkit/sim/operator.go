@@ -11,21 +11,30 @@ import (
 )
 
 // createTopics creates the clients' topics, configures the share group, and looks up each kind of coordinator so that the
-// internal topics are created.
+// internal topics are created. A focused plan needs neither the compacted topic nor the share group.
 func (s *simulation) createTopics(replicas int16) bool {
 	at := s.nodes[0]
-	return s.operate("creating the topics", at, createRequest(
-		kmsg.CreateTopicsRequestTopic{Topic: topicName, NumPartitions: partitions, ReplicationFactor: replicas, Configs: s.plan.tier.topicConfigs()},
-		kmsg.CreateTopicsRequestTopic{Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: replicas, Configs: s.plan.tier.topicConfigs()},
-		kmsg.CreateTopicsRequestTopic{Topic: tableTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: tableConfigs()},
-		kmsg.CreateTopicsRequestTopic{Topic: deadLetterTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: []kmsg.CreateTopicsRequestTopicConfig{
-			{Name: "errors.deadletterqueue.group.enable", Value: new("true")},
-		}},
-	)) &&
-		s.operate("configuring the share group", at, s.plan.shareGroupConfigs()) &&
-		s.operate("finding a share coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorType: 2, CoordinatorKeys: []string{shareGroupName + ":AAAAAAAAAAAAAAAAAAAAAQ:0"}}) &&
+	topics := []kmsg.CreateTopicsRequestTopic{
+		{Topic: topicName, NumPartitions: partitions, ReplicationFactor: replicas, Configs: s.plan.tier.topicConfigs()},
+		{Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: replicas, Configs: s.plan.tier.topicConfigs()},
+	}
+	if !s.plan.focused {
+		topics = append(topics, []kmsg.CreateTopicsRequestTopic{
+			{Topic: tableTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: tableConfigs()},
+			{Topic: deadLetterTopic, NumPartitions: 1, ReplicationFactor: replicas, Configs: []kmsg.CreateTopicsRequestTopicConfig{
+				{Name: "errors.deadletterqueue.group.enable", Value: new("true")},
+			}},
+		}...)
+	}
+	return s.operate("creating the topics", at, createRequest(topics...)) &&
+		(s.plan.focused || s.prepareShareGroup(at)) &&
 		s.operate("finding a group coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{groupName}}) &&
 		s.operate("finding a transaction coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"x0"}})
+}
+
+func (s *simulation) prepareShareGroup(at *node) bool {
+	return s.operate("configuring the share group", at, s.plan.shareGroupConfigs()) &&
+		s.operate("finding a share coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorType: 2, CoordinatorKeys: []string{shareGroupName + ":AAAAAAAAAAAAAAAAAAAAAQ:0"}})
 }
 
 func createRequest(topics ...kmsg.CreateTopicsRequestTopic) *kmsg.CreateTopicsRequest {

@@ -15,6 +15,7 @@ const (
 
 // A plan holds the choices that a seed makes before a run begins.
 type plan struct {
+	focused  bool // see Options.Focused
 	grows    bool // the cluster begins as a single node
 	flush    bool // flush.messages=1, so that all nodes may lose power at once
 	degrades bool // one node's disk is degraded until the clients are served without it

@@ -41,7 +41,7 @@ type Result struct {
 	Shares                int // confirmed acceptances and rejections of share consumers
 	DeadLetters           int
 	Tasks                 int // active tasks that streams members have received
-	Uploads, RemoteReads  int // segments; responses with records from the store
+	Tier                  TierCounts
 	Virtual               time.Duration
 	Recovered             time.Duration // from the last fault until every partition had accepted a record
 	Degraded              time.Duration // from the degradation of a node until everything was served again
@@ -52,7 +52,8 @@ type Result struct {
 
 // Options change what a seed would choose.
 type Options struct {
-	Tiered bool // use tiered storage
+	Tiered  bool // use tiered storage
+	Focused bool // use tiered storage, and only the clients and phases that concern it (focused.go)
 }
 
 // A simulation is one run. Only the goroutine of Run uses its fields, unless a comment says otherwise.
@@ -74,6 +75,9 @@ type simulation struct {
 	expiring expiringLedger
 	reads    committedReads
 	tier     tierChecker
+
+	// leadersKnown is closed when a focused run is healthy after its last fault.
+	leadersKnown chan struct{}
 
 	probeRounds int64 // how many times probes were started
 
@@ -107,6 +111,9 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	s.ctx, end = context.WithCancel(context.Background())
 	began := time.Now()
 	s.plan, s.clients = drawPlan(s.rng), s.network.AddHost("clients")
+	if o.Focused {
+		s.plan.focus()
+	}
 	s.checker = newChecker(s.plan.lagMax, history)
 	if s.plan.tier = drawTierPlan(seed, o); s.plan.tier.enabled {
 		s.prepareTier()
@@ -114,7 +121,11 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	history.Info("PLAN", "seed", seed, "plan", fmt.Sprintf("%+v", s.plan))
 	s.faults["seeds with "+s.plan.timeouts()]++
 	r := Result{Faults: s.faults, Outages: map[string]time.Duration{}}
-	s.run(&r)
+	if s.plan.focused {
+		s.runFocused(&r)
+	} else {
+		s.run(&r)
+	}
 	if raised := s.alarms.raised.Load(); raised > 0 {
 		s.faults["seeds with false alarms"], s.faults["false alarm"] = 1, int(raised)
 	}
@@ -126,7 +137,7 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	r.Commits, r.Transactions = s.checker.commits.Load(), s.checker.transactions.Load()
 	r.Shares, r.Tasks = s.checker.shares.confirmations(), s.checker.tasks.granted()
 	if s.plan.tier.enabled {
-		r.Uploads, r.RemoteReads = s.bucket.uploaded(), int(s.reads.remote.Load())
+		r.Tier = s.tierCounts()
 	}
 	end()
 	for _, n := range s.nodes {
@@ -193,16 +204,12 @@ func (s *simulation) run(r *Result) {
 	if !ok || s.plan.repairs && !s.repair() || s.plan.absence && !s.absence() {
 		return
 	}
-	s.alarms.enabled.Store(true)
-	for until := time.Now().Add(faultPhase); time.Now().Before(until) && s.checker.firstViolation() == nil; s.step() {
-		s.maybeFault()
-		s.maybeTierFault()
-	}
-	s.alarms.enabled.Store(false)
-	s.heal()
-	healed := time.Now()
-	s.await("service after the last fault", serviceTimeout, func() error { return s.checker.servedSince(healed) })
-	r.Recovered = time.Since(healed)
+	r.Recovered = s.overlapFaults(faultPhase, func() {
+		s.maybeFault(faults, faultEvery)
+		if s.plan.tier.enabled {
+			s.maybeFault(tierFaults, 2*faultEvery)
+		}
+	})
 	stop()
 	if s.await("recovery after the last fault", recoveryTimeout, s.settled) {
 		s.auditTier()
@@ -213,6 +220,20 @@ func (s *simulation) run(r *Result) {
 		stopSharing()
 		s.emptyBucket()
 	}
+}
+
+// overlapFaults calls inject at every tick for a time, and then ends all faults. It returns how long it took after that
+// until every partition had accepted a record.
+func (s *simulation) overlapFaults(phase time.Duration, inject func()) time.Duration {
+	s.alarms.enabled.Store(true)
+	for until := time.Now().Add(phase); time.Now().Before(until) && s.checker.firstViolation() == nil; s.step() {
+		inject()
+	}
+	s.alarms.enabled.Store(false)
+	s.heal()
+	healed := time.Now()
+	s.await("service after the last fault", serviceTimeout, func() error { return s.checker.servedSince(healed) })
+	return time.Since(healed)
 }
 
 // heal ends all faults.

@@ -22,10 +22,17 @@ var (
 	seeds       = flag.Uint64("seeds", 16, "number of seeds")
 	history     = flag.Bool("history", false, "print the faults and broker logs of each failed run")
 	tiered      = flag.Bool("tiered", false, "use tiered storage in all seeds")
+	focused     = flag.Bool("focused", false, "use tiered storage in all seeds, and only the clients and phases that concern it")
 	maxFailures = flag.Int("failures", 1, "number of failed seeds after which to stop")
 )
 
-func TestSeeds(t *testing.T) {
+func TestSeeds(t *testing.T) { testSeeds(t, flagOptions()) }
+
+func TestFocusedSeeds(t *testing.T) { testSeeds(t, Options{Focused: true}) }
+
+func flagOptions() Options { return Options{Tiered: *tiered, Focused: *focused} }
+
+func testSeeds(t *testing.T, o Options) {
 	defer tuneCollector()()
 	count := *seeds
 	if testing.Short() {
@@ -38,12 +45,12 @@ func TestSeeds(t *testing.T) {
 		if *history {
 			to = &lines
 		}
-		r := runSeed(t, seed, to)
+		r := runSeed(t, seed, o, to)
 		if sum.add(r); r.Violation != "" {
 			t.Errorf("seed %d: %v\n%s", seed, r.Violation, &lines)
 		}
 	}
-	sum.report(t)
+	sum.report(t, o)
 }
 
 // tuneCollector makes the garbage collector run rarely, until restore is called. The ballast is never touched. It keeps
@@ -57,12 +64,12 @@ func tuneCollector() (restore func()) {
 }
 
 // runSeed runs one seed in a bubble of its own. history may be nil.
-func runSeed(t *testing.T, seed uint64, history io.Writer) (r Result) {
+func runSeed(t *testing.T, seed uint64, o Options, history io.Writer) (r Result) {
 	handler := slog.DiscardHandler
 	if history != nil {
 		handler = slog.NewTextHandler(history, nil)
 	}
-	bubble.Test(t, func(*testing.T) { r = Run(seed, Options{Tiered: *tiered}, slog.New(handler)) })
+	bubble.Test(t, func(*testing.T) { r = Run(seed, o, slog.New(handler)) })
 	return r
 }
 
@@ -87,8 +94,7 @@ func (s *totals) add(r Result) {
 	s.Shares += r.Shares
 	s.DeadLetters += r.DeadLetters
 	s.Tasks += r.Tasks
-	s.Uploads += r.Uploads
-	s.RemoteReads += r.RemoteReads
+	s.Tier.add(r.Tier)
 	s.Virtual += r.Virtual
 	s.Recovered, s.Degraded = max(s.Recovered, r.Recovered), max(s.Degraded, r.Degraded)
 	for name, n := range r.Faults {
@@ -103,25 +109,28 @@ func (s *totals) progress() string {
 	return fmt.Sprintf("%d seeds finished in %v, %d failed", s.finished, time.Since(s.began).Round(time.Second), s.failed)
 }
 
-func (s *totals) report(t *testing.T) {
+func (s *totals) report(t *testing.T, o Options) {
 	var b strings.Builder
 	fmt.Fprintln(&b, "faults:")
 	for _, name := range slices.Sorted(maps.Keys(s.Faults)) {
 		fmt.Fprintf(&b, "%10d  %s\n", s.Faults[name], name)
 	}
-	fmt.Fprintln(&b, "longest time without service after a single fault:")
-	for _, name := range slices.Sorted(maps.Keys(s.Outages)) {
-		fmt.Fprintf(&b, "%10v  %s\n", s.Outages[name].Round(time.Millisecond), name)
+	if !o.Focused {
+		fmt.Fprintln(&b, "longest time without service after a single fault:")
+		for _, name := range slices.Sorted(maps.Keys(s.Outages)) {
+			fmt.Fprintf(&b, "%10v  %s\n", s.Outages[name].Round(time.Millisecond), name)
+		}
+		fmt.Fprintf(&b, "all clients were served within %v after a disk was degraded\n", s.Degraded)
+		fmt.Fprintf(&b, "%d commits, %d records acknowledged by share consumers, %d dead letters, %d streams tasks assigned\n", s.Commits, s.Shares, s.DeadLetters, s.Tasks)
 	}
-	fmt.Fprintf(&b, "all clients were served within %v after a disk was degraded, and all partitions within %v after the last fault\n", s.Degraded, s.Recovered)
-	fmt.Fprintf(&b, "%v of virtual time, %d records acknowledged, %d commits, %d transactions\n", s.Virtual.Round(time.Second), s.Acknowledged, s.Commits, s.Transactions)
-	fmt.Fprintf(&b, "%d records acknowledged by share consumers, %d dead letters, %d streams tasks assigned\n", s.Shares, s.DeadLetters, s.Tasks)
-	fmt.Fprintf(&b, "%d segments uploaded, %d responses with remote records\n", s.Uploads, s.RemoteReads)
+	fmt.Fprintf(&b, "all partitions were served within %v after the last fault\n", s.Recovered)
+	fmt.Fprintf(&b, "%v of virtual time, %d records acknowledged, %d transactions committed\n", s.Virtual.Round(time.Second), s.Acknowledged, s.Transactions)
+	fmt.Fprintf(&b, "with tiered storage:\n%v", s.Tier)
 	fmt.Fprintf(t.Output(), "%s%s\n", &b, s.progress())
-	if s.Commits == 0 || s.Transactions == 0 || s.Shares == 0 || s.DeadLetters == 0 || s.Tasks == 0 {
+	if s.Transactions == 0 || !o.Focused && (s.Commits == 0 || s.Shares == 0 || s.DeadLetters == 0 || s.Tasks == 0) {
 		t.Error("no offset commit, transaction, share acknowledgement, dead letter or streams task was verified")
 	}
-	if s.Faults[tieredSeed] > 0 && (s.Uploads == 0 || s.RemoteReads == 0) {
+	if s.Faults[tieredSeed] > 0 && (s.Tier.Uploads == 0 || s.Tier.RemoteReads == 0) {
 		t.Error("no segment was uploaded, or no remote record was read")
 	}
 }

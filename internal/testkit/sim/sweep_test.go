@@ -79,7 +79,7 @@ func TestSweep(t *testing.T) {
 			fmt.Fprintln(t.Output(), sum.progress())
 		}
 	}
-	sum.report(t)
+	sum.report(t, flagOptions())
 }
 
 // work is the main loop of a worker process. It writes the results to standard output, and the history to standard
@@ -96,7 +96,7 @@ func work(t *testing.T) {
 			debug.SetTraceback("all")
 			panic("the seed hangs")
 		})
-		result, err := json.Marshal(runSeed(t, seed, os.Stderr))
+		result, err := json.Marshal(runSeed(t, seed, flagOptions(), os.Stderr))
 		if watchdog.Stop(); err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +167,7 @@ func (w *worker) start() error {
 		return err
 	}
 	defer output.Close()
-	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", fmt.Sprint("-tiered=", *tiered))
+	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", fmt.Sprint("-tiered=", *tiered), fmt.Sprint("-focused=", *focused))
 	process.Env, process.Stderr = append(os.Environ(), "GOMAXPROCS=1"), output
 	seeds, errIn := process.StdinPipe()
 	results, errOut := process.StdoutPipe()

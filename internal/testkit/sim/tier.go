@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	// One in tieredSeeds seeds uses tiered storage, unless Options.Tiered is set.
+	// One in tieredSeeds seeds uses tiered storage, unless Options.Tiered or Options.Focused is set.
 	tieredSeeds = 5
 
 	// tieredSeed is the name under which Result.Faults counts those seeds.
@@ -43,7 +43,7 @@ type tierPlan struct {
 // drawTierPlan has a random stream of its own, so that it does not change the seeds without tiered storage.
 func drawTierPlan(seed uint64, o Options) tierPlan {
 	rng := rand.New(rand.NewPCG(seed, 1))
-	if seed%tieredSeeds != 0 && !o.Tiered {
+	if seed%tieredSeeds != 0 && !o.Tiered && !o.Focused {
 		return tierPlan{}
 	}
 	return tierPlan{
@@ -102,13 +102,6 @@ var tierFaults = append([]fault{
 	{"reassign a tiered partition", 5, (*injection).reassignTiered},
 	{"delete a tiered topic", 1, func(b *injection) bool { return b.sendAdmin(deleteRequest(expiringTopic)) }},
 }, storeFaults...)
-
-func (s *simulation) maybeTierFault() {
-	if s.plan.tier.enabled && upTo(s.rng, 2*faultEvery) < tick {
-		f, b := s.draw(tierFaults)
-		s.inject(f.name, f, b)
-	}
-}
 
 // reassignTiered moves a partition of txnTopic or expiringTopic to three random nodes.
 func (b *injection) reassignTiered() bool {

@@ -12,6 +12,7 @@ import (
 type tierChecker struct {
 	starts     map[*commitlog.Log]int64 // the log start of each open log at the last tick
 	partitions map[partitionID]*tierLedger
+	counts     TierCounts
 }
 
 // A partitionID tells the partitions of a recreated topic apart.
@@ -24,6 +25,9 @@ type partitionID struct {
 type tierLedger struct {
 	highestStart int64 // of any replica
 	agreedStart  int64 // a log start that all replicas have had at the same time
+
+	leader   int32   // the last one, or 0 before the first
+	replicas []int32 // the last assignment without a reassignment in progress
 
 	// The bucket had the offsets in [storedFrom,storedTo) when it had lost this many segments.
 	storedFrom, storedTo int64
@@ -46,6 +50,7 @@ func (s *simulation) checkTier() {
 			if s.tier.partitions[id] == nil {
 				s.tier.partitions[id] = new(tierLedger)
 			}
+			s.tier.counts.countChanges(s.tier.partitions[id], state)
 			all := replicasOfTopic(s.nodes, p, t.ID)
 			if err := s.checkTiered(p, id, all, state.Replicas); err != nil {
 				s.checker.violate("%v: %v; %v", p, err, all)
@@ -73,6 +78,7 @@ func (s *simulation) checkTiered(p topic.Partition, id partitionID, all []liveRe
 			continue
 		}
 		l.highestStart = start
+		s.tier.counts.LogStartMoves++
 		switch p.Topic {
 		case txnTopic:
 			return fmt.Errorf("node %d has raised its log start to %d, although no record was deleted", r.node, start)

@@ -20,7 +20,8 @@ import (
 // committedReads are the responses that read_committed consumers of txnTopic have received. They are safe for concurrent
 // use.
 type committedReads struct {
-	remote atomic.Int64 // responses of any topic with records that the node did not have on its disk
+	remote        atomic.Int64 // responses of any topic with records that the node did not have on its disk
+	remoteAborted atomic.Int64 // those of them that listed an aborted transaction
 
 	mu   sync.Mutex
 	list []committedRead
@@ -80,6 +81,9 @@ func (c *client) reread(ctx context.Context, s *simulation, p topic.Partition) {
 	}
 	if offset < before.LocalStart() {
 		s.reads.remote.Add(1)
+		if len(got.AbortedTransactions) > 0 {
+			s.reads.remoteAborted.Add(1)
+		}
 	}
 	if p.Topic == topicName {
 		s.checker.read(p.Partition, wholeBatches(got.RecordBatches))

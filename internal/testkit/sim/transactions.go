@@ -23,6 +23,7 @@ const (
 // commits that number as the group's offset for one partition.
 type transactor struct {
 	*client
+	s         *simulation
 	id        string
 	producer  record.Producer
 	number    int64
@@ -30,8 +31,8 @@ type transactor struct {
 }
 
 // transact runs transactions until busy ends. Then it compares what consumers can read with what was acknowledged.
-func (c *client) transact(ctx, busy context.Context) {
-	x := &transactor{client: c, id: fmt.Sprint("x", c.partition), committed: map[int64]bool{}}
+func (c *client) transact(busy context.Context, s *simulation) {
+	ctx, x := s.ctx, &transactor{client: c, s: s, id: fmt.Sprint("x", c.partition), committed: map[int64]bool{}}
 	for x.init(ctx) && busy.Err() == nil {
 		for busy.Err() == nil && x.runOne(ctx) {
 			time.Sleep(upTo(c.rng, 2*produceInterval))
@@ -63,7 +64,7 @@ func (x *transactor) runOne(ctx context.Context) bool {
 			return false
 		}
 	}
-	if !x.write(ctx, tableTopic, 0, fmt.Append(nil, x.id, "-", x.number), value) {
+	if !x.s.plan.focused && !x.write(ctx, tableTopic, 0, fmt.Append(nil, x.id, "-", x.number), value) {
 		return false
 	}
 	_, ok := retry(ctx, x.client, &kmsg.TxnOffsetCommitRequest{
@@ -79,6 +80,9 @@ func (x *transactor) runOne(ctx context.Context) bool {
 		x.committed[x.number] = ok
 	}
 	if ok {
+		if !end.Commit {
+			x.checker.aborts.Add(1)
+		}
 		x.producer.Epoch = resp.ProducerEpoch
 		x.checker.recordServed(&x.checker.transactionServed, began)
 	}
@@ -95,7 +99,10 @@ func (x *transactor) write(ctx context.Context, name string, partition int32, ke
 func produceCode(r *kmsg.ProduceResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode }
 
 func (x *transactor) audit(ctx context.Context) {
-	time.Sleep(faultMax) // until all nodes know the leaders
+	select { // until all nodes know the leaders
+	case <-x.s.leadersKnown:
+	case <-time.After(faultMax):
+	}
 	seen, last := x.read(ctx, 0), int64(-1)
 	for _, n := range seen {
 		if _, requested := x.committed[n]; !requested || n <= last {
