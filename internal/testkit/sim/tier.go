@@ -32,6 +32,7 @@ type tierPlan struct {
 	enabled bool
 
 	segmentBytes   int
+	segmentAge     time.Duration
 	localRetention time.Duration
 	chunkBytes     int
 	compression    bool
@@ -46,10 +47,15 @@ func drawTierPlan(seed uint64, o Options) tierPlan {
 	if seed%tieredSeeds != 0 && !o.Tiered && !o.Focused {
 		return tierPlan{}
 	}
+	retentions, segmentAge := []time.Duration{time.Millisecond, time.Second, 4 * time.Second}, 4*time.Second
+	if o.Focused { // the run is short, and most of its records should leave the disks during it
+		retentions, segmentAge = []time.Duration{time.Millisecond, time.Millisecond, time.Second}, 2*time.Second
+	}
 	return tierPlan{
 		enabled:        true,
+		segmentAge:     segmentAge,
 		segmentBytes:   pick(rng, []int{2000, 4000, 8000}),
-		localRetention: pick(rng, []time.Duration{time.Millisecond, time.Second, 4 * time.Second}),
+		localRetention: pick(rng, retentions),
 		chunkBytes:     pick(rng, []int{700, 3000, 1 << 16}),
 		compression:    rng.IntN(8) == 0,
 		lastTiered:     rng.IntN(2) == 0,
@@ -84,7 +90,7 @@ func (p tierPlan) topicConfigs() []kmsg.CreateTopicsRequestTopicConfig {
 	return []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: "remote.storage.enable", Value: new("true")},
 		{Name: "internal.segment.bytes", Value: new(fmt.Sprint(p.segmentBytes))},
-		{Name: "segment.ms", Value: new("4000")},
+		{Name: "segment.ms", Value: new(fmt.Sprint(p.segmentAge.Milliseconds()))},
 		{Name: "local.retention.ms", Value: new(fmt.Sprint(p.localRetention.Milliseconds()))},
 		{Name: "file.delete.delay.ms", Value: new("1000")},
 	}

@@ -34,9 +34,14 @@ type committedRead struct {
 	offsets         []int64
 }
 
+// rereaders is the number of clients that read old offsets. Each one stalls while it waits for a node that has a fault.
+const rereaders = 3
+
 func (s *simulation) startTierClients(ctx context.Context) {
 	s.startClient(0, func(c *client) { c.feedExpiring(ctx, s) })
-	s.startClient(0, func(c *client) { c.rereadHistory(ctx, s) })
+	for range rereaders {
+		s.startClient(0, func(c *client) { c.rereadHistory(ctx, s) })
+	}
 }
 
 // rereadHistory fetches old offsets of the main topic and of txnTopic from every node in turn.
@@ -51,7 +56,8 @@ func (c *client) rereadHistory(ctx context.Context, s *simulation) {
 	}
 }
 
-// reread fetches a random offset that the current node's replica must have in one of the tiers.
+// reread fetches a random offset that the current node's replica must have in one of the tiers, usually in the
+// remote one.
 func (c *client) reread(ctx context.Context, s *simulation, p topic.Partition) {
 	n := s.nodes[c.at]
 	log := n.currentLog(p)
@@ -62,7 +68,11 @@ func (c *client) reread(ctx context.Context, s *simulation, p topic.Partition) {
 	if before.LastStable <= before.LogStart {
 		return
 	}
-	offset := before.LogStart + c.rng.Int64N(before.LastStable-before.LogStart)
+	end := before.LastStable
+	if local := before.LocalStart(); local > before.LogStart && c.rng.IntN(4) > 0 {
+		end = min(end, local)
+	}
+	offset := before.LogStart + c.rng.Int64N(end-before.LogStart)
 	req := fetchRequest(p.Topic, p.Partition, offset, pick(c.rng, []int32{1, 1000, 1 << 20}))
 	req.IsolationLevel = 1
 	resp, err := c.nodes[c.at].Request(ctx, req, 12)
