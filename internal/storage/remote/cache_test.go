@@ -186,22 +186,48 @@ func (blankStore) Get(_ context.Context, key string, _, length int64) (io.ReadCl
 	return io.NopCloser(io.LimitReader(blankReader{}, length)), nil
 }
 
-// In virtual time only the latency counts. BenchmarkColdRead also includes the CPU.
+// blankSegments returns a partition of count segments for a blankStore.
+func blankSegments(partition int32, count int, size int64) (segments []Segment) {
+	for n := range count {
+		seg, _, _ := sample(n, 0)
+		seg.Index, seg.Size = partition, size
+		segments = append(segments, *seg)
+	}
+	return segments
+}
+
+// In virtual time only the latency counts. BenchmarkColdRead also includes the CPU. A consumer that has just reached the
+// end of its partition does not slow down the next one.
 func TestReadAheadKeepsUpWithParallelRequests(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const count, size, parallel, latency = 16, 64 << 20, 16, 30 * time.Millisecond
 		s := open(t, distantStore{blankStore{}, latency}, Options{Layout: Local})
-		var segments []Segment
-		for n := range count {
-			seg, _, _ := sample(n, 0)
-			seg.Size = size
-			segments = append(segments, *seg)
+		for partition := range int32(3) {
+			start, before := time.Now(), s.Stats().DownloadedBytes
+			consume(t, s, blankSegments(partition, count, size), 1<<20, func() {})
+			ratio := (count * size / requestSize / parallel * latency).Seconds() / time.Since(start).Seconds()
+			if t.Logf("%.2fx", ratio); ratio < 0.8 || s.Stats().DownloadedBytes-before != count*size {
+				t.Errorf("consumer %d: %.2f times the speed of %d parallel requests; %+v", partition, ratio, parallel, s.Stats())
+			}
 		}
-		start := time.Now()
-		consume(t, s, segments, 1<<20, func() {})
-		ratio := (count * size / requestSize / parallel * latency).Seconds() / time.Since(start).Seconds()
-		if t.Logf("%.2fx", ratio); ratio < 0.8 || s.Stats().DownloadedBytes != count*size {
-			t.Errorf("%.2f times the speed of %d parallel requests; %+v", ratio, parallel, s.Stats())
+	})
+}
+
+// Consumers that join one after the other share the read-ahead. Only blocks that the first ones have requested before
+// their share shrank can be evicted unread.
+func TestConcurrentReadersShareTheReadAhead(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		const readers, count, size = 12, 4, 64 << 20
+		s := open(t, distantStore{blankStore{}, 30 * time.Millisecond}, Options{Layout: Local})
+		var reading sync.WaitGroup
+		for partition := range int32(readers) {
+			reading.Go(func() {
+				consume(t, s, blankSegments(partition, count, size), 1<<20, func() { time.Sleep(20 * time.Millisecond) })
+			})
+			time.Sleep(300 * time.Millisecond)
+		}
+		if reading.Wait(); s.Stats().DownloadedBytes > readers*count*size+DefaultCacheSize/3 {
+			t.Errorf("downloaded %d bytes of %d", s.Stats().DownloadedBytes, int64(readers*count*size))
 		}
 	})
 }

@@ -28,8 +28,7 @@ func (s *Storage) ReadAhead(seg *Segment, from, to int64, following iter.Seq[Seg
 	if s.options.ReadAhead < 0 || from < 0 || to <= from {
 		return
 	}
-	wanted, readers := s.readers.advance(seg, from, to, time.Now())
-	distance := min(wanted, s.options.ReadAhead, s.options.CacheSize/3/int64(readers))
+	distance := s.readers.advance(seg, from, to, s.options.ReadAhead, s.options.CacheSize/3, time.Now())
 	// A long distance advances in steps of whole requests.
 	step := int64(1)
 	if distance >= 2*requestSize {
@@ -50,6 +49,7 @@ func (s *Storage) ReadAhead(seg *Segment, from, to int64, following iter.Seq[Seg
 			return
 		}
 	}
+	s.readers.release(seg, to, distance) // the remote segments end before the distance does
 }
 
 // readAhead starts the downloads that reads of the bytes [from, to) need. It returns false if a limit was reached.
@@ -105,6 +105,7 @@ type sequentialReaders struct {
 	mu          sync.Mutex
 	byPartition map[Partition][]sequentialReader // the most recent one is last
 	count       int
+	reserved    int64 // the sum of their distances
 	swept       time.Time
 }
 
@@ -113,6 +114,7 @@ type sequentialReader struct {
 	from, to   int64 // the last read
 	nextOffset int64 // after the segment if the last read reached its end, otherwise -1
 	bytes      int64 // read in sequence
+	distance   int64 // how far its downloads reach past to
 	seen       time.Time
 }
 
@@ -124,8 +126,9 @@ func (r *sequentialReader) continuesWith(seg *Segment, from int64) bool {
 	return seg.Start <= r.nextOffset && r.nextOffset <= seg.End
 }
 
-// advance records a read. It returns how far to read ahead, and the number of recent readers.
-func (r *sequentialReaders) advance(seg *Segment, from, to int64, now time.Time) (distance int64, readers int) {
+// advance records a read, and returns how far to read ahead, which is at most limit. A reader may use an equal share of
+// the budget, or all that the other readers have not reserved.
+func (r *sequentialReaders) advance(seg *Segment, from, to, limit, budget int64, now time.Time) (distance int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byPartition == nil || now.Sub(r.swept) > readerLifetime {
@@ -143,27 +146,49 @@ func (r *sequentialReaders) advance(seg *Segment, from, to int64, now time.Time)
 			next.bytes = max(0, to-max(from, list[i].to))
 		}
 		next.bytes += list[i].bytes
+		r.reserved -= list[i].distance
 		distance, list = 16*next.bytes, slices.Delete(list, i, i+1)
 	case len(list) == readersPerPartition:
+		r.reserved -= list[0].distance
 		list = slices.Delete(list, 0, 1)
 	case r.count == maxReaders:
-		return 0, r.count
+		return 0
 	default:
 		r.count++
 	}
+	next.distance = min(distance, limit, max(budget/int64(r.count), budget-r.reserved))
+	r.reserved += next.distance
 	r.byPartition[seg.Partition] = append(list, next)
-	return distance, r.count
+	return next.distance
+}
+
+// release returns an unused part of its distance to the budget, for the reader whose last read ended at to.
+func (r *sequentialReaders) release(seg *Segment, to, unused int64) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	list := r.byPartition[seg.Partition]
+	for i, reader := range slices.Backward(list) {
+		if reader.segment == seg.ID && reader.to == to {
+			unused = min(unused, reader.distance)
+			list[i].distance -= unused
+			r.reserved -= unused
+			return
+		}
+	}
 }
 
 // sweep forgets the readers that have stopped.
 func (r *sequentialReaders) sweep(now time.Time) {
 	old := r.byPartition
-	r.byPartition, r.count, r.swept = map[Partition][]sequentialReader{}, 0, now
+	r.byPartition, r.count, r.reserved, r.swept = map[Partition][]sequentialReader{}, 0, 0, now
 	for p, list := range old {
 		list = slices.DeleteFunc(list, func(reader sequentialReader) bool { return now.Sub(reader.seen) > readerLifetime })
 		if len(list) > 0 {
 			r.byPartition[p] = list
 			r.count += len(list)
+		}
+		for _, reader := range list {
+			r.reserved += reader.distance
 		}
 	}
 }
