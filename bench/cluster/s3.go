@@ -3,6 +3,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/xml"
 	"errors"
 	"flag"
@@ -113,4 +114,34 @@ func (c *cluster) downloadLogs() float64 {
 	close(requests)
 	workers.Wait()
 	return float64(total) / 1e6 / time.Since(began).Seconds()
+}
+
+// putObject stores an object in the stand-in.
+func (c *cluster) putObject(key string, data []byte) {
+	c.must(c.requestObject(http.MethodPut, key, bytes.NewReader(data), nil))
+}
+
+// getObject fills buffer with the start of an object.
+func (c *cluster) getObject(key string, buffer []byte) {
+	c.must(c.requestObject(http.MethodGet, key, nil, buffer))
+}
+
+func (c *cluster) requestObject(method, key string, body io.Reader, buffer []byte) error {
+	req, err := http.NewRequest(method, "http://"+address(s3Node)+"/"+bucket+"/"+key, body)
+	if err != nil {
+		return err
+	}
+	if len(buffer) > 0 {
+		req.Header.Set("Range", fmt.Sprintf("bytes=0-%d", len(buffer)-1))
+	}
+	resp, err := http.DefaultClient.Do(req)
+	if err != nil {
+		return err
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode/100 != 2 {
+		return fmt.Errorf("%s %s: %s", method, req.URL, resp.Status)
+	}
+	_, err = io.ReadFull(resp.Body, buffer)
+	return err
 }

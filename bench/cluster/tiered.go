@@ -18,7 +18,7 @@ import (
 var (
 	tierMB     = flag.Int("tier.mb", 400, "megabytes of remote data that -what tierfolder, tiers3 and tierlatency read; at least 300, to exceed the cache")
 	tierRounds = flag.Int("tier.rounds", 6, "rounds of the measurements of tiered storage, of which the first third is a warm-up")
-	tierTime   = flag.Duration("tier.time", 1500*time.Millisecond, "the length of each of the three phases of a round of -what tierlatency")
+	tierTime   = flag.Duration("tier.time", 1500*time.Millisecond, "the length of each phase of a round of -what tierlatency")
 )
 
 const (
@@ -119,7 +119,9 @@ func tierS3(c *cluster) {
 }
 
 // tierLatency measures small produce requests while another producer writes 20 MB/s. In turns, that producer's topic is
-// local; it is local and a consumer reads 50 MB/s of local data; and it is tiered and the consumer reads cold data.
+// local; it is local and a consumer reads 50 MB/s of local data; and it is tiered and the consumer reads cold data. The last
+// phase is the floor for a store on the same machine: the broker uses only local data, and the benchmark sends the store the
+// traffic of the tiered phase.
 func tierLatency(c *cluster) {
 	c.fillTier(tierSegment, tierBatch, tierBatches())
 	c.createTiered("uploaded", 8<<20)
@@ -133,6 +135,7 @@ func tierLatency(c *cluster) {
 		{name: "without tiering", written: "kept"},
 		{name: "with local reads", written: "kept", read: "local", end: 500},
 		{name: "with uploads and cold reads", written: "uploaded", read: "t", end: int64(tierBatches())},
+		{name: "with local reads and a busy store", written: "kept", read: "local", end: 500, busyStore: true},
 	}
 	for round := range *tierRounds {
 		c.endTurn()
@@ -152,12 +155,14 @@ func tierLatency(c *cluster) {
 	}
 	c.report("uploads and cold reads against no tiering", ratio, p99(2)/p99(0))
 	c.report("uploads and cold reads against local reads", ratio, p99(2)/p99(1))
+	c.report("uploads and cold reads against local reads and a busy store", ratio, p99(2)/p99(3))
 }
 
 // A latencyPhase is a background load, and the produce latencies that were measured under it.
 type latencyPhase struct {
 	name, written, read string
 	offset, end         int64 // of the consumer, which starts over at the end
+	busyStore           bool
 	latencies           []time.Duration
 }
 
@@ -178,6 +183,12 @@ func (p *latencyPhase) run(c *cluster) (latencies []time.Duration) {
 	every(5*time.Millisecond, func() { c.produce(producer, p.written, []int32{0}, large, -1) })
 	if p.read != "" {
 		every(20*time.Millisecond, func() { p.offset = c.copyRange(io.Discard, consumer, p.read, p.offset, p.offset+1) % p.end })
+	}
+	if p.busyStore {
+		object, part := make([]byte, 8<<20), make([]byte, 4<<20)
+		c.putObject("busy", object)
+		every(420*time.Millisecond, func() { c.putObject("busy", object) })
+		every(84*time.Millisecond, func() { c.getObject("busy", part) })
 	}
 	every(500*time.Microsecond, func() {
 		if began := time.Now(); len(c.produce(c.clients[1], "small", []int32{0}, small, -1)) == 0 {
