@@ -101,9 +101,10 @@ type table struct {
 var loadTable = sync.OnceValue(newTable)
 
 func newTable() *table {
-	docs := make(map[string][]string)
+	type doc struct{ ignored, text string }
+	docs := make(map[string]doc, strings.Count(docsText, "\n"))
 	for columns := range rows(docsText, 3) {
-		docs[columns[0]] = columns
+		docs[columns[0]] = doc{columns[1], columns[2]}
 	}
 	t := &table{byName: make(map[Scope]map[string]*Key), sorted: make(map[Scope][]*Key)}
 	for _, scope := range scopes {
@@ -112,7 +113,7 @@ func newTable() *table {
 	for columns := range rows(keysText, 9) {
 		k := newKey(columns)
 		if doc, ok := docs[k.Name]; ok {
-			k.Ignored, k.Doc = ignoreReason(doc[1]), doc[2]
+			k.Ignored, k.Doc = ignoreReason(doc.ignored), doc.text
 		}
 		t.byName[k.Scope][k.Name] = k
 		if !k.Old() {
@@ -125,16 +126,16 @@ func newTable() *table {
 	return t
 }
 
-// rows yields the columns of each line, skipping comments and the header line.
+// rows yields the columns of each line, skipping comments and the header line. It reuses the slice.
 func rows(text string, columns int) func(yield func([]string) bool) {
 	return func(yield func([]string) bool) {
-		heading := true
+		heading, row := true, make([]string, 0, columns)
 		for line := range strings.Lines(text) {
 			line = strings.TrimSuffix(line, "\n")
 			if strings.HasPrefix(line, "#") {
 				continue
 			}
-			row := strings.Split(line, "\t")
+			row = slices.AppendSeq(row[:0], strings.SplitSeq(line, "\t"))
 			if len(row) != columns {
 				panic(fmt.Sprintf("BUG: config table: want %d columns in %q", columns, line))
 			}
