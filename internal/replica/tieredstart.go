@@ -168,11 +168,15 @@ func (f *fetcher) checkLineage(w *followedPartition, r *commitlog.RemoteState) e
 	return err
 }
 
-// restartAfter empties the follower's log, which continues after the remote records.
+// restartAfter empties the follower's log, which continues after the remote records. The follower keeps its log start
+// offset if retention or DeleteRecords has raised it past the one that the leader had before the download.
 func (p *Partition) restartAfter(f *fetchState, r commitlog.RemoteState) error {
 	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
 		defer p.fetches.WakeAll()
 		m := p.topic.manager
+		if v.LogStart < r.End {
+			r.LogStart = max(r.LogStart, v.LogStart)
+		}
 		if err := m.o.Logs.RestartAfter(p.ID(), r); err != nil {
 			return err
 		}

@@ -201,6 +201,28 @@ func TestFollowerAvoidsDivergedSegment(t *testing.T) {
 	})
 }
 
+func TestFollowerKeepsItsHigherLogStart(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		f := newFollowerTier(t, 1)
+		f.segment(t, "0", "1", "2")
+		f.nodes[2].start()
+		log := f.wantJoined(t, time.Second, 0, 0)
+		wantError(t, log.IncrementLogStart(2), nil) // as retention does if the follower's clock is ahead
+		f.nodes[2].stop(t)
+		f.lead(0, 1, 1)
+		f.segment(t, "3", "4")
+		f.segment(t, "5")
+		f.upload(t, 5)
+
+		f.nodes[2].start()
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if o := f.nodes[2].log(0).Offsets(); o.LogStart != 2 || o.LocalStart() != 5 || o.End != 6 {
+			t.Errorf("got the log start %d, the local start %d and the end %d, want 2, 5 and 6", o.LogStart, o.LocalStart(), o.End)
+		}
+	})
+}
+
 func TestSlowStoreDelaysOnlyItsPartition(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFollowerTier(t, 2)

@@ -62,12 +62,8 @@ func (s *simulation) checkTier() {
 func (s *simulation) checkTiered(p topic.Partition, id partitionID, all []liveReplica, assigned []int32) error {
 	l := s.tier.partitions[id]
 	for _, r := range all {
-		o, before := r.log.Offsets(), s.tier.starts[r.log]
-		start := o.LogStart
-		// A follower that restarts after the remote records takes the leader's log start, as in Kafka. That undoes a
-		// DeleteRecords that timed out and reached only this replica.
-		restarted := p.Topic == topicName && !r.state.Leading && o.LocalStart() >= before && start >= l.agreedStart
-		if start < before && !restarted {
+		start, before := r.log.Offsets().LogStart, s.tier.starts[r.log]
+		if start < before {
 			return fmt.Errorf("the log start of node %d has moved back from %d to %d", r.node, before, start)
 		}
 		s.tier.starts[r.log] = start
