@@ -331,7 +331,7 @@ func (s *simulation) settled() error {
 			}
 		}
 	}
-	return nil
+	return s.tierSettled()
 }
 
 func (s *simulation) others(n *node) []*node {

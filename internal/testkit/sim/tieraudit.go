@@ -26,6 +26,31 @@ const (
 	endings
 )
 
+// tierSettled returns an error until all replicas of the tiered topics other than the main one have the same high
+// watermark, at their log end. A follower learns the high watermark later than the producer, and serves nothing above it.
+func (s *simulation) tierSettled() error {
+	if !s.plan.tier.enabled {
+		return nil
+	}
+	img, _ := s.metadata.image()
+	for _, name := range []string{txnTopic, expiringTopic} {
+		t := img.Topic(name)
+		if t == nil {
+			continue
+		}
+		for i := range t.Partitions {
+			p := topic.Partition{Topic: name, Partition: int32(i)}
+			all := replicasOfTopic(s.nodes, p, t.ID)
+			for _, r := range all {
+				if o := r.log.Offsets(); o.End != all[0].log.Offsets().End || o.HighWatermark != o.End {
+					return fmt.Errorf("%v: %v", p, all)
+				}
+			}
+		}
+	}
+	return nil
+}
+
 // auditTier reads every replica of the tiered partitions across both tiers. The cluster must have settled.
 func (s *simulation) auditTier() {
 	if !s.plan.tier.enabled {
@@ -47,7 +72,7 @@ func (s *simulation) auditTier() {
 				c := s.clientOf(r.node)
 				defer c.nodes[0].Close()
 				if err := c.readExpiring(s.ctx, s, t.ID, r); err != nil {
-					return fmt.Errorf("topic %s on node %d: %w", expiringTopic, r.node, err)
+					return fmt.Errorf("topic %s on node %d: %w; %v", expiringTopic, r.node, err, r)
 				}
 				return nil
 			})
