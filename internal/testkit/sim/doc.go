@@ -3,6 +3,7 @@
 //
 //	make sim COUNT=10000
 //	make sim COUNT=10000 TIERED=1
+//	make sim COUNT=10000 FOCUSED=1
 //	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
 //	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0
 //
@@ -24,7 +25,8 @@
 // Some seeds use tiered storage (tier.go) on an object store with faults of its own (bucket.go). They add a consumer of
 // old offsets (tierreads.go), a topic that expires and is recreated (expiring.go), a phase in which only the store
 // fails, and more invariants (tierchecker.go). At the end, every replica is read across both tiers, and all tiered
-// records are deleted, which must empty the store (tieraudit.go).
+// records are deleted, which must empty the store (tieraudit.go). A focused seed has only the clients and phases that
+// concern tiered storage (focused.go).
 //
 // At every tick, when all goroutines are blocked, the checker tests the invariants on all brokers (checker.go).
 //

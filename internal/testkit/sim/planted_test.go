@@ -51,7 +51,7 @@ var tierPlants = []planted.Fault{
 	{Name: "local aborts ignored in remote reads", Changes: [][3]string{{"../../tier/reader/aborted.go", "slices.Concat(search.list, local)", "slices.Concat(search.list, local[:0])"}}},
 	{Name: "remote aborts ignored", Changes: [][3]string{{"../../tier/reader/aborted.go", "if s.TxnIndexEmpty {", "if true {"}}},
 	{Name: "log start becomes the local start", Changes: [][3]string{{"../../tier/retention.go", "max(out.logStart, firstRemote)", "max(out.logStart, firstRemote, p.localStart)"}}},
-	{Name: "restarted follower forgets the log start", Changes: [][3]string{{"../../replica/tieredstart.go", "load.state.LogStart = start", "load.state.LogStart = 0"}}},
+	{Name: "restarted follower forgets the log start", Changes: [][3]string{{"../../replica/tieredstart.go", "r.LogStart = max(r.LogStart, v.LogStart)", "r.LogStart = 0"}}},
 	{Name: "retention by time too early", Changes: [][3]string{{"../../tier/retention.go", "newest(seg) > p.retentionMs", "newest(seg) > p.retentionMs/2"}}},
 	{Name: "retention by size too early", Changes: [][3]string{{"../../tier/retention.go", "out.bytes + p.pendingBytes - p.retentionBytes", "2*out.bytes + p.pendingBytes - p.retentionBytes"}}},
 	{Name: "abandoned uploads not swept", Changes: [][3]string{{"../../tier/retention.go", "return seg.EventTimestamp < p.abandonedBefore && seg.ID != p.uploading", "return false"}}},
@@ -61,7 +61,7 @@ var tierPlants = []planted.Fault{
 }
 
 func TestPlantedInTier(t *testing.T) {
-	planted.Find(t, tierPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=1000", "-tiered")
+	planted.Find(t, tierPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=1000", "-focused")
 }
 
 func TestPlanted(t *testing.T) {
