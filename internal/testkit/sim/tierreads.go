@@ -80,8 +80,9 @@ func (c *client) reread(ctx context.Context, s *simulation, p topic.Partition) {
 		return
 	}
 	got := &resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
-	if got.ErrorCode == kerr.OffsetOutOfRange.Code && n.currentLog(p) == log && offset >= s.checker.lowestKept(p) {
-		s.checker.violate("node %d reports offset %d of %v as out of range, although it has [%d,%d)", n.id, offset, p, log.Offsets().LogStart, before.LastStable)
+	after := log.Offsets() // a corrupt follower may have truncated its log meanwhile
+	if got.ErrorCode == kerr.OffsetOutOfRange.Code && n.currentLog(p) == log && offset >= s.checker.lowestKept(p) && offset < after.End {
+		s.checker.violate("node %d reports offset %d of %v as out of range, although it has [%d,%d)", n.id, offset, p, after.LogStart, after.End)
 	}
 	if len(got.RecordBatches) == 0 {
 		return
