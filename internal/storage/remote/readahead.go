@@ -23,7 +23,7 @@ const (
 // need next if it reads sequentially. following, which may be nil, yields the segments after seg. It never waits.
 //
 // The distance grows with the bytes that the consumer has read in sequence, so a single fetch causes few downloads.
-// All consumers together get a third of the cache, so that blocks are not evicted before they are read.
+// Consumers share a third of the cache, and exceed that only until the earlier ones have made room for a new one.
 func (s *Storage) ReadAhead(seg *Segment, from, to int64, following iter.Seq[Segment]) {
 	if s.options.ReadAhead < 0 || from < 0 || to <= from {
 		return
