@@ -116,12 +116,13 @@ func (s *script) setPartition() {
 	s.learn()
 }
 
-// learn [on=2] [partition-epoch=0] [leader-epoch=0]: brokers receive the current metadata, optionally with other
-// epochs.
+// learn [on=2] [partition-epoch=0] [leader-epoch=0] [elr=2]: brokers receive the current metadata, optionally with other
+// epochs or another ELR.
 func (s *script) learn() {
 	p := *s.meta
 	p.PartitionEpoch = int32(s.num("partition-epoch", int64(p.PartitionEpoch)))
 	p.LeaderEpoch = int32(s.num("leader-epoch", int64(p.LeaderEpoch)))
+	p.ELR = s.list("elr", p.ELR)
 	for _, id := range s.list("on", s.ids()) {
 		n := s.nodes[id]
 		if n == nil {

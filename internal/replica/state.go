@@ -141,11 +141,17 @@ func (s *PartitionState) LowWatermark(v *View) int64 {
 	}
 	for _, r := range s.leadership.followers {
 		b := v.Brokers.Broker(r.ID)
-		if b != nil && !b.Fenced && !s.withdrawn(r.ID) || slices.Contains(s.MaximalISR(), r.ID) || slices.Contains(s.assigned.ELR, r.ID) {
+		if b != nil && !b.Fenced && !s.withdrawn(r.ID) || s.mayBeElected(r.ID) {
 			low = min(low, r.LogStart)
 		}
 	}
 	return low
+}
+
+// mayBeElected reports whether a follower may be in the ISR or the ELR. AlterPartition responses lack the ELR, so a
+// follower that has left the ISR counts until the metadata says whether it has joined the ELR.
+func (s *PartitionState) mayBeElected(id int32) bool {
+	return slices.Contains(s.MaximalISR(), id) || slices.Contains(s.assigned.ISR, id) || slices.Contains(s.assigned.ELR, id)
 }
 
 // CheckOffsets returns ErrOffsetNotAvailable while a new leader's high watermark is below the start of its epoch. Until
@@ -157,8 +163,9 @@ func (s *PartitionState) CheckOffsets(v *View) error {
 	return nil
 }
 
-// equal reports whether the state already matches the metadata p.
+// equal reports whether the state already matches the metadata p. A state that has its partition epoch from an
+// AlterPartition response does not, because the response lacks the ELR.
 func (s *PartitionState) equal(p *metadata.Partition) bool {
 	return s.Leader == p.Leader && s.LeaderEpoch == p.LeaderEpoch && s.PartitionEpoch == p.PartitionEpoch &&
-		slices.Equal(s.Replicas(), p.Replicas) && slices.Equal(s.ISR, p.ISR)
+		s.assigned.PartitionEpoch == p.PartitionEpoch && slices.Equal(s.Replicas(), p.Replicas) && slices.Equal(s.ISR, p.ISR)
 }
