@@ -35,6 +35,14 @@ func unauthorized(err error) bool {
 		kerr.TransactionalIDAuthorizationFailed, kerr.DelegationTokenAuthorizationFailed)
 }
 
+// Denied reports whether an error means that the user lacks a permission.
+func Denied(err error) bool { return unauthorized(err) }
+
+// NotFound reports whether an error means that a topic, a partition, a group or a transactional ID does not exist.
+func NotFound(err error) bool {
+	return isAny(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, ErrNoGroup, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound)
+}
+
 // Unanswered reports whether an error says nothing about the request itself, because the cluster could not be reached, did
 // not respond in time, or does not let this user ask.
 func Unanswered(err error) bool {

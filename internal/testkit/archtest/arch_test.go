@@ -54,6 +54,7 @@ var order = [][]string{
 	{"record"},          // public, on top of internal/storage/record
 	{"segment"},         // public, on top of internal/storage/segment
 	{".", "gregortest"}, // "." is the package gregor itself
+	{"internal/console"},
 	{"internal/launch"},
 	{"internal/kafkatools"},
 	{"cmd", "conformance", "bench", "examples", "internal/clustertest", "internal/testkit/tooltest"},

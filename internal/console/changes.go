@@ -1,0 +1,3 @@
+package console
+
+func changeRoutes() []route { return nil }

@@ -1,0 +1,112 @@
+package console
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"time"
+)
+
+const (
+	// maxStreams limits the event streams of all users, because each holds one of the HTTP server's connections.
+	maxStreams = 16
+
+	liveInterval = 5 * time.Second  // between two updates of a live page
+	writeTimeout = 30 * time.Second // for each write to a browser
+)
+
+// An eventStream is a response of server-sent events. It is not safe for concurrent use.
+type eventStream struct{ r *request }
+
+// A patch is the data of an event that changes a page. console.js applies it.
+type patch struct {
+	Target string `json:"target"`         // the ID of an element
+	Mode   string `json:"mode,omitempty"` // "prepend" or "append"; by default, HTML replaces the element's content
+	Keep   int    `json:"keep,omitempty"` // the largest number of children that the element keeps; 0 for all
+	HTML   string `json:"html"`
+}
+
+// stream turns the response into an event stream, and runs f. If f returns nil, the browser is told not to reconnect.
+func (r *request) stream(f func(*eventStream) error) error {
+	select {
+	case r.console.streams <- struct{}{}:
+		defer func() { <-r.console.streams }()
+	default:
+		return errorf(http.StatusTooManyRequests, "%d live views are already open: close one, or try again later", maxStreams)
+	}
+	r.w.Header().Set("Content-Type", "text/event-stream")
+	r.w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	r.streaming = &eventStream{r}
+	if err := r.streaming.keepAlive(); err != nil || r.http.Method == http.MethodHead {
+		return err
+	}
+	if err := f(r.streaming); err != nil {
+		return err
+	}
+	return r.streaming.event("done", nil)
+}
+
+// patch renders the template with a name from a page's file, and sends it to the element that p names.
+func (s *eventStream) patch(p patch, file, name string, data any) error {
+	html, err := s.r.console.renderer.render(file, name, data)
+	if err != nil {
+		return err
+	}
+	p.HTML = string(html)
+	return s.event("patch", p)
+}
+
+// keepAlive sends a comment, so that proxies keep an idle stream open.
+func (s *eventStream) keepAlive() error { return s.r.send([]byte(":\n\n")) }
+
+// fail ends the stream with a message for the user.
+func (s *eventStream) fail(err error) { _ = s.event("failure", failure{Error: err.Error()}) } // the browser may be gone
+
+func (s *eventStream) event(name string, data any) error {
+	var b bytes.Buffer
+	fmt.Fprintf(&b, "event: %s\ndata: ", name)
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(data); err != nil {
+		return err
+	}
+	return s.r.send(append(b.Bytes(), '\n'))
+}
+
+// send writes a part of the response at once. A client that stops reading loses its connection.
+func (r *request) send(data []byte) error {
+	c := http.NewResponseController(r.w)
+	_ = c.SetWriteDeadline(time.Now().Add(writeTimeout)) // not all writers have deadlines
+	defer c.SetWriteDeadline(time.Time{})
+	if _, err := r.w.Write(data); err != nil {
+		return err
+	}
+	return c.Flush()
+}
+
+// streamPage calls a page's handler at intervals, and sends the page's "live" template and its notes. An error becomes
+// a note, because the cluster may recover. The interval grows for a page that is slow to compute.
+func (r *request) streamPage(h handler) error {
+	return r.stream(func(s *eventStream) error {
+		for wait := liveInterval; ; {
+			select {
+			case <-r.ctx.Done():
+				return r.ctx.Err()
+			case <-time.After(wait):
+			}
+			start := time.Now()
+			p, err := r.call(h)
+			wait = min(max(liveInterval, 10*time.Since(start)), time.Minute)
+			if err != nil {
+				p = &page{template: "error"}
+				p.note("This page is out of date", err)
+			} else if err := s.patch(patch{Target: "live"}, p.template, "live", r.complete(p)); err != nil {
+				return err
+			}
+			if err := s.patch(patch{Target: "notes"}, p.template, "notes", p); err != nil {
+				return err
+			}
+		}
+	})
+}

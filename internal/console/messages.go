@@ -1,0 +1,3 @@
+package console
+
+func messageRoutes() []route { return nil }

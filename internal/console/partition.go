@@ -1,0 +1,3 @@
+package console
+
+func partitionRoutes() []route { return nil }

@@ -1,0 +1,3 @@
+package console
+
+func topicRoutes() []route { return nil }
