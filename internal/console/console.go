@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/decode"
 )
 
 // pageTimeout limits the time that a page waits for the cluster.
@@ -16,8 +17,9 @@ const pageTimeout = 30 * time.Second
 // Options configure a Console.
 type Options struct {
 	Brokers admin.Brokers
-	Changes bool         // lets users change the cluster
-	Logger  *slog.Logger // receives the audit lines
+	Changes bool            // lets users change the cluster
+	Logger  *slog.Logger    // receives the audit lines
+	Schemas *decode.Catalog // nil for none
 }
 
 // A Console is an http.Handler for the paths below the console's prefix, which the caller removes.
