@@ -1,0 +1,74 @@
+package console
+
+import (
+	"net/http"
+	"sync"
+	"time"
+)
+
+// A readKind is a kind of request that reads records. Each such request opens its own connections and holds fetch
+// responses in memory, so the console limits their number and their rate.
+type readKind int
+
+const (
+	readSearch readKind = iota // includes plain pages of messages, and single records
+	readDownload
+	readTail
+	readKinds
+)
+
+// A readQuota limits the reads of one session, or of all sessions together.
+type readQuota struct {
+	running          [readKinds]int
+	perSecond, burst float64 // for the start of a read of any kind
+	scope            string  // for error messages
+}
+
+var (
+	sessionReadQuota = readQuota{[...]int{readSearch: 3, readDownload: 2, readTail: 3}, 3, 60, "in this session"}
+	consoleReadQuota = readQuota{[...]int{readSearch: 8, readDownload: 4, readTail: 8}, 20, 200, "in this console"}
+	readKindNames    = [readKinds]string{readSearch: "searches", readDownload: "downloads", readTail: "live tails"}
+)
+
+// A readLimiter counts reads against a readQuota. The zero value is ready for use.
+type readLimiter struct {
+	mu struct {
+		sync.Mutex
+		running [readKinds]int
+		starts  leakyBucket
+	}
+}
+
+func (l *readLimiter) acquire(kind readKind, q readQuota) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.running[kind] >= q.running[kind] {
+		return errorf(http.StatusTooManyRequests, "%d %s are already running %s: stop one, or try again later", q.running[kind], readKindNames[kind], q.scope)
+	}
+	if l.mu.starts.admit(1, q.perSecond, q.burst) == 0 {
+		return errorf(http.StatusTooManyRequests, "more than %g searches, downloads and live tails per second were started %s: try again in a moment", q.perSecond, q.scope)
+	}
+	l.mu.running[kind]++
+	return nil
+}
+
+func (l *readLimiter) release(kind readKind) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.running[kind]--
+}
+
+// A leakyBucket limits a rate. The zero value admits a full burst.
+type leakyBucket struct {
+	level float64
+	at    time.Time
+}
+
+// admit returns how many of n events the rate allows now.
+func (b *leakyBucket) admit(n int, perSecond, burst float64) int {
+	now := time.Now()
+	b.level, b.at = max(0, b.level-now.Sub(b.at).Seconds()*perSecond), now
+	n = min(n, int(burst-b.level))
+	b.level += float64(n)
+	return n
+}
