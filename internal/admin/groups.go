@@ -5,13 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
+	"maps"
 	"slices"
 	"strings"
-	"time"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -169,41 +170,136 @@ func (c *Client) consumerGroup(ctx context.Context, id string) (*Group, error) {
 }
 
 // DescribeGroup returns the members of a group and its lag in each partition of the topics that it subscribes to or
-// has committed offsets for.
+// has committed offsets for. What the partitions' leaders do not report is Unknown.
 func (c *Client) DescribeGroup(ctx context.Context, id string) (*Group, error) {
-	g, err := c.group(ctx, id)
+	g, _, err := c.InspectGroup(ctx, id)
+	return g, err
+}
+
+// InspectGroup is DescribeGroup, and also returns why values are Unknown.
+func (c *Client) InspectGroup(ctx context.Context, id string) (g *Group, incomplete, err error) {
+	if g, err = c.group(ctx, id); err != nil {
+		return nil, nil, err
+	}
+	offsets, err := c.groupOffsets(ctx, g)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	wholeTopics := func(used kadm.TopicsSet) (kadm.TopicsSet, error) { return c.allPartitions(ctx, g, used) }
-	if err := c.loadSelectedOffsets(ctx, g, true, wholeTopics); err != nil {
-		return nil, err
+	names := usedTopics(g.subscriptions(), offsets)
+	leaders, err := c.leaderTableFor(ctx, names)
+	if err != nil {
+		return nil, nil, err
 	}
-	if err := c.loadTimeLag(ctx, g.Partitions); err != nil {
-		return nil, err
+	g.Partitions = groupPartitions(g, offsets, names, leaders)
+	if incomplete = c.loadLag(ctx, leaders, g.Partitions, LagOptions{Seconds: true}); ctx.Err() != nil {
+		return nil, nil, ctx.Err()
 	}
 	g.Totals = totalsOf(g.Partitions)
 	if g.Type == ShareGroup || g.Type == StreamsGroup {
 		g.Configs, err = c.groupConfigs(ctx, id)
 	}
-	return g, err
+	return g, incomplete, err
 }
 
-// allPartitions adds the other partitions of the used topics, of the members' subscriptions and of the topology's inputs to
-// used, and returns it.
-func (c *Client) allPartitions(ctx context.Context, g *Group, used kadm.TopicsSet) (kadm.TopicsSet, error) {
-	names := used.Topics()
+// subscriptions returns the topics that the members subscribe to or are assigned, and the inputs of the topology.
+func (g *Group) subscriptions() (names []string) {
 	for _, m := range g.Members {
-		names = append(names, m.Subscribed...)
+		names = slices.AppendSeq(append(names, m.Subscribed...), maps.Keys(m.Assigned))
 	}
-	if g.Topology != nil {
-		for _, s := range g.Topology.Subtopologies {
-			names = append(names, s.inputs()...)
+	for _, s := range cmp.Or(g.Topology, &Topology{}).Subtopologies {
+		names = append(names, s.inputs()...)
+	}
+	return names
+}
+
+// usedTopics returns the sorted names of the topics that are subscribed to or have an offset.
+func usedTopics(subscribed []string, offsets map[topic.Partition]progress) []string {
+	names := map[string]bool{}
+	for _, name := range subscribed {
+		names[name] = true
+	}
+	for p := range offsets {
+		names[p.Topic] = true
+	}
+	return slices.Sorted(maps.Keys(names))
+}
+
+// groupPartitions returns the partitions of the sorted topics in names that exist, have an offset or are assigned.
+func groupPartitions(g *Group, offsets map[topic.Partition]progress, names []string, leaders leaderTable) (list []*GroupPartition) {
+	owners := g.owners()
+	var keys []topic.Partition
+	for _, name := range names {
+		for _, p := range leaders.partitions(name) {
+			keys = append(keys, topic.Partition{Topic: name, Partition: p.Partition})
 		}
 	}
-	existing, err := c.existingPartitions(ctx, names)
-	existing.Each(func(name string, index int32) { used.Add(name, index) })
-	return used, err
+	for _, others := range []iter.Seq[topic.Partition]{maps.Keys(offsets), maps.Keys(owners)} {
+		for p := range others {
+			if int(p.Partition) < len(leaders.partitions(p.Topic)) {
+				continue
+			}
+			if _, wanted := slices.BinarySearch(names, p.Topic); wanted {
+				keys = append(keys, p)
+			}
+		}
+	}
+	slices.SortFunc(keys, topic.Partition.Compare)
+	for _, key := range slices.Compact(keys) {
+		list = append(list, g.partition(key, offsets, owners))
+	}
+	return list
+}
+
+// owners returns the IDs of the members that each partition is assigned to.
+func (g *Group) owners() map[topic.Partition][]string {
+	owners := map[topic.Partition][]string{}
+	for _, m := range g.Members {
+		for name, partitions := range m.Assigned {
+			for _, index := range partitions {
+				p := topic.Partition{Topic: name, Partition: index}
+				owners[p] = append(owners[p], m.ID)
+			}
+		}
+	}
+	return owners
+}
+
+// partition returns what the coordinator knows about one partition of the group.
+func (g *Group) partition(key topic.Partition, offsets map[topic.Partition]progress, owners map[topic.Partition][]string) *GroupPartition {
+	p := &GroupPartition{Topic: key.Topic, Partition: key.Partition, Committed: Unknown, Start: Unknown, End: Unknown, Lag: Unknown, LagSeconds: Unknown}
+	if o, ok := offsets[key]; ok {
+		p.Committed, p.Lag = o.offset, max(o.lag, Unknown)
+	}
+	if g.Type == ShareGroup {
+		p.Members = owners[key]
+	} else if ids := owners[key]; len(ids) > 0 {
+		p.Member = ids[len(ids)-1]
+	}
+	return p
+}
+
+// setRange sets Start, End and, unless the coordinator has reported it, Lag.
+func (p *GroupPartition) setRange(start, end int64) {
+	if p.Start, p.End = start, end; p.End >= 0 && p.Committed >= 0 && p.Lag < 0 {
+		p.Lag = max(0, p.End-p.Committed)
+	}
+}
+
+// loadLag sets the log offsets and the lag of the partitions. The error says why some values remain Unknown.
+func (c *Client) loadLag(ctx context.Context, leaders leaderTable, list []*GroupPartition, o LagOptions) error {
+	var starts offsetTable
+	var startErr error
+	var requests sync.WaitGroup
+	requests.Go(func() { starts, startErr = c.offsetsFromLeaders(ctx, leaders, earliestTimestamp, false) })
+	ends, err := c.offsetsFromLeaders(ctx, leaders, latestTimestamp, false)
+	requests.Wait()
+	for _, p := range list {
+		p.setRange(starts.at(p.Topic, p.Partition), ends.at(p.Topic, p.Partition))
+	}
+	if err = cmp.Or(err, startErr); o.Seconds {
+		err = errors.Join(err, c.loadTimeLag(ctx, leaders, list, o.Times))
+	}
+	return err
 }
 
 // existingPartitions returns the partitions of topics. It has none for a topic that does not exist or that the user may not
@@ -251,53 +347,24 @@ func (c *Client) groupOffsets(ctx context.Context, g *Group) (map[topic.Partitio
 
 // loadOffsets fills g.Partitions for the given partitions. If in is nil, it uses every partition that has an offset or is
 // assigned to a member.
-func (c *Client) loadOffsets(ctx context.Context, g *Group, exists bool, in kadm.TopicsSet) error {
-	return c.loadSelectedOffsets(ctx, g, exists, func(used kadm.TopicsSet) (kadm.TopicsSet, error) {
-		if in == nil {
-			return used, nil
-		}
-		return in, nil
-	})
-}
-
-// loadSelectedOffsets fills g.Partitions for the partitions that choose returns. choose receives the partitions that have
-// an offset or are assigned to a member.
-func (c *Client) loadSelectedOffsets(ctx context.Context, g *Group, exists bool, choose func(used kadm.TopicsSet) (kadm.TopicsSet, error)) (err error) {
+func (c *Client) loadOffsets(ctx context.Context, g *Group, exists bool, in kadm.TopicsSet) (err error) {
 	var offsets map[topic.Partition]progress
 	if exists {
 		if offsets, err = c.groupOffsets(ctx, g); err != nil {
 			return err
 		}
 	}
-	all, owners := kadm.TopicsSet{}, map[topic.Partition][]string{}
-	for p := range offsets {
-		all.Add(p.Topic, p.Partition)
-	}
-	for _, m := range g.Members {
-		for name, partitions := range m.Assigned {
-			for _, index := range partitions {
-				p := topic.Partition{Topic: name, Partition: index}
-				all.Add(name, index)
-				owners[p] = append(owners[p], m.ID)
-			}
+	owners := g.owners()
+	if in == nil {
+		for p := range offsets {
+			in.Add(p.Topic, p.Partition)
 		}
-	}
-	in, err := choose(all)
-	if err != nil {
-		return err
+		for p := range owners {
+			in.Add(p.Topic, p.Partition)
+		}
 	}
 	in.Sorted().Each(func(name string, index int32) {
-		key := topic.Partition{Topic: name, Partition: index}
-		p := &GroupPartition{Topic: name, Partition: index, Committed: Unknown, Start: Unknown, End: Unknown, Lag: Unknown, LagSeconds: Unknown}
-		if o, ok := offsets[key]; ok {
-			p.Committed, p.Lag = o.offset, max(o.lag, Unknown)
-		}
-		if g.Type == ShareGroup {
-			p.Members = owners[key]
-		} else if ids := owners[key]; len(ids) > 0 {
-			p.Member = ids[len(ids)-1]
-		}
-		g.Partitions = append(g.Partitions, p)
+		g.Partitions = append(g.Partitions, g.partition(topic.Partition{Topic: name, Partition: index}, offsets, owners))
 	})
 	return c.loadLogOffsets(ctx, g.Partitions, in.Topics())
 }
@@ -310,9 +377,7 @@ func (c *Client) loadLogOffsets(ctx context.Context, list []*GroupPartition, top
 	starts, startErr := c.adm.ListStartOffsets(ctx, topics...)
 	ends, endErr := c.adm.ListEndOffsets(ctx, topics...)
 	for _, p := range list {
-		if p.Start, p.End = p.offsetIn(starts), p.offsetIn(ends); p.End >= 0 && p.Committed >= 0 && p.Lag < 0 {
-			p.Lag = max(0, p.End-p.Committed)
-		}
+		p.setRange(p.offsetIn(starts), p.offsetIn(ends))
 	}
 	if some, ok := errors.AsType[*kadm.ShardErrors](cmp.Or(startErr, endErr)); ok && !some.AllFailed {
 		return nil
@@ -322,57 +387,6 @@ func (c *Client) loadLogOffsets(ctx context.Context, list []*GroupPartition, top
 
 func (p *GroupPartition) offsetIn(offsets kadm.ListedOffsets) int64 {
 	return listedOffset(offsets, p.Topic, p.Partition)
-}
-
-// timeLagTimeout limits the wait for records. LagSeconds stays Unknown for a partition that returns none in time.
-const timeLagTimeout = 5 * time.Second
-
-// loadTimeLag sets LagSeconds by reading the first unread record of each partition. Transaction markers do not count,
-// because no consumer waits for them.
-func (c *Client) loadTimeLag(ctx context.Context, list []*GroupPartition) error {
-	reader, err := kgo.NewClient(append(slices.Clone(c.kafka.Opts()), kgo.KeepControlRecords(), kgo.FetchMaxPartitionBytes(32<<10))...)
-	if err != nil {
-		return err
-	}
-	defer reader.Close()
-	pending, from := map[topic.Partition]*GroupPartition{}, map[string]map[int32]kgo.Offset{}
-	for _, p := range list {
-		switch at := max(p.Start, p.Committed); {
-		case p.Lag < 0:
-		case at >= p.End, p.Lag == 0:
-			p.LagSeconds = 0
-		default:
-			if from[p.Topic] == nil {
-				from[p.Topic] = map[int32]kgo.Offset{}
-			}
-			pending[topic.Partition{Topic: p.Topic, Partition: p.Partition}], from[p.Topic][p.Partition] = p, kgo.NewOffset().At(at)
-		}
-	}
-	reader.AddConsumePartitions(from)
-	limited, cancel := context.WithTimeout(ctx, timeLagTimeout)
-	defer cancel()
-	for len(pending) > 0 && limited.Err() == nil {
-		reader.PollFetches(limited).EachRecord(func(r *kgo.Record) {
-			if key := (topic.Partition{Topic: r.Topic, Partition: r.Partition}); pending[key] != nil && pending[key].setTimeLag(r) {
-				delete(pending, key)
-				reader.PauseFetchPartitions(map[string][]int32{r.Topic: {r.Partition}})
-			}
-		})
-	}
-	return ctx.Err()
-}
-
-// setTimeLag derives LagSeconds from the next unread record. It returns false if it needs the record after r.
-func (p *GroupPartition) setTimeLag(r *kgo.Record) bool {
-	switch {
-	case r.Attrs.IsControl() && r.Offset < p.End-1:
-		return false
-	case r.Attrs.IsControl():
-		p.LagSeconds = 0
-	case r.Timestamp.UnixMilli() > 0: // message format v0 has no timestamps
-		p.LagSeconds = max(0, int64(time.Since(r.Timestamp).Seconds()))
-	}
-	return true
 }
 
 // DeleteGroups deletes empty groups with their offsets, and returns the IDs of those it deleted.

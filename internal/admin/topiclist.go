@@ -7,6 +7,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // ListTopics returns the sorted names of all topics. It includes internal topics only if withInternal is set.
@@ -48,33 +50,75 @@ func (t *TopicSummary) Healthy() bool { return t.UnderReplicated+t.Offline == 0 
 // request to each broker, whatever the number of topics. A broker that does not report its sizes, for example because the user
 // lacks Describe on the cluster, leaves them Unknown, and sizesErr says why.
 func (c *Client) SummarizeTopics(ctx context.Context, withInternal bool) (list []TopicSummary, sizesErr, err error) {
-	online, err := c.onlineBrokers(ctx)
+	topics, replicas, sizesErr, err := c.topicsWithReplicas(ctx)
 	if err != nil {
 		return nil, nil, err
+	}
+	list = make([]TopicSummary, 0, len(topics))
+	for i := range topics {
+		if t := &topics[i]; withInternal || !t.IsInternal {
+			summary, _ := summarize(t, replicas[*t.Topic])
+			list = append(list, summary)
+		}
+	}
+	return list, sizesErr, nil
+}
+
+// A TopicMeasurement is a summary with the figures from which skew and rates follow.
+type TopicMeasurement struct {
+	TopicSummary
+	ID               string `json:"id"`
+	LargestPartition int64  `json:"largestPartition"` // in bytes; Unknown if Size is
+	EndOffsets       int64  `json:"endOffsets"`       // the sum of the high watermarks; Unknown if one of them is
+}
+
+// MeasureTopics is SummarizeTopics for all topics, with one further request to each broker. offsetsErr says why a leader
+// did not report its offsets.
+func (c *Client) MeasureTopics(ctx context.Context) (list []TopicMeasurement, sizesErr, offsetsErr, err error) {
+	topics, replicas, sizesErr, err := c.topicsWithReplicas(ctx)
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	ends, offsetsErr := c.offsetsFromLeaders(ctx, leaderTableOf(topics), latestTimestamp, false)
+	list = make([]TopicMeasurement, len(topics))
+	for i := range topics {
+		t, m := &topics[i], &list[i]
+		m.TopicSummary, m.LargestPartition = summarize(t, replicas[*t.Topic])
+		m.ID = uuid.UUID(t.TopicID).String()
+		for _, end := range ends[m.Name] {
+			if m.EndOffsets += end; end < 0 {
+				m.EndOffsets = Unknown
+				break
+			}
+		}
+	}
+	return list, sizesErr, offsetsErr, ctx.Err()
+}
+
+// topicsWithReplicas returns the metadata of all topics, sorted by name, and the replicas that the brokers report, by topic.
+func (c *Client) topicsWithReplicas(ctx context.Context) (_ []kmsg.MetadataResponseTopic, replicas map[string][]*Replica, sizesErr, err error) {
+	online, err := c.onlineBrokers(ctx)
+	if err != nil {
+		return nil, nil, nil, err
 	}
 	var l dirListing
 	var sizing sync.WaitGroup
 	sizing.Go(func() { l, sizesErr = c.listDirs(ctx, online, nil) })
 	m, err := topicMetadata(ctx, c.kafka)
 	if sizing.Wait(); err != nil || ctx.Err() != nil {
-		return nil, nil, cmp.Or(err, ctx.Err())
+		return nil, nil, nil, cmp.Or(err, ctx.Err())
 	}
-	replicas := make(map[string][]*Replica, len(m.Topics))
+	replicas = make(map[string][]*Replica, len(m.Topics))
 	for i := range l.replicas {
 		r := &l.replicas[i]
 		replicas[r.Partition.Topic] = append(replicas[r.Partition.Topic], r)
 	}
-	list = make([]TopicSummary, 0, len(m.Topics))
-	for i := range m.Topics {
-		if t := &m.Topics[i]; withInternal || !t.IsInternal {
-			list = append(list, summarize(t, replicas[*t.Topic]))
-		}
-	}
-	return list, sizesErr, nil
+	return m.Topics, replicas, sizesErr, nil
 }
 
-func summarize(t *kmsg.MetadataResponseTopic, replicas []*Replica) TopicSummary {
-	summary := TopicSummary{Name: *t.Topic, Internal: t.IsInternal, Partitions: len(t.Partitions), ReplicationFactor: replicationFactor(t)}
+// summarize returns the summary of a topic and the size of its largest partition.
+func summarize(t *kmsg.MetadataResponseTopic, replicas []*Replica) (summary TopicSummary, largest int64) {
+	summary = TopicSummary{Name: *t.Topic, Internal: t.IsInternal, Partitions: len(t.Partitions), ReplicationFactor: replicationFactor(t)}
 	logs := make([]struct {
 		largest  int64
 		reported int
@@ -98,10 +142,10 @@ func summarize(t *kmsg.MetadataResponseTopic, replicas []*Replica) TopicSummary 
 			summary.DiskSize = Unknown
 		}
 		if logs[n].reported == 0 {
-			summary.Size = Unknown
+			summary.Size, largest = Unknown, Unknown
 		} else if summary.Size != Unknown {
-			summary.Size += logs[n].largest
+			summary.Size, largest = summary.Size+logs[n].largest, max(largest, logs[n].largest)
 		}
 	}
-	return summary
+	return summary, largest
 }
