@@ -48,6 +48,7 @@ Getting started:
   gregor topics create greetings
   echo hello | gregor produce greetings
   gregor consume greetings --from beginning
+  gregor console                    look into the cluster with a web browser
 
 Troubleshooting:
 
@@ -71,6 +72,7 @@ Troubleshooting:
 		topicsCommand(),
 		produceCommand(),
 		consumeCommand(),
+		consoleCommand(),
 		clusterCommand(),
 		configsCommand(),
 		featuresCommand(),

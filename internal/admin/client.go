@@ -34,6 +34,9 @@ type Brokers struct {
 	// Without a file the protocol is PLAINTEXT.
 	ConfigFile string
 
+	// Credentials, if set, replace the SASL settings of ConfigFile.
+	Credentials *Credentials
+
 	// Timeout, if positive, limits the wait for the first response and tells brokers how long they may work on a request.
 	Timeout time.Duration
 
@@ -81,6 +84,13 @@ func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 	}
 	if b.Dial != nil {
 		auth = append(auth, kgo.Dialer(b.Dial))
+	}
+	if b.Credentials != nil {
+		mechanism, err := b.Credentials.mechanism()
+		if err != nil {
+			return nil, err
+		}
+		auth = append(auth, kgo.SASL(mechanism))
 	}
 	client, err := kgo.NewClient(append(slices.Concat(opts, auth), kgo.SeedBrokers(b.Addresses...))...)
 	if err != nil {
@@ -176,6 +186,8 @@ func (b Brokers) connectError(p security.Protocol, hints []string, err error) er
 	at, keys := strings.Join(b.Addresses, ", "), "security.protocol"
 	op, _ := errors.AsType[*net.OpError](err)
 	switch {
+	case b.Credentials != nil: // the user has no flags or file to check
+		return fmt.Errorf("cannot authenticate to %s: %w", at, err)
 	case op != nil && op.Op == "dial":
 		return fmt.Errorf("cannot connect to a broker at %s: %w\ncheck that the broker is running, and that --broker has its address", at, err)
 	case errors.Is(err, errControllerListener):

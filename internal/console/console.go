@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/decode"
+	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // pageTimeout limits the time that a page waits for the cluster.
@@ -16,7 +17,16 @@ const pageTimeout = 30 * time.Second
 
 // Options configure a Console.
 type Options struct {
+	// Brokers is the cluster, with the credentials that each holder of a link gets. It is not used if Node is set.
 	Brokers admin.Brokers
+	// PrintLink, if set, shows a new link to the person who has started the console. Any visitor can request that.
+	PrintLink func()
+
+	// Node, if set, is the broker that the console runs in. Users sign in to one of its listeners.
+	Node web.ConsoleNode
+
+	AllowedHosts []string // host names that browsers may use, in addition to localhost and IP addresses
+
 	Changes bool            // lets users change the cluster
 	Logger  *slog.Logger    // receives the audit lines
 	Schemas *decode.Catalog // nil for none
@@ -28,12 +38,14 @@ type Console struct {
 	routes   func() map[string]route
 	renderer renderer
 	sessions *sessions
+	links    links
+	attempts attempts
 	streams  chan struct{} // one element for each open event stream
 }
 
 // New returns a Console. It contacts no broker. The caller must close it.
 func New(o Options) *Console {
-	return &Console{options: o, routes: sync.OnceValue(routeTable), sessions: newSessions(o), streams: make(chan struct{}, maxStreams)}
+	return &Console{options: o, routes: sync.OnceValue(routeTable), sessions: newSessions(o.Logger), streams: make(chan struct{}, maxStreams)}
 }
 
 // Close ends all sessions, and waits for their goroutines.
@@ -43,6 +55,10 @@ func (c *Console) Close() { c.sessions.close() }
 func (c *Console) ServeHTTP(w http.ResponseWriter, h *http.Request) {
 	r := newRequest(c, w, h)
 	setSecurityHeaders(w.Header())
+	if err := c.checkHost(h.Host); err != nil {
+		http.Error(w, err.Error(), http.StatusForbidden) // a page could not load its style sheet
+		return
+	}
 	p, err := c.serve(r)
 	switch {
 	case err != nil:
@@ -62,12 +78,14 @@ func (c *Console) serve(r *request) (*page, error) {
 		return nil, err
 	}
 	if !r.route.public {
-		if err := c.sessions.authenticate(r); err != nil {
+		release, err := c.authenticate(r)
+		if err != nil {
 			return nil, err
 		}
+		defer release()
 	}
 	if r.route.changes && !c.options.Changes {
-		return nil, errorf(http.StatusForbidden, "this console is read-only: start it with --allow-changes, or set gregor.console.changes.enable=true")
+		return nil, errorf(http.StatusForbidden, "this console is read-only: %s", c.setting("start it with --allow-changes", "set gregor.console.changes.enable=true"))
 	}
 	if err := r.parse(); err != nil {
 		return nil, err
@@ -79,6 +97,15 @@ func (c *Console) serve(r *request) (*page, error) {
 		return nil, r.streamPage(handler)
 	}
 	return r.call(handler)
+}
+
+// setting returns the advice that applies to this console: the one about a flag of gregor console, or the one about a
+// key of the broker.
+func (c *Console) setting(flag, key string) string {
+	if c.options.Node != nil {
+		return key
+	}
+	return flag
 }
 
 // handlerOf sets r.route, and returns its handler for the request's method.

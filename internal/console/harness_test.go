@@ -7,6 +7,7 @@ import (
 	"html"
 	"io/fs"
 	"log/slog"
+	"math"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
@@ -23,6 +24,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
+	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 var saveDir = flag.String("save", "", "save each page that a test loads, and the assets, in this `folder`")
@@ -61,9 +63,14 @@ func (f *fixture) open(change func(*Options)) {
 	change(&o)
 	f.console = New(o)
 	f.Cleanup(f.console.Close)
-	var err error
-	f.cookie, err = f.console.sessions.start(f.Context())
-	f.must(err)
+	f.console.sessions.idleMax, f.console.sessions.ageMax = math.MaxInt64, math.MaxInt64 // tests skip days of virtual time
+	f.cookie = nil
+	f.cookie = f.get(f.link()).hasStatus(http.StatusSeeOther).cookie()
+}
+
+// link returns a new link, relative to the console's prefix.
+func (f *fixture) link() string {
+	return strings.TrimPrefix(f.console.NewLink("").URL, web.ConsolePath)
 }
 
 func (f *fixture) must(err error) {
@@ -188,6 +195,14 @@ func (r response) hasStatus(want int) response {
 		r.f.Fatalf("%s: status %d, want %d\n%s\n%s", r.target, r.status, want, shorten(3000, r.text()), r.f.log.String())
 	}
 	return r
+}
+
+// cookie returns the cookie that the response sets.
+func (r response) cookie() *http.Cookie {
+	r.f.Helper()
+	cookie, err := http.ParseSetCookie(r.header.Get("Set-Cookie"))
+	r.f.must(err)
+	return cookie
 }
 
 var markup = regexp.MustCompile(`<[^>]*>`)

@@ -2,29 +2,38 @@ package console
 
 import (
 	"context"
-	"crypto/rand"
-	"net/http"
+	"maps"
+	"slices"
 	"sync"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/web"
 )
-
-const cookieName = "gregor-console"
 
 // A session holds the connections and the cached results of one signed-in user.
 type session struct {
-	user    string // "" if a link started the session
-	brokers admin.Brokers
+	identity
 	client  *admin.Client
+	started time.Time
 
 	ctx     context.Context // ends with the session
-	cancel  context.CancelFunc
+	cancel  context.CancelCauseFunc
 	running sync.WaitGroup
 
 	mu struct {
 		sync.Mutex
-		state map[any]any
+		state    map[any]any
+		requests map[web.Browser]int // those in progress
+		used     time.Time
 	}
+}
+
+func newSession(who identity, client *admin.Client) *session {
+	s := &session{identity: who, client: client, started: time.Now()}
+	s.ctx, s.cancel = context.WithCancelCause(context.Background())
+	s.mu.state, s.mu.requests, s.mu.used = map[any]any{}, map[web.Browser]int{}, s.started
+	return s
 }
 
 // stateOf returns the session's only value of type T, which is zero at first. T must be safe for concurrent use.
@@ -48,62 +57,41 @@ func (s *session) background(f func(context.Context)) (started bool) {
 	return true
 }
 
-func (s *session) end() {
+// use records a request, which lasts until release is called.
+func (s *session) use(from web.Browser) (release func()) {
 	s.mu.Lock()
-	s.cancel()
-	s.mu.Unlock()
-	s.running.Wait()
-	s.client.Close()
-}
-
-// sessions holds the sessions of a console, by the value of their cookies.
-type sessions struct {
-	options Options
-	mu      struct {
-		sync.Mutex
-		open map[string]*session
+	defer s.mu.Unlock()
+	s.mu.requests[from]++
+	return func() {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.mu.used = time.Now()
+		if s.mu.requests[from]--; s.mu.requests[from] == 0 {
+			delete(s.mu.requests, from)
+		}
 	}
 }
 
-func newSessions(o Options) *sessions {
-	s := &sessions{options: o}
-	s.mu.open = map[string]*session{}
-	return s
+// idle returns the time since the last request has ended, or 0 during a request.
+func (s *session) idle() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.mu.requests) > 0 {
+		return 0
+	}
+	return time.Since(s.mu.used)
 }
 
-// start connects to the cluster, and returns the cookie of a new session.
-func (all *sessions) start(ctx context.Context) (*http.Cookie, error) {
-	client, err := admin.Connect(ctx, all.options.Brokers)
-	if err != nil {
-		return nil, err
-	}
-	s, id := &session{brokers: all.options.Brokers, client: client}, rand.Text()
-	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.mu.state = map[any]any{}
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	all.mu.open[id] = s
-	return &http.Cookie{Name: cookieName, Value: id, HttpOnly: true, SameSite: http.SameSiteLaxMode}, nil
+// browsers returns the senders of the requests in progress.
+func (s *session) browsers() []web.Browser {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.mu.requests))
 }
 
-// authenticate finds the session of a request.
-func (all *sessions) authenticate(r *request) error {
-	all.mu.Lock()
-	defer all.mu.Unlock()
-	if cookie, err := r.http.Cookie(cookieName); err == nil && all.mu.open[cookie.Value] != nil {
-		r.session = all.mu.open[cookie.Value]
-		r.client, r.brokers = r.session.client, r.session.brokers
-		return nil
-	}
-	return errorf(http.StatusUnauthorized, "sign in first")
-}
-
-func (all *sessions) close() {
-	all.mu.Lock()
-	open := all.mu.open
-	all.mu.open = map[string]*session{}
-	all.mu.Unlock()
-	for _, s := range open {
-		s.end()
-	}
+// end cancels the session's requests and goroutines. Only the first reason counts.
+func (s *session) end(reason error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cancel(reason)
 }

@@ -24,7 +24,8 @@ const (
 type Server struct {
 	logger      *slog.Logger
 	mux         *http.ServeMux
-	connections int // limit per transport; further connections wait in the kernel's accept queue
+	connections int     // limit per transport; further connections wait in the kernel's accept queue
+	console     Console // nil if none is mounted
 
 	base   context.Context // parent of every request context
 	cancel context.CancelFunc
@@ -69,11 +70,11 @@ func (s *Server) ServeSocket(dir string) error {
 		return errors.Join(l.Close(), file.remove())
 	}
 	s.mu.socket = file
-	s.serveLocked(l, s.mux, Access{})
+	s.serveLocked(l, s.newServer(s.mux), Access{})
 	return nil
 }
 
-// ServeTCP serves GET requests on l, and forced compactions if a allows them. Shutdown closes l.
+// ServeTCP serves GET requests on l, and forced compactions if a allows them, and the console. Shutdown closes l.
 func (s *Server) ServeTCP(l net.Listener, a Access) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -81,18 +82,27 @@ func (s *Server) ServeTCP(l net.Listener, a Access) {
 		l.Close()
 		return
 	}
-	s.serveLocked(l, a.restrict(s.mux), a)
+	server := s.newServer(a.handler(a.restrict(s.mux)))
+	if s.console != nil {
+		share := newConsoleShare(s.connections)
+		share.watch(server)
+		server.Handler = WithConsole(share.limit(s.console), server.Handler)
+	}
+	s.serveLocked(l, server, a)
 }
 
-func (s *Server) serveLocked(l net.Listener, h http.Handler, a Access) {
-	server := &http.Server{
-		Handler:           http.MaxBytesHandler(a.handler(h), maxBodyBytes),
+func (s *Server) newServer(h http.Handler) *http.Server {
+	return &http.Server{
+		Handler:           http.MaxBytesHandler(h, maxBodyBytes),
 		ReadHeaderTimeout: headerTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
 		BaseContext:       func(net.Listener) context.Context { return s.base },
 		ErrorLog:          slog.NewLogLogger(s.logger.Handler(), slog.LevelDebug),
 	}
+}
+
+func (s *Server) serveLocked(l net.Listener, server *http.Server, a Access) {
 	s.mu.servers = append(s.mu.servers, server)
 	s.serving.Go(func() {
 		if err := server.Serve(a.listener(limit(l, s.connections))); !errors.Is(err, http.ErrServerClosed) {

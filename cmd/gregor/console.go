@@ -1,0 +1,178 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/console"
+	"github.com/gregor-kafka/gregor/internal/decode"
+	"github.com/gregor-kafka/gregor/internal/web"
+)
+
+// defaultConsoleListen is the address of gregor console, unless another program has it.
+const defaultConsoleListen = "127.0.0.1:9080"
+
+// consoleFlags are the flags of gregor console.
+type consoleFlags struct {
+	options console.Options
+	schemas decode.Sources
+	listen  string
+	link    bool
+	node    adminEndpoint
+}
+
+func consoleCommand() *cobra.Command {
+	var c consoleFlags
+	cmd := &cobra.Command{
+		Use:   "console",
+		Short: "Look into a cluster with a web browser",
+		Long: `Serve the web console for a gregor or Apache Kafka cluster, until SIGINT or SIGTERM. Without arguments it shows
+the local broker, or the cluster of the current profile.
+
+The command prints a link. It signs in one browser, within 15 minutes, with the credentials of --command-config.
+For a further link, use the button on the sign-in page. The console is read-only without --allow-changes.
+Sign-ins and changes are logged to standard error.
+
+The console speaks plain HTTP, so it signs in only browsers that use a loopback address or come through a proxy
+with HTTPS. Listen on another address only for such a proxy, or for the published port of a container.
+
+A broker that runs with --http has its own console at /console/, where users sign in with their Kafka
+credentials. If that broker has a listener without authentication, --link prints a link to its console.
+See docs/console.md.`,
+		Args: cobra.NoArgs,
+		Example: `  gregor console
+  gregor console -b broker.example:9093 --command-config client.properties
+  gregor console --allow-changes --schema order.proto --schema-registry http://127.0.0.1:8081
+  gregor console --link --data /var/lib/gregor`,
+		RunE: c.run,
+	}
+	f := cmd.Flags()
+	addBrokerFlags(cmd, &c.options.Brokers)
+	f.StringVarP(&c.listen, "listen", "l", "", "`host:port` to listen on, where port 0 picks a free port (default: "+defaultConsoleListen+", or else a free port)")
+	f.BoolVar(&c.options.Changes, "allow-changes", false, "let users change topics, offsets, ACLs and quotas, and produce records")
+	f.StringArrayVar(&c.schemas.Files, "schema", nil, "Avro or Protobuf schema `file`, descriptor set, or folder of them; can be repeated")
+	f.StringVar(&c.schemas.RegistryURL, "schema-registry", "", "`URL` of a Confluent-compatible schema registry, which may contain user:password")
+	f.StringArrayVar(&c.options.AllowedHosts, "allowed-host", nil, "host `name` that browsers may use, in addition to localhost and IP addresses; can be repeated")
+	f.BoolVar(&c.link, "link", false, "print a link to the console of a broker that runs on this machine with --http, and exit")
+	c.node.addDataFlag(cmd, gregor.DefaultDataDir)
+	for _, name := range []string{"broker", "command-config", "profile", "listen", "allow-changes", "schema", "schema-registry", "allowed-host"} {
+		cmd.MarkFlagsMutuallyExclusive("link", name)
+	}
+	bindEnvironment(cmd, "schema-registry", "GREGOR_SCHEMA_REGISTRY")
+	setExitPolicy(cmd, oneIfFailed, "0 after SIGINT or SIGTERM, 1 if the console could not start, 2 for misuse.")
+	return cmd
+}
+
+func (c *consoleFlags) run(cmd *cobra.Command, _ []string) (err error) {
+	switch {
+	case c.link:
+		return c.printBrokersLink(cmd)
+	case cmd.Flags().Changed("data"):
+		return usagef("--data needs --link; name the cluster to show with --broker")
+	}
+	for _, name := range c.options.AllowedHosts {
+		if err := console.CheckAllowedHost(name); err != nil {
+			return usagef("--allowed-host %w", err)
+		}
+	}
+	if _, _, err := splitPort(c.listen); err != nil && cmd.Flags().Changed("listen") {
+		return usagef("--listen: %w; want host:port, such as %s", err, defaultConsoleListen)
+	}
+	if c.options.Schemas, err = decode.Open(c.schemas); err != nil {
+		return err
+	}
+	client, err := admin.Connect(cmd.Context(), c.options.Brokers)
+	if err != nil {
+		return err
+	}
+	client.Close()
+	l, err := c.bind(cmd.Context())
+	if err != nil {
+		return fmt.Errorf("--listen: %w", err)
+	}
+	return c.serve(cmd, l)
+}
+
+func (c *consoleFlags) bind(ctx context.Context) (net.Listener, error) {
+	var config net.ListenConfig
+	if c.listen != "" {
+		return config.Listen(ctx, "tcp", c.listen)
+	}
+	if l, err := config.Listen(ctx, "tcp", defaultConsoleListen); err == nil {
+		return l, nil
+	}
+	return config.Listen(ctx, "tcp", "127.0.0.1:0")
+}
+
+// serve runs the console on l, which it closes, until the command's context ends.
+func (c *consoleFlags) serve(cmd *cobra.Command, l net.Listener) error {
+	o, ctx := c.options, cmd.Context()
+	o.Logger = slog.New(slog.NewTextHandler(cmd.ErrOrStderr(), nil))
+	var pages *console.Console
+	var printing sync.Mutex
+	o.PrintLink = func() {
+		printing.Lock()
+		defer printing.Unlock()
+		fmt.Fprintln(cmd.OutOrStdout(), pages.NewLink(web.LocalURL("http", l.Addr().String())).URL)
+	}
+	pages = console.New(o)
+	defer pages.Close()
+	root := http.NewServeMux()
+	root.HandleFunc("GET /{$}", web.RedirectToConsole)
+	server := &http.Server{
+		Handler: web.WithConsole(pages, root), ReadHeaderTimeout: 10 * time.Second, IdleTimeout: 2 * time.Minute, MaxHeaderBytes: 64 << 10,
+		BaseContext: func(net.Listener) context.Context { return ctx }, ErrorLog: slog.NewLogLogger(o.Logger.Handler(), slog.LevelWarn),
+	}
+	defer server.Close()
+	if addr, ok := l.Addr().(*net.TCPAddr); ok && !addr.IP.IsLoopback() {
+		o.Logger.Warn("the console has no TLS, so it signs in only browsers that use a loopback address or a proxy with HTTPS", "listen", c.listen)
+	}
+	mode := "read-only"
+	if o.Changes {
+		mode = "changes allowed"
+	}
+	fmt.Fprintf(cmd.ErrOrStderr(), "serving the console for %s (%s); open this link, which %s:\n", strings.Join(o.Brokers.Addresses, ","), mode, linkTerms())
+	o.PrintLink()
+	defer context.AfterFunc(ctx, func() { server.Close() })()
+	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+func linkTerms() string {
+	return fmt.Sprintf("works once, within %.0f minutes", console.LinkLifetime.Minutes())
+}
+
+// printBrokersLink gets a link through gregor.sock. The owner of that socket can also read the broker's files.
+func (c *consoleFlags) printBrokersLink(cmd *cobra.Command) error {
+	node, err := c.node.client(cmd)
+	if err != nil {
+		return err
+	}
+	defer node.Close()
+	ctx, cancel := context.WithTimeout(cmd.Context(), defaultTimeout)
+	defer cancel()
+	link, err := node.ConsoleLink(ctx)
+	if s, ok := errors.AsType[*web.StatusError](err); ok && s.Status == http.StatusNotFound {
+		return fmt.Errorf(`%s has no console: start it with --http and without gregor.console.enable=false, or run "gregor console"`, &c.node)
+	} else if err != nil {
+		return err
+	}
+	if link.Expires.IsZero() {
+		fmt.Fprintln(cmd.ErrOrStderr(), "this link has no token, because all of the broker's client listeners require authentication")
+	}
+	_, err = fmt.Fprintln(cmd.OutOrStdout(), link.URL)
+	return err
+}
