@@ -36,20 +36,30 @@ func plainColumn[T any](label string) column[T] { return column[T]{label: label}
 // A listing describes how to filter and sort rows of type T.
 type listing[T any] struct {
 	noun    string          // for the rows, in the plural
-	prefix  string          // of the parameters q, sort and page, for a page with several lists
+	prefix  string          // of the parameters q, show, sort and page, for a page with several lists
 	text    func(*T) string // what the filter searches; nil for a list without a filter
 	columns []column[T]
+	subsets []subset[T] // the values of the parameter show; the first is the default
+}
+
+// A subset is a part of a list that the reader can select.
+type subset[T any] struct {
+	key, label string
+	has        func(*T) bool // nil for all rows
 }
 
 // A list is the part of a listing that a request selects. It is the argument of the templates "filter", "table" and
 // "end-table".
 type list[T any] struct {
-	Rows []*T // with format=json, the rows of all pages, unless the request names one
+	Rows    []*T // with format=json, the rows of all pages, unless the request names one
+	Matches []*T // the rows of all pages
+	Subsets []link
+	Empty   bool // no subset has a row
 
 	Noun, Prefix, Query string
 	Headers             []header
 	Kept                []parameter // the parameters that the filter's form must keep
-	Total, Matched      int         // rows before and after the filter
+	Total, Matched      int         // rows of the subset before and after the filter
 	First, Last         int         // the numbers of the rows in Rows, from 1
 	Previous, Next      string      // URLs
 }
@@ -64,14 +74,21 @@ type parameter struct{ Name, Value string }
 
 // apply filters, sorts and pages rows, and leaves the slice unchanged. Without the parameter sort, the rows keep their order.
 func (s listing[T]) apply(r *request, rows []T) (*list[T], error) {
-	l := &list[T]{Noun: s.noun, Prefix: s.prefix, Query: strings.TrimSpace(r.param(s.prefix + "q")), Total: len(rows), Rows: make([]*T, 0, len(rows))}
+	l := &list[T]{Noun: s.noun, Prefix: s.prefix, Query: strings.TrimSpace(r.param(s.prefix + "q")), Empty: len(rows) == 0, Rows: make([]*T, 0, len(rows))}
+	selected, err := s.subset(r, l)
+	if err != nil {
+		return nil, err
+	}
 	query := strings.ToLower(l.Query)
 	for i := range rows {
-		if query == "" || s.text == nil || strings.Contains(strings.ToLower(s.text(&rows[i])), query) {
+		if selected.has != nil && !selected.has(&rows[i]) {
+			continue
+		}
+		if l.Total++; query == "" || s.text == nil || strings.Contains(strings.ToLower(s.text(&rows[i])), query) {
 			l.Rows = append(l.Rows, &rows[i])
 		}
 	}
-	l.Matched = len(l.Rows)
+	l.Matches, l.Matched = l.Rows, len(l.Rows)
 	for _, name := range slices.Sorted(maps.Keys(r.query)) {
 		if name != s.prefix+"q" && name != s.prefix+"page" && name != "format" {
 			l.Kept = append(l.Kept, parameter{name, r.query.Get(name)})
@@ -81,6 +98,25 @@ func (s listing[T]) apply(r *request, rows []T) (*list[T], error) {
 		return nil, err
 	}
 	return l, l.cut(r)
+}
+
+// subset returns the subset that the parameter show selects, and sets the links to all subsets.
+func (s listing[T]) subset(r *request, l *list[T]) (selected subset[T], _ error) {
+	if len(s.subsets) == 0 {
+		return selected, nil
+	}
+	key := cmp.Or(r.param(s.prefix+"show"), s.subsets[0].key)
+	var keys []string
+	for _, u := range s.subsets {
+		if keys = append(keys, u.key); u.key == key {
+			selected = u
+		}
+		l.Subsets = append(l.Subsets, link{Label: u.label, URL: r.urlWith(s.prefix+"show", u.key, s.prefix+"page", ""), Current: u.key == key})
+	}
+	if !slices.Contains(keys, key) {
+		return selected, errorf(http.StatusBadRequest, "invalid %sshow %q: want one of %s", s.prefix, key, strings.Join(keys, ", "))
+	}
+	return selected, nil
 }
 
 // sort orders the rows by the parameter sort, which is a column's key with an optional "-" for descending order.
