@@ -59,19 +59,19 @@ func (c *consumer) skipCorrupt(ctx context.Context, p topic.Partition) error {
 // takes growing steps, so it may skip readable records between two corrupt ranges and report them as part of one range.
 const singleSteps = 1000
 
-// A probe fetches the batch at an offset. If the batch is readable, next is the offset after it.
-type probe func(at int64) (next int64, readable bool, err error)
+// A Probe fetches the batch at an offset. If the batch is readable, next is the offset after it.
+type Probe func(at int64) (next int64, readable bool, err error)
 
 // findCorrupt returns the first unreadable offset in [at, end), and the next readable offset after it. Each result is end
 // if there is no such offset.
-func findCorrupt(at, end int64, fetch probe) (first, next int64, err error) {
+func findCorrupt(at, end int64, fetch Probe) (first, next int64, err error) {
 	for first = at; first < end; {
 		after, readable, err := fetch(first)
 		if err != nil {
 			return 0, 0, err
 		}
 		if !readable {
-			next, err = findReadable(first, end, fetch)
+			next, err = FindReadable(first, end, fetch)
 			return first, next, err
 		}
 		if after <= first { // no batch between first and end
@@ -82,9 +82,9 @@ func findCorrupt(at, end int64, fetch probe) (first, next int64, err error) {
 	return end, end, nil
 }
 
-// findReadable returns a readable offset after bad whose predecessor is unreadable. It probes singleSteps consecutive
-// offsets, then doubles the step, and finally bisects the last step.
-func findReadable(bad, end int64, fetch probe) (int64, error) {
+// FindReadable returns a readable offset after bad whose predecessor is unreadable, or end. It probes singleSteps
+// consecutive offsets, then doubles the step, and finally bisects the last step.
+func FindReadable(bad, end int64, fetch Probe) (int64, error) {
 	step := int64(1)
 	for n := 1; end-bad > step; n++ {
 		_, readable, err := fetch(bad + step)
@@ -103,7 +103,7 @@ func findReadable(bad, end int64, fetch probe) (int64, error) {
 }
 
 // bisect returns a readable offset in (bad, good] whose predecessor is unreadable.
-func bisect(bad, good int64, fetch probe) (int64, error) {
+func bisect(bad, good int64, fetch Probe) (int64, error) {
 	for good-bad > 1 {
 		middle := bad + (good-bad)/2
 		_, readable, err := fetch(middle)

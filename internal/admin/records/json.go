@@ -28,6 +28,11 @@ func AppendJSON(dst []byte, r *kgo.Record) []byte {
 	dst = appendMetadata(dst, r)
 	dst = appendData(append(dst, ','), "key", r.Key, encodingOf(r.Key))
 	dst = appendData(append(dst, ','), "value", r.Value, encodingOf(r.Value))
+	return appendHeaders(dst, r)
+}
+
+// appendHeaders appends the headers and ends the line.
+func appendHeaders(dst []byte, r *kgo.Record) []byte {
 	dst = append(dst, `,"headers":[`...)
 	for i, h := range r.Headers {
 		if i > 0 {
@@ -156,6 +161,11 @@ func appendBase64(dst, data []byte) []byte {
 
 const hexDigits = "0123456789abcdef"
 
+// appendEscape appends a character below U+10000 as a JSON escape.
+func appendEscape(dst []byte, r rune) []byte {
+	return append(dst, '\\', 'u', hexDigits[r>>12], hexDigits[r>>8&15], hexDigits[r>>4&15], hexDigits[r&15])
+}
+
 // appendString appends a JSON string. It escapes all control characters, including the ones that JSON allows, and
 // replaces bytes that are not UTF-8.
 func appendString(dst, text []byte) []byte {
@@ -178,7 +188,7 @@ func appendString(dst, text []byte) []byte {
 		case r == '\t':
 			dst = append(dst, `\t`...)
 		case human.Unsafe(r):
-			dst = append(dst, '\\', 'u', hexDigits[r>>12], hexDigits[r>>8&15], hexDigits[r>>4&15], hexDigits[r&15])
+			dst = appendEscape(dst, r)
 		default:
 			dst = utf8.AppendRune(dst, r)
 		}

@@ -1,0 +1,93 @@
+package records
+
+import (
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/human"
+)
+
+// encodingDecoded marks a key or value that was converted from a binary format. A Parser rejects it, because it cannot
+// restore the bytes.
+const encodingDecoded = "decoded"
+
+// Decoded is the result of decoding a key or value.
+type Decoded struct {
+	Format string // "json", "avro" and so on
+	Schema string // optional
+	JSON   []byte // valid JSON in valid UTF-8, or nil if the data is null, text or not decoded
+	Text   string // optional; the text form of binary data, such as a UUID
+	Error  string // why decoding failed
+}
+
+// AppendDecodedJSON is like AppendJSON, but shows the decoded key and value. It adds the fields keyFormat and
+// valueFormat and, if they apply, keySchema, valueSchema, keyError and valueError. JSON that is nested too deeply for
+// common parsers appears as a string.
+func AppendDecodedJSON(dst []byte, r *kgo.Record, key, value Decoded) []byte {
+	dst = appendMetadata(dst, r)
+	dst = key.appendFields(append(dst, ','), "key", r.Key)
+	dst = value.appendFields(append(dst, ','), "value", r.Value)
+	return appendHeaders(dst, r)
+}
+
+func (d Decoded) appendFields(dst []byte, name string, data []byte) []byte {
+	field := func(suffix, text string) {
+		if text != "" {
+			dst = appendString(append(append(append(append(dst, `,"`...), name...), suffix...), `":`...), []byte(text))
+		}
+	}
+	open := func() []byte { return append(append(append(dst, '"'), name...), `":`...) }
+	switch deep := nesting(d.JSON) > nestingMax; {
+	case d.JSON != nil && !deep && d.Format == "json":
+		dst = appendCompact(open(), d.JSON)
+		field("Encoding", encodingJSON)
+	case d.JSON != nil && !deep:
+		dst = appendCompact(open(), d.JSON)
+		field("Encoding", encodingDecoded)
+	case d.Format == "bytes":
+		dst = appendData(dst, name, data, encodingBase64)
+	case data == nil || d.Format == "json" || d.Format == "text":
+		dst = appendData(dst, name, data, encodingText)
+	default:
+		dst = appendString(open(), d.Bytes(data))
+		field("Encoding", encodingDecoded)
+	}
+	field("Format", d.Format)
+	field("Schema", d.Schema)
+	field("Error", d.Error)
+	return dst
+}
+
+// Bytes returns the decoded form as text, with JSON on one line. It returns data if that was not decoded.
+func (d Decoded) Bytes(data []byte) []byte {
+	switch {
+	case d.JSON != nil:
+		return appendCompact(nil, d.JSON)
+	case d.Text != "":
+		return []byte(d.Text)
+	}
+	return data
+}
+
+// appendCompact appends valid JSON without white space, and escapes the characters that are unsafe on a terminal.
+func appendCompact(dst, data []byte) []byte {
+	inString := false
+	for i := 0; i < len(data); i++ {
+		switch c := data[i]; {
+		case c >= 0x7f:
+			r, size := utf8.DecodeRune(data[i:])
+			if i += size - 1; human.Unsafe(r) {
+				dst = appendEscape(dst, r)
+			} else {
+				dst = utf8.AppendRune(dst, r)
+			}
+		case c == '\\':
+			dst = append(dst, c, data[i+1])
+			i++
+		case inString || c > ' ':
+			dst, inString = append(dst, c), inString != (c == '"')
+		}
+	}
+	return dst
+}
