@@ -54,6 +54,9 @@ single node instead, see "Grow one node into three" in docs/cluster.md.
 --join adds this broker to a running gregor or Apache Kafka cluster, through a controller listener.
 Without --node-id, the broker picks a random ID and keeps it across restarts.
 
+--http serves metrics, health checks and the web console (docs/console.md). Users of the console sign in with
+their Kafka credentials. If the broker has no authentication, the banner has a link that signs in one browser.
+
 --tier turns on tiered storage. Topics with remote.storage.enable=true then move their older segments to an S3
 bucket or a folder (docs/tiered-storage.md). The credentials of a bucket come from AWS's usual variables and
 files. Its URL takes these parameters, after ? and separated by &:
@@ -96,7 +99,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	cmd.MarkFlagsMutuallyExclusive("cluster", "join")
 	cmd.MarkFlagsMutuallyExclusive("cluster", "node-id")
 	cmd.MarkFlagsMutuallyExclusive("add-scram", "join")
-	f.StringVar(&o.HTTP, "http", "", "serve /metrics and /health on this `host:port`; sets gregor.http.listener")
+	f.StringVar(&o.HTTP, "http", "", "serve /metrics, /health and the web console on this `host:port`; sets gregor.http.listener")
 	f.StringVar(&o.Tier, "tier", "", "store of tiered storage, as a `URL`: s3://BUCKET/PREFIX or file:///PATH; sets "+config.TierKey)
 	f.BoolVar(&o.TakeOverAsOnlyVoter, "take-over-as-only-voter", false, "make this node the only voter of the controller quorum; the other voters must never start again with their old data")
 	f.BoolVar(&o.AcceptMetadataLoss, "accept-metadata-loss", false, "start with an incomplete metadata log; partitions that it does not list stay on disk but are not loaded")
@@ -148,6 +151,8 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	} else if err != nil {
 		return notStarted(err)
 	}
+	var consoles brokerConsoles
+	ctx = consoles.inject(ctx)
 	if !cmd.Flags().Changed("cluster") {
 		launch.Prepare(o)
 		b, err := launch.Start(ctx, o)
@@ -156,7 +161,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 		} else if err != nil {
 			return notStarted(err)
 		}
-		banner(out, b, time.Since(began))
+		banner(out, b, consoles.line(b), time.Since(began))
 		if s.env.read {
 			launch.Announce(announcements, s.format, b)
 		}
@@ -175,7 +180,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return notStarted(err)
 	}
-	clusterBanner(out, brokers, time.Since(began))
+	clusterBanner(out, brokers, consoles.line(brokers[0]), time.Since(began))
 	process.ready(brokers...)
 	return alreadyLogged(waitForCluster(ctx, brokers))
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // banner tells a person where a node that has just started serves, and which commands to try.
-func banner(out io.Writer, b *gregor.Broker, took time.Duration) {
+func banner(out io.Writer, b *gregor.Broker, consoleLine string, took time.Duration) {
 	text := fmt.Sprintf("gregor %s is ready (%d ms)\n  data     %s   (cluster %s, node %d)\n",
 		version(), took.Milliseconds(), strings.Join(b.DataDirs(), ", "), b.ClusterID(), b.NodeID())
 	if !b.ServesClients() {
@@ -26,15 +26,15 @@ func banner(out io.Writer, b *gregor.Broker, took time.Duration) {
 	if b.ControllerAddr() != "" {
 		text += fmt.Sprintf("  quorum   %s   (controller listener, for --join)\n", b.ControllerAddr())
 	}
-	fmt.Fprint(out, text, tierLine(b), metricsLine(b), suggestions(b))
+	fmt.Fprint(out, text, tierLine(b), metricsLine(b), consoleLine, suggestions(b, consoleLine == ""))
 }
 
-func clusterBanner(out io.Writer, brokers []*gregor.Broker, took time.Duration) {
+func clusterBanner(out io.Writer, brokers []*gregor.Broker, consoleLine string, took time.Duration) {
 	fmt.Fprintf(out, "gregor %s: %d brokers in one process are ready (%d ms), for testing only\n", version(), len(brokers), took.Milliseconds())
 	for _, b := range brokers {
 		fmt.Fprintf(out, "  node %d   %s   (controller %s, data %s)\n%s", b.NodeID(), b.AdvertisedAddr(), b.ControllerAddr(), strings.Join(b.DataDirs(), ", "), metricsLine(b))
 	}
-	fmt.Fprint(out, tierLine(brokers[0]), suggestions(brokers[0]))
+	fmt.Fprint(out, tierLine(brokers[0]), consoleLine, suggestions(brokers[0], consoleLine == ""))
 	next, last := len(brokers)+1, brokers[len(brokers)-1]
 	if host, port, err := splitPort(last.ControllerAddr()); err == nil && port < 65535 {
 		fmt.Fprintf(out, "add a broker\n  %s serve --join %s --node-id %d --listen %s --data %s\n", invocation(), brokers[0].ControllerAddr(), next,
@@ -43,7 +43,7 @@ func clusterBanner(out io.Writer, brokers []*gregor.Broker, took time.Duration) 
 }
 
 // suggestions returns commands that work with a broker's first listener.
-func suggestions(b *gregor.Broker) string {
+func suggestions(b *gregor.Broker, withConsole bool) string {
 	heading, flags := "try", ""
 	if b.AdvertisedAddr() != defaultListen {
 		flags = " -b " + shellWord(b.AdvertisedAddr())
@@ -52,11 +52,15 @@ func suggestions(b *gregor.Broker) string {
 		heading = fmt.Sprintf("try, with a client.properties that has security.protocol=%s and your credentials (docs/security.md)", protocol)
 		flags += " --command-config client.properties"
 	}
-	return fmt.Sprintf(`%s
+	text := fmt.Sprintf(`%s
   %[2]s topics create greetings%[3]s
   echo hello | %[2]s produce greetings%[3]s
   %[2]s consume greetings --from beginning%[3]s
 `, heading, invocation(), flags)
+	if withConsole {
+		text += fmt.Sprintf("  %s console%s\n", invocation(), flags)
+	}
+	return text
 }
 
 // tierLine returns the banner line with the store of tiered storage, or "" if there is none.

@@ -27,7 +27,7 @@ func TestServeCluster(t *testing.T) {
 			t.Fatal(err)
 		}
 		var banner bytes.Buffer
-		clusterBanner(&banner, brokers, time.Second)
+		clusterBanner(&banner, brokers, "", time.Second)
 		for _, want := range []string{"3 brokers", "node 3   " + brokers[2].AdvertisedAddr(), "topics create greetings -b " + brokers[0].AdvertisedAddr(), brokers[1].HTTPAddr(),
 			"serve --join " + brokers[0].ControllerAddr() + " --node-id 4"} {
 			if !strings.Contains(banner.String(), want) {

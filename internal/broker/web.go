@@ -76,6 +76,9 @@ func (b *Broker) serveWeb(ctx context.Context, c *config.Broker) error {
 	b.web.HandleRejoined(b.rejoinedCheck())
 	b.offerStatus(ctx)
 	b.web.Collect(web.QuorumAvailable(b.quorumAvailable), processMetrics())
+	if err := b.mountConsole(ctx, c); err != nil {
+		return err
+	}
 	b.onStop("HTTP", b.web.Shutdown) // stops late, so that the closing of logs can be monitored
 	if b.http != nil {
 		b.web.ServeTCP(b.http, b.webAccess(c))

@@ -40,6 +40,7 @@ type Console struct {
 	sessions *sessions
 	links    links
 	attempts attempts
+	reads    readLimiter   // the searches, downloads and tails of all sessions
 	streams  chan struct{} // one element for each open event stream
 }
 

@@ -42,6 +42,8 @@ type ConsoleNode interface {
 	// Config returns the configuration at startup.
 	Config() *config.Broker
 	Logger() *slog.Logger
+	// Addr returns the host:port that the HTTP listener is bound to.
+	Addr() string
 	// URL returns the scheme and host at which a browser on the broker's machine finds the HTTP listener.
 	URL() string
 	// Hosts returns the host names of the broker's listeners.
