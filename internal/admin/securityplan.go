@@ -1,0 +1,79 @@
+package admin
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+)
+
+// PreviewAddACLs returns what AddACL would create for each of the bindings. The old and the new value of an ACL that
+// exists are equal.
+func (c *Client) PreviewAddACLs(ctx context.Context, bindings []acl.Binding) (list []Change, _ error) {
+	all, err := c.allBindings(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range bindings {
+		if err := b.Check(); err != nil {
+			return nil, err
+		}
+		change := Change{Resource: "ACL", New: new(b.String())}
+		if slices.Contains(all, b) {
+			change.Old = change.New
+		}
+		list = append(list, change)
+	}
+	return list, nil
+}
+
+// AwaitACL waits briefly until all brokers have applied the creation or the removal of an ACL.
+func (c *Client) AwaitACL(ctx context.Context, b acl.Binding, exists bool) {
+	c.awaitPropagation(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
+		req := kmsg.DescribeACLsRequest{
+			ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: &b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Kind),
+			Principal: (*string)(&b.Principal), Host: &b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+		}
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return false, err
+		}
+		return len(resp.Resources) > 0 == exists, responseError(resp.ErrorCode, resp.ErrorMessage)
+	})
+}
+
+// EntityQuotas returns the quotas of exactly one entity, sorted by key.
+func (c *Client) EntityQuotas(ctx context.Context, entity QuotaEntity) ([]Quota, error) {
+	return c.describeQuotas(ctx, entity, true)
+}
+
+// AwaitQuotas waits briefly until all brokers describe the result of a plan that was applied.
+func (c *Client) AwaitQuotas(ctx context.Context, plan *QuotaPlan) {
+	c.awaitPropagation(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
+		req := kmsg.DescribeClientQuotasRequest{Strict: true}
+		for _, part := range plan.entity {
+			component := kmsg.DescribeClientQuotasRequestComponent{EntityType: part.Type, Match: part.Name}
+			if part.Name == nil {
+				component.MatchType = kmsg.QuotasMatchTypeDefault
+			}
+			req.Components = append(req.Components, component)
+		}
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return false, err
+		}
+		values := map[string]float64{}
+		for _, entry := range resp.Entries {
+			for _, v := range entry.Values {
+				values[v.Key] = v.Value
+			}
+		}
+		pending := slices.ContainsFunc(plan.ops, func(op kmsg.AlterClientQuotasRequestEntryOp) bool {
+			value, set := values[op.Key]
+			return set == op.Remove || set && value != op.Value
+		})
+		return !pending, responseError(resp.ErrorCode, resp.ErrorMessage)
+	})
+}

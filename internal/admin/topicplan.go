@@ -1,0 +1,115 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A TopicOutline identifies a topic. Its ID tells it from an earlier or later topic of the same name.
+type TopicOutline struct {
+	Name              string
+	ID                uuid.UUID // zero before Kafka 2.8
+	Partitions        int
+	ReplicationFactor int
+}
+
+// OutlineTopics returns the outlines of the named topics, sorted by name, from metadata that is not cached.
+func (c *Client) OutlineTopics(ctx context.Context, names ...string) (list []TopicOutline, _ error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	m, err := topicMetadata(ctx, c.kafka, names...)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range m.Topics {
+		if err := topicFailure(&t); err != nil {
+			return nil, err
+		}
+		list = append(list, TopicOutline{*t.Topic, t.TopicID, len(t.Partitions), replicationFactor(&t)})
+	}
+	if len(list) == 0 {
+		return nil, errors.New("the Metadata response does not list the requested topics")
+	}
+	return list, nil
+}
+
+// OutlineTopic is OutlineTopics for one topic.
+func (c *Client) OutlineTopic(ctx context.Context, name string) (TopicOutline, error) {
+	list, err := c.OutlineTopics(ctx, name)
+	if err != nil {
+		return TopicOutline{}, err
+	}
+	return list[0], nil
+}
+
+// ForgetTopic drops the metadata that the client has cached for a topic. A long-lived client calls it after it has
+// created, extended or deleted the topic.
+func (c *Client) ForgetTopic(name string) { c.kafka.PurgeTopicsFromClient(name) }
+
+// A CreatePlan describes the topic that CreateTopics would create.
+type CreatePlan struct {
+	// Options have the broker's defaults in place of -1, if the user may describe the topic's configs.
+	Options CreateOptions
+
+	Sensitive map[string]bool // by the keys of Options.Configs
+}
+
+// PlanCreateTopic has the controller validate a new topic.
+func (c *Client) PlanCreateTopic(ctx context.Context, o CreateOptions, name string) (*CreatePlan, error) {
+	t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: o.Partitions, ReplicationFactor: o.ReplicationFactor}
+	plan := &CreatePlan{Options: o, Sensitive: map[string]bool{}}
+	for _, key := range slices.Sorted(maps.Keys(o.Configs)) {
+		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: key, Value: new(o.Configs[key])})
+		definition, known := config.Lookup(config.ScopeTopic, key)
+		plan.Sensitive[key] = !known || definition.Sensitive()
+	}
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Topics, req.ValidateOnly = []kmsg.CreateTopicsRequestTopic{t}, true
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range resp.Topics {
+		if err := responseError(r.ErrorCode, r.ErrorMessage); err != nil {
+			return nil, topicError(name, err, "")
+		}
+		if r.NumPartitions > 0 && r.ReplicationFactor > 0 {
+			plan.Options.Partitions, plan.Options.ReplicationFactor = r.NumPartitions, r.ReplicationFactor
+		}
+		for _, described := range r.Configs {
+			if _, set := o.Configs[described.Name]; set {
+				plan.Sensitive[described.Name] = described.IsSensitive
+			}
+		}
+	}
+	return plan, nil
+}
+
+// DeleteOutlinedTopic deletes a topic by its ID, so that it cannot delete a newer topic of the same name.
+func (c *Client) DeleteOutlinedTopic(ctx context.Context, t TopicOutline) error {
+	req := kmsg.NewPtrDeleteTopicsRequest()
+	req.TopicNames = []string{t.Name} // for versions before 6, which have no IDs
+	req.Topics = []kmsg.DeleteTopicsRequestTopic{{TopicID: t.ID}}
+	if t.ID == (uuid.UUID{}) {
+		req.Topics[0].Topic = &t.Name
+	}
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Topics {
+		if err := responseError(r.ErrorCode, r.ErrorMessage); err != nil {
+			return topicError(t.Name, err, "")
+		}
+	}
+	c.awaitMetadata(ctx, []string{t.Name}, func(s *clusterState) bool { return len(s.partitions) == 0 })
+	return nil
+}
