@@ -2,6 +2,7 @@ package console
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -44,7 +45,7 @@ func (r *request) stream(f func(*eventStream) error) error {
 	if err := f(r.streaming); err != nil {
 		return err
 	}
-	return r.streaming.event("done", nil)
+	return r.streaming.event("done", "", nil)
 }
 
 // patch renders the template with a name from a page's file, and sends it to the element that p names.
@@ -54,17 +55,48 @@ func (s *eventStream) patch(p patch, file, name string, data any) error {
 		return err
 	}
 	p.HTML = string(html)
-	return s.event("patch", p)
+	return s.event("patch", "", p)
+}
+
+// A pendingPatch is a patch, together with the template and the data of its HTML.
+type pendingPatch struct {
+	patch
+	name string
+	data any
+}
+
+// advance sends patches as one event, so that the browser applies all of them or none. After a pause or a lost
+// connection, resumePoint returns the point of the last event that the browser has applied. A point has no line breaks.
+func (s *eventStream) advance(point, file string, pending ...pendingPatch) error {
+	patches := []patch{}
+	for _, p := range pending {
+		html, err := s.r.console.renderer.render(file, p.name, p.data)
+		if err != nil {
+			return err
+		}
+		p.HTML = string(html)
+		patches = append(patches, p.patch)
+	}
+	return s.event("patch", point, patches)
+}
+
+// resumePoint returns the point after which a stream continues, or "" for a new stream. The browser sends the header
+// when it reconnects, and console.js adds the parameter after a pause.
+func (r *request) resumePoint() string {
+	return cmp.Or(r.http.Header.Get("Last-Event-ID"), r.param("resume"))
 }
 
 // keepAlive sends a comment, so that proxies keep an idle stream open.
 func (s *eventStream) keepAlive() error { return s.r.send([]byte(":\n\n")) }
 
 // fail ends the stream with a message for the user.
-func (s *eventStream) fail(err error) { _ = s.event("failure", failure{Error: err.Error()}) } // the browser may be gone
+func (s *eventStream) fail(err error) { _ = s.event("failure", "", failure{Error: err.Error()}) } // the browser may be gone
 
-func (s *eventStream) event(name string, data any) error {
+func (s *eventStream) event(name, id string, data any) error {
 	var b bytes.Buffer
+	if id != "" {
+		fmt.Fprintf(&b, "id: %s\n", id)
+	}
 	fmt.Fprintf(&b, "event: %s\ndata: ", name)
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)

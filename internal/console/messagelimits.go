@@ -72,3 +72,16 @@ func (b *leakyBucket) admit(n int, perSecond, burst float64) int {
 	b.level += float64(n)
 	return n
 }
+
+// startRead admits a request that reads records. The caller must call release.
+func (r *request) startRead(kind readKind) (release func(), err error) {
+	own, all := stateOf[readLimiter](r.session), &r.console.reads
+	if err = own.acquire(kind, sessionReadQuota); err == nil {
+		if err = all.acquire(kind, consoleReadQuota); err == nil {
+			return func() { all.release(kind); own.release(kind) }, nil
+		}
+		own.release(kind)
+	}
+	r.w.Header().Set("Retry-After", "1")
+	return nil, err
+}

@@ -60,37 +60,47 @@ function report(message) {
 }
 
 /**
- * Follows the event stream of a button while the button is pressed and the page is visible. Hidden pages give up their
- * streams, because browsers allow only six connections to a host.
- * @param {HTMLElement} button
+ * Follows the event stream of a button, which pauses and resumes it. Hidden pages give up their streams, because browsers
+ * allow only six connections to a host. A stream continues after the last event that it has delivered.
+ * @param {HTMLElement} button Either a toggle with aria-pressed, or a button that gets the labels Pause and Resume.
  */
 function follow(button) {
+  const url = new URL(button.dataset.events ?? "", location.href);
   /** @type {EventSource | undefined} */
   let source;
+  let running = true;
   /** @param {boolean} on */
-  const press = (on) => {
-    button.ariaPressed = String(on);
+  const run = (on) => {
+    running = on;
+    button.dataset.state = on ? "running" : "paused";
+    if (button.ariaPressed) button.ariaPressed = String(on);
+    else button.textContent = on ? "Pause" : "Resume";
     source?.close();
-    source = on && !document.hidden ? new EventSource(button.dataset.events ?? "") : undefined;
+    source = on && !document.hidden ? new EventSource(url) : undefined;
     source?.addEventListener("open", () => report(""));
-    source?.addEventListener("patch", (event) => apply(JSON.parse(event.data)));
-    source?.addEventListener("done", () => press(false));
+    source?.addEventListener("patch", (event) => {
+      [JSON.parse(event.data)].flat().forEach(apply);
+      if (event.lastEventId) url.searchParams.set("resume", event.lastEventId);
+    });
+    source?.addEventListener("done", () => {
+      run(false);
+      button.hidden = true;
+    });
     source?.addEventListener("failure", (event) => {
-      press(false);
+      run(false);
       report(`Updates have stopped: ${JSON.parse(event.data).error}`);
     });
     source?.addEventListener("error", () => {
       if (source?.readyState !== EventSource.CLOSED) return report("The connection was lost. Reconnecting…");
-      press(false);
+      run(false);
       report("Updates have stopped, because the session has ended or too many live views are open. Reload the page.");
     });
   };
-  const pressed = () => button.ariaPressed === "true";
-  button.addEventListener("click", () => press(!pressed()));
-  document.addEventListener("visibilitychange", () => press(pressed()));
+  button.addEventListener("click", () => run(!running));
+  document.addEventListener("visibilitychange", () => run(running));
   addEventListener("pagehide", () => source?.close());
   button.hidden = false;
-  press(pressed());
+  run(running);
 }
 
 /** @param {HTMLElement} button */

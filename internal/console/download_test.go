@@ -1,0 +1,87 @@
+package console
+
+import (
+	"encoding/csv"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+)
+
+func (f *fixture) downloadCSV(query string) [][]string {
+	f.Helper()
+	rows, err := csv.NewReader(strings.NewReader(f.page("download?format=csv&" + query).body)).ReadAll()
+	f.must(err)
+	return rows[1:]
+}
+
+func lastDownloadLine(body string) string {
+	body = strings.TrimSpace(body)
+	return body[strings.LastIndexByte(body, '\n')+1:]
+}
+
+// An interruptedDownload calls a function after the first write.
+type interruptedDownload struct {
+	*httptest.ResponseRecorder
+	interrupt func()
+}
+
+func (w *interruptedDownload) Flush() {
+	if w.interrupt != nil {
+		w.interrupt()
+		w.interrupt = nil
+	}
+}
+
+func TestDownloadInterrupted(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.slowOrders()
+		download := func(interrupt func()) (body string, aborted bool) {
+			w := &interruptedDownload{httptest.NewRecorder(), interrupt}
+			defer func() {
+				p := recover()
+				if body, aborted = w.Body.String(), p == http.ErrAbortHandler; p != nil && !aborted {
+					panic(p)
+				}
+			}()
+			f.console.ServeHTTP(w, f.request(http.MethodGet, "download?topic=orders&q=needle", nil))
+			return
+		}
+		if body, aborted := download(nil); aborted || strings.Count(body, "\n") != 20 || strings.Contains(body, "incomplete") {
+			f.Errorf("a download in many steps has %d lines, aborted: %t", strings.Count(body, "\n"), aborted)
+		}
+		body, aborted := download(func() { f.deleteOrders(0, 100) })
+		if last := lastDownloadLine(body); aborted || !strings.HasPrefix(last, `{"incomplete":true,"error":"100 offsets could not be read`) {
+			f.Errorf("after a deletion, the last line is %s, aborted: %t", shorten(200, last), aborted)
+		}
+		body, aborted = download(func() { f.cluster.Node(1).Kill() })
+		if last := lastDownloadLine(body); !aborted || !strings.HasPrefix(last, `{"incomplete":true,"error":"stopped after `) {
+			f.Errorf("after a crash, the last line is %s, aborted: %t", shorten(200, last), aborted)
+		}
+		time.Sleep(time.Minute) // lets the slow reads end
+	})
+}
+
+func TestCSVCell(t *testing.T) {
+	for _, text := range []string{"=1+1", "+A1", "-2+3", "@SUM(A1)", "\tx", "\rx", "  =1", "\n=1", "\u00a0=1", "\ufeff=1", " \t1", "＝1", "-", "-1e", "-1\n=2"} {
+		if got := string(appendCSVCell(nil, text)); got != `"'`+text+`"` {
+			t.Errorf("%q becomes %q, want an apostrophe", text, got)
+		}
+	}
+	for _, text := range []string{"-1", "-9223372036854775809", "-1.50e-3", "+4930123", "-007", "a=1", "1-2", " ", "x\r\n=1"} {
+		if got := string(appendCSVCell(nil, text)); got != `"`+text+`"` {
+			t.Errorf("%q becomes %q, want it unchanged", text, got)
+		}
+	}
+}
+
+func TestAttachmentName(t *testing.T) {
+	for name, want := range map[string]string{"a.exe": "a_exe", "../a": "___a", "-rf": "_-rf", "a\"\r\nb: c;\u202e\xff": "a___b__c___", strings.Repeat("a", 249): strings.Repeat("a", 150)} {
+		r := &request{w: httptest.NewRecorder()}
+		r.attach(name, ".csv")
+		if got := r.w.Header().Get("Content-Disposition"); got != `attachment; filename="`+want+`.csv"` {
+			t.Errorf("%q: got %s", name, got)
+		}
+	}
+}
