@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
@@ -40,7 +41,7 @@ func produceForm(r *request, _ changeInput) (*changeForm, error) {
 	return new(changeForm).
 		row(&changeField{Name: "key", Label: "Key", Hint: "Empty text is a null key."},
 			&changeField{Name: "partition", Label: "Partition", Numeric: true, Placeholder: "By key", Hint: fmt.Sprintf("0 to %d", t.Partitions-1)}).
-		row(&changeField{Name: "value", Label: "Value", Lines: 10, Hint: "Text is sent as UTF-8, with LF as the line end. Use base64 for other bytes."}).
+		row(&changeField{Name: "value", Label: "Value", Lines: 7, Hint: "Text is sent as UTF-8, with LF as the line end. Use base64 for other bytes."}).
 		row(&changeField{Name: "headers", Label: "Headers", Lines: 3, Hint: "One name=value per line. A name alone has a null value."}).
 		row(&changeField{Name: "key-encoding", Label: "Key encoding", Options: produceEncodings()},
 			&changeField{Name: "value-encoding", Label: "Value encoding", Options: produceValueEncodings()},
@@ -149,6 +150,9 @@ func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier an
 		identity: []any{t.ID, t.Partitions, recordSum(record)}, pinned: record.Partition,
 		apply: func(ctx context.Context) (changeResult, error) {
 			offset, err := r.client.ProduceOne(ctx, *record)
+			if errors.Is(err, kerr.InvalidRecord) && record.Key == nil { // the client library drops the broker's message
+				err = fieldErrorf("key", "%w\na compacted topic accepts only records with a key", err)
+			}
 			return changeResult{
 				fmt.Sprintf("Wrote the record to %v at offset %d.", p, offset),
 				urlOf("record", "topic", p.Topic, "partition", p.Partition, "offset", offset), "Open the record",

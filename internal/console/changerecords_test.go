@@ -1,8 +1,11 @@
 package console
 
 import (
+	"bytes"
+	"context"
 	"encoding/base64"
 	"math/rand/v2"
+	"net"
 	"net/http"
 	"strings"
 	"testing"
@@ -71,6 +74,8 @@ func TestChangeProduce(t *testing.T) {
 		f.changeRejects(target, "value", "a null value has no text", "value", "a", "value-encoding", "null")
 		f.changeRejects(target, "key-encoding", "want one of text, base64", "key-encoding", "hex")
 		f.applyChange(target, changeFields("value", strings.Repeat("x", 3000))).hasStatus(http.StatusBadRequest).shows("MESSAGE_TOO_LARGE")
+		f.createTopic("compacted", 1, "cleanup.policy=compact")
+		f.applyChange("produce?topic=compacted", changeFields("value", "a")).hasStatus(http.StatusBadRequest).shows("only records with a key")
 
 		for range 5 { // a null key has a random partition, which the confirmation must keep
 			f.applyChange(target, changeFields("value", "a")).hasStatus(http.StatusOK)
@@ -122,4 +127,32 @@ func TestChangeReplay(t *testing.T) {
 		f.confirmChange(target, digest).hasStatus(http.StatusConflict)
 		f.changeEqual(f.changeTopic("retries").Partitions[0].End, int64(2))
 	})
+}
+
+func TestChangeWithoutAcknowledgement(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		const target = "produce?topic=orders"
+		f.createTopic("orders", 1)
+		f.open(func(o *Options) { // drops the Produce requests
+			o.Brokers.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				conn, err := f.brokers.Dial(ctx, network, address)
+				return changeLossyConn{conn}, err
+			}
+		})
+		digest := f.previewChange(target, changeFields("value", "never-arrives"))
+		for range 2 {
+			f.confirmChange(target, digest).hasStatus(http.StatusGatewayTimeout).shows("may have been written")
+		}
+		f.changeAudited(2, "outcome=repeated")
+		f.changeEqual(strings.Count(f.log.String(), "outcome=failed"), 1)
+	})
+}
+
+type changeLossyConn struct{ net.Conn }
+
+func (c changeLossyConn) Write(data []byte) (int, error) {
+	if bytes.Contains(data, []byte("never-arrives")) {
+		return len(data), nil
+	}
+	return c.Conn.Write(data)
 }

@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
@@ -237,9 +239,9 @@ func rejectionIfExplicit(err error) error {
 	return nil
 }
 
-// changeStatus returns the status for a change that was rejected. If the cluster has responded, the input is at fault.
+// changeStatus returns the status for a change that was rejected. The input is at fault unless the cluster is unavailable.
 func changeStatus(err error) int {
-	if rejectionIfExplicit(err) != nil {
+	if rejectionIfExplicit(err) != nil || kerr.IsRetriable(err) && !admin.NotFound(err) {
 		return statusOf(err)
 	}
 	return http.StatusBadRequest

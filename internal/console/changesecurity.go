@@ -31,10 +31,10 @@ func aclField[W acl.Word](field, text string, ifEmpty W) (W, error) {
 func aclForm(*request, changeInput) (*changeForm, error) {
 	return new(changeForm).
 		row(&changeField{Name: "principal", Label: "Principal", Required: true, Hint: "User:alice, or User:* for all users."},
-			&changeField{Name: "host", Label: "Host", Value: acl.Wildcard, Hint: "An IP address, a CIDR block, or * for all."},
+			&changeField{Name: "host", Label: "Host", Value: acl.Wildcard, Hint: "IP address, CIDR block or *."},
 			&changeField{Name: "permission", Label: "Permission", Options: changeOptions("Allow", "Allow", "Deny", "Deny")}).
 		row(&changeField{Name: "resourceType", Label: "Resource type", Options: aclOptions(acl.Topic, acl.User)},
-			&changeField{Name: "resourceName", Label: "Resource name", Hint: "* for all. The cluster needs no name."},
+			&changeField{Name: "resourceName", Label: "Resource name", Hint: "* for all; empty for the cluster."},
 			&changeField{Name: "patternType", Label: "Pattern type", Options: aclOptions(acl.Literal, acl.Prefixed)}).
 		row(&changeField{Name: "operation", Label: "Operations", Multiple: true, Options: aclOptions(acl.All, acl.TwoPhaseCommit)}), nil
 }
