@@ -2,75 +2,128 @@ package decode
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
+	"slices"
+	"strings"
 )
 
-// Sources says where schemas come from.
-type Sources struct {
-	// Files are .avsc files, .proto files, descriptor sets, or folders of them.
-	Files []string
-	// RegistryURL is the address of a Confluent-compatible schema registry. It may contain user:password.
-	RegistryURL string
+// Decoder decodes keys and values. It is safe for concurrent use. A nil *Decoder uses "auto" without a registry.
+type Decoder struct {
+	key, value format // nil means "auto"
+	registry   *registry
 }
 
-// Catalog holds schemas. A nil *Catalog is valid and has none.
-type Catalog struct{}
+// A format decodes a key or value that is not null.
+type format func(ctx context.Context, data []byte) Value
 
-// Open reads and validates the schema files. It starts no goroutine.
-func Open(Sources) (*Catalog, error) { return &Catalog{}, nil }
+type builtinFormat struct {
+	name   string
+	decode func([]byte) Value
+}
 
-// Formats lists the formats that Decoder accepts.
-func (c *Catalog) Formats() []string { return []string{"auto", "json", "text", "bytes"} }
+// builtinFormats returns the formats that need no schema, except "auto".
+func builtinFormats() []builtinFormat {
+	return []builtinFormat{
+		{"json", decodeJSON}, {"text", decodeText}, {"bytes", decodeBytes},
+		{"int", integer(0, true)}, {"int16", integer(2, true)}, {"int32", integer(4, true)}, {"int64", integer(8, true)},
+		{"uint16", integer(2, false)}, {"uint32", integer(4, false)}, {"uint64", integer(8, false)},
+		{"float", decodeFloat}, {"double", decodeDouble}, {"uuid", decodeUUID},
+	}
+}
 
-// Decoder decodes keys and values. It is safe for concurrent use. A nil *Decoder uses the format "auto".
-type Decoder struct{ key, value func([]byte) Value }
+// Formats lists the formats that Decoder accepts: "auto", the built-in formats, "registry" if there is one, and
+// "avro:NAME" or "protobuf:NAME" for each schema from a file.
+func (c *Catalog) Formats() []string {
+	names := []string{"auto"}
+	for _, f := range builtinFormats() {
+		names = append(names, f.name)
+	}
+	if c == nil {
+		return names
+	}
+	if c.registry != nil {
+		names = append(names, "registry")
+	}
+	return append(names, slices.Sorted(maps.Keys(c.schemas))...)
+}
 
 // Decoder returns a decoder for two of Formats. An empty format means "auto".
+//
+// "auto" uses the schemas of Kafka's internal topics, and the registry, if there is one, for data that starts with its
+// header. Other data is JSON if it is valid JSON, text if it is valid UTF-8, and otherwise bytes. "auto" never guesses a
+// number format or a schema from a file, because most bytes are valid in several of them.
 func (c *Catalog) Decoder(keyFormat, valueFormat string) (*Decoder, error) {
-	key, err := format(keyFormat)
+	if c == nil {
+		c = &Catalog{}
+	}
+	key, err := c.format(keyFormat)
 	if err != nil {
 		return nil, err
 	}
-	value, err := format(valueFormat)
+	value, err := c.format(valueFormat)
 	if err != nil {
 		return nil, err
 	}
-	return &Decoder{key, value}, nil
+	return &Decoder{key: key, value: value, registry: c.registry}, nil
 }
 
-func format(name string) (func([]byte) Value, error) {
-	switch name {
-	case "", "auto":
-		return auto, nil
-	case "json":
-		return decodeJSON, nil
-	case "text":
-		return decodeText, nil
-	case "bytes":
-		return func(data []byte) Value { return Value{Format: "bytes", Bytes: data} }, nil
+func (c *Catalog) format(name string) (format, error) {
+	switch {
+	case name == "" || name == "auto":
+		return nil, nil
+	case name == "registry" && c.registry == nil:
+		return nil, errors.New(`the format "registry" needs the URL of a schema registry`)
+	case name == "registry":
+		return c.registry.decode, nil
 	}
-	return nil, fmt.Errorf("unknown format %q", name)
+	for _, f := range builtinFormats() {
+		if f.name == name {
+			return func(_ context.Context, data []byte) Value { return f.decode(data) }, nil
+		}
+	}
+	if s, ok := c.schemas[name]; ok {
+		return func(_ context.Context, data []byte) Value { return s.decode(data) }, nil
+	}
+	return nil, c.unknownFormat(name)
 }
 
-func auto(data []byte) Value {
-	if v := decodeJSON(data); v.Error == "" {
-		return v
+// unknownFormat returns an error that suggests the schemas with a similar name, or else lists the formats.
+func (c *Catalog) unknownFormat(name string) error {
+	const listed = 30
+	all := c.Formats()
+	kind, schemaName, hasSchema := strings.Cut(name, ":")
+	if (kind == "avro" || kind == "protobuf") && len(c.schemas) == 0 {
+		return fmt.Errorf(`the format %.100q needs a schema file; for a schema registry, use "auto"`, name)
 	}
-	if v := decodeText(data); v.Error == "" {
-		return v
+	if !hasSchema {
+		schemaName = name
 	}
-	return Value{Format: "bytes", Bytes: data}
+	choices := slices.DeleteFunc(slices.Clone(all), func(f string) bool {
+		return !strings.Contains(f, ":") || !strings.Contains(strings.ToLower(f), strings.ToLower(schemaName))
+	})
+	if len(choices) == 0 {
+		choices = all
+	}
+	if len(choices) > listed {
+		choices = append(choices[:listed], fmt.Sprintf("and %d more", len(choices)-listed))
+	}
+	return fmt.Errorf("unknown format %.100q; use one of: %s", name, strings.Join(choices, ", "))
 }
 
-// Key decodes the key of a record of topic.
+// Key decodes the key of a record of topic. ctx limits the wait for the registry.
 func (d *Decoder) Key(ctx context.Context, topic string, key []byte) Value {
 	if key == nil {
 		return Value{Format: "null"}
 	}
-	if d == nil {
-		return auto(key)
+	if d != nil && d.key != nil {
+		return d.key(ctx, key)
 	}
-	return d.key(key)
+	if v, ok := internalKey(topic, key); ok {
+		return v
+	}
+	return d.auto(ctx, key)
 }
 
 // Value decodes the value of a record of topic. In Kafka's internal topics, the key determines the value's schema.
@@ -78,8 +131,20 @@ func (d *Decoder) Value(ctx context.Context, topic string, key, value []byte) Va
 	if value == nil {
 		return Value{Format: "null"}
 	}
-	if d == nil {
-		return auto(value)
+	if d != nil && d.value != nil {
+		return d.value(ctx, value)
 	}
-	return d.value(value)
+	if v, ok := internalValue(topic, key, value); ok {
+		return v
+	}
+	return d.auto(ctx, value)
+}
+
+func (d *Decoder) auto(ctx context.Context, data []byte) Value {
+	if d != nil && d.registry != nil {
+		if _, _, framed := cutSchemaID(data); framed {
+			return d.registry.decode(ctx, data)
+		}
+	}
+	return decodeWithoutSchema(data)
 }

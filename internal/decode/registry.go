@@ -1,0 +1,152 @@
+package decode
+
+import (
+	"container/list"
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+)
+
+const (
+	registryTimeout = 10 * time.Second // for a schema with all its references
+	registryRetry   = 10 * time.Second // how long a failure is cached
+
+	// Binary data that starts with a zero looks like a schema ID, and each record may have another. Lookups are therefore
+	// suspended for the rest of a period of registryRetry in which registryFailuresMax of them have failed.
+	registryFailuresMax = 100
+	registryLookupsMax  = 64 // in progress
+
+	registryCacheEntries = 1000
+	registryCacheSize    = 16 << 20 // bytes of schema text
+)
+
+var (
+	errNoSchemaID     = errors.New("the data does not start with the magic byte 0 and a schema ID")
+	errTooManyLookups = errors.New("too many schema lookups have failed or are in progress; try again in a few seconds")
+)
+
+// An unavailableError is a failure of the registry as a whole, rather than of one schema.
+type unavailableError struct{ error }
+
+// A registrySchema is a compiled schema from a registry.
+type registrySchema struct {
+	decode func(data, payload []byte) Value // payload is data without the magic byte and the schema ID
+	size   int                              // of the text, with references
+}
+
+// A registry decodes data by its schema ID. It caches schemas and failures, and evicts the least recently used.
+type registry struct {
+	fetch func(ctx context.Context, id int32) (registrySchema, error)
+
+	mu          sync.Mutex
+	lookups     map[int32]*schemaLookup
+	finished    list.List // of *schemaLookup, most recently used first
+	size        int       // of the finished lookups
+	failures    int       // since periodStart
+	periodStart time.Time
+	outage      *schemaLookup // the last lookup that found the registry unavailable
+}
+
+// A schemaLookup is one request for a schema, which concurrent callers share. Its other fields are set before done is
+// closed.
+type schemaLookup struct {
+	id   int32
+	done chan struct{}
+
+	schema  registrySchema
+	err     error
+	time    time.Time
+	element *list.Element
+}
+
+func newRegistry(fetch func(context.Context, int32) (registrySchema, error)) *registry {
+	return &registry{fetch: fetch, lookups: map[int32]*schemaLookup{}}
+}
+
+func (r *registry) decode(ctx context.Context, data []byte) Value {
+	id, payload, framed := cutSchemaID(data)
+	if !framed {
+		return failed(data, errNoSchemaID)
+	}
+	schema, err := r.schema(ctx, id)
+	if err != nil {
+		return failed(data, fmt.Errorf("cannot get schema %d from the registry: %w", id, err))
+	}
+	return schema.decode(data, payload)
+}
+
+// schema waits for the schema until ctx ends. The lookup then continues for other callers.
+func (r *registry) schema(ctx context.Context, id int32) (registrySchema, error) {
+	lookup, finished, err := r.lookup(id)
+	if err != nil {
+		return registrySchema{}, err
+	}
+	if !finished {
+		select {
+		case <-lookup.done:
+		case <-ctx.Done():
+			return registrySchema{}, ctx.Err()
+		}
+	}
+	return lookup.schema, lookup.err
+}
+
+// lookup returns the cached or running lookup for id, or starts one.
+func (r *registry) lookup(id int32) (lookup *schemaLookup, finished bool, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch lookup = r.lookups[id]; {
+	case lookup == nil:
+	case lookup.element == nil:
+		return lookup, false, nil
+	case lookup.err == nil || time.Since(lookup.time) < registryRetry:
+		r.finished.MoveToFront(lookup.element)
+		return lookup, true, nil
+	default:
+		r.evict(lookup)
+	}
+	if r.outage != nil && time.Since(r.outage.time) < registryRetry {
+		return nil, false, r.outage.err
+	}
+	if time.Since(r.periodStart) >= registryRetry {
+		r.periodStart, r.failures = time.Now(), 0
+	}
+	if r.failures >= registryFailuresMax || len(r.lookups)-r.finished.Len() >= registryLookupsMax {
+		return nil, false, errTooManyLookups
+	}
+	lookup = &schemaLookup{id: id, done: make(chan struct{})}
+	r.lookups[id] = lookup
+	go r.run(lookup)
+	return lookup, false, nil
+}
+
+func (r *registry) run(lookup *schemaLookup) {
+	ctx, cancel := context.WithTimeout(context.Background(), registryTimeout)
+	defer cancel()
+	schema, err := r.fetch(ctx, lookup.id)
+
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	defer close(lookup.done)
+	lookup.schema, lookup.err, lookup.time = schema, err, time.Now()
+	if err != nil {
+		r.failures++
+	}
+	if errors.As(err, new(unavailableError)) {
+		r.outage = lookup
+	}
+	lookup.element = r.finished.PushFront(lookup)
+	r.size += schema.size
+	for r.finished.Len() > registryCacheEntries || r.size > registryCacheSize {
+		r.evict(r.finished.Back().Value.(*schemaLookup))
+	}
+}
+
+// evict removes a finished lookup. The caller holds r.mu.
+func (r *registry) evict(lookup *schemaLookup) {
+	r.finished.Remove(lookup.element)
+	r.size -= lookup.schema.size
+	delete(r.lookups, lookup.id)
+}
