@@ -102,8 +102,7 @@ func offlineCoordinators(leaders leaderTable, name, stored string) error {
 	if offline == 0 {
 		return nil
 	}
-	return withMessage(kerr.CoordinatorNotAvailable,
-		fmt.Sprintf("%s may be missing, because %s has no leader for %d of its %d partitions", stored, name, offline, len(leaders.partitions(name))))
+	return fmt.Errorf("%s may be missing, because %s has no leader for %d of its %d partitions", stored, name, offline, len(leaders.partitions(name)))
 }
 
 // groupFailures returns the first failure, with the number of the others.

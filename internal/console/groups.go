@@ -81,6 +81,7 @@ func groupsPage(r *request) (*page, error) {
 		return nil, err
 	}
 	v := &groupsView{list: l, Taken: s.taken, Lag: groupLagOf(nil)}
+	v.Lag.Partial = s.value.incomplete != nil
 	for _, g := range l.Matches {
 		lag := g.Lags()
 		v.Members += max(g.MemberCount, 0)

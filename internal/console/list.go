@@ -38,6 +38,7 @@ type listing[T any] struct {
 	noun    string          // for the rows, in the plural
 	prefix  string          // of the parameters q, show, sort and page, for a page with several lists
 	text    func(*T) string // what the filter searches; nil for a list without a filter
+	shared  bool            // q has no prefix, so that one filter applies to several lists
 	columns []column[T]
 	subsets []subset[T] // the values of the parameter show; the first is the default
 }
@@ -74,7 +75,11 @@ type parameter struct{ Name, Value string }
 
 // apply filters, sorts and pages rows, and leaves the slice unchanged. Without the parameter sort, the rows keep their order.
 func (s listing[T]) apply(r *request, rows []T) (*list[T], error) {
-	l := &list[T]{Noun: s.noun, Prefix: s.prefix, Query: strings.TrimSpace(r.param(s.prefix + "q")), Empty: len(rows) == 0, Rows: make([]*T, 0, len(rows))}
+	filter := s.prefix + "q"
+	if s.shared {
+		filter = "q"
+	}
+	l := &list[T]{Noun: s.noun, Prefix: s.prefix, Query: strings.TrimSpace(r.param(filter)), Empty: len(rows) == 0, Rows: make([]*T, 0, len(rows))}
 	selected, err := s.subset(r, l)
 	if err != nil {
 		return nil, err

@@ -66,17 +66,19 @@ type quotaRow struct {
 // Parts returns the entity's user, client ID and IP address.
 func (q *quotaRow) Parts() []string { return q.names }
 
-// Readable returns the value with its unit.
-func (q *quotaRow) Readable() string {
+// Unit returns the text that follows the exact value.
+func (q *quotaRow) Unit() string {
 	switch {
-	case strings.HasSuffix(q.Key, "_byte_rate") && q.Value < math.MaxInt64:
-		return human.Bytes(int64(q.Value)) + "/s"
-	case strings.HasSuffix(q.Key, "_percentage"):
-		return q.Text() + "% of a thread"
+	case strings.HasSuffix(q.Key, "_byte_rate") && q.Value >= 1024 && q.Value < math.MaxInt64:
+		return "B/s (" + human.Bytes(int64(q.Value)) + "/s)"
+	case strings.HasSuffix(q.Key, "_byte_rate"):
+		return "B/s"
+	case q.Key == "request_percentage":
+		return "% of a thread"
 	case q.Key == "connection_creation_rate":
-		return q.Text() + " connections/s"
+		return "connections/s"
 	case q.Key == "controller_mutation_rate":
-		return q.Text() + " partitions/s"
+		return "partitions/s"
 	}
 	return ""
 }

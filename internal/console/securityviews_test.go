@@ -87,7 +87,7 @@ func TestQuotasPage(t *testing.T) {
 		f.viewsSetQuota("producer_byte_rate", 10<<20, "user:alice")
 		f.viewsSetQuota("request_percentage", 12.5, "user:*", "client-id:backfill")
 		f.viewsSetQuota("connection_creation_rate", 20, "ip:10.0.0.7")
-		f.page("quotas").shows("alice – – producer_byte_rate (10.0 MiB/s) 10485760", "default backfill – request_percentage (12.5% of a thread) 12.5", "– – 10.0.0.7")
+		f.page("quotas").shows("alice – – producer_byte_rate 10485760 B/s (10.0 MiB/s)", "default backfill – request_percentage 12.5 % of a thread", "– – 10.0.0.7")
 		f.viewsEqual(f.page("quotas?q=backfill").viewsLink("set-quota"), url.Values{"user": {"*"}, "client-id": {"backfill"}})
 		var twin []admin.Quota
 		f.json("quotas", &twin)

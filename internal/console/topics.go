@@ -79,10 +79,10 @@ type topicsView struct {
 	Taken    time.Time
 	Interval time.Duration
 
-	Partitions, UnderReplicated, Offline int
-	Size, LargestSize                    int64
-	Rate                                 float64
-	Unsized, Unrated                     int // topics that the totals lack
+	Partitions, Unhealthy, Offline int
+	Size, LargestSize              int64
+	Rate                           float64
+	Unsized, Unrated               int // topics that the totals lack
 }
 
 func topicsPage(r *request) (*page, error) {
@@ -108,7 +108,7 @@ func topicsPage(r *request) (*page, error) {
 
 func (v *topicsView) add(t *topicRow) {
 	v.Partitions += t.Partitions
-	v.UnderReplicated += t.UnderReplicated
+	v.Unhealthy += t.UnderReplicated + t.Offline
 	v.Offline += t.Offline
 	if t.Size < 0 {
 		v.Unsized++

@@ -79,7 +79,7 @@ func TestTopicsPage(t *testing.T) {
 		var rows []topicRow
 		f.json("topics?sort=-rate", &rows)
 		f.viewsEqual([]any{rows[0].Name, rows[0].Rate, rows[0].EndOffsets, rows[1].Rate}, []any{"payments", 25.0, int64(270), 0.0})
-		f.page("topics").shows("Records/s 25", "in the 10s before that")
+		f.page("topics").shows("Records/s 25", "two measurements 10s apart")
 
 		// A topic that was recreated has no rate, although its offsets are higher.
 		_, err = f.admin.DeleteTopics(f.Context(), "audit")
@@ -167,7 +167,7 @@ func TestViewsWithABrokerDown(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		check()
 		f.page("groups").shows("__consumer_offsets has no leader for 1 of its 3 partitions")
-		f.page("topics").shows("Under-replicated 3 Offline 1", "3 under-replicated", "1 offline")
+		f.page("topics").shows("Unhealthy partitions 4 1 offline", "3 under-replicated", "1 offline")
 		f.page("topics?show=unhealthy&sort=-health").shows("__consumer_offsets")
 		f.page("topic?name=replicated").shows("3 unhealthy", fmt.Sprint(down, " out of sync"), "under-replicated", "Offsets 30")
 		f.page("topic?name=single").shows("none", "offline")

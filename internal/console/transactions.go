@@ -132,7 +132,8 @@ func transactionListing() listing[transactionRow] {
 
 func transactionOpenListing() listing[admin.OpenTransaction] {
 	type row = admin.OpenTransaction
-	return listing[row]{noun: "open transactions", prefix: "open-", columns: []column[row]{
+	text := func(o *row) string { return o.TransactionalID + " " + o.Partition.String() }
+	return listing[row]{noun: "open transactions", prefix: "open-", text: text, shared: true, columns: []column[row]{
 		{key: "partition", label: "Partition", compare: func(a, b *row) int { return a.Partition.Compare(b.Partition) }},
 		textColumn("id", "Transaction", func(o *row) string { return o.TransactionalID }),
 		plainColumn[row]("Status"),

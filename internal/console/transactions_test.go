@@ -52,6 +52,7 @@ func TestTransactionsPage(t *testing.T) {
 			"orders-0 checkout-2 producer 2 holds the last stable offset 5 1,002", "orders-0 checkout-1 producer 3 open 6 1,001",
 			"Coordinator checkout-2 Ongoing 2m0s 10m0s orders 0–1", "checkout-3 CompleteCommit – 10m0s –")
 		f.page("transactions?show=open").hides("checkout-3")
+		f.page("transactions?q=checkout-1").shows("1–1 of 1 open transactions, filtered from 4").hides("checkout-2")
 
 		var twin []admin.Transaction
 		f.json("transactions?sort=id", &twin)
