@@ -142,10 +142,10 @@ func (s listing[T]) sort(r *request, l *list[T]) error {
 		case c.compare == nil || c.key != key:
 		case descending:
 			h.Sorted = "descending"
-			slices.SortStableFunc(l.Rows, func(a, b *T) int { return c.compare(b, a) })
+			sortRows(l.Rows, func(a, b *T) int { return c.compare(b, a) })
 		default:
 			h.Sorted = "ascending"
-			slices.SortStableFunc(l.Rows, c.compare)
+			sortRows(l.Rows, c.compare)
 		}
 		l.Headers = append(l.Headers, h)
 	}
@@ -153,6 +153,22 @@ func (s listing[T]) sort(r *request, l *list[T]) error {
 		return errorf(http.StatusBadRequest, "cannot sort %s by %q: want one of %s", s.noun, key, strings.Join(keys, ", "))
 	}
 	return nil
+}
+
+// sortRows is a stable sort. It breaks ties by position, because slices.SortStableFunc moves each row O(log² n) times.
+func sortRows[T any](rows []*T, compare func(a, b *T) int) {
+	type entry struct {
+		row      *T
+		position int
+	}
+	entries := make([]entry, len(rows))
+	for i, row := range rows {
+		entries[i] = entry{row, i}
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(compare(a.row, b.row), a.position-b.position) })
+	for i, e := range entries {
+		rows[i] = e.row
+	}
 }
 
 // cut keeps the rows of the requested page. A browser gets the last page if the list has become too short.

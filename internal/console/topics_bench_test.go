@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -15,14 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/testkit/cputime"
 	"github.com/gregor-kafka/gregor/internal/web"
-	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // BenchmarkTopicsPage lists 10,000 topics with 100,000 partitions. Use -benchtime 30s, so that it includes refreshes.
+// Creating the logs takes most of the time; a TMPDIR in memory shortens that.
 func BenchmarkTopicsPage(b *testing.B) {
 	const topics, partitions, perRequest = 10_000, 10, 500
 	brokers, client := listBenchBroker(b)
@@ -74,14 +73,9 @@ func BenchmarkGroupsPage(b *testing.B) {
 	listBench(b, brokers, "groups", "of 5,000 groups", []string{"id", "state", "members", "lag", "seconds"}, []string{"service", "service-01", "42"})
 }
 
-// listBenchBroker starts a broker in this process, with its files in memory, and returns a client of it.
+// listBenchBroker starts a broker in this process, and returns a client of it.
 func listBenchBroker(b *testing.B) (admin.Brokers, *kgo.Client) {
-	broker, err := gregor.Start(b.Context(), gregor.Options{DataDir: "/data", FS: vfs.NewMem(), Listen: "127.0.0.1:0"})
-	if err != nil {
-		b.Fatal(err)
-	}
-	b.Cleanup(func() { broker.Close(context.Background()) })
-	brokers := admin.Brokers{Addresses: []string{broker.Addr()}}
+	brokers := admin.Brokers{Addresses: []string{gregortest.NewBroker(b).Addr()}}
 	client, err := brokers.Open(b.Context(), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		b.Fatal(err)
