@@ -77,7 +77,7 @@ func downloadMessages(r *request) (*page, error) {
 		return nil, nil
 	}
 	if err := d.copy(records); err != nil {
-		_ = r.send(format.incomplete(strings.TrimSuffix(fmt.Sprintf("stopped after %s: %v; %s", plural(d.written, "record"), err, d.missed()), "; ")))
+		_ = r.send(format.incomplete(strings.TrimSuffix(fmt.Sprintf("stopped after %s: %v; %s", plural(d.written, "record"), r.interruption(err), d.missed()), "; ")))
 		panic(http.ErrAbortHandler)
 	}
 	if reason := d.missed(); reason != "" {

@@ -2,11 +2,15 @@ package console
 
 import (
 	"encoding/csv"
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func (f *fixture) downloadCSV(query string) [][]string {
@@ -14,6 +18,43 @@ func (f *fixture) downloadCSV(query string) [][]string {
 	rows, err := csv.NewReader(strings.NewReader(f.page("download?format=csv&" + query).body)).ReadAll()
 	f.must(err)
 	return rows[1:]
+}
+
+func TestDownload(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.createTopic("orders", 3)
+		f.produceOrders(0, 120)
+		page := f.page("messages?topic=orders&q=paid&order=oldest&limit=5")
+		lines := f.page(messageLink(page.body, `href="([^"]*)">Download JSON lines`))
+		var keys []string
+		for line := range strings.Lines(lines.body) {
+			var record struct{ Key string }
+			f.must(json.Unmarshal([]byte(line), &record))
+			keys = append(keys, record.Key)
+		}
+		f.wantOrders(keys, 0, 116, 4)
+		if got := lines.header.Get("Content-Disposition"); got != `attachment; filename="orders.jsonl"` {
+			f.Errorf("Content-Disposition: %s", got)
+		}
+		if got, want := strings.Join(f.downloadCSV("topic=orders&q=order-0000")[0], "|"), `orders|0|0|2000-01-01T00:00:00.000Z|order-0000|text|`+
+			`{"n":0,"status":"paid","total":0.50,"customer":{"country":"DE","vip":true},"items":[{"sku":"TEA-0","count":2}],"coupon":null}|json|`+
+			`[{"key":"trace-id","value":"00000000","valueEncoding":"text"},{"key":"source","value":"checkout","valueEncoding":"text"}]`; got != want {
+			f.Errorf("got the row\n%s\nwant\n%s", got, want)
+		}
+		f.get("download?topic=orders&format=xml").hasStatus(http.StatusBadRequest)
+		f.get("download?topic=missing").hasStatus(http.StatusNotFound)
+
+		f.produce(&kgo.Record{Topic: "orders", Value: []byte(`{"n":"text"}`)})
+		for format, want := range map[string]string{"jsonl": `{"incomplete":true,"error":"`, "csv": `"INCOMPLETE DOWNLOAD: `} {
+			r := f.page("download?topic=orders&format=" + format + "&filter=" + url.QueryEscape("value.n + 1 > 60"))
+			if last := lastDownloadLine(r.body); !strings.HasPrefix(last, want+"the expression failed for 1 record") {
+				f.Errorf("the last line is %s", last)
+			}
+			if got := r.header.Get("Content-Disposition"); !strings.Contains(got, "orders-INCOMPLETE."+format) {
+				f.Errorf("Content-Disposition: %s", got)
+			}
+		}
+	})
 }
 
 func lastDownloadLine(body string) string {
@@ -55,6 +96,14 @@ func TestDownloadInterrupted(t *testing.T) {
 		if last := lastDownloadLine(body); aborted || !strings.HasPrefix(last, `{"incomplete":true,"error":"100 offsets could not be read`) {
 			f.Errorf("after a deletion, the last line is %s, aborted: %t", shorten(200, last), aborted)
 		}
+		cookie := f.cookie
+		f.cookie = nil
+		f.cookie = f.get(f.link()).cookie()
+		body, aborted = download(func() { f.post("sign-out", nil) })
+		if last := lastDownloadLine(body); !aborted || !strings.Contains(last, "the session has ended") {
+			f.Errorf("after signing out, the last line is %s, aborted: %t", shorten(200, last), aborted)
+		}
+		f.cookie = cookie
 		body, aborted = download(func() { f.cluster.Node(1).Kill() })
 		if last := lastDownloadLine(body); !aborted || !strings.HasPrefix(last, `{"incomplete":true,"error":"stopped after `) {
 			f.Errorf("after a crash, the last line is %s, aborted: %t", shorten(200, last), aborted)

@@ -3,6 +3,7 @@ package console
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -90,7 +91,17 @@ func (r *request) resumePoint() string {
 func (s *eventStream) keepAlive() error { return s.r.send([]byte(":\n\n")) }
 
 // fail ends the stream with a message for the user.
-func (s *eventStream) fail(err error) { _ = s.event("failure", "", failure{Error: err.Error()}) } // the browser may be gone
+func (s *eventStream) fail(err error) {
+	_ = s.event("failure", "", failure{Error: s.r.interruption(err).Error()}) // the browser may be gone
+}
+
+// interruption returns why a long response has stopped: the end of the session, or else err.
+func (r *request) interruption(err error) error {
+	if r.session != nil && r.session.ctx.Err() != nil {
+		return fmt.Errorf("the session has ended: %w", context.Cause(r.session.ctx))
+	}
+	return err
+}
 
 func (s *eventStream) event(name, id string, data any) error {
 	var b bytes.Buffer

@@ -103,6 +103,7 @@ const searchOver = "end"
 
 // streamSearch continues a search until the page is full or the budget is used. It searches in steps of growing length,
 // and sends the matches of each step. The resume point has the number of rows that the page lacks, and the cursor.
+// The progress within a step has its own element, which a pause hides, because a pause discards the step.
 func (r *request) streamSearch(f *messageForm, limit int64) error {
 	if r.resumePoint() == searchOver {
 		return r.stream(func(*eventStream) error { return nil })
@@ -121,7 +122,7 @@ func (r *request) streamSearch(f *messageForm, limit int64) error {
 		progress := func(now *searchState) {
 			if time.Since(shown) >= progressInterval {
 				shown = time.Now()
-				_ = s.patch(patch{Target: "state"}, "messages", "state", now) // a lost connection ends r.ctx
+				_ = s.patch(patch{Target: "progress"}, "messages", "state", now) // a lost connection ends r.ctx
 			}
 		}
 		room, budget, point := min(room, limit), searchBudget, ""
@@ -139,6 +140,7 @@ func (r *request) streamSearch(f *messageForm, limit int64) error {
 				pendingPatch{patch{Target: "records", Mode: "append"}, "message-rows", f.showRows(r.ctx, result.Records)},
 				pendingPatch{patch{Target: "problems", Mode: "append"}, "message-problems", problemsOf(result.Progress, failed)},
 				pendingPatch{patch{Target: "state"}, "state", state},
+				pendingPatch{patch{Target: "progress"}, "nothing", nil},
 				pendingPatch{patch{Target: "more"}, "more", state})
 			if err != nil {
 				return err

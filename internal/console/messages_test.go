@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"html"
 	"net/http"
+	"net/url"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/admin"
 )
 
 // produceOrders writes the orders from first to before end, which take turns among three partitions and get newer.
@@ -156,5 +159,69 @@ func TestMessagesReadCommitted(t *testing.T) {
 		}
 		f.page(at+"4&go=next").shows("Partition 0 has no next record", "pending", "in a transaction")
 		f.get(at+"1").hasStatus(http.StatusNotFound).shows("transaction marker", "Previous", "Explain this offset")
+	})
+}
+
+func TestMessagesSearch(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.createTopic("orders", 3)
+		f.produceOrders(0, 120)
+		f.wantOrders(messageKeys(f.page("messages?topic=orders&q=shipped").shows("Complete 30 matches in 120 records").body), 119, 3, -4)
+		f.page("messages?topic=orders&q=nothing").shows("Complete 0 matches in 120 records").hides("gregor produce")
+		f.wantOrders(messageKeys(f.page("messages?topic=orders&q=paid&filter="+url.QueryEscape("value.n < 10")).body), 8, 0, -4)
+
+		invalid := f.get("messages?topic=orders&q=kept&filter=" + url.QueryEscape(`value.n == "<b>" &&`)).hasStatus(http.StatusBadRequest)
+		for _, want := range []string{`value="kept"`, `value="value.n == &#34;&lt;b&gt;&#34; &amp;&amp;"`, `aria-describedby="invalid-filter"`, `id="invalid-filter"`} {
+			if !strings.Contains(invalid.body, want) {
+				f.Errorf("the form of an invalid expression lacks %s", want)
+			}
+		}
+
+		examples := regexp.MustCompile(`<dt><code>([^<]*)</code></dt>`).FindAllStringSubmatch(invalid.body, -1)
+		if len(examples) == 0 {
+			f.Error("the page has no examples")
+		}
+		for _, m := range examples {
+			f.page("messages?topic=orders&limit=500&filter=" + url.QueryEscape(html.UnescapeString(m[1]))).shows("Complete")
+		}
+	})
+}
+
+// The last page of a search says that it is not complete if an earlier page has missed something.
+func TestMessagesIncomplete(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.createTopic("orders", 3)
+		f.produceOrders(0, 120)
+		f.produce(&kgo.Record{Topic: "orders", Key: []byte("odd"), Value: []byte(`{"n":"text"}`), Timestamp: time.Now().Add(time.Hour)})
+		failing := "topic=orders&filter=" + url.QueryEscape("value.n + 1 > 60")
+		first := f.page("messages?"+failing).shows("Not complete", "1 record not evaluated", "partition 0 offset 40", "Continue")
+		f.page(messageLink(first.body, nextMessagesLink)).shows("Not complete 60 matches in 121 records", "1 record not evaluated").hides("Continue")
+		var report searchReport
+		if f.json("messages?limit=100&"+failing, &report); report.Complete || report.Stopped != "failures" || report.Failed != 1 || report.Cursor != "" {
+			f.Errorf("got %+v", report)
+		}
+
+		first = f.page("messages?topic=orders&order=oldest")
+		f.deleteOrders(1, 20)
+		second := f.page(messageLink(first.body, nextMessagesLink)).shows("offsets 17 to 19 of partition 1 are deleted")
+		f.page(messageLink(second.body, nextMessagesLink)).shows("Not complete 118 records", "3 offsets skipped")
+	})
+}
+
+// A search lists the other partitions' records while a leader is down, and reads the rest when it is back.
+func TestMessagesUnavailablePartition(t *testing.T) {
+	withConsole(t, 3, "", func(f *fixture) {
+		_, err := f.admin.CreateTopics(f.Context(), admin.CreateOptions{Partitions: 3, ReplicationFactor: 1}, "orders")
+		f.must(err)
+		f.produceOrders(0, 30)
+		topics, err := f.admin.DescribeTopics(f.Context(), "orders")
+		f.must(err)
+		leader := f.cluster.Node(int(topics[0].Partitions[2].Leader))
+		leader.Kill()
+		time.Sleep(time.Minute)
+		first := f.page("messages?topic=orders").shows("Not complete 20 records", "partition 2 is unavailable", "Only unavailable partitions are left", "Continue")
+		leader.Start()
+		time.Sleep(time.Minute)
+		f.wantOrders(messageKeys(f.page(messageLink(first.body, nextMessagesLink)).shows("Complete 30 records").body), 29, 2, -3)
 	})
 }

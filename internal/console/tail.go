@@ -39,6 +39,14 @@ type tailState struct {
 
 func (s *tailState) counts() []*int64 { return []*int64{&s.Matched, &s.Dropped, &s.Failed} }
 
+// Kept returns tailRows once the browser has removed older rows, and 0 before.
+func (s tailState) Kept() int {
+	if s.Matched-s.Dropped > tailRows {
+		return tailRows
+	}
+	return 0
+}
+
 // A tailUpdate is the argument of the template "update": what has happened since the previous event.
 type tailUpdate struct {
 	Rows     []*shownRecord
