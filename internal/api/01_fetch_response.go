@@ -118,7 +118,7 @@ func (f *fetchWork) writePartition(w *wire.Response, p *replica.FetchPartition) 
 		f.writeFound(w, p, size)
 		err := w.AppendSlice(r.Read.Slice)
 		if err == nil {
-			p.Partition().Stats().Add(replica.BytesOut, size)
+			f.countBytesOut(p, size)
 			f.writePartitionTags(w, p)
 			return
 		}
@@ -145,8 +145,15 @@ func (f *fetchWork) writeOldPartition(w *wire.Response, p *replica.FetchPartitio
 }
 
 func (f *fetchWork) writeOldFound(w *wire.Response, p *replica.FetchPartition, size int) {
-	p.Partition().Stats().Add(replica.BytesOut, size)
+	f.countBytesOut(p, size)
 	f.writeFound(w, p, size)
+}
+
+// countBytesOut counts the records that a consumer gets. As in Kafka, replication is not part of BytesOut.
+func (f *fetchWork) countBytesOut(p *replica.FetchPartition, size int) {
+	if f.follower.ID < 0 {
+		p.Partition().Stats().Add(replica.BytesOut, size)
+	}
 }
 
 // writeFound writes the fields of a partition that precede its records, which have size bytes.
