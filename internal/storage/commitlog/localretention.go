@@ -78,30 +78,43 @@ func expiredLocally(segments []retentionInfo, c *Config, logStart, uploaded int6
 	return count, reason, count < due && segments[count].last && !c.CopyDisabled
 }
 
-// planLocalRetention applies expiredLocally to the log. A segment whose largest timestamp is in the future counts by
-// the time of its file, or it would keep all later segments on the disk (KAFKA-20609). An uploaded segment that has
-// become corrupt is deleted early, with those before it, so that reads use its intact copy in remote storage.
+// planLocalRetention applies local retention to the log, and keeps the producer state that the deletion would lose.
 func (l *Log) planLocalRetention(o *Offsets, infos []retentionInfo, c *Config, now time.Time) (count int, reason string, roll bool, err error) {
+	if err := o.replaceFutureTimestamps(infos, now); err != nil {
+		return 0, "", false, err
+	}
+	count, reason, roll = o.leavingDisk(infos, c, min(l.TieredEnd()+1, o.LastStable), now)
+	if count > 0 && count < len(infos) && o.LogStart < infos[count].base {
+		err = l.keepProducers(o, count)
+	}
+	return count, reason, roll, err
+}
+
+// replaceFutureTimestamps makes a segment whose largest timestamp is in the future count by the time of its file, or it
+// would keep all later segments on the disk (KAFKA-20609).
+func (o *Offsets) replaceFutureTimestamps(infos []retentionInfo, now time.Time) error {
 	for i := range infos {
 		if infos[i].largest > now.UnixMilli() {
 			modified, err := o.segments[i].ModTime()
 			if err != nil {
-				return 0, "", false, err
+				return err
 			}
 			infos[i].largest = modified.UnixMilli()
 		}
 	}
-	uploaded := min(l.TieredEnd()+1, o.LastStable)
+	return nil
+}
+
+// leavingDisk is expiredLocally with one more rule. An uploaded segment that has become corrupt is deleted early, with
+// those before it, so that reads use its intact copy in remote storage.
+func (o *Offsets) leavingDisk(infos []retentionInfo, c *Config, uploaded int64, now time.Time) (count int, reason string, roll bool) {
 	count, reason, roll = expiredLocally(infos, c, o.LogStart, uploaded, now)
 	for i := count; i+1 < len(infos) && infos[i].end <= uploaded; i++ {
 		if len(o.segments[i].CorruptRanges()) > 0 {
 			count, reason = i+1, "corrupt, and intact in remote storage"
 		}
 	}
-	if count > 0 && count < len(infos) && o.LogStart < infos[count].base {
-		err = l.keepProducers(o, count)
-	}
-	return count, reason, roll, err
+	return count, reason, roll
 }
 
 // keepProducers makes sure that the producer snapshot at segments[i] is on disk. Once the segments before it are

@@ -41,6 +41,7 @@ type Manager struct {
 	scrubber      Scrubber
 	flushTimes    metrics.Histogram
 	producerCount atomic.Int64
+	nextRetention atomic.Int64 // Unix time in ms
 
 	// halted is set by Halt.
 	halted atomic.Bool // the stop has begun

@@ -28,7 +28,11 @@ func (m *Manager) Start(ctx context.Context) {
 
 	// As in Kafka, log.initial.task.delay.ms delays only these tasks of its LogManager.
 	delay := m.cfg.InitialTaskDelay
-	m.everyAfter(ctx, delay, m.cfg.RetentionInterval, m.retain)
+	m.nextRetention.Store(m.cfg.Now().Add(delay).UnixMilli())
+	m.everyAfter(ctx, delay, m.cfg.RetentionInterval, func(now time.Time) {
+		m.retain(now)
+		m.nextRetention.Store(m.cfg.Now().Add(m.cfg.RetentionInterval).UnixMilli())
+	})
 	m.everyAfter(ctx, delay, m.cfg.FlushInterval, m.flushOverdue)
 	m.everyAfter(ctx, delay, m.cfg.RecoveryPointInterval, func(time.Time) { m.checkpointAll(recoveryPoints) })
 	m.everyAfter(ctx, delay, m.cfg.LogStartInterval, func(time.Time) { m.checkpointAll(logStarts) })
@@ -102,6 +106,15 @@ func (m *Manager) retain(now time.Time) {
 		m.retainLog(e.log, now)
 		m.cfg.Cleaner.Resume(e.log.Partition())
 	}
+}
+
+// RetentionSchedule returns when retention next checks the logs that are not compacted, and the interval between checks.
+// The time is in the past while a check is running. The interval is 0 if there are no checks.
+func (m *Manager) RetentionSchedule() (next time.Time, interval time.Duration) {
+	if m.cfg.RetentionInterval <= 0 || m.cfg.RetentionInterval == config.Never {
+		return time.Time{}, 0
+	}
+	return time.UnixMilli(m.nextRetention.Load()), m.cfg.RetentionInterval
 }
 
 // retainLog deletes old segments of a log. If that fails the log, the log reports the failure itself.

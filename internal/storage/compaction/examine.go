@@ -1,0 +1,196 @@
+package compaction
+
+import (
+	"context"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// An Outcome is the state of a record's transaction.
+type Outcome string
+
+// The outcomes. A record outside a transaction has none.
+const (
+	Committed Outcome = "committed"
+	Aborted   Outcome = "aborted"
+	Open      Outcome = "open"
+	Undecided Outcome = "undecided" // its marker is corrupt or lost
+)
+
+// A Finding has the facts about one record by which a cleaning keeps or removes it.
+type Finding struct {
+	Exists     bool // the other fields are unset without it
+	Unreadable bool // its batch has a valid checksum, but cannot be decoded
+	Timestamp  int64
+	ProducerID int64
+	Outcome    Outcome // for a marker, the outcome that it records
+
+	Marker, Keyless, Tombstone bool
+
+	DeleteHorizon int64 // of its batch, in ms, or 0
+
+	// SupersededBy is the first other record that compaction prefers for the key, or -1. SupersededByOpen means that
+	// the transaction of that record is still open.
+	SupersededBy     int64
+	SupersededByOpen bool
+
+	// Searched is true if the log was searched for such a record. GaveUpAt is the offset at which the search reached its
+	// limit, or -1.
+	Searched bool
+	GaveUpAt int64
+}
+
+// A Budget limits the search for a record's key.
+type Budget struct {
+	Bytes int64
+	Time  time.Duration
+}
+
+// Examine reads the record at an offset of the local log. In a compacted log it also searches for a record that supersedes
+// it, with the code that builds the offset map. It changes nothing, except that it quarantines corruption as any read does.
+func (c *Cleaner) Examine(ctx context.Context, l *commitlog.Log, offset int64, budget Budget) (Finding, error) {
+	r := c.newRun(ctx, l, Plan{})
+	defer r.view.Release()
+	r.reading.hasher = newHasher(r.random)
+	x := examination{run: r, Finding: Finding{SupersededBy: -1, GaveUpAt: -1}, open: map[int64]int64{}}
+	for _, p := range l.Producers() {
+		if p.TxnStartOffset >= 0 {
+			x.open[p.ProducerID] = p.TxnStartOffset
+		}
+	}
+	b, err := r.batchAt(offset)
+	if err == nil && b != nil {
+		err = x.read(b, offset)
+	}
+	if err == nil && x.Exists && r.config.Compact && !x.Unreadable && !x.Marker && !x.Keyless && x.Outcome != Aborted && x.Outcome != Undecided {
+		err = x.search(budget)
+	}
+	return x.Finding, err
+}
+
+// An examination is the state of one call of Examine.
+type examination struct {
+	*run
+	Finding
+	own  entry
+	open map[int64]int64 // the first offsets of the open transactions, by producer ID
+}
+
+// batchAt returns the batch that spans an offset, or nil. The batch is valid until the source is used again.
+func (r *run) batchAt(offset int64) (record.Batch, error) {
+	for _, s := range r.view.Between(offset, offset+1) {
+		from, ok, err := s.Translate(offset, 0)
+		if err != nil || !ok {
+			return nil, err
+		}
+		for r.source.open(s, from.Position); ; {
+			chunk, err := r.source.next()
+			if err == io.EOF {
+				break
+			}
+			if err != nil {
+				return nil, err
+			}
+			for b := range record.Batches(chunk) {
+				if b.LastOffset() >= offset {
+					return b, nil
+				}
+			}
+		}
+	}
+	return nil, nil
+}
+
+// read fills in what the record's own batch and the transaction index say.
+func (x *examination) read(b record.Batch, offset int64) error {
+	var records record.Reader
+	records.Open(b)
+	for !x.Exists && records.Next() {
+		if records.Offset == offset {
+			x.Exists, x.Timestamp, x.own = true, records.Timestamp, x.reading.entry(&records)
+		}
+	}
+	if !x.Exists && records.Err() != nil && b.BaseOffset() <= offset {
+		x.Exists, x.Unreadable, x.Timestamp = true, true, b.MaxTimestamp()
+	}
+	records.Close()
+	if !x.Exists {
+		return nil
+	}
+	x.ProducerID, x.Marker = b.ProducerID(), b.IsControl()
+	x.Keyless, x.Tombstone = x.own.keyless && !x.Marker, x.own.tombstone && !x.own.keyless && !x.Marker
+	if horizon, ok := b.DeleteHorizon(); ok {
+		x.DeleteHorizon = horizon
+	}
+	if !b.IsTransactional() {
+		return nil
+	}
+	aborted, undecided, err := x.view.Aborted(offset, offset+1)
+	txns := newTransactions()
+	txns.add(aborted)
+	txns.undecided = undecided
+	switch kind, _ := b.ControlType(); {
+	case x.Marker && kind == record.ControlAbort:
+		x.Outcome = Aborted
+	case x.Marker:
+		x.Outcome = Committed
+	case txns.isUndecided(b):
+		x.Outcome = Undecided
+	case txns.data(b):
+		x.Outcome = Aborted
+	case x.isOpen(b):
+		x.Outcome = Open
+	default:
+		x.Outcome = Committed
+	}
+	return err
+}
+
+func (x *examination) isOpen(b record.Batch) bool {
+	first, ok := x.open[b.ProducerID()]
+	return ok && b.IsTransactional() && first <= b.BaseOffset()
+}
+
+// search looks for a record that supersedes x.own. With a timestamp or header strategy, that may be an earlier record.
+func (x *examination) search(budget Budget) error {
+	start, deadline := x.own.offset+1, time.Now().Add(budget.Time)
+	if x.reading.strategy != commitlog.CompactByOffset {
+		start = x.view.LogStart
+	}
+	next := start
+	stopped, err := x.mapRange(start, x.view.End, func() (stop bool, _ error) {
+		defer x.window.reset()
+		for i := range x.window.batches {
+			b := &x.window.batches[i]
+			x.window.each(b, &x.reading, func(entries []entry) bool {
+				if k := slices.IndexFunc(entries, x.losesTo); k >= 0 {
+					x.SupersededBy, x.SupersededByOpen = entries[k].offset, x.isOpen(b.Batch)
+				}
+				return x.SupersededBy < 0
+			})
+			if next = b.NextOffset(); x.SupersededBy >= 0 {
+				return true, nil
+			}
+		}
+		return x.result.MapBytesRead >= budget.Bytes || time.Now().After(deadline), x.ctx.Err()
+	})
+	if x.Searched = true; stopped && x.SupersededBy < 0 && next < x.view.End {
+		x.GaveUpAt = next
+	}
+	return err
+}
+
+// losesTo reports whether the offset map would keep e instead of x.own.
+func (x *examination) losesTo(e entry) bool {
+	switch {
+	case e.keyless || e.digest != x.own.digest || e.offset < x.view.LogStart:
+		return false
+	case x.reading.strategy != commitlog.CompactByOffset && e.version != x.own.version:
+		return e.version > x.own.version
+	}
+	return e.offset > x.own.offset
+}
