@@ -7,13 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/logview"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // describeProducers lists the producer state of partitions that this broker leads (KIP-664).
-func (s *Server) describeProducers(_ context.Context, r *Request, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
+func (s *Server) describeProducers(ctx context.Context, r *Request, req *kmsg.DescribeProducersRequest) (*kmsg.DescribeProducersResponse, error) {
 	resp := kmsg.NewPtrDescribeProducersResponse()
 	for _, requested := range req.Topics {
 		result := kmsg.NewDescribeProducersResponseTopic()
@@ -31,7 +32,24 @@ func (s *Server) describeProducers(_ context.Context, r *Request, req *kmsg.Desc
 		}
 		resp.Topics = append(resp.Topics, result)
 	}
-	return resp, nil
+	return resp, s.addLogView(ctx, r, req, resp)
+}
+
+// addLogView adds logview.Tag to the response if the request has it. It describes only the first partition, which limits
+// the work for one request. The topics that the client may not read have already been removed from the request.
+func (s *Server) addLogView(ctx context.Context, r *Request, req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) (err error) {
+	if s.Inspector == nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
+		return nil
+	}
+	p := &resp.Topics[0].Partitions[0]
+	req.UnknownTags.Each(func(tag uint32, query []byte) {
+		if tag == logview.Tag && p.ErrorCode == 0 {
+			view := s.Inspector.Respond(ctx, topic.Partition{Topic: resp.Topics[0].Topic, Partition: p.Partition}, query)
+			p.UnknownTags.Set(tag, view)
+			err = r.Reserve(2 * int64(len(view))) // the value, and its copy in the encoded response
+		}
+	})
+	return err
 }
 
 func (s *Server) producersOf(id topic.Partition) ([]commitlog.ProducerInfo, error) {

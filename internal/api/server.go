@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/parallel"
@@ -71,6 +72,8 @@ type Deps struct {
 
 	ShareCoordinator *sharestate.Coordinator
 	Shares           *share.Manager // share sessions and share partitions
+
+	Inspector *inspect.Inspector // describes partitions for the console and gregor explain; may be nil
 
 	RequestMemoryMax int64 // gregor.request.max.memory.bytes; 0 means DefaultRequestMemoryMax
 

@@ -209,7 +209,7 @@ func (b *Broker) newAPI() *api.Server {
 		Config: b.settings.now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions,
 		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
-		ShareCoordinator: b.shareCoordinator, Shares: b.shares,
+		ShareCoordinator: b.shareCoordinator, Shares: b.shares, Inspector: b.newInspector(),
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		EndOffsets:      b.newEndOffsets(b.settings.now(), "share"),
 		StorageProblems: func() []string { return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems()) },

@@ -1,0 +1,160 @@
+package inspect
+
+import (
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/logview"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/tier"
+)
+
+// describeRetention predicts the deletion of the oldest segment, and of the oldest local one.
+func (s *snapshot) describeRetention() {
+	c, v := &s.local.Config, &s.view
+	v.Retention = logview.Retention{Enabled: c.Delete, Ms: c.RetentionMs, Bytes: c.RetentionBytes, CheckKey: "log.retention.check.interval.ms"}
+	if !c.Compact {
+		s.nextCheck, s.checkEvery = s.o.Logs.RetentionSchedule()
+	} else if s.checkEvery, v.Retention.CheckKey = s.o.Cleaner.Interval(), "log.cleaner.backoff.ms"; s.checkEvery == 0 {
+		v.Retention.CheckKey = "log.cleaner.enable and log.cleaner.threads"
+	}
+	v.Retention.CheckMs = s.checkEvery.Milliseconds()
+
+	holdsFrom := v.LogStart
+	if first := v.Segments[0]; first.Bytes > 0 || !first.Active {
+		v.Retention.Next = new(s.removal(&place{segment: first, holder: first, local: s.local.Find(first.Base), bytesAfter: v.Bytes - first.Bytes}))
+		holdsFrom = s.dueWithoutTime()
+	}
+	if c.Delete && c.RetentionMs >= 0 {
+		logview.SetExpiry(v.Segments, holdsFrom, c.RetentionMs)
+	}
+	if v.Tier != nil && v.LocalBytes > 0 {
+		v.Tier.NextLocal = s.localRemoval(0)
+	}
+}
+
+// dueWithoutTime returns the offset below which the next checks delete segments whatever their timestamps.
+func (s *snapshot) dueWithoutTime() int64 {
+	return max(s.view.LogStart, s.remoteDueBySize, s.local.DueWithoutTime())
+}
+
+// A place is the position of a record among the segments.
+type place struct {
+	segment    logview.Segment // the one whose deletion removes the record: in a tiered log, the remote one if there is one
+	holder     logview.Segment // see logview.Facts
+	local      int             // the index of the local segment with the record, or -1
+	bytesAfter int64           // of the later segments
+}
+
+// locate finds the place of an offset in the log.
+func (s *snapshot) locate(offset int64) *place {
+	p, from := &place{local: s.local.Find(offset)}, s.dueWithoutTime()
+	var end int64
+	visit := func(segment logview.Segment) {
+		if end = segment.End; segment.Base > offset {
+			p.bytesAfter += segment.Bytes
+			return
+		}
+		if p.segment = segment; segment.End > from && !segment.Newest.Before(p.holder.Newest) {
+			p.holder = segment
+		}
+	}
+	if s.remote != nil {
+		s.remote.Walk(func(r tier.ForecastSegment) { visit(remoteSegment(r)) })
+	}
+	for i := range s.local.Len() {
+		if segment := s.localSegment(i); segment.End > end {
+			visit(segment)
+		}
+	}
+	if p.local >= 0 {
+		p.segment.Local, p.segment.Corrupt = true, s.local.Segment(p.local).Corrupt
+	}
+	return p
+}
+
+// removal predicts when total retention deletes the segment at a place.
+func (s *snapshot) removal(p *place) logview.Removal {
+	r, c := logview.Removal{Base: p.segment.Base, End: p.segment.End}, &s.local.Config
+	if c.Delete && c.RetentionBytes >= 0 {
+		r.MissingBytes = max(c.RetentionBytes-p.bytesAfter, 0)
+	}
+	var e commitlog.Expiry
+	var expires bool
+	if p.local >= 0 {
+		e, expires = s.local.Expiry(p.local)
+	}
+	switch {
+	case expires && (s.view.Tier == nil || e.Rule != logview.ByTime): // a tiered log applies these rules to its local segments too
+		r.Rule, r.Due, r.End, r.Window = e.Rule, e.At.UTC(), max(e.End, r.End), s.localWindow(e.At)
+	case s.view.Tier == nil:
+	case s.remote == nil:
+		r.WaitsFor = logview.ForMetadata
+	default:
+		s.tieredRemoval(&r, p)
+	}
+	if !r.Due.IsZero() && p.segment.End > s.view.HighWatermark {
+		if r.WaitsFor = logview.ForHighWatermark; !r.Due.After(s.now) {
+			r.Window = logview.Window{Earliest: r.Due}
+		}
+	}
+	return r
+}
+
+// tieredRemoval predicts when remote retention moves the log start offset past a segment.
+func (s *snapshot) tieredRemoval(r *logview.Removal, p *place) {
+	c, wait := &s.local.Config, s.remote.Interval
+	if !p.segment.Remote { // the local check may have to follow the remote one
+		wait += s.checkEvery
+	}
+	switch at, expires := s.remote.Expiry(p.holder.Newest.UnixMilli()); {
+	case r.End <= s.remoteDueBySize:
+		r.Rule, r.Due, r.End = logview.BySize, s.now, s.remoteDue
+	case r.End <= s.remoteDue:
+		r.Rule, r.Due, r.End = logview.ByTime, s.now, s.remoteDue
+	case c.Delete && c.RetentionBytes >= 0 && r.MissingBytes == 0 && !p.segment.Remote:
+		r.Rule, r.Due, r.Earliest, r.WaitsFor = logview.BySize, s.now, s.now, logview.ForUpload
+		return
+	case expires:
+		r.Rule, r.Due = logview.ByTime, later(at.UTC(), s.now)
+	default:
+		return
+	}
+	r.Window = logview.Window{Earliest: r.Due, Latest: r.Due.Add(wait)}
+}
+
+// localRemoval predicts when the local segment i of a tiered log leaves the disk.
+func (s *snapshot) localRemoval(i int) *logview.Removal {
+	segment := s.localSegment(i)
+	r := &logview.Removal{Base: segment.Base, End: segment.End}
+	if r.MissingBytes = s.view.Tier.LocalBytes; r.MissingBytes > 0 {
+		for later := i + 1; later < s.local.Len(); later++ {
+			r.MissingBytes -= s.local.Segment(later).Size
+		}
+	}
+	r.MissingBytes = max(r.MissingBytes, 0)
+	if e, ok := s.local.LocalExpiry(i); ok {
+		r.Rule, r.Due, r.End, r.Window = e.Rule, e.At.UTC(), e.End, s.localWindow(e.At)
+		if !segment.Remote && e.Rule != logview.ByLogStart {
+			r.WaitsFor, r.Window = logview.ForUpload, logview.Window{Earliest: r.Due}
+		}
+	}
+	return r
+}
+
+// localWindow returns the time of the first check of the local segments that does not precede due.
+func (s *snapshot) localWindow(due time.Time) logview.Window {
+	switch due = due.UTC(); {
+	case s.checkEvery == 0:
+		return logview.Window{}
+	case s.nextCheck.After(s.now) && !due.After(s.nextCheck):
+		return logview.Window{Earliest: s.nextCheck.UTC(), Latest: s.nextCheck.UTC()}
+	}
+	return logview.Window{Earliest: due, Latest: due.Add(s.checkEvery)}
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
+}
