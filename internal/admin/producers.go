@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/logview"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -52,12 +53,8 @@ func (c *Client) DescribeProducers(ctx context.Context, selected ...Selection) (
 			if err := responseError(p.ErrorCode, p.ErrorMessage); err != nil {
 				failures = errors.Join(failures, fmt.Errorf("%v: %w", id, err))
 			}
-			for _, a := range p.ActiveProducers {
-				producer := Producer{id, a.ProducerID, a.ProducerEpoch, a.LastSequence, time.Time{}, a.CoordinatorEpoch, a.CurrentTxnStartOffset}
-				if a.LastTimestamp >= 0 {
-					producer.LastWrite = time.UnixMilli(a.LastTimestamp)
-				}
-				list = append(list, producer)
+			for i := range p.ActiveProducers {
+				list = append(list, producerOf(id, &p.ActiveProducers[i]))
 			}
 		}
 	}
@@ -65,4 +62,12 @@ func (c *Client) DescribeProducers(ctx context.Context, selected ...Selection) (
 		return cmp.Or(a.Partition.Compare(b.Partition), cmp.Compare(a.ProducerID, b.ProducerID))
 	})
 	return list, failures
+}
+
+func producerOf(id topic.Partition, a *kmsg.DescribeProducersResponseTopicPartitionActiveProducer) Producer {
+	p := Producer{id, a.ProducerID, a.ProducerEpoch, a.LastSequence, time.Time{}, a.CoordinatorEpoch, a.CurrentTxnStartOffset}
+	if a.LastTimestamp >= 0 {
+		p.LastWrite = time.UnixMilli(min(a.LastTimestamp, logview.LastMs-24*3600_000)) // JSON ends with the year 9999, in any time zone
+	}
+	return p
 }
