@@ -30,6 +30,7 @@ type consoleFlags struct {
 	listen  string
 	link    bool
 	node    adminEndpoint
+	limit   *timeout
 }
 
 func consoleCommand() *cobra.Command {
@@ -65,6 +66,8 @@ See docs/console.md.`,
 	f.StringVar(&c.schemas.RegistryURL, "schema-registry", "", "`URL` of a Confluent-compatible schema registry, which may contain user:password")
 	f.StringArrayVar(&c.options.AllowedHosts, "allowed-host", nil, "host `name` that browsers may use, in addition to localhost and IP addresses; can be repeated")
 	f.BoolVar(&c.link, "link", false, "print a link to the console of a broker that runs on this machine with --http, and exit")
+	c.limit = addTimeoutFlag(cmd, defaultTimeout)
+	cmd.Flag("timeout").Usage = strings.Replace(cmd.Flag("timeout").Usage, "give up", "give up on the first connection", 1)
 	c.node.addDataFlag(cmd, gregor.DefaultDataDir)
 	for _, name := range []string{"broker", "command-config", "profile", "listen", "allow-changes", "schema", "schema-registry", "allowed-host"} {
 		cmd.MarkFlagsMutuallyExclusive("link", name)
@@ -92,8 +95,9 @@ func (c *consoleFlags) run(cmd *cobra.Command, _ []string) (err error) {
 	if c.options.Schemas, err = decode.Open(c.schemas); err != nil {
 		return err
 	}
-	client, err := admin.Connect(cmd.Context(), c.options.Brokers)
-	if err != nil {
+	ctx, deadline := c.limit.start(cmd, "a response from "+strings.Join(c.options.Brokers.Addresses, ", "))
+	client, err := admin.Connect(ctx, c.options.Brokers)
+	if err = deadline.finish(err); err != nil {
 		return err
 	}
 	client.Close()
@@ -162,9 +166,9 @@ func (c *consoleFlags) printBrokersLink(cmd *cobra.Command) error {
 		return err
 	}
 	defer node.Close()
-	ctx, cancel := context.WithTimeout(cmd.Context(), defaultTimeout)
-	defer cancel()
+	ctx, deadline := c.limit.start(cmd, "a response from "+c.node.String())
 	link, err := node.ConsoleLink(ctx)
+	err = deadline.finish(err)
 	if s, ok := errors.AsType[*web.StatusError](err); ok && s.Status == http.StatusNotFound {
 		return fmt.Errorf(`%s has no console: start it with --http and without gregor.console.enable=false, or run "gregor console"`, &c.node)
 	} else if err != nil {

@@ -38,6 +38,8 @@ type fixture struct {
 	console *Console
 	cookie  *http.Cookie
 	log     cluster.Log // of the console
+
+	via func(*http.Request) *http.Request // if set, changes each request, as a network or a proxy would
 }
 
 // withConsole runs a test against a console that allows changes. settings is a space-separated list of key=value.
@@ -132,6 +134,9 @@ func (f *fixture) request(method, target string, form url.Values) *http.Request 
 
 func (f *fixture) do(r *http.Request) response {
 	f.Helper()
+	if f.via != nil {
+		r = f.via(r)
+	}
 	w := httptest.NewRecorder()
 	f.console.ServeHTTP(w, r)
 	if *saveDir != "" && strings.HasPrefix(w.Header().Get("Content-Type"), "text/html") {
