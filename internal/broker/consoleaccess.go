@@ -145,7 +145,7 @@ func (n *consoleNode) CheckAddress(from web.Browser, p security.Principal) error
 		addr = netip.Addr{}
 	}
 	if n.b.limiter.Load().excludes(addr) {
-		return errors.New("max.connections.per.ip keeps some addresses out, and yours may be among them")
+		return errors.New("some addresses have a max.connections.per.ip of 0, and yours may be among them")
 	}
 	if n.b.authorizer.IsSuper(&security.Caller{Principal: p}) {
 		return nil
