@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 )
 
 // An avroSource is the JSON of an Avro schema, from a file or a registry.
@@ -29,7 +30,11 @@ func parseAvroSource(origin string, text []byte) (*avroSource, error) {
 	var syntax *json.SyntaxError
 	switch err := d.Decode(&s.tree); {
 	case errors.As(err, &syntax):
-		return nil, s.errorAt(int(syntax.Offset)-1, fmt.Errorf("invalid JSON: %w", err))
+		position := max(0, int(syntax.Offset)-1)
+		if r, size := utf8.DecodeRune(s.text[position:]); size > 1 { // encoding/json quotes only the first byte
+			err = fmt.Errorf("invalid character %#U", r)
+		}
+		return nil, s.errorAt(position, fmt.Errorf("invalid JSON: %w", err))
 	case err == io.EOF:
 		return nil, s.errorAt(0, errors.New("the Avro schema is empty"))
 	case err != nil:

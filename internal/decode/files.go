@@ -69,7 +69,7 @@ func (f *schemaFiles) addFile(path string) error {
 		text, _ := textfile.Decode(data)
 		if _, err := parseDescriptorSet(data); err == nil {
 			list = &f.descriptorSets
-		} else if text = bytes.TrimSpace(text); len(text) > 0 && strings.IndexByte(`{["`, text[0]) >= 0 {
+		} else if text = bytes.TrimSpace(blankComments(text)); len(text) > 0 && strings.IndexByte(`{["`, text[0]) >= 0 {
 			list = &f.avro
 		} else {
 			return fmt.Errorf("%s: not an Avro schema (.avsc), a .proto file or a Protobuf descriptor set", path)

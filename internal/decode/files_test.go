@@ -55,6 +55,11 @@ func TestNamesOfFormats(t *testing.T) {
 	wantJSON(t, decodeAs(t, c, "avro:R", []byte("a")), `{"f":"YQ=="}`)
 }
 
+func TestAvroFileWithAnotherExtension(t *testing.T) {
+	dir := writeFiles(t, "key.json", "// The key.\n\"long\"")
+	wantSchemas(t, openFiles(t, filepath.Join(dir, "key.json")), "avro:key")
+}
+
 func TestDescriptorSet(t *testing.T) {
 	const text = `syntax = "proto3"; import "google/protobuf/timestamp.proto"; message M { google.protobuf.Timestamp t = 1; }`
 	set, err := proto.Marshal(&descriptorpb.FileDescriptorSet{File: []*descriptorpb.FileDescriptorProto{{
@@ -84,6 +89,8 @@ func TestErrorsNameTheFileAndLine(t *testing.T) {
 	}{
 		{[]string{"a.avsc", record + `]}`}, "a.avsc:3: invalid JSON: invalid character ']'"},
 		{[]string{"a.avsc", record}, "a.avsc:2: invalid JSON: unexpected EOF"},
+		{[]string{"a.avsc", record + "\u00a0]}"}, "a.avsc:3: invalid JSON: invalid character U+00A0"},
+		{[]string{"a.proto", "\n"}, "a.proto: the file is empty"},
 		{[]string{"a.avsc", ""}, "a.avsc:1: the Avro schema is empty"},
 		{[]string{"a.avsc", "\"int\"\n\"long\""}, "a.avsc:2: unexpected text"},
 		{[]string{"a.avsc", record + `{"name":"y","type":"Missing"}]}`}, `a.avsc:3: unknown type "a.Missing"`},

@@ -1,7 +1,7 @@
 package decode
 
 // A jsonScanner checks the syntax of JSON (RFC 8259) without allocating. Unlike json.Valid, it enforces MaxDepth, and it
-// is several times faster, which matters because filters check every record. It does not validate UTF-8.
+// is faster, which matters because filters check every record. It does not validate UTF-8.
 //
 // After a failure, pos is the position of the unexpected byte, and depth exceeds MaxDepth if the nesting was the cause.
 type jsonScanner struct {

@@ -1,6 +1,7 @@
 package decode
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"fmt"
 	"io/fs"
@@ -137,6 +138,9 @@ func (l *protoLoader) read(path string) (*protoSource, error) {
 	text, err := textfile.ReadFile(path)
 	if err != nil {
 		return nil, err
+	}
+	if len(bytes.TrimSpace(text)) == 0 && slices.Equal(l.files.proto, []string{path}) {
+		return nil, fmt.Errorf("%s: the file is empty", path) // among other files, it is a valid import
 	}
 	s, err := parseProtoSource(path, text)
 	if err != nil {
