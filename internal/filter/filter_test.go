@@ -196,3 +196,27 @@ func TestSubstring(t *testing.T) {
 		t.Errorf("a substring together with an expression: got %s", got)
 	}
 }
+
+func TestDecodedForm(t *testing.T) {
+	d, err := (*decode.Catalog)(nil).Decoder("", "int32")
+	if err != nil {
+		t.Fatal(err)
+	}
+	number, short := &kgo.Record{Value: []byte{0, 0, 0x30, 0x39}}, &kgo.Record{Value: []byte("abc")}
+	// The version 1 key of an offset commit: group g, topic t, partition 12345.
+	commit := &kgo.Record{Topic: "__consumer_offsets", Key: []byte{0, 1, 0, 1, 'g', 0, 1, 't', 0, 0, 0x30, 0x39}}
+	for _, test := range []struct {
+		substring, expression string
+		record                *kgo.Record
+		want                  string
+	}{
+		{"2345", "", number, "true"}, {"", "value == 12345", number, "true"}, {"5432", "", number, "false"},
+		{"12345", "", commit, "true"}, {"", `key contains "12345" and value == nil`, commit, "true"},
+		{"ab", "", short, "true"}, {"", "offset == 0", short, "true"},
+		{"x", "", short, "failed: cannot decode the value"}, {"", "value != 1", short, "failed: cannot decode the value"},
+	} {
+		if got := outcome(t, test.substring, test.expression, d, test.record); !strings.HasPrefix(got, test.want) {
+			t.Errorf("%q %q: got %s, want %s", test.substring, test.expression, got, test.want)
+		}
+	}
+}

@@ -43,7 +43,8 @@ func (s *substring) in(ctx context.Context, d *decode.Decoder, r *kgo.Record) (f
 		}
 		return s.inData(v.JSON) || strings.Contains(v.Text, s.text)
 	}
-	if inDecoded("key", d.Key(ctx, r.Topic, r.Key)) || inDecoded("value", d.Value(ctx, r.Topic, r.Key, r.Value)) {
+	if d.ConvertsKey(r.Topic, r.Key) && inDecoded("key", d.Key(ctx, r.Topic, r.Key)) ||
+		d.ConvertsValue(r.Topic, r.Value) && inDecoded("value", d.Value(ctx, r.Topic, r.Key, r.Value)) {
 		return true, nil
 	}
 	return false, err
