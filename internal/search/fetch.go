@@ -80,7 +80,10 @@ func (r *reader) accept(ctx context.Context, p *partition, f *kmsg.FetchResponse
 	case kerr.OffsetOutOfRange:
 		return r.skipDeleted(ctx, p)
 	case kerr.CorruptMessage:
-		r.skipCorrupt(ctx, p, "")
+		if p.window.single {
+			r.skipCorrupt(ctx, p, "")
+		}
+		p.window.single = true // the error may be about a later batch
 		return nil
 	default:
 		return r.failed(p, err)
@@ -91,7 +94,6 @@ func (r *reader) accept(ctx context.Context, p *partition, f *kmsg.FetchResponse
 	}
 	switch _, err := record.First(f.RecordBatches); {
 	case !errors.Is(err, record.ErrShort):
-		p.attempts = 0
 		r.scan(ctx, p, f)
 	case p.window.at >= p.log.end && r.follow:
 		p.attempts = 0
@@ -135,10 +137,10 @@ func (r *reader) skipEmpty(ctx context.Context, p *partition) error {
 	case !ok:
 	case w.at < start:
 		r.retry(p, errRemote)
+	case w.emptyEnd > w.at:
+		w.at, w.emptyEnd, p.attempts = min(w.end, w.emptyEnd, p.log.end), 0, 0
 	default:
-		if w.empties++; w.empties > 1 {
-			w.at, w.empties, p.attempts = min(w.end, p.log.end), 0, 0
-		}
+		w.emptyEnd = p.log.end
 	}
 	return err
 }

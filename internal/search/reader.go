@@ -42,6 +42,7 @@ type reader struct {
 	topicID [16]byte
 	count   int32        // of the topic's partitions
 	parts   []*partition // in ascending order
+	healthy int32        // the last leader that has responded, or -1
 	stale   bool         // whether a leader may have changed
 	total   int64        // see Progress.OffsetsTotal
 	skipped int64        // by earlier calls
@@ -54,7 +55,7 @@ func open(ctx context.Context, brokers admin.Brokers, q Query, follow bool) (_ *
 	if err := q.prepare(); err != nil {
 		return nil, err
 	}
-	r := &reader{q: q, follow: follow}
+	r := &reader{q: q, follow: follow, healthy: -1}
 	var resumed *cursor
 	if q.Cursor != "" {
 		if resumed, err = parseCursor(q.Cursor, r.identity()); err != nil {
@@ -145,7 +146,14 @@ func (r *reader) metadata(ctx context.Context) (*kmsg.MetadataResponseTopic, err
 	defer cancel()
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &r.q.Topic}}, false
-	response, err := request.RequestWith(ctx, r.client)
+	var broker kmsg.Requestor = r.client
+	if r.healthy >= 0 { // the client might choose the broker that has just failed
+		broker = r.client.Broker(int(r.healthy))
+	}
+	response, err := request.RequestWith(ctx, broker)
+	if err != nil {
+		r.healthy = -1
+	}
 	if err == nil && len(response.Topics) != 1 {
 		err = errors.New("the metadata response does not match the request")
 	}
@@ -210,7 +218,11 @@ func (r *reader) request(ctx context.Context, p *partition, request kmsg.Request
 		defer cancel()
 		response, failure := r.client.Broker(int(p.leader)).Request(waiting, request)
 		if failure == nil {
+			r.healthy = p.leader
 			return response
+		}
+		if r.healthy == p.leader {
+			r.healthy = -1
 		}
 		if err, slow = fmt.Errorf("broker %d: %w", p.leader, failure), waiting.Err() != nil; slow {
 			err = fmt.Errorf("broker %d did not respond within %v", p.leader, requestTimeout)
@@ -219,6 +231,7 @@ func (r *reader) request(ctx context.Context, p *partition, request kmsg.Request
 	if ctx.Err() != nil {
 		return nil
 	}
+	stale := r.stale || !slow || r.follow // a search does not return to an unavailable partition
 	for _, other := range r.parts {
 		if other.leader == p.leader && !other.finished() {
 			if slow {
@@ -227,6 +240,7 @@ func (r *reader) request(ctx context.Context, p *partition, request kmsg.Request
 			r.retry(other, err)
 		}
 	}
+	r.stale = stale
 	return nil
 }
 

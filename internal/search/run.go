@@ -36,6 +36,10 @@ type page struct {
 	found    []match // in order; an unread record may still precede any of them
 	full     bool    // whether found has no room for a later match
 	advanced bool    // whether the cursor has moved past data, so that the call may stop
+
+	// lost is the time spent on requests that failed. It does not count against the budget, because one unresponsive
+	// leader would otherwise leave no time for the others, in every call.
+	lost time.Duration
 }
 
 func (r *reader) search(ctx context.Context, progress func(Progress)) (*Result, error) {
@@ -48,7 +52,7 @@ func (r *reader) search(ctx context.Context, progress func(Progress)) (*Result, 
 		switch {
 		case len(queue) == 0 || g.excludes(queue[0]):
 			return g.result(StoppedLimit), nil
-		case ctx.Err() != nil || g.advanced && time.Since(start) >= r.q.Budget.Time:
+		case ctx.Err() != nil || g.advanced && time.Since(start)-g.lost >= r.q.Budget.Time:
 			return g.result(StoppedTime), nil
 		case g.advanced && r.bytes >= r.q.Budget.Bytes:
 			return g.result(StoppedBytes), nil
@@ -85,6 +89,11 @@ func (g *page) step(ctx context.Context, queue []*partition) error {
 			first = p
 		}
 	}
+	defer func(start time.Time) {
+		if first.attempts > 0 {
+			g.lost += time.Since(start)
+		}
+	}(time.Now())
 	sleep(ctx, time.Until(first.retryAt))
 	if err := g.refresh(ctx); err != nil {
 		return err

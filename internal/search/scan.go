@@ -21,8 +21,7 @@ const decompressedMax = record.DefaultMaxDecompressed
 // in place and copies only the matches.
 func (r *reader) scan(ctx context.Context, p *partition, f *kmsg.FetchResponseTopicPartition) {
 	w, aborted := p.window, newAbortedSet(f.AbortedTransactions)
-	w.fetches++
-	w.empties = 0
+	w.emptyEnd = 0
 	var seen span // the offsets of the batches
 	size, largest, from := 0, 0, w.at
 	for batch, err := range record.Batches(f.RecordBatches) {
@@ -60,10 +59,12 @@ func (r *reader) scan(ctx context.Context, p *partition, f *kmsg.FetchResponseTo
 			break
 		}
 	}
-	if size > 0 {
+	if w.fetched += size; size > 0 {
 		p.offsetSize, p.batchSize = float64(size)/float64(max(seen.length(), 1)), min(largest, fetchSizeMax)
 	}
-	if w.at <= from && ctx.Err() == nil {
+	if w.at > from {
+		p.attempts = 0
+	} else if ctx.Err() == nil {
 		r.retry(p, fmt.Errorf("the broker returned only records before offset %d", from))
 	}
 }

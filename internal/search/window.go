@@ -8,8 +8,8 @@ const (
 	fetchSizeMin = 32 << 10
 	fetchSizeMax = 1 << 20
 
-	// windowFetchesMax is the number of further fetches that a window may need before it is narrowed instead.
-	windowFetchesMax = 2
+	// A window is narrowed if it has taken more than windowBytesMax, or if its rest is expected to.
+	windowBytesMax = 2 * fetchSizeMax
 )
 
 // A window is a range of a partition's unread offsets that is read in ascending order, as Fetch requires. A forward
@@ -17,10 +17,11 @@ const (
 // when it has reached the end of the window.
 type window struct {
 	span
-	at      int64 // the next offset to fetch
-	fetches int
-	batches int // that had offsets in the window
-	empties int // consecutive responses without data
+	at       int64 // the next offset to fetch
+	fetched  int   // bytes
+	batches  int   // that had offsets in the window
+	single   bool  // whether to fetch one batch at a time, because a larger fetch was corrupt
+	emptyEnd int64 // the end of the log in the last response if that had no data, or 0
 	counts
 	gaps []Gap
 
@@ -54,6 +55,9 @@ func (r *reader) openWindow(p *partition) *window {
 // fetchSize returns the bytes to request for the rest of a window.
 func (r *reader) fetchSize(p *partition) int {
 	w, size := r.openWindow(p), float64(p.size)
+	if w.single {
+		return 1
+	}
 	if rest := float64(w.end-w.at) * p.offsetSize * 1.05; p.offsetSize > 0 && (rest < size || !r.q.Oldest) {
 		size = rest
 	}
@@ -87,7 +91,7 @@ func (w *window) skip(p *partition, next int64, reason, detail string) {
 func (r *reader) closeWindow(p *partition) ([]match, bool) {
 	w := p.window
 	if !r.q.Oldest && w.at < w.end {
-		if w.batches > 0 && (w.fetches > 2*windowFetchesMax || float64(w.end-w.at)*p.offsetSize > windowFetchesMax*fetchSizeMax) {
+		if w.batches > 0 && max(float64(w.fetched), float64(w.end-w.at)*p.offsetSize) > windowBytesMax {
 			p.window, p.dense = nil, w.at
 		}
 		return nil, false
