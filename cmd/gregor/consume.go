@@ -24,6 +24,7 @@ type consumeFlags struct {
 	from, to, grep, format              string
 	fromBeginning, toEnd, regex, follow bool
 	share                               shareFlags
+	decoding                            decodingFlags
 	output                              *output
 	timeout                             *timeout
 }
@@ -50,11 +51,13 @@ If the broker reports corrupt records, the command skips them and prints their o
 error. After the first 1,000 corrupt offsets it searches in growing steps for the next readable one.
 With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".
 
-` + shareHelp,
+` + decodingHelp + "\n\n" + shareHelp,
 		Args: cobra.MinimumNArgs(1),
 		Example: `  gregor consume orders --to-end
   gregor consume orders --tail 10 --format '%p %o %k=%v\n'
   gregor consume orders --from 2d --to 1d --grep alice -o json
+  gregor consume orders --to-end --filter 'value.total > 100 and headers.source == "shop"'
+  gregor consume orders --tail 5 --decode --schema-registry http://localhost:8081
   gregor consume --regex 'orders.*' --from-beginning
   gregor consume orders --group billing
   gregor consume jobs --share workers --from-beginning`,
@@ -62,17 +65,20 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 			if err := flags.share.check(cmd); err != nil {
 				return usageError{err}
 			}
+			if err := flags.decoding.open(cmd, &o); err != nil {
+				return usageError{err}
+			}
 			encode, err := flags.encoder(cmd)
 			if err = errors.Join(err, flags.selectTopics(&o, args), flags.selectRecords(cmd, &o)); err != nil {
 				return usageError{err}
 			}
 			if flags.share.group != "" {
-				return flags.share.consume(cmd, o, encode)
+				return flags.decoding.finish(cmd, flags.share.consume(cmd, o, encode, &flags.decoding))
 			}
-			return consume(cmd, o, encode)
+			return flags.decoding.finish(cmd, consume(cmd, o, encode, &flags.decoding))
 		},
 	}
-	setExitPolicy(cmd, oneIfFailed, "0 if all records were read, 1 if corrupt records were skipped or the command failed, 2 for misuse.")
+	setExitPolicy(cmd, oneIfFailed, "0 if all records were read, 1 if corrupt records were skipped, --filter failed for a record or the command failed, 2 for misuse.")
 	addBrokerFlags(cmd, &o.Brokers)
 	flags.output, flags.timeout = addOutputFlags(cmd), addTimeoutFlag(cmd, defaultTimeout)
 	cmd.Flag("json").Usage = "print one JSON object per line, with keys, values and header values in base64"
@@ -91,6 +97,7 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	f.StringVarP(&o.Group, "group", "g", "", "join this consumer group, resume at its committed offsets, and commit")
 	f.BoolVar(&o.ReadCommitted, "read-committed", false, "leave out aborted and open transactions (isolation.level=read_committed)")
 	f.StringVarP(&flags.format, "format", "f", `%v\n`, "output `pattern`: "+records.FormatHelp)
+	flags.decoding.add(cmd)
 	flags.share.add(cmd)
 	excludeFlags(cmd, "format", "json")
 	excludeFlags(cmd, "from", "from-beginning")
@@ -197,29 +204,33 @@ func (f *consumeFlags) encoder(cmd *cobra.Command) (records.Encoder, error) {
 			return nil, errors.New("--format has %D, the delivery count, which needs --share")
 		}
 		pattern.Escape = isTerminal(cmd.OutOrStdout())
-		return pattern.Append, nil
+		return f.decoding.text(pattern.Append), nil
+	case f.output.jsonFlag && f.decoding.decode:
+		return nil, errors.New("--json prints base64, and cannot show decoded records; use -o json")
 	case f.output.jsonFlag:
 		return records.AppendBase64JSON, nil
 	case format == render.YAML:
-		return appendYAML, nil
+		return yamlEncoder(f.decoding.json()), nil
 	}
-	return records.AppendJSON, nil
+	return f.decoding.json(), nil
 }
 
-// appendYAML appends a record as a YAML document.
-func appendYAML(dst []byte, r *kgo.Record) []byte {
-	line, document := records.AppendJSON(nil, r), new(bytes.Buffer)
-	if err := render.Write(document, render.YAML, json.RawMessage(line), nil); err != nil {
-		document = bytes.NewBuffer(line) // JSON is YAML too
+// yamlEncoder returns an encoder that converts each line of JSON to a YAML document.
+func yamlEncoder(appendJSON records.Encoder) records.Encoder {
+	return func(dst []byte, r *kgo.Record) []byte {
+		line, document := appendJSON(nil, r), new(bytes.Buffer)
+		if err := render.Write(document, render.YAML, json.RawMessage(line), nil); err != nil {
+			document = bytes.NewBuffer(line) // JSON is YAML too
+		}
+		return append(append(dst, "---\n"...), document.Bytes()...)
 	}
-	return append(append(dst, "---\n"...), document.Bytes()...)
 }
 
 // consume prints records to standard output, and progress, waits and corrupt ranges to standard error.
-func consume(cmd *cobra.Command, o records.ConsumeOptions, encode records.Encoder) error {
+func consume(cmd *cobra.Command, o records.ConsumeOptions, encode records.Encoder, decoding *decodingFlags) error {
 	status := startStreamStatus(cmd, "consumed", cmd.OutOrStdout())
 	defer status.Stop()
-	o.Notify = status.notice
+	o.Notify, decoding.notify = status.notice, status.notice
 	o.OnCorrupt = func(r records.CorruptRange) { status.notice(strings.TrimSuffix(render.CorruptRange(r), "\n")) }
 	w := records.NewWriter(cmd.OutOrStdout(), encode)
 	return records.Consume(cmd.Context(), o, func(list []*kgo.Record) error {

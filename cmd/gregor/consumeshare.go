@@ -46,12 +46,13 @@ func (f *shareFlags) check(cmd *cobra.Command) error {
 	case f.group == "":
 		return errors.New("--share is empty: give a name, or leave the flag out")
 	}
+	const lost = "the records that do not match would be lost to the other workers"
 	const noEnd = "a queue has no end; use --count, or --timeout to exit when no record arrives"
 	for _, conflict := range [][2]string{
 		{"group", "a group is either a consumer group or a share group"},
 		{"partition", "the coordinator assigns the partitions"},
 		{"regex", "a share group subscribes to topics by name"},
-		{"grep", "the records that do not match would be lost to the other workers"},
+		{"grep", lost}, {"filter", lost},
 		{"read-committed", "the group decides that; set its config share.isolation.level=read_committed with \"gregor configs set\""},
 		{"to", noEnd}, {"to-end", noEnd}, {"tail", noEnd},
 		{"follow", "a worker always waits for new records"},
@@ -64,7 +65,7 @@ func (f *shareFlags) check(cmd *cobra.Command) error {
 }
 
 // consume prints the records that a share group delivers.
-func (f *shareFlags) consume(cmd *cobra.Command, c records.ConsumeOptions, encode records.Encoder) error {
+func (f *shareFlags) consume(cmd *cobra.Command, c records.ConsumeOptions, encode records.Encoder, decoding *decodingFlags) error {
 	// SIGPIPE would end the process before it has accepted the records that it has written, and has left the group.
 	brokenPipes := make(chan os.Signal, 1)
 	signal.Notify(brokenPipes, syscall.SIGPIPE)
@@ -72,6 +73,7 @@ func (f *shareFlags) consume(cmd *cobra.Command, c records.ConsumeOptions, encod
 
 	status := startStreamStatus(cmd, "consumed", cmd.OutOrStdout())
 	defer status.Stop()
+	decoding.notify = status.notice
 	o := records.ShareOptions{Brokers: c.Brokers, Group: f.group, Topics: c.Topics, Count: c.Count, Ack: records.Accept,
 		Timeout: c.Timeout, IdleTimeout: c.IdleTimeout, Notify: status.notice}
 	if cmd.Flags().Changed("from") || isSet(cmd, "from-beginning") {

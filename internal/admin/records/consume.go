@@ -39,6 +39,11 @@ type ConsumeOptions struct {
 	Tail      int64           // start with only the last records between From and To, or the current end; 0 for all
 	Grep      *regexp.Regexp  // optional; only records whose key, value or header (as name=value) matches are delivered
 
+	// Filter, if set, must also accept a record. A record for which it fails is not delivered, and is passed once to
+	// OnFilterError if that is set.
+	Filter        func(*kgo.Record) (bool, error)
+	OnFilterError func(*kgo.Record, error)
+
 	// Group is a consumer group to join. The consumer commits the offsets of the records that it has processed. A group
 	// cannot be combined with Partition, To and Tail.
 	Group         string

@@ -36,6 +36,7 @@ func tail(ctx context.Context, o ConsumeOptions, in spans, deliver func([]*kgo.R
 	if err != nil {
 		return err
 	}
+	o.OnFilterError = nil // findTail has seen the records that are read again
 	selected, rank, total := spans{}, map[topic.Partition][]int{}, 0
 	for i, m := range marks {
 		if _, ok := selected[m.partition]; !ok {
@@ -66,7 +67,7 @@ func tail(ctx context.Context, o ConsumeOptions, in spans, deliver func([]*kgo.R
 }
 
 // findTail returns the marks of the tail in order. Offsets do not count records, because of transaction markers,
-// compaction and Grep. So it reads ever larger ranges from the end, until it has enough records of each partition.
+// compaction and filters. So it reads ever larger ranges from the end, until it has enough records of each partition.
 func findTail(ctx context.Context, o ConsumeOptions, in spans) ([]mark, error) {
 	const markSize = 256 // what a record costs in addition to its data
 	o.OnCorrupt = func(CorruptRange) {}
