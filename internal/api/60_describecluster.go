@@ -24,6 +24,7 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 		return resp, nil
 	}
 	s.addGroupView(ctx, r, req, resp)
+	s.addHistory(r, req, resp)
 	img := s.Metadata()
 	resp.ControllerID = s.controllerID(img)
 	for _, b := range img.Brokers() {

@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/history"
 	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -82,6 +83,8 @@ type Deps struct {
 
 	StorageProblems func() []string // describes this node's disk and replica problems, with remedies; may be nil
 	Stalled         func() bool     // reports whether a disk of this node has stalled; may be nil
+
+	History func() history.Report // returns the recent past of this broker; may be nil
 
 	// Health returns this node's state and the reasons why it is not ready; it may be nil. With inSync, a replica that is
 	// not in its ISR is such a reason.

@@ -88,6 +88,7 @@ type Broker struct {
 	directories  *directoryReports
 	disks        *diskWatch
 	applier      applier
+	history      brokerHistory
 	replicas     *replica.Manager
 	groups       *group.Coordinator
 	transactions *txn.Coordinator

@@ -38,6 +38,7 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc := logdir.BrokerConfig(c)
 	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.caches, b.env.Random("log directories"), b.logger
+	lc.FS = spaceRecorder{lc.FS, &b.history.disks}
 	lc.Now, lc.OnDirFailure = b.env.Now, b.dirFailed
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)
@@ -183,6 +184,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.server.Store(server)
 	b.startLimiter(server)
 	b.collect()
+	b.startHistory()
 	b.startRoleLog()
 	b.startDiskReports()
 	b.setState(web.Running) // before the first client can be served
@@ -214,6 +216,7 @@ func (b *Broker) newAPI() *api.Server {
 		EndOffsets:      b.newEndOffsets(b.settings.now(), "share"),
 		StorageProblems: func() []string { return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems()) },
 		Health:          b.describeHealth,
+		History:         b.reportHistory,
 		Stalled:         func() bool { return b.disks.current.Load().stalled },
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.env.Random("fetch sessions"),

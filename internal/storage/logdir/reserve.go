@@ -1,0 +1,4 @@
+package logdir
+
+// Reserve returns the free space below which appends are rejected, for a file system of the given size. It does no I/O.
+func (m *Manager) Reserve(total int64) int64 { return m.space().reserveOf(total) }
