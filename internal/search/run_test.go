@@ -1,8 +1,12 @@
 package search
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"io"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -249,4 +253,25 @@ func TestTail(t *testing.T) {
 		})
 		f.want(&result, "e", "")
 	})
+}
+
+func TestCorruptSegment(t *testing.T) {
+	broker := gregortest.NewBroker(t)
+	f := &fixture{T: t, brokers: admin.Brokers{Addresses: []string{broker.Addr()}}}
+	f.producer = f.client(kgo.AllowAutoTopicCreation())
+	for _, value := range []string{"first", "second", "third"} {
+		f.produce(0, 0, value)
+	}
+	segment, err := os.OpenFile(filepath.Join(broker.DataDirs()[0], "t-0", "00000000000000000000.log"), os.O_RDWR, 0)
+	f.must(err)
+	defer segment.Close()
+	data, err := io.ReadAll(io.LimitReader(segment, 1000))
+	f.must(err)
+	_, err = segment.WriteAt([]byte("X"), int64(bytes.Index(data, []byte("second"))))
+	f.must(err)
+	result := f.run(Query{})
+	for i := range result.Gaps {
+		result.Gaps[i].Detail = ""
+	}
+	f.want(result, "third first", StoppedGaps, "offsets 1 to 1 of partition 0 are corrupt")
 }
