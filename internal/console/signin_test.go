@@ -202,7 +202,7 @@ func TestSignOutEndsStreams(t *testing.T) {
 	withConsole(t, 1, "", func(f *fixture) {
 		start := time.Now()
 		time.AfterFunc(time.Second, func() { f.post("sign-out?format=json", nil) })
-		if r := f.events("topics", time.Hour); time.Since(start) != time.Second || !strings.Contains(r.body, "event: failure") {
+		if r := f.events("topics", time.Hour); time.Since(start) != time.Second || !strings.Contains(r.body, "the session has ended") {
 			f.Errorf("the stream ended after %v with %q", time.Since(start), r.body)
 		}
 	})
