@@ -67,7 +67,7 @@ func routeProbes() map[string][]routeProbe {
 		"create-topic":  {{form: "name=created"}},
 		"alter-topic":   {{query: "name=orders", form: "configs=gregor.compaction.strategy.header%3Dother"}},
 		"delete-topic":  {{query: "name=spare", form: "confirm=spare"}},
-		"produce":       {{query: "topic=orders", form: "value=new"}},
+		"produce":       {{query: "topic=orders", form: "key=k&value=new"}},
 		"replay":        {{query: record, form: "timestamp=now"}},
 		"reset-offsets": {{query: "id=stopped", form: "to=earliest"}},
 		"set-quota":     {{form: "user=bob&producer_byte_rate=1000000"}},
@@ -124,7 +124,9 @@ func markedRecord(topic string) *kgo.Record {
 
 func (f *brokerFixture) plantMarkers() {
 	ctx := f.Context()
-	f.addTopic("orders", 1, map[string]string{"gregor.compaction.strategy.header": "hidden-config"})
+	f.addTopic("orders", 1, map[string]string{
+		"cleanup.policy": "compact,delete", "gregor.compaction.strategy": "header", "gregor.compaction.strategy.header": "hidden-config",
+	})
 	f.addTopic("spare", 1, nil)
 	f.addTopic("hidden-topic", 1, nil)
 	f.produce(markedRecord("orders"), markedRecord("hidden-topic"))
@@ -153,6 +155,9 @@ func (f *brokerFixture) plantMarkers() {
 		b.Type, b.Operation = kind, acl.Describe
 		f.addACL(b)
 	}
+	read := topicACL(acl.Allow, "reader", "*", "orders")
+	read.Operation = acl.Read
+	f.addACL(read)
 }
 
 // probe sends a request and reads the response for long enough to get one update. A tail gets a record meanwhile.
@@ -281,6 +286,8 @@ func TestEveryRouteObeysReadOnlyMode(t *testing.T) {
 func TestEveryRouteObeysACLs(t *testing.T) {
 	withMarkers(t, "gregor.console.changes.enable=true", func(f *brokerFixture) {
 		cookies := map[string]*http.Cookie{"admin": f.signIn("admin"), "alice": f.signIn("alice"), "bob": f.signIn("bob")}
+		reader, records := f.signIn("reader"), strings.NewReplacer("hidden-key", "", "hidden-value", "", "hidden-header", "")
+		f.page("record?topic=orders&partition=0&offset=0").shows("hidden-value")
 		forEachRoute(f.T, func(r route, p routeProbe) {
 			if r.public {
 				return
@@ -299,6 +306,12 @@ func TestEveryRouteObeysACLs(t *testing.T) {
 						f.Errorf("%s does not show the %s to the administrator:\n%s", got.target, marker, shorten(1000, got.text()))
 					}
 				}
+			}
+			f.cookie = reader
+			for _, format := range formats {
+				got := f.probe("GET", p.target(r.path, format), nil)
+				got.body = records.Replace(got.body)
+				got.hasNoMarker("a user who may only read the records")
 			}
 			for _, user := range []string{"alice", "bob"} {
 				f.cookie = cookies[user]
