@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/history"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (
@@ -39,6 +40,9 @@ func (b *Broker) measureLag(ctx context.Context) (history.Lag, time.Duration) {
 	step(func(ctx context.Context) { b.remoteEnds(ctx, ends, remote) })
 
 	lag := history.Lag{Partial: stats.Loading+stats.Unresponsive > 0 || len(stats.Details) < stats.NumGroups()}
+	if t := b.image().Topic(topic.ConsumerOffsets); t != nil { // no broker reports the groups of a partition without a leader
+		lag.Partial = lag.Partial || slices.ContainsFunc(t.Partitions, func(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader })
+	}
 	for _, d := range stats.Details {
 		// AddShareOffsets leaves out a topic whose state it cannot read.
 		lag.Partial = lag.Partial || len(d.Topics) < len(d.Shares)

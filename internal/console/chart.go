@@ -105,9 +105,9 @@ type chart struct {
 	Columns       []chartColumn
 }
 
-// A chartLine is one series. The first one of a chart is filled, so that colour is not the only difference.
+// A chartLine is one series. The first one of a chart is filled, so that color is not the only difference.
 type chartLine struct {
-	Name, Now, Peak     string
+	Name, Now, Peak     string // a value is empty if it is unknown
 	Solid, Dashed, Area string // path data; partial values are dashed
 }
 
@@ -155,13 +155,15 @@ func (s chartSpec) draw(points []chartPoint, now time.Time) chart {
 	c.Label = fmt.Sprintf("%s, from %s until now.", s.title, c.X[0])
 	for i, name := range s.lines {
 		line := chartPaths(points, i, x, y)
-		line.Name, line.Now, line.Peak = name, unknown, s.unit.text(peaks[i], false)
-		if n := len(points); n > 0 {
+		line.Name = name
+		if n := len(points); n > 0 && points[n-1].values[i] >= 0 {
 			line.Now = s.unit.text(points[n-1].values[i], points[n-1].partial)
 		}
-		if c.Lines = append(c.Lines, line); peaks[i] >= 0 {
+		if peaks[i] >= 0 {
+			line.Peak = s.unit.text(peaks[i], line.Dashed != "") // a partial value may have been higher
 			c.Label += fmt.Sprintf(" %s: peak %s.", name, line.Peak)
 		}
+		c.Lines = append(c.Lines, line)
 	}
 	c.Columns = s.columns(points, window, x)
 	return c

@@ -105,6 +105,11 @@ func TestClusterHistory(t *testing.T) {
 		f.clusterCommit("billing", "single", 1)
 		f.clusterCommit("billing", "orders", 10)
 		f.clusterLoad("orders", 40)
+		reader := f.client(kgo.ConsumeTopics("orders"))
+		for n := 0; n < 120; {
+			n += reader.PollFetches(f.Context()).NumRecords()
+		}
+		reader.Close()
 		twin, now := f.clusterTwin()
 		f.clusterNear("records in", now.RecordsIn, 3)
 		f.clusterNear("bytes in", now.BytesIn, 30_000)
@@ -113,6 +118,11 @@ func TestClusterHistory(t *testing.T) {
 		}
 		time.Sleep(2 * history.Interval)
 		twin, now = f.clusterTwin()
+		var out float64
+		for _, p := range twin.History.Points[:len(twin.History.Points)-1] {
+			out += p.BytesOut * p.Seconds
+		}
+		f.clusterNear("bytes out, without replication", out, 120*10_000)
 		if now.Lag != 3*4+3*30 || now.LagPartial || now.RecordsIn != 0 || now.ProduceP99 != history.Unknown {
 			f.Errorf("without traffic: got %+v, want a lag of 102", now)
 		}
@@ -289,7 +299,7 @@ func TestReassignmentsPage(t *testing.T) {
 			f.Errorf("got %+v", m)
 		}
 		f.must(<-done)
-		f.page("reassignments").shows("No replicas are moving").hides("Throttles")
+		f.page("reassignments?page=1").shows("No replicas are moving").hides("Throttles")
 	})
 }
 
@@ -401,7 +411,7 @@ func TestChart(t *testing.T) {
 	c := chartSpec{unit: chartCount(formatRate), lines: []string{"In"}}.draw(
 		[]chartPoint{at(150, 10, false), at(135, 20, false), at(120, -1, false), at(105, 40, false), at(15, 10, false), at(0, 20, true)}, now)
 	want := chartLine{
-		Name: "In", Now: "≥ 20", Peak: "40", Solid: "M60 150l60 0l60 -50M240 0l60 0M600 150l60 0", Dashed: "M660 150l60 -50",
+		Name: "In", Now: "≥ 20", Peak: "≥ 40", Solid: "M60 150l60 0l60 -50M240 0l60 0M600 150l60 0", Dashed: "M660 150l60 -50",
 		Area: "M60 200V150l60 0l60 -50V200zM240 200V0l60 0V200zM600 200V150l60 0l60 -50V200z",
 	}
 	if c.Lines[0] != want || len(c.Columns) != 5 || c.Columns[4] != (chartColumn{660, 60, "01:00:00 UTC\nIn: ≥ 20"}) || c.X[0] != "3 min ago" {
