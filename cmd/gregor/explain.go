@@ -15,8 +15,8 @@ import (
 func explainCommand() *cobra.Command {
 	var isGroup bool
 	cmd := &cobra.Command{
-		Use:   "explain TOPIC|GROUP",
-		Short: "Explain why a topic is not being compacted, why a group rebalances, or what a share group has in flight",
+		Use:   "explain TOPIC|GROUP|TOPIC-NUMBER@OFFSET",
+		Short: "Explain why a record is still there, why a topic is not being compacted, or why a group rebalances",
 		Long: `Explain the state of a topic or a group on one running broker. Name the broker by its data directory
 with --data, or by its HTTP listener with --http.
 
@@ -32,9 +32,15 @@ TOPIC-NUMBER selects one partition.
 For a group, any broker will do, because it collects the reports of the others. The command shows the
 reasons for the recent rebalances, which members are delaying the current one, and when they time out.
 For a streams group, it also shows why the topology is not ready. For a share group, it shows which
-records are in flight, which members hold them, and which records keep being redelivered.`,
+records are in flight, which members hold them, and which records keep being redelivered.
+
+For one record, as in orders-3@184467, it shows what keeps the record and when retention, compaction
+or tiering removes it, if nothing more is written. This form asks the partition's leader over the Kafka
+protocol, so it takes --broker or --profile instead of --data or --http. It needs the permission Read on
+the topic. Without these flags, a group with such an ID on the local broker takes precedence.`,
 		Args: cobra.ExactArgs(1),
-		Example: `  gregor explain orders
+		Example: `  gregor explain orders-3@184467
+  gregor explain orders
   gregor explain __consumer_offsets --data /var/lib/gregor -o json | jq '.partitions[] | select(.due)'
   gregor explain billing --group --http broker1.example:8080`,
 	}
@@ -55,6 +61,7 @@ records are in flight, which members hold them, and which records keep being red
 		return write(c, func(r *explain.Report) string { return r.Text(time.Now()) }, r)
 	})
 	cmd.Flags().BoolVar(&isGroup, "group", false, "explain the group even if a topic has the same name")
+	addRecordForm(cmd)
 	return cmd
 }
 

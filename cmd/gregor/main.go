@@ -55,6 +55,7 @@ Troubleshooting:
   gregor cluster health             under-replicated or offline partitions, offline brokers and disks
   gregor health                     whether one node is ready, for probes and scripts
   gregor groups describe GROUP      consumer lag, in records and seconds
+  gregor explain orders-3@184467    a record that is still there
   gregor explain TOPIC|GROUP        a topic that is not being compacted, a group that keeps rebalancing
   gregor transactions hanging       read_committed consumers that are stuck
   gregor check DIR                  corrupt segments, and indexes that the broker must rebuild
