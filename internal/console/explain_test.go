@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
@@ -261,6 +262,18 @@ func TestExplainPredictsRemoval(t *testing.T) {
 		"compact and delete": {1, "", "cleanup.policy=compact,delete retention.ms=40000", func(f *lifetime) {
 			f.put("a", "b", "c")
 			f.goes(0, logview.ByTime, backoff, "latest-value", "time")
+		}},
+		"merged segments": {1, "", "cleanup.policy=compact,delete retention.ms=60000 min.cleanable.dirty.ratio=1 max.compaction.lag.ms=40000", func(f *lifetime) {
+			f.put("a", "x")
+			time.Sleep(30 * time.Second)
+			f.put("x", "x", "b")
+			_, err := kadm.NewClient(f.producer).AlterTopicConfigs(f.Context(), []kadm.AlterConfig{{Name: "internal.segment.bytes", Value: new("10000")}}, "t")
+			f.must(err)
+			first := f.stays(0, "merge")
+			if time.Now().Before(first.Earliest.Add(backoff)) {
+				f.Errorf("the merge has not kept the record beyond %v", first.Earliest)
+			}
+			f.goes(0, logview.ByTime, backoff, "newer-timestamp")
 		}},
 		"tombstone": {1, "", compact + "delete.retention.ms=30000 max.compaction.lag.ms=40000", func(f *lifetime) {
 			f.put("a", "-a", "b", "c", "d", "e", "f", "g")

@@ -210,7 +210,7 @@ func (v *partitionView) InSync() (n int) {
 	return n
 }
 
-// FirstOf returns the offset whose explanation is that of a removal.
-func (v *partitionView) FirstOf(r *logview.Removal) int64 {
-	return min(max(r.Base, v.LogStart), max(r.End-1, r.Base))
+// FirstOf returns the first offset of a range that is not below the log start, or else its last offset.
+func (v *partitionView) FirstOf(start, end int64) int64 {
+	return max(start, min(v.LogStart, end-1))
 }

@@ -13,7 +13,7 @@ import (
 
 const (
 	logGroupLanesMax = 10
-	logBlockWidthMin = 0.8 // in percent; narrower segments are drawn as one striped block
+	logBlockWidthMin = 0.8 // in percent; narrower segments are drawn as one block
 	logMarkWidthMin  = 0.4 // keeps a corrupt range and the active segment visible
 	logTextWidthMin  = 9   // of a block that has room for a word
 )
@@ -135,8 +135,9 @@ func (g *logDrawing) addTicks() {
 			step *= 2
 		}
 	}
-	for n := g.From/step + 1; n <= (g.To-1)/step && g.To < 1e12; n++ {
-		if x := g.x(n * step); x > 18 && x < 82 {
+	margin := 3 + 3*float64(len(strconv.FormatInt(g.To, 10))) // one and a half labels on the narrowest axis that has them
+	for n := g.From/step + 1; n <= (g.To-1)/step; n++ {
+		if x := g.x(n * step); x > margin && x < 100-margin {
 			g.Ticks = append(g.Ticks, logTick{x, strconv.FormatInt(n*step, 10)})
 		}
 	}
@@ -216,9 +217,11 @@ func (g *logDrawing) segmentLane(l *logview.Log, label string, count int, bytes 
 			s.End, s.Count, s.Bytes = segments[i].End, s.Count+segments[i].Count, s.Bytes+segments[i].Bytes
 		}
 		g.explainClass(class, text)
-		marks := g.block(s.Base, s.End, class, fmt.Sprintf("%s: %s, %s", plural(int64(s.Count), "segment"), logview.Offsets(s.Base, s.End), human.Bytes(s.Bytes)))
-		if s.Count > 1 && marks[0].Width >= 2*logTextWidthMin {
-			marks[0].Text = plural(int64(s.Count), "segment")
+		marks := g.block(s.Base, s.End, class, logview.Offsets(s.Base, s.End)+", "+human.Bytes(s.Bytes))
+		if count := plural(int64(s.Count), "segment"); s.Count > 1 {
+			if marks[0].Title += " in " + count; marks[0].Width >= 2*logTextWidthMin {
+				marks[0].Text = count
+			}
 		}
 		if s.Active {
 			marks = visibleMarks(marks)
@@ -252,8 +255,8 @@ func (g *logDrawing) addOffsets(d *admin.PartitionDetail) {
 			return
 		}
 		lane := logLane{Label: label, Value: strconv.FormatInt(offset, 10), Points: g.point(offset, class)}
-		if next > offset {
-			lane.Note, lane.Blocks = groupDigits(next-offset)+" "+note, g.block(offset, next, "rest "+class, "")
+		if lane.Blocks = g.block(g.From, offset, "done "+class, ""); next > offset {
+			lane.Note, lane.Blocks = groupDigits(next-offset)+" "+note, append(lane.Blocks, g.block(offset, next, "rest "+class, "")...)
 		}
 		if band.Lanes = append(band.Lanes, lane); offset > g.From && offset < g.To {
 			g.Guides = append(g.Guides, lane.Points...)
@@ -308,7 +311,7 @@ func (g *logDrawing) addGroups(d *admin.PartitionDetail) {
 		lane := g.position(d.LogStart, group.Committed, d.HighWatermark, group.Lag, "group")
 		lane.Label, lane.URL = shorten(100, group.Group), urlOf("group", "id", group.Group)
 		if group.Committed < d.LogStart {
-			lane.Note, lane.Points = "below the log start", g.point(-1, "lagging")
+			lane.Note, lane.Points = "below the log start", g.point(-1, "lagging") // retention has deleted unread records
 		}
 		band.Lanes = append(band.Lanes, lane)
 	}

@@ -201,10 +201,14 @@ func (x *explainer) retention() {
 		x.add("metadata", "Retention waits until the leader has loaded the remote log metadata.")
 		return
 	}
-	x.schedule(r.Rule, r.Window)
 	if r.Rule != BySize {
 		x.retentionByTime()
 	}
+	if r.Due.After(x.Log.Now) && x.mayBeMerged() {
+		x.add("merge", "A cleaning may merge the record's segment with newer ones, which postpones its expiry.")
+		r.Latest = time.Time{}
+	}
+	x.schedule(r.Rule, r.Window)
 	switch segment := Offsets(r.Base, x.Segment.End); {
 	case r.Rule == BySize:
 		x.add("size-exceeded", "The partition has %s, and still has retention.bytes (%s) without the record's segment, %s.",
@@ -224,6 +228,15 @@ func (x *explainer) retention() {
 		x.add("upload-first", "retention.bytes deletes the segment once it has been uploaded.")
 	}
 	x.retentionCheck()
+}
+
+// mayBeMerged reports whether a cleaning that needs no further writes could join the record's segment with a later one.
+func (x *explainer) mayBeMerged() bool {
+	c, segments := x.Log.Compaction, x.Log.Segments
+	if c == nil || c.CheckMs == 0 || len(segments) == 0 || x.Segment.End >= segments[len(segments)-1].Base {
+		return false
+	}
+	return c.Due || c.Running != nil || !c.OverdueAt.IsZero() || c.Limit != LimitActive
 }
 
 func (x *explainer) retentionByTime() {

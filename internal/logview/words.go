@@ -44,10 +44,14 @@ func (w Window) When(now time.Time) string {
 	case !w.Earliest.After(now):
 		return "within " + until(w.Latest, now)
 	}
-	if from, to := until(w.Earliest, now), until(w.Latest, now); from != to {
+	switch from, to := until(w.Earliest, now), until(w.Latest, now); {
+	case from == to:
+		return "in " + to
+	case w.Latest.Sub(w.Earliest) < w.Earliest.Sub(now)/20:
+		return "in about " + to
+	default:
 		return "in " + from + " to " + to
 	}
-	return "in " + until(w.Earliest, now)
 }
 
 // Times formats the ends of the window, as in "between ... and ...". It returns "" for an empty window.
