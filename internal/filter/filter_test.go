@@ -1,8 +1,10 @@
 package filter
 
 import (
+	"bytes"
 	"fmt"
 	"math/big"
+	"math/rand/v2"
 	"runtime"
 	"strings"
 	"testing"
@@ -194,6 +196,22 @@ func TestSubstring(t *testing.T) {
 	if got := outcome(t, "paid", "offset == 1", nil, order()) + outcome(t, "open", "offset == 42", nil, order()) +
 		outcome(t, "paid", "offset == 42", nil, order()) + outcome(t, "", "", nil, order()); got != "falsefalsetruetrue" {
 		t.Errorf("a substring together with an expression: got %s", got)
+	}
+}
+
+func TestContains(t *testing.T) {
+	rng := rand.New(rand.NewPCG(1, 0))
+	random := func(size int) []byte {
+		data := make([]byte, size)
+		for i := range data {
+			data[i] = "\x00\x01a\xff"[rng.IntN(4)]
+		}
+		return data
+	}
+	for range 20_000 {
+		if data, part := random(rng.IntN(400)), random(1+rng.IntN(7)); contains(data, part) != bytes.Contains(data, part) {
+			t.Fatalf("wrong result for %q in %q", part, data)
+		}
 	}
 }
 

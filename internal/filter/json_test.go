@@ -130,7 +130,7 @@ func BenchmarkFilter(b *testing.B) {
 		data = fmt.Appendf(data, `,"text%d":"some words of text %d","n%d":%d`, i, i, i, i*7919)
 	}
 	r := &kgo.Record{Topic: "t", Key: []byte("k"), Value: append(data, `,"total":19.90,"status":"paid"}`...)}
-	for _, test := range [][3]string{{"string", "", `value.status == "open"`}, {"decimal", "", `value.total > 99.5`}, {"substring", "refund", ""}} {
+	for _, test := range [][3]string{{"string", "", `value.status == "open"`}, {"decimal", "", `value.total > 99.5`}, {"substring", "order-4711", ""}} {
 		b.Run(test[0], func(b *testing.B) {
 			f, err := New(test[1], test[2], nil)
 			if err != nil {

@@ -52,7 +52,7 @@ func (s *substring) in(ctx context.Context, d *decode.Decoder, r *kgo.Record) (f
 
 // inData searches data as it is and, if it looks like JSON, also without its escape sequences.
 func (s *substring) inData(data []byte) bool {
-	if bytes.Contains(data, s.bytes) {
+	if contains(data, s.bytes) {
 		return true
 	}
 	if !s.escapable || bytes.IndexByte(data, '\\') < 0 {
@@ -60,6 +60,26 @@ func (s *substring) inData(data []byte) bool {
 	}
 	start := skipSpace(data, 0)
 	return strings.IndexByte(`{["`, data[start]) >= 0 && bytes.Contains(unescape(data), s.bytes)
+}
+
+// contains is bytes.Contains for a part that is not empty. bytes.Contains is slow if the part's first byte is common, as
+// letters are in JSON. contains skips ahead with each byte of the part in turn, so the rarest one determines its speed.
+func contains(data, part []byte) bool {
+	start := 0
+	// If the skips are short, bytes.Contains takes over, because its worst case is linear.
+	for misses, k := 0, 0; misses < 16+start/(16+len(part)) && start+len(part) <= len(data); misses++ {
+		skip := bytes.IndexByte(data[start+k:len(data)-len(part)+k+1], part[k])
+		if skip < 0 {
+			return false
+		}
+		if start += skip; bytes.HasPrefix(data[start:], part) {
+			return true
+		}
+		if start, k = start+1, k+1; k == len(part) {
+			k = 0
+		}
+	}
+	return bytes.Contains(data[start:], part)
 }
 
 func decodingError(name string, v decode.Value) error {

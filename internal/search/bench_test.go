@@ -46,7 +46,7 @@ func newBench(b *testing.B) *bench {
 	}
 	n.must(n.producer.Flush(b.Context()))
 	n.query = Query{Topic: "t", Budget: Budget{Time: time.Hour}}
-	n.query.Filter, err = filter.New("refund", "", nil)
+	n.query.Filter, err = filter.New("order-4711", "", nil)
 	n.must(err)
 	return n
 }
