@@ -115,37 +115,63 @@ func (c *Client) blockingTransactions(ctx context.Context, leaders leaderTable) 
 	return list, errors.Join(cmp.Or(stableErr, endErr), err)
 }
 
-// markHanging sets Hanging for the transactions in the given partitions. Coordinators silently leave out the IDs that a
-// user may not describe, so it marks a transaction with an unknown ID only if the user may describe all IDs.
+// markHanging sets Hanging for the transactions in the given partitions. After an error, some may be left unmarked.
 func (c *Client) markHanging(ctx context.Context, open []OpenTransaction, in kadm.TopicsSet) error {
 	hanging, err := c.hanging(ctx, in)
-	if err != nil {
-		return err
-	}
-	if slices.ContainsFunc(hanging, func(h HangingTransaction) bool { return h.TransactionalID == "" }) {
-		err = c.requireAllTransactionalIDs(ctx)
-	}
 	for _, h := range hanging {
 		i, found := slices.BinarySearchFunc(open, h, func(o OpenTransaction, h HangingTransaction) int {
 			return cmp.Or(o.Partition.Compare(h.Partition), cmp.Compare(o.FirstOffset, h.FirstOffset))
 		})
-		if found && (err == nil || h.TransactionalID != "") {
+		if found {
 			open[i].Hanging = true
 		}
 	}
 	return err
 }
 
-// requireAllTransactionalIDs returns an error unless the user may describe an ID that no ACL is likely to mention. Any
-// broker can tell, because brokers authorize the request before they check that they are the coordinator.
+// requireAllTransactionalIDs returns an error unless the user may describe all of transactionalIDProbes. Any broker can
+// tell, because brokers authorize the request before they check that they are the coordinator.
 func (c *Client) requireAllTransactionalIDs(ctx context.Context) error {
 	online, err := c.onlineBrokers(ctx)
 	if err != nil || len(online) == 0 {
 		return cmp.Or[error](err, kerr.BrokerNotAvailable)
 	}
-	resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{probeTopic}}).RequestWith(ctx, c.kafka.Broker(int(online[0])))
-	if err == nil && len(resp.TransactionStates) > 0 && resp.TransactionStates[0].ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
-		return withMessage(kerr.TransactionalIDAuthorizationFailed, "that needs the permission Describe on all transactional IDs")
+	broker := c.kafka.Broker(int(online[0]))
+	probes, err := transactionalIDProbes(ctx, broker)
+	if err != nil {
+		return err
 	}
-	return err
+	for ids := range slices.Chunk(probes, describedIDsMax) {
+		resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}).RequestWith(ctx, broker)
+		if err != nil {
+			return err
+		}
+		for _, state := range resp.TransactionStates {
+			if state.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
+				return withMessage(kerr.TransactionalIDAuthorizationFailed, "that needs the permission Describe on all transactional IDs")
+			}
+		}
+	}
+	return nil
+}
+
+// transactionalIDProbes returns an ID that no ACL is likely to mention, and one ID for each name and prefix in the ACLs.
+// Every other ID matches the same ACLs as one of these. If the broker does not list its ACLs for the user, the result has
+// only the first ID, which does not reveal an ACL that hides particular IDs.
+func transactionalIDProbes(ctx context.Context, from kmsg.Requestor) ([]string, error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeTransactionalId, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	resp, err := req.RequestWith(ctx, from)
+	if err != nil {
+		return nil, fmt.Errorf("cannot list the ACLs of transactional IDs: %w", err)
+	}
+	probes := []string{probeTopic}
+	for _, r := range resp.Resources {
+		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
+			r.ResourceName += probeTopic
+		}
+		probes = append(probes, r.ResourceName)
+	}
+	return probes, nil
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -90,6 +91,9 @@ type HangingTransaction struct {
 
 // hanging returns the hanging transactions in the given partitions. It reads the partitions both before and after it reads
 // the coordinators, so that it does not report a transaction that started or completed in between.
+//
+// Coordinators silently leave out the IDs that a user may not describe, so a transaction with an unknown ID counts only if
+// the user may describe all IDs. Otherwise hanging returns an error, and the hanging transactions whose IDs are known.
 func (c *Client) hanging(ctx context.Context, in kadm.TopicsSet) (list []HangingTransaction, _ error) {
 	before, err := c.openTransactions(ctx, in)
 	if err != nil || len(before) == 0 {
@@ -104,6 +108,9 @@ func (c *Client) hanging(ctx context.Context, in kadm.TopicsSet) (list []Hanging
 		known[x.ProducerID] = x
 	}
 	after, err := c.openTransactions(ctx, in)
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range after {
 		if x := known[p.ProducerID]; !x.Topics.Lookup(p.Topic, p.Partition) && slices.Contains(before, p) {
 			list = append(list, HangingTransaction{
@@ -113,7 +120,13 @@ func (c *Client) hanging(ctx context.Context, in kadm.TopicsSet) (list []Hanging
 			})
 		}
 	}
-	return list, err
+	unknown := func(h HangingTransaction) bool { return h.TransactionalID == "" }
+	if slices.ContainsFunc(list, unknown) {
+		if err := c.requireAllTransactionalIDs(ctx); err != nil {
+			return slices.DeleteFunc(list, unknown), err
+		}
+	}
+	return list, nil
 }
 
 // allTransactions describes all transactional IDs. It fails if the list may be incomplete because a partition of the
@@ -166,20 +179,31 @@ func (c *Client) FindHangingTransactions(ctx context.Context, warn func(string))
 	for _, warning := range warnings {
 		warn(warning)
 	}
-	return c.hanging(ctx, m.Topics.TopicsSet())
+	list, err := c.hanging(ctx, m.Topics.TopicsSet())
+	switch {
+	case err == nil:
+	case len(list) > 0:
+		warn("cannot tell whether further transactions hang: " + err.Error())
+	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		return nil, fmt.Errorf("cannot tell whether transactions hang: %w", err)
+	default:
+		return nil, err
+	}
+	return list, nil
 }
 
 // hangingAt returns the hanging transaction that starts at firstOffset.
 func (c *Client) hangingAt(ctx context.Context, p topic.Partition, firstOffset int64) (*HangingTransaction, error) {
 	list, err := c.hanging(ctx, kadm.TopicsSet{p.Topic: {p.Partition: {}}})
-	if err != nil {
+	switch i := slices.IndexFunc(list, func(h HangingTransaction) bool { return h.FirstOffset == firstOffset }); {
+	case i >= 0:
+		return &list[i], nil
+	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
+		return nil, fmt.Errorf("%v: cannot tell whether a transaction hangs at offset %d: %w", p, firstOffset, err)
+	case err != nil:
 		return nil, err
 	}
-	i := slices.IndexFunc(list, func(h HangingTransaction) bool { return h.FirstOffset == firstOffset })
-	if i < 0 {
-		return nil, fmt.Errorf("%v: no hanging transaction starts at offset %d; run `gregor transactions hanging` to list them", p, firstOffset)
-	}
-	return &list[i], nil
+	return nil, fmt.Errorf("%v: no hanging transaction starts at offset %d; run `gregor transactions hanging` to list them", p, firstOffset)
 }
 
 // AbortTransaction aborts the hanging transaction that starts at firstOffset, and returns it. It never aborts a

@@ -11,7 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/peer"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -83,5 +85,74 @@ func TestAbortHangingTransaction(t *testing.T) {
 		list, err = f.admin.FindHangingTransactions(ctx, nil)
 		f.must(err)
 		f.equal(list, []admin.HangingTransaction{})
+	})
+}
+
+const openAuthorizer = "transaction.partition.verification.enable=false allow.everyone.if.no.acl.found=true authorizer.class.name=" + config.StandardAuthorizer
+
+func (f *fixture) addBinding(permission acl.Permission, text string) {
+	f.Helper()
+	f.must(f.admin.AddACL(f.Context(), f.binding(permission, text)))
+	f.settle()
+}
+
+func TestHiddenTransactionIsNotHanging(t *testing.T) {
+	for text, permission := range map[string]acl.Permission{
+		"alice all transactional-id:* *":             acl.Allow,
+		"alice all transactional-id:live *":          acl.Allow,
+		"ANONYMOUS describe transactional-id:live *": acl.Deny,
+		"ANONYMOUS describe transactional-id:li* *":  acl.Deny,
+	} {
+		t.Run(text, func(t *testing.T) {
+			withCluster(t, 1, openAuthorizer, func(f *fixture) {
+				const message = "needs the permission Describe on all transactional IDs"
+				ctx, t0 := f.Context(), topic.Partition{Topic: "t"}
+				f.createTopic("t", 1, 1)
+				f.beginTransaction("live", "t")
+				f.addBinding(permission, text)
+
+				f.fails(errorOf(f.admin.FindHangingTransactions(ctx, nil)), kerr.TransactionalIDAuthorizationFailed, message)
+				f.fails(errorOf(f.admin.PreviewAbortTransaction(ctx, t0, 0)), kerr.TransactionalIDAuthorizationFailed, message)
+				f.fails(errorOf(f.admin.AbortTransaction(ctx, t0, 0)), kerr.TransactionalIDAuthorizationFailed, message)
+				producers, err := f.admin.DescribeProducers(ctx, admin.Selection{Topic: "t"})
+				f.must(err)
+				if len(producers) != 1 || producers[0].TransactionStart != 0 {
+					f.Errorf("the transaction is no longer open: %+v", producers)
+				}
+
+				time.Sleep(2 * time.Minute) // the transaction times out, and then the search needs no further permission
+				list, err := f.admin.FindHangingTransactions(ctx, nil)
+				f.must(err)
+				f.equal(list, []admin.HangingTransaction{})
+			})
+		})
+	}
+}
+
+func TestHangingTransactionWithAuthorizer(t *testing.T) {
+	withCluster(t, 1, openAuthorizer+" super.users=User:ANONYMOUS", func(f *fixture) {
+		f.createTopic("t", 1, 1)
+		f.leaveHanging("t", 77)
+		f.addBinding(acl.Deny, "ANONYMOUS describe transactional-id:live *")
+		f.must(errorOf(f.admin.AbortTransaction(f.Context(), topic.Partition{Topic: "t"}, 0)))
+	})
+	// A transaction whose ID the user may describe is known to hang, even if another ID is hidden.
+	withCluster(t, 1, openAuthorizer, func(f *fixture) {
+		ctx := f.Context()
+		f.createTopic("t", 1, 1)
+		f.createTopic("u", 1, 1)
+		f.beginTransaction("live", "t")
+		id, _, err := f.beginTransaction("visible", "u").ProducerID(ctx)
+		f.must(err)
+		f.leaveHanging("t", id)
+		f.addBinding(acl.Deny, "ANONYMOUS describe transactional-id:live *")
+
+		var warnings []string
+		list, err := f.admin.FindHangingTransactions(ctx, func(text string) { warnings = append(warnings, text) })
+		f.must(err)
+		if len(list) != 1 || list[0].TransactionalID != "visible" || len(warnings) != 1 {
+			f.Errorf("got %+v and the warnings %q, want only the visible transaction and one warning", list, warnings)
+		}
+		f.must(errorOf(f.admin.AbortTransaction(ctx, topic.Partition{Topic: "t"}, 1)))
 	})
 }
