@@ -79,7 +79,8 @@ type PartitionProducer struct {
 }
 
 // InspectPartition describes one partition. It fails only if the partition's metadata cannot be read. Without the
-// permission Read on the topic, the result has no log and no producers.
+// permission Read on the topic, the result has no log and no producers. Without DescribeConfigs, the log has no configs
+// and no predictions.
 func (c *Client) InspectPartition(ctx context.Context, id topic.Partition) (*PartitionDetail, error) {
 	s, err := c.selectOne(ctx, id)
 	if err != nil {
@@ -292,8 +293,9 @@ func (c *Client) listOffset(ctx context.Context, broker int32, id topic.Partitio
 	return resp.Topics[0].Partitions[0].Offset, nil
 }
 
-// ExplainRecord says why the record at an offset is still there, and when it will be removed. It needs the permission Read
-// on the topic. If the leader is not gregor, it explains only offsets outside the log, and returns ErrNeedsGregor for others.
+// ExplainRecord says why the record at an offset is still there, and when it will be removed. It needs the permissions Read
+// and DescribeConfigs on the topic. If the leader is not gregor, it explains only offsets outside the log, and returns
+// ErrNeedsGregor for others.
 func (c *Client) ExplainRecord(ctx context.Context, id topic.Partition, offset int64) (*logview.Explanation, error) {
 	for attempt := 1; ; attempt++ {
 		e, err := c.explainRecord(ctx, id, offset)

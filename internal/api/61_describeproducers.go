@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/logview"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -37,17 +38,25 @@ func (s *Server) describeProducers(ctx context.Context, r *Request, req *kmsg.De
 
 // addLogView adds logview.Tag to the response if the request has it. It describes only the first partition, which limits
 // the work for one request. The topics that the client may not read have already been removed from the request.
+// The topic's configs need DescribeConfigs, as they do in every other response.
 func (s *Server) addLogView(ctx context.Context, r *Request, req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) (err error) {
 	if s.Inspector == nil || len(resp.Topics) == 0 || len(resp.Topics[0].Partitions) == 0 {
 		return nil
 	}
 	p := &resp.Topics[0].Partitions[0]
 	req.UnknownTags.Each(func(tag uint32, query []byte) {
-		if tag == logview.Tag && p.ErrorCode == 0 {
-			view := s.Inspector.Respond(ctx, topic.Partition{Topic: resp.Topics[0].Topic, Partition: p.Partition}, query)
-			p.UnknownTags.Set(tag, view)
-			err = r.Reserve(2 * int64(len(view))) // the value, and its copy in the encoded response
+		if tag != logview.Tag || p.ErrorCode != 0 {
+			return
 		}
+		id := topic.Partition{Topic: resp.Topics[0].Topic, Partition: p.Partition}
+		view, denied := s.Inspector.Respond(ctx, id, query, s.authorizeSilently(r, acl.DescribeConfigs, acl.Topic, id.Topic))
+		if denied != nil {
+			s.authorize(r, acl.DescribeConfigs, acl.Topic, id.Topic) // logs the denial, because the permission was not optional
+			p.ErrorCode, p.ErrorMessage, p.ActiveProducers = kerr.TopicAuthorizationFailed.Code, new(denied.Error()), nil
+			return
+		}
+		p.UnknownTags.Set(tag, view)
+		err = r.Reserve(2 * int64(len(view))) // the value, and its copy in the encoded response
 	})
 	return err
 }

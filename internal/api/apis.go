@@ -225,7 +225,10 @@ func table() []spec {
 		},
 		{
 			key: kmsg.DescribeProducers, min: 0, max: 0, handler: decoded((*Server).describeProducers),
-			acl: aclRule{each: permission{acl.Read, acl.Topic}, items: "Topics"},
+			acl: aclRule{
+				each: permission{acl.Read, acl.Topic}, items: "Topics",
+				inHandler: "DescribeConfigs on a topic, for the configs and the predictions in logview.Tag",
+			},
 		},
 		{
 			key: kmsg.UnregisterBroker, min: 0, max: 0, handler: decoded((*Server).unregisterBroker), route: forwarded,

@@ -47,6 +47,8 @@ func partitionPage(r *request) (*page, error) {
 	switch {
 	case admin.Denied(d.LeaderErr):
 		p.Notes = append(p.Notes, "Segments, epochs and producers are not shown, because they need the permission Read on the topic.")
+	case v.ConfigsHidden():
+		p.Notes = append(p.Notes, "Retention, compaction and the lifetime of records are not shown, because they need the permission DescribeConfigs on the topic.")
 	case !v.NeedsGregor:
 		p.note("The leader has not described its log", d.LeaderErr)
 	}
@@ -131,8 +133,11 @@ func partitionSegments(l *logview.Log) listing[logview.Segment] {
 		numberColumn("offsets", "Offsets", func(s *row) int64 { return s.End - s.Base }),
 		numberColumn("size", "Size", func(s *row) int64 { return s.Bytes }),
 		{key: "newest", label: "Newest timestamp", compare: func(a, b *row) int { return a.Newest.Compare(b.Newest) }},
-		plainColumn[row]("Expires"), plainColumn[row]("State"),
 	}}
+	if !l.ConfigsHidden {
+		s.columns = append(s.columns, plainColumn[row]("Expires"))
+	}
+	s.columns = append(s.columns, plainColumn[row]("State"))
 	if len(l.Segments) < l.SegmentCount {
 		s.noun = "segments and ranges"
 	}
@@ -144,6 +149,9 @@ func newestFirst[T any](list []T) []T {
 	slices.Reverse(list)
 	return list
 }
+
+// ConfigsHidden reports whether the leader has left out the configs and the predictions. It then explains no record either.
+func (v *partitionView) ConfigsHidden() bool { return v.Log != nil && v.Log.ConfigsHidden }
 
 // Span returns the number of offsets in a range, or admin.Unknown.
 func (*partitionView) Span(start, end int64) int64 {

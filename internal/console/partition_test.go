@@ -3,11 +3,15 @@ package console
 import (
 	"bytes"
 	"context"
+	"encoding/json"
+	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"net/http"
 	"os"
 	"path"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -234,4 +238,66 @@ func TestPartitionTagNeedsRead(t *testing.T) {
 		f.page(partitionURL).shows("need the permission Read", "High watermark 1").hides("Base offset", "Producer ID")
 		f.get("explain?topic=t&partition=0&offset=0").hasStatus(http.StatusForbidden)
 	})
+}
+
+// partitionRawLog returns the fields of the leader's description of t-0, as they are in the response.
+func (f *lifetime) partitionRawLog() map[string]any {
+	f.Helper()
+	req := kmsg.NewPtrDescribeProducersRequest()
+	req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
+	req.UnknownTags.Set(logview.Tag, []byte("{}"))
+	resp, err := req.RequestWith(f.Context(), f.producer.Broker(1))
+	f.must(err)
+	var view struct{ Log map[string]any }
+	resp.Topics[0].Partitions[0].UnknownTags.Each(func(_ uint32, value []byte) { f.must(json.Unmarshal(value, &view)) })
+	return view.Log
+}
+
+func TestPartitionConfigsNeedDescribeConfigs(t *testing.T) {
+	// The test lists the permitted fields, so that a new field fails it until it is known to reveal no config.
+	const permitted = "bytes configsHidden epochCount epochs highWatermark lastStableOffset localBytes localLogStartOffset localSegments " +
+		"logEndOffset logStartOffset now quarantineCount segmentCount segments"
+	keys := func(object any) string {
+		return strings.Join(slices.Sorted(maps.Keys(object.(map[string]any))), " ")
+	}
+	check := func(configs, wantLog, wantTier string, shown ...string) {
+		t.Helper()
+		withLifetime(t, 1, lifetimeTiering+viewsAuthorizer, "retention.ms=86400000 "+configs, func(f *lifetime) {
+			f.fill(6)
+			f.begin("checkout-7", "x")
+			time.Sleep(30 * time.Second)
+			shown = append(shown, "Deleted next", "Time limit", "Next roll", "Expires")
+			f.page(partitionURL).shows(shown...).hides("DescribeConfigs")
+			before := f.detail().Log
+
+			f.viewsAddACL(acl.Allow, "ANONYMOUS", "read,write", "topic:t")
+			log := f.partitionRawLog()
+			f.viewsEqual(keys(log), wantLog)
+			f.viewsEqual(keys(log["segments"].([]any)[0]), "baseOffset bytes endOffset local newestTimestamp remote segments")
+			if wantTier != "" {
+				f.viewsEqual(keys(log["tier"]), wantTier)
+			}
+			for i := range before.Segments {
+				before.Segments[i].Expires = time.Time{}
+			}
+			f.viewsEqual(f.detail().Log.Segments, before.Segments)
+			page := f.page(partitionURL)
+			page.shows("need the permission DescribeConfigs on the topic", "Base offset", "Leader epochs", "checkout-7 from 6").hides(shown...)
+			if strings.Contains(page.body, "explain?") {
+				f.Error("the page links to explanations that the user may not see")
+			}
+
+			const message = "explaining a record needs the permission DescribeConfigs on the topic"
+			if e, err := f.admin.ExplainRecord(f.Context(), lifetimePartition, 0); !errors.Is(err, kerr.TopicAuthorizationFailed) || !strings.Contains(err.Error(), message) {
+				f.Errorf("got %+v and the error %v, want an authorization error", e, err)
+			}
+			f.get("explain?topic=t&partition=0&offset=0").hasStatus(http.StatusForbidden).shows(message)
+
+			f.viewsAddACL(acl.Allow, "ANONYMOUS", "DescribeConfigs", "topic:t")
+			f.page(partitionURL).shows(shown...).hides("DescribeConfigs")
+			f.explain(0, "time")
+		})
+	}
+	check("cleanup.policy=compact,delete", permitted, "", "Dirty ratio", "% dirty")
+	check("remote.storage.enable=true local.retention.ms=3600000", permitted+" tier", "bytes endOffset loaded segments", "Local time limit", "Leaves disk next")
 }

@@ -166,7 +166,7 @@ func (g *logDrawing) addLog(l *logview.Log) {
 		}
 	}
 	removal("Deleted next", l.Retention.Next)
-	if l.Tier != nil {
+	if l.Tier != nil && l.Tier.TierPolicy != nil {
 		removal("Leaves disk next", l.Tier.NextLocal)
 	}
 	if c := l.Compaction; c != nil {

@@ -45,32 +45,39 @@ type Inspector struct {
 // New returns an Inspector. It starts no goroutine.
 func New(o Options) *Inspector { return &Inspector{o, make(chan struct{}, concurrentMax)} }
 
+// ErrNeedsConfigs means that the response to a query would reveal the topic's configs.
+var ErrNeedsConfigs = errors.New("explaining a record needs the permission DescribeConfigs on the topic, in addition to Read")
+
 // Respond takes a logview.Query and returns a logview.Response, both as JSON. The caller must have checked that the client
-// may read the topic.
-func (n *Inspector) Respond(ctx context.Context, id topic.Partition, query []byte) []byte {
+// may read the topic. withConfigs says whether the client may also describe the topic's configs. The only error is
+// ErrNeedsConfigs; other failures are in the Response.
+func (n *Inspector) Respond(ctx context.Context, id topic.Partition, query []byte, withConfigs bool) ([]byte, error) {
 	var q logview.Query
 	if len(query) > queryBytesMax || json.Unmarshal(query, &q) != nil || q.Offset != nil && *q.Offset < 0 {
-		return failure("invalid query: want a JSON object with an optional offset that is not negative")
+		return failure("invalid query: want a JSON object with an optional offset that is not negative"), nil
 	}
-	view, err := n.respond(ctx, id, q)
+	if q.Offset != nil && !withConfigs {
+		return nil, ErrNeedsConfigs
+	}
+	view, err := n.respond(ctx, id, q, withConfigs)
 	switch {
 	case err == nil:
-		return view
+		return view, nil
 	case errors.Is(err, replica.ErrNotLeaderOrFollower), ctx.Err() != nil:
-		return failure("the broker no longer leads the partition; try again")
+		return failure("the broker no longer leads the partition; try again"), nil
 	}
 	n.o.Logger.Warn("cannot describe a partition", "partition", id, "err", err)
-	return failure("the leader cannot read the partition's files; its log has the error") // err may have a path
+	return failure("the leader cannot read the partition's files; its log has the error"), nil // err may have a path
 }
 
-func (n *Inspector) respond(ctx context.Context, id topic.Partition, q logview.Query) ([]byte, error) {
+func (n *Inspector) respond(ctx context.Context, id topic.Partition, q logview.Query, withConfigs bool) ([]byte, error) {
 	select {
 	case n.turns <- struct{}{}:
 		defer func() { <-n.turns }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	s, err := n.snapshot(id)
+	s, err := n.snapshot(id, withConfigs)
 	if err != nil {
 		return nil, err
 	}

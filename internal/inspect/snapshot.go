@@ -31,7 +31,8 @@ type snapshot struct {
 	view       logview.Log
 }
 
-func (n *Inspector) snapshot(id topic.Partition) (*snapshot, error) {
+// snapshot describes a partition. Without withConfigs, it leaves out all that reveals a config, and cannot explain a record.
+func (n *Inspector) snapshot(id topic.Partition, withConfigs bool) (*snapshot, error) {
 	p, err := n.o.Replicas.Partition(id)
 	if err != nil {
 		return nil, err
@@ -48,31 +49,50 @@ func (n *Inspector) snapshot(id topic.Partition) (*snapshot, error) {
 	s.view = logview.Log{
 		Now: s.now, LogStart: f.LogStart, LocalStart: f.LocalStart(), LastStable: f.LastStable, HighWatermark: f.HighWatermark, End: f.End,
 	}
+	s.describeTier()
+	s.describeSegments()
+	s.describeFollowers(followers)
+	s.describeEpochs()
+	s.describeQuarantine()
+	if s.view.ConfigsHidden = !withConfigs; s.view.ConfigsHidden {
+		return s, nil
+	}
+	if err := s.describeRoll(); err != nil {
+		return nil, err
+	}
+	s.describeTierPolicy()
+	s.describeRetention()
+	return s, s.describeCompaction()
+}
+
+func (s *snapshot) describeRoll() error {
 	afterMs, bytesLeft, err := s.log.NextRoll()
 	if err != nil {
-		return nil, err
+		return err
 	}
 	if s.view.Roll.BytesLeft = bytesLeft; afterMs < s.now.AddDate(200, 0, 0).UnixMilli() {
 		s.view.Roll.After = logview.TimeOf(afterMs)
 	}
-	s.describeTier()
-	s.describeSegments()
-	s.describeRetention()
-	s.describeFollowers(followers)
-	s.describeEpochs()
-	s.describeQuarantine()
-	return s, s.describeCompaction()
+	return nil
 }
 
 func (s *snapshot) describeTier() {
-	if !s.local.Config.Tiered || s.o.Tier == nil {
+	if s.local.Config.Tiered && s.o.Tier != nil {
+		s.remote = s.o.Tier.Forecast(s.id)
+		s.view.Tier = &logview.Tier{Loaded: s.remote != nil, End: max(s.local.TieredEnd+1, s.view.LocalStart)}
+	}
+}
+
+func (s *snapshot) describeTierPolicy() {
+	if s.view.Tier == nil {
 		return
 	}
-	t := &logview.Tier{End: max(s.local.TieredEnd+1, s.view.LocalStart), Upload: "waiting for the remote log metadata"}
-	t.LocalMs, t.LocalBytes = s.local.Config.LocalRetention()
-	if s.view.Tier, s.remote = t, s.o.Tier.Forecast(s.id); s.remote != nil {
-		t.Loaded, t.Upload, t.CheckMs = true, s.remote.Upload, s.remote.Interval.Milliseconds()
+	p := &logview.TierPolicy{Upload: "waiting for the remote log metadata"}
+	p.LocalMs, p.LocalBytes = s.local.Config.LocalRetention()
+	if s.remote != nil {
+		p.Upload, p.CheckMs = s.remote.Upload, s.remote.Interval.Milliseconds()
 	}
+	s.view.Tier.TierPolicy = p
 }
 
 // describeSegments lists the segments that are only remote, and then the local ones.

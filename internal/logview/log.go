@@ -2,7 +2,8 @@
 // record is still there. It has only plain structs and pure functions. Package inspect collects the facts.
 //
 // A description is visible to every user who may read the topic. It therefore has no group IDs, transactional IDs, file
-// paths or error messages of the storage. All ranges of offsets exclude their end.
+// paths or error messages of the storage. Configs, and the predictions that reveal them, are only for users who may also
+// describe the topic's configs. All ranges of offsets exclude their end.
 package logview
 
 import "time"
@@ -42,8 +43,12 @@ type Log struct {
 	LocalSegments int       `json:"localSegments"`
 	Segments      []Segment `json:"segments"` // oldest first; fewer than SegmentCount if some are merged into ranges
 
-	Roll       Roll        `json:"roll"`
-	Retention  Retention   `json:"retention"`
+	// ConfigsHidden means that the user lacks the permission DescribeConfigs on the topic. The Log then has no Roll,
+	// Retention, Compaction or TierPolicy, and no segment has Expires.
+	ConfigsHidden bool `json:"configsHidden,omitempty"`
+
+	Roll       Roll        `json:"roll,omitzero"`
+	Retention  Retention   `json:"retention,omitzero"`
 	Tier       *Tier       `json:"tier,omitempty"`
 	Compaction *Compaction `json:"compaction,omitempty"`
 	Followers  []Follower  `json:"followers,omitempty"`
@@ -125,10 +130,16 @@ type Removal struct {
 
 // A Tier is the state of tiered storage for a log.
 type Tier struct {
-	Loaded     bool   `json:"loaded"`    // the leader has loaded the remote log metadata
-	End        int64  `json:"endOffset"` // of the uploaded records
-	Bytes      int64  `json:"bytes"`
-	Segments   int    `json:"segments"`
+	Loaded   bool  `json:"loaded"`    // the leader has loaded the remote log metadata
+	End      int64 `json:"endOffset"` // of the uploaded records
+	Bytes    int64 `json:"bytes"`
+	Segments int   `json:"segments"`
+
+	*TierPolicy // nil if Log.ConfigsHidden
+}
+
+// A TierPolicy is the part of a Tier that reveals configs.
+type TierPolicy struct {
 	Upload     string `json:"upload,omitempty"` // what the next upload is doing or waiting for
 	CheckMs    int64  `json:"checkIntervalMs"`  // of remote retention
 	LocalMs    int64  `json:"localRetentionMs"`
