@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
 	"net"
 	"slices"
@@ -11,12 +10,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A clusterState is a snapshot of the cluster's metadata and of its controller quorum.
@@ -51,7 +48,8 @@ func (c *Client) loadMetadata(ctx context.Context) (*clusterState, error) {
 }
 
 // stateWithStorage returns a clusterState with the quorum and the disk problems of each broker. It requests the quorum last:
-// a DescribeQuorum request that times out closes its connection, which would make the next request to that broker fail.
+// without a quorum, DescribeQuorum blocks its connection even after its context has ended, and later requests to that
+// broker would wait for it.
 func (c *Client) stateWithStorage(ctx context.Context) (*clusterState, error) {
 	s, err := c.loadMetadata(ctx)
 	if err == nil {
@@ -61,20 +59,10 @@ func (c *Client) stateWithStorage(ctx context.Context) (*clusterState, error) {
 	return s, err
 }
 
-func (c *Client) describeQuorum(ctx context.Context) (p kmsg.DescribeQuorumResponseTopicPartition, err error) {
+func (c *Client) describeQuorum(ctx context.Context) (quorumPartition, error) {
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: topic.ClusterMetadata, Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{}}}}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	if err != nil {
-		return p, err
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return p, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the DescribeQuorum response does not describe the metadata log"))
-	}
-	p = resp.Topics[0].Partitions[0]
-	return p, kerr.ErrorForCode(p.ErrorCode)
+	return quorumFrom(ctx, c.kafka)
 }
 
 // A QuorumRole is a node's part in the controller quorum. It is empty for a node that does not vote.

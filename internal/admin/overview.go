@@ -147,14 +147,5 @@ func (o *Overview) summarize(s *clusterState) {
 
 // repairStatusFrom is RepairStatus through a given broker, within promptTimeout.
 func repairStatusFrom(ctx context.Context, from kmsg.Requestor) (*selfrepair.Status, error) {
-	return promptly(ctx, func(ctx context.Context) (*selfrepair.Status, error) {
-		req := kmsg.NewPtrListPartitionReassignmentsRequest()
-		req.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // no topics; nil would mean all
-		req.UnknownTags.Set(selfrepair.Tag, nil)
-		resp, err := req.RequestWith(ctx, from)
-		if err != nil {
-			return nil, err
-		}
-		return repairResponse[*selfrepair.Status](&resp.UnknownTags, responseError(resp.ErrorCode, resp.ErrorMessage))
-	})
+	return promptly(ctx, func(ctx context.Context) (*selfrepair.Status, error) { return requestRepairStatus(ctx, from) })
 }

@@ -211,19 +211,12 @@ type reassignment = kmsg.ListPartitionReassignmentsResponseTopicPartition
 
 // reassignments returns the running reassignments of the given topics, which must be sorted, or of all if topics is nil.
 func (c *Client) reassignments(ctx context.Context, topics []string) (map[topic.Partition]reassignment, error) {
-	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, c.kafka)
-	if err != nil {
-		return nil, err
-	}
-	running := map[topic.Partition]reassignment{}
-	for _, t := range resp.Topics {
-		if _, wanted := slices.BinarySearch(topics, t.Topic); wanted || topics == nil {
-			for _, p := range t.Partitions {
-				running[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = p
-			}
-		}
-	}
-	return running, responseError(resp.ErrorCode, resp.ErrorMessage)
+	running, err := reassignmentsFrom(ctx, c.kafka)
+	maps.DeleteFunc(running, func(p topic.Partition, _ reassignment) bool {
+		_, wanted := slices.BinarySearch(topics, p.Topic)
+		return !wanted && topics != nil
+	})
+	return running, err
 }
 
 const (

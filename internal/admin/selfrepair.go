@@ -17,10 +17,14 @@ var ErrNoSelfRepair = errors.New("this cluster has no self-repair, so the gregor
 
 // RepairStatus returns what self-repair is doing. It needs the permission Describe on the cluster.
 func (c *Client) RepairStatus(ctx context.Context) (*selfrepair.Status, error) {
+	return requestRepairStatus(ctx, c.kafka)
+}
+
+func requestRepairStatus(ctx context.Context, from kmsg.Requestor) (*selfrepair.Status, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // no topics; nil would mean all
 	req.UnknownTags.Set(selfrepair.Tag, nil)
-	resp, err := req.RequestWith(ctx, c.kafka)
+	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
 		return nil, err
 	}

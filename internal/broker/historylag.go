@@ -86,8 +86,8 @@ func (b *Broker) localEnds(groups []group.Detail) (ends map[string][]int64, remo
 					continue
 				}
 				p, end := t.Partitions[o.Partition], int64(history.Unknown)
-				if slices.Contains(p.ISR, self) {
-					end = b.highWatermark(t, o.Partition)
+				if local, hosted := b.replicas.LocalHighWatermark(t.ID, o.Partition); hosted && slices.Contains(p.ISR, self) {
+					end = local
 				}
 				if list[o.Partition] = end; end < 0 && p.Leader != metadata.NoLeader && p.Leader != self {
 					remote[p.Leader] = append(remote[p.Leader], rpc.EndOffset{Topic: t.Name, Partition: o.Partition, LeaderEpoch: p.LeaderEpoch})
@@ -96,18 +96,6 @@ func (b *Broker) localEnds(groups []group.Detail) (ends map[string][]int64, remo
 		}
 	}
 	return ends, remote
-}
-
-// highWatermark returns the high watermark of this broker's replica of a partition, or history.Unknown.
-func (b *Broker) highWatermark(t *metadata.Topic, index int32) int64 {
-	if hosted := b.replicas.TopicByID(t.ID); hosted != nil {
-		if p := hosted.Partition(index); p != nil {
-			if log, err := p.Log(); err == nil {
-				return log.Offsets().HighWatermark
-			}
-		}
-	}
-	return history.Unknown
 }
 
 // remoteEnds stores the end offsets that the leaders return before ctx ends.

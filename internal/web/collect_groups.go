@@ -136,25 +136,13 @@ func writeGroups(w *metrics.Writer, s *lagSnapshot, shown shownOffsets, replicas
 	writeOffsets(w, groupLag, shown.topics, false, func(t *topicEnds, o group.Committed) int64 {
 		end := t.ends[o.Partition]
 		if end == noSample {
-			end = localHighWatermark(replicas.TopicByID(t.ID), o.Partition)
-		}
-		if end == noSample {
-			return noSample
+			var hosted bool
+			if end, hosted = replicas.LocalHighWatermark(t.ID, o.Partition); !hosted {
+				return noSample
+			}
 		}
 		return max(0, end-o.Offset-int64(o.Complete))
 	})
-}
-
-// localHighWatermark returns the high watermark of this broker's replica of a partition, or noSample. hosted may be nil.
-func localHighWatermark(hosted *replica.Topic, index int32) int64 {
-	if hosted != nil {
-		if p := hosted.Partition(index); p != nil {
-			if log, err := p.Log(); err == nil {
-				return log.Offsets().HighWatermark
-			}
-		}
-	}
-	return noSample
 }
 
 func writeExportedGroups(w *metrics.Writer, s *lagSnapshot, shown shownOffsets) {
