@@ -39,9 +39,3 @@ func serveAsset(r *request) (*page, error) {
 	r.write(http.StatusOK, types[path.Ext(r.route.path)], data)
 	return nil, nil
 }
-
-// styleSheets returns the paths of the style sheets.
-func styleSheets() []string {
-	names, _ := fs.Glob(assetFiles, "assets/*.css")
-	return names
-}

@@ -32,11 +32,10 @@ func templateFuncs() template.FuncMap {
 		"percent": func(part, whole any) float64 {
 			return percent(reflect.ValueOf(part).Int(), reflect.ValueOf(whole).Int())
 		},
-		"ids":         joinIDs,
-		"join":        strings.Join,
-		"short":       shorten,
-		"shell":       shellWord,
-		"styleSheets": styleSheets,
+		"ids":   joinIDs,
+		"join":  strings.Join,
+		"short": shorten,
+		"shell": shellWord,
 	}
 }
 
