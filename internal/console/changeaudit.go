@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"log/slog"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -53,7 +55,10 @@ func (a *changeAction) audit(r *request, plan *changePlan, outcome string, err e
 	} else {
 		fields = append(fields, more...)
 	}
-	r.console.options.Logger.Info("console audit", fields...)
+	// The handler is called directly, so that the line is also written if the log's level is above INFO.
+	line := slog.NewRecord(time.Now(), slog.LevelInfo, "console audit", 0)
+	line.Add(fields...)
+	_ = r.console.options.Logger.Handler().Handle(r.ctx, line) // there is no other log for its error
 }
 
 // requested returns the parameters that name a resource, for a request without a plan.
