@@ -14,7 +14,7 @@ const module = "github.com/gregor-kafka/gregor"
 var order = [][]string{
 	{"internal/backoff", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
-	{"internal/uuid", "internal/objectstore", "internal/diskhealth", "internal/testkit/machine"},
+	{"internal/uuid", "internal/history", "internal/logview", "internal/objectstore", "internal/diskhealth", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/selfrepair"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
 	{"internal/testkit/cluster"},
@@ -36,12 +36,16 @@ var order = [][]string{
 	{"internal/quorum/metalog", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
+	{"internal/decode"},
+	{"internal/filter"},
+	{"internal/search"},
 	{"internal/ownership", "internal/liveness"},
 	{"internal/controller"},
 	{"internal/tier"},
 	{"internal/offline/check"},
 	{"internal/offline/dump"},
 	{"internal/replica"},
+	{"internal/inspect"},
 	{"internal/wire"},
 	{"internal/coordinator"},
 	{"internal/share", "internal/restore"},
@@ -72,6 +76,9 @@ var onlyImports = map[string][]string{
 
 // neverImports lists imports that the order allows but that are forbidden.
 var neverImports = map[string][]string{
+	// Programs that embed a broker must not have to link the libraries of the console.
+	"internal/broker": {"internal/decode", "internal/filter", "internal/search"},
+
 	"internal/api": {"internal/peer"}, // api serves inbound requests; outbound requests belong in rpc
 }
 
@@ -99,12 +106,12 @@ var importers = map[string][]string{
 }
 
 // knowsCodes lists the packages that may use the protocol's error codes.
-var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/admin", "internal/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "conformance", "bench"}
+var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/admin", "internal/search", "internal/console", "internal/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "conformance", "bench"}
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
 	"internal/peer", "internal/rpc", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker",
-	"internal/admin", "internal/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
+	"internal/admin", "internal/search", "internal/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
 }
 
 func TestImports(t *testing.T) {

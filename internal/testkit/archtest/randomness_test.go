@@ -21,6 +21,8 @@ func isGlobalRandom(name string) bool {
 	return !slices.Contains([]string{"New", "NewPCG", "NewChaCha8", "NewSource", "Rand", "Source", "PCG", "ChaCha8"}, name)
 }
 
+const secret = "a secret must not be predictable, even with a seed"
+
 // drawsFromProcess lists the functions and variables that may use process-wide randomness, with the reason.
 var drawsFromProcess = map[string]string{
 	"internal/random.Host":                    "the single entry point for the system's randomness",
@@ -31,6 +33,9 @@ var drawsFromProcess = map[string]string{
 	"internal/admin/records.newMemberID":      "the member ID of a client that runs outside any broker",
 	"cmd/gregor.tierRestoreCommand":           "the IDs of a new cluster, in a command that runs outside any broker",
 	"bench/cluster.cluster.inflateTier":       "segment IDs in a benchmark's data",
+	"internal/console.Console.NewLink":        secret,
+	"internal/console.sessions.add":           secret,
+	"internal/console.storedPreviews.add":     secret,
 	"internal/api.newServer":                  defaultOnly,
 	"internal/storage/compaction.New":         defaultOnly,
 	"internal/controller.New":                 defaultOnly,
