@@ -36,8 +36,9 @@ records are in flight, which members hold them, and which records keep being red
 
 For one record, as in orders-3@184467, it shows what keeps the record and when retention, compaction
 or tiering removes it, if nothing more is written. This form asks the partition's leader over the Kafka
-protocol, so it takes --broker or --profile instead of --data or --http. It needs the permission Read on
-the topic. Without these flags, a group with such an ID on the local broker takes precedence.`,
+protocol, so it takes --broker or --profile instead of --data or --http. Without these flags, a group with
+such an ID on the local broker takes precedence. It needs the permissions Read and DescribeConfigs on
+the topic.`,
 		Args: cobra.ExactArgs(1),
 		Example: `  gregor explain orders-3@184467
   gregor explain orders
