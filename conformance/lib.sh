@@ -218,7 +218,7 @@ check() {
 # counted CMD...: a program of ours that prints "ok NAME" and "FAIL NAME" lines itself.
 counted() {
   local out=$WORK/counted.txt
-  timeout 300 "$@" 2>>"$LOG" | tee "$out"
+  timeout "${LIMIT:-300}" "$@" 2>>"$LOG" | tee "$out"
   local rc=${PIPESTATUS[0]}
   PASSED=$((PASSED + $(grep -c '^ok ' "$out")))
   local bad
