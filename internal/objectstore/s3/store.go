@@ -51,12 +51,6 @@ type Store struct {
 	singleDeletes atomic.Bool            // the store has no DeleteObjects
 }
 
-// A client signs for one region.
-type client struct {
-	*minio.Core
-	region string
-}
-
 // getenv returns the first of AWS's variables that is not empty, and its name.
 func getenv(names ...string) (value, name string) {
 	for _, name := range names {
@@ -94,21 +88,6 @@ func New(c config.S3, env Env) (_ *Store, err error) {
 	}
 	s.client.Store(first)
 	return s, nil
-}
-
-func (s *Store) newClient(region string, transport http.RoundTripper) (*client, error) {
-	o := &minio.Options{Creds: s.credentials, Secure: s.endpoint.Scheme == "https", Transport: transport, Region: region, MaxRetries: 1}
-	if s.config.PathStyle != nil {
-		if o.BucketLookup = minio.BucketLookupDNS; *s.config.PathStyle {
-			o.BucketLookup = minio.BucketLookupPath
-		}
-	}
-	core, err := minio.NewCore(s.endpoint.Host, o)
-	if err != nil {
-		return nil, err
-	}
-	core.SetS3EnableDualstack(false) // as in the AWS SDK; private endpoints often lack the dual-stack names
-	return &client{core, region}, nil
 }
 
 // Close closes the idle connections.
