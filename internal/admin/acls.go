@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -96,7 +97,7 @@ func (c *Client) allBindings(ctx context.Context) (list []acl.Binding, _ error) 
 			})
 		}
 	}
-	slices.SortFunc(list, acl.Binding.Compare)
+	listsort.SortFunc(list, acl.Binding.Compare)
 	return list, responseError(resp.ErrorCode, resp.ErrorMessage)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -80,7 +81,7 @@ func planDirMoves(l dirListing, o DirMoveOptions) (*DirMovePlan, error) {
 		}
 	}
 	plan := &DirMovePlan{Broker: o.Broker, Moves: []DirMove{}}
-	slices.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
+	listsort.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
 	for _, r := range l.replicas { // largest first, which balances best
 		if r.Future || from != "" && r.Path != from || r.Path == to && futures[r.Partition] == "" {
 			continue
@@ -95,7 +96,7 @@ func planDirMoves(l dirListing, o DirMoveOptions) (*DirMovePlan, error) {
 		case running >= 0: // keeps what has been copied
 			move.To = targets[running].Path
 		default:
-			slices.SortStableFunc(targets, func(a, b LogDir) int { return cmp.Compare(b.Free, a.Free) })
+			listsort.SortStableFunc(targets, func(a, b LogDir) int { return cmp.Compare(b.Free, a.Free) })
 			if targets[0].Total != Unknown && targets[0].Free < r.Size {
 				return nil, fmt.Errorf("%s on broker %d has too little free space for %v and the other replicas that move", targets[0].Path, o.Broker, r.Partition)
 			}
@@ -104,7 +105,7 @@ func planDirMoves(l dirListing, o DirMoveOptions) (*DirMovePlan, error) {
 		}
 		plan.Moves = append(plan.Moves, move)
 	}
-	slices.SortFunc(plan.Moves, func(a, b DirMove) int { return a.Partition.Compare(b.Partition) })
+	listsort.SortFunc(plan.Moves, func(a, b DirMove) int { return a.Partition.Compare(b.Partition) })
 	return plan, nil
 }
 

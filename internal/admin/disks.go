@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/history"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // largestReplicas is the number of replicas that a Disk names.
@@ -54,7 +55,7 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 
 // disksOf combines the listing of one broker with its history, which may be nil.
 func disksOf(l dirListing, past *history.Source) []Disk {
-	slices.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
+	listsort.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
 	disks := make([]Disk, len(l.dirs))
 	for i, dir := range l.dirs {
 		d := &disks[i]

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -109,7 +110,7 @@ func (c *Client) ListGroups(ctx context.Context) (list []Group, _ error) {
 			errs = append(errs, fmt.Errorf("cannot list the groups of broker %d: %w", shard.Meta.NodeID, shard.Err))
 		}
 	}
-	slices.SortFunc(list, func(a, b Group) int { return strings.Compare(a.Group, b.Group) })
+	listsort.SortFunc(list, func(a, b Group) int { return strings.Compare(a.Group, b.Group) })
 	return list, errors.Join(errs...)
 }
 
@@ -243,7 +244,7 @@ func groupPartitions(g *Group, offsets map[topic.Partition]progress, names []str
 			}
 		}
 	}
-	slices.SortFunc(keys, topic.Partition.Compare)
+	listsort.SortFunc(keys, topic.Partition.Compare)
 	for _, key := range slices.Compact(keys) {
 		list = append(list, g.partition(key, offsets, owners))
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // DefaultEntity is how commands spell the default user, client ID or IP address.
@@ -125,7 +126,7 @@ func (c *Client) describeQuotas(ctx context.Context, filter QuotaEntity, strict 
 			list = append(list, Quota{entity, QuotaValue{v.Key, v.Value}})
 		}
 	}
-	slices.SortFunc(list, func(a, b Quota) int {
+	listsort.SortFunc(list, func(a, b Quota) int {
 		return cmp.Or(slices.Compare(a.Names(), b.Names()), strings.Compare(a.Key, b.Key))
 	})
 	return list, responseError(resp.ErrorCode, resp.ErrorMessage)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -35,7 +36,7 @@ func (c *Client) shareGroup(ctx context.Context, id string) (*Group, error) {
 		}
 		g.Members = append(g.Members, GroupMember{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost, Assigned: assigned, Subscribed: m.SubscribedTopicNames})
 	}
-	slices.SortFunc(g.Members, func(a, b GroupMember) int { return strings.Compare(a.ID, b.ID) })
+	listsort.SortFunc(g.Members, func(a, b GroupMember) int { return strings.Compare(a.ID, b.ID) })
 	return g, nil
 }
 
@@ -126,7 +127,7 @@ func (c *Client) deleteShareOffsets(ctx context.Context, g *Group, in kadm.Topic
 			deleted = append(deleted, p)
 		}
 	}
-	slices.SortFunc(deleted, topic.Partition.Compare)
+	listsort.SortFunc(deleted, topic.Partition.Compare)
 	for i, p := range deleted {
 		if i == 0 || deleted[i-1].Topic != p.Topic {
 			req.Topics = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: p.Topic})

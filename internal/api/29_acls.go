@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -44,7 +45,7 @@ func (s *Server) describeACLs(_ context.Context, _ *Request, req *kmsg.DescribeA
 			list = append(list, b)
 		}
 	}
-	slices.SortFunc(list, acl.Binding.Compare)
+	listsort.SortFunc(list, acl.Binding.Compare)
 	for i, b := range list {
 		m := matchingACL(b)
 		if i == 0 || list[i-1].Pattern != b.Pattern {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -61,6 +62,6 @@ func resourceNames(img *metadata.Image, kind int8) []string {
 			names = append(names, r.Name)
 		}
 	}
-	slices.SortFunc(names, cmp.Compare[string])
+	listsort.SortFunc(names, cmp.Compare[string])
 	return names
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -127,7 +128,7 @@ func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dir
 		return nil, err
 	}
 	cordoned := append([]uuid.UUID{}, dirs...) // nil would mean no change
-	slices.SortFunc(cordoned, uuid.Compare)
+	listsort.SortFunc(cordoned, uuid.Compare)
 	if slices.Equal(cordoned, b.CordonedLogDirs) || !metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		return nil, nil
 	}

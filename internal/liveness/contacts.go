@@ -3,9 +3,10 @@ package liveness
 import (
 	"cmp"
 	"encoding/binary"
-	"slices"
 	"sync"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // contactsMax limits the brokers that one broker keeps track of and reports.
@@ -55,7 +56,7 @@ func (c *Contacts) Recent() (list []Contact) {
 			delete(c.last, broker)
 		}
 	}
-	slices.SortFunc(list, func(a, b Contact) int { return cmp.Compare(a.Broker, b.Broker) })
+	listsort.SortFunc(list, func(a, b Contact) int { return cmp.Compare(a.Broker, b.Broker) })
 	return list
 }
 

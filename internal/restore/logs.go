@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"slices"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -171,7 +171,7 @@ func (p *plan) endTransactions(ctx context.Context, log *plannedPartition, u *up
 		return nil, nil, p.survey.drop(u, &remote.CorruptError{Object: p.o.Source.Storage.Object(&u.Segment), Position: -1, Start: u.Start, End: u.End, Err: err})
 	}
 	producers := state.Infos()
-	slices.SortFunc(producers, func(a, b producer.Info) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
+	listsort.SortFunc(producers, func(a, b producer.Info) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
 	for _, info := range producers {
 		log.producerIDMax = max(log.producerIDMax, info.ProducerID)
 		if info.TxnStartOffset < 0 || info.TxnStartOffset >= first {

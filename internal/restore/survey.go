@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -85,7 +86,7 @@ func newSurvey(ctx context.Context, o *Options) (*survey, error) {
 	}
 	for _, t := range s.topics {
 		for _, uploads := range t.partitions {
-			slices.SortFunc(uploads, func(a, b *upload) int { return cmp.Or(cmp.Compare(a.Start, b.Start), uuid.Compare(a.ID, b.ID)) })
+			listsort.SortFunc(uploads, func(a, b *upload) int { return cmp.Or(cmp.Compare(a.Start, b.Start), uuid.Compare(a.ID, b.ID)) })
 		}
 	}
 	return s, err

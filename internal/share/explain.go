@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // The most ranges that an Explanation lists for one partition.
@@ -30,7 +32,7 @@ func (m *Manager) Explain(groupID string) *Explanation {
 			e.Partitions = append(e.Partitions, pe)
 		}
 	}
-	slices.SortFunc(e.Partitions, func(a, b PartitionExplanation) int {
+	listsort.SortFunc(e.Partitions, func(a, b PartitionExplanation) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return e
@@ -63,7 +65,7 @@ func (p *partition) explain(s *Settings, origin time.Time) (e PartitionExplanati
 			repeated = append(repeated, sp)
 		}
 	}
-	slices.SortStableFunc(repeated, func(a, b *span) int { return cmp.Compare(b.count, a.count) })
+	listsort.SortStableFunc(repeated, func(a, b *span) int { return cmp.Compare(b.count, a.count) })
 	for _, sp := range repeated[:min(len(repeated), redeliveredShown)] {
 		e.Redelivered = append(e.Redelivered, sp.explain(origin))
 	}

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -35,7 +36,7 @@ func (r *Receiver) Snapshot() Snapshot {
 		}
 	}
 	r.mu.Unlock()
-	slices.SortFunc(s.Clients, func(a, b ClientSeries) int { return uuid.Compare(a.Instance, b.Instance) })
+	listsort.SortFunc(s.Clients, func(a, b ClientSeries) int { return uuid.Compare(a.Instance, b.Instance) })
 	return s
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -192,7 +193,7 @@ func epochsBefore(known checkpoint.EpochEntry, segments []remote.Segment) (list 
 			all = append(all, seg.Epochs...)
 		}
 	}
-	slices.SortFunc(all, func(a, b checkpoint.EpochEntry) int { // highest epoch first, and in it the lowest offset
+	listsort.SortFunc(all, func(a, b checkpoint.EpochEntry) int { // highest epoch first, and in it the lowest offset
 		if a.Epoch != b.Epoch {
 			return int(b.Epoch) - int(a.Epoch)
 		}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/share"
 )
@@ -74,7 +75,7 @@ func mergeViews(id string, views []rpc.BrokerView) (*ClusterGroupReport, error) 
 		}
 		shares.add(v.Broker, v.Shares, r.Now)
 	}
-	slices.SortFunc(shares.Partitions, func(a, b SharePartition) int {
+	listsort.SortFunc(shares.Partitions, func(a, b SharePartition) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	switch {

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/share"
 )
@@ -53,7 +54,7 @@ func Shares(m *share.Manager, limits SeriesLimits) Collector {
 		w.Single(shareFailedWrites, s.FailedWrites.Load())
 
 		list := slices.DeleteFunc(u.Partitions, func(p share.PartitionUsage) bool { return len(p.Group) > 255 || !utf8.ValidString(p.Group) })
-		slices.SortFunc(list, func(a, b share.PartitionUsage) int {
+		listsort.SortFunc(list, func(a, b share.PartitionUsage) int {
 			return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition.Topic, b.Partition.Topic), cmp.Compare(a.Partition.Partition, b.Partition.Partition))
 		})
 		_, limit := limits()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -102,7 +103,7 @@ func findTail(ctx context.Context, o ConsumeOptions, in spans) ([]mark, error) {
 		}
 		all = append(all, list...)
 	}
-	slices.SortFunc(all, func(a, b mark) int {
+	listsort.SortFunc(all, func(a, b mark) int {
 		return cmp.Or(cmp.Compare(a.time, b.time), a.partition.Compare(b.partition), cmp.Compare(a.offset, b.offset))
 	})
 	return last(all), nil

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -199,6 +200,6 @@ func (c *Coordinator) Stats(ctx context.Context) (list []ShardStats) {
 		case <-ctx.Done():
 		}
 	}
-	slices.SortFunc(list, func(a, b ShardStats) int { return int(a.Partition - b.Partition) })
+	listsort.SortFunc(list, func(a, b ShardStats) int { return int(a.Partition - b.Partition) })
 	return list
 }

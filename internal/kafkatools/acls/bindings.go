@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
@@ -46,11 +47,11 @@ func (e entry) compare(f entry) int {
 // bindings has the entries of each resource, in any order and possibly repeated.
 type bindings map[resource][]entry
 
-func (b bindings) resources() []resource { return slices.SortedFunc(maps.Keys(b), resource.compare) }
+func (b bindings) resources() []resource { return listsort.SortedFunc(maps.Keys(b), resource.compare) }
 
 // entries returns the distinct entries of a resource, sorted.
 func (b bindings) entries(r resource) []entry {
-	return slices.Compact(slices.SortedFunc(slices.Values(b[r]), entry.compare))
+	return slices.Compact(listsort.SortedFunc(slices.Values(b[r]), entry.compare))
 }
 
 // lines formats entries as Kafka does in all its messages.

@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/apiversions"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/argparse"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
@@ -147,7 +148,7 @@ func (s *session) printVersions(ctx context.Context) error {
 	if err != nil {
 		return tool.Execution(err)
 	}
-	nodes := slices.SortedFunc(slices.Values(cluster.Brokers), func(a, b node) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	nodes := listsort.SortedFunc(slices.Values(cluster.Brokers), func(a, b node) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	texts := make([]string, len(nodes))
 	var requests sync.WaitGroup
 	for i, n := range nodes {

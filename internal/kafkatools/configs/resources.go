@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
 
@@ -273,7 +274,7 @@ func (c *command) printHeading(name string) {
 
 func (c *command) printSettings(r kmsg.DescribeConfigsResponseResource) {
 	_, own := resourceOf(c.types[0], r.ResourceName)
-	slices.SortFunc(r.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
+	listsort.SortFunc(r.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	for _, e := range r.Configs {
 		if e.Source != own && !c.all.Has() {
 			continue

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
@@ -148,7 +149,7 @@ func (c *command) deleteCommits(ctx context.Context, partitions []tool.Partition
 	}
 	c.printDeletionSummary(first)
 
-	ordered := slices.SortedFunc(maps.Keys(results), func(a, b tool.Partition) int {
+	ordered := listsort.SortedFunc(maps.Keys(results), func(a, b tool.Partition) int {
 		return cmp.Or(strings.Compare(fmt.Sprint(a.Topic, a.Number), fmt.Sprint(b.Topic, b.Number)), a.Compare(b))
 	})
 	c.printTable([]column{{title: "TOPIC", width: 15, grows: true}, {title: "PARTITION", width: 10}, {title: "STATUS", width: 15}},

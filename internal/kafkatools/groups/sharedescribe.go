@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
 
@@ -34,7 +35,7 @@ func (c *command) describeShare(ctx context.Context, g group) *group {
 		}
 		g.members = append(g.members, described)
 	}
-	slices.SortFunc(g.members, func(a, b member) int { return strings.Compare(a.id, b.id) })
+	listsort.SortFunc(g.members, func(a, b member) int { return strings.Compare(a.id, b.id) })
 	return &g
 }
 
@@ -138,7 +139,7 @@ func (c *command) printShareOffsets(ctx context.Context, g *group) error {
 	c.printTable([]column{
 		{title: "GROUP", width: 15, grows: true}, {title: "TOPIC", width: 15, grows: true}, {title: "PARTITION", width: 10},
 		{title: "LEADER-EPOCH", width: 13, hidden: !c.verbose.Has()}, {title: "START-OFFSET", width: 13}, {title: "LAG"},
-	}, each(slices.SortedFunc(maps.Keys(starts), tool.Partition.Compare), func(p tool.Partition) []string {
+	}, each(listsort.SortedFunc(maps.Keys(starts), tool.Partition.Compare), func(p tool.Partition) []string {
 		at := starts[p]
 		return []string{g.name, p.Topic, fmt.Sprint(p.Number), cell(at.epoch >= 0, at.epoch), cell(at.offset >= 0, at.offset), cell(at.lag >= 0, at.lag)}
 	}))

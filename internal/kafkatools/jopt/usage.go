@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
 
@@ -85,7 +86,7 @@ func (p *Parser) HelpText() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-*sDescription\n%-*s-----------\n", left, "Option", left, "------")
 	byName := func(a, b *Option) int { return cmp.Compare(a.names[0], b.names[0]) }
-	for _, o := range slices.SortedFunc(slices.Values(p.options), byName) {
+	for _, o := range listsort.SortedFunc(slices.Values(p.options), byName) {
 		if o.hidden {
 			continue
 		}

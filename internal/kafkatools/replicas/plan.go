@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
 
@@ -22,11 +23,11 @@ type replica struct {
 func (r replica) String() string { return fmt.Sprintf("%s-%d", r.Partition, r.broker) }
 
 func sortedReplicas[V any](m map[replica]V) []replica {
-	return slices.SortedFunc(maps.Keys(m), func(a, b replica) int { return cmp.Or(cmp.Compare(a.broker, b.broker), a.Compare(b.Partition)) })
+	return listsort.SortedFunc(maps.Keys(m), func(a, b replica) int { return cmp.Or(cmp.Compare(a.broker, b.broker), a.Compare(b.Partition)) })
 }
 
 func sortedPartitions[V any](m map[tool.Partition]V) []tool.Partition {
-	return slices.SortedFunc(maps.Keys(m), tool.Partition.Compare)
+	return listsort.SortedFunc(maps.Keys(m), tool.Partition.Compare)
 }
 
 // An assignment lists the brokers of partitions. The first is the preferred leader.

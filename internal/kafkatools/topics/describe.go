@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
@@ -90,7 +91,7 @@ func (c *command) descriptions(ctx context.Context) (topics []*description, err 
 		live[b.NodeID] = true
 	}
 	for _, t := range topics {
-		slices.SortFunc(t.partitions, func(a, b partition) int { return cmp.Compare(a.index, b.index) })
+		listsort.SortFunc(t.partitions, func(a, b partition) int { return cmp.Compare(a.index, b.index) })
 		for i := range t.partitions {
 			if p := &t.partitions[i]; !live[p.leader] {
 				p.leader = -1

@@ -4,11 +4,11 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -71,7 +71,7 @@ func (c *command) filter(metadata *kmsg.MetadataResponse, keep func(*kmsg.Metada
 			topics = append(topics, t)
 		}
 	}
-	slices.SortFunc(topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
+	listsort.SortFunc(topics, func(a, b kmsg.MetadataResponseTopic) int { return strings.Compare(*a.Topic, *b.Topic) })
 	return topics
 }
 

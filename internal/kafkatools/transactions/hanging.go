@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/argparse"
 	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
 )
@@ -91,7 +92,7 @@ func (s session) openSince(ctx context.Context, partitions []tool.Partition, bro
 		}
 		open = append(open, slices.DeleteFunc(producers, func(p producer) bool { return p.CurrentTxnStartOffset < 0 || p.LastTimestamp >= since })...)
 	}
-	slices.SortFunc(open, func(a, b producer) int {
+	listsort.SortFunc(open, func(a, b producer) int {
 		return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), a.partition.Compare(b.partition))
 	})
 	return open, nil

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -85,7 +86,7 @@ func Find(ctx context.Context, objects *remote.Storage) ([]*Backup, error) {
 			return nil, fmt.Errorf("cannot read the backup %s: %w", s.prefix, err)
 		}
 	}
-	slices.SortStableFunc(list, func(a, b *Backup) int { return a.Time.Compare(b.Time) })
+	listsort.SortStableFunc(list, func(a, b *Backup) int { return a.Time.Compare(b.Time) })
 	return list, nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 )
 
@@ -87,7 +88,7 @@ func (s *series) list(ctx context.Context) error {
 			s.versions = append(s.versions, v)
 		}
 	}
-	slices.SortFunc(s.versions, compareVersions)
+	listsort.SortFunc(s.versions, compareVersions)
 	return nil
 }
 

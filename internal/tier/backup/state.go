@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -77,7 +78,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 		}
 		m.Records = append(m.Records, metadata.Append(nil, r, metadata.LevelCurrent))
 	}
-	slices.SortFunc(m.Omitted, strings.Compare)
+	listsort.SortFunc(m.Omitted, strings.Compare)
 	m.Omitted = slices.Compact(m.Omitted)
 	return m
 }

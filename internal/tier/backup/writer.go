@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -225,7 +226,7 @@ func (w *Writer) writePositions(ctx context.Context, full bool, now time.Time) e
 		}
 		w.logsListed = true
 	}
-	list := slices.SortedFunc(w.o.Positions, func(a, b Position) int {
+	list := listsort.SortedFunc(w.o.Positions, func(a, b Position) int {
 		return cmp.Or(uuid.Compare(uuid.UUID(a.TopicID), uuid.UUID(b.TopicID)), cmp.Compare(a.Partition, b.Partition))
 	})
 	if err := w.logs.next(ctx, 0, list, now); err != nil {

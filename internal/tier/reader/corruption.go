@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -117,7 +118,7 @@ func (r *Reader) Corruptions() []Corruption {
 	r.corrupt.mu.Lock()
 	list := slices.Clone(r.corrupt.list)
 	r.corrupt.mu.Unlock()
-	slices.SortFunc(list, func(a, b Corruption) int {
+	listsort.SortFunc(list, func(a, b Corruption) int {
 		return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Position, b.Position))
 	})
 	return list

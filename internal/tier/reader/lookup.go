@@ -6,9 +6,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"slices"
 	"sort"
 
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -130,7 +130,7 @@ func (a *attempt) findMax() (best match, err error) {
 	for s, ok := a.spanFrom(a.offsets.LogStart, best.Timestamp); ok; s, ok = a.spanFrom(s.to, best.Timestamp) {
 		candidates = append(candidates, candidate{s.from, s.MaxTimestamp})
 	}
-	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.timestamp, a.timestamp) })
+	listsort.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.timestamp, a.timestamp) })
 	beats := func(timestamp, offset int64) bool {
 		return !best.ok || timestamp > best.Timestamp || timestamp == best.Timestamp && offset < best.Offset
 	}
