@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
-	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
 )
@@ -84,9 +83,7 @@ func (w *protoWriter) any(url string, payload []byte) bool {
 		d = imported.Descriptor()
 	} else if other := outer.others[name]; other != nil {
 		d, w.schema = other.descriptor, other
-	} else if builtin, err := protoregistry.GlobalTypes.FindMessageByName(name); err == nil && name.Parent() == "google.protobuf" {
-		d = builtin.Descriptor()
-	} else {
+	} else if d = wellKnownMessage(name); d == nil {
 		return false
 	}
 	m, err := w.unmarshal(d, payload)
