@@ -98,7 +98,7 @@ func (c *Client) PreviewDeleteOffsets(ctx context.Context, id string, topics ...
 }
 
 func (c *Client) committedOffsets(ctx context.Context, id string) (kadm.OffsetResponses, error) {
-	offsets, err := c.adm.FetchOffsets(ctx, id)
+	offsets, err := c.adm().FetchOffsets(ctx, id)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", id, err)
 	}

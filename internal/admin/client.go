@@ -52,8 +52,8 @@ const connectTimeout = 10 * time.Second
 
 // A Client administers one cluster. It is safe for concurrent use.
 type Client struct {
-	kafka *kgo.Client
-	adm   *kadm.Client
+	kafka   *kgo.Client
+	timeout time.Duration // for requests that carry one; 0 for kadm's default
 }
 
 // Connect returns a Client once a broker has responded. The caller must close it.
@@ -62,15 +62,21 @@ func Connect(ctx context.Context, brokers Brokers) (*Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := NewClient(kafka)
-	if brokers.Timeout > 0 {
-		c.adm.SetTimeoutMillis(int32(min(brokers.Timeout.Milliseconds(), math.MaxInt32)))
-	}
-	return c, nil
+	return &Client{kafka: kafka, timeout: brokers.Timeout}, nil
 }
 
 // NewClient returns a Client that uses the connections of a franz-go client. Closing either closes both.
-func NewClient(kafka *kgo.Client) *Client { return &Client{kafka: kafka, adm: kadm.NewClient(kafka)} }
+func NewClient(kafka *kgo.Client) *Client { return &Client{kafka: kafka} }
+
+// adm returns a kadm client, which has no state but the timeout. It is not a field, to keep the binary small: in a
+// program that uses html/template, the linker keeps every exported method of each type that reflection can reach.
+func (c *Client) adm() *kadm.Client {
+	adm := kadm.NewClient(c.kafka)
+	if c.timeout > 0 {
+		adm.SetTimeoutMillis(int32(min(c.timeout.Milliseconds(), math.MaxInt32)))
+	}
+	return adm
+}
 
 // Close closes the connections.
 func (c *Client) Close() { c.kafka.Close() }

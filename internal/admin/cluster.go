@@ -33,7 +33,7 @@ const controllerTimeout = 5 * time.Second
 
 // loadMetadata returns a clusterState with the brokers and partitions, but without the quorum.
 func (c *Client) loadMetadata(ctx context.Context) (*clusterState, error) {
-	m, err := c.adm.Metadata(ctx)
+	m, err := c.adm().Metadata(ctx)
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ const (
 // this function does. A coordinator that lacks the API causes UNSUPPORTED_VERSION.
 func requestCoordinator[R kmsg.Response](ctx context.Context, c *Client, group string, req kmsg.Request, status func(R) error) (resp R, id int32, err error) {
 	attempt := func() error {
-		found := c.adm.FindGroupCoordinators(ctx, group)[group]
+		found := c.adm().FindGroupCoordinators(ctx, group)[group]
 		if found.Err != nil {
 			return found.Err
 		}

@@ -131,7 +131,7 @@ func (c *Client) group(ctx context.Context, id string) (g *Group, err error) {
 }
 
 func (c *Client) classicGroup(ctx context.Context, id string) (*Group, error) {
-	described, err := c.adm.DescribeGroups(ctx, id)
+	described, err := c.adm().DescribeGroups(ctx, id)
 	d := described[id]
 	if d.State == "Dead" || errors.Is(d.Err, kerr.GroupIDNotFound) {
 		return nil, groupError(id, ErrNoGroup)
@@ -154,7 +154,7 @@ func (c *Client) classicGroup(ctx context.Context, id string) (*Group, error) {
 }
 
 func (c *Client) consumerGroup(ctx context.Context, id string) (*Group, error) {
-	described, err := c.adm.DescribeConsumerGroups(ctx, id)
+	described, err := c.adm().DescribeConsumerGroups(ctx, id)
 	d := described[id]
 	if errors.Is(d.Err, kerr.GroupIDNotFound) || errors.Is(d.Err, kerr.UnsupportedVersion) {
 		return nil, groupError(id, ErrNoGroup)
@@ -335,7 +335,7 @@ func (c *Client) groupOffsets(ctx context.Context, g *Group) (map[topic.Partitio
 	if g.Type == ShareGroup {
 		return c.shareOffsets(ctx, g.Group)
 	}
-	committed, err := c.adm.FetchOffsets(ctx, g.Group)
+	committed, err := c.adm().FetchOffsets(ctx, g.Group)
 	if err = cmp.Or(err, committed.Error()); err != nil {
 		return nil, groupError(g.Group, err)
 	}
@@ -375,8 +375,8 @@ func (c *Client) loadLogOffsets(ctx context.Context, list []*GroupPartition, top
 	if len(topics) == 0 {
 		return nil
 	}
-	starts, startErr := c.adm.ListStartOffsets(ctx, topics...)
-	ends, endErr := c.adm.ListEndOffsets(ctx, topics...)
+	starts, startErr := c.adm().ListStartOffsets(ctx, topics...)
+	ends, endErr := c.adm().ListEndOffsets(ctx, topics...)
 	for _, p := range list {
 		p.setRange(p.offsetIn(starts), p.offsetIn(ends))
 	}
@@ -392,7 +392,7 @@ func (p *GroupPartition) offsetIn(offsets kadm.ListedOffsets) int64 {
 
 // DeleteGroups deletes empty groups with their offsets, and returns the IDs of those it deleted.
 func (c *Client) DeleteGroups(ctx context.Context, ids ...string) (deleted []string, _ error) {
-	responses, err := c.adm.DeleteGroups(ctx, ids...)
+	responses, err := c.adm().DeleteGroups(ctx, ids...)
 	for _, r := range responses.Sorted() {
 		if r.Err != nil {
 			err = errors.Join(err, fmt.Errorf("group %q: %w", r.Group, r.Err))

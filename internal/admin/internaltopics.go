@@ -52,7 +52,7 @@ func (c *Client) internalMinISRs(ctx context.Context, s *clusterState) map[strin
 	}
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
-	described, _ := c.adm.DescribeTopicConfigs(ctx, names...) // the user may not be authorized
+	described, _ := c.adm().DescribeTopicConfigs(ctx, names...) // the user may not be authorized
 	values := map[string]string{}
 	for _, r := range described {
 		if config, ok := findConfig(kadm.ResourceConfigs{r}, "min.insync.replicas"); ok {
@@ -93,7 +93,7 @@ func findConfig(resources kadm.ResourceConfigs, key string) (kadm.Config, bool) 
 // automaticTopics returns the internal topics whose replication factor gregor derives from the number of brokers. That
 // requires that every broker runs gregor and that none of them sets the factor.
 func (c *Client) automaticTopics(ctx context.Context, s *clusterState) (names []string) {
-	described, err := c.adm.DescribeBrokerConfigs(ctx, slices.Collect(maps.Keys(s.brokers))...)
+	described, err := c.adm().DescribeBrokerConfigs(ctx, slices.Collect(maps.Keys(s.brokers))...)
 	if err != nil {
 		return nil
 	}

@@ -96,7 +96,9 @@ func (p Position) IsLocalStart() bool { return p.kind == atLocalStart }
 
 // ListTimeOffsets requests the first offset at or after p's time, or the local start, in each partition. It returns nil
 // for any other position.
-func (p Position) ListTimeOffsets(ctx context.Context, adm *kadm.Client, topics ...string) (kadm.ListedOffsets, error) {
+//
+// It is not a method of Position, because reflection could then reach kadm.Client (see Client.adm).
+func ListTimeOffsets(ctx context.Context, adm *kadm.Client, p Position, topics ...string) (kadm.ListedOffsets, error) {
 	switch p.kind {
 	case atTime:
 		return adm.ListOffsetsAfterMilli(ctx, p.millis(), topics...)

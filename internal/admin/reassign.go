@@ -118,7 +118,7 @@ func (c *Client) Reassign(ctx context.Context, plan *ReassignmentPlan, o Reassig
 		for _, m := range chunk {
 			req.Assign(m.Partition.Topic, m.Partition.Partition, m.To)
 		}
-		responses, err := c.adm.AlterPartitionAssignments(ctx, req)
+		responses, err := c.adm().AlterPartitionAssignments(ctx, req)
 		if err != nil {
 			return err
 		}
@@ -184,7 +184,7 @@ func (c *Client) FinishReassignments(ctx context.Context, o ReassignOptions) err
 	if err := c.awaitReassignments(ctx, nil, o); err != nil {
 		return err
 	}
-	if _, err := c.adm.ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
+	if _, err := c.adm().ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
 		return err
 	}
 	s, err := c.selectPartitions(ctx, nil)

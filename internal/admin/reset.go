@@ -30,7 +30,7 @@ func (c *Client) partitionsOf(ctx context.Context, names []string) (set kadm.Top
 		return nil, err
 	}
 	for i, s := range selected {
-		topics, err := c.adm.ListTopicsWithInternal(ctx, s.Topic)
+		topics, err := c.adm().ListTopicsWithInternal(ctx, s.Topic)
 		if err = cmp.Or(err, topics.Error()); err != nil {
 			return nil, fmt.Errorf("topic %q: %w", s.Topic, err)
 		}
@@ -111,7 +111,7 @@ func (c *Client) offsetChanges(ctx context.Context, partitions []*GroupPartition
 	var atTime kadm.ListedOffsets
 	for _, p := range partitions {
 		if o.To != nil && atTime[p.Topic] == nil {
-			if atTime, err = o.To.ListTimeOffsets(ctx, c.adm, p.Topic); cmp.Or(err, atTime.Error()) != nil {
+			if atTime, err = ListTimeOffsets(ctx, c.adm(), *o.To, p.Topic); cmp.Or(err, atTime.Error()) != nil {
 				return nil, cmp.Or(err, atTime.Error())
 			}
 		}
@@ -146,7 +146,7 @@ func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
 	if plan.share {
 		return c.alterShareOffsets(ctx, plan)
 	}
-	topics, err := c.adm.ListTopicsWithInternal(ctx)
+	topics, err := c.adm().ListTopicsWithInternal(ctx)
 	if err != nil {
 		return err
 	}
@@ -193,7 +193,7 @@ func (c *Client) DeleteOffsets(ctx context.Context, id string, topics ...string)
 	if err != nil {
 		return nil, err
 	}
-	responses, err := c.adm.DeleteOffsets(ctx, id, in)
+	responses, err := c.adm().DeleteOffsets(ctx, id, in)
 	if err != nil {
 		return nil, fmt.Errorf("group %q: %w", id, err)
 	}

@@ -67,7 +67,7 @@ func (c *Client) CreateToken(ctx context.Context, o TokenOptions) (*Token, error
 	if o.Owner != "" {
 		req.Owner = &principals(o.Owner)[0]
 	}
-	t, err := c.adm.CreateDelegationToken(ctx, req)
+	t, err := c.adm().CreateDelegationToken(ctx, req)
 	if err != nil {
 		return nil, tokenError(err)
 	}
@@ -77,7 +77,7 @@ func (c *Client) CreateToken(ctx context.Context, o TokenOptions) (*Token, error
 // ListTokens returns the delegation tokens that the authenticated user may describe. If users are given, it returns only
 // the tokens that they own or may renew. The HMACs are hidden unless withSecrets is set.
 func (c *Client) ListTokens(ctx context.Context, withSecrets bool, users ...string) (list []Token, _ error) {
-	described, err := c.adm.DescribeDelegationTokens(ctx, principals(users...)...)
+	described, err := c.adm().DescribeDelegationTokens(ctx, principals(users...)...)
 	if err != nil {
 		return nil, tokenError(err)
 	}
@@ -89,12 +89,12 @@ func (c *Client) ListTokens(ctx context.Context, withSecrets bool, users ...stri
 
 // RenewToken makes a token expire after the given period. Period 0 selects the cluster's default.
 func (c *Client) RenewToken(ctx context.Context, id string, period time.Duration) (*Token, error) {
-	return c.changeExpiry(ctx, id, period, c.adm.RenewDelegationToken)
+	return c.changeExpiry(ctx, id, period, c.adm().RenewDelegationToken)
 }
 
 // ExpireToken makes a token expire after the given period. Period 0 expires it immediately.
 func (c *Client) ExpireToken(ctx context.Context, id string, period time.Duration) (*Token, error) {
-	return c.changeExpiry(ctx, id, cmp.Or(period, -time.Millisecond), c.adm.ExpireDelegationToken)
+	return c.changeExpiry(ctx, id, cmp.Or(period, -time.Millisecond), c.adm().ExpireDelegationToken)
 }
 
 // changeExpiry looks up the HMAC by which the protocol identifies a token, and calls change with it. Callers pass the ID
@@ -112,7 +112,7 @@ func (c *Client) changeExpiry(ctx context.Context, id string, period time.Durati
 }
 
 func (c *Client) token(ctx context.Context, id string) (*kadm.DelegationToken, error) {
-	list, err := c.adm.DescribeDelegationTokens(ctx)
+	list, err := c.adm().DescribeDelegationTokens(ctx)
 	if err != nil {
 		return nil, tokenError(err)
 	}

@@ -108,7 +108,7 @@ func (c *Client) planPartitionCounts(ctx context.Context, plan *AlterPlan, names
 	for i, name := range names {
 		plan.Topics[i].Partitions = &CountChange{len(numbers[name]), plan.options.Partitions}
 	}
-	_, err = addPartitions(ctx, c.adm.ValidateUpdatePartitions, plan.options.Partitions, names)
+	_, err = addPartitions(ctx, c.adm().ValidateUpdatePartitions, plan.options.Partitions, names)
 	return err
 }
 
@@ -207,7 +207,7 @@ func (c *Client) AlterTopics(ctx context.Context, plan *AlterPlan, o ReassignOpt
 	var err error
 	var extended map[string]bool
 	if count := plan.options.Partitions; count > 0 {
-		if extended, err = addPartitions(ctx, c.adm.UpdatePartitions, count, names); err == nil {
+		if extended, err = addPartitions(ctx, c.adm().UpdatePartitions, count, names); err == nil {
 			c.awaitMetadata(ctx, names[len(names)-1:], func(s *clusterState) bool { return len(s.partitions) >= count })
 		}
 	}

@@ -37,7 +37,7 @@ func (c *Client) CreateTopics(ctx context.Context, o CreateOptions, names ...str
 	for key, value := range o.Configs {
 		configs[key] = &value
 	}
-	responses, err := c.adm.CreateTopics(ctx, o.Partitions, o.ReplicationFactor, configs, names...)
+	responses, err := c.adm().CreateTopics(ctx, o.Partitions, o.ReplicationFactor, configs, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +59,7 @@ func (c *Client) CreateTopics(ctx context.Context, o CreateOptions, names ...str
 
 // DeleteTopics deletes topics and returns the sorted names of those it deleted.
 func (c *Client) DeleteTopics(ctx context.Context, names ...string) (deleted []string, _ error) {
-	responses, err := c.adm.DeleteTopics(ctx, names...)
+	responses, err := c.adm().DeleteTopics(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
@@ -212,7 +212,7 @@ type topicSettings struct {
 func (c *Client) topicSettings(ctx context.Context, names []string) (map[string]topicSettings, error) {
 	all := map[string]topicSettings{}
 	for chunk := range slices.Chunk(names, resourcesPerRequest) {
-		resources, err := c.adm.DescribeTopicConfigs(ctx, chunk...)
+		resources, err := c.adm().DescribeTopicConfigs(ctx, chunk...)
 		if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
 			return nil, err
 		}

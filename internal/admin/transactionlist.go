@@ -68,7 +68,7 @@ func (c *Client) appendListed(ctx context.Context, list []kadm.DescribedTransact
 	if len(again) == 0 {
 		return list, nil
 	}
-	described, err := c.adm.DescribeTransactions(ctx, again...)
+	described, err := c.adm().DescribeTransactions(ctx, again...)
 	for _, x := range described {
 		if x.Err == nil {
 			list = append(list, x)

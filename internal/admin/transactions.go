@@ -21,7 +21,7 @@ func (c *Client) transactions(ctx context.Context, ids ...string) ([]kadm.Descri
 	if len(ids) == 0 {
 		return c.listTransactions(ctx)
 	}
-	described, err := c.adm.DescribeTransactions(ctx, ids...)
+	described, err := c.adm().DescribeTransactions(ctx, ids...)
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +64,7 @@ func (c *Client) DescribeTransactions(ctx context.Context, ids ...string) (list 
 
 // openTransactions returns the producers that have an open transaction in the given partitions, sorted by partition.
 func (c *Client) openTransactions(ctx context.Context, in kadm.TopicsSet) (open []kadm.DescribedProducer, _ error) {
-	described, err := c.adm.DescribeProducers(ctx, in)
+	described, err := c.adm().DescribeProducers(ctx, in)
 	if err != nil {
 		return nil, err
 	}
@@ -168,7 +168,7 @@ func (c *Client) coordinatorEpochs(ctx context.Context) (map[int32]int32, error)
 
 // FindHangingTransactions searches all partitions for hanging transactions. It calls warn if the search may be incomplete.
 func (c *Client) FindHangingTransactions(ctx context.Context, warn func(string)) ([]HangingTransaction, error) {
-	m, err := c.adm.Metadata(ctx)
+	m, err := c.adm().Metadata(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -214,7 +214,7 @@ func (c *Client) AbortTransaction(ctx context.Context, p topic.Partition, firstO
 		return nil, err
 	}
 	in := kadm.TopicsSet{p.Topic: {p.Partition: {}}}
-	responses, err := c.adm.WriteTxnMarkers(ctx, kadm.TxnMarkers{
+	responses, err := c.adm().WriteTxnMarkers(ctx, kadm.TxnMarkers{
 		ProducerID: h.ProducerID, ProducerEpoch: h.ProducerEpoch, CoordinatorEpoch: max(h.CoordinatorEpoch, 0), Topics: in,
 	})
 	responses.EachPartition(func(r kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, r.Err) })

@@ -21,7 +21,7 @@ type Credential struct {
 
 // ListUsers returns the SCRAM credentials of the given users, or of all users if none is given.
 func (c *Client) ListUsers(ctx context.Context, users ...string) (list []Credential, _ error) {
-	described, err := c.adm.DescribeUserSCRAMs(ctx, users...)
+	described, err := c.adm().DescribeUserSCRAMs(ctx, users...)
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +57,7 @@ func (c *Client) SetPassword(ctx context.Context, user string, password security
 			return set, err
 		}
 		upsert := kadm.UpsertSCRAM{User: user, Mechanism: kadm.ScramMechanism(m), Iterations: iterations, Salt: salt, SaltedPassword: salted}
-		if err := firstUserError(c.adm.AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert})); err != nil {
+		if err := firstUserError(c.adm().AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{upsert})); err != nil {
 			return set, err
 		}
 		set = append(set, Credential{user, m.String(), iterations})
@@ -69,7 +69,7 @@ func (c *Client) SetPassword(ctx context.Context, user string, password security
 // user has none of them.
 func (c *Client) RemoveUser(ctx context.Context, user string, mechanisms []scram.Mechanism) (removed []Credential, _ error) {
 	for _, m := range mechanisms {
-		err := firstUserError(c.adm.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: user, Mechanism: kadm.ScramMechanism(m)}}, nil))
+		err := firstUserError(c.adm().AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: user, Mechanism: kadm.ScramMechanism(m)}}, nil))
 		switch {
 		case err == nil:
 			removed = append(removed, Credential{User: user, Mechanism: m.String()})

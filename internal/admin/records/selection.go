@@ -119,7 +119,7 @@ func (o ConsumeOptions) offsets(ctx context.Context, adm *kadm.Client, list []to
 		listEnds = adm.ListCommittedOffsets
 	}
 	earliest, latest := listed(adm.ListStartOffsets(ctx, names...)), listed(listEnds(ctx, names...))
-	fromTime, toTime := listed(o.From.ListTimeOffsets(ctx, adm, names...)), listed(to.ListTimeOffsets(ctx, adm, names...))
+	fromTime, toTime := listed(admin.ListTimeOffsets(ctx, adm, o.From, names...)), listed(admin.ListTimeOffsets(ctx, adm, to, names...))
 	for _, p := range list {
 		var err error
 		first, last := earliest(p, &err), latest(p, &err)
