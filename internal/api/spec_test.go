@@ -50,7 +50,7 @@ func TestServerExportsNoServices(t *testing.T) {
 	for m := range reflect.TypeFor[*Server]().Methods() {
 		got = append(got, m.Name)
 	}
-	if want := []string{"ConversionBytes", "Handle", "OldClients", "RequestStats"}; !slices.Equal(got, want) {
+	if want := []string{"ConversionBytes", "Handle", "OldClients", "ProduceTimes", "RequestStats"}; !slices.Equal(got, want) {
 		t.Errorf("got exported methods %v, want %v", got, want)
 	}
 }

@@ -299,6 +299,7 @@ func TestReassignmentsPage(t *testing.T) {
 			f.Errorf("got %+v", m)
 		}
 		f.must(<-done)
+		time.Sleep(time.Second) // Reassign returns when the controller has removed the throttles, before all brokers know it
 		f.page("reassignments?page=1").shows("No replicas are moving").hides("Throttles")
 	})
 }
