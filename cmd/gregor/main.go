@@ -18,7 +18,7 @@ func main() {
 	if t, args, ok := kafkatools.Find(os.Args); ok {
 		code = t.Main(new(brokerConsoles).inject(ctx), tool.Host(), args)
 	} else {
-		code = execute(ctx, rootCommand())
+		code = execute(ctx, rootCommandFor(os.Args[1:]))
 	}
 	stop()
 	if code != 0 {
@@ -35,7 +35,47 @@ func execute(ctx context.Context, root *cobra.Command) int {
 	return exitCode(err)
 }
 
+// rootCommandFor returns a root command that can run args. A broker does without the other commands, because their
+// 600 KB would cause a garbage collection during its startup.
+func rootCommandFor(args []string) *cobra.Command {
+	if len(args) > 0 && args[0] == "serve" {
+		return newRoot(serveCommand())
+	}
+	return rootCommand()
+}
+
 func rootCommand() *cobra.Command {
+	return newRoot(
+		serveCommand(),
+		topicsCommand(),
+		produceCommand(),
+		consumeCommand(),
+		consoleCommand(),
+		clusterCommand(),
+		configsCommand(),
+		featuresCommand(),
+		logDirsCommand(),
+		tierCommand(),
+		groupsCommand(),
+		transactionsCommand(),
+		healthCommand(),
+		explainCommand(),
+		aclsCommand(),
+		usersCommand(),
+		tokensCommand(),
+		quotasCommand(),
+		certsCommand(),
+		dumpCommand(),
+		checkCommand(),
+		configCommand(),
+		installToolsCommand(),
+		profilesCommand(),
+		completionCommand(),
+		versionCommand(),
+	)
+}
+
+func newRoot(commands ...*cobra.Command) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "gregor",
 		Short: "A Kafka broker in one static binary",
@@ -68,34 +108,7 @@ Troubleshooting:
 		SilenceUsage:  true,
 		SilenceErrors: true,
 	}
-	root.AddCommand(
-		serveCommand(),
-		topicsCommand(),
-		produceCommand(),
-		consumeCommand(),
-		consoleCommand(),
-		clusterCommand(),
-		configsCommand(),
-		featuresCommand(),
-		logDirsCommand(),
-		tierCommand(),
-		groupsCommand(),
-		transactionsCommand(),
-		healthCommand(),
-		explainCommand(),
-		aclsCommand(),
-		usersCommand(),
-		tokensCommand(),
-		quotasCommand(),
-		certsCommand(),
-		dumpCommand(),
-		checkCommand(),
-		configCommand(),
-		installToolsCommand(),
-		profilesCommand(),
-		completionCommand(),
-		versionCommand(),
-	)
+	root.AddCommand(commands...)
 	applyConventions(root)
 	return root
 }
