@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/admin"
 )
 
@@ -55,5 +56,22 @@ func TestSummarizeGroups(t *testing.T) {
 		f.must(err)
 		f.equal(len(list), 7)
 		f.equal(list[0].Partitions, []*admin.GroupPartition{{Topic: "u", Committed: 5, End: 6, Lag: 1, LagSeconds: admin.Unknown}})
+	})
+}
+
+// A total that leaves out a slow leader's partitions would tell a script that the group has caught up.
+func TestDescribeGroupWaitsForSlowLeader(t *testing.T) {
+	withCluster(t, 3, "", func(f *fixture) {
+		f.createTopic("t", 3, 3)
+		producer := f.kafka(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		for p := range int32(3) {
+			f.must(producer.ProduceSync(f.Context(), &kgo.Record{Topic: "t", Partition: p}).FirstErr())
+		}
+		f.commit("g", "t", admin.ResetOptions{To: &admin.Position{}})
+		slow := int(f.describeGroup("g").Coordinator)%3 + 1
+		f.cluster.Cut(slow, gregortest.Clients)
+		time.AfterFunc(8*time.Second, f.cluster.Heal)
+		totals := f.describeGroup("g").Totals
+		f.equal([]any{totals.Lag, totals.Unavailable}, []any{int64(3), 0})
 	})
 }

@@ -171,35 +171,54 @@ func (c *Client) consumerGroup(ctx context.Context, id string) (*Group, error) {
 }
 
 // DescribeGroup returns the members of a group and its lag in each partition of the topics that it subscribes to or
-// has committed offsets for. What the partitions' leaders do not report is Unknown.
+// has committed offsets for. It waits for slow leaders until ctx ends, because scripts act on the total lag.
 func (c *Client) DescribeGroup(ctx context.Context, id string) (*Group, error) {
-	g, _, err := c.InspectGroup(ctx, id)
-	return g, err
+	return c.describeGroup(ctx, id, func(leaders leaderTable, list []*GroupPartition) error {
+		var used kadm.TopicsSet
+		for _, p := range list {
+			used.Add(p.Topic, p.Partition)
+		}
+		if err := c.loadLogOffsets(ctx, list, used.Topics()); err != nil {
+			return err
+		}
+		_ = c.loadTimeLag(ctx, leaders, list, nil) // LagSeconds is optional, and stays Unknown
+		return nil
+	})
 }
 
-// InspectGroup is DescribeGroup, and also returns why values are Unknown.
+// InspectGroup is like DescribeGroup, but does not wait for slow leaders. incomplete says why values are Unknown.
 func (c *Client) InspectGroup(ctx context.Context, id string) (g *Group, incomplete, err error) {
-	if g, err = c.group(ctx, id); err != nil {
-		return nil, nil, err
+	g, err = c.describeGroup(ctx, id, func(leaders leaderTable, list []*GroupPartition) error {
+		incomplete = c.loadLag(ctx, leaders, list, LagOptions{Seconds: true})
+		return nil
+	})
+	return g, incomplete, err
+}
+
+// describeGroup returns what the coordinator knows about a group, and calls measure to add the lag of its partitions.
+func (c *Client) describeGroup(ctx context.Context, id string, measure func(leaderTable, []*GroupPartition) error) (*Group, error) {
+	g, err := c.group(ctx, id)
+	if err != nil {
+		return nil, err
 	}
 	offsets, err := c.groupOffsets(ctx, g)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	names := usedTopics(g.subscriptions(), offsets)
 	leaders, err := c.leaderTableFor(ctx, names)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
 	g.Partitions = groupPartitions(g, offsets, names, leaders)
-	if incomplete = c.loadLag(ctx, leaders, g.Partitions, LagOptions{Seconds: true}); ctx.Err() != nil {
-		return nil, nil, ctx.Err()
+	if err := cmp.Or(measure(leaders, g.Partitions), ctx.Err()); err != nil {
+		return nil, err
 	}
 	g.Totals = totalsOf(g.Partitions)
 	if g.Type == ShareGroup || g.Type == StreamsGroup {
 		g.Configs, err = c.groupConfigs(ctx, id)
 	}
-	return g, incomplete, err
+	return g, err
 }
 
 // subscriptions returns the topics that the members subscribe to or are assigned, and the inputs of the topology.

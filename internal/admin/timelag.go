@@ -62,11 +62,11 @@ func (c *Client) loadTimeLag(ctx context.Context, leaders leaderTable, list []*G
 		case p.Lag < 0:
 		case p.Lag == 0:
 			p.LagSeconds = 0
-		case p.End < 0:
+		case p.End < 0 || int(p.Partition) >= len(leaders.partitions(p.Topic)): // the partition may be newer than the metadata
 		case at >= p.End:
 			p.LagSeconds = 0
 		default:
-			t := leaders[p.Topic] // has the partition, because its end is known
+			t := leaders[p.Topic]
 			u := &unreadRecord{key: unreadKey{topic.Partition{Topic: p.Topic, Partition: p.Partition}, t.TopicID, at}, next: at, group: p}
 			if known, ok := times.known[u.key]; ok && time.Since(known.read) < recordTimeKeep {
 				u.found = known
