@@ -16,7 +16,7 @@ import (
 // brokerConfigsTimeout limits the wait for a broker's configs, so that the rest of its page appears while it hangs.
 const brokerConfigsTimeout = 3 * time.Second
 
-// brokerData is the JSON twin of a broker's page.
+// brokerData is the JSON form of a broker's page.
 type brokerData struct {
 	admin.Node
 	Problems []admin.Problem `json:"problems,omitempty"`

@@ -21,7 +21,7 @@ func clusterRoutes() []route {
 	}
 }
 
-// clusterData is the JSON twin of the cluster page. It has all fields of `gregor cluster describe -o json`.
+// clusterData is the JSON form of the cluster page. It has all fields of `gregor cluster describe -o json`.
 type clusterData struct {
 	*admin.Overview
 	History *traffic `json:"history"`

@@ -132,7 +132,7 @@ func TestClusterHistory(t *testing.T) {
 
 		described, err := f.admin.DescribeCluster(f.Context())
 		if f.must(err); !reflect.DeepEqual(&twin.Cluster, described) {
-			f.Errorf("the JSON twin has %+v, and gregor cluster describe %+v", twin.Cluster, described)
+			f.Errorf("the JSON form has %+v, and gregor cluster describe %+v", twin.Cluster, described)
 		}
 
 		f.cluster.Node(3).Stop()

@@ -173,7 +173,7 @@ func (f *fixture) page(target string) response {
 	return f.get(target).hasStatus(http.StatusOK)
 }
 
-// json decodes the JSON twin of a page.
+// json decodes the JSON form of a page.
 func (f *fixture) json(target string, result any) {
 	f.Helper()
 	f.must(json.Unmarshal([]byte(f.page(withFormat(target, formatJSON)).body), result))

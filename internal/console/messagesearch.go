@@ -81,7 +81,7 @@ func (s *searchState) Cursor() string {
 // Next returns the URL of the next page.
 func (s *searchState) Next() string { return s.r.urlWith("cursor", s.Cursor(), "resume", "") }
 
-// A searchReport is the JSON twin of a page of messages, without the records. The counts include the earlier pages.
+// A searchReport is the JSON form of a page of messages, without the records. The counts include the earlier pages.
 type searchReport struct {
 	Complete        bool         `json:"complete"`
 	Stopped         string       `json:"stopped,omitempty"`

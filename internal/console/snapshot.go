@@ -154,7 +154,7 @@ func (c *snapshotCache[T]) expire(ctx context.Context, run *snapshotLoad) {
 	}
 }
 
-// announce gives the age of the snapshot in the header Age, for the readers of a JSON twin.
+// announce gives the age of the snapshot in the header Age, for the readers of a JSON form.
 func (s *snapshot[T]) announce(r *request) {
 	if r.streaming == nil {
 		r.w.Header().Set("Age", strconv.Itoa(int(time.Since(s.taken).Seconds())))

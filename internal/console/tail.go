@@ -20,7 +20,7 @@ const (
 
 	tailRows     = 300                    // that the browser keeps
 	tailInterval = 150 * time.Millisecond // the shortest time between two events
-	tailPollTime = 5 * time.Second        // how long the JSON twin waits for a record
+	tailPollTime = 5 * time.Second        // how long the JSON form waits for a record
 )
 
 // A tailView is what the page of a live tail shows before its first event.
@@ -113,7 +113,7 @@ func (r *request) tailUntil(q search.Query, limit time.Duration, enough func([]*
 	return list, last, nil
 }
 
-// pollTail is the JSON twin of a tail. It waits a few seconds for the records after the parameter cursor, and drops none.
+// pollTail is the JSON form of a tail. It waits a few seconds for the records after the parameter cursor, and drops none.
 func (r *request) pollTail(f *messageForm) error {
 	q := f.query
 	q.Cursor = r.param("cursor")

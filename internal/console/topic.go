@@ -15,7 +15,7 @@ import (
 // topicGroupsTimeout limits the time that a topic's page waits for the first snapshot of the groups.
 const topicGroupsTimeout = time.Second
 
-// topicData is the JSON twin of a topic's page. Each added number may be admin.Unknown.
+// topicData is the JSON form of a topic's page. Each added number may be admin.Unknown.
 type topicData struct {
 	admin.Topic
 	Size    int64         `json:"size"`    // of the largest replica of each partition

@@ -59,7 +59,7 @@ func surveyTransactions(ctx context.Context, s *session, _ transactionSurvey) (t
 type transactionsView struct {
 	IDs      *list[transactionRow]
 	Open     *list[admin.OpenTransaction]
-	OpenJSON string // the URL of the twin of Open
+	OpenJSON string // the URL of the JSON form of Open
 	Taken    time.Time
 
 	Known, Ongoing, Blocked, Hanging int
@@ -67,7 +67,7 @@ type transactionsView struct {
 	Commands                         []string // abort the first hanging transactions
 }
 
-// transactionsPage has two JSON twins: the transactional IDs and, with list=partitions, the open transactions by partition.
+// transactionsPage has two JSON forms: the transactional IDs and, with list=partitions, the open transactions by partition.
 func transactionsPage(r *request) (*page, error) {
 	p := &page{template: "transactions", Title: "Transactions"}
 	s, err := snapshotOf(r.ctx, r.session, p, surveyTransactions)
