@@ -15,5 +15,5 @@
 //   - A GET request changes nothing in the cluster.
 //   - Pages work without JavaScript, and have no inline scripts or styles. Control characters in a rendered page are
 //     escaped in one place, renderer.render.
-//   - A console that nobody has opened has parsed no template and started no goroutine.
+//   - Until its first request, a console parses no template and starts no goroutine.
 package console

@@ -29,7 +29,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
-// A brokerFixture is the console of node 1 of an in-memory cluster with an authorizer. Nobody is signed in. Each node has
+// A brokerFixture is the console of node 1 of an in-memory cluster with an authorizer. It has no session. Each node has
 // the listener L for browsers' users, and the listener B for brokers and for the fixture's admin client.
 type brokerFixture struct {
 	*fixture

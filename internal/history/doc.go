@@ -1,4 +1,4 @@
-// Package history keeps the recent past of a broker for the console's charts, and merges the histories of several brokers.
+// Package history keeps a broker's recent measurements for the console's charts, and merges the histories of several brokers.
 //
 // A Recorder holds the last hour of traffic, produce latency and consumer lag, and the last days of free disk space. Its
 // Report travels as JSON in a tagged field of DescribeCluster. The history is in memory only, so a restart loses it.
