@@ -4,7 +4,7 @@
 // All blocking uses channels or sync.Cond, so virtual time advances in a testing/synctest bubble. Data is never lost
 // or reordered. Tests inject faults explicitly: they end or freeze a host's process (Host.Kill, Host.Exit,
 // Host.Freeze), or make the one-way link between two hosts hold back or delay data, or refuse connections
-// (Network.Link).
+// (Network.Link). They can also block one port in one direction (Network.BlockPort).
 //
 //	          Write                Read
 //	client ----------> stream ----------> server      a Conn is one end of two streams

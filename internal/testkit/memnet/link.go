@@ -14,6 +14,7 @@ type Link struct {
 	cut     bool
 	frozen  int // how many of the two hosts are frozen
 	refuses bool
+	rules   []rule               // see Network.BlockPort
 	delay   func() time.Duration // nil for no delay
 	changed chan struct{}        // closed when any of the above changes
 	held    map[*stream]struct{} // streams with data to deliver when the link is healed
@@ -105,13 +106,13 @@ func (l *Link) Heal() { l.change(func() { l.cut = false }) }
 // connections are not affected.
 func (l *Link) SetRefusing(refuses bool) { l.change(func() { l.refuses = refuses }) }
 
-func (l *Link) isRefusing() bool {
+func (l *Link) isRefusing(port uint16) bool {
 	if l == nil {
 		return false
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.refuses
+	return l.refuses || l.hasRuleLocked(port, Reject)
 }
 
 // SetDelay delays everything that is sent from now on, without reordering it. delay is called once per packet, by one
@@ -145,10 +146,11 @@ func (l *Link) holds(s *stream) bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.holdsLocked() {
+	holds := l.holdsLocked() || l.hasRuleLocked(s.port, Drop)
+	if holds {
 		l.held[s] = struct{}{}
 	}
-	return l.holdsLocked()
+	return holds
 }
 
 // draw returns the delay for a packet that is sent now.
@@ -168,8 +170,8 @@ func (l *Link) drawLocked() time.Duration {
 	return max(l.delay(), 0)
 }
 
-// cross waits until a packet that is sent now would arrive at the other end.
-func (l *Link) cross(ctx context.Context) error {
+// cross waits until a packet that is sent now would arrive at a port of the other end.
+func (l *Link) cross(ctx context.Context, port uint16) error {
 	if l == nil {
 		return nil
 	}
@@ -187,7 +189,7 @@ func (l *Link) cross(ctx context.Context) error {
 	}
 	for {
 		l.mu.Lock()
-		cut, changed := l.cut, l.changed
+		cut, changed := l.cut || l.hasRuleLocked(port, Drop), l.changed
 		l.mu.Unlock()
 		if !cut {
 			return nil

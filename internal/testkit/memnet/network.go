@@ -182,11 +182,11 @@ func (h *Host) dial(ctx context.Context, address string) (*Conn, error) {
 	tries, cancel := context.WithTimeoutCause(ctx, connectTimeout, os.NewSyscallError("connect", syscall.ETIMEDOUT))
 	defer cancel()
 	there, back := h.linksWith(peer)
-	if there.cross(tries) != nil {
+	if there.cross(tries, port) != nil {
 		return nil, context.Cause(tries)
 	}
 	c, err := h.connect(tries, peer, port, there, back)
-	if back.cross(tries) != nil { // the reply never arrives, whether the connection was accepted or refused
+	if back.cross(tries, anyPort) != nil { // the reply never arrives, whether the connection was accepted or refused
 		if c != nil {
 			c.reset()
 		}
@@ -217,7 +217,7 @@ func (h *Host) linksWith(peer *Host) (there, back *Link) {
 
 // connect connects to the listener on a port of peer. It blocks while the listener's backlog is full.
 func (h *Host) connect(ctx context.Context, peer *Host, port uint16, there, back *Link) (*Conn, error) {
-	if there.isRefusing() {
+	if there.isRefusing(port) {
 		return nil, os.NewSyscallError("connect", syscall.ECONNREFUSED)
 	}
 	near, far, l := h.pair(peer, port, there, back)
@@ -249,6 +249,7 @@ func (h *Host) pair(peer *Host, port uint16, there, back *Link) (near, far *Conn
 	}
 	near, far = newPair(h.address(h.pickLocked()), peer.address(port), there, back)
 	near.host, near.peer, far.host, far.peer = h, peer, peer, h
+	near.out.port = port
 	h.conns[near], peer.conns[far] = struct{}{}, struct{}{}
 	return near, far, l
 }

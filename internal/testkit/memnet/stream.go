@@ -15,7 +15,8 @@ const windowSize = 256 << 10
 
 // A stream is one direction of a connection.
 type stream struct {
-	link *Link // nil if both ends are on the same host
+	link *Link  // nil if both ends are on the same host
+	port uint16 // of the listener if the stream leads to it, and otherwise anyPort
 
 	mu      sync.Mutex
 	changed sync.Cond // uses mu; signals any change of the fields below
