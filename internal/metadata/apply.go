@@ -208,6 +208,7 @@ func newPartition(r *PartitionRecord) *Partition {
 		Replicas: r.Replicas, Directories: r.Directories, ISR: r.ISR, RemovingReplicas: r.RemovingReplicas, AddingReplicas: r.AddingReplicas,
 		ELR: r.EligibleLeaderReplicas, LastKnownELR: r.LastKnownELR,
 		Leader: r.Leader, LeaderEpoch: r.LeaderEpoch, PartitionEpoch: r.PartitionEpoch, RecoveryState: r.LeaderRecoveryState,
+		CleanEpochs: r.CleanEpochs,
 	}
 	if slices.Equal(p.ISR, p.Replicas) {
 		p.ISR = p.Replicas // share the slice in the usual case; both are read only
@@ -250,12 +251,11 @@ func (p *Partition) Merge(r *PartitionChangeRecord) *Partition {
 	case r.Replicas != nil:
 		next.Directories = carryDirectories(p, r.Replicas)
 	}
-	if r.Leader != leaderUnchanged {
-		next.Leader = r.Leader
-		next.LeaderEpoch++
-	}
 	if r.LeaderRecoveryState >= 0 {
 		next.RecoveryState = r.LeaderRecoveryState
+	}
+	if r.Leader != leaderUnchanged {
+		next.enterEpoch(r.Leader)
 	}
 	next.PartitionEpoch++
 	return &next

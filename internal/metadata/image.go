@@ -71,6 +71,10 @@ type Partition struct {
 	LeaderEpoch      int32
 	PartitionEpoch   int32
 	RecoveryState    int8
+
+	// CleanEpochs is how many of the latest leader epochs are known to have begun without an unclean election. Each node
+	// counts them as it applies changes. Kafka's snapshots do not have the count, so it restarts at zero with them.
+	CleanEpochs int32
 }
 
 // Directory returns the log directory of the replica on a broker. ok is false if the broker has no replica.

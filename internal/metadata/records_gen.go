@@ -307,6 +307,7 @@ type PartitionRecord struct {
 	Directories            []uuid.UUID // from version 1
 	EligibleLeaderReplicas []int32     // from version 2, nil is null
 	LastKnownELR           []int32     // from version 2, nil is null
+	CleanEpochs            int32
 }
 
 // NewPartitionRecord returns a record with Kafka's defaults.
@@ -360,6 +361,11 @@ func (r *PartitionRecord) appendTo(b []byte, version int16) []byte {
 			tags.end(2, body)
 		}
 	}
+	if r.CleanEpochs != 0 {
+		body := tags.begin()
+		body = appendInt32(body, r.CleanEpochs)
+		tags.end(26482, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -388,6 +394,8 @@ func (r *PartitionRecord) decode(d *decoder, version int16) {
 			if version >= 2 {
 				r.LastKnownELR = readArray(d, true, (*decoder).readInt32)
 			}
+		case 26482:
+			r.CleanEpochs = d.readInt32()
 		}
 	}
 }

@@ -98,6 +98,7 @@ func (p *Partition) record(id uuid.UUID, n int32) *PartitionRecord {
 		Replicas: p.Replicas, Directories: p.Directories, ISR: p.ISR, RemovingReplicas: p.RemovingReplicas, AddingReplicas: p.AddingReplicas,
 		EligibleLeaderReplicas: nonEmpty(p.ELR), LastKnownELR: nonEmpty(p.LastKnownELR),
 		Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, LeaderRecoveryState: p.RecoveryState,
+		CleanEpochs: p.CleanEpochs,
 	}
 }
 

@@ -1,0 +1,37 @@
+package discard
+
+// A Reason says why data leaves a log or a disk. The values are stored in notes and shown to users.
+type Reason string
+
+// Reasons that allow data to be destroyed.
+const (
+	Requested   Reason = "requested"   // a user deleted it
+	Retention   Reason = "retention"   // a retention or compaction rule expired it
+	Uncommitted Reason = "uncommitted" // it is known never to have been committed
+	Redundant   Reason = "redundant"   // another copy is known to have it
+	Derived     Reason = "derived"     // an index, checkpoint, cache or temporary file, which holds no records of its own
+)
+
+// Reasons for which data is set aside.
+const (
+	Diverged     Reason = "diverged"      // the leader lacks it, and it may have been committed
+	Unmatched    Reason = "unmatched"     // the cluster metadata does not explain the directory
+	Rebuilt      Reason = "rebuilt"       // the replica is copied from its leader again
+	Reassigned   Reason = "reassigned"    // the partition now belongs to other brokers
+	TopicDeleted Reason = "topic-deleted" // the metadata log has the deletion of its topic
+	TopicAbsent  Reason = "topic-absent"  // its topic left the metadata while the node was down
+	Unrecorded   Reason = "unrecorded"    // Kafka or an earlier version of gregor renamed the directory, and wrote no note
+)
+
+// SetsAside reports whether data that leaves a log for this reason must be kept. That includes unknown reasons.
+func (r Reason) SetsAside() bool {
+	switch r {
+	case Requested, Retention, Uncommitted, Redundant, Derived:
+		return false
+	}
+	return true
+}
+
+// Unserved reports whether data that was set aside for this reason may hold committed records that no user has deleted
+// and that the cluster does not serve.
+func (r Reason) Unserved() bool { return r != TopicDeleted && r != TopicAbsent && r != Unrecorded }
