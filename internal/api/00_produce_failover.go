@@ -16,9 +16,11 @@ const isolatedTimeout = time.Second
 // same connection, and this broker would name itself as the leader again.
 var errIsolated = errors.New("cannot replicate a Produce request because this broker reaches neither the controller nor its followers")
 
+func (s *Server) isolated() bool { return s.Isolated != nil && s.Isolated() }
+
 // limitedTimeout returns how long the request may wait for replication.
 func (p *produceWork) limitedTimeout() time.Duration {
-	if p.s.Replicas.Isolated() {
+	if p.s.isolated() {
 		return min(p.timeout, isolatedTimeout)
 	}
 	return p.timeout
@@ -27,7 +29,7 @@ func (p *produceWork) limitedTimeout() time.Duration {
 // waitError returns the error to report for a wait that has failed with err, and sets wait.moved.
 func (p *produceWork) waitError(wait *produceWait, err error) error {
 	switch {
-	case errors.Is(err, replica.ErrTimedOut) && p.s.Replicas.Isolated():
+	case errors.Is(err, replica.ErrTimedOut) && p.s.isolated():
 		return errIsolated
 	case errors.Is(err, replica.ErrUnknownTopicOrPartition) && p.s.Replicas.TopicByID(wait.p.TopicID()) != nil:
 		err = replica.ErrNotLeaderOrFollower // a reassignment has removed the replica

@@ -83,6 +83,7 @@ type Deps struct {
 
 	StorageProblems func() []string // describes this node's disk and replica problems, with remedies; may be nil
 	Stalled         func() bool     // reports whether a disk of this node has stalled; may be nil
+	Isolated        func() bool     // reports whether this broker hears from neither the controller nor its followers; may be nil
 
 	History func() history.Report // returns the recent past of this broker; may be nil
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
@@ -75,8 +76,10 @@ type Broker struct {
 	cleaner      *cleaner.Manager
 	logs         *logdir.Manager
 	quorum       *quorum.Quorum
-	member       *member    // nil on a standalone node
-	lifecycle    *lifecycle // nil on a standalone node or a dedicated controller
+	member       *member            // nil on a standalone node
+	lifecycle    *lifecycle.Manager // nil on a standalone node or a dedicated controller
+	timings      lifecycle.Timings
+	isolation    lifecycle.IsolationWatcher
 	contacts     liveness.Contacts
 	failovers    *controller.FailoverTimes
 	ownership    ownership.Result
@@ -134,7 +137,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if o.Config, err = b.connectTier(ctx, o.Config); err != nil {
 		return nil, err
 	}
-	b.mode = o.Config.Mode()
+	b.mode, b.timings = o.Config.Mode(), lifecycle.TimingsOf(o.Config)
 	ctx, b.cancelStartup = context.WithCancel(ctx)
 	defer b.cancelStartup()
 	steps := []func(context.Context, *config.Broker) error{
@@ -229,3 +232,11 @@ func (b *Broker) ClusterID() string { return b.logs.ClusterID() }
 
 // NodeID returns the node's ID.
 func (b *Broker) NodeID() int32 { return b.logs.NodeID() }
+
+// signal sends to a channel of capacity 1 without blocking.
+func signal(c chan struct{}) {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}

@@ -86,7 +86,7 @@ func (b *Broker) watchDisks(_ context.Context, c *config.Broker) error {
 // the stall timeout, because a broker whose metadata is frozen does not notice that it was elected or replaced as a partition's leader.
 func (b *Broker) metadataStalled() bool {
 	stall, ok := errors.AsType[*quorum.StallError](b.quorum.Stalled())
-	return ok && b.mode.Clustered() && stall.Waited > b.member.session/2
+	return ok && b.mode.Clustered() && stall.Waited > b.timings.MetadataStall
 }
 
 // check publishes a new condition if the state of a directory has changed.

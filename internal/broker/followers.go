@@ -25,9 +25,9 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 	return replica.FollowOptions{
 		Leader: func(id int32, fetcher int) replica.Leader {
-			return b.monitorLeader(c, id, b.leader(c, id, fetcher))
+			return b.monitorLeader(id, b.leader(c, id, fetcher))
 		},
-		BrokerEpoch:       func() int64 { return b.lifecycle.epoch.Load() },
+		BrokerEpoch:       func() int64 { return b.lifecycle.Epoch() },
 		Tier:              b.followTier(),
 		FetchersPerLeader: c.Int("num.replica.fetchers"),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),

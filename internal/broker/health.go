@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -78,58 +77,10 @@ func (b *Broker) replicaProblems() []string {
 }
 
 func (b *Broker) clusterProblems() []string {
-	switch {
-	case b.lifecycle != nil:
-		if problem := b.lifecycle.problem(); problem != "" {
-			return []string{problem}
-		}
-	case b.mode.Clustered():
-		seen := b.controllerSeen.Load()
-		if seen == nil {
-			return []string{"no controller has been elected yet: " + quorumRemedy}
-		}
-		if silence := time.Since(*seen); silence > b.controllerSilenceMax() {
-			return []string{noController(silence)}
-		}
+	if problem := b.standing().Problem; problem != "" {
+		return []string{problem}
 	}
 	return nil
-}
-
-// controllerSilenceMax is how long a dedicated controller may know of no leader before it regards the quorum as lost.
-func (b *Broker) controllerSilenceMax() time.Duration {
-	return max(b.member.session, 2*leaderCheckInterval)
-}
-
-const quorumRemedy = "a majority of the voters must be running and reachable from this node"
-
-func noController(silence time.Duration) string {
-	return fmt.Sprintf("no active controller for %v: %s", silence.Round(time.Second), quorumRemedy)
-}
-
-// leaderCheckInterval is how often a dedicated controller checks whether the quorum has a leader.
-const leaderCheckInterval = 100 * time.Millisecond
-
-// watchQuorum records when a node that sends no heartbeats last knew the leader of the quorum. It has its own goroutine because
-// Quorum.Leader can wait for the disk.
-func (b *Broker) watchQuorum() {
-	check := func() {
-		if b.quorum.Leader().ID >= 0 {
-			b.controllerSeen.Store(new(time.Now()))
-		}
-	}
-	check()
-	b.background("quorum watch", func(ctx context.Context) {
-		ticker := time.NewTicker(leaderCheckInterval)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-ctx.Done():
-				return
-			case <-ticker.C:
-				check()
-			}
-		}
-	})
 }
 
 // stalledDirs reports for each log directory whether its disk has stalled.

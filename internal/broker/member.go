@@ -34,7 +34,6 @@ type member struct {
 	bootstrap  []string       // controller.quorum.bootstrap.servers
 	dialer     *dialer
 	tuning     quorum.Tuning
-	session    time.Duration // broker.session.timeout.ms
 
 	active  *rpc.ControllerClient  // to the active controller
 	fetches *rpc.ControllerChannel // for metadata fetches and voter requests, to any controller
@@ -65,7 +64,7 @@ func newMember(c *config.Broker, dialer *dialer) (*member, error) {
 	}
 	m := &member{
 		node: int32(c.Int("node.id")), mode: c.Mode(), bootstrap: c.List("controller.quorum.bootstrap.servers"),
-		dialer: dialer, tuning: tuning, session: c.Milliseconds("broker.session.timeout.ms"),
+		dialer: dialer, tuning: tuning,
 		joined: make(chan struct{}),
 	}
 	timeout := c.Milliseconds("controller.socket.timeout.ms")
@@ -98,14 +97,6 @@ func quorumTuning(c *config.Broker) (quorum.Tuning, error) {
 	return t, errors.Join(errs...)
 }
 
-// sessionTimeout returns broker.session.timeout.ms, or 0 on a standalone node.
-func (b *Broker) sessionTimeout() time.Duration {
-	if !b.mode.Clustered() {
-		return 0
-	}
-	return b.member.session
-}
-
 // quorumPeers returns the quorum's multi-node options, or nil on a standalone node.
 func (b *Broker) quorumPeers(c *config.Broker, found *logdir.Inspection) *quorum.Peers {
 	if !b.mode.Clustered() {
@@ -114,7 +105,7 @@ func (b *Broker) quorumPeers(c *config.Broker, found *logdir.Inspection) *quorum
 	m := b.member
 	p := &quorum.Peers{
 		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, Tuning: m.tuning, TakeOver: c.Bool("gregor.take.over.as.only.voter"),
-		FastFailover: b.fastElections(c, found.ClusterID),
+		FastFailover: b.fastElections(found.ClusterID),
 	}
 	if m.mode == mode.Observer {
 		p.Source = &rpc.MetadataSource{ClusterID: found.ClusterID, Request: m.fetches.Request}
@@ -192,7 +183,7 @@ func (b *Broker) joinQuorum(c *config.Broker, own *controller.Controller) metada
 		b.startRegistrar(c)
 	}
 	b.onStop("connection to the controller", m.active.Channel.Close)
-	return &clusterNode{b, &rpc.ClusterController{Controller: own, Active: m.active, ClusterID: clusterID, NodeID: m.node, BrokerEpoch: func() int64 { return b.lifecycle.epoch.Load() }}}
+	return &clusterNode{b, &rpc.ClusterController{Controller: own, Active: m.active, ClusterID: clusterID, NodeID: m.node, BrokerEpoch: func() int64 { return b.lifecycle.Epoch() }}}
 }
 
 // A clusterNode is the metadataController of a multi-node cluster. It sends requests to the active controller, and
@@ -209,10 +200,10 @@ func (n *clusterNode) AssignDirectories(ctx context.Context, broker int32, _ int
 
 // DirectoriesOffline implements directoryController.
 func (n *clusterNode) DirectoriesOffline(ctx context.Context, _ int32, _ int64, dirs []uuid.UUID) error {
-	return n.b.lifecycle.directoriesOffline(ctx, dirs)
+	return n.b.lifecycle.DirectoriesOffline(ctx, dirs)
 }
 
 // CordonDirectories implements directoryController.
 func (n *clusterNode) CordonDirectories(ctx context.Context, _ int32, _ int64, dirs []uuid.UUID) error {
-	return n.b.lifecycle.cordonDirectories(ctx, dirs)
+	return n.b.lifecycle.CordonDirectories(ctx, dirs)
 }

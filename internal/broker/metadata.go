@@ -55,7 +55,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	b.groups.Apply(d)
 	b.shareCoordinator.Apply(d)
 	if b.lifecycle != nil {
-		b.lifecycle.reportFencing(d)
+		b.lifecycle.ReportFencing(d)
 	}
 }
 

@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metrics"
@@ -36,14 +35,9 @@ func (b *Broker) collectClusterView(c *config.Broker) {
 	leaders := b.newEndOffsets(c, "consumer")
 	view := &web.ClusterView{
 		NodeID: b.logs.NodeID(), Metadata: b.image, Replicas: b.replicas, Limits: b.seriesLimits,
-		Current: b.hasCurrentMetadata,
+		Current: func() bool { return b.standing().Current },
 	}
 	b.web.Collect(web.Exporter(view), web.Groups(b.groups, view, leaders, b.logger))
-}
-
-// hasCurrentMetadata reports whether this broker is unfenced, in contact with the controller, and applies its changes.
-func (b *Broker) hasCurrentMetadata() bool {
-	return b.frozen.Load() == nil && len(b.clusterProblems()) == 0 && !b.mayBeFenced()
 }
 
 // processMetrics collects the metrics that Linux keeps for the whole process.
@@ -59,19 +53,4 @@ func (b *Broker) collectQuorum() {
 	if b.repairer != nil {
 		b.web.Collect(web.SelfRepair(b.repairer))
 	}
-}
-
-// quorumAvailable reports whether this node has recently been in contact with an active controller. As in health, the
-// state determines which fields of the Broker may be read.
-func (b *Broker) quorumAvailable() bool {
-	switch {
-	case !b.mode.Clustered():
-		return true
-	case web.State(b.state.Load()) == web.Starting:
-		return false
-	case b.lifecycle != nil:
-		return !b.lifecycle.lostController()
-	}
-	seen := b.controllerSeen.Load()
-	return seen != nil && time.Since(*seen) <= b.controllerSilenceMax()
 }

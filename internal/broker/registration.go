@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/liveness"
@@ -26,8 +27,8 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	if t := c.Tier(); t != nil {
 		r.Features = append(r.Features, controller.AnnouncedTierSettings(t.Metadata.ReplicationFactor(math.MaxInt), t.Metadata.MinISR(math.MaxInt))...)
 	}
-	if b.detectsSilence(c) {
-		r.Features = append(r.Features, liveness.Announce(b.heartbeatInterval(c)))
+	if b.timings.DetectsSilence {
+		r.Features = append(r.Features, liveness.Announce(b.timings.HeartbeatInterval))
 	}
 	if b.mode.Clustered() && b.isAlone() {
 		r.Standalone, b.member.alone = true, true
@@ -47,14 +48,14 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	within, cancel := context.WithTimeout(ctx, c.Milliseconds("initial.broker.registration.timeout.ms"))
 	defer cancel()
 	waiting := time.AfterFunc(waitNotice, func() {
-		b.logger.Info("waiting to register with the active controller; " + quorumRemedy)
+		b.logger.Info("waiting to register with the active controller; " + lifecycle.QuorumRemedy)
 	})
 	epoch, err := b.registerAs(within, r)
 	waiting.Stop()
 	if err != nil {
 		return fmt.Errorf("broker registration with the controller failed: %w", err)
 	}
-	b.startHeartbeats(c, r, epoch)
+	b.startHeartbeats(r, epoch)
 	if err := b.catchUp(ctx, c, epoch); err != nil {
 		return err
 	}
@@ -84,21 +85,21 @@ func (b *Broker) isAlone() bool {
 }
 
 // startHeartbeats starts to send heartbeats to the active controller. A standalone node sends none.
-func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, epoch int64) {
+func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 	if !b.mode.Clustered() {
 		return
 	}
-	b.lifecycle = &lifecycle{
-		heartbeat: b.controller.Heartbeat, image: b.quorum.Image, broker: b.logs.NodeID(), logger: b.logger,
-		interval: b.heartbeatInterval(c), timeout: c.Milliseconds("broker.session.timeout.ms") / 2, session: b.member.session,
-		disks: b.disks.current.Load, contacts: &b.contacts, leaderChanged: b.quorum.LeaderChanged, lease: b.silenceLimit(c),
-	}
 	r.Standalone, r.PreviousEpoch = false, -1
-	b.lifecycle.register = func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) }
-	b.lifecycle.epoch.Store(epoch)
-	b.lifecycle.mu.ready = b.member.alone
-	b.lifecycle.start()
-	b.onStop("heartbeats", b.lifecycle.close)
+	b.lifecycle = lifecycle.Start(lifecycle.Options{
+		NodeID: r.ID, Epoch: epoch, Unfenced: b.member.alone, Timings: b.timings, Logger: b.logger,
+		Heartbeat: b.controller.Heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
+		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
+		Disks: func() lifecycle.Disks {
+			d := b.disks.current.Load()
+			return lifecycle.Disks{Unwritable: d.unwritable, MetadataStalled: d.metadataStalled}
+		},
+	})
+	b.onStop("heartbeats", b.lifecycle.Close)
 }
 
 // catchUp waits until the local metadata includes this broker's registration. It then checks the partitions in the log
@@ -127,7 +128,7 @@ func (b *Broker) awaitUnfenced(ctx context.Context, _ *config.Broker) error {
 	if !b.mode.Clustered() || b.member.alone {
 		return nil
 	}
-	if err := b.lifecycle.unfence(ctx); err != nil {
+	if err := b.lifecycle.Unfence(ctx); err != nil {
 		return fmt.Errorf("startup ended before the controller unfenced this broker: %w", err)
 	}
 	return b.awaitImage(ctx, func(img *metadata.Image) bool { return img.Broker(b.logs.NodeID()).Active() })
@@ -142,9 +143,9 @@ func (b *Broker) enableControlledShutdown(c *config.Broker) {
 		if b.isAlone() {
 			return nil
 		}
-		switch err := b.lifecycle.shutDown(ctx); {
+		switch err := b.lifecycle.ShutDown(ctx); {
 		case err == nil:
-		case b.lifecycle.hasController():
+		case b.lifecycle.HasController():
 			b.logger.Warn("controlled shutdown failed; the controller will elect new leaders when it detects that this broker has stopped", "err", err)
 		default: // the last nodes of a cluster that shuts down have no quorum
 			b.logger.Info("stopping without a controlled shutdown because no active controller responds")

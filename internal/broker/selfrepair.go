@@ -139,7 +139,7 @@ func (b *Broker) sendDiskReport(ctx context.Context) error {
 	}
 	report.Trim()
 	if b.quorum.Leads() {
-		return b.repairer.Report(b.logs.NodeID(), b.lifecycle.epoch.Load(), report)
+		return b.repairer.Report(b.logs.NodeID(), b.lifecycle.Epoch(), report)
 	}
-	return rpc.SendDiskReport(ctx, b.member.active, b.logs.NodeID(), b.lifecycle.epoch.Load(), report)
+	return rpc.SendDiskReport(ctx, b.member.active, b.logs.NodeID(), b.lifecycle.Epoch(), report)
 }

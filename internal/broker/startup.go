@@ -88,7 +88,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	b.channels.users.quorum.Store(q)
 	b.followACLsAndQuotas(c)
 	control := controller.New(controller.Options{
-		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.sessionTimeout(),
+		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
 		Rules: b.settings.rules(), Logger: b.logger, Liveness: b.watchBrokers(c),
 	})
@@ -131,7 +131,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		Follow:       b.followOptions(c),
 		RackAware:    rackAware(c),
 		RemoteReader: b.makeRemoteReader(c),
-		FastFailover: b.mode.Clustered() && c.Bool("gregor.fast.failover.enable"),
+		FastFailover: b.timings.Fast,
 
 		AlterPartition: b.alterPartition(),
 	})
@@ -191,7 +191,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	for _, l := range b.listeners {
 		server.Serve(l.name, l.socket)
 	}
-	b.watchIsolation(c, server)
+	b.watchIsolation(server)
 	b.enableControlledShutdown(c)
 	return nil
 }
@@ -217,6 +217,7 @@ func (b *Broker) newAPI() *api.Server {
 		StorageProblems: func() []string { return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems()) },
 		Health:          b.describeHealth,
 		History:         b.reportHistory,
+		Isolated:        b.isolation.Isolated,
 		Stalled:         func() bool { return b.disks.current.Load().stalled },
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.env.Random("fetch sessions"),

@@ -90,7 +90,7 @@ func (c tierCluster) Replicas(f func(tier.Replica)) {
 
 func (c tierCluster) Image() *metadata.Image { return c.b.image() }
 
-func (c tierCluster) Current() bool { return c.b.hasCurrentMetadata() }
+func (c tierCluster) Current() bool { return c.b.standing().Current }
 
 // RemovedTopics follows docs/decisions/0006: only a node of a cluster concludes anything from a trimmed metadata log.
 func (c tierCluster) RemovedTopics(ids map[uuid.UUID]bool) (removed map[uuid.UUID]bool, mayLack bool, err error) {

@@ -58,7 +58,7 @@ func (w *withdrawals) run(ctx context.Context) {
 		case <-ticker.C:
 		case <-w.b.disks.changed:
 			if l := w.b.lifecycle; l != nil {
-				signal(l.wake)
+				l.Wake()
 			}
 		}
 	}

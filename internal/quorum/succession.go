@@ -20,9 +20,12 @@ func (q *Quorum) Predecessor() (id int32, lastHeard time.Time, ok bool) {
 	return t.id, t.heard, t.epoch > 0 && t.id != q.opts.NodeID
 }
 
-// InContact reports whether this node is the leader, or has heard from a leader within the given time.
-func (q *Quorum) InContact(within time.Duration) bool {
-	return q.Leads() || time.Since(q.succession.before(math.MaxInt32).heard) < within
+// LeaderHeard returns when this node last heard from a leader. On the leader it returns the current time.
+func (q *Quorum) LeaderHeard() time.Time {
+	if q.Leads() {
+		return time.Now()
+	}
+	return q.succession.before(math.MaxInt32).heard
 }
 
 // A succession holds the last two leaders that this node has known. Its methods may be called concurrently.

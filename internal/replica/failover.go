@@ -21,7 +21,6 @@ const FailoverWait = time.Second
 // A failover tracks the signs that partitions are about to get new leaders. It is safe for concurrent use.
 type failover struct {
 	suspected atomic.Bool // mu.suspects is not empty
-	isolated  atomic.Bool // see SetIsolated
 
 	mu struct {
 		sync.Mutex
@@ -219,10 +218,3 @@ func (m *Manager) FollowersSilent(d time.Duration) (silent bool) {
 	})
 	return silent
 }
-
-// SetIsolated records whether this broker has lost contact with both the controller and all its followers. Other brokers
-// have then probably taken over its partitions.
-func (m *Manager) SetIsolated(isolated bool) { m.failover.isolated.Store(isolated) }
-
-// Isolated returns the value of the last SetIsolated. It takes no lock.
-func (m *Manager) Isolated() bool { return m.failover.isolated.Load() }

@@ -31,7 +31,7 @@ var plants = []planted.Fault{
 	{Name: "dead leader of the quorum detected late", Changes: [][3]string{{"../../quorum/watch.go", "probeInterval = 5 * time.Millisecond", "probeInterval = time.Hour"}}},
 	{Name: "election after a short pause", Changes: [][3]string{{"../../quorum/watch.go", "DefaultSilence = ", "DefaultSilence = -time.Second + "}}},
 	{Name: "closed connection taken for a dead broker", Changes: [][3]string{{"../../liveness/probe.go", "case result == probeRefused,", "case result == probeRefused, result == probeOpen,"}, {"../../liveness/probe.go", "p.probe(ctx, address, 0)", "p.probe(ctx, address, 1)"}}},
-	{Name: "explicit session timeout ignored", Changes: [][3]string{{"../../broker/liveness.go", ` && !c.IsSet("broker.session.timeout.ms")`, ""}}},
+	{Name: "explicit session timeout ignored", Changes: [][3]string{{"../../broker/lifecycle/timings.go", ` && !c.IsSet("broker.session.timeout.ms")`, ""}}},
 	{Name: "replicas of an absent broker not replaced", Changes: [][3]string{{"../../controller/repairplan.go", "p.replace()", ""}}},
 	{Name: "repair shrinks the ISR", Changes: [][3]string{{"../../controller/repairedit.go", "c.replicas, c.adding, c.removing = ", "c.isr = []int32{p.Leader}\n\tc.replicas, c.adding, c.removing = "}}},
 

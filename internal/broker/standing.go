@@ -1,0 +1,61 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
+	"github.com/gregor-kafka/gregor/internal/web"
+	"github.com/gregor-kafka/gregor/internal/wire"
+)
+
+// standing returns how far this node is part of its cluster. It waits for neither a disk nor another node. On a broker
+// it may be called only after the registration.
+func (b *Broker) standing() lifecycle.Standing {
+	f := lifecycle.Facts{Unapplied: b.frozen.Load() != nil || b.applier.ahead.Load() != nil}
+	switch {
+	case b.lifecycle != nil:
+		f.Role, f.Self = lifecycle.Broker, b.quorum.Image().Broker(b.logs.NodeID())
+		f.Heartbeats, f.LeaderHeard = b.lifecycle.Heartbeats(), b.quorum.LeaderHeard()
+	case b.mode.Clustered():
+		f.Role = lifecycle.Controller
+		if seen := b.controllerSeen.Load(); seen != nil {
+			f.LeaderSeen = *seen
+		}
+	}
+	return lifecycle.StandingOf(f, b.timings, time.Now())
+}
+
+// quorumAvailable returns Standing.HasQuorum, and may also be called during startup.
+func (b *Broker) quorumAvailable() bool {
+	if web.State(b.state.Load()) == web.Starting {
+		return !b.mode.Clustered()
+	}
+	return b.standing().HasQuorum
+}
+
+// watchQuorum records when a node that sends no heartbeats last knew the leader of the quorum. It has its own goroutine because
+// Quorum.Leader can wait for the disk.
+func (b *Broker) watchQuorum() {
+	check := func() {
+		if b.quorum.Leader().ID >= 0 {
+			b.controllerSeen.Store(new(time.Now()))
+		}
+	}
+	check()
+	b.background("quorum watch", func(ctx context.Context) {
+		for backoff.Sleep(ctx, lifecycle.LeaderCheckInterval) == nil {
+			check()
+		}
+	})
+}
+
+// watchIsolation starts to check whether this broker is isolated, unless fast failover is disabled.
+func (b *Broker) watchIsolation(server *wire.Server) {
+	if !b.timings.Fast {
+		return
+	}
+	o := lifecycle.IsolationOptions{Manager: b.lifecycle, Standing: b.standing, FollowersSilent: b.replicas.FollowersSilent, Disconnect: server.DisconnectAll}
+	b.background("isolation watcher", func(ctx context.Context) { b.isolation.Run(ctx, o) })
+}
