@@ -132,7 +132,7 @@ func (l *learnerStream) sendEntries(committed uint64) (err error) {
 	}
 	var resp raft.AppendEntriesResponse
 	send := func(req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-		return l.transport.AppendEntries(raft.ServerID(address), address, req, resp)
+		return q.sendAppend(l.transport, address, *req, resp)
 	}
 	switch err := q.appendInParts(send, req, &resp); {
 	case err != nil:
@@ -162,6 +162,9 @@ func (l *learnerStream) sendSnapshot() error {
 	req := &raft.InstallSnapshotRequest{
 		RPCHeader: l.q.header(), SnapshotVersion: meta.Version, Term: uint64(l.epoch), LastLogIndex: meta.Index, LastLogTerm: meta.Term,
 		Configuration: raft.EncodeConfiguration(meta.Configuration), ConfigurationIndex: meta.ConfigurationIndex, Size: meta.Size,
+	}
+	if err := l.q.positionSnapshot(req); err != nil {
+		return err
 	}
 	var resp raft.InstallSnapshotResponse
 	address := metalog.AddressOf(l.to.NodeID)

@@ -49,6 +49,7 @@ type networkTransport struct {
 	watch    *leaderWatch // nil without fast failover
 
 	electionLogged atomic.Uint64 // see logElection
+	installing     atomic.Bool   // see beginInstall
 
 	preVote atomic.Pointer[raft.RequestPreVoteRequest] // the request of raft's newest pre-vote round
 
@@ -102,7 +103,7 @@ func (t *networkTransport) appendUnlessSuspended(target raft.ServerAddress, req 
 }
 
 func (t *networkTransport) appendRetryingStale(target raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
-	return retryStale(func() error { return t.NetworkTransport.AppendEntries(raft.ServerID(target), target, req, resp) })
+	return retryStale(func() error { return t.q.sendAppend(t.NetworkTransport, target, *req, resp) })
 }
 
 // appendInParts sends the entries of req in as many requests as it takes to finish each one in time. raft limits only
@@ -176,6 +177,9 @@ func (t *networkTransport) awaitReachable(target raft.ServerAddress, term uint64
 // InstallSnapshot implements raft.Transport. Like AppendEntries, it returns a failure only when the voter responds again.
 func (t *networkTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader) error {
 	<-t.ready
+	if err := t.q.positionSnapshot(args); err != nil {
+		return err
+	}
 	err := t.NetworkTransport.InstallSnapshot(id, target, args, resp, data)
 	if err != nil {
 		t.awaitReachable(target, args.Term)
@@ -251,6 +255,7 @@ func (t *networkTransport) RequestPreVote(_ raft.ServerID, target raft.ServerAdd
 var errLeaderTrusted = errors.New("this node has not lost its leader")
 
 func (t *networkTransport) sendPreVote(target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
+	args = t.q.positionPreVote(*args)
 	return retryStale(func() error { return t.NetworkTransport.RequestPreVote(raft.ServerID(target), target, args, resp) })
 }
 
@@ -259,6 +264,7 @@ func (t *networkTransport) sendPreVote(target raft.ServerAddress, args *raft.Req
 func (t *networkTransport) RequestVote(id raft.ServerID, target raft.ServerAddress, args *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	t.logElection(args)
 	<-t.ready
+	args = t.q.positionVote(*args)
 	round := t.preVote.Load() // raft's next round begins with another pre-vote
 	for q := t.q; ; {
 		err := retryStale(func() error { return t.NetworkTransport.RequestVote(id, target, args, resp) })

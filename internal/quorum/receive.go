@@ -35,7 +35,11 @@ func (t *networkTransport) receive() {
 		case <-t.q.link.life.Done():
 			return
 		case rpc := <-t.NetworkTransport.Consumer():
-			if err := t.route(rpc); err != nil {
+			err := t.translate(&rpc)
+			if err == nil {
+				err = t.route(rpc)
+			}
+			if err != nil {
 				rpc.Respond(nil, err)
 			}
 		case f := <-t.local:
@@ -77,7 +81,6 @@ func (t *networkTransport) route(rpc raft.RPC) error {
 		if q.recordAnnouncement(r) && t.watch != nil {
 			defer t.watch.receiving()()
 		}
-		q.skipSnapshotted(r)
 		q.activity.receive(r.Entries)
 	case *raft.RequestVoteRequest:
 		q.admitCandidate(&r.RPCHeader, r.LastLogIndex, r.LastLogTerm)
@@ -146,19 +149,34 @@ func (t *networkTransport) receiveSnapshot(rpc raft.RPC, r *raft.InstallSnapshot
 		respond(nil, errSnapshotting)
 		return
 	}
-	if r.LastLogIndex <= q.snapshots.Newest().Index || q.log.Has(r.LastLogIndex, r.LastLogTerm) { // a response was lost
-		respond(&raft.InstallSnapshotResponse{RPCHeader: q.header(), Term: uint64(q.state.Epoch()), Success: true}, nil)
+	resp, consumed := t.install(r, data)
+	if consumed {
+		rpc.Respond(resp.Response, resp.Error)
 		return
+	}
+	respond(resp.Response, resp.Error)
+}
+
+// install passes a snapshot to raft, unless this node has its entries. consumed reports whether raft has taken data.
+func (t *networkTransport) install(r *raft.InstallSnapshotRequest, data io.Reader) (resp raft.RPCResponse, consumed bool) {
+	q := t.q
+	defer t.installing.Store(false)
+	if err := t.beginInstall(); err != nil {
+		return raft.RPCResponse{Error: err}, false
+	}
+	q.translateSnapshot(r)
+	if r.LastLogIndex <= q.snapshots.Newest().Index || q.log.Has(r.LastLogIndex, r.LastLogTerm) { // a response was lost
+		return raft.RPCResponse{Response: &raft.InstallSnapshotResponse{RPCHeader: q.header(), Term: uint64(q.state.Epoch()), Success: true}}, false
 	}
 	installed := make(chan raft.RPCResponse, 1)
 	if err := t.deliver(raft.RPC{Command: r, Reader: data, RespChan: installed}); err != nil {
-		respond(nil, err)
-		return
+		return raft.RPCResponse{Error: err}, false
 	}
 	select {
-	case resp := <-installed:
-		rpc.Respond(resp.Response, resp.Error)
+	case resp = <-installed:
+		return resp, true
 	case <-q.link.life.Done():
+		return raft.RPCResponse{Error: ErrClosed}, true
 	}
 }
 

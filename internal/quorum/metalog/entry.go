@@ -48,14 +48,18 @@ type logEnd struct {
 	epoch  int32 // epoch of the previous batch
 }
 
-// receivedBatch returns the batch in an entry from the leader, or nil if this node must create the batch itself. It
-// rejects a batch that is not the exact continuation of the log. Offset and index disagree only if two voters number
-// their logs differently, and then no entry may be replicated between them.
-func receivedBatch(log *raft.Log, at logEnd) (record.Batch, error) {
-	b := log.Data
+// bytesOf returns the field of an entry that holds its batch.
+func bytesOf(log *raft.Log) []byte {
 	if log.Type == raft.LogConfiguration {
-		b = log.Extensions
+		return log.Extensions
 	}
+	return log.Data
+}
+
+// receivedBatch returns the batch in an entry from the leader, or nil if this node must create the batch itself. It
+// rejects a batch that is not the exact continuation of the log.
+func receivedBatch(log *raft.Log, at logEnd) (record.Batch, error) {
+	b := bytesOf(log)
 	if len(b) == 0 {
 		return nil, nil
 	}
@@ -75,7 +79,7 @@ func receivedBatch(log *raft.Log, at logEnd) (record.Batch, error) {
 	if err == nil && (entry.Term != log.Term || entry.Type != log.Type || !bytes.Equal(entry.Data, log.Data)) {
 		err = fmt.Errorf("entry %d of type %v and term %d has a batch of type %v and epoch %d", log.Index, log.Type, log.Term, entry.Type, entry.Term)
 	}
-	if index := anchorIn(batch); err == nil && index != 0 && uint64(index) != log.Index {
+	if index := anchorIn(batch); err == nil && (index < 0 || index > at.offset+1) {
 		err = fmt.Errorf("%w: entry %d from the leader states the index %d", errNumbering, log.Index, index)
 	}
 	return batch, err

@@ -95,7 +95,7 @@ func TestIndexBefore(t *testing.T) {
 	f(111, 0)
 }
 
-// An anchor may renumber the log once, within the range that its position allows.
+// An anchor renumbers the log, within the range that its position allows.
 func TestAnchor(t *testing.T) {
 	f := func(name string, entries int, index, offset int64, was, anchored bool, first uint64) {
 		t.Helper()
@@ -114,7 +114,7 @@ func TestAnchor(t *testing.T) {
 	f("no anchor, anchored before", 2, 0, 102, true, true, 101)
 	f("as counted", 2, 103, 102, false, true, 101)
 	f("lower", 2, 50, 102, false, true, 48)
-	f("lower, anchored before", 2, 50, 102, true, false, 0)
+	f("lower, anchored before", 2, 50, 102, true, true, 48)
 	f("lowest possible", 2, 3, 102, false, true, 1)
 	f("too low", 2, 2, 102, false, false, 0)
 	f("too low for the first", 0, -1, 100, false, false, 0)
@@ -141,7 +141,7 @@ func TestAnchorOfSnapshot(t *testing.T) {
 	f("as counted", false, 102, 102, 101)
 	f("as counted, anchored", true, 102, 102, 101)
 	f("lower", false, 50, 50, 49)
-	f("lower, anchored", true, 50, 0, 0)
+	f("lower, anchored", true, 50, 102, 101)
 	f("lowest possible", false, 2, 2, 1)
 	f("too low", false, 1, 0, 0)
 

@@ -175,6 +175,9 @@ func (l *Log) loadBatchLocked(s *logSegment, batch record.Batch, skip int64) err
 	if err := checkBatch(batch, logEnd{l.mu.nextOffset, l.lastEpochLocked()}); err != nil {
 		return err
 	}
+	if err := l.anchorLocked(anchorIn(batch), batch.BaseOffset()); err != nil {
+		return err
+	}
 	if err := l.recordControlLocked(batch); err != nil {
 		return err
 	}
@@ -242,7 +245,7 @@ func walkBuffer(b []byte, take func(record.Batch) error) (used, need int, bad er
 	}
 }
 
-// recordControlLocked updates the leader, the voters and the numbering from a control batch.
+// recordControlLocked updates the leader and the voters from a control batch.
 func (l *Log) recordControlLocked(batch record.Batch) error {
 	if !batch.IsControl() {
 		return nil
@@ -254,9 +257,7 @@ func (l *Log) recordControlLocked(batch record.Batch) error {
 	for _, r := range records {
 		switch v := r.value.(type) {
 		case *metadata.LeaderChangeMessage:
-			if err := l.anchorLocked(v.RaftIndex, batch.BaseOffset()); err != nil {
-				return err
-			}
+			l.mu.anchored = v.RaftIndex != 0 // Kafka may have continued a log that has anchors
 			l.mu.leader = leadership{v.LeaderID, batch.LeaderEpoch(), batch.BaseOffset(), nil}
 			for _, voter := range v.Voters {
 				l.mu.leader.voters = append(l.mu.leader.voters, voter.VoterID)
@@ -269,10 +270,11 @@ func (l *Log) recordControlLocked(batch record.Batch) error {
 	return nil
 }
 
-// errNumbering matches errors about two anchors that contradict each other.
+// errNumbering matches errors about an anchor that no voter can have written.
 var errNumbering = errors.New("inconsistent raft indexes in the metadata log")
 
 // anchorLocked applies the raft index that the next entry states for itself. An index of 0 means that it states none.
+// The last anchor wins, so that restarted voters converge on one numbering. It is called only while the log is loaded.
 func (l *Log) anchorLocked(index, offset int64) error {
 	switch next := l.nextIndexLocked(); {
 	case l.mode == mode.Observer:
@@ -280,7 +282,7 @@ func (l *Log) anchorLocked(index, offset int64) error {
 	case index == 0 || uint64(index) == next:
 		l.mu.anchored = l.mu.anchored || index != 0
 		return nil
-	case index < 0 || index > offset+1 || l.mu.anchored || uint64(index) <= next-l.mu.firstIndex:
+	case index < 0 || index > offset+1 || uint64(index) <= next-l.mu.firstIndex:
 		return fmt.Errorf("%w: entry %d at offset %d states the index %d", errNumbering, next, offset, index)
 	}
 	l.renumberLocked(l.mu.firstIndex + uint64(index) - l.nextIndexLocked())
@@ -294,8 +296,8 @@ func (l *Log) renumberLocked(first uint64) {
 	l.mu.firstIndex = first
 }
 
-// anchor aligns the numbering of the log with the snapshot's index, if the snapshot has one, and starts the quorum
-// history at the snapshot. It returns the snapshot with its index and quorum state filled in.
+// anchor aligns the numbering of a log without anchors with the snapshot's index, if the snapshot has one, and starts
+// the quorum history at the snapshot. It returns the snapshot with its index and quorum state filled in.
 func (l *Log) anchor(s snapshot) (snapshot, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -303,17 +305,18 @@ func (l *Log) anchor(s snapshot) (snapshot, error) {
 	if err != nil {
 		return s, err
 	}
+	stated := s.index != 0
 	switch {
-	case s.index == 0 || s.index == index:
+	case !stated || s.index == index || l.mu.anchored:
 		s.index = index
-	case l.mu.anchored || s.index < index-(l.mu.firstIndex-1):
+	case s.index < index-(l.mu.firstIndex-1):
 		return s, fmt.Errorf("%w: the entry that ends at offset %d has index %d, but the snapshot states %d", errNumbering, s.id.endOffset, index, s.index)
 	default:
 		l.renumberLocked(l.mu.firstIndex + s.index - index)
 	}
-	l.mu.snapshot = s.index
+	l.mu.snapshot, l.mu.anchored = s.index, l.mu.anchored || stated && l.mu.leader.offset < 0
 	before := l.mu.kraft.at(s.index)
-	s.kraft.index = s.index
+	s.kraft.index, s.kraft.votersIndex = s.index, min(s.kraft.votersIndex, s.index)
 	if s.kraft.version == nil {
 		s.kraft.version = before.version
 	}

@@ -114,6 +114,10 @@ func (s *snapshotSink) receive() error {
 	}
 	snap := c.snapshot(snapshotID{c.position.endOffset, int32(s.term)})
 	snap.size, snap.received = s.snap.size, true
+	if int64(s.index) == snap.id.endOffset && snap.index > 0 { // the leader's index may be too low for this voter's numbering
+		snap.index = max(snap.index, s.index)
+		snap.kraft.index = snap.index
+	}
 	switch {
 	case snap.index != s.index || uint64(c.epoch) != s.term || int64(snap.index) > snap.id.endOffset:
 		return fmt.Errorf("the snapshot from the leader has index %d, term %d and end offset %d, but the request has index %d and term %d", snap.index, c.epoch, snap.id.endOffset, s.index, s.term)
