@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/history"
 )
 
@@ -20,7 +21,7 @@ var ErrNoHistory = errors.New("it runs Apache Kafka or an earlier gregor release
 func (c *Client) BrokerHistory(ctx context.Context, id int32) (*history.Source, error) {
 	return promptly(ctx, func(ctx context.Context) (*history.Source, error) {
 		req := kmsg.NewPtrDescribeClusterRequest()
-		req.UnknownTags.Set(history.Tag, nil)
+		req.UnknownTags.Set(extension.HistoryTag, nil)
 		resp, err := req.RequestWith(ctx, c.promptBroker(id))
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
@@ -30,7 +31,7 @@ func (c *Client) BrokerHistory(ctx context.Context, id int32) (*history.Source, 
 		}
 		source, err := &history.Source{Received: time.Now()}, ErrNoHistory
 		resp.UnknownTags.Each(func(tag uint32, value []byte) {
-			if tag == history.Tag {
+			if tag == extension.HistoryTag {
 				if err = json.Unmarshal(value, &source.Report); err != nil {
 					err = fmt.Errorf("cannot decode its history: %w", err)
 				}

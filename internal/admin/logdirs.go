@@ -12,11 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-)
 
-// storageProblemsTag is the tagged field of a DescribeLogDirs response in which a gregor broker lists the problems of its
-// disks and replicas. Each line holds one cause and its remedy.
-const storageProblemsTag = 10_000
+	"github.com/gregor-kafka/gregor/internal/extension"
+)
 
 // logDirsTimeout limits the wait for each broker's DescribeLogDirs response.
 const logDirsTimeout = 5 * time.Second
@@ -49,7 +47,7 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 // problemsIn extracts the problems from a response. An Apache Kafka broker reports only offline log directories.
 func problemsIn(resp *kmsg.DescribeLogDirsResponse) (list []string) {
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == storageProblemsTag {
+		if tag == extension.StorageProblemsTag {
 			list = strings.Split(string(value), "\n")
 		}
 	})

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 // A NodeCheck is a question about one node.
@@ -48,9 +50,6 @@ func NodeHealthOf(check NodeCheck, state string, reasons []string) NodeHealth {
 func UnreachableNode(check NodeCheck, why error) NodeHealth {
 	return NodeHealth{Check: check, State: NodeUnreachable, Reasons: []string{strings.ReplaceAll(why.Error(), "\n", "; ")}}
 }
-
-// nodeHealthTag is the tagged field of DescribeCluster in which a gregor node reports its state and its problems.
-const nodeHealthTag = 10_000
 
 // CheckNode checks the broker or controller at the first address, and contacts no other node. A node that does not
 // respond is a result. An error means that the check could not be made, for example because authentication failed.
@@ -99,7 +98,7 @@ func (p nodeProbe) run(ctx context.Context) (NodeHealth, error) {
 	}
 	isBroker := slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Metadata.Int16() })
 	req := kmsg.NewPtrDescribeClusterRequest()
-	if req.UnknownTags.Set(nodeHealthTag, []byte(p.check)); !isBroker {
+	if req.UnknownTags.Set(extension.HealthTag, []byte(p.check)); !isBroker {
 		req.EndpointType = 2 // controllers (KIP-919)
 	}
 	resp, err := req.RequestWith(ctx, p.node)
@@ -111,7 +110,7 @@ func (p nodeProbe) run(ctx context.Context) (NodeHealth, error) {
 	}
 	var reported []string
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == nodeHealthTag {
+		if tag == extension.HealthTag {
 			reported = strings.Split(string(value), "\n")
 		}
 	})

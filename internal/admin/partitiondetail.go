@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/logview"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -200,7 +201,7 @@ func (c *Client) askLeader(ctx context.Context, leader int32, id topic.Partition
 	req := kmsg.NewPtrDescribeProducersRequest()
 	req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: id.Topic, Partitions: []int32{id.Partition}}}
 	query, _ := json.Marshal(q) // a number cannot fail
-	req.UnknownTags.Set(logview.Tag, query)
+	req.UnknownTags.Set(extension.LogViewTag, query)
 	r, err := c.kafka.Broker(int(leader)).RetriableRequest(ctx, req) // franz-go's routing would drop the tag
 	if err != nil {
 		return view, nil, fmt.Errorf("broker %d: %w", leader, err)
@@ -215,7 +216,7 @@ func (c *Client) askLeader(ctx context.Context, leader int32, id topic.Partition
 	}
 	err = ErrNeedsGregor
 	p.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == logview.Tag {
+		if tag == extension.LogViewTag {
 			err = json.Unmarshal(value, &view)
 		}
 	})

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
 )
 
@@ -23,7 +24,7 @@ func (c *Client) RepairStatus(ctx context.Context) (*selfrepair.Status, error) {
 func requestRepairStatus(ctx context.Context, from kmsg.Requestor) (*selfrepair.Status, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
 	req.Topics = []kmsg.ListPartitionReassignmentsRequestTopic{} // no topics; nil would mean all
-	req.UnknownTags.Set(selfrepair.Tag, nil)
+	req.UnknownTags.Set(extension.SelfRepairTag, nil)
 	resp, err := req.RequestWith(ctx, from)
 	if err != nil {
 		return nil, err
@@ -72,7 +73,7 @@ func (c *Client) ResumeRepair(ctx context.Context) (*RepairChange, error) {
 
 func (c *Client) commandRepair(ctx context.Context, command string) (*RepairChange, error) {
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.UnknownTags.Set(selfrepair.Tag, []byte(command))
+	req.UnknownTags.Set(extension.SelfRepairTag, []byte(command))
 	resp, err := req.RequestWith(ctx, c.kafka)
 	if err != nil {
 		return nil, err
@@ -86,7 +87,7 @@ func (c *Client) commandRepair(ctx context.Context, command string) (*RepairChan
 
 // repairResponse decodes the tagged field of a response, unless the response has an error.
 func repairResponse[M any](tags *kmsg.Tags, failure error) (message M, _ error) {
-	text, found := selfrepair.Tagged(tags)
+	text, found := extension.Find(tags, extension.SelfRepairTag)
 	switch {
 	case failure != nil:
 		return message, failure

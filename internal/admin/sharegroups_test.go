@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
-	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -108,7 +108,7 @@ func TestStreamsGroup(t *testing.T) {
 func TestGroupViewNeedsClusterAction(t *testing.T) {
 	withCluster(t, 1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", func(f *fixture) {
 		req := kmsg.NewPtrDescribeClusterRequest()
-		req.UnknownTags.Set(rpc.ExplainTag, []byte("g"))
+		req.UnknownTags.Set(extension.GroupViewTag, []byte("g"))
 		resp, err := req.RequestWith(f.Context(), f.kafka())
 		f.must(err)
 		f.equal([]int{int(resp.ErrorCode), resp.UnknownTags.Len()}, []int{int(kerr.ClusterAuthorizationFailed.Code), 0})

@@ -8,15 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
-
-// storageProblemsTag is the tagged field of a DescribeLogDirs response that carries Deps.StorageProblems, one per line,
-// for `gregor cluster health`. Kafka has no such field, and other clients ignore it.
-const storageProblemsTag = 10_000
 
 // describeLogDirs lists every log directory, including offline ones, with the requested partitions in it. Future
 // replicas of ongoing moves are included. A null topic list requests all partitions.
@@ -37,7 +34,7 @@ func (s *Server) describeLogDirs(_ context.Context, _ *Request, req *kmsg.Descri
 	}
 	if s.StorageProblems != nil {
 		if problems := s.StorageProblems(); len(problems) > 0 {
-			resp.UnknownTags.Set(storageProblemsTag, []byte(strings.Join(problems, "\n")))
+			resp.UnknownTags.Set(extension.StorageProblemsTag, []byte(strings.Join(problems, "\n")))
 		}
 	}
 	return resp, nil

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -23,7 +23,7 @@ func (s *Server) alterPartitionReassignments(ctx context.Context, r *Request, re
 	}
 	ctx, cancel := withTimeout(ctx, req.TimeoutMillis)
 	defer cancel()
-	if command, found := selfrepair.Tagged(&req.UnknownTags); found && s.Repair != nil {
+	if command, found := extension.Find(&req.UnknownTags, extension.SelfRepairTag); found && s.Repair != nil {
 		return resp, s.commandRepair(ctx, req, string(command), resp)
 	}
 	results, err := s.Controller.AlterReassignments(ctx, requested, r.Version < 1 || req.AllowReplicationFactorChange)

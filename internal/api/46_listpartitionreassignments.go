@@ -6,8 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -19,7 +19,7 @@ func (s *Server) listPartitionReassignments(_ context.Context, _ *Request, req *
 		return resp, nil
 	}
 	img := s.Metadata()
-	if _, found := selfrepair.Tagged(&req.UnknownTags); found && s.Repair != nil {
+	if _, found := extension.Find(&req.UnknownTags, extension.SelfRepairTag); found && s.Repair != nil {
 		if err := setRepairTag(&resp.UnknownTags, s.Repair.Status(img)); err != nil {
 			return nil, err
 		}

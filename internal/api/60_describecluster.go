@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -54,22 +55,18 @@ func (s *Server) describeControllers(_ context.Context, r *Request, req *kmsg.De
 	return resp, nil
 }
 
-// healthTag is a tagged field of DescribeCluster for `gregor health`. In a request it names the check, "ready" or "in-sync".
-// In the response it has this node's state, and then one line for each reason why it is not ready. Kafka ignores the field.
-const healthTag = 10_000
-
-// addHealth adds healthTag to the response if the request has it. The reasons name paths and topics, so they need the
+// addHealth adds extension.HealthTag to the response if the request has it. The reasons name paths and topics, so they need the
 // Describe permission on the cluster.
 func (s *Server) addHealth(r *Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
 	req.UnknownTags.Each(func(tag uint32, check []byte) {
-		if tag != healthTag || s.Health == nil {
+		if tag != extension.HealthTag || s.Health == nil {
 			return
 		}
 		state, reasons := s.Health(string(check) == "in-sync")
 		if len(reasons) > 0 && !s.authorizeSilently(r, acl.Describe, acl.Cluster, acl.ClusterName) {
 			reasons = []string{"the reasons are shown only with the Describe permission on the cluster"}
 		}
-		resp.UnknownTags.Set(healthTag, []byte(strings.Join(append([]string{state}, reasons...), "\n")))
+		resp.UnknownTags.Set(extension.HealthTag, []byte(strings.Join(append([]string{state}, reasons...), "\n")))
 	})
 }
 

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/logview"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -36,7 +36,7 @@ func (s *Server) describeProducers(ctx context.Context, r *Request, req *kmsg.De
 	return resp, s.addLogView(ctx, r, req, resp)
 }
 
-// addLogView adds logview.Tag to the response if the request has it. It describes only the first partition, which limits
+// addLogView adds extension.LogViewTag to the response if the request has it. It describes only the first partition, which limits
 // the work for one request. The topics that the client may not read have already been removed from the request.
 // The topic's configs need DescribeConfigs, as they do in every other response.
 func (s *Server) addLogView(ctx context.Context, r *Request, req *kmsg.DescribeProducersRequest, resp *kmsg.DescribeProducersResponse) (err error) {
@@ -45,7 +45,7 @@ func (s *Server) addLogView(ctx context.Context, r *Request, req *kmsg.DescribeP
 	}
 	p := &resp.Topics[0].Partitions[0]
 	req.UnknownTags.Each(func(tag uint32, query []byte) {
-		if tag != logview.Tag || p.ErrorCode != 0 {
+		if tag != extension.LogViewTag || p.ErrorCode != 0 {
 			return
 		}
 		id := topic.Partition{Topic: resp.Topics[0].Topic, Partition: p.Partition}
@@ -55,7 +55,7 @@ func (s *Server) addLogView(ctx context.Context, r *Request, req *kmsg.DescribeP
 			p.ErrorCode, p.ErrorMessage, p.ActiveProducers = kerr.TopicAuthorizationFailed.Code, new(denied.Error()), nil
 			return
 		}
-		p.UnknownTags.Set(tag, view)
+		p.UnknownTags.Set(extension.LogViewTag, view)
 		err = r.Reserve(2 * int64(len(view))) // the value, and its copy in the encoded response
 	})
 	return err

@@ -7,8 +7,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/liveness"
-	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -36,9 +36,9 @@ func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
 	}
 	req.UnknownTags.Each(func(tag uint32, value []byte) {
 		switch tag {
-		case rpc.UnwritableTag:
+		case extension.UnwritableTag:
 			h.Unwritable = true
-		case rpc.ContactsTag:
+		case extension.ContactsTag:
 			h.Contacts = liveness.DecodeContacts(value)
 		}
 	})

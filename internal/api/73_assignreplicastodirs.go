@@ -7,16 +7,16 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // assignReplicasToDirs records the log directory of each of a broker's replicas (KIP-858).
 func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg.AssignReplicasToDirsRequest) (*kmsg.AssignReplicasToDirsResponse, error) {
 	resp := kmsg.NewPtrAssignReplicasToDirsResponse()
-	if report, found := selfrepair.Tagged(&req.UnknownTags); found && s.Repair != nil && len(req.Directories) == 0 {
+	if report, found := extension.Find(&req.UnknownTags, extension.SelfRepairTag); found && s.Repair != nil && len(req.Directories) == 0 {
 		resp.ErrorCode = s.reportDisks(req, report)
-		resp.UnknownTags.Set(selfrepair.Tag, nil)
+		resp.UnknownTags.Set(extension.SelfRepairTag, nil)
 		return resp, nil
 	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))

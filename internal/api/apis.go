@@ -227,7 +227,7 @@ func table() []spec {
 			key: kmsg.DescribeProducers, min: 0, max: 0, handler: decoded((*Server).describeProducers),
 			acl: aclRule{
 				each: permission{acl.Read, acl.Topic}, items: "Topics",
-				inHandler: "DescribeConfigs on a topic, for the configs and the predictions in logview.Tag",
+				inHandler: "DescribeConfigs on a topic, for the configs and the predictions in extension.LogViewTag",
 			},
 		},
 		{

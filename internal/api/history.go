@@ -6,21 +6,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/history"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
-// addHistory adds history.Tag to the response if the request has it. It needs the Describe permission on the cluster.
+// addHistory adds extension.HistoryTag to the response if the request has it. It needs the Describe permission on the cluster.
 func (s *Server) addHistory(r *Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
 	req.UnknownTags.Each(func(tag uint32, _ []byte) {
 		switch {
-		case tag != history.Tag || s.History == nil:
+		case tag != extension.HistoryTag || s.History == nil:
 		case !s.authorizeSilently(r, acl.Describe, acl.Cluster, acl.ClusterName):
 			resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
 		default:
 			report, _ := json.Marshal(s.History()) // its types cannot fail
-			resp.UnknownTags.Set(tag, report)
+			resp.UnknownTags.Set(extension.HistoryTag, report)
 		}
 	})
 }

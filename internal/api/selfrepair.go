@@ -9,10 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
 )
 
-// This file serves the tagged field selfrepair.Tag. Each message needs the permission of the request that carries it.
+// This file serves the tagged field extension.SelfRepairTag. Each message needs the permission of the request that carries it.
 
 // reportDisks stores the disk report in an AssignReplicasToDirs request, and returns the error code.
 func (s *Server) reportDisks(req *kmsg.AssignReplicasToDirsRequest, encoded []byte) int16 {
@@ -40,6 +41,6 @@ func (s *Server) commandRepair(ctx context.Context, req *kmsg.AlterPartitionAssi
 
 func setRepairTag(tags *kmsg.Tags, message any) error {
 	text, err := json.Marshal(message)
-	tags.Set(selfrepair.Tag, text)
+	tags.Set(extension.SelfRepairTag, text)
 	return err
 }

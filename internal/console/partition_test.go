@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/logview"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -35,12 +36,12 @@ func (f *lifetime) fill(count int) {
 	}
 }
 
-// partitionOldConn renames logview.Tag in requests, so that the broker ignores it as Apache Kafka does.
+// partitionOldConn renames extension.LogViewTag in requests, so that the broker ignores it as Apache Kafka does.
 type partitionOldConn struct{ net.Conn }
 
 func (c partitionOldConn) Write(request []byte) (int, error) {
 	if len(request) > 6 && request[5] == byte(kmsg.DescribeProducers) {
-		request = bytes.ReplaceAll(request, []byte{logview.Tag&0x7f | 0x80, logview.Tag >> 7}, []byte{0xff, 0x7f})
+		request = bytes.ReplaceAll(request, []byte{extension.LogViewTag&0x7f | 0x80, extension.LogViewTag >> 7}, []byte{0xff, 0x7f})
 	}
 	return c.Conn.Write(request)
 }
@@ -198,7 +199,7 @@ func TestPartitionTagNeedsRead(t *testing.T) {
 			for _, name := range topics {
 				req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: name, Partitions: []int32{0, 1}})
 			}
-			req.UnknownTags.Set(logview.Tag, []byte(query))
+			req.UnknownTags.Set(extension.LogViewTag, []byte(query))
 			resp, err := req.RequestWith(f.Context(), broker)
 			f.must(err)
 			tags := map[string]string{}
@@ -228,7 +229,7 @@ func TestPartitionTagNeedsRead(t *testing.T) {
 		for _, query := range []string{"{}", `{"offset":0}`} {
 			req := kmsg.NewPtrDescribeProducersRequest()
 			req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-			req.UnknownTags.Set(logview.Tag, []byte(query))
+			req.UnknownTags.Set(extension.LogViewTag, []byte(query))
 			resp, err := req.RequestWith(f.Context(), f.producer.Broker(1))
 			f.must(err)
 			if p := resp.Topics[0].Partitions[0]; p.ErrorCode != kerr.TopicAuthorizationFailed.Code || p.UnknownTags.Len()+resp.UnknownTags.Len() > 0 {
@@ -245,7 +246,7 @@ func (f *lifetime) partitionRawLog() map[string]any {
 	f.Helper()
 	req := kmsg.NewPtrDescribeProducersRequest()
 	req.Topics = []kmsg.DescribeProducersRequestTopic{{Topic: "t", Partitions: []int32{0}}}
-	req.UnknownTags.Set(logview.Tag, []byte("{}"))
+	req.UnknownTags.Set(extension.LogViewTag, []byte("{}"))
 	resp, err := req.RequestWith(f.Context(), f.producer.Broker(1))
 	f.must(err)
 	var view struct{ Log map[string]any }

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -20,9 +21,6 @@ const (
 	minISRKey            = "min.insync.replicas"
 )
 
-// settingPrefix turns a configuration key into the name of the feature that carries its value.
-const settingPrefix = "gregor.setting."
-
 // AnnouncedSettings returns the features that a broker adds to its registration to announce its static configuration. Each
 // supports the levels from 0 to the value of its key and is never finalized, so Kafka's controllers store and ignore it.
 func AnnouncedSettings(value func(key string) int) (features []metadata.BrokerFeature) {
@@ -38,12 +36,12 @@ func AnnouncedTierSettings(replicationFactor, minISR int) []metadata.BrokerFeatu
 }
 
 func announcement(key string, value int) metadata.BrokerFeature {
-	return metadata.BrokerFeature{Name: settingPrefix + key, MaxSupportedVersion: int16(min(value, math.MaxInt16))}
+	return metadata.BrokerFeature{Name: extension.SettingFeaturePrefix + key, MaxSupportedVersion: int16(min(value, math.MaxInt16))}
 }
 
 // announced returns a broker's value of a key, or 0 for a broker that announces none, such as one of Apache Kafka.
 func announced(b *metadata.Broker, key string) int {
-	name := settingPrefix + key
+	name := extension.SettingFeaturePrefix + key
 	if i := slices.IndexFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == name }); i >= 0 {
 		return int(b.Features[i].MaxSupportedVersion)
 	}

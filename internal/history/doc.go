@@ -11,9 +11,5 @@
 //   - Functions take the time as an argument. The package has no timer and does no I/O.
 package history
 
-// Tag is the tagged field of DescribeCluster with which a client requests a Report. It is empty in the request. The request
-// needs the permission Describe on the cluster. Apache Kafka ignores the field.
-const Tag = 10_010
-
 // Unknown is the value of a figure that was not measured.
 const Unknown = -1

@@ -4,6 +4,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -18,14 +19,10 @@ const (
 	missedHeartbeats = 5
 )
 
-// intervalFeature is the feature with which a broker announces its heartbeat interval. It supports the levels from 0 to
-// the interval in milliseconds and is never finalized, so other controllers store and ignore it.
-const intervalFeature = "gregor.heartbeat.interval.ms"
-
 // Announce returns the feature that a broker adds to its registration to allow the verdict Silent. It is part of the
 // registration so that a new active controller knows it without ever having heard from the broker.
 func Announce(interval time.Duration) metadata.BrokerFeature {
-	return metadata.BrokerFeature{Name: intervalFeature, MaxSupportedVersion: int16(min(interval.Milliseconds(), math.MaxInt16))}
+	return metadata.BrokerFeature{Name: extension.HeartbeatIntervalFeature, MaxSupportedVersion: int16(min(interval.Milliseconds(), math.MaxInt16))}
 }
 
 // LimitFor returns how long a broker that has announced a heartbeat interval may be silent.
@@ -36,7 +33,7 @@ func LimitFor(interval time.Duration) time.Duration {
 // silenceLimitOf returns how long a broker may be silent, or 0 if only its session limits that.
 func silenceLimitOf(b *metadata.Broker) time.Duration {
 	for _, f := range b.Features {
-		if f.Name == intervalFeature {
+		if f.Name == extension.HeartbeatIntervalFeature {
 			return LimitFor(time.Duration(f.MaxSupportedVersion) * time.Millisecond)
 		}
 	}

@@ -8,10 +8,6 @@ package logview
 
 import "time"
 
-// Tag is a tagged field of DescribeProducers. In the request it has a Query as JSON. In the response, the first partition
-// has a Response as JSON. Apache Kafka ignores the field.
-const Tag = 10_011
-
 // A Query selects what a leader describes.
 type Query struct {
 	Offset *int64 `json:"offset,omitempty"` // the record to explain; nil to describe the log

@@ -6,19 +6,21 @@ import (
 	"fmt"
 	"io"
 	"net"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 const (
 	// HelloKey is the API key of the request that opens a connection between two voters. It is far above Kafka's keys,
 	// and ApiVersions does not advertise it.
-	HelloKey = 26482
+	HelloKey = extension.HelloKey
 
 	// ClusterKey is the API key with which a new voter requests the cluster id of another voter. The request has no
 	// body, and the response is a string.
-	ClusterKey = 26483
+	ClusterKey = extension.ClusterKey
 	// IdentityKey is the API key that requests a controller's node id and whether it has metadata. The request has no
 	// body, and the response is a string.
-	IdentityKey = 26484
+	IdentityKey = extension.IdentityKey
 )
 
 // A Hello is the handshake that opens a connection between two voters. It names the cluster, the sender, the expected

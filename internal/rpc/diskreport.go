@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
 )
 
@@ -25,13 +26,13 @@ func SendDiskReport(ctx context.Context, active ActiveController, broker int32, 
 		return ErrNoSelfRepair
 	}
 	req := assignmentRequest(broker, brokerEpoch, nil)
-	req.UnknownTags.Set(selfrepair.Tag, report.Encode())
+	req.UnknownTags.Set(extension.SelfRepairTag, report.Encode())
 	received, err := active.Request(ctx, req, 0)
 	if err != nil {
 		return err
 	}
 	resp := received.(*kmsg.AssignReplicasToDirsResponse)
-	if _, understood := selfrepair.Tagged(&resp.UnknownTags); !understood && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.UnsupportedVersion.Code) {
+	if _, understood := extension.Find(&resp.UnknownTags, extension.SelfRepairTag); !understood && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.UnsupportedVersion.Code) {
 		return ErrNoSelfRepair
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
 )
 
@@ -32,7 +33,7 @@ func TestSendDiskReport(t *testing.T) {
 		t.Helper()
 		r := &reportReceiver{api, kmsg.AssignReplicasToDirsResponse{ErrorCode: code}}
 		if tagged {
-			r.resp.UnknownTags.Set(selfrepair.Tag, nil)
+			r.resp.UnknownTags.Set(extension.SelfRepairTag, nil)
 		}
 		if err := SendDiskReport(t.Context(), r, 1, 1, new(selfrepair.Report)); !errors.Is(err, want) {
 			t.Errorf("%+v: got %v, want %v", r, err, want)

@@ -11,13 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/share"
 )
-
-// ExplainTag is a tagged field of DescribeCluster for `gregor explain`. In a request it has a group ID, and in the response a
-// GroupView as JSON. Kafka ignores the field.
-const ExplainTag = 10_001
 
 // A GroupView is what one broker knows about a group.
 type GroupView struct {
@@ -80,7 +77,7 @@ var errNoView = errors.New("it runs Apache Kafka or an earlier release of gregor
 // ExplainGroup returns another broker's view of a group.
 func (p *Peers) ExplainGroup(ctx context.Context, broker int32, id string) (view GroupView, _ error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(ExplainTag, []byte(id))
+	req.UnknownTags.Set(extension.GroupViewTag, []byte(id))
 	r, err := p.Request(ctx, broker, req, 1)
 	if err != nil {
 		return view, err
@@ -91,7 +88,7 @@ func (p *Peers) ExplainGroup(ctx context.Context, broker int32, id string) (view
 	}
 	err = errNoView
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == ExplainTag {
+		if tag == extension.GroupViewTag {
 			err = json.Unmarshal(value, &view)
 		}
 	})

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -90,13 +91,6 @@ func (c *ClusterController) Heartbeat(ctx context.Context, h controller.Heartbea
 	return controller.HeartbeatResponse{CaughtUp: resp.IsCaughtUp, Fenced: resp.IsFenced, Shutdown: resp.ShouldShutdown}, errcode.ToController(resp.ErrorCode, nil)
 }
 
-// UnwritableTag is a tagged field of the BrokerHeartbeat request. Its presence means controller.Heartbeat.Unwritable.
-// Kafka's controllers ignore it.
-const UnwritableTag = 10_000
-
-// ContactsTag is a tagged field of the BrokerHeartbeat request that holds controller.Heartbeat.Contacts.
-const ContactsTag = 10_001
-
 // heartbeatRequest converts a heartbeat to a BrokerHeartbeat request.
 func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	req := kmsg.NewPtrBrokerHeartbeatRequest()
@@ -104,10 +98,10 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	req.WantFence, req.WantShutdown = h.WantFence, h.WantShutdown
 	req.OfflineLogDirs, req.CordonedLogDirs = bytesOf(h.OfflineDirs), bytesOf(h.CordonedDirs)
 	if h.Unwritable {
-		req.UnknownTags.Set(UnwritableTag, []byte{1})
+		req.UnknownTags.Set(extension.UnwritableTag, []byte{1})
 	}
 	if len(h.Contacts) > 0 {
-		req.UnknownTags.Set(ContactsTag, liveness.EncodeContacts(h.Contacts))
+		req.UnknownTags.Set(extension.ContactsTag, liveness.EncodeContacts(h.Contacts))
 	}
 	return req
 }

@@ -12,24 +12,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// Tag is the tagged field that carries a message. A response without it comes from a node that has no self-repair.
-//
-//	request                      in the request      in the response
-//	AssignReplicasToDirs         a Report            nothing
-//	ListPartitionReassignments   nothing             a Status as JSON
-//	AlterPartitionReassignments  Cancel or Resume    the Causes that were cancelled or resumed, as JSON
-const Tag = 10_100
-
-// Tagged returns the value of Tag among the unknown tagged fields of a request or a response.
-func Tagged(tags interface{ Each(func(uint32, []byte)) }) (value []byte, found bool) {
-	tags.Each(func(tag uint32, b []byte) {
-		if tag == Tag {
-			value, found = b, true
-		}
-	})
-	return value, found
-}
-
 // The commands.
 const (
 	Cancel = "cancel"

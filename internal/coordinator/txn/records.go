@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -38,11 +39,7 @@ func AppendPartitions(list []topic.Partition, name string, numbers []int32) []to
 	return list
 }
 
-// tagLastEpoch is the tagged field of TransactionLogValue that holds lastEpoch as an int16. Kafka 4.4 has no such field and ignores
-// it. Kafka numbers its own tags from 0, so they will not reach this one.
-const tagLastEpoch = 10000
-
-// impliedLastEpoch returns the lastEpoch of a record that has no tagLastEpoch. With transaction version 2, every commit
+// impliedLastEpoch returns the lastEpoch of a record that has no extension.LastEpochTag. With transaction version 2, every commit
 // and abort bumps the epoch, so the last epoch is the current one minus 1.
 func (x Transaction) impliedLastEpoch() int16 {
 	if x.version < 2 || x.State == Empty || x.State == Ongoing || x.Producer.Epoch < 0 {
@@ -56,7 +53,7 @@ func (x Transaction) mayBeRetried() bool {
 	return x.State == Empty || x.State == PrepareAbort || x.State == CompleteAbort
 }
 
-// storesLastEpoch reports whether the record needs tagLastEpoch for the next coordinator to recognize a retried InitProducerId
+// storesLastEpoch reports whether the record needs extension.LastEpochTag for the next coordinator to recognize a retried InitProducerId
 // (KAFKA-20357).
 func (x Transaction) storesLastEpoch() bool {
 	return x.mayBeRetried() && x.lastEpoch != x.impliedLastEpoch()
@@ -76,7 +73,7 @@ func (x Transaction) record(level int16, readsTags bool) coordinator.Record {
 		PreviousProducerID: x.previousID, NextProducerID: x.nextID, NextProducerEpoch: -1, ClientTransactionVersion: x.version,
 	}
 	if x.storesLastEpoch() {
-		v.UnknownTags.Set(tagLastEpoch, binary.BigEndian.AppendUint16(nil, uint16(x.lastEpoch)))
+		v.UnknownTags.Set(extension.LastEpochTag, binary.BigEndian.AppendUint16(nil, uint16(x.lastEpoch)))
 	}
 	if readsTags && (x.storesLastEpoch() || x.nextID >= 0 || x.previousID >= 0 && x.Producer.Epoch == 0) {
 		v.Version = 1
@@ -110,7 +107,7 @@ func parse(r coordinator.Record) (Transaction, error) {
 	x.updatedMs, x.previousID, x.nextID, x.version = v.LastUpdateTimestamp, v.PreviousProducerID, v.NextProducerID, v.ClientTransactionVersion
 	x.lastEpoch = x.impliedLastEpoch()
 	v.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == tagLastEpoch && len(value) == 2 && x.mayBeRetried() {
+		if tag == extension.LastEpochTag && len(value) == 2 && x.mayBeRetried() {
 			x.lastEpoch = int16(binary.BigEndian.Uint16(value))
 		}
 	})

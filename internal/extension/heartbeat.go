@@ -1,0 +1,33 @@
+package extension
+
+// What a broker tells the controller in its registration and its heartbeats.
+const (
+	UnwritableTag = 10_000
+	ContactsTag   = 10_001
+
+	HeartbeatIntervalFeature = "gregor.heartbeat.interval.ms"
+	SettingFeaturePrefix     = "gregor.setting." // a configuration key follows
+)
+
+var _ = declare(
+	Entry{
+		Kind: TaggedField, In: "BrokerHeartbeat", Number: UnwritableTag, Permission: clusterAction,
+		Codec:   "request: the byte 1",
+		Purpose: "the broker cannot write to its disks",
+	},
+	Entry{
+		Kind: TaggedField, In: "BrokerHeartbeat", Number: ContactsTag, Permission: clusterAction,
+		Codec:   "request: pairs of a broker ID and an age in milliseconds, int32 each",
+		Purpose: "when the broker last heard from other brokers",
+	},
+	Entry{
+		Kind: Feature, In: "BrokerRegistration", Name: HeartbeatIntervalFeature,
+		Codec:   "the highest level is the interval in milliseconds",
+		Purpose: "allows the controller to fence a silent broker before its session expires",
+	},
+	Entry{
+		Kind: Feature, In: "BrokerRegistration", Name: SettingFeaturePrefix + "KEY",
+		Codec:   "the highest level is the value of the key",
+		Purpose: "the broker's static `min.insync.replicas`, and the replication factor and minimum ISR of each internal topic",
+	},
+)

@@ -1,0 +1,38 @@
+package extension
+
+// The tagged fields with which the command line and the console read a node's state.
+const (
+	HealthTag          = 10_000
+	StorageProblemsTag = 10_000
+	GroupViewTag       = 10_001
+	HistoryTag         = 10_010
+	LogViewTag         = 10_011
+)
+
+var _ = declare(
+	Entry{
+		Kind: TaggedField, In: "DescribeCluster", Number: HealthTag, Permission: "none; the reasons need " + describeCluster,
+		Codec:   "request: `ready` or `in-sync`; response: text, with the state and then one line per reason",
+		Purpose: "a node's state, for `gregor health`",
+	},
+	Entry{
+		Kind: TaggedField, In: "DescribeLogDirs", Number: StorageProblemsTag, Permission: describeCluster,
+		Codec:   "response: text, with one line per problem",
+		Purpose: "the problems of a broker's disks and replicas, for `gregor cluster health`",
+	},
+	Entry{
+		Kind: TaggedField, In: "DescribeCluster", Number: GroupViewTag, Permission: clusterAction,
+		Codec:   "request: a group ID; response: JSON",
+		Purpose: "what one broker knows about a group, for another broker that explains it",
+	},
+	Entry{
+		Kind: TaggedField, In: "DescribeCluster", Number: HistoryTag, Permission: describeCluster,
+		Codec:   "request: empty; response: JSON (`history.Report`)",
+		Purpose: "a broker's last hour of traffic, latency and lag",
+	},
+	Entry{
+		Kind: TaggedField, In: "DescribeProducers", Number: LogViewTag, Permission: "Read on the topic; its configs need DescribeConfigs",
+		Codec:   "request: JSON (`logview.Query`); first partition of the response: JSON (`logview.Response`)",
+		Purpose: "a leader's description of one partition or record",
+	},
+)

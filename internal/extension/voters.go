@@ -1,0 +1,26 @@
+package extension
+
+// The API keys of the requests between voters. They are far above Kafka's keys.
+const (
+	HelloKey    = 26482
+	ClusterKey  = 26483
+	IdentityKey = 26484
+)
+
+var _ = declare(
+	Entry{
+		Kind: PrivateAPI, In: "Hello", Number: HelloKey, Permission: clusterAction,
+		Codec:   "request: binary (`quorum.Hello`); response: a string with the reason for a rejection",
+		Purpose: "opens a Raft connection between two voters",
+	},
+	Entry{
+		Kind: PrivateAPI, In: "Cluster", Number: ClusterKey, Permission: "none",
+		Codec:   "request: empty; response: a string",
+		Purpose: "a voter's cluster ID",
+	},
+	Entry{
+		Kind: PrivateAPI, In: "Identity", Number: IdentityKey, Permission: "none",
+		Codec:   "request: empty; response: a string",
+		Purpose: "a controller's node ID, and whether it has metadata",
+	},
+)
