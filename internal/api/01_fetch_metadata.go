@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -34,6 +35,9 @@ func (s *Server) fetchMetadata(ctx context.Context, r *Request, req *kmsg.FetchR
 		MaxBytes: int(req.MaxBytes), MaxWait: time.Duration(req.MaxWaitMillis) * time.Millisecond,
 	})
 	resp.Topics = []kmsg.FetchResponseTopic{{TopicID: uuid.Metadata, Partitions: []kmsg.FetchResponseTopicPartition{fetchedMetadata(&a, err)}}}
+	if len(a.Ancestry) > 0 {
+		resp.UnknownTags.Set(extension.AncestryTag, a.Ancestry.Encode())
+	}
 	if host, port, ok := quorum.SplitAddress(a.Leader.Address); ok && r.Version >= 16 {
 		resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: a.Leader.ID, Host: host, Port: int32(port)}}
 	}

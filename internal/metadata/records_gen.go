@@ -1640,6 +1640,7 @@ type SnapshotHeaderRecord struct {
 	RaftIndex                 int64
 	EndOffset                 int64
 	VotersIndex               int64
+	Ancestry                  []byte
 }
 
 // NewSnapshotHeaderRecord returns a record with Kafka's defaults.
@@ -1675,6 +1676,11 @@ func (r *SnapshotHeaderRecord) appendTo(b []byte, version int16) []byte {
 		body = appendInt64(body, r.VotersIndex)
 		tags.end(26484, body)
 	}
+	if len(r.Ancestry) > 0 {
+		body := tags.begin()
+		body = appendBytes(body, r.Ancestry)
+		tags.end(26485, body)
+	}
 	return tags.appendTo(b)
 }
 
@@ -1689,6 +1695,8 @@ func (r *SnapshotHeaderRecord) decode(d *decoder, version int16) {
 			r.EndOffset = d.readInt64()
 		case 26484:
 			r.VotersIndex = d.readInt64()
+		case 26485:
+			r.Ancestry = d.readBytes()
 		}
 	}
 }

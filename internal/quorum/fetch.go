@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"io/fs"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
 
 // Errors of Fetch and FetchSnapshot, in addition to ErrNotLeader.
@@ -42,6 +44,7 @@ type FetchResponse struct {
 	Leader        LeaderAndEpoch
 	HighWatermark int64 // -1 if the leader does not know it yet
 	LogStart      int64
+	Ancestry      metalog.Ancestry // from the epoch of FetchRequest.From on; Kafka sends none
 
 	Batches   []byte          // from Kafka, the last batch may be partial, and batches may be above the high watermark
 	Diverging *OffsetAndEpoch // the logs diverge at or before this point
@@ -84,6 +87,7 @@ func (q *Quorum) fetchNow(r *FetchRequest, snapshot OffsetAndEpoch) (a FetchResp
 		return a, nil // the previous leader may have reported a higher high watermark, and Kafka's brokers exit if it decreases
 	}
 	a.HighWatermark = committed.Offset
+	a.Ancestry = q.log.Ancestry().Since(r.From.Epoch)
 	switch {
 	case r.From == snapshot || q.log.HasPrefix(r.From):
 		q.progress.observerAt(r.Replica, r.From.Offset, committed.Offset, q.opts.Now())

@@ -28,6 +28,9 @@ type stateMachine struct {
 	applied  func(index uint64)
 	onBroken func(error)
 
+	// committed is called with the index of each batch before it is published.
+	committed func(index uint64)
+
 	// replayed is the index up to which Read has applied the log. raft delivers those entries again.
 	replayed uint64
 
@@ -45,6 +48,7 @@ func (m *stateMachine) Apply(log *raft.Log) any {
 		m.applied(log.Index)
 		return nil
 	}
+	m.committed(log.Index)
 	m.changed.wake()
 	p := &publication{done: make(chan struct{})}
 	m.enqueue(func() {

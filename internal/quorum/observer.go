@@ -40,8 +40,9 @@ type observer struct {
 	address   string         // target of the next request
 	turn      int            // position in the round robin over Quorum.Addresses
 	applied   OffsetAndEpoch // all earlier batches are committed and queued for the publisher
-	responded bool           // a leader has responded at least once
-	since     time.Time      // time of the last successful fetch or the last warning
+	older     olderLeader
+	responded bool      // a leader has responded at least once
+	since     time.Time // time of the last successful fetch or the last warning
 }
 
 // observe starts the observer. No batch after the snapshot is applied until the leader has reported a high watermark
@@ -114,6 +115,7 @@ func (o *observer) step(ctx context.Context) error {
 	if errors.Is(err, ErrOtherCluster) && !o.responded {
 		q.store.Fail(fmt.Errorf("%s: %w: the log directories of this node belong to cluster %s", address, err, q.opts.ClusterID))
 	}
+	o.checkOlderLeader(a.Leader, address)
 	leader := o.updateLeader(a.Leader)
 	if err == nil && a.Leader.Epoch != r.Epoch {
 		err = fmt.Errorf("the response has epoch %d, but the request had epoch %d", a.Leader.Epoch, r.Epoch)
@@ -171,6 +173,9 @@ func (o *observer) endOfEpoch(epoch int32) OffsetAndEpoch {
 
 // handle acts on a response from the leader.
 func (o *observer) handle(ctx context.Context, r *FetchRequest, a *FetchResponse) error {
+	if err := o.q.log.CheckLeader(a.Ancestry); err != nil {
+		return err
+	}
 	switch {
 	case a.Diverging != nil:
 		return o.truncate(r.From, *a.Diverging)
@@ -200,6 +205,7 @@ func (o *observer) applyTo(highWatermark int64) error {
 		if err := o.q.log.GetLog(index, &entry); err != nil {
 			return err
 		}
+		o.q.recordCommit(index)
 		if entry.Type == raft.LogCommand {
 			o.q.machine.Apply(&entry)
 		}
@@ -210,11 +216,9 @@ func (o *observer) applyTo(highWatermark int64) error {
 // truncate removes the batches that the leader does not have. An earlier leader sent them before they were committed.
 func (o *observer) truncate(end, leaders OffsetAndEpoch) error {
 	to := min(o.endOfEpoch(leaders.Epoch).Offset, leaders.Offset)
-	switch {
-	case to < o.applied.Offset || leaders.Epoch < o.applied.Epoch:
-		o.q.store.Fail(fmt.Errorf("%s: the leader's log diverges from this one at offset %d (epoch %d), below the committed offset %d (epoch %d): the voters have lost metadata",
-			o.q.Inspection().Dir, leaders.Offset, leaders.Epoch, o.applied.Offset, o.applied.Epoch))
-		return o.q.store.Err()
+	switch committed := o.q.log.Committed(); {
+	case to < committed.Offset || leaders.Epoch < committed.Epoch:
+		return o.q.log.Diverge(fmt.Sprintf("the leader's log diverges from it at offset %d (epoch %d)", leaders.Offset, leaders.Epoch))
 	case to >= end.Offset:
 		return fmt.Errorf("the leader reports a divergence at offset %d, but this log ends at offset %d", to, end.Offset)
 	}

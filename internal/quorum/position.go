@@ -7,6 +7,8 @@ import (
 	"slices"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
 
 // A raft index has a meaning only on one voter, because Kafka stores none and each voter counts from the start of its
@@ -16,7 +18,7 @@ import (
 //
 // raft's messages cannot be extended, so a position follows the sender's address in one of their fields.
 //
-//	AppendEntriesRequest.Leader    the entry before the first one in the request
+//	AppendEntriesRequest.Leader    the entry before the first one in the request, followed by the leader's ancestry
 //	AppendEntriesResponse.Addr     where the follower's log may still match, if it lacks that entry
 //	InstallSnapshotRequest.Leader  the end of the snapshot
 //	RequestVoteRequest.Candidate   the end of the candidate's log
@@ -39,10 +41,16 @@ func joinPosition(address []byte, at OffsetAndEpoch) []byte {
 // splitPosition is the inverse of joinPosition. ok is false if the field has no position.
 func splitPosition(field []byte) (address []byte, at OffsetAndEpoch, ok bool) {
 	address, b, _ := bytes.Cut(field, []byte{positionSeparator})
-	if len(b) != positionSize {
+	if len(b) < positionSize {
 		return field, at, false
 	}
 	return address, OffsetAndEpoch{Offset: int64(binary.BigEndian.Uint64(b)), Epoch: int32(binary.BigEndian.Uint32(b[8:]))}, true
+}
+
+// ancestryIn returns the ancestry that follows the position in a field, if any.
+func ancestryIn(field []byte) metalog.Ancestry {
+	_, b, _ := bytes.Cut(field, []byte{positionSeparator})
+	return metalog.DecodeAncestry(b[min(len(b), positionSize):])
 }
 
 // positionOf returns the position of an entry in the log or at the end of the snapshot.
@@ -76,10 +84,10 @@ func (q *Quorum) sendAppend(t *raft.NetworkTransport, target raft.ServerAddress,
 		if err != nil {
 			return err
 		}
-		req.Leader = joinPosition(req.Addr, at)
+		req.Leader = append(joinPosition(req.Addr, at), q.log.Ancestry().Since(at.Epoch).Encode()...)
 	}
 	if err := t.AppendEntries(raft.ServerID(target), target, &req, resp); err != nil {
-		return err
+		return q.stopIfReplaced(target, err)
 	}
 	if _, at, ok := splitPosition(resp.Addr); ok {
 		resp.LastLog = q.resumeAfter(at)

@@ -65,6 +65,7 @@ type Quorum struct {
 	leaderChanges broadcast // see LeaderChanged
 	greetings     broadcast // woken when another voter connects
 
+	commits       chan struct{} // the committed offset has advanced
 	wake          chan struct{} // a snapshot is due
 	snapshotting  chan struct{} // holds a token while a snapshot is taken or installed
 	lastApplied   atomic.Uint64 // index of the last batch that was applied
@@ -110,10 +111,10 @@ func Read(o Options) (*Quorum, error) {
 		opts: o, mode: store.Mode(), disk: disk, store: store, log: store.Log, state: store.State, snapshots: store.Snapshots,
 		proposals: newProposals(), learners: learners{voters: map[Identity]VoterInfo{}},
 		notify: make(chan bool, 8), changing: make(chan struct{}, 1), wake: make(chan struct{}, 1), snapshotting: make(chan struct{}, 1),
-		caughtUp: make(chan struct{}), stop: make(chan struct{}),
+		caughtUp: make(chan struct{}), commits: make(chan struct{}, 1), stop: make(chan struct{}),
 	}
 	q.progress.reset()
-	q.machine = &stateMachine{publisher: newPublisher(), now: o.Now, applied: q.applied, onBroken: func(error) {}}
+	q.machine = &stateMachine{publisher: newPublisher(), now: o.Now, applied: q.applied, committed: q.recordCommit, onBroken: func(error) {}}
 	q.machine.image.Store(img)
 	if !q.mode.Shared() { // the whole log is committed
 		if err := q.replay(); err != nil {
@@ -134,6 +135,9 @@ func (q *Quorum) Start() error {
 	q.started = true
 	q.completing.Go(q.commitProposals)
 	q.completing.Go(q.completeProposals)
+	if q.mode.Clustered() {
+		q.done.Go(q.saveCommits)
+	}
 	switch q.mode {
 	case mode.Standalone:
 		return q.startStandalone()

@@ -35,7 +35,10 @@ func (t *networkTransport) receive() {
 		case <-t.q.link.life.Done():
 			return
 		case rpc := <-t.NetworkTransport.Consumer():
-			err := t.translate(&rpc)
+			err := t.q.screen(rpc.Command)
+			if err == nil {
+				err = t.translate(&rpc)
+			}
 			if err == nil {
 				err = t.route(rpc)
 			}

@@ -13,7 +13,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -75,6 +77,8 @@ func metadataIn(resp *kmsg.FetchResponse) (a quorum.FetchResponse, err error) {
 	p := &resp.Topics[0].Partitions[0]
 	a.HighWatermark, a.LogStart, a.Batches = p.HighWatermark, p.LogStartOffset, p.RecordBatches
 	a.Leader = quorum.LeaderAndEpoch{ID: max(p.CurrentLeader.LeaderID, -1), Epoch: p.CurrentLeader.LeaderEpoch}
+	ancestry, _ := extension.Find(&resp.UnknownTags, extension.AncestryTag)
+	a.Ancestry = metalog.DecodeAncestry(ancestry)
 	for _, b := range resp.Brokers {
 		if b.NodeID == a.Leader.ID {
 			a.Leader.Address = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))

@@ -248,7 +248,7 @@ func present(f *fieldtable.Field) string {
 	switch {
 	case f.Array && isNullable(f):
 		return "r." + f.Name + " != nil"
-	case f.Array:
+	case f.Array, f.Type == "bytes":
 		return "len(r." + f.Name + ") > 0"
 	case isNullable(f) && f.Type == "string":
 		return "r." + f.Name + " != nil"

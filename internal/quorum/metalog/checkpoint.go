@@ -23,6 +23,7 @@ type checkpointData struct {
 	kraftVersion *metadata.KRaftVersionRecord // nil if kraft.version is 0
 	voters       *metadata.VotersRecord
 	position     snapshotPosition
+	ancestry     Ancestry
 	records      []metadata.Record
 }
 
@@ -57,8 +58,8 @@ func writeCheckpoint(w io.Writer, c checkpointData, records iter.Seq[metadata.Re
 // header returns the records of the first batch.
 func (c *checkpointData) header() []controlRecord {
 	header := []controlRecord{{record.ControlSnapshotHeader, &metadata.SnapshotHeaderRecord{
-		LastContainedLogTimestamp: c.timestamp,
-		RaftIndex:                 int64(c.position.index), EndOffset: c.position.endOffset, VotersIndex: int64(c.position.votersIndex),
+		LastContainedLogTimestamp: c.timestamp, Ancestry: c.ancestry.Encode(),
+		RaftIndex: int64(c.position.index), EndOffset: c.position.endOffset, VotersIndex: int64(c.position.votersIndex),
 	}}}
 	if c.kraftVersion != nil {
 		header = append(header, controlRecord{record.ControlKRaftVersion, c.kraftVersion})
@@ -136,6 +137,7 @@ func (c *checkpointData) add(b record.Batch) (done bool, err error) {
 		switch v := r.value.(type) {
 		case *metadata.SnapshotHeaderRecord:
 			c.epoch, c.timestamp = b.LeaderEpoch(), v.LastContainedLogTimestamp
+			c.ancestry = DecodeAncestry(v.Ancestry)
 			c.position = snapshotPosition{endOffset: v.EndOffset, index: uint64(max(v.RaftIndex, 0)), votersIndex: uint64(max(v.VotersIndex, 0))}
 		case *metadata.KRaftVersionRecord:
 			c.kraftVersion = v

@@ -57,6 +57,9 @@ func (s *Snapshots) InstallFetched(end OffsetAndEpoch, b []byte) (*metadata.Imag
 	if err != nil {
 		return nil, err
 	}
+	if err := s.log.checkReplacement(c.snapshot(end.snapshotID())); err != nil {
+		return nil, err
+	}
 	if err := s.log.dropRecordedEnds(end.Offset); err != nil {
 		return nil, err
 	}

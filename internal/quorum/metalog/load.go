@@ -31,6 +31,7 @@ func (s *Store) load() (*metadata.Image, error) {
 		s.State.fillVersion0()
 	}
 	s.mode = s.chooseMode()
+	s.loadCommitted()
 	s.inspection, err = s.inspect()
 	return loaded.image, err
 }
@@ -114,6 +115,7 @@ func (s *Store) loadLog(loaded loadedSnapshot) error {
 		return nil
 	}
 	end := loaded.id.endOffset
+	s.Log.inherited = loaded.ancestry
 	if err := s.Log.load(end, end); err != nil {
 		return err
 	}

@@ -27,6 +27,7 @@ type Log struct {
 	nodeID        int32
 	static        raft.Configuration     // the voters in controller.quorum.voters
 	initialVoters *metadata.VotersRecord // written in the first batch if this node creates that batch; may be nil
+	inherited     Ancestry               // of the snapshot that the log was loaded on
 	ballot        ballot
 	now           func() time.Time
 	logger        *slog.Logger
@@ -63,6 +64,9 @@ type Log struct {
 
 		snapshot uint64 // index of the newest snapshot
 
+		ancestry  Ancestry
+		committed OffsetAndEpoch // see Committed
+
 		// anchored is set once an entry or the snapshot has stated its raft index.
 		anchored bool
 
@@ -98,6 +102,7 @@ type leadership struct {
 	epoch  int32
 	offset int64
 	voters []int32
+	gregor bool // Kafka did not write it
 }
 
 // noEpoch is the epoch of a missing batch.
@@ -275,7 +280,7 @@ func (l *Log) describeSnapshot(index uint64) (s snapshot, timestamp int64, err e
 	if _, err := e.segment.file.ReadAt(header, e.position); err != nil {
 		return s, 0, err
 	}
-	return snapshot{id: snapshotID{e.nextOffset, e.epoch}, index: index, kraft: l.mu.kraft.at(index)}, header.MaxTimestamp(), nil
+	return snapshot{id: snapshotID{e.nextOffset, e.epoch}, index: index, kraft: l.mu.kraft.at(index), ancestry: l.mu.ancestry.before(e.nextOffset)}, header.MaxTimestamp(), nil
 }
 
 // Has reports whether the log has an entry with the given index and term.

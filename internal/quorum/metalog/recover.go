@@ -112,7 +112,7 @@ func (l *Log) finishReplacementLocked() error {
 // first batch gets the highest index that it can have, which is the one it has if every earlier record was a batch of
 // its own.
 func (l *Log) restartLocked() {
-	l.mu.entries, l.mu.epochs, l.mu.anchored = nil, nil, false
+	l.mu.entries, l.mu.epochs, l.mu.ancestry, l.mu.anchored = nil, nil, l.inherited, false
 	l.mu.firstIndex = uint64(l.mu.nextOffset) + 1
 	l.mu.firstBase = l.mu.nextOffset
 	for i := range l.mu.kraft {
@@ -245,8 +245,11 @@ func walkBuffer(b []byte, take func(record.Batch) error) (used, need int, bad er
 	}
 }
 
-// recordControlLocked updates the leader and the voters from a control batch.
+// recordControlLocked updates the leader and the voters from a control batch, and the ancestry from any batch.
 func (l *Log) recordControlLocked(batch record.Batch) error {
+	if len(l.mu.ancestry) > 0 || batch.BaseOffset() == 0 {
+		l.beginEpochLocked(batch)
+	}
 	if !batch.IsControl() {
 		return nil
 	}
@@ -258,7 +261,8 @@ func (l *Log) recordControlLocked(batch record.Batch) error {
 		switch v := r.value.(type) {
 		case *metadata.LeaderChangeMessage:
 			l.mu.anchored = v.RaftIndex != 0 // Kafka may have continued a log that has anchors
-			l.mu.leader = leadership{v.LeaderID, batch.LeaderEpoch(), batch.BaseOffset(), nil}
+			l.mu.leader = leadership{v.LeaderID, batch.LeaderEpoch(), batch.BaseOffset(), nil, v.RaftIndex != 0}
+			l.beginEpochLocked(batch)
 			for _, voter := range v.Voters {
 				l.mu.leader.voters = append(l.mu.leader.voters, voter.VoterID)
 			}

@@ -55,7 +55,7 @@ func (s *snapshotSink) describe() (c checkpointData, err error) {
 		return c, fmt.Errorf("snapshot at index %d has term %d, but its last batch has epoch %d", s.index, s.term, s.snap.id.epoch)
 	}
 	c.epoch = s.snap.id.epoch // the last batch may be a barrier, which the image does not reflect
-	c.kraftVersion, c.voters = s.snap.kraft.version, s.snap.kraft.voters
+	c.kraftVersion, c.voters, c.ancestry = s.snap.kraft.version, s.snap.kraft.voters, s.snap.ancestry
 	if s.store.log.mode != mode.Observer {
 		c.position = s.snap.position()
 	}
@@ -127,12 +127,12 @@ func (s *snapshotSink) receive() error {
 		return fmt.Errorf("the snapshot from the leader ends at index %d, which this node already has", s.index)
 	}
 	s.snap = snap
-	return nil
+	return s.store.log.checkReplacement(snap)
 }
 
 // snapshot returns the position and quorum state that a checkpoint's header states.
 func (c *checkpointData) snapshot(id snapshotID) snapshot {
-	return snapshot{id: id, index: c.position.index, kraft: kraftState{
+	return snapshot{id: id, index: c.position.index, ancestry: c.ancestry, kraft: kraftState{
 		index: c.position.index, version: c.kraftVersion, voters: c.voters, votersIndex: c.position.votersIndex, votersOffset: -1,
 	}}
 }

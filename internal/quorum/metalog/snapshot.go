@@ -22,10 +22,11 @@ import (
 
 // A snapshot describes a checkpoint file and its position among raft's entries.
 type snapshot struct {
-	id    snapshotID
-	index uint64
-	size  int64
-	kraft kraftState // the quorum state at its end
+	id       snapshotID
+	index    uint64
+	size     int64
+	kraft    kraftState // the quorum state at its end
+	ancestry Ancestry
 
 	// received is set for a snapshot from the leader that has yet to replace the log.
 	received bool

@@ -79,7 +79,8 @@ func (l *Log) removeSegment(base int64) error {
 	return nil
 }
 
-// truncate keeps the first n entries. It first updates the files that record a higher end offset.
+// truncate keeps the first n entries. It drops only uncommitted ones, and first updates the files that record a higher
+// end offset.
 func (l *Log) truncate(n int) error {
 	l.mu.Lock()
 	e, end := l.mu.entries[n], l.mu.firstBase
@@ -87,6 +88,9 @@ func (l *Log) truncate(n int) error {
 		end = l.mu.entries[n-1].nextOffset
 	}
 	l.mu.Unlock()
+	if end < l.Committed().Offset {
+		return l.Diverge(fmt.Sprintf("the leader's log diverges from it at offset %d", end))
+	}
 	if err := l.dropRecordedEnds(end); err != nil {
 		return err
 	}
@@ -109,6 +113,7 @@ func (l *Log) dropTail(n int, end int64) []*logSegment {
 		l.newBytes.Add(-int64(gone.size))
 	}
 	l.mu.entries, l.mu.nextOffset = l.mu.entries[:n], end
+	l.mu.ancestry = l.mu.ancestry.before(end)
 	l.mu.kraft.truncate(l.nextIndexLocked())
 	if l.mu.leader.offset >= end {
 		l.mu.leader = noLeader
@@ -156,7 +161,7 @@ func (l *Log) dropRecordedEnds(end int64) error {
 func (l *Log) restart(s snapshot) error {
 	defer l.lockFiles()()
 	l.mu.Lock()
-	l.mu.replacedUpTo = l.lastIndexLocked()
+	l.mu.replacedUpTo = max(l.mu.replacedUpTo, l.lastIndexLocked())
 	replaced := l.detachLocked(0)
 	l.newBytes.Store(0)
 	l.beginLocked(s)
@@ -177,5 +182,6 @@ func (l *Log) beginLocked(s snapshot) {
 		l.mu.firstIndex, l.mu.anchored = s.index+1, true
 	}
 	l.mu.snapshot = s.index
+	l.mu.ancestry, l.mu.committed = s.ancestry, s.id.end()
 	l.mu.kraft, l.mu.leader = kraftHistory{s.kraft}, noLeader
 }

@@ -1,0 +1,35 @@
+package extension
+
+// What nodes exchange to detect that the quorum has lost metadata, and to rebuild it.
+const (
+	AncestryTag         = 10_400
+	SnapshotAncestryTag = 26485
+
+	RecoverKey     = 26500
+	RecoverNodeKey = 26501
+)
+
+const ancestryCodec = "for each epoch: the epoch (int32), its start offset (int64) and the checksum of its first batch (uint32)"
+
+var _ = declare(
+	Entry{
+		Kind: TaggedField, In: "Fetch", Number: AncestryTag, Permission: clusterAction,
+		Codec:   "response for the metadata log, " + ancestryCodec,
+		Purpose: "shows a broker whether the leader has the broker's committed metadata",
+	},
+	Entry{
+		Kind: StoredTag, In: "SnapshotHeaderRecord", Number: SnapshotAncestryTag,
+		Codec:   ancestryCodec,
+		Purpose: "shows which metadata logs a snapshot continues",
+	},
+	Entry{
+		Kind: PrivateAPI, In: "Recover", Number: RecoverKey, Permission: alterCluster,
+		Codec:   "request: JSON (`rebuild.Request`); response: JSON (`rebuild.Plan`)",
+		Purpose: "`gregor cluster recover`",
+	},
+	Entry{
+		Kind: PrivateAPI, In: "RecoverNode", Number: RecoverNodeKey, Permission: clusterAction,
+		Codec:   "JSON (`rebuilder.Report`, `rebuilder.Order`)",
+		Purpose: "describes, copies or replaces one node's metadata log during a recovery",
+	},
+)

@@ -1,0 +1,142 @@
+package quorum
+
+import (
+	"errors"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+)
+
+// This file keeps a node from following a leader that lacks committed metadata (docs/decisions/0041).
+
+// errReplacedQuorum is the response to a voter from before a recovery. raft's transport carries only the text, which
+// therefore must not change. Unlike a rejection by raft, it does not tell that voter the current epoch.
+var errReplacedQuorum = errors.New("a recovery has replaced the quorum that the sender belongs to")
+
+// commitSyncDelay is how long the stored committed offset may stay unsynced.
+const commitSyncDelay = time.Second
+
+// recordCommit records that the entry at index is committed. It does not wait for the disk.
+func (q *Quorum) recordCommit(index uint64) {
+	q.log.Commit(index)
+	select {
+	case q.commits <- struct{}{}:
+	default:
+	}
+}
+
+// saveCommits stores the committed offset after each commit, until Close.
+func (q *Quorum) saveCommits() {
+	var syncDue <-chan time.Time
+	var err error
+	save := func(sync bool) {
+		failedBefore := err != nil
+		err = q.store.SaveCommitted(sync)
+		if err != nil && !failedBefore {
+			q.opts.Logger.Warn("cannot store the committed offset of the metadata log", "err", err)
+		}
+	}
+	for {
+		select {
+		case <-q.commits:
+			save(false)
+			if syncDue == nil {
+				syncDue = time.After(commitSyncDelay)
+			}
+		case <-syncDue:
+			save(true)
+			syncDue = nil
+		case <-q.stop:
+			if syncDue != nil || len(q.commits) > 0 {
+				save(true)
+			}
+			return
+		}
+	}
+}
+
+// recoveredAt returns the epoch of the last recovery in this node's log, or 0.
+func (q *Quorum) recoveredAt() int32 {
+	epoch := metadata.RecoveryEpoch(q.log.Committed().Epoch) - metadata.RecoveryEpoch(0)
+	if q.log.Ancestry().Point(OffsetAndEpoch{Epoch: epoch}).Stamp == 0 { // failed elections have raised the epoch
+		return 0
+	}
+	return epoch
+}
+
+// screen returns an error for a request of another voter that must not reach raft.
+func (q *Quorum) screen(request any) error {
+	if err := q.store.Err(); errors.Is(err, metalog.ErrDiverged) {
+		return err
+	}
+	var epoch uint64
+	switch r := request.(type) {
+	case *raft.AppendEntriesRequest:
+		return q.screenLeader(r)
+	case *raft.InstallSnapshotRequest:
+		epoch = r.LastLogTerm
+	case *raft.RequestVoteRequest:
+		epoch = r.LastLogTerm
+	case *raft.RequestPreVoteRequest:
+		epoch = r.LastLogTerm
+	default:
+		return nil
+	}
+	if epoch < uint64(q.recoveredAt()) {
+		return errReplacedQuorum
+	}
+	return nil
+}
+
+func (q *Quorum) screenLeader(r *raft.AppendEntriesRequest) error {
+	ancestry, recovered := ancestryIn(r.Leader), q.recoveredAt()
+	skipsRecovery := len(ancestry) > 0 && ancestry.Since(recovered)[0].Epoch < recovered && r.Term < uint64(metadata.RecoveryEpoch(recovered))
+	switch {
+	case r.Term < uint64(recovered), skipsRecovery:
+		return errReplacedQuorum
+	case r.Term < uint64(q.state.Epoch()):
+		return nil // a deposed leader may lack committed entries, and raft rejects it
+	}
+	return q.log.CheckLeader(ancestry)
+}
+
+// stopIfReplaced stops this leader if the error of its request shows that the cluster has continued without it.
+func (q *Quorum) stopIfReplaced(voter raft.ServerAddress, err error) error {
+	if err != nil && err.Error() == errReplacedQuorum.Error() {
+		return q.log.Diverge("a recovery has replaced this node's quorum, according to node " + string(voter))
+	}
+	return err
+}
+
+// An olderLeader is a leader that has kept responding to an observer in an epoch below the one that the observer knows.
+type olderLeader struct {
+	id, epoch int32
+	since     time.Time
+}
+
+// checkOlderLeader handles a response that names the leader l. A deposed leader steps down within the fetch timeout, so
+// one that stays for much longer has a majority, and the voters have forgotten the observer's epoch. The observer then
+// stops, or returns to that leader's epoch, in which the next fetch compares the logs.
+func (o *observer) checkOlderLeader(l LeaderAndEpoch, from string) {
+	q, now := o.q, time.Now()
+	located, _, _ := q.locate(l.ID)
+	switch {
+	case l.ID == metalog.NoNode || l.Epoch < max(1, q.recoveredAt()):
+	case l.Epoch >= o.leader.Load().Epoch:
+		o.older = olderLeader{}
+	case from != l.Address && from != located: // a follower may be out of date
+	case l.ID != o.older.id || l.Epoch != o.older.epoch:
+		o.older = olderLeader{l.ID, l.Epoch, now}
+	case now.Sub(o.older.since) < max(warnInterval, 5*q.opts.peers.FetchTimeout):
+	case l.Epoch < o.endOfEpoch(o.leader.Load().Epoch).Epoch:
+		_ = q.log.Diverge("the leader at " + from + " is in an earlier epoch") // the caller checks the store
+	default:
+		o.leader.Store(&LeaderAndEpoch{ID: metalog.NoNode, Epoch: l.Epoch})
+	}
+}
+
+// Halt makes this node store no further metadata. Options.OnFailure then receives the reason.
+func (q *Quorum) Halt(reason error) { q.store.Fail(reason) }

@@ -1,0 +1,110 @@
+package metalog
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/mode"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// CommittedFile holds the newest Point that this node has known to be committed, encoded like an entry of an Ancestry and
+// followed by a CRC-32. It is a lower limit, so a missing or torn file only weakens the checks.
+const CommittedFile = "gregor-committed"
+
+// ErrDiverged matches the error of a node that has committed metadata which the quorum's leader lacks.
+var ErrDiverged = errors.New("the voters have lost metadata")
+
+// Commit records that the entry at index is committed.
+func (l *Log) Commit(index uint64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if e := l.entryLocked(index); e != nil && l.mu.committed.Before(e.end()) {
+		l.mu.committed = e.end()
+	}
+}
+
+// Committed returns the end of the batches that are known to be committed. The log never drops them for a leader that
+// lacks them.
+func (l *Log) Committed() Point {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.ancestry.Point(l.mu.committed)
+}
+
+// Diverge fails the store with ErrDiverged, and returns that error.
+func (l *Log) Diverge(why string) error {
+	c := l.Committed()
+	err := fmt.Errorf("%s: %w: this node has committed metadata up to offset %d (epoch %d), but %s", l.dir, ErrDiverged, c.Offset, c.Epoch, why)
+	l.fail.set(err)
+	return err
+}
+
+// CheckLeader calls Diverge if the ancestry of the current leader shows that it lacks committed batches of this log.
+func (l *Log) CheckLeader(leaders Ancestry) error {
+	own := l.Ancestry()
+	for _, s := range leaders {
+		if stamp := own.Point(OffsetAndEpoch{Epoch: s.Epoch}).Stamp; stamp != 0 && stamp != s.Stamp {
+			return l.Diverge(fmt.Sprintf("the voters have used epoch %d a second time", s.Epoch))
+		}
+	}
+	if leaders.Excludes(l.Committed()) {
+		return l.Diverge("the leader's log lacks part of it")
+	}
+	return nil
+}
+
+// checkReplacement calls Diverge if a snapshot from the leader lacks committed batches of this log.
+func (l *Log) checkReplacement(s snapshot) error {
+	if c := l.Committed(); s.id.endOffset < c.Offset || s.id.epoch < c.Epoch || s.ancestry.Excludes(c) {
+		return l.Diverge(fmt.Sprintf("the leader would replace it with the snapshot %v", s.id))
+	}
+	return nil
+}
+
+// loadCommitted determines how much of the loaded log is committed.
+func (s *Store) loadCommitted() {
+	l, committed := s.Log, s.Snapshots.Newest().End
+	stored, leader := s.readCommitted(), l.leadership()
+	end := l.EndOfEpoch(stored.Epoch, committed)
+	switch {
+	// gregor's leaders send only committed batches to a node without a vote.
+	case !s.mode.Shared() && !s.opts.TakeOver, s.mode == mode.Observer && leader.gregor && !slices.Contains(leader.voters, l.nodeID):
+		committed = l.EndOfEpoch(math.MaxInt32, committed)
+	case committed.Before(stored.OffsetAndEpoch) && end.Epoch == stored.Epoch && !l.Ancestry().Excludes(stored):
+		committed = OffsetAndEpoch{min(end.Offset, stored.Offset), end.Epoch}
+	}
+	l.mu.committed = committed
+}
+
+// readCommitted returns the content of CommittedFile, or zero.
+func (s *Store) readCommitted() Point {
+	b, err := vfs.ReadFile(s.opts.FS, filepath.Join(s.dir, CommittedFile), 1<<10)
+	if err != nil || len(b) != epochStartSize+crc32.Size || crc32.ChecksumIEEE(b[:epochStartSize]) != binary.BigEndian.Uint32(b[epochStartSize:]) {
+		return Point{}
+	}
+	e := DecodeAncestry(b[:epochStartSize])[0]
+	return Point{OffsetAndEpoch{e.Offset, e.Epoch}, e.Stamp}
+}
+
+// SaveCommitted overwrites CommittedFile in place, which needs no free space. Without sync, the content survives the
+// end of the process but not a power loss. It must not be called concurrently with itself.
+func (s *Store) SaveCommitted(sync bool) error {
+	c := s.Log.Committed()
+	b := Ancestry{{c.Epoch, c.Offset, c.Stamp}}.Encode()
+	file, err := s.opts.FS.OpenFile(filepath.Join(s.dir, CommittedFile), os.O_RDWR|os.O_CREATE, 0o644)
+	if err != nil {
+		return err
+	}
+	_, err = file.WriteAt(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)), 0)
+	if err == nil && sync {
+		err = errors.Join(file.Sync(), s.opts.FS.SyncDir(s.dir))
+	}
+	return errors.Join(err, file.Close())
+}

@@ -1,0 +1,187 @@
+package metalog
+
+import (
+	"bytes"
+	"errors"
+	"hash/crc32"
+	"iter"
+	"math"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// An Extent says which batches one node's metadata log has.
+type Extent struct {
+	End       OffsetAndEpoch `json:"end"`
+	Committed Point          `json:"committed"`
+	Ancestry  Ancestry       `json:"ancestry"`
+}
+
+// Includes reports whether this log has the committed batches of another, as far as the ancestry shows.
+func (e *Extent) Includes(other *Extent) bool {
+	c := other.Committed
+	return c.Offset <= e.End.Offset && c.Epoch <= e.End.Epoch && !e.Ancestry.Excludes(c)
+}
+
+// A Copy is the content of one node's metadata log, for the recovery of a quorum.
+type Copy struct {
+	Extent
+	Image  *metadata.Image // after the last batch, because the lost voters may have committed it
+	Voters []VoterInfo     // nil if the voters are static
+
+	// Only ReadCopy sets these fields.
+	Epoch      int32 // the newest epoch that the node has heard of
+	Inspection Inspection
+}
+
+// ReadCopy reads a metadata log and changes no file. It can fail if a running node removes a file meanwhile.
+func ReadCopy(o Options) (*Copy, error) {
+	s, img, err := Open(o)
+	if err != nil {
+		return nil, err
+	}
+	var transactions metadata.Transactions
+	err = s.Log.Replay(func(_ uint64, batch record.Batch) error {
+		records, err := DecodeBatch(batch)
+		if err == nil {
+			records, err = transactions.Next(records)
+		}
+		if err == nil {
+			img, _, err = img.Apply(records, batch.LastOffset(), batch.LeaderEpoch())
+		}
+		return err
+	})
+	c := &Copy{
+		Extent: Extent{s.Log.EndOfEpoch(math.MaxInt32, s.Snapshots.Newest().End), s.Log.Committed(), s.Log.Ancestry()},
+		Image:  img, Voters: voterInfos(s.Log.Voters()), Epoch: s.State.Epoch(), Inspection: s.inspection,
+	}
+	return c, errors.Join(err, s.Close())
+}
+
+func voterInfos(r *metadata.VotersRecord) (list []VoterInfo) {
+	if r == nil {
+		return nil
+	}
+	for _, v := range r.Voters {
+		list = append(list, VoterInfo{Identity{v.VoterID, v.VoterDirectoryID}, v.Endpoints})
+	}
+	return list
+}
+
+// Encode returns the copy as a snapshot. now is its timestamp, in ms.
+func (c *Copy) Encode(now int64) ([]byte, error) { return c.encode(c.Image.Records(), now) }
+
+// Continue returns a snapshot that continues this log with other records and voters. end must be in a new epoch. The
+// offsets up to end are skipped.
+func (c *Copy) Continue(end OffsetAndEpoch, records iter.Seq[metadata.Record], voters []VoterInfo, now int64) ([]byte, error) {
+	next := *c
+	next.End, next.Voters = end, voters
+	next.Ancestry = c.Ancestry.with(EpochStart{end.Epoch, c.End.Offset, crc32.ChecksumIEEE(strconv.AppendInt(nil, now, 10))})
+	return next.encode(records, now)
+}
+
+func (c *Copy) encode(records iter.Seq[metadata.Record], now int64) ([]byte, error) {
+	// No raft index is above its offset, so this one is above those of all logs that the snapshot replaces.
+	data := checkpointData{timestamp: now, ancestry: c.Ancestry, position: snapshotPosition{endOffset: c.End.Offset, index: uint64(c.End.Offset)}}
+	if c.Voters != nil {
+		data.kraftVersion, data.voters = &metadata.KRaftVersionRecord{KRaftVersion: 1}, votersRecord(c.Voters)
+	}
+	var b bytes.Buffer
+	err := writeCheckpoint(&b, data, records, c.Image.Feature(metadata.MetadataVersion), c.End.Epoch, now)
+	return b.Bytes(), err
+}
+
+// DecodeCopy reads the result of Encode or Continue.
+func DecodeCopy(b []byte, clusterID string) (*Copy, error) {
+	data, err := readCheckpoint(b)
+	if err != nil {
+		return nil, err
+	}
+	end := OffsetAndEpoch{data.position.endOffset, data.epoch}
+	if end.Offset <= 0 || data.position.index != uint64(end.Offset) {
+		return nil, errors.New("the snapshot does not state its end offset")
+	}
+	img, err := data.image(clusterID, end.snapshotID())
+	return &Copy{Extent: Extent{end, data.ancestry.Point(end), data.ancestry}, Image: img, Voters: voterInfos(data.voters)}, err
+}
+
+// Replace makes the result of Continue replace a closed metadata log. If the snapshot lacks anything that the log may
+// have committed, the log is set aside. With a nil snapshot it is set aside too, so that the node fetches the leader's.
+// After an error or a crash, the caller must repeat the call before it opens the log.
+func Replace(o Options, snapshot []byte) error {
+	old, readErr := ReadCopy(o)
+	if snapshot == nil {
+		return setAside(o, old)
+	}
+	next, err := DecodeCopy(snapshot, o.ClusterID)
+	if err != nil {
+		return err
+	}
+	reason := discard.Redundant
+	if readErr != nil || !next.Includes(&old.Extent) || old.Inspection.Torn > 0 && len(old.Inspection.EndOffsets) > 0 {
+		reason = discard.Diverged
+	}
+	if reason.SetsAside() {
+		if err := setAside(o, old); err != nil {
+			return err
+		}
+	}
+	return writeReceived(o, next.End, snapshot)
+}
+
+// setAside renames the directory of the metadata log, unless it has no metadata. c is nil if it cannot be read.
+func setAside(o Options, c *Copy) error {
+	dir, found := Dir(o.FS, o.Dir)
+	if !found {
+		return nil
+	}
+	note := discard.Note{Topic: topic.ClusterMetadata, Reason: discard.Diverged, Time: o.Now(), Detail: "an operator continued the cluster without part of this metadata log"}
+	if c != nil {
+		note.End = c.End.Offset
+	}
+	path, err := discard.Rename(o.FS, dir, note)
+	if err == nil {
+		o.Logger.Warn("set aside this node's metadata log, because the cluster continues without part of it", "dir", path)
+	}
+	return err
+}
+
+// writeReceived stores a snapshot that the next Prepare installs. It removes quorum-state, if that names other
+// voters, and any other received snapshot.
+func writeReceived(o Options, end OffsetAndEpoch, snapshot []byte) error {
+	dir, name := logDir(o.Dir), end.String()+checkpoint.SnapshotSuffix+checkpoint.ReceivedSuffix
+	if err := errors.Join(vfs.MkdirAll(o.FS, dir, 0o755), o.FS.SyncDir(o.Dir)); err != nil {
+		return err
+	}
+	if err := vfs.WriteFileAtomic(privateFS{o.FS}, filepath.Join(dir, name), snapshot); err != nil {
+		return err
+	}
+	list, err := o.FS.ReadDir(dir)
+	for _, e := range list {
+		if e.Name() == checkpoint.QuorumState && !votedAlone(o) || e.Name() != name && strings.HasSuffix(e.Name(), checkpoint.ReceivedSuffix) {
+			err = errors.Join(err, o.FS.Remove(filepath.Join(dir, e.Name())))
+		}
+	}
+	return errors.Join(err, o.FS.SyncDir(dir))
+}
+
+// votedAlone reports whether quorum-state names this node as the only voter, which keepOnlyVoter relies on.
+func votedAlone(o Options) bool {
+	b, readErr := vfs.ReadFile(o.FS, filepath.Join(logDir(o.Dir), checkpoint.QuorumState), 1<<20)
+	state, err := parseQuorumState(b)
+	return readErr == nil && err == nil && slices.Equal(state.voters(), []int32{o.NodeID})
+}
+
+// WritePrivate atomically writes a file that contains metadata records, and that only its owner may read.
+func WritePrivate(fsys vfs.FS, path string, data []byte) error {
+	return vfs.WriteFileAtomic(privateFS{fsys}, path, data)
+}
