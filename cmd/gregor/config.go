@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/envconfig"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 func configCommand() *cobra.Command {
@@ -59,6 +60,7 @@ intended effect. An info line needs no action.`,
 			return err
 		}
 		broker.Check(c.Broker, c.Report)
+		broker.CheckDirs(vfs.OS, c.Broker, c.Report)
 		result := newConfigCheck(append(args, "environment")[0], c.Report)
 		if readEnv {
 			result.Settings, result.ClusterID = c.Report.Origins(), c.ClusterID

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -18,8 +19,8 @@ import (
 )
 
 // inMemory starts a broker on an in-memory file system.
-func inMemory(ctx context.Context, fsys vfs.FS, dirs string) (*Broker, error) {
-	c, _, err := config.Parse(nil, "", append([]string{"log.dirs=" + dirs, "listeners=PLAINTEXT://127.0.0.1:0"}, asFound...))
+func inMemory(ctx context.Context, fsys vfs.FS, dirs string, set ...string) (*Broker, error) {
+	c, _, err := config.Parse(nil, "", slices.Concat([]string{"log.dirs=" + dirs, "listeners=PLAINTEXT://127.0.0.1:0"}, asFound, set))
 	if err != nil {
 		return nil, err
 	}
@@ -57,7 +58,7 @@ func TestStartupAfterCrash(t *testing.T) {
 	if testing.Short() {
 		points = 10
 	}
-	f := func(name, dirs string, fill func(fsys *vfs.Mem)) {
+	f := func(name, dirs string, fill func(fsys *vfs.Mem), set ...string) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			for point := range points {
@@ -65,7 +66,7 @@ func TestStartupAfterCrash(t *testing.T) {
 				fsys := vfs.NewMem()
 				fill(fsys)
 				crashed := crashAfter(fsys, rng, point)
-				if b, err := inMemory(t.Context(), fsys, dirs); err == nil {
+				if b, err := inMemory(t.Context(), fsys, dirs, set...); err == nil {
 					churn(b, func() bool { return crashed() != nil })
 					_ = b.Close(context.Background())
 				}
@@ -74,6 +75,9 @@ func TestStartupAfterCrash(t *testing.T) {
 					left = fsys.CrashClone(rng)
 				}
 				b, err := inMemory(t.Context(), left, dirs)
+				if err != nil && strings.Contains(err.Error(), "ZooKeeper mode") { // the directory was not converted yet
+					b, err = inMemory(t.Context(), left, dirs, set...)
+				}
 				if err != nil {
 					t.Fatalf("crash after %d changes: %v (rejected: %v)", point, err, errors.Is(err, ownership.ErrRejected))
 				}
@@ -95,7 +99,7 @@ func TestStartupAfterCrash(t *testing.T) {
 				}
 				return len(parts) < 3 && !strings.HasSuffix(name, "/") || len(parts) == 3 && few[parts[1]]
 			})
-		})
+		}, "gregor.accept.metadata.loss=true")
 	}
 }
 

@@ -44,6 +44,7 @@ type member struct {
 	cluster atomic.Pointer[string]     // the cluster ID; "" if the node is new, nil until that is known
 	serving atomic.Pointer[api.Server] // handles the controller listeners; nil until the quorum has started
 
+	kafka       kafkaVoters
 	registrar   *controllerRegistrar // nil unless the node is a controller
 	hasMetadata func() bool          // reports whether the metadata log has records
 	alone       bool                 // controller.Registration.Standalone
@@ -160,8 +161,12 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 		return nil
 	}
 	m.hasMetadata = func() bool { return metalog.HasMetadata(b.fs, metadataDir(c)) }
-	if err := b.serveControllers(ctx, c); err != nil || len(m.voters) > 0 || m.hasMetadata() {
+	if err := b.serveControllers(ctx, c); err != nil {
 		return err
+	}
+	b.watchForKafkaVoters()
+	if len(m.voters) > 0 || m.hasMetadata() {
+		return nil
 	}
 	m.voters, err = b.bootstrapper().Discover(ctx, m.bootstrap)
 	return err

@@ -108,6 +108,7 @@ func (b *Broker) ownershipInputs(c *config.Broker, found logdir.Inspection, q *q
 	}
 	var err error
 	e.Removed, err = q.RemovedTopics(ownership.UnknownTopics(e.Image, found.Dirs))
+	_, e.Votes = q.VoterInfo(found.NodeID)
 	e.Trimmed = q.Trimmed() // last, because the log may be trimmed at any moment
 	return e, err
 }

@@ -366,12 +366,16 @@ func TestDeletedTopicComesBack(t *testing.T) {
 	}
 }
 
-// A broker starts twice on the directories of ZooKeeper-mode brokers, and renames nothing in them.
+// The directories of ZooKeeper-mode brokers are converted only with permission. They open from then on, and nothing in
+// them is renamed.
 func TestZooKeeperDirectories(t *testing.T) {
 	for _, set := range []string{"kafka-1.1.1-mixed", "kafka-0.8.2.2", "kafka-0.10.2.2"} {
 		dir := unpack(t, set, "data")
-		for range 2 {
-			if err := tryStart(t, dir); err != nil {
+		if err := tryStart(t, dir); !errors.Is(err, ownership.ErrRejected) || !strings.Contains(err.Error(), "ZooKeeper mode") {
+			t.Fatalf("%s: got %v, want a rejection", set, err)
+		}
+		for _, accept := range []string{"true", "false"} {
+			if err := tryStart(t, dir, "gregor.accept.metadata.loss="+accept); err != nil {
 				t.Fatalf("%s: %v", set, err)
 			}
 		}

@@ -34,6 +34,7 @@ type controllerRegistrar struct {
 	incarnation uuid.UUID
 	timeout     time.Duration
 	fail        func(error)
+	kafka       *kafkaVoters
 	logger      *slog.Logger
 
 	wantsVote atomic.Bool           // cleared once it is a voter, so that a removed voter does not add itself again until it restarts
@@ -49,7 +50,7 @@ func (b *Broker) startRegistrar(c *config.Broker) {
 	k := &controllerRegistrar{
 		quorum: b.quorum, source: rpc.MetadataSource{ClusterID: b.logs.ClusterID(), Request: m.fetches.Request}, own: m.sockets[0].socket.Addr().String(),
 		incarnation: uuid.From(b.env.Random("incarnations")), timeout: m.tuning.RequestTimeout, fail: b.fail, logger: b.logger,
-		disconnect: m.fetches.Close,
+		disconnect: m.fetches.Close, kafka: &m.kafka,
 	}
 	for _, l := range m.sockets {
 		k.protocols = append(k.protocols, l.endpoint.SecurityProtocol)
@@ -70,7 +71,7 @@ func (k *controllerRegistrar) run(ctx context.Context) {
 			_ = k.disconnect(ctx) // the name may have resolved to an address that now belongs to another node
 		}
 		switch {
-		case err == nil:
+		case err == nil, k.kafka.running(): // Kafka's quorum may be working, so a takeover is no remedy
 			delay, since = registrarInterval, time.Now()
 		case time.Since(since) > unregisteredWarnInterval && ctx.Err() == nil:
 			since = time.Now()

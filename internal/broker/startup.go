@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -51,7 +52,10 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 		if err := b.presetID.check(&found); err != nil {
 			return err
 		}
-		return b.checkOwnership(c, found)
+		if err := b.checkOwnership(c, found); err != nil {
+			return err
+		}
+		return b.awaitKafkaStopped(ctx)
 	}
 	lc.Registered = b.registeredDirs
 	var err error
@@ -80,8 +84,10 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	if err := q.Start(); err != nil {
 		return err
 	}
-	if err := b.logs.CompleteMeta(); err != nil {
-		return err
+	if q.Mode() != mode.Observer { // an observer can still be rejected, so its files are converted when the logs are loaded
+		if err := b.logs.CompleteMeta(); err != nil {
+			return err
+		}
 	}
 	b.settings.load(q.Image())
 	q.Subscribe(b.settings.warnOfNoEffect)

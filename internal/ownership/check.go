@@ -27,6 +27,8 @@ type Inputs struct {
 	// CaughtUp is set once a node that shares the metadata has everything that the quorum has committed. Until then its
 	// partitions are not checked.
 	CaughtUp bool
+	// Votes is set if the newest voter set that this node knows includes it.
+	Votes bool
 	// Trimmed is set if the metadata log no longer starts at offset 0, so that Removed may lack deleted topics.
 	Trimmed bool
 
@@ -102,12 +104,16 @@ func Check(e Inputs, may Permissions) Result {
 		}
 	}
 	reject(may.TakeOver, &v.TakeOver, voterErrors(&e, may.TakeOver))
+	if awaitsRemoval(&e) && !e.CaughtUp {
+		v.Warnings = append(v.Warnings, "this node is configured without a vote, but its metadata log lists it as a voter; it starts only if the controllers have removed its vote since")
+	}
 	losses := lossErrors(&e)
 	if refetches(&e) && len(losses) > 0 {
 		v.Warnings = append(v.Warnings, "the local copy of the metadata log, "+e.Metadata.Dir+", is missing or incomplete; fetching it again from the controllers")
 	}
 	reject(may.AcceptLoss || refetches(&e), &v.AcceptLoss, losses)
 	v.Errors = append(v.Errors, featureErrors(&e)...)
+	v.checkZooKeeper(&e, may)
 	v.checkTiered(&e, may.LocalOnly)
 	if !e.Metadata.Empty && len(e.OtherMetadata) > 0 {
 		v.Warnings = append(v.Warnings, "ignoring a second metadata log, "+e.OtherMetadata[0]+"; the metadata log in use is "+e.Metadata.Dir)

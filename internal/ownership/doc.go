@@ -27,6 +27,8 @@
 //     those of topics that a trimmed log no longer has, and those that it cannot match to the metadata while other
 //     replicas serve them.
 //   - Directories that use a feature that gregor lacks, such as tiered storage, are rejected.
+//   - Directories that still depend on ZooKeeper are rejected, in a state in which Kafka can use them.
+//   - A former voter starts as a broker once the newest voter set, in its files or the quorum's, no longer has it.
 //   - A topic id is rewritten if its file is corrupt, differs in a few characters or is a copy of another topic's,
 //     provided that no other directory could be the same partition.
 //   - A rejection that the operator can override names the flag that does so (see Permissions).

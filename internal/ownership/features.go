@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 )
 
 // IsTiered reports whether a topic keeps records in a remote store.
@@ -45,25 +46,34 @@ func (v *Result) checkTiered(e *Inputs, allowed bool) {
 	}
 }
 
-// featureErrors reports finalized features and metadata states that gregor does not implement. For a node that shares
-// the metadata, the controller checks the features when the node registers.
+// latestFeatures returns an image with the features and the migration state at the end of the local metadata log.
+func (e *Inputs) latestFeatures() *metadata.Image {
+	if !e.partial() || len(e.Metadata.FeatureRecords) == 0 {
+		return e.Image
+	}
+	img, _, err := e.Image.Apply(e.Metadata.FeatureRecords, e.Metadata.End-1, e.Image.Epoch)
+	if err != nil {
+		return e.Image // the quorum reports the record if it is committed
+	}
+	return img
+}
+
+// featureErrors reports finalized features that gregor does not implement, on a node that would become the controller of
+// such metadata. For other nodes, the active controller checks the features when they register.
 func featureErrors(e *Inputs) (errs []error) {
-	if e.Mode.Shared() {
+	if e.Mode == mode.Observer || e.Mode == mode.Voter && !e.Metadata.LedByKafka {
 		return nil
 	}
+	img := e.latestFeatures()
 	supported := make(map[string]int16)
 	for _, f := range metadata.BrokerFeatures() {
 		supported[f.Name] = f.MaxSupportedVersion
 	}
-	for _, name := range slices.Sorted(maps.Keys(e.Image.Features())) {
-		if level := e.Image.Feature(name); level > supported[name] {
+	for _, name := range slices.Sorted(maps.Keys(img.Features())) {
+		if level := img.Feature(name); level > supported[name] {
 			errs = append(errs, fmt.Errorf("%w: the metadata log %s has the feature %s at level %d, but gregor supports it only up to level %d. "+
 				"Downgrade the feature with Apache Kafka, or upgrade gregor", ErrRejected, e.Metadata.Dir, name, level, supported[name]))
 		}
-	}
-	if e.Image.MigratesFromZooKeeper() {
-		errs = append(errs, fmt.Errorf("%w: the metadata log %s has an unfinished migration from ZooKeeper. Finalize the migration with Apache Kafka 3.9 first",
-			ErrRejected, e.Metadata.Dir))
 	}
 	return errs
 }

@@ -58,7 +58,7 @@ func missingLogErrors(e *Inputs) []error {
 func versions(e *Inputs) (kraft, zooKeeper bool) {
 	for _, d := range e.Logs.Dirs {
 		kraft = kraft || d.HasMeta && d.Meta.Version > 0
-		zooKeeper = zooKeeper || d.HasMeta && d.Meta.Version == 0 && d.Meta.NodeID != checkpoint.NoNode
+		zooKeeper = zooKeeper || fromZooKeeper(d)
 	}
 	return kraft, zooKeeper && !kraft
 }

@@ -182,7 +182,7 @@ func TestCheck(t *testing.T) {
 	}), acceptLossFlag, "ends at offset 0, but")
 	f("new directory", empty(func(e *Inputs) { e.Logs.Dirs[0].HasMeta, e.Logs.Dirs[0].Partitions = false, nil }), "")
 	f("formatted directory", empty(func(e *Inputs) { e.Logs.Dirs[0].Partitions = nil }), "")
-	f("ZooKeeper's directory", empty(zooKeeper), "")
+	f("ZooKeeper's directory", empty(zooKeeper), acceptLossFlag, "d belongs to a broker in ZooKeeper mode")
 	f("two directories, one of ZooKeeper's", empty(func(e *Inputs) {
 		zooKeeper(e)
 		e.Logs.Dirs = append(e.Logs.Dirs, logdir.FoundDir{Path: "e", HasMeta: true, Meta: checkpoint.MetaProperties{Version: 1}})
@@ -190,7 +190,7 @@ func TestCheck(t *testing.T) {
 	f("0.8's directory", empty(func(e *Inputs) {
 		zooKeeper(e)
 		e.Logs.Dirs[0].HasMeta, e.Logs.Dirs[0].Partitions[0] = false, at("orders-0", fs.ErrNotExist)
-	}), "")
+	}), acceptLossFlag, "ZooKeeper mode")
 	f("no meta.properties, but ids", empty(func(e *Inputs) { e.Logs.Dirs[0].HasMeta = false }), acceptLossFlag, "d/orders-0")
 	f("metadata log elsewhere", empty(func(e *Inputs) { e.OtherMetadata = []string{"e/__cluster_metadata-0"} }), acceptLossFlag, "the metadata log is e/__cluster_metadata-0", "metadata.log.dir")
 	f("unknown cluster id", func(e *Inputs) {

@@ -63,13 +63,39 @@ func differentVoters(e *Inputs) (errs []error) {
 // lostVote reports files that name this node as a voter although it is configured without a vote. The other voters rely
 // on the entries that it has stored, and an observer may truncate them.
 func lostVote(e *Inputs) (errs []error) {
-	for _, c := range e.Metadata.States {
+	if awaitsRemoval(e) && (!e.CaughtUp || !e.Votes) {
+		return nil
+	}
+	remedy := "or start it with empty log directories"
+	if e.Metadata.Dynamic {
+		remedy = "or first remove its vote with gregor cluster remove-voter"
+	}
+	for _, c := range currentStates(e) {
 		if slices.Contains(c.Voters, e.Logs.NodeID) {
 			errs = append(errs, fmt.Errorf("%w: %s: %s: this node (node.id=%d) is a voter, but it is configured without a vote. "+
-				"Configure it as a voter again (process.roles, controller.quorum.voters), or start it with empty log directories", ErrRejected, c.Path, c.Detail, e.Logs.NodeID))
+				"Configure it as a voter again (process.roles, controller.quorum.voters), %s", ErrRejected, c.Path, c.Detail, e.Logs.NodeID, remedy))
 		}
 	}
 	return errs
+}
+
+// currentStates returns the recorded states that name the current voters. Dynamic voters can change within an epoch, so
+// only their newest record counts, which is the first state.
+func currentStates(e *Inputs) []metalog.RecordedState {
+	if e.Metadata.Dynamic && len(e.Metadata.States) > 0 {
+		return e.Metadata.States[:1]
+	}
+	return e.Metadata.States
+}
+
+// awaitsRemoval reports whether this node is a broker whose vote the other voters may have removed while it was down. It
+// must catch up with them to know. That is harmless if its log is complete, because it then truncates only what a voter
+// would.
+func awaitsRemoval(e *Inputs) bool {
+	return e.Mode == mode.Observer && e.Metadata.Dynamic && len(e.Metadata.EndOffsets) == 0 &&
+		slices.ContainsFunc(currentStates(e), func(c metalog.RecordedState) bool {
+			return len(c.Voters) > 1 && slices.Contains(c.Voters, e.Logs.NodeID)
+		})
 }
 
 // onlyVoterConflict returns why a recorded state rules out this node as the only voter, or "".

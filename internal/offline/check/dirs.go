@@ -33,6 +33,7 @@ func (c *checkRun) readLogDirs(ctx context.Context, all []*dirCheck) (err error)
 			d.info.topics = topicsOf[d.info.meta.ClusterID]
 		}
 		d.info.fillContext(d.partitions)
+		d.reportZooKeeper()
 	}
 	c.checkNodes(all)
 	return nil

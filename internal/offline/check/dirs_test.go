@@ -69,7 +69,7 @@ func TestCheckLogDirectory(t *testing.T) {
 		x.Remove("../.kafka_cleanshutdown")
 	}, "damage: /data/orders-0/00000000000000000020.timeindex (offset 39): corrupt index entry for offset 39: no batch has that offset")
 	f("a log doubled", func(x *fixture) { x.Change(offlinetest.Log20, func(b []byte) []byte { return append(b, b...) }) }, slices.Repeat([]string{"00000000000000000020.log: byte"}, 10)...)
-	f("ZooKeeper", meta("version=0\nbroker.id=1\n"))
+	f("ZooKeeper", meta("version=0\nbroker.id=1\n"), "note: /data/meta.properties: written by a broker in ZooKeeper mode")
 	f("recovery points empty", func(x *fixture) { x.Put("../recovery-point-offset-checkpoint", nil) },
 		"damage: /data/recovery-point-offset-checkpoint: empty", "note: /data/recovery-point-offset-checkpoint (offset 40): orders-0 is missing")
 	f("log starts empty", func(x *fixture) { x.Put("../log-start-offset-checkpoint", nil) }, "damage: /data/log-start-offset-checkpoint: empty")

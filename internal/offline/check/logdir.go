@@ -19,16 +19,17 @@ const remoteIndexDir = checkpoint.RemoteIndexCache
 
 // A logDir holds the contents of the directory-level files of a log directory.
 type logDir struct {
-	dir     string
-	isDir   bool // some file identifies it as a log directory
-	meta    checkpoint.MetaProperties
-	hasMeta bool // meta.properties exists, even if it is corrupt
-	clean   bool
-	kraft   bool
-	offsets map[string]map[topic.Partition]int64 // by checkpoint file name
-	empty   []string                             // names of zero-length checkpoint files
-	sizes   map[topic.Partition]map[int64]int64  // .log file sizes, if gregor last shut down cleanly
-	topics  topics
+	dir       string
+	isDir     bool // some file identifies it as a log directory
+	meta      checkpoint.MetaProperties
+	hasMeta   bool // meta.properties exists, even if it is corrupt
+	clean     bool
+	zooKeeper bool // a broker in ZooKeeper mode wrote meta.properties
+	kraft     bool
+	offsets   map[string]map[topic.Partition]int64 // by checkpoint file name
+	empty     []string                             // names of zero-length checkpoint files
+	sizes     map[topic.Partition]map[int64]int64  // .log file sizes, if gregor last shut down cleanly
+	topics    topics
 }
 
 func (c *checkRun) exists(path string) bool {

@@ -41,6 +41,7 @@ func (s *logDir) readMeta(c *checkRun, path string, found *collector) error {
 			found.note(path, -1, -1, "key %q is unknown; it may be a corrupt form of one of Kafka's keys", property.Key)
 		}
 	}
+	s.zooKeeper = m.Version == 0 && m.NodeID != checkpoint.NoNode
 	s.isDir, s.meta, s.kraft = true, m, !m.DirectoryID.IsZero()
 	return nil
 }

@@ -27,6 +27,12 @@ type Inspection struct {
 	States     []RecordedState
 	// Dynamic is set if the voters are stored in the log (kraft.version 1), which overrides controller.quorum.voters.
 	Dynamic bool
+
+	// LedByKafka is set if the log is not empty and nothing shows that gregor led its last epoch.
+	LedByKafka bool
+	// FeatureRecords are the changes of features and of a migration from ZooKeeper that follow the snapshot. They may be
+	// uncommitted. They are read only if LedByKafka is set.
+	FeatureRecords []metadata.Record
 }
 
 // A RecordedEnd is a file whose existence or content shows that the log once reached the offset End.
@@ -77,6 +83,10 @@ func (s *Store) inspect() (Inspection, error) {
 		e.Torn = l.torn.size - l.torn.segment.size
 	}
 	e.States, e.Dynamic = s.recordedStates(), s.Log.Voters() != nil
+	e.LedByKafka = !e.Empty && !l.anchored
+	if e.LedByKafka {
+		e.FeatureRecords = s.Log.featureRecords()
+	}
 	ends, err := s.recordedEnds()
 	for _, p := range ends {
 		if p.End > e.End {

@@ -16,6 +16,13 @@
 // All but the last two sets were shut down cleanly. Files keep their modification times, because a lookup by timestamp
 // uses the file's time for an empty segment.
 //
+// Three further sets test migration, and Dirs does not list them. In the first two, the metadata logs of data1 to data3
+// begin at different offsets, and the file acknowledged lists the records that Kafka acknowledged.
+//
+//	kafka-4.4.0-stopped-together   combined nodes that shut down at the same time
+//	kafka-4.4.0-stopped-in-turn    nodes 2 and 1 shut down under load, and then node 3 was killed
+//	kafka-3.9.1-zookeeper          a broker in ZooKeeper mode, and three controllers in the middle of a migration
+//
 // # Files
 //
 // A file with DIR in its name describes the partitions in that log directory.
