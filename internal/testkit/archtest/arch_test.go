@@ -25,7 +25,7 @@ var order = [][]string{
 	{"internal/security/sasl"},
 	{"internal/admin"},
 	{"internal/storage/segment", "internal/testkit/logtest"}, // only tests import logtest
-	{"internal/storage/epoch", "internal/storage/producer"},
+	{"internal/storage/discard", "internal/storage/epoch", "internal/storage/producer"},
 	{"internal/storage/txnindex"},
 	{"internal/storage/recovery", "internal/storage/remote"},
 	{"internal/storage/commitlog"},
@@ -33,7 +33,7 @@ var order = [][]string{
 	{"internal/storage/logdir", "internal/storage/cleaner"},
 	{"internal/envconfig"},
 	{"internal/metadata"},
-	{"internal/quorum/metalog", "internal/testkit/metatest"}, // only tests import metatest
+	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
 	{"internal/decode"},
@@ -87,7 +87,7 @@ var neverImports = map[string][]string{
 var storage = []string{
 	"internal/backoff", "internal/random", "internal/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
 	"internal/storage/checkpoint", "internal/config", "internal/storage/segment", "internal/storage/epoch", "internal/storage/producer",
-	"internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
+	"internal/storage/discard", "internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
 }
 
 var storageLibraries = []string{
