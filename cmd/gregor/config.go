@@ -42,7 +42,8 @@ func configCheckCommand() *cobra.Command {
 		Long: `Report every problem of a server.properties file, with its line. The command runs the same checks as
 "gregor serve", and reads the key stores, JAAS entries and config providers that the file names. It opens no
 port, connects to no host and creates no directory, so it does not detect a port that is in use or a data
-directory of another cluster. "-" stands for standard input.
+directory of another cluster. It does report data directories that still depend on ZooKeeper. "-" stands for
+standard input.
 
 With --env, FILE is optional. The command then checks the configuration of "gregor serve --env", and also
 shows each key with its value and the variable that set it. It hides secrets.

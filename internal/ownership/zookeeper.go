@@ -17,7 +17,11 @@ func CheckZooKeeper(e Inputs, may Permissions) (v Result) {
 }
 
 func (v *Result) checkZooKeeper(e *Inputs, may Permissions) {
-	if dir := unmigratedDir(e); dir != "" && !may.AcceptLoss {
+	switch dir := unmigratedDir(e); {
+	case dir == "":
+	case may.AcceptLoss:
+		v.AcceptLoss = true
+	default:
 		v.Errors = append(v.Errors, fmt.Errorf("%w: %s belongs to a broker in ZooKeeper mode, and its topics are defined in ZooKeeper, which gregor cannot read. "+
 			"Kafka can still use the directory. Migrate the cluster to KRaft with Apache Kafka 3.9 first (docs/migration.md), or use an empty directory. "+
 			"To convert the directory and leave its partitions unloaded, use %s", ErrRejected, dir, acceptLossFlag))

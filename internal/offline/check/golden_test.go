@@ -123,7 +123,7 @@ func TestCheckFindsEachFaultOfTheTornSet(t *testing.T) {
 // The test data was cleaned twice by Kafka 2.8.2, whose cleaner indexes the offset of the last record that it kept.
 func TestCheckAcceptsIndexesOfOldCleaner(t *testing.T) {
 	r, err := Dirs(t.Context(), []string{"testdata/kafka-2.8.2"}, Options{})
-	if err != nil || len(r.Findings) > 0 || r.Partitions != 1 {
+	if err != nil || len(r.Findings) != 1 || !strings.Contains(r.Findings[0].Message, "ZooKeeper mode") || r.Partitions != 1 {
 		t.Errorf("%d partitions, %v, %v", r.Partitions, r.Findings, err)
 	}
 }
