@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -32,6 +33,10 @@ func (s *Server) apiVersions(_ context.Context, r *Request, req *kmsg.ApiVersion
 	}
 	resp.ApiKeys = s.advertised()
 	s.addFeatures(resp, r.Version)
+	_, fromNode := extension.Find(&req.UnknownTags, extension.HistoryClaimTag)
+	if fromNode {
+		resp.UnknownTags.Set(extension.HistoryClaimTag, s.Quorum.EncodedClaim())
+	}
 	return resp, nil
 }
 

@@ -116,6 +116,8 @@ type Broker struct {
 
 	controllerSeen atomic.Pointer[time.Time] // see watchQuorum
 
+	admitting atomic.Pointer[quorum.Quorum] // quorum, for goroutines that run during startup; see admit
+
 	started []component // the started components, in startup order
 
 	done          chan struct{}      // closed when the broker has failed or was closed
@@ -142,7 +144,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	defer b.cancelStartup()
 	steps := []func(context.Context, *config.Broker) error{
 		b.makeAuthorizer, b.setUpSecurity, b.divideDescriptors, b.observeDisks, b.rejectNestedDirs, b.checkRestoredDirs, b.bind, b.serveWeb, b.becomeMember,
-		b.openLogDirs, b.serveSocket, b.watchDisks, b.startQuorum,
+		b.openLogDirs, b.serveSocket, b.watchDisks, b.admit, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve, b.startBackup)

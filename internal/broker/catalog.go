@@ -21,7 +21,7 @@ func (b *Broker) makeCatalog(c *config.Broker) {
 	timeout := c.Milliseconds("request.timeout.ms")
 	peers := rpc.NewPeers(func(id int32) peer.Options {
 		return peer.Options{
-			Dial: b.dialBroker(c, id), Expect: peer.Identity{ClusterID: b.logs.ClusterID(), NodeID: id},
+			Dial: b.dialBroker(c, id), Expect: peer.Identity{ClusterID: b.logs.ClusterID(), NodeID: id}, Verify: b.verifyPeer,
 			ClientID: fmt.Sprintf("broker-%d-remote-log-metadata", b.logs.NodeID()), Timeout: timeout,
 		}
 	})

@@ -3,7 +3,9 @@ package broker
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
@@ -52,6 +54,7 @@ func (m *member) Handle(ctx context.Context, r *wire.Request, w *wire.Response) 
 		return nil
 	case quorum.IdentityKey:
 		w.Buf = quorum.AppendIdentityResponse(w.Buf, m.node, m.hasMetadata(), m.address)
+		w.Buf = quorum.AppendFacts(w.Buf, r.ClientID, m.read.Load().Facts())
 		return nil
 	case quorum.HelloKey:
 		return m.handleHello(ctx, r, w)
@@ -63,24 +66,31 @@ func (m *member) Handle(ctx context.Context, r *wire.Request, w *wire.Response) 
 	return errNotReady
 }
 
-// handleHello handles another voter's request to connect. It blocks until this node's quorum has started.
+// handleHello handles another voter's request to connect. It waits until this node's quorum has started.
 func (m *member) handleHello(ctx context.Context, r *wire.Request, w *wire.Response) error {
 	if !m.authorizer.IsSuper(&r.Caller) {
 		return fmt.Errorf("rejected a connection from a controller: its principal %q is not in super.users", r.Caller.Principal)
 	}
 	hello, err := quorum.ParseHello(r.Body)
+	if err == nil {
+		hello.Facts, err = quorum.RequestFacts(r.ClientID)
+	}
 	if err != nil {
 		return err
 	}
 	select {
 	case <-m.joined:
+	case <-time.After(m.tuning.RequestTimeout): // the sender has given up, and this node may be held back for long
+		return errNotReady
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 	rejection := m.quorum.CheckHello(hello)
-	w.Buf = quorum.AppendHelloResponse(w.Buf, rejection)
+	w.Buf = quorum.AppendFacts(quorum.AppendHelloResponse(w.Buf, rejection), r.ClientID, m.quorum.Facts())
 	if rejection == nil {
-		w.TakeOver(m.quorum.ServeVoter)
+		w.TakeOver(func(ctx context.Context, nc net.Conn) {
+			m.quorum.ServeVoter(ctx, m.quorum.Recheck(nc, hello.From, hello.Facts))
+		})
 	}
 	return nil
 }

@@ -15,7 +15,7 @@ func (b *Broker) fastElections(clusterID string) *quorum.FastFailover {
 	f := &quorum.FastFailover{Silence: b.timings.LeaderSilence, FalseAlarm: b.env.FalseAlarm}
 	fetches := b.member.fetches
 	f.Connect = func() (quorum.Source, func()) {
-		channel := &rpc.ControllerChannel{Dial: fetches.Dial, ClientID: fetches.ClientID, Timeout: fetches.Timeout}
+		channel := &rpc.ControllerChannel{Dial: fetches.Dial, Verify: fetches.Verify, ClientID: fetches.ClientID, Timeout: fetches.Timeout}
 		return &rpc.MetadataSource{ClusterID: clusterID, Request: channel.Request}, func() { _ = channel.Close(context.Background()) } // never fails
 	}
 	return f

@@ -69,6 +69,7 @@ func (b *Broker) leader(c *config.Broker, id int32, fetcher int) replica.Leader 
 	client := peer.New(peer.Options{
 		Dial:        b.dialBroker(c, id),
 		Expect:      peer.Identity{ClusterID: b.logs.ClusterID(), NodeID: id},
+		Verify:      b.verifyPeer,
 		Reuse:       true,
 		Serves:      func([]kmsg.ApiVersionsResponseApiKey) { b.replicas.Reached(id) },
 		ClientID:    fmt.Sprintf("broker-%d-fetcher-%d", b.logs.NodeID(), fetcher),

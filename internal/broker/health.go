@@ -20,6 +20,7 @@ func (b *Broker) health() web.Health {
 	}
 	switch h.State {
 	case web.Starting:
+		h.Reasons = append(h.Reasons, b.historyProblems()...)
 		if b.mode.Clustered() {
 			h.Reasons = append(h.Reasons, "joining the cluster, which needs a majority of the controllers to be running and reachable")
 		}
@@ -28,6 +29,7 @@ func (b *Broker) health() web.Health {
 	case web.Running:
 		h.Reasons = slices.Concat(h.Reasons, b.storageProblems(), b.replicaProblems(), b.clusterProblems())
 		h.Warnings = b.tierProblems()
+		b.addHistoryProblems(&h)
 	case web.ShuttingDown:
 		h.Reasons = append(h.Reasons, b.storageProblems()...)
 	}

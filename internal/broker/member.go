@@ -38,11 +38,12 @@ type member struct {
 	active  *rpc.ControllerClient  // to the active controller
 	fetches *rpc.ControllerChannel // for metadata fetches and voter requests, to any controller
 
-	sockets []listener                 // controller listeners, in the order of controller.listener.names
-	address string                     // the advertised host:port of the first of them
-	server  *wire.Server               // of the controller listeners
-	cluster atomic.Pointer[string]     // the cluster ID; "" if the node is new, nil until that is known
-	serving atomic.Pointer[api.Server] // handles the controller listeners; nil until the quorum has started
+	sockets []listener                     // controller listeners, in the order of controller.listener.names
+	address string                         // the advertised host:port of the first of them
+	server  *wire.Server                   // of the controller listeners
+	cluster atomic.Pointer[string]         // the cluster ID; "" if the node is new, nil until that is known
+	read    *atomic.Pointer[quorum.Quorum] // Broker.admitting
+	serving atomic.Pointer[api.Server]     // handles the controller listeners; nil until the quorum has started
 
 	kafka       kafkaVoters
 	registrar   *controllerRegistrar // nil unless the node is a controller
@@ -156,6 +157,7 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 		return err
 	}
 	m := b.member
+	m.read, m.active.Channel.Verify, m.fetches.Verify = &b.admitting, b.verifyPeer, b.verifyPeer
 	b.onStop("connections to the voters", m.fetches.Close)
 	if m.mode == mode.Observer {
 		return nil

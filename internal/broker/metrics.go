@@ -21,7 +21,7 @@ func (b *Broker) seriesLimits() (partitions, groupOffsets int) {
 // newEndOffsets returns a client for the end offsets that other brokers have. It is closed when the broker stops.
 func (b *Broker) newEndOffsets(c *config.Broker, purpose string) *rpc.EndOffsets {
 	leaders := rpc.NewEndOffsets(func(id int32) peer.Options {
-		return peer.Options{Dial: b.dialBroker(c, id), ClientID: fmt.Sprintf("broker-%d-%s-lag", b.logs.NodeID(), purpose)}
+		return peer.Options{Dial: b.dialBroker(c, id), Verify: b.verifyPeer, ClientID: fmt.Sprintf("broker-%d-%s-lag", b.logs.NodeID(), purpose)}
 	})
 	b.onStop(purpose+" lag", func(context.Context) error {
 		leaders.Close()

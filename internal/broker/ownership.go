@@ -25,9 +25,10 @@ func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error
 	q, err := quorum.Read(quorum.Options{
 		FS: b.fs, Dir: metadataDir(c), NodeID: found.NodeID, ClusterID: found.ClusterID, Logger: b.logger,
 		Now: b.env.Now, SnapshotBytes: snapshotBytes(c), FirstUsers: b.firstUserRecords(),
-		WithELR:   []metadata.Record{controller.ClusterMinISRRecord(c.Int("min.insync.replicas"))},
-		OnFailure: func(err error) { b.fail(fmt.Errorf("the metadata log failed: %w", err)) },
-		OnBroken:  b.freeze, Peers: b.quorumPeers(c, &found),
+		NewHistoryID: b.newHistoryID,
+		WithELR:      []metadata.Record{controller.ClusterMinISRRecord(c.Int("min.insync.replicas"))},
+		OnFailure:    func(err error) { b.fail(fmt.Errorf("the metadata log failed: %w", err)) },
+		OnBroken:     b.freeze, Peers: b.quorumPeers(c, &found),
 	})
 	if err != nil {
 		return err

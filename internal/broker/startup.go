@@ -219,12 +219,14 @@ func (b *Broker) newAPI() *api.Server {
 		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
 		ShareCoordinator: b.shareCoordinator, Shares: b.shares, Inspector: b.newInspector(),
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
-		EndOffsets:      b.newEndOffsets(b.settings.now(), "share"),
-		StorageProblems: func() []string { return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems()) },
-		Health:          b.describeHealth,
-		History:         b.reportHistory,
-		Isolated:        b.isolation.Isolated,
-		Stalled:         func() bool { return b.disks.current.Load().stalled },
+		EndOffsets: b.newEndOffsets(b.settings.now(), "share"),
+		StorageProblems: func() []string {
+			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems(), b.quorum.SplitProblems())
+		},
+		Health:   b.describeHealth,
+		History:  b.reportHistory,
+		Isolated: b.isolation.Isolated,
+		Stalled:  func() bool { return b.disks.current.Load().stalled },
 		Sessions: replica.NewSessions(replica.SessionOptions{
 			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.env.Random("fetch sessions"),
 			BytesMax: b.memory().sessions,

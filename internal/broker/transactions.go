@@ -18,7 +18,7 @@ import (
 func (b *Broker) makePeers(c *config.Broker) {
 	b.peers = rpc.NewPeers(func(id int32) peer.Options {
 		return peer.Options{
-			Dial: b.dialBroker(c, id), Expect: peer.Identity{ClusterID: b.logs.ClusterID(), NodeID: id},
+			Dial: b.dialBroker(c, id), Expect: peer.Identity{ClusterID: b.logs.ClusterID(), NodeID: id}, Verify: b.verifyPeer,
 			ClientID: fmt.Sprintf("broker-%d-transactions", b.logs.NodeID()), Timeout: c.Milliseconds("request.timeout.ms"),
 		}
 	})

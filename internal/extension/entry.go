@@ -9,10 +9,11 @@ import (
 type Kind int8
 
 const (
-	TaggedField Kind = iota // in a request or response of one of Kafka's APIs
-	PrivateAPI              // an API key that ApiVersions does not advertise
-	StoredTag               // a tagged field of a record in an internal topic or in the metadata log
-	Feature                 // in a node's registration; it is never finalized, so Kafka's controllers store and ignore it
+	TaggedField  Kind = iota // in a request or response of one of Kafka's APIs
+	PrivateAPI               // an API key that ApiVersions does not advertise
+	StoredTag                // a tagged field of a record in an internal topic or in the metadata log
+	Feature                  // in a node's registration; it is never finalized, so Kafka's controllers store and ignore it
+	StoredConfig             // a config in the metadata log that no request can read or change
 )
 
 // An Entry describes one extension.
@@ -20,8 +21,8 @@ type Entry struct {
 	Kind       Kind
 	In         string // the API or record that carries it; for a PrivateAPI, its own name
 	Number     int    // the tag or the API key
-	Name       string // of a Feature
-	Permission string // what a request needs; empty for a StoredTag or a Feature
+	Name       string // of a Feature or a StoredConfig
+	Permission string // what a request needs; empty for the kinds that are not requests
 	Codec      string // the encoding of the value
 	Purpose    string
 }

@@ -12,7 +12,8 @@ func TestEntriesAreCompleteAndDistinct(t *testing.T) {
 		if e.In == "" || e.Codec == "" || e.Purpose == "" || isRequest && e.Permission == "" {
 			t.Errorf("incomplete entry: %+v", e)
 		}
-		if e.Kind == Feature && !strings.HasPrefix(e.Name, "gregor.") || e.Kind != Feature && e.Number < 10_000 {
+		named := e.Kind == Feature || e.Kind == StoredConfig
+		if named && !strings.HasPrefix(e.Name, "gregor.") || !named && e.Number < 10_000 {
 			t.Errorf("entry can collide with one of Kafka's: %+v", e)
 		}
 		key := Entry{Kind: e.Kind, In: e.In, Number: e.Number, Name: e.Name}

@@ -10,7 +10,7 @@ const (
 var _ = declare(
 	Entry{
 		Kind: PrivateAPI, In: "Hello", Number: HelloKey, Permission: clusterAction,
-		Codec:   "request: binary (`quorum.Hello`); response: a string with the reason for a rejection",
+		Codec:   "request: binary (`quorum.Hello`), with JSON (`quorum.Facts`) in the client ID; response: a string with the reason for a rejection, then JSON",
 		Purpose: "opens a Raft connection between two voters",
 	},
 	Entry{
@@ -20,7 +20,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: PrivateAPI, In: "Identity", Number: IdentityKey, Permission: "none",
-		Codec:   "request: empty; response: a string",
-		Purpose: "a controller's node ID, and whether it has metadata",
+		Codec:   "request: empty; response: a string, then JSON (`quorum.Facts`) if the client ID requests it",
+		Purpose: "a controller's node ID, and the history of its metadata",
 	},
 )

@@ -5,6 +5,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 // An Identity names a node of a cluster.
@@ -22,20 +24,33 @@ const rebootstrapRequired = 129
 // checkIdentity closes a new connection if it has reached another node than Options.Expect. That happens while DNS still
 // has a node's old address, and the address has been given to another node. If the connection stayed open, every request
 // would be rejected for ever, because only a new connection resolves the name again.
+// It also applies Options.Verify.
 func (c *Client) checkIdentity(ctx context.Context) error {
 	want := c.o.Expect
-	if want.ClusterID == "" || c.versions[int16(kmsg.ApiVersions)].max < identityVersion {
+	if want.ClusterID == "" && c.o.Verify == nil || c.versions[int16(kmsg.ApiVersions)].max < identityVersion {
 		return nil
 	}
-	resp, err := c.roundTrip(ctx, &kmsg.ApiVersionsRequest{
-		Version: identityVersion, ClientSoftwareName: "gregor", ClientSoftwareVersion: "node", ClusterID: &want.ClusterID, NodeID: want.NodeID,
-	})
+	req := &kmsg.ApiVersionsRequest{Version: identityVersion, ClientSoftwareName: "gregor", ClientSoftwareVersion: "node", NodeID: -1}
+	if want.ClusterID != "" {
+		req.ClusterID, req.NodeID = &want.ClusterID, want.NodeID
+	}
+	if c.o.Verify != nil {
+		req.UnknownTags.Set(extension.HistoryClaimTag, nil)
+	}
+	received, err := c.roundTrip(ctx, req)
 	if err != nil {
 		return fmt.Errorf("ApiVersions: %w", err)
 	}
-	if resp.(*kmsg.ApiVersionsResponse).ErrorCode != rebootstrapRequired {
-		return nil
+	resp := received.(*kmsg.ApiVersionsResponse)
+	claim, claims := extension.Find(&resp.UnknownTags, extension.HistoryClaimTag)
+	switch {
+	case resp.ErrorCode == rebootstrapRequired:
+		err = fmt.Errorf("the node at %v is not node %d of cluster %s; check DNS and advertised.listeners", c.nc.RemoteAddr(), want.NodeID, want.ClusterID)
+	case claims && c.o.Verify != nil:
+		err = c.o.Verify(c.nc.RemoteAddr().String(), claim)
 	}
-	defer c.disconnect()
-	return fmt.Errorf("the node at %v is not node %d of cluster %s; check DNS and advertised.listeners", c.nc.RemoteAddr(), want.NodeID, want.ClusterID)
+	if err != nil {
+		c.disconnect()
+	}
+	return err
 }

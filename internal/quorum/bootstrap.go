@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 )
 
 // DefaultRecords returns the initial records of a cluster that kafka-storage has not formatted.
@@ -48,7 +49,8 @@ func (q *Quorum) bootstrapRecords() ([]metadata.Record, error) {
 	}
 	name := "Bootstrap records"
 	return slices.Concat(
-		[]metadata.Record{&metadata.BeginTransactionRecord{Name: &name}}, records, q.opts.FirstUsers, []metadata.Record{metadata.NewEndTransactionRecord()},
+		[]metadata.Record{&metadata.BeginTransactionRecord{Name: &name}}, records, q.opts.FirstUsers, q.historyRecords(lineage.Position{}),
+		[]metadata.Record{metadata.NewEndTransactionRecord()},
 	), nil
 }
 

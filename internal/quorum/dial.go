@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -29,16 +31,20 @@ func (q *Quorum) handshake(ctx context.Context, address string, to Identity) (ne
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
-	err = exchange(nc, Hello{ClusterID: q.opts.ClusterID, From: q.identity(), To: to, anchor: q.anchor()})
+	own := q.Facts()
+	facts, err := exchange(nc, Hello{ClusterID: q.opts.ClusterID, From: q.identity(), To: to, anchor: q.anchor(), Facts: own})
 	if !stop() && err == nil {
 		err = ctx.Err()
 	}
+	if facts == nil || lineage.Follow(facts.Claim, own.Claim) == nil { // checkHistory logs a conflict, and an empty log is no error
+		q.logRejection(err)
+	}
+	err = cmp.Or(q.checkHistory(to, facts), err)
 	if err != nil {
 		nc.Close()
-		q.logRejection(err)
 		return nil, err
 	}
-	return nc, nil
+	return q.Recheck(nc, to, facts), nil
 }
 
 // logRejection logs that another voter has rejected this node's Hello. It logs each reason once, because raft keeps
@@ -96,8 +102,11 @@ func (q *Quorum) CheckHello(h Hello) error {
 	if q.link == nil {
 		return fmt.Errorf("node %d is not a controller of a multi-node quorum", q.opts.NodeID)
 	}
-	if err := h.check(q.opts.ClusterID, q.identity()); err != nil {
+	if err := cmp.Or(q.checkCaller(h), h.check(q.opts.ClusterID, q.identity())); err != nil {
 		return err
+	}
+	if h.Facts != nil {
+		return nil // only earlier releases need the same raft indexes
 	}
 	return q.checkNumbering(h)
 }

@@ -143,15 +143,20 @@ func (f *Bootstrap) requestClusterID(ctx context.Context, v Voter) (id string, e
 }
 
 func (f *Bootstrap) request(ctx context.Context, address string, key uint16) (response string, err error) {
+	response, _, err = f.requestWithFacts(ctx, address, key)
+	return response, err
+}
+
+func (f *Bootstrap) requestWithFacts(ctx context.Context, address string, key uint16) (response string, facts *Facts, err error) {
 	ctx, cancel := context.WithTimeout(ctx, f.RequestTimeout)
 	defer cancel()
 	nc, err := f.Dial(ctx, address)
 	if err != nil {
-		return "", err
+		return "", nil, err
 	}
 	defer nc.Close()
 	defer context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })()
-	return roundTrip(nc, key, nil)
+	return roundTrip(nc, key, nil, nil)
 }
 
 // Discover finds the node ids of the controllers at the given addresses (controller.quorum.bootstrap.servers). If all

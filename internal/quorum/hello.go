@@ -36,6 +36,7 @@ type Hello struct {
 	ClusterID string
 	From, To  Identity
 	anchor    anchorAt
+	Facts     *Facts // travels outside the body; see RequestFacts
 }
 
 // An anchorAt is the raft index of the entry that ends at an offset.
@@ -98,39 +99,45 @@ func AppendHelloResponse(b []byte, rejection error) []byte {
 // AppendClusterResponse appends the response to a ClusterKey request. clusterID is empty if this node has none yet.
 func AppendClusterResponse(b []byte, clusterID string) []byte { return appendString(b, clusterID) }
 
-// exchange sends a Hello on a new connection. It returns a *RejectedError if the other voter rejects it.
-func exchange(nc net.Conn, h Hello) error {
-	rejection, err := roundTrip(nc, HelloKey, h.appendTo(nil))
+// exchange sends a Hello on a new connection. It returns the other voter's Facts, and a *RejectedError if that voter
+// rejects the Hello.
+func exchange(nc net.Conn, h Hello) (*Facts, error) {
+	rejection, facts, err := roundTrip(nc, HelloKey, h.appendTo(nil), h.Facts)
 	if err == nil && rejection != "" {
 		err = &RejectedError{By: h.To, Reason: rejection}
 	}
-	return err
+	return facts, err
 }
 
-// roundTrip sends the first request on a connection and returns the string in the response.
-func roundTrip(nc net.Conn, key uint16, body []byte) (response string, err error) {
-	const correlation, client = 1, "gregor-voter"
+// roundTrip sends the first request on a connection and returns the string and the Facts in the response.
+func roundTrip(nc net.Conn, key uint16, body []byte, own *Facts) (response string, facts *Facts, err error) {
+	const correlation = 1
+	client := own.appendTo([]byte(factsPrefix))
 	b := make([]byte, 4, 256)
 	b = binary.BigEndian.AppendUint16(b, key)
 	b = binary.BigEndian.AppendUint16(b, 0) // version
 	b = binary.BigEndian.AppendUint32(b, correlation)
-	b = appendString(b, client)
+	b = append(binary.BigEndian.AppendUint16(b, uint16(len(client))), client...)
 	b = append(b, body...)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
 	if _, err := nc.Write(b); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	var head [4 + 4 + 2]byte // size, correlation id, length of the string
 	if _, err := io.ReadFull(nc, head[:]); err != nil {
-		return "", err
+		return "", nil, err
 	}
 	size, n := binary.BigEndian.Uint32(head[:]), binary.BigEndian.Uint16(head[8:])
-	if size != 6+uint32(n) || n > helloMax || binary.BigEndian.Uint32(head[4:]) != correlation {
-		return "", fmt.Errorf("%s sent an invalid response; it may not be the controller listener of a gregor node", nc.RemoteAddr())
+	extra := int64(size) - 6 - int64(n) // the Facts, which are at least a pair of braces
+	if extra < 0 || extra == 1 || extra > factsMax || n > helloMax || binary.BigEndian.Uint32(head[4:]) != correlation {
+		return "", nil, fmt.Errorf("%s sent an invalid response; it may not be the controller listener of a gregor node", nc.RemoteAddr())
 	}
-	text := make([]byte, n)
-	_, err = io.ReadFull(nc, text)
-	return string(text), err
+	rest := make([]byte, size-6)
+	if _, err := io.ReadFull(nc, rest); err != nil {
+		return "", nil, err
+	}
+	facts, err = parseFacts(rest[n:])
+	return string(rest[:n]), facts, err
 }
 
 // A RejectedError reports that another voter has rejected this node's Hello.

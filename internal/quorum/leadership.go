@@ -137,7 +137,7 @@ func (q *Quorum) logLeader(id, epoch int32) {
 }
 
 // completePrevious finishes the work of the previous leader. It aborts an open metadata transaction, and writes the
-// bootstrap records if the cluster has no metadata.version yet.
+// bootstrap records or the history ID if the cluster has none yet.
 func (q *Quorum) completePrevious(ctx context.Context) error {
 	if q.machine.transactionOpen() {
 		if err := q.commit(ctx, []metadata.Record{metadata.NewAbortTransactionRecord()}); err != nil {
@@ -145,7 +145,7 @@ func (q *Quorum) completePrevious(ctx context.Context) error {
 		}
 	}
 	if q.Image().Feature(metadata.MetadataVersion) != 0 {
-		return nil
+		return q.addHistoryID(ctx)
 	}
 	records, err := q.bootstrapRecords()
 	if err != nil {

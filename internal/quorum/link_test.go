@@ -113,10 +113,14 @@ func serveHello(q *Quorum, nc net.Conn) {
 	const head = 2 + 2 + 4 // key, version, correlation
 	client := int(binary.BigEndian.Uint16(frame[head:]))
 	hello, err := ParseHello(frame[head+2+client:])
+	clientID := string(frame[head+2:][:client])
+	if err == nil {
+		hello.Facts, err = RequestFacts(clientID)
+	}
 	if err == nil {
 		err = q.CheckHello(hello)
 	}
-	response := AppendHelloResponse(slices.Clone(frame[4:head]), err)
+	response := AppendFacts(AppendHelloResponse(slices.Clone(frame[4:head]), err), clientID, q.Facts())
 	nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(response))), response...))
 	if err == nil {
 		q.ServeVoter(context.Background(), nc)
@@ -422,7 +426,7 @@ func TestExchange(t *testing.T) {
 				far.Write(response)
 			}
 		}()
-		err := exchange(near, Hello{})
+		_, err := exchange(near, Hello{})
 		if want == "" && err != nil || want != "" && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%x: %v, want %q", response, err, want)
 		}

@@ -177,6 +177,8 @@ func (q *Quorum) UpdateVoter(ctx context.Context, s VoterInfo) error {
 			return ErrInvalidVoter
 		case voter.Equal(s), q.log.KRaftVersion() == 0 && slices.Contains(q.log.StaticVoterIDs(), s.NodeID):
 			return nil
+		case ok && q.isCopy(ctx, s.Identity, s.Address()):
+			return fmt.Errorf("%w: %v is running at %s", ErrDuplicateVoter, voter.Identity, voter.Address())
 		case ok && voter.HasDirectory(s.DirectoryID), s.Identity == q.identity():
 			return q.commitVoters(s)
 		}
@@ -231,10 +233,10 @@ func (q *Quorum) checkOwnDirectory() error {
 	return nil
 }
 
-// mayStand rejects the candidacy of a node that cannot write its log or that has lost its disk. Two nodes with empty
-// disks would be a majority of three, and would bootstrap the cluster again and overwrite the log of the third.
+// mayStand rejects the candidacy of a node that cannot write its log, has lost its disk or is held back (see admission).
+// Two nodes with empty disks would be a majority of three, and would bootstrap the cluster again.
 func (q *Quorum) mayStand() error {
-	if err := cmp.Or(q.checkOwnDirectory(), q.unwritable()); err != nil {
+	if err := cmp.Or(q.checkOwnDirectory(), q.unwritable(), q.heldBack()); err != nil {
 		return err
 	}
 	if p := q.opts.peers; q.log.NextOffset() == 0 && q.log.Voters() == nil {

@@ -36,6 +36,9 @@ type Options struct {
 	// kafka-storage has formatted.
 	FirstUsers []metadata.Record
 
+	// NewHistoryID returns a random history ID (see package lineage). If it is nil, this node assigns none.
+	NewHistoryID func() string
+
 	// WithELR are appended to the records of kafka-storage format if those enable eligible leader replicas.
 	WithELR []metadata.Record
 

@@ -53,6 +53,8 @@ type Quorum struct {
 	progress   progress
 	learners   learners
 	activity   activity
+	history    historyState
+	admission  admission
 
 	leaderHint  atomic.Pointer[LeaderAndEpoch] // see SetLeaderHint
 	rejections  sync.Map                       // node id to the last reason for which that voter rejected a Hello
@@ -121,6 +123,7 @@ func Read(o Options) (*Quorum, error) {
 			return nil, errors.Join(err, store.Close())
 		}
 	}
+	q.readHistory()
 	return q, nil
 }
 

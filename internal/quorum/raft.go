@@ -103,6 +103,7 @@ func (q *Quorum) startVoter() error {
 	q.log.ReleaseReplayed()
 	q.startBackground()
 	if q.network != nil {
+		q.startAdmission()
 		q.done.Go((&monitor{q: q}).run)
 		if w := q.network.watch; w != nil {
 			q.done.Go(w.run)

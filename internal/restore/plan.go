@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -123,7 +124,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 		case *metadata.TopicRecord, *metadata.PartitionRecord, *metadata.ProducerIdsRecord:
 			continue
 		case *metadata.ConfigRecord:
-			if r.ResourceType == metadata.ResourceTopic {
+			if r.ResourceType == metadata.ResourceTopic || lineage.In(r).ID != "" {
 				continue
 			}
 			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" { // such as listeners and key stores
@@ -151,6 +152,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 		}
 	}
 	records = append(records, &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: producerID + producerIDMargin})
+	records = append(records, lineage.History{ID: uuid.From(p.o.Random).String()}.Record()) // keeps the old cluster's volumes out
 	img, _, err := metadata.NewImage(cmp.Or(p.o.ClusterID, p.old.ClusterID)).Apply(records, int64(len(records))-1, 1)
 	return img, err
 }

@@ -17,6 +17,7 @@ import (
 // heartbeat never queues behind a forwarded client request. (Kafka class NodeToControllerChannelManager.)
 type ControllerChannel struct {
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
+	Verify   func(address string, claim []byte) error // see peer.Options
 	ClientID string
 	Timeout  time.Duration   // for each request
 	Traffic  metrics.Traffic // counts the requests on all connections
@@ -57,6 +58,7 @@ func (c *ControllerChannel) client(target controllerTarget, key int16) *peer.Cli
 		c.mu.clients[key] = peer.New(peer.Options{
 			Dial:     func(ctx context.Context) (net.Conn, error) { return c.Dial(ctx, target.address) },
 			Expect:   target.expect,
+			Verify:   c.Verify,
 			ClientID: c.ClientID, Timeout: c.Timeout, Traffic: &c.Traffic,
 			Serves: func(list []kmsg.ApiVersionsResponseApiKey) { c.served.Store(&list) },
 		})

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -37,6 +38,9 @@ func withoutSecrets(value []byte, sure bool) []byte {
 		r.Salt, r.StoredKey, r.ServerKey = []byte(hiddenBytes), []byte(hiddenBytes), []byte(hiddenBytes)
 		return metadata.Append(nil, r, 0)
 	case *metadata.ConfigRecord: // an unknown key is treated as a password, as in DescribeConfigs
+		if r.Name == extension.HistoryIDKey {
+			return value
+		}
 		if k, known := config.Lookup(config.ScopeBroker, r.Name); r.ResourceType == metadata.ResourceBroker && r.Value != nil && (!known || k.Sensitive()) {
 			r.Value = new(security.Hidden)
 			return metadata.Append(nil, r, 0)

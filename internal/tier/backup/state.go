@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
@@ -68,7 +69,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 				continue
 			}
 		case *metadata.ConfigRecord:
-			if v.ResourceType == metadata.ResourceBroker && v.Name == selfrepair.StateKey {
+			if v.ResourceType == metadata.ResourceBroker && (v.Name == selfrepair.StateKey || v.Name == extension.HistoryIDKey) {
 				continue
 			}
 			if !withSecrets && v.ResourceType == metadata.ResourceBroker && mayBeSecret(v.Name) {

@@ -1,0 +1,190 @@
+package quorum
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/quorum/mode"
+)
+
+// admission keeps a starting controller from leading if its disk is foreign, empty or outdated. Rejecting connections is
+// not enough, because such controllers can be a majority among themselves. A controller that has once followed a leader
+// is not held back again until it restarts, so no other node can stop a running cluster.
+type admission struct {
+	started atomic.Bool              // raft is running
+	seen    atomic.Pointer[sighting] // nil unless the controller is held back
+	split   atomic.Pointer[string]   // see SplitProblems
+
+	// These fields belong to Admit, and then to watchNeighbors.
+	watch  bool
+	stored *sighting // the content of sightingFile
+	logged time.Time
+}
+
+// How often a controller requests the Facts of the others, before and after it has first followed a leader.
+const (
+	admissionInterval = 250 * time.Millisecond
+	neighborInterval  = 30 * time.Second
+)
+
+// Admit waits until this controller may call Start. It waits while a cluster with another history runs at the
+// controllers' addresses, or while this node would lead alone although it lacks committed metadata. It fails if this node
+// is a copy of a running controller. It does not change the metadata log.
+func (q *Quorum) Admit(ctx context.Context) error {
+	if !q.mode.Controller() {
+		return nil
+	}
+	a := &q.admission
+	a.watch, a.stored = true, q.loadSighting()
+	if !q.opts.peers.TakeOver {
+		a.seen.Store(a.stored)
+	}
+	for {
+		others := q.neighbors(ctx, q.neighborAddresses())
+		original := slices.IndexFunc(others, func(n neighbor) bool { return n.runsAs(q.identity()) })
+		if original >= 0 {
+			return fmt.Errorf("%s is a copy of the directory of a running controller: %v is at %s; stop that controller first, "+
+				"or give this node an empty directory and its own node.id", q.opts.Dir, q.identity(), others[original].address)
+		}
+		q.review(others)
+		seen := a.seen.Load()
+		if seen == nil || q.mode.Shared() && lineage.Compare(q.Claim(), seen.Claim) == nil {
+			return nil
+		}
+		if err := backoff.Sleep(ctx, admissionInterval); err != nil {
+			return errors.Join(q.heldBack(), err)
+		}
+	}
+}
+
+// neighborAddresses returns the addresses of all controllers, or none if this node knows only its own.
+func (q *Quorum) neighborAddresses() []string {
+	all := slices.DeleteFunc(q.Addresses(), func(address string) bool { return address == "" })
+	if len(all) == 1 && all[0] == q.OwnVoterInfo().Address() && q.mode == mode.OnlyVoter {
+		return nil
+	}
+	return all
+}
+
+// review updates and stores what holds this controller back.
+func (q *Quorum) review(others []neighbor) {
+	a, own, end := &q.admission, q.Claim(), q.endPosition()
+	others = slices.DeleteFunc(others, func(n neighbor) bool { return n.runsAs(q.identity()) })
+	seen := nextSighting(own, end, a.seen.Load(), others)
+	outdated := seen != nil && own.Formed && !seen.Foreign
+	if outdated && q.opts.peers.TakeOver {
+		seen = nil
+	}
+	a.seen.Store(seen)
+	// A voter lags after every ordinary restart. That is neither stored nor logged, because the leader is about to end it.
+	catchesUp := seen != nil && q.mode.Shared() && slices.ContainsFunc(others, func(n neighbor) bool { return n.leads(own, end) })
+	if outdated && catchesUp && a.stored == nil {
+		return
+	}
+	err := q.keepSighting(seen)
+	if seen != nil && !catchesUp && time.Since(a.logged) >= conflictLifetime {
+		a.logged = time.Now()
+		q.opts.Logger.Warn("this controller does not stand for election", "err", errors.Join(q.heldBack(), err))
+	}
+}
+
+// leads reports whether the neighbor has a leader from which a log with the given claim and end can simply continue.
+func (n neighbor) leads(own lineage.Claim, end lineage.Position) bool {
+	if n.facts == nil || !n.facts.HasLeader || lineage.Compare(own, n.facts.Claim) != nil {
+		return false
+	}
+	return !own.Formed || n.facts.Claim.Committed.Epoch < metadata.RecoveryEpoch(end.Epoch)
+}
+
+// keepSighting makes the file match s. After an error, the next call tries again.
+func (q *Quorum) keepSighting(s *sighting) error {
+	if s == q.admission.stored {
+		return nil
+	}
+	err := q.storeSighting(s)
+	if err == nil {
+		q.admission.stored = s
+	}
+	return err
+}
+
+// hasFollowed reports whether a leader has committed metadata on this node since Read.
+func (q *Quorum) hasFollowed() bool {
+	img := q.Image()
+	return img != q.history.initial && img.Feature(metadata.MetadataVersion) != 0
+}
+
+// heldBack returns why this controller must not stand for election, or nil.
+func (q *Quorum) heldBack() error {
+	s := q.admission.seen.Load()
+	formed := q.history.scan.Formed || q.Image().Feature(metadata.MetadataVersion) != 0
+	switch {
+	case s == nil || q.hasFollowed():
+		return nil
+	case !formed:
+		return fmt.Errorf("this controller has no metadata, and has seen an existing cluster at %s, so it does not form a new one; "+
+			`start that cluster's voters, or see "Lost quorum" in docs/recovery.md; to abandon that cluster, stop this node and delete %s`, s.Address, q.sightingPath())
+	case s.Foreign:
+		return fmt.Errorf("the volume %s belongs to another cluster than the one that was running at %s (%v), although the cluster IDs are equal; %s",
+			q.opts.Dir, s.Address, s.Claim.History, foreignRemedy)
+	}
+	return fmt.Errorf("the metadata log in %s is outdated: the controller at %s has committed up to offset %d in epoch %d; "+
+		`this node waits for a leader that has that metadata; see "Outdated or copied controller" in docs/recovery.md`,
+		q.opts.Dir, s.Address, s.Claim.Committed.Offset, s.Claim.Committed.Epoch)
+}
+
+// startAdmission records that raft is running, and continues the work of Admit in the background.
+func (q *Quorum) startAdmission() {
+	q.admission.started.Store(true)
+	if q.admission.watch {
+		q.done.Go(q.watchNeighbors)
+	}
+}
+
+// watchNeighbors repeats the review until this node has followed a leader. From then on it only reports foreign
+// controllers, until Close.
+func (q *Quorum) watchNeighbors() {
+	for q.sleep(admissionInterval) && !q.hasFollowed() {
+		others := q.neighbors(q.link.life, q.neighborAddresses())
+		if !q.hasFollowed() {
+			q.review(others)
+		}
+	}
+	for q.hasFollowed() {
+		if err := q.keepSighting(nil); err != nil {
+			q.opts.Logger.Warn("cannot remove an obsolete file", "file", q.sightingPath(), "err", err)
+		}
+		if !q.sleep(neighborInterval) {
+			return
+		}
+		q.findSplit()
+	}
+}
+
+// findSplit looks for another cluster that has a leader at the controllers' addresses. Both get one if they start while
+// they cannot reach each other.
+func (q *Quorum) findSplit() {
+	var split *string
+	for _, n := range q.neighbors(q.link.life, q.neighborAddresses()) {
+		if q.checkHistory(Identity{NodeID: n.node}, n.facts) != nil && n.facts.HasLeader {
+			split = new(fmt.Sprintf("two clusters are running with the same cluster ID: the controller at %s belongs to the other one; %s", n.address, foreignRemedy))
+		}
+	}
+	q.admission.split.Store(split)
+}
+
+// SplitProblems describes another cluster that has a leader at the address of one of this cluster's controllers.
+func (q *Quorum) SplitProblems() []string {
+	split := q.admission.split.Load()
+	if split == nil {
+		return nil
+	}
+	return []string{*split}
+}

@@ -1,0 +1,72 @@
+package quorum
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+)
+
+// Facts is what a controller tells another one about itself, in both directions of a Hello and in the response to an
+// IdentityKey request. It is JSON, so it can gain fields. A nil *Facts stands for a release that sends none.
+//
+// A request has its Facts in the client ID, after factsPrefix, because earlier releases reject a longer body. The response
+// has Facts after its string, but only if the request had that prefix.
+type Facts struct {
+	Claim     lineage.Claim `json:"claim"`
+	Directory string        `json:"directory"` // id of the metadata directory
+	Address   string        `json:"address"`   // advertised host:port
+	Started   bool          `json:"started"`   // the node takes part in the quorum
+	HasLeader bool          `json:"hasLeader"` // the node is the leader or follows one
+}
+
+const (
+	factsPrefix = "gregor-voter;"
+	factsMax    = 16 << 10 // bytes of JSON
+)
+
+// Facts describes this node. It may be called before Start. q is nil on a node that has not read its log yet, and the
+// result is empty then.
+func (q *Quorum) Facts() *Facts {
+	if q == nil {
+		return new(Facts)
+	}
+	f := &Facts{Claim: q.Claim(), Started: q.admission.started.Load()}
+	f.Address = VoterInfo{Endpoints: q.opts.peers.Endpoints}.Address()
+	if f.Started {
+		f.Directory, f.HasLeader = q.identity().DirectoryID.String(), q.Leader().ID >= 0
+	}
+	return f
+}
+
+func (f *Facts) appendTo(b []byte) []byte {
+	if f == nil {
+		return b
+	}
+	text, _ := json.Marshal(f) // cannot fail for these types
+	return append(b, text...)
+}
+
+func parseFacts(b []byte) (f *Facts, err error) {
+	if len(b) > 0 && json.Unmarshal(b, &f) != nil {
+		return nil, errHello
+	}
+	return f, nil
+}
+
+// RequestFacts returns the Facts in the client ID of a request.
+func RequestFacts(clientID string) (*Facts, error) {
+	text, found := strings.CutPrefix(clientID, factsPrefix)
+	if !found {
+		return nil, nil
+	}
+	return parseFacts([]byte(text))
+}
+
+// AppendFacts completes the response to a request with the given client ID.
+func AppendFacts(b []byte, clientID string, f *Facts) []byte {
+	if !strings.HasPrefix(clientID, factsPrefix) {
+		return b
+	}
+	return f.appendTo(b)
+}

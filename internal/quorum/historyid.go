@@ -1,0 +1,202 @@
+package quorum
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"math"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// historyState is what a node knows about its own history in addition to the Image, and about foreign ones.
+type historyState struct {
+	initial  *metadata.Image // the image after Read
+	scan     lineage.Scan    // of the batches that Read has not applied
+	conflict atomic.Pointer[conflict]
+}
+
+// A conflict is a contact with a node of another history.
+type conflict struct {
+	err        error
+	at, logged time.Time
+}
+
+// conflictLifetime is how long a conflict is reported after the last contact, and how often it is logged.
+const conflictLifetime = time.Minute
+
+// readHistory looks for a committed history ID after the snapshot, because a node must state it before a leader tells it
+// what is committed.
+func (q *Quorum) readHistory() {
+	h := &q.history
+	h.initial = q.Image()
+	h.scan.Formed = h.initial.Feature(metadata.MetadataVersion) != 0
+	if !q.mode.Shared() || lineage.Of(h.initial).ID != "" {
+		return
+	}
+	_ = q.log.Replay(func(_ uint64, batch record.Batch) error { // an invalid batch is reported if it is ever applied
+		if h.scan.History.ID != "" {
+			return nil
+		}
+		records, err := metalog.DecodeBatch(batch)
+		h.scan.Add(records)
+		return err
+	})
+}
+
+// Claim describes the history of this node's committed metadata. It may be called before Start.
+func (q *Quorum) Claim() lineage.Claim {
+	img, scan := q.Image(), &q.history.scan
+	c := lineage.Claim{
+		ClusterID: q.opts.ClusterID, Formed: scan.Formed || img.Feature(metadata.MetadataVersion) != 0,
+		History: cmp.Or(lineage.Of(img), scan.History), Committed: lineage.Position{Offset: img.Offset + 1, Epoch: img.Epoch},
+	}
+	if c.History.ID == "" {
+		c.History.Origin = q.origin()
+	}
+	return c
+}
+
+// origin returns the timestamp and a checksum of the batch at offset 0, or "" if that batch cannot be read.
+func (q *Quorum) origin() string {
+	batch, err := q.log.Read(0, math.MaxInt64, 1)
+	if err != nil || len(batch) == 0 || record.Batch(batch).Verify() != nil {
+		return ""
+	}
+	return fmt.Sprintf("%d-%08x", record.Batch(batch).MaxTimestamp(), crc32.ChecksumIEEE(batch))
+}
+
+// endPosition returns the end of the log, including uncommitted batches.
+func (q *Quorum) endPosition() lineage.Position {
+	return lineage.Position(q.log.EndOfEpoch(math.MaxInt32, q.snapshots.Newest().End))
+}
+
+// historyRecords returns the record with a new history ID, unless the options disable it. added is zero for a new cluster.
+func (q *Quorum) historyRecords(added lineage.Position) []metadata.Record {
+	if q.opts.NewHistoryID == nil {
+		return nil
+	}
+	return []metadata.Record{lineage.History{ID: q.opts.NewHistoryID(), Origin: q.origin(), Added: added}.Record()}
+}
+
+// addHistoryID gives an existing cluster a history ID if it has none. lineage.Scan relies on its waiting for the commit.
+func (q *Quorum) addHistoryID(ctx context.Context) error {
+	if q.opts.NewHistoryID == nil || lineage.Of(q.Image()).ID != "" {
+		return nil
+	}
+	return q.commit(ctx, q.historyRecords(q.endPosition()))
+}
+
+// EncodedClaim returns the Claim as VerifyPeer reads it.
+func (q *Quorum) EncodedClaim() []byte {
+	b, _ := json.Marshal(q.Claim()) // cannot fail for these types
+	return b
+}
+
+// VerifyPeer returns an error unless this node may send Kafka requests to the node that has reported the encoded claim.
+func (q *Quorum) VerifyPeer(address string, encoded []byte) error {
+	var other lineage.Claim
+	if err := json.Unmarshal(encoded, &other); err != nil {
+		return fmt.Errorf("the node at %s sent an invalid history ID: %w", address, err)
+	}
+	return q.reportConflict("the node at "+address, lineage.Follow(q.Claim(), other))
+}
+
+// checkCaller returns an error unless this voter may accept raft requests from the sender of a Hello. A voter without
+// metadata applies the rules of the cluster that it has seen, so that it does not vote for a new one.
+func (q *Quorum) checkCaller(h Hello) error {
+	if h.Facts == nil {
+		return nil
+	}
+	if q.isCopy(q.link.life, h.From, h.Facts.Address) {
+		return fmt.Errorf("%v is already running, so the node at %s has a copy of its directory; stop that node", h.From, h.Facts.Address)
+	}
+	own, seen := q.Claim(), q.admission.seen.Load()
+	if !own.Formed && !h.Facts.Claim.Formed && seen != nil {
+		own = seen.Claim
+	}
+	return q.reportConflict(h.From.String(), lineage.Follow(own, h.Facts.Claim))
+}
+
+// checkHistory returns an error if another controller belongs to another history.
+func (q *Quorum) checkHistory(node Identity, f *Facts) error {
+	if f == nil {
+		return nil
+	}
+	return q.reportConflict(node.String(), lineage.Compare(q.Claim(), f.Claim))
+}
+
+// reportConflict adds the other node's name to the result of a comparison. It logs a foreign history, and keeps it for
+// HistoryProblems.
+func (q *Quorum) reportConflict(node string, err error) error {
+	if err == nil {
+		return nil
+	}
+	err = fmt.Errorf("node %d rejects %s: %w", q.opts.NodeID, node, err)
+	if !errors.Is(err, lineage.ErrForeign) {
+		return err
+	}
+	c, last := &conflict{err: err, at: time.Now(), logged: time.Now()}, q.history.conflict.Load()
+	if last != nil && time.Since(last.logged) < conflictLifetime {
+		c.logged = last.logged
+	} else {
+		q.opts.Logger.Error("this node and another one have the volumes of different clusters", "err", err, "remedy", foreignRemedy)
+	}
+	q.history.conflict.Store(c)
+	return err
+}
+
+const foreignRemedy = `give the node that has the wrong volume its own volume or an empty one; see "Volume of another cluster" in docs/recovery.md`
+
+// HistoryProblems says why this controller is held back, or else which foreign node this node has recently rejected. It
+// may be called before Start, and never waits.
+func (q *Quorum) HistoryProblems() []string {
+	if err := q.heldBack(); err != nil {
+		return []string{err.Error()}
+	}
+	c := q.history.conflict.Load()
+	if c == nil || time.Since(c.at) > conflictLifetime {
+		return nil
+	}
+	return []string{c.err.Error() + "; " + foreignRemedy}
+}
+
+// Recheck returns a connection between voters that fails if this node, which has no history ID yet, later receives
+// another one than the peer had in the handshake.
+func (q *Quorum) Recheck(nc net.Conn, peer Identity, f *Facts) net.Conn {
+	if f == nil {
+		return nc
+	}
+	return &recheckedConn{Conn: nc, q: q, peer: peer, facts: f}
+}
+
+// A recheckedConn is read by one goroutine at a time.
+type recheckedConn struct {
+	net.Conn
+	q       *Quorum
+	peer    Identity
+	facts   *Facts
+	checked bool // with this node's final history ID
+}
+
+// Read implements net.Conn.
+func (c *recheckedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if err != nil || c.checked || lineage.Of(c.q.Image()).ID == "" {
+		return n, err
+	}
+	if err := c.q.checkHistory(c.peer, c.facts); err != nil {
+		return 0, err
+	}
+	c.checked = true
+	return n, nil
+}

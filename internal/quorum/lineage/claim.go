@@ -1,0 +1,102 @@
+package lineage
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// A Claim describes the metadata that a node knows to be committed. An uncommitted history ID is not part of it, because
+// the next leader may replace that ID.
+type Claim struct {
+	ClusterID string   `json:"cluster"`
+	Formed    bool     `json:"formed"` // the bootstrap records are committed
+	History   History  `json:"history"`
+	Committed Position `json:"committed"` // the log is committed at least up to here
+}
+
+// ErrForeign matches the errors of Compare.
+var ErrForeign = errors.New("the metadata belongs to another cluster that has the same cluster ID")
+
+// Compare returns an error if two nodes with the same cluster ID belong to clusters that formed separately. It is
+// symmetric. Different cluster IDs are left to the checks of Kafka's protocol.
+func Compare(own, other Claim) error {
+	if own.ClusterID != other.ClusterID || !own.Formed || !other.Formed || related(own, other) {
+		return nil
+	}
+	return fmt.Errorf("%w (%v here, %v there)", ErrForeign, own.History, other.History)
+}
+
+func related(a, b Claim) bool {
+	x, y := a.History, b.History
+	switch {
+	case x.ID != "" && x.ID == y.ID:
+		return true
+	case x.formedWithID() || y.formedWithID():
+		return false
+	case x.Origin != "" && y.Origin != "":
+		return x.Origin == y.Origin
+	case x.ID != "" && y.ID != "":
+		return false
+	}
+	return !a.skipped(y) && !b.skipped(x)
+}
+
+// skipped reports whether a log without an ID is committed past the record that added the ID of h.
+func (c Claim) skipped(h History) bool { return h.ID != "" && h.Added.Before(c.Committed) }
+
+// ErrUnformed is an error of Follow.
+var ErrUnformed = errors.New("the node has not received the cluster's metadata yet")
+
+// Follow is Compare for a node that would accept entries, a candidacy or responses from the other node. It also rejects
+// a node without committed metadata, which may be forming a new cluster, unless both logs begin with the same batch.
+func Follow(own, other Claim) error {
+	sameOrigin := own.History.Origin != "" && own.History.Origin == other.History.Origin
+	if own.ClusterID == other.ClusterID && own.Formed && !other.Formed && !sameOrigin {
+		return ErrUnformed
+	}
+	return Compare(own, other)
+}
+
+// Lacks reports whether a node whose log ends at end lacks metadata that the other node knows to be committed. Such a
+// node can win an election only if other voters have lost their disks or were restored from backups.
+func Lacks(own Claim, end Position, other Claim) bool {
+	switch {
+	case !other.Formed:
+		return false
+	case !own.Formed && Follow(other, own) != nil:
+		return true
+	}
+	return own.ClusterID == other.ClusterID && other.History.ID != "" && Compare(own, other) == nil && end.Before(other.Committed)
+}
+
+// A Scan finds what is committed in a log without the help of a leader. A leader writes nothing but no-ops until its
+// whole log is committed, and it waits for the commit of the bootstrap records and of the history ID. So any later change
+// shows that these are committed.
+type Scan struct {
+	Formed  bool
+	History History
+
+	changed bool    // an earlier batch has a change
+	pending History // in an earlier batch
+}
+
+// Add processes the records of the next batch.
+func (s *Scan) Add(records []metadata.Record) {
+	isChange := func(r metadata.Record) bool {
+		_, noOp := r.(*metadata.NoOpRecord)
+		return !noOp
+	}
+	if !slices.ContainsFunc(records, isChange) {
+		return
+	}
+	s.Formed, s.History, s.changed = s.Formed || s.changed, s.pending, true
+	for _, r := range records {
+		h := In(r)
+		if h.ID != "" {
+			s.pending = h
+		}
+	}
+}

@@ -1,0 +1,71 @@
+package lineage
+
+import (
+	"encoding/json"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// A Position is the end of a part of the metadata log: the offset after its last batch, and the epoch of that batch.
+type Position struct {
+	Offset int64 `json:"offset"`
+	Epoch  int32 `json:"epoch"`
+}
+
+// Before reports whether p is earlier than o, by epoch and then by offset.
+func (p Position) Before(o Position) bool {
+	return p.Epoch < o.Epoch || p.Epoch == o.Epoch && p.Offset < o.Offset
+}
+
+// A History identifies one formation of a cluster. It never changes once it is committed.
+type History struct {
+	ID string `json:"id,omitempty"` // empty until the cluster has one
+
+	// Origin is a fingerprint of the batch at offset 0. It is empty if a snapshot had already replaced that batch.
+	Origin string `json:"origin,omitempty"`
+
+	// Added is where the log ended when the ID was added to an existing cluster. It is zero if the cluster formed with
+	// the ID.
+	Added Position `json:"added,omitzero"`
+}
+
+// formedWithID reports whether every log of this history that has committed metadata also has the ID.
+func (h History) formedWithID() bool { return h.ID != "" && h.Added == Position{} }
+
+// String names the history in messages.
+func (h History) String() string {
+	if h.ID == "" {
+		return "no history ID"
+	}
+	return "history ID " + h.ID
+}
+
+// resource owns the stored History. It is a config because Kafka and earlier releases keep configs in their snapshots,
+// whereas they drop unknown tagged fields.
+var resource = metadata.ConfigResource{Type: metadata.ResourceBroker, Name: extension.HistoryIDBroker}
+
+// Record returns the record that stores h.
+func (h History) Record() metadata.Record {
+	value, _ := json.Marshal(h) // cannot fail for these types
+	return &metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: extension.HistoryIDKey, Value: new(string(value))}
+}
+
+// Of returns the History in an image. Its ID is empty if there is none.
+func Of(img *metadata.Image) History { return parse(img.Configs(resource)[extension.HistoryIDKey]) }
+
+// In returns the History that a record stores. Its ID is empty for any other record.
+func In(r metadata.Record) History {
+	c, ok := r.(*metadata.ConfigRecord)
+	if !ok || c.ResourceType != resource.Type || c.ResourceName != resource.Name || c.Name != extension.HistoryIDKey || c.Value == nil {
+		return History{}
+	}
+	return parse(*c.Value)
+}
+
+func parse(value string) (h History) {
+	if json.Unmarshal([]byte(value), &h) != nil {
+		return History{}
+	}
+	return h
+}

@@ -1,0 +1,86 @@
+package quorum
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+)
+
+// A neighbor is the controller that responds at one of this node's controller addresses.
+type neighbor struct {
+	address     string
+	node        int32
+	hasMetadata bool
+	facts       *Facts
+}
+
+// claim returns the neighbor's claim. known is false if it has metadata and has not described it. An earlier release
+// describes none, which matters only if this node has a log to compare.
+func (n neighbor) claim(clusterID string, emptyLog bool) (_ lineage.Claim, known bool) {
+	switch {
+	case n.facts == nil && emptyLog:
+		return lineage.Claim{ClusterID: clusterID, Formed: n.hasMetadata}, true
+	case n.facts != nil && n.facts.Claim.ClusterID != "":
+		return n.facts.Claim, true
+	}
+	return lineage.Claim{ClusterID: clusterID}, !n.hasMetadata
+}
+
+// runsAs reports whether the neighbor takes part in the quorum with the given node id and directory id.
+func (n neighbor) runsAs(id Identity) bool {
+	return n.node == id.NodeID && n.facts != nil && n.facts.Started && n.facts.Directory == id.DirectoryID.String()
+}
+
+// neighbors requests the Facts of the controllers at the given addresses, and returns those that respond in time. Once
+// a controller of this node's history has reported a leader, it waits only briefly, so that a dead host does not delay
+// an ordinary restart.
+func (q *Quorum) neighbors(ctx context.Context, addresses []string) (list []neighbor) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	p := q.opts.peers
+	f := Bootstrap{Dial: p.Dial, RequestTimeout: p.RequestTimeout / 2}
+	responses := make(chan *neighbor)
+	for _, address := range addresses {
+		go func() { responses <- f.requestNeighbor(ctx, address) }()
+	}
+	deadline := time.AfterFunc(f.RequestTimeout, cancel)
+	defer deadline.Stop()
+	for range addresses {
+		n := <-responses
+		if n == nil {
+			continue
+		}
+		list = append(list, *n)
+		if n.facts != nil && n.facts.HasLeader && lineage.Follow(q.Claim(), n.facts.Claim) == nil {
+			deadline.Reset(stragglerWait)
+		}
+	}
+	return list
+}
+
+// isCopy reports whether a controller claims a voter's identity from a new address, although that voter still runs at
+// its old one. Both would vote, and could lead, in the name of one voter.
+func (q *Quorum) isCopy(ctx context.Context, claimant Identity, address string) bool {
+	voter, _ := q.VoterInfo(claimant.NodeID)
+	switch {
+	case voter.Identity != claimant || voter.Address() == address:
+		return false
+	case voter.Identity == q.identity():
+		return address != q.OwnVoterInfo().Address()
+	}
+	found := q.neighbors(ctx, []string{voter.Address()})
+	return len(found) > 0 && found[0].runsAs(voter.Identity) && found[0].facts.Address != address
+}
+
+// requestNeighbor returns nil if no gregor controller responds at address.
+func (f *Bootstrap) requestNeighbor(ctx context.Context, address string) *neighbor {
+	response, facts, err := f.requestWithFacts(ctx, address, IdentityKey)
+	n := &neighbor{address: address, facts: facts}
+	fields, _ := fmt.Sscanf(response, identityFormat, &n.node, &n.hasMetadata, new(string))
+	if err != nil || fields < 2 {
+		return nil
+	}
+	return n
+}

@@ -1,0 +1,91 @@
+package quorum
+
+import (
+	"encoding/json"
+	"errors"
+	"io/fs"
+	"path/filepath"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// sightingFile is in the log directory that holds the metadata log. It exists only while a controller is held back.
+const sightingFile = "gregor-seen-cluster"
+
+// A sighting is another controller whose metadata forbids this one to lead.
+type sighting struct {
+	Address string        `json:"address"`
+	Claim   lineage.Claim `json:"claim"`
+	Foreign bool          `json:"foreign,omitempty"` // it had a leader, and another history than this node
+}
+
+func (q *Quorum) sightingPath() string { return filepath.Join(q.opts.Dir, sightingFile) }
+
+// loadSighting returns the stored sighting, or nil. An unreadable file still shows that a cluster exists.
+func (q *Quorum) loadSighting() *sighting {
+	b, err := vfs.ReadFile(q.opts.FS, q.sightingPath(), factsMax)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	s := new(sighting)
+	if err == nil {
+		err = json.Unmarshal(b, s)
+	}
+	if err != nil {
+		q.opts.Logger.Warn("cannot read which cluster this controller has seen; it does not form a new one", "file", q.sightingPath(), "err", err)
+		return &sighting{Address: "an unknown address", Claim: lineage.Claim{ClusterID: q.opts.ClusterID, Formed: true}}
+	}
+	return s
+}
+
+// storeSighting replaces the stored sighting, or removes it if s is nil.
+func (q *Quorum) storeSighting(s *sighting) error {
+	if s != nil {
+		b, _ := json.Marshal(s) // cannot fail for these types
+		return vfs.WriteFileAtomic(q.opts.FS, q.sightingPath(), append(b, '\n'))
+	}
+	err := q.opts.FS.Remove(q.sightingPath())
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return q.opts.FS.SyncDir(q.opts.Dir)
+}
+
+// nextSighting decides what holds a controller back after a round of requests to the others. It returns nil if nothing
+// does. end is the end of the controller's log, and last is the previous result.
+//
+// Of two histories, the one that has a leader first keeps running. A majority would be the wrong rule, because two old
+// volumes would outvote a single node that is growing.
+func nextSighting(own lineage.Claim, end lineage.Position, last *sighting, others []neighbor) *sighting {
+	var rival, ahead *sighting
+	var ownLeader, anyForeign, replaced bool
+	for _, n := range others {
+		claim, known := n.claim(own.ClusterID, end.Offset == 0)
+		hasLeader := n.facts != nil && n.facts.HasLeader
+		switch {
+		case !known || claim.ClusterID != own.ClusterID:
+			continue
+		case lineage.Compare(own, claim) != nil:
+			anyForeign = true
+			if hasLeader {
+				rival = &sighting{n.address, claim, true}
+			}
+			continue
+		case lineage.Lacks(own, end, claim) && (ahead == nil || ahead.Claim.Committed.Before(claim.Committed)):
+			ahead = &sighting{n.address, claim, false}
+		}
+		ownLeader = ownLeader || hasLeader && claim.Formed
+		replaced = replaced || last != nil && n.address == last.Address
+	}
+	stillForeign := last != nil && last.Foreign && lineage.Compare(own, last.Claim) != nil
+	switch {
+	case stillForeign && !ownLeader && (anyForeign || !replaced):
+		return last
+	case rival != nil && !ownLeader:
+		return rival
+	case last != nil && lineage.Lacks(own, end, last.Claim):
+		return last
+	}
+	return ahead
+}
