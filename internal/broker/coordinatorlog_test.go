@@ -82,7 +82,7 @@ func TestReplayToTheHighWatermark(t *testing.T) {
 		FS: vfs.NewMem(), Dir: "/data/__consumer_offsets-0", Partition: id, TopicID: uuid.UUID{15: 1},
 		Config: commitlog.DefaultConfig(), Logger: slog.New(slog.DiscardHandler),
 	})
-	replicas := replica.NewManager(replica.Options{NodeID: 1, Logs: oneLog{l}})
+	replicas := replica.NewManager(replica.Options{NodeID: 1, Logs: oneLog{log: l}})
 	img := metadata.NewImage("test")
 	apply := func(records ...metadata.Record) {
 		t.Helper()
@@ -155,7 +155,10 @@ func TestReplayToTheHighWatermark(t *testing.T) {
 }
 
 // oneLog implements replica.Logs with a single log.
-type oneLog struct{ log *commitlog.Log }
+type oneLog struct {
+	replica.Logs // the methods that the tests do not reach
+	log          *commitlog.Log
+}
 
 func (l oneLog) Log(topic.Partition) *commitlog.Log { return l.log }
 
@@ -167,11 +170,7 @@ func (l oneLog) RestartAfter(topic.Partition, commitlog.RemoteState) error { ret
 
 func (l oneLog) Delete(...topic.Partition) error { return nil }
 
-func (l oneLog) TruncateTo(_ topic.Partition, offset int64) error { return l.log.TruncateTo(offset) }
-
-func (l oneLog) TruncateFullyAndStartAt(_ topic.Partition, offset int64) error {
-	return l.log.TruncateFullyAndStartAt(offset)
-}
+func (l oneLog) StoppedReplicas() map[topic.Partition]int64 { return nil }
 
 func mustOpen(t *testing.T, o commitlog.Options) *commitlog.Log {
 	t.Helper()

@@ -255,7 +255,7 @@ func (p *Partition) Merge(r *PartitionChangeRecord) *Partition {
 		next.RecoveryState = r.LeaderRecoveryState
 	}
 	if r.Leader != leaderUnchanged {
-		next.enterEpoch(r.Leader)
+		next.enterEpoch(r.Leader, len(p.Replicas) > 1)
 	}
 	next.PartitionEpoch++
 	return &next

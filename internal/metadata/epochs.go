@@ -14,12 +14,13 @@ func (p *Partition) CleanSince(epoch int32) bool {
 	return epoch <= p.LeaderEpoch && p.LeaderEpoch-epoch <= p.CleanEpochs
 }
 
-// enterEpoch starts the next leader epoch. RecoveryState must already be that of the new epoch.
-func (p *Partition) enterEpoch(leader int32) {
+// enterEpoch starts the next leader epoch. RecoveryState must already be that of the new epoch. Only followers need
+// CleanEpochs, so it stays zero unless the partition was replicated, and the snapshots of a single node equal Kafka's.
+func (p *Partition) enterEpoch(leader int32, replicated bool) {
 	p.Leader = leader
 	p.LeaderEpoch++
 	p.CleanEpochs++
-	if p.RecoveryState == Recovering || len(p.Replicas) == 1 { // only followers need the count, so a single node stores none
+	if p.RecoveryState == Recovering || !replicated {
 		p.CleanEpochs = 0
 	}
 }

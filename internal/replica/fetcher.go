@@ -18,6 +18,9 @@ type FollowOptions struct {
 	Leader func(broker int32, fetcher int) Leader
 	// BrokerEpoch returns the epoch of this broker's current registration.
 	BrokerEpoch func() int64
+	// MetadataCurrent reports whether the metadata is recent enough to delete data by it. If it is nil, nothing that was
+	// set aside is removed automatically.
+	MetadataCurrent func() bool
 	// Tier is nil on a broker without tiered storage.
 	Tier *FollowTier
 
@@ -156,6 +159,9 @@ func (f *fetcher) startPartitions() {
 		err := w.p.startFollowing(&w.fetchState)
 		if err == nil && w.phase == phaseTruncating {
 			err = w.p.truncateToHighWatermark(&w.fetchState)
+		}
+		if err == nil && f.mayHaveReusedEpochs(w) {
+			err = f.compareWithLeader(w)
 		}
 		if err != nil { // success must not reset the backoff: the fetch may still fail
 			f.recordResult(w, err)
@@ -299,6 +305,9 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 	case stepTruncate:
 		f.session.failed() // the leader will not resend watermarks that we could not use yet
 		f.recordResult(w, w.p.truncateDiverging(&w.fetchState, *a.Diverging))
+		if w.phase == phaseFetching && f.mayHaveReusedEpochs(w) {
+			w.reset(0)
+		}
 	case stepRestart:
 		f.recordResult(w, f.restart(w))
 	case stepTieredStart:
@@ -354,7 +363,7 @@ func (w *followedPartition) shouldLog(err error, now time.Time) bool {
 	switch {
 	case errors.Is(err, errNotFollowing), text == w.lastLogged:
 		return false
-	case isOneOf(err, ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower, ErrUnknownLeaderEpoch) && now.Sub(w.failingSince) < metadataLagMax:
+	case isOneOf(err, ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower, ErrUnknownLeaderEpoch, errLaterEpoch) && now.Sub(w.failingSince) < metadataLagMax:
 		return false
 	}
 	w.lastLogged = text

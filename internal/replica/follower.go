@@ -5,12 +5,16 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
 // errNotFollowing aborts a fetcher's step because the partition has a new leader epoch, has become the leader, or was
 // removed.
 var errNotFollowing = errors.New("replica is no longer a follower in this leader epoch")
+
+// errLaterEpoch is normal just after an election. If it persists, the metadata has gone back.
+var errLaterEpoch = errors.New("the leader's log is newer than the metadata (see gregor cluster recover)")
 
 // asFollower calls f if the partition is a follower in the given leader epoch. Neither that role nor the log changes
 // until f returns.
@@ -44,7 +48,7 @@ func (p *Partition) startFollowing(f *fetchState) error {
 // leader's.
 func (p *Partition) truncateToHighWatermark(f *fetchState) error {
 	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
-		if err := p.truncate(log, v.HW, v); err != nil {
+		if err := p.truncateTail(log, v.HW, v); err != nil {
 			return err
 		}
 		f.phase = phaseFetching
@@ -61,10 +65,7 @@ func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd) error {
 		ours.Epoch, ours.End = log.EpochEndOffset(leader.Epoch)
 		t := TruncationFor(leader, ours, v)
 		t.Offset = max(t.Offset, v.LogStart)
-		if t.Offset < v.HW {
-			p.topic.manager.o.Logger.Warn("truncating the follower's log below the high watermark; the leader lacks committed records, as after an unclean leader election", "partition", p.ID(), "to", t.Offset, "high watermark", v.HW, "leader epoch", f.LeaderEpoch)
-		}
-		if err := p.truncate(log, t.Offset, v); err != nil {
+		if err := p.truncateTail(log, t.Offset, v); err != nil {
 			return err
 		}
 		f.setPosition(log.Offsets().End, log.LatestEpoch())
@@ -79,33 +80,16 @@ func (p *Partition) restart(f *fetchState, start, end int64) error {
 		var err error
 		switch {
 		case r.TruncateFully:
-			err = p.truncateFully(r.Offset)
+			err = p.truncate(log, discard.Truncation{Offset: r.Offset, Fully: true, Reason: discard.Retention})
 		case r.Truncate:
 			p.topic.manager.o.Logger.Warn("truncating the follower's log because the leader's log is shorter", "partition", p.ID(), "leader log end", end, "log end", v.End)
-			err = p.truncate(log, r.Offset, v)
+			err = p.truncateTail(log, r.Offset, v)
 		}
 		if err == nil {
 			f.setPosition(log.Offsets().End, log.LatestEpoch())
 		}
 		return err
 	})
-}
-
-// truncate truncates the log to offset. At or past the log end it only drops leader epochs that have no records.
-func (p *Partition) truncate(log *commitlog.Log, offset int64, v *View) error {
-	if offset >= v.End {
-		return log.TruncateTo(offset)
-	}
-	if err := p.topic.manager.o.Logs.TruncateTo(p.ID(), offset); err != nil {
-		return err
-	}
-	p.fetches.WakeAll() // consumers may be waiting on this follower at a removed offset
-	return nil
-}
-
-func (p *Partition) truncateFully(offset int64) error {
-	defer p.fetches.WakeAll()
-	return p.topic.manager.o.Logs.TruncateFullyAndStartAt(p.ID(), offset)
 }
 
 // applyResponse appends the records of a fetch response, and adopts the leader's high watermark and log start offset.
@@ -134,6 +118,9 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 // appendFetched appends fetched batches unchanged, at most one segment's worth at a time. It stops at a partial batch,
 // and at the first batch whose leader epoch is later than that of the fetch (KAFKA-18723).
 func (p *Partition) appendFetched(log *commitlog.Log, records []byte, f *fetchState) error {
+	if b, err := record.First(records); err == nil && b.LeaderEpoch() > f.LeaderEpoch {
+		return fmt.Errorf("%w: offset %d has leader epoch %d", errLaterEpoch, b.BaseOffset(), b.LeaderEpoch())
+	}
 	maxBytes := log.Config().SegmentBytes
 	for {
 		n, err := wholeBatches(records, maxBytes, f.LeaderEpoch)
@@ -177,7 +164,7 @@ func (p *Partition) appendSet(log *commitlog.Log, set []byte, f *fetchState) err
 	if o.LogStart != o.End || unexpected.FirstOffset >= o.End || unexpected.LastOffset < o.End {
 		return err
 	}
-	if err := p.truncateFully(unexpected.FirstOffset); err != nil {
+	if err := p.truncate(log, discard.Truncation{Offset: unexpected.FirstOffset, Fully: true, Reason: discard.Retention}); err != nil {
 		return err
 	}
 	_, err = log.AppendAsFollower(set, f.LeaderEpoch)

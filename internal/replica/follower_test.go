@@ -87,7 +87,7 @@ func TestRepairStatusAfterFetchError(t *testing.T) {
 	for fetchErr, want := range map[error]repairStatus{
 		segment.ErrCorrupt: corruptEverywhere, ErrFencedLeaderEpoch: repairPending, errors.New("not authorized"): repairImpossible,
 	} {
-		if _, err := consume(t.Context(), failingLeader{err: fetchErr}, RequestedPartition{}, 1); statusAfter(err) != want {
+		if _, err := fetchOnce(t.Context(), failingLeader{err: fetchErr}, Follower{ID: -1}, RequestedPartition{}, 1); statusAfter(err) != want {
 			t.Errorf("%v: got repair status %d, want %d", fetchErr, statusAfter(err), want)
 		}
 	}

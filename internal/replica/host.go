@@ -70,6 +70,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	id := p.ID()
 	if log := m.o.Logs.Log(id); log != nil && log.TopicID() == t.ID {
 		p.log.Store(log)
+		p.stopIfAhead(log, mp)
 		return p, nil
 	}
 	dir := m.directoryFor(mp)

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/purgatory"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/throttle"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -27,14 +28,21 @@ type Logs interface {
 	Create(p topic.Partition, id uuid.UUID, c commitlog.Config, dir uuid.UUID, isNew bool) (*commitlog.Log, error)
 	// Delete removes logs. Their files are deleted later.
 	Delete(p ...topic.Partition) error
-	// TruncateTo truncates a follower's log to offset. TruncateFullyAndStartAt empties the log and restarts it at
-	// offset. Both also truncate the copy of a log that is moving to another directory.
-	TruncateTo(p topic.Partition, offset int64) error
-	TruncateFullyAndStartAt(p topic.Partition, offset int64) error
+	// SetAside removes a log but keeps its files.
+	SetAside(p topic.Partition, reason discard.Reason, detail string) error
+	// Truncate truncates a follower's log, and its copy if it is moving to another directory.
+	Truncate(p topic.Partition, t discard.Truncation) error
 	// RestartAfter empties a tiered log and its copy, which continue after the remote records.
 	RestartAfter(p topic.Partition, r commitlog.RemoteState) error
 	// Repair rewrites a corrupt segment with batches from source.
 	Repair(p topic.Partition, base int64, source commitlog.RepairSource) error
+
+	// SetAsideEntries lists the data that is set aside, and RemoveSetAside destroys one of its directories.
+	SetAsideEntries() []*discard.Entry
+	RemoveSetAside(path string, reason discard.Reason) error
+	// StoppedReplicas returns what StoreStoppedReplicas has stored, also after a restart.
+	StoppedReplicas() map[topic.Partition]int64
+	StoreStoppedReplicas(logEpochs map[topic.Partition]int64) error
 }
 
 // Options configure a Manager.
@@ -82,6 +90,9 @@ type Manager struct {
 	unrepaired atomic.Pointer[repairFailures] // result of the repairer's last round
 	offline    atomic.Pointer[map[topic.Partition]error]
 
+	stopped          atomic.Int32 // replicas that are ahead of the metadata
+	stoppedAtStartup func() map[topic.Partition]int64
+
 	failover        failover
 	unfencings      atomic.Uint32 // counts the metadata changes that have unfenced a broker
 	followerFetchMs atomic.Int64  // when a follower's fetch last arrived
@@ -105,6 +116,7 @@ func NewManager(o Options) *Manager {
 		o.LagTimeMaxMs = 30_000
 	}
 	m := &Manager{o: o, started: time.Now()}
+	m.stoppedAtStartup = sync.OnceValue(func() map[topic.Partition]int64 { return o.Logs.StoppedReplicas() })
 	m.topics.init()
 	m.fetchers.m = m
 	m.isrs.init(m)
@@ -117,8 +129,9 @@ func NewManager(o Options) *Manager {
 }
 
 // Start starts the periodic tasks. They find offline replicas, remove lagging followers from the ISR (twice per
-// replica.lag.time.max.ms), repair corrupt segments and write leader epoch checkpoints.
+// replica.lag.time.max.ms), repair corrupt segments, write leader epoch checkpoints and remove redundant copies.
 func (m *Manager) Start() {
+	stopped := m.storeStopped(m.stoppedAtStartup())
 	m.findOffline(m.isrs.ctx)
 	m.every(offlineInterval, m.findOffline)
 	if m.alter != nil {
@@ -127,6 +140,10 @@ func (m *Manager) Start() {
 	if m.o.Follow.Leader != nil {
 		m.every(repairInterval, (&repairer{m: m}).round)
 		m.every(epochSyncInterval, m.syncEpochs)
+		m.every(offlineInterval, func(context.Context) { stopped = m.storeStopped(stopped) })
+	}
+	if m.o.Follow.MetadataCurrent != nil {
+		m.every(sweepInterval, (&sweeper{m: m}).round)
 	}
 }
 
@@ -250,21 +267,11 @@ func (m *Manager) deleteTopics(deleted []*metadata.Topic) (gone []*Partition) {
 // remove marks an unpublished partition as removed, wakes the requests that wait on it, and stops its replication.
 func (m *Manager) remove(p *Partition) {
 	p.markRemoved()
+	if p.ahead.Load() != nil {
+		m.stopped.Add(-1)
+	}
 	m.fetchers.follow(p)
 	m.o.OnChange(p.ID(), p.State())
-}
-
-func (m *Manager) deleteLogs(gone []*Partition) error {
-	var ids []topic.Partition
-	for _, p := range gone {
-		if p.log.Load() != nil {
-			ids = append(ids, p.ID())
-		}
-	}
-	if len(ids) == 0 {
-		return nil
-	}
-	return m.o.Logs.Delete(ids...)
 }
 
 // changeTopic applies the new and changed partitions of a topic. It publishes them atomically and then calls OnChange.
@@ -281,7 +288,7 @@ func (m *Manager) changeTopic(c topicChange) (changed []*Partition, err error) {
 	for _, p := range changed {
 		m.o.OnChange(p.ID(), p.State())
 	}
-	return changed, errors.Join(append(errs, m.deleteLogs(gone))...)
+	return changed, errors.Join(append(errs, m.removeReassigned(c.New, gone))...)
 }
 
 // partitionsAfter returns a topic's partitions after a change, those whose state changed, and those no longer hosted.

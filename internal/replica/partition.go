@@ -32,6 +32,8 @@ type Partition struct {
 	// deferred is non-nil if creating the log failed for a transient reason. It is set before the partition is
 	// published.
 	deferred *deferredLog
+	// ahead is set while the replica is stopped because its log is ahead of the metadata.
+	ahead atomic.Pointer[aheadError]
 
 	// follows is held during each follower step, such as a truncation, and during state changes. So a fetcher never
 	// truncates a log that has become the leader's. It is locked before all other mutexes.
@@ -89,6 +91,9 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 	}
 	if log == nil {
 		return nil, ErrOffline
+	}
+	if err := p.ahead.Load(); err != nil {
+		return nil, err
 	}
 	if err := log.Failed(); err != nil {
 		return nil, err
@@ -327,6 +332,7 @@ func (p *Partition) awaitFrom(ctx context.Context, deadline time.Time, offset in
 // ignored.
 func (p *Partition) applyMetadata(mp *metadata.Partition, local int32) bool {
 	return p.change(func(s *PartitionState) *PartitionState {
+		p.resumeIfRecovered(mp)
 		var v View
 		if log := p.log.Load(); log != nil {
 			v = p.fullView(log, log.Offsets())
@@ -387,7 +393,7 @@ func (p *Partition) recordLeaderChange(old, s *PartitionState) {
 
 // enterEpoch tells the log in which epoch this broker leads. It must run before the log serves requests as the leader.
 func (p *Partition) enterEpoch(log *commitlog.Log, s *PartitionState) {
-	if log != nil && s != nil && s.Leading {
+	if log != nil && s != nil && s.Leading && p.ahead.Load() == nil {
 		log.EnterEpoch(s.LeaderEpoch)
 	}
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
 
 // A follower must not join the ISR with a log that lacks records or holds deleted ones. This file decides what a
@@ -125,11 +126,11 @@ func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
 	case truncateLog:
 		m.o.Logger.Warn("truncating the follower's log to fetch records from the leader again", "partition", p.ID(), "reason", plan.reason,
 			"to", plan.offset, "high watermark", v.HW, "log end", v.End)
-		err = p.truncate(log, plan.offset, v)
+		err = p.truncate(log, discard.Truncation{Offset: plan.offset, Reason: discard.Rebuilt, Detail: plan.reason})
 	case copyLog:
 		m.o.Logger.Warn("discarding the follower's log to copy it from the leader again", "partition", p.ID(), "reason", plan.reason,
 			"log start", v.LogStart, "log end", v.End)
-		err = p.truncateFully(0)
+		err = p.truncate(log, discard.Truncation{Fully: true, Reason: discard.Rebuilt, Detail: plan.reason})
 	}
 	if err != nil {
 		return err

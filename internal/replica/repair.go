@@ -132,7 +132,7 @@ func (m *Manager) repair(ctx context.Context, p *Partition, base int64) error {
 		var noResponse error // takes precedence: a replica that did not respond may have the batches
 		for _, other := range others {
 			sent := RequestedPartition{PartitionID: p.PartitionID(), Offset: offset, LogStart: -1, LeaderEpoch: s.LeaderEpoch, LastEpoch: -1}
-			if set, err = consume(ctx, other, sent, m.o.Follow.PartitionMaxBytes); err == nil && len(set) > 0 {
+			if set, err = fetchOnce(ctx, other, Follower{ID: -1, BrokerEpoch: NoBrokerEpoch}, sent, m.o.Follow.PartitionMaxBytes); err == nil && len(set) > 0 {
 				return set, nil
 			}
 			if errors.Is(err, errNoResponse) {
@@ -143,9 +143,10 @@ func (m *Manager) repair(ctx context.Context, p *Partition, base int64) error {
 	})
 }
 
-func consume(ctx context.Context, from Leader, sent RequestedPartition, maxBytes int) ([]byte, error) {
+// fetchOnce fetches one partition outside a fetch session.
+func fetchOnce(ctx context.Context, from Leader, as Follower, sent RequestedPartition, maxBytes int) ([]byte, error) {
 	a, err := from.Fetch(ctx, &LeaderFetch{
-		Follower: Follower{ID: -1, BrokerEpoch: NoBrokerEpoch}, MaxBytes: maxBytes, PartitionMax: maxBytes, SessionEpoch: FinalEpoch, Partitions: []RequestedPartition{sent},
+		Follower: as, MaxBytes: maxBytes, PartitionMax: maxBytes, SessionEpoch: FinalEpoch, Partitions: []RequestedPartition{sent},
 	})
 	if err == nil {
 		err = a.Err

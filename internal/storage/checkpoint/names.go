@@ -27,12 +27,14 @@ const (
 	Truncations = "gregor-truncations"     // truncations that the offset checkpoints do not show yet
 	CleanerCopy = "gregor-cleaner-offsets" // a copy of CleanerOffsets; the lower entry wins
 	Socket      = "gregor.sock"            // of a running broker, in its first log directory
+
+	StoppedReplicas = "gregor-stopped-replicas" // replicas whose logs are ahead of the metadata
 )
 
 // Suffixes of partition directories that are not in use. The full name is topic-partition.id plus the suffix.
 const (
 	DeleteDirSuffix = "-delete" // scheduled for deletion
-	StrayDirSuffix  = "-stray"  // belongs to no replica of this broker; never deleted automatically
+	StrayDirSuffix  = "-stray"  // set aside; see package discard
 	FutureDirSuffix = "-future" // copy of a partition that is being moved from another log directory
 )
 

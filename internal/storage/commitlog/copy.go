@@ -42,7 +42,7 @@ func (l *Log) CopyCorruptRange(from *Log, err error) (int, error) {
 	}
 	end := l.offsets.Load().End
 	if err := l.copyRangeLocked(s, d, &snapshots); err != nil {
-		return 0, errors.Join(l.stepError("copy corrupt range", err), l.truncateLocked(end))
+		return 0, errors.Join(l.stepError("copy corrupt range", err), l.truncateLocked(end, l.retire))
 	}
 	return int(max(d.Size, 1)), nil
 }

@@ -64,7 +64,7 @@ func (l *Log) restartAfterLocked(r *RemoteState, state *producer.State) error {
 	if err := l.usableLocked(); err != nil {
 		return err
 	}
-	if err := l.restartLocked(r.End, r.LogStart); err != nil {
+	if err := l.restartLocked(r.End, r.LogStart, l.retire); err != nil {
 		return err
 	}
 	l.mu.producers = state

@@ -29,7 +29,9 @@ func (l *Log) PrepareTruncation(offset int64) {
 // TruncateTo makes offset the log end if it is lower than the current one. A batch that contains offset is removed as a
 // whole, which leaves a gap below the new end. The truncation is durable when TruncateTo returns, and the caller should
 // then write the recovery point checkpoint.
-func (l *Log) TruncateTo(offset int64) error {
+func (l *Log) TruncateTo(offset int64) error { return l.truncate(offset, l.retire) }
+
+func (l *Log) truncate(offset int64, dispose disposal) error {
 	if offset < 0 {
 		return fmt.Errorf("%v: %w: truncate to %d", l.partition, ErrOffsetOutOfRange, offset)
 	}
@@ -43,7 +45,7 @@ func (l *Log) TruncateTo(offset int64) error {
 		r.Slice.Release()
 	}
 	l.mu.Lock()
-	err := l.truncateLocked(offset)
+	err := l.truncateLocked(offset, dispose)
 	l.unlockRolled()
 	if err != nil {
 		return l.fail("truncate", err)
@@ -51,7 +53,7 @@ func (l *Log) TruncateTo(offset int64) error {
 	return l.syncEpochs()
 }
 
-func (l *Log) truncateLocked(offset int64) error {
+func (l *Log) truncateLocked(offset int64, dispose disposal) error {
 	if err := l.usableLocked(); err != nil {
 		return err
 	}
@@ -62,7 +64,7 @@ func (l *Log) truncateLocked(offset int64) error {
 	}
 	if offset < o.segments[0].BaseOffset() {
 		offset = o.TruncationEnd(offset)
-		return l.restartLocked(offset, offset)
+		return l.restartLocked(offset, offset, dispose)
 	}
 	l.logger.Debug("log truncated", "partition", l.partition, "from", o.End, "to", offset)
 	kept := segment.Floor(o.segments, offset) + 1
@@ -79,7 +81,7 @@ func (l *Log) truncateLocked(offset int64) error {
 	if err := l.removeEndSourcesLocked(next.segments, offset); err != nil {
 		return err
 	}
-	if err := l.truncateFilesLocked(active, o.segments[kept:], offset); err != nil {
+	if err := l.truncateFilesLocked(active, o.segments[kept:], offset, dispose); err != nil {
 		return err
 	}
 	l.invalidateSyncsLocked(l.offsets.data)
@@ -119,11 +121,11 @@ func (l *Log) shrinkLocked(kept []*segment.Segment, end segment.Place) *Offsets 
 	return next
 }
 
-// truncateFilesLocked deletes the later segments, newest first, and truncates the new active segment to offset.
-func (l *Log) truncateFilesLocked(active *segment.Segment, later []*segment.Segment, offset int64) error {
+// truncateFilesLocked disposes of the later segments, newest first, and truncates the new active segment to offset.
+func (l *Log) truncateFilesLocked(active *segment.Segment, later []*segment.Segment, offset int64, dispose disposal) error {
 	gone := slices.Clone(later)
 	slices.Reverse(gone) // a crash in between must not leave a gap
-	if err := l.retire(l.dirLocked(), gone); err != nil {
+	if err := dispose(l.dirLocked(), gone); err != nil {
 		return err
 	}
 	if err := l.txns.PrepareWrite(l.txnViewLocked(), active); err != nil {
@@ -219,7 +221,9 @@ func (l *Log) invalidateSyncsLocked(offset int64) {
 
 // TruncateFullyAndStartAt removes all data and restarts the log at offset. A follower does this when its log ends below
 // the leader's log start offset.
-func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+func (l *Log) TruncateFullyAndStartAt(offset int64) error { return l.truncateFully(offset, l.retire) }
+
+func (l *Log) truncateFully(offset int64, dispose disposal) error {
 	if offset < 0 {
 		return fmt.Errorf("%v: %w: start at %d", l.partition, ErrOffsetOutOfRange, offset)
 	}
@@ -231,7 +235,7 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	l.mu.Lock()
 	err := l.usableLocked()
 	if err == nil {
-		err = l.restartLocked(offset, offset)
+		err = l.restartLocked(offset, offset, dispose)
 	}
 	l.mu.Unlock()
 	if err != nil {
@@ -241,10 +245,10 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 }
 
 // restartLocked replaces all segments by an empty one at base.
-func (l *Log) restartLocked(base, logStart int64) error {
+func (l *Log) restartLocked(base, logStart int64, dispose disposal) error {
 	o := l.offsets.Load()
 	l.logger.Debug("log truncated fully", "partition", l.partition, "from", o.End, "to", base)
-	if err := l.removeAllLocked(o); err != nil {
+	if err := l.removeAllLocked(o, dispose); err != nil {
 		return err
 	}
 	s, err := l.createCompleteLocked(base, l.config.Load())
@@ -268,7 +272,7 @@ func (l *Log) restartLocked(base, logStart int64) error {
 // removeAllLocked removes the segments, newest first, and all files that describe them. A segment's producer snapshots
 // and leader epochs go before the segment, because recovery would otherwise report it as lost after a crash. Nothing of
 // the old log is left when the first segment of the new one is created.
-func (l *Log) removeAllLocked(o *Offsets) error {
+func (l *Log) removeAllLocked(o *Offsets, dispose disposal) error {
 	for i, s := range slices.Backward(o.segments) {
 		if i == 0 && o.LogStart < s.BaseOffset() { // see RestartIncomplete
 			l.epochs.Clear()
@@ -281,7 +285,7 @@ func (l *Log) removeAllLocked(o *Offsets) error {
 				return err
 			}
 		}
-		if err := l.retire(l.dirLocked(), []*segment.Segment{s}); err != nil {
+		if err := dispose(l.dirLocked(), []*segment.Segment{s}); err != nil {
 			return err
 		}
 	}
@@ -312,6 +316,10 @@ func (l *Log) retire(dir string, segments []*segment.Segment) error {
 
 // removeLater removes .deleted files after file.delete.delay.ms, once no CleanerView is in use.
 func (l *Log) removeLater(segments []*segment.Segment) {
+	l.releaseLater(segments, (*segment.Segment).Remove)
+}
+
+func (l *Log) releaseLater(segments []*segment.Segment, release func(*segment.Segment) error) {
 	if len(segments) == 0 {
 		return
 	}
@@ -319,7 +327,7 @@ func (l *Log) removeLater(segments []*segment.Segment) {
 	remove := func() {
 		l.flush.await() // a running sync may still use the segments
 		for _, s := range segments {
-			if err := s.Remove(); err != nil {
+			if err := release(s); err != nil {
 				l.logger.Warn("cannot remove the files of a deleted segment", "partition", l.partition, "err", err)
 			}
 		}

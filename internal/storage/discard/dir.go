@@ -39,14 +39,15 @@ func Create(fsys vfs.FS, logDir string, topicID uuid.UUID, n Note) (string, erro
 	return dir, nil
 }
 
-// Rename durably sets the directory of a closed log aside, and returns its new path.
+// Rename durably sets the directory of a closed log aside, and returns its new path. On a full disk it omits the note,
+// so that the node can still start.
 func Rename(fsys vfs.FS, dir string, n Note) (string, error) {
 	n.Renamed = true
 	path, err := unusedPath(fsys, filepath.Dir(dir), &n)
 	if err != nil {
 		return "", err
 	}
-	if err := n.Write(fsys, dir); err != nil {
+	if err := n.Write(fsys, dir); err != nil && !vfs.IsFull(err) {
 		return "", err
 	}
 	if err := fsys.Rename(dir, path); err != nil {

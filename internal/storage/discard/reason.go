@@ -16,12 +16,21 @@ const (
 const (
 	Diverged     Reason = "diverged"      // the leader lacks it, and it may have been committed
 	Unmatched    Reason = "unmatched"     // the cluster metadata does not explain the directory
+	Skipped      Reason = "skipped"       // the same, but the directory keeps its name, because the metadata may be incomplete
 	Rebuilt      Reason = "rebuilt"       // the replica is copied from its leader again
 	Reassigned   Reason = "reassigned"    // the partition now belongs to other brokers
-	TopicDeleted Reason = "topic-deleted" // the metadata log has the deletion of its topic
-	TopicAbsent  Reason = "topic-absent"  // its topic left the metadata while the node was down
+	TopicDeleted Reason = "topic-deleted" // a user deleted its topic while the node was down
+	TopicAbsent  Reason = "topic-absent"  // its topic has left the metadata, but the directory may have been put back on purpose
 	Unrecorded   Reason = "unrecorded"    // Kafka or an earlier version of gregor renamed the directory, and wrote no note
 )
+
+// A Truncation removes records from a follower's log.
+type Truncation struct {
+	Offset int64 // the new log end offset
+	Fully  bool  // remove the records below Offset too
+	Reason Reason
+	Detail string // for the Note, if the records are set aside
+}
 
 // SetsAside reports whether data that leaves a log for this reason must be kept. That includes unknown reasons.
 func (r Reason) SetsAside() bool {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -52,6 +53,7 @@ type FoundPartition struct {
 
 // inspect lists the contents of every online directory without changing anything.
 func (m *Manager) inspect() error {
+	m.setAside.init(m.cfg.FS, m.logger)
 	dirs := m.dirs.online()
 	errs := make([]error, len(dirs))
 	var inspectors sync.WaitGroup
@@ -159,4 +161,5 @@ type Decision struct {
 	Action  Action
 	TopicID uuid.UUID // the correct ID, for RewriteTopicID
 	Reason  string
+	Kind    discard.Reason // the class of Reason, for RenameToStray; discard.Unmatched if empty
 }

@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -110,7 +112,7 @@ func waitFor(ctx context.Context, work *sync.WaitGroup) bool {
 type listing struct {
 	live, future []FoundPartition
 	deleted      []string    // paths of the -delete directories
-	retired      []string    // names of the -delete and -stray directories
+	retired      []string    // names of the -delete and -stray directories that were replicas
 	states       cleanStates // the states of the logs at the last clean shutdown
 }
 
@@ -128,7 +130,7 @@ func (m *Manager) list(d *dir) (listing, error) {
 			continue
 		}
 		kind, p := classify(e.Name())
-		if kind == deletedDir || kind == strayDir {
+		if kind == deletedDir || kind == strayDir && m.setAside.discover(path, p).Renamed {
 			l.retired = append(l.retired, e.Name())
 		}
 		switch kind {
@@ -138,8 +140,6 @@ func (m *Manager) list(d *dir) (listing, error) {
 			l.future = append(l.future, FoundPartition{Partition: p, Path: path})
 		case deletedDir:
 			l.deleted = append(l.deleted, path)
-		case strayDir:
-			m.logger.Info("ignoring stray partition directory; delete it if its data is not needed", "dir", path)
 		case foreignDir:
 			m.logger.Warn("ignoring directory that is not a partition; Kafka would not start with it in a log directory", "dir", path)
 		}
@@ -329,10 +329,10 @@ func (l *loader) applyDecision(d *dir, at *FoundPartition) (kept bool, err error
 		l.m.readTopicID(at)
 	case Skip:
 		l.m.logger.Error("partition directory is skipped and not served; its files are left alone", "dir", at.Path, "reason", decision.Reason)
-		d.park(at.Partition, at.Path, fmt.Errorf("%w: %s", ErrSkipped, decision.Reason))
+		l.m.skip(d, at.Partition, at.Path, decision.Reason)
 		return false, nil
 	case RenameToStray:
-		return false, l.renameToStray(d, *at, decision.Reason)
+		return false, l.renameToStray(d, *at, decision)
 	}
 	return true, nil
 }
@@ -436,10 +436,14 @@ func (m *Manager) openCopy(d *dir, name string, live *commitlog.Log) (*commitlog
 }
 
 // renameToStray renames the directory of a partition that does not belong to this broker.
-func (l *loader) renameToStray(d *dir, at FoundPartition, reason string) error {
-	stray := d.file(retiredName(l.m.cfg.Random, at.Partition, checkpoint.StrayDirSuffix))
-	l.m.logger.Warn("partition is not assigned to this broker; renaming its directory to -stray", "partition", at.Partition, "dir", stray, "reason", reason)
-	if err := l.m.cfg.FS.Rename(at.Path, stray); err != nil {
+func (l *loader) renameToStray(d *dir, at FoundPartition, why Decision) error {
+	p := at.Partition
+	finish := l.m.setAside.begin(p)
+	path, err := discard.Rename(l.m.cfg.FS, at.Path, discard.Note{
+		Topic: p.Topic, Partition: p.Partition, Reason: cmp.Or(why.Kind, discard.Unmatched), Detail: why.Reason, Time: l.m.cfg.Now(),
+	})
+	finish(path)
+	if err != nil {
 		return err
 	}
 	d.mu.Lock()
@@ -447,7 +451,7 @@ func (l *loader) renameToStray(d *dir, at FoundPartition, reason string) error {
 	d.mu.stale = true
 	d.mu.gone[at.Partition]++ // so that its cleaner checkpoint entry is dropped too
 	d.mu.Unlock()
-	return l.m.cfg.FS.SyncDir(d.path)
+	return nil
 }
 
 // finish handles checkpoint entries that have no partition directory. If the partition is gone, it drops them, so that

@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 )
 
 // loadFutures opens the future logs. All live logs must be loaded.
@@ -35,7 +36,7 @@ func (l *loader) loadFuture(d *dir, at FoundPartition) error {
 	d.setCheckpointOffsets(&o, p)
 	log, err := m.openLog(o)
 	if err == nil {
-		err = trimCopy(log, live.log, d.startedClean)
+		err = m.trimCopy(entry{log: log, dir: d}, live.log)
 	}
 	if errors.Is(err, commitlog.ErrStopped) {
 		return nil
@@ -55,15 +56,21 @@ func (l *loader) loadFuture(d *dir, at FoundPartition) error {
 }
 
 // trimCopy truncates a future log to the end of the live log, because the live log may have lost its tail in a crash.
-// After a crash it also truncates at the first corrupt range, which may exist only in the copy. That is safe because no
-// client has seen the copy.
-func trimCopy(copied, live *commitlog.Log, clean bool) error {
-	end := live.Offsets().End
-	if corrupt := copied.Quarantine(); !clean && len(corrupt) > 0 {
-		end = min(end, corrupt[0].First)
+// It sets that tail aside. After a crash it also truncates at the first corrupt range, which may exist only in the copy.
+func (m *Manager) trimCopy(copied entry, live *commitlog.Log) error {
+	if end := live.Offsets().End; copied.log.Offsets().End > end {
+		finish := m.setAside.begin(live.Partition())
+		path, err := m.prepareAside(copied, discard.Truncation{Offset: end, Reason: discard.Diverged, Detail: "the future log of an interrupted move was longer than the log"})
+		if err == nil {
+			err = copied.log.TruncateInto(path, end)
+		}
+		finish(path)
+		if err != nil {
+			return err
+		}
 	}
-	if copied.Offsets().End <= end {
-		return nil
+	if corrupt := copied.log.Quarantine(); !copied.dir.startedClean && len(corrupt) > 0 {
+		return copied.log.TruncateTo(corrupt[0].First)
 	}
-	return copied.TruncateTo(end)
+	return nil
 }

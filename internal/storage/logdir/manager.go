@@ -32,6 +32,7 @@ type Manager struct {
 
 	progress      progress
 	deletions     deletions
+	setAside      inventory
 	logTasks      taskQueue
 	callbacks     logCallbacks
 	failedLogs    failedLogs

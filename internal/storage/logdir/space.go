@@ -2,7 +2,9 @@ package logdir
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
+	"syscall"
 	"time"
 
 	"github.com/gregor-kafka/gregor/vfs"
@@ -59,6 +61,15 @@ func (s *diskSpace) check() {
 			s.logger.Info("disk has free space again; appends are accepted", "dir", d.path, "free", free)
 		}
 	}
+}
+
+// checkFits returns an error if a new file of the given size would use reserved space.
+func (s *diskSpace) checkFits(d *dir, size int64) error {
+	total, free, err := s.fs.Space(d.path)
+	if err == nil && free-size < s.reserveOf(total) {
+		return fmt.Errorf("%s needs %d bytes of free space in addition to gregor.disk.reserve.bytes: %w", d.path, size, syscall.ENOSPC)
+	}
+	return nil
 }
 
 // reserveOf returns the reserve for a file system of the given size. It is at most 5% of that size.

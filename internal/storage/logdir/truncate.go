@@ -13,16 +13,17 @@ import (
 
 // TruncateTo truncates a log to an offset. No checkpoint is above its new end afterwards.
 func (m *Manager) TruncateTo(p topic.Partition, offset int64) error {
-	return m.truncate(p, offset, func(e entry) int64 { return e.log.Offsets().TruncationEnd(offset) }, func(l *commitlog.Log) error { return l.TruncateTo(offset) })
+	stays := func(e entry) (int64, error) { return e.log.Offsets().TruncationEnd(offset), nil }
+	return m.truncate(p, offset, stays, func(l *commitlog.Log) error { return l.TruncateTo(offset) })
 }
 
 // TruncateFullyAndStartAt empties a log, which continues at an offset.
 func (m *Manager) TruncateFullyAndStartAt(p topic.Partition, offset int64) error {
-	stays := func(e entry) int64 {
+	stays := func(e entry) (int64, error) {
 		if end := e.log.Offsets().End; offset >= end && m.deleteAllRecords(e) == nil {
-			return end
+			return end, nil
 		}
-		return 0
+		return 0, nil
 	}
 	return m.truncate(p, offset, stays, func(l *commitlog.Log) error { return l.TruncateFullyAndStartAt(offset) })
 }
@@ -36,12 +37,12 @@ func (m *Manager) RestartAfter(p topic.Partition, r commitlog.RemoteState) error
 	if err := m.TruncateFullyAndStartAt(p, r.LogStart); err != nil {
 		return err
 	}
-	return m.truncate(p, r.End, func(entry) int64 { return r.LogStart }, func(l *commitlog.Log) error { return l.RestartAfter(r) })
+	return m.truncate(p, r.End, func(entry) (int64, error) { return r.LogStart, nil }, func(l *commitlog.Log) error { return l.RestartAfter(r) })
 }
 
-// truncate lowers the checkpoints before any record is removed, so that a crash does not look like data loss. stays
-// returns an offset below which the log end offset never drops during the truncation.
-func (m *Manager) truncate(p topic.Partition, offset int64, stays func(entry) int64, truncate func(*commitlog.Log) error) error {
+// truncate lowers the checkpoints before any record is removed, so that a crash does not look like data loss. prepare
+// runs first, and returns an offset below which the log end offset never drops during the truncation.
+func (m *Manager) truncate(p topic.Partition, offset int64, prepare func(entry) (int64, error), truncate func(*commitlog.Log) error) error {
 	m.cfg.Cleaner.Pause(p)
 	defer m.cfg.Cleaner.Resume(p)
 	m.mover.step.Lock() // the future log is truncated together with the live log
@@ -50,7 +51,11 @@ func (m *Manager) truncate(p topic.Partition, offset int64, stays func(entry) in
 	if !ok {
 		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)
 	}
-	e.log.PrepareTruncation(stays(e))
+	stays, err := prepare(e)
+	if err != nil {
+		return err
+	}
+	e.log.PrepareTruncation(stays)
 	if err := m.lowerCheckpoints(e); err != nil {
 		m.failSoon(e.dir, err)
 		return err
@@ -63,7 +68,7 @@ func (m *Manager) truncate(p topic.Partition, offset int64, stays func(entry) in
 			m.logger.Warn("cannot truncate the future log of a move", "partition", p, "err", err) // the future log has failed
 		}
 	}
-	err := m.cfg.Cleaner.Truncated(e.dir.path, p, offset)
+	err = m.cfg.Cleaner.Truncated(e.dir.path, p, offset)
 	if err == nil {
 		err = m.lowerCheckpoints(e)
 	}

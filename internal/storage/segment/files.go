@@ -103,14 +103,18 @@ func (n *fileSet) remove(kind Kind) error {
 func (n *fileSet) changeSuffix(from, to string) error {
 	n.path.Lock()
 	defer n.path.Unlock()
+	return n.renameLocked(n.path.dir, from, to)
+}
+
+func (n *fileSet) renameLocked(dir, from, to string) error {
 	for _, kind := range kinds {
 		err := n.fs.Rename(filepath.Join(n.path.dir, Name(n.base, kind, from)),
-			filepath.Join(n.path.dir, Name(n.base, kind, to)))
+			filepath.Join(dir, Name(n.base, kind, to)))
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 	}
-	n.path.suffix = to
+	n.path.dir, n.path.suffix = dir, to
 	n.renamed.Store(true)
 	return nil
 }
@@ -148,6 +152,13 @@ func SyncDir(fsys vfs.FS, dir string, segments ...*Segment) error {
 // It skips missing files. Reads may continue during the call.
 func (s *Segment) ChangeSuffix(from, to string) error {
 	return s.files.changeSuffix(from, to)
+}
+
+// MoveTo renames the files into another directory of the same file system. Reads may continue during the call.
+func (s *Segment) MoveTo(dir string) error {
+	s.files.path.Lock()
+	defer s.files.path.Unlock()
+	return s.files.renameLocked(dir, s.files.path.suffix, s.files.path.suffix)
 }
 
 // Remove deletes the files. Existing slices stay valid; all other operations fail afterwards.

@@ -1,0 +1,88 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// tailReason returns why a follower removes the records from offset on, which its leader lacks. lastEpoch is the leader
+// epoch of the last of them. The follower's high watermark can show that they were committed, but not the opposite,
+// because it trails the leader's and is only checkpointed every few seconds.
+func tailReason(mp *metadata.Partition, offset, highWatermark int64, lastEpoch int32) discard.Reason {
+	if offset >= highWatermark && mp.CleanSince(lastEpoch) {
+		return discard.Uncommitted
+	}
+	return discard.Diverged
+}
+
+// truncateTail removes the records from offset on, which the leader lacks. At or past the log end it only drops leader
+// epochs that have no records. The caller must hold p.follows.
+func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View) error {
+	if offset >= v.End {
+		return log.TruncateTo(offset)
+	}
+	mp := p.State().assigned
+	reason := tailReason(mp, offset, v.HW, log.LastRecordEpoch())
+	interrupted := func(e *discard.Entry) bool {
+		return e.ID() == p.ID() && e.Reason == discard.Diverged && e.Start <= offset && v.End <= e.End
+	}
+	if reason == discard.Uncommitted && slices.ContainsFunc(p.topic.manager.o.Logs.SetAsideEntries(), interrupted) {
+		reason = discard.Diverged // the attempt before a crash has already lowered the high watermark
+	}
+	if reason == discard.Diverged && p.topic.manager.stopped.Load() > 0 {
+		// Other logs show that the metadata is outdated. Here, elections have only overtaken the epochs of the log.
+		return p.stop(log, mp)
+	}
+	return p.truncate(log, discard.Truncation{Offset: offset, Reason: reason,
+		Detail: fmt.Sprintf("broker %d, the leader in epoch %d, lacks these records; the high watermark here was %d", mp.Leader, mp.LeaderEpoch, v.HW)})
+}
+
+// truncate removes records from the follower's log. The caller must hold p.follows.
+func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
+	defer p.fetches.WakeAll() // consumers may be waiting on this follower at a removed offset
+	if log.Size() == 0 {
+		t.Reason = discard.Derived
+	}
+	return p.topic.manager.o.Logs.Truncate(p.ID(), t)
+}
+
+// deleteLogs deletes the logs of partitions that are no longer hosted.
+func (m *Manager) deleteLogs(gone []*Partition) error {
+	var ids []topic.Partition
+	for _, p := range gone {
+		if p.log.Load() != nil {
+			ids = append(ids, p.ID())
+		}
+	}
+	if len(ids) == 0 {
+		return nil
+	}
+	return m.o.Logs.Delete(ids...)
+}
+
+// removeReassigned removes the logs of the replicas that t no longer assigns to this broker. It sets a log aside unless
+// the metadata shows that the new replicas have its committed records.
+func (m *Manager) removeReassigned(t *metadata.Topic, gone []*Partition) error {
+	var redundant []*Partition
+	var errs []error
+	for _, p := range gone {
+		log, before, after := p.log.Load(), p.State(), t.Partitions[p.index]
+		switch {
+		case log == nil || log.Size() == 0:
+			redundant = append(redundant, p)
+		case p.ahead.Load() != nil:
+			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Diverged, "the replica was reassigned while its log was ahead of the metadata"))
+		case slices.Contains(before.ISR, m.o.NodeID) && after.CleanSince(before.LeaderEpoch), after.CleanSince(log.LastRecordEpoch()):
+			redundant = append(redundant, p)
+		default:
+			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Reassigned, "the replica was reassigned, and the new replicas may lack some of its records"))
+		}
+	}
+	return errors.Join(append(errs, m.deleteLogs(redundant))...)
+}

@@ -1,0 +1,65 @@
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+// mayHaveReusedEpochs reports whether the follower's log is from before a recovery and has not been in sync since. While
+// the metadata was outdated, two leaders may have written different records in the same leader epoch.
+func (f *fetcher) mayHaveReusedEpochs(w *followedPartition) bool {
+	return w.LastEpoch >= 0 && recoveredSince(w.LeaderEpoch, w.LastEpoch) && !slices.Contains(w.p.State().ISR, f.m.o.NodeID)
+}
+
+// compareWithLeader compares the last batch that, by their leader epochs, both logs have in common. If it differs, the
+// epochs cannot show where the logs diverge, so the follower sets its whole log aside.
+func (f *fetcher) compareWithLeader(w *followedPartition) error {
+	id := w.p.ID()
+	common, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, w.LastEpoch)
+	if err != nil || common.Epoch != w.LastEpoch || common.End < w.Offset {
+		return err // the follower truncates first, and then compares again
+	}
+	offset := w.Offset - 1
+	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
+	set, err := fetchOnce(f.ctx, f.leader, f.request.Follower, sent, 1)
+	if err != nil || len(set) == 0 {
+		return ignoreUnavailable(err)
+	}
+	theirs, err := record.First(set)
+	if err != nil {
+		return err
+	}
+	return w.p.asFollower(w.LeaderEpoch, func(log *commitlog.Log, _ *View) error {
+		ours, err := batchAt(log, offset, commitlog.ReadLogEnd, nil)
+		if ours == nil || theirs.BaseOffset() > offset || isSameBatch(ours, theirs, log.Config().Compact) {
+			return ignoreUnavailable(err)
+		}
+		w.setPosition(0, -1)
+		return w.p.truncate(log, discard.Truncation{Fully: true, Reason: discard.Diverged,
+			Detail: fmt.Sprintf("the leader has another record at offset %d, because leader epochs were reused before a recovery", offset)})
+	})
+}
+
+// ignoreUnavailable drops the errors which mean that a batch no longer exists to be compared.
+func ignoreUnavailable(err error) error {
+	if isOneOf(err, commitlog.ErrOffsetOutOfRange, commitlog.ErrOffsetRemote, segment.ErrCorrupt, errUnreadable) {
+		return nil
+	}
+	return err
+}
+
+// isSameBatch reports whether two batches are copies of one. Compaction changes a batch's checksum if it removes records or
+// sets the delete horizon, but keeps its offsets and its producer.
+func isSameBatch(a, b record.Batch, compacted bool) bool {
+	rewritten := func(b record.Batch) bool {
+		_, hasHorizon := b.DeleteHorizon()
+		return compacted && (hasHorizon || b.Count() <= b.LastOffsetDelta())
+	}
+	return a.BaseOffset() == b.BaseOffset() && a.LastOffset() == b.LastOffset() && a.ProducerID() == b.ProducerID() &&
+		(a.CRC() == b.CRC() || rewritten(a) || rewritten(b))
+}

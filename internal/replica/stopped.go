@@ -1,0 +1,92 @@
+package replica
+
+import (
+	"fmt"
+	"maps"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// A log that has records of a leader epoch that the metadata does not know shows that the metadata has gone back. The ISR
+// may then name replicas that lack committed records, and new leaders reuse epochs, which hides where logs diverge. Such a
+// replica stops: it is offline and its log stays as it is, until a recovery has raised the epochs.
+
+// An aheadError is the reason why a replica has stopped.
+type aheadError struct{ logEpoch int32 }
+
+func (e *aheadError) Error() string {
+	return fmt.Sprintf("the log, which ends in leader epoch %d, is newer than the cluster metadata, so the replica has stopped to keep its records; "+
+		"run gregor cluster recover", e.logEpoch)
+}
+
+func (e *aheadError) Unwrap() error { return ErrOffline }
+
+// recoveredSince reports whether a recovery has raised a partition's leader epoch since the given one.
+func recoveredSince(leaderEpoch, epoch int32) bool {
+	return leaderEpoch >= metadata.RecoveryEpoch(epoch)
+}
+
+// stopIfAhead stops a replica whose log is ahead of the metadata, or was so before a restart. An only replica continues,
+// because no leader can truncate it.
+func (p *Partition) stopIfAhead(log *commitlog.Log, mp *metadata.Partition) {
+	stored, listed := p.topic.manager.stoppedAtStartup()[p.ID()]
+	wasAhead := listed && int64(log.LastRecordEpoch()) == stored && !recoveredSince(mp.LeaderEpoch, int32(stored))
+	if wasAhead || len(mp.Replicas) > 1 && log.HasRecordsAfter(mp.LeaderEpoch) {
+		p.stop(log, mp)
+	}
+}
+
+// stop takes the replica offline, and returns the error that its requests get from now on.
+func (p *Partition) stop(log *commitlog.Log, mp *metadata.Partition) error {
+	m, err := p.topic.manager, &aheadError{log.LastRecordEpoch()}
+	if p.ahead.Swap(err) == nil {
+		m.stopped.Add(1)
+	}
+	m.o.Logger.Error("replica is ahead of the cluster metadata", "partition", p.ID(), "leader epoch in the metadata", mp.LeaderEpoch, "err", err)
+	return err
+}
+
+// resumeIfRecovered lets a stopped replica continue once no leader can reuse the epochs of its log.
+func (p *Partition) resumeIfRecovered(mp *metadata.Partition) {
+	if e := p.ahead.Load(); e != nil && recoveredSince(mp.LeaderEpoch, e.logEpoch) {
+		p.ahead.Store(nil)
+		p.topic.manager.stopped.Add(-1)
+	}
+}
+
+// stoppedEpochs returns the last leader epoch in the log of each stopped replica.
+func (m *Manager) stoppedEpochs() map[topic.Partition]int64 {
+	if m.stopped.Load() == 0 {
+		return nil
+	}
+	list := map[topic.Partition]int64{}
+	m.Partitions(func(p *Partition) {
+		if e := p.ahead.Load(); e != nil {
+			list[p.ID()] = int64(e.logEpoch)
+		}
+	})
+	return list
+}
+
+// AheadOfMetadata returns the number of stopped replicas, and the highest leader epoch in their logs.
+func (m *Manager) AheadOfMetadata() (count int, highestLogEpoch int32) {
+	for _, epoch := range m.stoppedEpochs() {
+		count, highestLogEpoch = count+1, max(highestLogEpoch, int32(epoch))
+	}
+	return count, highestLogEpoch
+}
+
+// storeStopped stores the list of stopped replicas if it differs from stored, and returns what is stored afterwards.
+func (m *Manager) storeStopped(stored map[topic.Partition]int64) map[topic.Partition]int64 {
+	list := m.stoppedEpochs()
+	if maps.Equal(list, stored) {
+		return stored
+	}
+	if err := m.o.Logs.StoreStoppedReplicas(list); err != nil {
+		m.o.Logger.Warn("cannot store which replicas are ahead of the metadata; retrying", "err", err)
+		return stored
+	}
+	return list
+}

@@ -1,0 +1,126 @@
+package logdir
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// Truncate removes records from a follower's log. Depending on the reason, it destroys them or sets them aside. If they
+// cannot be set aside, the log keeps them.
+func (m *Manager) Truncate(p topic.Partition, t discard.Truncation) error {
+	switch {
+	case t.Reason.SetsAside():
+		return m.truncateAside(p, t)
+	case t.Fully:
+		return m.TruncateFullyAndStartAt(p, t.Offset)
+	}
+	return m.TruncateTo(p, t.Offset)
+}
+
+// truncateAside copies at most a part of one segment, and renames the others.
+func (m *Manager) truncateAside(p topic.Partition, t discard.Truncation) error {
+	move, destroy := (*commitlog.Log).TruncateInto, (*commitlog.Log).TruncateTo
+	if t.Fully {
+		move, destroy = (*commitlog.Log).TruncateFullyInto, (*commitlog.Log).TruncateFullyAndStartAt
+	}
+	var live *commitlog.Log
+	var path string
+	prepare := func(e entry) (stays int64, err error) {
+		live = e.log
+		if path, err = m.prepareAside(e, t); err != nil {
+			return 0, fmt.Errorf("cannot set aside records that may have been committed, so the log is not truncated: %w", err)
+		}
+		if t.Fully {
+			return 0, nil
+		}
+		return live.Offsets().TruncationEnd(t.Offset), nil
+	}
+	finish := m.setAside.begin(p)
+	err := m.truncate(p, t.Offset, prepare, func(l *commitlog.Log) error {
+		if l == live {
+			return move(l, path, t.Offset)
+		}
+		return destroy(l, t.Offset) // the future log of a move is only a copy
+	})
+	finish(path)
+	return err
+}
+
+// prepareAside creates the directory for the records that t removes, and copies those into it whose segment stays in the log.
+// It runs before the high watermark is lowered, because that may be all that shows that the records were committed.
+func (m *Manager) prepareAside(e entry, t discard.Truncation) (path string, err error) {
+	n := m.noteFor(e.log, t.Reason, t.Detail)
+	if t.Fully {
+		return discard.Create(m.cfg.FS, e.dir.path, e.log.TopicID(), n)
+	}
+	n.Start = max(n.Start, t.Offset)
+	base, tail, err := e.log.SegmentTail(t.Offset)
+	if err == nil && tail != nil {
+		err = m.space().checkFits(e.dir, tail.Size())
+	}
+	if err != nil {
+		return "", err
+	}
+	path, err = discard.Create(m.cfg.FS, e.dir.path, e.log.TopicID(), n)
+	if err != nil || tail == nil {
+		return path, err
+	}
+	if err := discard.Copy(m.cfg.FS, path, segment.Name(base, segment.LogFile, ""), tail); err != nil {
+		return "", errors.Join(err, vfs.RemoveAll(m.cfg.FS, path))
+	}
+	return path, nil
+}
+
+func (m *Manager) noteFor(l *commitlog.Log, reason discard.Reason, detail string) discard.Note {
+	p, o := l.Partition(), l.Offsets()
+	return discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: reason, Detail: detail, Time: m.cfg.Now(), Start: o.LocalStart(), End: o.End}
+}
+
+// SetAside is like Delete for one partition, but keeps its files. If the directory cannot be renamed, it is skipped until
+// the next startup.
+func (m *Manager) SetAside(p topic.Partition, reason discard.Reason, detail string) error {
+	leave, err := m.change(p)
+	if err != nil {
+		return err
+	}
+	defer leave()
+	if err := m.mover.cancel(p); err != nil {
+		return err
+	}
+	m.cfg.Cleaner.Pause(p)
+	defer m.cfg.Cleaner.Resume(p)
+	e, ok := m.registry.take(p)
+	if !ok {
+		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)
+	}
+	n := m.noteFor(e.log, reason, detail)
+	closeErr := e.log.Close()
+	finish := m.setAside.begin(p)
+	path, err := discard.Rename(m.cfg.FS, e.log.Dir(), n)
+	finish(path)
+	if path == "" {
+		m.skip(e.dir, p, e.log.Dir(), detail)
+	} else {
+		e.dir.markGone(p)
+	}
+	if err != nil {
+		m.failSoon(e.dir, err)
+	}
+	return errors.Join(closeErr, err)
+}
+
+// skip leaves a partition directory in its place without serving it, and reports it with the data that is set aside.
+func (m *Manager) skip(d *dir, p topic.Partition, path, detail string) {
+	d.park(p, path, fmt.Errorf("%w: %s", ErrSkipped, detail))
+	m.setAside.put(discard.ReadEntry(m.cfg.FS, path, skippedNote(p, detail)))
+}
+
+func skippedNote(p topic.Partition, detail string) discard.Note {
+	return discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: discard.Skipped, Detail: detail}
+}
