@@ -44,6 +44,11 @@ type action func(*call) error
 
 // adminCommand makes cmd connect to the cluster and then run do. It returns cmd.
 func adminCommand(cmd *cobra.Command, do action) *cobra.Command {
+	return adminOrLocalCommand(cmd, func() bool { return false }, do)
+}
+
+// adminOrLocalCommand is like adminCommand, but runs do without a client if local returns true.
+func adminOrLocalCommand(cmd *cobra.Command, local func() bool, do action) *cobra.Command {
 	var brokers admin.Brokers
 	addBrokerFlags(cmd, &brokers)
 	chosen, limit := addOutputFlags(cmd), addTimeoutFlag(cmd, defaultTimeout)
@@ -52,13 +57,18 @@ func adminCommand(cmd *cobra.Command, do action) *cobra.Command {
 		if limit.given {
 			brokers.Timeout = limit.limit
 		}
+		c := &call{ctx: ctx, args: args, out: cmd.OutOrStdout(), output: *chosen, approval: approval{cmd, deadline}}
+		if local() {
+			deadline.waitFor("the disk")
+			return deadline.finish(do(c))
+		}
 		client, err := admin.Connect(ctx, brokers)
 		if err != nil {
 			return deadline.finish(err)
 		}
 		defer client.Close()
 		deadline.waitFor("the cluster to complete " + strings.TrimPrefix(cmd.CommandPath(), "gregor "))
-		c := &call{ctx: ctx, client: client, args: args, out: cmd.OutOrStdout(), output: *chosen, approval: approval{cmd, deadline}}
+		c.client = client
 		defer c.endProgress()
 		return deadline.finish(do(c))
 	}

@@ -55,6 +55,7 @@ func rootCommand() *cobra.Command {
 		configsCommand(),
 		featuresCommand(),
 		logDirsCommand(),
+		setAsideCommand(),
 		tierCommand(),
 		groupsCommand(),
 		transactionsCommand(),

@@ -36,7 +36,7 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 				return
 			}
 			for _, problem := range problemsIn(resp) {
-				found[i] = append(found[i], problemf(StorageFailure, "broker %d: %s", id, problem))
+				found[i] = append(found[i], problemf(storageProblemKind(problem), "broker %d: %s", id, problem))
 			}
 		})
 	}

@@ -36,6 +36,7 @@ func (s *Server) alterReplicaLogDirs(_ context.Context, _ *Request, req *kmsg.Al
 		resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.name, Partitions: results})
 	}
 	s.pool.Each(len(moves), func(i int) { moves[i]() }) // each creates a log and syncs it
+	s.removeSetAside(&req.UnknownTags, &resp.UnknownTags)
 	return resp, nil
 }
 

@@ -37,7 +37,7 @@ func (s *Server) describeLogDirs(_ context.Context, _ *Request, req *kmsg.Descri
 			resp.UnknownTags.Set(extension.StorageProblemsTag, []byte(strings.Join(problems, "\n")))
 		}
 	}
-	return resp, nil
+	return resp, s.listSetAside(&req.UnknownTags, &resp.UnknownTags)
 }
 
 func describedDir(d *logdir.Dir, wanted func(topic.Partition) bool) kmsg.DescribeLogDirsResponseDir {

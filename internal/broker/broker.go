@@ -35,6 +35,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/wire"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -82,6 +83,7 @@ type Broker struct {
 	isolation    lifecycle.IsolationWatcher
 	contacts     liveness.Contacts
 	failovers    *controller.FailoverTimes
+	held         map[uuid.UUID]bool // see ownership.Inputs.Held; nil once the node has caught up
 	ownership    ownership.Result
 	firstUsers   firstUsers
 	frozen       atomic.Pointer[error] // why metadata changes can no longer be applied
@@ -147,9 +149,9 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 		b.openLogDirs, b.serveSocket, b.watchDisks, b.admit, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
-		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve, b.startBackup)
+		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.watchSetAside, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve, b.startBackup)
 	} else {
-		steps = append(steps, b.runAsController)
+		steps = append(steps, b.watchSetAside, b.runAsController)
 	}
 	for _, step := range steps {
 		if err := step(ctx, o.Config); err != nil {

@@ -28,6 +28,7 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 			return b.monitorLeader(id, b.leader(c, id, fetcher))
 		},
 		BrokerEpoch:       func() int64 { return b.lifecycle.Epoch() },
+		MetadataCurrent:   func() bool { return b.standing().Current },
 		Tier:              b.followTier(),
 		FetchersPerLeader: c.Int("num.replica.fetchers"),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),

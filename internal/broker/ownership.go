@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -40,6 +41,9 @@ func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error
 	}
 	if q.Mode().Shared() {
 		b.member.found = found
+		if b.held, err = b.heldTopics(found.Dirs); err != nil {
+			return err
+		}
 	}
 	if b.mode.Clustered() {
 		b.member.cluster.Store(&found.ClusterID)
@@ -95,6 +99,7 @@ func configInputs(c *config.Broker) ownership.Inputs {
 // ownershipInputs collects the inputs of ownership.Check.
 func (b *Broker) ownershipInputs(c *config.Broker, found logdir.Inspection, q *quorum.Quorum) (ownership.Inputs, error) {
 	e := configInputs(c)
+	e.Held, b.held = b.held, nil
 	e.Mode, e.Logs, e.Metadata, e.Image = q.Mode(), found, q.Inspection(), q.Image()
 	for _, d := range found.Dirs {
 		if path, ok := metalog.Dir(b.fs, d.Path); ok && path != e.Metadata.Dir {
@@ -172,7 +177,7 @@ func (b *Broker) decidePartition(at logdir.FoundPartition) logdir.Decision {
 	return d
 }
 
-// deleteOutdatedLogs deletes the logs that the cluster has removed from this broker while they were being loaded. The
+// deleteOutdatedLogs removes the logs that the cluster has removed from this broker while they were being loaded. The
 // ownership check used an earlier image, and the replica manager knows only img, its first image, and later ones. Calls
 // for later images do nothing.
 func (b *Broker) deleteOutdatedLogs(img *metadata.Image) {
@@ -181,13 +186,18 @@ func (b *Broker) deleteOutdatedLogs(img *metadata.Image) {
 		return
 	}
 	b.ownership.Image = nil
-	var outdated []topic.Partition
+	var deleted []topic.Partition
+	var errs []error
 	for p := range b.logs.Logs() {
-		if belongs(checked, node, p) && (!belongs(img, node, p) || img.Topic(p.Topic).ID != checked.Topic(p.Topic).ID) {
-			outdated = append(outdated, p)
+		switch {
+		case !belongs(checked, node, p):
+		case img.TopicByID(checked.Topic(p.Topic).ID) == nil:
+			deleted = append(deleted, p)
+		case !belongs(img, node, p):
+			errs = append(errs, b.logs.SetAside(p, discard.Reassigned, "the partition was reassigned during startup"))
 		}
 	}
-	if err := b.logs.Delete(outdated...); err != nil {
+	if err := errors.Join(append(errs, b.logs.Delete(deleted...))...); err != nil {
 		b.logger.Error("cannot delete partitions that were removed during startup", "err", err)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 )
 
@@ -17,6 +18,8 @@ func (p *partitions) inCluster(at logdir.FoundPartition, cautious logdir.Decisio
 	switch {
 	case cautious.Action == logdir.RenameToStray || p.matches(at, t, cautious):
 		return cautious
+	case cautious.Action == logdir.Skip && p.trimmed && p.wasDeleted(at, t) && p.held[at.TopicID]:
+		return stray(discard.TopicAbsent, "its topic id %s left the cluster metadata while this node was down", at.TopicID)
 	case data != nil && p.othersServe(data):
 		return decision(logdir.RenameToStray, "the directory cannot be matched to topic id %s, and the leader, node %d, does not depend on this replica", t.ID, data.Leader)
 	case cautious.Action == logdir.Skip && p.trimmed && p.wasDeleted(at, t):

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -38,6 +39,7 @@ type partitions struct {
 	node          int32
 	image         *metadata.Image
 	removed       map[uuid.UUID]bool
+	held          map[uuid.UUID]bool
 	renameUnknown bool // rename unknown partitions to -stray instead of skipping them
 	caughtUp      bool // image has everything that a quorum of other nodes has committed
 	trimmed       bool // see Inputs.Trimmed
@@ -59,7 +61,7 @@ type partitionID struct {
 
 func newPartitions(e *Inputs, renameUnknown bool) *partitions {
 	p := &partitions{
-		node: e.Logs.NodeID, image: e.Image, removed: e.Removed, renameUnknown: renameUnknown,
+		node: e.Logs.NodeID, image: e.Image, removed: e.Removed, held: e.Held, renameUnknown: renameUnknown,
 		caughtUp: e.Mode.Shared() && e.CaughtUp, trimmed: e.Trimmed,
 		byName: make(map[topic.Partition]int), byID: make(map[partitionID]dirCount),
 	}
@@ -102,6 +104,8 @@ func (p *partitions) cautious(at logdir.FoundPartition) logdir.Decision {
 	switch {
 	case at.IDErr != nil && !missing && !corrupt:
 		return logdir.Decision{Action: logdir.Keep} // loading hits the same I/O error and handles it
+	case p.removed[at.TopicID] && p.held[at.TopicID]:
+		return stray(discard.TopicDeleted, "its topic (id %s) was deleted while this node was down", at.TopicID)
 	case p.removed[at.TopicID]:
 		return Deleted(at)
 	case t == nil:
@@ -110,7 +114,7 @@ func (p *partitions) cautious(at logdir.FoundPartition) logdir.Decision {
 		return decision(logdir.Skip, "topic %s has only %d partitions", t.Name, len(t.Partitions))
 	case !slices.Contains(t.Partitions[at.Partition.Partition].Replicas, p.node):
 		if at.TopicID == t.ID || missing {
-			return decision(logdir.RenameToStray, "the partition is assigned to nodes %s, not to node %d", ids(t.Partitions[at.Partition.Partition].Replicas), p.node)
+			return stray(discard.Reassigned, "the partition is assigned to nodes %s, not to node %d", ids(t.Partitions[at.Partition.Partition].Replicas), p.node)
 		}
 		return decision(logdir.Skip, "its topic id does not match the topic's, and the partition is not assigned to this node")
 	case at.TopicID == t.ID, missing:
@@ -121,7 +125,7 @@ func (p *partitions) cautious(at logdir.FoundPartition) logdir.Decision {
 
 // Deleted returns the decision for a partition of a deleted topic.
 func Deleted(at logdir.FoundPartition) logdir.Decision {
-	return decision(logdir.RenameToStray, "its topic (id %s) was deleted", at.TopicID)
+	return stray(discard.TopicAbsent, "its topic (id %s) was deleted", at.TopicID)
 }
 
 // unknownName decides about a directory whose name matches no topic.
@@ -156,6 +160,10 @@ func (p *partitions) otherID(at logdir.FoundPartition, t *metadata.Topic, corrup
 
 func decision(action logdir.Action, reason string, args ...any) logdir.Decision {
 	return logdir.Decision{Action: action, Reason: fmt.Sprintf(reason, args...)}
+}
+
+func stray(kind discard.Reason, reason string, args ...any) logdir.Decision {
+	return logdir.Decision{Action: logdir.RenameToStray, Kind: kind, Reason: fmt.Sprintf(reason, args...)}
 }
 
 // nearlyEqual reports whether one id is a corrupt copy of the other: more than half of their characters are equal. For

@@ -75,6 +75,7 @@ func Logs(m *logdir.Manager, limits SeriesLimits, remote func() []reader.Corrupt
 		w.Begin(flushTimes)
 		w.Histogram(m.FlushTimes())
 		corrupt.write(w)
+		writeSetAside(w, m.SetAsideEntries())
 		writeScrub(w, m.Scrubber().Progress(), m.Scrubber().Last())
 		writeDirs(w, dirs)
 		writeSpace(w, m.Spaces())

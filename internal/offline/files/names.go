@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -34,8 +35,8 @@ const (
 	CleanShutdown
 	CleanState
 	LeftAlone  // gregor-left-alone
-	LossList   // gregor-losses and gregor-transactions
-	OffsetList // gregor-log-starts, gregor-truncations and gregor-cleaner-offsets
+	LossList   // gregor-losses, gregor-transactions and gregor-set-aside
+	OffsetList // gregor-log-starts, gregor-truncations, gregor-stopped-replicas and gregor-cleaner-offsets
 	Running    // exists only while a broker runs
 	Leftover   // a temporary file, or one that awaits deletion
 )
@@ -54,6 +55,8 @@ var fixedNames = map[string]Kind{
 	checkpoint.LogStarts:             OffsetList,
 	checkpoint.Truncations:           OffsetList,
 	checkpoint.CleanerCopy:           OffsetList,
+	checkpoint.StoppedReplicas:       OffsetList,
+	discard.NoteFile:                 LossList,
 	checkpoint.LockFile:              Running,
 	checkpoint.Socket:                Running,
 }
@@ -101,7 +104,7 @@ func Classify(path string) (kind Kind, base int64) {
 // inactiveDirs maps the suffixes of directories that are not live partitions to their explanations.
 var inactiveDirs = map[string]string{
 	checkpoint.DeleteDirSuffix: "partition of a deleted topic, or a removed replica; the broker deletes the directory",
-	checkpoint.StrayDirSuffix:  "stray partition that is not assigned to this broker; the broker never reads or deletes it",
+	checkpoint.StrayDirSuffix:  "stray partition, or records that were set aside; the broker does not serve them (see gregor set-aside list)",
 	checkpoint.FutureDirSuffix: "future log of a partition that is moving here from another log directory",
 }
 

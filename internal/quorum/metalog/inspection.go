@@ -170,7 +170,8 @@ func (s *QuorumState) recordedState() RecordedState {
 	return RecordedState{Path: s.path, Detail: fmt.Sprintf("epoch %d", s.found.LeaderEpoch), Leader: s.found.LeaderID, Voters: s.found.voters()}
 }
 
-// RemovedTopics returns those of the given topics for which the log has a RemoveTopicRecord.
+// RemovedTopics returns those of the given topics for which the log has a RemoveTopicRecord, with the value true. Those
+// that the log only creates have the value false.
 func (s *Store) RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
 	removed := make(map[uuid.UUID]bool)
 	if len(ids) == 0 {
@@ -186,6 +187,9 @@ func (s *Store) RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error
 			}
 			records, err := DecodeBatch(batch)
 			for _, r := range records {
+				if r, ok := r.(*metadata.TopicRecord); ok && ids[r.TopicID] {
+					removed[r.TopicID] = false
+				}
 				if r, ok := r.(*metadata.RemoveTopicRecord); ok && ids[r.TopicID] {
 					removed[r.TopicID] = true
 				}

@@ -1,0 +1,214 @@
+package clustertest
+
+import (
+	"bytes"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// withTwoBrokers runs a test on three voters and the brokers 4 and 5, which have topic t with the record "first".
+func withTwoBrokers(t *testing.T, settings string, test func(*testCluster)) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, withHTTP, settings)
+		c.addBroker()
+		c.addBroker()
+		c.createTopic("t", 4, 5)
+		c.produce("t", "first")
+		test(c)
+	})
+}
+
+// wantSetAside waits until the brokers have had time to remove redundant copies, and checks what remains.
+func (c *testCluster) wantSetAside(want ...string) []admin.SetAside {
+	c.Helper()
+	time.Sleep(time.Minute)
+	list, err := c.operator(1).ListSetAside(c.Context())
+	c.Must(err)
+	var got []string
+	for _, s := range list {
+		got = append(got, fmt.Sprint(s.Node, " ", s.Topic, " ", s.Reason))
+	}
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		c.Fatalf("set aside: got %q, want %q", got, want)
+	}
+	return list
+}
+
+// wantInSegments checks that a directory of a node has a value in one of its segments.
+func (c *testCluster) wantInSegments(node int, dir, value string) {
+	c.Helper()
+	files, err := c.Node(node).Disk.ReadDir(dir)
+	c.Must(err)
+	for _, f := range files {
+		data, err := vfs.ReadFile(c.Node(node).Disk, dir+"/"+f.Name(), 1<<20)
+		if err == nil && strings.HasSuffix(f.Name(), ".log") && bytes.Contains(data, []byte(value)) {
+			return
+		}
+	}
+	c.Errorf("%s of node %d lacks %q", dir, node, value)
+}
+
+const uncleanElections = "unclean.leader.election.enable=true min.insync.replicas=1"
+
+// electWithout4 commits the record "last copy" on broker 4 alone, kills it before it checkpoints its high watermark, and
+// has broker 5 elected.
+func (c *testCluster) electWithout4() {
+	c.Stop(5)
+	c.produce("t", "last copy")
+	c.Kill(4)
+	c.Start(5)
+	c.awaitLeader(1, "t", 5, 10*time.Minute)
+	c.produce("t", "other")
+}
+
+func TestUncleanElectionSetsRecordsAside(t *testing.T) {
+	withTwoBrokers(t, uncleanElections+" metadata.log.max.record.bytes.between.snapshots=2048", func(c *testCluster) {
+		c.electWithout4()
+		c.trimMetadata("t") // broker 4 learns of the election only from a snapshot
+		c.Start(4)
+		c.awaitISR(1, "t", 2, time.Minute)
+		c.Stop(4)
+		c.Start(4)
+		kept := c.wantSetAside("4 t diverged")[0]
+		c.want("offsets", []int64{kept.StartOffset, kept.EndOffset}, []int64{1, 2})
+		c.wantInSegments(4, kept.Path, "last copy")
+		c.wantValues("t", "first", "other")
+		c.wantHealth(1, false, "gregor set-aside list")
+		c.awaitHealth(4, "", time.Second)
+		c.want("metric", c.metric(4, "gregor_set_aside_unserved_directories"), 1)
+
+		c.Must(c.operator(1).RemoveSetAside(c.Context(), kept))
+		c.wantSetAside()
+		c.wantHealth(1, true, "")
+	})
+}
+
+func TestUncommittedTailIsNotSetAside(t *testing.T) {
+	withTwoBrokers(t, "metadata.log.max.record.bytes.between.snapshots=2048", func(c *testCluster) {
+		c.Link(5, 4).Cut()
+		c.Link(4, 5).Cut()
+		client := c.client(kgo.DefaultProduceTopic("t"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		c.Must(client.ProduceSync(c.Context(), kgo.StringRecord("uncommitted")).FirstErr())
+		c.Kill(4)
+		c.awaitLeader(1, "t", 5, time.Minute)
+		c.Link(5, 4).Heal()
+		c.Link(4, 5).Heal()
+		c.trimMetadata("t")
+		c.Start(4)
+		c.wantSetAside()
+		c.want("log end", c.logEnd("t", 4), 1)
+	})
+}
+
+func TestReturningBrokerRemovesRedundantReplicas(t *testing.T) {
+	withTwoBrokers(t, "", func(c *testCluster) {
+		c.createTopic("deleted", 4, 5)
+		c.produce("deleted", "first")
+		c.Stop(4)
+		_, err := kadm.NewClient(c.clientOf(1)).DeleteTopic(c.Context(), "deleted")
+		c.Must(err)
+		c.Must(c.reassign(1, "t", []int32{5, 1}))
+		c.awaitReassigned(1, time.Minute)
+		c.Stop(5)
+		c.Start(4)
+		time.Sleep(time.Minute)
+		c.want("copies while the partition is under-replicated", c.metric(4, "gregor_set_aside_directories"), 1)
+		c.Start(5)
+		c.wantSetAside()
+		c.wantHealth(1, true, "")
+	})
+}
+
+func TestReassignedReplicaWithLastCopyIsKept(t *testing.T) {
+	withTwoBrokers(t, uncleanElections, func(c *testCluster) {
+		c.electWithout4()
+		c.Must(c.reassign(1, "t", []int32{5, 1}))
+		c.awaitReassigned(1, time.Minute)
+		c.Start(4)
+		c.wantInSegments(4, c.wantSetAside("4 t reassigned")[0].Path, "last copy")
+		c.wantHealth(1, false, "set aside")
+	})
+}
+
+func TestReplicaReassignedBeforeItMeetsTheLeaderIsKept(t *testing.T) {
+	withTwoBrokers(t, uncleanElections, func(c *testCluster) {
+		c.electWithout4()
+		c.Link(4, 5).Cut()
+		c.Start(4)
+		c.Must(c.reassign(1, "t", []int32{5, 1}))
+		c.awaitReassigned(1, time.Minute)
+		c.Link(4, 5).Heal()
+		c.wantInSegments(4, c.wantSetAside("4 t reassigned")[0].Path, "last copy")
+	})
+}
+
+// A leader that has lost its first segment must not make the followers delete theirs.
+func TestMissingFirstSegmentIsNotRetention(t *testing.T) {
+	withTwoBrokers(t, "log.roll.ms=1000", func(c *testCluster) {
+		time.Sleep(2 * time.Second)
+		c.produce("t", "second")
+		c.Stop(5)
+		c.Stop(4)
+		for _, kind := range []string{".log", ".index", ".timeindex"} {
+			c.Must(c.Node(4).Disk.Remove("/data/t-0/00000000000000000000" + kind))
+		}
+		c.Start(4, 5)
+		time.Sleep(10 * time.Minute)
+		c.wantValues("t", "first", "second")
+	})
+}
+
+// rewindMetadata leaves broker 4 with the records "first" and "last copy", the latter in a leader epoch that no node's
+// metadata has. All nodes are stopped afterwards.
+func (c *testCluster) rewindMetadata() {
+	const log = "/data/__cluster_metadata-0"
+	time.Sleep(time.Minute)
+	old := map[int]*vfs.Mem{}
+	for id := 1; id <= 3; id++ {
+		old[id] = c.Node(id).Disk.CrashClone(rand.New(rand.NewPCG(1, 1)))
+	}
+	c.Stop(5)
+	for range 4 {
+		c.Stop(4)
+		c.Start(4)
+	}
+	c.produce("t", "last copy", "and more")
+	c.Stop(4)
+	c.Kill(1, 2, 3)
+	for id, disk := range old {
+		c.Node(id).Disk = disk
+	}
+	c.Must(vfs.RemoveAll(c.Node(4).Disk, log))
+	c.Must(vfs.RemoveAll(c.Node(5).Disk, log))
+}
+
+func TestReplicaAheadOfMetadataStaysStopped(t *testing.T) {
+	withTwoBrokers(t, uncleanElections, func(c *testCluster) {
+		c.rewindMetadata()
+		c.Start(1, 2, 3, 5)
+		c.Start(4)
+		c.awaitHealth(4, "gregor cluster recover", time.Minute)
+		c.Kill(4)
+		for range 6 { // until the metadata has overtaken the log
+			c.Stop(5)
+			c.Start(5)
+			c.awaitLeader(1, "t", 5, 10*time.Minute)
+		}
+		c.produce("t", "other")
+		c.Start(4)
+		c.wantSetAside()
+		c.wantHealth(1, false, "newer than the cluster metadata")
+		c.wantInSegments(4, "/data/t-0", "last copy")
+	})
+}
