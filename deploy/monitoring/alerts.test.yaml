@@ -331,6 +331,25 @@ tests:
               summary: "Corrupt ranges in the segments of node 1: 2."
               runbook: docs/runbook.md#gregorcorruptsegments
       - {alertname: GregorCorruptSegments, eval_time: 59m, exp_alerts: []}
+  - name: GregorDataSetAside
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_set_aside_unserved_directories{job="j", instance="a"}'
+        values: 0x19 2x19 0x20
+      - series: 'gregor_set_aside_unserved_directories{job="j", instance="kafka"}'
+        values: 2x60
+    alert_rule_test:
+      - {alertname: GregorDataSetAside, eval_time: 34m, exp_alerts: []}
+      - alertname: GregorDataSetAside
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Directories that node 1 has set aside: 2."
+              runbook: docs/runbook.md#gregordatasetaside
+      - {alertname: GregorDataSetAside, eval_time: 59m, exp_alerts: []}
   - name: GregorUndecidedTransactions
     interval: 1m
     input_series:

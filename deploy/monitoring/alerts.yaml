@@ -156,6 +156,15 @@ groups:
         annotations:
           summary: "Corrupt ranges in the segments of node {{ $labels.node_id }}: {{ $value }}."
           runbook: docs/runbook.md#gregorcorruptsegments
+      - alert: GregorDataSetAside
+        expr: |
+          (gregor_set_aside_unserved_directories > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Directories that node {{ $labels.node_id }} has set aside: {{ $value }}."
+          runbook: docs/runbook.md#gregordatasetaside
       - alert: GregorUndecidedTransactions
         expr: |
           (gregor_log_undecided_transactions{topic!=""} > 0)
