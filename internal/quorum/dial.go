@@ -44,6 +44,7 @@ func (q *Quorum) handshake(ctx context.Context, address string, to Identity) (ne
 		nc.Close()
 		return nil, err
 	}
+	q.byIndex.Store(metalog.AddressOf(to.NodeID), facts == nil)
 	return q.Recheck(nc, to, facts), nil
 }
 

@@ -255,8 +255,9 @@ func (t *networkTransport) RequestPreVote(_ raft.ServerID, target raft.ServerAdd
 var errLeaderTrusted = errors.New("this node has not lost its leader")
 
 func (t *networkTransport) sendPreVote(target raft.ServerAddress, args *raft.RequestPreVoteRequest, resp *raft.RequestPreVoteResponse) error {
-	args = t.q.positionPreVote(*args)
-	return retryStale(func() error { return t.NetworkTransport.RequestPreVote(raft.ServerID(target), target, args, resp) })
+	return retryStale(func() error {
+		return t.NetworkTransport.RequestPreVote(raft.ServerID(target), target, t.q.positionPreVote(target, *args), resp)
+	})
 }
 
 // RequestVote implements raft.Transport. It repeats a request that timed out while the election lasts, because a voter

@@ -58,6 +58,7 @@ type Quorum struct {
 
 	leaderHint  atomic.Pointer[LeaderAndEpoch] // see SetLeaderHint
 	rejections  sync.Map                       // node id to the last reason for which that voter rejected a Hello
+	byIndex     sync.Map                       // raft address to whether that voter runs a release without positions
 	announced   atomic.Pointer[announcement]   // see announcedLeader
 	newLeaders  broadcast                      // woken when the announced epoch increases
 	suspended   atomic.Bool                    // see monitor.checkDisk

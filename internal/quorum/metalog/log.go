@@ -67,7 +67,7 @@ type Log struct {
 		ancestry  Ancestry
 		committed OffsetAndEpoch // see Committed
 
-		// anchored is set once an entry or the snapshot has stated its raft index.
+		// anchored is set if the newest LeaderChange record, or without one the snapshot, states its raft index.
 		anchored bool
 
 		// kraft is the quorum state from the control batches. leader is the newest LeaderChange record.
