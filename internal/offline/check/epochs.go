@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // An epochWalk compares the leader epochs of batches with leader-epoch-checkpoint. The batch checksum does not cover
@@ -108,7 +109,7 @@ func (w *epochWalk) batch(s *segmentCheck, position int64, b record.Batch) {
 	}
 	now := epochMismatch{s.path, position, first, epoch, want}
 	switch {
-	case !s.clean && len(w.entries) > 0 && w.next == len(w.entries) && epoch > want:
+	case len(w.entries) > 0 && w.next == len(w.entries) && epoch > want && s.epochsMayLag(first):
 		if w.unlisted++; w.unlisted == 1 {
 			w.firstUnlisted = now
 		}
@@ -120,6 +121,21 @@ func (w *epochWalk) batch(s *segmentCheck, position int64, b record.Batch) {
 	if epoch != want {
 		w.addMismatch(now, 1)
 	}
+}
+
+// epochsMayLag reports whether the batch at an offset may be newer than the last write of leader-epoch-checkpoint. The
+// marker of a clean shutdown does not cover the metadata log, which is closed separately and then records its end in the
+// name of a producer snapshot.
+func (p *partition) epochsMayLag(offset int64) bool {
+	if p.name.Topic != topic.ClusterMetadata || !p.clean {
+		return !p.clean
+	}
+	for name := range p.kinds {
+		if end, ok := checkpoint.ParseProducersName(name); ok && end > offset {
+			return false
+		}
+	}
+	return true
 }
 
 // addMismatch records count mismatches, and lists the first of them if the list is not full.
@@ -229,6 +245,9 @@ func (p *partition) checkEpochs() error {
 	case !exists:
 		p.damage(p.epochsPath(), -1, -1, "missing, although the log has batches with leader epochs")
 	case !w.present: // already reported
+	case len(w.entries) == 0 && p.name.Topic == topic.ClusterMetadata && p.hasLogDir && p.epochsMayLag(0): // a node's first run
+		p.note(p.epochsPath(), -1, -1, "no leader epoch is listed after an unclean shutdown; the next startup adds them")
+		return p.checkBlankEpochs()
 	case len(w.entries) == 0:
 		p.damage(p.epochsPath(), -1, -1, "empty, although the log has batches with leader epochs")
 	default:
