@@ -329,7 +329,9 @@ func (f *fetchWork) close() {
 func (f *fetchWork) limit() {
 	if f.follower.ID >= 0 {
 		f.req.Follower, f.req.Isolation = &f.follower, commitlog.ReadLogEnd
-		f.s.Contacts.Heard(f.follower.ID)
+		if conn := f.output.r.Conn; conn != nil {
+			f.s.Contacts.HeardOn(conn.Context(), f.follower.ID)
+		}
 	} else if a := f.output.r.Account; a != nil {
 		f.req.MaxBytes = min(f.req.MaxBytes, a.FetchMax())
 	}

@@ -30,8 +30,8 @@ func LimitFor(interval time.Duration) time.Duration {
 	return max(SilenceLimit, missedHeartbeats*interval)
 }
 
-// silenceLimitOf returns how long a broker may be silent, or 0 if only its session limits that.
-func silenceLimitOf(b *metadata.Broker) time.Duration {
+// SilenceLimitOf returns how long a broker may be silent, or 0 if only its session limits that.
+func SilenceLimitOf(b *metadata.Broker) time.Duration {
 	for _, f := range b.Features {
 		if f.Name == extension.HeartbeatIntervalFeature {
 			return LimitFor(time.Duration(f.MaxSupportedVersion) * time.Millisecond)

@@ -2,7 +2,9 @@ package liveness
 
 import (
 	"cmp"
+	"context"
 	"encoding/binary"
+	"math"
 	"sync"
 	"time"
 
@@ -11,6 +13,13 @@ import (
 
 // contactsMax limits the brokers that one broker keeps track of and reports.
 const contactsMax = 4096
+
+// Lost is the Age of a contact whose connection has failed or closed since. A controller that does not know this value
+// takes it for a very old contact.
+const Lost = math.MaxInt32 * time.Millisecond
+
+// lostMemory is how long a lost contact is reported. It covers the election of a controller.
+const lostMemory = time.Minute
 
 // A Contact says how long ago one broker last heard from another.
 type Contact struct {
@@ -21,12 +30,52 @@ type Contact struct {
 // Contacts records when this broker last heard from other brokers. The zero value is empty, and a nil *Contacts records
 // nothing. Its methods may be called concurrently.
 type Contacts struct {
-	mu   sync.Mutex
-	last map[int32]time.Time
+	mu      sync.Mutex
+	last    map[int32]event
+	watched map[context.Context]bool // the open connections of HeardOn
+	changed chan<- struct{}
+}
+
+// An event is the last sign of another broker: a message from it, or the loss of a connection.
+type event struct {
+	at   time.Time
+	lost bool
+}
+
+// Notify has a channel of capacity 1 signaled whenever a contact is lost or regained.
+func (c *Contacts) Notify(changed chan<- struct{}) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.changed = changed
 }
 
 // Heard records that a request or a response has just arrived from a broker.
-func (c *Contacts) Heard(broker int32) {
+func (c *Contacts) Heard(broker int32) { c.record(broker, false) }
+
+// Lose records that a connection to or from a broker has failed or closed.
+func (c *Contacts) Lose(broker int32) { c.record(broker, true) }
+
+// HeardOn is like Heard, and also calls Lose when the context of the request's connection ends.
+func (c *Contacts) HeardOn(connection context.Context, broker int32) {
+	if c == nil {
+		return
+	}
+	c.Heard(broker)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.watched[connection] {
+		return
+	}
+	c.watched[connection] = true
+	context.AfterFunc(connection, func() {
+		c.Lose(broker)
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		delete(c.watched, connection)
+	})
+}
+
+func (c *Contacts) record(broker int32, lost bool) {
 	if c == nil {
 		return
 	}
@@ -34,14 +83,19 @@ func (c *Contacts) Heard(broker int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.last == nil {
-		c.last = map[int32]time.Time{}
+		c.last, c.watched = map[int32]event{}, map[context.Context]bool{}
 	}
-	if len(c.last) < contactsMax {
-		c.last[broker] = now
+	before, known := c.last[broker]
+	if !known && len(c.last) >= contactsMax {
+		return
+	}
+	c.last[broker] = event{now, lost}
+	if before.lost != lost {
+		signal(c.changed)
 	}
 }
 
-// Recent returns the contacts within SilenceLimit, sorted by broker, and forgets the older ones.
+// Recent returns the contacts within SilenceLimit and the lost ones, sorted by broker, and forgets the older ones.
 func (c *Contacts) Recent() (list []Contact) {
 	if c == nil {
 		return nil
@@ -49,10 +103,13 @@ func (c *Contacts) Recent() (list []Contact) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
-	for broker, at := range c.last {
-		if age := now.Sub(at); age < SilenceLimit {
+	for broker, e := range c.last {
+		switch age := now.Sub(e.at); {
+		case e.lost && age < lostMemory:
+			list = append(list, Contact{broker, Lost})
+		case age < SilenceLimit:
 			list = append(list, Contact{broker, age})
-		} else {
+		default:
 			delete(c.last, broker)
 		}
 	}

@@ -57,7 +57,11 @@ type evidence struct {
 	waiting   int       // heartbeats that wait for this controller's response
 	stopped   time.Time // the first evidence that the process has ended, or zero
 	fenced    bool      // the broker was fenced as failed, and has not been heard since
+	report    report
 	history
+
+	peers       peers // see peersOf
+	peersOffset int64
 }
 
 func newDetector(local int32, silence bool, now time.Time) *detector {
@@ -99,12 +103,15 @@ func (d *detector) arrived(img *metadata.Image, b *metadata.Broker, contacts []C
 	d.attend(now)
 	e := d.of(b)
 	if e.fenced {
-		e.returned(now.Sub(e.alive), silenceLimitOf(b), now)
+		e.returned(now.Sub(e.alive), SilenceLimitOf(b), now)
 		e.alive = now
 	}
 	d.sign(b, now, now)
 	e.heartbeat, e.stopped, e.fenced = now, time.Time{}, false
 	e.waiting++
+	if len(contacts) > 0 || SilenceLimitOf(b) > 0 || !e.report.arrived.IsZero() {
+		e.report = report{now, contacts}
+	}
 	for _, c := range contacts {
 		if other := img.Broker(c.Broker); other != nil && d.knows(other) && !d.of(other).fenced {
 			d.sign(other, now.Add(-c.Age), now)
@@ -128,7 +135,7 @@ func (d *detector) sign(b *metadata.Broker, at, now time.Time) {
 		return
 	}
 	if !b.Fenced && e.waiting == 0 && e.alive.After(d.resumed) {
-		e.silenceEnded(at.Sub(e.alive), silenceLimitOf(b), now)
+		e.silenceEnded(at.Sub(e.alive), SilenceLimitOf(b), now)
 	}
 	e.alive = at
 }
@@ -142,13 +149,13 @@ func (d *detector) refused(b *metadata.Broker, since time.Time) {
 func (d *detector) judge(img *metadata.Image, b *metadata.Broker, now time.Time) (v Verdict, failed bool) {
 	d.attend(now)
 	e := d.of(b)
-	if !e.stopped.IsZero() {
+	if !e.stopped.IsZero() && d.peersConfirmStop(img, b, now) {
 		if b.ID == d.predecessor && e.heartbeat.IsZero() && d.deposed.Before(e.stopped) {
 			return Verdict{Stopped, now.Sub(d.deposed)}, true
 		}
 		return Verdict{Stopped, now.Sub(e.stopped)}, true
 	}
-	if due, ok := d.due(b, now); ok && !now.Before(due) && d.othersOutlast(img, b) {
+	if due, ok := d.due(b, now); ok && !now.Before(due) && d.othersOutlast(img, b) && d.peersConfirmSilence(img, b, now) {
 		return Verdict{Silent, now.Sub(e.alive)}, true
 	}
 	return Verdict{}, false
@@ -156,7 +163,7 @@ func (d *detector) judge(img *metadata.Image, b *metadata.Broker, now time.Time)
 
 // due returns when a broker will have been silent for too long. ok is false if it cannot be called silent.
 func (d *detector) due(b *metadata.Broker, now time.Time) (due time.Time, ok bool) {
-	e, base := d.of(b), silenceLimitOf(b)
+	e, base := d.of(b), SilenceLimitOf(b)
 	if !d.silence || base == 0 || e.waiting > 0 {
 		return due, false
 	}
@@ -180,7 +187,10 @@ func (d *detector) othersOutlast(img *metadata.Image, b *metadata.Broker) bool {
 		outlasts := d.knows(other) && d.of(other).heartbeat.After(after)
 		if other.ID == d.local {
 			heardLocal = outlasts
-		} else if remote++; outlasts {
+			continue
+		}
+		remote++
+		if outlasts {
 			heard++
 		}
 	}

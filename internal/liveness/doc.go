@@ -1,5 +1,4 @@
-// Package liveness finds failed brokers before their sessions expire. It only advises the active controller, which fences
-// a broker in the same way whatever the reason. A wrong verdict therefore moves leaderships needlessly, but loses nothing.
+// Package liveness finds failed brokers before their sessions expire. It only advises the active controller.
 //
 // # Evidence
 //
@@ -9,6 +8,8 @@
 // A broker is Silent if neither the controller nor any other broker has heard from it for SilenceLimit. This applies to
 // brokers that announce frequent heartbeats when they register. Their heartbeats list their recent Contacts with other
 // brokers, which come from replica fetches.
+//
+// Both verdicts also need the confirmation of a broker that replicates with the failed one, if there is any.
 //
 // # Types
 //

@@ -30,7 +30,7 @@ type Options struct {
 
 	// Dial opens a TCP connection, without TLS or authentication.
 	Dial func(ctx context.Context, address string) (net.Conn, error)
-	// Listener is the name of the listener to probe. A broker without it is probed at its first one.
+	// Listener is the name of the listener to probe. A broker without it is probed at all its listeners.
 	Listener string
 
 	// Silence allows the verdict Silent. Without it, a silent broker is fenced when its session expires.
@@ -58,12 +58,11 @@ type Monitor struct {
 
 // A target is the state of the probes of one registration of a broker.
 type target struct {
-	epoch   int64
-	address string
-	ctx     context.Context // ends with the registration
-	cancel  context.CancelFunc
+	epoch  int64
+	ctx    context.Context // ends with the registration
+	cancel context.CancelFunc
 
-	verified   bool               // the address has accepted a connection, and its refusals have not been misleading
+	verified   []string           // the addresses that have accepted a connection, unless their refusals have been misleading
 	connection context.Context    // of the last heartbeat; nil if there was none in this epoch of the quorum
 	unwatch    func() bool        // stops watching that connection
 	endProbe   context.CancelFunc // ends the probe that replaces the connection; nil if there is none
@@ -128,7 +127,7 @@ func (m *Monitor) check(ctx context.Context) (next time.Duration, active bool) {
 		if t == nil || b.Fenced || !d.knows(b) {
 			continue
 		}
-		if t.verified && t.endProbe == nil && (t.connection == nil || t.connection.Err() != nil) {
+		if len(t.verified) > 0 && t.endProbe == nil && (t.connection == nil || t.connection.Err() != nil) {
 			m.startProbe(b, t)
 		}
 		t.falseAlarm = m.opts.FalseAlarm != nil && m.opts.FalseAlarm(b.ID)
@@ -176,17 +175,25 @@ func (m *Monitor) updateTargets(ctx context.Context, img *metadata.Image) {
 		if b.Fenced || b.ID == m.opts.NodeID || m.targets[b.ID] != nil {
 			continue
 		}
-		t := &target{epoch: b.Epoch, address: m.prober.address(b)}
+		t := &target{epoch: b.Epoch}
 		t.ctx, t.cancel = context.WithCancel(ctx)
 		m.targets[b.ID] = t
-		m.probes.Go(func() {
-			verified := t.address != "" && m.prober.verify(t.ctx, t.address)
-			m.mu.Lock()
-			defer m.mu.Unlock()
-			t.verified = verified
-			signal(m.wake)
-		})
+		for _, address := range m.prober.addresses(b) {
+			m.probes.Go(func() { m.verify(t, address) })
+		}
 	}
+}
+
+// verify adds an address to a target's probes once it has accepted a connection.
+func (m *Monitor) verify(t *target, address string) {
+	if !m.prober.verify(t.ctx, address) {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	t.verified = append(t.verified, address)
+	t.stopProbe() // the next one includes the address
+	signal(m.wake)
 }
 
 // targetOf returns the target of a registration, or nil if it is not watched.
@@ -201,8 +208,9 @@ func (m *Monitor) targetOf(b *metadata.Broker) *target {
 func (m *Monitor) startProbe(b *metadata.Broker, t *target) {
 	ctx, cancel := context.WithCancel(t.ctx)
 	t.endProbe = cancel
+	addresses := t.verified
 	m.probes.Go(func() {
-		since, ended := m.prober.awaitEnd(ctx, t.address)
+		since, ended := m.prober.awaitEndOfAll(ctx, addresses)
 		d, _ := m.lock()
 		defer m.mu.Unlock()
 		if ended && d != nil && ctx.Err() == nil && d.knows(b) {
@@ -249,10 +257,15 @@ func (m *Monitor) Heartbeat(img *metadata.Image, b *metadata.Broker, contacts []
 	if d == nil || !d.knows(b) {
 		return func() {}
 	}
-	stopped := !d.of(b).stopped.IsZero()
+	misled := d.of(b).fenced && !d.of(b).stopped.IsZero()
 	d.arrived(img, b, contacts, now)
+	if d.awaitsConfirmation(img) {
+		signal(m.wake)
+	}
 	if t := m.targetOf(b); t != nil {
-		t.verified = t.verified && !stopped
+		if misled {
+			t.verified = nil
+		}
 		t.watch(connection, m.BrokersChanged)
 	}
 	return func() {
@@ -304,7 +317,7 @@ func (m *Monitor) Holds(b *metadata.Broker) bool {
 }
 
 // signal sends to a channel of capacity 1 without blocking.
-func signal(c chan struct{}) {
+func signal(c chan<- struct{}) {
 	select {
 	case c <- struct{}{}:
 	default:

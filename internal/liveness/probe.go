@@ -38,14 +38,16 @@ type prober struct {
 	listener string // the name of the preferred listener
 }
 
-// address returns the address at which a broker is probed, or "" if it has none.
-func (p *prober) address(b *metadata.Broker) (address string) {
-	for i, e := range b.Endpoints {
-		if i == 0 || e.Name == p.listener {
-			address = net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+// addresses returns where a broker is probed: at the preferred listener, or at all listeners if it has none of that name.
+func (p *prober) addresses(b *metadata.Broker) (all []string) {
+	for _, e := range b.Endpoints {
+		address := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+		if e.Name == p.listener {
+			return []string{address}
 		}
+		all = append(all, address)
 	}
-	return address
+	return all
 }
 
 // probe connects to an address, and keeps the connection open until ctx ends, or for the time hold if that is not 0.
@@ -108,4 +110,21 @@ func (p *prober) awaitEnd(ctx context.Context, address string) (since time.Time,
 			since, closed = time.Now(), false
 		}
 	}
+}
+
+// awaitEndOfAll is awaitEnd for all addresses of a process, because a proxy in front of one can fail alone. It starts over
+// after a long wait for a later address, because an earlier one may have recovered meanwhile.
+func (p *prober) awaitEndOfAll(ctx context.Context, addresses []string) (since time.Time, ok bool) {
+	for i, ended := 0, 0; ended < len(addresses); i++ {
+		began := time.Now()
+		at, ok := p.awaitEnd(ctx, addresses[i%len(addresses)])
+		if !ok {
+			return at, false
+		}
+		if ended == 0 || at.Sub(began) >= closedSoon {
+			since, ended = at, 0
+		}
+		ended++
+	}
+	return since, true
 }

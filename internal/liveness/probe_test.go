@@ -3,6 +3,7 @@ package liveness
 import (
 	"context"
 	"net"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -66,8 +67,8 @@ func TestProbes(t *testing.T) {
 
 func TestProbedAddress(t *testing.T) {
 	b := &metadata.Broker{Endpoints: []metadata.BrokerEndpoint{{Name: "A", Host: "a", Port: 1}, {Name: "B", Host: "::1", Port: 2}, {Name: "C", Host: "c", Port: 3}}}
-	for listener, want := range map[string]string{"B": "[::1]:2", "other": "a:1"} {
-		if got := (&prober{listener: listener}).address(b); got != want {
+	for listener, want := range map[string]string{"B": "[::1]:2", "other": "a:1 [::1]:2 c:3"} {
+		if got := strings.Join((&prober{listener: listener}).addresses(b), " "); got != want {
 			t.Errorf("listener %s: got %s, want %s", listener, got, want)
 		}
 	}

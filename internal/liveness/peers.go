@@ -1,0 +1,107 @@
+package liveness
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// The controller's own view does not show that a broker has failed, because a proxy or a firewall may affect only the
+// controller's connections. A broker's peers have a second view: they are its in-sync followers, and the leaders that it
+// follows in sync. Fencing a broker without peers gives no partition another leader, so it needs no confirmation.
+
+// transit is how much later than a broker's last request a peer's report may seem to have heard it.
+const transit = 100 * time.Millisecond
+
+// peers maps the ID of each peer of a broker to whether it follows that broker.
+type peers map[int32]bool
+
+func findPeers(img *metadata.Image, id int32) peers {
+	found := peers{}
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			if p.Leader == id {
+				for _, follower := range p.ISR {
+					found[follower] = true
+				}
+			} else if slices.Contains(p.ISR, id) && !found[p.Leader] {
+				found[p.Leader] = false
+			}
+		}
+	}
+	for peer := range found {
+		if b := img.Broker(peer); b == nil || b.Fenced || peer == id {
+			delete(found, peer)
+		}
+	}
+	return found
+}
+
+// peersOf returns the unfenced peers of a broker. It scans the partitions once for each image.
+func (d *detector) peersOf(img *metadata.Image, b *metadata.Broker) peers {
+	e := d.of(b)
+	if e.peers == nil || e.peersOffset != img.Offset {
+		e.peers, e.peersOffset = findPeers(img, b.ID), img.Offset
+	}
+	return e.peers
+}
+
+// A report holds the contacts in a broker's last heartbeat.
+type report struct {
+	arrived  time.Time // zero for a broker that is not known to report contacts, such as Kafka's
+	contacts []Contact
+}
+
+// reportOf returns a broker's report, unless that is outdated or the broker seems to have stopped too.
+func (d *detector) reportOf(b *metadata.Broker, now time.Time) (r report, ok bool) {
+	if !d.knows(b) {
+		return r, false
+	}
+	e := d.of(b)
+	return e.report, e.stopped.IsZero() && now.Sub(e.report.arrived) < SilenceLimit
+}
+
+// peersConfirmStop reports whether a peer has lost contact with a broker too, and no peer contradicts that. A follower
+// notices at once that its leader has stopped. A leader notices a closed connection only when it responds to the fetch
+// that waits on it, so it contradicts only with a later contact.
+func (d *detector) peersConfirmStop(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
+	all, stopped := d.peersOf(img, b), d.of(b).stopped
+	confirmed := len(all) == 0
+	for id, follows := range all {
+		r, ok := d.reportOf(img.Broker(id), now)
+		if !ok {
+			continue
+		}
+		switch i := slices.IndexFunc(r.contacts, func(c Contact) bool { return c.Broker == b.ID }); {
+		case i < 0:
+			confirmed = confirmed || !r.arrived.Before(stopped)
+		case r.contacts[i].Age == Lost:
+			confirmed = true
+		case follows || r.arrived.Add(-r.contacts[i].Age).After(stopped.Add(transit)):
+			return false
+		}
+	}
+	return confirmed
+}
+
+// peersConfirmSilence reports whether a peer has had the chance to report a later contact with a silent broker.
+func (d *detector) peersConfirmSilence(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
+	all := d.peersOf(img, b)
+	for id := range all {
+		if r, ok := d.reportOf(img.Broker(id), now); ok && r.arrived.After(d.of(b).alive.Add(outlast)) {
+			return true
+		}
+	}
+	return len(all) == 0
+}
+
+// awaitsConfirmation reports whether a broker seems to have stopped, but is not fenced yet.
+func (d *detector) awaitsConfirmation(img *metadata.Image) bool {
+	for id, e := range d.brokers {
+		if b := img.Broker(id); b != nil && !b.Fenced && !e.stopped.IsZero() {
+			return true
+		}
+	}
+	return false
+}
