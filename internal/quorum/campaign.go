@@ -128,7 +128,7 @@ func (c *campaign) begin() (others []raft.ServerAddress) {
 		return nil
 	}
 	w.lost.Store(c.last)
-	if !c.forgetLeader() || q.unwritable() != nil {
+	if !c.forgetLeader() || q.unwritable() != nil || w.t.resignation.abstains() {
 		return nil
 	}
 	var err error

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
 
 const (
@@ -17,10 +19,11 @@ const (
 	absenceMax = 30 * time.Second
 )
 
-// contacts logs which voters the leader cannot reach. Its methods may be called concurrently.
+// contacts records and logs which voters the leader cannot reach. Its methods may be called concurrently.
 type contacts struct {
-	mu     sync.Mutex
-	absent map[raft.ServerAddress]absence
+	mu        sync.Mutex
+	absent    map[raft.ServerAddress]absence
+	responded map[raft.ServerAddress]time.Time
 }
 
 // An absence is a period in which all heartbeats to a voter have failed.
@@ -41,7 +44,12 @@ func (c *contacts) record(logger *slog.Logger, voter raft.ServerAddress, term ui
 	lasted := now.Sub(a.since).Round(time.Second)
 	switch {
 	case err == nil:
-		if delete(c.absent, voter); a.logged {
+		if c.responded == nil {
+			c.responded = map[raft.ServerAddress]time.Time{}
+		}
+		c.responded[voter] = now
+		delete(c.absent, voter)
+		if a.logged {
 			logger.Info("voter is reachable again", "voter", voter, "after", lasted)
 		}
 		return
@@ -56,4 +64,17 @@ func (c *contacts) record(logger *slog.Logger, voter raft.ServerAddress, term ui
 		c.absent = map[raft.ServerAddress]absence{}
 	}
 	c.absent[voter] = a
+}
+
+// responding returns the voters whose last heartbeat has succeeded within the given time.
+func (c *contacts) responding(within time.Duration) (ids []int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for voter, at := range c.responded {
+		_, failed := c.absent[voter]
+		if id, err := metalog.ParseAddress(voter); err == nil && !failed && time.Since(at) < within {
+			ids = append(ids, id)
+		}
+	}
+	return ids
 }

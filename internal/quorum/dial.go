@@ -127,7 +127,7 @@ func (q *Quorum) checkNumbering(h Hello) error {
 // ends, or the Quorum is closed. The caller closes the connection.
 func (q *Quorum) ServeVoter(ctx context.Context, nc net.Conn) {
 	q.greetings.wake()
-	q.link.serve(ctx, nc)
+	q.serveRequestsOrOffer(ctx, nc)
 	q.network.watch.doubt() // the leader's process may have ended
 }
 

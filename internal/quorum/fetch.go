@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,8 +70,8 @@ func (q *Quorum) Fetch(ctx context.Context, r FetchRequest) (FetchResponse, erro
 		case <-elected:
 		case <-ctx.Done():
 			return a, err
-		case <-q.stop:
-			return a, err
+		case <-q.stop: // after an empty response, the observer would fetch again without a backoff
+			return a, cmp.Or(err, ErrNotLeader)
 		}
 	}
 }

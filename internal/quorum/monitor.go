@@ -30,6 +30,7 @@ func (m *monitor) run() {
 	for q.sleep(jittered(q.opts.peers.pace() / 2)) {
 		m.checkDisk()
 		m.checkLeadership()
+		m.checkResignation()
 		m.checkElection()
 	}
 }

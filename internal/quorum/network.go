@@ -17,7 +17,7 @@ import (
 
 // connect creates the network transport.
 func (q *Quorum) connect() *networkTransport {
-	q.link = newLink(q.opts.NodeID, q.dialCounted)
+	q.link = newLink(q.opts.NodeID, q.dialOrTakeOffer)
 	q.state.Attach(func() { q.link.Close() }, q.checkOwnDirectory)
 	t := &networkTransport{
 		NetworkTransport: q.transportOver(q.link), q: q, ready: make(chan struct{}), requests: make(chan raft.RPC), acknowledged: map[raft.ServerAddress]chan acknowledgement{},
@@ -48,6 +48,8 @@ type networkTransport struct {
 	contacts contacts
 	watch    *leaderWatch // nil without fast failover
 
+	resignation    resignation
+	offers         offers
 	electionLogged atomic.Uint64 // see logElection
 	installing     atomic.Bool   // see beginInstall
 

@@ -127,6 +127,9 @@ func (q *Quorum) mayTakeOver(r *raft.TimeoutNowRequest) error {
 	if leader, _ := q.raft.LeaderWithID(); leader != raft.ServerAddress(r.Addr) {
 		return fmt.Errorf("node %d does not follow node %s", q.opts.NodeID, r.Addr)
 	}
+	if q.network.resignation.abstains() {
+		return errResigned
+	}
 	return q.unfitToLead(q.opts.peers.FetchTimeout)
 }
 
