@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"sync"
 	"sync/atomic"
@@ -19,6 +20,8 @@ type applier struct {
 	mu    sync.Mutex
 	busy  chan struct{}                  // nil when idle; closed when the goroutine that applies changes is done
 	ahead atomic.Pointer[metadata.Image] // the newest image while the publisher is not waiting, otherwise nil
+
+	skipped atomic.Pointer[metadata.Image] // the newest image while applyUnlessReplaced skips changes, otherwise nil
 }
 
 // deliver is the subscriber. Changes that arrive while an earlier one is blocked are merged into one.
@@ -81,7 +84,7 @@ func (a *applier) wait(context.Context) error {
 
 // image returns the metadata that clients are served with.
 func (b *Broker) image() *metadata.Image {
-	if img := b.applier.ahead.Load(); img != nil {
+	if img := cmp.Or(b.applier.ahead.Load(), b.applier.skipped.Load()); img != nil {
 		return img
 	}
 	return b.replicas.Image()

@@ -11,9 +11,13 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
 
-// watchBrokers starts the failure detector of this node's controller. It returns nil if the node has none.
+// watchBrokers starts the failure detection of this node's controller. It returns nil without fast failover.
 func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
-	if !b.mode.Controller() || !b.timings.Fast {
+	if !b.mode.Clustered() || !b.mode.Controller() {
+		return nil
+	}
+	b.background("reachability watch", b.quorum.WatchReachability)
+	if !b.timings.Fast {
 		return nil
 	}
 	m := liveness.New(liveness.Options{
@@ -40,12 +44,14 @@ type monitoredLeader struct {
 	overdue *time.Timer
 }
 
-// monitorLeader wraps leader in a monitoredLeader if silent brokers are fenced early, and otherwise returns it unchanged.
+// monitorLeader wraps leader in a monitoredLeader. Contacts are also recorded without fast failover, because they tell
+// the controller that a broker without heartbeats is running.
 func (b *Broker) monitorLeader(id int32, leader replica.Leader) replica.Leader {
-	if !b.timings.DetectsSilence {
-		return leader
-	}
-	overdue := time.AfterFunc(time.Hour, func() { b.replicas.Suspect(id) })
+	overdue := time.AfterFunc(time.Hour, func() {
+		if b.timings.DetectsSilence {
+			b.replicas.Suspect(id)
+		}
+	})
 	overdue.Stop()
 	return monitoredLeader{leader, b, id, overdue}
 }
@@ -56,6 +62,9 @@ func (l monitoredLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*re
 	resp, err := l.Leader.Fetch(ctx, q)
 	late := !l.overdue.Stop()
 	if err != nil {
+		if ctx.Err() == nil {
+			l.b.contacts.Lose(l.id)
+		}
 		return nil, err
 	}
 	l.b.contacts.Heard(l.id)

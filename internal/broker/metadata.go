@@ -18,7 +18,7 @@ import (
 func (b *Broker) followMetadata(context.Context, *config.Broker) error {
 	b.configureReplication()
 	b.configureRemoteReads()
-	b.applier.apply, b.applier.onStall = b.apply, b.onStall
+	b.applier.apply, b.applier.onStall = b.applyUnlessReplaced, b.onStall
 	b.quorum.Subscribe(b.applier.deliver)
 	b.replicas.Start()
 	b.onStop("replica fetchers", func(context.Context) error {

@@ -91,8 +91,9 @@ func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 	}
 	r.Standalone, r.PreviousEpoch = false, -1
 	b.lifecycle = lifecycle.Start(lifecycle.Options{
-		NodeID: r.ID, Epoch: epoch, Unfenced: b.member.alone, Timings: b.timings, Logger: b.logger,
+		NodeID: r.ID, Incarnation: r.IncarnationID, Epoch: epoch, Unfenced: b.member.alone, Timings: b.timings, Logger: b.logger,
 		Heartbeat: b.controller.Heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
+		Resign:   b.resignAll,
 		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
 		Disks: func() lifecycle.Disks {
 			d := b.disks.current.Load()

@@ -69,7 +69,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	b.settings.ignoresCase = b.logs.IgnoresCase()
 	b.started = append(b.started, component{name: "log directories", stop: b.logs.Close, logs: true})
 	b.onStop("metadata changes", b.applier.wait)
-	b.onStop("metadata log", func(context.Context) error { return b.quorum.Close() })
+	b.onStop("metadata log", b.quorum.Shutdown)
 	return nil
 }
 
@@ -96,7 +96,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
-		Rules: b.settings.rules(), Logger: b.logger, Liveness: b.watchBrokers(c),
+		Rules: b.settings.rules(), Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q,
 	})
 	b.failovers = control.FailoverTimes()
 	b.onStop("controller", func(context.Context) error {

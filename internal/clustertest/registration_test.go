@@ -162,7 +162,7 @@ func TestTwoCopiesOfADisk(t *testing.T) {
 	})
 }
 
-// A delayed registration from a broker's previous run does not keep the broker fenced.
+// A delayed registration from a broker's previous run does not replace the running broker.
 func TestLateRegistration(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
@@ -175,7 +175,7 @@ func TestLateRegistration(t *testing.T) {
 		for _, f := range request[*kmsg.ApiVersionsResponse](c, 1, 9092, 4, &kmsg.ApiVersionsRequest{ClientSoftwareName: "a", ClientSoftwareVersion: "1"}).SupportedFeatures {
 			late.Features = append(late.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.MinVersion, MaxSupportedVersion: f.MaxVersion})
 		}
-		c.wantCode("registration", request[*kmsg.BrokerRegistrationResponse](c, int(c.quorum(1).LeaderID), 9093, 4, late).ErrorCode, nil)
+		c.wantCode("registration", request[*kmsg.BrokerRegistrationResponse](c, int(c.quorum(1).LeaderID), 9093, 4, late).ErrorCode, kerr.DuplicateBrokerRegistration)
 		time.Sleep(5 * time.Second)
 		c.want("live brokers", c.liveBrokers(1), 3)
 	})

@@ -36,7 +36,7 @@ type Registration struct {
 // A standalone broker is unfenced immediately, and becomes the leader of the leaderless partitions that it may lead.
 // After an unclean shutdown its partitions get a new leader epoch, because their logs may have lost records.
 func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch int64, err error) {
-	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
+	return c.registerWhenDecided(ctx, r, func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
 		if c.sessions != nil {
 			return c.sessions.register(img, r, g)
 		}
@@ -48,8 +48,7 @@ func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch 
 // new leaders.
 //
 // A different broker with the same ID is rejected until the registered one's session has expired. A broker that has one
-// of the registered log directories does not have to wait: the previous process held that directory's lock, so it must
-// have exited. (Kafka waits for the session in that case too.)
+// of the registered log directories has passed checkCopy instead.
 func (s *sessions) register(img *metadata.Image, r Registration, g decisionContext) ([]metadata.Record, int64, error) {
 	s.enterEpoch(img, g)
 	if r.Standalone {

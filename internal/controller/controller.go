@@ -40,6 +40,8 @@ type Options struct {
 	SessionTimeout time.Duration
 	// Liveness finds failed brokers before their sessions expire. It may be nil.
 	Liveness *liveness.Monitor
+	// Voters take over if the brokers cannot reach this controller. It may be nil.
+	Voters OtherVoters
 
 	// BalanceInterval is how often preferred leaders are elected (leader.imbalance.check.interval.seconds). 0 disables
 	// that.

@@ -29,7 +29,7 @@ func (c *Controller) FailoverTimes() *FailoverTimes { return &c.failoverTimes }
 func (t *FailoverTimes) describe(r liveness.Reason) (string, *metrics.Histogram) {
 	switch r {
 	case liveness.Stopped:
-		return "fencing a broker because its process has ended: its connection has closed, and it refuses new ones", &t.Stopped
+		return "fencing a broker because its process has ended: its connections have closed, and it refuses new ones", &t.Stopped
 	case liveness.Silent:
 		return "fencing a broker because neither the controller nor another broker hears from it: it hangs, or its machine or network is down", &t.Silent
 	}
@@ -37,16 +37,16 @@ func (t *FailoverTimes) describe(r liveness.Reason) (string, *metrics.Histogram)
 }
 
 // findFailed returns the failover of an unfenced broker that has failed, or nil.
-func (c *Controller) findFailed(img *metadata.Image, now time.Time) *failover {
+func (c *Controller) findFailed(img *metadata.Image, rules *Rules, now time.Time) *failover {
 	for _, b := range img.Brokers() {
 		if b.Fenced {
 			continue
 		}
-		if v, failed := c.opts.Liveness.Verdict(img, b); failed {
+		if v, failed := c.opts.Liveness.Verdict(img, b); failed && !allowsUncleanElection(img, b.ID, rules) {
 			return &failover{broker: b, reason: v.Reason, began: now.Add(-v.Age)}
 		}
 	}
-	if b := c.sessions.findExpired(img, now); b != nil {
+	if b := c.findExpired(img, now); b != nil {
 		return &failover{broker: b, reason: liveness.Expired, began: c.sessions.lastHeartbeat(b, now)}
 	}
 	return nil
@@ -55,14 +55,19 @@ func (c *Controller) findFailed(img *metadata.Image, now time.Time) *failover {
 // fenceFailed fences the brokers that have failed. It uses one decision per broker, so that each sees the elections of
 // the previous one. It does not wait for the commit.
 func (c *Controller) fenceFailed() {
+	c.completeFencings()
 	for {
 		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *failover, error) {
 			c.sessions.enterEpoch(img, g)
-			f := c.findFailed(img, g.now)
+			f := c.findFailed(img, &g.Rules, g.now)
 			if f == nil {
 				return nil, nil, nil
 			}
-			records := fence(img, f.broker, &g.Rules)
+			fencing := fenceEarly
+			if f.reason == liveness.Expired {
+				fencing = fence
+			}
+			records := fencing(img, f.broker, &g.Rules)
 			f.offset = g.nextOffset + int64(len(records)) - 1
 			return records, f, nil
 		})
@@ -80,6 +85,9 @@ func (c *Controller) fenceFailed() {
 // beginFailover remembers a failover. The session of a broker that has stopped ends at once, so that another process
 // may register with its ID.
 func (s *sessions) beginFailover(f *failover) {
+	if f.reason != liveness.Expired {
+		s.scheduleRemoval(f.broker.ID, f.began)
+	}
 	if f.reason == liveness.Stopped {
 		delete(s.known, f.broker.ID)
 	}

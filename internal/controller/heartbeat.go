@@ -119,11 +119,17 @@ func leads(img *metadata.Image, id int32) bool { return img.ReplicaCounts(id).Le
 // fence returns the records that fence a broker. It loses all leaderships and leaves every ISR. Without ELR it stays in
 // an ISR of which it is the last member.
 func fence(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.Record {
+	changes, fencing := fencingOf(img, b, rules)
+	return append(changes.leave(b.ID), fencing)
+}
+
+// fencingOf returns the record that fences a broker, and partition changes that take it into account.
+func fencingOf(img *metadata.Image, b *metadata.Broker, rules *Rules) (*partitionChanges, metadata.Record) {
 	after := *b
 	after.Fenced = true
 	change := metadata.NewBrokerRegistrationChangeRecord()
 	change.BrokerID, change.BrokerEpoch, change.Fenced = b.ID, b.Epoch, 1
-	return append(newPartitionChanges(img, rules, &after).retire(b.ID), change)
+	return newPartitionChanges(img, rules, &after), change
 }
 
 // unfence returns the records that unfence a broker and elect leaders for its leaderless partitions.
@@ -151,5 +157,5 @@ func beginShutdown(img *metadata.Image, b *metadata.Broker, rules *Rules) []meta
 	after.InControlledShutdown = true
 	change := metadata.NewBrokerRegistrationChangeRecord()
 	change.BrokerID, change.BrokerEpoch, change.InControlledShutdown = b.ID, b.Epoch, 1
-	return append([]metadata.Record{change}, newPartitionChanges(img, rules, &after).retire(b.ID)...)
+	return append([]metadata.Record{change}, newPartitionChanges(img, rules, &after).leave(b.ID)...)
 }

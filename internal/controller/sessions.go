@@ -1,9 +1,11 @@
 package controller
 
 import (
+	"context"
 	"math"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -19,7 +21,10 @@ type sessions struct {
 	epoch   int32 // the quorum's leader epoch
 	known   map[int32]session
 
-	failovers []*failover // not yet applied by all active brokers
+	failovers      []*failover // not yet applied by all active brokers
+	removals       []removal
+	applicants     map[int32][]applicant // by broker ID
+	unreachedSince time.Time             // since when the brokers seem unable to reach this controller, or zero
 }
 
 // A session is the state from one broker's heartbeats.
@@ -29,7 +34,14 @@ type session struct {
 	offset        int64 // the highest metadata offset applied, or -1 before the first heartbeat
 	shutdownAt    int64 // the offset after the records of its controlled shutdown, or 0
 	unwritable    bool  // Heartbeat.Unwritable
+
+	heard      bool            // a heartbeat has arrived in this epoch of the quorum
+	connection context.Context // Heartbeat.Connection
+	reported   time.Time       // when another broker last heard from this one
 }
+
+// isLocal reports whether the broker runs in this process.
+func (s session) isLocal() bool { return s.heard && s.connection == nil }
 
 // newSessions returns nil for a timeout of 0.
 func newSessions(timeout time.Duration) *sessions {
@@ -45,9 +57,12 @@ func (s *sessions) enterEpoch(img *metadata.Image, g decisionContext) {
 		return
 	}
 	s.epoch, s.known, s.failovers = g.epoch, map[int32]session{}, nil
+	s.removals, s.applicants, s.unreachedSince = nil, map[int32][]applicant{}, time.Time{}
 	for _, b := range img.Brokers() {
 		if !b.Fenced {
 			s.known[b.ID] = session{brokerEpoch: b.Epoch, lastHeartbeat: g.now, offset: -1}
+		} else {
+			s.scheduleRemoval(b.ID, g.now) // the previous controller may have fenced it early
 		}
 	}
 }
@@ -59,7 +74,25 @@ func (s *sessions) renew(h *Heartbeat, now time.Time) {
 		known = session{brokerEpoch: h.BrokerEpoch}
 	}
 	known.lastHeartbeat, known.offset, known.unwritable = now, h.MetadataOffset, h.Unwritable
+	known.heard, known.connection = true, h.Connection
 	s.known[h.Broker] = known
+	for _, c := range h.Contacts {
+		if other, ok := s.known[c.Broker]; ok && now.Add(-c.Age).After(other.reported) {
+			other.reported = now.Add(-c.Age)
+			s.known[c.Broker] = other
+		}
+	}
+	for i, a := range s.applicants[h.Broker] {
+		s.applicants[h.Broker][i] = applicant{a.incarnation, a.heartbeats + 1, now}
+	}
+}
+
+// silenceLimit returns the longest time that a running broker is expected to send no heartbeat.
+func (s *sessions) silenceLimit(b *metadata.Broker) time.Duration {
+	if limit := liveness.SilenceLimitOf(b); limit > 0 {
+		return min(limit, s.timeout)
+	}
+	return s.timeout
 }
 
 // valid reports whether a registered broker has an unexpired session.

@@ -1,6 +1,7 @@
 package rpc
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -25,12 +26,14 @@ const (
 // RegisterBroker registers this broker and returns its broker epoch. It retries until the active controller accepts or
 // permanently rejects the registration, or until ctx is done.
 func (c *ClusterController) RegisterBroker(ctx context.Context, r controller.Registration) (epoch int64, err error) {
+	var duplicate error // explains a timeout better than the error of the interrupted attempt
 	for {
 		epoch, err = c.tryToRegister(ctx, r)
 		delay := registerBackoff
 		switch controller.KindOf(err) {
 		case controller.DuplicateBrokerRegistration:
 			delay = duplicateRegisterBackoff
+			duplicate = fmt.Errorf("%w: another broker with node.id=%d is running; if this node is a copy of it, stop it, or give it empty log directories and another node.id", err, r.ID)
 		case controller.Kind(kerr.KafkaStorageError.Message), controller.Kind(kerr.RequestTimedOut.Message):
 			// The controller could not commit the registration. It will either resign or its disk will recover.
 		case "", controller.NotController:
@@ -41,7 +44,7 @@ func (c *ClusterController) RegisterBroker(ctx context.Context, r controller.Reg
 			return epoch, err
 		}
 		if backoff.Sleep(ctx, delay) != nil {
-			return -1, fmt.Errorf("%w (last error: %w)", ctx.Err(), err)
+			return -1, fmt.Errorf("%w (last error: %w)", ctx.Err(), cmp.Or(duplicate, err))
 		}
 	}
 }

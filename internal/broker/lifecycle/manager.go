@@ -19,17 +19,19 @@ import (
 
 // Options configure a Manager.
 type Options struct {
-	NodeID   int32
-	Epoch    int64 // of the broker's registration
-	Unfenced bool  // the registration has unfenced the broker
-	Timings  Timings
-	Logger   *slog.Logger
+	NodeID      int32
+	Epoch       int64 // of the broker's registration
+	Incarnation uuid.UUID
+	Unfenced    bool // the registration has unfenced the broker
+	Timings     Timings
+	Logger      *slog.Logger
 
 	Heartbeat     func(context.Context, controller.Heartbeat) (controller.HeartbeatResponse, error)
 	Register      func(context.Context) (epoch int64, err error) // registers the broker again
 	Image         func() *metadata.Image
 	LeaderChanged func() <-chan struct{} // see quorum.Quorum.LeaderChanged
 	Disks         func() Disks
+	Resign        func() // ends all leaderships; called when the controller starts to reject heartbeats
 	Contacts      *liveness.Contacts
 }
 
@@ -75,6 +77,7 @@ func Start(o Options) *Manager {
 	m := &Manager{o: o, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), changed: make(chan struct{}, 1)}
 	m.turn <- struct{}{}
 	m.epoch.Store(o.Epoch)
+	o.Contacts.Notify(m.wake) // the controller waits for this broker to confirm a failure
 	m.mu.ready, m.mu.responded, m.mu.renewed = o.Unfenced, time.Now(), time.Now()
 	ctx, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
@@ -192,6 +195,12 @@ func (m *Manager) recordResult(err error) {
 // Epoch returns the broker epoch of this process.
 func (m *Manager) Epoch() int64 { return m.epoch.Load() }
 
+// Replaced reports whether another process has registered with this node.id after this one.
+func (m *Manager) Replaced(img *metadata.Image) bool {
+	b := img.Broker(m.o.NodeID)
+	return b != nil && b.Epoch > m.Epoch() && b.IncarnationID != m.o.Incarnation
+}
+
 // Heartbeats returns the results of the heartbeats so far.
 func (m *Manager) Heartbeats() Heartbeats {
 	m.mu.Lock()
@@ -222,6 +231,9 @@ func (m *Manager) beat(ctx context.Context) error {
 	sent := time.Now()
 	a, err := m.o.Heartbeat(ctx, m.next())
 	if controller.KindOf(err) == controller.StaleBrokerEpoch {
+		if m.Heartbeats().Result != Rejected {
+			m.o.Resign()
+		}
 		m.reclaim(ctx)
 	}
 	if err != nil {

@@ -57,6 +57,7 @@ const QuorumRemedy = "a majority of the voters must be running and reachable fro
 
 const (
 	notRegistered = "this broker was unregistered, or another process has registered with its node.id; stop this broker, or restart it to register again"
+	replaced      = "another process has registered with this node.id, possibly on a copy of this disk, so this broker leads no partition and keeps its logs; stop the process with the older data"
 	fenced        = "this broker is fenced, so clients are not sent to it; the controller unfences it when its heartbeats arrive again"
 )
 
@@ -86,7 +87,9 @@ func brokerStanding(f Facts, t Timings, now time.Time) Standing {
 		CutOff:    silence >= t.HeartbeatInterval+t.Isolation && leaderSilence >= t.Isolation,
 	}
 	switch {
-	case f.Self == nil || f.Self.Epoch > h.Epoch || h.Result == Rejected:
+	case f.Self != nil && f.Self.Epoch > h.Epoch:
+		s.Problem = replaced
+	case f.Self == nil || h.Result == Rejected:
 		s.Problem = notRegistered
 	case !s.HasQuorum:
 		s.Problem = noController(silence)

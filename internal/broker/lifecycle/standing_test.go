@@ -69,7 +69,7 @@ func TestStanding(t *testing.T) {
 	f("fenced", func(f *Facts) { f.Self.Fenced = true }, Standing{HasQuorum: true, Problem: fenced})
 	f("unregistered", func(f *Facts) { f.Self = nil }, Standing{HasQuorum: true, Problem: notRegistered})
 	f("rejected", func(f *Facts) { f.Heartbeats.Result = Rejected }, Standing{HasQuorum: true, Problem: notRegistered})
-	f("replaced", func(f *Facts) { f.Self.Epoch++ }, Standing{HasQuorum: true, Problem: notRegistered})
+	f("replaced", func(f *Facts) { f.Self.Epoch++ }, Standing{HasQuorum: true, Problem: replaced})
 	f("standalone", func(f *Facts) { *f = Facts{} }, current)
 	f("standalone and frozen", func(f *Facts) { *f = Facts{Unapplied: true} }, stale)
 	f("controller", func(f *Facts) { *f = Facts{Role: Controller, LeaderSeen: ago(9000)} }, current)

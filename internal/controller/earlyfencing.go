@@ -1,0 +1,104 @@
+package controller
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// Fencing a broker before its session expires must not risk records that Kafka would keep. It therefore neither lets one
+// replica commit records alone, nor causes an unclean election.
+
+// A removal takes a fenced broker out of the ISRs in which fenceEarly has left it.
+type removal struct {
+	broker int32
+	due    time.Time // when its session would have expired
+}
+
+// fenceEarly is like fence, but leaves the broker in each ISR whose only other member could then commit alone. The high
+// watermark of such a partition waits for the broker, as it does in Kafka until the session expires.
+func fenceEarly(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.Record {
+	changes, fencing := fencingOf(img, b, rules)
+	return append(changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		if !isInSync(p, b.ID) {
+			return nil
+		}
+		c := changes.of(t, p)
+		if len(p.ISR) == 2 && c.minISR() == 1 {
+			return c
+		}
+		return c.without(b.ID)
+	}), fencing)
+}
+
+// leave is like retire. But a broker that leaves only fenced members in an ISR has all records and may be the first to
+// return, so it stays eligible for the leadership.
+func (s *partitionChanges) leave(broker int32) []metadata.Record {
+	return s.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		if !isInSync(p, broker) {
+			return nil
+		}
+		c := s.of(t, p).without(broker)
+		switch {
+		case len(c.isr) == 0 || hasOtherActive(s.img, p, broker):
+		case s.elr:
+			c.isr = nil
+		default:
+			c.isr = []int32{broker}
+		}
+		return c
+	})
+}
+
+// hasOtherActive reports whether a partition's ISR has an active broker other than the given one.
+func hasOtherActive(img *metadata.Image, p *metadata.Partition, broker int32) bool {
+	return slices.ContainsFunc(p.ISR, func(id int32) bool { return id != broker && img.Broker(id).Active() })
+}
+
+// allowsUncleanElection reports whether fencing a broker could give one of its partitions a leader that lacks records.
+func allowsUncleanElection(img *metadata.Image, id int32, rules *Rules) bool {
+	rulesOf := rules.Topics(img)
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			if p.Leader == id && len(p.Replicas) > len(p.ISR) && !hasOtherActive(img, p, id) && rulesOf(t.Name).Unclean {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// scheduleRemoval replaces a broker's removal. Removals keep the order of the failures, so that the replica that failed
+// last stays eligible for the leadership.
+func (s *sessions) scheduleRemoval(id int32, failed time.Time) {
+	s.removals = slices.DeleteFunc(s.removals, func(r removal) bool { return r.broker == id })
+	s.removals = append(s.removals, removal{id, failed.Add(s.timeout)})
+}
+
+// dueRemoval returns the records of the first removal, if it is due. A broker that has returned stays in its ISRs.
+func (s *sessions) dueRemoval(img *metadata.Image, g decisionContext) (records []metadata.Record, due bool) {
+	if len(s.removals) == 0 || g.now.Before(s.removals[0].due) {
+		return nil, false
+	}
+	if b := img.Broker(s.removals[0].broker); b != nil && b.Fenced {
+		records = newPartitionChanges(img, &g.Rules, nil).retire(b.ID)
+	}
+	return records, true
+}
+
+// completeFencings makes the removals that are due. It does not wait for the commit.
+func (c *Controller) completeFencings() {
+	for {
+		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
+			c.sessions.enterEpoch(img, g)
+			records, due := c.sessions.dueRemoval(img, g)
+			return records, due, nil
+		})
+		if !v.response || v.err != nil {
+			return
+		}
+		c.sessions.removals = c.sessions.removals[1:]
+	}
+}
