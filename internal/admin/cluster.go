@@ -24,6 +24,7 @@ type clusterState struct {
 	quorum          kmsg.DescribeQuorumResponseTopicPartition
 	quorumErr       error
 	storageProblems []Problem      // set only by stateWithStorage
+	elections       []Problem      // likewise
 	cordoned        map[int32]bool // brokers that accept no new replicas; set only by planningState
 	storage         dirListing     // set only by plan
 }
@@ -55,6 +56,7 @@ func (c *Client) stateWithStorage(ctx context.Context) (*clusterState, error) {
 	if err == nil {
 		s.storageProblems = c.storageProblems(ctx, s.brokers)
 		s.quorum, s.quorumErr = c.describeQuorum(ctx)
+		s.elections = c.electionProblems(ctx, s)
 	}
 	return s, err
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/bestlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -18,6 +19,9 @@ type Election struct {
 	Partition topic.Partition `json:"partition"`
 	Old       int32           `json:"old"` // -1 if the partition is offline
 	New       int32           `json:"new"`
+
+	// Replicas says what each choice of an unclean election loses. It is empty if the controller does not compare logs.
+	Replicas []bestlog.Choice `json:"replicas,omitempty"`
 }
 
 // An ElectionPlan lists the elections that ElectLeaders requests.
@@ -27,7 +31,7 @@ type ElectionPlan struct {
 }
 
 // PlanElections plans to elect the preferred leaders of the selected partitions, or of all if none is selected. With unclean,
-// it instead plans to elect an online replica for each offline partition, even if that replica lacks records. The error names
+// it instead plans to elect the best online replica of each offline partition, even if it lacks records. The error names
 // the partitions that need an election but have no candidate. The plan covers the others, and is nil if the selection is
 // invalid.
 func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Selection) (*ElectionPlan, error) {
@@ -48,7 +52,12 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 		if i < 0 {
 			blocked = append(blocked, partitionID(p))
 		} else {
-			plan.Elections = append(plan.Elections, Election{partitionID(p), p.Leader, p.Replicas[i]})
+			plan.Elections = append(plan.Elections, Election{Partition: partitionID(p), Old: p.Leader, New: p.Replicas[i]})
+		}
+	}
+	if unclean {
+		if err := c.compareLogs(ctx, plan); err != nil {
+			return nil, err
 		}
 	}
 	switch {

@@ -43,6 +43,7 @@ const (
 	Unresponsive    ProblemKind = "unresponsive-broker"
 	StorageFailure  ProblemKind = "storage"
 	OfflineBroker   ProblemKind = "offline-broker"
+	WaitingElection ProblemKind = "waiting-election"
 	Offline         ProblemKind = "offline-partitions"
 	UnderReplicated ProblemKind = "under-replicated-partitions"
 )
@@ -78,7 +79,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 }
 
 func (s *clusterState) problems() []Problem {
-	return slices.Concat(s.quorumProblems(), s.storageProblems, s.offlineBrokers(),
+	return slices.Concat(s.quorumProblems(), s.storageProblems, s.offlineBrokers(), s.elections,
 		s.partitionProblem(Offline, "offline partitions (no leader)", func(p kadm.PartitionDetail) bool { return p.Leader < 0 }),
 		s.partitionProblem(UnderReplicated, "under-replicated partitions", func(p kadm.PartitionDetail) bool {
 			return p.Leader >= 0 && len(p.ISR) < len(p.Replicas)

@@ -12,7 +12,7 @@ import (
 )
 
 // listPartitionReassignments lists the ongoing reassignments of the requested partitions, or of all partitions.
-func (s *Server) listPartitionReassignments(_ context.Context, _ *Request, req *kmsg.ListPartitionReassignmentsRequest) (*kmsg.ListPartitionReassignmentsResponse, error) {
+func (s *Server) listPartitionReassignments(ctx context.Context, r *Request, req *kmsg.ListPartitionReassignmentsRequest) (*kmsg.ListPartitionReassignmentsResponse, error) {
 	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
 	if !s.isActiveController() { // its metadata may be stale, and tools assume that an unlisted reassignment has completed
 		resp.ErrorCode = kerr.NotController.Code
@@ -45,7 +45,7 @@ func (s *Server) listPartitionReassignments(_ context.Context, _ *Request, req *
 			resp.Topics = append(resp.Topics, result)
 		}
 	}
-	return resp, nil
+	return resp, s.addElectionStatus(ctx, r, req, resp)
 }
 
 // everyPartition returns a request list that names all partitions of all topics.

@@ -19,6 +19,11 @@ func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg
 		resp.UnknownTags.Set(extension.SelfRepairTag, nil)
 		return resp, nil
 	}
+	if reports, found := extension.Find(&req.UnknownTags, extension.LogPositionsTag); found && len(req.Directories) == 0 {
+		resp.ErrorCode = s.reportLogs(ctx, req, reports)
+		resp.UnknownTags.Set(extension.LogPositionsTag, nil)
+		return resp, nil
+	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))
 	if resp.ErrorCode = errcode.Of(err); err != nil {
 		return resp, nil

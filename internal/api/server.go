@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/bestlog"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
@@ -99,6 +100,8 @@ type Controller interface {
 	DeleteTopics(ctx context.Context, topics []controller.TopicRef) ([]controller.DeletedTopic, error)
 	CreatePartitions(ctx context.Context, topics []controller.PartitionsIncrease, validateOnly bool) ([]error, error)
 	ElectLeaders(ctx context.Context, kind controller.ElectionType, partitions []topic.Partition) ([]controller.ElectedLeader, error)
+	ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error
+	PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)
 	AlterConfigs(ctx context.Context, resources []controller.AlterConfig, validateOnly bool) ([]error, error)

@@ -38,6 +38,7 @@ type Registration struct {
 func (c *Controller) RegisterBroker(ctx context.Context, r Registration) (epoch int64, err error) {
 	return c.registerWhenDecided(ctx, r, func(img *metadata.Image, g decisionContext) ([]metadata.Record, int64, error) {
 		if c.sessions != nil {
+			c.surveyAt(img, g).refresh(img, g.now)
 			return c.sessions.register(img, r, g)
 		}
 		return registerBroker(img, r, g.nextOffset, &g.Rules)
@@ -141,7 +142,7 @@ func registerBroker(img *metadata.Image, r Registration, epoch int64, rules *Rul
 
 // brokerOf returns the broker that a registration creates, with only the fields that partition changes depend on.
 func brokerOf(r *metadata.RegisterBrokerRecord) *metadata.Broker {
-	return &metadata.Broker{ID: r.BrokerID, Epoch: r.BrokerEpoch, Fenced: r.Fenced, LogDirs: r.LogDirs}
+	return &metadata.Broker{ID: r.BrokerID, Epoch: r.BrokerEpoch, Fenced: r.Fenced, LogDirs: r.LogDirs, Features: r.Features}
 }
 
 // afterStandaloneRestart returns the change that a standalone broker's restart makes to a partition, or nil. A replica

@@ -119,6 +119,8 @@ type Controller struct {
 	unfenced bool // a decision has unfenced a broker since the last upkeep
 	tokens   tokenIndex
 
+	survey *logSurvey // belongs to the goroutine; see surveyAt
+
 	failoverTimes FailoverTimes
 
 	stop  context.Context // canceled by Close

@@ -13,7 +13,7 @@ type ElectionType int8
 // The types of elections.
 const (
 	ElectPreferred ElectionType = 0 // the first replica
-	ElectUnclean   ElectionType = 1 // any replica, for a leaderless partition
+	ElectUnclean   ElectionType = 1 // the replica with the best log, for a leaderless partition
 )
 
 // An ElectedLeader is the result of one partition's election.
@@ -25,12 +25,24 @@ type ElectedLeader struct {
 // ElectLeaders elects the leader of each partition independently. If partitions is nil, it covers all partitions, and
 // omits those that need no election from the result.
 func (c *Controller) ElectLeaders(ctx context.Context, kind ElectionType, partitions []topic.Partition) ([]ElectedLeader, error) {
+	if kind == ElectUnclean {
+		if err := c.awaitLogReports(ctx, partitions); err != nil {
+			return nil, err
+		}
+	}
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []ElectedLeader, error) {
-		return electLeaders(img, kind, partitions, &g.Rules)
+		survey := c.surveyAt(img, g)
+		return electLeaders(img, kind, partitions, &g.Rules, func(at topic.Partition) int32 {
+			d, _ := survey.uncleanDecision(img, at, g.now)
+			return d.Best
+		})
 	})
 }
 
-func electLeaders(img *metadata.Image, kind ElectionType, partitions []topic.Partition, rules *Rules) (records []metadata.Record, elected []ElectedLeader, err error) {
+// A bestLogFunc returns the replica that an unclean election of a partition chooses, or NoLeader.
+type bestLogFunc func(topic.Partition) int32
+
+func electLeaders(img *metadata.Image, kind ElectionType, partitions []topic.Partition, rules *Rules, best bestLogFunc) (records []metadata.Record, elected []ElectedLeader, err error) {
 	if kind != ElectPreferred && kind != ElectUnclean {
 		return nil, nil, reject(InvalidRequest, "election type %d: want 0 (preferred) or 1 (unclean)", kind)
 	}
@@ -41,7 +53,7 @@ func electLeaders(img *metadata.Image, kind ElectionType, partitions []topic.Par
 	changes := newPartitionChanges(img, rules, nil)
 	done := map[topic.Partition]bool{}
 	for _, at := range partitions {
-		r, err := changes.electLeader(at, kind, done[at])
+		r, err := changes.electLeader(at, kind, done[at], best)
 		if r != nil {
 			if records = append(records, r); len(records) > recordsMax {
 				return nil, nil, tooMany()
@@ -66,7 +78,7 @@ func everyPartition(img *metadata.Image) []topic.Partition {
 }
 
 // electLeader elects the leader of one partition. done means that the same request has already elected it.
-func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, done bool) (*metadata.PartitionChangeRecord, error) {
+func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, done bool, best bestLogFunc) (*metadata.PartitionChangeRecord, error) {
 	t, p := s.img.Topic(at.Topic), s.img.Partition(at)
 	switch {
 	case p == nil:
@@ -77,7 +89,7 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 	c := s.of(t, p)
 	c.election = electPreferred
 	if kind == ElectUnclean {
-		c.election = electUnclean
+		c.election, c.best = electUnclean, best(at)
 	}
 	r, after := c.record()
 	switch {

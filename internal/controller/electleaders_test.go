@@ -21,7 +21,7 @@ func (f *fleet) elect(kind ElectionType, names ...string) []Kind {
 		list = append(list, topic.Partition{Topic: name})
 	}
 	rules := testRules()
-	records, elected, err := electLeaders(f.img, kind, list, &rules)
+	records, elected, err := electLeaders(f.img, kind, list, &rules, noBestLog)
 	if err := f.apply(records, err); err != nil {
 		return []Kind{KindOf(err)}
 	}

@@ -193,7 +193,7 @@ func (h *fleetHistory) elect() {
 		fallthrough
 	default:
 		at, _ := h.partition()
-		records, _, err := electLeaders(h.img, ElectionType(kind&1^1), []topic.Partition{at}, &rules)
+		records, _, err := electLeaders(h.img, ElectionType(kind&1^1), []topic.Partition{at}, &rules, noBestLog)
 		h.apply(records, err)
 	}
 }

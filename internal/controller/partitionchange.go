@@ -23,7 +23,7 @@ const (
 	electOnline election = iota
 	// electPreferred is like electOnline, but the preferred replica takes precedence over the current leader.
 	electPreferred
-	// electUnclean is like electOnline, but falls back to the first active replica. Records that it lacks are lost.
+	// electUnclean is like electOnline, but falls back to any active replica. Records that it lacks are lost.
 	electUnclean
 )
 
@@ -64,7 +64,8 @@ func (s *partitionChanges) of(t *metadata.Topic, p *metadata.Partition) *partiti
 	rules := s.rules(t.Name)
 	return &partitionChange{
 		set: s, before: p, rules: rules, election: rules.defaultElection(), recovery: p.RecoveryState, lastKnown: p.LastKnownELR,
-		first: p.Leader, lost: metadata.NoLeader, isr: p.ISR, replicas: p.Replicas, adding: p.AddingReplicas, removing: p.RemovingReplicas,
+		first: p.Leader, lost: metadata.NoLeader, best: metadata.NoLeader,
+		isr: p.ISR, replicas: p.Replicas, adding: p.AddingReplicas, removing: p.RemovingReplicas,
 	}
 }
 
@@ -78,6 +79,7 @@ type partitionChange struct {
 	election  election
 	newEpoch  bool  // bump the leader epoch even if the leader stays
 	first     int32 // the first candidate for leader; initially the current leader
+	best      int32 // the winner of a comparison of the logs, or NoLeader
 	isr       []int32
 	lost      int32 // a broker that restarted after an unclean shutdown (KIP-966), or NoLeader
 	recovery  int8
@@ -114,8 +116,8 @@ func (c *partitionChange) outcome() *metadata.Partition {
 		after.ISR, after.ELR, after.RecoveryState = []int32{leader}, nil, metadata.Recovering
 	case slices.Contains(after.ELR, leader):
 		after.ISR, after.ELR = []int32{leader}, exclude(after.ELR, []int32{leader})
-	case !c.set.elr && len(after.ISR) == 0: // keep the last ISR: no other replica has all records
-		after.ISR = c.before.ISR
+	case !c.set.elr && len(after.ISR) == 0:
+		c.keepLastISR(after)
 	}
 	if len(after.ISR) == 1 && after.ISR[0] == leader { // the election may have put the last adding replica into the ISR
 		c.isr = after.ISR
@@ -128,6 +130,24 @@ func (c *partitionChange) outcome() *metadata.Partition {
 	after.LastKnownELR = c.lastKnownLeader(after)
 	after.Directories = c.directories()
 	return after
+}
+
+// keepLastISR keeps the last member in the ISR of a cluster without ELR, because no other replica has all records. If that
+// member restarts after an unclean shutdown, the state RECOVERING records that its log must be compared with the others. A
+// controller that cannot do that still elects it. It leaves the ISR only if its log directory is gone.
+func (c *partitionChange) keepLastISR(after *metadata.Partition) {
+	after.ISR = include(c.before.ISR, c.replicas)
+	if len(after.ISR) != 1 || len(c.replicas) == 1 || !reportsLogs(c.set.broker(after.ISR[0])) {
+		return
+	}
+	switch last := after.ISR[0]; {
+	case last == c.lost && c.comparesLog(last) && !c.set.broker(last).Serves(c.directory(last)):
+		after.ISR = nil
+	case last == c.lost:
+		after.RecoveryState = metadata.Recovering
+	case last == c.before.Leader: // it has led since the election that may have set RECOVERING
+		after.RecoveryState = metadata.Recovered
+	}
 }
 
 // minISR returns the effective min.insync.replicas. It is the lower of the values before and after the change, because
@@ -156,13 +176,32 @@ func (c *partitionChange) lastKnownLeader(after *metadata.Partition) []int32 {
 	case !c.set.elr || after.Leader != metadata.NoLeader:
 		return nil
 	case len(after.ISR) == 0 && c.before.Leader != metadata.NoLeader:
-		return []int32{c.before.Leader}
+		return include([]int32{c.before.Leader}, c.replicas)
 	}
 	return c.lastKnown
 }
 
-// elect returns the new leader, or NoLeader. unclean means that the leader may lack committed records.
+// elect returns the new leader, or NoLeader. unclean means that the leader may lack committed records. Where Kafka would
+// elect such a replica, the partition stays without a leader until the logs have been compared.
 func (c *partitionChange) elect(after *metadata.Partition) (leader int32, unclean bool) {
+	leader, unclean = c.electAsKafka(after)
+	switch elected := leader != metadata.NoLeader; {
+	case elected && (!unclean && !hasUnverifiedISR(c.before) || !c.comparesLog(leader)):
+		return leader, unclean
+	case c.mayLead(c.best):
+		return c.best, true
+	}
+	return metadata.NoLeader, false
+}
+
+// comparesLog reports whether the log of a replica can be compared with that of another one.
+func (c *partitionChange) comparesLog(id int32) bool {
+	return reportsLogs(c.set.broker(id)) &&
+		slices.ContainsFunc(c.replicas, func(other int32) bool { return other != id && reportsLogs(c.set.broker(other)) })
+}
+
+// electAsKafka is like elect, but decides from the metadata alone.
+func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32, unclean bool) {
 	clean := func(id int32) bool {
 		return (slices.Contains(after.ISR, id) || len(after.ISR) == 0 && slices.Contains(after.ELR, id)) && c.mayLead(id)
 	}

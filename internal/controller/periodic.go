@@ -31,6 +31,7 @@ func (c *Controller) runPeriodicTasks() {
 	now, leads := c.opts.Now(), c.opts.Leads()
 	if leads {
 		c.fenceFailed()
+		c.electBestLogs()
 		c.upkeep()
 	}
 	for _, d := range c.tasks {

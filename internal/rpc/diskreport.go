@@ -17,23 +17,29 @@ var ErrNoSelfRepair = errors.New("the active controller is Apache Kafka or an ea
 // SendDiskReport sends a broker's report to the active controller on another node. The report is a tagged field of an
 // AssignReplicasToDirs request without assignments, which changes nothing on a controller that does not know the field.
 func SendDiskReport(ctx context.Context, active ActiveController, broker int32, brokerEpoch int64, report *selfrepair.Report) error {
+	req := assignmentRequest(broker, brokerEpoch, nil)
+	req.UnknownTags.Set(extension.SelfRepairTag, report.Encode())
+	return sendReport(ctx, active, req, ErrNoSelfRepair)
+}
+
+// sendReport sends a request that has no assignments and one tagged field. A controller that knows the field repeats its tag
+// in the response. For any other, sendReport returns unsupported.
+func sendReport(ctx context.Context, active ActiveController, req *kmsg.AssignReplicasToDirsRequest, unsupported error) error {
 	served := active.Served()
 	known := served == nil
 	for _, api := range served {
 		known = known || api.ApiKey == int16(kmsg.AssignReplicasToDirs)
 	}
 	if !known {
-		return ErrNoSelfRepair
+		return unsupported
 	}
-	req := assignmentRequest(broker, brokerEpoch, nil)
-	req.UnknownTags.Set(extension.SelfRepairTag, report.Encode())
 	received, err := active.Request(ctx, req, 0)
 	if err != nil {
 		return err
 	}
 	resp := received.(*kmsg.AssignReplicasToDirsResponse)
-	if _, understood := extension.Find(&resp.UnknownTags, extension.SelfRepairTag); !understood && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.UnsupportedVersion.Code) {
-		return ErrNoSelfRepair
+	if resp.UnknownTags.Len() == 0 && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.UnsupportedVersion.Code) {
+		return unsupported
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)
 }

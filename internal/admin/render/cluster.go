@@ -104,7 +104,7 @@ func ElectionPlan(plan *admin.ElectionPlan) string {
 	}
 	text := table("PARTITION,OLD LEADER,NEW LEADER", plan.Elections, func(e admin.Election) []any { return []any{e.Partition, int64(e.Old), e.New} })
 	if plan.Unclean {
-		text += "warning: an unclean election loses the records that the new leader lacks\n"
+		text += logChoices(plan.Elections) + "warning: an unclean election loses the records that the new leader lacks\n"
 	}
 	return text
 }

@@ -1,0 +1,199 @@
+package controller
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/bestlog"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// This file runs best-log elections. Package bestlog has their rules, and logSurvey has their inputs.
+
+// AnnounceLogReports returns the feature with which a broker promises to call ReportLogs.
+func AnnounceLogReports() metadata.BrokerFeature {
+	return metadata.BrokerFeature{Name: extension.LogPositionsFeature, MaxSupportedVersion: 1}
+}
+
+func reportsLogs(b *metadata.Broker) bool {
+	return b != nil && slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == extension.LogPositionsFeature })
+}
+
+// hasUnverifiedISR reports whether the last member of a partition's ISR may lack committed records. See keepLastISR.
+func hasUnverifiedISR(p *metadata.Partition) bool {
+	return p.Leader == metadata.NoLeader && recovering(p) && len(p.ISR) > 0
+}
+
+// standingOf returns the replicas that have all committed records, and the last leader of a partition that has none.
+func standingOf(p *metadata.Partition) (complete, lastLeader []int32) {
+	if hasUnverifiedISR(p) {
+		return nil, p.ISR
+	}
+	return slices.Concat(p.ISR, p.ELR), p.LastKnownELR
+}
+
+// bestLogElections collects the elections of one decision.
+type bestLogElections struct {
+	survey  *logSurvey
+	changes *partitionChanges
+	now     time.Time
+
+	records []metadata.Record
+	absent  []int32 // the brokers that an election has stopped waiting for
+	example topic.Partition
+}
+
+// consider elects the best log of a partition that has no leader, unless the election has to wait.
+func (e *bestLogElections) consider(t *metadata.Topic, n int32) {
+	p, img := t.Partitions[n], e.changes.img
+	if !slices.ContainsFunc(p.Replicas, func(id int32) bool { return img.Broker(id).Active() && reportsLogs(img.Broker(id)) }) {
+		return
+	}
+	c := e.changes.of(t, p)
+	replicas, waited := e.survey.replicas(img, t, n, e.now)
+	d := bestlog.Decide(replicas, c.rules.Unclean)
+	if !d.Due(waited) {
+		return
+	}
+	c.best = d.Best
+	if r, _ := c.record(); r != nil {
+		r.TopicID, r.PartitionID = t.ID, n
+		e.records, e.example = append(e.records, r), topic.Partition{Topic: t.Name, Partition: n}
+		e.absent = append(e.absent, exclude(d.Awaited, e.absent)...)
+	}
+}
+
+func (c *Controller) newBestLogElections(img *metadata.Image, g decisionContext) *bestLogElections {
+	return &bestLogElections{survey: c.surveyAt(img, g), changes: newPartitionChanges(img, &g.Rules, nil), now: g.now}
+}
+
+func (c *Controller) logElections(e *bestLogElections) {
+	switch {
+	case len(e.absent) > 0:
+		c.opts.Logger.Warn("elected the best available logs without comparing all replicas; the other brokers will set aside any records that only they have",
+			"partitions", len(e.records), "example", e.example, "brokers", e.absent)
+	case len(e.records) > 0:
+		c.opts.Logger.Info("elected the best logs of partitions that had no in-sync or eligible replica", "partitions", len(e.records), "example", e.example)
+	}
+}
+
+// ReportLogs stores a broker's reports, and runs the elections that were waiting only for them. It ignores outdated reports.
+func (c *Controller) ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error {
+	e, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
+		b := img.Broker(broker)
+		if err := checkBrokerEpoch(b, broker, brokerEpoch); err != nil {
+			return nil, nil, err
+		}
+		e := c.newBestLogElections(img, g)
+		if e.survey != c.survey {
+			return nil, nil, reject(NotController, "this node is not the active controller of a multi-node cluster")
+		}
+		seen := make(map[partitionKey]bool, len(reports))
+		for i := range reports {
+			key := partitionKey{reports[i].TopicID, reports[i].Partition}
+			if t := e.survey.store(img, b, &reports[i], g.now); t != nil && !seen[key] {
+				seen[key] = true
+				e.consider(t, key.number)
+			}
+		}
+		return e.records, e, nil
+	})
+	if err == nil {
+		c.logElections(e)
+	}
+	return err
+}
+
+// electBestLogs runs the elections whose wait is over. It does not wait for the commit.
+func (c *Controller) electBestLogs() {
+	for more := true; more; {
+		v := propose(context.Background(), c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, *bestLogElections, error) {
+			e := c.newBestLogElections(img, g)
+			e.survey.refresh(img, g.now)
+			for t, n := range leaderless(img) {
+				if len(e.records) == recordsMax {
+					break
+				}
+				e.consider(t, n)
+			}
+			return e.records, e, nil
+		})
+		if v.err != nil {
+			return
+		}
+		c.logElections(v.response)
+		more = len(v.response.records) == recordsMax
+	}
+}
+
+// reportPollInterval is how often a request checks whether the reports that it needs have arrived.
+const reportPollInterval = 100 * time.Millisecond
+
+// awaitLogReports waits until the running brokers have reported their logs of some partitions, or of all if partitions is nil.
+// It gives up after bestlog.ShortWait.
+func (c *Controller) awaitLogReports(ctx context.Context, partitions []topic.Partition) error {
+	for range bestlog.ShortWait / reportPollInterval {
+		pending, err := decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, bool, error) {
+			list, survey := partitions, c.surveyAt(img, g)
+			if list == nil {
+				list = everyPartition(img)
+			}
+			return nil, slices.ContainsFunc(list, func(at topic.Partition) bool {
+				d, waited := survey.uncleanDecision(img, at, g.now)
+				return d.Best != bestlog.NoBroker && !d.Due(waited)
+			}), nil
+		})
+		if err != nil || !pending {
+			return err
+		}
+		if err := backoff.Sleep(ctx, reportPollInterval); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// uncleanDecision decides a requested unclean election. The partition need not exist.
+func (s *logSurvey) uncleanDecision(img *metadata.Image, at topic.Partition, now time.Time) (_ bestlog.Decision, waited time.Duration) {
+	if p := img.Partition(at); p == nil || p.Leader != metadata.NoLeader {
+		return bestlog.Decision{Best: bestlog.NoBroker}, 0
+	}
+	replicas, waited := s.replicas(img, img.Topic(at.Topic), at.Partition, now)
+	return bestlog.Decide(replicas, true), waited
+}
+
+// PendingElections describes those of the partitions that have no leader. With withReplicas, it first waits for the
+// reports as an unclean election does, and includes what each replica lacks.
+func (c *Controller) PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error) {
+	if len(partitions) > bestlog.PartitionsMax {
+		return nil, reject(InvalidRequest, "the request names more than %d partitions; split it into smaller requests", bestlog.PartitionsMax)
+	}
+	if withReplicas && len(partitions) > 0 {
+		if err := c.awaitLogReports(ctx, partitions); err != nil {
+			return nil, err
+		}
+	}
+	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) (_ []metadata.Record, list []bestlog.Status, _ error) {
+		survey, changes := c.surveyAt(img, g), newPartitionChanges(img, &g.Rules, nil)
+		for _, at := range partitions {
+			t, p := img.Topic(at.Topic), img.Partition(at)
+			if p == nil || p.Leader != metadata.NoLeader {
+				continue
+			}
+			change := changes.of(t, p)
+			replicas, waited := survey.replicas(img, t, at.Partition, g.now)
+			s := bestlog.Decide(replicas, change.rules.Unclean).Status(waited)
+			change.election, change.best = electUnclean, s.Best
+			s.Topic, s.Partition, s.Best = at.Topic, at.Partition, change.outcome().Leader
+			if withReplicas {
+				s.Replicas = replicas.Choices()
+			}
+			list = append(list, s)
+		}
+		return nil, list, nil
+	})
+}

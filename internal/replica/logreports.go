@@ -1,0 +1,64 @@
+package replica
+
+import (
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/bestlog"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+)
+
+// LeaderlessLogs describes this broker's replicas of the partitions that have no leader. It may read from disk, because the
+// first use of a log's leader epochs verifies them.
+func (m *Manager) LeaderlessLogs() []bestlog.Report {
+	var partitions []*Partition
+	var reports []bestlog.Report
+	m.Partitions(func(p *Partition) {
+		if s := p.State(); !s.Removed && s.assigned.Leader == metadata.NoLeader {
+			partitions = append(partitions, p)
+			reports = append(reports, bestlog.Report{TopicID: p.TopicID(), Partition: p.index, LeaderEpoch: s.assigned.LeaderEpoch})
+		}
+	})
+	forEachConcurrently(len(partitions), hostWorkers, func(i int) {
+		log, err := partitions[i].Log()
+		if err != nil {
+			reports[i].Offline = true
+			return
+		}
+		position := logPosition(log.Offsets(), log.Epochs(), log.Quarantine(), log.RestartIncomplete())
+		position.Damaged = position.Damaged || log.Recreated()
+		position.Durable = log.Config().FlushMessages == 1
+		reports[i].Position = position
+	})
+	return reports
+}
+
+// logPosition finds the last readable record of a log. A log that retention has emptied keeps its position, because it still
+// has the epoch of its last record. A log that was created empty at a later offset has no epoch, and so no position.
+func logPosition(o *commitlog.Offsets, epochs []checkpoint.EpochEntry, corrupt []commitlog.Quarantined, incomplete bool) bestlog.Position {
+	p := bestlog.Position{Epoch: -1, End: o.End, HighWatermark: o.HighWatermark, Damaged: incomplete}
+	for _, r := range slices.Backward(corrupt) {
+		first := max(r.First, o.LogStart)
+		if first >= r.End {
+			continue
+		}
+		p.Damaged = true
+		if r.End >= p.End {
+			p.End = min(p.End, first)
+		} else {
+			p.Corrupt, p.CorruptEnd = p.Corrupt+r.End-first, max(p.CorruptEnd, r.End)
+		}
+	}
+	empty := p.End <= o.LogStart
+	if incomplete || empty && (p.Damaged || len(epochs) == 0 || p.End == 0) {
+		p.End = 0
+		return p
+	}
+	for i, e := range epochs {
+		if e.StartOffset < p.End || empty && i == 0 {
+			p.Epoch, p.EpochStart = e.Epoch, min(e.StartOffset, p.End)
+		}
+	}
+	return p
+}
