@@ -49,7 +49,8 @@ With --env, FILE is optional. The command then checks the configuration of "greg
 shows each key with its value and the variable that set it. It hides secrets.
 
 An error prevents the startup. A warning marks a setting that is unsafe or probably does not have the
-intended effect. An info line needs no action.`,
+intended effect. An info line does not affect the exit status. If the file names three or more controllers,
+info lines point out the topic defaults with which one failure loses records.`,
 		Example: `  gregor config check server.properties
   gregor config check server.properties --set node.id=2 --strict
   gregor config check --env`,
@@ -62,6 +63,7 @@ intended effect. An info line needs no action.`,
 		}
 		broker.Check(c.Broker, c.Report)
 		broker.CheckDirs(vfs.OS, c.Broker, c.Report)
+		checkDurability(c.Broker, c.Report)
 		result := newConfigCheck(append(args, "environment")[0], c.Report)
 		if readEnv {
 			result.Settings, result.ClusterID = c.Report.Origins(), c.ClusterID

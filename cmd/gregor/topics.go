@@ -94,7 +94,7 @@ func addTopicsCreate(f *adminFamily) {
 			o.Configs, err = keyValues(configs)
 			return err
 		},
-	}, show(render.CreatedTopics, func(c *call) ([]admin.CreatedTopic, error) { return c.client.CreateTopics(c.ctx, o, c.args...) }))
+	}, show(render.CreatedTopics, func(c *call) ([]admin.CreatedTopic, error) { return createTopics(c, o) }))
 	addFlagAliases(cmd, "replication-factor", "replicas")
 	flags := cmd.Flags()
 	flags.Int32VarP(&o.Partitions, "partitions", "p", -1, "number of partitions; -1 uses the broker's num.partitions")

@@ -21,6 +21,10 @@ type Health struct {
 	// Warnings name settings that put data at risk. The operator may have chosen them, so they do not make the cluster
 	// unhealthy.
 	Warnings []string `json:"warnings,omitempty"`
+
+	// Advice names the topics with which one failure loses records. It is not among Warnings, because scripts act on those
+	// and Kafka's defaults are enough to cause it.
+	Advice []string `json:"advice,omitempty"`
 }
 
 // Healthy reports whether the check found no problem.
@@ -75,6 +79,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	return &Health{
 		Brokers: len(s.brokers), Voters: len(s.quorum.CurrentVoters), Partitions: len(s.partitions), Problems: s.problems(),
 		Warnings: slices.Concat(partly, s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.elrWarnings(ctx, s)),
+		Advice:   c.durabilityWarnings(ctx, s),
 	}, nil
 }
 

@@ -15,7 +15,7 @@ var order = [][]string{
 	{"internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/history", "internal/logview", "internal/objectstore", "internal/diskhealth", "internal/testkit/machine"},
-	{"internal/security", "internal/balance", "internal/bestlog", "internal/selfrepair"},
+	{"internal/security", "internal/balance", "internal/bestlog", "internal/durability", "internal/selfrepair"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},

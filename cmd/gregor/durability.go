@@ -1,0 +1,55 @@
+package main
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/admin/render"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/durability"
+	"github.com/gregor-kafka/gregor/internal/human"
+)
+
+// createTopics creates the topics that a command names. It warns of their unsafe settings.
+func createTopics(c *call, o admin.CreateOptions) ([]admin.CreatedTopic, error) {
+	created, err := c.client.CreateTopics(c.ctx, o, c.args...)
+	var names []string
+	for _, t := range created {
+		if !t.Existed {
+			names = append(names, t.Topic)
+		}
+	}
+	c.advise(c.client.DurabilityWarnings(c.ctx, names...))
+	return created, err
+}
+
+// advise prints warnings on standard error, because scripts parse standard output. It prints none with the machine-readable
+// formats, whose readers may merge both streams.
+func (c *call) advise(warnings []string) {
+	if c.format != render.Text {
+		return
+	}
+	for _, warning := range warnings {
+		c.deadline.quiet()
+		fmt.Fprintln(c.cmd.ErrOrStderr(), "warning:", human.Printable(warning))
+	}
+}
+
+// checkDurability reports the topic defaults with which one failure loses records. They are not warnings, which --strict
+// rejects, because topics and cluster-wide configs can override them. The file shows the cluster's size only by its controllers.
+func checkDurability(c *config.Broker, report *config.Report) {
+	voters, _ := c.QuorumVoters() // the report already has the error
+	nodes := max(len(voters), len(c.List("controller.quorum.bootstrap.servers")))
+	s := durability.Settings{
+		Replicas: c.Int("default.replication.factor"), MinISR: c.Int("min.insync.replicas"), Unclean: c.Bool("unclean.leader.election.enable"),
+	}
+	risks := durability.Risks(nodes, s)
+	if s.Replicas == 1 { // the other defaults apply to topics that are created with more replicas
+		s.Replicas = durability.NodesMin
+		risks = slices.Concat(risks, durability.Risks(nodes, s))
+	}
+	for _, r := range risks {
+		report.Add(config.SeverityInfo, fmt.Sprintf("topics have %s by default, so %s; set %s", r.Setting, r.Effect, r.Defaults))
+	}
+}
