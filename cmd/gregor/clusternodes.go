@@ -17,8 +17,9 @@ func addElectLeaders(f *adminFamily) {
 		Long: `Make the preferred replica, which is the first in the list, the leader of each named partition, or of all
 partitions. The command fails for partitions whose preferred replica is offline or out of sync.
 
-With --unclean, elect an online replica for each offline partition, even if that replica is out of sync.
-The records that it lacks are lost. Name the partitions, or give --all.`,
+With --unclean, elect the online replica with the best log for each offline partition, even if it is out of
+sync. The records that it lacks are no longer served. --dry-run shows each replica's last epoch and end offset,
+and what its election would lose. Name the partitions, or give --all.`,
 		Example: "  gregor cluster elect-leaders\n  gregor cluster elect-leaders orders:3 --unclean",
 		Args: cobra.MatchAll(selections(0, &selected), func(_ *cobra.Command, args []string) error {
 			switch {

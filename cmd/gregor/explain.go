@@ -17,8 +17,10 @@ func explainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain TOPIC|GROUP|TOPIC-NUMBER@OFFSET",
 		Short: "Explain why a record is still there, why a topic is not being compacted, or why a group rebalances",
-		Long: `Explain the state of a topic or a group on one running broker. Name the broker by its data directory
-with --data, or by its HTTP listener with --http.
+		Long: `Explain the state of a topic or a group. With --broker or --profile, the command uses the Kafka protocol
+and shows each partition as its leader has it. A topic then needs the permissions Read and DescribeConfigs,
+and Describe on the cluster. A group needs Describe. To see the replicas of one broker instead, name its data
+directory with --data, or its HTTP listener with --http.
 
 For each partition of a compacted topic, it shows the clean and dirty ranges, what blocks compaction (an
 open transaction, the high watermark, min.compaction.lag.ms or the active segment), when compaction is
@@ -42,6 +44,7 @@ the topic.`,
 		Args: cobra.ExactArgs(1),
 		Example: `  gregor explain orders-3@184467
   gregor explain orders
+  gregor explain orders --broker broker1.example:9092
   gregor explain __consumer_offsets --data /var/lib/gregor -o json | jq '.partitions[] | select(.due)'
   gregor explain billing --group --http broker1.example:8080`,
 	}
@@ -62,7 +65,7 @@ the topic.`,
 		return write(c, func(r *explain.Report) string { return r.Text(time.Now()) }, r)
 	})
 	cmd.Flags().BoolVar(&isGroup, "group", false, "explain the group even if a topic has the same name")
-	addRecordForm(cmd)
+	addClusterForms(cmd)
 	return cmd
 }
 

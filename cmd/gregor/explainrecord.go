@@ -19,8 +19,8 @@ import (
 // localGroupTimeout limits the check for a group whose ID looks like a record's address.
 const localGroupTimeout = 5 * time.Second
 
-// addRecordForm makes the explain command accept TOPIC-NUMBER@OFFSET. Unlike the other forms, it uses the Kafka protocol.
-func addRecordForm(cmd *cobra.Command) {
+// addClusterForms makes the explain command accept --broker and TOPIC-NUMBER@OFFSET, which use the Kafka protocol.
+func addClusterForms(cmd *cobra.Command) {
 	var donor cobra.Command // cmd already has --command-config
 	addBrokerFlags(&donor, new(admin.Brokers))
 	cmd.Flags().AddFlag(donor.Flag("broker"))
@@ -31,12 +31,15 @@ func addRecordForm(cmd *cobra.Command) {
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		changed := cmd.Flags().Changed
 		isGroup, _ := cmd.Flags().GetBool("group")
-		forCluster, forNode := changed("broker") || changed("profile"), changed("data") || changed("http") || isGroup
+		forCluster, forNode := changed("broker") || changed("profile"), changed("data") || changed("http")
 		p, offset, isRecord := parseRecordAddress(args[0])
 		switch {
-		case forCluster && (forNode || !isRecord):
-			return usagef("--broker and --profile are only for a record, as in \"gregor explain orders-3@184467\"; " +
-				"for a topic or a group, gregor explain works on one broker and does not use the Kafka protocol, so name the broker with --http or --data")
+		case forCluster && forNode:
+			return usagef("--broker and --profile cannot be combined with --http or --data")
+		case forCluster && isGroup:
+			return overKafka(cmd, args, explainGroupInCluster)
+		case forCluster && !isRecord:
+			return overKafka(cmd, args, explainInCluster)
 		case !isRecord || isGroup:
 			return onNode(cmd, args)
 		case forNode:
@@ -47,7 +50,13 @@ func addRecordForm(cmd *cobra.Command) {
 		case !forCluster && isLocalGroup(cmd.Context(), args[0]):
 			return onNode(cmd, args)
 		}
-		return explainRecord(cmd, p, offset)
+		return overKafka(cmd, args, func(c *call) error {
+			e, err := c.client.ExplainRecord(c.ctx, p, offset)
+			if err != nil {
+				return err
+			}
+			return write(c, render.Explanation, e)
+		})
 	}
 }
 
@@ -69,7 +78,8 @@ func isLocalGroup(ctx context.Context, id string) bool {
 	return err == nil
 }
 
-func explainRecord(cmd *cobra.Command, p topic.Partition, offset int64) error {
+// overKafka connects to the cluster and runs do.
+func overKafka(cmd *cobra.Command, args []string, do action) error {
 	brokers, err := brokersOf(cmd)
 	if err != nil {
 		return usagef("%w", err)
@@ -84,9 +94,7 @@ func explainRecord(cmd *cobra.Command, p topic.Partition, offset int64) error {
 		return deadline.finish(err)
 	}
 	defer client.Close()
-	e, err := client.ExplainRecord(ctx, p, offset)
-	if err = deadline.finish(err); err != nil {
-		return err
-	}
-	return render.Write(cmd.OutOrStdout(), *cmd.Flag("output").Value.(*render.Format), e, render.Explanation)
+	c := &call{ctx: ctx, client: client, args: args, out: cmd.OutOrStdout(), approval: approval{cmd, deadline}}
+	c.format = *cmd.Flag("output").Value.(*render.Format)
+	return deadline.finish(do(c))
 }

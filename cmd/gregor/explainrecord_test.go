@@ -34,7 +34,7 @@ func TestExplainRecord(t *testing.T) {
 		wantOutput(t, "explain my-orders-1@1"+flags, 0, "^group my-orders-1@1: ")
 	}
 	wantOutput(t, "explain my-orders-1@0 --data "+gregor.DefaultDataDir, 1, "to explain a record, use --broker")
-	for _, args := range []string{"my-orders", "my-orders@1", "my-orders-1@-1", "my-orders-1@9223372036854775808", "my-orders-1@0 --group"} {
-		wantOutput(t, "explain "+args+at, 2, "only for a record")
+	for _, args := range []string{"my-orders@1", "my-orders-1@-1", "my-orders-1@9223372036854775808", "my-orders-1@0 --group"} {
+		wantOutput(t, "explain "+args+at, 1, "does not exist")
 	}
 }

@@ -110,7 +110,7 @@ func jsonForms() map[string]string {
 		"check":           "one line per finding, with " + jsonFields[check.Finding]() + ". A position or an offset that does not apply is -1",
 		"consume":         "one line per record, with " + record + ". ´-o json´ prints a [readable form](records.md#json) instead",
 		"dump":            "one line per record, with its topic, partition, offset, timestamp, key, value and headers. Keys and values are base64 or null",
-		"explain":         "one object with the same facts as the text. For a topic, ´partitions´ holds one object per partition. For a record, ´earliest´ and ´latest´ enclose its removal, and each of ´reasons´ has a ´code´",
+		"explain":         "one object with the same facts as the text. For a topic, ´partitions´ holds one object per partition; with ´--broker´, each has its ´leader´, and ´brokers´ holds the state of each log cleaner. For a record, ´earliest´ and ´latest´ enclose its removal, and each of ´reasons´ has a ´code´",
 		"groups describe": "one object with " + jsonFields[admin.Group](),
 		"groups list":     "an array of objects with ´group´, ´type´, ´state´, ´coordinator´",
 		"groups reset":    "an array of objects with " + jsonFields[admin.OffsetChange](),

@@ -37,7 +37,7 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 		broker.NodeID, broker.Host, broker.Port, broker.Rack, broker.IsFenced = b.ID, host, port, b.Rack, b.Fenced
 		resp.Brokers = append(resp.Brokers, broker)
 	}
-	return resp, nil
+	return resp, s.addExplanation(ctx, r, req, resp)
 }
 
 // describeControllers handles DescribeCluster on a controller listener. It lists the voters.

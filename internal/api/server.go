@@ -55,6 +55,7 @@ type Deps struct {
 	Rules        controller.Rules // with Active: validates this broker's configs before forwarding
 	Brokers      BrokerController // this and Partitions are for controller listeners only
 	Partitions   PartitionController
+	Explainer    Explainer            // nil on a controller listener
 	Repair       *controller.Repairer // nil unless the node is a controller of a multi-node cluster
 	Quorum       *quorum.Quorum
 	Logs         *logdir.Manager

@@ -8,7 +8,6 @@ import (
 	"net/url"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -104,8 +103,7 @@ func (b *Broker) serveSocket(context.Context, *config.Broker) error {
 // collect adds the metrics of the components that start after serveSocket.
 func (b *Broker) collect() {
 	b.web.HandleGroups(b.groups)
-	explainer := &rpc.GroupExplainer{NodeID: b.logs.NodeID(), Metadata: b.image, Groups: b.groups, Shares: b.shares, Peers: b.peers}
-	b.web.HandleClusterGroups(explainer.Views)
+	b.web.HandleClusterGroups(b.newExplainer().Groups.Views)
 	b.web.HandleShares(b.shares)
 	b.collectQuorum()
 	b.collectClusterView(b.settings.now())

@@ -2,7 +2,6 @@ package rpc
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"sync"
 	"time"
@@ -18,9 +17,9 @@ import (
 
 // A GroupView is what one broker knows about a group.
 type GroupView struct {
-	Coordinator bool               `json:"coordinator"`
-	Group       *group.Explanation `json:"group,omitempty"`  // only from the coordinator, if the group exists
-	Shares      *share.Explanation `json:"shares,omitempty"` // the share partitions that the broker leads
+	Coordinator bool
+	Group       *group.Explanation // only from the coordinator, if the group exists
+	Shares      *share.Explanation // the share partitions that the broker leads
 }
 
 // ViewGroup returns this broker's view of a group.
@@ -89,7 +88,7 @@ func (p *Peers) ExplainGroup(ctx context.Context, broker int32, id string) (view
 	err = errNoView
 	resp.UnknownTags.Each(func(tag uint32, value []byte) {
 		if tag == extension.GroupViewTag {
-			err = json.Unmarshal(value, &view)
+			view, err = DecodeGroupView(value)
 		}
 	})
 	return view, err

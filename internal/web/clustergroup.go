@@ -39,6 +39,7 @@ type ShareReport struct {
 	MaxRecordLocks     int              `json:"maxRecordLocks,omitempty"`
 	Partitions         []SharePartition `json:"partitions"`        // those that members are fetching
 	Missing            []MissingBroker  `json:"missing,omitempty"` // brokers whose partitions are not listed
+	Hidden             int              `json:"hidden,omitempty"`  // partitions of topics that the caller may not describe
 }
 
 // A SharePartition is a leader's report of one partition. Its times are relative to the Now of the whole report.
@@ -156,7 +157,9 @@ func (r *ClusterGroupReport) Text() string {
 			line("  redelivered: %s", r.rangeText(held))
 		}
 	}
-	if len(r.Shares.Partitions) == 0 && len(r.Shares.Missing) == 0 {
+	if r.Shares.Hidden > 0 {
+		line("not shown without the permission Describe on the topic: %s", human.Count(r.Shares.Hidden, "partition"))
+	} else if len(r.Shares.Partitions) == 0 && len(r.Shares.Missing) == 0 {
 		line("no member is fetching, so no record is acquired; gregor groups describe shows the start offsets and the lag")
 	}
 	for _, m := range r.Shares.Missing {

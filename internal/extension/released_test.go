@@ -1,0 +1,131 @@
+package extension_test
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/history"
+	"github.com/gregor-kafka/gregor/internal/liveness"
+	"github.com/gregor-kafka/gregor/internal/logview"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// released returns bytes that the encoders of commit 0bcc617a wrote, for a value in which every field is set. Never
+// regenerate these files: nodes of that release send and expect them during a rolling upgrade.
+func released(t *testing.T, name string) []byte {
+	t.Helper()
+	b, err := os.ReadFile("testdata/released/" + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return b
+}
+
+func decode[T any](t *testing.T, text []byte) (v T) {
+	t.Helper()
+	if err := json.Unmarshal(text, &v); err != nil {
+		t.Fatal(err)
+	}
+	return v
+}
+
+func TestReleasedNumbers(t *testing.T) {
+	got := fmt.Sprint(
+		extension.HealthTag, extension.StorageProblemsTag, extension.GroupViewTag, extension.HistoryTag, extension.LogViewTag,
+		extension.UnwritableTag, extension.ContactsTag, extension.SelfRepairTag, extension.LastEpochTag,
+		extension.HelloKey, extension.ClusterKey, extension.IdentityKey,
+	)
+	if want := "10000 10000 10001 10010 10011 10000 10001 10100 10000 26482 26483 26484"; got != want {
+		t.Errorf("got %s, want %s", got, want)
+	}
+}
+
+func TestReleasedJSON(t *testing.T) {
+	for name, v := range map[string]any{
+		"history.json": new(history.Report), "log-query.json": new(logview.Query), "log-view.json": new(logview.Response),
+		"repair-status.json": new(selfrepair.Status), "repair-causes.json": new([]selfrepair.Cause),
+	} {
+		decodeErr := json.Unmarshal(released(t, name), v)
+		again, err := json.Marshal(v)
+		if err := errors.Join(decodeErr, err); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		wantFields(t, name, decode[any](t, again), decode[any](t, released(t, name)))
+	}
+	text := released(t, "group-view.json")
+	view, err := rpc.DecodeGroupView(text)
+	if err != nil {
+		t.Fatal(err)
+	}
+	wantFields(t, "group-view.json", decode[any](t, view.Encode()), decode[any](t, text))
+}
+
+// wantFields compares two decoded JSON values. got may have additional fields.
+func wantFields(t *testing.T, path string, got, want any) {
+	t.Helper()
+	switch want := want.(type) {
+	case map[string]any:
+		fields, _ := got.(map[string]any)
+		for key, value := range want {
+			wantFields(t, path+"."+key, fields[key], value)
+		}
+	case []any:
+		items, _ := got.([]any)
+		if len(items) != len(want) {
+			t.Fatalf("%s: got %v, want %v", path, got, want)
+		}
+		for i, value := range want {
+			wantFields(t, path+"[]", items[i], value)
+		}
+	default:
+		if got != want {
+			t.Errorf("%s: got %v, want %v", path, got, want)
+		}
+	}
+}
+
+func TestReleasedBytes(t *testing.T) {
+	disks := &selfrepair.Report{
+		Disks:    []selfrepair.Disk{{ID: uuid.UUID{1}, Total: 2, Free: 3, Logs: 4}},
+		Replicas: []selfrepair.Replica{{Topic: uuid.UUID{5}, Partition: 6, Size: 7}}, Other: 8, OwnRate: true,
+	}
+	for name, got := range map[string][]byte{
+		"disk-report.bin":       disks.Encode(),
+		"contacts.bin":          liveness.EncodeContacts([]liveness.Contact{{Broker: 1, Age: 2 * time.Second}}),
+		"hello-response.bin":    quorum.AppendHelloResponse(nil, errors.New("no")),
+		"cluster-response.bin":  quorum.AppendClusterResponse(nil, "c"),
+		"identity-response.bin": quorum.AppendIdentityResponse(nil, 1, true, "h:9093"),
+	} {
+		if want := released(t, name); !bytes.Equal(got, want) {
+			t.Errorf("%s: got %x, want %x", name, got, want)
+		}
+	}
+	h, err := quorum.ParseHello(released(t, "hello.bin"))
+	from, to := quorum.Identity{NodeID: 2, DirectoryID: uuid.UUID{3}}, quorum.Identity{NodeID: 4, DirectoryID: uuid.UUID{5}}
+	if err != nil || h.ClusterID != "s1" || h.From != from || h.To != to || !strings.Contains(fmt.Sprintf("%+v", h), "offset:6 index:7") {
+		t.Errorf("hello.bin: got %+v, %v", h, err)
+	}
+}
+
+func TestReleasedFeatures(t *testing.T) {
+	got := slices.Concat(controller.AnnouncedSettings(func(key string) int { return len(key) }), controller.AnnouncedTierSettings(3, 2))
+	got = append(got, liveness.Announce(500*time.Millisecond))
+	for _, want := range decode[[]metadata.BrokerFeature](t, released(t, "features.json")) {
+		if !slices.Contains(got, want) {
+			t.Errorf("got %v, want it to include %v", got, want)
+		}
+	}
+}
