@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
@@ -279,5 +280,40 @@ func TestCopyOfRunningVoter(t *testing.T) {
 		c.want("the metadata has the copy's address", strings.Contains(string(log), "\x03n4\x23\x85"), false)
 		c.want("the metadata has the original's address", strings.Contains(string(log), "\x03n3\x23\x85"), true)
 		c.wantHealth(1, true, "healthy: 3 brokers, 3 voters")
+	})
+}
+
+// A cluster that is restored from the tier has the lost cluster's cluster ID, node IDs and topic IDs.
+func TestRestoredClusterRejectsOldVolumes(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		const file = restoreSettings + threeVoters + chartNode + " gregor.tier=file:///tier"
+		c.start(file, 1, 2, 3)
+		c.createFilled(1, 2, 3)
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "remote.storage.enable", "true")
+		time.Sleep(time.Minute)
+		c.Kill(1, 2, 3)
+		old := c.Node(3).Disk
+		c.restoreFrom("file:///tier", "")
+		c.start(file+" log.dirs=/restored/{id}", 1, 2, 3)
+		c.Stop(3)
+		c.Node(3).Disk = old
+		c.wantNeverServing(c.startHeldBack(file, foreignVolume, 3), 3)
+		c.awaitHealth(1, "", time.Second)
+	})
+}
+
+// Two voters that return after a takeover are a majority of the old quorum, but do not revive it.
+func TestOldVotersElectNoLeaderAfterTakeover(t *testing.T) {
+	t.Parallel()
+	withFixedClusterID(t, func(c *testCluster) {
+		c.start(chartOfThree, 1, 2, 3)
+		c.Kill(1, 2, 3)
+		c.start(chartOfThree+" gregor.take.over.as.only.voter=true", 3)
+		c.wantCode("a new topic", request[*kmsg.CreateTopicsResponse](c, 3, 9092, 7, createRequest(assigned("t", 3))).Topics[0].ErrorCode, nil)
+		c.start(chartOfThree, 1, 2)
+		for id := 1; id <= 3; id++ {
+			c.wantCode("the topic of the recovered cluster", c.topic(id, "t").ErrorCode, nil)
+		}
 	})
 }

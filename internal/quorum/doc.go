@@ -18,6 +18,7 @@
 // # Rules
 //
 //   - Read writes nothing, so that the caller can check the Inspection before Start changes any file.
+//   - Between Read and Start, Admit compares this controller's history with the others' (docs/decisions/0040).
 //   - A proposal builds on earlier ones before they are committed (see Tail). If one fails, all later ones fail too.
 //   - raft commits one batch of proposals at a time. Proposals that arrive meanwhile share the next batch, up to 1 MiB,
 //     and are never split. One Delta can therefore describe several proposals, as with Kafka's controller.
