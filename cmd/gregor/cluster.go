@@ -29,7 +29,7 @@ Lines that start with "warning:" name settings that put data at risk. They do no
 	}, checkHealth)
 	setExitPolicy(health, oneIfFound, "0 if the cluster is healthy, 1 if it is not, 2 if the check could not be carried out.")
 	addReassignCommands(f)
-	f.AddCommand(repairCommand())
+	f.AddCommand(repairCommand(), recoverCommand())
 	addElectLeaders(f)
 	addVoterCommands(f)
 	addUnregister(f)

@@ -166,7 +166,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 			launch.Announce(announcements, s.format, b)
 		}
 		process.ready(b)
-		return alreadyLogged(launch.Wait(ctx, b))
+		return alreadyLogged(launch.Wait(ctx, b, o))
 	}
 	options, err := clusterOptions(o, s.nodes)
 	if err != nil {
@@ -182,7 +182,16 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	clusterBanner(out, brokers, consoles.line(brokers[0]), time.Since(began))
 	process.ready(brokers...)
-	return alreadyLogged(waitForCluster(ctx, brokers))
+	for {
+		err = waitForCluster(ctx, brokers)
+		if !launch.WantsRestart(ctx, err) {
+			return alreadyLogged(err)
+		}
+		brokers, err = startCluster(ctx, options)
+		if err != nil {
+			return notStarted(err)
+		}
+	}
 }
 
 // alreadyLogged marks the result of a shutdown, which the node has written to its log.

@@ -85,6 +85,7 @@ type Broker struct {
 	failovers    *controller.FailoverTimes
 	held         map[uuid.UUID]bool // see ownership.Inputs.Held; nil once the node has caught up
 	ownership    ownership.Result
+	recovery     recovery
 	firstUsers   firstUsers
 	frozen       atomic.Pointer[error] // why metadata changes can no longer be applied
 	controller   metadataController
@@ -102,6 +103,7 @@ type Broker struct {
 	producerIDs  *rpc.ProducerIDAllocator
 	api          *api.Server // nil until clients are served
 	server       atomic.Pointer[wire.Server]
+	gate         clientGate
 	limiter      atomic.Pointer[connectionLimiter]
 
 	shareCoordinator *sharestate.Coordinator
@@ -128,8 +130,18 @@ type Broker struct {
 	failure       error
 }
 
-// Start starts all components and returns when the node is serving. On error nothing is left running.
+// Start starts all components and returns when the node is serving. On error nothing is left running. It starts over
+// if a recovery requires that.
 func Start(ctx context.Context, o Options) (*Broker, error) {
+	for {
+		b, err := startOnce(ctx, o)
+		if !errors.Is(err, ErrRestart) || ctx.Err() != nil {
+			return b, err
+		}
+	}
+}
+
+func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	began := time.Now()
 	b := &Broker{logger: loglevel.Wrap(o.Logger), env: o.Env.complete(), presetID: o.ClusterID, done: make(chan struct{})}
 	if err := b.parseFirstUsers(o.AddSCRAM); err != nil {
@@ -145,17 +157,18 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	ctx, b.cancelStartup = context.WithCancel(ctx)
 	defer b.cancelStartup()
 	steps := []func(context.Context, *config.Broker) error{
-		b.makeAuthorizer, b.setUpSecurity, b.divideDescriptors, b.observeDisks, b.rejectNestedDirs, b.checkRestoredDirs, b.bind, b.serveWeb, b.becomeMember,
-		b.openLogDirs, b.serveSocket, b.watchDisks, b.admit, b.startQuorum,
+		b.makeAuthorizer, b.setUpSecurity, b.divideDescriptors, b.observeDisks, b.rejectNestedDirs, b.checkRestoredDirs, b.bind, b.serveWeb,
+		b.prepareRecovery, b.makeClientGate, b.becomeMember,
+		b.openLogDirs, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
-		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.loadLogs, b.watchSetAside, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve, b.startBackup)
+		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.endEarlyAccess, b.loadLogs, b.watchSetAside, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve, b.startBackup)
 	} else {
 		steps = append(steps, b.watchSetAside, b.runAsController)
 	}
 	for _, step := range steps {
 		if err := step(ctx, o.Config); err != nil {
-			if b.fail(err); errors.Is(err, context.Canceled) {
+			if b.fail(err); errors.Is(err, context.Canceled) || errors.Is(b.failure, ErrRestart) {
 				err = b.failure // report the failure that canceled the startup
 			}
 			stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
@@ -174,7 +187,12 @@ func (b *Broker) Close(ctx context.Context) error {
 	b.setState(web.ShuttingDown)
 	err := b.stop(ctx)
 	if b.fail(nil); running {
-		b.logShutdown(time.Since(began), b.failure, err)
+		failure := b.failure
+		if errors.Is(failure, ErrRestart) {
+			b.logger.Warn("shutting down for a restart", "reason", failure)
+			failure = nil
+		}
+		b.logShutdown(time.Since(began), failure, err)
 	}
 	return errors.Join(err, b.failure)
 }
@@ -183,6 +201,9 @@ func (b *Broker) Close(ctx context.Context) error {
 func (b *Broker) fail(reason error) {
 	b.failOnce.Do(func() {
 		b.failure = reason
+		if why := b.recovery.restart.Load(); why != nil { // other failures result from it
+			b.failure = *why
+		}
 		close(b.done)
 		b.cancelStartup()
 	})

@@ -29,15 +29,16 @@ func (b *Broker) serveControllers(ctx context.Context, c *config.Broker) (err er
 		return nil
 	})
 	server := wire.NewServer(b.withMemoryLimits(c, wire.Config{
-		Handler: m, Security: b.byName(m.sockets, m),
+		Handler: recoveryHandler{&b.recovery, m}, Security: b.byName(m.sockets, m),
 		MaxRequestSize: c.Int("socket.request.max.bytes"), IdleTimeout: c.Milliseconds("connections.max.idle.ms"), Logger: b.logger,
 	}))
 	m.server = server
+	b.recovery.member.Store(m)
 	b.onStop("controller connections", server.Shutdown)
 	for _, l := range m.sockets {
 		server.Serve(l.name, l.socket)
 	}
-	return nil
+	return b.recovery.awaitMetadata(ctx)
 }
 
 var errNotReady = fmt.Errorf("controller is %w", wire.ErrStarting)

@@ -21,7 +21,9 @@ func (b *Broker) health() web.Health {
 	switch h.State {
 	case web.Starting:
 		h.Reasons = append(h.Reasons, b.historyProblems()...)
-		if b.mode.Clustered() {
+		if why := b.recovery.stopped.Load(); why != nil {
+			h.Reasons = append(h.Reasons, *why)
+		} else if b.mode.Clustered() {
 			h.Reasons = append(h.Reasons, "joining the cluster, which needs a majority of the controllers to be running and reachable")
 		}
 	case web.Recovery:

@@ -106,7 +106,7 @@ func (b *Broker) quorumPeers(c *config.Broker, found *logdir.Inspection) *quorum
 	}
 	m := b.member
 	p := &quorum.Peers{
-		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, Tuning: m.tuning, TakeOver: c.Bool("gregor.take.over.as.only.voter"),
+		Voters: m.voters, Bootstrap: m.bootstrap, Dial: m.dial, Tuning: m.tuning, TakeOver: b.recovery.takeOver,
 		FastFailover: b.fastElections(found.ClusterID),
 	}
 	if m.mode == mode.Observer {
@@ -162,7 +162,8 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 	if m.mode == mode.Observer {
 		return nil
 	}
-	m.hasMetadata = func() bool { return metalog.HasMetadata(b.fs, metadataDir(c)) }
+	recovered := b.recovery.order != nil
+	m.hasMetadata = func() bool { return recovered || metalog.HasMetadata(b.fs, metadataDir(c)) }
 	if err := b.serveControllers(ctx, c); err != nil {
 		return err
 	}

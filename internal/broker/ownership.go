@@ -1,9 +1,7 @@
 package broker
 
 import (
-	"context"
 	"errors"
-	"fmt"
 	"path/filepath"
 	"slices"
 
@@ -21,14 +19,17 @@ import (
 )
 
 // checkOwnership reads the metadata log and checks that this node may use the log directories. It runs before anything
-// is written.
+// is written, except for a recovery that an operator has ordered.
 func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error {
+	if err := b.recovery.applyOrder(found); err != nil {
+		return err
+	}
 	q, err := quorum.Read(quorum.Options{
 		FS: b.fs, Dir: metadataDir(c), NodeID: found.NodeID, ClusterID: found.ClusterID, Logger: b.logger,
 		Now: b.env.Now, SnapshotBytes: snapshotBytes(c), FirstUsers: b.firstUserRecords(),
 		NewHistoryID: b.newHistoryID,
 		WithELR:      []metadata.Record{controller.ClusterMinISRRecord(c.Int("min.insync.replicas"))},
-		OnFailure:    func(err error) { b.fail(fmt.Errorf("the metadata log failed: %w", err)) },
+		OnFailure:    b.recovery.quorumFailed,
 		OnBroken:     b.freeze, Peers: b.quorumPeers(c, &found),
 	})
 	if err != nil {
@@ -73,7 +74,9 @@ func (b *Broker) runOwnershipCheck(c *config.Broker, e ownership.Inputs) error {
 	if err := rejectUnusableTier(c, e.Image); err != nil {
 		return err
 	}
-	b.ownership = ownership.Check(e, permissions(c))
+	may := permissions(c)
+	may.TakeOver, may.AcceptLoss = b.recovery.takeOver, may.AcceptLoss || b.recovery.order != nil
+	b.ownership = ownership.Check(e, may)
 	for _, w := range b.ownership.Warnings {
 		b.logger.Warn(w)
 	}
@@ -83,7 +86,7 @@ func (b *Broker) runOwnershipCheck(c *config.Broker, e ownership.Inputs) error {
 // permissions returns the ownership checks that the operator has overridden.
 func permissions(c *config.Broker) ownership.Permissions {
 	return ownership.Permissions{
-		TakeOver: c.Bool("gregor.take.over.as.only.voter"), AcceptLoss: c.Bool("gregor.accept.metadata.loss"), RenameStrays: c.Bool("gregor.put.aside.strays"),
+		TakeOver: c.Bool(takeOverKey), AcceptLoss: c.Bool("gregor.accept.metadata.loss"), RenameStrays: c.Bool("gregor.put.aside.strays"),
 		LocalOnly: c.Bool("gregor.accept.remote.log.loss"),
 	}
 }
@@ -200,39 +203,6 @@ func (b *Broker) deleteOutdatedLogs(img *metadata.Image) {
 	if err := errors.Join(append(errs, b.logs.Delete(deleted...))...); err != nil {
 		b.logger.Error("cannot delete partitions that were removed during startup", "err", err)
 	}
-}
-
-// applyOwnership accepts a metadata loss or takes over as the only voter, if the operator has permitted that and it is
-// needed.
-func (b *Broker) applyOwnership() error {
-	if b.ownership.AcceptLoss {
-		b.logger.Warn("metadata was lost; continuing with the remaining metadata (--accept-metadata-loss)", "log", b.quorum.Inspection().Dir, "end", b.quorum.NextOffset())
-		if err := b.quorum.AcceptLoss(); err != nil {
-			return err
-		}
-	}
-	if b.ownership.TakeOver {
-		b.logger.Warn("this node is now the only voter (--take-over-as-only-voter)", "node", b.logs.NodeID())
-		b.quorum.TakeOver(b.logs.MetadataDirectoryID())
-	}
-	return nil
-}
-
-// forgetLostVoters unregisters the brokers of the former voters after a takeover. Otherwise this node's new
-// registration would remove it from the ISRs and leave only those brokers in them.
-func (b *Broker) forgetLostVoters(ctx context.Context) error {
-	if !b.ownership.TakeOver || !b.mode.Clustered() {
-		return nil
-	}
-	for _, other := range b.quorum.Image().Brokers() {
-		voted := slices.ContainsFunc(b.quorum.Inspection().States, func(c metalog.RecordedState) bool { return slices.Contains(c.Voters, other.ID) })
-		if voted && other.ID != b.logs.NodeID() {
-			if err := b.controller.UnregisterBroker(ctx, other.ID); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // freeze records that a committed metadata change could not be applied. The broker keeps serving the last good

@@ -75,7 +75,7 @@ func (k *controllerRegistrar) run(ctx context.Context) {
 			delay, since = registrarInterval, time.Now()
 		case time.Since(since) > unregisteredWarnInterval && ctx.Err() == nil:
 			since = time.Now()
-			k.logger.Warn("this controller cannot join a working quorum; if a majority of the voters is permanently lost, see --take-over-as-only-voter",
+			k.logger.Warn("this controller cannot join a working quorum; if a majority of the voters is permanently lost, run gregor cluster recover, or see --take-over-as-only-voter",
 				"voters", k.quorum.Voters(), "leader", k.quorum.Leader().ID, "err", err)
 		}
 		if backoff.Sleep(ctx, delay) != nil {

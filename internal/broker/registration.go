@@ -109,9 +109,10 @@ func (b *Broker) catchUp(ctx context.Context, c *config.Broker, epoch int64) err
 	if !b.quorum.Mode().Shared() {
 		return nil
 	}
+	stored := b.ownership.Image // it can have a higher broker epoch if the voters have lost metadata
 	if err := b.awaitImage(ctx, func(img *metadata.Image) bool {
 		self := img.Broker(b.logs.NodeID())
-		return self != nil && self.Epoch >= epoch
+		return img != stored && self != nil && self.Epoch >= epoch
 	}); err != nil {
 		return fmt.Errorf("waiting for the metadata to include this broker's registration: %w", err)
 	}
@@ -141,7 +142,7 @@ func (b *Broker) enableControlledShutdown(c *config.Broker) {
 		return
 	}
 	b.onStop("controlled shutdown", func(ctx context.Context) error {
-		if b.isAlone() {
+		if b.isAlone() || b.recovery.restart.Load() != nil {
 			return nil
 		}
 		switch err := b.lifecycle.ShutDown(ctx); {

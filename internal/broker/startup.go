@@ -21,7 +21,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
@@ -47,6 +46,9 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc.OnMoved = func(p topic.Partition, topicID, dirID uuid.UUID) { b.directories.assigned(p, topicID, dirID) }
 	b.makeCleaner(c)
 	lc.Cleaner = b.cleaner
+	if order := b.recovery.order; order != nil {
+		lc.ClusterID = order.ClusterID
+	}
 	lc.NewClusterID = func() (string, error) { return b.clusterID(ctx, c) }
 	lc.Check = func(found logdir.Inspection) error {
 		if err := b.presetID.check(&found); err != nil {
@@ -69,22 +71,20 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	b.settings.ignoresCase = b.logs.IgnoresCase()
 	b.started = append(b.started, component{name: "log directories", stop: b.logs.Close, logs: true})
 	b.onStop("metadata changes", b.applier.wait)
-	b.onStop("metadata log", b.quorum.Shutdown)
+	b.onStop("metadata log", func(ctx context.Context) error { return b.quorum.Shutdown(ctx) }) // a takeover replaces b.quorum
 	return nil
 }
 
 // startQuorum starts the quorum that checkOwnership has read, as the only voter, one of several voters or an observer.
 // It then starts the controller.
-func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
-	if err := b.applyOwnership(); err != nil {
-		return err
-	}
+func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	q := b.quorum
 	q.IdentifyDirectory(b.logs.MetadataDirectoryID())
 	if err := q.Start(); err != nil {
 		return err
 	}
 	if q.Mode() != mode.Observer { // an observer can still be rejected, so its files are converted when the logs are loaded
+		b.recovery.quorum.Store(q)
 		if err := b.logs.CompleteMeta(); err != nil {
 			return err
 		}
@@ -109,7 +109,7 @@ func (b *Broker) startQuorum(ctx context.Context, c *config.Broker) error {
 		b.controller = b.joinQuorum(c, control)
 	}
 	b.offerFirstUsers(control)
-	return b.forgetLostVoters(ctx)
+	return nil
 }
 
 // metadataDir is the log directory that holds __cluster_metadata-0.
@@ -177,15 +177,7 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 
 func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.api = b.newAPI()
-	server := wire.NewServer(b.withMemoryLimits(c, wire.Config{
-		Handler:            b.api,
-		Security:           b.byName(b.listeners, b.api),
-		MaxRequestSize:     c.Int("socket.request.max.bytes"),
-		IdleTimeout:        c.Milliseconds("connections.max.idle.ms"),
-		SendBufferBytes:    socketBuffer(c, "socket.send.buffer.bytes"),
-		ReceiveBufferBytes: socketBuffer(c, "socket.receive.buffer.bytes"),
-		Logger:             b.logger,
-	}))
+	server := b.gate.server
 	b.onStop("connections", server.Shutdown)
 	b.server.Store(server)
 	b.startLimiter(server)
@@ -194,9 +186,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.startRoleLog()
 	b.startDiskReports()
 	b.setState(web.Running) // before the first client can be served
-	for _, l := range b.listeners {
-		server.Serve(l.name, l.socket)
-	}
+	b.gate.open(b.api)
 	b.watchIsolation(server)
 	b.enableControlledShutdown(c)
 	return nil
@@ -221,7 +211,7 @@ func (b *Broker) newAPI() *api.Server {
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		EndOffsets: b.newEndOffsets(b.settings.now(), "share"),
 		StorageProblems: func() []string {
-			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems(), b.quorum.SplitProblems())
+			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems(), b.setAsideProblems(), b.unrepairedProblems(), b.quorum.SplitProblems())
 		},
 		Health:   b.describeHealth,
 		History:  b.reportHistory,

@@ -21,9 +21,15 @@ func tokenRules(c *config.Broker) controller.TokenRules {
 
 // users implements sasl.Users on the metadata. It has no users until the metadata log has been read, which happens
 // after the controller listeners have opened.
-type users struct{ quorum atomic.Pointer[quorum.Quorum] }
+type users struct {
+	quorum atomic.Pointer[quorum.Quorum]
+	local  atomic.Pointer[metadata.Image] // see recovery.useLocalUsers
+}
 
 func (u *users) image() *metadata.Image {
+	if img := u.local.Load(); img != nil {
+		return img
+	}
 	if q := u.quorum.Load(); q != nil {
 		return q.Image()
 	}

@@ -190,7 +190,7 @@ func TestHealthBeforeLoad(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := &Broker{logger: slog.New(slog.DiscardHandler), env: Env{}.complete(), done: make(chan struct{}), cancelStartup: func() {}}
-	for _, step := range []func(context.Context, *config.Broker) error{b.divideDescriptors, b.observeDisks, b.bind, b.serveWeb, b.openLogDirs, b.serveSocket} {
+	for _, step := range []func(context.Context, *config.Broker) error{b.divideDescriptors, b.observeDisks, b.bind, b.serveWeb, b.prepareRecovery, b.openLogDirs, b.serveSocket} {
 		if err := step(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 )
 
@@ -57,8 +58,32 @@ func Start(ctx context.Context, o gregor.Options) (*gregor.Broker, error) {
 	return r.b, withAccessRemedy(r.err, os.Getuid())
 }
 
-// Wait shuts a node down when ctx ends or the node fails. The node has logged the error that Wait returns.
-func Wait(ctx context.Context, b *gregor.Broker) error {
+// Wait shuts a node down when ctx ends or the node fails. It starts the node again, with the options o, if a recovery
+// of the quorum requires that. The error that Wait returns has been logged.
+func Wait(ctx context.Context, b *gregor.Broker, o gregor.Options) error {
+	for {
+		err := waitOnce(ctx, b)
+		if !WantsRestart(ctx, err) {
+			return err
+		}
+		b, err = Start(ctx, o)
+		if errors.Is(err, context.Canceled) {
+			return nil
+		}
+		if err != nil {
+			o.Logger.Error("startup failed", "err", err)
+			return err
+		}
+	}
+}
+
+// WantsRestart reports whether the result of a shutdown calls for another startup in this process. After a timeout, parts
+// of the node may still be running.
+func WantsRestart(ctx context.Context, err error) bool {
+	return errors.Is(err, broker.ErrRestart) && !errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil
+}
+
+func waitOnce(ctx context.Context, b *gregor.Broker) error {
 	select {
 	case <-ctx.Done():
 	case <-b.Done():

@@ -60,7 +60,7 @@ func Main(ctx context.Context, env *tool.Env, args []string) int {
 	}
 	launch.Announce(env.Stdout, format, b)
 	supervisor.Ready()
-	if err = launch.Wait(ctx, b); err != nil {
+	if err = launch.Wait(ctx, b, o); err != nil {
 		return 1
 	}
 	return 0

@@ -140,8 +140,8 @@ func Replace(o Options, snapshot []byte) error {
 
 // setAside renames the directory of the metadata log, unless it has no metadata. c is nil if it cannot be read.
 func setAside(o Options, c *Copy) error {
-	dir, found := Dir(o.FS, o.Dir)
-	if !found {
+	dir := logDir(o.Dir)
+	if c != nil && c.Inspection.Empty && c.Inspection.Torn == 0 {
 		return nil
 	}
 	note := discard.Note{Topic: topic.ClusterMetadata, Reason: discard.Diverged, Time: o.Now(), Detail: "an operator continued the cluster without part of this metadata log"}

@@ -1,0 +1,67 @@
+package render
+
+import (
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+)
+
+// RecoveryPlan returns the surveyed nodes, followed by what a recovery loses and does. It omits the refusal.
+func RecoveryPlan(p *rebuild.Plan) string {
+	text := table("NODE,ROLES,STATE,EPOCH,END-OFFSET,TOPICS,STOPPED-REPLICAS", p.Nodes, func(n rebuild.Node) []any {
+		roles := "broker,controller"
+		switch {
+		case !n.Broker:
+			roles = "controller"
+		case !n.Controller:
+			roles = "broker"
+		}
+		var stopped any = n.StoppedReplicas
+		if n.State != rebuild.Running || !n.Broker {
+			stopped = "-"
+		}
+		return []any{n.ID, roles, string(n.State), n.Epoch, n.EndOffset, n.Topics, stopped}
+	})
+	text += lines(p.Missing, func(m rebuild.Missing) string {
+		if m.ID < 0 {
+			return fmt.Sprintf("not surveyed: %s: %s", m.Address, m.Error)
+		}
+		return fmt.Sprintf("not surveyed: node %d at %s: %s", m.ID, m.Address, m.Error)
+	})
+	for _, b := range p.Branches {
+		switch {
+		case len(p.Branches) == 1:
+			text += fmt.Sprintf("node %d has the newest metadata, which includes that of all surveyed nodes\n", b.Node)
+		case len(b.Loses) == 0:
+			text += fmt.Sprintf("continuing from node %d loses no topic or setting of the surveyed nodes\n", b.Node)
+		default:
+			text += fmt.Sprintf("continuing from node %d loses:\n", b.Node) + indent(lines(b.Loses, func(s string) string { return s }))
+		}
+	}
+	if p.Refusal != "" {
+		return text
+	}
+	if len(p.Missing) > 0 {
+		text += "changes that only the other nodes have are lost; start every node that still has its disk before a recovery\n"
+	}
+	return text + recoverySteps(p)
+}
+
+func recoverySteps(p *rebuild.Plan) string {
+	steps := "the working quorum stays\n"
+	if p.Epoch > 0 {
+		voters := "the voters are " + cell(p.Voters)
+		if p.Static {
+			voters = "the voters remain those of controller.quorum.voters, of which a majority must be started"
+		}
+		steps = fmt.Sprintf("the cluster continues in epoch %d with the metadata of node %d\n%s\neach partition elects its best log\n", p.Epoch, p.Source, voters)
+	}
+	steps += "nodes that restart: " + cell(p.Restart) + "\n"
+	if len(p.SetAside) > 0 {
+		steps += "nodes that set their metadata log aside: " + cell(p.SetAside) + "\n"
+	}
+	if p.Executed {
+		return "recovery:\n" + indent(steps) + "the nodes have stored the recovery; `gregor cluster health` shows when the cluster is back\n"
+	}
+	return "plan:\n" + indent(steps)
+}

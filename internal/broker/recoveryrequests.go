@@ -1,0 +1,106 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/wire"
+)
+
+// A recoveryHandler serves the requests of gregor cluster recover, which need no quorum, and passes on all others.
+type recoveryHandler struct {
+	recovery *recovery
+	next     wire.Handler
+}
+
+// Handle implements wire.Handler.
+func (h recoveryHandler) Handle(ctx context.Context, r *wire.Request, w *wire.Response) error {
+	if r.Key == extension.RecoverKey || r.Key == extension.RecoverNodeKey {
+		return h.recovery.serve(ctx, r, w)
+	}
+	return h.next.Handle(ctx, r, w)
+}
+
+func (r *recovery) serve(ctx context.Context, req *wire.Request, w *wire.Response) error {
+	var result any
+	err := r.authorize(req)
+	if err == nil {
+		result, err = r.agent.Serve(ctx, req.Key, req.Body)
+	}
+	w.Buf, err = rebuild.AppendResponse(w.Buf, result, err)
+	return err
+}
+
+// authorize requires Alter on the cluster from an operator. Another node needs ClusterAction, and must use a listener
+// for nodes, because it receives the credentials that the metadata holds.
+func (r *recovery) authorize(req *wire.Request) error {
+	action, name := acl.Action{Operation: acl.Alter, Type: acl.Cluster, Name: acl.ClusterName}, "Alter"
+	if req.Key == extension.RecoverNodeKey {
+		action.Operation, name = acl.ClusterAction, "ClusterAction"
+		listener := req.Listener
+		if !r.b.mode.Clustered() || listener != r.config.InterBrokerListener() && !slices.Contains(r.config.ControllerListeners(), listener) {
+			return fmt.Errorf("listener %s does not serve other nodes", listener)
+		}
+	}
+	z := r.b.authorizer
+	if z == nil || z.IsSuper(&req.Caller) {
+		return nil
+	}
+	if r.b.server.Load() == nil {
+		z = r.localAuthorizer()
+	}
+	if z == nil || !z.Authorize(&req.Caller, action, "Recover", new(acl.Memo)) {
+		return fmt.Errorf("CLUSTER_AUTHORIZATION_FAILED: %s needs %s on the cluster, or must be in super.users", req.Caller.Principal, name)
+	}
+	return nil
+}
+
+// localACLs are the ACLs in this node's metadata log. Without a quorum, the node has not applied that log.
+type localACLs struct {
+	expires time.Time
+	load    func() *acl.Authorizer
+}
+
+// localACLsAge keeps unauthorized requests from causing a read of the metadata log each.
+const localACLsAge = 5 * time.Second
+
+// localAuthorizer returns nil if this node has no readable metadata.
+func (r *recovery) localAuthorizer() *acl.Authorizer {
+	cached := r.acls.Load()
+	if cached == nil || time.Now().After(cached.expires) {
+		r.acls.CompareAndSwap(cached, &localACLs{time.Now().Add(localACLsAge), sync.OnceValue(r.readACLs)})
+	}
+	return r.acls.Load().load()
+}
+
+func (r *recovery) readACLs() *acl.Authorizer {
+	own, err := r.agent.ReadCopy()
+	if err != nil || own.End.Offset == 0 {
+		return nil
+	}
+	var bindings []acl.Binding
+	for record := range own.Image.ACLs() {
+		bindings = append(bindings, controller.BindingOf(record))
+	}
+	z := acl.New(acl.Options{AllowEveryone: r.config.Bool("allow.everyone.if.no.acl.found"), Logger: r.b.logger, Loaded: func() bool { return true }})
+	z.Update(nil, bindings)
+	return z
+}
+
+// useLocalUsers lets the SCRAM users in this node's metadata log authenticate before the log has been applied.
+func (r *recovery) useLocalUsers() {
+	if len(r.b.channels.list) == 0 {
+		return
+	}
+	own, err := r.agent.ReadCopy()
+	if err == nil { // the startup reports an unreadable log
+		r.b.channels.users.local.Store(own.Image)
+	}
+}

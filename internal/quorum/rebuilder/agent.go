@@ -1,0 +1,203 @@
+package rebuilder
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+)
+
+// A Host is the node that an Agent runs in. Its methods are called concurrently.
+type Host interface {
+	// Log returns the options with which the node opens its metadata log. The cluster ID of a new node is empty.
+	Log() metalog.Options
+	// Describe fills in the fields that do not come from the metadata log.
+	Describe(*Report)
+	// Dial connects to another node with this node's credentials.
+	Dial(context.Context, Peer) (net.Conn, error)
+	// Restart makes the node stop storing metadata at once, and restart after its current responses.
+	Restart()
+}
+
+// An Agent is one node's part in a recovery. Its methods may be called concurrently.
+type Agent struct {
+	host           Host
+	brokerListener string
+	electionTime   time.Duration
+
+	coordinating chan struct{} // holds a token during a Request
+	storing      chan struct{} // holds a token while an Order is stored
+}
+
+// NewAgent returns the Agent of a node. brokerListener is inter.broker.listener.name, and electionTime is how long a
+// running majority of the voters may take to elect a leader.
+func NewAgent(host Host, brokerListener string, electionTime time.Duration) *Agent {
+	return &Agent{host, brokerListener, electionTime, make(chan struct{}, 1), make(chan struct{}, 1)}
+}
+
+// A Peer is a listener of another node.
+type Peer struct {
+	ID         int32  `json:"id"` // -1 if unknown
+	Address    string `json:"address"`
+	Controller bool   `json:"controller"`
+}
+
+// A Report is a node's response to a survey.
+type Report struct {
+	rebuild.Node
+	ClusterID string            `json:"clusterId"`
+	History   string            `json:"history"`
+	Log       metalog.Extent    `json:"log"`
+	Self      metalog.VoterInfo `json:"self"`
+	Voters    []int32           `json:"voters"`
+	Peers     []Peer            `json:"peers"`
+
+	UsedEpoch      int32 `json:"usedEpoch"`  // the highest quorum, leader or partition epoch
+	HeardEpoch     int32 `json:"heardEpoch"` // the newest quorum epoch, even if the log has no batch of it
+	NextProducerID int64 `json:"nextProducerId"`
+
+	via *Peer // nil for the coordinator itself
+}
+
+// A nodeRequest is a request of the coordinator. Without any field, it requests a Report.
+type nodeRequest struct {
+	Copy  bool   `json:"copy,omitempty"`
+	Order *Order `json:"order,omitempty"`
+}
+
+type nodeResponse struct {
+	Report Report `json:"report"`
+	Copy   []byte `json:"copy,omitempty"`
+}
+
+// errRestarting is compared by its text on other nodes.
+const errRestarting = rebuild.RejectedError("the node is restarting to complete a recovery")
+
+// Serve handles the body of a request with the key RecoverKey or RecoverNodeKey, which the caller has authorized.
+func (a *Agent) Serve(ctx context.Context, key int16, body []byte) (any, error) {
+	if key == extension.RecoverKey {
+		var r rebuild.Request
+		if err := json.Unmarshal(body, &r); err != nil {
+			return nil, err
+		}
+		return a.recover(ctx, r)
+	}
+	var r nodeRequest
+	if err := json.Unmarshal(body, &r); err != nil {
+		return nil, err
+	}
+	return a.serveNode(r)
+}
+
+func (a *Agent) serveNode(r nodeRequest) (resp nodeResponse, err error) {
+	if r.Order != nil {
+		return resp, a.accept(r.Order)
+	}
+	o := a.host.Log()
+	if HasOrder(o) {
+		return resp, errRestarting
+	}
+	c, err := a.ReadCopy()
+	if err != nil {
+		return resp, err
+	}
+	resp.Report = a.report(o, c)
+	if r.Copy {
+		resp.Copy, err = c.Encode(o.Now().UnixMilli())
+	}
+	return resp, err
+}
+
+// ReadCopy reads this node's metadata log. It retries, because the node may be replacing segments with a snapshot.
+func (a *Agent) ReadCopy() (c *metalog.Copy, err error) {
+	for range 3 {
+		c, err = metalog.ReadCopy(a.host.Log())
+		if err == nil {
+			break
+		}
+	}
+	return c, err
+}
+
+func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
+	r := Report{
+		Node:      rebuild.Node{ID: o.NodeID, Leader: metalog.NoNode, Epoch: c.End.Epoch, EndOffset: c.End.Offset, Topics: c.Image.NumTopics()},
+		ClusterID: o.ClusterID, History: lineage.Of(c.Image).ID, Log: c.Extent, Voters: o.Voters, NextProducerID: c.Image.NextProducerID,
+	}
+	r.Self.Identity = metalog.Identity{NodeID: o.NodeID, DirectoryID: o.DirectoryID}
+	a.host.Describe(&r)
+	r.UsedEpoch, r.HeardEpoch = max(r.UsedEpoch, c.End.Epoch, highestEpoch(c.Image)), c.Epoch
+	if c.Voters != nil {
+		r.Voters = nil
+	}
+	for _, v := range c.Voters {
+		r.Voters, r.Peers = append(r.Voters, v.NodeID), append(r.Peers, Peer{v.NodeID, v.Address(), true})
+	}
+	for _, b := range c.Image.Brokers() {
+		r.Peers = append(r.Peers, a.listenersOf(b)...)
+	}
+	if !o.Mode.Clustered() { // the directory may be a copy from a cluster that is still running
+		r.Peers = nil
+	}
+	return r
+}
+
+// listenersOf returns a broker's inter-broker listener, or all its listeners, because a controller may not know the name.
+func (a *Agent) listenersOf(b *metadata.Broker) (all []Peer) {
+	for _, e := range b.Endpoints {
+		p := Peer{ID: b.ID, Address: net.JoinHostPort(e.Host, fmt.Sprint(e.Port))}
+		if e.Name == a.brokerListener {
+			return []Peer{p}
+		}
+		all = append(all, p)
+	}
+	return all
+}
+
+// accept validates and stores an Order, and restarts the node.
+func (a *Agent) accept(order *Order) error {
+	a.storing <- struct{}{}
+	defer func() { <-a.storing }()
+	o := a.host.Log()
+	if order.Node != o.NodeID || order.ClusterID == "" || o.ClusterID != "" && order.ClusterID != o.ClusterID {
+		return fmt.Errorf("the recovery is for node %d of cluster %s, but this is node %d of cluster %s", order.Node, order.ClusterID, o.NodeID, o.ClusterID)
+	}
+	done, err := a.checkOrder(order)
+	if done || err != nil {
+		return err
+	}
+	if err := order.Store(o); err != nil {
+		return err
+	}
+	a.host.Restart()
+	return nil
+}
+
+// checkOrder rejects an Order that is outdated. done reports that the node already has its snapshot.
+func (a *Agent) checkOrder(order *Order) (done bool, err error) {
+	if order.Snapshot == nil {
+		var r Report
+		a.host.Describe(&r)
+		return r.State != rebuild.Stopped, nil
+	}
+	next, err := metalog.DecodeCopy(order.Snapshot, order.ClusterID)
+	if err != nil {
+		return false, err
+	}
+	own, err := a.ReadCopy()
+	switch {
+	case err != nil || own.End.Epoch < next.End.Epoch:
+		return false, err
+	case own.Includes(&next.Extent):
+		return true, nil
+	}
+	return false, errors.New("another recovery has reached this node since the survey")
+}

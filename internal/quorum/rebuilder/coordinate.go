@@ -1,0 +1,106 @@
+package rebuilder
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+)
+
+// recover serves the operator's request.
+func (a *Agent) recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan, error) {
+	select {
+	case a.coordinating <- struct{}{}:
+		defer func() { <-a.coordinating }()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	s, p, err := a.plan(ctx, r.From)
+	if err != nil || p.Refusal != "" || !r.Execute {
+		return p, err
+	}
+	order := Order{ClusterID: s.report(p.Source).ClusterID}
+	if p.Epoch > 0 {
+		order.Snapshot, err = s.snapshot(p, nil, a.host.Log())
+		if err != nil {
+			return nil, err
+		}
+	}
+	a.logPlan("gregor cluster recover", p)
+	errs := make([]error, len(p.Restart))
+	var sending sync.WaitGroup
+	for i, id := range p.Restart {
+		sending.Go(func() { errs[i] = a.send(context.WithoutCancel(ctx), s.report(id), order) })
+	}
+	sending.Wait()
+	if err := errors.Join(errs...); err != nil {
+		return nil, fmt.Errorf("the recovery has not reached every node; repeat the command: %w", err)
+	}
+	p.Executed = true
+	return p, nil
+}
+
+// WhenIdle calls f on another goroutine, once this node has finished the Request that it is coordinating, if any.
+func (a *Agent) WhenIdle(f func()) {
+	go func() {
+		a.coordinating <- struct{}{}
+		<-a.coordinating
+		f()
+	}()
+}
+
+func (a *Agent) plan(ctx context.Context, from *int32) (*survey, *rebuild.Plan, error) {
+	s, err := a.survey(ctx)
+	if err == nil {
+		err = a.fetchHeads(ctx, s)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	return s, decide(s, from), nil
+}
+
+func (a *Agent) logPlan(cause string, p *rebuild.Plan) {
+	a.host.Log().Logger.Warn("recovering the cluster metadata", "cause", cause, "source", p.Source, "epoch", p.Epoch, "voters", p.Voters, "notSurveyed", p.Missing)
+}
+
+// send delivers an Order. It retries, because a node restarts if it meets the new quorum first.
+func (a *Agent) send(ctx context.Context, to *Report, order Order) error {
+	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
+	defer cancel()
+	order.Node = to.ID
+	for {
+		_, err := a.request(ctx, to.via, transferTimeout, nodeRequest{Order: &order})
+		if err == nil {
+			return nil
+		}
+		if to.via == nil || errors.As(err, new(rebuild.RejectedError)) || backoff.Sleep(ctx, retryBackoff) != nil {
+			return fmt.Errorf("node %d: %w", to.ID, err)
+		}
+	}
+}
+
+// ContinueAlone returns the Order that makes this starting node the only voter, with the newest metadata that any node
+// reports. It unregisters the brokers of those former voters that do not respond. flag names the cause in messages.
+// own reports that the metadata is this node's.
+func (a *Agent) ContinueAlone(ctx context.Context, flag string, formerVoters []int32) (_ *Order, own bool, err error) {
+	o := a.host.Log()
+	s, p, err := a.plan(ctx, nil)
+	switch {
+	case err != nil:
+		return nil, false, err
+	case s.leader() != nil:
+		return nil, false, fmt.Errorf("%s would split the cluster, because node %d leads a working quorum; start this node without the flag", flag, s.leader().ID)
+	case p.Refusal != "":
+		return nil, false, fmt.Errorf("%s cannot be applied; start this node without the flag: %s", flag, p.Refusal)
+	}
+	p.Voters = []int32{o.NodeID}
+	a.logPlan(flag, p)
+	lost := slices.DeleteFunc(slices.Clone(formerVoters), func(id int32) bool { return s.report(id) != nil || !o.Mode.Clustered() })
+	snapshot, err := s.snapshot(p, lost, o)
+	return &Order{ClusterID: o.ClusterID, Node: o.NodeID, Snapshot: snapshot}, p.Source == o.NodeID, err
+}

@@ -1,0 +1,131 @@
+package rebuilder
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+)
+
+// decide turns a survey into a plan. from is the operator's choice among branches, or nil.
+func decide(s *survey, from *int32) *rebuild.Plan {
+	p := &rebuild.Plan{Missing: s.missing, Branches: s.branches(), Source: metalog.NoNode}
+	for _, r := range s.reports {
+		p.Nodes = append(p.Nodes, r.Node)
+	}
+	source, err := s.chooseSource(p.Branches, from)
+	if err != nil {
+		p.Refusal = err.Error()
+		return p
+	}
+	p.Source = source.ID
+	rebuilds := !s.quorumStays(source)
+	if rebuilds {
+		p.Epoch, p.Static = metadata.RecoveryEpoch(s.usedEpoch()), s.copies[source.ID].Voters == nil
+	}
+	for _, r := range s.reports {
+		if rebuilds && r.Controller {
+			p.Voters = append(p.Voters, r.ID)
+		}
+		// Other brokers fetch the snapshot from the new leader, unless the old one can still send them something else.
+		if r.State == rebuild.Stopped || rebuilds && (r.Controller || !r.within(source) || s.leader() != nil) {
+			p.Restart = append(p.Restart, r.ID)
+		}
+		if !r.within(source) || !rebuilds && r.State == rebuild.Stopped {
+			p.SetAside = append(p.SetAside, r.ID)
+		}
+	}
+	return p
+}
+
+func (s *survey) usedEpoch() (used int32) {
+	for _, r := range s.reports {
+		used = max(used, r.UsedEpoch, r.HeardEpoch)
+	}
+	return used
+}
+
+func (s *survey) branches() (list []rebuild.Branch) {
+	heads := s.heads()
+	for _, head := range heads {
+		var others []*metadata.Image
+		for _, other := range heads {
+			if other != head {
+				others = append(others, s.copies[other.ID].Image)
+			}
+		}
+		list = append(list, rebuild.Branch{Node: head.ID, Loses: losses(s.copies[head.ID].Image, others)})
+	}
+	return list
+}
+
+// checkNeeded returns why there must be no recovery, or nil.
+func (s *survey) checkNeeded(branches int) error {
+	leader := s.leader()
+	follower := s.find(func(r *Report) bool { return r.Leader != metalog.NoNode && s.report(r.Leader) == nil })
+	stopped := s.find(func(r *Report) bool { return r.State == rebuild.Stopped || r.StoppedReplicas > 0 })
+	switch {
+	case s.restarting:
+		return errors.New("a node is still restarting after an earlier recovery; repeat the command")
+	case follower != nil:
+		return fmt.Errorf("the quorum works: node %d follows the leader, node %d, which could not be surveyed", follower.ID, follower.Leader)
+	case leader != nil && stopped == nil && branches <= 1:
+		return fmt.Errorf("the quorum works: node %d is the leader, and no responding node or replica is ahead of it", leader.ID)
+	case branches == 0:
+		return errors.New("no responding node has metadata; start the surviving nodes, and give the address of one of them")
+	case s.find(func(r *Report) bool { return r.Controller }) == nil:
+		return errors.New("no controller has responded; start a surviving one, or one with an empty disk and --set gregor.await.recovery=true")
+	case s.usedEpoch() > math.MaxInt32-2*metadata.RecoveryEpoch(0):
+		return fmt.Errorf("epoch %d has been used, which leaves no room for a recovery", s.usedEpoch())
+	}
+	return nil
+}
+
+// chooseSource returns the head to continue with. Without the operator's choice, it takes only one that loses nothing.
+func (s *survey) chooseSource(branches []rebuild.Branch, from *int32) (*Report, error) {
+	if err := s.checkNeeded(len(branches)); err != nil {
+		return nil, err
+	}
+	var heads, lossless []int32
+	for _, b := range branches {
+		heads = append(heads, b.Node)
+		if len(b.Loses) == 0 {
+			lossless = append(lossless, b.Node)
+		}
+	}
+	if from != nil {
+		chosen := s.report(*from)
+		matching := slices.DeleteFunc(slices.Clone(heads), func(id int32) bool { return chosen == nil || !chosen.within(s.report(id)) })
+		if slices.Contains(heads, *from) {
+			return chosen, nil
+		}
+		if len(matching) != 1 {
+			return nil, fmt.Errorf("--from %d does not select one branch of the metadata; give one of the nodes %v", *from, heads)
+		}
+		return s.report(matching[0]), nil
+	}
+	for _, id := range lossless {
+		// A quorum that has gone back also seems to lose nothing if it has only missed deletions.
+		head, leader := s.report(id), s.leader()
+		if len(lossless) == len(heads) || leader == nil || !leader.within(head) {
+			return head, nil
+		}
+	}
+	return nil, fmt.Errorf("the nodes %v have committed different metadata; choose one of them with gregor cluster recover --from NODE", heads)
+}
+
+// quorumStays reports whether it is enough that the stopped nodes drop their metadata. That requires a working quorum
+// that has the chosen metadata, and that an earlier recovery has put above all epochs of those nodes.
+func (s *survey) quorumStays(source *Report) bool {
+	leader := s.leader()
+	return leader != nil && leader.within(source) && !slices.ContainsFunc(s.reports, func(r *Report) bool {
+		if r.State == rebuild.Stopped {
+			return metadata.RecoveryEpoch(r.UsedEpoch) > leader.Epoch
+		}
+		return r.StoppedReplicas > 0 || !r.within(source)
+	})
+}

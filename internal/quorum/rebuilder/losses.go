@@ -1,0 +1,78 @@
+package rebuilder
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// lossesMax limits the items that a plan names for one branch.
+const lossesMax = 100
+
+// losses names what users have put into the other images and kept lacks, topics first. It includes no secret.
+func losses(kept *metadata.Image, others []*metadata.Image) []string {
+	var topics, settings []string
+	for _, other := range others {
+		topics, settings = append(topics, lostTopics(kept, other)...), append(settings, lostSettings(kept, other)...)
+	}
+	slices.Sort(topics)
+	slices.Sort(settings)
+	all := slices.Compact(append(topics, settings...))
+	if len(all) > lossesMax {
+		all = append(all[:lossesMax], fmt.Sprintf("%d more", len(all)-lossesMax))
+	}
+	return all
+}
+
+func lostTopics(kept, other *metadata.Image) (list []string) {
+	sameReplicas := func(a, b *metadata.Partition) bool { return slices.Equal(a.Replicas, b.Replicas) }
+	for t := range other.Topics() {
+		switch k := kept.TopicByID(t.ID); {
+		case k == nil:
+			list = append(list, "topic "+t.Name)
+		case len(k.Partitions) < len(t.Partitions):
+			list = append(list, fmt.Sprintf("topic %s: the partitions from %d on", t.Name, len(k.Partitions)))
+		case !slices.EqualFunc(k.Partitions[:len(t.Partitions)], t.Partitions, sameReplicas):
+			list = append(list, "topic "+t.Name+": a replica assignment")
+		}
+	}
+	return list
+}
+
+func lostSettings(kept, other *metadata.Image) (list []string) {
+	add := func(lost bool, format string, args ...any) {
+		if lost {
+			list = append(list, fmt.Sprintf(format, args...))
+		}
+	}
+	for r, values := range other.ConfigResources() {
+		if r.Type == metadata.ResourceTopic && kept.Topic(r.Name) == nil {
+			continue // the topic is listed
+		}
+		for key, value := range values {
+			own, ok := kept.Configs(r)[key]
+			add(!ok || own != value, "the value of %s for %q", key, r.Name)
+		}
+	}
+	for r := range other.ACLs() {
+		add(kept.ACL(r.ID) == nil, "an ACL of %s on %q", r.Principal, r.ResourceName)
+	}
+	for r := range other.ScramCredentials() {
+		own := kept.Scram(metadata.ScramKey{User: r.Name, Mechanism: r.Mechanism})
+		add(own == nil || !bytes.Equal(own.StoredKey, r.StoredKey), "a SCRAM credential of %s", r.Name)
+	}
+	for r := range other.DelegationTokens() {
+		add(kept.DelegationToken(r.TokenID) == nil, "a delegation token of %s", r.Owner)
+	}
+	for q := range other.ClientQuotas() {
+		own := kept.ClientQuota(metadata.QuotaKeyOf(q.Entity))
+		add(own == nil || !maps.Equal(own.Limits, q.Limits), "client quotas")
+	}
+	for name, level := range other.Features() {
+		add(kept.Feature(name) < level, "the upgrade of %s to level %d", name, level)
+	}
+	return list
+}

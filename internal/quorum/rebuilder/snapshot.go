@@ -1,0 +1,106 @@
+package rebuilder
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+)
+
+// skipped is how many offsets and producer IDs a recovery leaves unused, because the lost nodes may have used them.
+// Broker epochs are offsets.
+const skipped = 1_000_000_000
+
+// A rewrite turns the chosen metadata into the first snapshot of the new quorum.
+type rewrite struct {
+	epoch          int32
+	nextProducerID int64
+	lost           []int32 // the brokers to unregister
+	surveyed       []int32
+	standalone     bool // no other replica exists to compare with
+}
+
+// snapshot returns the snapshot that carries out a plan.
+func (s *survey) snapshot(p *rebuild.Plan, lost []int32, o metalog.Options) ([]byte, error) {
+	source := s.copies[p.Source]
+	w, end := rewrite{epoch: p.Epoch, lost: lost, standalone: !o.Mode.Clustered()}, metalog.OffsetAndEpoch{Epoch: p.Epoch}
+	for _, r := range s.reports {
+		w.surveyed = append(w.surveyed, r.ID)
+		end.Offset, w.nextProducerID = max(end.Offset, r.EndOffset+skipped), max(w.nextProducerID, r.NextProducerID+skipped)
+	}
+	// The chosen log may predate earlier recoveries, of which only the epochs in partitions' logs still tell.
+	floor := int64(p.Epoch/metadata.RecoveryEpoch(0)) * skipped
+	end.Offset, w.nextProducerID = max(end.Offset, floor), max(w.nextProducerID, floor)
+	var voters []metalog.VoterInfo
+	if !p.Static {
+		for _, id := range p.Voters {
+			voters = append(voters, voterInfo(s.report(id).Self, source.Voters))
+		}
+	}
+	return source.Continue(end, w.records(source.Image), voters, o.Now().UnixMilli())
+}
+
+// voterInfo returns a controller's entry in the voter set. A standalone node has no endpoints, and keeps its old entry.
+func voterInfo(self metalog.VoterInfo, before []metalog.VoterInfo) metalog.VoterInfo {
+	for _, old := range before {
+		if old.NodeID == self.NodeID && len(self.Endpoints) == 0 {
+			self.Endpoints, self.DirectoryID = old.Endpoints, cmp.Or(old.DirectoryID, self.DirectoryID)
+		}
+	}
+	return self
+}
+
+func (w *rewrite) records(img *metadata.Image) iter.Seq[metadata.Record] {
+	return func(yield func(metadata.Record) bool) {
+		for r := range img.Records() { // it allocates the records that are changed here
+			switch r := r.(type) {
+			case *metadata.ProducerIdsRecord:
+				continue
+			case *metadata.RegisterBrokerRecord:
+				if slices.Contains(w.lost, r.BrokerID) {
+					continue
+				}
+				r.Fenced = r.Fenced || !w.standalone // a running broker's next heartbeat unfences it
+			case *metadata.PartitionRecord:
+				w.partition(r)
+			}
+			if !yield(r) {
+				return
+			}
+		}
+		yield(&metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: w.nextProducerID})
+	}
+}
+
+// partition raises a partition's epochs. It empties the ISR, which may be outdated, so that the controller compares
+// the logs. A sole remaining replica stays in the ISR, because there is nothing to compare.
+func (w *rewrite) partition(p *metadata.PartitionRecord) {
+	p.LeaderEpoch, p.PartitionEpoch, p.CleanEpochs = w.epoch, w.epoch, 0
+	if w.standalone {
+		return
+	}
+	remaining := slices.DeleteFunc(slices.Clone(p.Replicas), func(id int32) bool { return slices.Contains(w.lost, id) })
+	complete := slices.Concat(p.ISR, p.EligibleLeaderReplicas)
+	candidates := slices.DeleteFunc(slices.Concat([]int32{p.Leader}, complete, p.LastKnownELR), func(id int32) bool { return !slices.Contains(remaining, id) })
+	p.Leader, p.ISR, p.EligibleLeaderReplicas, p.LastKnownELR = metadata.NoLeader, nil, nil, nil
+	if len(remaining) == 1 && slices.Contains(complete, remaining[0]) {
+		p.ISR = remaining
+	} else if len(candidates) > 0 {
+		// Once this replica is back, the election does not wait long for the others.
+		i := max(0, slices.IndexFunc(candidates, func(id int32) bool { return slices.Contains(w.surveyed, id) }))
+		p.LastKnownELR = candidates[i : i+1]
+	}
+}
+
+// highestEpoch returns the highest leader epoch or partition epoch.
+func highestEpoch(img *metadata.Image) (epoch int32) {
+	for t := range img.Topics() {
+		for _, p := range t.Partitions {
+			epoch = max(epoch, p.LeaderEpoch, p.PartitionEpoch)
+		}
+	}
+	return epoch
+}

@@ -1,0 +1,172 @@
+package rebuilder
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+)
+
+const (
+	reportTimeout   = 10 * time.Second
+	transferTimeout = 30 * time.Second // of a request or response with a snapshot
+	retryBackoff    = 500 * time.Millisecond
+)
+
+// A survey is what the nodes have reported.
+type survey struct {
+	reports    []*Report // sorted by node ID
+	missing    []rebuild.Missing
+	restarting bool                    // a node is applying an earlier Order
+	copies     map[int32]*metalog.Copy // of the heads
+}
+
+// request sends a request to a node. A nil peer is this node.
+func (a *Agent) request(ctx context.Context, to *Peer, timeout time.Duration, r nodeRequest) (resp nodeResponse, err error) {
+	if to == nil {
+		return a.serveNode(r)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	nc, err := a.host.Dial(ctx, *to)
+	if err != nil {
+		return resp, err
+	}
+	defer nc.Close()
+	err = rebuild.Call(ctx, nc, extension.RecoverNodeKey, r, &resp)
+	resp.Report.via = to
+	return resp, err
+}
+
+// survey collects the reports of all nodes. While a majority of the voters runs without a leader, it gives them time
+// for an election.
+func (a *Agent) survey(ctx context.Context) (*survey, error) {
+	for began := time.Now(); ; {
+		last := time.Since(began) >= a.electionTime
+		s, err := a.surveyOnce(ctx)
+		if err != nil || last || !s.restarting && !s.mayElect() {
+			return s, err
+		}
+		if err := backoff.Sleep(ctx, retryBackoff); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
+	own, err := a.serveNode(nodeRequest{})
+	if err != nil {
+		return nil, err
+	}
+	s, asked := &survey{reports: []*Report{&own.Report}}, map[string]bool{"": true, own.Report.Self.Address(): true}
+	for peers := s.unasked(asked); len(peers) > 0; peers = s.unasked(asked) {
+		responses, errs := make([]nodeResponse, len(peers)), make([]error, len(peers))
+		var requests sync.WaitGroup
+		for i := range peers {
+			requests.Go(func() { responses[i], errs[i] = a.request(ctx, &peers[i], reportTimeout, nodeRequest{}) })
+		}
+		requests.Wait()
+		for i, p := range peers {
+			s.add(p, &responses[i].Report, errs[i])
+		}
+	}
+	s.missing = slices.DeleteFunc(s.missing, func(m rebuild.Missing) bool { return s.report(m.ID) != nil })
+	listsort.SortStableFunc(s.missing, func(a, b rebuild.Missing) int { return cmp.Compare(a.ID, b.ID) })
+	s.missing = slices.CompactFunc(s.missing, func(a, b rebuild.Missing) bool { return a.ID == b.ID && a.ID >= 0 })
+	listsort.SortFunc(s.reports, func(a, b *Report) int { return cmp.Compare(a.ID, b.ID) })
+	return s, ctx.Err()
+}
+
+// unasked returns the listeners of nodes without a report that are not in asked, and adds them to it.
+func (s *survey) unasked(asked map[string]bool) (peers []Peer) {
+	for _, r := range s.reports {
+		for _, p := range slices.Backward(r.Peers) { // the configured addresses come first, and may lack the node ID
+			if !asked[p.Address] && s.report(p.ID) == nil {
+				asked[p.Address], peers = true, append(peers, p)
+			}
+		}
+	}
+	return peers
+}
+
+func (s *survey) add(p Peer, r *Report, err error) {
+	differ := func(a, b string) bool { return a != "" && b != "" && a != b }
+	if slices.ContainsFunc(s.reports, func(o *Report) bool { return differ(o.ClusterID, r.ClusterID) || differ(o.History, r.History) }) {
+		err = fmt.Errorf("the node belongs to a cluster that formed separately (cluster ID %s)", r.ClusterID)
+	}
+	switch {
+	case err != nil:
+		s.restarting = s.restarting || errors.Is(err, errRestarting)
+		s.missing = append(s.missing, rebuild.Missing{ID: p.ID, Address: p.Address, Error: err.Error()})
+	case s.report(r.ID) == nil:
+		s.reports = append(s.reports, r)
+	}
+}
+
+// report returns the report of a node, or nil.
+func (s *survey) report(id int32) *Report { return s.find(func(r *Report) bool { return r.ID == id }) }
+
+// find returns the first matching report, or nil.
+func (s *survey) find(match func(*Report) bool) *Report {
+	if i := slices.IndexFunc(s.reports, match); i >= 0 {
+		return s.reports[i]
+	}
+	return nil
+}
+
+// leader returns the report of the quorum's leader, or nil.
+func (s *survey) leader() *Report { return s.find(func(r *Report) bool { return r.Leader == r.ID }) }
+
+// mayElect reports whether no leader has responded, but the quorum may be about to have one or to lose one.
+func (s *survey) mayElect() bool {
+	return s.leader() == nil && slices.ContainsFunc(s.reports, func(r *Report) bool {
+		running := 0
+		for _, id := range r.Voters {
+			if v := s.report(id); v != nil && v.EndOffset > 0 && v.State != rebuild.Stopped {
+				running++
+			}
+		}
+		return running > max(1, len(r.Voters)/2) || r.Leader != metalog.NoNode
+	})
+}
+
+// heads returns the logs whose committed batches no newer log has, newest first.
+func (s *survey) heads() (heads []*Report) {
+	sorted := slices.Clone(s.reports)
+	listsort.SortStableFunc(sorted, func(a, b *Report) int {
+		return cmp.Or(cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(b.EndOffset, a.EndOffset))
+	})
+	for _, r := range sorted {
+		if r.EndOffset > 0 && !slices.ContainsFunc(heads, r.within) {
+			heads = append(heads, r)
+		}
+	}
+	return heads
+}
+
+// within reports whether another node has all of this node's committed metadata.
+func (r *Report) within(other *Report) bool { return other.Log.Includes(&r.Log) }
+
+// fetchHeads downloads the metadata of the heads.
+func (a *Agent) fetchHeads(ctx context.Context, s *survey) error {
+	s.copies = map[int32]*metalog.Copy{}
+	for _, r := range s.heads() {
+		resp, err := a.request(ctx, r.via, transferTimeout, nodeRequest{Copy: true})
+		if err == nil {
+			s.copies[r.ID], err = metalog.DecodeCopy(resp.Copy, r.ClusterID)
+		}
+		if err != nil {
+			return fmt.Errorf("cannot fetch the metadata of node %d: %w", r.ID, err)
+		}
+	}
+	return nil
+}
