@@ -41,6 +41,7 @@ func checkHealth(c *call) error {
 	if err != nil {
 		return err
 	}
+	defer c.advise(h.Advice)
 	if err := write(c, render.Health, h); err != nil || h.Healthy() {
 		return err
 	}

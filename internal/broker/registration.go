@@ -30,6 +30,9 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	if b.timings.DetectsSilence {
 		r.Features = append(r.Features, liveness.Announce(b.timings.HeartbeatInterval))
 	}
+	if b.mode.Clustered() {
+		r.Features = append(r.Features, controller.AnnounceLogReports())
+	}
 	if b.mode.Clustered() && b.isAlone() {
 		r.Standalone, b.member.alone = true, true
 	}

@@ -185,6 +185,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.startHistory()
 	b.startRoleLog()
 	b.startDiskReports()
+	b.startLogReports()
 	b.setState(web.Running) // before the first client can be served
 	b.gate.open(b.api)
 	b.watchIsolation(server)
@@ -207,7 +208,7 @@ func (b *Broker) newAPI() *api.Server {
 		Config: b.settings.now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions,
 		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
-		ShareCoordinator: b.shareCoordinator, Shares: b.shares, Inspector: b.newInspector(),
+		ShareCoordinator: b.shareCoordinator, Shares: b.shares, Inspector: b.newInspector(), Explainer: b.newExplainer(),
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		EndOffsets: b.newEndOffsets(b.settings.now(), "share"),
 		StorageProblems: func() []string {

@@ -1,0 +1,274 @@
+package clustertest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/admin/render"
+	"github.com/gregor-kafka/gregor/internal/bestlog"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const syncEveryRecord = "log.flush.interval.messages=1"
+
+// startElectionCluster starts the brokers 1 to 3 and the dedicated controller 9, and creates topic t with broker 3 as its leader.
+func startElectionCluster(t *testing.T, settings string) *testCluster {
+	c := newCluster(t)
+	settings += " controller.quorum.voters=9@n9:9093"
+	c.Must(c.tryStart(settings+controllerOnly, 9))
+	c.Must(c.tryStart(settings+brokerOnly, 1, 2, 3))
+	c.createTopic("t", 3, 1, 2)
+	return c
+}
+
+// killOneByOne kills nodes, and lets the session of each expire before the next.
+func (c *testCluster) killOneByOne(ids ...int) {
+	for _, id := range ids {
+		c.Kill(id)
+		time.Sleep(12 * time.Second)
+	}
+}
+
+func (c *testCluster) disableELR() {
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "eligible.leader.replicas.version", UpgradeType: 2}}
+	c.wantCode("disabling ELR", request[*kmsg.UpdateFeaturesResponse](c, 1, 9092, 2, req).ErrorCode, nil)
+}
+
+// logLosses are the ways in which node 3 loses records. Each is called while topic t has its first record, and returns the
+// function to call once the node is down.
+var logLosses = map[string]func(*testCluster) func(){
+	"empty disk": func(c *testCluster) func() { return c.Node(3).ReplaceDisk },
+	"snapshot": func(c *testCluster) func() {
+		snapshot := c.Node(3).Disk.CrashClone(nil)
+		return func() { c.Node(3).Disk = snapshot }
+	},
+	"snapshot after a clean shutdown": func(c *testCluster) func() {
+		c.Stop(3)
+		snapshot := c.Node(3).Disk.CrashClone(nil)
+		c.Start(3)
+		c.awaitISR(1, "t", 3, time.Minute)
+		return func() { c.Node(3).Disk = snapshot }
+	},
+	"missing directory": func(c *testCluster) func() {
+		return func() { c.Must(vfs.RemoveAll(c.Node(3).Disk, "/data/t-0")) }
+	},
+	"missing segment": func(c *testCluster) func() {
+		return func() { c.Must(c.Node(3).Disk.Remove("/data/t-0/00000000000000000000.log")) }
+	},
+}
+
+// forEachLogLoss runs a test for each kind of loss, with and without ELR. Topic t has the values a, b and c on all replicas.
+func forEachLogLoss(t *testing.T, start func(*testing.T, string) *testCluster, test func(c *testCluster, lose func())) {
+	t.Parallel()
+	for name, prepare := range logLosses {
+		for _, v := range []struct {
+			minISR int
+			elr    bool
+		}{{2, true}, {1, true}, {2, false}} {
+			t.Run(fmt.Sprintf("%s %+v", name, v), func(t *testing.T) {
+				bubble.Test(t, func(t *testing.T) {
+					c := start(t, fmt.Sprint("min.insync.replicas=", v.minISR))
+					if !v.elr {
+						c.disableELR()
+					}
+					c.produce("t", "a")
+					lose := prepare(c)
+					c.produce("t", "b", "c")
+					time.Sleep(6 * time.Second) // the high watermarks are checkpointed
+					test(c, lose)
+					c.awaitISR(1, "t", 3, 20*time.Second)
+					c.wantValues("t", "a", "b", "c")
+				})
+			})
+		}
+	}
+}
+
+func TestBestLogAfterPowerLossInDurableMode(t *testing.T) {
+	forEachLogLoss(t, func(t *testing.T, settings string) *testCluster {
+		c := startCluster(t, 3, settings, syncEveryRecord)
+		c.createTopic("t", 3, 1, 2)
+		return c
+	}, func(c *testCluster, lose func()) {
+		c.killNow(1, 2, 3)
+		for id := 1; id <= 3; id++ {
+			c.Node(id).Crash(nil)
+		}
+		lose()
+		c.Start(1, 2)
+		c.awaitISR(1, "t", 2, 20*time.Second)
+		c.wantValues("t", "a", "b", "c")
+		c.Start(3)
+	})
+}
+
+func TestBestLogWhenLastLeaderReturnsLast(t *testing.T) {
+	forEachLogLoss(t, startElectionCluster, func(c *testCluster, lose func()) {
+		c.killOneByOne(1, 2, 3)
+		lose()
+		c.Start(1, 2)
+		time.Sleep(bestlog.AbsentWait + 10*time.Second)
+		c.wantHealth(1, false, "the leader election of t-0 waits for broker 3,")
+		c.Kill(9) // the brokers must repeat their reports
+		c.Start(9)
+		c.Start(3)
+	})
+}
+
+func TestBestLogWhenLastLeaderReturnsFirst(t *testing.T) {
+	forEachLogLoss(t, startElectionCluster, func(c *testCluster, lose func()) {
+		c.killOneByOne(1, 2, 3)
+		lose()
+		c.Start(3)
+		time.Sleep(bestlog.AbsentWait / 2)
+		c.Start(1, 2)
+	})
+}
+
+func TestBestLogWaitsOnlyBrieflyWhereKafkaElects(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startElectionCluster(t, "")
+		c.produce("t", "a")
+		c.killOneByOne(1, 2, 3)
+		c.Start(3)
+		time.Sleep(time.Second)
+		c.wantHealth(3, false, "s more for broker 1 and broker 2,")
+		c.awaitLeader(3, "t", 3, bestlog.AbsentWait+2*time.Second)
+		c.wantValues("t", "a")
+	})
+}
+
+// staggerLogs leaves topic t offline. The brokers 1 and 2 run with one and two records, and broker 3 is down with three.
+func (c *testCluster) staggerLogs() {
+	for i, value := range []string{"a", "b", "c"} {
+		c.produce("t", value)
+		c.killOneByOne(i + 1)
+	}
+	c.Start(1, 2)
+	time.Sleep(time.Second)
+}
+
+func TestBestLogInDurableModeWaitsForLeaderThatWroteAlone(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startElectionCluster(t, syncEveryRecord)
+		c.staggerLogs()
+		for range 2 {
+			time.Sleep(bestlog.LongWait + time.Minute)
+			c.want("leader", c.partition(1, "t").Leader, -1)
+			c.Kill(9)
+			c.Start(9)
+		}
+		c.Start(3)
+		c.awaitISR(1, "t", 3, 20*time.Second)
+		c.wantValues("t", "a", "b", "c")
+	})
+}
+
+func TestBestLogInUncleanElections(t *testing.T) {
+	t.Parallel()
+	for name, elect := range map[string]func(*testCluster){
+		"command": func(c *testCluster) {
+			operator := c.operator(1)
+			plan, err := operator.PlanElections(c.Context(), true)
+			c.Must(err)
+			text := strings.Join(strings.Fields(render.ElectionPlan(plan)), " ")
+			for _, row := range []string{"t-0 - 2 ", "t-0 3 - - no committed record, but the broker is down", "t-0 1 0 1 at least 1 offset", "t-0 2 0 2 nothing"} {
+				if !strings.Contains(text, row) {
+					c.Errorf("the plan lacks %q:\n%s", row, render.ElectionPlan(plan))
+				}
+			}
+			c.Must(operator.ElectLeaders(c.Context(), plan))
+		},
+		"request to a new controller": func(c *testCluster) {
+			c.Kill(9)
+			c.Start(9)
+			_, err := kadm.NewClient(c.clientOf(1)).ElectLeaders(c.Context(), kadm.ElectLiveReplica, nil)
+			c.Must(err)
+		},
+		"config": func(c *testCluster) {
+			c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true")
+		},
+		"unregistration": func(c *testCluster) {
+			c.wantCode("UnregisterBroker", request[*kmsg.UnregisterBrokerResponse](c, 1, 9092, 0, &kmsg.UnregisterBrokerRequest{BrokerID: 3}).ErrorCode, nil)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := startElectionCluster(t, "")
+				c.staggerLogs()
+				elect(c)
+				c.awaitLeader(1, "t", 2, 2*time.Second)
+				c.awaitISR(1, "t", 2, 20*time.Second)
+				c.wantValues("t", "a", "b")
+			})
+		})
+	}
+}
+
+// Broker 2 reports the best log, and then returns without it.
+func TestBestLogIgnoresReportOfEarlierBrokerEpoch(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startElectionCluster(t, "")
+		c.staggerLogs()
+		c.killOneByOne(2)
+		c.Must(vfs.RemoveAll(c.Node(2).Disk, "/data/t-0"))
+		c.Node(3).ReplaceDisk()
+		c.Start(3)
+		c.Start(2)
+		c.awaitISR(1, "t", 3, 20*time.Second)
+		c.wantValues("t", "a")
+	})
+}
+
+// BenchmarkBestLogElection measures the time from the end of the last broker's startup until a client sees leaders for 10,000
+// partitions with three replicas. All nodes share one process, with disks and network in memory.
+func BenchmarkBestLogElection(b *testing.B) {
+	const topics, partitions = 10, 1000
+	c := startCluster(b, 3, "min.insync.replicas=2", "broker.session.timeout.ms=30000")
+	await := func(done func(kmsg.MetadataResponseTopicPartition) bool) {
+		c.Await(5*time.Minute, func() error {
+			left := topics * partitions
+			for _, t := range request[*kmsg.MetadataResponse](c, 1, 9092, 12, &kmsg.MetadataRequest{}).Topics {
+				left -= len(t.Partitions) - len(slices.DeleteFunc(t.Partitions, done))
+			}
+			if left > 0 {
+				return fmt.Errorf("%d partitions are left", left)
+			}
+			return nil
+		})
+	}
+	var records []*kgo.Record
+	for i := range topics {
+		name := fmt.Sprint("t", i)
+		c.wantCode("CreateTopics", c.createSpread(name, partitions, 3), nil)
+		for n := range int32(partitions) {
+			records = append(records, &kgo.Record{Topic: name, Partition: n, Value: []byte("a")})
+		}
+	}
+	client := c.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.UnknownTopicRetries(-1))
+	c.Must(client.ProduceSync(b.Context(), records...).FirstErr())
+	client.Close()
+	for b.Loop() {
+		b.StopTimer()
+		await(func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) == 3 })
+		c.killNow(1, 2, 3)
+		c.Kill(1, 2, 3)
+		c.Start(1, 2)
+		await(func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 })
+		c.Start(3)
+		b.StartTimer()
+		await(func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader >= 0 })
+	}
+}
