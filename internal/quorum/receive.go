@@ -163,7 +163,7 @@ func (t *networkTransport) receiveSnapshot(rpc raft.RPC, r *raft.InstallSnapshot
 // install passes a snapshot to raft, unless this node has its entries. consumed reports whether raft has taken data.
 func (t *networkTransport) install(r *raft.InstallSnapshotRequest, data io.Reader) (resp raft.RPCResponse, consumed bool) {
 	q := t.q
-	defer t.installing.Store(false)
+	defer func() { t.installing.Store(consumed && q.store.Err() != nil) }() // raft and a failed store may disagree on the log
 	if err := t.beginInstall(); err != nil {
 		return raft.RPCResponse{Error: err}, false
 	}
@@ -177,6 +177,11 @@ func (t *networkTransport) install(r *raft.InstallSnapshotRequest, data io.Reade
 	}
 	select {
 	case resp = <-installed:
+		if resp.Error != nil && q.snapshots.Newest().Index == r.LastLogIndex {
+			// The snapshot has replaced the log, but raft could not load it, and would panic on the missing entries.
+			q.store.Fail(resp.Error)
+			q.link.Close()
+		}
 		return resp, true
 	case <-q.link.life.Done():
 		return raft.RPCResponse{Error: ErrClosed}, true

@@ -7,6 +7,8 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
+	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -163,4 +165,34 @@ func TestVotersWithDifferentNumberings(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A voter that has stored the leader's snapshot but cannot read it back stops. raft would otherwise continue with the
+// entries that the snapshot has replaced, and panic.
+func TestReceivedSnapshotCannotBeRead(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, nodes := newLinked(t, 1, 2, 3)
+		defer c.stop()
+		for _, n := range nodes {
+			n.start(c)
+		}
+		c.awaitSame(c.leader())
+		nodes[3].kill(c)
+		c.createTopics(c.leader(), 0, 60)
+		for _, id := range []int32{1, 2} { // a restart drops the entries before the snapshot
+			nodes[id].kill(c)
+			nodes[id].start(c)
+		}
+		nodes[3].start(c)
+		nodes[3].fs.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpOpen && strings.HasSuffix(op.Name, ".checkpoint") {
+				return syscall.EMFILE
+			}
+			return nil
+		})
+		c.await("the voter stops", func() bool { return nodes[3].q.store.Err() != nil })
+		nodes[3].kill(c)
+		nodes[3].start(c)
+		c.awaitSame(c.leader())
+	})
 }
