@@ -16,7 +16,6 @@ kafka_begins() { # static|dynamic
   trio_start kafka 1 2 3
   trio_healthy && trio_topics && trio_begin_load && trio_change_metadata && trio_verify || return 1
   for id in 2 3; do await 200 test ! -e "$TRIO/state/$id/__cluster_metadata-0/00000000000000000000.log" || return 1; done
-  ls "$TRIO"/state/?/__cluster_metadata-0/*.{log,checkpoint}
 }
 
 digest_of() { find "$TRIO/state/$1" -type f ! -name .lock -exec cksum {} + | sort; }
@@ -28,7 +27,7 @@ gregor_waits() {
   await 60 grep 'other voters run Apache Kafka' "$TRIO/waiting.log" && trio_change_metadata && trio_stop 1 && diff <(digest_of 1) - <<<"$before"
 }
 
-kafka_ends() { trio_stop 2 && trio_end && cp -a "$TRIO/state" "$TRIO/from-kafka"; }
+kafka_ends() { trio_stop 2 && trio_end && cp -a "$TRIO/state" "$TRIO/from-kafka" && ls "$TRIO"/state/?/__cluster_metadata-0/*.{log,checkpoint}; }
 
 # gregor_starts ORDER: the last node starts after the others have formed a quorum and taken snapshots.
 gregor_starts() {
