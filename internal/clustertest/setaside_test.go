@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -211,4 +212,69 @@ func TestReplicaAheadOfMetadataStaysStopped(t *testing.T) {
 		c.wantHealth(1, false, "newer than the cluster metadata")
 		c.wantInSegments(4, "/data/t-0", "last copy")
 	})
+}
+
+// Two brokers have written different records at the same offset and in the same leader epoch, because the controllers
+// were restored in between. After the recovery, the epochs alone would make one log a prefix of the other.
+func TestReusedLeaderEpochIsFoundAfterRecovery(t *testing.T) {
+	runSupervised(t, func(c *testCluster) {
+		c.start(recoveryController+" "+uncleanElections, 4, 5, 6)
+		c.start(recoveryBroker+" "+uncleanElections, 1, 2, 3)
+		c.createTopic("t", 2, 3)
+		c.produce("t", "first")
+		c.Stop(3)
+		c.Stop(2)
+		c.Kill(1, 4, 5, 6)
+		old := map[int]*vfs.Mem{}
+		for _, id := range []int{1, 4, 5, 6} {
+			old[id] = c.Node(id).Disk
+		}
+		branch := func(leader int, values ...string) (epoch int32) {
+			c.Kill(c.IDs()...)
+			for id, disk := range old {
+				c.Node(id).Disk = disk.CrashClone(nil)
+			}
+			c.Start(1, 4, 5, 6, leader)
+			time.Sleep(10 * time.Minute)
+			c.produce("t", values...)
+			return c.partition(1, "t").LeaderEpoch
+		}
+		c.want("the epoch is reused", branch(2, "second", "third"), branch(3, "other"))
+		c.Start(2)
+		time.Sleep(time.Minute)
+		c.wantRecovery(1, rebuild.Request{Execute: true, From: new(int32(2))}, "")
+		time.Sleep(time.Minute)
+		c.awaitISR(1, "t", 2, time.Minute)
+		c.wantValues("t", "first", "second", "third")
+		c.wantInSegments(3, "/data/t-0", "second")
+		c.wantInSegments(3, c.wantSetAside("1 __cluster_metadata diverged", "3 __cluster_metadata diverged", "3 t diverged")[2].Path, "other")
+	})
+}
+
+// A follower that fetches its log again removes the old copy only if the leader had all of its intact batches.
+func TestRebuiltFollowerKeepsWhatTheLeaderLacks(t *testing.T) {
+	f := func(name string, leaderCorrupt bool, want ...string) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			bubble.Test(t, func(t *testing.T) {
+				c := startCluster(t, 3, "replica.high.watermark.checkpoint.interval.ms=3600000 log.initial.task.delay.ms=3600000")
+				c.createFilled(1, 2)
+				c.Kill(2)
+				c.awaitISR(1, "t", 1, time.Minute)
+				c.corruptBatch(2, 0)
+				if leaderCorrupt {
+					c.Stop(1)
+					c.corruptBatch(1, 1)
+					c.Start(1, 2)
+				} else {
+					c.Start(2)
+				}
+				c.awaitISR(1, "t", 2, time.Minute)
+				c.want("the old copy was set aside", strings.Contains(c.Node(2).Logged(), "data is set aside"), true)
+				c.wantSetAside(want...)
+			})
+		})
+	}
+	f("intact leader", false)
+	f("corrupt leader", true, "2 t rebuilt")
 }
