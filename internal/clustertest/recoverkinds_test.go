@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -30,6 +31,7 @@ func TestRecoverIsAuthorized(t *testing.T) {
 			c.Must(err)
 			bindings, err := admin.ParseBindings(user, operation, "cluster")
 			c.Must(err)
+			bindings[0].Permission, bindings[0].Host = acl.Allow, acl.Wildcard
 			c.Must(operator.AddACL(c.Context(), bindings[0]))
 		}
 		time.Sleep(time.Second)
@@ -56,8 +58,8 @@ func TestRecoverIsAuthorized(t *testing.T) {
 	})
 }
 
-// A single node's metadata log is restored from a backup, so its replica is ahead.
-func TestRecoverStandaloneNode(t *testing.T) {
+// A single node's metadata log loses its end. The flag stays set, and raises the epochs once.
+func TestAcceptedLossReusesNoEpoch(t *testing.T) {
 	runSupervised(t, func(c *testCluster) {
 		const dir = "/data/__cluster_metadata-0/"
 		restart := func() {
@@ -73,19 +75,47 @@ func TestRecoverStandaloneNode(t *testing.T) {
 			restart()
 			c.produce("t", "a")
 		}
-		c.Kill(1)
+		c.Stop(1)
 		disk := c.Node(1).Disk
 		segment, err := vfs.ReadFile(backup, dir+"00000000000000000000.log", 1<<20)
 		c.Must(err)
-		c.Must(vfs.RemoveAll(disk, dir))
-		c.Must(disk.Mkdir(dir, 0o755))
+		c.Configure([]string{standalone, "gregor.accept.metadata.loss=true"}, 1)
 		c.Must(vfs.WriteFileAtomic(disk, dir+"00000000000000000000.log", segment))
 		restart()
-		c.want("stopped replicas", c.wantRecovery(1, executeRecovery, "").Nodes[0].StoppedReplicas, 1)
-		time.Sleep(5 * time.Second)
+		restart()
+		c.want("recoveries", c.partition(1, "t").LeaderEpoch/1_000_000, 1)
 		c.produce("t", "b") // a reused producer ID would make it a duplicate
 		c.wantValues("t", append(slices.Repeat([]string{"a"}, 4), "b")...)
 		c.wantRecovery(1, executeRecovery, "the quorum works")
+	})
+}
+
+// All copies of the metadata go back, so only the partitions' logs show the loss.
+func TestRecoverResumesStoppedReplicas(t *testing.T) {
+	runSupervised(t, func(c *testCluster) {
+		c.startSeparate("")
+		c.writeLate()
+		backups := map[int]*vfs.Mem{}
+		for id := 4; id <= 6; id++ {
+			backups[id] = c.Node(id).Disk.CrashClone(nil)
+		}
+		for range 8 {
+			leader := int(c.partition(1, "t").Leader)
+			c.Stop(leader)
+			c.start(recoveryBroker, leader)
+		}
+		c.produce("t", "c")
+		c.Kill(4, 5, 6, 1, 2, 3)
+		for id := 1; id <= 3; id++ {
+			c.Node(id + 3).Disk = backups[id+3]
+			c.Must(vfs.RemoveAll(c.Node(id).Disk, "/data/__cluster_metadata-0"))
+		}
+		c.Start(1, 2, 3, 4, 5, 6)
+		time.Sleep(time.Minute)
+		c.want("stopped replicas", c.wantRecovery(1, executeRecovery, "").Nodes[0].StoppedReplicas > 0, true)
+		time.Sleep(time.Minute)
+		c.wantValues("t", "a", "b", "c")
+		c.wantHealth(1, true, "3 brokers, 3 voters")
 	})
 }
 
