@@ -36,6 +36,16 @@ func TestAncestryExcludes(t *testing.T) {
 	f(99, 6, 0, true)
 }
 
+func TestAncestryFork(t *testing.T) {
+	ancestry := Ancestry{{3, 10, 33}, {5, 20, 55}}
+	if got := ancestry.Fork(OffsetAndEpoch{20, 3}); got != nil {
+		t.Errorf("a prefix forks at %v", got)
+	}
+	if got := ancestry.Fork(OffsetAndEpoch{21, 3}); got == nil || *got != (OffsetAndEpoch{20, 3}) {
+		t.Errorf("a longer log forks at %v, want offset 20 of epoch 3", got)
+	}
+}
+
 func FuzzDecodeAncestry(f *testing.F) {
 	f.Add(Ancestry{{3, 10, 33}, {5, 20, 55}}.Encode())
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -62,7 +63,11 @@ func (l *Log) CheckLeader(leaders Ancestry) error {
 
 // checkReplacement calls Diverge if a snapshot from the leader lacks committed batches of this log.
 func (l *Log) checkReplacement(s snapshot) error {
-	if c := l.Committed(); s.id.endOffset < c.Offset || s.id.epoch < c.Epoch || s.ancestry.Excludes(c) {
+	c := l.Committed()
+	if end := l.EndOfEpoch(math.MaxInt32, c.OffsetAndEpoch); s.id.epoch >= metadata.RecoveryEpoch(end.Epoch) {
+		c = l.Ancestry().Point(end) // the quorum before the recovery may have committed every batch
+	}
+	if s.id.endOffset < c.Offset || s.id.epoch < c.Epoch || s.ancestry.Excludes(c) {
 		return l.Diverge(fmt.Sprintf("the leader would replace it with the snapshot %v", s.id))
 	}
 	return nil

@@ -27,8 +27,12 @@ type Extent struct {
 }
 
 // Includes reports whether this log has the committed batches of another, as far as the ancestry shows.
-func (e *Extent) Includes(other *Extent) bool {
-	c := other.Committed
+func (e *Extent) Includes(other *Extent) bool { return e.reaches(other.Committed) }
+
+// IncludesAll is like Includes, for all batches. A lost quorum may have committed them without telling the other node.
+func (e *Extent) IncludesAll(other *Extent) bool { return e.reaches(other.Ancestry.Point(other.End)) }
+
+func (e *Extent) reaches(c Point) bool {
 	return c.Offset <= e.End.Offset && c.Epoch <= e.End.Epoch && !e.Ancestry.Excludes(c)
 }
 
@@ -127,7 +131,7 @@ func Replace(o Options, snapshot []byte) error {
 		return err
 	}
 	reason := discard.Redundant
-	if readErr != nil || !next.Includes(&old.Extent) || old.Inspection.Torn > 0 && len(old.Inspection.EndOffsets) > 0 {
+	if readErr != nil || !next.IncludesAll(&old.Extent) || old.Inspection.Torn > 0 && len(old.Inspection.EndOffsets) > 0 {
 		reason = discard.Diverged
 	}
 	if reason.SetsAside() {

@@ -22,7 +22,7 @@ type Plan struct {
 	Voters   []int32 `json:"voters"`   // of the new quorum
 	Static   bool    `json:"static"`   // the voters remain those of controller.quorum.voters
 	Restart  []int32 `json:"restart"`  // the nodes whose metadata log is replaced
-	SetAside []int32 `json:"setAside"` // those of them that have committed metadata which Source lacks
+	SetAside []int32 `json:"setAside"` // those of them that have metadata which Source lacks
 	Executed bool    `json:"executed"`
 }
 

@@ -13,7 +13,10 @@ import (
 
 // decide turns a survey into a plan. from is the operator's choice among branches, or nil.
 func decide(s *survey, from *int32) *rebuild.Plan {
-	p := &rebuild.Plan{Missing: s.missing, Branches: s.branches(), Source: metalog.NoNode}
+	p := &rebuild.Plan{ // JSON has empty lists instead of null
+		Missing: append([]rebuild.Missing{}, s.missing...), Branches: s.branches(), Source: metalog.NoNode,
+		Voters: []int32{}, Restart: []int32{}, SetAside: []int32{},
+	}
 	for _, r := range s.reports {
 		p.Nodes = append(p.Nodes, r.Node)
 	}
@@ -31,11 +34,12 @@ func decide(s *survey, from *int32) *rebuild.Plan {
 		if rebuilds && r.Controller {
 			p.Voters = append(p.Voters, r.ID)
 		}
+		ahead := !source.Log.IncludesAll(&r.Log)
 		// Other brokers fetch the snapshot from the new leader, unless the old one can still send them something else.
-		if r.State == rebuild.Stopped || rebuilds && (r.Controller || !r.within(source) || s.leader() != nil) {
+		if r.State == rebuild.Stopped || rebuilds && (r.Controller || ahead || s.leader() != nil) {
 			p.Restart = append(p.Restart, r.ID)
 		}
-		if !r.within(source) || !rebuilds && r.State == rebuild.Stopped {
+		if rebuilds && ahead || !rebuilds && r.State == rebuild.Stopped {
 			p.SetAside = append(p.SetAside, r.ID)
 		}
 	}
@@ -49,8 +53,8 @@ func (s *survey) usedEpoch() (used int32) {
 	return used
 }
 
-func (s *survey) branches() (list []rebuild.Branch) {
-	heads := s.heads()
+func (s *survey) branches() []rebuild.Branch {
+	heads, list := s.heads(), []rebuild.Branch{}
 	for _, head := range heads {
 		var others []*metadata.Image
 		for _, other := range heads {

@@ -14,7 +14,7 @@ const lossesMax = 100
 
 // losses names what users have put into the other images and kept lacks, topics first. It includes no secret.
 func losses(kept *metadata.Image, others []*metadata.Image) []string {
-	var topics, settings []string
+	topics, settings := []string{}, []string{}
 	for _, other := range others {
 		topics, settings = append(topics, lostTopics(kept, other)...), append(settings, lostSettings(kept, other)...)
 	}

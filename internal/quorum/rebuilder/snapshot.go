@@ -20,6 +20,7 @@ type rewrite struct {
 	nextProducerID int64
 	lost           []int32 // the brokers to unregister
 	surveyed       []int32
+	elr            bool // the cluster has eligible leader replicas
 	standalone     bool // no other replica exists to compare with
 }
 
@@ -27,6 +28,7 @@ type rewrite struct {
 func (s *survey) snapshot(p *rebuild.Plan, lost []int32, o metalog.Options) ([]byte, error) {
 	source := s.copies[p.Source]
 	w, end := rewrite{epoch: p.Epoch, lost: lost, standalone: !o.Mode.Clustered()}, metalog.OffsetAndEpoch{Epoch: p.Epoch}
+	w.elr = source.Image.Feature(metadata.ELRVersion) > 0
 	for _, r := range s.reports {
 		w.surveyed = append(w.surveyed, r.ID)
 		end.Offset, w.nextProducerID = max(end.Offset, r.EndOffset+skipped), max(w.nextProducerID, r.NextProducerID+skipped)
@@ -91,7 +93,11 @@ func (w *rewrite) partition(p *metadata.PartitionRecord) {
 	} else if len(candidates) > 0 {
 		// Once this replica is back, the election does not wait long for the others.
 		i := max(0, slices.IndexFunc(candidates, func(id int32) bool { return slices.Contains(w.surveyed, id) }))
-		p.LastKnownELR = candidates[i : i+1]
+		if w.elr {
+			p.LastKnownELR = candidates[i : i+1]
+		} else { // the controller does not trust the ISR of a recovering partition without a leader
+			p.ISR, p.LeaderRecoveryState = candidates[i:i+1], metadata.Recovering
+		}
 	}
 }
 
