@@ -49,6 +49,7 @@ func TestClusterCommand(t *testing.T) {
 	}
 	f("topics create t -p 6 -r 2", "created")
 	eventually("cluster health", "^healthy: 3 brokers, 3 voters, 6 partitions")
+	f("cluster recover --execute", "(?s)3 +broker,controller +running .*newest metadata.*error: nothing was changed: the quorum works")
 	f("cluster drain x", `"x": want a node id`)
 	f("cluster drain 7", `node 7 is not an online broker.* \[1 2 3\]`)
 	f("cluster drain 2 3", "add a broker first")

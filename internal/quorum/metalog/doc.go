@@ -27,6 +27,7 @@
 //	00000000000000001234-0000000002.checkpoint  snapshot of the state before offset 1234, in epoch 2
 //	*.checkpoint.received                       snapshot from the leader that is replacing the log
 //	quorum-state                                JSON: epoch, vote, leader, voters
+//	gregor-committed                            how much of the log is known to be committed
 //	leader-epoch-checkpoint                     start offset of each epoch
 //	partition.metadata                          topic id of the metadata log
 //	00000000000000002345.snapshot               empty producer snapshot; the log end offset at the last clean shutdown
@@ -44,6 +45,7 @@
 //   - Open writes nothing, so it reports a corrupt batch or snapshot before any file has changed. Prepare does the
 //     repairs, after package ownership has checked the Inspection.
 //   - After a failed write or sync, the store rejects all writes until the directory is opened again.
+//   - A truncation or a received snapshot that would drop a committed batch fails the store with ErrDiverged.
 //   - Readers never wait for a write or sync.
 //
 // # Snapshots
