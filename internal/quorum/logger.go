@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // A raftLogger forwards raft's warnings and errors to a slog.Logger, and drops raft's other messages. raft logs every
@@ -59,6 +61,9 @@ func (l *raftLogger) log(level slog.Level, message string, args []any) {
 		if strings.HasPrefix(message, prefix) {
 			level = slog.LevelDebug
 		}
+	}
+	if message == "failed to get log" && slices.Contains(args, any(raft.ErrLogNotFound)) { // the leader sends its snapshot instead
+		level = slog.LevelDebug
 	}
 	if !l.logger.Enabled(context.Background(), level) {
 		return
