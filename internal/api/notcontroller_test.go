@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/bestlog"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -40,6 +41,14 @@ func (e *inactiveController) AlterConfigs(context.Context, []controller.AlterCon
 }
 
 func (e *inactiveController) AlterClientQuotas(context.Context, []controller.QuotaChange, bool) ([]error, error) {
+	return nil, e.reject()
+}
+
+func (e *inactiveController) ReportLogs(context.Context, int32, int64, []bestlog.Report) error {
+	return e.reject()
+}
+
+func (e *inactiveController) PendingElections(context.Context, []topic.Partition, bool) ([]bestlog.Status, error) {
 	return nil, e.reject()
 }
 
