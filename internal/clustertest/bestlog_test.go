@@ -134,6 +134,16 @@ func TestBestLogWhenLastLeaderReturnsFirst(t *testing.T) {
 	})
 }
 
+func TestBestLogWhenRecordsAreLostAfterCleanShutdown(t *testing.T) {
+	forEachLogLoss(t, startElectionCluster, func(c *testCluster, lose func()) {
+		c.Stop(1, 2, 3)
+		lose()
+		c.Start(3)
+		c.Start(1, 2)
+		time.Sleep(15 * time.Second) // a leader that has kept its clean-shutdown marker repairs its log from the followers
+	})
+}
+
 func TestBestLogWaitsOnlyBrieflyWhereKafkaElects(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
