@@ -18,7 +18,8 @@ type removal struct {
 }
 
 // fenceEarly is like fence, but leaves the broker in each ISR whose only other member could then commit alone. The high
-// watermark of such a partition waits for the broker, as it does in Kafka until the session expires.
+// watermark of such a partition waits for the broker, as it does in Kafka until the session expires. Without an ELR,
+// the broker stays in every ISR of two, because nothing else would record that it has all committed records.
 func fenceEarly(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadata.Record {
 	changes, fencing := fencingOf(img, b, rules)
 	return append(changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
@@ -26,7 +27,7 @@ func fenceEarly(img *metadata.Image, b *metadata.Broker, rules *Rules) []metadat
 			return nil
 		}
 		c := changes.of(t, p)
-		if len(p.ISR) == 2 && c.minISR() == 1 {
+		if len(p.ISR) == 2 && (c.minISR() == 1 || !changes.elr) {
 			return c
 		}
 		return c.without(b.ID)
