@@ -17,7 +17,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: TaggedField, In: "BrokerHeartbeat", Number: ContactsTag, Permission: clusterAction,
-		Codec:   "request: pairs of a broker ID and an age in milliseconds, int32 each",
+		Codec:   "request: pairs of a broker ID and an age in milliseconds, int32 each; the highest age means a lost connection",
 		Purpose: "when the broker last heard from other brokers",
 	},
 	Entry{

@@ -11,7 +11,7 @@ var _ = declare(
 	Entry{
 		Kind: PrivateAPI, In: "Hello", Number: HelloKey, Permission: clusterAction,
 		Codec:   "request: binary (`quorum.Hello`), with JSON (`quorum.Facts`) in the client ID; response: a string with the reason for a rejection, then JSON",
-		Purpose: "opens a Raft connection between two voters",
+		Purpose: "opens a Raft connection between two voters; the byte 0xfe after it offers the connection for requests in the other direction",
 	},
 	Entry{
 		Kind: PrivateAPI, In: "Cluster", Number: ClusterKey, Permission: "none",

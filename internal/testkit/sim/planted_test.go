@@ -26,7 +26,7 @@ var plants = []planted.Fault{
 	{Name: "tombstones are not kept", Changes: [][3]string{{"../../storage/cleaner/thread.go", "len(m.outOfSync(l.Partition())) > 0", "false"}}},
 	{Name: "stale AlterPartition accepted", Changes: [][3]string{{"../../controller/alterpartition.go", "case c.PartitionEpoch < p.PartitionEpoch:", "case false:"}}},
 
-	{Name: "refused connection ignored", Changes: [][3]string{{"../../liveness/detector.go", "if !e.stopped.IsZero() {", "if false {"}}},
+	{Name: "refused connection ignored", Changes: [][3]string{{"../../liveness/detector.go", "if !e.stopped.IsZero() &&", "if false &&"}}},
 	{Name: "silence detected late", Changes: [][3]string{{"../../liveness/announce.go", "missedHeartbeats = 5", "missedHeartbeats = 9"}}},
 	{Name: "dead leader of the quorum detected late", Changes: [][3]string{{"../../quorum/watch.go", "probeInterval = 5 * time.Millisecond", "probeInterval = time.Hour"}}},
 	{Name: "election after a short pause", Changes: [][3]string{{"../../quorum/watch.go", "DefaultSilence = ", "DefaultSilence = -time.Second + "}}},
