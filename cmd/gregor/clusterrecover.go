@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -22,7 +23,7 @@ respond, and what a recovery would lose. With --execute, rebuild the quorum from
 controllers restart and become the voters, and each partition elects its best log.
 
 First start every node that still has its disk, and give --broker the address of one of them. It responds even
-while it waits for a quorum. The command fails while the quorum works, unless a node or a replica is ahead of it.
+while it waits for a quorum. --execute fails while the quorum works, unless a node or a replica is ahead of it.
 If it is interrupted, repeat it.`,
 		Example: "  gregor cluster recover\n  gregor cluster recover --execute\n  gregor cluster recover --from 2 --execute",
 		Args:    cobra.NoArgs,
@@ -33,7 +34,7 @@ If it is interrupted, repeat it.`,
 	from := cmd.Flags().Int32("from", 0, "if the nodes have committed different metadata, continue with that of this `node`")
 	addExecuteFlags("rebuild the quorum", cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		ctx, deadline := limit.start(cmd, "the survey of all nodes")
+		ctx, deadline := limit.start(cmd, "a response from "+strings.Join(brokers.Addresses, ", "))
 		r := rebuild.Request{Execute: isSet(cmd, "execute")}
 		if cmd.Flags().Changed("from") {
 			r.From = from
@@ -59,6 +60,8 @@ func runRecover(c *call, brokers admin.Brokers, r rebuild.Request) error {
 	switch {
 	case err != nil || plan.Executed:
 		return err
+	case plan.Refusal != "" && !r.Execute:
+		return c.say("no recovery is planned: " + plan.Refusal)
 	case plan.Refusal != "":
 		return errors.New("nothing was changed: " + plan.Refusal)
 	}

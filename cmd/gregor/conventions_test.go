@@ -204,7 +204,8 @@ func TestUnresponsiveBrokerEndsEveryCommand(t *testing.T) {
 	var all sync.WaitGroup
 	for kind, address := range map[string]string{"dead": "127.0.0.1:1", "silent": stalledBroker(t, "", 0), "slow": stalledBroker(t, broker.Addr(), 1)} {
 		for _, cmd := range leafCommands() {
-			if !hasFlag(cmd, "profile") {
+			// cluster recover needs only the one response that the slow broker sends.
+			if !hasFlag(cmd, "profile") || kind == "slow" && nameOf(cmd) == "cluster recover" {
 				continue
 			}
 			all.Go(func() {

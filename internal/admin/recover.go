@@ -41,7 +41,7 @@ func (b Brokers) Recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan,
 		if err == nil || errors.As(err, new(rebuild.RejectedError)) {
 			return plan, err
 		}
-		errs = append(errs, fmt.Errorf("%s: %w", address, err))
+		errs = append(errs, fmt.Errorf("cannot connect to a broker at %s: %w", address, err))
 	}
 	return nil, &ConnectError{withHints(errors.Join(errs...), hints)}
 }
