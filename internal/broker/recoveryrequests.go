@@ -32,7 +32,8 @@ func (r *recovery) serve(ctx context.Context, req *wire.Request, w *wire.Respons
 	var result any
 	err := r.authorize(req)
 	if err == nil {
-		result, err = r.agent.Serve(ctx, req.Key, req.Body)
+		maybeClient := r.b.authorizer == nil && !slices.Contains(r.config.ControllerListeners(), req.Listener)
+		result, err = r.agent.Serve(ctx, req.Key, req.Body, maybeClient)
 	}
 	w.Buf, err = rebuild.AppendResponse(w.Buf, result, err)
 	return err

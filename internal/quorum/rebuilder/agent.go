@@ -82,7 +82,9 @@ type nodeResponse struct {
 const errRestarting = rebuild.RejectedError("the node is restarting to complete a recovery")
 
 // Serve handles the body of a request with the key RecoverKey or RecoverNodeKey, which the caller has authorized.
-func (a *Agent) Serve(ctx context.Context, key int16, body []byte) (any, error) {
+// maybeClient means that nothing tells the sender from a client. The metadata holds credentials, so such a sender gets
+// no copy of it while the quorum works.
+func (a *Agent) Serve(ctx context.Context, key int16, body []byte, maybeClient bool) (any, error) {
 	if key == extension.RecoverKey {
 		var r rebuild.Request
 		if err := json.Unmarshal(body, &r); err != nil {
@@ -93,6 +95,13 @@ func (a *Agent) Serve(ctx context.Context, key int16, body []byte) (any, error) 
 	var r nodeRequest
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, err
+	}
+	if r.Copy && maybeClient {
+		own := Report{Node: rebuild.Node{Leader: metalog.NoNode}}
+		a.host.Describe(&own)
+		if own.Leader != metalog.NoNode {
+			return nil, errors.New("the quorum works, so without an authorizer only a controller listener serves the metadata")
+		}
 	}
 	return a.serveNode(r)
 }

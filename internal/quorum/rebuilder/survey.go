@@ -156,13 +156,29 @@ func (s *survey) heads() (heads []*Report) {
 // within reports whether another node has all of this node's committed metadata.
 func (r *Report) within(other *Report) bool { return other.Log.Includes(&r.Log) }
 
+// copySource returns where to request the metadata of a node. If the node has a leader, its broker listener may not
+// serve it (see Serve), but the leader's controller listener does.
+func (s *survey) copySource(r *Report) *Peer {
+	leader := s.report(r.Leader)
+	switch {
+	case leader == nil || r.via == nil || r.via.Controller:
+		return r.via
+	case leader.via == nil || leader.via.Controller:
+		return leader.via
+	}
+	return &Peer{ID: leader.ID, Address: leader.Self.Address(), Controller: true}
+}
+
 // fetchHeads downloads the metadata of the heads.
 func (a *Agent) fetchHeads(ctx context.Context, s *survey) error {
 	s.copies = map[int32]*metalog.Copy{}
 	for _, r := range s.heads() {
-		resp, err := a.request(ctx, r.via, transferTimeout, nodeRequest{Copy: true})
+		resp, err := a.request(ctx, s.copySource(r), transferTimeout, nodeRequest{Copy: true})
 		if err == nil {
 			s.copies[r.ID], err = metalog.DecodeCopy(resp.Copy, r.ClusterID)
+		}
+		if err == nil && !s.copies[r.ID].Includes(&r.Log) {
+			err = errors.New("it has changed since the survey; repeat the command")
 		}
 		if err != nil {
 			return fmt.Errorf("cannot fetch the metadata of node %d: %w", r.ID, err)
