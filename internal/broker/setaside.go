@@ -72,7 +72,7 @@ func (b *Broker) heldTopics(dirs []logdir.FoundDir) (map[uuid.UUID]bool, error) 
 			held[at.TopicID] = true
 		}
 	}
-	inLog, err := b.quorum.RemovedTopics(held)
+	inLog, err := b.quorum.LoggedTopics(held)
 	for id := range held {
 		removed, listed := inLog[id]
 		held[id] = !removed && (listed || b.quorum.Image().TopicByID(id) != nil)

@@ -3,6 +3,7 @@ package quorum
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -168,7 +169,14 @@ func (q *Quorum) TakeOver(directory uuid.UUID) { q.staleSnapshot.Store(q.store.T
 
 // RemovedTopics returns those of the given topics for which the log has a RemoveTopicRecord.
 func (q *Quorum) RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
-	return q.store.RemovedTopics(ids)
+	topics, err := q.LoggedTopics(ids)
+	maps.DeleteFunc(topics, func(_ uuid.UUID, removed bool) bool { return !removed })
+	return topics, err
+}
+
+// LoggedTopics returns those of the given topics that the log creates or removes, and for each whether it removes it.
+func (q *Quorum) LoggedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
+	return q.store.LoggedTopics(ids)
 }
 
 // Trimmed reports whether the first records of the metadata log have been removed from this node, so that only a

@@ -170,9 +170,8 @@ func (s *QuorumState) recordedState() RecordedState {
 	return RecordedState{Path: s.path, Detail: fmt.Sprintf("epoch %d", s.found.LeaderEpoch), Leader: s.found.LeaderID, Voters: s.found.voters()}
 }
 
-// RemovedTopics returns those of the given topics for which the log has a RemoveTopicRecord, with the value true. Those
-// that the log only creates have the value false.
-func (s *Store) RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
+// LoggedTopics returns those of the given topics that the log creates or removes, and for each whether it removes it.
+func (s *Store) LoggedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
 	removed := make(map[uuid.UUID]bool)
 	if len(ids) == 0 {
 		return removed, nil
