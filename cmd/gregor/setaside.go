@@ -38,7 +38,7 @@ election. Print them with gregor dump DIRECTORY --print-data-log on the node's m
 		Long: `Permanently delete directories that are set aside. They may hold the last copy of committed records.
 
 DIRECTORY is a path that gregor set-aside list shows, or its last element.`,
-		Example: "  gregor set-aside remove --all --node 2 --dry-run",
+		Example: "  gregor set-aside remove --all --dry-run",
 		Args: func(_ *cobra.Command, args []string) error {
 			if o.all == (len(args) > 0) {
 				return errors.New("name the directories to remove, or give --all")

@@ -13,7 +13,7 @@ import (
 func (b *Broker) makeCleaner(c *config.Broker) {
 	b.cleaner = cleaner.NewManager(cleaner.ManagerOptions{
 		FS: b.fs, Config: cleaner.BrokerConfig(c), Random: b.env.Random("keys of the cleaner"), Logger: b.logger,
-		OutOfSync: b.outOfSync,
+		OutOfSync: b.outOfSync, Suspended: b.metadataOutdated,
 	})
 }
 

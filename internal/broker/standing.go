@@ -17,6 +17,7 @@ func (b *Broker) standing() lifecycle.Standing {
 	switch {
 	case b.lifecycle != nil:
 		f.Role, f.Self = lifecycle.Broker, b.quorum.Image().Broker(b.logs.NodeID())
+		f.Outdated = b.metadataOutdated()
 		f.Heartbeats, f.LeaderHeard = b.lifecycle.Heartbeats(), b.quorum.LeaderHeard()
 	case b.mode.Clustered():
 		f.Role = lifecycle.Controller
@@ -26,6 +27,10 @@ func (b *Broker) standing() lifecycle.Standing {
 	}
 	return lifecycle.StandingOf(f, b.timings, time.Now())
 }
+
+// metadataOutdated reports whether a log has shown that the metadata has gone back. The retention and the cleanup policy
+// of any topic may then be ones that a user has since replaced.
+func (b *Broker) metadataOutdated() bool { return b.replicas.HasStopped() }
 
 // quorumAvailable returns Standing.HasQuorum, and may also be called during startup.
 func (b *Broker) quorumAvailable() bool {

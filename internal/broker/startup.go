@@ -45,7 +45,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	}
 	lc.OnMoved = func(p topic.Partition, topicID, dirID uuid.UUID) { b.directories.assigned(p, topicID, dirID) }
 	b.makeCleaner(c)
-	lc.Cleaner = b.cleaner
+	lc.Cleaner, lc.RetentionSuspended = b.cleaner, b.metadataOutdated
 	if order := b.recovery.order; order != nil {
 		lc.ClusterID = order.ClusterID
 	}
@@ -83,8 +83,8 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	if err := q.Start(); err != nil {
 		return err
 	}
+	b.recovery.quorum.Store(q)
 	if q.Mode() != mode.Observer { // an observer can still be rejected, so its files are converted when the logs are loaded
-		b.recovery.quorum.Store(q)
 		if err := b.logs.CompleteMeta(); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
@@ -212,6 +213,21 @@ func TestReplicaAheadOfMetadataStaysStopped(t *testing.T) {
 		c.wantHealth(1, false, "newer than the cluster metadata")
 		c.wantInSegments(4, "/data/t-0", "last copy")
 	})
+}
+
+// Outdated metadata may have a retention that a user has since raised.
+func TestOutdatedRetentionDeletesNothing(t *testing.T) {
+	for _, policy := range []string{"delete", "compact,delete"} {
+		t.Run(policy, func(t *testing.T) {
+			withTwoBrokers(t, uncleanElections+" log.retention.ms=600000", func(c *testCluster) {
+				c.rewindMetadata()
+				c.Start(1, 2, 3, 4, 5)
+				c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "cleanup.policy", policy)
+				time.Sleep(20 * time.Minute)
+				c.wantInSegments(4, "/data/t-0", "last copy")
+			})
+		})
+	}
 }
 
 // Two brokers have written different records at the same offset and in the same leader epoch, because the controllers

@@ -21,6 +21,7 @@ var uncoded = map[string]string{
 	"replica.ErrNewLeaderElected":   "only received in AlterPartition responses",
 	"logdir.ErrDuplicate":           "fails the startup",
 	"logdir.ErrWrongDirectory":      "fails the startup",
+	"logdir.ErrNotSetAside":         "is sent as text in a tagged field",
 	"logdir.ErrSkipped":             "the partition is offline",
 	"commitlog.ErrClosed":           "the cause of a StorageError, which matches ErrStorage",
 	"commitlog.ErrMessageTooLarge":  "record.ErrTooLarge",

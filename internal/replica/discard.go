@@ -35,7 +35,7 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View) erro
 	if reason == discard.Uncommitted && slices.ContainsFunc(p.topic.manager.o.Logs.SetAsideEntries(), interrupted) {
 		reason = discard.Diverged // the attempt before a crash has already lowered the high watermark
 	}
-	if reason == discard.Diverged && p.topic.manager.stopped.Load() > 0 {
+	if reason == discard.Diverged && p.topic.manager.HasStopped() {
 		// Other logs show that the metadata is outdated. Here, elections have only overtaken the epochs of the log.
 		return p.stop(log, mp)
 	}

@@ -56,9 +56,12 @@ func (p *Partition) resumeIfRecovered(mp *metadata.Partition) {
 	}
 }
 
+// HasStopped reports whether any replica is stopped.
+func (m *Manager) HasStopped() bool { return m.stopped.Load() > 0 }
+
 // stoppedEpochs returns the last leader epoch in the log of each stopped replica.
 func (m *Manager) stoppedEpochs() map[topic.Partition]int64 {
-	if m.stopped.Load() == 0 {
+	if !m.HasStopped() {
 		return nil
 	}
 	list := map[topic.Partition]int64{}

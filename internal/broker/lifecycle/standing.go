@@ -23,6 +23,7 @@ type Facts struct {
 
 	// These fields are for a Broker.
 	Self        *metadata.Broker // the registration of its node ID in the local image, or nil
+	Outdated    bool             // one of its logs is ahead of the metadata
 	Heartbeats  Heartbeats
 	LeaderHeard time.Time // the last contact with the leader of the quorum
 
@@ -96,7 +97,7 @@ func brokerStanding(f Facts, t Timings, now time.Time) Standing {
 	case f.Self.Fenced:
 		s.Problem = fenced
 	default:
-		s.Current = !f.Unapplied && now.Sub(h.Renewed) < t.Lease && leaderSilence < t.Lease
+		s.Current = !f.Unapplied && !f.Outdated && now.Sub(h.Renewed) < t.Lease && leaderSilence < t.Lease
 	}
 	return s
 }

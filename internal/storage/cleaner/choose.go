@@ -48,7 +48,7 @@ type choice struct {
 func (m *Manager) choose(now time.Time) choice {
 	found := choice{at: now, skipped: make(map[Skip]int), corrected: make(map[string]map[topic.Partition]int64)}
 	for l, dir := range m.logs.Placed() {
-		if !l.Config().Compact || l.Size() == 0 {
+		if !l.Config().Compact || l.Size() == 0 || m.suspended() {
 			continue
 		}
 		c, skip := m.assessLog(l, dir, now)

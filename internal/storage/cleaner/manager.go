@@ -36,6 +36,8 @@ type ManagerOptions struct {
 	// OutOfSync returns the assigned replicas of a partition that are not in its ISR. Tombstones and transaction
 	// markers are kept while there are any. A nil function means that partitions have no other replicas.
 	OutOfSync func(topic.Partition) []int32
+	// Suspended, if not nil, reports whether automatic compaction and retention must remove nothing for now.
+	Suspended func() bool
 }
 
 // A Manager runs the cleaner threads of a broker and deletes old segments of compacted logs (Kafka's LogCleaner and
@@ -50,6 +52,7 @@ type Manager struct {
 	random   io.Reader
 	throttle *throttle.Throttler
 
+	suspended func() bool
 	outOfSync func(topic.Partition) []int32
 
 	states      *states
@@ -91,8 +94,11 @@ func NewManager(o ManagerOptions) *Manager {
 	if o.OutOfSync == nil {
 		o.OutOfSync = func(topic.Partition) []int32 { return nil }
 	}
+	if o.Suspended == nil {
+		o.Suspended = func() bool { return false }
+	}
 	m := &Manager{
-		fs: o.FS, logger: o.Logger, now: o.Now, random: o.Random, outOfSync: o.OutOfSync,
+		fs: o.FS, logger: o.Logger, now: o.Now, random: o.Random, outOfSync: o.OutOfSync, suspended: o.Suspended,
 		throttle:    throttle.New(o.Config.BytesPerSecond),
 		states:      newStates(),
 		checkpoints: newCheckpoints(o.FS, o.Logger),

@@ -26,7 +26,7 @@ func (m *Manager) runRetention(ctx context.Context, interval time.Duration) {
 
 func (m *Manager) retainAll(ctx context.Context, now time.Time) {
 	for l, dir := range m.logs.Placed() {
-		if ctx.Err() != nil {
+		if ctx.Err() != nil || m.suspended() {
 			return
 		}
 		if c := l.Config(); c.Compact && mayExpire(l, &c) {

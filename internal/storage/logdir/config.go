@@ -72,6 +72,9 @@ type Config struct {
 	// Cleaner compacts the logs. If it is nil, compacted logs are neither compacted nor subject to retention.
 	Cleaner Cleaner
 
+	// RetentionSuspended, if not nil, reports whether retention must delete nothing for now.
+	RetentionSuspended func() bool
+
 	// OnMoved, if not nil, is called after a partition has moved to another directory.
 	OnMoved func(p topic.Partition, topicID, dirID uuid.UUID)
 }
@@ -125,6 +128,9 @@ func (c *Config) complete() {
 			_, err := open()
 			return err
 		}
+	}
+	if c.RetentionSuspended == nil {
+		c.RetentionSuspended = func() bool { return false }
 	}
 	if c.Cleaner == nil {
 		c.Cleaner = noCleaner{}

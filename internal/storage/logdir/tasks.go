@@ -96,7 +96,7 @@ func (m *Manager) everyAfter(ctx context.Context, delay, interval time.Duration,
 // compacted logs.
 func (m *Manager) retain(now time.Time) {
 	for _, e := range append(m.registry.entries(), m.registry.allFutures(nil)...) {
-		if m.halted.Load() {
+		if m.halted.Load() || m.cfg.RetentionSuspended() {
 			return
 		}
 		if e.log.Config().Compact {
