@@ -156,7 +156,10 @@ func (f *fetcher) startPartitions() {
 		if w.phase > phaseTruncating || now < w.WaitUntilMs {
 			continue
 		}
-		err := w.p.startFollowing(&w.fetchState)
+		err := f.confirmLeader(w)
+		if err == nil {
+			err = w.p.startFollowing(&w.fetchState)
+		}
 		if err == nil && w.phase == phaseTruncating {
 			err = w.p.truncateToHighWatermark(&w.fetchState)
 		}

@@ -108,6 +108,19 @@ func (l *followerLog) refetch(offset int64, committed bool, reason string) rejoi
 // errAwaitsRepair keeps a follower from fetching, and so out of the ISR, while other replicas may repair its log.
 var errAwaitsRepair = errors.New("waiting for corrupt segments to be repaired from other replicas")
 
+// confirmLeader checks that the leader serves the partition, before a follower gives up the records after a corrupt range.
+// After a power loss on all nodes, the metadata still names a leader that has crashed too, and this log may win the
+// best-log election.
+func (f *fetcher) confirmLeader(w *followedPartition) error {
+	log, s, err := w.p.hosted()
+	if err != nil || len(log.Quarantine()) == 0 || isReliedOn(s.assigned, f.m.o.NodeID) {
+		return nil // startFollowing reports the error
+	}
+	id := w.p.ID()
+	_, err = f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, w.LeaderEpoch)
+	return err
+}
+
 // prepareLog applies planRejoin to the log. The caller must hold p.follows.
 func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
 	m, assigned := p.topic.manager, p.State().assigned
