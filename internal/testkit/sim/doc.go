@@ -4,6 +4,7 @@
 //	make sim COUNT=10000
 //	make sim COUNT=10000 TIERED=1
 //	make sim COUNT=10000 FOCUSED=1
+//	make sim COUNT=3000 OPERATOR=1
 //	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
 //	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0
 //
@@ -21,12 +22,15 @@
 //     detectors also raise false alarms (alarms.go).
 //  7. All faults end, and the cluster must recover within a time limit.
 //  8. The share group must finish its backlog, and each record must have been accepted or dead-lettered (shareaudit.go).
+//  9. No data may remain set aside (setaside.go).
 //
 // Some seeds use tiered storage (tier.go) on an object store with faults of its own (bucket.go). They add a consumer of
 // old offsets (tierreads.go), a topic that expires and is recreated (expiring.go), a phase in which only the store
 // fails, and more invariants (tierchecker.go). At the end, every replica is read across both tiers, and all tiered
 // records are deleted, which must empty the store (tieraudit.go). A focused seed has only the clients and phases that
 // concern tiered storage (focused.go).
+//
+// A seed with an operator has its own cluster, faults and checks; see package operator.
 //
 // At every tick, when all goroutines are blocked, the checker tests the invariants on all brokers (checker.go).
 //

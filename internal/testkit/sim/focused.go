@@ -54,6 +54,7 @@ func (s *simulation) runFocused(r *Result) {
 	if s.await("recovery after the last fault", recoveryTimeout, s.settled) {
 		s.auditTier()
 		s.checker.checkFinal(s.nodes, true)
+		s.auditSetAside()
 		s.emptyBucket()
 	}
 }

@@ -12,7 +12,7 @@ import (
 var plants = []planted.Fault{
 	{Name: "ISR kept too long", Changes: [][3]string{{"../../replica/followers.go", "r.CaughtUpMs <= v.LagTimeMaxMs", "r.CaughtUpMs <= 3*v.LagTimeMaxMs"}}},
 	{Name: "truncation by high watermark", Changes: [][3]string{{"../../replica/fetchstate.go", "if latestEpoch < 0 && v.End > v.HW {", "if v.End > v.HW {"}}},
-	{Name: "epoch not bumped", Changes: [][3]string{{"../../metadata/apply.go", "next.LeaderEpoch++", ""}}},
+	{Name: "epoch not bumped", Changes: [][3]string{{"../../metadata/epochs.go", "p.LeaderEpoch++", ""}}},
 	{Name: "high watermark from a fenced follower", Changes: [][3]string{
 		{"../../replica/fetch.go", "case errors.Is(r.Err, segment.ErrCorrupt):", "case errors.Is(r.Err, ErrFencedLeaderEpoch) || r.Diverging:"},
 		{"../../replica/fetch.go", "onFollowerFetch(fetch, f.LeaderEpoch, end)", "onFollowerFetch(fetch, NoEpoch, end)"},
@@ -58,6 +58,31 @@ var tierPlants = []planted.Fault{
 	{Name: "failed deletion taken for finished", Changes: [][3]string{{"../../tier/delete.go", "m.o.Storage.Delete(limited, seg); err != nil", "m.o.Storage.Delete(limited, seg); false"}}},
 	{Name: "producers wait for uploads", Changes: [][3]string{{"../../replica/partition.go", "\tinfo, more, moved, err := p.append(set, o)",
 		"\tif log, err := p.Log(); err == nil && log.Tiered() && log.UploadLag().Segments > 1 {\n\t\treturn commitlog.AppendInfo{}, ErrFencedLeaderEpoch\n\t}\n\tinfo, more, moved, err := p.append(set, o)"}}},
+}
+
+// operatorPlants each remove one safeguard against an operator's mistakes.
+var operatorPlants = []planted.Fault{
+	{Name: "diverged records truncated", Changes: [][3]string{{"../../replica/discard.go", "offset >= highWatermark && mp.CleanSince(lastEpoch)", "true"}}},
+	{Name: "logs not compared", Changes: [][3]string{{"../../bestlog/compare.go", "slices.MinFunc(candidates, c.rank)", "candidates[0]"}}},
+	{Name: "cluster ID taken for an identity", Changes: [][3]string{{"../../quorum/lineage/claim.go", `case x.ID != "" && x.ID == y.ID:`, "case true:"}}},
+	{Name: "existing cluster forgotten", Changes: [][3]string{{"../../quorum/sighting.go", "others []neighbor) *sighting {", "others []neighbor) *sighting {\n\tlast = nil"}}},
+	{Name: "clone replaces its original", Changes: [][3]string{{"../../controller/duplicates.go", "case s.hasEnded(old, r, g.now):", "case true:"}}},
+	{Name: "metadata goes back unnoticed", Changes: [][3]string{
+		{"../../quorum/metalog/committed.go", "l.mu.committed = committed", "_ = committed"},
+		{"../../quorum/metalog/committed.go", "stamp != 0 && stamp != s.Stamp", "false && stamp != s.Stamp"},
+		{"../../replica/stopped.go", "log.HasRecordsAfter(mp.LeaderEpoch)", "false"},
+	}},
+	{Name: "unreachable controller stays active", Changes: [][3]string{{"../../quorum/resignation.go", "voters := len(q.RespondingVoters())", "voters := 0"}}},
+	{Name: "one view taken for proof", Changes: [][3]string{{"../../liveness/detector.go", " && d.peersConfirmStop(img, b, now)", ""}}},
+}
+
+func TestPlantedWithOperator(t *testing.T) {
+	planted.Find(t, operatorPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestOperatorSeeds", "-seeds=300")
+}
+
+func TestPlantedInSchedules(t *testing.T) {
+	fault := planted.Fault{Name: "early fencing lets one replica commit", Changes: [][3]string{{"../../controller/earlyfencing.go", "len(p.ISR) == 2", "false"}}}
+	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`seed \d+: .* only with fast failover`), "-run=TestFastFailoverLosesNoMore", "-seeds=300")
 }
 
 func TestPlantedInTier(t *testing.T) {

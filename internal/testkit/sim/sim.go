@@ -14,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
+	"github.com/gregor-kafka/gregor/internal/testkit/sim/operator"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -54,6 +55,9 @@ type Result struct {
 type Options struct {
 	Tiered  bool // use tiered storage
 	Focused bool // use tiered storage, and only the clients and phases that concern it (focused.go)
+
+	// Operator runs a seed of package operator instead. The other options have no effect then.
+	Operator bool
 }
 
 // A simulation is one run. Only the goroutine of Run uses its fields, unless a comment says otherwise.
@@ -105,6 +109,10 @@ type timer struct {
 // Run simulates one seed. It writes the brokers' logs and the injected faults to history. It must be called in a
 // testing/synctest bubble.
 func Run(seed uint64, o Options, history *slog.Logger) Result {
+	if o.Operator {
+		r := operator.Run(seed, history)
+		return Result{Violation: r.Violation, Faults: r.Counts, Acknowledged: r.Acknowledged, Virtual: r.Virtual}
+	}
 	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, metadata: newMetadataWatch()}
 	s.faults, s.cuts, s.targets = map[string]int{}, map[*memnet.Link]int{}, map[topic.Partition]int{}
 	var end context.CancelFunc
@@ -218,6 +226,7 @@ func (s *simulation) run(r *Result) {
 		s.startShareFeeders(sharing)
 		r.DeadLetters = s.auditShares()
 		stopSharing()
+		s.auditSetAside()
 		s.emptyBucket()
 	}
 }

@@ -18,28 +18,36 @@ import (
 )
 
 var (
-	first       = flag.Uint64("first", 1, "the first seed")
-	seeds       = flag.Uint64("seeds", 16, "number of seeds")
-	history     = flag.Bool("history", false, "print the faults and broker logs of each failed run")
-	tiered      = flag.Bool("tiered", false, "use tiered storage in all seeds")
-	focused     = flag.Bool("focused", false, "use tiered storage in all seeds, and only the clients and phases that concern it")
-	maxFailures = flag.Int("failures", 1, "number of failed seeds after which to stop")
+	first        = flag.Uint64("first", 1, "the first seed")
+	seeds        = flag.Uint64("seeds", 16, "number of seeds")
+	history      = flag.Bool("history", false, "print the faults and broker logs of each failed run")
+	tiered       = flag.Bool("tiered", false, "use tiered storage in all seeds")
+	focused      = flag.Bool("focused", false, "use tiered storage in all seeds, and only the clients and phases that concern it")
+	withOperator = flag.Bool("operator", false, "run seeds with an operator who makes mistakes")
+	maxFailures  = flag.Int("failures", 1, "number of failed seeds after which to stop")
 )
 
 func TestSeeds(t *testing.T) { testSeeds(t, flagOptions()) }
 
 func TestFocusedSeeds(t *testing.T) { testSeeds(t, Options{Focused: true}) }
 
-func flagOptions() Options { return Options{Tiered: *tiered, Focused: *focused} }
+func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
+
+func flagOptions() Options {
+	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator}
+}
+
+func seedCount() uint64 {
+	if testing.Short() {
+		return min(*seeds, 2)
+	}
+	return *seeds
+}
 
 func testSeeds(t *testing.T, o Options) {
 	defer tuneCollector()()
-	count := *seeds
-	if testing.Short() {
-		count = min(count, 2)
-	}
 	sum := newTotals()
-	for seed := *first; seed < *first+count && sum.failed < *maxFailures; seed++ {
+	for seed := *first; seed < *first+seedCount() && sum.failed < *maxFailures; seed++ {
 		var lines bytes.Buffer
 		var to io.Writer
 		if *history {
@@ -114,6 +122,10 @@ func (s *totals) report(t *testing.T, o Options) {
 	fmt.Fprintln(&b, "faults:")
 	for _, name := range slices.Sorted(maps.Keys(s.Faults)) {
 		fmt.Fprintf(&b, "%10d  %s\n", s.Faults[name], name)
+	}
+	if o.Operator {
+		fmt.Fprintf(t.Output(), "%s%v of virtual time, %d records acknowledged\n%s\n", &b, s.Virtual.Round(time.Second), s.Acknowledged, s.progress())
+		return
 	}
 	if !o.Focused {
 		fmt.Fprintln(&b, "longest time without service after a single fault:")

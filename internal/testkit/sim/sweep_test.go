@@ -167,7 +167,7 @@ func (w *worker) start() error {
 		return err
 	}
 	defer output.Close()
-	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", fmt.Sprint("-tiered=", *tiered), fmt.Sprint("-focused=", *focused))
+	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", fmt.Sprint("-tiered=", *tiered), fmt.Sprint("-focused=", *focused), fmt.Sprint("-operator=", *withOperator))
 	process.Env, process.Stderr = append(os.Environ(), "GOMAXPROCS=1"), output
 	seeds, errIn := process.StdinPipe()
 	results, errOut := process.StdoutPipe()

@@ -1,0 +1,16 @@
+// Package operator simulates a cluster whose operator makes mistakes and follows docs/recovery.md. It is one kind of seed
+// of package sim:
+//
+//	make sim OPERATOR=1 COUNT=3000
+//	go test ./internal/testkit/sim -run TestOperatorSeeds -first 4711 -seeds 1 -count 20 -history
+//
+// A run draws a cluster and its incidents (plan.go), starts the nodes under supervisors (node.go), and keeps producing
+// with acks=all (clients.go). An incident affects disks (disks.go), single files (files.go), the identity of nodes
+// (identity.go), ports (ports.go) or the quorum (lostquorum.go). After each one, the operator follows the manual until
+// the cluster works again (manual.go).
+//
+// The checks (audit.go) never inspect a broker's memory. They compare the acknowledgements (ledger.go) with the bytes on
+// the disks (scan.go), with what a consumer reads, and with the result of `gregor cluster health`.
+//
+// RunSchedule applies one timed schedule of faults with fast failover on or off (schedule.go).
+package operator

@@ -1,0 +1,118 @@
+package operator
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+// A plan holds the settings that a seed chooses. All timers have their defaults.
+type plan struct {
+	dedicated bool // the three voters are not brokers
+	observers int  // the number of brokers without a vote
+	static    bool // controller.quorum.voters instead of controller.quorum.bootstrap.servers
+	autoJoin  bool
+	durable   bool
+	snapshots bool // metadata snapshots are frequent
+	slow      bool // fast failover is off
+	minISR    int
+}
+
+const voterCount = 3
+
+func drawPlan(rng *rand.Rand) plan {
+	p := plan{
+		dedicated: oneIn(rng, 3), static: oneIn(rng, 2), autoJoin: oneIn(rng, 2), durable: oneIn(rng, 2), snapshots: oneIn(rng, 2),
+		minISR: 1 + rng.IntN(2),
+	}
+	switch {
+	case p.dedicated:
+		p.observers = 3
+	case oneIn(rng, 3):
+		p.observers = 1
+	}
+	return p
+}
+
+// settings returns the configuration of a node on a host.
+func (p plan) settings(id int32, host string) []string {
+	clients, controllers := "PLAINTEXT://"+address(host, clientPort), "C://"+address(host, controllerPort)
+	list := []string{
+		fmt.Sprint("node.id=", id), "log.dirs=" + logDir, "controller.listener.names=C", "auto.create.topics.enable=false",
+		fmt.Sprint("min.insync.replicas=", p.minISR), fmt.Sprint("gregor.fast.failover.enable=", !p.slow),
+	}
+	switch {
+	case id > voterCount:
+		list = append(list, "process.roles=broker", "listeners="+clients)
+	case p.dedicated:
+		list = append(list, "process.roles=controller", "listeners="+controllers)
+	default:
+		list = append(list, "process.roles=broker,controller", "listeners="+clients+","+controllers)
+	}
+	if p.static {
+		list = append(list, "controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093")
+	} else {
+		list = append(list, "controller.quorum.bootstrap.servers=n1:9093,n2:9093,n3:9093", fmt.Sprint("controller.quorum.auto.join.enable=", p.autoJoin))
+	}
+	if p.durable {
+		list = append(list, "log.flush.interval.messages=1")
+	}
+	if p.snapshots {
+		list = append(list, "metadata.log.max.record.bytes.between.snapshots=3000")
+	}
+	return list
+}
+
+// An incident is a mistake or an accident. It begins in a healthy cluster.
+type incident struct {
+	name   string
+	weight int
+	happen func(*run)
+}
+
+const earlierVolumes = "volumes of an earlier cluster"
+
+var incidents = []incident{
+	{"restored and emptied disks", 6, (*run).swapDisks},
+	{"power loss on all nodes", 2, (*run).blackout},
+	{"unclean election", 3, (*run).electTooEarly},
+	{"drained broker", 1, (*run).drain},
+	{"damaged files", 2, (*run).damageFiles},
+	{"deleted metadata log", 1, (*run).deleteMetadata},
+	{"failed disk", 1, (*run).failDisk},
+	{"clone", 2, (*run).clone},
+	{earlierVolumes, 2, (*run).attachEarlierVolumes},
+	{"unreachable controller", 1, (*run).blockController},
+	{"gateway restart", 1, (*run).restartGateway},
+	{"lost quorum", 5, (*run).loseQuorum},
+}
+
+// drawIncidents returns one to three incidents.
+func drawIncidents(rng *rand.Rand) (list []incident) {
+	var urn []incident
+	for _, i := range incidents {
+		urn = append(urn, slices.Repeat([]incident{i}, i.weight)...)
+	}
+	for range pick(rng, []int{1, 2, 2, 3}) {
+		list = append(list, pick(rng, urn))
+	}
+	return list
+}
+
+func oneIn(rng *rand.Rand, n int) bool { return rng.IntN(n) == 0 }
+
+func pick[T any](rng *rand.Rand, of []T) T { return of[rng.IntN(len(of))] }
+
+func shuffled[T any](rng *rand.Rand, of []T) []T {
+	list := slices.Clone(of)
+	rng.Shuffle(len(list), func(i, j int) { list[i], list[j] = list[j], list[i] })
+	return list
+}
+
+// some returns between one and most elements, in random order.
+func some[T any](rng *rand.Rand, of []T, most int) []T {
+	return shuffled(rng, of)[:1+rng.IntN(min(most, len(of)))]
+}
+
+func upTo(rng *rand.Rand, d time.Duration) time.Duration { return time.Duration(rng.Int64N(int64(d))) }

@@ -1,0 +1,97 @@
+package operator
+
+import (
+	"iter"
+	"path"
+	"strings"
+	"testing/synctest"
+
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const fileMax = 1 << 30
+
+// An inventory says which disks hold each record.
+type inventory map[value]copies
+
+type copies struct {
+	inLog    []*node // in the directory of a partition
+	setAside []*node // in a -stray directory
+}
+
+// scan reads the segment files of the nodes while all other goroutines are blocked. It skips corrupt batches, and files
+// that are scheduled for deletion.
+func scan(nodes ...*node) inventory {
+	synctest.Wait()
+	found := inventory{}
+	for _, n := range nodes {
+		disk := n.disk()
+		for _, file := range files(disk, logDir) {
+			dir := path.Dir(file)
+			if path.Ext(file) != ".log" || strings.Contains(dir, metadataLog) || strings.HasSuffix(dir, "-delete") {
+				continue
+			}
+			for _, v := range values(readFile(disk, file)) {
+				c := found[v]
+				if strings.HasSuffix(dir, "-stray") {
+					c.setAside = append(c.setAside, n)
+				} else {
+					c.inLog = append(c.inLog, n)
+				}
+				found[v] = c
+			}
+		}
+	}
+	return found
+}
+
+// values yields the offsets and values of the records in the intact batches of a set, also after corrupt bytes.
+func values(set []byte) iter.Seq2[int64, value] {
+	return func(yield func(int64, value) bool) {
+		for rest := set; len(rest) > 0; {
+			b, err := record.First(rest)
+			if err != nil || b.Verify() != nil {
+				rest = rest[1:]
+				continue
+			}
+			rest = rest[len(b):]
+			for r, err := range b.Records() {
+				if err == nil && !yield(r.Offset, value(r.Value)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// files returns the paths of all files below a directory, which need not exist.
+func files(disk *vfs.Mem, dir string) (list []string) {
+	entries, _ := disk.ReadDir(dir)
+	for _, e := range entries {
+		name := path.Join(dir, e.Name())
+		if e.IsDir() {
+			list = append(list, files(disk, name)...)
+		} else {
+			list = append(list, name)
+		}
+	}
+	return list
+}
+
+func readFile(disk *vfs.Mem, name string) []byte {
+	b, err := vfs.ReadFile(disk, name, fileMax)
+	must(err)
+	return b
+}
+
+// copyOf returns an atomic snapshot of a disk, including what is not synced yet.
+func copyOf(disk *vfs.Mem) *vfs.Mem {
+	synctest.Wait()
+	image := vfs.NewMem()
+	for _, file := range files(disk, logDir) {
+		must(vfs.MkdirAll(image, path.Dir(file), 0o755))
+		must(vfs.WriteFileAtomic(image, file, readFile(disk, file)))
+	}
+	return image
+}
