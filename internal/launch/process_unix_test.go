@@ -87,7 +87,7 @@ func TestNotifySocket(t *testing.T) {
 		await("READY=1\n", "STATUS=ready\n", "WATCHDOG=1\n")
 		interrupt()
 		await("STOPPING=1\n")
-		s.Close(Wait(ctx, b))
+		s.Close(Wait(ctx, b, gregor.Options{}))
 	}
 }
 
