@@ -82,16 +82,32 @@ func (c *comparison) sharedEnd(p Position) int64 {
 // offsets do not count if a follower has all of them, because the leader repairs them from that follower.
 func (c *comparison) lacks(p Position) int64 {
 	lacks := c.newest.End - c.sharedEnd(p)
-	if !c.logs.has(func(r Replica) bool { return r.Log.Corrupt == 0 && c.sharedEnd(r.Log) >= p.CorruptEnd }) {
+	if !c.intactUpTo(p.CorruptEnd) {
 		lacks += p.Corrupt
 	}
 	return lacks
 }
 
+// intactUpTo reports whether a log without corrupt offsets has the records of the newest log below end.
+func (c *comparison) intactUpTo(end int64) bool {
+	return c.logs.has(func(r Replica) bool { return r.Log.Corrupt == 0 && c.sharedEnd(r.Log) >= end })
+}
+
+// hidesRecords reports whether a leader with the log p may be unable to serve records of an intact log that reaches the
+// highest high watermark. Repair replaces whole segments, so a corrupt range in a tail that only p has blocks the repair of
+// the earlier ranges. That tail is not known to be committed, and is set aside if the intact log wins.
+func (c *comparison) hidesRecords(p Position) bool {
+	return p.Corrupt > 0 && !c.intactUpTo(p.CorruptEnd) && c.intactUpTo(max(p.CorruptStart+1, c.committed))
+}
+
 // rank sorts the better log first. Among logs without records, the higher high watermark wins, so that no offset is reused.
 func (c *comparison) rank(a, b Replica) int {
 	order := cmp.Or(cmp.Compare(c.lacks(a.Log), c.lacks(b.Log)), byRecency(b.Log, a.Log))
-	switch {
+	switch hides := c.hidesRecords(a.Log); {
+	case hides && !c.hidesRecords(b.Log):
+		return 1
+	case !hides && c.hidesRecords(b.Log):
+		return -1
 	case order != 0:
 		return order
 	case a.Log.End == 0:

@@ -18,7 +18,7 @@ func parse(text string) (list Replicas) {
 			"last": &r.LastLeader, "complete": &r.Complete, "was": &r.WasComplete, "adding": &r.Adding,
 			"durable": &r.Log.Durable, "damaged": &r.Log.Damaged, "fenced": &r.MayLead,
 		}
-		numbers := map[string]*int64{"hw": &r.Log.HighWatermark, "from": &r.Log.EpochStart, "corrupt": &r.Log.Corrupt, "below": &r.Log.CorruptEnd}
+		numbers := map[string]*int64{"hw": &r.Log.HighWatermark, "from": &r.Log.EpochStart, "corrupt": &r.Log.Corrupt, "first": &r.Log.CorruptStart, "below": &r.Log.CorruptEnd}
 		fields := strings.Fields(words)
 		r.State = State(fields[0])
 		if _, err := fmt.Sscanf(fields[0], "%d@%d", &r.Log.Epoch, &r.Log.End); err == nil {
@@ -55,6 +55,9 @@ func TestRanking(t *testing.T) {
 	f("-1@0; -1@0 damaged hw=150", 2, 0, 0)
 	f("0@150 corrupt=100 below=100; 0@140", 1, 0, 10)
 	f("0@150 corrupt=149 below=149; 0@140", 2, 149, 10)
+	f("0@150 corrupt=2 first=5 below=145 hw=140; 0@140", 2, 2, 10)
+	f("0@150 corrupt=2 first=5 below=145 hw=141; 0@140", 1, 2, 10)
+	f("0@150 corrupt=2 first=140 below=145 hw=140; 0@140", 1, 2, 10)
 }
 
 func TestWaiting(t *testing.T) {
@@ -96,9 +99,9 @@ func TestWaiting(t *testing.T) {
 }
 
 func TestReportEncoding(t *testing.T) {
-	list := []Report{{TopicID: [16]byte{15: 1}, Partition: 2, LeaderEpoch: 3, Position: Position{4, 5, 6, 7, 8, 9, false, true}}}
+	list := []Report{{TopicID: [16]byte{15: 1}, Partition: 2, LeaderEpoch: 3, Position: Position{4, 5, 6, 7, 8, 9, 10, false, true}}}
 	const want = "00000000000000000000000000000001" + "00000002" + "00000003" + "00" + "00000004" +
-		"0000000000000005" + "0000000000000006" + "0000000000000007" + "0000000000000008" + "0000000000000009" + "0001"
+		"0000000000000005" + "0000000000000006" + "0000000000000007" + "0000000000000008" + "0000000000000009" + "000000000000000a" + "0001"
 	if got := hex.EncodeToString(EncodeReports(list)); got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}

@@ -15,8 +15,9 @@ type Position struct {
 	End           int64 // the offset after the last readable record, or 0 if the log has no trace of a record
 	HighWatermark int64 // above End if committed records are lost
 
-	Corrupt    int64 // how many offsets below End are known to be corrupt or lost
-	CorruptEnd int64 // the offset after the last of them
+	Corrupt      int64 // how many offsets below End are known to be corrupt or lost
+	CorruptStart int64 // the first of them
+	CorruptEnd   int64 // the offset after the last of them
 
 	Damaged bool // the log has corrupt or lost offsets anywhere, or its directory was missing at startup
 	Durable bool // flush.messages is 1

@@ -47,7 +47,7 @@ func logPosition(o *commitlog.Offsets, epochs []checkpoint.EpochEntry, corrupt [
 		if r.End >= p.End {
 			p.End = min(p.End, first)
 		} else {
-			p.Corrupt, p.CorruptEnd = p.Corrupt+r.End-first, max(p.CorruptEnd, r.End)
+			p.Corrupt, p.CorruptStart, p.CorruptEnd = p.Corrupt+r.End-first, first, max(p.CorruptEnd, r.End)
 		}
 	}
 	empty := p.End <= o.LogStart
