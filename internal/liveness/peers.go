@@ -65,24 +65,34 @@ func (d *detector) reportOf(b *metadata.Broker, now time.Time) (r report, ok boo
 // peersConfirmStop reports whether a peer has lost contact with a broker too, and no peer contradicts that. A follower
 // notices at once that its leader has stopped. A leader notices a closed connection only when it responds to the fetch
 // that waits on it, so it contradicts only with a later contact.
+//
+// The controller's own broker shares the controller's network. If it follows the broker, a wrong verdict would depose a
+// leader that keeps acknowledging, so it confirms only if no other peer reports.
 func (d *detector) peersConfirmStop(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
 	all, stopped := d.peersOf(img, b), d.of(b).stopped
 	confirmed := len(all) == 0
+	var confirmedLocally, othersReport bool
 	for id, follows := range all {
 		r, ok := d.reportOf(img.Broker(id), now)
 		if !ok {
 			continue
 		}
+		var lost bool
 		switch i := slices.IndexFunc(r.contacts, func(c Contact) bool { return c.Broker == b.ID }); {
 		case i < 0:
-			confirmed = confirmed || !r.arrived.Before(stopped)
+			lost = !r.arrived.Before(stopped)
 		case r.contacts[i].Age == Lost:
-			confirmed = true
+			lost = true
 		case follows || r.arrived.Add(-r.contacts[i].Age).After(stopped.Add(transit)):
 			return false
 		}
+		if id == d.local && follows {
+			confirmedLocally = lost
+		} else {
+			confirmed, othersReport = confirmed || lost, true
+		}
 	}
-	return confirmed
+	return confirmed || confirmedLocally && !othersReport
 }
 
 // peersConfirmSilence reports whether a peer has had the chance to report a later contact with a silent broker.
