@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"testing/synctest"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
@@ -40,7 +41,12 @@ func (r *run) scanCluster() inventory {
 func (r *run) changeDisks(change func()) {
 	before := r.checkDisks()
 	change()
+	owed := r.ledger.owed()
 	r.ledger.disksChanged(before, r.scanCluster())
+	gone := slices.DeleteFunc(owed, func(c commit) bool { return !r.ledger.destroyed[c.value] })
+	if len(gone) > 0 {
+		r.logger.Info("OPERATOR has destroyed last copies", "count", len(gone), "first", gone[0], "last", gone[len(gone)-1])
+	}
 }
 
 // unreadable returns the records that a consumer cannot read at their acknowledged offsets, even with retries.
@@ -93,6 +99,7 @@ func (r *run) requestHealth() (h *admin.Health, _ error) {
 // has made the cluster continue without the record, it may instead be set aside and reported.
 func (r *run) audit() {
 	r.awaitWrites(patience)
+	synctest.Wait() // so that no acknowledgement arrives between the next two lines
 	owed := r.ledger.owed()
 	destroyed, missing := r.ledger.count()-len(owed), owed
 	var outcomes map[string]int
@@ -101,6 +108,7 @@ func (r *run) audit() {
 		outcomes, err = r.accountFor(missing, r.checkDisks())
 		return err
 	})
+	r.logger.Info("AUDIT", "unreadable", len(missing), "first", missing[:min(len(missing), 3)], "outcomes", outcomes)
 	for outcome, count := range outcomes {
 		r.result.Counts[outcome] += count
 	}
@@ -127,11 +135,11 @@ func (r *run) accountFor(missing []commit, found inventory) (outcomes map[string
 	outcomes = map[string]int{}
 	for _, c := range missing {
 		switch held := found[c.value]; {
+		case !r.ledger.waived[c.value]:
+			return nil, fmt.Errorf("the best log is not served: %v is in the logs of %v, and set aside on %v", c, held.inLog, held.setAside)
 		case len(held.inLog) > 0 && r.allowed.deletion && r.ledger.hasGap(c.partition, found) && slices.ContainsFunc(h.Problems, isLostRange):
 			// Repair replaces whole segments, so a range that no replica has keeps the leader from repairing the others.
 			outcomes["records that only followers have, in a range that is reported as unrepaired"]++
-		case !r.ledger.waived[c.value]:
-			return nil, fmt.Errorf("the best log is not served: %v is in the logs of %v, and set aside on %v", c, held.inLog, held.setAside)
 		case len(held.setAside) == 0:
 			return nil, fmt.Errorf("%v is neither served nor set aside: it is in the logs of %v", c, held.inLog)
 		case !slices.ContainsFunc(held.setAside, reported):

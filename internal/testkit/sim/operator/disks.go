@@ -40,7 +40,10 @@ func (r *run) replaceDisk(n *node, action string, disk *vfs.Mem) {
 	})
 }
 
-func (r *run) empty(n *node) { r.replaceDisk(n, "empty a disk", vfs.NewMem()) }
+func (r *run) empty(n *node) {
+	r.replaceDisk(n, "empty a disk", vfs.NewMem())
+	r.allowed.emptied = append(r.allowed.emptied, n)
+}
 
 func (r *run) restore(n *node) {
 	r.replaceDisk(n, "restore a snapshot", pick(r.rng, n.snapshots).CrashClone(nil))

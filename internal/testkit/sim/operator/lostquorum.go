@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
@@ -106,13 +107,13 @@ func hasMetadata(disk *vfs.Mem) bool {
 	return false
 }
 
-// recoverQuorum runs `gregor cluster recover --execute` on a running node. If the metadata has forked, the operator picks
+// recoverQuorum runs `gregor cluster recover --execute` on a surviving node. If the metadata has forked, the operator picks
 // any branch, and thereby gives up the records of the others.
 func (r *run) recoverQuorum() {
 	rng := r.fork()
-	for _, n := range shuffled(rng, r.nodes) {
+	for _, n := range shuffled(rng, without(r.nodes, r.allowed.emptied...)) {
 		plan, err := r.requestRecovery(n, nil)
-		if err != nil || len(plan.Branches) == 0 { // an empty controller knows no broker
+		if err != nil || len(plan.Branches) == 0 { // a node without metadata knows no broker
 			continue
 		}
 		if plan.Refusal != "" && len(plan.Branches) > 1 {
@@ -126,7 +127,43 @@ func (r *run) recoverQuorum() {
 				r.ledger.waiveForks(r.allowed.rewound, r.scanCluster())
 			}
 		}
+		if err == nil {
+			r.discardNewCluster(plan.Missing)
+			r.admitLateControllers(plan)
+		}
 		return
+	}
+}
+
+// admitLateControllers restarts controllers without gregor.await.recovery if they have missed the recovery.
+func (r *run) admitLateControllers(plan *rebuild.Plan) {
+	if !strings.HasPrefix(plan.Refusal, "the quorum works") {
+		return
+	}
+	for _, surveyed := range plan.Nodes {
+		n := r.nodes[surveyed.ID-1]
+		if surveyed.EndOffset == 0 && slices.Contains(n.overrides, awaitRecovery) {
+			r.restartWith(n)
+		}
+	}
+}
+
+// discardNewCluster is "Volume of another cluster", for empty nodes that have formed a cluster because they were started
+// without gregor.await.recovery and could not see the existing one.
+func (r *run) discardNewCluster(missing []rebuild.Missing) {
+	var members []*node
+	for _, n := range r.nodes {
+		separate := slices.ContainsFunc(missing, func(m rebuild.Missing) bool {
+			return strings.HasPrefix(m.Address, n.host+":") && strings.Contains(m.Error, "formed separately")
+		})
+		if separate && slices.Contains(r.allowed.emptied, n) {
+			members = append(members, n)
+		}
+	}
+	stop(members...)
+	for _, n := range members {
+		r.replaceDisk(n, "empty a disk of an accidental cluster", vfs.NewMem())
+		n.startWith(awaitRecovery)
 	}
 }
 

@@ -36,6 +36,9 @@ type remedies struct {
 	acceptLoss bool // --accept-metadata-loss
 	deletion   bool // gregor topics delete-records, for offsets that no replica can repair
 
+	// emptied are the nodes whose disks the incident has emptied. Only these may be emptied again.
+	emptied []*node
+
 	// rewound is when the operator gave the quorum metadata that may be outdated, or zero.
 	rewound time.Time
 }

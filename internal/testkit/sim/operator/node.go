@@ -46,6 +46,7 @@ type node struct {
 	// Only the operator's goroutine uses these fields.
 	snapshots     []*vfs.Mem
 	earlierVolume *vfs.Mem
+	overrides     []string           // of the operator's last start
 	terminate     context.CancelFunc // nil while the node is down
 	ended         chan struct{}      // closed when the supervisor has returned
 
@@ -113,7 +114,7 @@ func (n *node) startWith(overrides ...string) {
 	n.r.logger.Info("OPERATOR start", "at", n, "overrides", overrides)
 	ctx, terminate := context.WithCancel(n.r.ctx)
 	ended := make(chan struct{})
-	n.terminate, n.ended = terminate, ended
+	n.terminate, n.ended, n.overrides = terminate, ended, overrides
 	n.whileSupervised(ctx, func() { n.mu.state = errStarting })
 	n.r.running.Go(func() {
 		defer close(ended)
