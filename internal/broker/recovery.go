@@ -75,9 +75,6 @@ func (b *Broker) prepareRecovery(_ context.Context, c *config.Broker) (err error
 		why, _ := vfs.ReadFile(b.fs, r.path(divergedFile), 64<<10) // without it, the logs are compared again
 		r.diverged = string(why)
 	}
-	if r.diverged != "" && r.order == nil && !r.takeOver && c.Bool("gregor.accept.metadata.loss") {
-		r.order = &rebuilder.Order{ClusterID: o.ClusterID, Node: o.NodeID}
-	}
 	return nil
 }
 
@@ -133,6 +130,9 @@ func (b *Broker) completeRecovery(ctx context.Context, c *config.Broker) error {
 	b.logger.Error("this node has stopped to keep its metadata, and waits for a recovery", "err", r.diverged, "remedy", divergedRemedy)
 	r.useLocalUsers()
 	r.stopped.Store(&why)
+	if c.Bool("gregor.accept.metadata.loss") && !r.takeOver {
+		r.agent.AcceptLoss(ctx)
+	}
 	<-ctx.Done()
 	return fmt.Errorf("%s: %w", why, ctx.Err())
 }

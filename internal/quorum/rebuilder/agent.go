@@ -195,7 +195,7 @@ func (a *Agent) checkOrder(order *Order) (done bool, err error) {
 	if order.Snapshot == nil {
 		var r Report
 		a.host.Describe(&r)
-		return r.State != rebuild.Stopped, nil
+		return r.State != rebuild.Stopped || HasOrder(a.host.Log()), nil
 	}
 	next, err := metalog.DecodeCopy(order.Snapshot, order.ClusterID)
 	if err != nil {

@@ -128,7 +128,7 @@ func (s *survey) quorumStays(source *Report) bool {
 	leader := s.leader()
 	return leader != nil && leader.within(source) && !slices.ContainsFunc(s.reports, func(r *Report) bool {
 		if r.State == rebuild.Stopped {
-			return metadata.RecoveryEpoch(r.UsedEpoch) > leader.Epoch
+			return !leader.recoveredAbove(r)
 		}
 		return r.StoppedReplicas > 0 || !r.within(source)
 	})
