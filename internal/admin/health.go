@@ -44,6 +44,7 @@ const (
 	Unauthorized    ProblemKind = "unauthorized" // only from DescribeCluster; Health fails instead
 	NoController    ProblemKind = "no-controller"
 	LaggingVoter    ProblemKind = "lagging-voter"
+	StoppedNode     ProblemKind = "stopped-node"
 	Unresponsive    ProblemKind = "unresponsive-broker"
 	StorageFailure  ProblemKind = "storage"
 	OfflineBroker   ProblemKind = "offline-broker"
@@ -84,7 +85,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 }
 
 func (s *clusterState) problems() []Problem {
-	return slices.Concat(s.quorumProblems(), s.storageProblems, s.offlineBrokers(), s.elections,
+	return slices.Concat(s.quorumProblems(), s.nodeProblems(), s.storageProblems, s.offlineBrokers(), s.elections,
 		s.partitionProblem(Offline, "offline partitions (no leader)", func(p kadm.PartitionDetail) bool { return p.Leader < 0 }),
 		s.partitionProblem(UnderReplicated, "under-replicated partitions", func(p kadm.PartitionDetail) bool {
 			return p.Leader >= 0 && len(p.ISR) < len(p.Replicas)

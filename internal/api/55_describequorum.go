@@ -2,12 +2,14 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 )
 
@@ -29,6 +31,9 @@ func (s *Server) describeQuorum(_ context.Context, _ *Request, req *kmsg.Describ
 	p.ErrorCode, p.ErrorMessage = errcode.Of(err), errcode.Message(err)
 	p.LeaderID, p.LeaderEpoch, p.HighWatermark = d.Leader.ID, d.Leader.Epoch, d.HighWatermark
 	p.CurrentVoters, p.Observers = replicaStates(d.Voters), replicaStates(d.Observers)
+	if err == nil && s.NodeProblems != nil {
+		addNodeProblems(&p.UnknownTags, s.NodeProblems())
+	}
 	resp.Topics = []kmsg.DescribeQuorumResponseTopic{{Topic: req.Topics[0].Topic, Partitions: []kmsg.DescribeQuorumResponseTopicPartition{p}}}
 	names := s.Config().List("controller.listener.names") // voters are reached through the first one
 	for _, v := range s.Quorum.Voters() {
@@ -38,6 +43,13 @@ func (s *Server) describeQuorum(_ context.Context, _ *Request, req *kmsg.Describ
 		}
 	}
 	return resp, nil
+}
+
+func addNodeProblems(tags *kmsg.Tags, list []extension.NodeProblem) {
+	if len(list) > 0 {
+		encoded, _ := json.Marshal(list) // cannot fail for this type
+		tags.Set(extension.NodeProblemsTag, encoded)
+	}
 }
 
 func replicaStates(list []quorum.ReplicaState) (states []kmsg.DescribeQuorumResponseTopicPartitionReplicaState) {

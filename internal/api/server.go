@@ -22,6 +22,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/history"
 	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/liveness"
@@ -82,6 +83,8 @@ type Deps struct {
 
 	Quotas      *quota.Manager                                                        // nil disables quotas
 	LookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error) // if nil, no host name resolves
+
+	NodeProblems func() []extension.NodeProblem // what nodes have reported to this controller; may be nil
 
 	StorageProblems func() []string // describes this node's disk and replica problems, with remedies; may be nil
 	Stalled         func() bool     // reports whether a disk of this node has stalled; may be nil

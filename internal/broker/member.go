@@ -187,6 +187,7 @@ func (b *Broker) joinQuorum(c *config.Broker, own *controller.Controller) metada
 			NodeID: m.node, ClusterID: clusterID, Mode: m.mode, Config: b.settings.now, Metadata: b.quorum.Image, Logger: b.logger,
 			Controller: own, Active: rpc.Forwarder{ActiveController: m.active}, Brokers: own, Partitions: own, Repair: b.repairer, Quorum: b.quorum, Authorizer: b.authorizer,
 			Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest, Health: b.describeHealth,
+			NodeProblems: b.recovery.agent.NodeProblems,
 		}))
 		b.startRegistrar(c)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
@@ -130,6 +131,7 @@ func (b *Broker) completeRecovery(ctx context.Context, c *config.Broker) error {
 	b.logger.Error("this node has stopped to keep its metadata, and waits for a recovery", "err", r.diverged, "remedy", divergedRemedy)
 	r.useLocalUsers()
 	r.stopped.Store(&why)
+	b.announce(c, func() []string { return []string{extension.StoppedProblem + ": " + why} })
 	if c.Bool("gregor.accept.metadata.loss") && !r.takeOver {
 		r.agent.AcceptLoss(ctx)
 	}
@@ -181,6 +183,15 @@ func (r *recovery) Restart() {
 
 // Log implements rebuilder.Host.
 func (r *recovery) Log() metalog.Options { return *r.log.Load() }
+
+// Controllers implements rebuilder.Host.
+func (r *recovery) Controllers() []string {
+	q := r.quorum.Load()
+	if q == nil {
+		return nil
+	}
+	return q.Addresses()
+}
 
 // Dial implements rebuilder.Host.
 func (r *recovery) Dial(ctx context.Context, p rebuilder.Peer) (net.Conn, error) {

@@ -210,7 +210,8 @@ func (b *Broker) newAPI() *api.Server {
 		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
 		ShareCoordinator: b.shareCoordinator, Shares: b.shares, Inspector: b.newInspector(), Explainer: b.newExplainer(),
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
-		EndOffsets: b.newEndOffsets(b.settings.now(), "share"),
+		EndOffsets:   b.newEndOffsets(b.settings.now(), "share"),
+		NodeProblems: b.recovery.agent.NodeProblems,
 		StorageProblems: func() []string {
 			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems(), b.setAsideProblems(), b.unrepairedProblems(), b.quorum.SplitProblems())
 		},
@@ -231,6 +232,7 @@ func (b *Broker) newAPI() *api.Server {
 
 // runAsController is the last startup step of a dedicated controller, which has no partitions and no clients.
 func (b *Broker) runAsController(context.Context, *config.Broker) error {
+	b.announce(b.settings.now(), b.controllerProblems)
 	b.listeners = b.member.sockets
 	b.startLimiter(b.member.server)
 	caughtUp := false

@@ -3,15 +3,31 @@ package extension
 // What nodes exchange to detect that the quorum has lost metadata, and to rebuild it.
 const (
 	AncestryTag         = 10_400
+	NodeProblemsTag     = 10_401
 	SnapshotAncestryTag = 26485
 
 	RecoverKey     = 26500
 	RecoverNodeKey = 26501
 )
 
+// A NodeProblem is a problem that a stopped node or a dedicated controller has reported to the active controller.
+type NodeProblem struct {
+	Node    int32  `json:"node"`
+	Address string `json:"address"`
+	Text    string `json:"text"`
+}
+
+// StoppedProblem starts the text of a node that is ahead of the quorum.
+const StoppedProblem = "stopped until a recovery"
+
 const ancestryCodec = "for each epoch: the epoch (int32), its start offset (int64) and the checksum of its first batch (uint32)"
 
 var _ = declare(
+	Entry{
+		Kind: TaggedField, In: "DescribeQuorum", Number: NodeProblemsTag, Permission: describeCluster,
+		Codec:   "partition of the response: JSON (a list of `extension.NodeProblem`)",
+		Purpose: "the problems of stopped nodes and dedicated controllers, for `gregor cluster health`",
+	},
 	Entry{
 		Kind: TaggedField, In: "Fetch", Number: AncestryTag, Permission: clusterAction,
 		Codec:   "response for the metadata log, " + ancestryCodec,
@@ -30,6 +46,6 @@ var _ = declare(
 	Entry{
 		Kind: PrivateAPI, In: "RecoverNode", Number: RecoverNodeKey, Permission: clusterAction,
 		Codec:   "JSON (`rebuilder.Report`, `rebuilder.Order`)",
-		Purpose: "describes, copies or replaces one node's metadata log during a recovery",
+		Purpose: "describes, copies or replaces one node's metadata log during a recovery; reports a node's problems to a controller",
 	},
 )

@@ -21,6 +21,8 @@ type Host interface {
 	Log() metalog.Options
 	// Describe fills in the fields that do not come from the metadata log.
 	Describe(*Report)
+	// Controllers returns the addresses of the controllers, or nil unless the node has joined the quorum.
+	Controllers() []string
 	// Dial connects to another node with this node's credentials.
 	Dial(context.Context, Peer) (net.Conn, error)
 	// Restart makes the node stop storing metadata at once, and restart after its current responses.
@@ -35,12 +37,13 @@ type Agent struct {
 
 	coordinating chan struct{} // holds a token during a Request
 	storing      chan struct{} // holds a token while an Order is stored
+	notices      *noticeTable
 }
 
 // NewAgent returns the Agent of a node. brokerListener is inter.broker.listener.name, and electionTime is how long a
 // running majority of the voters may take to elect a leader.
 func NewAgent(host Host, brokerListener string, electionTime time.Duration) *Agent {
-	return &Agent{host, brokerListener, electionTime, make(chan struct{}, 1), make(chan struct{}, 1)}
+	return &Agent{host, brokerListener, electionTime, make(chan struct{}, 1), make(chan struct{}, 1), &noticeTable{byNode: map[int32]notice{}}}
 }
 
 // A Peer is a listener of another node.
@@ -67,15 +70,18 @@ type Report struct {
 	via *Peer // nil for the coordinator itself
 }
 
-// A nodeRequest is a request of the coordinator. Without any field, it requests a Report.
+// A nodeRequest is a request of the coordinator, or a notice. Without any field, it requests a Report.
 type nodeRequest struct {
-	Copy  bool   `json:"copy,omitempty"`
-	Order *Order `json:"order,omitempty"`
+	Copy   bool    `json:"copy,omitempty"`
+	Order  *Order  `json:"order,omitempty"`
+	Notice *notice `json:"notice,omitempty"`
 }
 
 type nodeResponse struct {
 	Report Report `json:"report"`
 	Copy   []byte `json:"copy,omitempty"`
+
+	Controllers []string `json:"controllers,omitempty"` // in response to a notice
 }
 
 // errRestarting is compared by its text on other nodes.
@@ -95,6 +101,9 @@ func (a *Agent) Serve(ctx context.Context, key int16, body []byte, maybeClient b
 	var r nodeRequest
 	if err := json.Unmarshal(body, &r); err != nil {
 		return nil, err
+	}
+	if r.Notice != nil {
+		return a.receive(*r.Notice, len(body), maybeClient)
 	}
 	if r.Copy && maybeClient {
 		own := Report{Node: rebuild.Node{Leader: metalog.NoNode}}
@@ -152,6 +161,9 @@ func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 	}
 	for _, b := range c.Image.Brokers() {
 		r.Peers = append(r.Peers, a.listenersOf(b)...)
+	}
+	for _, n := range a.notices.list() {
+		r.Peers = append(r.Peers, n.From)
 	}
 	if !o.Mode.Clustered() { // the directory may be a copy from a cluster that is still running
 		r.Peers = nil
