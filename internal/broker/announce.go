@@ -26,5 +26,5 @@ func (b *Broker) controllerProblems() []string {
 	for i := range list {
 		list[i] += "; for this dedicated controller, run the commands on its machine with --data"
 	}
-	return list
+	return append(list, b.quorum.SplitProblems()...)
 }

@@ -169,12 +169,15 @@ func (q *Quorum) watchNeighbors() {
 }
 
 // findSplit looks for another cluster that has a leader at the controllers' addresses. Both get one if they start while
-// they cannot reach each other.
+// they cannot reach each other, or are recovered separately.
 func (q *Quorum) findSplit() {
 	var split *string
 	for _, n := range q.neighbors(q.link.life, q.neighborAddresses()) {
 		if q.checkHistory(Identity{NodeID: n.node}, n.facts) != nil && n.facts.HasLeader {
 			split = new(fmt.Sprintf("two clusters are running with the same cluster ID: the controller at %s belongs to the other one; %s", n.address, foreignRemedy))
+		} else if n.facts != nil && n.facts.Claim.ClusterID == q.opts.ClusterID && q.branch().separateFrom(n.facts.Branch) {
+			split = new(fmt.Sprintf("two clusters are running since a takeover or recovery: the controller at %s belongs to the other one; "+
+				"run gregor cluster recover, and choose one with --from", n.address))
 		}
 	}
 	q.admission.split.Store(split)

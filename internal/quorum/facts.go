@@ -18,6 +18,8 @@ type Facts struct {
 	Address   string        `json:"address"`   // advertised host:port
 	Started   bool          `json:"started"`   // the node takes part in the quorum
 	HasLeader bool          `json:"hasLeader"` // the node is the leader or follows one
+
+	Branch *Branch `json:"branch,omitempty"` // nil without a leader
 }
 
 const (
@@ -35,6 +37,7 @@ func (q *Quorum) Facts() *Facts {
 	f.Address = VoterInfo{Endpoints: q.opts.peers.Endpoints}.Address()
 	if f.Started {
 		f.Directory, f.HasLeader = q.identity().DirectoryID.String(), q.Leader().ID >= 0
+		f.Branch = q.branch()
 	}
 	return f
 }
