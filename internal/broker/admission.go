@@ -11,8 +11,11 @@ import (
 func (b *Broker) newHistoryID() string { return uuid.From(b.env.Random("history id")).String() }
 
 // admit shows this node's history to other nodes and to health checks, and waits until the node may join the quorum.
-func (b *Broker) admit(ctx context.Context, _ *config.Broker) error {
+func (b *Broker) admit(ctx context.Context, c *config.Broker) error {
 	b.admitting.Store(b.quorum)
+	if b.mode.Clustered() && !b.mode.Controller() {
+		b.announce(c, b.foreignVolumeProblems)
+	}
 	return b.quorum.Admit(ctx)
 }
 
@@ -24,6 +27,16 @@ func (b *Broker) verifyPeer(address string, claim []byte) error {
 		return nil
 	}
 	return q.VerifyPeer(address, claim)
+}
+
+// foreignVolumeProblems returns what a broker without a vote announces while it finds only controllers of another history.
+// Controllers that have all lost their disks form an empty cluster, which would otherwise be reported as healthy.
+func (b *Broker) foreignVolumeProblems() []string {
+	list := b.historyProblems()
+	if len(list) == 0 || b.quorum.Leader().ID >= 0 { // only a quorum that has started meets other nodes
+		return nil
+	}
+	return list
 }
 
 func (b *Broker) historyProblems() []string {

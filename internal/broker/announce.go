@@ -7,8 +7,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuilder"
 )
 
-// announce reports this node's problems to the controllers until shutdown. It is for stopped nodes and dedicated
-// controllers, which gregor cluster health cannot query.
+// announce reports this node's problems to the controllers until shutdown. It is for stopped nodes, dedicated
+// controllers and brokers of another history, which gregor cluster health cannot query.
 func (b *Broker) announce(c *config.Broker, problems func() []string) {
 	self := rebuilder.Peer{ID: b.logs.NodeID(), Address: b.ControllerAddr(), Controller: b.mode.Controller()}
 	for _, l := range b.listeners {
