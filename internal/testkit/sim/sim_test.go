@@ -33,6 +33,14 @@ func TestFocusedSeeds(t *testing.T) { testSeeds(t, Options{Focused: true}) }
 
 func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
 
+// In this seed, all controllers and one broker lose their disks, and form an empty cluster beside the surviving brokers.
+func TestAccidentalClusterIsUnhealthy(t *testing.T) {
+	r := runSeed(t, 1197, Options{Operator: true}, nil)
+	if r.Violation != "" || r.Faults["empty a disk of an accidental cluster"] == 0 {
+		t.Errorf("got violation %q after %v, want none after an accidental cluster", r.Violation, r.Faults)
+	}
+}
+
 func flagOptions() Options {
 	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator}
 }

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 const (
@@ -46,16 +48,10 @@ type remedies struct {
 // followManual starts all nodes, and applies the remedies of docs/recovery.md until the cluster works.
 func (r *run) followManual() {
 	r.startInAnyOrder(r.nodes...)
+	started := time.Now()
 	var err error
 	for range remedyRounds {
-		err = poll(patience, func() error {
-			symptom := r.works()
-			found := r.replaceVoters()
-			if found {
-				return cmp.Or(symptom, errors.New("a controller has no vote"))
-			}
-			return symptom
-		})
+		err = poll(patience, func() error { return cmp.Or(r.works(), r.replaceVoters(started)) })
 		if err == nil {
 			return
 		}
@@ -151,26 +147,31 @@ func (r *run) electUnclean() {
 }
 
 // replaceVoters is "Replace a disk and rebuild a node", for controllers that do not regain their votes by themselves.
-// It reports whether it has found one.
-func (r *run) replaceVoters() (found bool) {
-	if r.plan.static || r.plan.autoJoin {
-		return false
-	}
+// It returns nil once all voters have caught up after the given time, because the health check tolerates a short lag.
+func (r *run) replaceVoters(since time.Time) error {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
 	resp, err := r.request(req)
 	if err != nil {
-		return false
+		return err
 	}
-	for _, t := range resp.(*kmsg.DescribeQuorumResponse).Topics {
-		for _, o := range t.Partitions[0].Observers {
-			if o.ReplicaID <= voterCount && time.Since(time.UnixMilli(o.LastFetchTimestamp)) < time.Second {
-				r.carelessly(func() { r.removeVoter(o.ReplicaID) }, func() { r.addVoter(o.ReplicaID) })
-				found = true
-			}
+	topics := resp.(*kmsg.DescribeQuorumResponse).Topics
+	if len(topics) == 0 || topics[0].Partitions[0].ErrorCode != 0 {
+		return errors.New("no active controller describes the quorum")
+	}
+	quorum, automatic := topics[0].Partitions[0], r.plan.static || r.plan.autoJoin
+	for _, o := range quorum.Observers {
+		if !automatic && o.ReplicaID <= voterCount && time.Since(time.UnixMilli(o.LastFetchTimestamp)) < time.Second {
+			r.carelessly(func() { r.removeVoter(o.ReplicaID) }, func() { r.addVoter(o.ReplicaID) })
+			err = fmt.Errorf("controller %d has no vote", o.ReplicaID)
 		}
 	}
-	return found
+	for _, v := range quorum.CurrentVoters {
+		if !time.UnixMilli(v.LastCaughtUpTimestamp).After(since.Add(2 * linkDelay)) {
+			err = fmt.Errorf("voter %d has not caught up", v.ReplicaID)
+		}
+	}
+	return err
 }
 
 // deleteLostTopics deletes the topics that are offline because their only replica was on a disk that is gone.
@@ -228,7 +229,10 @@ func (r *run) removeSetAside() {
 	for _, c := range r.unreadable(r.ledger.owed()) {
 		r.ledger.destroyed[c.value] = r.ledger.waived[c.value]
 	}
-	r.await("removing what is set aside", patience, func() error {
+	for _, n := range without(r.voters, r.brokers...) {
+		r.moveSetAsideAway(n)
+	}
+	r.await("removing what is set aside", 2*patience, func() error {
 		h, err := r.health()
 		if err != nil || h.Healthy() {
 			return err
@@ -245,4 +249,19 @@ func (r *run) removeSetAside() {
 		})
 		return fmt.Errorf("the health check reports %v", h.Problems)
 	})
+}
+
+// moveSetAsideAway takes what a dedicated controller has set aside out of its log directory, because the command does not
+// reach that node.
+func (r *run) moveSetAsideAway(n *node) {
+	disk := n.disk()
+	entries, err := disk.ReadDir(logDir)
+	must(err)
+	for _, e := range entries {
+		if strings.HasSuffix(e.Name(), "-stray") {
+			r.record("move away what a controller has set aside", "at", n)
+			must(vfs.RemoveAll(disk, path.Join(logDir, e.Name())))
+			must(disk.SyncDir(logDir))
+		}
+	}
 }
