@@ -2,6 +2,7 @@ package operator
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -35,13 +36,18 @@ type ledger struct {
 	deletedAt     time.Time      // the operator has deleted the records that were sent until then
 	deletedTopics []string
 
+	// noBestLog holds the partitions that have been scattered since the last audit.
+	noBestLog map[topic.Partition]bool
+
 	mu struct {
 		sync.Mutex
 		commits []commit // only appended to
 	}
 }
 
-func newLedger() *ledger { return &ledger{destroyed: map[value]bool{}, waived: map[value]bool{}} }
+func newLedger() *ledger {
+	return &ledger{destroyed: map[value]bool{}, waived: map[value]bool{}, noBestLog: map[topic.Partition]bool{}}
+}
 
 func (l *ledger) add(c commit) {
 	l.mu.Lock()
@@ -89,7 +95,8 @@ func (l *ledger) disksChanged(before, after inventory) {
 	for v := range after {
 		delete(l.destroyed, v)
 	}
-	for p := range l.scattered(after) {
+	maps.Copy(l.noBestLog, l.scattered(after))
+	for p := range l.noBestLog {
 		l.waivePartition(p, after)
 	}
 }
