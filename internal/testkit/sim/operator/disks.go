@@ -52,7 +52,7 @@ func (r *run) restore(n *node) {
 // cutPower kills the nodes, which lose some or all of what they have not synced.
 func (r *run) cutPower(nodes ...*node) {
 	kill(nodes...)
-	r.allowed.deletion = !r.plan.durable
+	r.allowed.deletion = r.allowed.deletion || !r.plan.durable
 	owed := len(r.ledger.owed())
 	for _, n := range nodes {
 		rng := r.fork()

@@ -43,6 +43,7 @@ func (r *run) damageFiles() {
 		matches := slices.ContainsFunc(d.suffixes, func(s string) bool { return strings.HasSuffix(file, s) })
 		return !matches || strings.Contains(file, metadataLog) || oneIn(rng, 2)
 	})
+	r.damaged = true
 	r.record(d.name, "at", n, "files", damaged)
 	r.changeDisks(func() {
 		for _, file := range damaged {

@@ -41,6 +41,7 @@ type run struct {
 	ledger       *ledger
 	partitions   []topic.Partition
 	unreplicated []topic.Partition // those with one replica
+	damaged      bool              // a disk may have corruption that no broker has read yet, and that outlasts the other copies
 	incident     string            // the name of the current one
 	allowed      remedies          // what the current incident may require of the operator
 }
@@ -57,7 +58,7 @@ func Run(seed uint64, history *slog.Logger) Result {
 		r.form()
 		for i, next := range list {
 			r.rng = rand.New(rand.NewPCG(seed, uint64(2+i))) // independent of how the previous incident went
-			r.incident, r.allowed = next.name, remedies{}
+			r.incident, r.allowed = next.name, remedies{deletion: r.damaged}
 			r.takeSnapshots()
 			r.record("incident: " + next.name)
 			next.happen(r)
