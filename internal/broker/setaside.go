@@ -41,13 +41,13 @@ func (b *Broker) setAsideProblems() []string {
 		extension.SetAsideProblem, len(list), list[0].Path, list[0].Detail)}
 }
 
-// unrepairedProblems reports corrupt or lost offsets in the replicated partitions that this broker leads. Consumers cannot
+// unrepairedProblems reports corrupt or lost offsets in the partitions that this broker leads. Consumers cannot
 // read them, although another replica may have some of them.
 func (b *Broker) unrepairedProblems() []string {
 	var list []string
 	b.replicas.Partitions(func(p *replica.Partition) {
 		log := b.logs.Log(p.ID())
-		if s := p.State(); log == nil || !s.Leading || len(s.Replicas()) < 2 {
+		if log == nil || !p.State().Leading {
 			return
 		}
 		for _, r := range log.Quarantine() {
@@ -59,7 +59,7 @@ func (b *Broker) unrepairedProblems() []string {
 	if len(list) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("corrupt or lost ranges that are not repaired yet: %d, the first is %s; start all replicas, and if this "+
+	return []string{fmt.Sprintf("corrupt or lost ranges that are not repaired yet: %d, the first is %s; start any replica that is down, and if this "+
 		"persists, see \"Corrupt data\" in docs/recovery.md", len(list), slices.Min(list))}
 }
 

@@ -2,6 +2,7 @@ package clustertest
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -63,11 +64,11 @@ func (c *testCluster) wantInSegments(node int, dir, value string) {
 
 const uncleanElections = "unclean.leader.election.enable=true min.insync.replicas=1"
 
-// electWithout4 commits the record "last copy" on broker 4 alone, kills it before it checkpoints its high watermark, and
+// electWithout4 commits "last copy" and another record on broker 4 alone, kills it before it checkpoints its high watermark, and
 // has broker 5 elected.
 func (c *testCluster) electWithout4() {
 	c.Stop(5)
-	c.produce("t", "last copy")
+	c.produce("t", "last copy", "and more")
 	c.Kill(4)
 	c.Start(5)
 	c.awaitLeader(1, "t", 5, 10*time.Minute)
@@ -83,7 +84,7 @@ func TestUncleanElectionSetsRecordsAside(t *testing.T) {
 		c.Stop(4)
 		c.Start(4)
 		kept := c.wantSetAside("4 t diverged")[0]
-		c.want("offsets", []int64{kept.StartOffset, kept.EndOffset}, []int64{1, 2})
+		c.want("offsets", []int64{kept.StartOffset, kept.EndOffset}, []int64{1, 3})
 		c.wantInSegments(4, kept.Path, "last copy")
 		c.wantValues("t", "first", "other")
 		c.wantHealth(1, false, "gregor set-aside list")
@@ -152,6 +153,47 @@ func TestReplicaReassignedBeforeItMeetsTheLeaderIsKept(t *testing.T) {
 		c.awaitReassigned(1, time.Minute)
 		c.Link(4, 5).Heal()
 		c.wantInSegments(4, c.wantSetAside("4 t reassigned")[0].Path, "last copy")
+	})
+}
+
+// The user deletes other records that have reused the offsets: some of them, exactly those, or more.
+func TestDeletedOffsetsDoNotHideDivergedRecords(t *testing.T) {
+	for before := int64(2); before <= 4; before++ {
+		t.Run(fmt.Sprint(before), func(t *testing.T) {
+			withTwoBrokers(t, uncleanElections, func(c *testCluster) {
+				c.electWithout4()
+				c.produce("t", "2", "3", "4")
+				deleted, err := kadm.NewClient(c.clientOf(1)).DeleteRecords(c.Context(), kadm.OffsetsList{{Topic: "t", At: before}}.Offsets())
+				c.Must(errors.Join(err, deleted.Error()))
+				c.Start(4)
+				c.wantInSegments(4, c.wantSetAside("4 t diverged")[0].Path, "last copy")
+				c.awaitISR(1, "t", 2, time.Second)
+			})
+		})
+	}
+}
+
+// The copy is kept while the leader reports the loss, and also when its successor only has a gap there.
+func TestReassignedReplicaIsKeptIfTheLeaderLostRecords(t *testing.T) {
+	withTwoBrokers(t, "log.roll.ms=1000 min.insync.replicas=1", func(c *testCluster) {
+		time.Sleep(2 * time.Second)
+		c.produce("t", "last copy")
+		time.Sleep(2 * time.Second)
+		c.produce("t", "third")
+		c.Stop(5)
+		c.Must(c.reassign(1, "t", []int32{4}))
+		c.Stop(4)
+		c.Must(c.Node(4).Disk.Remove("/data/t-0/00000000000000000001.log"))
+		c.Start(4, 5)
+		c.wantSetAside("5 t reassigned")
+		c.wantHealth(1, false, "offsets 1-1 of t-0")
+		c.Must(c.reassign(1, "t", []int32{1}))
+		c.awaitReassigned(1, time.Minute)
+		c.wantInSegments(5, c.wantSetAside("5 t reassigned")[0].Path, "last copy")
+
+		_, err := kadm.NewClient(c.clientOf(1)).DeleteTopic(c.Context(), "t")
+		c.Must(err)
+		c.wantSetAside()
 	})
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -43,6 +44,28 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View) erro
 		Detail: fmt.Sprintf("broker %d, the leader in epoch %d, lacks these records; the high watermark here was %d", mp.Leader, mp.LeaderEpoch, v.HW)})
 }
 
+// setAsideUnverified handles a follower whose log has no offset in common with the leader's, which starts at leaderStart.
+// Leader epochs then cannot show whether the leader has deleted these records or others with the same offsets. The log is
+// set aside unless the elections show that, or its records have expired anyway. The caller must hold p.follows.
+func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leaderStart int64, v *View) (done bool, err error) {
+	m, mp, c := p.topic.manager, p.State().assigned, log.Config()
+	if v.LogStart >= min(v.End, leaderStart) || slices.Contains(mp.ISR, m.o.NodeID) || mp.CleanSince(log.LastRecordEpoch()) {
+		return false, nil
+	}
+	if c.Delete && c.RetentionMs >= 0 {
+		_, retained, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-c.RetentionMs), Isolation: commitlog.ReadLogEnd})
+		if err == nil && !retained {
+			return false, nil
+		}
+	}
+	if m.HasStopped() {
+		return true, p.stop(log, mp)
+	}
+	f.setPosition(leaderStart, -1)
+	return true, p.truncate(log, discard.Truncation{Offset: leaderStart, Fully: true, Reason: discard.Diverged,
+		Detail: fmt.Sprintf("the log of broker %d starts at offset %d, and an unclean election may have replaced these records before those offsets were deleted", mp.Leader, leaderStart)})
+}
+
 // truncate removes records from the follower's log. The caller must hold p.follows.
 func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 	defer p.fetches.WakeAll() // consumers may be waiting on this follower at a removed offset
@@ -67,7 +90,7 @@ func (m *Manager) deleteLogs(gone []*Partition) error {
 }
 
 // removeReassigned removes the logs of the replicas that t no longer assigns to this broker. It sets a log aside unless
-// the metadata shows that the new replicas have its committed records.
+// it was in sync with the other replicas, or was only being copied from them.
 func (m *Manager) removeReassigned(t *metadata.Topic, gone []*Partition) error {
 	var redundant []*Partition
 	var errs []error
@@ -78,7 +101,8 @@ func (m *Manager) removeReassigned(t *metadata.Topic, gone []*Partition) error {
 			redundant = append(redundant, p)
 		case p.ahead.Load() != nil:
 			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Diverged, "the replica was reassigned while its log was ahead of the metadata"))
-		case slices.Contains(before.ISR, m.o.NodeID) && after.CleanSince(before.LeaderEpoch), after.CleanSince(log.LastRecordEpoch()):
+		case slices.Contains(before.ISR, m.o.NodeID) && after.CleanSince(before.LeaderEpoch),
+			slices.Contains(before.assigned.AddingReplicas, m.o.NodeID) && after.CleanSince(log.LastRecordEpoch()):
 			redundant = append(redundant, p)
 		default:
 			errs = append(errs, m.o.Logs.SetAside(p.ID(), discard.Reassigned, "the replica was reassigned, and the new replicas may lack some of its records"))

@@ -307,7 +307,7 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 		f.recordResult(w, w.p.applyResponse(&w.fetchState, a))
 	case stepTruncate:
 		f.session.failed() // the leader will not resend watermarks that we could not use yet
-		f.recordResult(w, w.p.truncateDiverging(&w.fetchState, *a.Diverging))
+		f.recordResult(w, w.p.truncateDiverging(&w.fetchState, *a.Diverging, a.LogStart))
 		if w.phase == phaseFetching && f.mayHaveReusedEpochs(w) {
 			w.reset(0)
 		}

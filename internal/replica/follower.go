@@ -59,12 +59,17 @@ func (p *Partition) truncateToHighWatermark(f *fetchState) error {
 
 // truncateDiverging removes the records that the leader does not have. leader is the diverging epoch from its fetch
 // response.
-func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd) error {
+func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd, leaderStart int64) error {
 	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
 		var ours EpochEnd
 		ours.Epoch, ours.End = log.EpochEndOffset(leader.Epoch)
 		t := TruncationFor(leader, ours, v)
 		t.Offset = max(t.Offset, v.LogStart)
+		if t.Offset <= leaderStart {
+			if done, err := p.setAsideUnverified(log, f, leaderStart, v); done {
+				return err
+			}
+		}
 		if err := p.truncateTail(log, t.Offset, v); err != nil {
 			return err
 		}
@@ -80,6 +85,9 @@ func (p *Partition) restart(f *fetchState, start, end int64) error {
 		var err error
 		switch {
 		case r.TruncateFully:
+			if done, err := p.setAsideUnverified(log, f, start, v); done {
+				return err
+			}
 			err = p.truncate(log, discard.Truncation{Offset: r.Offset, Fully: true, Reason: discard.Retention})
 		case r.Truncate:
 			p.topic.manager.o.Logger.Warn("truncating the follower's log because the leader's log is shorter", "partition", p.ID(), "leader log end", end, "log end", v.End)
@@ -97,6 +105,11 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
 		if f.Offset != v.End {
 			return fmt.Errorf("%w: fetch offset %d differs from log end offset %d", errNotFollowing, f.Offset, v.End)
+		}
+		if a.LogStart >= v.End {
+			if done, err := p.setAsideUnverified(log, f, a.LogStart, v); done {
+				return err
+			}
 		}
 		err := p.appendFetched(log, a.Records, f)
 		o := log.Offsets()

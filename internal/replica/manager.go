@@ -91,6 +91,7 @@ type Manager struct {
 	offline    atomic.Pointer[map[topic.Partition]error]
 
 	stopped          atomic.Int32 // replicas that are ahead of the metadata
+	deletedCopies    sync.Map     // paths of former replicas whose topic was deleted
 	stoppedAtStartup func() map[topic.Partition]int64
 
 	failover        failover
@@ -231,6 +232,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	m.failover.beginApply()
 	defer m.failover.endApply(d.After)
 	gone := m.deleteTopics(d.DeletedTopics)
+	m.expireFormerReplicas(d.DeletedTopics)
 	m.image.Store(d.After)
 	m.countElections(d)
 	errs := []error{m.deleteLogs(gone)}

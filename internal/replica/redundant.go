@@ -2,15 +2,11 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
-	"github.com/gregor-kafka/gregor/internal/storage/record"
-	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // The sweeper looks at the data that is set aside every sweepInterval. It repeats a comparison when the partition changes,
@@ -37,9 +33,10 @@ func (s *sweeper) round(ctx context.Context) {
 			return
 		}
 		var err error
+		_, deleted := s.m.deletedCopies.LoadAndDelete(e.Path)
 		switch {
 		case e.Reason == discard.Unrecorded || e.Reason == discard.Skipped:
-		case e.Reason == discard.TopicDeleted:
+		case e.Reason == discard.TopicDeleted || deleted:
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Requested)
 		case s.isRedundant(ctx, e, before[e.Path]):
 			err = s.m.o.Logs.RemoveSetAside(e.Path, discard.Redundant)
@@ -65,16 +62,8 @@ func (s *sweeper) isRedundant(ctx context.Context, e *discard.Entry, last compar
 		return false
 	}
 	last.next = time.Now().Add(time.Since(last.first))
-	sameTopic := img.Topic(e.Topic).ID == e.TopicID
-	if sameTopic && e.Reason == discard.Reassigned && s.leaderHas(ctx, e, mp) {
-		return true
-	}
-	p, err := s.m.Partition(e.ID())
-	if err != nil || !slices.Contains(mp.ISR, s.m.o.NodeID) {
-		return false
-	}
-	log, err := p.Log()
-	return err == nil && logHas(ctx, log, e, mp, sameTopic && e.Reason == discard.Rebuilt)
+	// The comparison can take minutes, and its result counts only if the partition has not changed meanwhile.
+	return s.compare(ctx, e, img.Topic(e.Topic), mp) && s.m.o.Follow.MetadataCurrent() && s.m.Image().Partition(e.ID()) == mp
 }
 
 // isFullyReplicated reports whether all replicas are in sync, except those that a reassignment is adding.
@@ -84,67 +73,36 @@ func isFullyReplicated(mp *metadata.Partition) bool {
 	})
 }
 
-// leaderHas reports whether the leader has the committed records of a former replica. It decides by leader epochs, as the
-// replica would if it followed that leader again.
-func (s *sweeper) leaderHas(ctx context.Context, e *discard.Entry, mp *metadata.Partition) bool {
-	ours := EpochEnd{Epoch: -1}
-	for b, err := range e.Batches() {
-		if err != nil || ctx.Err() != nil {
-			return false
-		}
-		if b.NextOffset() < ours.End {
-			break // an earlier segment
-		}
-		ours = EpochEnd{b.LeaderEpoch(), b.NextOffset()}
-	}
-	if ours.Epoch < 0 || recoveredSince(mp.LeaderEpoch, ours.Epoch) { // before a recovery, epochs may have been reused
-		return e.Empty()
+// compare reports whether this broker's replica has the records of e, or the leader's if this broker has none in sync.
+func (s *sweeper) compare(ctx context.Context, e *discard.Entry, t *metadata.Topic, mp *metadata.Partition) bool {
+	formerReplica := t.ID == e.TopicID && isFormerReplica(e)
+	served := servedLog{partition: mp, compacted: s.m.o.LogConfig(t.Name).Compact}
+	if log := s.m.o.Logs.Log(e.ID()); log != nil && slices.Contains(mp.ISR, s.m.o.NodeID) {
+		o := log.Offsets()
+		served.start, served.end, served.read = o.LocalStart(), o.End, readLocal(log)
+		return served.has(ctx, e, formerReplica)
 	}
 	leader := s.m.o.Follow.Leader(mp.Leader, repairerIndex)
 	defer leader.Close()
-	theirs, err := leader.EpochEnd(ctx, e.Topic, e.Partition, mp.LeaderEpoch, ours.Epoch)
-	return err == nil && (theirs.Epoch == ours.Epoch && theirs.End >= ours.End || mp.CleanSince(ours.Epoch))
+	var err error
+	served.start, served.end, err = leader.LogOffsets(ctx, e.Topic, e.Partition, mp.LeaderEpoch)
+	served.read = s.m.readRemote(ctx, leader, RequestedPartition{PartitionID: PartitionID{t.ID, e.Partition}, LogStart: -1, LeaderEpoch: mp.LeaderEpoch, LastEpoch: -1})
+	return err == nil && served.end >= 0 && served.has(ctx, e, formerReplica)
 }
 
-// logHas reports whether an in-sync log has each intact batch of e. If rebuilt is set, e is an earlier copy of the same
-// log, so the log may also lack what has expired, was compacted or was never committed.
-func logHas(ctx context.Context, log *commitlog.Log, e *discard.Entry, mp *metadata.Partition, rebuilt bool) bool {
-	var found record.Batch
-	compacted, compared := log.Config().Compact, false
-	for b, err := range e.Batches() {
-		if err != nil || ctx.Err() != nil {
-			return false
-		}
-		o, offset := log.Offsets(), b.LastOffset()
-		found, err = batchAt(log, offset, commitlog.ReadUncommitted, found)
-		switch {
-		case err == nil && found != nil && found.LastOffset() == offset && found.CRC() == b.CRC():
-			compared = true
-		case !rebuilt:
-			return false
-		case offset < o.LogStart:
-		case offset >= o.End || log.EpochForOffset(offset) != b.LeaderEpoch():
-			if !mp.CleanSince(b.LeaderEpoch()) {
-				return false
-			}
-		case errors.Is(err, commitlog.ErrOffsetRemote):
-		case err != nil || !compacted || offset >= o.HighWatermark:
-			return false
-		}
-	}
-	return compared || rebuilt || e.Empty()
+// isFormerReplica reports whether e was set aside only until a comparison, and not because it is known to differ.
+func isFormerReplica(e *discard.Entry) bool {
+	return e.Reason == discard.Reassigned || e.Reason == discard.Rebuilt
 }
 
-// batchAt reads the batch that contains offset, or else the next one, into buf. It returns nil if there is none.
-func batchAt(log *commitlog.Log, offset int64, upTo commitlog.Isolation, buf []byte) (record.Batch, error) {
-	r, err := log.Read(offset, 1, upTo, segment.WholeFirst)
-	if err != nil || r.Slice.Size() == 0 {
-		return nil, err
+// expireFormerReplicas lets the sweeper remove the former replicas of topics that a user has just deleted.
+func (m *Manager) expireFormerReplicas(deleted []*metadata.Topic) {
+	if len(deleted) == 0 {
+		return
 	}
-	defer r.Slice.Release()
-	buf = slices.Grow(buf[:0], r.Slice.Size())[:r.Slice.Size()]
-	if n, err := r.Slice.ReadAt(buf, 0); n < len(buf) {
-		return nil, err
+	for _, e := range m.o.Logs.SetAsideEntries() {
+		if isFormerReplica(e) && slices.ContainsFunc(deleted, func(t *metadata.Topic) bool { return t.ID == e.TopicID }) {
+			m.deletedCopies.Store(e.Path, true)
+		}
 	}
-	return record.First(buf)
 }

@@ -47,7 +47,7 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 
 // ignoreUnavailable drops the errors which mean that a batch no longer exists to be compared.
 func ignoreUnavailable(err error) error {
-	if isOneOf(err, commitlog.ErrOffsetOutOfRange, commitlog.ErrOffsetRemote, segment.ErrCorrupt, errUnreadable) {
+	if isOneOf(err, commitlog.ErrOffsetOutOfRange, commitlog.ErrOffsetRemote, segment.ErrCorrupt, record.ErrCorrupt, errUnreadable) {
 		return nil
 	}
 	return err
