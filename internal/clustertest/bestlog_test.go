@@ -193,7 +193,7 @@ func TestBestLogInUncleanElections(t *testing.T) {
 			plan, err := operator.PlanElections(c.Context(), true)
 			c.Must(err)
 			text := strings.Join(strings.Fields(render.ElectionPlan(plan)), " ")
-			for _, row := range []string{"t-0 - 2 ", "t-0 3 - - no committed record, but the broker is down", "t-0 1 0 1 at least 1 offset", "t-0 2 0 2 nothing"} {
+			for _, row := range []string{"t-0 - 2 ", "t-0 3 - - nothing: it has all committed records, but the broker is down", "t-0 1 0 1 at least 1 offset", "t-0 2 0 2 nothing"} {
 				if !strings.Contains(text, row) {
 					c.Errorf("the plan lacks %q:\n%s", row, render.ElectionPlan(plan))
 				}

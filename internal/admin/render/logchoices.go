@@ -33,7 +33,7 @@ func choiceLoss(c bestlog.Choice) string {
 	why, unknown := unknownLogs[c.State]
 	switch {
 	case unknown && c.Complete:
-		return "no committed record, but " + why
+		return "nothing: it has all committed records, but " + why
 	case unknown:
 		return "unknown: " + why
 	case c.State != bestlog.Reported:
