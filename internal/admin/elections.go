@@ -64,7 +64,8 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 	case len(blocked) == 0:
 		return plan, nil
 	case unclean:
-		err = withMessage(kerr.EligibleLeadersNotAvailable, "all replicas are offline; start one of their brokers")
+		err = withMessage(kerr.EligibleLeadersNotAvailable, "all replicas are offline; start one of their brokers, or restart it with the replica's disk; "+
+			`if the disk is lost, see "Only replica on a lost disk" in docs/recovery.md`)
 	default:
 		err = withMessage(kerr.PreferredLeaderNotAvailable, "the preferred replica is offline or out of sync; run `gregor cluster health` for the cause")
 	}

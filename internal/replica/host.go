@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -84,8 +86,20 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 		p.log.Store(log)
 	case fault == vfs.ProcessFault || fault == vfs.SpaceFault:
 		p.deferred = &deferredLog{create: create}
+	case m.isOnlyReplicaWithoutDisk(mp):
+		err = fmt.Errorf("%v: %w: %w", id, err, errOnlyDiskMissing)
 	}
 	return p, err
+}
+
+var errOnlyDiskMissing = errors.New("the disk with the only replica is missing or has failed; mount or restore it and restart the broker, " +
+	`or give up the records as described under "Only replica on a lost disk" in docs/recovery.md`)
+
+// isOnlyReplicaWithoutDisk reports whether a hosted partition has no other replica, and its directory is not online.
+func (m *Manager) isOnlyReplicaWithoutDisk(mp *metadata.Partition) bool {
+	dir, _ := mp.Directory(m.o.NodeID)
+	b := m.Image().Broker(m.o.NodeID)
+	return len(mp.Replicas) == 1 && b != nil && !b.Serves(dir)
 }
 
 // directoryFor returns the directory in which to create a replica's log. If the assigned disk was replaced, any

@@ -167,7 +167,7 @@ func fetchOnce(ctx context.Context, from Leader, as Follower, sent RequestedPart
 // lostEverywhere reports whether err, the result of a follower's read, is a corrupt range that no follower has a copy
 // of. It also returns the range's end offset. Followers then skip the range, because otherwise none of them could
 // rejoin the ISR. A follower whose log extends past the range is assumed to have a copy until the repairer finds that
-// it has none.
+// it has none. The leader does not wait for the copy of an unregistered broker, which is not expected to return.
 func (p *Partition) lostEverywhere(log *commitlog.Log, err error) (end int64, lost bool) {
 	corrupt, ok := errors.AsType[*segment.CorruptError](err)
 	if !ok || corrupt.End == 0 {
@@ -176,7 +176,10 @@ func (p *Partition) lostEverywhere(log *commitlog.Log, err error) (end int64, lo
 	noGoodCopy := slices.ContainsFunc(log.Quarantine(), func(d commitlog.Quarantined) bool {
 		return d.End == corrupt.End && p.repairStatusOf(d.Segment) == corruptEverywhere
 	})
-	mayHaveIt := func(r ReplicaState) bool { return r.LogEnd < 0 || r.LogEnd >= corrupt.End && !noGoodCopy }
+	img := p.topic.manager.Image()
+	mayHaveIt := func(r ReplicaState) bool {
+		return img.Broker(r.ID) != nil && (r.LogEnd < 0 || r.LogEnd >= corrupt.End && !noGoodCopy)
+	}
 	p.followers.Lock()
 	defer p.followers.Unlock()
 	l := p.State().leadership

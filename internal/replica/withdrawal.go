@@ -3,6 +3,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -23,6 +24,9 @@ func (m *Manager) findOffline(context.Context) {
 		if _, err := p.Log(); err != nil && !errors.Is(err, commitlog.ErrClosed) {
 			if offline == nil {
 				offline = map[topic.Partition]error{}
+			}
+			if mp := m.Image().Partition(p.ID()); mp != nil && m.isOnlyReplicaWithoutDisk(mp) {
+				err = fmt.Errorf("%w: %w", err, errOnlyDiskMissing)
 			}
 			offline[p.ID()] = err
 		}
