@@ -33,11 +33,11 @@ func TestDestructionIsListed(t *testing.T) {
 		t.Fatal(err)
 	}
 	listed := listedDestruction(t, c)
-	functions := map[string]*types.Func{}
+	functions := map[string][]*types.Func{} // two packages are named segment
 	for _, p := range c.packages {
 		for _, o := range p.info.Defs {
 			if f, ok := o.(*types.Func); ok {
-				functions[functionName(f)] = f
+				functions[functionName(f)] = append(functions[functionName(f)], f)
 			}
 		}
 	}
@@ -46,7 +46,7 @@ func TestDestructionIsListed(t *testing.T) {
 		if functions[name] == nil {
 			t.Errorf("%s lists %s, which does not exist", destructionPage, name)
 		} else if slices.Contains(reasons, byCaller) {
-			mechanisms = append(mechanisms, functions[name])
+			mechanisms = append(mechanisms, functions[name]...)
 		}
 	}
 	found := map[string]string{}

@@ -46,6 +46,14 @@ func TestSets(t *testing.T) {
 		t.Errorf("got %d corrupted files, want 13", len(Damage(t)))
 	}
 	delete(left, "kafka-4.4.0-torn.damage.txt")
+	for _, set := range []string{"kafka-3.9.1-zookeeper", "kafka-4.4.0-stopped-in-turn", "kafka-4.4.0-stopped-together"} {
+		nodes := vfs.NewMem()
+		Unpack(t, nodes, "root", set)
+		if list, err := nodes.ReadDir("root"); err != nil || len(list) < 3 {
+			t.Errorf("cluster %s: %d entries, %v", set, len(list), err)
+		}
+		delete(left, set+".tar.gz")
+	}
 	buckets := vfs.NewMem()
 	Unpack(t, buckets, "root", AivenSet)
 	for _, name := range AivenVariants() {
