@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -40,7 +41,9 @@ func (c *testCluster) killOneByOne(ids ...int) {
 func (c *testCluster) disableELR() {
 	req := kmsg.NewPtrUpdateFeaturesRequest()
 	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: "eligible.leader.replicas.version", UpgradeType: 2}}
-	c.wantCode("disabling ELR", request[*kmsg.UpdateFeaturesResponse](c, 1, 9092, 2, req).ErrorCode, nil)
+	c.Await(time.Minute, func() error { // the update is rejected until all controllers have registered
+		return kerr.ErrorForCode(request[*kmsg.UpdateFeaturesResponse](c, 1, 9092, 2, req).ErrorCode)
+	})
 }
 
 // logLosses are the ways in which node 3 loses records. Each is called while topic t has its first record, and returns the

@@ -192,7 +192,8 @@ func TestBrokerOfAnotherHistory(t *testing.T) {
 		before = c.fileChecksums(2, "/data")
 		c.wantNeverServing(c.startHeldBack(chartOfOne+brokerOnly, foreignVolume, 2), 2)
 		c.want("the broker's files", c.fileChecksums(2, "/data"), before)
-		c.wantHealth(1, true, "healthy: 1 broker")
+		c.want("registered brokers", c.liveBrokers(1), 1)
+		c.wantHealth(1, false, "belongs to another cluster")
 	})
 }
 
