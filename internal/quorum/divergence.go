@@ -92,6 +92,7 @@ func (q *Quorum) screen(request any) error {
 }
 
 func (q *Quorum) screenLeader(r *raft.AppendEntriesRequest) error {
+	//lint:ignore SA1019 raft no longer reads this field, so it carries gregor's position
 	ancestry, recovered := ancestryIn(r.Leader), q.recoveredAt()
 	skipsRecovery := len(ancestry) > 0 && ancestry.Since(recovered)[0].Epoch < recovered && r.Term < uint64(metadata.RecoveryEpoch(recovered))
 	switch {

@@ -84,6 +84,7 @@ func (q *Quorum) sendAppend(t *raft.NetworkTransport, target raft.ServerAddress,
 		if err != nil {
 			return err
 		}
+		//lint:ignore SA1019 raft no longer reads this field, so it carries gregor's position
 		req.Leader = append(joinPosition(req.Addr, at), q.log.Ancestry().Since(at.Epoch).Encode()...)
 	}
 	if err := t.AppendEntries(raft.ServerID(target), target, &req, resp); err != nil {
@@ -112,6 +113,7 @@ func (q *Quorum) positionSnapshot(req *raft.InstallSnapshotRequest) error {
 
 // positionVote returns a copy of a request, with its position.
 func (q *Quorum) positionVote(req raft.RequestVoteRequest) *raft.RequestVoteRequest {
+	//lint:ignore SA1019 raft no longer reads this field, so it carries gregor's position
 	req.Candidate = joinPosition(req.Addr, q.candidatePosition(req.LastLogIndex, req.LastLogTerm))
 	return &req
 }

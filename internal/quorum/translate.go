@@ -18,6 +18,7 @@ func (t *networkTransport) translate(rpc *raft.RPC) error {
 	installing := t.installing.Load()
 	switch r := rpc.Command.(type) {
 	case *raft.AppendEntriesRequest:
+		//lint:ignore SA1019 raft no longer reads this field, so it carries gregor's position
 		_, prev, ok := splitPosition(r.Leader)
 		if !ok {
 			q.skipSnapshotted(r)
@@ -27,6 +28,7 @@ func (t *networkTransport) translate(rpc *raft.RPC) error {
 			t.reportEnd(rpc, q.log.EndOfEpoch(prev.Epoch, q.snapshots.Newest().End))
 		}
 	case *raft.RequestVoteRequest:
+		//lint:ignore SA1019 raft no longer reads this field, so it carries gregor's position
 		if _, end, ok := splitPosition(r.Candidate); ok {
 			r.LastLogIndex, r.LastLogTerm = q.candidateEntry(end)
 		}
