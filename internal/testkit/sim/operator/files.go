@@ -10,14 +10,14 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// A damage changes one file of a partition.
-type damage struct {
+// A fileFault changes one file of a partition.
+type fileFault struct {
 	name     string
 	suffixes []string
 	apply    func(disk *vfs.Mem, file string) error
 }
 
-var damages = []damage{
+var fileFaults = []fileFault{
 	{"flip a bit", []string{".log"}, flipBit},
 	{"delete a segment", []string{".log"}, (*vfs.Mem).Remove},
 	{"delete an index or a checkpoint", []string{"index", "-checkpoint", ".snapshot"}, (*vfs.Mem).Remove},
@@ -36,7 +36,7 @@ func flipBit(disk *vfs.Mem, file string) error {
 // damageFiles is "Corrupt data", "Missing records" and "Rebuild indexes". The operator may restore the files from a
 // backup, or leave the repair to the other replicas.
 func (r *run) damageFiles() {
-	n, d, rng := pick(r.rng, r.brokers), pick(r.rng, damages), r.fork()
+	n, d, rng := pick(r.rng, r.brokers), pick(r.rng, fileFaults), r.fork()
 	r.takeDown(n)
 	backup := copyOf(n.disk())
 	damaged := slices.DeleteFunc(files(backup, logDir), func(file string) bool {
