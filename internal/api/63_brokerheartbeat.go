@@ -25,6 +25,9 @@ func (s *Server) brokerHeartbeat(ctx context.Context, r *Request, req *kmsg.Brok
 	if err == nil {
 		resp.IsCaughtUp, resp.IsFenced, resp.ShouldShutdown = a.CaughtUp, a.Fenced, a.Shutdown
 	}
+	if len(a.Suspects) > 0 {
+		resp.UnknownTags.Set(extension.SuspectsTag, liveness.EncodeContacts(a.Suspects))
+	}
 	return resp, nil
 }
 
@@ -38,6 +41,8 @@ func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
 		switch tag {
 		case extension.UnwritableTag:
 			h.Unwritable = true
+		case extension.SuspectsTag:
+			h.Unreached = liveness.DecodeContacts(value)
 		case extension.ContactsTag:
 			h.Contacts = liveness.DecodeContacts(value)
 		}

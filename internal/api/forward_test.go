@@ -291,7 +291,7 @@ func TestClusterController(t *testing.T) {
 		t.Errorf("epoch %d, %v: %+v", epoch, err, got)
 	}
 	a, err := c.Heartbeat(t.Context(), controller.Heartbeat{Broker: 7, BrokerEpoch: epoch, MetadataOffset: epoch, CordonedDirs: dirs})
-	if want := (controller.HeartbeatResponse{CaughtUp: true}); err != nil || a != want {
+	if want := (controller.HeartbeatResponse{CaughtUp: true}); err != nil || !cmp.Equal(a, want) {
 		t.Errorf("heartbeat: %+v, %v", a, err)
 	}
 	if _, err := c.Heartbeat(t.Context(), controller.Heartbeat{Broker: 7, BrokerEpoch: epoch - 1}); controller.KindOf(err) != controller.StaleBrokerEpoch {

@@ -5,9 +5,12 @@ import (
 	"net"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
 
@@ -33,6 +36,21 @@ func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
 	})
 	b.background("failure detector", m.Run)
 	return m
+}
+
+// ping sends a request to another broker's inter-broker listener on a new connection, and waits for the response.
+func (b *Broker) ping(ctx context.Context, c *config.Broker, id int32) error {
+	address, err := addressOf(b.quorum.Image(), id, c.InterBrokerListener())
+	if err != nil {
+		return err
+	}
+	client := peer.New(peer.Options{
+		Dial:     func(ctx context.Context) (net.Conn, error) { return b.toBrokers.dial(ctx, address, address) },
+		ClientID: "gregor-liveness", Timeout: liveness.SilenceLimit,
+	})
+	defer client.Close()
+	_, err = client.Request(ctx, kmsg.NewPtrApiVersionsRequest(), 0)
+	return err
 }
 
 // A monitoredLeader records each response of a partition leader as a contact with its broker, and tells the replica manager

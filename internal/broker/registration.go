@@ -58,7 +58,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	if err != nil {
 		return fmt.Errorf("broker registration with the controller failed: %w", err)
 	}
-	b.startHeartbeats(r, epoch)
+	b.startHeartbeats(c, r, epoch)
 	if err := b.catchUp(ctx, c, epoch); err != nil {
 		return err
 	}
@@ -88,7 +88,7 @@ func (b *Broker) isAlone() bool {
 }
 
 // startHeartbeats starts to send heartbeats to the active controller. A standalone node sends none.
-func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
+func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, epoch int64) {
 	if !b.mode.Clustered() {
 		return
 	}
@@ -97,6 +97,7 @@ func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 		NodeID: r.ID, Incarnation: r.IncarnationID, Epoch: epoch, Unfenced: b.member.alone, Timings: b.timings, Logger: b.logger,
 		Heartbeat: b.controller.Heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
 		Resign:   b.resignAll,
+		Ping:     func(ctx context.Context, id int32) error { return b.ping(ctx, c, id) },
 		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
 		Disks: func() lifecycle.Disks {
 			d := b.disks.current.Load()

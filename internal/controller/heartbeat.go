@@ -22,6 +22,7 @@ type Heartbeat struct {
 	CordonedDirs []uuid.UUID // nil if not reported
 
 	Contacts   []liveness.Contact // the other brokers that this one has recently heard from
+	Unreached  []liveness.Contact // the suspects that this broker has failed to reach
 	Connection context.Context    // ends when the heartbeat's connection closes; nil for a broker in this process
 }
 
@@ -30,6 +31,8 @@ type HeartbeatResponse struct {
 	CaughtUp bool // the broker has applied its own registration
 	Fenced   bool
 	Shutdown bool // the broker may shut down
+
+	Suspects []liveness.Contact // the brokers that it should try to reach
 }
 
 // Heartbeat handles a broker's heartbeat. A broker is unfenced once it is ready and has applied its registration, and
@@ -38,7 +41,7 @@ type HeartbeatResponse struct {
 func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatResponse, error) {
 	img := c.opts.Quorum.Tail().Image
 	if b := img.Broker(h.Broker); b != nil && b.Epoch == h.BrokerEpoch { // recorded here, because the queue may be long
-		defer c.opts.Liveness.Heartbeat(img, b, h.Contacts, h.Connection)()
+		defer c.opts.Liveness.Heartbeat(img, b, h.Contacts, h.Unreached, h.Connection)()
 	}
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
 		h := h
@@ -47,7 +50,11 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 			h.WantFence = true
 		}
 		defer c.completeFailovers(img, g.now)
-		return c.sessions.heartbeat(img, &h, g)
+		records, a, err := c.sessions.heartbeat(img, &h, g)
+		if a.CaughtUp {
+			a.Suspects = c.opts.Liveness.Suspects(img, h.Broker)
+		}
+		return records, a, err
 	})
 }
 

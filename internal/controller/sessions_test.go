@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -151,7 +152,7 @@ func (f *fleet) wantLeader(name string, partition int, want int32) {
 
 func wantHeartbeat(t *testing.T, what string, a HeartbeatResponse, err error, want HeartbeatResponse) {
 	t.Helper()
-	if err != nil || a != want {
+	if err != nil || !reflect.DeepEqual(a, want) {
 		t.Errorf("%s: %+v, %v, want %+v", what, a, err, want)
 	}
 }

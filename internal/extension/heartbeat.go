@@ -4,6 +4,7 @@ package extension
 const (
 	UnwritableTag = 10_000
 	ContactsTag   = 10_001
+	SuspectsTag   = 10_002
 
 	HeartbeatIntervalFeature = "gregor.heartbeat.interval.ms"
 	SettingFeaturePrefix     = "gregor.setting." // a configuration key follows
@@ -19,6 +20,11 @@ var _ = declare(
 		Kind: TaggedField, In: "BrokerHeartbeat", Number: ContactsTag, Permission: clusterAction,
 		Codec:   "request: pairs of a broker ID and an age in milliseconds, int32 each; the highest age means a lost connection",
 		Purpose: "when the broker last heard from other brokers",
+	},
+	Entry{
+		Kind: TaggedField, In: "BrokerHeartbeat", Number: SuspectsTag, Permission: clusterAction,
+		Codec:   "pairs of a broker ID and an age in milliseconds, int32 each; response: the age of the last sign of life; request: the age of the failed attempt",
+		Purpose: "the brokers that this broker should try to reach, and those that it has failed to reach",
 	},
 	Entry{
 		Kind: Feature, In: "BrokerRegistration", Name: HeartbeatIntervalFeature,

@@ -56,6 +56,7 @@ type evidence struct {
 	alive     time.Time // the last sign of life, direct or not
 	waiting   int       // heartbeats that wait for this controller's response
 	stopped   time.Time // the first evidence that the process has ended, or zero
+	unreached time.Time // when the latest check began that has failed on another node, or zero
 	fenced    bool      // the broker was fenced as failed, and has not been heard since
 	report    report
 	history

@@ -248,7 +248,7 @@ func (t *target) stopProbe() {
 
 // Heartbeat records a heartbeat of the registered broker b. connection ends when the connection that carried the
 // heartbeat closes, and is nil for a broker in this process. The caller calls answered when it has the response.
-func (m *Monitor) Heartbeat(img *metadata.Image, b *metadata.Broker, contacts []Contact, connection context.Context) (answered func()) {
+func (m *Monitor) Heartbeat(img *metadata.Image, b *metadata.Broker, contacts, unreached []Contact, connection context.Context) (answered func()) {
 	if m == nil {
 		return func() {}
 	}
@@ -259,7 +259,8 @@ func (m *Monitor) Heartbeat(img *metadata.Image, b *metadata.Broker, contacts []
 	}
 	misled := d.of(b).fenced && !d.of(b).stopped.IsZero()
 	d.arrived(img, b, contacts, now)
-	if d.awaitsConfirmation(img) {
+	d.checksFailed(img, b.ID, unreached, now)
+	if len(unreached) > 0 || d.awaitsConfirmation(img) {
 		signal(m.wake)
 	}
 	if t := m.targetOf(b); t != nil {
@@ -273,6 +274,19 @@ func (m *Monitor) Heartbeat(img *metadata.Image, b *metadata.Broker, contacts []
 		defer m.mu.Unlock()
 		d.answered(b.ID, b.Epoch, time.Now())
 	}
+}
+
+// Suspects returns the brokers that the sender of a heartbeat should pass to its Checker.
+func (m *Monitor) Suspects(img *metadata.Image, sender int32) []Contact {
+	if m == nil {
+		return nil
+	}
+	d, now := m.lock()
+	defer m.mu.Unlock()
+	if d == nil {
+		return nil
+	}
+	return d.suspects(img, sender, now)
 }
 
 // Verdict reports whether an unfenced broker has failed. The broker on this node is left to its session.

@@ -66,12 +66,10 @@ func (d *detector) reportOf(b *metadata.Broker, now time.Time) (r report, ok boo
 // notices at once that its leader has stopped. A leader notices a closed connection only when it responds to the fetch
 // that waits on it, so it contradicts only with a later contact.
 //
-// The controller's own broker shares the controller's network. If it follows the broker, a wrong verdict would depose a
-// leader that keeps acknowledging, so it confirms only if no other peer reports.
+// The controller's own broker confirms only together with another node's failed check (see suspects).
 func (d *detector) peersConfirmStop(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
 	all, stopped := d.peersOf(img, b), d.of(b).stopped
 	confirmed := len(all) == 0
-	var confirmedLocally, othersReport bool
 	for id, follows := range all {
 		r, ok := d.reportOf(img.Broker(id), now)
 		if !ok {
@@ -86,20 +84,21 @@ func (d *detector) peersConfirmStop(img *metadata.Image, b *metadata.Broker, now
 		case follows || r.arrived.Add(-r.contacts[i].Age).After(stopped.Add(transit)):
 			return false
 		}
-		if id == d.local && follows {
-			confirmedLocally = lost
-		} else {
-			confirmed, othersReport = confirmed || lost, true
-		}
+		confirmed = confirmed || lost && d.isSecondView(id, b)
 	}
-	return confirmed || confirmedLocally && !othersReport
+	return confirmed
+}
+
+// isSecondView reports whether a peer's report on a broker shows more than the network of the controller's node.
+func (d *detector) isSecondView(peer int32, b *metadata.Broker) bool {
+	return peer != d.local || d.of(b).failedCheck()
 }
 
 // peersConfirmSilence reports whether a peer has had the chance to report a later contact with a silent broker.
 func (d *detector) peersConfirmSilence(img *metadata.Image, b *metadata.Broker, now time.Time) bool {
 	all := d.peersOf(img, b)
 	for id := range all {
-		if r, ok := d.reportOf(img.Broker(id), now); ok && r.arrived.After(d.of(b).alive.Add(outlast)) {
+		if r, ok := d.reportOf(img.Broker(id), now); ok && r.arrived.After(d.of(b).alive.Add(outlast)) && d.isSecondView(id, b) {
 			return true
 		}
 	}

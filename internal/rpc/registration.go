@@ -91,7 +91,13 @@ func (c *ClusterController) Heartbeat(ctx context.Context, h controller.Heartbea
 		return a, err
 	}
 	resp := received.(*kmsg.BrokerHeartbeatResponse)
-	return controller.HeartbeatResponse{CaughtUp: resp.IsCaughtUp, Fenced: resp.IsFenced, Shutdown: resp.ShouldShutdown}, errcode.ToController(resp.ErrorCode, nil)
+	a = controller.HeartbeatResponse{CaughtUp: resp.IsCaughtUp, Fenced: resp.IsFenced, Shutdown: resp.ShouldShutdown}
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == extension.SuspectsTag {
+			a.Suspects = liveness.DecodeContacts(value)
+		}
+	})
+	return a, errcode.ToController(resp.ErrorCode, nil)
 }
 
 // heartbeatRequest converts a heartbeat to a BrokerHeartbeat request.
@@ -102,6 +108,9 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	req.OfflineLogDirs, req.CordonedLogDirs = bytesOf(h.OfflineDirs), bytesOf(h.CordonedDirs)
 	if h.Unwritable {
 		req.UnknownTags.Set(extension.UnwritableTag, []byte{1})
+	}
+	if len(h.Unreached) > 0 {
+		req.UnknownTags.Set(extension.SuspectsTag, liveness.EncodeContacts(h.Unreached))
 	}
 	if len(h.Contacts) > 0 {
 		req.UnknownTags.Set(extension.ContactsTag, liveness.EncodeContacts(h.Contacts))

@@ -33,6 +33,7 @@ type Options struct {
 	Disks         func() Disks
 	Resign        func() // ends all leaderships; called when the controller starts to reject heartbeats
 	Contacts      *liveness.Contacts
+	Ping          func(ctx context.Context, broker int32) error // see liveness.NewChecker
 }
 
 // Disks is the condition of a broker's disks.
@@ -44,8 +45,9 @@ type Disks struct {
 // A Manager sends this broker's heartbeats to the active controller. They request unfencing and controlled shutdown,
 // and keep the broker's session alive. Its methods may be called concurrently. (Kafka class BrokerLifecycleManager.)
 type Manager struct {
-	o     Options
-	epoch atomic.Int64
+	o       Options
+	epoch   atomic.Int64
+	checker *liveness.Checker
 
 	// These two fields are guarded by turn.
 	reclaimed      time.Time // when this broker last registered again
@@ -77,6 +79,7 @@ func Start(o Options) *Manager {
 	m := &Manager{o: o, turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), changed: make(chan struct{}, 1)}
 	m.turn <- struct{}{}
 	m.epoch.Store(o.Epoch)
+	m.checker = liveness.NewChecker(o.Ping, o.Contacts, m.wake)
 	o.Contacts.Notify(m.wake) // the controller waits for this broker to confirm a failure
 	m.mu.ready, m.mu.responded, m.mu.renewed = o.Unfenced, time.Now(), time.Now()
 	ctx, cancel := context.WithCancel(context.Background())
@@ -93,6 +96,7 @@ func (m *Manager) Close(context.Context) error {
 }
 
 func (m *Manager) run(ctx context.Context) {
+	defer m.checker.Wait()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	var elected <-chan struct{}
@@ -108,6 +112,7 @@ func (m *Manager) run(ctx context.Context) {
 		err := m.beat(ctx)
 		if ctx.Err() == nil {
 			m.recordResult(err)
+			m.checker.Start(ctx, m.takeSuspects())
 		}
 		timer.Reset(m.o.Timings.HeartbeatInterval)
 		if err != nil {
@@ -116,6 +121,15 @@ func (m *Manager) run(ctx context.Context) {
 			timer.Reset(min(m.o.Timings.HeartbeatInterval, unwritableInterval))
 		}
 	}
+}
+
+// takeSuspects returns the suspects of the last response, once.
+func (m *Manager) takeSuspects() []liveness.Contact {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	suspects := m.mu.response.Suspects
+	m.mu.response.Suspects = nil
+	return suspects
 }
 
 // heartbeatBackoff is the delay after a failed heartbeat. It is short, because a new controller gives a broker only one
@@ -257,7 +271,7 @@ func (m *Manager) next() controller.Heartbeat {
 	h := controller.Heartbeat{
 		Broker: m.o.NodeID, BrokerEpoch: m.epoch.Load(), MetadataOffset: img.Offset, WantShutdown: m.mu.stopping,
 		WantFence:   !m.mu.ready || disks.MetadataStalled, // Kafka's controllers do not support Unwritable
-		OfflineDirs: slices.Clone(m.mu.offline), Unwritable: disks.Unwritable, Contacts: m.o.Contacts.Recent(),
+		OfflineDirs: slices.Clone(m.mu.offline), Unwritable: disks.Unwritable, Contacts: m.o.Contacts.Recent(), Unreached: m.checker.Unreached(),
 	}
 	if metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		h.CordonedDirs = slices.Clone(m.mu.cordoned)
