@@ -26,9 +26,33 @@ func (q *Quorum) dial(ctx context.Context, id int32) (net.Conn, error) {
 // handshake connects to address and returns the connection once the controller there has confirmed that it is the
 // expected one.
 func (q *Quorum) handshake(ctx context.Context, address string, to Identity) (net.Conn, error) {
-	nc, err := q.opts.peers.Dial(ctx, address)
+	nc, _, err := q.handshakeWithFacts(ctx, address, to)
+	return nc, err
+}
+
+// dialToServe is like dial, for a connection on which this node will receive requests. The other voter must therefore pass
+// the checks of an inbound connection too.
+func (q *Quorum) dialToServe(ctx context.Context, id int32) (net.Conn, error) {
+	address, directory, err := q.locate(id)
 	if err != nil {
 		return nil, err
+	}
+	other := Identity{NodeID: id, DirectoryID: directory}
+	nc, facts, err := q.handshakeWithFacts(ctx, address, other)
+	if err != nil {
+		return nil, err
+	}
+	if err := q.checkCaller(Hello{From: other, Facts: facts}); err != nil {
+		nc.Close()
+		return nil, err
+	}
+	return nc, nil
+}
+
+func (q *Quorum) handshakeWithFacts(ctx context.Context, address string, to Identity) (net.Conn, *Facts, error) {
+	nc, err := q.opts.peers.Dial(ctx, address)
+	if err != nil {
+		return nil, nil, err
 	}
 	stop := context.AfterFunc(ctx, func() { nc.SetDeadline(time.Unix(1, 0)) })
 	own := q.Facts()
@@ -42,10 +66,10 @@ func (q *Quorum) handshake(ctx context.Context, address string, to Identity) (ne
 	err = cmp.Or(q.checkHistory(to, facts), err)
 	if err != nil {
 		nc.Close()
-		return nil, err
+		return nil, nil, err
 	}
 	q.byIndex.Store(metalog.AddressOf(to.NodeID), facts == nil)
-	return q.Recheck(nc, to, facts), nil
+	return q.Recheck(nc, to, facts), facts, nil
 }
 
 // logRejection logs that another voter has rejected this node's Hello. It logs each reason once, because raft keeps

@@ -19,7 +19,8 @@ type Facts struct {
 	Started   bool          `json:"started"`   // the node takes part in the quorum
 	HasLeader bool          `json:"hasLeader"` // the node is the leader or follows one
 
-	Branch *Branch `json:"branch,omitempty"` // nil without a leader
+	Process string  `json:"process,omitempty"` // random for each startup; lets a node recognize itself
+	Branch  *Branch `json:"branch,omitempty"`  // nil without a leader
 }
 
 const (
@@ -37,7 +38,7 @@ func (q *Quorum) Facts() *Facts {
 	f.Address = VoterInfo{Endpoints: q.opts.peers.Endpoints}.Address()
 	if f.Started {
 		f.Directory, f.HasLeader = q.identity().DirectoryID.String(), q.Leader().ID >= 0
-		f.Branch = q.branch()
+		f.Branch, f.Process = q.branch(), q.network.offers.process
 	}
 	return f
 }

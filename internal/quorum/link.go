@@ -42,13 +42,14 @@ func newLink(self int32, open func(context.Context, int32) (net.Conn, error)) *l
 type linkConn struct {
 	net.Conn
 	link   *link
+	to     int32 // the voter that receives requests on it, or NoNode
 	once   sync.Once
 	closed chan struct{}
 }
 
 // add registers a connection. It returns nil if the link is closed.
-func (l *link) add(nc net.Conn) *linkConn {
-	c := &linkConn{Conn: nc, link: l, closed: make(chan struct{})}
+func (l *link) add(nc net.Conn, to int32) *linkConn {
+	c := &linkConn{Conn: nc, link: l, to: to, closed: make(chan struct{})}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.conns == nil {
@@ -71,7 +72,7 @@ func (c *linkConn) Close() error {
 
 // serve passes an inbound connection to raft and returns when the connection ends.
 func (l *link) serve(ctx context.Context, nc net.Conn) {
-	c := l.add(nc)
+	c := l.add(nc, metalog.NoNode)
 	if c == nil {
 		return
 	}
@@ -117,12 +118,24 @@ func (l *link) Close() error {
 
 // disconnect closes all open connections. The link still accepts and opens new ones.
 func (l *link) disconnect() {
-	l.mu.Lock()
-	conns := slices.Collect(maps.Keys(l.conns))
-	l.mu.Unlock()
-	for _, c := range conns {
+	for _, c := range l.list() {
 		c.Close()
 	}
+}
+
+// disconnectFrom closes the connections for requests to one voter.
+func (l *link) disconnectFrom(id int32) {
+	for _, c := range l.list() {
+		if c.to == id {
+			c.Close()
+		}
+	}
+}
+
+func (l *link) list() []*linkConn {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.Collect(maps.Keys(l.conns))
 }
 
 // A voterAddr is raft's address of a voter: its id.
@@ -149,7 +162,7 @@ func (l *link) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn
 	if err != nil {
 		return nil, dialError{err}
 	}
-	if c := l.add(nc); c != nil {
+	if c := l.add(nc, id); c != nil {
 		return &requestConn{Conn: c, timeout: timeout}, nil
 	}
 	nc.Close()

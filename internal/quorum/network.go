@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"crypto/rand"
 	"errors"
 	"io"
 	"os"
@@ -24,6 +25,7 @@ func (q *Quorum) connect() *networkTransport {
 		local: make(chan func()),
 	}
 	t.watch = newLeaderWatch(t)
+	t.offers.process = rand.Text()
 	q.done.Go(t.receive)
 	return t
 }

@@ -105,6 +105,7 @@ func (q *Quorum) startVoter() error {
 	if q.network != nil {
 		q.startAdmission()
 		q.done.Go((&monitor{q: q}).run)
+		q.done.Go(q.offerWhileLeaderless)
 		if w := q.network.watch; w != nil {
 			q.done.Go(w.run)
 			q.done.Go(w.probeOnDoubt)

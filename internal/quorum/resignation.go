@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 )
 
@@ -82,7 +83,7 @@ func (m *monitor) checkResignation() {
 	if why == nil {
 		return
 	}
-	m.q.startOffers() // first, because the successor may need this node's vote
+	m.q.startOffers(m.q.RespondingVoters()) // first, because the successor may need this node's vote
 	if m.q.sleep(m.q.opts.peers.pace()) && m.q.raftLeadsIn(term) {
 		m.q.abdicate(why)
 	}
@@ -123,7 +124,7 @@ func (q *Quorum) WatchReachability(ctx context.Context) {
 	}
 }
 
-// greet opens a connection to a voter, closes it, and reports whether that has succeeded.
+// greet opens a connection to a voter, closes it, and reports whether a controller has responded, even with a rejection.
 func (q *Quorum) greet(ctx context.Context, id int32) bool {
 	ctx, cancel := context.WithTimeout(ctx, q.opts.peers.RequestTimeout)
 	defer cancel()
@@ -131,5 +132,5 @@ func (q *Quorum) greet(ctx context.Context, id int32) bool {
 	if err == nil {
 		nc.Close()
 	}
-	return err == nil
+	return err == nil || errors.As(err, new(*RejectedError)) || errors.Is(err, lineage.ErrForeign)
 }
