@@ -20,7 +20,7 @@ func (b *Broker) health() web.Health {
 	}
 	switch h.State {
 	case web.Starting:
-		h.Reasons = append(h.Reasons, b.historyProblems()...)
+		h.Reasons = slices.Concat(h.Reasons, b.kafkaVoterProblems(), b.historyProblems())
 		if why := b.recovery.stopped.Load(); why != nil {
 			h.Reasons = append(h.Reasons, *why)
 		} else if b.mode.Clustered() {
@@ -82,7 +82,7 @@ func (b *Broker) replicaProblems() []string {
 
 func (b *Broker) clusterProblems() []string {
 	if problem := b.standing().Problem; problem != "" {
-		return []string{problem}
+		return append([]string{problem}, b.kafkaVoterProblems()...)
 	}
 	return nil
 }

@@ -41,6 +41,20 @@ func (k *kafkaVoters) running() bool {
 	return len(k.addresses) > 0
 }
 
+// kafkaVoterProblems names the voters that the last search has found. It may be called at any time.
+func (b *Broker) kafkaVoterProblems() []string {
+	m := b.recovery.member.Load()
+	if m == nil {
+		return nil
+	}
+	m.kafka.mu.Lock()
+	defer m.kafka.mu.Unlock()
+	if len(m.kafka.addresses) == 0 {
+		return nil
+	}
+	return []string{fmt.Sprintf("waiting because other voters run Apache Kafka (%s); %s", strings.Join(m.kafka.addresses, ", "), kafkaVotersRemedy)}
+}
+
 // record stores a result, and reports whether it should be logged.
 func (k *kafkaVoters) record(addresses []string) (due bool) {
 	k.mu.Lock()

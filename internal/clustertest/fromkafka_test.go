@@ -31,7 +31,7 @@ func onKafkasDirectories(t *testing.T, set string) *testCluster {
 			return name == "acknowledged" || strings.HasPrefix(name, fmt.Sprint("data", id))
 		})
 	}
-	c.Configure(strings.Fields(bothRoles+" "+threeVoters+" log.dirs=/data{id} metadata.log.max.record.bytes.between.snapshots=4000"), 1, 2, 3)
+	c.Configure(strings.Fields(bothRoles+" "+threeVoters+" "+withHTTP+" log.dirs=/data{id} metadata.log.max.record.bytes.between.snapshots=4000"), 1, 2, 3)
 	return c
 }
 
@@ -151,9 +151,11 @@ func TestVoterAmongKafkaVoters(t *testing.T) {
 		time.Sleep(40 * time.Second)
 		c.want("unchanged", maps.Equal(c.filesBelow(1, "/data1"), before), true)
 		c.want("reported", strings.Contains(c.Node(1).Logged(), "other voters run Apache Kafka"), true)
+		c.awaitHealth(1, "other voters run Apache Kafka (n3:9093)", time.Second)
 		stop3()
 		c.Must(<-first)
 		c.Must(<-second)
+		c.awaitHealth(1, "", time.Second)
 
 		stop3 = c.poseAsKafkaVoter(3)
 		c.Stop(1)
@@ -168,12 +170,13 @@ func TestVoterAmongKafkaVoters(t *testing.T) {
 func TestPeersReturnToKafka(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3)
+		c := startCluster(t, 3, withHTTP)
 		c.Kill(2, 3)
 		c.poseAsKafkaVoter(2)
 		c.poseAsKafkaVoter(3)
 		time.Sleep(time.Minute)
 		c.want("reported", strings.Contains(c.Node(1).Logged(), "other voters run Apache Kafka"), true)
+		c.awaitHealth(1, "other voters run Apache Kafka (n2:9093, n3:9093)", time.Second)
 		c.want("suggests a takeover", strings.Contains(c.Node(1).Logged(), "cannot join a working quorum"), false)
 	})
 }
