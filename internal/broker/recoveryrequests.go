@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -32,11 +33,23 @@ func (r *recovery) serve(ctx context.Context, req *wire.Request, w *wire.Respons
 	var result any
 	err := r.authorize(req)
 	if err == nil {
-		maybeClient := r.b.authorizer == nil && !slices.Contains(r.config.ControllerListeners(), req.Listener)
-		result, err = r.agent.Serve(ctx, req.Key, req.Body, maybeClient)
+		result, err = r.agent.Serve(ctx, req.Key, req.Body, r.maybeClient(req))
 	}
 	w.Buf, err = rebuild.AppendResponse(w.Buf, result, err)
 	return err
+}
+
+// maybeClient reports whether an authorized request may be from an ordinary client. It is not if it has arrived on a
+// controller listener, or if an operator has granted the permission to its authenticated principal.
+func (r *recovery) maybeClient(req *wire.Request) bool {
+	switch z := r.b.authorizer; {
+	case slices.Contains(r.config.ControllerListeners(), req.Listener):
+		return false
+	case z == nil || req.Caller.Principal == security.Anonymous:
+		return true
+	default:
+		return !z.IsSuper(&req.Caller) && r.config.Bool("allow.everyone.if.no.acl.found")
+	}
 }
 
 // authorize requires Alter on the cluster from an operator. Another node needs ClusterAction, and must use a listener

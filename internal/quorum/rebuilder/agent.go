@@ -2,6 +2,7 @@ package rebuilder
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -34,6 +35,7 @@ type Agent struct {
 	host           Host
 	brokerListener string
 	electionTime   time.Duration
+	key            string // see verify
 
 	coordinating chan struct{} // holds a token during a Request
 	storing      chan struct{} // holds a token while an Order is stored
@@ -43,7 +45,7 @@ type Agent struct {
 // NewAgent returns the Agent of a node. brokerListener is inter.broker.listener.name, and electionTime is how long a
 // running majority of the voters may take to elect a leader.
 func NewAgent(host Host, brokerListener string, electionTime time.Duration) *Agent {
-	return &Agent{host, brokerListener, electionTime, make(chan struct{}, 1), make(chan struct{}, 1), &noticeTable{byNode: map[int32]notice{}}}
+	return &Agent{host, brokerListener, electionTime, rand.Text(), make(chan struct{}, 1), make(chan struct{}, 1), &noticeTable{byNode: map[int32]notice{}}}
 }
 
 // A Peer is a listener of another node.
@@ -67,7 +69,8 @@ type Report struct {
 	HeardEpoch     int32 `json:"heardEpoch"` // the newest quorum epoch, even if the log has no batch of it
 	NextProducerID int64 `json:"nextProducerId"`
 
-	via *Peer // nil for the coordinator itself
+	via *Peer  // nil for the coordinator itself
+	key string // of a controller, if it has revealed one
 }
 
 // A nodeRequest is a request of the coordinator, or a notice. Without any field, it requests a Report.
@@ -75,11 +78,15 @@ type nodeRequest struct {
 	Copy   bool    `json:"copy,omitempty"`
 	Order  *Order  `json:"order,omitempty"`
 	Notice *notice `json:"notice,omitempty"`
+
+	KeyOnly    bool     `json:"keyOnly,omitempty"` // an earlier release responds with a Report
+	Signatures [][]byte `json:"signatures,omitempty"`
 }
 
 type nodeResponse struct {
 	Report Report `json:"report"`
 	Copy   []byte `json:"copy,omitempty"`
+	Key    string `json:"key,omitempty"`
 
 	Controllers []string `json:"controllers,omitempty"` // in response to a notice
 }
@@ -88,8 +95,8 @@ type nodeResponse struct {
 const errRestarting = rebuild.RejectedError("the node is restarting to complete a recovery")
 
 // Serve handles the body of a request with the key RecoverKey or RecoverNodeKey, which the caller has authorized.
-// maybeClient means that nothing tells the sender from a client. The metadata holds credentials, so such a sender gets
-// no copy of it while the quorum works.
+// maybeClient means that nothing tells the sender from a client. Such a sender gets no key, and needs a signature to
+// copy or replace the metadata.
 func (a *Agent) Serve(ctx context.Context, key int16, body []byte, maybeClient bool) (any, error) {
 	if key == extension.RecoverKey {
 		var r rebuild.Request
@@ -105,12 +112,26 @@ func (a *Agent) Serve(ctx context.Context, key int16, body []byte, maybeClient b
 	if r.Notice != nil {
 		return a.receive(*r.Notice, len(body), maybeClient)
 	}
-	if r.Copy && maybeClient {
-		own := Report{Node: rebuild.Node{Leader: metalog.NoNode}}
-		a.host.Describe(&own)
-		if own.Leader != metalog.NoNode {
-			return nil, errors.New("the quorum works, so without an authorizer only a controller listener serves the metadata")
-		}
+	if maybeClient {
+		return a.serveUntrusted(ctx, r)
+	}
+	if r.KeyOnly {
+		return nodeResponse{Key: a.key}, nil
+	}
+	resp, err := a.serveNode(r)
+	resp.Key = resp.Report.key
+	return resp, err
+}
+
+func (a *Agent) serveUntrusted(ctx context.Context, r nodeRequest) (resp nodeResponse, err error) {
+	switch {
+	case r.KeyOnly:
+		err = errors.New("only a controller listener serves the key for a recovery")
+	case r.Copy || r.Order != nil:
+		err = a.verify(ctx, &r)
+	}
+	if err != nil {
+		return resp, err
 	}
 	return a.serveNode(r)
 }
@@ -152,6 +173,9 @@ func (a *Agent) report(o metalog.Options, c *metalog.Copy) Report {
 	}
 	r.Self.Identity = metalog.Identity{NodeID: o.NodeID, DirectoryID: o.DirectoryID}
 	a.host.Describe(&r)
+	if r.Controller {
+		r.key = a.key
+	}
 	r.UsedEpoch, r.HeardEpoch = max(r.UsedEpoch, c.End.Epoch, highestEpoch(c.Image)), c.Epoch
 	if c.Voters != nil {
 		r.Voters = nil

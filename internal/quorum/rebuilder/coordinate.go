@@ -31,13 +31,19 @@ func (a *Agent) recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan, 
 		}
 	}
 	a.logPlan("gregor cluster recover", p)
-	errs := make([]error, len(p.Restart))
-	var sending sync.WaitGroup
-	for i, id := range p.Restart {
-		sending.Go(func() { errs[i] = a.send(context.WithoutCancel(ctx), s.report(id), order) })
+	// The brokers come first, because they verify the Order with the controllers, whose keys change when they restart.
+	var brokers, others []*Report
+	for _, id := range p.Restart {
+		to := s.report(id)
+		if to.viaBrokerListener() {
+			brokers = append(brokers, to)
+		} else {
+			others = append(others, to)
+		}
 	}
-	sending.Wait()
-	if err := errors.Join(errs...); err != nil {
+	ctx = context.WithoutCancel(ctx)
+	err = errors.Join(a.sendAll(ctx, s, brokers, order), a.sendAll(ctx, s, others, order))
+	if err != nil {
 		return nil, fmt.Errorf("the recovery has not reached every node; repeat the command: %w", err)
 	}
 	p.Executed = true
@@ -55,7 +61,7 @@ func (a *Agent) WhenIdle(f func()) {
 
 func (a *Agent) plan(ctx context.Context, from *int32) (*survey, *rebuild.Plan, error) {
 	s, err := a.survey(ctx)
-	if err == nil {
+	if err == nil && s.hasController() { // otherwise no broker serves its metadata, and decide rejects the recovery
 		err = a.fetchHeads(ctx, s)
 	}
 	if err != nil {
@@ -68,13 +74,24 @@ func (a *Agent) logPlan(cause string, p *rebuild.Plan) {
 	a.host.Log().Logger.Warn("recovering the cluster metadata", "cause", cause, "source", p.Source, "epoch", p.Epoch, "voters", p.Voters, "notSurveyed", p.Missing)
 }
 
+func (a *Agent) sendAll(ctx context.Context, s *survey, nodes []*Report, order Order) error {
+	errs := make([]error, len(nodes))
+	var sending sync.WaitGroup
+	for i, to := range nodes {
+		sending.Go(func() { errs[i] = a.send(ctx, s, to, order) })
+	}
+	sending.Wait()
+	return errors.Join(errs...)
+}
+
 // send delivers an Order. It retries, because a node restarts if it meets the new quorum first.
-func (a *Agent) send(ctx context.Context, to *Report, order Order) error {
+func (a *Agent) send(ctx context.Context, s *survey, to *Report, order Order) error {
 	ctx, cancel := context.WithTimeout(ctx, transferTimeout)
 	defer cancel()
 	order.Node = to.ID
+	r := s.signed(nodeRequest{Order: &order}, to.ID)
 	for {
-		_, err := a.request(ctx, to.via, transferTimeout, nodeRequest{Order: &order})
+		_, err := a.request(ctx, to.via, transferTimeout, r)
 		if err == nil {
 			return nil
 		}

@@ -55,6 +55,9 @@ func (s *survey) usedEpoch() (used int32) {
 
 func (s *survey) branches() []rebuild.Branch {
 	heads, list := s.heads(), []rebuild.Branch{}
+	if s.copies == nil && len(heads) > 1 { // their losses are unknown
+		return list
+	}
 	for _, head := range heads {
 		var others []*metadata.Image
 		for _, other := range heads {
@@ -62,7 +65,11 @@ func (s *survey) branches() []rebuild.Branch {
 				others = append(others, s.copies[other.ID].Image)
 			}
 		}
-		list = append(list, rebuild.Branch{Node: head.ID, Loses: losses(s.copies[head.ID].Image, others)})
+		b := rebuild.Branch{Node: head.ID, Loses: []string{}}
+		if len(others) > 0 {
+			b.Loses = losses(s.copies[head.ID].Image, others)
+		}
+		list = append(list, b)
 	}
 	return list
 }
@@ -81,7 +88,7 @@ func (s *survey) checkNeeded(branches int) error {
 		return fmt.Errorf("the quorum works: node %d is the leader, and no responding node or replica is ahead of it", leader.ID)
 	case branches == 0:
 		return errors.New("no responding node has metadata; start the surviving nodes, and give the address of one of them")
-	case s.find(func(r *Report) bool { return r.Controller }) == nil:
+	case !s.hasController():
 		return errors.New("no controller has responded; start a surviving one, or one with an empty disk and --set gregor.await.recovery=true")
 	case s.usedEpoch() > math.MaxInt32-2*metadata.RecoveryEpoch(0):
 		return fmt.Errorf("epoch %d has been used, which leaves no room for a recovery", s.usedEpoch())
@@ -91,7 +98,7 @@ func (s *survey) checkNeeded(branches int) error {
 
 // chooseSource returns the head to continue with. Without the operator's choice, it takes only one that loses nothing.
 func (s *survey) chooseSource(branches []rebuild.Branch, from *int32) (*Report, error) {
-	if err := s.checkNeeded(len(branches)); err != nil {
+	if err := s.checkNeeded(len(s.heads())); err != nil {
 		return nil, err
 	}
 	var heads, lossless []int32

@@ -64,7 +64,7 @@ func (t *noticeTable) expireLocked() {
 func (a *Agent) receive(n notice, size int, maybeClient bool) (nodeResponse, error) {
 	switch {
 	case maybeClient:
-		return nodeResponse{}, errors.New("without an authorizer, only a controller listener accepts a node's problems")
+		return nodeResponse{}, errors.New("only a controller listener accepts a node's problems")
 	case size > noticeSizeMax:
 		return nodeResponse{}, errors.New("the description of the node's problems is too long")
 	case n.ClusterID != a.host.Log().ClusterID:

@@ -27,7 +27,7 @@ type survey struct {
 	reports    []*Report // sorted by node ID
 	missing    []rebuild.Missing
 	restarting bool                    // a node is applying an earlier Order
-	copies     map[int32]*metalog.Copy // of the heads
+	copies     map[int32]*metalog.Copy // of the heads; nil if no controller has responded
 }
 
 // request sends a request to a node. A nil peer is this node.
@@ -43,7 +43,7 @@ func (a *Agent) request(ctx context.Context, to *Peer, timeout time.Duration, r 
 	}
 	defer nc.Close()
 	err = rebuild.Call(ctx, nc, extension.RecoverNodeKey, r, &resp)
-	resp.Report.via = to
+	resp.Report.via, resp.Report.key = to, resp.Key
 	return resp, err
 }
 
@@ -86,16 +86,28 @@ func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
 	return s, ctx.Err()
 }
 
-// unasked returns the listeners of nodes without a report that are not in asked, and adds them to it.
+// unasked returns the wanted listeners that are not in asked, and adds them to it.
 func (s *survey) unasked(asked map[string]bool) (peers []Peer) {
 	for _, r := range s.reports {
 		for _, p := range slices.Backward(r.Peers) { // the configured addresses come first, and may lack the node ID
-			if !asked[p.Address] && s.report(p.ID) == nil {
+			if !asked[p.Address] && s.wants(p.ID, p) {
 				asked[p.Address], peers = true, append(peers, p)
 			}
 		}
 	}
 	return peers
+}
+
+// wants reports whether a node should be surveyed at a listener. A controller listener is preferred, because it reveals the key.
+func (s *survey) wants(id int32, p Peer) bool {
+	r := s.report(id)
+	return r == nil || p.Controller && r.Controller && r.viaBrokerListener()
+}
+
+func (r *Report) viaBrokerListener() bool { return r.via != nil && !r.via.Controller }
+
+func (s *survey) hasController() bool {
+	return s.find(func(r *Report) bool { return r.Controller }) != nil
 }
 
 func (s *survey) add(p Peer, r *Report, err error) {
@@ -107,7 +119,8 @@ func (s *survey) add(p Peer, r *Report, err error) {
 	case err != nil:
 		s.restarting = s.restarting || errors.Is(err, errRestarting)
 		s.missing = append(s.missing, rebuild.Missing{ID: p.ID, Address: p.Address, Error: err.Error()})
-	case s.report(r.ID) == nil:
+	case s.wants(r.ID, p):
+		s.reports = slices.DeleteFunc(s.reports, func(old *Report) bool { return old.ID == r.ID })
 		s.reports = append(s.reports, r)
 	}
 }
@@ -157,13 +170,13 @@ func (s *survey) heads() (heads []*Report) {
 func (r *Report) within(other *Report) bool { return other.Log.Includes(&r.Log) }
 
 // copySource returns where to request the metadata of a node. If the node has a leader, its broker listener may not
-// serve it (see Serve), but the leader's controller listener does.
+// serve it (see verify), but the leader's controller listener does.
 func (s *survey) copySource(r *Report) *Peer {
 	leader := s.report(r.Leader)
 	switch {
-	case leader == nil || r.via == nil || r.via.Controller:
+	case leader == nil || !r.viaBrokerListener():
 		return r.via
-	case leader.via == nil || leader.via.Controller:
+	case !leader.viaBrokerListener():
 		return leader.via
 	}
 	return &Peer{ID: leader.ID, Address: leader.Self.Address(), Controller: true}
@@ -173,7 +186,7 @@ func (s *survey) copySource(r *Report) *Peer {
 func (a *Agent) fetchHeads(ctx context.Context, s *survey) error {
 	s.copies = map[int32]*metalog.Copy{}
 	for _, r := range s.heads() {
-		resp, err := a.request(ctx, s.copySource(r), transferTimeout, nodeRequest{Copy: true})
+		resp, err := a.request(ctx, s.copySource(r), transferTimeout, s.signed(nodeRequest{Copy: true}, r.ID))
 		if err == nil {
 			s.copies[r.ID], err = metalog.DecodeCopy(resp.Copy, r.ClusterID)
 		}

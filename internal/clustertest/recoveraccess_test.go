@@ -1,0 +1,122 @@
+package clustertest
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuilder"
+)
+
+func (c *testCluster) callRecoverNode(address string, request map[string]any, result any) error {
+	c.Helper()
+	nc, err := c.Dial(c.Context(), "tcp", address)
+	c.Must(err)
+	defer nc.Close()
+	return rebuild.Call(c.Context(), nc, extension.RecoverNodeKey, request, result)
+}
+
+func TestClientsNeitherCopyNorReplaceMetadata(t *testing.T) {
+	t.Parallel()
+	for name, settings := range map[string]string{
+		"no authorizer":        "",
+		"anonymous super user": " authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer super.users=User:ANONYMOUS",
+	} {
+		t.Run(name, func(t *testing.T) {
+			runSupervised(t, func(c *testCluster) {
+				c.startSeparate(settings)
+				c.writeLate()
+				var source struct {
+					Report rebuilder.Report
+					Copy   []byte
+				}
+				c.Must(c.callRecoverNode("n4:9093", map[string]any{"copy": true}, &source))
+				wantRejected := func(why string) {
+					c.Helper()
+					for i, request := range []map[string]any{
+						{"copy": true},
+						{"copy": true, "signatures": [][]byte{nil, make([]byte, 32)}},
+						{"order": rebuilder.Order{ClusterID: source.Report.ClusterID, Node: 2}},
+						{"order": rebuilder.Order{ClusterID: source.Report.ClusterID, Node: 2, Snapshot: source.Copy}},
+					} {
+						err := c.callRecoverNode("n2:9092", request, nil)
+						if !strings.Contains(fmt.Sprint(err), why) {
+							c.Errorf("request %d: got %v, want %q", i, err, why)
+						}
+					}
+				}
+				wantRejected("not signed")
+				c.Kill(4, 5, 6)
+				c.loseDisks(4, 5, 6)
+				time.Sleep(10 * time.Second)
+				wantRejected("none of its controllers")
+				c.start(recoveryController+settings+" gregor.await.recovery=true", 4, 5, 6)
+				time.Sleep(time.Second)
+				wantRejected("not signed")
+				c.want("the source", c.wantRecovery(3, executeRecovery, "").Source, 1)
+				c.wantRecovered()
+			})
+		})
+	}
+}
+
+func TestOnlyControllerListenersRevealTheKey(t *testing.T) {
+	runSupervised(t, func(c *testCluster) {
+		c.start(threeVoters, 1, 2, 3)
+		c.createTopic("t", 1, 2, 3)
+		var secret struct{ Key string }
+		c.Must(c.callRecoverNode("n1:9093", map[string]any{"keyOnly": true}, &secret))
+		var report json.RawMessage
+		c.Must(c.callRecoverNode("n1:9092", nil, &report))
+		c.want("the report has the key", strings.Contains(string(report), secret.Key), false)
+		c.want("a client's request", c.callRecoverNode("n1:9092", map[string]any{"keyOnly": true}, nil), "only a controller listener serves the key for a recovery")
+	})
+}
+
+// poseAsControllerWithoutKey responds to each request of a recovery with an empty result.
+func (c *testCluster) poseAsControllerWithoutKey(id int) {
+	ln, err := c.Node(id).NewProcess().Listen(c.Context(), "tcp", ":9093")
+	c.Must(err)
+	c.Cleanup(func() { ln.Close() })
+	serve := func(nc net.Conn) {
+		defer nc.Close()
+		var head struct {
+			Size         int32
+			Key, Version int16
+			Correlation  [4]byte
+		}
+		for binary.Read(nc, binary.BigEndian, &head) == nil && head.Key == extension.RecoverNodeKey {
+			io.CopyN(io.Discard, nc, int64(head.Size)-8)
+			body := append(head.Correlation[:], `{"result":{}}`...)
+			nc.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
+		}
+	}
+	go func() {
+		for nc, err := ln.Accept(); err == nil; nc, err = ln.Accept() {
+			go serve(nc)
+		}
+	}()
+}
+
+// A quorum that is lost during an upgrade can be recovered, although its controllers have no keys yet.
+func TestEarlierControllersNeedNoSignature(t *testing.T) {
+	runSupervised(t, func(c *testCluster) {
+		c.startSeparate("")
+		served := func() bool {
+			time.Sleep(10 * time.Second)
+			return c.callRecoverNode("n2:9092", map[string]any{"copy": true}, nil) == nil
+		}
+		c.Kill(4, 5)
+		c.poseAsControllerWithoutKey(4)
+		c.want("served while one controller has a key", served(), false)
+		c.Kill(6)
+		c.want("served while none has", served(), true)
+	})
+}
