@@ -35,6 +35,8 @@ var drawsFromProcess = map[string]string{
 	"bench/cluster.cluster.inflateTier":       "segment IDs in a benchmark's data",
 	"internal/console.Console.NewLink":        secret,
 	"internal/console.sessions.add":           secret,
+	"internal/quorum/rebuilder.NewAgent":      secret,
+	"internal/quorum.Quorum.connect":          "a process ID that is only compared, and must differ between copies with one seed",
 	"internal/console.storedPreviews.add":     secret,
 	"internal/api.newServer":                  defaultOnly,
 	"internal/storage/compaction.New":         defaultOnly,
