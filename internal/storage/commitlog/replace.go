@@ -87,9 +87,10 @@ func (l *Log) replace(v *CleanerView, cleaned, old []*segment.Segment) error {
 		if err := s.ChangeSuffix(segment.SwapSuffix, ""); err != nil {
 			return l.fail("replace segments", err)
 		}
-	}
-	if err := l.fs.SyncDir(dir); err != nil {
-		return l.fail("replace segments", err)
+		// One at a time, because recovery would take a .log file between two .swap files for an old segment.
+		if err := l.fs.SyncDir(dir); err != nil {
+			return l.fail("replace segments", err)
+		}
 	}
 	l.logger.Debug("segments replaced", "partition", l.partition, "base", old[0].BaseOffset(), "segments", len(old), "by", len(cleaned))
 	return nil

@@ -166,6 +166,10 @@ func (a *applier) finishSwap(names []string) error {
 		if err := a.FS.Rename(path, strings.TrimSuffix(path, segment.SwapSuffix)); err != nil {
 			return err
 		}
+		// One at a time, because the next startup would take a .log file between two .swap files for an old segment.
+		if err := a.FS.SyncDir(a.Dir); err != nil {
+			return err
+		}
 	}
 	return nil
 }
