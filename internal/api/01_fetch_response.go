@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/wire"
@@ -248,6 +249,9 @@ func (f *fetchWork) writePartitionTags(w *wire.Response, p *replica.FetchPartiti
 		w.Buf = append(w.Buf, 0)
 	case f.namesLeader(r.Err):
 		f.writeLeader(w, p)
+	case r.CorruptEnd() > 0:
+		w.Buf = binary.AppendUvarint(append(w.Buf, 1), extension.CorruptEndTag)
+		w.Buf = binary.BigEndian.AppendUint64(append(w.Buf, 8), uint64(r.CorruptEnd()))
 	default:
 		w.Buf = append(w.Buf, 0)
 	}

@@ -78,36 +78,33 @@ func (c *comparison) sharedEnd(p Position) int64 {
 	return p.End
 }
 
-// lacks returns a lower limit for the offsets of the newest log that a leader with the log p could not serve. Its corrupt
-// offsets do not count if a follower has all of them, because the leader repairs them from that follower.
-func (c *comparison) lacks(p Position) int64 {
-	lacks := c.newest.End - c.sharedEnd(p)
-	if !c.intactUpTo(p.CorruptEnd) {
-		lacks += p.Corrupt
+// lacks returns limits for the offsets of the newest log that a leader with the log p could not serve. Corrupt offsets do
+// not count if an intact log has them, because the leader repairs them from that follower. The limits differ if that log
+// ends among the corrupt offsets, since a Position does not say how they are distributed.
+func (c *comparison) lacks(p Position) (least, most int64) {
+	tail, intactEnd := c.newest.End-c.sharedEnd(p), c.intactEnd()
+	if p.CorruptEnd <= intactEnd {
+		return tail, tail
 	}
-	return lacks
+	return tail + max(1, p.Corrupt-max(0, intactEnd-p.CorruptStart)), tail + min(p.Corrupt, p.CorruptEnd-intactEnd)
 }
 
-// intactUpTo reports whether a log without corrupt offsets has the records of the newest log below end.
-func (c *comparison) intactUpTo(end int64) bool {
-	return c.logs.has(func(r Replica) bool { return r.Log.Corrupt == 0 && c.sharedEnd(r.Log) >= end })
-}
-
-// hidesRecords reports whether a leader with the log p may be unable to serve records of an intact log that reaches the
-// highest high watermark. Repair replaces whole segments, so a corrupt range in a tail that only p has blocks the repair of
-// the earlier ranges. That tail is not known to be committed, and is set aside if the intact log wins.
-func (c *comparison) hidesRecords(p Position) bool {
-	return p.Corrupt > 0 && !c.intactUpTo(p.CorruptEnd) && c.intactUpTo(max(p.CorruptStart+1, c.committed))
+// intactEnd returns the offset up to which a log without corrupt offsets has the records of the newest log.
+func (c *comparison) intactEnd() (end int64) {
+	for _, r := range c.logs {
+		if r.Log.Corrupt == 0 {
+			end = max(end, c.sharedEnd(r.Log))
+		}
+	}
+	return end
 }
 
 // rank sorts the better log first. Among logs without records, the higher high watermark wins, so that no offset is reused.
 func (c *comparison) rank(a, b Replica) int {
-	order := cmp.Or(cmp.Compare(c.lacks(a.Log), c.lacks(b.Log)), byRecency(b.Log, a.Log))
-	switch hides := c.hidesRecords(a.Log); {
-	case hides && !c.hidesRecords(b.Log):
-		return 1
-	case !hides && c.hidesRecords(b.Log):
-		return -1
+	_, aLacks := c.lacks(a.Log)
+	_, bLacks := c.lacks(b.Log)
+	order := cmp.Or(cmp.Compare(aLacks, bLacks), byRecency(b.Log, a.Log), cmp.Compare(a.Log.Corrupt, b.Log.Corrupt))
+	switch {
 	case order != 0:
 		return order
 	case a.Log.End == 0:

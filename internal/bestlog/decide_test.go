@@ -54,9 +54,10 @@ func TestRanking(t *testing.T) {
 	f("0@100 damaged hw=150; 0@100", 2, 0, 0)
 	f("-1@0; -1@0 damaged hw=150", 2, 0, 0)
 	f("0@150 corrupt=100 below=100; 0@140", 1, 0, 10)
-	f("0@150 corrupt=149 below=149; 0@140", 2, 149, 10)
-	f("0@150 corrupt=2 first=5 below=145 hw=140; 0@140", 2, 2, 10)
-	f("0@150 corrupt=2 first=5 below=145 hw=141; 0@140", 1, 2, 10)
+	f("0@150 corrupt=149 below=149; 0@140", 1, 9, 10)
+	f("0@150 corrupt=149 below=149; 0@140 corrupt=1 below=1", 2, 149, 11)
+	f("0@150 corrupt=2 first=5 below=145 hw=140; 0@140", 1, 1, 10)
+	f("0@150 corrupt=9 first=5 below=145; 0@150 corrupt=5 first=140 below=145; 0@140", 2, 1, 5, 10)
 	f("0@150 corrupt=2 first=140 below=145 hw=140; 0@140", 1, 2, 10)
 }
 

@@ -41,7 +41,8 @@ func (list Replicas) Choices() []Choice {
 	for i, r := range list {
 		choice := Choice{Broker: r.Broker, State: r.State, Complete: r.Complete, LastEpoch: -1, EndOffset: -1, Lacks: -1}
 		if r.State == Reported {
-			choice.LastEpoch, choice.EndOffset, choice.Lacks = r.Log.Epoch, r.Log.End, c.lacks(r.Log)
+			choice.LastEpoch, choice.EndOffset = r.Log.Epoch, r.Log.End
+			choice.Lacks, _ = c.lacks(r.Log)
 		}
 		choices[i] = choice
 	}

@@ -90,11 +90,7 @@ func TestFollowersPassALostEnd(t *testing.T) {
 		c.Must(c.reassign(1, "t", []int32{1, 2, 3}))
 		time.Sleep(time.Minute)
 		c.want("ISR", c.partition(1, "t").ISR, "[1 2 3]")
-		var ends []int64
-		for _, b := range c.batches(3, t0) {
-			ends = append(ends, b.NextOffset())
-		}
-		c.want("end offsets of a follower's batches", ends, "[1 2 4 5]")
+		c.want("offsets of a follower", c.offsetStates(3), "rr!rr")
 	})
 }
 
@@ -111,7 +107,7 @@ func TestFollowerPassesWhatIsLost(t *testing.T) {
 		c.Must(c.reassign(1, "t", []int32{1, 2}))
 		time.Sleep(time.Minute)
 		c.want("ISR", c.partition(1, "t").ISR, "[1 2]")
-		c.want("batches of the follower", len(c.batches(2, t0)), 2)
+		c.want("offsets of the follower", c.offsetStates(2), "r!r")
 		c.wantCode("fetching the corrupt batch from the leader", request[*kmsg.FetchResponse](c, 1, 9092, 12, fetchRequest(t0, 1)).Topics[0].Partitions[0].ErrorCode, kerr.CorruptMessage)
 	})
 }

@@ -84,6 +84,21 @@ type FetchResult struct {
 	// Redirected means that no records are returned, because the consumer should read from the replica Preferred.
 	Redirected bool
 	Preferred  int32
+
+	skippedTo int64 // the end of the lost ranges that a follower's read has skipped, or 0
+}
+
+// CorruptEnd returns the end of the corrupt or lost offsets that start at the fetch offset, or 0 if there are none. Either
+// the fetch has failed for that reason, or it is a follower's and continues after them.
+func (r *FetchResult) CorruptEnd() int64 {
+	if r.Err == nil {
+		return r.skippedTo
+	}
+	corrupt, ok := errors.AsType[*segment.CorruptError](r.Err)
+	if !ok {
+		return 0
+	}
+	return corrupt.End
 }
 
 // Fetch reads the partitions in order. If they have less than MinBytes, it waits until they have enough, one of them
@@ -303,8 +318,9 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 			if !lost || end <= at {
 				break
 			}
-			if at, r.Err = end, p.maybeAppendAfterGap(end, s.LeaderEpoch); r.Err == nil {
+			if at, r.Err = end, p.maybeAppendAfterGap(log, end, s.LeaderEpoch); r.Err == nil {
 				r.Read, r.Err = log.Read(at, maxBytes, req.Isolation, first)
+				r.skippedTo = at
 			}
 		}
 	}

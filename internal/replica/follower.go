@@ -111,7 +111,13 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 				return err
 			}
 		}
-		err := p.appendFetched(log, a.Records, f)
+		err := recordSkipped(log, a, f.LeaderEpoch)
+		if err == nil {
+			err = p.appendFetched(log, a.Records, f)
+		}
+		if err == nil && a.CorruptEnd > 0 {
+			err = log.Flush() // see maybeAppendAfterGap
+		}
 		o := log.Offsets()
 		w := p.fullView(log, o)
 		moved := log.IncrementHighWatermark(FollowerHighWatermark(a.HighWatermark, &w))
@@ -126,6 +132,20 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		}
 		return err
 	})
+}
+
+// recordSkipped records the lost offsets that the leader has skipped before the first batch of a response. Otherwise this
+// log would pass for complete, in elections and with consumers. A compacted log keeps a plain gap: a loss would stop the
+// removal of its tombstones forever, and the leader's next repair adopts the gap.
+func recordSkipped(log *commitlog.Log, a *ResponsePartition, leaderEpoch int32) error {
+	if a.CorruptEnd == 0 || log.Config().Compact {
+		return nil
+	}
+	b, err := record.First(a.Records)
+	if err != nil || b.LeaderEpoch() > leaderEpoch {
+		return nil // nothing will be appended
+	}
+	return log.SkipLost(min(a.CorruptEnd, b.BaseOffset()), leaderEpoch)
 }
 
 // appendFetched appends fetched batches unchanged, at most one segment's worth at a time. It stops at a partial batch,

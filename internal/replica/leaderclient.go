@@ -56,6 +56,7 @@ type LeaderResponse struct {
 // A ResponsePartition is one partition of a LeaderResponse.
 type ResponsePartition struct {
 	PartitionID
+	CorruptEnd    int64 // see FetchResult.CorruptEnd; 0 from Kafka and earlier releases
 	Err           error // if set, the fields below are meaningless
 	Diverging     *EpochEnd
 	HighWatermark int64

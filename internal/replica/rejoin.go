@@ -157,10 +157,13 @@ func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
 // findDefects fills in l.corrupt and l.undecided. Listing undecided transactions may read segments, so it is skipped
 // where planRejoin would not use the result.
 func (p *Partition) findDefects(log *commitlog.Log, l *followerLog) error {
-	for _, r := range log.Quarantine() {
-		l.corrupt = append(l.corrupt, corruptRange{r.First, r.End, p.repairStatusOf(r.Segment)})
+	quarantine := log.Quarantine()
+	for _, r := range quarantine {
+		if !r.SkippedIn(p.State().LeaderEpoch) { // the leader would only skip it again
+			l.corrupt = append(l.corrupt, corruptRange{r.First, r.End, p.repairStatusOf(r.Segment)})
+		}
 	}
-	if l.reliedOn || len(l.corrupt) > 0 {
+	if l.reliedOn || len(quarantine) > 0 {
 		return nil
 	}
 	undecided, err := log.UndecidedTxns()

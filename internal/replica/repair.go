@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,6 +42,7 @@ type corruptSegment struct {
 type repairAttempts struct {
 	first, next time.Time
 	status      repairStatus // after the last attempt
+	isr         []int32      // at the last attempt; a change ends the backoff
 }
 
 // A repairStatus is what the repairer has found out about a corrupt segment.
@@ -86,61 +86,66 @@ func (h *repairer) round(ctx context.Context) {
 		if err != nil || len(s.Replicas()) < 2 {
 			return
 		}
-		for _, d := range slices.CompactFunc(log.Quarantine(), func(a, b commitlog.Quarantined) bool { return a.Segment == b.Segment }) {
-			if at := (corruptSegment{p, d.Segment, s.LeaderEpoch}); d.End <= log.Offsets().HighWatermark && ctx.Err() == nil {
-				h.attempt(ctx, at, before[at])
-			}
+		if h.attemptAll(ctx, p, log, s, before) {
+			h.attemptAll(ctx, p, log, s, nil) // followers wait for the status of what a partial repair has left
 		}
 	})
 	h.m.unrepaired.Store(new(h.failed))
 }
 
-func (h *repairer) attempt(ctx context.Context, at corruptSegment, tried repairAttempts) {
-	if time.Now().Before(tried.next) {
-		h.failed[at] = tried
-		return
+// attemptAll tries the committed corrupt segments that have not failed in this round, and reports whether it repaired any.
+func (h *repairer) attemptAll(ctx context.Context, p *Partition, log *commitlog.Log, s *PartitionState, before repairFailures) (repaired bool) {
+	for _, d := range slices.CompactFunc(log.Quarantine(), func(a, b commitlog.Quarantined) bool { return a.Segment == b.Segment }) {
+		at := corruptSegment{p, d.Segment, s.LeaderEpoch}
+		_, failed := h.failed[at]
+		if !failed && d.End <= log.Offsets().HighWatermark && ctx.Err() == nil {
+			repaired = h.attempt(ctx, at, before[at]) || repaired
+		}
 	}
+	return repaired
+}
+
+func (h *repairer) attempt(ctx context.Context, at corruptSegment, tried repairAttempts) (repaired bool) {
+	isr := at.p.State().ISR
+	if time.Now().Before(tried.next) && slices.Equal(isr, tried.isr) {
+		h.failed[at] = tried
+		return false
+	}
+	tried.isr = isr
 	err := h.m.repair(ctx, at.p, at.base)
 	switch {
 	case err == nil:
 		h.m.events[SegmentsRepaired].Add(1)
 		h.m.o.Logger.Warn("repaired a corrupt segment from other replicas", "partition", at.p.ID(), "segment", at.base)
-		return
+		return true
 	case tried.first.IsZero():
 		tried.first = time.Now()
 		h.m.o.Logger.Warn("cannot repair a corrupt segment from other replicas yet; retrying", "partition", at.p.ID(), "segment", at.base, "err", err)
 	}
 	tried.next, tried.status = time.Now().Add(min(time.Since(tried.first), repairBackoffMax)), statusAfter(err)
 	h.failed[at] = tried
+	return false
 }
 
-// repair rewrites a corrupt segment. It takes each missing range from the first in-sync replica that has it.
+// repair rewrites a corrupt segment. It takes each missing batch from the first in-sync replica that has it.
 func (m *Manager) repair(ctx context.Context, p *Partition, base int64) error {
-	s := p.State()
-	var others []Leader
+	log, s, err := p.hosted()
+	if err != nil {
+		return err
+	}
+	sent := RequestedPartition{PartitionID: p.PartitionID(), LogStart: -1, LeaderEpoch: s.LeaderEpoch, LastEpoch: -1}
+	var others []commitlog.RepairSource
 	for _, id := range s.ISR {
 		if id != m.o.NodeID {
 			other := m.o.Follow.Leader(id, repairerIndex)
 			defer other.Close()
-			others = append(others, other)
+			others = append(others, m.replicaSource(ctx, other, sent))
 		}
 	}
 	if len(others) == 0 {
 		return fmt.Errorf("%w: the ISR has no other member", errNoResponse)
 	}
-	return m.o.Logs.Repair(p.ID(), base, func(offset int64) (set []byte, err error) {
-		var noResponse error // takes precedence: a replica that did not respond may have the batches
-		for _, other := range others {
-			sent := RequestedPartition{PartitionID: p.PartitionID(), Offset: offset, LogStart: -1, LeaderEpoch: s.LeaderEpoch, LastEpoch: -1}
-			if set, err = fetchOnce(ctx, other, Follower{ID: -1, BrokerEpoch: NoBrokerEpoch}, sent, m.o.Follow.PartitionMaxBytes); err == nil && len(set) > 0 {
-				return set, nil
-			}
-			if errors.Is(err, errNoResponse) {
-				noResponse = err
-			}
-		}
-		return set, cmp.Or(noResponse, err)
-	})
+	return m.o.Logs.Repair(p.ID(), base, mergeSources(others, log.Config().Compact))
 }
 
 // fetchOnce fetches one partition outside a fetch session.
@@ -156,7 +161,7 @@ func fetchOnce(ctx context.Context, from Leader, as Follower, sent RequestedPart
 	}
 	switch err := a.Partitions[0].Err; {
 	case errors.Is(err, segment.ErrCorrupt):
-		return nil, fmt.Errorf("%w: %v", errUnreadable, err)
+		return nil, lacksUpTo(sent.Offset, a.Partitions[0].CorruptEnd)
 	case isOneOf(err, ErrUnknownTopicID, ErrUnknownTopicOrPartition, ErrNotLeaderOrFollower, ErrUnknownLeaderEpoch, ErrFencedLeaderEpoch):
 		return nil, fmt.Errorf("%w: %v", errNoResponse, err) // one of the two brokers has stale metadata
 	default: // other errors, such as a denied authorization, do not show that the batches are lost
@@ -188,7 +193,20 @@ func (p *Partition) lostEverywhere(log *commitlog.Log, err error) (end int64, lo
 
 // maybeAppendAfterGap appends an empty batch if the leader's log ends with a lost range. A follower gets past a gap
 // only by receiving a later batch, and producers cannot write one while the ISR is below min.insync.replicas.
-func (p *Partition) maybeAppendAfterGap(lostEnd int64, epoch int32) error {
+//
+// The leader and the followers sync that batch. If a power loss tore it, it would count as a lost record in elections.
+func (p *Partition) maybeAppendAfterGap(log *commitlog.Log, lostEnd int64, epoch int32) error {
+	if log.Offsets().End != lostEnd {
+		return nil
+	}
+	if err := p.appendEmptyBatch(lostEnd, epoch); err != nil {
+		return err
+	}
+	return log.Flush()
+}
+
+// appendEmptyBatch appends a batch without records, unless the log has grown past lostEnd.
+func (p *Partition) appendEmptyBatch(lostEnd int64, epoch int32) error {
 	p.mu.Lock() // excludes concurrent appends
 	defer p.mu.Unlock()
 	log, s, err := p.leading(epoch)

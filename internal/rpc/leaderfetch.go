@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -202,8 +203,11 @@ func readPartition(d *wire.Decoder, topic uuid.UUID) replica.ResponsePartition {
 	p.Records = d.Bytes(true)
 	for n := d.Uvarint(); n > 0 && !d.Bad(); n-- {
 		tag, value := d.Tag()
-		if tag == divergingEpochTag {
+		switch {
+		case tag == divergingEpochTag:
 			p.Diverging = readDiverging(value)
+		case tag == extension.CorruptEndTag && len(value) == 8:
+			p.CorruptEnd = int64(binary.BigEndian.Uint64(value))
 		}
 	}
 	return p

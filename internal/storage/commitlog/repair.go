@@ -1,12 +1,16 @@
 package commitlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
+	"os"
+	"path/filepath"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
@@ -14,14 +18,12 @@ import (
 var ErrNotRepaired = errors.New("the other replica cannot repair the corrupt range")
 
 // ErrGap is the ErrNotRepaired for a replica that lacks the offsets too.
-var ErrGap = fmt.Errorf("%w: it lacks these offsets too and continues", ErrNotRepaired)
+var ErrGap = fmt.Errorf("%w: it lacks these offsets too", ErrNotRepaired)
 
-// A RepairSource returns committed batches from another replica, starting with the batch that contains offset or else
-// the next one. The last batch may be incomplete. The bytes are valid until the next call.
-type RepairSource func(offset int64) ([]byte, error)
-
-// Repair rewrites the segment at base, replacing its quarantined ranges by batches from another replica. The new
-// segment replaces the old one atomically, like the output of compaction, so the cleaner must not run at the same time.
+// Repair rewrites the segment at base, replacing its quarantined ranges by batches from other replicas. Offsets that the
+// source lacks too stay quarantined, as losses. If it lacks all of them, the error is ErrGap and the segment is unchanged.
+// The new segments replace the old one atomically, like the output of compaction, so the cleaner must not run at the same
+// time.
 func (l *Log) Repair(base int64, source RepairSource) error {
 	if l.Offsets().active().BaseOffset() == base {
 		if err := l.Roll(); err != nil {
@@ -35,148 +37,89 @@ func (l *Log) Repair(base int64, source RepairSource) error {
 		return ErrSegmentsChanged
 	}
 	old := v.Segments[i]
+	m := segmentRepair{log: l, source: source, logStart: v.LogStart, compacted: l.Config().Compact}
+	if err := source.probe(old.CorruptRanges(), m.logStart, m.compacted); err != nil {
+		return err
+	}
 	if _, err := old.Scrub(nil); err != nil {
 		return err
 	}
-	out, err := l.CreateCleaned(base)
-	if err != nil {
-		return err
-	}
-	m := segmentRepair{out: out, source: source, next: base, logStart: v.LogStart, compacted: l.Config().Compact}
-	if err = m.copy(old.Segment); err == nil {
-		m.findObsolete(l, old.CorruptRanges())
-	}
-	if err == nil && m.transactions {
-		l.mu.Lock()
-		err = l.invalidateFromLocked(base) // before the swap, in case of a crash after it
-		l.mu.Unlock()
+	err := m.copy(old.Segment)
+	for _, d := range m.incomplete {
+		if err == nil && d.Size > 0 {
+			err = l.saveCorruptBytes(old.Segment, d)
+		}
 	}
 	if err == nil {
-		err = l.ReplaceSegments(v, []*segment.Segment{out}, []*segment.Segment{old.Segment})
+		err = l.prepareRepairSwap(v, &m)
 	}
 	if err == nil {
-		return l.finishRepair(base, old.Next, &m)
+		err = l.ReplaceSegments(v, m.out, []*segment.Segment{old.Segment})
+	}
+	if err == nil {
+		return l.finishRepair(base, &m)
 	}
 	if l.Failed() == nil { // otherwise the next startup completes or undoes the swap
-		err = errors.Join(err, out.Remove())
+		for _, s := range m.out {
+			err = errors.Join(err, s.Remove())
+		}
 	}
 	return err
 }
 
-// A segmentRepair writes a new segment from the valid batches of an old one and the batches of a RepairSource.
-type segmentRepair struct {
-	out       *segment.Segment
-	source    RepairSource
-	next      int64 // offset after the last batch written
-	logStart  int64
-	compacted bool
-
-	transactions bool           // the repair affects the outcome of transactions
-	obsolete     []UndecidedTxn // entries of gregor-transactions that the repair makes obsolete
-}
-
-// findObsolete finds the recorded transactions whose marker was assumed to be in the corrupt ranges. After the repair
-// the batches show their outcome, wherever the marker is. That does not hold for a compacted log, where the source may
-// have removed the marker.
-func (m *segmentRepair) findObsolete(l *Log, ranges []segment.Damage) {
-	if !m.compacted {
-		m.obsolete = l.txns.Recorded().EndingIn(ranges)
-		m.transactions = m.transactions || len(m.obsolete) > 0
-	}
-}
-
-func (m *segmentRepair) copy(old *segment.Segment) error {
-	position := int64(0)
-	for _, d := range append(slices.Clone(old.CorruptRanges()), segment.Damage{Position: old.Size()}) {
-		for located, err := range old.Batches(position, d.Position) {
-			if err == nil {
-				err = m.add(located.Batch)
-			}
-			if err != nil {
-				return err
-			}
-		}
-		if err := m.fill(d); err != nil {
-			return fmt.Errorf("offsets [%d,%d): %w", d.First, d.End, err)
-		}
-		position = d.Position + d.Size
-	}
-	return m.seal(old)
-}
-
-func (m *segmentRepair) add(b record.Batch) error {
-	if err := b.Verify(); err != nil {
+// saveCorruptBytes copies a range to the file FIRST-LAST.corrupt.aside, because its bytes are all that is left of some
+// records.
+func (l *Log) saveCorruptBytes(s *segment.Segment, d segment.Damage) error {
+	name := fmt.Sprintf("%020d-%d.corrupt%s", d.First, d.End-1, recovery.AsideSuffix)
+	f, err := l.fs.OpenFile(filepath.Join(l.Dir(), name), os.O_WRONLY|os.O_CREATE, 0o644)
+	if err != nil {
 		return err
 	}
-	m.next = b.NextOffset()
-	return m.out.Append(b)
-}
-
-// fill writes the source's batches for the offsets of a corrupt range.
-func (m *segmentRepair) fill(d segment.Damage) error {
-	start := m.out.Size()
-	for at := max(d.First, m.logStart); at < d.End; {
-		set, err := m.source(at)
-		if err == nil {
-			at, err = m.take(set, at, d.End)
-		}
-		if err != nil {
-			return err
-		}
-	}
-	if m.compacted && d.Size > 0 && m.out.Size()-start > d.Size { // their tombstones may already be gone here
-		return fmt.Errorf("%w: it has records that compaction has removed from this replica", ErrNotRepaired)
-	}
-	return nil
-}
-
-// take writes the batches of set that lie in [at, end), and returns the offset from which more are needed.
-func (m *segmentRepair) take(set []byte, at, end int64) (next int64, _ error) {
-	for b, err := range record.Batches(set) {
-		switch {
-		case err != nil && m.next > at:
-			return m.next, nil
-		case err != nil:
-			return 0, err
-		case b.BaseOffset() > max(at, m.next) && !m.compacted && m.next < end:
-			return 0, fmt.Errorf("%w at offset %d", ErrGap, b.BaseOffset())
-		case b.BaseOffset() >= end:
-			return end, nil
-		case b.BaseOffset() < m.next || b.NextOffset() > end:
-			return 0, fmt.Errorf("%w: its batch with offsets [%d,%d) crosses the boundary of the range", ErrNotRepaired, b.BaseOffset(), b.NextOffset())
-		}
-		m.transactions = m.transactions || b.IsTransactional()
-		if err := m.add(b); err != nil {
-			return 0, err
-		}
-	}
-	if m.next <= at {
-		return 0, fmt.Errorf("%w: it has no committed batch at offset %d", ErrNotRepaired, at)
-	}
-	return m.next, nil
-}
-
-// seal completes the new segment. It gets the old transaction index, which the first reader verifies.
-func (m *segmentRepair) seal(old *segment.Segment) error {
-	aborted, _, err := old.StoredAborted()
-	if err == nil && len(aborted) > 0 {
-		err = m.out.ReplaceAborted(aborted)
-	}
-	modified, timeErr := old.ModTime()
-	if err := errors.Join(err, timeErr); err != nil {
+	err = s.ReadCorruptRange(d, func(b []byte, at int64) error {
+		_, err := f.WriteAt(b, at)
 		return err
-	}
-	m.out.InvalidateTxnIndex()
-	return errors.Join(m.out.Seal(), m.out.Flush(), m.out.SetModTime(modified))
+	})
+	return errors.Join(err, f.Sync(), f.Close(), l.fs.SyncDir(l.Dir()))
 }
 
-// finishRepair removes the losses in [first, end) from gregor-losses and the obsolete entries from gregor-transactions.
-// If the repair affects transactions, it also rebuilds the producer state.
-func (l *Log) finishRepair(first, end int64, m *segmentRepair) error {
+// prepareRepairSwap stores what a startup needs after a crash during the swap. gregor-losses then covers both the old and
+// the new segments, which is correct for either, because recovery ignores the offsets that a segment has.
+func (l *Log) prepareRepairSwap(v *CleanerView, m *segmentRepair) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	left := slices.DeleteFunc(l.mu.losses.List(), func(had checkpoint.Loss) bool { return had.First >= first && had.End <= end })
-	if err := l.storeLossesLocked(left); err != nil {
+	if err := l.usableLocked(); err != nil {
+		return err
+	}
+	if l.mu.truncations != v.truncations {
+		return ErrSegmentsChanged
+	}
+	if err := l.storeLossesLocked(lossesOf(slices.Concat(l.offsets.Load().segments, m.out))); err != nil || !m.transactions {
+		return err
+	}
+	return l.invalidateFromLocked(m.out[0].BaseOffset())
+}
+
+// lossesOf returns the losses of the segments in order, and merges those that overlap.
+func lossesOf(segments []*segment.Segment) (merged []checkpoint.Loss) {
+	list := lossesBelow(segments, math.MaxInt64)
+	slices.SortFunc(list, func(a, b checkpoint.Loss) int { return cmp.Compare(a.First, b.First) })
+	for _, lost := range list {
+		last := len(merged) - 1
+		if last >= 0 && lost.First < merged[last].End {
+			merged[last].End = max(merged[last].End, lost.End)
+		} else {
+			merged = append(merged, lost)
+		}
+	}
+	return merged
+}
+
+// finishRepair removes the repaired offsets from gregor-losses and the obsolete entries from gregor-transactions. If the
+// repair affects transactions, it also rebuilds the producer state from the offset first on.
+func (l *Log) finishRepair(first int64, m *segmentRepair) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if err := l.storeLossesLocked(lossesOf(l.offsets.Load().segments)); err != nil {
 		return err
 	}
 	if err := l.txns.Repaired(l.txnViewLocked(), m.obsolete); err != nil || !m.transactions {

@@ -138,9 +138,6 @@ func (r *run) accountFor(missing []commit, found inventory) (outcomes map[string
 		switch held := found[c.value]; {
 		case !r.ledger.waived[c.value]:
 			return nil, fmt.Errorf("the best log is not served: %v is in the logs of %v, and set aside on %v", c, held.inLog, held.setAside)
-		case len(held.inLog) > 0 && r.allowed.deletion && r.ledger.hasGap(c.partition, found) && slices.ContainsFunc(h.Problems, isLostRange):
-			// Repair replaces whole segments, so a range that no replica has keeps the leader from repairing the others.
-			outcomes["records that only followers have, in a range that is reported as unrepaired"]++
 		case len(held.setAside) == 0:
 			return nil, fmt.Errorf("%v is neither served nor set aside: it is in the logs of %v", c, held.inLog)
 		case !slices.ContainsFunc(held.setAside, reported):

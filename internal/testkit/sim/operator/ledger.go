@@ -70,16 +70,6 @@ func (l *ledger) owed() []commit {
 	})
 }
 
-// hasGap reports whether the operator has caused a record of the partition to be in no log.
-func (l *ledger) hasGap(p topic.Partition, found inventory) bool {
-	for v, waived := range l.waived {
-		if waived && v.isIn(p) && len(found[v].inLog) == 0 {
-			return true
-		}
-	}
-	return false
-}
-
 // disksChanged records what the operator has done to the disks. It includes records that are not acknowledged yet,
 // because their response may be in flight.
 func (l *ledger) disksChanged(before, after inventory) {

@@ -1,0 +1,173 @@
+package commitlog
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/recovery"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+// repairSegmentsMax limits the segments that replace one. In a topic that is no longer compacted, every gap that compaction
+// has left in the source looks like a loss.
+const repairSegmentsMax = 1000
+
+// A segmentRepair writes new segments from the valid batches of an old one and the batches of a RepairSource. Offsets that
+// stay lost end a segment, because a loss is recognized only between two segments. The output has no corrupt bytes,
+// because recovery trusts the batch headers of a .swap file.
+type segmentRepair struct {
+	log       *Log
+	source    RepairSource
+	logStart  int64
+	compacted bool
+
+	out  []*segment.Segment
+	next int64          // offset after the last batch or loss
+	lost segment.Damage // the loss after the last batch, if Err is set
+
+	repaired, incomplete []segment.Damage // the old ranges, by whether some of their offsets stay lost
+
+	transactions bool           // the repair affects the outcome of transactions
+	obsolete     []UndecidedTxn // entries of gregor-transactions that the repair makes obsolete
+}
+
+// findObsolete finds the recorded transactions whose marker was assumed to be in the repaired ranges. After the repair
+// the batches show their outcome, wherever the marker is. That does not hold for a compacted log, where the source may
+// have removed the marker.
+func (m *segmentRepair) findObsolete() {
+	if !m.compacted {
+		m.obsolete = m.log.txns.Recorded().EndingIn(m.repaired)
+		m.transactions = m.transactions || len(m.obsolete) > 0
+	}
+}
+
+func (m *segmentRepair) copy(old *segment.Segment) error {
+	m.next = old.BaseOffset()
+	if err := m.startSegment(); err != nil {
+		return err
+	}
+	position := int64(0)
+	for _, d := range old.CorruptRanges() {
+		if err := m.copyIntact(old, position, d.Position); err != nil {
+			return err
+		}
+		if err := m.fill(d); err != nil {
+			return rangeError(d, err)
+		}
+		position = d.Position + d.Size
+	}
+	if err := m.copyIntact(old, position, old.Size()); err != nil {
+		return err
+	}
+	m.quarantineLoss()
+	m.findObsolete()
+	return m.seal(old)
+}
+
+func (m *segmentRepair) copyIntact(old *segment.Segment, from, to int64) error {
+	for located, err := range old.Batches(from, to) {
+		if err == nil {
+			err = located.Batch.Verify()
+		}
+		if err == nil {
+			err = m.add(located.Batch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// fill writes the source's batches for the offsets of a corrupt range.
+func (m *segmentRepair) fill(d segment.Damage) error {
+	size, complete := int64(0), true
+	for p, err := range m.source.pieces(max(d.First, m.logStart, m.next), d.End, m.compacted) {
+		switch {
+		case err != nil:
+		case p.lost:
+			complete = false
+			m.lose(p, d.Err)
+		case p.first < m.next:
+			err = boundaryError(p.batch)
+		case p.batch != nil:
+			size += int64(p.batch.Size())
+			m.transactions = m.transactions || p.batch.IsTransactional()
+			err = m.add(p.batch)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	switch {
+	case m.compacted && d.Size > 0 && size > d.Size: // their tombstones may already be gone here
+		return fmt.Errorf("%w: it has records that compaction has removed from this replica", ErrNotRepaired)
+	case complete:
+		m.repaired = append(m.repaired, d)
+	default:
+		m.incomplete = append(m.incomplete, d)
+	}
+	return nil
+}
+
+// lose starts or extends the loss after the last batch. cause is that of the old range.
+func (m *segmentRepair) lose(p repairPiece, cause error) {
+	if !errors.As(cause, new(lostOnLeader)) {
+		cause = recovery.ErrLost
+	}
+	if m.lost.Err == nil {
+		m.lost = segment.Damage{First: p.first, Err: cause}
+	}
+	m.lost.End, m.next = p.end, p.end
+}
+
+func (m *segmentRepair) quarantineLoss() {
+	if m.lost.Err != nil {
+		m.out[len(m.out)-1].AddLoss(m.lost.First, m.lost.End, m.lost.Err)
+		m.lost = segment.Damage{}
+	}
+}
+
+func (m *segmentRepair) add(b record.Batch) error {
+	if m.lost.Err != nil {
+		m.quarantineLoss()
+		if err := m.startSegment(); err != nil {
+			return err
+		}
+	}
+	m.next = b.NextOffset()
+	return m.out[len(m.out)-1].Append(b)
+}
+
+func (m *segmentRepair) startSegment() error {
+	if len(m.out) == repairSegmentsMax {
+		return fmt.Errorf("%w, in %d or more separate ranges", ErrGap, repairSegmentsMax)
+	}
+	s, err := m.log.CreateCleaned(m.next)
+	if err == nil {
+		m.out = append(m.out, s)
+	}
+	return err
+}
+
+// seal completes the new segments. Each gets its part of the old transaction index, which the first reader verifies.
+func (m *segmentRepair) seal(old *segment.Segment) error {
+	aborted, _, err := old.StoredAborted()
+	modified, timeErr := old.ModTime()
+	if err := errors.Join(err, timeErr); err != nil {
+		return err
+	}
+	for i, s := range m.out {
+		part := slices.DeleteFunc(slices.Clone(aborted), func(a segment.AbortedTxn) bool { return max(0, segment.Floor(m.out, a.LastOffset)) != i })
+		if len(part) > 0 {
+			err = s.ReplaceAborted(part)
+		}
+		s.InvalidateTxnIndex()
+		if err := errors.Join(err, s.Seal(), s.Flush(), s.SetModTime(modified)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
