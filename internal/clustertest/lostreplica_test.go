@@ -28,7 +28,7 @@ func TestFollowerDoesNotWaitForAnUnregisteredCopy(t *testing.T) {
 		c.wantCode("UnregisterBroker", request[*kmsg.UnregisterBrokerResponse](c, 1, 9092, 0, &kmsg.UnregisterBrokerRequest{BrokerID: 3}).ErrorCode, nil)
 		c.awaitReassigned(1, time.Minute)
 		c.want("ISR", c.partition(1, "t").ISR, "[1 2]")
-		c.want("batches of the new follower", len(c.batches(2, t0)), 2)
+		c.want("offsets of the new follower", c.offsetStates(2), "r!r")
 	})
 }
 
