@@ -23,6 +23,7 @@ type clusterState struct {
 	partitions      []kadm.PartitionDetail       // sorted by topic and partition
 	quorum          kmsg.DescribeQuorumResponseTopicPartition
 	quorumErr       error
+	unchecked       []int32        // offline brokers, if some topics are hidden from the user
 	storageProblems []Problem      // set only by stateWithStorage
 	elections       []Problem      // likewise
 	cordoned        map[int32]bool // brokers that accept no new replicas; set only by planningState
@@ -57,6 +58,9 @@ func (c *Client) stateWithStorage(ctx context.Context) (*clusterState, error) {
 		s.storageProblems = c.storageProblems(ctx, s.brokers)
 		s.quorum, s.quorumErr = c.describeQuorum(ctx)
 		s.elections = c.electionProblems(ctx, s)
+	}
+	if err == nil && s.quorumErr == nil {
+		s.unchecked, err = c.uncheckedBrokers(ctx)
 	}
 	return s, err
 }

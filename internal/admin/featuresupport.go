@@ -89,16 +89,12 @@ func (c *Client) brokerVersions(ctx context.Context) (ids []int32, versions []*k
 			versions[i] = v
 		}
 	})
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.IncludeFencedBrokers = true
-	resp, err := req.RequestWith(ctx, c.kafka)
+	fenced, err := c.fencedBrokers(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, b := range resp.Brokers {
-		if b.IsFenced {
-			ids, versions = append(ids, b.NodeID), append(versions, nil)
-		}
+	for _, id := range fenced {
+		ids, versions = append(ids, id), append(versions, nil)
 	}
 	return ids, versions, nil
 }

@@ -121,6 +121,12 @@ func (s *clusterState) offlineBrokers() (list []Problem) {
 				"start it, or check its /health endpoint if it is running", id, nodes[id].Replicas))
 		}
 	}
+	for _, id := range s.unchecked {
+		if nodes[id] == nil || nodes[id].Replicas == 0 {
+			list = append(list, problemf(OfflineBroker, "broker %d is offline or fenced, and may have replicas of topics that this user may not describe: "+
+				"start it, or run gregor cluster unregister if it is retired", id))
+		}
+	}
 	return list
 }
 

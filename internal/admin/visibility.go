@@ -17,12 +17,46 @@ const partlyChecked = "only the topics that this user may describe were checked:
 // visibility tells a check whether its result covers the cluster. Brokers silently leave out the topics that a user may not
 // describe. It returns a warning if some may be missing, and an error if the check saw no partition for that reason.
 func (c *Client) visibility(ctx context.Context, partitionsSeen int) (warnings []string, _ error) {
-	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(probeTopic)}}}).RequestWith(ctx, c.kafka)
+	hidden, err := c.hidesTopics(ctx)
 	switch {
-	case err != nil || len(resp.Topics) == 0 || resp.Topics[0].ErrorCode != kerr.TopicAuthorizationFailed.Code:
+	case !hidden:
 		return nil, err
 	case partitionsSeen == 0:
 		return nil, fmt.Errorf("cannot check any partition without the permission Describe on topics: %w", kerr.TopicAuthorizationFailed)
 	}
 	return []string{partlyChecked}, nil
+}
+
+// fencedBrokers returns the registered brokers that Metadata leaves out. Kafka lists them since version 4.0.
+func (c *Client) fencedBrokers(ctx context.Context) (ids []int32, _ error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeFencedBrokers = true
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return nil, err
+	}
+	for _, b := range resp.Brokers {
+		if b.IsFenced {
+			ids = append(ids, b.NodeID)
+		}
+	}
+	return ids, responseError(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// uncheckedBrokers returns the offline brokers whose replicas this user may be unable to see.
+func (c *Client) uncheckedBrokers(ctx context.Context) ([]int32, error) {
+	fenced, err := c.fencedBrokers(ctx)
+	if err != nil || len(fenced) == 0 {
+		return nil, err
+	}
+	if hidden, err := c.hidesTopics(ctx); !hidden {
+		return nil, err
+	}
+	return fenced, nil
+}
+
+// hidesTopics reports whether the user lacks the permission to describe all topics.
+func (c *Client) hidesTopics(ctx context.Context) (bool, error) {
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(probeTopic)}}}).RequestWith(ctx, c.kafka)
+	return err == nil && len(resp.Topics) > 0 && resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code, err
 }
