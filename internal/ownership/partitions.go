@@ -117,6 +117,9 @@ func (p *partitions) cautious(at logdir.FoundPartition) logdir.Decision {
 			return stray(discard.Reassigned, "the partition is assigned to nodes %s, not to node %d", ids(t.Partitions[at.Partition.Partition].Replicas), p.node)
 		}
 		return decision(logdir.Skip, "its topic id does not match the topic's, and the partition is not assigned to this node")
+	case missing && at.Accepted && at.HasRecords:
+		return decision(logdir.Skip, "it has no topic id and was skipped before, so it may belong to an earlier topic of the same name; "+
+			"to serve it, stop the node and write the topic id %s to its %s", t.ID, checkpoint.PartitionMetadataFile)
 	case at.TopicID == t.ID, missing:
 		return logdir.Decision{Action: logdir.Keep}
 	}
