@@ -40,7 +40,7 @@ func Create(fsys vfs.FS, logDir string, topicID uuid.UUID, n Note) (string, erro
 }
 
 // Rename durably sets the directory of a closed log aside, and returns its new path. On a full disk it omits the note,
-// so that the node can still start.
+// so that the node can still start. The name then shows the reason.
 func Rename(fsys vfs.FS, dir string, n Note) (string, error) {
 	n.Renamed = true
 	path, err := unusedPath(fsys, filepath.Dir(dir), &n)
@@ -60,7 +60,7 @@ func Rename(fsys vfs.FS, dir string, n Note) (string, error) {
 func unusedPath(fsys vfs.FS, logDir string, n *Note) (string, error) {
 	for attempt := 0; ; attempt++ {
 		id := sha256.Sum256(fmt.Append(nil, logDir, *n, attempt))
-		rest := fmt.Sprintf("-%d.%x%s", n.Partition, id[:16], checkpoint.StrayDirSuffix)
+		rest := fmt.Sprintf("-%d.%s%s", n.Partition, strayID(fmt.Sprintf("%x", id)[:uniqueDigits], n.Reason), checkpoint.StrayDirSuffix)
 		path := filepath.Join(logDir, n.Topic[:min(len(n.Topic), nameLengthMax-len(rest))]+rest)
 		switch _, err := fsys.Stat(path); {
 		case errors.Is(err, fs.ErrNotExist):

@@ -56,7 +56,11 @@ func ReadNote(fsys vfs.FS, dir string, p topic.Partition) Note {
 	if err == nil {
 		err = topic.ValidateName(n.Topic)
 	}
+	named := reasonInName(dir)
+	stale := err == nil && n.Reason != named // the directory had been set aside before, and was put back
 	switch {
+	case named != Unrecorded && (stale || errors.Is(err, fs.ErrNotExist)):
+		return Note{Topic: p.Topic, Partition: p.Partition, Reason: named, Detail: "no details are stored; the disk may have been full", Renamed: true}
 	case errors.Is(err, fs.ErrNotExist):
 		return Note{Topic: p.Topic, Partition: p.Partition, Reason: Unrecorded, Detail: "the directory has no record of why it was renamed", Renamed: true}
 	case err != nil:
