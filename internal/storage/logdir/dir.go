@@ -32,6 +32,7 @@ type dir struct {
 
 	skipped        map[topic.Partition]int64 // the contents of gregor-left-alone at startup
 	skippedCorrupt bool                      // part of that file could not be parsed
+	skippedDue     atomic.Bool               // that file is yet to be updated
 
 	cordoned atomic.Bool // accepts no new logs
 

@@ -256,7 +256,10 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 		return err
 	}
 	for _, path := range found.deleted {
-		m.deletions.add(m.cfg.Now().Add(m.fileDeleteDelay()), func() { m.removeAll(path) })
+		err = l.resumeDeletion(d, path)
+		if err != nil {
+			return err
+		}
 	}
 	for _, at := range found.future {
 		d.park(at.Partition, at.Path, errFuture)
@@ -437,27 +440,32 @@ func (m *Manager) openCopy(d *dir, name string, live *commitlog.Log) (*commitlog
 
 // renameToStray renames the directory of a partition that does not belong to this broker.
 func (l *loader) renameToStray(d *dir, at FoundPartition, why Decision) error {
-	p := at.Partition
-	finish := l.m.setAside.begin(p)
-	path, err := discard.Rename(l.m.cfg.FS, at.Path, discard.Note{
-		Topic: p.Topic, Partition: p.Partition, Reason: cmp.Or(why.Kind, discard.Unmatched), Detail: why.Reason, Time: l.m.cfg.Now(),
-	})
-	finish(path)
-	if err != nil {
-		return err
+	err := l.m.renameAside(d, at.Partition, at.Path, cmp.Or(why.Kind, discard.Unmatched), why.Reason)
+	_, inPlace := d.parked(at.Partition)
+	if vfs.IsFull(err) && inPlace { // even the longer name does not fit
+		l.m.skip(d, at.Partition, at.Path, why.Reason)
 	}
 	d.mu.Lock()
-	d.unparkLocked(at.Partition)
 	d.mu.stale = true
-	d.mu.gone[at.Partition]++ // so that its cleaner checkpoint entry is dropped too
 	d.mu.Unlock()
+	return l.m.tolerateFull(d, err)
+}
+
+// tolerateFull logs the error of a full disk and returns any other. It is for steps that startup can leave for later.
+func (m *Manager) tolerateFull(d *dir, err error) error {
+	if !vfs.IsFull(err) {
+		return err
+	}
+	m.failSoon(d, err)
 	return nil
 }
 
 // finish handles checkpoint entries that have no partition directory. If the partition is gone, it drops them, so that
 // a new partition with the same name does not inherit them. Otherwise it marks the partition as missing.
 func (l *loader) finish(d *dir, found listing) error {
-	if err := l.m.writeSkipped(d); err != nil {
+	d.skippedDue.Store(true)
+	err := l.m.tolerateFull(d, l.m.writeSkippedIfDue(d))
+	if err != nil {
 		return err
 	}
 	d.mu.Lock()
@@ -473,6 +481,7 @@ func (l *loader) finish(d *dir, found listing) error {
 		}
 		if l.isGone(p, found) {
 			d.mu.stale = true
+			d.mu.gone[p]++ // in case the disk is too full to drop the entries now
 			d.mu.found.forget(p)
 			continue
 		}
@@ -485,7 +494,7 @@ func (l *loader) finish(d *dir, found listing) error {
 	if !stale {
 		return nil
 	}
-	return l.m.writeCheckpoints(d, recoveryPoints, logStarts, highWatermarks)
+	return l.m.tolerateFull(d, l.m.writeCheckpoints(d, recoveryPoints, logStarts, highWatermarks))
 }
 
 // shrunk returns a copy of a map without its excess capacity.

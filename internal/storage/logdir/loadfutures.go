@@ -1,6 +1,7 @@
 package logdir
 
 import (
+	"cmp"
 	"context"
 	"errors"
 
@@ -12,65 +13,67 @@ import (
 func (l *loader) loadFutures(ctx context.Context, dirs []*dir, found []listing) {
 	for i, d := range dirs {
 		for _, at := range found[i].future {
-			if ctx.Err() != nil || d.failure() != nil {
+			if ctx.Err() != nil || d.failure() != nil || l.m.shortage.Load() != nil {
 				break
 			}
-			if err := l.loadFuture(d, at); err != nil {
+			err := l.m.tolerateFull(d, l.loadFuture(d, at))
+			if err != nil {
 				l.m.loadFailed(d, err)
 			}
 		}
 	}
 }
 
-// loadFuture opens the future log of a move that the last shutdown interrupted.
+// loadFuture opens the future log of a move that the last shutdown interrupted. The mover compares it with the live log
+// before it continues. A future log that cannot be continued is set aside.
 func (l *loader) loadFuture(d *dir, at FoundPartition) error {
 	m, p := l.m, at.Partition
 	live, ok := m.registry.entry(p)
-	if !ok {
-		d.park(p, at.Path, errFuture)
-		m.logger.Warn("ignoring future log because its partition has no live log on this broker", "dir", at.Path)
-		return nil
+	if !ok || live.dir == d {
+		return l.setAsideOrphan(d, at)
 	}
 	o := m.logOptions(d, p, live.log.TopicID(), live.log.Config())
 	o.Dir, o.Clean = at.Path, d.startedClean
 	d.setCheckpointOffsets(&o, p)
 	log, err := m.openLog(o)
-	if err == nil {
-		err = m.trimCopy(entry{log: log, dir: d}, live.log)
-	}
-	if errors.Is(err, commitlog.ErrStopped) {
+	switch {
+	case errors.Is(err, commitlog.ErrStopped):
 		return nil
-	}
-	if isCorruptLog(err) {
-		m.logger.Warn("future log is corrupt; deleting it and restarting the move between log directories", "partition", p, "dir", at.Path, "err", err)
-		m.deleteLater(0, func() { m.removeAll(at.Path) })
-		d.unpark(p)
-		return m.mover.begin(p, live, d)
-	}
-	if err != nil {
+	case isCorruptLog(err):
+		return l.restartMove(d, at, live, discard.Unmatched, "the future log of an interrupted move cannot be opened: "+err.Error())
+	case err != nil:
 		return err
+	case log.Offsets().End > live.log.Offsets().End:
+		_ = log.Close() // its files are kept in any state
+		return l.restartMove(d, at, live, discard.Diverged, "the future log of an interrupted move was longer than the log")
 	}
 	d.loaded(log)
 	m.logger.Info("resuming move between log directories", "partition", p, "from", live.dir.path, "to", d.path, "offset", log.Offsets().End)
-	return m.mover.putFuture(p, entry{log, d, -1})
+	var state verification
+	state.found.Store(true)
+	return m.mover.putFuture(p, entry{log, d, -1}, &state)
 }
 
-// trimCopy truncates a future log to the end of the live log, because the live log may have lost its tail in a crash.
-// It sets that tail aside. After a crash it also truncates at the first corrupt range, which may exist only in the copy.
-func (m *Manager) trimCopy(copied entry, live *commitlog.Log) error {
-	if end := live.Offsets().End; copied.log.Offsets().End > end {
-		finish := m.setAside.begin(live.Partition())
-		path, err := m.prepareAside(copied, discard.Truncation{Offset: end, Reason: discard.Diverged, Detail: "the future log of an interrupted move was longer than the log"})
-		if err == nil {
-			err = copied.log.TruncateInto(path, end)
-		}
-		finish(path)
-		if err != nil {
-			return err
-		}
+// restartMove sets a future log aside and begins a new one.
+func (l *loader) restartMove(d *dir, at FoundPartition, live entry, reason discard.Reason, detail string) error {
+	err := l.m.renameAside(d, at.Partition, at.Path, reason, detail)
+	if err != nil {
+		return err
 	}
-	if corrupt := copied.log.Quarantine(); !copied.dir.startedClean && len(corrupt) > 0 {
-		return copied.log.TruncateTo(corrupt[0].First)
+	return l.m.mover.begin(at.Partition, live, d, &verification{})
+}
+
+// setAsideOrphan sets aside a future log that has no live log in another log directory, because it may be the last copy.
+// If its partition has left this broker, it gets the same reason as a live log would.
+func (l *loader) setAsideOrphan(d *dir, at FoundPartition) error {
+	if discard.ReadEntry(l.m.cfg.FS, at.Path, discard.Note{}).Empty() {
+		l.m.logger.Warn("ignoring empty future log because the source of its move is not loaded", "dir", at.Path)
+		return nil
 	}
-	return nil
+	var why Decision
+	if l.o.Decide != nil {
+		l.m.readTopicID(&at)
+		why = l.o.Decide(at)
+	}
+	return l.m.renameAside(d, at.Partition, at.Path, cmp.Or(why.Kind, discard.Unmatched), "the future log of an interrupted move has lost its source")
 }

@@ -12,7 +12,8 @@ import (
 
 // A move transfers a partition to another log directory while it accepts writes. A copy, the future log, replicates the
 // live log into a directory whose name ends in -future (mover.go). Quarantined ranges are copied unchanged. When both
-// logs end at the same offset, the copy replaces the live log in steps from which the next startup can always recover:
+// logs end at the same offset and have the same batches (verifycopy.go), the copy replaces the live log in steps from
+// which the next startup can always recover:
 //
 //	                                   source        target
 //	flush the copy                     t-0           t-0.X-future
@@ -36,7 +37,7 @@ func (v *mover) cancel(p topic.Partition) error {
 	return v.host.discard(e)
 }
 
-func (v *mover) begin(p topic.Partition, live entry, target *dir) error {
+func (v *mover) begin(p topic.Partition, live entry, target *dir, state *verification) error {
 	name, err := futureName(v.random, p)
 	if err != nil {
 		return err
@@ -47,7 +48,7 @@ func (v *mover) begin(p topic.Partition, live entry, target *dir) error {
 		return err
 	}
 	v.logger.Info("started move between log directories", "partition", p, "from", live.dir.path, "to", target.path)
-	if err := v.putFuture(p, entry{l, target, -1}); err != nil {
+	if err := v.putFuture(p, entry{l, target, -1}, state); err != nil {
 		l.Abandon()
 		return err
 	}
@@ -55,9 +56,9 @@ func (v *mover) begin(p topic.Partition, live entry, target *dir) error {
 	return nil
 }
 
-// promote makes the future log of a partition the live log, if it has caught up. The caller must block appends. promote
+// promote makes a verified future log the live log, if it has caught up. The caller must block appends. promote
 // returns nil, nil if the future log still lags or the move was canceled.
-func (v *mover) promote(p topic.Partition) (*commitlog.Log, error) {
+func (v *mover) promote(p topic.Partition, verified *commitlog.Log) (*commitlog.Log, error) {
 	leave, err := v.host.change(p)
 	if err != nil {
 		return nil, nil
@@ -65,7 +66,7 @@ func (v *mover) promote(p topic.Partition) (*commitlog.Log, error) {
 	defer leave()
 	future, moving := v.registry.future(p)
 	live, ok := v.registry.entry(p)
-	if !moving || !ok || future.log.Offsets().End != live.log.Offsets().End {
+	if !moving || !ok || future.log != verified || future.log.Offsets().End != live.log.Offsets().End {
 		return nil, nil
 	}
 	if err := v.nameCopy(p, live, future); err != nil {
@@ -76,6 +77,7 @@ func (v *mover) promote(p topic.Partition) (*commitlog.Log, error) {
 		return nil, err
 	}
 	v.registry.promote(p)
+	v.forgetVerification(future.log)
 	v.cleaner.Resume(p)
 	if err := v.unmark(future.dir.file(p.String())); err != nil {
 		v.host.failSoon(future.dir, err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/throttle"
@@ -40,7 +41,8 @@ type mover struct {
 
 	mu struct {
 		sync.Mutex
-		busy map[topic.Partition]bool
+		busy          map[topic.Partition]bool
+		verifications map[*commitlog.Log]*verification // of each registered future log
 	}
 }
 
@@ -59,6 +61,8 @@ type moverHost interface {
 	openCopy(d *dir, name string, live *commitlog.Log) (*commitlog.Log, error)
 	// discard renames a log to -delete and schedules its removal.
 	discard(e entry) error
+	// renameAside sets the directory of a closed log aside.
+	renameAside(d *dir, p topic.Partition, path string, reason discard.Reason, detail string) error
 	// checkpointCopy stores what a copy needs to become the live log.
 	checkpointCopy(e entry) error
 	loadFailed(d *dir, cause error)
@@ -71,6 +75,7 @@ func (v *mover) init(m *Manager) {
 	v.random = m.cfg.Random
 	v.woken = make(chan struct{}, 1)
 	v.mu.busy = make(map[topic.Partition]bool)
+	v.mu.verifications = make(map[*commitlog.Log]*verification)
 }
 
 func (v *mover) wake() {
@@ -99,10 +104,14 @@ func (v *mover) release(p topic.Partition) {
 
 // putFuture registers a future log. It pauses cleaning for the duration of the move, because the copy only follows the
 // end of the live log.
-func (v *mover) putFuture(p topic.Partition, e entry) error {
+func (v *mover) putFuture(p topic.Partition, e entry, state *verification) error {
 	v.cleaner.Pause(p)
+	v.mu.Lock()
+	v.mu.verifications[e.log] = state
+	v.mu.Unlock()
 	err := v.registry.putFuture(p, e)
 	if err != nil {
+		v.forgetVerification(e.log)
 		v.cleaner.Resume(p)
 	}
 	return err
@@ -111,6 +120,7 @@ func (v *mover) putFuture(p topic.Partition, e entry) error {
 func (v *mover) takeFuture(p topic.Partition) (entry, bool) {
 	e, ok := v.registry.takeFuture(p)
 	if ok {
+		v.forgetVerification(e.log)
 		v.cleaner.Resume(p)
 	}
 	return e, ok
@@ -150,26 +160,59 @@ func (v *mover) run(ctx context.Context) {
 func (v *mover) round(ctx context.Context, p topic.Partition) bool {
 	future, moving := v.registry.future(p)
 	live, ok := v.registry.entry(p)
-	if !moving || !ok {
+	state := v.verificationOf(future.log)
+	if !moving || !ok || state == nil {
 		return false
 	}
-	copied, err := copyLog(ctx, live.log, future.log, roundBytes, v.copyStep)
-	if err == nil && future.log.Offsets().End == live.log.Offsets().End {
-		err = v.complete(ctx, p)
+	progress, err := v.advance(ctx, live.log, future.log, state)
+	if errors.Is(err, errCopyDiffers) {
+		err = v.reject(future, err)
 	}
 	if err != nil && ctx.Err() == nil && future.log.Failed() == nil {
 		v.logger.Warn("move between log directories is stalled; will retry", "partition", p, "to", future.dir.path, "offset", future.log.Offsets().End, "err", err)
 		return false
 	}
-	return copied > 0
+	return progress
+}
+
+// advance runs the stages of a move until one of them has used up its round.
+func (v *mover) advance(ctx context.Context, live, future *commitlog.Log, state *verification) (progress bool, err error) {
+	if state.found.Load() {
+		_, err = v.verify(ctx, live, future, state)
+		return err == nil, err
+	}
+	copied, caughtUp, err := v.catchUp(ctx, live, future)
+	if !caughtUp {
+		return copied, err
+	}
+	done, err := v.verify(ctx, live, future, state)
+	if !done {
+		return err == nil, err
+	}
+	err = checkComplete(v.fs, live, future)
+	if err != nil {
+		return false, err
+	}
+	more, caughtUp, err := v.catchUp(ctx, live, future) // records have arrived during the checks
+	if caughtUp {
+		err = v.complete(future)
+	}
+	return copied || more, err
+}
+
+// catchUp copies up to roundBytes.
+func (v *mover) catchUp(ctx context.Context, live, future *commitlog.Log) (progress, caughtUp bool, err error) {
+	copied, err := copyLog(ctx, live, future, roundBytes, v.copyStep)
+	return copied > 0, err == nil && future.Offsets().End == live.Offsets().End, err
 }
 
 // complete promotes the copy while the owner of the partition blocks appends.
-func (v *mover) complete(ctx context.Context, p topic.Partition) error {
+func (v *mover) complete(future *commitlog.Log) error {
+	p := future.Partition()
 	var l *commitlog.Log
 	err := v.replaceLog(p, func() (*commitlog.Log, error) {
 		var err error
-		l, err = v.promote(p)
+		l, err = v.promote(p, future)
 		return l, err
 	})
 	if err == nil && l != nil {

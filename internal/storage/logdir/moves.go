@@ -49,12 +49,12 @@ func (m *Manager) Move(p topic.Partition, path string) error {
 		return nil
 	}
 	if moving {
-		if err := m.mover.cancel(p); err != nil {
+		if err := m.mover.withdraw(p); err != nil {
 			return err
 		}
 	}
 	if live.dir == target {
 		return nil
 	}
-	return m.mover.begin(p, live, target)
+	return m.mover.begin(p, live, target, &verification{})
 }

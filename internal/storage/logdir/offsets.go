@@ -149,7 +149,7 @@ func (m *Manager) writeAllCheckpoints(d *dir) error {
 	if err := m.writeCheckpoints(d, allCheckpoints...); err != nil {
 		return err
 	}
-	return errors.Join(m.foldTruncations(d), m.dropAllEntries(d))
+	return errors.Join(m.foldTruncations(d), m.dropAllEntries(d), m.writeSkippedIfDue(d))
 }
 
 // checkpointCopy stores what a complete copy needs to become the live log. Its recovery point and high watermark wait
@@ -164,7 +164,7 @@ func (m *Manager) checkpointCopy(e entry) error {
 // checkpointAll writes one kind of checkpoint in every online directory. A disk error takes the directory offline.
 func (m *Manager) checkpointAll(k checkpointKind) {
 	for _, d := range m.dirs.online() {
-		if err := errors.Join(m.foldTruncations(d), m.writeCheckpoint(d, k)); err != nil {
+		if err := errors.Join(m.foldTruncations(d), m.writeCheckpoint(d, k), m.writeSkippedIfDue(d)); err != nil {
 			m.failSoon(d, err)
 		}
 	}

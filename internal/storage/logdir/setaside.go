@@ -90,7 +90,7 @@ func (m *Manager) SetAside(p topic.Partition, reason discard.Reason, detail stri
 		return err
 	}
 	defer leave()
-	if err := m.mover.cancel(p); err != nil {
+	if err := m.mover.withdraw(p); err != nil {
 		return err
 	}
 	m.cfg.Cleaner.Pause(p)
@@ -113,6 +113,21 @@ func (m *Manager) SetAside(p topic.Partition, reason discard.Reason, detail stri
 		m.failSoon(e.dir, err)
 	}
 	return errors.Join(closeErr, err)
+}
+
+// renameAside sets aside a directory of p whose log is not open. It drops the checkpoint entries of p, unless they belong
+// to another directory.
+func (m *Manager) renameAside(d *dir, p topic.Partition, path string, reason discard.Reason, detail string) error {
+	finish := m.setAside.begin(p)
+	renamed, err := discard.Rename(m.cfg.FS, path, discard.Note{Topic: p.Topic, Partition: p.Partition, Reason: reason, Detail: detail, Time: m.cfg.Now()})
+	finish(renamed)
+	other, parked := d.parked(p)
+	live, _ := m.registry.entry(p)
+	if renamed != "" && live.dir != d && (!parked || other.path == path) {
+		d.unpark(p)
+		d.markGone(p)
+	}
+	return err
 }
 
 // skip leaves a partition directory in its place without serving it, and reports it with the data that is set aside.

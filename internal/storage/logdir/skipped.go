@@ -31,6 +31,18 @@ func (m *Manager) readSkipped(d *dir) (map[topic.Partition]int64, error) {
 	return list, err
 }
 
+// writeSkippedIfDue calls writeSkipped until that has succeeded once, because the disk may be full at startup.
+func (m *Manager) writeSkippedIfDue(d *dir) error {
+	d.writing.Lock()
+	defer d.writing.Unlock()
+	if !d.skippedDue.Load() {
+		return nil
+	}
+	err := m.writeSkipped(d)
+	d.skippedDue.Store(err != nil)
+	return err
+}
+
 // writeSkipped updates the file to list the partitions that Load has skipped.
 func (m *Manager) writeSkipped(d *dir) error {
 	list := make(map[topic.Partition]int64)

@@ -95,7 +95,7 @@ func (m *Manager) everyAfter(ctx context.Context, delay, interval time.Duration,
 // retain deletes old segments of logs that are not compacted (Kafka's kafka-log-retention task). The cleaner handles
 // compacted logs.
 func (m *Manager) retain(now time.Time) {
-	for _, e := range append(m.registry.entries(), m.registry.allFutures(nil)...) {
+	for _, e := range m.registry.entries() {
 		if m.halted.Load() || m.cfg.RetentionSuspended() {
 			return
 		}
@@ -106,6 +106,7 @@ func (m *Manager) retain(now time.Time) {
 		m.retainLog(e.log, now)
 		m.cfg.Cleaner.Resume(e.log.Partition())
 	}
+	m.mover.trimFutures()
 }
 
 // RetentionSchedule returns when retention next checks the logs that are not compacted, and the interval between checks.

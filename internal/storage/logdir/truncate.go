@@ -64,7 +64,8 @@ func (m *Manager) truncate(p topic.Partition, offset int64, prepare func(entry) 
 		return err
 	}
 	if future, ok := m.registry.future(p); ok {
-		if err := truncate(future.log); err != nil {
+		err := m.mover.followTruncation(e.log, future.log, truncate)
+		if err != nil {
 			m.logger.Warn("cannot truncate the future log of a move", "partition", p, "err", err) // the future log has failed
 		}
 	}

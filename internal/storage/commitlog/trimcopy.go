@@ -1,0 +1,38 @@
+package commitlog
+
+import "fmt"
+
+// TrimCopy deletes the sealed segments of l, a copy of from, whose records have all left the disk of from. It takes the
+// place of retention, which could delete more from the copy because its segments have other boundaries.
+func (l *Log) TrimCopy(from *Log) error {
+	if err := l.prepare(); err != nil {
+		return err
+	}
+	l.files.Lock()
+	defer l.files.Unlock()
+	o, c := l.offsets.Load(), l.config.Load()
+	count := o.floor(min(from.Offsets().LocalStart(), o.HighWatermark))
+	if count <= 0 {
+		return nil
+	}
+	if c.Tiered && o.LogStart < o.segments[count].BaseOffset() {
+		if err := l.keepProducers(o, count); err != nil {
+			return fmt.Errorf("%v: %w", l.partition, err)
+		}
+	}
+	l.mu.Lock()
+	gone, err := l.dropOldestLocked(o, count, c)
+	dir := l.dirLocked()
+	l.unlockRolled()
+	if err != nil {
+		return err
+	}
+	err = l.fs.SyncDir(dir) // see DeleteOldSegments
+	if err == nil {
+		err = l.retire(dir, gone)
+	}
+	if err != nil {
+		return l.fail("delete segments", err)
+	}
+	return nil
+}
