@@ -199,7 +199,8 @@ func (b Brokers) connectError(p security.Protocol, hints []string, err error) er
 	case errors.Is(err, errControllerListener):
 		return fmt.Errorf("%s does not serve clients: %w\nuse the address of a broker listener", at, err)
 	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%s did not respond in time: %w\ncheck that it is the address of a Kafka listener, and that the broker is not overloaded", at, err)
+		return fmt.Errorf("%s did not respond in time: %w\ncheck that it is the address of a Kafka listener, and that the broker is not overloaded\n"+
+			"a broker also does not respond while it starts, or waits for a quorum or a recovery; `gregor cluster recover` shows its state, and changes nothing without --execute", at, err)
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		keys = "the credentials in sasl.jaas.config"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):

@@ -51,6 +51,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	case err != nil:
 		b.logger.Error("partitions are offline because their logs could not be created or deleted", "err", err)
 	}
+	b.recordApplied(d)
 	b.compareDirectories(d)
 	b.groups.Apply(d)
 	b.shareCoordinator.Apply(d)

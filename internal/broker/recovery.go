@@ -214,6 +214,9 @@ func (r *recovery) Describe(report *rebuilder.Report) {
 			report.StoppedReplicas, report.UsedEpoch = b.replicas.AheadOfMetadata()
 		}
 	}
+	rewind := b.rewind()
+	report.DataAhead, report.ShortenedTopics = rewind.NeedsRecovery(), len(rewind.Shortened)
+	report.UsedEpoch, report.NextProducerID = max(report.UsedEpoch, rewind.RecoveryEpoch-1), max(report.NextProducerID, rewind.NextProducerID)
 	if q := r.quorum.Load(); q != nil && time.Since(q.LeaderHeard()) < r.fetchTimeout()+time.Second {
 		report.Leader = q.Leader().ID
 	}

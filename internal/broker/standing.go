@@ -24,13 +24,15 @@ func (b *Broker) standing() lifecycle.Standing {
 		if seen := b.controllerSeen.Load(); seen != nil {
 			f.LeaderSeen = *seen
 		}
+	default:
+		f.Outdated = b.rewind().Pending()
 	}
 	return lifecycle.StandingOf(f, b.timings, time.Now())
 }
 
-// metadataOutdated reports whether a log has shown that the metadata has gone back. The retention and the cleanup policy
-// of any topic may then be ones that a user has since replaced.
-func (b *Broker) metadataOutdated() bool { return b.replicas.HasStopped() }
+// metadataOutdated reports whether a log or a log directory has shown that the metadata has gone back. The retention and the
+// cleanup policy of any topic may then be ones that a user has since replaced.
+func (b *Broker) metadataOutdated() bool { return b.replicas.HasStopped() || b.rewind().Pending() }
 
 // quorumAvailable returns Standing.HasQuorum, and may also be called during startup.
 func (b *Broker) quorumAvailable() bool {

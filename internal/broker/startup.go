@@ -150,6 +150,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		return nil
 	})
 	b.makeTransactions(c)
+	b.producerIDs.Controller = unusedProducerIDs{b}
 	b.makeShares(c)
 	b.coordinators = map[string]shardLeader{
 		topic.ConsumerOffsets: b.groups, topic.TransactionState: b.transactions, topic.ShareGroupState: b.shareCoordinator,
@@ -213,7 +214,7 @@ func (b *Broker) newAPI() *api.Server {
 		EndOffsets:   b.newEndOffsets(b.settings.now(), "share"),
 		NodeProblems: b.recovery.agent.NodeProblems,
 		StorageProblems: func() []string {
-			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.tierProblems(), b.setAsideProblems(), b.unrepairedProblems(), b.quorum.SplitProblems())
+			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.rewindProblems(), b.tierProblems(), b.setAsideProblems(), b.unrepairedProblems(), b.quorum.SplitProblems())
 		},
 		Health:   b.describeHealth,
 		History:  b.reportHistory,

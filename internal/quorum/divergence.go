@@ -139,5 +139,8 @@ func (o *observer) checkOlderLeader(l LeaderAndEpoch, from string) {
 	}
 }
 
+// Ancestry returns the ancestry of this node's metadata log. It may wait for the disk.
+func (q *Quorum) Ancestry() metalog.Ancestry { return q.log.Ancestry() }
+
 // Halt makes this node store no further metadata. Options.OnFailure then receives the reason.
 func (q *Quorum) Halt(reason error) { q.store.Fail(reason) }

@@ -37,7 +37,11 @@ func RecoveryPlan(p *rebuild.Plan) string {
 		default:
 			text += fmt.Sprintf("continuing from node %d loses:\n", b.Node) + indent(lines(b.Loses, func(s string) string { return s }))
 		}
+		if len(b.Sets) > 0 {
+			text += fmt.Sprintf("node %d has configs that another branch has removed or never had:\n", b.Node) + indent(lines(b.Sets, func(s string) string { return s }))
+		}
 	}
+	text += lostMetadata(p.Nodes)
 	if p.Refusal != "" {
 		return text
 	}
@@ -45,6 +49,19 @@ func RecoveryPlan(p *rebuild.Plan) string {
 		text += "changes that only the other nodes have are lost; start every node that still has its disk before a recovery\n"
 	}
 	return text + recoverySteps(p)
+}
+
+// lostMetadata describes what the brokers' log directories show of metadata that their logs lack.
+func lostMetadata(nodes []rebuild.Node) (text string) {
+	for _, n := range nodes {
+		if n.DataAhead {
+			text += fmt.Sprintf("the log directories of node %d were used with newer metadata than it has; recent changes of configs, ACLs and users may be lost\n", n.ID)
+		}
+		if n.ShortenedTopics > 0 {
+			text += fmt.Sprintf("node %d suspends retention and compaction until lost settings are restored (topics: %d); `gregor cluster health` lists them\n", n.ID, n.ShortenedTopics)
+		}
+	}
+	return text
 }
 
 func recoverySteps(p *rebuild.Plan) string {

@@ -20,10 +20,10 @@ const (
 type Facts struct {
 	Role      Role
 	Unapplied bool // committed metadata changes have failed to apply, or wait for a stalled disk
+	Outdated  bool // a log or a log directory shows that the metadata has gone back
 
 	// These fields are for a Broker.
 	Self        *metadata.Broker // the registration of its node ID in the local image, or nil
-	Outdated    bool             // one of its logs is ahead of the metadata
 	Heartbeats  Heartbeats
 	LeaderHeard time.Time // the last contact with the leader of the quorum
 
@@ -75,7 +75,7 @@ func StandingOf(f Facts, t Timings, now time.Time) Standing {
 			return Standing{Problem: noController(silence)}
 		}
 	}
-	return Standing{Current: !f.Unapplied, HasQuorum: true}
+	return Standing{Current: !f.Unapplied && !f.Outdated, HasQuorum: true}
 }
 
 // brokerStanding uses both the heartbeats and the quorum. A controller on this node responds to heartbeats until it

@@ -48,7 +48,9 @@ type Node struct {
 	EndOffset int64 `json:"endOffset"`
 	Topics    int   `json:"topics"`
 
-	StoppedReplicas int `json:"stoppedReplicas"` // replicas whose logs are ahead of the metadata
+	StoppedReplicas int  `json:"stoppedReplicas"` // replicas whose logs are ahead of the metadata
+	DataAhead       bool `json:"dataAhead"`       // its log directories were used with metadata that its log lacks
+	ShortenedTopics int  `json:"shortenedTopics"` // topics whose retention was longer in lost metadata
 }
 
 // A Missing is a node that could not be surveyed. It may have newer metadata.
@@ -62,4 +64,5 @@ type Missing struct {
 type Branch struct {
 	Node  int32    `json:"node"`
 	Loses []string `json:"loses"` // what the other branches have and this one lacks
+	Sets  []string `json:"sets"`  // configs that only this branch sets, except those in Loses
 }

@@ -65,20 +65,23 @@ func (s *survey) branches() []rebuild.Branch {
 				others = append(others, s.copies[other.ID].Image)
 			}
 		}
-		b := rebuild.Branch{Node: head.ID, Loses: []string{}}
+		b := rebuild.Branch{Node: head.ID, Loses: []string{}, Sets: []string{}}
 		if len(others) > 0 {
-			b.Loses = losses(s.copies[head.ID].Image, others)
+			b.Loses, b.Sets = losses(s.copies[head.ID].Image, others)
 		}
 		list = append(list, b)
 	}
 	return list
 }
 
+// hasNewerData reports whether a broker's logs or log directories show that the metadata has gone back.
+func (r *Report) hasNewerData() bool { return r.StoppedReplicas > 0 || r.DataAhead }
+
 // checkNeeded returns why there must be no recovery, or nil.
 func (s *survey) checkNeeded(branches int) error {
 	leader := s.leader()
 	follower := s.find(func(r *Report) bool { return r.Leader != metalog.NoNode && s.report(r.Leader) == nil })
-	stopped := s.find(func(r *Report) bool { return r.State == rebuild.Stopped || r.StoppedReplicas > 0 })
+	stopped := s.find(func(r *Report) bool { return r.State == rebuild.Stopped || r.hasNewerData() })
 	switch {
 	case s.restarting:
 		return errors.New("a node is still restarting after an earlier recovery; repeat the command")
@@ -137,6 +140,6 @@ func (s *survey) quorumStays(source *Report) bool {
 		if r.State == rebuild.Stopped {
 			return !leader.recoveredAbove(r)
 		}
-		return r.StoppedReplicas > 0 || !r.within(source)
+		return r.hasNewerData() || !r.within(source)
 	})
 }

@@ -12,15 +12,25 @@ import (
 // lossesMax limits the items that a plan names for one branch.
 const lossesMax = 100
 
-// losses names what users have put into the other images and kept lacks, topics first. It includes no secret.
-func losses(kept *metadata.Image, others []*metadata.Image) []string {
-	topics, settings := []string{}, []string{}
+// losses names what users have put into the other images and kept lacks, topics and configs first. sets names the other
+// configs that only kept has. Neither includes a secret.
+func losses(kept *metadata.Image, others []*metadata.Image) (loses, sets []string) {
+	var topics, configs, settings []string
 	for _, other := range others {
+		deleting, harmless := extraConfigs(kept, other)
+		configs, sets = slices.Concat(configs, lostConfigs(kept, other), deleting), append(sets, harmless...)
 		topics, settings = append(topics, lostTopics(kept, other)...), append(settings, lostSettings(kept, other)...)
 	}
-	slices.Sort(topics)
-	slices.Sort(settings)
-	all := slices.Compact(append(topics, settings...))
+	return abridge(topics, configs, settings), abridge(sets)
+}
+
+// abridge sorts each list, joins them without duplicates, and applies lossesMax.
+func abridge(lists ...[]string) []string {
+	all := []string{}
+	for _, list := range lists {
+		slices.Sort(list)
+		all = append(all, slices.Compact(list)...)
+	}
 	if len(all) > lossesMax {
 		all = append(all[:lossesMax], fmt.Sprintf("%d more", len(all)-lossesMax))
 	}
@@ -46,15 +56,6 @@ func lostSettings(kept, other *metadata.Image) (list []string) {
 	add := func(lost bool, format string, args ...any) {
 		if lost {
 			list = append(list, fmt.Sprintf(format, args...))
-		}
-	}
-	for r, values := range other.ConfigResources() {
-		if r.Type == metadata.ResourceTopic && kept.Topic(r.Name) == nil {
-			continue // the topic is listed
-		}
-		for key, value := range values {
-			own, ok := kept.Configs(r)[key]
-			add(!ok || own != value, "the value of %s for %q", key, r.Name)
 		}
 	}
 	for r := range other.ACLs() {

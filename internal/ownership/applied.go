@@ -1,0 +1,137 @@
+package ownership
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"maps"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+)
+
+// AppliedFile is the file in each log directory that holds an Applied.
+const AppliedFile = "gregor-applied-metadata"
+
+// Applied describes the metadata under which a log directory was last used. It shows that the metadata has gone back even
+// if no node has the newer metadata log (docs/decisions/0041). An outdated Applied is valid, and only shows less.
+type Applied struct {
+	ClusterID      string        `json:"clusterId"`
+	History        string        `json:"history"`
+	Position       metalog.Point `json:"position"`
+	NextProducerID int64         `json:"nextProducerId"`
+
+	Default Retention            `json:"default"`
+	Topics  map[string]Retention `json:"topics"` // those that differ from Default, by name
+
+	Rewind Rewind `json:"rewind"`
+}
+
+// A Rewind is what remains to be done after the metadata has gone back. It is zero if nothing does, and is never modified.
+type Rewind struct {
+	// RecoveryEpoch is the quorum epoch that a recovery has to reach, or 0 if none is needed.
+	RecoveryEpoch int32 `json:"recoveryEpoch,omitempty"`
+	// NextProducerID is that of the lost metadata. It is set with RecoveryEpoch.
+	NextProducerID int64 `json:"nextProducerId,omitempty"`
+	// Shortened has the lost Retention of each topic whose current one deletes more, by name.
+	Shortened map[string]Retention `json:"shortened,omitempty"`
+}
+
+// NewApplied describes an image. c must include its dynamic broker configs.
+func NewApplied(img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker, r Rewind) *Applied {
+	a := &Applied{
+		ClusterID: img.ClusterID, History: lineage.Of(img).ID, Position: ancestry.Point(endOf(img)), NextProducerID: img.NextProducerID,
+		Default: RetentionOf(c, nil), Topics: map[string]Retention{}, Rewind: r,
+	}
+	for resource, own := range img.ConfigResources() {
+		if resource.Type != metadata.ResourceTopic {
+			continue
+		}
+		retention := RetentionOf(c, own)
+		if retention != a.Default {
+			a.Topics[resource.Name] = retention
+		}
+	}
+	return a
+}
+
+func endOf(img *metadata.Image) metalog.OffsetAndEpoch {
+	return metalog.OffsetAndEpoch{Offset: img.Offset + 1, Epoch: img.Epoch}
+}
+
+// Encode returns a line with a CRC-32, followed by the JSON that it covers.
+func (a *Applied) Encode() ([]byte, error) {
+	body, err := json.Marshal(a)
+	return withChecksum(append(body, '\n')), err
+}
+
+func withChecksum(body []byte) []byte {
+	return fmt.Appendf(nil, "%08x\n%s", crc32.ChecksumIEEE(body), body)
+}
+
+// DecodeApplied is the inverse of Encode.
+func DecodeApplied(data []byte) (*Applied, error) {
+	_, body, _ := bytes.Cut(data, []byte("\n"))
+	if !bytes.Equal(data, withChecksum(body)) {
+		return nil, errors.New("checksum mismatch")
+	}
+	a := new(Applied)
+	return a, json.Unmarshal(body, a)
+}
+
+// FindRewind compares what the log directories have stored with an image that has all committed metadata. topics are the
+// names of the topics of which the broker has records.
+func FindRewind(stored []*Applied, topics map[string]bool, img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker) Rewind {
+	r, log := Rewind{Shortened: map[string]Retention{}}, metalog.Extent{End: endOf(img), Ancestry: ancestry}
+	add := func(found Rewind) {
+		found = found.Remaining(img, c)
+		r.RecoveryEpoch, r.NextProducerID = max(r.RecoveryEpoch, found.RecoveryEpoch), max(r.NextProducerID, found.NextProducerID)
+		maps.Copy(r.Shortened, found.Shortened)
+	}
+	history := lineage.Of(img).ID
+	for _, a := range stored {
+		if a.ClusterID != img.ClusterID || a.History != "" && history != "" && a.History != history {
+			continue // the positions of a cluster that formed separately are not comparable
+		}
+		if !log.Includes(&metalog.Extent{Committed: a.Position}) || img.NextProducerID < a.NextProducerID {
+			add(a.lost(topics))
+		}
+		add(a.Rewind)
+	}
+	return r
+}
+
+// lost returns everything that the loss of this metadata may require.
+func (a *Applied) lost(topics map[string]bool) Rewind {
+	r := Rewind{metadata.RecoveryEpoch(a.Position.Epoch), a.NextProducerID, map[string]Retention{}}
+	for name := range topics {
+		retention, own := a.Topics[name]
+		if !own {
+			retention = a.Default
+		}
+		r.Shortened[name] = retention
+	}
+	return r
+}
+
+// Remaining returns the part of r that an image has not resolved.
+func (r Rewind) Remaining(img *metadata.Image, c *config.Broker) Rewind {
+	if img.Epoch >= r.RecoveryEpoch {
+		r.RecoveryEpoch, r.NextProducerID = 0, 0
+	}
+	r.Shortened = maps.Clone(r.Shortened)
+	maps.DeleteFunc(r.Shortened, func(name string, lost Retention) bool {
+		return img.Topic(name) == nil || len(lost.ShortenedBy(RetentionOf(c, img.TopicConfigs(name)))) == 0
+	})
+	return r
+}
+
+// NeedsRecovery reports whether the cluster may be reusing epochs and producer IDs.
+func (r Rewind) NeedsRecovery() bool { return r.RecoveryEpoch > 0 }
+
+// Pending reports whether anything remains to be done.
+func (r Rewind) Pending() bool { return r.NeedsRecovery() || len(r.Shortened) > 0 }

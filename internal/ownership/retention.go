@@ -1,0 +1,48 @@
+package ownership
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+)
+
+// A Retention holds the effective settings by which a topic's records are deleted.
+type Retention struct {
+	Policy             string `json:"cleanup.policy"`
+	Ms                 int64  `json:"retention.ms"`
+	Bytes              int64  `json:"retention.bytes"`
+	MinCompactionLagMs int64  `json:"min.compaction.lag.ms"`
+	TombstoneMs        int64  `json:"delete.retention.ms"`
+}
+
+// RetentionOf returns the Retention of a topic with the given configs.
+func RetentionOf(c *config.Broker, own map[string]string) Retention {
+	t := c.Topic(own)
+	return Retention{
+		Policy: strings.Join(t.List("cleanup.policy"), ","), Ms: t.Long("retention.ms"), Bytes: t.Long("retention.bytes"),
+		MinCompactionLagMs: t.Long("min.compaction.lag.ms"), TombstoneMs: t.Long("delete.retention.ms"),
+	}
+}
+
+func (r Retention) has(policy string) bool {
+	return slices.Contains(strings.Split(r.Policy, ","), policy)
+}
+
+// ShortenedBy returns those settings of r, as key=value, that keep records which next would delete.
+func (r Retention) ShortenedBy(next Retention) (list []string) {
+	if next.has("delete") && !r.has("delete") || next.has("compact") && !r.has("compact") {
+		list = append(list, "cleanup.policy="+r.Policy)
+	}
+	limit := func(policy, key string, before, after int64) {
+		if r.has(policy) && next.has(policy) && after >= 0 && (before < 0 || after < before) {
+			list = append(list, fmt.Sprintf("%s=%d", key, before))
+		}
+	}
+	limit("delete", "retention.ms", r.Ms, next.Ms)
+	limit("delete", "retention.bytes", r.Bytes, next.Bytes)
+	limit("compact", "min.compaction.lag.ms", r.MinCompactionLagMs, next.MinCompactionLagMs)
+	limit("compact", "delete.retention.ms", r.TombstoneMs, next.TombstoneMs)
+	return list
+}

@@ -1,0 +1,83 @@
+package rebuilder
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// lostConfigs names the configs that other sets and that kept lacks or sets differently.
+func lostConfigs(kept, other *metadata.Image) (list []string) {
+	for r, values := range other.ConfigResources() {
+		if r.Type == metadata.ResourceTopic && kept.Topic(r.Name) == nil {
+			continue // the topic is listed
+		}
+		for key, value := range values {
+			own, ok := kept.Configs(r)[key]
+			if !ok || own != value {
+				list = append(list, describeConfig(kept, other, r, key))
+			}
+		}
+	}
+	return list
+}
+
+// extraConfigs names the configs that only kept sets. Either kept has added them, or other has removed them. Those that can
+// delete records count as losses, so that only the operator chooses them.
+func extraConfigs(kept, other *metadata.Image) (deleting, harmless []string) {
+	for r, values := range kept.ConfigResources() {
+		if r.Type == metadata.ResourceTopic && other.Topic(r.Name) == nil {
+			continue
+		}
+		for key, value := range values {
+			_, shared := other.Configs(r)[key]
+			switch {
+			case shared:
+			case canDelete(key, value):
+				deleting = append(deleting, describeConfig(kept, other, r, key))
+			default:
+				harmless = append(harmless, describeConfig(kept, other, r, key))
+			}
+		}
+	}
+	return deleting, harmless
+}
+
+// canDelete reports whether a topic config or its broker default can make retention or compaction delete records.
+func canDelete(key, value string) bool {
+	keys := []string{"retention.ms", "retention.bytes", "cleanup.policy", "min.compaction.lag.ms"}
+	return value != "-1" && slices.ContainsFunc(keys, func(suffix string) bool { return strings.HasSuffix(key, suffix) })
+}
+
+// describeConfig shows both values of a config, unless it is sensitive or unknown.
+func describeConfig(kept, other *metadata.Image, r metadata.ConfigResource, key string) string {
+	kind, scope := "client metrics", config.ScopeClientMetrics
+	switch r.Type {
+	case metadata.ResourceTopic:
+		kind, scope = "topic", config.ScopeTopic
+	case metadata.ResourceBroker:
+		kind, scope = "broker", config.ScopeBroker
+	case metadata.ResourceGroup:
+		kind, scope = "group", config.ScopeGroup
+	}
+	k, known := config.Lookup(scope, key)
+	show := func(img *metadata.Image) string {
+		value, set := img.Configs(r)[key]
+		switch {
+		case !set:
+			return "the default"
+		case !known || k.Sensitive():
+			return "a hidden value"
+		}
+		return fmt.Sprintf("%.100q", value)
+	}
+	text := fmt.Sprintf("%s %s: %s is %s instead of %s", kind, cmp.Or(r.Name, "defaults"), key, show(kept), show(other))
+	if canDelete(key, kept.Configs(r)[key]) {
+		text += ", which can delete records"
+	}
+	return text
+}
