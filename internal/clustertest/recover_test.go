@@ -183,7 +183,7 @@ func TestBrokersKeepMetadataAfterOutdatedTakeOver(t *testing.T) {
 		c.wantStops(2, 2)
 		c.wantHealth(1, false, "")
 		p := c.wantRecovery(2, rebuild.Request{}, "")
-		c.want("branches", p.Branches, "[{1 [topic late]} {2 []}]")
+		c.want("branches", p.Branches, "[{1 [topic late] []} {2 [] []}]")
 		c.want("nodes that were not surveyed", len(p.Missing), 2)
 		c.want("epoch", c.wantRecovery(2, executeRecovery, "").Epoch, 2_000_000)
 		c.wantRecovered()
