@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -29,6 +30,7 @@ type fetchWork struct {
 	flexible    bool
 	listener    string
 	replication *bool // the cached result of isReplication
+	brokerRead  bool  // see extension.BrokerReadTag
 	impostor    bool  // the client claims to be a follower but lacks ClusterAction
 
 	follower         replica.Follower // the ID is negative for a consumer
@@ -239,6 +241,7 @@ const replicaStateTag = 1
 func (f *fetchWork) readTags(d *wire.Decoder) {
 	for n := d.Uvarint(); n > 0 && !d.Bad(); n-- {
 		tag, value := d.Tag()
+		f.brokerRead = f.brokerRead || tag == extension.BrokerReadTag
 		if tag == replicaStateTag && f.version >= 15 {
 			state := wire.NewDecoder(value)
 			f.follower.ID, f.follower.BrokerEpoch = state.Int32(), state.Int64()
@@ -354,9 +357,12 @@ func (f *fetchWork) namesLeader(err error) bool {
 	return f.version >= 12 && (errors.Is(err, replica.ErrNotLeaderOrFollower) || errors.Is(err, replica.ErrFencedLeaderEpoch))
 }
 
-// authorize lets a follower with ClusterAction read every partition. For other clients it arranges that Admit checks
+// authorize lets a broker with ClusterAction read every partition. For other clients it arranges that Admit checks
 // each partition, including those that are only in the session.
 func (f *fetchWork) authorize(r *Request) {
+	if f.brokerRead && f.s.authorizeSilently(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
+		return
+	}
 	if f.follower.ID < 0 || !f.s.authorize(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		f.req.Gate, f.impostor, f.follower.ID = f, f.follower.ID >= 0, -1
 	}

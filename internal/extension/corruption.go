@@ -3,8 +3,15 @@ package extension
 // CorruptEndTag is in a partition of a Fetch response whose fetch offset is corrupt or lost.
 const CorruptEndTag = 10_302
 
+// BrokerReadTag marks the Fetch request of a broker that reads like a consumer, to repair or compare a log.
+const BrokerReadTag = 10_303
+
 var _ = declare(Entry{
 	Kind: TaggedField, In: "Fetch", Number: CorruptEndTag, Permission: "that of the fetch",
 	Codec:   "response, per partition: int64",
 	Purpose: "the end of the corrupt range at the fetch offset, so that a follower records the loss and a repair continues after it",
+}, Entry{
+	Kind: TaggedField, In: "Fetch", Number: BrokerReadTag, Permission: clusterAction + ", or Read on the topic",
+	Codec:   "request: empty",
+	Purpose: "a broker reads committed records of another replica, to repair or compare a log",
 })

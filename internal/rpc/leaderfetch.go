@@ -84,6 +84,9 @@ func (r *fetchRequest) AppendTo(b []byte) []byte {
 	})
 	b = topicsTo(b, q.Forgotten, forgottenID, func(b []byte, p replica.PartitionID) []byte { return int32To(b, p.Index) })
 	b = wire.AppendString(b, "", true) // no rack
+	if q.ID < 0 {
+		return append(binary.AppendUvarint(append(b, 1), extension.BrokerReadTag), 0)
+	}
 	if r.version <= 14 {
 		return append(b, 0)
 	}
