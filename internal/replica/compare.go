@@ -27,6 +27,7 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 	// A missing batch is explained only if the log continues the history of e up to there. That is shown by a batch, at or
 	// after it, that is equal or has only been followed by clean elections.
 	lastGone, lastShared := int64(-1), int64(-1)
+	missing := newMissingRecords()
 	for b, err := range e.Batches() {
 		if err != nil || ctx.Err() != nil {
 			return false
@@ -44,13 +45,19 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 		case equal:
 		case !formerReplica, err != nil:
 			return false
-		case offset < l.start, offset >= l.end, l.compacted && found != nil:
+		case offset < l.start, offset >= l.end:
 			lastGone = max(lastGone, offset)
+		case l.compacted && found != nil && (found.BaseOffset() > offset || found.LeaderEpoch() == b.LeaderEpoch()):
+			lastGone = max(lastGone, offset)
+			rewritten := found.LastOffset() == offset && found.BaseOffset() == b.BaseOffset() // only compaction does that
+			if !rewritten && !missing.add(b) {
+				return false
+			}
 		case !clean, found == nil, found.BaseOffset() > offset, found.LeaderEpoch() == b.LeaderEpoch():
 			return false // it is no uncommitted tail: the log has a gap there, or other records
 		}
 	}
-	return lastGone <= lastShared && (lastShared >= 0 || formerReplica || e.Empty())
+	return lastGone <= lastShared && (lastShared >= 0 || formerReplica || e.Empty()) && missing.compactedIn(ctx, l)
 }
 
 // readLocal returns a servedLog.read for a log of this broker.

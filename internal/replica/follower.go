@@ -135,10 +135,9 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 }
 
 // recordSkipped records the lost offsets that the leader has skipped before the first batch of a response. Otherwise this
-// log would pass for complete, in elections and with consumers. A compacted log keeps a plain gap: a loss would stop the
-// removal of its tombstones forever, and the leader's next repair adopts the gap.
+// log would pass for complete, in elections and with consumers.
 func recordSkipped(log *commitlog.Log, a *ResponsePartition, leaderEpoch int32) error {
-	if a.CorruptEnd == 0 || log.Config().Compact {
+	if a.CorruptEnd == 0 {
 		return nil
 	}
 	b, err := record.First(a.Records)

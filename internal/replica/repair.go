@@ -145,7 +145,17 @@ func (m *Manager) repair(ctx context.Context, p *Partition, base int64) error {
 	if len(others) == 0 {
 		return fmt.Errorf("%w: the ISR has no other member", errNoResponse)
 	}
-	return m.o.Logs.Repair(p.ID(), base, mergeSources(others, log.Config().Compact))
+	compacted := log.Config().Compact
+	err = m.o.Logs.Repair(p.ID(), base, mergeSources(others, compacted))
+	if !compacted || len(others) == 1 || !errors.Is(err, commitlog.ErrNotRepaired) || errors.Is(err, commitlog.ErrGap) {
+		return err
+	}
+	for _, source := range others { // the replica with the most records is less compacted than this one
+		if m.o.Logs.Repair(p.ID(), base, source) == nil {
+			return nil
+		}
+	}
+	return err
 }
 
 // fetchOnce fetches one partition outside a fetch session.

@@ -20,10 +20,12 @@ func (m *Manager) replicaSource(ctx context.Context, other Leader, sent Requeste
 }
 
 // mergeSources returns a source that takes each offset from the first replica that has it. It reports offsets as lost
-// only if every replica has responded that it lacks them.
+// only if every replica has responded that it lacks them. In a compacted log, it then accepts the shortest gap that a
+// replica has there.
 func mergeSources(replicas []commitlog.RepairSource, compacted bool) commitlog.RepairSource {
 	return func(offset int64) ([]byte, error) {
 		var failed error
+		var afterGap []byte
 		lostEnd := int64(math.MaxInt64)
 		for _, source := range replicas {
 			set, err := source(offset)
@@ -32,13 +34,20 @@ func mergeSources(replicas []commitlog.RepairSource, compacted bool) commitlog.R
 			}
 			corrupt, lacks := errors.AsType[*segment.CorruptError](err)
 			switch {
-			case err == nil:
+			case err == nil && (!compacted || record.Batch(set).BaseOffset() <= offset):
 				return set, nil
+			case err == nil:
+				if afterGap == nil || record.Batch(set).BaseOffset() < record.Batch(afterGap).BaseOffset() {
+					afterGap = set
+				}
 			case lacks:
 				lostEnd = min(lostEnd, cmp.Or(corrupt.End, lostEnd))
 			case !errors.Is(failed, errNoResponse): // takes precedence, because a retry may succeed
 				failed = err
 			}
+		}
+		if failed == nil && afterGap != nil {
+			return afterGap, nil
 		}
 		return nil, cmp.Or(failed, lacksUpTo(offset, lostEnd))
 	}

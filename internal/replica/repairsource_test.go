@@ -45,5 +45,7 @@ func TestMergeSources(t *testing.T) {
 	f(errNoResponse.Error(), fails(errNoResponse), has(), has(3))
 	f(errNotCommitted.Error(), has(), has(3))
 	compacted = true
-	f("batches 3 5", has(3, 5))
+	f("batches 3 5", has(5), has(3, 5), fails(lacksUpTo(1, 2)))
+	f("batches 1", has(3), has(1))
+	f(errNoResponse.Error(), has(3), fails(errNoResponse))
 }
