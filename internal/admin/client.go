@@ -191,16 +191,20 @@ func securityOptions(c config.Channel, p security.Protocol) (opts []kgo.Opt, _ e
 func (b Brokers) connectError(p security.Protocol, hints []string, err error) error {
 	at, keys := strings.Join(b.Addresses, ", "), "security.protocol"
 	op, _ := errors.AsType[*net.OpError](err)
+	expired, waiting := errors.Is(err, context.DeadlineExceeded) || errors.Is(err, os.ErrDeadlineExceeded), ""
+	if expired { // the client redials after a request without a response, so the time can also run out in a dial
+		waiting = "\na broker also does not respond while it starts, or waits for a quorum or a recovery; " +
+			"`gregor cluster recover` shows its state, and changes nothing without --execute"
+	}
 	switch {
 	case b.Credentials != nil: // the user has no flags or file to check
 		return fmt.Errorf("cannot authenticate to %s: %w", at, err)
 	case op != nil && op.Op == "dial":
-		return fmt.Errorf("cannot connect to a broker at %s: %w\ncheck that the broker is running, and that --broker has its address", at, err)
+		return fmt.Errorf("cannot connect to a broker at %s: %w\ncheck that the broker is running, and that --broker has its address%s", at, err, waiting)
 	case errors.Is(err, errControllerListener):
 		return fmt.Errorf("%s does not serve clients: %w\nuse the address of a broker listener", at, err)
-	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, os.ErrDeadlineExceeded):
-		return fmt.Errorf("%s did not respond in time: %w\ncheck that it is the address of a Kafka listener, and that the broker is not overloaded\n"+
-			"a broker also does not respond while it starts, or waits for a quorum or a recovery; `gregor cluster recover` shows its state, and changes nothing without --execute", at, err)
+	case expired:
+		return fmt.Errorf("%s did not respond in time: %w\ncheck that it is the address of a Kafka listener, and that the broker is not overloaded%s", at, err, waiting)
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		keys = "the credentials in sasl.jaas.config"
 	case errors.Is(err, kerr.UnsupportedSaslMechanism):

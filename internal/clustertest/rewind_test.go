@@ -196,6 +196,7 @@ func TestRewindToBranchWithRemovedRetention(t *testing.T) {
 		for _, want := range []string{
 			"`gregor cluster recover` shows its state",
 			`topic t: retention.ms is "30000" instead of the default, which can delete records`,
+			`topic t: retention.ms is the default instead of "30000"` + "\n",
 			`topic t: segment.ms is "700000" instead of the default`,
 		} {
 			if !strings.Contains(out, want) {

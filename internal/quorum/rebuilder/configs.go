@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -53,6 +54,13 @@ func canDelete(key, value string) bool {
 	return value != "-1" && slices.ContainsFunc(keys, func(suffix string) bool { return strings.HasSuffix(key, suffix) })
 }
 
+// keepsAsMuch reports whether two retention limits are numbers, and the first is not below the second.
+func keepsAsMuch(limit, other string) bool {
+	a, errA := strconv.ParseUint(limit, 10, 64)
+	b, errB := strconv.ParseUint(other, 10, 64)
+	return errA == nil && errB == nil && a >= b
+}
+
 // describeConfig shows both values of a config, unless it is sensitive or unknown.
 func describeConfig(kept, other *metadata.Image, r metadata.ConfigResource, key string) string {
 	kind, scope := "client metrics", config.ScopeClientMetrics
@@ -76,7 +84,11 @@ func describeConfig(kept, other *metadata.Image, r metadata.ConfigResource, key 
 		return fmt.Sprintf("%.100q", value)
 	}
 	text := fmt.Sprintf("%s %s: %s is %s instead of %s", kind, cmp.Or(r.Name, "defaults"), key, show(kept), show(other))
-	if canDelete(key, kept.Configs(r)[key]) {
+	value, set := kept.Configs(r)[key]
+	if !set && known {
+		value = k.Default // the brokers' own default is not known here
+	}
+	if canDelete(key, value) && !keepsAsMuch(value, other.Configs(r)[key]) {
 		text += ", which can delete records"
 	}
 	return text
