@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/recovery"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -23,8 +24,8 @@ var ErrGap = fmt.Errorf("%w: it lacks these offsets too", ErrNotRepaired)
 // Repair rewrites the segment at base, replacing its quarantined ranges by batches from other replicas. Offsets that the
 // source lacks too stay quarantined, as losses. If it lacks all of them, the error is ErrGap and the segment is unchanged.
 // The new segments replace the old one atomically, like the output of compaction, so the cleaner must not run at the same
-// time.
-func (l *Log) Repair(base int64, source RepairSource) error {
+// time. beforeSwap lets the caller durably discard what it has derived from the corrupt segment.
+func (l *Log) Repair(base int64, source RepairSource, beforeSwap ...func() error) error {
 	if l.Offsets().active().BaseOffset() == base {
 		if err := l.Roll(); err != nil {
 			return err
@@ -48,6 +49,11 @@ func (l *Log) Repair(base int64, source RepairSource) error {
 	for _, d := range m.incomplete {
 		if err == nil && d.Size > 0 {
 			err = l.saveCorruptBytes(old.Segment, d)
+		}
+	}
+	for _, discard := range beforeSwap {
+		if err == nil {
+			err = discard()
 		}
 	}
 	if err == nil {
@@ -93,7 +99,7 @@ func (l *Log) prepareRepairSwap(v *CleanerView, m *segmentRepair) error {
 	if l.mu.truncations != v.truncations {
 		return ErrSegmentsChanged
 	}
-	if err := l.storeLossesLocked(lossesOf(slices.Concat(l.offsets.Load().segments, m.out))); err != nil || !m.transactions {
+	if err := l.storeLossesLocked(lossesOf(slices.Concat(l.offsets.Load().segments, m.out))); err != nil || !m.producers {
 		return err
 	}
 	return l.invalidateFromLocked(m.out[0].BaseOffset())
@@ -115,20 +121,34 @@ func lossesOf(segments []*segment.Segment) (merged []checkpoint.Loss) {
 }
 
 // finishRepair removes the repaired offsets from gregor-losses and the obsolete entries from gregor-transactions. If the
-// repair affects transactions, it also rebuilds the producer state from the offset first on.
+// repair affects producers, it also rebuilds the producer state from the offset first on.
 func (l *Log) finishRepair(first int64, m *segmentRepair) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.storeLossesLocked(lossesOf(l.offsets.Load().segments)); err != nil {
 		return err
 	}
-	if err := l.txns.Repaired(l.txnViewLocked(), m.obsolete); err != nil || !m.transactions {
+	if err := l.txns.Repaired(l.txnViewLocked(), m.obsolete); err != nil || !m.producers {
 		return err
 	}
 	if err := l.invalidateFromLocked(first); err != nil {
 		return err
 	}
 	return l.rebuildProducersLocked(l.offsets.Load(), nil)
+}
+
+// changesProducers reports whether the producer state must be rebuilt after the repair of a batch. Most idempotent batches
+// do not require that, which matters because a rebuild reads the rest of the log and blocks appends.
+func (l *Log) changesProducers(b record.Batch) bool {
+	if b.ProducerID() < 0 {
+		return false
+	}
+	if b.IsTransactional() || l.prepare() != nil {
+		return true
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.mu.producers.Lacks(b, l.expiryCutoff(l.now()))
 }
 
 // invalidateFromLocked discards everything that may have been derived without the corrupt batches of the segment at

@@ -29,8 +29,8 @@ type segmentRepair struct {
 
 	repaired, incomplete []segment.Damage // the old ranges, by whether some of their offsets stay lost
 
-	transactions bool           // the repair affects the outcome of transactions
-	obsolete     []UndecidedTxn // entries of gregor-transactions that the repair makes obsolete
+	producers bool           // the repair affects the producer state or the outcome of transactions
+	obsolete  []UndecidedTxn // entries of gregor-transactions that the repair makes obsolete
 }
 
 // findObsolete finds the recorded transactions whose marker was assumed to be in the repaired ranges. After the repair
@@ -39,7 +39,7 @@ type segmentRepair struct {
 func (m *segmentRepair) findObsolete() {
 	if !m.compacted {
 		m.obsolete = m.log.txns.Recorded().EndingIn(m.repaired)
-		m.transactions = m.transactions || len(m.obsolete) > 0
+		m.producers = m.producers || len(m.obsolete) > 0
 	}
 }
 
@@ -53,7 +53,7 @@ func (m *segmentRepair) copy(old *segment.Segment) error {
 		if err := m.copyIntact(old, position, d.Position); err != nil {
 			return err
 		}
-		if err := m.fill(d); err != nil {
+		if err := m.fill(old, d); err != nil {
 			return rangeError(d, err)
 		}
 		position = d.Position + d.Size
@@ -82,8 +82,9 @@ func (m *segmentRepair) copyIntact(old *segment.Segment, from, to int64) error {
 }
 
 // fill writes the source's batches for the offsets of a corrupt range.
-func (m *segmentRepair) fill(d segment.Damage) error {
-	size, complete := int64(0), true
+func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
+	size, count, complete := int64(0), int64(0), true
+	mayHaveGrown := false
 	for p, err := range m.source.pieces(max(d.First, m.logStart, m.next), d.End, m.compacted) {
 		switch {
 		case err != nil:
@@ -93,8 +94,10 @@ func (m *segmentRepair) fill(d segment.Damage) error {
 		case p.first < m.next:
 			err = boundaryError(p.batch)
 		case p.batch != nil:
-			size += int64(p.batch.Size())
-			m.transactions = m.transactions || p.batch.IsTransactional()
+			size, count = size+int64(p.batch.Size()), count+p.recordCount()
+			hasHorizon := p.batch.HasDeleteHorizon()
+			mayHaveGrown = mayHaveGrown || hasHorizon
+			m.producers = m.producers || m.log.changesProducers(p.batch)
 			err = m.add(p.batch)
 		}
 		if err != nil {
@@ -102,7 +105,7 @@ func (m *segmentRepair) fill(d segment.Damage) error {
 		}
 	}
 	switch {
-	case m.compacted && d.Size > 0 && size > d.Size: // their tombstones may already be gone here
+	case m.compacted && d.Size > 0 && size > d.Size && (!mayHaveGrown || count > recordsIn(old, d)): // their tombstones may already be gone here
 		return fmt.Errorf("%w: it has records that compaction has removed from this replica", ErrNotRepaired)
 	case complete:
 		m.repaired = append(m.repaired, d)
@@ -110,6 +113,31 @@ func (m *segmentRepair) fill(d segment.Damage) error {
 		m.incomplete = append(m.incomplete, d)
 	}
 	return nil
+}
+
+// recordCount returns the number of records in the piece's batch, or an upper limit for a compressed legacy message.
+func (p repairPiece) recordCount() int64 {
+	if p.batch.Count() < 0 {
+		return p.end - p.first
+	}
+	return int64(p.batch.Count())
+}
+
+// recordsIn returns the record count in the first batch header of a corrupt range, or 0 if that header is not plausible.
+// The size alone does not show that a replica has more records: a batch also grows when compaction sets its delete horizon.
+func recordsIn(s *segment.Segment, d segment.Damage) (count int64) {
+	d.Size = min(d.Size, record.HeaderSize)
+	err := s.ReadCorruptRange(d, func(b []byte, _ int64) error {
+		header := record.Batch(b)
+		if len(b) == record.HeaderSize && header.Magic() == 2 && header.BaseOffset() >= d.First && header.BaseOffset() < d.End {
+			count = int64(header.Count())
+		}
+		return nil
+	})
+	if err != nil || count > d.End-d.First {
+		return 0
+	}
+	return count
 }
 
 // lose starts or extends the loss after the last batch. cause is that of the old range.

@@ -226,7 +226,8 @@ func (m *Manager) deleteLater(delay time.Duration, remove func()) {
 	m.deletions.add(m.cfg.Now().Add(delay), remove)
 }
 
-// Repair calls commitlog.Log.Repair while cleaning of the partition is paused.
+// Repair calls commitlog.Log.Repair while cleaning of the partition is paused. It moves the cleaner checkpoint back to the
+// segment, which compaction has skipped. Otherwise tombstones would expire without having removed the records of their keys.
 func (m *Manager) Repair(p topic.Partition, base int64, source commitlog.RepairSource) error {
 	m.cfg.Cleaner.Pause(p)
 	defer m.cfg.Cleaner.Resume(p)
@@ -234,7 +235,15 @@ func (m *Manager) Repair(p topic.Partition, base int64, source commitlog.RepairS
 	if !ok {
 		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)
 	}
-	return e.log.Repair(base, source)
+	swapping := false
+	err := e.log.Repair(base, source, func() error {
+		swapping = true
+		return m.cfg.Cleaner.Truncated(e.dir.path, p, base)
+	})
+	if swapping { // attempts that find nothing must not keep a move from finishing
+		m.mover.verifyAgain(p)
+	}
+	return err
 }
 
 // discard renames a log to -delete and schedules its removal. The caller removes the log from the registry, before or
