@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math"
 	"time"
 
@@ -22,7 +21,6 @@ type coordinatorLog struct {
 	replicas   *replica.Manager
 	timeout    func() time.Duration // for a batch to be committed
 	loadBuffer func() int           // bytes read at once when a shard loads
-	logger     *slog.Logger
 }
 
 func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, o coordinator.AppendOptions) (int64, error) {
@@ -95,51 +93,98 @@ func (l *coordinatorLog) AwaitLeadership(ctx context.Context, p topic.Partition)
 }
 
 func (l *coordinatorLog) Replay(ctx context.Context, p topic.Partition, visit func(record.Batch) error) error {
-	_, log, err := l.open(p)
+	partition, log, err := l.open(p)
 	if err != nil {
 		return err
 	}
 	skipped, err := replayLog(ctx, log, l.loadBuffer(), visit)
-	if skipped > 0 {
-		l.logger.Error("skipped corrupt offsets while loading a coordinator partition; the group, transaction or share partition state in them is lost", "partition", p, "count", skipped)
+	if err != nil || len(skipped) == 0 {
+		return err
 	}
-	return err
+	repaired := func() bool {
+		current, err := partition.Log() // a move between log directories replaces the log
+		return err == nil && skipped.anyRepaired(current)
+	}
+	return &coordinator.IncompleteError{Skipped: skipped.count(), RequestRepair: partition.RequestRepair, Repaired: repaired}
 }
 
-// replayLog passes the batches of a log up to its high watermark to visit. It skips quarantined ranges, so that
-// corruption does not make all groups of the partition unavailable. It returns the number of skipped offsets.
-func replayLog(ctx context.Context, log *commitlog.Log, sizeMax int, visit func(record.Batch) error) (skipped int64, err error) {
-	offsets := log.Offsets()
+// A skippedRange is the offsets [first, end), which a replay could not read.
+type skippedRange struct{ first, end int64 }
+
+type skippedRanges []skippedRange
+
+func (list skippedRanges) count() (n int64) {
+	for _, r := range list {
+		n += r.end - r.first
+	}
+	return n
+}
+
+// anyRepaired reports whether a range has been repaired, at least in part. Deleted offsets do not count.
+func (list skippedRanges) anyRepaired(log *commitlog.Log) bool {
+	for _, r := range list {
+		for at := max(r.first, log.Offsets().LogStart); at < r.end; {
+			_, err := readSet(log, at, 1, nil)
+			if err == nil {
+				return true
+			}
+			corrupt, ok := errors.AsType[*segment.CorruptError](err)
+			if !ok || corrupt.End <= at {
+				break
+			}
+			at = corrupt.End
+		}
+	}
+	return false
+}
+
+// replayLog passes the batches of a log up to its high watermark to visit. It skips corrupt and lost ranges, and returns
+// them.
+func replayLog(ctx context.Context, log *commitlog.Log, sizeMax int, visit func(record.Batch) error) (skipped skippedRanges, err error) {
+	offsets, scrubbed := log.Offsets(), false
 	buf := make([]byte, 0, 64<<10)
 	for at := offsets.LogStart; at < offsets.HighWatermark; {
 		if ctx.Err() != nil {
 			return skipped, ctx.Err()
 		}
-		if buf, err = readSet(log, at, sizeMax, buf); err != nil {
-			if start := log.Offsets().LogStart; at < start { // the previous share coordinator has just pruned the log
-				at = start
-				continue
+		buf, err = readSet(log, at, sizeMax, buf)
+		start := log.Offsets().LogStart
+		corrupt, _ := errors.AsType[*segment.CorruptError](err)
+		switch {
+		case err == nil:
+			next, err := visitSet(buf, at, visit)
+			if err != nil || next <= at { // without an error, the rest was truncated or compacted away meanwhile
+				return skipped, err
 			}
-			if corrupt, ok := errors.AsType[*segment.CorruptError](err); ok && corrupt.End > at {
-				skipped += corrupt.End - at
-				at = corrupt.End
-				continue
+			at = next
+		case at < start: // the previous share coordinator has just pruned the log
+			at = start
+		case corrupt != nil && corrupt.End > at:
+			skipped = append(skipped, skippedRange{at, corrupt.End})
+			at = corrupt.End
+		case errors.Is(err, record.ErrCorrupt) && !scrubbed:
+			scrubbed = true
+			if err := quarantineAll(ctx, log); err != nil {
+				return skipped, err
 			}
+		default:
 			return skipped, err
 		}
-		next, err := visitSet(buf, at, visit)
-		if err != nil {
-			return skipped, err
-		}
-		if next <= at {
-			break // the rest was truncated or compacted away meanwhile
-		}
-		at = next
 	}
 	return skipped, nil
 }
 
-// readSet reads whole batches, starting at an offset, into buf, which grows as needed.
+// quarantineAll makes the log find its corrupt ranges, so that they can be skipped and repaired. It rolls the log first,
+// because a scrub omits the new batches of the active segment.
+func quarantineAll(ctx context.Context, log *commitlog.Log) error {
+	if err := log.Roll(); err != nil {
+		return err
+	}
+	return log.Scrub(func(int) error { return ctx.Err() })
+}
+
+// readSet reads whole batches, starting at an offset, into buf, which grows as needed. It verifies their checksums,
+// because the log does not verify the batches that it has written or verified since the startup.
 func readSet(log *commitlog.Log, at int64, sizeMax int, buf []byte) ([]byte, error) {
 	read, err := log.Read(at, sizeMax, commitlog.ReadUncommitted, segment.WholeFirst)
 	if err != nil {
@@ -151,8 +196,18 @@ func readSet(log *commitlog.Log, at int64, sizeMax int, buf []byte) ([]byte, err
 		buf = make([]byte, size)
 	}
 	buf = buf[:size]
-	_, err = read.Slice.ReadAt(buf, 0)
-	return buf, err
+	if _, err := read.Slice.ReadAt(buf, 0); err != nil {
+		return nil, err
+	}
+	for b, err := range record.Batches(buf) {
+		if err == nil {
+			err = b.Verify()
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return buf, nil
 }
 
 // visitSet passes the batches of a set to visit and returns the offset after them. An incomplete batch at the end of

@@ -56,8 +56,8 @@ func TestReplaySkipsCorruption(t *testing.T) {
 			got = append(got, b.BaseOffset())
 			return nil
 		})
-		if err != nil || n != skipped || !slices.Equal(got, want) {
-			t.Errorf("clean %v, corrupt %v: replayed %v, skipped %d, %v, want %v and %d", clean, corrupt, got, n, err, want, skipped)
+		if err != nil || n.count() != skipped || !slices.Equal(got, want) {
+			t.Errorf("clean %v, corrupt %v: replayed %v, skipped %d, %v, want %v and %d", clean, corrupt, got, n.count(), err, want, skipped)
 		}
 		stop := errors.New("stop")
 		if _, err := replayLog(t.Context(), l, 1, func(record.Batch) error { return stop }); len(want) > 0 && !errors.Is(err, stop) {
@@ -106,7 +106,7 @@ func TestReplayToTheHighWatermark(t *testing.T) {
 	}
 	l.SetHighWatermark(2) // 2 has not fetched the last one
 
-	c := &coordinatorLog{replicas: replicas, loadBuffer: func() int { return 1 << 20 }, logger: slog.New(slog.DiscardHandler)}
+	c := &coordinatorLog{replicas: replicas, loadBuffer: func() int { return 1 << 20 }}
 	count := func() (n int) {
 		if err := c.Replay(t.Context(), id, func(record.Batch) error { n++; return nil }); err != nil {
 			t.Fatal(err)

@@ -23,7 +23,6 @@ func (b *Broker) groupOptions() group.Options {
 			replicas:   b.replicas,
 			timeout:    func() time.Duration { return b.settings.now().Milliseconds("offsets.commit.timeout.ms") },
 			loadBuffer: func() int { return b.settings.now().Int("offsets.load.buffer.size") },
-			logger:     b.logger,
 		},
 		Partitions:    b.partitionCount(topic.ConsumerOffsets),
 		Metadata:      b.quorum.Image,

@@ -17,7 +17,7 @@ import (
 func (b *Broker) makeShareStates(c *config.Broker) {
 	b.shareCoordinator = sharestate.New(sharestate.Options{
 		Log: &coordinatorLog{
-			replicas: b.replicas, logger: b.logger,
+			replicas:   b.replicas,
 			timeout:    func() time.Duration { return c.Milliseconds("share.coordinator.write.timeout.ms") },
 			loadBuffer: func() int { return c.Int("share.coordinator.load.buffer.size") },
 		},

@@ -39,7 +39,7 @@ func (b *Broker) makeTransactions(c *config.Broker) {
 	sender := &rpc.MarkerSender{NodeID: b.logs.NodeID(), Local: b.markers, Remote: b.peers, Metadata: b.quorum.Image, Changed: b.peers.Changed, Logger: b.logger}
 	b.transactions = txn.New(txn.Options{
 		Log: &coordinatorLog{
-			replicas: b.replicas, logger: b.logger,
+			replicas:   b.replicas,
 			timeout:    func() time.Duration { return c.Milliseconds("request.timeout.ms") },
 			loadBuffer: func() int { return c.Int("transaction.state.log.load.buffer.size") },
 		},

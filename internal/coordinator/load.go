@@ -10,7 +10,7 @@ import (
 // load replays the partition's log into a new state machine and then starts to process events.
 func (s *shard[M]) load() {
 	start := s.rt.o.Now()
-	machine, count, err := s.read()
+	machine, count, err := s.readRepaired()
 	if !s.endLoading(machine, err) {
 		return
 	}

@@ -27,7 +27,7 @@ type Log interface {
 
 	// Replay calls visit for every batch of p in order, including control batches, from the log start offset to the
 	// high watermark at the time of the call. A batch is valid only during its visit. Replay stops at the first error
-	// from visit or from reading.
+	// from visit or from reading. It continues after corrupt or lost offsets, and then returns an *IncompleteError.
 	Replay(ctx context.Context, p topic.Partition, visit func(record.Batch) error) error
 }
 

@@ -80,13 +80,13 @@ func (r *Runtime[M]) Lead(partition, epoch int32) {
 	if existing != nil {
 		existing.stop(ErrNotCoordinator)
 	}
-	r.startLocked(partition, epoch)
+	r.startLocked(partition, epoch, time.Time{})
 }
 
-func (r *Runtime[M]) startLocked(partition, epoch int32) {
+func (r *Runtime[M]) startLocked(partition, epoch int32, repairDeadline time.Time) {
 	s := &shard[M]{
 		rt: r, epoch: epoch, partition: topic.Partition{Topic: r.o.Topic, Partition: partition},
-		loaded: make(chan struct{}),
+		loaded: make(chan struct{}), repairDeadline: repairDeadline,
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	r.mu.shards[partition] = s
@@ -104,15 +104,20 @@ func (r *Runtime[M]) Resign(partition, epoch int32) {
 	}
 }
 
-// reload replaces a shard whose state may differ from its log after an append with an unknown outcome.
+// reload replaces a shard whose state may differ from its log, after an append with an unknown outcome or a repair.
 func (r *Runtime[M]) reload(s *shard[M]) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s.stop(ErrNotCoordinator)
-	if !r.mu.closed && r.mu.shards[s.partition.Partition] == s {
-		r.o.Logger.Warn("coordinator is reloading its partition because the outcome of an append is unknown", "partition", s.partition, "err", s.uncertain)
-		r.startLocked(s.partition.Partition, s.epoch)
+	if r.mu.closed || r.mu.shards[s.partition.Partition] != s {
+		return
 	}
+	if s.repaired {
+		r.o.Logger.Warn("coordinator is reloading its partition because offsets that it skipped were repaired", "partition", s.partition)
+	} else {
+		r.o.Logger.Warn("coordinator is reloading its partition because the outcome of an append is unknown", "partition", s.partition, "err", s.uncertain)
+	}
+	r.startLocked(s.partition.Partition, s.epoch, s.repairDeadline)
 }
 
 // Partitions returns, in ascending order, the partitions whose shards are active or loading. It omits those that failed

@@ -31,6 +31,11 @@ type shard[M StateMachine] struct {
 	// uncertain is the error of an append whose outcome is unknown. Once it is set, the shard appends nothing more. It
 	// is accessed by the same goroutine as machine.
 	uncertain error
+	// repaired is set once the log has records that were unreadable when the shard loaded. It is accessed like uncertain.
+	repaired bool
+	// repairDeadline ends the wait for a repair of the log, and is zero if there was none. A reload inherits it, so that
+	// clients wait only once per leader epoch. Only the load writes it.
+	repairDeadline time.Time
 
 	// mu guards the queue, the phase and the timer. It is never held during a step or an append.
 	mu struct {
@@ -154,7 +159,7 @@ func (s *shard[M]) isDue() bool {
 
 func (s *shard[M]) processOrReload(events ...Event[M]) {
 	s.process(events...)
-	if s.uncertain != nil {
+	if s.uncertain != nil || s.repaired {
 		s.rt.reload(s)
 	}
 }

@@ -77,18 +77,19 @@ type Options struct {
 // A Manager holds the partitions of this broker. All methods may be called concurrently,
 // except Apply.
 type Manager struct {
-	o          Options
-	topics     topics
-	image      atomic.Pointer[metadata.Image] // of the last Apply
-	operations sync.Pool                      // of *purgatory.Operation
-	fetchers   fetchers
-	isrs       isrSender
-	alter      func(p *Partition, c *ISRChange) // isrs.send, or nil without AlterPartition
-	started    time.Time
-	events     [NumEvents]atomic.Int64
-	tasks      sync.WaitGroup
-	unrepaired atomic.Pointer[repairFailures] // result of the repairer's last round
-	offline    atomic.Pointer[map[topic.Partition]error]
+	o              Options
+	topics         topics
+	image          atomic.Pointer[metadata.Image] // of the last Apply
+	operations     sync.Pool                      // of *purgatory.Operation
+	fetchers       fetchers
+	isrs           isrSender
+	alter          func(p *Partition, c *ISRChange) // isrs.send, or nil without AlterPartition
+	started        time.Time
+	events         [NumEvents]atomic.Int64
+	tasks          sync.WaitGroup
+	unrepaired     atomic.Pointer[repairFailures] // result of the repairer's last round
+	repairRequests chan struct{}                  // holds at most one request for an early round
+	offline        atomic.Pointer[map[topic.Partition]error]
 
 	stopped          atomic.Int32 // replicas that are ahead of the metadata
 	deletedCopies    sync.Map     // paths of former replicas whose topic was deleted
@@ -124,6 +125,7 @@ func NewManager(o Options) *Manager {
 	if o.AlterPartition != nil {
 		m.alter = m.isrs.send
 	}
+	m.repairRequests = make(chan struct{}, 1)
 	m.operations.New = func() any { return purgatory.New() }
 	m.image.Store(metadata.NewImage(""))
 	return m
@@ -139,7 +141,7 @@ func (m *Manager) Start() {
 		m.every(time.Duration(m.o.LagTimeMaxMs)*time.Millisecond/2, func(context.Context) { m.ShrinkISRs() })
 	}
 	if m.o.Follow.Leader != nil {
-		m.every(repairInterval, (&repairer{m: m}).round)
+		m.tasks.Go(func() { (&repairer{m: m}).run(m.isrs.ctx) })
 		m.every(epochSyncInterval, m.syncEpochs)
 		m.every(offlineInterval, func(context.Context) { stopped = m.storeStopped(stopped) })
 	}

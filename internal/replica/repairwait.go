@@ -1,0 +1,49 @@
+package replica
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+)
+
+// repairSpacing is the minimum time between two rounds of the repairer, because each round visits all partitions.
+const repairSpacing = 200 * time.Millisecond
+
+// RequestRepair reports whether the log has a committed corrupt range that another replica may still supply. If so, the
+// repairer starts its next round early.
+func (p *Partition) RequestRepair() bool {
+	m := p.topic.manager
+	log, s, err := p.hosted()
+	if err != nil || len(s.Replicas()) < 2 {
+		return false
+	}
+	offsets := log.Offsets()
+	possible := slices.ContainsFunc(log.Quarantine(), func(d commitlog.Quarantined) bool {
+		return d.End > offsets.LogStart && d.End <= offsets.HighWatermark && p.repairStatusOf(d.Segment) != corruptEverywhere
+	})
+	if possible {
+		select {
+		case m.repairRequests <- struct{}{}:
+		default:
+		}
+	}
+	return possible
+}
+
+// run starts a round every repairInterval and after RequestRepair, until ctx is done.
+func (h *repairer) run(ctx context.Context) {
+	ticker := time.NewTicker(repairInterval)
+	defer ticker.Stop()
+	for backoff.Sleep(ctx, repairSpacing) == nil {
+		select {
+		case <-ticker.C:
+		case <-h.m.repairRequests:
+		case <-ctx.Done():
+			return
+		}
+		h.round(ctx)
+	}
+}
