@@ -110,7 +110,7 @@ func (c *comparison) rank(a, b Replica) int {
 	case a.Log.End == 0:
 		return cmp.Compare(b.Log.HighWatermark, a.Log.HighWatermark)
 	case a.Log.Damaged == b.Log.Damaged:
-		return 0
+		return cmp.Compare(a.Log.start(), b.Log.start())
 	case a.Log.Damaged:
 		return 1
 	}

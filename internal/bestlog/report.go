@@ -16,11 +16,28 @@ type Position struct {
 	HighWatermark int64 // above End if committed records are lost
 
 	Corrupt      int64 // how many offsets below End are known to be corrupt or lost
-	CorruptStart int64 // the first of them
+	CorruptStart int64 // the first of them; if there are none, see SetStart
 	CorruptEnd   int64 // the offset after the last of them
 
 	Damaged bool // the log has corrupt or lost offsets anywhere, or its directory was missing at startup
 	Durable bool // flush.messages is 1
+}
+
+// SetStart adds the log start offset for the election that follows a recovery, because the discarded metadata may have had a
+// shorter retention. In other elections, a lower start would only bring deleted records back. The layout of a Report is
+// fixed, so the offset uses CorruptStart, which no release reads unless the log has corrupt offsets.
+func (p *Position) SetStart(offset int64) {
+	if p.Corrupt == 0 {
+		p.CorruptStart = offset
+	}
+}
+
+// start returns the offset from SetStart, or 0.
+func (p *Position) start() int64 {
+	if p.Corrupt > 0 {
+		return 0
+	}
+	return p.CorruptStart
 }
 
 // A Report is a broker's description of its replica of a partition that has no leader.

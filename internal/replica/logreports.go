@@ -29,6 +29,9 @@ func (m *Manager) LeaderlessLogs() []bestlog.Report {
 		position := logPosition(log.Offsets(), log.Epochs(), log.Quarantine(), log.RestartIncomplete())
 		position.Damaged = position.Damaged || log.Recreated()
 		position.Durable = log.Config().FlushMessages == 1
+		if epoch := reports[i].LeaderEpoch; recoveredSince(epoch, epoch-1) {
+			position.SetStart(log.Offsets().LogStart)
+		}
 		reports[i].Position = position
 	})
 	return reports

@@ -24,6 +24,10 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 	if err != nil || common.Epoch != w.LastEpoch || common.End < w.Offset {
 		return err // the follower truncates first, and then compares again
 	}
+	emptied, err := f.compareStarts(w)
+	if emptied || err != nil {
+		return err
+	}
 	offset := w.Offset - 1
 	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
 	set, err := fetchOnce(f.ctx, f.leader, f.request.Follower, sent, 1)

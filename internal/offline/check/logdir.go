@@ -88,7 +88,7 @@ func (c *checkRun) readLogDir(ctx context.Context, dir string, d *dirCheck) (*lo
 // readCleanState reads gregor-clean-state. The file only speeds up startup, so its corruption is just a note.
 func (s *logDir) readCleanState(c *checkRun, path string, found *collector) error {
 	data, err := files.Read(c.o.FS, path)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 { // it is empty from a startup until a clean shutdown
 		return nil
 	}
 	if err != nil {

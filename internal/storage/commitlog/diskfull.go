@@ -21,6 +21,11 @@ type Disk struct {
 	// the log do not show it. It is called without locks of the log, and IncrementLogStart returns its error.
 	OnLogStart func(*Log) error
 
+	// EpochsShowStart is true while the leader epochs of all logs are known to have been written before their old segments
+	// were deleted. OnStaleEpochs, if not nil, is called before a log breaks that rule, and must store that it no longer holds.
+	EpochsShowStart atomic.Bool
+	OnStaleEpochs   func() error
+
 	full       atomic.Bool
 	lastConfig atomic.Pointer[Config] // see shareConfig
 

@@ -26,12 +26,14 @@ var ErrStopped = recovery.ErrStopped
 func Open(o Options) (*Log, error) {
 	o.Config = o.Config.forPartition(o.Partition)
 	l := newLog(o)
-	if ok, err := l.loadClean(&o); ok || err != nil {
-		return l, err
+	loaded, err := l.loadClean(&o)
+	if err == nil && !loaded {
+		err = l.load(&o)
 	}
-	if err := l.load(&o); err != nil {
+	if err != nil {
 		return nil, err
 	}
+	l.maybeRecordStart()
 	if l.metadataPending.Load() {
 		l.runLater(func() { _ = l.prepare() }) // if this fails or comes late, the first append does it
 	}
@@ -121,6 +123,8 @@ func (l *Log) recoveryOptions(o *Options) *recovery.Options {
 		Clean: o.Clean || strings.HasSuffix(o.Dir, checkpoint.DeleteDirSuffix), // a log that is being deleted is never read
 		Now:   now, Cutoff: l.expiryCutoff(now), Meter: o.Recovery, Logger: l.logger, OnCorruption: l.logCorruption,
 		Durable: o.Config.durable(), Tiered: o.Config.Tiered, LogStartKnown: o.LogStartKnown,
+		// If tiering was switched off while the broker was down, the epochs still cover the remote records.
+		EpochsShowStart: l.disk.EpochsShowStart.Load() && !o.Config.DeleteOnDisable,
 	}
 	if r.Clean && o.CleanState != nil {
 		r.SizesAtShutdown = o.CleanState.segmentSizes()

@@ -177,6 +177,9 @@ func (l *Log) MinInsyncReplicas() int { return l.config.Load().MinInsyncReplicas
 // SetConfig changes the configuration. A change of preallocate takes effect with the next segment. Switching
 // tiering off raises the log start to the local start.
 func (l *Log) SetConfig(c Config) {
+	if l.Tiered() && !c.Tiered {
+		defer l.runLater(l.SyncEpochs) // see recordStart
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.config.Store(l.disk.shareConfig(c.forPartition(l.partition)))

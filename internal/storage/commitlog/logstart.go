@@ -106,6 +106,9 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	if err := l.fs.SyncDir(dir); err != nil {
 		return 0, l.fail("delete segments", err)
 	}
+	if err := l.recordStart(); err != nil {
+		return 0, l.fail("delete segments", err)
+	}
 	if err := l.retire(dir, gone); err != nil {
 		return 0, l.fail("delete segments", err)
 	}

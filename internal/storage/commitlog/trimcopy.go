@@ -29,6 +29,9 @@ func (l *Log) TrimCopy(from *Log) error {
 	}
 	err = l.fs.SyncDir(dir) // see DeleteOldSegments
 	if err == nil {
+		err = l.recordStart()
+	}
+	if err == nil {
 		err = l.retire(dir, gone)
 	}
 	if err != nil {

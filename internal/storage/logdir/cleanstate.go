@@ -36,6 +36,7 @@ type cleanStates map[topic.Partition]*commitlog.CleanState
 // is merely logged.
 func (m *Manager) writeCleanState(d *dir, states cleanStates) {
 	if len(states) == 0 {
+		m.removeCleanState(d) // the start marker
 		return
 	}
 	marker, err := m.cfg.FS.Stat(d.cleanShutdown())
@@ -60,7 +61,7 @@ func writeHint(fsys vfs.FS, path string, data []byte) error {
 func (m *Manager) readCleanState(d *dir) cleanStates {
 	path := d.file(checkpoint.CleanState)
 	data, err := vfs.ReadFile(m.cfg.FS, path, cleanStateSizeMax)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(data) == 0 { // an empty file is the start marker
 		return nil
 	}
 	marker, statErr := m.cfg.FS.Stat(d.cleanShutdown())

@@ -142,7 +142,7 @@ func TestOpenedAfterKill(t *testing.T) {
 	}
 }
 
-// gregor-clean-state is valid for one startup only, and must not exist after a later crash.
+// gregor-clean-state is valid for one startup only, and must be empty after a later crash.
 func TestCleanStateServesOnce(t *testing.T) {
 	fsys := vfs.NewMem()
 	c := testConfig(fsys, "/a")
@@ -150,8 +150,8 @@ func TestCleanStateServesOnce(t *testing.T) {
 	mustAppend(t, mustCreate(t, m, orders0), 5)
 	mustClose(t, m)
 	mustLoad(t, c)
-	if _, err := fsys.Stat("/a/" + checkpoint.CleanState); err == nil {
-		t.Error("the file is still there")
+	if info, err := fsys.Stat("/a/" + checkpoint.CleanState); err != nil || info.Size() > 0 {
+		t.Errorf("got %v, %v, want an empty file", info, err)
 	}
 	m = mustLoad(t, testConfig(fsys.CrashClone(nil), "/a"))
 	if got := m.Log(orders0).Offsets().End; got != 5 {

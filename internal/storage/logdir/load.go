@@ -47,7 +47,7 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 	for i, d := range dirs {
 		found[i], d.listing = d.listing, listing{}
 		d.fileSystem = fileSystemOf(d.lock, d.path)
-		if !m.removeCleanState(d) {
+		if !m.takeCleanState(d) {
 			found[i].states = nil
 		}
 	}
@@ -76,6 +76,9 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 	}
 	if err := m.shortage.Load(); err != nil {
 		return *err
+	}
+	for _, d := range m.dirs.online() {
+		m.writeStartMarker(d)
 	}
 	m.logRecovery(m.Progress())
 	return m.dirs.checkUsable(m.cfg.MetadataDir)

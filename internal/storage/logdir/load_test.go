@@ -177,7 +177,7 @@ func TestLoadSorts(t *testing.T) {
 	wantLogs(t, m, orders0)
 	want := []string{
 		".DS_Store", ".lock", "__cluster_metadata-0", "a-0.ID-delete", "b-0.ID-stray", "c-0" + id + "-future", "d-0", "foo",
-		"log-start-offset-checkpoint", "lost+found", "meta.properties", "orders-0", "orders-1.ID-stray",
+		"gregor-clean-state", "log-start-offset-checkpoint", "lost+found", "meta.properties", "orders-0", "orders-1.ID-stray",
 		"recovery-point-offset-checkpoint", "remote-log-index-cache", "replication-offset-checkpoint",
 	}
 	got := names(t, fsys, "/a")

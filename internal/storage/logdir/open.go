@@ -95,6 +95,7 @@ func (m *Manager) addDirs() error {
 	for _, d := range m.dirs {
 		d.disk.Caches, d.disk.RollSeed = m.cfg.Caches, random.Uint64(m.cfg.Random)
 		d.disk.OnLogStart = func(l *commitlog.Log) error { return m.logStartRaised(d, l) }
+		d.disk.OnStaleEpochs = func() error { return m.removeStartMarker(d) }
 	}
 	return nil
 }

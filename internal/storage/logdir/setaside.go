@@ -23,7 +23,7 @@ func (m *Manager) Truncate(p topic.Partition, t discard.Truncation) error {
 	return m.TruncateTo(p, t.Offset)
 }
 
-// truncateAside copies at most a part of one segment, and renames the others.
+// truncateAside renames whole segments. It copies a part of one segment, and the transactions that lose their markers.
 func (m *Manager) truncateAside(p topic.Partition, t discard.Truncation) error {
 	move, destroy := (*commitlog.Log).TruncateInto, (*commitlog.Log).TruncateTo
 	if t.Fully {
@@ -60,19 +60,43 @@ func (m *Manager) prepareAside(e entry, t discard.Truncation) (path string, err 
 		return discard.Create(m.cfg.FS, e.dir.path, e.log.TopicID(), n)
 	}
 	n.Start = max(n.Start, t.Offset)
-	base, tail, err := e.log.SegmentTail(t.Offset)
-	if err == nil && tail != nil {
-		err = m.space().checkFits(e.dir, tail.Size())
-	}
+	copies, err := e.log.ReopenedTxns(t.Offset)
 	if err != nil {
 		return "", err
 	}
-	path, err = discard.Create(m.cfg.FS, e.dir.path, e.log.TopicID(), n)
-	if err != nil || tail == nil {
-		return path, err
+	if len(copies) > 0 {
+		n.Start = copies[0].Base
+		n.Detail += fmt.Sprintf("; the records below offset %d are copies from the transactions whose markers were removed", t.Offset)
 	}
-	if err := discard.Copy(m.cfg.FS, path, segment.Name(base, segment.LogFile, ""), tail); err != nil {
-		return "", errors.Join(err, vfs.RemoveAll(m.cfg.FS, path))
+	base, tail, err := e.log.SegmentTail(t.Offset)
+	if err != nil {
+		return "", err
+	}
+	if tail != nil {
+		copies = append(copies, commitlog.Excerpt{Base: base, Size: tail.Size(), Reader: tail})
+	}
+	return m.copyAside(e, n, copies)
+}
+
+// copyAside creates a directory with a note and one segment for each excerpt.
+func (m *Manager) copyAside(e entry, n discard.Note, copies []commitlog.Excerpt) (string, error) {
+	var size int64
+	for _, c := range copies {
+		size += c.Size
+	}
+	if size > 0 {
+		if err := m.space().checkFits(e.dir, size); err != nil {
+			return "", err
+		}
+	}
+	path, err := discard.Create(m.cfg.FS, e.dir.path, e.log.TopicID(), n)
+	if err != nil {
+		return "", err
+	}
+	for _, c := range copies {
+		if err := discard.Copy(m.cfg.FS, path, segment.Name(c.Base, segment.LogFile, ""), c); err != nil {
+			return "", errors.Join(err, vfs.RemoveAll(m.cfg.FS, path))
+		}
 	}
 	return path, nil
 }

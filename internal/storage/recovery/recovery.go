@@ -29,6 +29,9 @@ type Options struct {
 	// Clean is true if the last shutdown was clean.
 	Clean bool
 
+	// EpochsShowStart is true if leader-epoch-checkpoint was written after the last deletion of old segments.
+	EpochsShowStart bool
+
 	// SizesAtShutdown has the size of each .log file at that clean shutdown, by base offset. It is nil if unknown.
 	SizesAtShutdown map[int64]int64
 

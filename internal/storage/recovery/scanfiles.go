@@ -26,6 +26,9 @@ func (s *scanner) findMissing() error {
 	if err := s.findCopies(); err != nil {
 		return err
 	}
+	if base, missing := s.missingFront(); missing {
+		s.missing = slices.Insert(s.missing, 0, missingFile{base: base})
+	}
 	candidates := s.missing
 	s.missing = nil
 	for _, f := range candidates {

@@ -15,12 +15,21 @@ type fileFault struct {
 	name     string
 	suffixes []string
 	apply    func(disk *vfs.Mem, file string) error
+	front    bool // it changes all files of a log's oldest segments, and not random ones
 }
 
 var fileFaults = []fileFault{
-	{"flip a bit", []string{".log"}, flipBit},
-	{"delete a segment", []string{".log"}, (*vfs.Mem).Remove},
-	{"delete an index or a checkpoint", []string{"index", "-checkpoint", ".snapshot"}, (*vfs.Mem).Remove},
+	{"flip a bit", []string{".log"}, flipBit, false},
+	{"delete a segment", []string{".log"}, (*vfs.Mem).Remove, false},
+	{"delete an index or a checkpoint", []string{"index", "-checkpoint", ".snapshot"}, (*vfs.Mem).Remove, false},
+	{"delete the oldest segments with their indexes", []string{".log", "index", ".snapshot"}, (*vfs.Mem).Remove, true},
+}
+
+// inFront reports whether a file belongs to the older half of the segments in its directory.
+func inFront(disk *vfs.Mem, file string) bool {
+	segments := slices.DeleteFunc(files(disk, path.Dir(file)), func(name string) bool { return path.Ext(name) != ".log" })
+	slices.Sort(segments)
+	return len(segments) > 1 && file < strings.TrimSuffix(segments[len(segments)/2], ".log")
 }
 
 // flipBit corrupts the value of the last record in the first half of a segment, if there is one.
@@ -41,7 +50,13 @@ func (r *run) damageFiles() {
 	backup := copyOf(n.disk())
 	damaged := slices.DeleteFunc(files(backup, logDir), func(file string) bool {
 		matches := slices.ContainsFunc(d.suffixes, func(s string) bool { return strings.HasSuffix(file, s) })
-		return !matches || strings.Contains(file, metadataLog) || oneIn(rng, 2)
+		switch {
+		case !matches || strings.Contains(file, metadataLog):
+			return true
+		case d.front:
+			return !inFront(backup, file)
+		}
+		return oneIn(rng, 2)
 	})
 	r.damaged = true
 	r.record(d.name, "at", n, "files", damaged)

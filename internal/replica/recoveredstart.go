@@ -1,0 +1,86 @@
+package replica
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// Before a recovery, some replicas may have applied a retention that only the discarded metadata had. Their log start
+// offset must not spread to the replicas that still have the records.
+
+// retentionExplains reports whether the topic's retention may have deleted a batch with the given timestamp from a log
+// that has keptBytes after it. Half of retention.bytes is enough, because keptBytes can be an estimate.
+func retentionExplains(c *commitlog.Config, timestamp, keptBytes int64, now time.Time) bool {
+	byTime := c.RetentionMs >= 0 && now.UnixMilli()-timestamp > c.RetentionMs
+	bySize := c.RetentionBytes >= 0 && keptBytes >= c.RetentionBytes/2
+	return c.Delete && (byTime || bySize)
+}
+
+// compareStarts has a follower from before a recovery copy its log again if the leader's starts elsewhere and retention
+// does not explain that. It reports whether it has emptied the log.
+func (f *fetcher) compareStarts(w *followedPartition) (emptied bool, err error) {
+	log, _, err := w.p.hosted()
+	if err != nil || log.Tiered() { // the replicas of a tiered log share their oldest records
+		return false, err
+	}
+	id, ours := w.p.ID(), log.Offsets().LogStart
+	start, end, err := f.leader.LogOffsets(f.ctx, id.Topic, id.Partition, w.LeaderEpoch)
+	var t *discard.Truncation
+	switch {
+	case err != nil:
+	case start > ours:
+		t, err = planForExtraFront(log, start, end)
+	case start >= 0 && start < ours:
+		t, err = f.planForMissingFront(w, log)
+	}
+	if t == nil {
+		return false, ignoreUnavailable(err)
+	}
+	return true, w.p.asFollower(w.LeaderEpoch, func(log *commitlog.Log, _ *View) error {
+		w.setPosition(0, -1)
+		return w.p.truncate(log, *t)
+	})
+}
+
+// planForExtraFront sets the log aside if it has unexpired records below the leader's offsets [start, end).
+func planForExtraFront(log *commitlog.Log, start, end int64) (*discard.Truncation, error) {
+	o, c, now := log.Offsets(), log.Config(), time.Now()
+	if o.LogStart == o.End {
+		return nil, nil
+	}
+	last, err := batchAt(log, min(start, o.End)-1, commitlog.ReadLogEnd, nil)
+	if ignoreUnavailable(err) != nil {
+		return nil, err
+	}
+	timestamp := now.UnixMilli() // an unreadable batch does not show that those before it have expired
+	if last != nil {
+		timestamp = last.MaxTimestamp()
+	}
+	leaderBytes := float64(log.Size()) / float64(o.End-o.LogStart) * float64(end-start)
+	if retentionExplains(&c, timestamp, int64(leaderBytes), now) {
+		return nil, nil
+	}
+	return &discard.Truncation{Fully: true, Reason: discard.Diverged,
+		Detail: fmt.Sprintf("after a recovery, the leader lacks the records below offset %d, although they have not expired", start)}, nil
+}
+
+// planForMissingFront copies the log again if the leader has unexpired records below its start. Otherwise this replica
+// would make the others delete them once it leads.
+func (f *fetcher) planForMissingFront(w *followedPartition, log *commitlog.Log) (*discard.Truncation, error) {
+	start := log.Offsets().LogStart
+	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: start - 1, LogStart: -1, LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
+	set, err := fetchOnce(f.ctx, f.leader, f.request.Follower, sent, 1)
+	if err != nil || len(set) == 0 {
+		return nil, err
+	}
+	last, err := record.First(set)
+	if err != nil || retentionExplains(new(log.Config()), last.MaxTimestamp(), log.Size(), time.Now()) {
+		return nil, err
+	}
+	return &discard.Truncation{Fully: true, Reason: discard.Rebuilt,
+		Detail: fmt.Sprintf("after a recovery, this replica lacks the leader's records below offset %d", start)}, nil
+}
