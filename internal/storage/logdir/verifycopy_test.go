@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -216,5 +217,48 @@ func TestCopyFollowsRetentionOfLog(t *testing.T) {
 	finishMove(t, m, orders0)
 	if m.Log(orders0) != future || future.Offsets().LogStart != start {
 		t.Error("the copy has not replaced the log with the same start offset")
+	}
+}
+
+// A comparison of several rounds obeys the rate limit, and ends although the log keeps growing.
+func TestLongComparison(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := testConfig(vfs.NewMem(), "/a", "/b")
+		c.MoveRate = 1 << 20
+		m := mustLoad(t, c)
+		live := mustCreate(t, m, orders0)
+		for live.Size() < 20<<20 {
+			mustAppend(t, live, 1000) // small batches, because one that is cut by a read counts twice
+		}
+		must(t, m.Move(orders0, "/b"))
+		began := time.Now()
+		for i := 0; i < 10 && m.Future(orders0) != nil; i++ {
+			mustAppend(t, live, 1)
+			m.mover.round(t.Context(), orders0)
+		}
+		took := time.Since(began)
+		if dirOf(m, orders0) != "/b" || took < 35*time.Second || took > 41*time.Second {
+			t.Errorf("the log is in %s after %v, want /b after 35 to 41 s", dirOf(m, orders0), took)
+		}
+		mustClose(t, m)
+	})
+}
+
+// A range that is repaired after it was compared is copied again.
+func TestRepairDuringMove(t *testing.T) {
+	fsys := newMoveImage(t)
+	intact := openMoves(t, fsys.CrashClone(nil)).Log(orders0)
+	corruptFirstBatch(t, fsys, segmentFile(intact, 1))
+	m := openMoves(t, fsys)
+	must(t, m.Move(orders0, "/b"))
+	live, future := m.Log(orders0), m.Future(orders0)
+	_, _, err := m.mover.catchUp(t.Context(), live, future)
+	must(t, err)
+	_, err = m.mover.verify(t.Context(), live, future, m.mover.verificationOf(future))
+	must(t, err)
+	must(t, m.Repair(orders0, live.Quarantine()[0].Segment, func(offset int64) ([]byte, error) { return readSet(intact, offset, nil) }))
+	finishMove(t, m, orders0)
+	if !slices.Equal(readersView(t, m.Log(orders0), commitlog.ReadLogEnd), readersView(t, intact, commitlog.ReadLogEnd)) {
+		t.Error("the move has undone the repair")
 	}
 }
