@@ -14,6 +14,9 @@ import (
 // has left in the source looks like a loss.
 const repairSegmentsMax = 1000
 
+// repairSegmentBytes ends an output segment, because one loss can span more missing segments than fit in one file.
+const repairSegmentBytes = 1 << 30
+
 // A segmentRepair writes new segments from the valid batches of an old one and the batches of a RepairSource. Offsets that
 // stay lost end a segment, because a loss is recognized only between two segments. The output has no corrupt bytes,
 // because recovery trusts the batch headers of a .swap file.
@@ -159,7 +162,7 @@ func (m *segmentRepair) quarantineLoss() {
 }
 
 func (m *segmentRepair) add(b record.Batch) error {
-	if m.lost.Err != nil {
+	if m.lost.Err != nil || m.out[len(m.out)-1].Size() >= repairSegmentBytes {
 		m.quarantineLoss()
 		if err := m.startSegment(); err != nil {
 			return err
