@@ -150,7 +150,6 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		return nil
 	})
 	b.makeTransactions(c)
-	b.producerIDs.Controller = unusedProducerIDs{b}
 	b.makeShares(c)
 	b.coordinators = map[string]shardLeader{
 		topic.ConsumerOffsets: b.groups, topic.TransactionState: b.transactions, topic.ShareGroupState: b.shareCoordinator,

@@ -34,7 +34,7 @@ func (b *Broker) makePeers(c *config.Broker) {
 func (b *Broker) makeTransactions(c *config.Broker) {
 	b.markers = marker.NewWriter(b.replicas, b.groups, b.env.Now, c.Milliseconds("request.timeout.ms"))
 	b.producerIDs = &rpc.ProducerIDAllocator{
-		NodeID: b.logs.NodeID(), Controller: b.controller, Metadata: b.image, Timeout: rpc.ControllerWait(b.mode.Clustered()), Logger: b.logger,
+		NodeID: b.logs.NodeID(), Controller: unusedProducerIDs{b}, Metadata: b.image, Timeout: rpc.ControllerWait(b.mode.Clustered()), Logger: b.logger,
 	}
 	sender := &rpc.MarkerSender{NodeID: b.logs.NodeID(), Local: b.markers, Remote: b.peers, Metadata: b.quorum.Image, Changed: b.peers.Changed, Logger: b.logger}
 	b.transactions = txn.New(txn.Options{
