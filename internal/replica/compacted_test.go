@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -29,11 +30,22 @@ func keyedBatch(t *testing.T, word string) record.Batch {
 func TestCompactionExplainsMissingRecords(t *testing.T) {
 	f := func(batches string, want bool) {
 		t.Helper()
-		var served []record.Batch
-		missing, words := newMissingRecords(), strings.Fields(batches)
+		var all, served []record.Batch
+		words := strings.Fields(batches)
 		for offset, word := range words {
 			b := keyedBatch(t, strings.Trim(word, "()"))
 			b.SetBaseOffset(int64(offset))
+			all = append(all, b)
+		}
+		missing := newMissingRecords(func(yield func(record.Batch, error) bool) {
+			for _, b := range slices.Backward(all) {
+				if !yield(b, nil) {
+					return
+				}
+			}
+		})
+		for offset, word := range words {
+			b := all[offset]
 			if word[0] != '(' {
 				served = append(served, b)
 			} else if !missing.add(b) {
@@ -63,4 +75,8 @@ func TestCompactionExplainsMissingRecords(t *testing.T) {
 	f("(a*) (commit) a", true)
 	f("a* (commit) b* abort", false)
 	f("a* (commit) b", false)
+	f("(a*) abort b", true)
+	f("(a*) (abort) b* commit", true)
+	f("(a*) (commit) (b*) abort", false)
+	f("abort (a*) b", false)
 }

@@ -2,6 +2,8 @@ package sim
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
@@ -22,13 +24,34 @@ func (s *simulation) auditSetAside() {
 				return err
 			}
 			for _, e := range entries {
-				if strings.HasSuffix(e.Name(), "-stray") && !n.keepsDeletedTopic(e.Name()) {
+				if strings.HasSuffix(e.Name(), "-stray") && !n.keepsDeletedTopic(e.Name()) && !n.keepsDeletedKey(e.Name()) {
 					return fmt.Errorf("node %d has set aside %s", n.id, e.Name())
 				}
 			}
 		}
 		return nil
 	})
+}
+
+// keepsDeletedKey reports whether a directory is a former replica of the compacted topic that has missed a tombstone of
+// keepTable. Once that has expired, nothing shows that the key was deleted rather than lost, so the node must keep the copy.
+func (n *node) keepsDeletedKey(dir string) bool {
+	note := discard.ReadNote(n.Disk, "/data/"+dir, topic.Partition{})
+	if !strings.HasPrefix(dir, tableTopic+"-") || note.Reason != discard.Reassigned && note.Reason != discard.Rebuilt {
+		return false
+	}
+	deleted := map[string]bool{}
+	for b, err := range discard.ReadEntry(n.Disk, "/data/"+dir, note).Batches() {
+		if err != nil {
+			return false
+		}
+		for r, err := range b.Records() {
+			if err == nil && !b.IsTransactional() {
+				deleted[string(r.Key)] = deleted[string(r.Key)] || r.Value == nil
+			}
+		}
+	}
+	return slices.Contains(slices.Collect(maps.Values(deleted)), false)
 }
 
 // keepsDeletedTopic reports whether a directory belongs to a topic that the run has deleted, and whose deletion the node
