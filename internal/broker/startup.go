@@ -166,6 +166,10 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 		LogConfig: func(name string) commitlog.Config { return b.settings.logConfig(img, name) },
 		Decide:    b.decidePartition,
 		Belongs:   func(p topic.Partition) bool { return belongs(img, b.logs.NodeID(), p) },
+		InSyncElsewhere: func(p topic.Partition) bool {
+			mp := img.Partition(p)
+			return mp != nil && slices.ContainsFunc(slices.Concat(mp.ISR, mp.ELR), func(id int32) bool { return id != b.logs.NodeID() })
+		},
 		TopicID: func(name string) uuid.UUID {
 			if t := img.Topic(name); t != nil {
 				return t.ID

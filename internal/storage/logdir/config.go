@@ -150,6 +150,8 @@ type LoadOptions struct {
 	// Belongs reports whether a partition that has checkpoint entries but no directory is assigned to this broker. If
 	// it is nil, all such partitions are.
 	Belongs func(topic.Partition) bool
+	// InSyncElsewhere, if not nil, reports whether another broker has an in-sync or eligible leader replica of a partition.
+	InSyncElsewhere func(topic.Partition) bool
 	// TopicID, if not nil, returns the topic ID for a kept partition whose directory has none. Load writes the ID to
 	// the directory.
 	TopicID func(topicName string) uuid.UUID

@@ -262,3 +262,18 @@ func TestRepairDuringMove(t *testing.T) {
 		t.Error("the move has undone the repair")
 	}
 }
+
+func TestDeletedDirectoryIsFormerReplicaOnlyBesideAnother(t *testing.T) {
+	m, fsys := withCopy(t)
+	finishMove(t, m, orders0)
+	for elsewhere, want := range map[bool]discard.Reason{false: discard.Unmatched, true: discard.Rebuilt} {
+		m := mustOpen(t, testConfig(fsys.CrashClone(nil), "/a"))
+		must(t, m.Load(t.Context(), LoadOptions{
+			Belongs: func(topic.Partition) bool { return true }, TopicID: func(string) uuid.UUID { return ordersID },
+			InSyncElsewhere: func(topic.Partition) bool { return elsewhere },
+		}))
+		if list := m.SetAsideEntries(); len(list) != 1 || list[0].Reason != want {
+			t.Errorf("got %+v, want the reason %s", list, want)
+		}
+	}
+}
