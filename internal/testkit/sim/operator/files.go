@@ -59,6 +59,10 @@ func (r *run) damageFiles() {
 		return oneIn(rng, 2)
 	})
 	r.damaged = true
+	for _, p := range r.unreplicated { // no replica can repair these
+		inPartition := func(file string) bool { return path.Base(path.Dir(file)) == p.String() && path.Ext(file) == ".log" }
+		r.allowed.deletion = r.allowed.deletion || slices.ContainsFunc(damaged, inPartition)
+	}
 	r.record(d.name, "at", n, "files", damaged)
 	r.changeDisks(func() {
 		for _, file := range damaged {
