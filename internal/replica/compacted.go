@@ -1,12 +1,9 @@
 package replica
 
 import (
-	"cmp"
 	"context"
 	"crypto/sha256"
-	"iter"
 	"slices"
-	"sync"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -21,7 +18,7 @@ type missingRecords struct {
 	markers map[int64][]int64         // offsets, by producer ID
 	count   int                       // of markers
 
-	outcomes func() txnOutcomes // of the copy; read only if a transactional batch is missing
+	aborted func(record.Batch) bool // see txnOutcomes
 }
 
 type keyHash [16]byte
@@ -36,51 +33,13 @@ type missingRecord struct {
 	deletes bool // it is a tombstone outside a transaction, and no earlier record of its key has been found in the log
 }
 
-// newMissingRecords returns an empty collection for the copy that has the given batches.
-func newMissingRecords(batches iter.Seq2[record.Batch, error]) *missingRecords {
-	return &missingRecords{
-		keys: map[keyHash]missingRecord{}, markers: map[int64][]int64{},
-		outcomes: sync.OnceValue(func() txnOutcomes { return readOutcomes(batches) }),
-	}
-}
-
-// txnOutcomes has the markers of each producer ID, sorted by offset.
-type txnOutcomes map[int64][]txnOutcome
-
-type txnOutcome struct {
-	offset  int64
-	aborted bool
-}
-
-// readOutcomes returns nil if it cannot read all markers.
-func readOutcomes(batches iter.Seq2[record.Batch, error]) txnOutcomes {
-	outcomes, count := txnOutcomes{}, 0
-	for b, err := range batches {
-		if err != nil || count == missingMax {
-			return nil
-		}
-		if b.IsControl() {
-			kind, ok := b.ControlType()
-			outcomes[b.ProducerID()] = append(outcomes[b.ProducerID()], txnOutcome{b.BaseOffset(), ok && kind == record.ControlAbort})
-			count++
-		}
-	}
-	for _, list := range outcomes {
-		slices.SortFunc(list, func(a, b txnOutcome) int { return cmp.Compare(a.offset, b.offset) })
-	}
-	return outcomes
-}
-
-// aborted reports whether the next marker after a transactional batch aborts it.
-func (o txnOutcomes) aborted(b record.Batch) bool {
-	list := o[b.ProducerID()]
-	i, _ := slices.BinarySearchFunc(list, b.LastOffset(), func(t txnOutcome, offset int64) int { return cmp.Compare(t.offset, offset) })
-	return i < len(list) && list[i].aborted
+func newMissingRecords(aborted func(record.Batch) bool) *missingRecords {
+	return &missingRecords{keys: map[keyHash]missingRecord{}, markers: map[int64][]int64{}, aborted: aborted}
 }
 
 // add returns false if the absence of the batch cannot be explained.
 func (m *missingRecords) add(b record.Batch) bool {
-	if b.IsTransactional() && !b.IsControl() && m.outcomes().aborted(b) {
+	if b.IsTransactional() && !b.IsControl() && m.aborted(b) {
 		return true
 	}
 	for r, err := range b.Records() {

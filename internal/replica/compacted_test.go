@@ -26,40 +26,46 @@ func keyedBatch(t *testing.T, word string) record.Batch {
 	return b.Build()
 }
 
-// The served log lacks the batches in parentheses.
+// The served log lacks the batches in parentheses, and the copy lacks those with a +.
 func TestCompactionExplainsMissingRecords(t *testing.T) {
 	f := func(batches string, want bool) {
 		t.Helper()
-		var all, served []record.Batch
+		var copied, served, lacked []record.Batch
 		words := strings.Fields(batches)
 		for offset, word := range words {
-			b := keyedBatch(t, strings.Trim(word, "()"))
+			b := keyedBatch(t, strings.Trim(word, "()+"))
 			b.SetBaseOffset(int64(offset))
-			all = append(all, b)
-		}
-		missing := newMissingRecords(func(yield func(record.Batch, error) bool) {
-			for _, b := range slices.Backward(all) {
-				if !yield(b, nil) {
-					return
-				}
+			if word[0] != '+' {
+				copied = append(copied, b)
 			}
-		})
-		for offset, word := range words {
-			b := all[offset]
-			if word[0] != '(' {
+			if word[0] == '(' {
+				lacked = append(lacked, b)
+			} else {
 				served = append(served, b)
-			} else if !missing.add(b) {
-				t.Fatalf("%s: cannot add %s", batches, word)
 			}
 		}
-		got := missing.compactedIn(t.Context(), &servedLog{end: int64(len(words)), read: func(offset int64) (record.Batch, error) {
+		log := &servedLog{end: int64(len(words)), read: func(offset int64) (record.Batch, error) {
 			for _, b := range served {
 				if b.LastOffset() >= offset {
 					return b, nil
 				}
 			}
 			return nil, nil
-		}})
+		}}
+		outcomes := txnOutcomes{served: log, copy: func(yield func(record.Batch, error) bool) {
+			for _, b := range slices.Backward(copied) {
+				if !yield(b, nil) {
+					return
+				}
+			}
+		}}
+		missing := newMissingRecords(func(b record.Batch) bool { return outcomes.aborted(t.Context(), b) })
+		for _, b := range lacked {
+			if !missing.add(b) {
+				t.Fatalf("%s: cannot add offset %d", batches, b.BaseOffset())
+			}
+		}
+		got := missing.compactedIn(t.Context(), log)
 		if got != want {
 			t.Errorf("%s: got %t, want %t", batches, got, want)
 		}
@@ -79,4 +85,7 @@ func TestCompactionExplainsMissingRecords(t *testing.T) {
 	f("(a*) (abort) b* commit", true)
 	f("(a*) (commit) (b*) abort", false)
 	f("abort (a*) b", false)
+	f("(a*) (b*) +c +abort", true)
+	f("(a*) +commit +abort", false)
+	f("(a) (a*) +abort", false)
 }

@@ -27,7 +27,8 @@ func (l *servedLog) has(ctx context.Context, e *discard.Entry, formerReplica boo
 	// A missing batch is explained only if the log continues the history of e up to there. That is shown by a batch, at or
 	// after it, that is equal or has only been followed by clean elections.
 	lastGone, lastShared := int64(-1), int64(-1)
-	missing := newMissingRecords(e.Batches())
+	outcomes := txnOutcomes{copy: e.Batches(), served: l}
+	missing := newMissingRecords(func(b record.Batch) bool { return outcomes.aborted(ctx, b) })
 	for b, err := range e.Batches() {
 		if err != nil || ctx.Err() != nil {
 			return false

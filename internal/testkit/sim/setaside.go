@@ -2,8 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"maps"
-	"slices"
 	"strings"
 	"time"
 
@@ -24,7 +22,7 @@ func (s *simulation) auditSetAside() {
 				return err
 			}
 			for _, e := range entries {
-				if strings.HasSuffix(e.Name(), "-stray") && !n.keepsDeletedTopic(e.Name()) && !n.keepsDeletedKey(e.Name()) {
+				if strings.HasSuffix(e.Name(), "-stray") && !n.keepsDeletedTopic(e.Name()) && !n.cannotCompare(e.Name()) {
 					return fmt.Errorf("node %d has set aside %s", n.id, e.Name())
 				}
 			}
@@ -33,25 +31,23 @@ func (s *simulation) auditSetAside() {
 	})
 }
 
-// keepsDeletedKey reports whether a directory is a former replica of the compacted topic that has missed a tombstone of
-// keepTable. Once that has expired, nothing shows that the key was deleted rather than lost, so the node must keep the copy.
-func (n *node) keepsDeletedKey(dir string) bool {
-	note := discard.ReadNote(n.Disk, "/data/"+dir, topic.Partition{})
-	if !strings.HasPrefix(dir, tableTopic+"-") || note.Reason != discard.Reassigned && note.Reason != discard.Rebuilt {
-		return false
+// cannotCompare reports whether the node lacks the evidence that a directory is redundant, and so must keep it. That is so
+// for a former replica of tableTopic, whose tombstones and markers expire within seconds. It is also so for records from
+// before a best-log election, because the winner's disk could have been an old one.
+func (n *node) cannotCompare(dir string) bool {
+	e := discard.ReadEntry(n.Disk, "/data/"+dir, discard.ReadNote(n.Disk, "/data/"+dir, topic.Partition{}))
+	if e.Topic == tableTopic && (e.Reason == discard.Reassigned || e.Reason == discard.Rebuilt) {
+		return true
 	}
-	deleted := map[string]bool{}
-	for b, err := range discard.ReadEntry(n.Disk, "/data/"+dir, note).Batches() {
+	lastEpoch := int32(-1)
+	for b, err := range e.Batches() {
 		if err != nil {
 			return false
 		}
-		for r, err := range b.Records() {
-			if err == nil && !b.IsTransactional() {
-				deleted[string(r.Key)] = deleted[string(r.Key)] || r.Value == nil
-			}
-		}
+		lastEpoch = max(lastEpoch, b.LeaderEpoch())
 	}
-	return slices.Contains(slices.Collect(maps.Values(deleted)), false)
+	p := n.broker().Quorum().Image().Partition(e.ID())
+	return p != nil && lastEpoch >= 0 && !p.CleanSince(lastEpoch)
 }
 
 // keepsDeletedTopic reports whether a directory belongs to a topic that the run has deleted, and whose deletion the node
