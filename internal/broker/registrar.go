@@ -89,7 +89,7 @@ func (k *controllerRegistrar) step(ctx context.Context) error {
 	defer cancel()
 	leader, own := k.quorum.Leader(), k.quorum.OwnVoterInfo()
 	listed, _ := k.quorum.VoterInfo(own.NodeID)
-	settled := k.votes && leader.Address != "" && (listed.Equal(own) || k.quorum.KRaftVersion() == 0)
+	settled := k.votes && k.quorum.IsActiveVoter() && leader.Address != "" && (listed.Equal(own) || k.quorum.KRaftVersion() == 0)
 	if leader = k.target(leader, own.NodeID); !settled {
 		if err := k.announce(ctx, leader, own); err != nil {
 			return err

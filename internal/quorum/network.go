@@ -167,8 +167,7 @@ func isHeartbeat(r *raft.AppendEntriesRequest) bool {
 func (t *networkTransport) awaitReachable(target raft.ServerAddress, term uint64) bool {
 	q := t.q
 	for q.sleep(q.opts.peers.RetryBackoff) {
-		votes := slices.ContainsFunc(q.log.VoterIDs(), func(id int32) bool { return metalog.AddressOf(id) == target })
-		if !votes || !q.raftLeadsIn(term) {
+		if !t.isVoter(target) || !q.raftLeadsIn(term) {
 			return false
 		}
 		if t.appendUnlessSuspended(target, &raft.AppendEntriesRequest{RPCHeader: q.header(), Term: term}, new(raft.AppendEntriesResponse)) == nil {
@@ -176,6 +175,10 @@ func (t *networkTransport) awaitReachable(target raft.ServerAddress, term uint64
 		}
 	}
 	return false
+}
+
+func (t *networkTransport) isVoter(target raft.ServerAddress) bool {
+	return slices.ContainsFunc(t.q.log.VoterIDs(), func(id int32) bool { return metalog.AddressOf(id) == target })
 }
 
 // InstallSnapshot implements raft.Transport. Like AppendEntries, it returns a failure only when the voter responds again.
@@ -223,7 +226,9 @@ func (t *networkTransport) notifyCommits(target raft.ServerAddress, newest <-cha
 		case s = <-newest:
 		case <-changed:
 		case <-greeted: // the voter may have restarted, and the commit index is not stored
-			if greeted = q.greetings.next(); q.Leads() && q.raftLeadsIn(s.term) {
+			greeted = q.greetings.next()
+			// A voter that has missed its removal would take the request for a sign that it still follows the log.
+			if q.Leads() && q.raftLeadsIn(s.term) && t.isVoter(target) {
 				s.knownCommit = 0
 			}
 		case <-q.link.life.Done():

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -61,6 +62,7 @@ type Quorum struct {
 	rejections  sync.Map                       // node id to the last reason for which that voter rejected a Hello
 	byIndex     sync.Map                       // raft address to whether that voter runs a release without positions
 	announced   atomic.Pointer[announcement]   // see announcedLeader
+	heartbeat   atomic.Pointer[time.Time]      // see IsActiveVoter
 	newLeaders  broadcast                      // woken when the announced epoch increases
 	suspended   atomic.Bool                    // see monitor.checkDisk
 	suspensions broadcast                      // woken repeatedly while this voter is suspended

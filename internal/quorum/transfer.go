@@ -168,12 +168,23 @@ func (q *Quorum) recordAnnouncement(r *raft.AppendEntriesRequest) bool {
 	}
 	q.announced.Store(&announcement{LeaderAndEpoch{ID: id, Epoch: int32(r.Term)}, time.Now()})
 	q.succession.record(id, int32(r.Term))
+	if isHeartbeat(r) {
+		q.heartbeat.Store(new(time.Now()))
+	}
 	if r.Term > known {
 		q.leaderChanges.wake()
 		q.newLeaders.wake()
 		q.logLeader(id, int32(r.Term))
 	}
 	return true
+}
+
+// IsActiveVoter reports whether this node leads, or has received a leader's heartbeat within the fetch timeout. A leader
+// sends heartbeats only to the voters to which it replicates the log. Neither its other requests nor this node's log show
+// that, because a voter can miss the entry that removes it.
+func (q *Quorum) IsActiveVoter() bool {
+	at := q.heartbeat.Load()
+	return q.Leads() || at != nil && time.Since(*at) <= q.opts.peers.FetchTimeout
 }
 
 // handOver transfers the leadership, if this node has it, and then closes the connections to the other voters.
