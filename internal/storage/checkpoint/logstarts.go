@@ -135,7 +135,9 @@ func (t LogStartTable) Resolve(fsys vfs.FS, l FoundLog) (int64, error) {
 	if l.Tiered {
 		base = 0
 	}
-	if err != nil || max(own.Offset, l.LogStart) <= base {
+	// After a crash, an offset below the first segment matters too, because the segment that contains it may be missing.
+	lags := !l.Clean && l.LogStart < own.Offset
+	if err != nil || max(own.Offset, l.LogStart) <= base && !lags {
 		return l.LogStart, err
 	}
 	epochs, err := ReadEpochs(fsys, filepath.Join(l.Dir, LeaderEpochs))

@@ -44,6 +44,11 @@ func (l *Log) CopyCorruptRange(from *Log, err error) (int, error) {
 	if err := l.copyRangeLocked(s, d, &snapshots); err != nil {
 		return 0, errors.Join(l.stepError("copy corrupt range", err), l.truncateLocked(end, l.retire))
 	}
+	o, source := l.offsets.Load(), from.offsets.Load()
+	copied, i := o.segments[max(0, o.floor(d.End-1))], slices.Index(source.segments, s)
+	if i >= 0 && copied.Size() <= d.Size { // it has no valid batch, so retention uses the time of its file
+		l.backdate(copied, source, i)
+	}
 	return int(max(d.Size, 1)), nil
 }
 

@@ -328,7 +328,10 @@ func rollJitter(seed uint64, p topic.Partition, base, limit int64) int64 {
 }
 
 // RenameDir renames the log's directory within its parent: to the -delete name, or from a -future name to the live one.
+// It waits for a running deletion of segments, which uses the old name.
 func (l *Log) RenameDir(dir string) error {
+	l.files.Lock()
+	defer l.files.Unlock()
 	return l.syncOnce(func() error { return l.renameDir(dir) })
 }
 

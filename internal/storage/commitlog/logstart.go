@@ -74,6 +74,7 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 		}
 	}
 	o := l.offsets.Load()
+	l.backdateSkipped(o)
 	infos, err := o.retentionInfos()
 	if err != nil {
 		return 0, fmt.Errorf("%v: %w", l.partition, err)
@@ -119,7 +120,7 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 func (o *Offsets) retentionInfos() ([]retentionInfo, error) {
 	list := make([]retentionInfo, len(o.segments))
 	for i, s := range o.segments {
-		largest, err := s.LargestTimestamp()
+		largest, err := o.retentionTimestamp(i)
 		if err != nil {
 			return nil, err
 		}

@@ -104,6 +104,7 @@ func NewPlan(f *Findings) *Plan {
 	default:
 		x := f.extent()
 		p.planReports(f, x)
+		p.planSuperseded(f)
 		p.planSegments(f, x)
 		p.planSnapshots(&f.snapshots)
 		lost := f.lostRanges(x)

@@ -31,6 +31,8 @@ type Findings struct {
 	strays   []int64 // base offsets of index files whose segment never was part of the log
 	losses   losses
 
+	superseded []int64 // base offsets of empty segments whose lost records are back in the file before them
+
 	end         endOffsetInputs
 	logStart    int64 // from the checkpoint, or 0 if an earlier pass found that to be above the log end
 	corruptTail bool  // the last segment ends with corrupt bytes that may have been records
@@ -142,7 +144,7 @@ func (s *scanner) run() error {
 	if !s.hints.badLogStart {
 		s.logStart = o.LogStart
 	}
-	for _, step := range []func() error{s.readSmallFiles, s.openSegments, s.findMissing, s.findShortened} {
+	for _, step := range []func() error{s.readSmallFiles, s.openSegments, s.findSuperseded, s.findMissing, s.findShortened} {
 		if err := step(); err != nil {
 			return err
 		}

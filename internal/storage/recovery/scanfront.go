@@ -3,6 +3,8 @@ package recovery
 import (
 	"math"
 	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // missingFront detects that the oldest segments are gone together with their indexes. The remaining files then look as
@@ -27,4 +29,41 @@ func (s *scanner) missingFront() (base int64, missing bool) {
 		return min(start, max(0, first-math.MaxInt32)), true
 	}
 	return start, true
+}
+
+// findSuperseded excludes an empty segment that stands in for lost records if the file before it has been restored and
+// reaches past its base offset. That happens if the log start offset was inside the lost segment.
+func (s *scanner) findSuperseded() error {
+	for i := len(s.segments) - 2; i > 0; i-- {
+		standIn, next := s.segments[i], s.segments[i+1].base
+		if standIn.Size() > 0 || !s.losses.overlap(standIn.base, next) {
+			continue
+		}
+		end, err := s.segments[i-1].NextOffset()
+		if segment.IgnoreCorrupt(err) != nil {
+			return err
+		}
+		if err != nil || end <= standIn.base || end > next {
+			continue
+		}
+		if standIn.base == s.firstEpoch && !s.hints.badLogStart { // deleted records must stay hidden
+			s.logStart = max(s.logStart, standIn.base)
+		}
+		standIn.Abandon()
+		s.superseded = append(s.superseded, standIn.base)
+		s.segments = slices.Delete(s.segments, i, i+1)
+	}
+	return nil
+}
+
+// planSuperseded removes the segments that findSuperseded has excluded.
+func (p *Plan) planSuperseded(f *Findings) {
+	for _, base := range f.superseded {
+		var names []string
+		for _, kind := range []segment.Kind{segment.IndexFile, segment.TimeIndexFile, segment.TxnIndexFile, segment.LogFile} {
+			names = append(names, segment.Name(base, kind, ""))
+		}
+		p.addFiles(RemoveFiles, names, "the segment is empty, and a restored file has its offsets")
+		p.add(SyncDir, 0, "the segment must be gone before the loss that explains it")
+	}
 }

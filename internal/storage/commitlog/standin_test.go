@@ -1,0 +1,148 @@
+package commitlog
+
+import (
+	"slices"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+func atHour(h int) time.Time { return testTime.Add(time.Duration(h) * time.Hour) }
+
+// hourlyLog returns a log with a retention of 10 hours. Its sealed segment i has ten records with the timestamp
+// atHour(hours[i]), and was written at atHour(i).
+func hourlyLog(t *testing.T, hours ...int) (*Log, Options) {
+	o := testOptions(vfs.NewMem())
+	o.Config.RetentionMs, o.Disk = (10 * time.Hour).Milliseconds(), &Disk{}
+	o.Now = func() time.Time { return atHour(9) }
+	o.Disk.EpochsShowStart.Store(true)
+	l := openLog(t, o)
+	for i, h := range hours {
+		mustAppend(t, l, spec{records: 10, timestamp: atHour(h).UnixMilli()}.build(t))
+		must(t, l.Roll())
+		must(t, l.Flush())
+		must(t, l.Offsets().segments[i].SetModTime(atHour(i)))
+	}
+	o.RecoveryPoint = l.RecoveryPoint()
+	return l, o
+}
+
+func reopenWithout(t *testing.T, l *Log, o Options, bases ...int64) *Log {
+	must(t, l.Close())
+	for _, base := range bases {
+		must(t, o.FS.Remove(o.Dir+"/"+segment.Name(base, segment.LogFile, "")))
+	}
+	return openLog(t, o)
+}
+
+// wantExpiry checks that retention deletes nothing until the given hour, and then raises the log start offset to start.
+func wantExpiry(t *testing.T, l *Log, hour int, start int64) {
+	t.Helper()
+	l.SetHighWatermark(l.Offsets().End)
+	for i, want := range []int64{0, start} {
+		_, err := l.DeleteOldSegments(atHour(hour).Add(time.Duration(i) * time.Second))
+		must(t, err)
+		if got := l.Offsets().LogStart; got != want {
+			t.Errorf("log start offset %d s after hour %d: got %d, want %d", i, hour, got, want)
+		}
+	}
+}
+
+func TestLossExpiresWithTheNextRecords(t *testing.T) {
+	f := func(name string, hours []int, lost []int64, hour int, start int64) {
+		t.Run(name, func(t *testing.T) {
+			l, o := hourlyLog(t, hours...)
+			wantExpiry(t, reopenWithout(t, l, o, lost...), hour, start)
+		})
+		t.Run(name+" moved", func(t *testing.T) {
+			l, o := hourlyLog(t, hours...)
+			l = reopenWithout(t, l, o, lost...)
+			l.SetHighWatermark(l.Offsets().End)
+			moved, _ := hourlyLog(t)
+			for moved.Offsets().End < l.Offsets().End {
+				r, err := l.Read(moved.Offsets().End, 1, 0, true)
+				if err != nil {
+					_, err = moved.CopyCorruptRange(l, err)
+				} else {
+					must(t, moved.Roll())
+					_, err = moved.AppendAsFollower(contents(t, r), 0)
+				}
+				must(t, err)
+			}
+			wantExpiry(t, moved, hour, start)
+		})
+	}
+	f("oldest", []int{0, 1, 2}, []int64{0}, 11, 20)
+	f("two oldest", []int{0, 1, 2, 3}, []int64{0, 10}, 12, 30)
+	f("older timestamps follow", []int{0, -50, 2}, []int64{0}, 11, 20)
+	f("middle", []int{0, 1, 2, 3}, []int64{10}, 12, 30)
+}
+
+func TestSkippedLossExpiresWithTheNextRecords(t *testing.T) {
+	for _, restart := range []bool{false, true} {
+		l, o := hourlyLog(t)
+		must(t, l.SkipLost(5, 0))
+		must(t, l.SkipLost(10, 0))
+		mustAppend(t, l, spec{records: 10, timestamp: atHour(1).UnixMilli()}.build(t))
+		must(t, l.Roll())
+		if restart {
+			_, err := l.DeleteOldSegments(atHour(9))
+			must(t, err)
+			l = reopenWithout(t, l, o)
+		}
+		wantExpiry(t, l, 11, 20)
+	}
+}
+
+func TestRestoredSegmentReplacesStandIn(t *testing.T) {
+	for _, clean := range []bool{false, true} {
+		l, o := hourlyLog(t, 0, 1)
+		must(t, l.IncrementLogStart(4))
+		want, _ := readAll(t, l, 4, 0)
+		must(t, l.Close())
+		first := l.Offsets().segments[0]
+		must(t, o.FS.Rename(first.Path(segment.LogFile), "/data/backup"))
+		must(t, o.FS.Remove(first.Path(segment.IndexFile)))
+		must(t, o.FS.Remove(first.Path(segment.TimeIndexFile)))
+		must(t, openLog(t, o).Close())
+
+		must(t, o.FS.Rename("/data/backup", first.Path(segment.LogFile)))
+		o.Clean = clean
+		l = openLog(t, o)
+		l.SetHighWatermark(20)
+		if start, lost := l.Offsets().LogStart, l.Quarantine(); start != 4 || len(lost) > 0 {
+			t.Fatalf("got log start offset %d and quarantine %v, want 4 and none", start, lost)
+		}
+		if got, _ := readAll(t, l, 4, 0); len(got) != 16 || !slices.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
+
+func TestRenameDirDuringRetention(t *testing.T) {
+	l, o := hourlyLog(t, 0, 1)
+	l.background.Wait()
+	var begun atomic.Bool
+	var renameErr error
+	renamed := make(chan struct{})
+	o.FS.(*vfs.Mem).SetHook(func(op vfs.Op) error {
+		if op.Kind != vfs.OpSyncDir || begun.Swap(true) {
+			return nil
+		}
+		go func() {
+			renameErr = l.RenameDir("/data/t-0.1-delete")
+			close(renamed)
+		}()
+		select {
+		case <-renamed:
+		case <-time.After(100 * time.Millisecond): // real time, because the rename waits for a mutex
+		}
+		return nil
+	})
+	wantExpiry(t, l, 10, 10)
+	<-renamed
+	must(t, renameErr)
+}
