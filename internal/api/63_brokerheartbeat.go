@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/liveness"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -41,6 +42,8 @@ func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
 		switch tag {
 		case extension.UnwritableTag:
 			h.Unwritable = true
+		case extension.OutdatedTag:
+			h.Outdated = suspension.NewReport(string(value))
 		case extension.SuspectsTag:
 			h.Unreached = liveness.DecodeContacts(value)
 		case extension.ContactsTag:

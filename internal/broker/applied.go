@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -26,13 +29,15 @@ const (
 // appliedFiles keeps ownership.AppliedFile up to date. Each log directory has its own writer, so that a full or stalled disk
 // delays neither the other directories nor a metadata change.
 type appliedFiles struct {
-	latest  atomic.Pointer[appliedState] // nil until the logs are loaded
+	latest  atomic.Pointer[appliedState]       // nil until the logs are loaded
+	others  atomic.Pointer[suspension.Reports] // likewise
 	writers []chan struct{}
 }
 
 // An appliedState is the state after one metadata change.
 type appliedState struct {
 	rewind   ownership.Rewind
+	report   *suspension.Report
 	problems []string
 	encode   func() ([]byte, error)
 }
@@ -59,6 +64,7 @@ func (b *Broker) checkApplied(context.Context, *config.Broker) error {
 		}
 	}
 	img := b.quorum.Image()
+	b.loadReports(img)
 	b.setApplied(img, ownership.FindRewind(stored, topics, img, b.quorum.Ancestry(), b.settings.now()))
 	b.handleRewind()
 	return nil
@@ -94,9 +100,10 @@ func (b *Broker) recordApplied(d *metadata.Delta) {
 }
 
 func (b *Broker) setApplied(img *metadata.Image, r ownership.Rewind) {
-	c := b.settings.now()
-	encode := func() ([]byte, error) { return ownership.NewApplied(img, b.quorum.Ancestry(), c, r).Encode() }
-	b.applied.latest.Store(&appliedState{r, describeRewind(r, img, c), sync.OnceValues(encode)})
+	c, others := b.settings.now(), b.otherReports()
+	report := suspension.NewReport(strings.Join(slices.Sorted(maps.Keys(r.Shortened)), ","))
+	encode := func() ([]byte, error) { return ownership.NewApplied(img, b.quorum.Ancestry(), c, r, others).Encode() }
+	b.applied.latest.Store(&appliedState{r, report, describeRewind(r, img, c), sync.OnceValues(encode)})
 }
 
 // storeApplied writes the latest state after each signal, including one that is pending at shutdown.

@@ -29,6 +29,8 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 		},
 		BrokerEpoch:       func() int64 { return b.lifecycle.Epoch() },
 		MetadataCurrent:   func() bool { return b.standing().Current },
+		Suspended:         b.metadataOutdated,
+		RetentionOutdated: b.retentionOutdated,
 		Tier:              b.followTier(),
 		FetchersPerLeader: c.Int("num.replica.fetchers"),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),

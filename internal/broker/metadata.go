@@ -42,6 +42,9 @@ func (b *Broker) apply(d *metadata.Delta) {
 			b.configureTopic(d.After, d.After.Topic(r.Name))
 		}
 	}
+	if len(d.Configs)+len(d.Brokers) > 0 {
+		b.loadReports(d.After)
+	}
 	if b.tier != nil {
 		b.applyToTier(d)
 	}

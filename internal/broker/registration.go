@@ -97,6 +97,7 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 		NodeID: r.ID, Incarnation: r.IncarnationID, Epoch: epoch, Unfenced: b.member.alone, Timings: b.timings, Logger: b.logger,
 		Heartbeat: b.controller.Heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
 		Resign:   b.resignAll,
+		Outdated: b.outdatedReport,
 		Ping:     func(ctx context.Context, id int32) error { return b.ping(ctx, c, id) },
 		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
 		Disks: func() lifecycle.Disks {

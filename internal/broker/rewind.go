@@ -38,7 +38,7 @@ func (b *Broker) rewindProblems() []string {
 	if s == nil {
 		return nil
 	}
-	return s.problems
+	return slices.Concat(s.problems, b.suspensionProblems())
 }
 
 func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (list []string) {
@@ -51,11 +51,14 @@ func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (
 	}
 	var commands []string
 	for _, name := range slices.Sorted(maps.Keys(r.Shortened))[:min(len(r.Shortened), shortenedListedMax)] {
-		lost := r.Shortened[name].ShortenedBy(ownership.RetentionOf(c, img.TopicConfigs(name)))
-		commands = append(commands, fmt.Sprintf("gregor configs set topic:%s %s", name, strings.Join(lost, " ")))
+		lost, current := r.Shortened[name], ownership.RetentionOf(c, img.TopicConfigs(name))
+		commands = append(commands, fmt.Sprintf("gregor configs set topic:%s %s", name, strings.Join(lost.ShortenedBy(current), " ")))
+		if lost.ReplacedPolicy(current) {
+			commands = append(commands, fmt.Sprintf("%s then keeps all records until you choose its policy, which was %s in the lost metadata", name, lost.Policy))
+		}
 	}
 	return append(list, fmt.Sprintf("retention and compaction are suspended, because the metadata has gone back to settings that delete more records; "+
-		"topics: %d; restore the lost settings: %s; %s", len(r.Shortened), strings.Join(commands, "; "), rewindManual))
+		"topics: %d; to keep the records, run: %s; %s", len(r.Shortened), strings.Join(commands, "; "), rewindManual))
 }
 
 // handleRewind logs what the startup has found, and starts to skip the producer IDs that have been used.

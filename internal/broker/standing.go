@@ -30,10 +30,6 @@ func (b *Broker) standing() lifecycle.Standing {
 	return lifecycle.StandingOf(f, b.timings, time.Now())
 }
 
-// metadataOutdated reports whether a log or a log directory has shown that the metadata has gone back. The retention and the
-// cleanup policy of any topic may then be ones that a user has since replaced.
-func (b *Broker) metadataOutdated() bool { return b.replicas.HasStopped() || b.rewind().Pending() }
-
 // quorumAvailable returns Standing.HasQuorum, and may also be called during startup.
 func (b *Broker) quorumAvailable() bool {
 	if web.State(b.state.Load()) == web.Starting {

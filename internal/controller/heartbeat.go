@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -17,6 +18,8 @@ type Heartbeat struct {
 	WantFence      bool  // the broker is not ready to serve
 	WantShutdown   bool
 	Unwritable     bool // its disks are full or one hangs; overrides WantFence, which is then set for Kafka's controllers
+
+	Outdated *suspension.Report // nil unless the broker has noticed that the metadata has gone back
 
 	OfflineDirs  []uuid.UUID // all that have failed since the registration
 	CordonedDirs []uuid.UUID // nil if not reported
@@ -58,8 +61,8 @@ func (c *Controller) Heartbeat(ctx context.Context, h Heartbeat) (HeartbeatRespo
 	})
 }
 
-// heartbeat decides one heartbeat. If the heartbeat changes log directories, only that change is made. The broker's
-// state then changes with its next heartbeat.
+// heartbeat decides one heartbeat. If the heartbeat changes log directories or the broker's suspension.Report, only
+// that change is made. The broker's state then changes with its next heartbeat.
 func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContext) ([]metadata.Record, HeartbeatResponse, error) {
 	b := img.Broker(h.Broker)
 	if err := checkBrokerEpoch(b, h.Broker, h.BrokerEpoch); err != nil {
@@ -74,6 +77,10 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContex
 	records, err := directoryChanges(img, h, &g.Rules)
 	if len(records) > 0 || err != nil {
 		return records, a, err
+	}
+	records = suspension.Changes(img, b, h.Outdated, !h.WantFence)
+	if len(records) > 0 {
+		return records, a, nil
 	}
 	switch {
 	case b.Fenced:

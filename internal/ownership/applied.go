@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 )
 
 // AppliedFile is the file in each log directory that holds an Applied.
@@ -27,6 +28,8 @@ type Applied struct {
 
 	Default Retention            `json:"default"`
 	Topics  map[string]Retention `json:"topics"` // those that differ from Default, by name
+	// Outdated has the topics whose settings were already known to be outdated, so that losing them is no loss.
+	Outdated map[string]bool `json:"outdated,omitempty"`
 
 	Rewind Rewind `json:"rewind"`
 }
@@ -42,10 +45,16 @@ type Rewind struct {
 }
 
 // NewApplied describes an image. c must include its dynamic broker configs.
-func NewApplied(img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker, r Rewind) *Applied {
+func NewApplied(img *metadata.Image, ancestry metalog.Ancestry, c *config.Broker, r Rewind, others *suspension.Reports) *Applied {
 	a := &Applied{
 		ClusterID: img.ClusterID, History: lineage.Of(img).ID, Position: ancestry.Point(endOf(img)), NextProducerID: img.NextProducerID,
-		Default: RetentionOf(c, nil), Topics: map[string]Retention{}, Rewind: r,
+		Default: RetentionOf(c, nil), Topics: map[string]Retention{}, Outdated: map[string]bool{}, Rewind: r,
+	}
+	for t := range img.Topics() {
+		_, shortened := r.Shortened[t.Name]
+		if shortened || others.Names(t.Name) {
+			a.Outdated[t.Name] = true
+		}
 	}
 	for resource, own := range img.ConfigResources() {
 		if resource.Type != metadata.ResourceTopic {
@@ -109,6 +118,9 @@ func FindRewind(stored []*Applied, topics map[string]bool, img *metadata.Image, 
 func (a *Applied) lost(topics map[string]bool) Rewind {
 	r := Rewind{metadata.RecoveryEpoch(a.Position.Epoch), a.NextProducerID, map[string]Retention{}}
 	for name := range topics {
+		if a.Outdated[name] {
+			continue
+		}
 		retention, own := a.Topics[name]
 		if !own {
 			retention = a.Default

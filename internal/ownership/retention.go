@@ -30,9 +30,22 @@ func (r Retention) has(policy string) bool {
 	return slices.Contains(strings.Split(r.Policy, ","), policy)
 }
 
-// ShortenedBy returns those settings of r, as key=value, that keep records which next would delete.
+// ReplacedPolicy reports whether each of the two cleanup policies deletes records that the other keeps.
+func (r Retention) ReplacedPolicy(next Retention) bool {
+	return r.addsPolicyTo(next) && next.addsPolicyTo(r)
+}
+
+func (r Retention) addsPolicyTo(other Retention) bool {
+	return r.has("delete") && !other.has("delete") || r.has("compact") && !other.has("compact")
+}
+
+// ShortenedBy returns the changes to next, as key=value, after which it keeps all records that r keeps. None of them deletes
+// a record that next keeps, because either of the two may be what the user wants.
 func (r Retention) ShortenedBy(next Retention) (list []string) {
-	if next.has("delete") && !r.has("delete") || next.has("compact") && !r.has("compact") {
+	switch {
+	case r.ReplacedPolicy(next):
+		list = append(list, "cleanup.policy=")
+	case next.addsPolicyTo(r):
 		list = append(list, "cleanup.policy="+r.Policy)
 	}
 	limit := func(policy, key string, before, after int64) {

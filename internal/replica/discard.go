@@ -46,13 +46,15 @@ func (p *Partition) truncateTail(log *commitlog.Log, offset int64, v *View) erro
 
 // setAsideUnverified handles a follower whose log has no offset in common with the leader's, which starts at leaderStart.
 // Leader epochs then cannot show whether the leader has deleted these records or others with the same offsets. The log is
-// set aside unless the elections show that, or its records have expired anyway. The caller must hold p.follows.
+// set aside unless the elections show that, or its records have expired anyway. Neither counts if the retention is outdated.
+// The caller must hold p.follows.
 func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leaderStart int64, v *View) (done bool, err error) {
 	m, mp, c := p.topic.manager, p.State().assigned, log.Config()
-	if v.LogStart >= min(v.End, leaderStart) || slices.Contains(mp.ISR, m.o.NodeID) || mp.CleanSince(log.LastRecordEpoch()) {
+	outdated := p.retentionOutdated()
+	if v.LogStart >= min(v.End, leaderStart) || slices.Contains(mp.ISR, m.o.NodeID) || mp.CleanSince(log.LastRecordEpoch()) && !outdated {
 		return false, nil
 	}
-	if c.Delete && c.RetentionMs >= 0 {
+	if c.Delete && c.RetentionMs >= 0 && !outdated {
 		_, retained, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-c.RetentionMs), Isolation: commitlog.ReadLogEnd})
 		if err == nil && !retained {
 			return false, nil
@@ -61,9 +63,13 @@ func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leader
 	if m.HasStopped() {
 		return true, p.stop(log, mp)
 	}
+	cause := "an unclean election may have replaced these records before those offsets were deleted"
+	if outdated {
+		cause = "it may have applied the retention of outdated metadata"
+	}
 	f.setPosition(leaderStart, -1)
 	return true, p.truncate(log, discard.Truncation{Offset: leaderStart, Fully: true, Reason: discard.Diverged,
-		Detail: fmt.Sprintf("the log of broker %d starts at offset %d, and an unclean election may have replaced these records before those offsets were deleted", mp.Leader, leaderStart)})
+		Detail: fmt.Sprintf("the log of broker %d starts at offset %d, and %s", mp.Leader, leaderStart, cause)})
 }
 
 // truncate removes records from the follower's log. The caller must hold p.follows.

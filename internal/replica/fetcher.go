@@ -21,6 +21,10 @@ type FollowOptions struct {
 	// MetadataCurrent reports whether the metadata is recent enough to delete data by it. If it is nil, nothing that was
 	// set aside is removed automatically.
 	MetadataCurrent func() bool
+	// Suspended reports whether retention is suspended because the metadata has gone back. RetentionOutdated reports whether
+	// a topic's retention is then known to delete too much. Both may be nil.
+	Suspended         func() bool
+	RetentionOutdated func(topic string) bool
 	// Tier is nil on a broker without tiered storage.
 	Tier *FollowTier
 

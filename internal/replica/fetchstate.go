@@ -34,6 +34,9 @@ type fetchState struct {
 	Offset      int64 // the next offset to fetch
 	LastEpoch   int32 // leader epoch of the record before Offset, or -1 if unknown
 	WaitUntilMs int64 // the partition is not fetched before this time
+
+	responded        bool  // a response has been applied
+	firstLeaderStart int64 // the log start offset in the first one
 }
 
 // newFetchState returns the initial state of a follower in a leader epoch. latestEpoch is the last leader epoch in its

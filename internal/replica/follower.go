@@ -106,7 +106,10 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		if f.Offset != v.End {
 			return fmt.Errorf("%w: fetch offset %d differs from log end offset %d", errNotFollowing, f.Offset, v.End)
 		}
-		if a.LogStart >= v.End {
+		if !f.responded {
+			f.responded, f.firstLeaderStart = true, a.LogStart
+		}
+		if a.LogStart >= v.End && !p.retentionOutdated() { // see keepsFront
 			if done, err := p.setAsideUnverified(log, f, a.LogStart, v); done {
 				return err
 			}
@@ -122,7 +125,8 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		w := p.fullView(log, o)
 		moved := log.IncrementHighWatermark(FollowerHighWatermark(a.HighWatermark, &w))
 		w.HW = log.Offsets().HighWatermark
-		if start := FollowerLogStart(a.LogStart, &w); err == nil && start > w.LogStart {
+		start := FollowerLogStart(a.LogStart, &w)
+		if err == nil && start > w.LogStart && !p.keepsFront(f, a.LogStart) {
 			err = log.IncrementLogStart(start)
 			moved = true
 		}

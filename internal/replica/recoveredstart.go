@@ -12,6 +12,18 @@ import (
 // Before a recovery, some replicas may have applied a retention that only the discarded metadata had. Their log start
 // offset must not spread to the replicas that still have the records.
 
+func (p *Partition) retentionOutdated() bool {
+	outdated := p.topic.manager.o.Follow.RetentionOutdated
+	return outdated != nil && outdated(p.ID().Topic)
+}
+
+// keepsFront reports whether the follower ignores the leader's log start offset, which may be from before the leader suspended
+// retention. A later increase comes from DeleteRecords, unless the leader is Kafka or an earlier release.
+func (p *Partition) keepsFront(f *fetchState, leaderStart int64) bool {
+	suspended := p.topic.manager.o.Follow.Suspended
+	return suspended != nil && suspended() && (leaderStart <= f.firstLeaderStart || p.retentionOutdated())
+}
+
 // retentionExplains reports whether the topic's retention may have deleted a batch with the given timestamp from a log
 // that has keptBytes after it. Half of retention.bytes is enough, because keptBytes can be an estimate.
 func retentionExplains(c *commitlog.Config, timestamp, keptBytes int64, now time.Time) bool {
@@ -29,13 +41,15 @@ func (f *fetcher) compareStarts(w *followedPartition) (emptied bool, err error) 
 	}
 	id, ours := w.p.ID(), log.Offsets().LogStart
 	start, end, err := f.leader.LogOffsets(f.ctx, id.Topic, id.Partition, w.LeaderEpoch)
+	c := log.Config()
+	c.Delete = c.Delete && !w.p.retentionOutdated() // an outdated retention explains nothing
 	var t *discard.Truncation
 	switch {
 	case err != nil:
 	case start > ours:
-		t, err = planForExtraFront(log, start, end)
+		t, err = planForExtraFront(log, &c, start, end)
 	case start >= 0 && start < ours:
-		t, err = f.planForMissingFront(w, log)
+		t, err = f.planForMissingFront(w, log, &c)
 	}
 	if t == nil {
 		return false, ignoreUnavailable(err)
@@ -47,8 +61,8 @@ func (f *fetcher) compareStarts(w *followedPartition) (emptied bool, err error) 
 }
 
 // planForExtraFront sets the log aside if it has unexpired records below the leader's offsets [start, end).
-func planForExtraFront(log *commitlog.Log, start, end int64) (*discard.Truncation, error) {
-	o, c, now := log.Offsets(), log.Config(), time.Now()
+func planForExtraFront(log *commitlog.Log, c *commitlog.Config, start, end int64) (*discard.Truncation, error) {
+	o, now := log.Offsets(), time.Now()
 	if o.LogStart == o.End {
 		return nil, nil
 	}
@@ -61,7 +75,7 @@ func planForExtraFront(log *commitlog.Log, start, end int64) (*discard.Truncatio
 		timestamp = last.MaxTimestamp()
 	}
 	leaderBytes := float64(log.Size()) / float64(o.End-o.LogStart) * float64(end-start)
-	if retentionExplains(&c, timestamp, int64(leaderBytes), now) {
+	if retentionExplains(c, timestamp, int64(leaderBytes), now) {
 		return nil, nil
 	}
 	return &discard.Truncation{Fully: true, Reason: discard.Diverged,
@@ -70,7 +84,7 @@ func planForExtraFront(log *commitlog.Log, start, end int64) (*discard.Truncatio
 
 // planForMissingFront copies the log again if the leader has unexpired records below its start. Otherwise this replica
 // would make the others delete them once it leads.
-func (f *fetcher) planForMissingFront(w *followedPartition, log *commitlog.Log) (*discard.Truncation, error) {
+func (f *fetcher) planForMissingFront(w *followedPartition, log *commitlog.Log, c *commitlog.Config) (*discard.Truncation, error) {
 	start := log.Offsets().LogStart
 	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: start - 1, LogStart: -1, LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
 	set, err := fetchOnce(f.ctx, f.leader, f.request.Follower, sent, 1)
@@ -78,7 +92,7 @@ func (f *fetcher) planForMissingFront(w *followedPartition, log *commitlog.Log) 
 		return nil, err
 	}
 	last, err := record.First(set)
-	if err != nil || retentionExplains(new(log.Config()), last.MaxTimestamp(), log.Size(), time.Now()) {
+	if err != nil || retentionExplains(c, last.MaxTimestamp(), log.Size(), time.Now()) {
 		return nil, err
 	}
 	return &discard.Truncation{Fully: true, Reason: discard.Rebuilt,

@@ -109,6 +109,9 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	if h.Unwritable {
 		req.UnknownTags.Set(extension.UnwritableTag, []byte{1})
 	}
+	if h.Outdated != nil {
+		req.UnknownTags.Set(extension.OutdatedTag, []byte(h.Outdated.Topics))
+	}
 	if len(h.Unreached) > 0 {
 		req.UnknownTags.Set(extension.SuspectsTag, liveness.EncodeContacts(h.Unreached))
 	}

@@ -56,7 +56,7 @@ func statusOf(err error) error {
 	case errors.Is(err, cleaner.ErrUnknownPartition):
 		return &StatusError{http.StatusNotFound, err}
 	case errors.Is(err, cleaner.ErrNotCompacted), errors.Is(err, cleaner.ErrNothingToClean),
-		errors.Is(err, cleaner.ErrPaused), errors.Is(err, cleaner.ErrAborted):
+		errors.Is(err, cleaner.ErrPaused), errors.Is(err, cleaner.ErrAborted), errors.Is(err, cleaner.ErrSuspended):
 		return &StatusError{http.StatusConflict, err}
 	case errors.Is(err, cleaner.ErrClosed), errors.Is(err, context.Canceled):
 		return &StatusError{http.StatusServiceUnavailable, err}

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -31,7 +32,8 @@ type Options struct {
 	Image         func() *metadata.Image
 	LeaderChanged func() <-chan struct{} // see quorum.Quorum.LeaderChanged
 	Disks         func() Disks
-	Resign        func() // ends all leaderships; called when the controller starts to reject heartbeats
+	Outdated      func() *suspension.Report // must not block
+	Resign        func()                    // ends all leaderships; called when the controller starts to reject heartbeats
 	Contacts      *liveness.Contacts
 	Ping          func(ctx context.Context, broker int32) error // see liveness.NewChecker
 }
@@ -272,6 +274,7 @@ func (m *Manager) next() controller.Heartbeat {
 		Broker: m.o.NodeID, BrokerEpoch: m.epoch.Load(), MetadataOffset: img.Offset, WantShutdown: m.mu.stopping,
 		WantFence:   !m.mu.ready || disks.MetadataStalled, // Kafka's controllers do not support Unwritable
 		OfflineDirs: slices.Clone(m.mu.offline), Unwritable: disks.Unwritable, Contacts: m.o.Contacts.Recent(), Unreached: m.checker.Unreached(),
+		Outdated: m.o.Outdated(), // under mu, because it must not be older than ready
 	}
 	if metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		h.CordonedDirs = slices.Clone(m.mu.cordoned)

@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -38,7 +39,7 @@ func withoutSecrets(value []byte, sure bool) []byte {
 		r.Salt, r.StoredKey, r.ServerKey = []byte(hiddenBytes), []byte(hiddenBytes), []byte(hiddenBytes)
 		return metadata.Append(nil, r, 0)
 	case *metadata.ConfigRecord: // an unknown key is treated as a password, as in DescribeConfigs
-		if r.Name == extension.HistoryIDKey {
+		if r.Name == extension.HistoryIDKey || suspension.IsKey(r.Name) {
 			return value
 		}
 		if k, known := config.Lookup(config.ScopeBroker, r.Name); r.ResourceType == metadata.ResourceBroker && r.Value != nil && (!known || k.Sensitive()) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 )
 
 // lostConfigs names the configs that other sets and that kept lacks or sets differently.
@@ -19,7 +20,7 @@ func lostConfigs(kept, other *metadata.Image) (list []string) {
 		}
 		for key, value := range values {
 			own, ok := kept.Configs(r)[key]
-			if !ok || own != value {
+			if (!ok || own != value) && !suspension.IsKey(key) {
 				list = append(list, describeConfig(kept, other, r, key))
 			}
 		}
@@ -37,7 +38,7 @@ func extraConfigs(kept, other *metadata.Image) (deleting, harmless []string) {
 		for key, value := range values {
 			_, shared := other.Configs(r)[key]
 			switch {
-			case shared:
+			case shared, suspension.IsKey(key):
 			case canDelete(key, value):
 				deleting = append(deleting, describeConfig(kept, other, r, key))
 			default:

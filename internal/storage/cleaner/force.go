@@ -14,6 +14,7 @@ var (
 	ErrUnknownPartition = errors.New("no such log")
 	ErrNotCompacted     = errors.New("topic is not compacted: its cleanup.policy does not include compact")
 	ErrPaused           = errors.New("cleaning is paused: the log is being moved, truncated or deleted")
+	ErrSuspended        = errors.New("compaction is suspended because the cluster metadata has gone back; gregor cluster health shows the remedy")
 	ErrNothingToClean   = errors.New("nothing to clean")
 	ErrClosed           = errors.New("cleaner is closed")
 	ErrAborted          = errors.New("cleaning was aborted: the log is being moved, truncated or deleted, or its cleanup.policy has changed")
@@ -64,6 +65,8 @@ func (m *Manager) prepareForced(p topic.Partition, roll bool) error {
 		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)
 	case !l.Config().Compact:
 		return fmt.Errorf("%v: %w", p, ErrNotCompacted)
+	case m.suspended():
+		return fmt.Errorf("%v: %w", p, ErrSuspended)
 	case roll:
 		return l.Roll()
 	}

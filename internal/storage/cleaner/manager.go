@@ -36,7 +36,7 @@ type ManagerOptions struct {
 	// OutOfSync returns the assigned replicas of a partition that are not in its ISR. Tombstones and transaction
 	// markers are kept while there are any. A nil function means that partitions have no other replicas.
 	OutOfSync func(topic.Partition) []int32
-	// Suspended, if not nil, reports whether automatic compaction and retention must remove nothing for now.
+	// Suspended, if not nil, reports whether compaction and retention must remove nothing for now.
 	Suspended func() bool
 }
 

@@ -33,7 +33,7 @@ var order = [][]string{
 	{"internal/storage/logdir", "internal/storage/cleaner"},
 	{"internal/envconfig"},
 	{"internal/metadata"},
-	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/testkit/metatest"}, // only tests import metatest
+	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
 	{"internal/decode"},

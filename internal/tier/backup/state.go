@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -69,7 +70,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 				continue
 			}
 		case *metadata.ConfigRecord:
-			if v.ResourceType == metadata.ResourceBroker && (v.Name == selfrepair.StateKey || v.Name == extension.HistoryIDKey) {
+			if v.ResourceType == metadata.ResourceBroker && (v.Name == selfrepair.StateKey || v.Name == extension.HistoryIDKey || suspension.IsKey(v.Name)) {
 				continue
 			}
 			if !withSecrets && v.ResourceType == metadata.ResourceBroker && mayBeSecret(v.Name) {

@@ -1,0 +1,20 @@
+package extension
+
+// How all brokers learn that one of them has found the metadata outdated.
+const (
+	OutdatedTag       = 10_003
+	OutdatedKeyPrefix = "gregor.outdated." // a broker ID follows
+)
+
+var _ = declare(
+	Entry{
+		Kind: TaggedField, In: "BrokerHeartbeat", Number: OutdatedTag, Permission: clusterAction,
+		Codec:   "request: the topics whose settings delete more than the lost ones, separated by commas, or `*`",
+		Purpose: "the broker has noticed that the metadata has gone back",
+	},
+	Entry{
+		Kind: StoredConfig, In: "ConfigRecord of broker " + HistoryIDBroker, Name: OutdatedKeyPrefix + "ID",
+		Codec:   "the broker epoch, a colon, and the topics from the heartbeat",
+		Purpose: "suspends retention and compaction on all brokers, because the broker ID has noticed that the metadata has gone back",
+	},
+)
