@@ -36,13 +36,14 @@ type ISRResponse struct {
 
 // ExpandISR returns a state in which the follower's addition to the ISR is pending, or nil if it may not join. The
 // follower must have all committed records, which after an election includes everything before the start of the
-// leader's epoch. It must also have dropped the records below the leader's log start offset.
+// leader's epoch. It must also have dropped the records below the leader's log start offset, unless retention is
+// suspended (see keepsFront).
 func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 	r := s.follower(id)
 	switch {
 	case r == nil || s.Pending != nil || slices.Contains(s.ISR, id):
 		return nil
-	case r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart || r.LogStart < v.LogStart:
+	case r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart || r.LogStart < v.LogStart && !v.Suspended:
 		return nil
 	case !s.eligible(r, v.Brokers):
 		return nil

@@ -33,7 +33,7 @@ func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f Followe
 	}
 	v := p.view(s, log, log.Offsets())
 	before := s.LowWatermark(&v)
-	v.End = end
+	v.End, v.Suspended = end, p.suspended()
 	changed, err = s.Fetched(f, &v)
 	if err != nil {
 		return false, false, nil, err

@@ -12,6 +12,11 @@ import (
 // Before a recovery, some replicas may have applied a retention that only the discarded metadata had. Their log start
 // offset must not spread to the replicas that still have the records.
 
+func (p *Partition) suspended() bool {
+	suspended := p.topic.manager.o.Follow.Suspended
+	return suspended != nil && suspended()
+}
+
 func (p *Partition) retentionOutdated() bool {
 	outdated := p.topic.manager.o.Follow.RetentionOutdated
 	return outdated != nil && outdated(p.ID().Topic)
@@ -20,8 +25,7 @@ func (p *Partition) retentionOutdated() bool {
 // keepsFront reports whether the follower ignores the leader's log start offset, which may be from before the leader suspended
 // retention. A later increase comes from DeleteRecords, unless the leader is Kafka or an earlier release.
 func (p *Partition) keepsFront(f *fetchState, leaderStart int64) bool {
-	suspended := p.topic.manager.o.Follow.Suspended
-	return suspended != nil && suspended() && (leaderStart <= f.firstLeaderStart || p.retentionOutdated())
+	return p.suspended() && (leaderStart <= f.firstLeaderStart || p.retentionOutdated())
 }
 
 // retentionExplains reports whether the topic's retention may have deleted a batch with the given timestamp from a log
