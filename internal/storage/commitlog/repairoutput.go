@@ -98,7 +98,7 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 			err = boundaryError(p.batch)
 		case p.batch != nil:
 			size, count = size+int64(p.batch.Size()), count+p.recordCount()
-			hasHorizon := p.batch.HasDeleteHorizon()
+			_, hasHorizon := p.batch.DeleteHorizon()
 			mayHaveGrown = mayHaveGrown || hasHorizon
 			m.producers = m.producers || m.log.changesProducers(p.batch)
 			err = m.add(p.batch)
