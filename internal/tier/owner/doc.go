@@ -1,0 +1,22 @@
+// Package owner gives a tier an identity and one owner (docs/decisions/0042). A broker's [Gate] decides whether the
+// broker may change the tier, and [TakeOver] passes the tier to a restored cluster.
+//
+// # Objects
+//
+// All are under gregor-state/owners/, so one listing shows them. They hold no secret and are never encrypted.
+//
+//	tier.GENERATION.HISTORY                    this place is the tier of that cluster
+//	key.GENERATION.FINGERPRINT.ID              the cluster has encrypted with that key pair
+//	replaced.GENERATION.SUCCESSOR              the fence: another cluster has taken the tier over
+//	broker.GENERATION.NODE.EPOCH.INCARNATION   the presence of one broker process
+//
+// GENERATION is the topic ID of __remote_log_metadata. HISTORY and ID are in hexadecimal. Generations with the same
+// history ID belong to one cluster. The objects of other clusters are ignored, so clusters can share a prefix.
+//
+// # Rules
+//
+//   - Only the names of the first three kinds count, and a presence has one writer. No write needs a condition.
+//   - A broker writes its presence before the listing on which it acts, so at least one of two rivals sees the other.
+//   - A presence names a point of the metadata log. A broker whose log lacks that point changes nothing.
+//   - No decision that keeps two clusters apart compares the clocks of two machines.
+package owner

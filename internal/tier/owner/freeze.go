@@ -1,0 +1,57 @@
+package owner
+
+import (
+	"errors"
+	"fmt"
+)
+
+// ErrFrozen matches the errors with which a Gate rejects an operation. The state is temporary, like an outage.
+var ErrFrozen = errors.New("tiered storage is frozen")
+
+// ClaimKey is the broker config with which an operator overrides a freeze.
+const ClaimKey = "gregor.tier.claim"
+
+// A cause classifies a freeze.
+type cause int
+
+const (
+	unverified cause = iota // the broker lacks an input, such as a response of the store
+	alone                   // a new tier that too few brokers have reached
+	wrongPlace
+	replaced
+	diverged
+	wrongKey
+	misconfigured
+)
+
+// claimIf returns when an operator should override a freeze, or "" if that is not possible.
+func (c cause) claimIf() string {
+	return map[cause]string{
+		alone:      "this is the right place",
+		wrongPlace: "the missing objects are lost for good",
+		replaced:   "the other cluster is given up",
+		diverged:   "the rollback was deliberate or the other cluster is given up",
+		wrongKey:   "that key pair is lost for good",
+	}[c]
+}
+
+// A freeze is the reason why a broker must not change the tier.
+type freeze struct {
+	cause cause
+	text  string // what is wrong, and the remedy other than a claim
+}
+
+func frozen(c cause, format string, args ...any) error {
+	return &freeze{c, fmt.Sprintf(format, args...)}
+}
+
+func (f *freeze) Error() string { return ErrFrozen.Error() + ": " + f.text }
+func (f *freeze) Unwrap() error { return ErrFrozen }
+
+func causeOf(err error) cause {
+	f, ok := errors.AsType[*freeze](err)
+	if !ok {
+		return unverified
+	}
+	return f.cause
+}
