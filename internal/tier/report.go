@@ -130,10 +130,8 @@ func lagging(list []*partition) (n int, first string) {
 	return n, first
 }
 
-// Problems describes what keeps tiered storage from working, in at most two lines. It never waits for a disk or for
-// the store.
-func (m *Manager) Problems() (list []string) {
-	partitions := m.sorted()
+// jobProblems describes a failing store, or else failing or lagging jobs.
+func (m *Manager) jobProblems(partitions []*partition) (list []string) {
 	if problem := m.monitor.problem(); problem != "" {
 		list = append(list, problem)
 	} else if n, first := m.failing(partitions); n > 0 {
@@ -142,6 +140,11 @@ func (m *Manager) Problems() (list []string) {
 		list = append(list, fmt.Sprintf("partitions that are written faster than they are uploaded: %d, the first is %s; check the store's speed, "+
 			"remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size", n, first))
 	}
+	return list
+}
+
+// orphanProblems names the first topic whose remote segments are kept although it is not in the metadata.
+func (m *Manager) orphanProblems(partitions []*partition) (list []string) {
 	for _, p := range partitions {
 		t := p.tenure.Load()
 		if p.orphan != nil && !p.orphan.deleted.Load() && t != nil && time.Since(t.began) > 2*m.Settings().grace() {

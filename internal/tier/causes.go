@@ -1,0 +1,23 @@
+package tier
+
+// A cause returns health lines for one reason why tiered storage does not work, or nil. It must not wait for a disk or for
+// the store. "gregor tier status" shows the start of a line of the form "tiered storage SUMMARY: DETAILS" as the status
+// of the partitions that the broker leads.
+type cause func(m *Manager, partitions []*partition) []string
+
+// causes returns the causes in the order of their lines.
+func causes() []cause {
+	return []cause{
+		(*Manager).jobProblems,
+		(*Manager).orphanProblems,
+	}
+}
+
+// Problems describes what keeps tiered storage from working. It never waits for a disk or for the store.
+func (m *Manager) Problems() (list []string) {
+	partitions := m.sorted()
+	for _, problems := range causes() {
+		list = append(list, problems(m, partitions)...)
+	}
+	return list
+}
