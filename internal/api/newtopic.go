@@ -3,82 +3,26 @@ package api
 import (
 	"context"
 	"slices"
-	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // NewTopic returns the settings for auto-creating a topic. Internal topics have their own partition counts, replication
 // factors and configs.
 func NewTopic(c *config.Broker, img *metadata.Image, name string) controller.NewTopic {
-	brokers := replicaHosts(img)
-	switch name {
-	case topic.ConsumerOffsets:
-		return internalTopic(name, c.Int("offsets.topic.num.partitions"), c.InternalTopicFactor("offsets.topic.replication.factor", brokers),
-			map[string]string{
-				"cleanup.policy":   "compact",
-				"compression.type": "producer",
-				"segment.bytes":    strconv.Itoa(c.Int("offsets.topic.segment.bytes")),
-			})
-	case topic.TransactionState:
-		return internalTopic(name, c.Int("transaction.state.log.num.partitions"), c.InternalTopicFactor("transaction.state.log.replication.factor", brokers),
-			map[string]string{
-				"cleanup.policy":                 "compact",
-				"compression.type":               "uncompressed",
-				"segment.bytes":                  strconv.Itoa(c.Int("transaction.state.log.segment.bytes")),
-				"min.insync.replicas":            strconv.Itoa(c.InternalTopicFactor("transaction.state.log.min.isr", brokers)),
-				"unclean.leader.election.enable": "false",
-			})
-	case topic.ShareGroupState: // its coordinator deletes the records that it no longer needs
-		t := internalTopic(name, c.Int("share.coordinator.state.topic.num.partitions"), c.InternalTopicFactor("share.coordinator.state.topic.replication.factor", brokers),
-			map[string]string{
-				"cleanup.policy":      "delete",
-				"compression.type":    "producer",
-				"segment.bytes":       strconv.Itoa(c.Int("share.coordinator.state.topic.segment.bytes")),
-				"min.insync.replicas": strconv.Itoa(c.InternalTopicFactor("share.coordinator.state.topic.min.isr", brokers)),
-				"retention.ms":        "-1",
-			})
-		if c.Long("log.retention.bytes") >= 0 { // unlike Kafka, do not let that limit delete live state
-			t.Configs["retention.bytes"] = new("-1")
-		}
-		return t
-	case topic.RemoteLogMetadata:
-		if tier := c.Tier(); tier != nil {
-			return remoteLogTopic(c, tier.Metadata, brokers)
-		}
+	internal := config.InternalTopicNamed(name)
+	if internal == nil {
+		return controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
 	}
-	return controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
-}
-
-// remoteLogTopic returns the settings of __remote_log_metadata.
-func remoteLogTopic(c *config.Broker, m config.TierMetadata, brokers int) controller.NewTopic {
-	t := internalTopic(topic.RemoteLogMetadata, m.Partitions, m.ReplicationFactor(brokers), map[string]string{
-		"cleanup.policy":        "delete",
-		"retention.ms":          strconv.FormatInt(m.RetentionMs, 10),
-		"remote.storage.enable": "false",
-		"min.insync.replicas":   strconv.Itoa(m.MinISR(brokers)),
-	})
-	// Unlike Kafka, do not let the broker's defaults delete live metadata.
-	if c.Long("log.retention.bytes") >= 0 {
-		t.Configs["retention.bytes"] = new("-1")
-	}
-	if c.Bool("unclean.leader.election.enable") {
-		t.Configs["unclean.leader.election.enable"] = new("false")
-	}
-	return t
-}
-
-// internalTopic returns the settings of an internal topic.
-func internalTopic(name string, partitions, replicas int, configs map[string]string) controller.NewTopic {
+	spec := c.NewInternalTopic(internal, replicaHosts(img))
 	t := controller.NewTopic{
-		Name: name, Partitions: int32(partitions), ReplicationFactor: int16(replicas),
-		Configs: make(map[string]*string, len(configs)),
+		Name: name, Partitions: int32(spec.Partitions), ReplicationFactor: int16(spec.ReplicationFactor),
+		Configs: make(map[string]*string, len(spec.Configs)),
 	}
-	for key, value := range configs {
+	for key, value := range spec.Configs {
 		t.Configs[key] = &value
 	}
 	return t

@@ -62,7 +62,7 @@ func (b *Broker) maxMessageBytes(name string) func() int {
 		const key = "max.message.bytes"
 		c, overrides, p := b.settings.now(), b.quorum.Image().TopicConfigs(name), last.Load()
 		if p == nil || p.config != c || p.override != overrides[key] {
-			p = &parsed{c, overrides[key], c.TopicInt(overrides, key)}
+			p = &parsed{c, overrides[key], c.TopicNamed(name, overrides).Int(key)}
 			last.Store(p)
 		}
 		return p.value

@@ -62,6 +62,9 @@ func (s *settings) concerns(r metadata.ConfigResource) bool {
 // logConfig returns the effective log configuration of a topic.
 func (s *settings) logConfig(img *metadata.Image, topicName string) commitlog.Config {
 	now, own := s.now(), img.TopicConfigs(topicName)
+	if config.InternalTopicNamed(topicName) != nil {
+		return logdir.LogConfig(now.TopicNamed(topicName, own))
+	}
 	last := s.lastLogConfig.Load()
 	if last == nil || last.broker != now || !maps.Equal(last.topic, own) {
 		last = &derivedLogConfig{now, own, logdir.LogConfig(now.Topic(own))}
@@ -146,7 +149,7 @@ func (s *settings) listConfig(r metadata.ConfigResource, key string) (string, bo
 func (s *settings) topicRules(img *metadata.Image) func(string) controller.TopicRules {
 	c, _ := s.now().With(img.Configs(clusterResource), img.Configs(s.nodeResource()))
 	return func(name string) controller.TopicRules {
-		t := c.Topic(img.TopicConfigs(name))
+		t := c.TopicNamed(name, img.TopicConfigs(name))
 		return controller.TopicRules{MinISR: t.Int("min.insync.replicas"), Unclean: t.Bool("unclean.leader.election.enable")}
 	}
 }

@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/restore"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -17,7 +17,11 @@ const finalBackupTimeout = time.Second
 
 // checkRestoredDirs rejects a log directory from gregor tier restore that is incomplete or does not fit the tier.
 func (b *Broker) checkRestoredDirs(_ context.Context, c *config.Broker) error {
-	return restore.CheckDir(b.fs, metadataDir(c), c.Tier())
+	var location string
+	if c.Tier() != nil {
+		location = c.Tier().Location()
+	}
+	return checkpoint.CheckRestored(b.fs, metadataDir(c), location)
 }
 
 // startBackup starts the backup of the metadata and group offsets, if the broker has a tier. It is the last step of the

@@ -138,7 +138,9 @@ func (t Topic) describeKey(k *Key) Entry {
 	if value, ok := t.overrides[k.Name]; ok {
 		e.Synonyms = append(e.Synonyms, Synonym{k.Name, &value, SourceDynamicTopic})
 	}
-	if k.BrokerKey != "" {
+	if value, ok := t.enforced[k.Name]; ok {
+		e.Synonyms = append(e.Synonyms, Synonym{k.Name, &value, SourceDefault})
+	} else if k.BrokerKey != "" {
 		e.Synonyms = append(e.Synonyms, t.broker.synonymsOf(k.BrokerKey, false)...)
 	}
 	if len(e.Synonyms) > 0 {

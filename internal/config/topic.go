@@ -24,9 +24,11 @@ func (e *UnknownKeyError) Error() string {
 type Topic struct {
 	broker    *Broker
 	overrides map[string]string // canonical
+	enforced  map[string]string // replaces the harmful values of an internal topic
 }
 
-// Topic resolves a topic's configuration. It ignores invalid overrides, which another release may have stored.
+// Topic resolves the configuration of a topic that is not internal; see TopicNamed. It ignores invalid overrides, which
+// another release may have stored.
 func (b *Broker) Topic(overrides map[string]string) Topic {
 	t := Topic{broker: b}
 	if len(overrides) == 0 {
@@ -107,6 +109,9 @@ func (t Topic) checkCombinations() error {
 
 // Get returns the text of a topic key; ok is false when it has no value.
 func (t Topic) Get(name string) (value string, ok bool) {
+	if value, ok = t.enforced[name]; ok {
+		return value, true
+	}
 	if value, ok = t.overrides[name]; ok {
 		return value, true
 	}

@@ -14,7 +14,7 @@
 // # Rules
 //
 //   - The source is only read, unless the new cluster takes it over. A node refuses to use a source that it has not taken
-//     over as its tier; see CheckDir.
+//     over as its tier; see checkpoint.CheckRestored.
 //   - A transaction that is open at the end of the last segment gets a marker. It is committed only if the bucket shows
 //     that it was committed and has all of its records in that partition.
 //   - Leader epochs and producer IDs continue far above the highest ones in the bucket, because the lost cluster may have

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -90,22 +89,10 @@ func (o *Options) tier() *Bucket {
 	return &o.Source
 }
 
-// location identifies the place of a tier's objects, without its endpoint.
-func location(t *config.Tier) string {
-	if t.S3 != nil {
-		return "s3://" + t.S3.Bucket + "/" + t.Prefix
-	}
-	folder, err := filepath.Abs(t.Folder)
-	if err != nil {
-		folder = t.Folder
-	}
-	return "file://" + strings.TrimSuffix(filepath.ToSlash(folder), "/") + "/" + t.Prefix
-}
-
 // overlap reports whether the keys of one tier can be keys of the other. Buckets of the same name count as the same
 // bucket, because one store can have several endpoints.
 func overlap(a, b *config.Tier) bool {
-	x, y := location(a), location(b)
+	x, y := a.Location(), b.Location()
 	return strings.HasPrefix(x, y) || strings.HasPrefix(y, x)
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -96,15 +97,15 @@ func TestInterruptedRestoreIsRepeated(t *testing.T) {
 		t.Fatalf("with a full disk: %v", err)
 	}
 	disk.SetHook(nil)
-	wantError(t, CheckDir(disk, "/data/1", o.Target.Config), "interrupted")
+	wantError(t, checkpoint.CheckRestored(disk, "/data/1", o.Target.Config.Location()), "interrupted")
 
 	puts.Store(0)
 	_, err := Run(t.Context(), o)
-	must(t, errors.Join(err, CheckDir(disk, "/data/1", o.Target.Config), CheckDir(disk, "/data/2", o.Target.Config)))
+	must(t, errors.Join(err, checkpoint.CheckRestored(disk, "/data/1", o.Target.Config.Location()), checkpoint.CheckRestored(disk, "/data/2", o.Target.Config.Location())))
 	if copied, all := len(store.Keys("new/plain-")), len(store.Keys("old/")); puts.Load() > 0 || copied != all {
 		t.Errorf("the last run stored %d objects again, and the target has %d of %d", puts.Load(), copied, all)
 	}
-	wantError(t, CheckDir(disk, "/data/1", o.Source.Config), "without --take-over")
+	wantError(t, checkpoint.CheckRestored(disk, "/data/1", o.Source.Config.Location()), "without --take-over")
 	for _, o.Dir = range []string{"/data", "/data/1"} {
 		_, err = Run(t.Context(), o)
 		wantError(t, err, "is not empty")

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
@@ -41,7 +40,7 @@ func (t *plannedTopic) grow(count, factor int) {
 	}
 }
 
-func isInternal(name string) bool { return topic.IsInternal(name) || name == topic.RemoteLogMetadata }
+func isInternal(name string) bool { return topic.IsBrokerState(name) }
 
 func countTopics(img *metadata.Image) (count int) {
 	for t := range img.Topics() {
@@ -137,12 +136,9 @@ func (p *plan) addFound(found *foundTopic) {
 func (p *plan) addCatalogTopic() {
 	t := p.topics[topic.RemoteLogMetadata]
 	if t == nil {
-		m := p.o.tier().Config.Metadata
-		t = &plannedTopic{name: topic.RemoteLogMetadata, configs: map[string]string{
-			"cleanup.policy": "delete", "retention.ms": strconv.FormatInt(m.RetentionMs, 10), tieredKey: "false",
-			"min.insync.replicas": strconv.Itoa(m.MinISR(len(p.brokers))),
-		}}
-		t.grow(m.Partitions, m.ReplicationFactor(len(p.brokers)))
+		spec := p.o.tier().Config.Metadata.NewTopic(len(p.brokers))
+		t = &plannedTopic{name: topic.RemoteLogMetadata, configs: spec.Configs}
+		t.grow(spec.Partitions, spec.ReplicationFactor)
 		p.topics[t.name] = t
 	}
 	t.id = uuid.From(p.o.Random)

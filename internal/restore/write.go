@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -62,17 +63,17 @@ func (p *plan) write(ctx context.Context) error {
 	err := p.o.each(ctx, "writing log directories", len(nodes), 1, func(ctx context.Context, i int) error {
 		return p.writeNode(ctx, nodes[i], records)
 	})
-	done := note{Complete: true, Tier: tier.Config.URL}
+	done := checkpoint.RestoreNote{Complete: true, Tier: tier.Config.URL}
 	if p.o.Target != nil {
-		done.Source = location(p.o.Source.Config)
+		done.Source = p.o.Source.Config.Location()
 	}
 	for _, node := range nodes {
 		if err == nil {
-			err = writeNote(fsys, node.Dir, done)
+			err = checkpoint.WriteRestoreNote(fsys, node.Dir, done)
 		}
 	}
 	if err == nil && len(nodes) > 1 {
-		if err = fsys.Remove(filepath.Join(p.o.Dir, NoteFile)); err == nil {
+		if err = fsys.Remove(filepath.Join(p.o.Dir, checkpoint.Restore)); err == nil {
 			err = fsys.SyncDir(p.o.Dir)
 		}
 	}

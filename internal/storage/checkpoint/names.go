@@ -6,7 +6,8 @@ import (
 	"strings"
 )
 
-// This file has the file and directory names that several packages use. Segment file names are in package segment.
+// This file has the file and directory names that several packages use. Segment file names are in package segment,
+// and gregor's own files in ownfiles.go.
 
 // Files of a log directory.
 const (
@@ -19,16 +20,6 @@ const (
 	LockFile          = ".lock"
 	BootstrapSnapshot = "bootstrap.checkpoint"   // initial metadata of a new cluster, up to Kafka 3.9
 	RemoteIndexCache  = "remote-log-index-cache" // a directory: Kafka's cache for tiered storage
-
-	// gregor's own files, which Kafka ignores.
-	CleanState  = "gregor-clean-state"     // the state of each log at the last clean shutdown
-	LeftAlone   = "gregor-left-alone"      // partitions that are not loaded and not served
-	LogStarts   = "gregor-log-starts"      // a copy of the log start offsets, with checksums
-	Truncations = "gregor-truncations"     // truncations that the offset checkpoints do not show yet
-	CleanerCopy = "gregor-cleaner-offsets" // a copy of CleanerOffsets; the lower entry wins
-	Socket      = "gregor.sock"            // of a running broker, in its first log directory
-
-	StoppedReplicas = "gregor-stopped-replicas" // replicas whose logs are ahead of the metadata
 )
 
 // Suffixes of partition directories that are not in use. The full name is topic-partition.id plus the suffix.
@@ -43,11 +34,6 @@ const (
 	LeaderEpochs          = "leader-epoch-checkpoint"
 	PartitionMetadataFile = "partition.metadata"
 	QuorumState           = "quorum-state" // only in the directory of the metadata log
-
-	// gregor's own files, which Kafka ignores.
-	Losses           = "gregor-losses"
-	TransactionsFile = "gregor-transactions"
-	CopyMarker       = "gregor-copy" // the partition is being moved from another log directory
 )
 
 // Suffixes of the files in a partition directory whose names start with an offset.

@@ -1,0 +1,111 @@
+package checkpoint
+
+import "strings"
+
+// The names of gregor's own files, which Kafka ignores. OwnFiles describes them.
+const (
+	AppliedMetadata   = "gregor-applied-metadata"
+	CleanState        = "gregor-clean-state"
+	CleanerCopy       = "gregor-cleaner-offsets"
+	Committed         = "gregor-committed"
+	CopyMarker        = "gregor-copy"
+	DiskProbe         = "gregor-disk-probe"
+	Diverged          = "gregor-diverged"
+	LeftAlone         = "gregor-left-alone"
+	LogStarts         = "gregor-log-starts"
+	Losses            = "gregor-losses"
+	RecoveryOrder     = "gregor-recovery"
+	RemoteLogSnapshot = "gregor-remote-log-metadata"
+	Restore           = "gregor-restore"
+	SeenCluster       = "gregor-seen-cluster"
+	SetAsideNote      = "gregor-set-aside"
+	Socket            = "gregor.sock"
+	StoppedReplicas   = "gregor-stopped-replicas"
+	TookOver          = "gregor-took-over"
+	TransactionsFile  = "gregor-transactions"
+	Truncations       = "gregor-truncations"
+
+	// AsideFiles stands for all files with this extension.
+	AsideFiles = "*.aside"
+)
+
+// A Place is the kind of directory that holds a file.
+type Place string
+
+const (
+	InLogDir      Place = "log directory"
+	InMetadataDir Place = "metadata.log.dir"
+	InMetadataLog Place = "metadata log"
+	InPartition   Place = "partition"
+	InSetAside    Place = "-stray directory"
+)
+
+// A Role says what the loss of a file means.
+type Role string
+
+const (
+	State     Role = "state"     // nothing else has its contents
+	Cache     Role = "cache"     // its loss only causes work
+	Temporary Role = "temporary" // it has a meaning only to the process that created it
+)
+
+// A Form says how a file can be shown.
+type Form int
+
+const (
+	Text   Form = iota
+	Binary      // only its size is shown
+	Secret      // text that can include credentials
+)
+
+// An OwnFile describes a file that gregor adds to Kafka's directories.
+type OwnFile struct {
+	Name     string
+	Place    Place
+	Role     Role
+	Form     Form
+	Contents string
+}
+
+// InBackup reports whether a copy of the directory must include the file.
+func (f OwnFile) InBackup() bool { return f.Role == State }
+
+// OwnFiles lists gregor's own files for gregor check, gregor dump and docs/internals/storage.md.
+var OwnFiles = []OwnFile{
+	{AppliedMetadata, InLogDir, State, Text, "a CRC-32 and JSON: the metadata position, next producer ID and retention settings that the directory was last used with"},
+	{CleanState, InLogDir, Cache, Binary, "the state of each log at the last clean shutdown; used only if file sizes and modification times still match; empty while the broker runs"},
+	{CleanerCopy, InLogDir, Cache, Text, "a copy of cleaner-offset-checkpoint; the lower entry applies, so a corrupt file only causes repeated work"},
+	{DiskProbe, InLogDir, Temporary, Binary, "test data; exists briefly while the disk is full or stalled"},
+	{LeftAlone, InLogDir, State, Text, "the partitions that are skipped"},
+	{LogStarts, InLogDir, State, Text, "the log start offsets again, with topic IDs and checksums"},
+	{Socket, InLogDir, Temporary, Binary, "the Unix socket for HTTP requests, in the first directory only"},
+	{StoppedReplicas, InLogDir, State, Text, "the replicas that are ahead of the metadata, each with its last leader epoch"},
+	{Truncations, InLogDir, State, Text, "upper limits for checkpoint entries; exists for a few seconds while many logs are truncated"},
+
+	{Diverged, InMetadataDir, State, Text, "why the node has stopped; the next startup removes it and waits for a recovery"},
+	{RecoveryOrder, InMetadataDir, State, Secret, "JSON: the snapshot with which the next startup replaces the metadata log"},
+	{RemoteLogSnapshot, InMetadataDir, Cache, Binary, "a snapshot of the replayed remote log metadata; used only if it matches the topic"},
+	{Restore, InMetadataDir, State, Text, "JSON: whether the restore that wrote the directory has completed, and its tiers"},
+	{SeenCluster, InMetadataDir, State, Text, "JSON: the controller whose metadata keeps this one from leading; removed once this node has followed a leader"},
+	{TookOver, InMetadataDir, State, Text, "empty; keeps --take-over-as-only-voter from taking effect again, until a startup without the flag"},
+
+	{Committed, InMetadataLog, State, Binary, "the epoch, offset and epoch checksum up to which the metadata log is known to be committed, and a CRC-32"},
+
+	{AsideFiles, InPartition, State, Binary, "bytes that are no longer part of the log, kept for inspection"},
+	{CopyMarker, InPartition, State, Text, "empty; marks the copy during the final swap of a move between log directories"},
+	{Losses, InPartition, State, Text, "the offsets whose records are missing"},
+	{TransactionsFile, InPartition, State, Text, "the outcomes of transactions whose marker is lost"},
+
+	{SetAsideNote, InSetAside, State, Text, "JSON: what the directory holds, and why it was set aside"},
+}
+
+// OwnFileNamed returns the entry of OwnFiles for the base name of a file.
+func OwnFileNamed(name string) (OwnFile, bool) {
+	for _, f := range OwnFiles {
+		extension, isPattern := strings.CutPrefix(f.Name, "*")
+		if f.Name == name || isPattern && strings.HasSuffix(name, extension) {
+			return f, true
+		}
+	}
+	return OwnFile{}, false
+}
