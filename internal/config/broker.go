@@ -32,6 +32,8 @@ type Broker struct {
 	cluster map[string]string // dynamic values for all brokers
 	node    map[string]string // dynamic values for this broker
 
+	restored Defaults // see Restored
+
 	// topic holds the value of each topic key for topics that do not set it.
 	topic map[string]string
 
@@ -53,15 +55,16 @@ func Default() *Broker {
 }
 
 // With returns a copy of b with new dynamic values for the cluster and for this broker. It drops and reports invalid
-// entries, which another release may have stored. If the remaining values contradict each other, it returns b.
+// entries, which another release may have stored. If the remaining values contradict each other, it keeps those
+// of b.
 func (b *Broker) With(cluster, node map[string]string) (*Broker, []error) {
 	var rejected []error
 	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, cluster: keepValid(cluster, &rejected), node: keepValid(node, &rejected)}
 	next.resolveTopics()
 	if err := next.checkCombinations(); err != nil {
-		return b, append(rejected, err)
+		return b.withRestored(cluster[RestoredDefaultsKey]), append(rejected, err)
 	}
-	return next, rejected
+	return next.withRestored(cluster[RestoredDefaultsKey]), rejected
 }
 
 // WithOwn is like With, but replaces only this broker's values. ValidateDynamic must have accepted them.
@@ -97,6 +100,9 @@ func (b *Broker) lookup(name string) (value string, source Source, ok bool) {
 		return value, SourceDynamicBroker, true
 	}
 	if value, ok = b.cluster[name]; ok {
+		return value, SourceDynamicDefaultBroker, true
+	}
+	if value, ok = b.restored[name]; ok {
 		return value, SourceDynamicDefaultBroker, true
 	}
 	if value, ok = b.static[name]; ok {

@@ -95,6 +95,7 @@ func (b *Broker) synonymsOf(name string, secret bool) []Synonym {
 	}
 	add(b.node, SourceDynamicBroker)
 	add(b.cluster, SourceDynamicDefaultBroker)
+	add(b.restored, SourceDynamicDefaultBroker)
 	add(b.static, SourceStaticBroker)
 	for _, n := range names {
 		if k, ok := Lookup(ScopeBroker, n); ok && k.HasDefault && k.Name == n {

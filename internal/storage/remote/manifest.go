@@ -120,6 +120,7 @@ type manifest struct {
 	compressed bool
 	indexes    [indexKinds]extent
 	cipher     func() (*segmentCipher, error) // nil without encryption
+	keyID      string                         // of the key pair; "" without encryption
 	extension  *extension                     // nil if gregor did not write the segment
 	segment    *Segment                       // nil if the manifest does not describe the segment
 }
@@ -141,6 +142,7 @@ func (s *Storage) parseManifest(text []byte) (*manifest, error) {
 	}
 	m := &manifest{compressed: j.Compression}
 	if e := j.Encryption; e != nil {
+		m.keyID, _ = cutLast(e.DataKey, ':')
 		m.cipher = sync.OnceValues(func() (*segmentCipher, error) { return e.unwrap(s.options.Keys) })
 	}
 	// The plugin never reads the metadata, so a segment is readable whatever its form.
