@@ -1,6 +1,7 @@
 package objectstore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,11 +37,36 @@ type Folder struct {
 	fs      vfs.FS
 	root    string
 	uploads atomic.Uint64 // numbers the temporary files
+	existed atomic.Bool   // an operation has found the root
 }
 
 // NewFolder returns the store in the directory root. The first Put creates the directory.
 func NewFolder(fsys vfs.FS, root string) *Folder {
 	return &Folder{fs: fsys, root: filepath.Clean(root)}
+}
+
+// checkRoot fails if the root has existed and is gone, as after an unmount. A missing file then says nothing about its
+// object, and a Put must not create the root again on another file system.
+func (f *Folder) checkRoot() error {
+	existed := f.existed.Load() // before Stat, because a concurrent first Put may create the root
+	info, err := f.fs.Stat(f.root)
+	switch {
+	case err == nil && info.IsDir():
+		f.existed.Store(true)
+	case err != nil && !isMissing(err):
+		return err
+	case existed:
+		return fmt.Errorf("the folder %s has disappeared; mount it again, or create it if its objects are lost", f.root)
+	}
+	return nil
+}
+
+// checkMissing returns nil if err means that a file does not exist although the store works.
+func (f *Folder) checkMissing(err error) error {
+	if isMissing(err) {
+		return f.checkRoot()
+	}
+	return err
 }
 
 // path returns the file of an object. It rejects a key that would name a file outside the root, or the file of another
@@ -86,11 +112,20 @@ func (f *Folder) Put(ctx context.Context, key string, body io.ReaderAt, size int
 	return nil
 }
 
+// makeDir creates a directory below the root, unless the root has disappeared.
+func (f *Folder) makeDir(dir string) error {
+	if err := f.checkRoot(); err != nil {
+		return err
+	}
+	return vfs.MkdirAll(f.fs, dir, 0o755)
+}
+
 func (f *Folder) createTemporary() (vfs.File, error) {
 	dir := filepath.Join(f.root, uploadsDir)
-	if err := vfs.MkdirAll(f.fs, dir, 0o755); err != nil {
+	if err := f.makeDir(dir); err != nil {
 		return nil, err
 	}
+	f.existed.Store(true)
 	for {
 		name := filepath.Join(dir, fmt.Sprintf("%d-%d", time.Now().UnixNano(), f.uploads.Add(1)))
 		if file, err := f.fs.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644); !errors.Is(err, fs.ErrExist) {
@@ -124,7 +159,7 @@ func fill(ctx context.Context, file vfs.File, body io.ReaderAt, size int64) erro
 func (f *Folder) publish(temporary, path string) (err error) {
 	const attempts = 100 // a concurrent Delete may remove the directory while it is empty
 	for range attempts {
-		if err = vfs.MkdirAll(f.fs, filepath.Dir(path), 0o755); err == nil {
+		if err = f.makeDir(filepath.Dir(path)); err == nil {
 			err = f.fs.Rename(temporary, path)
 		}
 		if !errors.Is(err, fs.ErrNotExist) {
@@ -147,10 +182,12 @@ func (f *Folder) Get(ctx context.Context, key string, offset, length int64) (io.
 	}
 	file, err := f.fs.OpenFile(path, os.O_RDONLY, 0)
 	if err != nil && f.holdsNoObject(path, err) {
-		return nil, fmt.Errorf("get %s: %w in %s", key, ErrNotFound, f.root)
-	} else if err != nil {
+		err = cmp.Or(f.checkRoot(), fmt.Errorf("%w in %s", ErrNotFound, f.root))
+	}
+	if err != nil {
 		return nil, fmt.Errorf("get %s: %w", key, err)
 	}
+	f.existed.Store(true)
 	size, err := file.Size()
 	if err != nil {
 		file.Close()
@@ -194,7 +231,11 @@ func (f *Folder) Delete(ctx context.Context, keys ...string) error {
 		if err = errors.Join(err, ctx.Err()); err != nil {
 			return err
 		}
-		if err := f.fs.Remove(path); err != nil && !f.holdsNoObject(path, err) {
+		err = f.fs.Remove(path)
+		if err != nil && f.holdsNoObject(path, err) {
+			err = f.checkRoot()
+		}
+		if err != nil {
 			return fmt.Errorf("delete %s: %w", key, err)
 		}
 		if dir := filepath.Dir(path); len(dirs) == 0 || dirs[len(dirs)-1] != dir {
@@ -239,7 +280,9 @@ func (f *Folder) walk(ctx context.Context, dir, base, prefix string, each func(O
 		return err
 	}
 	entries, err := f.fs.ReadDir(dir)
-	if err != nil && !isMissing(err) {
+	if err == nil {
+		f.existed.Store(true)
+	} else if err := f.checkMissing(err); err != nil {
 		return fmt.Errorf("list %s: %w", prefix, err)
 	}
 	for _, e := range entries {
@@ -251,7 +294,7 @@ func (f *Folder) walk(ctx context.Context, dir, base, prefix string, each func(O
 		info, err := f.fs.Stat(path)
 		switch {
 		case isMissing(err):
-			continue
+			err = f.checkRoot()
 		case err != nil:
 			return fmt.Errorf("list %s: %w", prefix, err)
 		case info.IsDir() && split:
@@ -275,7 +318,7 @@ const lostAndFound = "lost+found"
 func (f *Folder) AbortUploads(ctx context.Context, _ string, before time.Time) (n int, _ error) {
 	dir := filepath.Join(f.root, uploadsDir)
 	entries, err := f.fs.ReadDir(dir)
-	if err != nil && !isMissing(err) {
+	if err := f.checkMissing(err); err != nil {
 		return 0, err
 	}
 	for _, e := range entries {

@@ -47,7 +47,8 @@ type Object struct {
 
 // AbortUploads frees the space of the unfinished uploads that began before a time, and returns their number. A crash
 // during a Put leaves such an upload, which no listing shows. Only keys that start with prefix are affected, if the
-// store knows the keys of its uploads.
+// store knows the keys of its uploads. If the store does not report when an upload began, the upload is aborted only if prefix
+// is its whole key, so pass a whole key only if no Put of it is running.
 func AbortUploads(ctx context.Context, s Store, prefix string, before time.Time) (int, error) {
 	if a, ok := s.(interface {
 		AbortUploads(ctx context.Context, prefix string, before time.Time) (int, error)

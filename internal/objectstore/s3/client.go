@@ -33,7 +33,7 @@ type client struct {
 }
 
 func (s *Store) newClient(region string, transport http.RoundTripper) (*client, error) {
-	o := &minio.Options{Creds: s.credentials, Secure: s.endpoint.Scheme == "https", Transport: transport, Region: region, MaxRetries: 1}
+	o := &minio.Options{Creds: s.credentials, Secure: s.endpoint.Scheme == "https", Transport: verifyingTransport{transport}, Region: region, MaxRetries: 1}
 	if s.config.PathStyle != nil {
 		if o.BucketLookup = minio.BucketLookupDNS; *s.config.PathStyle {
 			o.BucketLookup = minio.BucketLookupPath

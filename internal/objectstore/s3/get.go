@@ -19,7 +19,7 @@ func (s *Store) Get(ctx context.Context, key string, offset, length int64) (io.R
 	if err := errors.Join(objectstore.CheckKey(key), objectstore.CheckRange(key, offset, length)); err != nil {
 		return nil, err
 	}
-	d := &download{store: s, key: key, position: offset, end: -1, retrier: s.newRetrier("get", key)}
+	d := &download{store: s, key: key, position: offset, end: -1, unconfirmedEnd: -1, retrier: s.newRetrier("get", key)}
 	if length >= 0 {
 		d.end = offset + length
 	}
@@ -44,11 +44,14 @@ type download struct {
 	end      int64  // of the range; -1 while it is the unknown end of the object
 	etag     string // of the first response
 
+	// unconfirmedEnd is the position at which a response without a length has ended, or -1.
+	unconfirmedEnd int64
+
 	// The current response, if body is not nil.
 	body       io.ReadCloser
 	cancelBody context.CancelFunc
 	received   int64
-	endsObject bool // the response has no length, and its end is that of the object
+	endsObject bool // the response has no length, and its end should be that of the object
 }
 
 // open sends requests until one has a body that starts at d.position.
@@ -60,6 +63,11 @@ func (d *download) open() error {
 			return nil
 		}
 		d.closeBody()
+		if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+			missing := d.store.describe(d.retrier.what, err)
+			missing.Setting, missing.Key, missing.cause = NoSetting, "", objectstore.ErrNotFound
+			return missing
+		}
 		if err = d.retrier.next(d.ctx, c, err); err != nil {
 			return err
 		}
@@ -77,13 +85,16 @@ func (d *download) request(c *client) error {
 	body, info, header, err := c.GetObject(ctx, d.store.config.Bucket, d.key, o)
 	if err != nil {
 		cancel()
-		if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable && d.etag == "" {
+		if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable && (d.etag == "" || d.position == d.unconfirmedEnd) {
 			d.end = d.position // the object ends before the range
 			return nil
 		}
 		return err
 	}
 	d.body, d.cancelBody, d.received = body, cancel, 0
+	if header.Get("Content-Range") == "" && d.position > 0 && d.end > d.position && info.Size == d.end-d.position {
+		return errors.New("the response has the length of the range but no Content-Range, so its position is unknown")
+	}
 	if d.etag != "" && info.ETag != d.etag {
 		return permanentError{errors.New("the object was replaced during the download")}
 	}
@@ -141,8 +152,12 @@ func (d *download) Read(p []byte) (n int, _ error) {
 		d.received += int64(n)
 		switch {
 		case err == nil || d.position == d.end:
-		case err == io.EOF && d.endsObject:
+		case err == io.EOF && d.endsObject && d.position == d.unconfirmedEnd:
 			d.end = d.position
+		case err == io.EOF && d.endsObject: // a gateway may have truncated the response, so request the rest
+			d.unconfirmedEnd = d.position
+			d.closeBody()
+			d.err = d.open()
 		default:
 			d.err = d.resume(err)
 		}

@@ -15,7 +15,6 @@ import (
 	"github.com/minio/minio-go/v7"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/objectstore"
 )
 
 // An operation is given up after maxAttempts, or at the first failure after retryTime. The callers have their own
@@ -178,8 +177,6 @@ func (s *Store) describe(what string, err error) *Error {
 func (e *Error) classify(r minio.ErrorResponse, region string) {
 	e.Code, e.transient = r.Code, false
 	switch r.Code {
-	case minio.NoSuchKey:
-		e.cause = objectstore.ErrNotFound
 	case minio.NoSuchBucket, minio.InvalidBucketName:
 		e.Setting = Bucket
 	case "AuthorizationHeaderMalformed", "PermanentRedirect", "InvalidRegion", "IllegalLocationConstraintException":
@@ -197,6 +194,8 @@ func (e *Error) classify(r minio.ErrorResponse, region string) {
 			e.Setting = Region
 		case status == http.StatusUnauthorized, status == http.StatusForbidden:
 			e.Setting = Credentials
+		case status == http.StatusNotFound && !strings.HasPrefix(r.Code, "NoSuch"): // a gateway's own error document
+			e.transient = true
 		case status/100 == 3, status == http.StatusMethodNotAllowed, status == http.StatusNotImplemented:
 			e.Setting = Endpoint
 		default: // a status below 300 is that of an error inside a successful response

@@ -4,6 +4,7 @@
 // transfers need:
 //
 //   - Every request must make progress, or it is cancelled (transport.go).
+//   - A response that is not S3's, such as a gateway's error page, counts as an outage (response.go).
 //   - A failed request is signed again and retried with exponential backoff (retry.go).
 //   - A broken download resumes where it broke, and Content-Range decides what a response holds (get.go).
 //   - Every upload carries Content-MD5, and no newer checksum header, which some stores reject (put.go).
@@ -17,11 +18,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -111,6 +114,8 @@ func (s *Store) List(ctx context.Context, prefix string, each func(objectstore.O
 				return errors.New("the response is not a listing")
 			case err == nil && page.IsTruncated && page.NextContinuationToken == token:
 				return errors.New("the listing does not advance")
+			case slices.ContainsFunc(page.Contents, func(o minio.ObjectInfo) bool { return !strings.HasPrefix(o.Key, prefix) }):
+				return errors.New("the listing has keys of another prefix")
 			}
 			return err
 		})
@@ -141,19 +146,31 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 			if deleted[key] {
 				continue
 			}
-			err := s.do(ctx, "delete", key, func(ctx context.Context, c *client) error {
-				err := c.RemoveObject(ctx, s.config.Bucket, key, minio.RemoveObjectOptions{})
-				if r := minio.ToErrorResponse(err); r.Code == minio.NoSuchKey || r.Code == "200 OK" { // S3 itself returns 204
-					return nil
-				}
-				return err
-			})
+			err := s.do(ctx, "delete", key, func(ctx context.Context, c *client) error { return s.deleteOne(ctx, c, key) })
 			if err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+// deleteOne sends one DeleteObject request. S3 responds with 204. An empty response with 200 can come from another store or
+// from a gateway, so a read must confirm the deletion then.
+func (s *Store) deleteOne(ctx context.Context, c *client, key string) error {
+	err := c.RemoveObject(ctx, s.config.Bucket, key, minio.RemoveObjectOptions{})
+	if minio.ToErrorResponse(err).StatusCode == http.StatusOK {
+		var body io.ReadCloser
+		body, _, _, err = c.GetObject(ctx, s.config.Bucket, key, minio.GetObjectOptions{})
+		if err == nil {
+			body.Close()
+			return errors.New("the object still exists after its deletion")
+		}
+	}
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil
+	}
+	return err
 }
 
 // deleteBatch sends one DeleteObjects request, and returns the keys that it has deleted.
@@ -183,7 +200,16 @@ func (s *Store) deleteBatch(ctx context.Context, keys []string) map[string]bool 
 	return deleted
 }
 
-// AbortUploads aborts the multipart uploads below prefix that began before a time, and returns their number.
+// isAbandoned reports whether AbortUploads applies to an upload. One of unknown age may be in progress, unless the caller has
+// named its key.
+func isAbandoned(u minio.ObjectMultipartInfo, prefix string, before time.Time) bool {
+	if u.Initiated.IsZero() {
+		return u.Key == prefix
+	}
+	return strings.HasPrefix(u.Key, prefix) && u.Initiated.Before(before)
+}
+
+// AbortUploads implements objectstore.AbortUploads for multipart uploads.
 func (s *Store) AbortUploads(ctx context.Context, prefix string, before time.Time) (n int, _ error) {
 	for key, id := "", ""; ; {
 		var page minio.ListMultipartUploadsResult
@@ -198,7 +224,7 @@ func (s *Store) AbortUploads(ctx context.Context, prefix string, before time.Tim
 			return n, err
 		}
 		for _, u := range page.Uploads {
-			if u.Initiated.IsZero() || !u.Initiated.Before(before) { // an upload of unknown age may be in progress
+			if !isAbandoned(u, prefix, before) {
 				continue
 			}
 			if err := s.abort(ctx, u.Key, u.UploadID); err != nil {
