@@ -33,7 +33,8 @@ func (b *Broker) startBackup(_ context.Context, c *config.Broker) error {
 	}
 	w := backup.NewWriter(backup.Options{
 		Storage: b.tier.storage, NodeID: b.logs.NodeID(), Interval: interval, Now: b.env.Now, Logger: b.logger,
-		Image: b.quorum.Image, Groups: b.groups.Backup, Positions: b.logPositions,
+		Image: b.quorum.Image, Groups: b.groups.Backup, Positions: b.logPositions, Config: b.settings.now,
+		Permitted: b.backupPermitted, Current: func() bool { return b.standing().Current },
 		Moved: func(err error) bool {
 			return errors.Is(err, coordinator.ErrNotCoordinator) || errors.Is(err, coordinator.ErrLoading)
 		},
@@ -55,6 +56,14 @@ func (b *Broker) startBackup(_ context.Context, c *config.Broker) error {
 	return nil
 }
 
+// backupPermitted returns an error while a backup from this broker could replace a better one.
+func (b *Broker) backupPermitted(context.Context) error {
+	if b.metadataOutdated() {
+		return errors.New("the metadata has gone back, so the previous backup is kept; the backup resumes when that is resolved (docs/recovery.md#restored-metadata)")
+	}
+	return nil
+}
+
 // backupProblems reports a backup that has been failing for a while.
 func (b *Broker) backupProblems() []string {
 	if w := b.tier.backup.Load(); w != nil {
@@ -67,8 +76,11 @@ func (b *Broker) backupProblems() []string {
 func (b *Broker) logPositions(yield func(backup.Position) bool) {
 	for p, log := range b.logs.Logs() {
 		o := log.Offsets()
-		if b.coordinators[p.Topic] == nil && o.HighWatermark > 0 &&
-			!yield(backup.Position{TopicID: backup.ID(log.TopicID()), Partition: p.Partition, LogStart: o.LogStart, HighWatermark: o.HighWatermark, Tiered: log.Tiered()}) {
+		at := backup.Position{TopicID: backup.ID(log.TopicID()), Partition: p.Partition, LogStart: o.LogStart, HighWatermark: o.HighWatermark, Tiered: log.Tiered()}
+		if at.Tiered {
+			at.Uploaded = max(log.TieredEnd()+1, o.LocalStart())
+		}
+		if b.coordinators[p.Topic] == nil && o.HighWatermark > 0 && !yield(at) {
 			return
 		}
 	}

@@ -175,7 +175,13 @@ func (s *survey) chooseBackup(ctx context.Context, o *Options) error {
 	if err := chosen.Load(ctx); err != nil {
 		return err
 	}
-	if s.warnings = append(s.warnings, chosen.Corrupt...); chosen.Image != nil {
+	for _, err := range chosen.Skipped {
+		if chosen.Image == nil && errors.Is(err, remote.ErrNoKey) {
+			return err
+		}
+		s.warnings = append(s.warnings, err.Error())
+	}
+	if chosen.Image != nil {
 		s.backup = chosen
 	}
 	return nil

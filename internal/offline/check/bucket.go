@@ -212,7 +212,10 @@ func checkBackups(ctx context.Context, storage *remote.Storage, found *collector
 		if err := b.Load(ctx); err != nil {
 			return err
 		}
-		for _, problem := range b.Corrupt {
+		for _, problem := range b.Skipped {
+			if errors.Is(problem, remote.ErrNoKey) {
+				return problem
+			}
 			found.damage(remote.StatePrefix, -1, -1, "%s", problem)
 		}
 	}

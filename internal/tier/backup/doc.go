@@ -11,13 +11,19 @@
 //	metadata   the Metadata; the broker with the lowest ID writes it, and the others write it if that broker does not
 //	groups-N   the Groups of partition N of __consumer_offsets, written by their coordinator
 //	logs-N     the Positions of all replicas on broker N
+//	settings-N the Settings of broker N
 //
 // An object is gzip-compressed JSON, and is encrypted if the tier is. DIGEST is the start of the SHA-256 of its content.
 //
 // # Rules
 //
-//   - No object is overwritten. The newest copy of a series is the one whose name sorts last, so a late write of a
+//   - No content is overwritten. The newest copy of a series is the one whose name sorts last, so a late write of a
 //     former leader, which has a lower epoch, does no harm.
-//   - A copy is written only if its digest differs from that of the newest one.
-//   - The newest three copies of a series are kept. A reader that finds a corrupt copy uses the previous one.
+//   - A copy is written only if its digest differs from that of the newest one, or if that one is unreadable.
+//   - A write that is skipped because of a later copy does not count as a backup. If that copy stays ahead of a broker
+//     whose metadata is current, then the epochs have gone back. The next copy gets a name that sorts after it, and has
+//     its true position in the envelope.
+//   - After a change of the active key, all copies are encrypted again under their names.
+//   - The newest three copies of a series are kept. A reader that cannot decode or decrypt a copy uses the previous
+//     one, and reports that. A failure of the store never has that effect.
 package backup

@@ -44,8 +44,12 @@ type Backup struct {
 	// Load sets these. Positions may have several entries for a partition, one for each replica.
 	Groups    Groups
 	Positions Positions
+	Settings  []Settings
 
-	Corrupt []string // describes the copies that were skipped
+	// Skipped has an error for each copy that is corrupt or whose key is missing, and is newer than the copy in use.
+	Skipped []error
+	// Fallback is set if the newest copy of the metadata is among them.
+	Fallback bool
 
 	series map[string]*series
 }
@@ -76,9 +80,10 @@ func Find(ctx context.Context, objects *remote.Storage) ([]*Backup, error) {
 	for _, b := range list {
 		s := b.series[metadataSeries]
 		b.Started = s.newest().epoch > 0
-		if b.Time, b.Corrupt, err = s.read(ctx, &b.Metadata); err != nil {
+		if b.Time, b.Skipped, err = s.read(ctx, &b.Metadata); err != nil {
 			return nil, err
 		}
+		b.Fallback = len(b.Skipped) > 0
 		if b.Time.IsZero() {
 			continue
 		}
@@ -101,27 +106,68 @@ func parseName(name string) (s Source, series string, v version, ok bool) {
 	return Source{cluster, generation}, parts[2], v, ok && err == nil && clusterErr == nil
 }
 
-// Load reads the groups and positions of a backup that Find has returned.
+// Load reads the groups, positions and settings of a backup that Find has returned.
 func (b *Backup) Load(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(b.series)) {
 		var groups Groups
 		var positions Positions
+		var settings *Settings
 		var content any
 		switch {
 		case strings.HasPrefix(name, groupsSeries):
 			content = &groups
 		case strings.HasPrefix(name, logsSeries):
 			content = &positions
+		case strings.HasPrefix(name, settingsSeries):
+			content = &settings
 		default:
 			continue
 		}
-		_, corrupt, err := b.series[name].read(ctx, content)
+		_, skipped, err := b.series[name].read(ctx, content)
 		if err != nil {
 			return err
 		}
-		b.Groups, b.Positions, b.Corrupt = append(b.Groups, groups...), append(b.Positions, positions...), append(b.Corrupt, corrupt...)
+		b.Groups, b.Positions, b.Skipped = append(b.Groups, groups...), append(b.Positions, positions...), append(b.Skipped, skipped...)
+		if settings != nil && skipped == nil { // an older copy may delete more
+			b.Settings = append(b.Settings, *settings)
+		}
 	}
 	return nil
+}
+
+// KeyID returns the ID of the key pair that has encrypted the newest copy of the metadata, or "" for plain text.
+func (b *Backup) KeyID(ctx context.Context) (string, error) {
+	s := b.series[metadataSeries]
+	id, err := s.objects.StateKeyID(ctx, s.prefix+s.newest().String())
+	if isUnreadable(err) {
+		return "unknown", nil // only an encrypted copy has a header that can be corrupt
+	}
+	return id, err
+}
+
+// IsCopy reports whether a state object is a copy of a series.
+func IsCopy(name string) bool {
+	_, _, _, ok := parseName(name)
+	return ok
+}
+
+// Supersedes reports whether b continues the cluster of other, after a restore or in a new generation. Within one
+// history the later backup counts, because a return to a disk snapshot brings an earlier generation back.
+func (b *Backup) Supersedes(other *Backup) bool {
+	if b.History != "" && b.History == other.History && !b.Time.Equal(other.Time) {
+		return b.Time.After(other.Time)
+	}
+	return slices.Contains(b.Replaces, ID(other.Generation))
+}
+
+// Current returns the backups that no other supersedes. A cluster that has never run adds nothing to the backup from
+// which it was restored.
+func Current(all []*Backup) []*Backup {
+	return slices.DeleteFunc(slices.Clone(all), func(b *Backup) bool {
+		return slices.ContainsFunc(all, func(other *Backup) bool {
+			return other.Supersedes(b) && (other.Started || !b.Started) || !b.Started && other.Started && b.Supersedes(other)
+		})
+	})
 }
 
 // Save stores the first backup of a restored cluster, so that its bucket is complete before the cluster has run. The
@@ -138,6 +184,11 @@ func (b *Backup) Save(ctx context.Context, objects *remote.Storage) error {
 	}
 	for _, index := range slices.Sorted(maps.Keys(shards)) {
 		if err := write(groupsSeries+strconv.Itoa(int(index)), shards[index]); err != nil {
+			return err
+		}
+	}
+	for _, s := range b.Settings {
+		if err := write(settingsSeries+strconv.Itoa(int(s.Broker)), s); err != nil {
 			return err
 		}
 	}

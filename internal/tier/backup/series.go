@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"compress/gzip"
 	"context"
 	"crypto/sha256"
@@ -23,17 +24,39 @@ const (
 	formatVersion  = 1
 	copiesKept     = 3
 	contentSizeMax = 2 << 30
+
+	// overtakeAfter is how long a copy can be ahead of a broker whose metadata is current.
+	overtakeAfter = 15 * time.Second
 )
 
-// The names of the series. The last two are followed by a number.
+// The names of the series. All but the first are followed by a number.
 const (
 	metadataSeries = "metadata"
 	groupsSeries   = "groups-"
 	logsSeries     = "logs-"
+	settingsSeries = "settings-"
 )
 
 // errCorrupt matches the error for a copy whose bytes are not those that were written.
 var errCorrupt = errors.New("corrupt")
+
+// errSuperseded means that a copy was not stored, because the series has a later one.
+var errSuperseded = errors.New("the tier has a copy from a later epoch or offset; the backup resumes when this broker's metadata is current")
+
+// isUnreadable reports whether an error is a property of a copy, and not of the store.
+func isUnreadable(err error) bool {
+	return errors.Is(err, errCorrupt) || errors.Is(err, remote.ErrNoKey) || errors.As(err, new(*remote.CorruptError)) && !errors.Is(err, remote.ErrMissing)
+}
+
+// An origin is the position of a copy's content in the history of its cluster.
+type origin struct {
+	Epoch    int32 `json:"epoch"`
+	Sequence int64 `json:"sequence"`
+}
+
+func (o origin) before(other origin) bool {
+	return o.Epoch < other.Epoch || o.Epoch == other.Epoch && o.Sequence < other.Sequence
+}
 
 // A version identifies one copy of a series.
 type version struct {
@@ -67,6 +90,7 @@ type envelope struct {
 	Version int             `json:"version"`
 	TimeMs  int64           `json:"timeMs"`
 	Content json.RawMessage `json:"content"`
+	Origin  *origin         `json:"origin,omitempty"` // nil in the copies of earlier releases, whose names have it
 }
 
 // A series is the copies of one part of the state.
@@ -74,6 +98,31 @@ type series struct {
 	objects  *remote.Storage
 	prefix   string    // ends with a slash
 	versions []version // oldest first
+
+	// Only writers use the following fields.
+	listed  bool // versions and head are believed to match the store
+	head    head
+	current func() bool // Options.Current; nil never overtakes a copy
+}
+
+// A head is what a writer knows of the newest copy.
+type head struct {
+	version
+	origin     origin
+	intact     bool
+	aheadSince time.Time // since when it has been ahead of the writer's current metadata
+}
+
+// successor returns the version of a copy that follows h. Its epoch and sequence are those of at, unless that name would
+// not sort last.
+func (h *head) successor(at origin, digest string) version {
+	switch {
+	case at.Epoch > h.origin.Epoch:
+		return version{h.epoch + at.Epoch - h.origin.Epoch, at.Sequence, digest}
+	case at.before(h.origin):
+		return version{h.epoch + 1, at.Sequence, digest}
+	}
+	return version{h.epoch, h.sequence + max(at.Sequence-h.origin.Sequence, 1), digest}
 }
 
 // list reads the versions from the store.
@@ -100,31 +149,76 @@ func (s *series) newest() version {
 	return s.versions[len(s.versions)-1]
 }
 
-// next stores content after the newest copy.
-func (s *series) next(ctx context.Context, epoch int32, content any, now time.Time) error {
-	return s.write(ctx, epoch, s.newest().sequence+1, content, now)
+// refresh lists the series and reads its newest copy, unless they are known.
+func (s *series) refresh(ctx context.Context) error {
+	if s.listed {
+		return nil
+	}
+	if err := s.list(ctx); err != nil {
+		return err
+	}
+	switch v := s.newest(); v {
+	case s.head.version:
+	case version{}:
+		s.head = head{}
+	default:
+		e, err := s.get(ctx, v)
+		if err != nil && !isUnreadable(err) {
+			return err
+		}
+		s.head = head{version: v, origin: *cmp.Or(e.Origin, &origin{v.epoch, v.sequence}), intact: err == nil}
+	}
+	s.listed = true
+	return nil
 }
 
-// write stores a copy and deletes the oldest ones. It does nothing if the newest copy has the same content or a later
-// version.
-func (s *series) write(ctx context.Context, epoch int32, sequence int64, content any, now time.Time) error {
+// has reports whether the newest copy is known to be readable and to have the digest.
+func (s *series) has(digest string) bool { return s.listed && s.head.intact && s.head.digest == digest }
+
+// next stores content after the newest copy.
+func (s *series) next(ctx context.Context, epoch int32, content any, now time.Time) error {
+	if err := s.refresh(ctx); err != nil {
+		return err
+	}
+	return s.write(ctx, origin{epoch, s.head.origin.Sequence + 1}, content, now)
+}
+
+// mayOvertake records that the newest copy is ahead of the writer, and reports whether lag no longer explains that.
+func (s *series) mayOvertake() bool {
+	if s.current == nil || !s.current() {
+		s.head.aheadSince = time.Time{}
+		return false
+	}
+	if s.head.aheadSince.IsZero() {
+		s.head.aheadSince = time.Now()
+	}
+	return time.Since(s.head.aheadSince) >= overtakeAfter
+}
+
+// write stores a copy and deletes the oldest ones. It does nothing if the newest copy has the same content, and returns
+// errSuperseded if that copy is later. The caller must have called refresh.
+func (s *series) write(ctx context.Context, at origin, content any, now time.Time) error {
 	text, err := json.Marshal(content)
 	if err != nil {
 		return err
 	}
-	v, newest := version{epoch, sequence, digestOf(text)}, s.newest()
-	if v.digest == newest.digest || epoch < newest.epoch || epoch == newest.epoch && sequence <= newest.sequence {
+	v := s.head.successor(at, digestOf(text))
+	if s.has(v.digest) {
 		return nil
+	}
+	s.listed = false // after a failure the copy may exist
+	if at.before(s.head.origin) && !s.mayOvertake() {
+		return errSuperseded
 	}
 	var data bytes.Buffer
 	compressor, _ := gzip.NewWriterLevel(&data, gzip.BestSpeed) // the level is valid
-	if err := errors.Join(json.NewEncoder(compressor).Encode(envelope{formatVersion, now.UnixMilli(), text}), compressor.Close()); err != nil {
+	if err := errors.Join(json.NewEncoder(compressor).Encode(envelope{formatVersion, now.UnixMilli(), text, &at}), compressor.Close()); err != nil {
 		return err
 	}
 	if err := s.objects.PutState(ctx, s.prefix+v.String(), data.Bytes()); err != nil {
 		return err
 	}
-	s.versions = append(s.versions, v)
+	s.versions, s.head, s.listed = append(s.versions, v), head{version: v, origin: at, intact: true}, true
 	var old []string
 	for _, v := range s.versions[:max(len(s.versions)-copiesKept, 0)] {
 		old = append(old, s.prefix+v.String())
@@ -139,28 +233,49 @@ func (s *series) write(ctx context.Context, epoch int32, sequence int64, content
 	return nil
 }
 
-// read decodes the newest intact copy into content, and returns the time of that copy, which is zero if there is none.
-// It also returns a description of each newer copy that is corrupt.
-func (s *series) read(ctx context.Context, content any) (at time.Time, corrupt []string, _ error) {
+// get reads one copy. It reads an unreadable one twice, because the bytes may have changed in transit.
+func (s *series) get(ctx context.Context, v version) (e envelope, err error) {
+	for range 2 {
+		var data []byte
+		data, err = s.objects.GetState(ctx, s.prefix+v.String())
+		if err == nil {
+			e, err = decode(data, v.digest)
+		}
+		if !isUnreadable(err) {
+			break
+		}
+	}
+	return e, err
+}
+
+// read decodes the newest readable copy into content, and returns the time of that copy, which is zero if there is none.
+// It also returns the error of each newer copy. A listed copy that is missing is a failure, unless a writer has replaced it.
+func (s *series) read(ctx context.Context, content any) (at time.Time, skipped []error, _ error) {
+	newest := s.newest()
 	for _, v := range slices.Backward(s.versions) {
 		name := s.prefix + v.String()
-		data, err := s.objects.GetState(ctx, name)
+		e, err := s.get(ctx, v)
 		if err == nil {
-			at, err = decode(data, v.digest, content)
+			err = json.Unmarshal(e.Content, content)
+		}
+		if errors.Is(err, remote.ErrMissing) {
+			listErr := s.list(ctx)
+			if listErr == nil && compareVersions(s.newest(), newest) > 0 {
+				return s.read(ctx, content)
+			}
 		}
 		switch {
 		case err == nil:
-			return at, corrupt, nil
-		case !errors.Is(err, errCorrupt) && !errors.As(err, new(*remote.CorruptError)):
-			return at, corrupt, fmt.Errorf("cannot read the backup %s: %w", name, err)
+			return time.UnixMilli(e.TimeMs), skipped, nil
+		case !isUnreadable(err):
+			return at, nil, fmt.Errorf("cannot read the backup %s: %w", name, err)
 		}
-		corrupt = append(corrupt, fmt.Sprintf("the backup %s was skipped: %v", name, err))
+		skipped = append(skipped, fmt.Errorf("the backup %s was skipped: %w", name, err))
 	}
-	return time.Time{}, corrupt, nil
+	return at, skipped, nil
 }
 
-func decode(data []byte, digest string, content any) (time.Time, error) {
-	var e envelope
+func decode(data []byte, digest string) (e envelope, _ error) {
 	decompressor, err := gzip.NewReader(bytes.NewReader(data))
 	if err == nil {
 		data, err = io.ReadAll(io.LimitReader(decompressor, contentSizeMax))
@@ -170,11 +285,11 @@ func decode(data []byte, digest string, content any) (time.Time, error) {
 	}
 	switch {
 	case err != nil:
-		return time.Time{}, fmt.Errorf("%w: %w", errCorrupt, err)
+		return envelope{}, fmt.Errorf("%w: %w", errCorrupt, err)
 	case e.Version != formatVersion:
-		return time.Time{}, fmt.Errorf("it has format version %d, but this release reads only version %d; upgrade gregor", e.Version, formatVersion)
+		return envelope{}, fmt.Errorf("it has format version %d, but this release reads only version %d; upgrade gregor", e.Version, formatVersion)
 	case digestOf(e.Content) != digest:
-		return time.Time{}, fmt.Errorf("%w: its content does not match the digest in its name", errCorrupt)
+		return envelope{}, fmt.Errorf("%w: its content does not match the digest in its name", errCorrupt)
 	}
-	return time.UnixMilli(e.TimeMs), json.Unmarshal(e.Content, content)
+	return e, nil
 }

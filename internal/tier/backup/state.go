@@ -10,6 +10,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -34,11 +35,15 @@ type Metadata struct {
 	Brokers     []int32 `json:"brokers"`
 	Controllers []int32 `json:"controllers,omitempty"`
 
+	// Copies of earlier releases have neither the history ID nor the epochs of the brokers' registrations.
+	History      string          `json:"history,omitempty"`
+	BrokerEpochs map[int32]int64 `json:"brokerEpochs,omitempty"`
+
 	// Omitted names the secrets that were left out because the tier is not encrypted.
 	Omitted []string `json:"omitted,omitempty"`
 	// Deleted lists the most recently deleted topics, whose objects may still be in the bucket.
 	Deleted []ID `json:"deleted,omitempty"`
-	// Replaces lists the generations from which this cluster was restored.
+	// Replaces lists the generations from which this cluster was restored, and its own earlier ones.
 	Replaces []ID `json:"replaces,omitempty"`
 }
 
@@ -48,10 +53,12 @@ const deletedMax = 10000
 // MetadataOf extracts the Metadata of an image. It leaves out registrations, leaders, ISRs and delegation tokens.
 // Unless withSecrets is set, it also leaves out SCRAM credentials and the configs that are or may be passwords.
 func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
+	m.History, m.BrokerEpochs = lineage.Of(img).ID, map[int32]int64{}
 	for r := range img.Records() {
 		switch v := r.(type) {
 		case *metadata.RegisterBrokerRecord:
 			m.Brokers = append(m.Brokers, v.BrokerID)
+			m.BrokerEpochs[v.BrokerID] = v.BrokerEpoch
 			continue
 		case *metadata.RegisterControllerRecord:
 			m.Controllers = append(m.Controllers, v.ControllerID)
@@ -131,7 +138,26 @@ type Position struct {
 	Partition     int32 `json:"partition"`
 	LogStart      int64 `json:"logStart"`
 	HighWatermark int64 `json:"highWatermark"`
-	Tiered        bool  `json:"-"` // makes the Writer store a new log start offset promptly
+	Uploaded      int64 `json:"uploaded,omitempty"` // the offset after the last one that is known to be in the tier
+	Tiered        bool  `json:"-"`                  // makes the Writer store a new log start offset promptly
+}
+
+// A PartitionID identifies a partition.
+type PartitionID struct {
+	TopicID uuid.UUID
+	Index   int32
+}
+
+// Latest returns the highest offsets that any replica of each partition has.
+func (list Positions) Latest() map[PartitionID]Position {
+	latest := map[PartitionID]Position{}
+	for _, p := range list {
+		id := PartitionID{uuid.UUID(p.TopicID), p.Partition}
+		other := latest[id]
+		p.LogStart, p.HighWatermark, p.Uploaded = max(p.LogStart, other.LogStart), max(p.HighWatermark, other.HighWatermark), max(p.Uploaded, other.Uploaded)
+		latest[id] = p
+	}
+	return latest
 }
 
 // digest returns the digest that a copy of m has.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -40,6 +41,12 @@ type Options struct {
 	Image     func() *metadata.Image
 	Groups    func(ctx context.Context, partition int32) (Groups, error)
 	Positions iter.Seq[Position]
+	Config    func() *config.Broker
+
+	// Permitted returns an error while this broker must not write a backup. It is called before each round.
+	Permitted func(context.Context) error
+	// Current reports whether Image has all changes of the cluster's metadata, apart from the usual delay.
+	Current func() bool
 
 	// Moved reports whether an error of Groups only means that the coordinator is loading or has moved.
 	Moved func(error) bool
@@ -54,15 +61,18 @@ type Writer struct {
 
 	source   Source
 	metadata series
+	settings series
 	logs     series
 	groups   map[int32]*shard // the coordinator partitions that this broker leads
 
 	image       *metadata.Image // the last one that was compared with the store
 	previous    previous
-	logsListed  bool
-	tieredStart int64 // sum of the stored log start offsets of the tiered replicas
+	audited     time.Time
+	active      []int32 // the active brokers at the last call of reencrypt; nil before the first
+	tieredStart int64   // sum of the stored log start offsets of the tiered replicas
 
 	failure   atomic.Pointer[error] // of the last round
+	skipped   atomic.Pointer[error] // why the last round has left out a part without failing
 	completed atomic.Int64          // when the last full round without an error began, in ms
 }
 
@@ -100,7 +110,11 @@ func (w *Writer) Age() time.Duration { return w.o.Now().Sub(time.UnixMilli(w.com
 
 // Problems describes the failure of a backup that is overdue. It is safe for concurrent use.
 func (w *Writer) Problems() []string {
-	if err := w.Failure(); err != nil && w.Age()-w.o.Interval > overdue {
+	err := w.Failure()
+	if skipped := w.skipped.Load(); err == nil && skipped != nil {
+		err = *skipped
+	}
+	if err != nil && w.Age()-w.o.Interval > overdue {
 		return []string{fmt.Sprintf("tiered storage cannot store the backup of the cluster's state: %v", err)}
 	}
 	return nil
@@ -122,30 +136,60 @@ func (w *Writer) Run(ctx context.Context) {
 		case err == nil && failing:
 			w.o.Logger.Info("the backup of the metadata and group offsets is stored in the tier again")
 		}
-		if w.failure.Store(&err); err != nil {
+		w.failure.Store(&err)
+		if !complete {
 			due = time.Time{}
-		} else if full && complete {
+		} else if full {
 			due = time.Now().Add(w.o.Interval)
 		}
 	}
 }
 
-// Write stores what has changed. Unless full is set, that is only the metadata and the log start offsets. complete is
-// false if some part was not available yet. Write must not run concurrently with itself or with Run.
+// Write stores what has changed. Unless full is set, that is only the settings, the metadata and the log start offsets.
+// complete is false if some part was not available yet or was skipped. Write must not run concurrently with itself or
+// with Run.
 func (w *Writer) Write(ctx context.Context, full bool) (complete bool, err error) {
+	complete, err = w.round(ctx, full)
+	if errors.Is(err, errSuperseded) || errors.Is(err, errNoGeneration) {
+		w.skipped.Store(new(err))
+		return false, nil
+	}
+	w.skipped.Store(nil)
+	return complete, err
+}
+
+var errNoGeneration = errors.New("topic " + topic.RemoteLogMetadata + " does not exist; the backup resumes when it has been created")
+
+func (w *Writer) round(ctx context.Context, full bool) (complete bool, err error) {
 	now := w.o.Now() // before the image, so that a topic that the image lacks has no earlier upload
 	img := w.o.Image()
 	catalog := img.Topic(topic.RemoteLogMetadata)
-	if catalog == nil { // no topic has been tiered yet
-		w.completed.Store(now.UnixMilli())
+	if catalog == nil {
+		for p := range w.o.Positions {
+			if p.Tiered {
+				return false, errNoGeneration
+			}
+		}
+		w.completed.Store(now.UnixMilli()) // no topic has been tiered yet
 		return false, nil
 	}
-	if source := (Source{img.ClusterID, catalog.ID}); source != w.source {
-		w.source, w.groups, w.image, w.previous, w.logsListed = source, map[int32]*shard{}, nil, previous{}, false
-		w.metadata, w.logs = source.series(w.o.Storage, metadataSeries), source.series(w.o.Storage, logsSeries+strconv.Itoa(int(w.o.NodeID)))
+	if err := w.o.Permitted(ctx); err != nil {
+		w.audited = time.Time{} // another writer may be using the tier
+		return false, err
 	}
-	if img != w.image && (full || w.writesFirst(img)) {
+	if source := (Source{img.ClusterID, catalog.ID}); source != w.source {
+		w.begin(source)
+		full = true
+	}
+	if err := w.audit(ctx); err != nil {
+		return false, fmt.Errorf("list of the copies: %w", err)
+	}
+	if err := w.writeSettings(ctx, img, now); err != nil {
+		return false, fmt.Errorf("settings: %w", err)
+	}
+	if !w.metadata.listed || img != w.image && (full || w.writesFirst(img)) {
 		if err := w.writeMetadata(ctx, img, now); err != nil {
+			w.image = nil
 			return false, fmt.Errorf("metadata: %w", err)
 		}
 		w.image = img
@@ -156,10 +200,27 @@ func (w *Writer) Write(ctx context.Context, full bool) (complete bool, err error
 	if !full {
 		return true, nil
 	}
-	if complete, err = w.writeGroups(ctx, img, now); complete {
+	complete, err = w.writeGroups(ctx, img, now)
+	if err := w.reencrypt(ctx, img); err != nil {
+		return false, fmt.Errorf("encryption with the active key: %w", err)
+	}
+	if complete {
 		w.completed.Store(now.UnixMilli())
 	}
 	return complete, err
+}
+
+// begin resets the Writer for a generation.
+func (w *Writer) begin(source Source) {
+	node := strconv.Itoa(int(w.o.NodeID))
+	w.source, w.groups, w.image, w.previous, w.audited, w.active = source, map[int32]*shard{}, nil, previous{}, time.Now(), nil
+	w.metadata, w.settings, w.logs = w.series(metadataSeries), w.series(settingsSeries+node), w.series(logsSeries+node)
+}
+
+func (w *Writer) series(name string) series {
+	s := w.source.series(w.o.Storage, name)
+	s.current = w.o.Current
+	return s
 }
 
 // writesFirst reports whether this broker has the lowest ID of the active brokers.
@@ -169,27 +230,44 @@ func (w *Writer) writesFirst(img *metadata.Image) bool {
 
 func (w *Writer) writeMetadata(ctx context.Context, img *metadata.Image, now time.Time) error {
 	m := MetadataOf(img, w.o.Storage.Encrypts())
-	if w.previous.version != (version{}) && w.previous.complete(m, img).digest() == w.previous.version.digest {
+	if w.metadata.has(w.previous.complete(m, img).digest()) {
 		return nil // the change does not concern the backup
 	}
-	if err := w.metadata.list(ctx); err != nil {
+	w.metadata.listed = false // all brokers write this series
+	if err := w.metadata.refresh(ctx); err != nil {
 		return err
 	}
-	if newest := w.metadata.newest(); newest != w.previous.version {
-		var stored Metadata
-		if _, _, err := w.metadata.read(ctx, &stored); err != nil {
-			return err
-		}
-		w.previous = previousOf(newest, &stored)
-	}
-	next := w.previous.complete(m, img)
-	if err := w.metadata.write(ctx, img.Epoch, img.Offset, next, now); err != nil {
+	if err := w.readPrevious(ctx, img); err != nil {
 		return err
 	}
-	if newest := w.metadata.newest(); newest != w.previous.version {
-		w.previous = previousOf(newest, next)
+	at, before := origin{img.Epoch, img.Offset}, w.previous
+	if at.before(w.metadata.head.origin) {
+		before.topics = nil // those that img lacks were not deleted
 	}
+	next := before.complete(m, img)
+	if err := w.metadata.write(ctx, at, next, now); err != nil {
+		return err
+	}
+	w.previous = previousOf(w.metadata.newest(), next)
 	return nil
+}
+
+// readPrevious updates w.previous from the newest readable copy of the metadata.
+func (w *Writer) readPrevious(ctx context.Context, img *metadata.Image) error {
+	newest, known := w.metadata.newest(), w.previous.version != version{}
+	if known && newest == w.previous.version {
+		return nil
+	}
+	var stored Metadata
+	at, _, err := w.metadata.read(ctx, &stored)
+	switch {
+	case err != nil:
+	case !at.IsZero():
+		w.previous = previousOf(newest, &stored)
+	case !known:
+		w.previous, err = w.predecessor(ctx, img)
+	}
+	return err
 }
 
 func previousOf(v version, m *Metadata) previous {
@@ -220,17 +298,10 @@ func (w *Writer) writePositions(ctx context.Context, full bool, now time.Time) e
 	if !full && tieredStart(w.o.Positions) == w.tieredStart {
 		return nil
 	}
-	if !w.logsListed {
-		if err := w.logs.list(ctx); err != nil {
-			return err
-		}
-		w.logsListed = true
-	}
 	list := listsort.SortedFunc(w.o.Positions, func(a, b Position) int {
 		return cmp.Or(uuid.Compare(uuid.UUID(a.TopicID), uuid.UUID(b.TopicID)), cmp.Compare(a.Partition, b.Partition))
 	})
 	if err := w.logs.next(ctx, 0, list, now); err != nil {
-		w.logsListed = false // the copy may exist
 		return err
 	}
 	w.tieredStart = tieredStart(slices.Values(list))
@@ -260,7 +331,7 @@ func (w *Writer) writeGroups(ctx context.Context, img *metadata.Image, now time.
 			continue
 		}
 		if w.groups[index] == nil {
-			w.groups[index] = &shard{w.source.series(w.o.Storage, groupsSeries+strconv.Itoa(i)), -1}
+			w.groups[index] = &shard{w.series(groupsSeries + strconv.Itoa(i)), -1}
 		}
 		s := w.groups[index]
 		slots <- struct{}{}
@@ -280,14 +351,14 @@ func (w *Writer) writeGroups(ctx context.Context, img *metadata.Image, now time.
 
 func (w *Writer) writeShard(ctx context.Context, s *shard, index, epoch int32, now time.Time) error {
 	groups, err := w.o.Groups(ctx, index)
-	if err == nil && s.epoch != epoch {
-		err = s.list(ctx)
+	if s.epoch != epoch {
+		s.epoch, s.listed = epoch, false
+	}
+	if err == nil {
+		err = s.refresh(ctx)
 	}
 	if err == nil && len(groups)+len(s.versions) > 0 {
 		err = s.next(ctx, epoch, groups, now)
-	}
-	if s.epoch = epoch; err != nil {
-		s.epoch = -1 // list again, because the copy may exist
 	}
 	return err
 }

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -26,6 +27,7 @@ type fixture struct {
 	storage *remote.Storage
 	image   *metadata.Image
 	offset  int64 // of the only group
+	lagging bool
 }
 
 var offsetsID = uuid.UUID{2}
@@ -62,6 +64,7 @@ func (f *fixture) apply(records ...metadata.Record) {
 func (f *fixture) writer(node int32) *Writer {
 	return NewWriter(Options{
 		Storage: f.storage, NodeID: node, Now: time.Now, Logger: slog.New(slog.DiscardHandler), Image: func() *metadata.Image { return f.image },
+		Config: config.Default, Permitted: func(context.Context) error { return nil }, Current: func() bool { return !f.lagging }, Interval: time.Minute,
 		Positions: slices.Values([]Position{{LogStart: 5}}), Moved: func(error) bool { return false },
 		Groups: func(context.Context, int32) (Groups, error) {
 			return Groups{{ID: "g", Offsets: []Offset{{Offset: f.offset}}}}, nil
@@ -95,8 +98,8 @@ func (f *fixture) groupCopies() []string {
 func TestOnlyChangesAreWrittenAndOldCopiesPruned(t *testing.T) {
 	f := newFixture(t, remote.Options{})
 	w := f.writer(1)
-	if first, second, restarted := f.write(w), f.write(w), f.write(f.writer(1)); first != 3 || second != 0 || restarted != 0 {
-		t.Errorf("stored %d, %d and %d objects, want 3, 0 and 0", first, second, restarted)
+	if first, second, restarted := f.write(w), f.write(w), f.write(f.writer(1)); first != 4 || second != 0 || restarted != 0 {
+		t.Errorf("stored %d, %d and %d objects, want 4, 0 and 0", first, second, restarted)
 	}
 	for f.offset = 1; f.offset <= 5; f.offset++ {
 		f.apply(metadata.NewNoOpRecord())
@@ -109,8 +112,8 @@ func TestOnlyChangesAreWrittenAndOldCopiesPruned(t *testing.T) {
 		t.Errorf("%d copies; the newest: %+v", len(copies), b)
 	}
 	f.store.Corrupt(copies[copiesKept-1], 40)
-	if b := f.read(); b.Groups[0].Offsets[0].Offset != 4 || len(b.Corrupt) != 1 {
-		t.Errorf("after corruption: %v, %q", b.Groups, b.Corrupt)
+	if b := f.read(); b.Groups[0].Offsets[0].Offset != 4 || len(b.Skipped) != 1 {
+		t.Errorf("after corruption: %v, %q", b.Groups, b.Skipped)
 	}
 }
 
@@ -152,7 +155,9 @@ func TestSecretsAreStoredOnlyEncrypted(t *testing.T) {
 	withoutKey, err := remote.New(f.store, remote.Options{})
 	f.must(err)
 	defer withoutKey.Close()
-	if _, err := Find(t.Context(), withoutKey); !errors.Is(err, remote.ErrNoKey) {
-		t.Errorf("without the key: %v", err)
+	found, err := Find(t.Context(), withoutKey)
+	f.must(err)
+	if b := found[0]; b.Image != nil || !errors.Is(errors.Join(b.Skipped...), remote.ErrNoKey) {
+		t.Errorf("without the key: %v", b.Skipped)
 	}
 }
