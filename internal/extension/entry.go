@@ -14,6 +14,7 @@ const (
 	StoredTag                // a tagged field of a record in an internal topic or in the metadata log
 	Feature                  // in a node's registration; it is never finalized, so Kafka's controllers store and ignore it
 	StoredConfig             // a config in the metadata log that no request can read or change
+	RecordHeader             // of a record in an internal topic
 )
 
 // An Entry describes one extension.
@@ -21,7 +22,7 @@ type Entry struct {
 	Kind       Kind
 	In         string // the API or record that carries it; for a PrivateAPI, its own name
 	Number     int    // the tag or the API key
-	Name       string // of a Feature or a StoredConfig
+	Name       string // of a Feature, a StoredConfig or a RecordHeader
 	Permission string // what a request needs; empty for the kinds that are not requests
 	Codec      string // the encoding of the value
 	Purpose    string

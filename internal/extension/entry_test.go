@@ -12,7 +12,7 @@ func TestEntriesAreCompleteAndDistinct(t *testing.T) {
 		if e.In == "" || e.Codec == "" || e.Purpose == "" || isRequest && e.Permission == "" {
 			t.Errorf("incomplete entry: %+v", e)
 		}
-		named := e.Kind == Feature || e.Kind == StoredConfig
+		named := e.Kind == Feature || e.Kind == StoredConfig || e.Kind == RecordHeader
 		if named && !strings.HasPrefix(e.Name, "gregor.") || !named && e.Number < 10_000 {
 			t.Errorf("entry can collide with one of Kafka's: %+v", e)
 		}

@@ -151,6 +151,7 @@ type AppendOptions struct {
 	Guard              *commitlog.VerificationGuard // of a transactional batch
 	AllInSync          bool                         // acks=all: reject if the ISR is below min.insync.replicas
 	LeaderEpoch        int32                        // reject in any other leader epoch, unless NoEpoch
+	At                 int64                        // if above 0, reject unless the log ends at this offset
 }
 
 // Append appends a record set as the leader. It modifies set in place and does not keep it.
@@ -190,7 +191,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	if err := s.CheckAppend(o.LeaderEpoch, o.AllInSync, minISR); err != nil {
 		return info, false, false, err
 	}
-	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil}
+	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At}
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
 		return info, false, false, err
 	}

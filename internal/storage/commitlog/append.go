@@ -28,6 +28,9 @@ type AppendOptions struct {
 
 	// Replicated is true if other replicas fetch the batches; see SyncEpochs.
 	Replicated bool
+
+	// At, if above 0, makes the append fail with ErrUnexpectedOffset unless the log ends at that offset.
+	At int64
 }
 
 // An AppendInfo describes the result of an append.
@@ -102,6 +105,9 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 func (l *Log) appendValidLocked(v *record.Validated, leaderEpoch int32, o AppendOptions, c *Config) (AppendInfo, error) {
 	if err := l.usableLocked(); err != nil {
 		return AppendInfo{}, err
+	}
+	if o.At > 0 && o.At != l.offsets.Load().End {
+		return AppendInfo{}, fmt.Errorf("%w: the log no longer ends at %d", ErrUnexpectedOffset, o.At)
 	}
 	if v.Magic < 2 {
 		return l.appendMessagesLocked(v, o, c)

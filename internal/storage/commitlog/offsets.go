@@ -56,6 +56,9 @@ func (o *Offsets) limit(i Isolation) segment.Place {
 	return o.highWatermark
 }
 
+// ActiveBase returns the base offset of the active segment.
+func (o *Offsets) ActiveBase() int64 { return o.active().BaseOffset() }
+
 func (o *Offsets) active() *segment.Segment { return o.segments[len(o.segments)-1] }
 
 // floor returns the index of the segment with the largest base that is not above offset,

@@ -147,11 +147,13 @@ func (c *Catalog) Partitions() (all []*View, err error) {
 // sorted removes the views without segments, and sorts the others by partition.
 func sorted(views []*View) []*View {
 	views = slices.DeleteFunc(views, func(v *View) bool { return v.Len() == 0 })
-	slices.SortFunc(views, func(a, b *View) int {
-		p, q := a.partition, b.partition
-		return cmp.Or(cmp.Compare(p.Topic, q.Topic), uuid.Compare(p.TopicID, q.TopicID), cmp.Compare(p.Index, q.Index))
-	})
+	slices.SortFunc(views, compareViews)
 	return views
+}
+
+func compareViews(a, b *View) int {
+	p, q := a.partition, b.partition
+	return cmp.Or(cmp.Compare(p.Topic, q.Topic), uuid.Compare(p.TopicID, q.TopicID), cmp.Compare(p.Index, q.Index))
 }
 
 // Add records that the copy of s has started, whatever s.State is. It returns when the record has been read back, and

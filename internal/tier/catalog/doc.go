@@ -7,4 +7,8 @@
 //
 // A local snapshot shortens the replay at startup. It is used only if the topic still contains the batch at which the
 // snapshot ends.
+//
+// The Keeper on a partition's leader limits its size. It appends a checkpoint, which restates the existing segments in
+// ordinary records, and later deletes the records before it. A log that starts after offset 0 without such a checkpoint
+// has lost records.
 package catalog

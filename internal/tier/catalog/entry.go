@@ -66,6 +66,11 @@ func (e *entry) epochs(buf *[1]checkpoint.EpochEntry) []checkpoint.EpochEntry {
 	return buf[:]
 }
 
+func (e *entry) lastEpoch() int32 {
+	epochs := e.epochs(new([1]checkpoint.EpochEntry))
+	return epochs[len(epochs)-1].Epoch
+}
+
 // segment expands e. The result shares its slices with e or buf.
 func (e *entry) segment(p remote.Partition, buf *[1]checkpoint.EpochEntry) remote.Segment {
 	s := remote.Segment{

@@ -106,7 +106,7 @@ func (c *Catalog) follow(ctx context.Context, t Topic) {
 		t, changed := c.o.Log.Topic()
 		if !r.follows(t) {
 			if t.ID != r.topicID {
-				c.o.Logger.Error("the remote log metadata topic was deleted, so the segments in the remote tier are no longer known", "topic", topic.RemoteLogMetadata)
+				c.o.Logger.Error("the remote log metadata topic was deleted, so the segments in the remote tier are no longer known; run gregor tier rebuild", "topic", topic.RemoteLogMetadata)
 			}
 			break
 		}
@@ -207,9 +207,9 @@ func (c *Catalog) Problems() (list []string) {
 		}
 	}
 	if count > 0 {
-		list = append(list, fmt.Sprintf("tiered storage cannot read %d of %d partitions of its metadata: %s", count, len(r.shards), first))
+		list = append(list, fmt.Sprintf("tiered storage cannot read %d of %d partitions of its metadata: %s; if a batch is corrupt on all replicas, run gregor tier rebuild", count, len(r.shards), first))
 	}
-	return list
+	return append(list, r.lossProblems()...)
 }
 
 // Skipped returns the number of unknown or malformed records in the topic, which the replay has skipped.

@@ -133,10 +133,10 @@ func TestSnapshot(t *testing.T) {
 	f("recreated", "topic ID", func(t *testing.T, l *fakeLog, _ vfs.FS) {
 		l.change(func() { l.topic = Topic{} })
 	})
-	f("expired", "retention may be too short", func(t *testing.T, l *fakeLog, _ vfs.FS) {
+	f("expired", "deleted before this broker read it", func(t *testing.T, l *fakeLog, _ vfs.FS) {
 		l.put(t, home, AppendSegment(nil, &other))
 		l.partitions[home].start = l.partitions[home].end
-	}, kept, last)
+	}) // the missed records may have deleted any segment of the snapshot
 	f("corrupt", "checksum", func(t *testing.T, _ *fakeLog, fsys vfs.FS) {
 		data, err := vfs.ReadFile(fsys, "/"+SnapshotFile, 1<<20)
 		must(t, err)

@@ -1,8 +1,10 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -32,13 +34,29 @@ type position struct {
 	epoch int32
 	crc   uint32
 
-	skipped int64 // malformed records so far
+	skipped int64 // malformed records since the last checkpoint
+
+	// checkpoint is the start of the last complete checkpoint, or 0. The records before it are not needed.
+	checkpoint int64
+
+	// missedBefore is above 0 if the replay has missed records before that offset, and no checkpoint has replaced them.
+	missedBefore int64
+
+	// verified means that the position matches the log of the leader in leaderEpoch. A snapshot stores neither.
+	verified    bool
+	leaderEpoch int32
+}
+
+func (p position) verifiedIn(leaderEpoch int32) bool {
+	return p.verified && p.leaderEpoch == leaderEpoch
 }
 
 // A shard is the replay of one partition of __remote_log_metadata. It has one writer at a time.
 type shard struct {
 	index   int32
 	failure failure // of reading the partition
+
+	salvaging atomic.Bool // the tailer skips corrupt batches
 
 	// These belong to the writer.
 	partitions map[partitionKey]*partition
@@ -90,7 +108,8 @@ func (s *shard) apply(c *change) error {
 		p.segments, p.highest, p.byID = nil, nil, nil
 	default:
 		e := p.byID[c.ID]
-		if e == nil || !allowed(e.state, c.State) {
+		missedStart := c.State == remote.DeleteFinished && s.at.missedBefore > 0
+		if e == nil || !allowed(e.state, c.State) && !missedStart {
 			return nil
 		}
 		p.update(e, &c.Segment)
@@ -119,6 +138,9 @@ func (p *partition) put(e *entry) {
 }
 
 func (p *partition) update(e *entry, to *remote.Segment) {
+	if e.state == remote.CopyFinished && to.State > remote.CopyFinished {
+		p.recordDeleted(e)
+	}
 	if to.State == remote.DeleteFinished {
 		delete(p.byID, e.id)
 		if p.segments = p.segments.remove(e); p.segments == nil {
@@ -136,6 +158,13 @@ func (p *partition) update(e *entry, to *remote.Segment) {
 	}
 }
 
+// recordDeleted updates the result of View.LastDeleted.
+func (p *partition) recordDeleted(e *entry) {
+	if p.deleted == nil || cmp.Or(cmp.Compare(e.lastEpoch(), p.deleted.lastEpoch()), cmp.Compare(e.end, p.deleted.end)) > 0 {
+		p.deleted = e
+	}
+}
+
 // raise raises the highest offset of a leader epoch.
 func (p *partition) raise(epoch int32, offset int64) {
 	if highest, ok := p.Highest(epoch); !ok || offset > highest {
@@ -147,7 +176,7 @@ func (p *partition) raise(epoch int32, offset int64) {
 func (s *shard) publish() []*View {
 	views := make([]*View, len(s.changed))
 	for i, p := range s.changed {
-		views[i], p.changed = &View{p.partition, p.segments.seal(), p.highest.seal()}, false
+		views[i], p.changed = &View{p.partition, p.segments.seal(), p.highest.seal(), p.deleted}, false
 	}
 	s.changed = s.changed[:0]
 	s.mu.Lock()

@@ -20,7 +20,7 @@ import (
 // The snapshot has a header, then the position and the partitions of each shard, and last a CRC-32C of all that. It is
 // only a cache, so a release that replays records differently changes snapshotMagic instead of converting the file.
 const (
-	snapshotMagic = "gregor remote log metadata 1\n"
+	snapshotMagic = "gregor remote log metadata 2\n"
 
 	// A snapshot is saved after that many records, but at most once per interval. The delay lets a replay from the
 	// start finish first.
@@ -122,6 +122,7 @@ func (r *replay) encode(out io.Writer) error {
 		views, at, _ := s.published()
 		b := appendInt64(appendInt64(w.AvailableBuffer(), at.next), at.base)
 		b = appendInt64(appendInt32(appendInt32(b, at.epoch), int32(at.crc)), at.skipped)
+		b = appendInt64(appendInt64(b, at.checkpoint), at.missedBefore)
 		put(binary.AppendUvarint(b, uint64(len(views))))
 		for _, v := range views {
 			p := v.partition
@@ -130,6 +131,11 @@ func (r *replay) encode(out io.Writer) error {
 			put(binary.AppendUvarint(b, uint64(v.highest.len())))
 			v.segments.ascend(everyNode, func(e *entry) bool { return put(e.append(w.AvailableBuffer())) })
 			v.highest.ascend(everyNode, func(e *entry) bool { return put(appendInt64(appendInt32(w.AvailableBuffer(), int32(e.start)), e.end)) })
+			if v.deleted == nil {
+				put(append(w.AvailableBuffer(), 0))
+			} else {
+				put(v.deleted.append(append(w.AvailableBuffer(), 1)))
+			}
 		}
 	}
 	if err := r.misplaced.Load(); err != nil { // the snapshot would hide the record
@@ -208,6 +214,7 @@ func (r *replay) decode(data []byte) error {
 	}
 	for _, s := range r.shards {
 		s.at = position{next: in.int64(), base: in.int64(), epoch: in.int32(), crc: uint32(in.int32()), skipped: in.int64()}
+		s.at.checkpoint, s.at.missedBefore = in.int64(), in.int64()
 		for n := in.uvarint(); n > 0 && in.err == nil; n-- {
 			name := remote.Partition{Topic: string(in.bytes()), TopicID: in.uuid(), Index: in.int32()}
 			segments, epochs := in.uvarint(), in.uvarint()
@@ -217,6 +224,9 @@ func (r *replay) decode(data []byte) error {
 			}
 			for ; epochs > 0 && in.err == nil; epochs-- {
 				p.raise(in.int32(), in.int64())
+			}
+			if in.uvarint() == 1 {
+				p.deleted = in.entry()
 			}
 			s.touch(p)
 		}

@@ -85,6 +85,10 @@ func (t *tailer) run(ctx context.Context) {
 			if err == nil {
 				err = t.consume(k, queries[i].Batches)
 			}
+			if errors.Is(err, record.ErrCorrupt) && k.salvaging.Load() {
+				t.skipCorrupt(k)
+				err = nil
+			}
 			t.report(ctx, k, err)
 			healthy = healthy && err == nil
 		}
@@ -145,10 +149,10 @@ func (t *tailer) locate(ctx context.Context, cursors []*cursor, ends []Query) {
 			t.startOver(k)
 		case k.at.next < k.start:
 			if k.at.next > 0 {
-				t.c.o.Logger.Warn("remote log metadata was deleted before this broker read it; the topic's retention may be too short",
+				t.c.o.Logger.Info("remote log metadata was deleted before this broker read it; replaying the partition from its start",
 					"partition", k.name(), "from", k.at.next, "to", k.start-1)
 			}
-			k.at.next, k.at.base = k.start, -1
+			t.restart(k) // the missed records may have deleted any of the known segments
 		}
 		k.verifying = k.at.next > 0 && k.at.base >= k.start
 		t.publish(k)
@@ -159,7 +163,12 @@ func (t *tailer) locate(ctx context.Context, cursors []*cursor, ends []Query) {
 func (t *tailer) startOver(k *cursor) {
 	t.c.o.Logger.Warn("the replayed remote log metadata does not match the leader's log; replaying the partition from its start",
 		"partition", k.name(), "leader", t.leader, "offset", k.at.next, "end", k.end)
-	if k.reset(position{next: k.start, base: -1}) {
+	t.restart(k)
+}
+
+// restart discards the state of a shard, and continues at the log start offset.
+func (t *tailer) restart(k *cursor) {
+	if k.reset(position{next: k.start, base: -1, missedBefore: k.start}) {
 		t.r.readied.Add(-1)
 	}
 	k.verifying = false
@@ -197,7 +206,7 @@ func (t *tailer) applyBatch(s *shard, b record.Batch) {
 		for r, err := range b.Records() {
 			if err == nil {
 				if offset = r.Offset; offset >= s.at.next {
-					err = t.applyRecord(s, r.Value)
+					err = t.applyRecord(s, &r)
 				}
 			}
 			if err == nil {
@@ -220,13 +229,16 @@ func (t *tailer) applyBatch(s *shard, b record.Batch) {
 
 var errMisplaced = errors.New("the record is in the wrong partition")
 
-func (t *tailer) applyRecord(s *shard, value []byte) error {
+func (t *tailer) applyRecord(s *shard, r *record.Record) error {
 	c := &s.decoded
-	if err := c.decode(value); err != nil {
+	if err := c.decode(r.Value); err != nil {
 		return err
 	}
 	if PartitionFor(c.Partition, t.r.count) == s.index {
-		return s.apply(c)
+		if err := s.apply(c); err != nil {
+			return err
+		}
+		return s.applyHeaders(r)
 	}
 	if !t.r.unverified {
 		return errMisplaced
@@ -241,6 +253,7 @@ const partitionsKey = "rlmm.config.remote.log.metadata.topic.num.partitions"
 
 // publish makes the applied records of a shard visible, and tells the watchers.
 func (t *tailer) publish(k *cursor) {
+	k.at.verified, k.at.leaderEpoch = !k.verifying, k.epoch
 	views := k.publish()
 	_, ready := k.progress()
 	if !ready && !k.verifying && k.at.next >= k.end {

@@ -13,7 +13,17 @@ import (
 type View struct {
 	partition remote.Partition
 	segments  *node
-	highest   *node // an entry for each leader epoch: start is the epoch, and end is its highest offset
+	highest   *node  // an entry for each leader epoch: start is the epoch, and end is its highest offset
+	deleted   *entry // see LastDeleted
+}
+
+// LastDeleted returns the finished segment with the highest last leader epoch, and then the highest end offset, whose
+// deletion has started. It stays known after the deletion has finished, and after the topic was trimmed.
+func (v *View) LastDeleted() (remote.Segment, bool) {
+	if v.deleted == nil {
+		return remote.Segment{}, false
+	}
+	return v.segment(v.deleted), true
 }
 
 // Partition returns the partition that v describes.
@@ -50,7 +60,7 @@ func (v *View) Unfinished() iter.Seq[remote.Segment] {
 }
 
 // Highest returns the highest offset of a leader epoch that was ever in a finished segment. As in Kafka, it does not
-// fall when segments are deleted.
+// fall when segments are deleted, but a replay that starts at a checkpoint knows only the segments that existed then.
 func (v *View) Highest(epoch int32) (int64, bool) {
 	if e := v.highest.get(&entry{start: int64(epoch)}); e != nil {
 		return e.end, true

@@ -37,16 +37,34 @@ func (c *Catalog) write(ctx context.Context, p remote.Partition, values ...[]byt
 		}
 		return c.Partition(p)
 	}
+	records := make([]record.Record, len(values))
+	for i, value := range values {
+		records[i].Value = value
+	}
+	return c.writeRecords(ctx, p, records)
+}
+
+// writeRecords is write for a catalog that has a Log.
+func (c *Catalog) writeRecords(ctx context.Context, p remote.Partition, records []record.Record) (*View, error) {
 	return c.readUpTo(ctx, p, func(ctx context.Context, t Topic, partition int32, l Leader) (int64, error) {
-		b := record.NewBuilder(record.BuilderOptions{})
-		for i, value := range values {
-			if err := b.Append(record.Record{Offset: int64(i), Timestamp: c.o.Now().UnixMilli(), Value: value}); err != nil {
-				return 0, fmt.Errorf("%w: %w", ErrRejected, err)
-			}
+		batch, err := c.batchOf(records)
+		if err != nil {
+			return 0, err
 		}
-		base, err := c.o.Log.Append(ctx, t.ID, l.ID, partition, b.Build())
-		return base + int64(len(values)), err
+		base, err := c.o.Log.Append(ctx, t.ID, l.ID, partition, batch)
+		return base + int64(len(records)), err
 	})
+}
+
+func (c *Catalog) batchOf(records []record.Record) ([]byte, error) {
+	b, now := record.NewBuilder(record.BuilderOptions{}), c.o.Now().UnixMilli()
+	for i, r := range records {
+		r.Offset, r.Timestamp = int64(i), now
+		if err := b.Append(r); err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrRejected, err)
+		}
+	}
+	return b.Build(), nil
 }
 
 // A request is sent to the leader of a partition of the topic. It returns the offset that the replay must reach.
