@@ -145,6 +145,9 @@ func (r *reader) skipEmpty(ctx context.Context, p *partition) error {
 	return err
 }
 
+// probeTimeMax limits the search for intact records within a long corrupt range.
+const probeTimeMax = time.Second
+
 // skipCorrupt skips the corrupt range at the window's position. It has to probe for the end of the range, because a
 // response says only that one offset cannot be read.
 func (r *reader) skipCorrupt(ctx context.Context, p *partition, detail string) {
@@ -154,7 +157,7 @@ func (r *reader) skipCorrupt(ctx context.Context, p *partition, detail string) {
 		ends, _ := r.listOffsets(ctx, []*partition{p}, latest, r.isolation()) // the next fetch reports a denial
 		end = ends[p]
 	}
-	next, err := records.FindReadable(w.at, end, func(at int64) (int64, bool, error) {
+	probe := func(at int64) (int64, bool, error) {
 		request := r.fetchRequest(1, fetchWait)
 		addPartition(request, p, at, 1) // the broker then returns exactly one batch
 		response, ok := r.request(ctx, p, request).(*kmsg.FetchResponse)
@@ -171,10 +174,16 @@ func (r *reader) skipCorrupt(ctx context.Context, p *partition, detail string) {
 		r.bytes += int64(len(f.RecordBatches))
 		batch, err := record.First(f.RecordBatches)
 		return 0, f.ErrorCode == 0 && (errors.Is(err, record.ErrShort) || err == nil && batch.Verify() == nil), nil
-	})
+	}
+	next, err := records.FindReadable(w.at, end, probe)
+	unprobed := next
+	if err == nil {
+		unprobed, next, err = records.ProbeSkipped(w.at, next, probeTimeMax, probe)
+	}
 	if err == nil {
 		p.attempts = 0
-		w.skip(p, next, GapCorrupt, detail)
+		w.skip(p, unprobed, GapCorrupt, detail)
+		w.skip(p, next, GapCorrupt, "only sampled; may include intact records")
 	} else if err != errInterrupted {
 		r.retry(p, err)
 	}

@@ -49,14 +49,53 @@ func (c *consumer) skipCorrupt(ctx context.Context, p topic.Partition) error {
 	if err != nil || first >= next {
 		return err
 	}
-	c.client.SetOffsets(map[string]map[int32]kgo.EpochOffset{p.Topic: {p.Partition: {Epoch: -1, Offset: next}}})
+	if !prober.isEmpty(span{start: at, end: first}) { // the records at the position have been repaired meanwhile
+		c.seek(p, at)
+		return nil
+	}
+	unprobed, next, err := ProbeSkipped(first, next, probeTimeMax, prober.probe)
+	switch {
+	case err != nil:
+		return err
+	case unprobed < next && c.o.Group != "":
+		return fmt.Errorf("offsets %d-%d are corrupt, and offsets %d-%d are too many to probe and may include intact records, so group %s stays "+
+			"before them; repair the data, or skip them with: gregor groups reset %[5]s %s:%d --to %d --execute",
+			first, unprobed-1, unprobed, next-1, c.o.Group, p.Topic, p.Partition, next)
+	case unprobed < next:
+		c.say("%s: offsets %d-%d were only sampled, and may include intact records", describe(p), unprobed, next-1)
+	}
+	c.seek(p, next)
 	c.advance(p, next)
 	c.o.OnCorrupt(CorruptRange{p.Topic, p.Partition, first, next - 1})
 	return nil
 }
 
+func (c *consumer) seek(p topic.Partition, offset int64) {
+	c.client.SetOffsets(map[string]map[int32]kgo.EpochOffset{p.Topic: {p.Partition: {Epoch: -1, Offset: offset}}})
+}
+
+// Limits of ProbeSkipped.
+const (
+	probeTimeMax = 15 * time.Second
+	probesMax    = 1 << 18
+)
+
+// ProbeSkipped probes the offsets in [bad, good) that FindReadable has stepped over, for a limited time. next is the first
+// readable offset that it has found, or good. The offsets [unprobed, next) may still include readable ones.
+func ProbeSkipped(bad, good int64, limit time.Duration, fetch Probe) (unprobed, next int64, _ error) {
+	deadline := time.Now().Add(limit)
+	at := bad + min(singleSteps+1, good-bad)
+	for ; at < good && at-bad < probesMax && time.Now().Before(deadline); at++ {
+		_, readable, err := fetch(at)
+		if readable || err != nil {
+			return at, at, err
+		}
+	}
+	return at, good, nil
+}
+
 // singleSteps is the number of offsets that are probed one by one after the first corrupt offset. Beyond that the search
-// takes growing steps, so it may skip readable records between two corrupt ranges and report them as part of one range.
+// takes growing steps, so it may skip readable records between two corrupt ranges. ProbeSkipped finds those.
 const singleSteps = 1000
 
 // A Probe fetches the batch at an offset. If the batch is readable, next is the offset after it.
