@@ -77,18 +77,23 @@ type cache struct {
 	running    sync.WaitGroup
 	buffers    [bits.UintSize]sync.Pool // of *[]byte, by the binary logarithm of the capacity
 	downloaded atomic.Int64
+	failed     chan struct{} // has room for one signal
 
-	mu       sync.Mutex
-	entries  map[itemKey]*entry
-	order    entry         // head of the ring of finished entries; order.older is the most recently used one
-	capacity chan struct{} // closed when a download ends, if a reader waits for that
-	expiry   *time.Timer   // runs while there are entries
-	period   int           // number of expiries
-	stats    Stats
+	mu      sync.Mutex
+	entries map[itemKey]*entry
+	order   entry       // head of the ring of finished entries; order.older is the most recently used one
+	queue   []*waiter   // in order of arrival
+	expiry  *time.Timer // runs while there are entries
+	period  int         // number of expiries
+	stats   Stats
+
+	transfers map[*transfer]bool
+	failures  map[itemKey]*Failure
 }
 
 func (c *cache) init(o *Options) {
 	c.options, c.entries = o, map[itemKey]*entry{}
+	c.transfers, c.failures, c.failed = map[*transfer]bool{}, map[itemKey]*Failure{}, make(chan struct{}, 1)
 	c.order.newer, c.order.older = &c.order, &c.order
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 }
@@ -145,11 +150,13 @@ func (c *cache) start(seg *Segment, d download, p priority) bool {
 	c.stats.Downloads++
 	c.stats.Requests++
 	c.stats.InFlightBytes += d.memory
-	c.running.Go(func() { c.run(d, pending) })
+	t := &transfer{segment: *seg, item: d.first, advanced: time.Now()}
+	c.transfers[t] = true
+	c.running.Go(func() { c.run(d, t, pending) })
 	return true
 }
 
-func (c *cache) run(d download, pending []*entry) {
+func (c *cache) run(d download, t *transfer, pending []*entry) {
 	ctx, cancel := context.WithTimeout(c.ctx, c.options.DownloadTimeout)
 	defer cancel()
 	// The last item is published together with the end of the download, so that its reader finds the capacity free.
@@ -162,6 +169,7 @@ func (c *cache) run(d download, pending []*entry) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.finish(pending[0], result)
+		c.recordOutcome(t, pending[0])
 		pending = pending[1:]
 	})
 	if err != nil && c.ctx.Err() != nil {
@@ -173,16 +181,15 @@ func (c *cache) run(d download, pending []*entry) {
 	c.mu.Lock()
 	for _, e := range pending {
 		c.finish(e, *last)
+		c.recordOutcome(t, e)
 	}
+	delete(c.transfers, t)
 	c.stats.Downloads--
 	c.stats.InFlightBytes -= d.memory
 	if last.err != nil {
 		c.stats.Failures++
 	}
-	if c.capacity != nil {
-		close(c.capacity)
-		c.capacity = nil
-	}
+	c.admitQueued()
 	c.mu.Unlock()
 	if last.err == nil && d.then != nil {
 		d.then()
@@ -202,6 +209,7 @@ func (c *cache) finish(e *entry, result content) {
 	c.touch(e)
 	c.stats.CacheBytes += e.cost()
 	for c.stats.CacheBytes > c.options.CacheSize && c.order.newer != e {
+		c.stats.Evictions++
 		c.remove(c.order.newer)
 	}
 	if c.expiry == nil && c.options.CacheRetention > 0 {
@@ -292,32 +300,15 @@ func (c *cache) cached(seg *Segment, item int32) *entry {
 }
 
 // await returns an item with a reference. If the cache lacks it, await calls plan under the lock and starts that
-// download as soon as the limits allow. The download continues if ctx ends.
+// download in its turn. The download continues if ctx ends.
 func (c *cache) await(ctx context.Context, seg *Segment, item int32, plan func() download) (*entry, error) {
 	if e := c.cached(seg, item); e != nil {
 		return e, nil
 	}
-	c.mu.Lock()
-	c.stats.Misses++
-	for c.lacks(seg, item, forReader) && !c.start(seg, plan(), forReader) {
-		if c.capacity == nil {
-			c.capacity = make(chan struct{})
-		}
-		capacity := c.capacity
-		c.mu.Unlock()
-		select {
-		case <-capacity:
-		case <-c.ctx.Done():
-			return nil, ErrClosed
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		c.mu.Lock()
+	e, err := c.join(ctx, seg, item, plan)
+	if err != nil {
+		return nil, err
 	}
-	e := c.entries[keyOf(seg, item)]
-	e.references++
-	e.awaited = true
-	c.mu.Unlock()
 	select {
 	case <-e.done:
 	case <-ctx.Done():

@@ -71,7 +71,7 @@ func (s *Storage) manifestDownload(seg Segment) download {
 			err = m.belongsTo(&seg)
 		}
 		if err != nil {
-			return corrupt(&seg, object, -1, err)
+			return corrupt(&seg, object, -1, sizedIfShort(err, len(text), maxManifestSize+1))
 		}
 		size := int64(len(text) + 8*len(m.storedStarts))
 		if m.extension != nil {
@@ -111,6 +111,7 @@ func (s *Storage) getIndex(ctx context.Context, seg *Segment, m *manifest, kind 
 		}
 		if int64(len(index)) < where.Size {
 			reason = fmt.Errorf("object is truncated: it should have at least %d bytes", where.Position+where.Size)
+			reason = sizedError{reason, where.Position + int64(len(index))}
 		} else if c != nil {
 			index, reason = c.open(index)
 		}
@@ -122,7 +123,11 @@ func (s *Storage) getIndex(ctx context.Context, seg *Segment, m *manifest, kind 
 		reason = checkCRC(index, m.extension.IndexCRCs[kind])
 	}
 	if reason == nil {
+		size := len(index)
 		index, reason = checkIndex(seg, kind, index)
+		if reason != nil && s.options.Layout == Local {
+			reason = sizedIfShort(reason, size, maxIndexSize)
+		}
 	}
 	if reason != nil {
 		return nil, corrupt(seg, object, -1, fmt.Errorf("%s: %w", kind, reason))
@@ -218,7 +223,8 @@ func (s *Storage) getBlocks(ctx context.Context, seg *Segment, m *manifest, firs
 		n, err := io.ReadFull(body, stored)
 		s.cache.downloaded.Add(int64(n))
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
-			deliver(content{err: corruptBlock(i, fmt.Errorf("object is truncated: it should have %d bytes", m.storedSize))})
+			reason := fmt.Errorf("object is truncated: it should have %d bytes", m.storedSize)
+			deliver(content{err: corruptBlock(i, sizedError{reason, m.storedStart(i) + int64(n)})})
 			continue
 		} else if err != nil {
 			return storeError(seg, object, err)

@@ -84,7 +84,7 @@ func (s *Storage) readAhead(seg *Segment, from, to, step int64) bool {
 func (s *Storage) prefetchItem(seg *Segment, item int32, plan func() download) bool {
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
-	return !s.cache.lacks(seg, item, forReadAhead) || s.cache.start(seg, plan(), forReadAhead)
+	return !s.cache.lacks(seg, item, forReadAhead) || s.cache.startEarly(seg, plan(), forReadAhead)
 }
 
 // prefetch starts parallel downloads of the blocks from first to last that the cache lacks. The last request may extend
@@ -93,7 +93,7 @@ func (s *Storage) prefetch(seg *Segment, m *manifest, first, last, through int32
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
 	for i := first; i <= last; i++ {
-		if s.cache.lacks(seg, i, p) && !s.cache.start(seg, s.blockDownload(*seg, m, i, through, p), p) {
+		if s.cache.lacks(seg, i, p) && !s.cache.startEarly(seg, s.blockDownload(*seg, m, i, through, p), p) {
 			return false
 		}
 	}

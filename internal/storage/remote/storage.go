@@ -53,6 +53,9 @@ func (s *Storage) Delete(ctx context.Context, seg *Segment) error {
 type Stats struct {
 	CacheBytes, InFlightBytes int64
 	Downloads                 int   // running now
+	Waiting                   int   // readers whose downloads the limits do not allow yet
+	CacheSize                 int64 // the limit of CacheBytes
+	Evictions                 int64 // items that were dropped to make room
 	Hits, Misses              int64 // items that reads found in the cache, and items that they had to wait for
 	Requests, Failures        int64 // downloads, and those that failed
 	DownloadedBytes           int64
@@ -65,5 +68,6 @@ func (s *Storage) Stats() Stats {
 	defer s.cache.mu.Unlock()
 	stats := s.cache.stats
 	stats.DownloadedBytes = s.cache.downloaded.Load()
+	stats.Waiting, stats.CacheSize = len(s.cache.queue), s.options.CacheSize
 	return stats
 }

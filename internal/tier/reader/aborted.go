@@ -73,6 +73,9 @@ func (a *attempt) aborted(first span, upper int64, txns *transactions) ([]segmen
 	}
 	for !finished() {
 		s, ok := a.spanFrom(offset, math.MinInt64)
+		if offset < a.offsets.LocalStart() && (!ok || s.from > offset) { // an abort marker may be in the gap
+			return nil, errNoSegment
+		}
 		if skipping && (!ok || !s.TxnIndexEmpty) {
 			skipping = false
 			a.hints.put(skip, offset)

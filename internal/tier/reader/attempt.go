@@ -37,7 +37,7 @@ type attempt struct {
 	*Reader
 	ctx     context.Context
 	mode    mode
-	source  Source
+	source  Source // zero in a recheck, which reads one segment
 	offsets *commitlog.Offsets
 	history catalog.History
 	view    *catalog.View
@@ -80,7 +80,7 @@ func (a *attempt) spanFrom(offset, timestamp int64) (s span, ok bool) {
 // use calls read with s. If s is corrupt, it tries the other segments that have its first offset. It returns the span
 // that was read.
 func (a *attempt) use(s span, part remote.IndexKind, read func(span) error) (span, error) {
-	err := read(s)
+	err := a.confirmed(s, part, read)
 	corrupt, ok := errors.AsType[*remote.CorruptError](err)
 	if !ok || a.mode == cachedOnly {
 		return s, err
@@ -99,7 +99,7 @@ func (a *attempt) use(s span, part remote.IndexKind, read func(span) error) (spa
 		if other.to <= other.from {
 			continue
 		}
-		failure := read(other)
+		failure := a.confirmed(other, part, read)
 		also, ok := errors.AsType[*remote.CorruptError](failure)
 		if !ok {
 			return other, failure
@@ -124,8 +124,11 @@ func (a *attempt) index(s span, kind remote.IndexKind) ([]byte, error) {
 }
 
 // seekIndex returns an index that only speeds up a search. A corrupt one is reported, and treated as empty.
-func (a *attempt) seekIndex(s span, kind remote.IndexKind) ([]byte, error) {
-	b, err := a.index(s, kind)
+func (a *attempt) seekIndex(s span, kind remote.IndexKind) (b []byte, err error) {
+	err = a.confirmed(s, kind, func(s span) (err error) {
+		b, err = a.index(s, kind)
+		return err
+	})
 	if corrupt, ok := errors.AsType[*remote.CorruptError](err); ok {
 		a.report(s, kind, corrupt)
 		return nil, nil

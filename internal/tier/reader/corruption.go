@@ -24,6 +24,13 @@ type Corruption struct {
 	remote.CorruptError
 	Segment remote.Segment
 	part    remote.IndexKind // what was being read
+
+	logStart                    int64 // when it was found
+	since, confirmed, rechecked time.Time
+}
+
+func (k *Corruption) isAt(err *remote.CorruptError) bool {
+	return k.Object == err.Object && k.Position == err.Position
 }
 
 // logPart stands for the log of a segment, as opposed to one of its indexes.
@@ -31,7 +38,8 @@ const logPart remote.IndexKind = -1
 
 // corruptions lists what reads have found, until the segment is deleted or the offsets are read from it again.
 type corruptions struct {
-	count atomic.Int32 // the length of list
+	count atomic.Int32  // the length of list
+	added chan struct{} // has room for one signal
 
 	mu       sync.Mutex
 	list     []Corruption
@@ -39,19 +47,34 @@ type corruptions struct {
 }
 
 // add reports whether the corruption is new and was listed, or else whether the list is full.
-func (c *corruptions) add(s *remote.Segment, part remote.IndexKind, err *remote.CorruptError) (added, full bool) {
+func (c *corruptions) add(s *remote.Segment, part remote.IndexKind, err *remote.CorruptError, logStart int64) (added, full bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if i := slices.IndexFunc(c.list, func(k Corruption) bool { return k.Object == err.Object && k.Position == err.Position }); i >= 0 {
+	if i := slices.IndexFunc(c.list, func(k Corruption) bool { return k.isAt(err) }); i >= 0 {
+		if k := &c.list[i]; time.Since(k.confirmed) >= confirmedFor || !sameCorruption(&k.CorruptError, err) {
+			k.CorruptError, k.confirmed = *err, time.Now()
+		}
 		c.list[i].part = part // a manifest fails reads of all parts, and the log is tried last
 		return false, false
 	}
 	if len(c.list) == corruptionsMax {
 		return false, true
 	}
-	c.list = append(c.list, Corruption{*err, *s, part})
+	c.list = append(c.list, Corruption{CorruptError: *err, Segment: *s, part: part, logStart: logStart, since: time.Now(), confirmed: time.Now()})
 	c.count.Add(1)
+	select {
+	case c.added <- struct{}{}:
+	default:
+	}
 	return true, false
+}
+
+func (c *corruptions) recentlyConfirmed(err *remote.CorruptError) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.ContainsFunc(c.list, func(k Corruption) bool {
+		return sameCorruption(&k.CorruptError, err) && time.Since(k.confirmed) < confirmedFor
+	})
 }
 
 func (c *corruptions) remove(gone func(Corruption) bool) {
@@ -74,10 +97,11 @@ func (c *corruptions) mayLogFailure() bool {
 	return true
 }
 
-// repaired removes the corruption of a log object whose bytes [from, to) have been verified.
+// repaired removes the corruption of a log object whose bytes [from, to) have been verified. They may be from the cache,
+// so they do not show that a missing object is back.
 func (r *Reader) repaired(s *remote.Segment, from, to int64) {
 	r.corrupt.remove(func(k Corruption) bool {
-		return k.Segment.ID == s.ID && k.part == logPart && (k.Position < 0 || from <= k.Position && k.Position < to)
+		return k.Segment.ID == s.ID && k.part == logPart && (k.Position < 0 && !r.storage.HasFailed(s) || from <= k.Position && k.Position < to)
 	})
 }
 
@@ -89,10 +113,15 @@ func (r *Reader) indexRepaired(s *remote.Segment, kind remote.IndexKind) {
 // report logs and lists corruption. It returns false if the segment is being deleted, which explains a missing object.
 func (a *attempt) report(s span, part remote.IndexKind, err *remote.CorruptError) bool {
 	view, _ := a.catalog.Partition(s.Partition)
-	if s.to <= a.source.Log.Offsets().LogStart || view != nil && !isFinished(view, s.ID, s.Start) {
+	logStart := a.offsets.LogStart
+	if a.source.Log != nil {
+		logStart = a.source.Log.Offsets().LogStart
+	}
+	if s.to <= logStart || view != nil && !isFinished(view, s.ID, s.Start) {
 		return false
 	}
-	if added, full := a.corrupt.add(s.Segment, part, err); added || full && a.corrupt.mayLogFailure() {
+	a.suspect.remove(func(k Corruption) bool { return k.isAt(err) })
+	if added, full := a.corrupt.add(s.Segment, part, err, logStart); added || full && a.corrupt.mayLogFailure() {
 		a.logger.Error("remote object is corrupt or missing; reads of these offsets fail unless another remote segment has them",
 			"partition", s.Partition.String(), "object", err.Object, "position", err.Position,
 			"firstOffset", err.Start, "lastOffset", err.End, "err", err.Err)
@@ -110,14 +139,14 @@ func isFinished(v *catalog.View, id uuid.UUID, start int64) bool {
 }
 
 // Corruptions returns the corruption that reads have found in segments that still exist, ordered by object.
-func (r *Reader) Corruptions() []Corruption {
-	r.corrupt.remove(func(k Corruption) bool {
-		view, err := r.catalog.Partition(k.Segment.Partition)
-		return err == nil && !isFinished(view, k.Segment.ID, k.Segment.Start)
-	})
-	r.corrupt.mu.Lock()
-	list := slices.Clone(r.corrupt.list)
-	r.corrupt.mu.Unlock()
+func (r *Reader) Corruptions() []Corruption { return r.current(&r.corrupt) }
+
+func (r *Reader) current(c *corruptions) []Corruption {
+	isDeleted := r.deletedSegments()
+	c.remove(func(k Corruption) bool { return isDeleted(&k.Segment) })
+	c.mu.Lock()
+	list := slices.Clone(c.list)
+	c.mu.Unlock()
 	listsort.SortFunc(list, func(a, b Corruption) int {
 		return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Position, b.Position))
 	})

@@ -7,4 +7,7 @@
 //
 // A remote segment is used only up to the last offset that it shares with the replica's leader epochs. If its object is
 // corrupt or missing, another segment that has the same offsets is used instead.
+//
+// A read reports corruption only after it has confirmed that the fault is in the stored object (confirm.go). Failed reads
+// are listed in Health, and are repeated in the background until they succeed (recheck.go).
 package reader

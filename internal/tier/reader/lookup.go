@@ -79,6 +79,13 @@ func (r *Reader) lookup(ctx context.Context, s Source, q commitlog.LookupRequest
 		}
 		// A segment that local retention has deleted meanwhile may have been missed in both tiers.
 		if err != nil || s.Log.Offsets().LocalStart() == a.offsets.LocalStart() || m.ok && q.Timestamp >= 0 && m.Offset < a.offsets.LocalStart() {
+			searched := a.offsets.LocalStart()
+			if m.ok && q.Timestamp >= 0 {
+				searched = m.Offset
+			}
+			if err == nil && !s.Log.LacksRemoteEpochs() {
+				err = a.checkCovered(searched)
+			}
 			m.ok = m.ok && m.Offset < s.Log.Offsets().Limit(q.Isolation)
 			return m, err
 		}

@@ -42,6 +42,9 @@ type Stats struct {
 type Reader struct {
 	Stats Stats
 
+	// CheckPlace, if not nil, returns an error unless the store is this cluster's tier. Set it before the first read.
+	CheckPlace func(context.Context) error
+
 	storage  *remote.Storage
 	catalog  *catalog.Catalog
 	logger   *slog.Logger
@@ -49,22 +52,26 @@ type Reader struct {
 	quota    throttle.Throttler
 	hints    hints
 	corrupt  corruptions
+	suspect  corruptions // invalid batches that are not confirmed, from downloads that seemed to succeed
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
-	mu       sync.Mutex
-	tasks    map[taskKey]*task
-	deferred map[*commitlog.Log]func() // wakes the partitions that found the quota used up or too many tasks
-	timer    *time.Timer               // runs while the quota stops reads
+	mu      sync.Mutex
+	tasks   map[taskKey]*task
+	waiting queue // the reads that found too many tasks
+	turns   quotaTurns
 }
 
-// New returns a Reader. It has goroutines only while it reads.
+// New returns a Reader. It has one goroutine, and more while it reads.
 func New(storage *remote.Storage, segments *catalog.Catalog, s Settings, logger *slog.Logger) *Reader {
 	r := &Reader{storage: storage, catalog: segments, logger: logger, tasks: map[taskKey]*task{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.corrupt.added = make(chan struct{}, 1)
+	r.suspect.added = r.corrupt.added
 	r.Configure(s)
+	r.running.Go(r.recheck)
 	return r
 }
 
@@ -78,7 +85,8 @@ func (r *Reader) Configure(s Settings) {
 		rate = 0
 	}
 	r.quota.SetRate(rate)
-	r.resumeAfterQuota()
+	r.callNext()
+	r.startWaiting()
 }
 
 // Settings returns the current settings.
@@ -96,8 +104,8 @@ func (r *Reader) Close() {
 		r.removeLocked(key, t)
 		t.result.slice.Release()
 	}
-	if r.timer != nil {
-		r.timer.Stop()
+	if r.turns.timer != nil {
+		r.turns.timer.Stop()
 	}
 }
 
@@ -150,12 +158,17 @@ func (r *Reader) Read(s Source, q Query) (commitlog.ReadResult, error) {
 }
 
 // readRemote returns the result of a background read or what the cache has, or else starts a background read.
-func (r *Reader) readRemote(s Source, q Query) (records, error) {
-	if r.throttled(s) {
-		return records{}, ErrPending
-	}
+func (r *Reader) readRemote(s Source, q Query) (_ records, err error) {
 	q.MaxBytes = int(min(int64(q.MaxBytes), readMax, r.Settings().BytesPerSecond))
 	key := taskKey{s.Log, s.Log.LatestEpoch(), q.Offset, q.Isolation}
+	if r.throttled(key, s, q) {
+		return records{}, ErrPending
+	}
+	defer func() {
+		if err != ErrPending {
+			r.leaveQueues(key)
+		}
+	}()
 	if t, exists := r.take(key); t != nil {
 		return t.result, t.err
 	} else if exists {

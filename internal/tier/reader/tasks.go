@@ -37,7 +37,7 @@ func (r *Reader) take(key taskKey) (done *task, exists bool) {
 	}
 	r.removeLocked(key, t)
 	r.mu.Unlock()
-	r.resume()
+	r.startWaiting()
 	return t, true
 }
 
@@ -46,7 +46,7 @@ func (r *Reader) removeLocked(key taskKey, t *task) {
 	delete(r.tasks, key)
 }
 
-// start starts a background read, unless there are too many. It returns ErrPending, except after Close.
+// start starts a background read, or queues it if there are too many. It returns ErrPending, except after Close.
 func (r *Reader) start(key taskKey, s Source, q Query) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -54,14 +54,18 @@ func (r *Reader) start(key taskKey, s Source, q Query) error {
 	case r.ctx.Err() != nil:
 		return storeError(r.ctx.Err())
 	case r.tasks[key] != nil:
-	case len(r.tasks) >= r.Settings().Reads:
-		r.deferLocked(s)
+	case len(r.tasks) >= r.Settings().Reads || len(r.waiting.places) > 0:
+		r.waiting.join(key, s, q, r.Settings().MaxWait)
 	default:
-		t := new(task)
-		r.tasks[key] = t
-		r.running.Go(func() { r.run(key, t, s, q) })
+		r.startLocked(key, s, q)
 	}
 	return ErrPending
+}
+
+func (r *Reader) startLocked(key taskKey, s Source, q Query) {
+	t := new(task)
+	r.tasks[key] = t
+	r.running.Go(func() { r.run(key, t, s, q) })
 }
 
 func (r *Reader) run(key taskKey, t *task, s Source, q Query) {
@@ -91,8 +95,10 @@ func (r *Reader) download(s Source, q Query) (found records, err error) {
 			return found, commitlog.ErrOffsetOutOfRange
 		case retried && err == errNoSegment && s.Log.LacksRemoteEpochs():
 			return found, catalog.ErrNotReady
-		case retried && err == errNoSegment:
+		case retried && err == errNoSegment && a.isBeingDeleted(q.Offset):
 			return found, commitlog.ErrOffsetOutOfRange
+		case retried && err == errNoSegment:
+			return found, r.failure(s, gapError(q.Offset))
 		case !stale || retried:
 			return found, r.failure(s, err)
 		}
@@ -114,7 +120,7 @@ func (r *Reader) expire(key taskKey, t *task) {
 		t.result.slice.Release()
 	}
 	r.mu.Unlock()
-	r.resume()
+	r.startWaiting()
 }
 
 // Tasks returns the number of background reads that are running or hold a result.
@@ -124,45 +130,31 @@ func (r *Reader) Tasks() int {
 	return len(r.tasks)
 }
 
-// throttled reports whether the quota is used up, and then arranges that s is woken when it no longer is.
-func (r *Reader) throttled(s Source) bool {
-	debt := r.quota.Debt()
-	if debt <= 0 {
-		return false
-	}
+// Waiting returns the number of reads that wait for the quota or for the end of another background read.
+func (r *Reader) Waiting() int {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.deferLocked(s); r.timer == nil && r.ctx.Err() == nil {
-		r.Stats.ThrottleTimes.Observe(debt)
-		r.timer = time.AfterFunc(debt+time.Millisecond, r.resumeAfterQuota)
-	}
-	return true
+	return len(r.waiting.places) + len(r.turns.places)
 }
 
-func (r *Reader) deferLocked(s Source) {
-	if r.deferred == nil {
-		r.deferred = map[*commitlog.Log]func(){}
-	}
-	r.deferred[s.Log] = s.Wake
-}
-
-func (r *Reader) resumeAfterQuota() {
+// startWaiting starts the queued reads in order, as far as the limit allows.
+func (r *Reader) startWaiting() {
 	r.mu.Lock()
-	if r.timer != nil {
-		r.timer.Stop()
-		r.timer = nil
+	next, expired := r.waiting.first(r.Settings().Reads - len(r.tasks))
+	for _, p := range next {
+		r.waiting.leave(p.key)
+		if r.ctx.Err() == nil {
+			r.startLocked(p.key, p.source, p.query)
+		}
 	}
 	r.mu.Unlock()
-	r.resume()
+	wake(expired)
 }
 
-// resume wakes the partitions whose reads were deferred.
-func (r *Reader) resume() {
+// leaveQueues gives up the places of a read that has its result.
+func (r *Reader) leaveQueues(key taskKey) {
 	r.mu.Lock()
-	deferred := r.deferred
-	r.deferred = nil
-	r.mu.Unlock()
-	for _, wake := range deferred {
-		wake()
-	}
+	defer r.mu.Unlock()
+	r.waiting.leave(key)
+	r.turns.leave(key)
 }
