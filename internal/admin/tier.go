@@ -78,6 +78,13 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 	for i, timestamp := range timestamps {
 		requests.Go(func() { offsets[i], errs[i] = c.offsetsAt(ctx, online, timestamp) })
 	}
+	var unknown string
+	requests.Go(func() {
+		i := slices.IndexFunc(s.partitions, func(p kadm.PartitionDetail) bool { return p.Leader >= 0 })
+		if i >= 0 && c.problemsAreHidden(ctx, s.partitions[i].Leader) {
+			unknown = "unknown: the leader's problems need Describe on the cluster"
+		}
+	})
 	status.Problems = append(status.Problems, c.storageProblems(ctx, s.brokers)...)
 	if requests.Wait(); ctx.Err() != nil {
 		return nil, ctx.Err()
@@ -97,33 +104,10 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 			p.Problem = fmt.Sprintf("ListOffsets failed (first failure: %v)", errs[failed])
 		default:
 			p.Pending = max(p.HighWatermark-max(p.TieredEnd+1, p.LogStart), 0)
-			p.Problem = p.leaderProblem(status.Problems)
+			p.Problem = cmp.Or(p.problemAmong(status.Problems), unknown)
 		}
 		status.Partitions = append(status.Partitions, p)
 	}
 	listsort.SortStableFunc(status.Partitions, func(a, b TieredPartition) int { return cmp.Compare(min(len(b.Problem), 1), min(len(a.Problem), 1)) })
 	return status, nil
-}
-
-// leaderProblem returns how the problems of the partition's leader affect the partition, or "" if they do not. A broker
-// reports its problems only as text, so they are recognized by their first words.
-func (p *TieredPartition) leaderProblem(problems []Problem) string {
-	reports := func(start string) bool {
-		start = fmt.Sprintf("broker %d: %s", p.Leader, start)
-		return slices.ContainsFunc(problems, func(problem Problem) bool { return strings.HasPrefix(problem.Message, start) })
-	}
-	uploads := p.Pending > 0 && !p.CopyDisabled
-	switch {
-	case !uploads && p.LocalStart <= p.LogStart: // the partition does not need the tier now
-		return ""
-	case reports("object store "):
-		return "the object store is failing"
-	case reports("tiered storage cannot "), reports("tiered storage is unavailable"):
-		return "the leader has a problem with " + topic.RemoteLogMetadata
-	case uploads && reports("partitions whose tiering fails"):
-		return "tiering fails for some partitions of the leader"
-	case uploads && reports("partitions that are written faster"):
-		return "uploads lag for some partitions of the leader"
-	}
-	return ""
 }

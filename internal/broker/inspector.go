@@ -6,7 +6,7 @@ import "github.com/gregor-kafka/gregor/internal/inspect"
 func (b *Broker) newInspector() *inspect.Inspector {
 	o := inspect.Options{Replicas: b.replicas, Logs: b.logs, Cleaner: b.cleaner, Now: b.env.Now, Random: b.env.Random("keys of the inspector"), Logger: b.logger}
 	if b.tier != nil {
-		o.Tier = b.tier.manager
+		o.Tier, o.RemoteReads = b.tier.manager, b.remoteReadHealth
 	}
 	return inspect.New(o)
 }

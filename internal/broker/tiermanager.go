@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net/url"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -36,7 +37,11 @@ func (b *Broker) startTierManager(context.Context, *config.Broker) error {
 		m.Close()
 		return nil
 	})
-	b.web.HandleTier(m.Status)
+	b.web.HandleTier(func(topicName string) tier.Status {
+		status := m.Status(topicName)
+		status.Problems = b.tierProblems()
+		return status
+	})
 	b.web.Collect(web.Tier(m, b.seriesLimits))
 	return nil
 }
@@ -65,13 +70,11 @@ func (b *Broker) tierProblems() []string {
 	if b.tier == nil {
 		return nil
 	}
-	if list := b.tier.catalog.Problems(); len(list) > 0 {
-		return append(list, b.tier.manager.Problems()...)
+	list := slices.Concat(b.tier.catalog.Problems(), b.tier.manager.Problems())
+	if len(list) == 0 { // a failing store also fails the backup
+		list = b.backupProblems()
 	}
-	if list := b.tier.manager.Problems(); len(list) > 0 {
-		return list // a failing store also fails the backup
-	}
-	return b.backupProblems()
+	return slices.Concat(list, b.remoteReadHealth().Problems)
 }
 
 // tierCluster implements tier.Cluster.

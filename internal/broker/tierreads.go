@@ -16,6 +16,7 @@ func (b *Broker) makeRemoteReader(c *config.Broker) *reader.Reader {
 	r := reader.New(b.tier.storage, b.tier.catalog, readerSettings(c), b.logger)
 	b.remoteReader.Store(r)
 	b.web.Collect(web.RemoteReads(r))
+	b.web.Collect(web.TierCache(b.tier.storage))
 	b.onStop("remote reads", func(context.Context) error {
 		r.Close()
 		return nil
@@ -37,6 +38,14 @@ func readerSettings(c *config.Broker) reader.Settings {
 		BytesPerSecond: c.Long("remote.log.manager.fetch.max.bytes.per.second"),
 		Reads:          c.Int("remote.log.reader.threads") + c.Int("remote.log.reader.max.pending.tasks"),
 	}
+}
+
+// remoteReadHealth returns what reads have found out about the tier.
+func (b *Broker) remoteReadHealth() reader.Health {
+	if r := b.remoteReader.Load(); r != nil {
+		return r.Health()
+	}
+	return reader.Health{}
 }
 
 // remoteCorruption returns the corrupt and missing objects that reads have found.

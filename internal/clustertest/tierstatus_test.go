@@ -22,7 +22,7 @@ func (c *testCluster) wantTierStatus(node int, healthy bool, rows ...string) {
 	}
 }
 
-// The status of a partition names the problem of its leader, unless the partition does not need the tier.
+// The status of a partition names the problem of its leader. No partition is ok during an outage.
 func TestTierStatusNamesTheProblem(t *testing.T) {
 	t.Parallel()
 	withStore(t, func(c storeCluster) {
@@ -32,7 +32,7 @@ func TestTierStatusNamesTheProblem(t *testing.T) {
 		c.store.Down()
 		c.produce("t", "a")
 		c.awaitBody(2, "/health", "object store is down")
-		c.wantTierStatus(2, false, "t-0 2 0 0 none 1 1 the object store is failing", idle)
+		c.wantTierStatus(2, false, "idle-0 2 0 0 none 0 0 the object store is failing", "t-0 2 0 0 none 1 1 the object store is failing")
 
 		c.store.SetHook(func(r storetest.Request) (f storetest.Fault) {
 			if r.Op == storetest.Put && strings.HasPrefix(r.Key, "t-") {
@@ -41,7 +41,7 @@ func TestTierStatusNamesTheProblem(t *testing.T) {
 			return f
 		})
 		c.awaitBody(2, "/health", "access denied")
-		c.wantTierStatus(2, false, "t-0 2 0 0 none 1 1 tiering fails for some partitions of the leader", idle)
+		c.wantTierStatus(2, false, "t-0 2 0 0 none 1 1 tiering fails", idle)
 
 		c.store.Heal()
 		c.awaitBody(2, "/tier?topic=t", `"localStart": 1`)
@@ -53,6 +53,7 @@ func TestTierStatusNamesTheProblem(t *testing.T) {
 		c.Stop(3)
 		c.awaitBody(2, "/health", "cannot read 1 of 1 partitions of its metadata")
 		c.want("gregor_tier_metadata_failing", c.metric(2, "gregor_tier_metadata_failing"), 1)
-		c.wantTierStatus(2, false, "t-0 2 0 1 0 1 0 the leader has a problem with __remote_log_metadata", idle)
+		const problem = "the leader has a problem with __remote_log_metadata"
+		c.wantTierStatus(2, false, "idle-0 2 0 0 none 0 0 "+problem, "t-0 2 0 1 0 1 0 "+problem)
 	}, "rlmm.config.remote.log.metadata.topic.min.isr=1")
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/tier"
+	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -27,13 +28,14 @@ const (
 
 // Options are the parts of a broker that an Inspector reads.
 type Options struct {
-	Replicas *replica.Manager
-	Logs     *logdir.Manager
-	Cleaner  *cleaner.Manager
-	Tier     *tier.Manager // nil without tiered storage
-	Now      func() time.Time
-	Random   io.Reader // source of hash keys; must not fail, and must be safe for concurrent use
-	Logger   *slog.Logger
+	Replicas    *replica.Manager
+	Logs        *logdir.Manager
+	Cleaner     *cleaner.Manager
+	Tier        *tier.Manager        // nil without tiered storage
+	RemoteReads func() reader.Health // must be set with Tier
+	Now         func() time.Time
+	Random      io.Reader // source of hash keys; must not fail, and must be safe for concurrent use
+	Logger      *slog.Logger
 }
 
 // An Inspector describes the partitions that a broker leads. It is safe for concurrent use.

@@ -80,6 +80,7 @@ func (s *snapshot) describeTier() {
 	if s.local.Config.Tiered && s.o.Tier != nil {
 		s.remote = s.o.Tier.Forecast(s.id)
 		s.view.Tier = &logview.Tier{Loaded: s.remote != nil, End: max(s.local.TieredEnd+1, s.view.LocalStart)}
+		s.view.Tier.ReadProblem = s.o.RemoteReads().Summary(s.id)
 	}
 }
 

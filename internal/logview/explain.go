@@ -297,6 +297,9 @@ func (x *explainer) tiering() {
 	switch {
 	case !x.Segment.Local:
 		x.add("remote-only", "The record is only in remote storage. It was not read, so its timestamp and its transaction are not shown.")
+		if t.ReadProblem != "" {
+			x.add("remote-unreadable", "In this partition, %s. The cluster's health has the cause.", t.ReadProblem)
+		}
 		return
 	case x.Segment.Remote:
 		x.add("both-tiers", "The record is on the leader's disk and in remote storage.")

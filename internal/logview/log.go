@@ -131,6 +131,8 @@ type Tier struct {
 	Bytes    int64 `json:"bytes"`
 	Segments int   `json:"segments"`
 
+	ReadProblem string `json:"readProblem,omitempty"` // why some remote records cannot be read
+
 	*TierPolicy // nil if Log.ConfigsHidden
 }
 

@@ -29,7 +29,7 @@ const (
 // until that succeeds. Uploads wait meanwhile, so an outage costs one request at a time and no records in the metadata
 // topic, however many partitions there are.
 type monitor struct {
-	store     objectstore.Store
+	store     *Store
 	url, key  string
 	logger    *slog.Logger
 	now       func() time.Time
@@ -51,12 +51,19 @@ func (m *monitor) suspect() {
 	}
 }
 
-// run probes the store whenever it is suspected, until ctx is done.
+// run probes the store whenever it is suspected or a request has failed, until ctx is done.
 func (m *monitor) run(ctx context.Context) {
+	failed := m.store.failed
+	var resume <-chan time.Time
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-failed:
+			m.probeUntilHealthy(ctx)
+			failed, resume = nil, time.After(probeIntervalMax) // some requests may keep failing in a store that works
+		case <-resume:
+			failed = m.store.failed
 		case <-m.suspicion:
 			m.probeUntilHealthy(ctx)
 		}
@@ -101,7 +108,11 @@ func (m *monitor) probe(ctx context.Context) (written bool, _ error) {
 	}
 	body, err := m.store.Get(ctx, m.key, 0, -1)
 	if err == nil {
-		_, err = io.CopyN(io.Discard, body, int64(len(content)))
+		got := make([]byte, len(content))
+		_, err = io.ReadFull(body, got)
+		if err == nil && !bytes.Equal(got, content) {
+			err = fmt.Errorf("get %s: the response is not the object that was written", m.key)
+		}
 		err = errors.Join(err, body.Close())
 	}
 	_ = m.store.Delete(ctx, m.key) // the next probe reuses the key, and partitions report their own failed deletions

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -65,6 +66,7 @@ type Stats struct {
 
 	StoreFailing bool
 	Failing      int           // partitions whose uploads or deletions keep failing
+	Stalled      int           // uploads and deletions of objects that make no progress
 	Lagging      int           // partitions that are written faster than they are uploaded
 	Abandoned    int64         // unfinished uploads that were swept
 	Throttled    time.Duration // total wait for the copy quota
@@ -77,11 +79,13 @@ func (m *Manager) Stats() Stats {
 	running, limit := m.copies.load()
 	partitions := m.sorted()
 	failing, _ := m.failing(partitions)
+	stalled, _ := m.o.Store.writes.stalled()
 	lagging, _ := lagging(partitions)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return Stats{
-		Total: &m.total, Topics: maps.Clone(m.counters), Store: m.o.Store, StoreFailing: err != nil, Failing: failing, Lagging: lagging,
+		Total: &m.total, Topics: maps.Clone(m.counters), Store: m.o.Store, StoreFailing: err != nil,
+		Failing: len(failing), Lagging: len(lagging), Stalled: stalled,
 		Abandoned: m.abandoned.Load(), Throttled: time.Duration(m.throttled.Load()), Idle: 1 - min(float64(running)/float64(max(limit, 1)), 1),
 	}
 }
@@ -89,56 +93,62 @@ func (m *Manager) Stats() Stats {
 // persistent is how long a job must keep failing to be a problem.
 const persistent = 30 * time.Second
 
-// failing counts the partitions that have a persistent failure, and describes the first.
-func (m *Manager) failing(list []*partition) (n int, first string) {
+// failing names the partitions that have a persistent failure, and describes the first.
+func (m *Manager) failing(list []*partition) (names []string, first string) {
 	now := m.o.Now()
+	afterStall := m.o.Store.writes.gaveUpWithin(persistent + cleanupTimeout) // the problem began before the error
 	for _, p := range list {
 		t := p.tenure.Load()
 		if t == nil {
 			continue
 		}
 		for kind, f := range t.get().failures {
-			if f.err == nil || now.Sub(f.since) < persistent {
+			if f.err == nil || now.Sub(f.since) < persistent && !afterStall {
 				continue
 			}
-			if n++; n == 1 {
+			names = append(names, localID(p.id).String())
+			if len(names) == 1 {
 				what := [jobKinds]string{"load its remote log metadata", "upload", "delete remote segments"}[kind]
 				first = fmt.Sprintf("%v, which has failed to %s for %s: %s", p.id, what, human.Duration(now.Sub(f.since)), oneLine(f.err))
 			}
 			break
 		}
 	}
-	return n, first
+	return names, first
 }
 
 // laggingAfter is how long a backlog of uploads must last to be a problem.
 const laggingAfter = 10 * time.Minute
 
-// lagging counts the partitions whose backlog of uploads has lasted and grown, and describes the first.
-func lagging(list []*partition) (n int, first string) {
+// lagging names the partitions whose backlog of uploads has lasted and grown, and describes the first.
+func lagging(list []*partition) (names []string, first string) {
 	for _, p := range list {
 		t := p.tenure.Load()
 		if t == nil {
 			continue
 		}
 		if s := t.get(); !s.behindSince.IsZero() && time.Since(s.behindSince) >= laggingAfter && s.backlog > s.firstBacklog {
-			if n++; n == 1 {
+			names = append(names, localID(p.id).String())
+			if len(names) == 1 {
 				first = fmt.Sprintf("%v, whose backlog has grown to %s in %s", p.id, human.Bytes(s.backlog), human.Duration(time.Since(s.behindSince)))
 			}
 		}
 	}
-	return n, first
+	return names, first
 }
 
-// jobProblems describes a failing store, or else failing or lagging jobs.
+// jobProblems describes a failing store, or else failing, stalled or lagging jobs.
 func (m *Manager) jobProblems(partitions []*partition) (list []string) {
 	if problem := m.monitor.problem(); problem != "" {
 		list = append(list, problem)
-	} else if n, first := m.failing(partitions); n > 0 {
-		list = append(list, fmt.Sprintf("partitions whose tiering fails: %d, the first is %s; gregor explain TOPIC shows each", n, first))
-	} else if n, first := lagging(partitions); n > 0 {
+	} else if names, first := m.failing(partitions); len(names) > 0 {
+		list = append(list, fmt.Sprintf("partitions whose tiering fails: %d, the first is %s; gregor explain TOPIC shows each%s",
+			len(names), first, extension.AffectedPartitions(names)))
+	} else if n, oldest := m.o.Store.writes.stalled(); n > 0 {
+		list = append(list, fmt.Sprintf("tiered storage has stalled requests: %d; %s; check the store and the network", n, oldest))
+	} else if names, first := lagging(partitions); len(names) > 0 {
 		list = append(list, fmt.Sprintf("partitions that are written faster than they are uploaded: %d, the first is %s; check the store's speed, "+
-			"remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size", n, first))
+			"remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size%s", len(names), first, extension.AffectedPartitions(names)))
 	}
 	return list
 }

@@ -12,7 +12,9 @@ import (
 
 // A Store is an objectstore.Store that counts its requests and their failures.
 type Store struct {
-	inner objectstore.Store
+	inner  objectstore.Store
+	writes writes
+	failed chan struct{} // has a signal after a call has failed
 
 	Puts, Gets, Deletes, Lists Requests
 }
@@ -21,31 +23,42 @@ type Store struct {
 type Requests struct{ Total, Failed atomic.Int64 }
 
 // count records a call and returns its error. A missing object and a canceled call are not failures of the store.
-func (r *Requests) count(err error) error {
+func (s *Store) count(r *Requests, err error) error {
 	r.Total.Add(1)
 	if err != nil && !errors.Is(err, objectstore.ErrNotFound) && !errors.Is(err, context.Canceled) {
 		r.Failed.Add(1)
+		select {
+		case s.failed <- struct{}{}:
+		default:
+		}
 	}
 	return err
 }
 
 // NewStore returns a Store that passes all calls to inner.
-func NewStore(inner objectstore.Store) *Store { return &Store{inner: inner} }
+func NewStore(inner objectstore.Store) *Store {
+	return &Store{inner: inner, writes: writes{running: map[*write]bool{}}, failed: make(chan struct{}, 1)}
+}
 
 // Put implements objectstore.Store.
 func (s *Store) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
-	return s.Puts.count(s.inner.Put(ctx, key, body, size))
+	w := s.writes.begin("upload", key, body)
+	return s.count(&s.Puts, w.end(s.inner.Put(ctx, key, w, size)))
 }
 
 // Get implements objectstore.Store.
 func (s *Store) Get(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
 	body, err := s.inner.Get(ctx, key, offset, length)
-	return body, s.Gets.count(err)
+	return body, s.count(&s.Gets, err)
 }
 
 // Delete implements objectstore.Store.
 func (s *Store) Delete(ctx context.Context, keys ...string) error {
-	return s.Deletes.count(s.inner.Delete(ctx, keys...))
+	if len(keys) == 0 {
+		return nil
+	}
+	w := s.writes.begin("deletion", keys[0], nil)
+	return s.count(&s.Deletes, w.end(s.inner.Delete(ctx, keys...)))
 }
 
 // List implements objectstore.Store.
@@ -59,7 +72,7 @@ func (s *Store) List(ctx context.Context, prefix string, each func(objectstore.O
 		s.Lists.Total.Add(1)
 		return err
 	}
-	return s.Lists.count(err)
+	return s.count(&s.Lists, err)
 }
 
 // AbortUploads calls objectstore.AbortUploads for the inner store.

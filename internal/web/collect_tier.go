@@ -43,6 +43,7 @@ var (
 	tierDeletions = gauge("gregor_tier_deleted_topic_segments", "Remote segments of topics that are no longer in the metadata.")
 	tierFailing   = gauge("gregor_tier_failing_partitions", "Partitions whose uploads or remote deletions have been failing for 30 seconds.")
 	tierLagging   = gauge("gregor_tier_lagging_partitions", "Partitions whose backlog of uploads has lasted for 10 minutes and has grown.")
+	tierStalled   = gauge("gregor_tier_stalled_requests", "Uploads and deletions of objects that have made no progress for 20 seconds.")
 	storeFailing  = gauge("gregor_tier_store_failing", "1 while this broker cannot write to the object store or read from it.")
 	storeRequests = counter("gregor_tier_store_requests_total",
 		"Calls to the object store: put, get, delete or list. Retries within a call are not counted.", "operation")
@@ -63,6 +64,7 @@ func Tier(m *tier.Manager, limits SeriesLimits) Collector {
 		w.Single(tierAbandoned, stats.Abandoned)
 		w.Single(tierFailing, int64(stats.Failing))
 		w.Single(tierLagging, int64(stats.Lagging))
+		w.Single(tierStalled, int64(stats.Stalled))
 		var left int64
 		for _, d := range status.Deletions {
 			left += int64(d.Segments)

@@ -1,0 +1,174 @@
+package clustertest
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/admin/records"
+	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// logObjects returns the keys of the logs of topic t, in the order of their offsets.
+func (c storeCluster) logObjects() []string {
+	return slices.DeleteFunc(c.store.Keys("t-"), func(key string) bool { return !strings.HasSuffix(key, ".log") })
+}
+
+// failOnly applies a fault to one kind of request for the keys with a prefix.
+func (c storeCluster) failOnly(op storetest.Op, prefix string, fault storetest.Fault) {
+	c.store.SetHook(func(r storetest.Request) storetest.Fault {
+		if r.Op == op && strings.HasPrefix(r.Key, prefix) {
+			return fault
+		}
+		return storetest.Fault{}
+	})
+}
+
+// One failed read is reported everywhere until its cause is gone, although no consumer retries and other reads succeed.
+func TestHealthFollowsRemoteReads(t *testing.T) {
+	t.Parallel()
+	const failing, corrupt = "remote reads fail", "remote objects are corrupt or missing"
+	metrics := map[string]string{failing: "gregor_tier_unreadable_partitions", corrupt: "gregor_tier_corrupt_partitions"}
+	f := func(name, response, problem string, cause func(c storeCluster, key string)) {
+		t.Run(name, func(t *testing.T) {
+			withStore(t, func(c storeCluster) {
+				const idle = "idle-0 1 0 0 none 0 0 ok"
+				c.Must(tryCreate(c.Context(), c.client(), tieredTopic("idle", 1)))
+				c.createTiered(1)
+				c.produceRemote(1, "a", "b")
+				fetch := func(offset int64) []string {
+					return c.fetched(request[*kmsg.FetchResponse](c.testCluster, 1, 9092, 12, fetchRequest(topic.Partition{Topic: "t"}, offset)))
+				}
+				key := c.logObjects()[0]
+				intact, _ := c.store.Bytes(key)
+				intact = slices.Clone(intact)
+				cause(c, key)
+				c.want("response", fetch(0), response)
+				c.want("another segment", fetch(1), "[t:b]")
+				for range 8 {
+					time.Sleep(20 * time.Second)
+					c.wantTierStatus(2, false, "t-0 1 0 2 1 2 0 "+problem, idle)
+				}
+				c.wantHealth(2, false, "broker 1: "+problem)
+				c.awaitBody(1, "/health", problem)
+				c.awaitBody(1, "/tier?topic=t", problem)
+				c.want("metric", c.metric(1, metrics[problem]), 1)
+				c.want("the cache is in use", c.metric(1, "gregor_tier_cache_bytes") > 0, true)
+
+				c.store.Set(key, intact)
+				c.store.Heal()
+				time.Sleep(20 * time.Second)
+				c.wantTierStatus(2, true, idle, "t-0 1 0 2 1 2 0 ok")
+				c.want("after the repair", fetch(0), "[t:a]")
+			})
+		})
+	}
+	f("archived", "[t:KAFKA_STORAGE_ERROR]", failing, func(c storeCluster, key string) {
+		c.failOnly(storetest.Get, key, storetest.Fault{Err: errors.New("InvalidObjectState")})
+	})
+	f("hanging", "[]", failing, func(c storeCluster, key string) { c.failOnly(storetest.Get, key, storetest.Fault{Hang: true}) })
+	f("missing", "[t:CORRUPT_MESSAGE]", corrupt, func(c storeCluster, key string) { c.store.Remove(key) })
+	f("bit flip", "[t:CORRUPT_MESSAGE]", corrupt, func(c storeCluster, key string) { c.store.Corrupt(key, 65) })
+}
+
+// Writes that hang while the probe works are reported without interruption, also when they time out and are repeated.
+func TestHealthFollowsHangingWrites(t *testing.T) {
+	t.Parallel()
+	withStore(t, func(c storeCluster) {
+		wantProblemFor := func(d time.Duration) {
+			time.Sleep(30 * time.Second)
+			client := c.operator(1)
+			for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(7 * time.Second) {
+				status, err := client.TierStatus(c.Context())
+				c.Must(err)
+				if status.Partitions[0].Problem == "" {
+					c.Fatalf("no problem %v before the end: %+v", time.Until(end), status)
+				}
+			}
+			c.store.Heal()
+			time.Sleep(time.Minute)
+		}
+		c.createTiered(1)
+		c.failOnly(storetest.Put, "t-", storetest.Fault{Hang: true})
+		c.produce("t", "a")
+		wantProblemFor(6 * time.Minute)
+		c.wantTierStatus(1, true, "t-0 1 0 1 0 1 0 ok")
+
+		c.failOnly(storetest.Delete, "t-", storetest.Fault{Hang: true})
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "1")
+		wantProblemFor(3 * time.Minute)
+		status, err := c.operator(1).TierStatus(c.Context())
+		c.Must(err)
+		c.want("healthy", status.Healthy(), true)
+	})
+}
+
+// A group reads the intact record between two long missing segments. If it cannot probe every offset in time, it stops.
+func TestGroupSkipsOnlyCorruptOffsets(t *testing.T) {
+	t.Parallel()
+	withStore(t, func(c storeCluster) {
+		c.createTiered(1)
+		producer := c.Client(kgo.DefaultProduceTopic("t"))
+		for _, value := range []string{"between", "last"} {
+			lost := make([]*kgo.Record, 1100)
+			for i := range lost {
+				lost[i] = kgo.StringRecord("lost")
+			}
+			before := len(c.logObjects())
+			c.Must(producer.ProduceSync(c.Context(), lost...).FirstErr())
+			c.awaitBody(1, "/tier?topic=t", fmt.Sprintf(`"localStart": %d,`, c.logEnd("t", 1)))
+			keys := c.logObjects()[before:]
+			c.produceRemote(1, value)
+			for _, key := range keys {
+				c.store.Remove(key)
+			}
+		}
+		consume := func(group string) (values []string, err error) {
+			err = records.Consume(c.Context(), records.ConsumeOptions{
+				Brokers: admin.Brokers{Addresses: c.Addrs(), Dial: c.Dial}, Topics: []string{"t"}, Partition: -1,
+				Group: group, Count: 2, Timeout: time.Minute,
+				OnCorrupt: func(r records.CorruptRange) { values = append(values, fmt.Sprint(r.First, "-", r.Last)) },
+			}, func(list []*kgo.Record) error {
+				values = append(values, valuesOf(list)...)
+				return nil
+			})
+			return values, err
+		}
+		values, err := consume("fast")
+		c.want("records", fmt.Sprint(values, err), fmt.Sprint([]string{"0-1099", "between", "1101-2200", "last"}, records.ErrCorrupt))
+
+		var gets atomic.Int32
+		c.store.SetHook(func(r storetest.Request) (f storetest.Fault) {
+			if strings.HasSuffix(r.Key, ".log") && gets.Add(1) > 1000 {
+				f.Delay = 400 * time.Millisecond
+			}
+			return f
+		})
+		values, err = consume("slow")
+		if len(values) > 0 || err == nil || !strings.Contains(err.Error(), "gregor groups reset slow t:0 --to 2201 --execute") {
+			c.Fatalf("got %q and %v, want an error with the remedy", values, err)
+		}
+		client := kadm.NewClient(c.Client())
+		committed, err := client.FetchOffsets(c.Context(), "slow")
+		c.Must(err)
+		c.want("commits", len(committed), 0)
+
+		c.store.Heal()
+		var before kadm.Offsets
+		before.AddOffset("t", 0, 2201, -1)
+		_, err = client.DeleteRecords(c.Context(), before)
+		c.Must(err)
+		time.Sleep(time.Minute)
+		c.wantTierStatus(1, true, "t-0 1 2201 2202 2201 2202 0 ok")
+	}, smallInternalTopics)
+}
