@@ -27,7 +27,7 @@ var ErrRestart = errors.New("the node must restart")
 
 // divergedFile in metadata.log.dir passes the reason for a stop to the next startup, which waits for a recovery. That
 // startup removes the file, so that the one after it compares the logs again.
-const divergedFile = "gregor-diverged"
+const divergedFile = checkpoint.Diverged
 
 const divergedRemedy = "run gregor cluster recover, which shows the node with the newest metadata; if the voters were started on the wrong disks, " +
 	"correct that and restart this node; see \"Lost quorum\" in docs/recovery.md"

@@ -9,11 +9,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // tookOverFile in metadata.log.dir shows that every startup since a takeover has had --take-over-as-only-voter.
-const tookOverFile = "gregor-took-over"
+const tookOverFile = checkpoint.TookOver
 
 const takeOverKey = "gregor.take.over.as.only.voter"
 

@@ -7,11 +7,12 @@ import (
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // sightingFile is in the log directory that holds the metadata log. It exists only while a controller is held back.
-const sightingFile = "gregor-seen-cluster"
+const sightingFile = checkpoint.SeenCluster
 
 // A sighting is another controller whose metadata forbids this one to lead.
 type sighting struct {

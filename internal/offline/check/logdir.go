@@ -51,6 +51,7 @@ func (c *checkRun) readLogDir(ctx context.Context, dir string, d *dirCheck) (*lo
 	}
 	for _, e := range entries {
 		path := filepath.Join(dir, e.Name())
+		checkOwnFile(c.o.FS, path, found)
 		kind, _ := files.Classify(e.Name())
 		switch {
 		case e.IsDir() && e.Name() == metadataDir:

@@ -105,6 +105,8 @@ func (p *partition) list() error {
 			p.logs = append(p.logs, base)
 		case kind == files.KRaftSnapshot:
 			p.snapshotTimes[base] = unknown
+		case kind == files.OwnFile:
+			checkOwnFile(p.fs, filepath.Join(p.dir, e.Name()), p.collector)
 		case kind == files.Leftover:
 			left[filepath.Ext(e.Name())]++
 		}

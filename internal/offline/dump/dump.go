@@ -196,7 +196,7 @@ func (d *dumper) file(path, dir string, logStart int64) error {
 		return d.index(path, kind, base)
 	case files.ProducerSnapshot:
 		return d.producers(path)
-	case files.OtherFile, files.Leftover, files.CleanShutdown, files.CleanState, files.LeftAlone, files.LossList, files.OffsetList, files.Running, files.MetaProperties, files.QuorumState, files.PartitionMetadata, files.OffsetCheckpoint, files.EpochCheckpoint:
+	case files.OtherFile, files.Leftover, files.CleanShutdown, files.CleanState, files.LeftAlone, files.OwnFile, files.Running, files.MetaProperties, files.QuorumState, files.PartitionMetadata, files.OffsetCheckpoint, files.EpochCheckpoint:
 		return d.text(path, kind, dir != "")
 	}
 	return nil

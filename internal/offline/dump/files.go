@@ -3,12 +3,15 @@ package dump
 import (
 	"bytes"
 	"fmt"
+	"path/filepath"
+	"strings"
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/offline/text"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -135,11 +138,16 @@ func (d *dumper) text(path string, kind files.Kind, found bool) error {
 		d.out.printf("Leftover file: %s.\n", why)
 		return nil
 	}
+	own, _ := checkpoint.OwnFileNamed(strings.TrimSuffix(filepath.Base(path), ".tmp"))
+	if kind == files.OwnFile && own.Form == checkpoint.Binary && !d.o.JSON {
+		return d.ownBinary(path, own)
+	}
 	data, err := vfs.ReadFile(d.o.FS, path, textSizeMax)
 	if err != nil {
 		return err
 	}
-	if d.o.JSON && !d.o.Secrets && isMetadata(path) && bytes.IndexByte(data, 0) >= 0 { // metadata batches under another name
+	hasBatches := d.o.JSON && isMetadata(path) && bytes.IndexByte(data, 0) >= 0 // metadata batches under another name
+	if !d.o.Secrets && (hasBatches || own.Form == checkpoint.Secret) {
 		data = []byte(security.Hidden)
 	}
 	d.heading(path)
@@ -157,5 +165,16 @@ func (d *dumper) text(path string, kind files.Kind, found bool) error {
 			d.out.b = append(d.out.b, '\n')
 		}
 	}
+	return d.out.flushFull()
+}
+
+// ownBinary prints the size and the purpose of one of gregor's binary files.
+func (d *dumper) ownBinary(path string, own checkpoint.OwnFile) error {
+	info, err := d.o.FS.Stat(path)
+	if err != nil {
+		return err
+	}
+	d.heading(path)
+	d.out.printf("%d bytes: %s.\n", info.Size(), own.Contents)
 	return d.out.flushFull()
 }

@@ -34,7 +34,7 @@ func locate(fsys vfs.FS, path string, entries []fs.DirEntry, depth int) ([]strin
 	for _, e := range entries {
 		sub := filepath.Join(path, e.Name())
 		if !IsDir(fsys, sub, e) {
-			isLogDir = isLogDir || e.Name() == checkpoint.MetaPropertyFile || e.Name() == checkpoint.RecoveryPoints
+			isLogDir = isLogDir || e.Name() == checkpoint.MetaPropertyFile || e.Name() == checkpoint.RecoveryPoints || e.Name() == checkpoint.Restore
 			continue
 		}
 		inner, err := fsys.ReadDir(sub)

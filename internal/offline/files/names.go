@@ -9,7 +9,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
-	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -34,11 +33,10 @@ const (
 	QuorumState
 	CleanShutdown
 	CleanState
-	LeftAlone  // gregor-left-alone
-	LossList   // gregor-losses, gregor-transactions and gregor-set-aside
-	OffsetList // gregor-log-starts, gregor-truncations, gregor-stopped-replicas and gregor-cleaner-offsets
-	Running    // exists only while a broker runs
-	Leftover   // a temporary file, or one that awaits deletion
+	LeftAlone // gregor-left-alone
+	OwnFile   // any other entry of checkpoint.OwnFiles
+	Running   // exists only while a broker runs
+	Leftover  // a temporary file, or one that awaits deletion
 )
 
 var fixedNames = map[string]Kind{
@@ -50,15 +48,7 @@ var fixedNames = map[string]Kind{
 	checkpoint.BootstrapSnapshot:     KRaftSnapshot,
 	checkpoint.CleanState:            CleanState,
 	checkpoint.LeftAlone:             LeftAlone,
-	checkpoint.Losses:                LossList,
-	checkpoint.TransactionsFile:      LossList,
-	checkpoint.LogStarts:             OffsetList,
-	checkpoint.Truncations:           OffsetList,
-	checkpoint.CleanerCopy:           OffsetList,
-	checkpoint.StoppedReplicas:       OffsetList,
-	discard.NoteFile:                 LossList,
 	checkpoint.LockFile:              Running,
-	checkpoint.Socket:                Running,
 }
 
 // leftovers maps the suffixes of temporary files to their explanations.
@@ -79,6 +69,12 @@ func Classify(path string) (kind Kind, base int64) {
 	name := filepath.Base(path)
 	if kind, ok := fixedNames[name]; ok {
 		return kind, 0
+	}
+	switch own, ok := checkpoint.OwnFileNamed(name); {
+	case own.Role == checkpoint.Temporary:
+		return Running, 0
+	case ok:
+		return OwnFile, 0
 	}
 	if _, ok := leftovers[filepath.Ext(name)]; ok {
 		return Leftover, 0

@@ -12,12 +12,13 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // CommittedFile holds the newest Point that this node has known to be committed, encoded like an entry of an Ancestry and
 // followed by a CRC-32. It is a lower limit, so a missing or torn file only weakens the checks.
-const CommittedFile = "gregor-committed"
+const CommittedFile = checkpoint.Committed
 
 // ErrDiverged matches the error of a node that has committed metadata which the quorum's leader lacks.
 var ErrDiverged = errors.New("the voters have lost metadata")
@@ -91,11 +92,20 @@ func (s *Store) loadCommitted() {
 // readCommitted returns the content of CommittedFile, or zero.
 func (s *Store) readCommitted() Point {
 	b, err := vfs.ReadFile(s.opts.FS, filepath.Join(s.dir, CommittedFile), 1<<10)
-	if err != nil || len(b) != epochStartSize+crc32.Size || crc32.ChecksumIEEE(b[:epochStartSize]) != binary.BigEndian.Uint32(b[epochStartSize:]) {
+	if err != nil {
 		return Point{}
 	}
+	point, _ := DecodeCommitted(b)
+	return point
+}
+
+// DecodeCommitted decodes the content of CommittedFile. It returns zero and false if that is torn or corrupt.
+func DecodeCommitted(b []byte) (Point, bool) {
+	if len(b) != epochStartSize+crc32.Size || crc32.ChecksumIEEE(b[:epochStartSize]) != binary.BigEndian.Uint32(b[epochStartSize:]) {
+		return Point{}, false
+	}
 	e := DecodeAncestry(b[:epochStartSize])[0]
-	return Point{OffsetAndEpoch{e.Offset, e.Epoch}, e.Stamp}
+	return Point{OffsetAndEpoch{e.Offset, e.Epoch}, e.Stamp}, true
 }
 
 // SaveCommitted overwrites CommittedFile in place, which needs no free space. Without sync, the content survives the

@@ -8,11 +8,12 @@ import (
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // orderFile is the name of a stored Order in metadata.log.dir.
-const orderFile = "gregor-recovery"
+const orderFile = checkpoint.RecoveryOrder
 
 // An Order is an operator's decision to replace one node's metadata log. It stays on disk until it has been applied, so
 // that the next startup completes it after a crash.
@@ -56,10 +57,25 @@ func ReadOrder(o metalog.Options) (*Order, error) {
 	return order, nil
 }
 
+// Check returns an error if the Order is for another node, or if its snapshot is corrupt.
+func (order *Order) Check(o metalog.Options) error {
+	path := filepath.Join(o.Dir, orderFile)
+	if order.Node != o.NodeID || order.ClusterID != o.ClusterID {
+		return fmt.Errorf("%s is for node %d of cluster %s; remove it", path, order.Node, order.ClusterID)
+	}
+	if order.Snapshot == nil {
+		return nil
+	}
+	if _, err := metalog.DecodeCopy(order.Snapshot, o.ClusterID); err != nil {
+		return fmt.Errorf("the snapshot in %s is corrupt: %w; remove the file, start the node, and repeat gregor cluster recover", path, err)
+	}
+	return nil
+}
+
 // Apply replaces the metadata log, which must be closed. It may be repeated until RemoveOrder.
 func (order *Order) Apply(o metalog.Options) error {
-	if order.Node != o.NodeID || order.ClusterID != o.ClusterID {
-		return fmt.Errorf("%s is for node %d of cluster %s; remove it", filepath.Join(o.Dir, orderFile), order.Node, order.ClusterID)
+	if err := order.Check(o); err != nil {
+		return err
 	}
 	return metalog.Replace(o, order.Snapshot)
 }

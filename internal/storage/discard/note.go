@@ -8,12 +8,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // NoteFile is the name of the Note in a directory that is set aside.
-const NoteFile = "gregor-set-aside"
+const NoteFile = checkpoint.SetAsideNote
 
 const noteBytesMax = 64 << 10
 
