@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/admin/render"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 func topicsCommand() *cobra.Command {
@@ -164,6 +165,9 @@ func (o *alterFlags) alter(c *call) (err error) {
 	if o.all {
 		if c.args, err = c.client.ListTopics(c.ctx, o.internal); err != nil {
 			return err
+		}
+		if !o.internal { // Metadata responses do not mark __remote_log_metadata as internal
+			c.args = slices.DeleteFunc(c.args, topic.IsBrokerState)
 		}
 	}
 	plan, err := c.client.PlanAlterTopics(c.ctx, o.AlterOptions, c.args...)

@@ -114,6 +114,7 @@ func planConfigs(r ConfigResource, current map[string]Config, edits []ConfigEdit
 
 func (e ConfigEdit) effect(kind ConfigKind, old Config) ConfigChange {
 	own := ConfigOrigin(kind)
+	old.ConfigValue = old.stored()
 	change := ConfigChange{Key: e.Key, Old: old.ConfigValue, New: ConfigValue{Value: &e.Value, Origin: own}, Sensitive: old.Sensitive}
 	wasSet := old.Origin == own && old.From == ""
 	switch e.Op {
@@ -222,7 +223,7 @@ func (c *Client) awaitConfigs(ctx context.Context, plan *ConfigPlan) {
 		now := ConfigValue{Origin: DefaultOrigin}
 		for _, entry := range described[plan.Resource] {
 			if entry.Name == change.Key {
-				now = configOf(plan.Resource.Kind, entry).ConfigValue
+				now = configOf(plan.Resource.Kind, entry).stored()
 			}
 		}
 		isSet, wasSet := now.Origin == own && now.From == "", change.Old.Origin == own && change.Old.From == ""

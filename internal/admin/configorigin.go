@@ -31,7 +31,7 @@ func withoutBrokerValue(entry describedConfig) describedConfig {
 func configOf(kind ConfigKind, entry describedConfig) Config {
 	result := Config{
 		Key: entry.Name, ConfigValue: ConfigValue{Value: entry.Value, Origin: originOf(entry.Source)},
-		ReadOnly: entry.ReadOnly, Sensitive: entry.IsSensitive, inherited: ConfigValue{Origin: DefaultOrigin},
+		ReadOnly: entry.ReadOnly, Sensitive: entry.IsSensitive, inherited: ConfigValue{Origin: DefaultOrigin}, ignored: ignoredValue(entry),
 	}
 	_, own := kind.protocol()
 	hasInherited := false

@@ -34,6 +34,7 @@ type Config struct {
 	Sensitive bool    `json:"sensitive"`
 
 	inherited ConfigValue // the value that applies if the resource does not set the key
+	ignored   *string     // the value that is set on an internal topic, if the broker uses another
 }
 
 // Configs are configs of one resource.

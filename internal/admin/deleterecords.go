@@ -145,6 +145,9 @@ func (c *Client) DeleteRecords(ctx context.Context, plan *DeletionPlan) error {
 			if errors.Is(failure, kerr.RequestTimedOut) {
 				failure = withMessage(failure, "the leader has deleted the records, but a follower has not confirmed it yet")
 			}
+			if internal := config.InternalTopicNamed(t.Topic); internal != nil && errors.Is(failure, kerr.InvalidTopicException) {
+				failure = withMessage(failure, internal.Rejection("its records are still needed").Error())
+			}
 			if deleted[id] = failure == nil; failure != nil {
 				err = errors.Join(err, fmt.Errorf("%v: %w", id, failure))
 			}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/durability"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // DurabilityWarnings names the settings of some topics with which one failure loses records. It is only advice, so it leaves
@@ -68,7 +69,7 @@ func (c *Client) durabilitySettings(ctx context.Context, s *clusterState) map[st
 	for _, p := range s.partitions {
 		if t := settings[p.Topic]; t != nil {
 			t.Replicas = min(t.Replicas, len(p.Replicas))
-		} else if factorKeys[p.Topic] == "" {
+		} else if !topic.IsBrokerState(p.Topic) {
 			settings[p.Topic] = &durability.Settings{Replicas: len(p.Replicas)}
 			resources = append(resources, kmsg.DescribeConfigsRequestResource{
 				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: p.Topic, ConfigNames: []string{minISR, unclean},

@@ -79,7 +79,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	}
 	return &Health{
 		Brokers: len(s.brokers), Voters: len(s.quorum.CurrentVoters), Partitions: len(s.partitions), Problems: s.problems(),
-		Warnings: slices.Concat(partly, s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.elrWarnings(ctx, s)),
+		Warnings: slices.Concat(partly, s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.protectionWarnings(ctx, s), c.elrWarnings(ctx, s)),
 		Advice:   c.durabilityWarnings(ctx, s),
 	}, nil
 }

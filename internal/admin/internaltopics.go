@@ -9,29 +9,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/config"
 )
 
-// factorKeys maps each internal topic to the broker key that sets its replication factor.
-var factorKeys = map[string]string{
-	topic.ConsumerOffsets:  "offsets.topic.replication.factor",
-	topic.TransactionState: "transaction.state.log.replication.factor",
-	topic.ShareGroupState:  "share.coordinator.state.topic.replication.factor",
-
-	topic.RemoteLogMetadata: "rlmm.config.remote.log.metadata.topic.replication.factor",
-}
-
-// minISRTopics maps the internal topics that have their own min.insync.replicas to the state that they store.
-var minISRTopics = map[string]string{
-	topic.TransactionState: "transactions", topic.ShareGroupState: "share groups", topic.RemoteLogMetadata: "tiered storage",
-}
-
-const (
-	internalReplicas = 3 // Kafka's default for these replication factors
-
-	// ManualFactorsKey is the cluster-wide config that lists the replication factors that the controller leaves unchanged.
-	ManualFactorsKey = "gregor.internal.topics.manual"
-)
+// ManualFactorsKey is the cluster-wide config that lists the replication factors that the controller leaves unchanged.
+const ManualFactorsKey = "gregor.internal.topics.manual"
 
 // fewestReplicas returns the lowest replication factor among the partitions of a topic, or 0 if there is no such topic.
 func (s *clusterState) fewestReplicas(name string) (fewest int) {
@@ -43,10 +25,15 @@ func (s *clusterState) fewestReplicas(name string) (fewest int) {
 	return fewest
 }
 
-// internalMinISRs returns min.insync.replicas of the minISRTopics, by topic. It omits a topic that is not fully replicated or
-// whose config cannot be read.
+// internalMinISRs returns min.insync.replicas of the internal topics that have their own. It omits a topic that is not fully
+// replicated or whose config cannot be read.
 func (c *Client) internalMinISRs(ctx context.Context, s *clusterState) map[string]string {
-	names := slices.DeleteFunc(slices.Sorted(maps.Keys(minISRTopics)), func(name string) bool { return s.fewestReplicas(name) < internalReplicas })
+	var names []string
+	for _, t := range config.InternalTopics {
+		if t.MinISRKey != "" && s.fewestReplicas(t.Name) >= config.InternalReplicas {
+			names = append(names, t.Name)
+		}
+	}
 	if len(names) == 0 {
 		return nil
 	}
@@ -64,17 +51,17 @@ func (c *Client) internalMinISRs(ctx context.Context, s *clusterState) map[strin
 
 // internalTopicWarnings returns a warning for each internal topic that is less durable than the cluster's size allows.
 func (s *clusterState) internalTopicWarnings(minISRs map[string]string) (list []string) {
-	for _, name := range slices.Sorted(maps.Keys(factorKeys)) {
-		if has, want := s.fewestReplicas(name), min(len(s.brokers), internalReplicas); has > 0 && has < want {
+	for _, t := range config.InternalTopics {
+		if has, want := s.fewestReplicas(t.Name), min(len(s.brokers), config.InternalReplicas); has > 0 && has < want {
 			list = append(list, fmt.Sprintf("%s has a replication factor of %d, and %d brokers allow %d. "+
 				"gregor's controller adds replicas unless a broker sets a lower %s, %s lists that key, or a broker runs Apache Kafka or an older gregor: "+
-				"remove the setting, or run `gregor topics alter %[1]s --replicas %[4]d`", name, has, len(s.brokers), want, factorKeys[name], ManualFactorsKey))
+				"remove the setting, or run `gregor topics alter %[1]s --replicas %[4]d`", t.Name, has, len(s.brokers), want, t.FactorKey, ManualFactorsKey))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(minISRs)) {
 		if minISRs[name] == "1" {
-			list = append(list, fmt.Sprintf("%s has min.insync.replicas=1, so the loss of one disk can lose the state of %s: "+
-				"run `gregor configs set topic:%[1]s min.insync.replicas=2`", name, minISRTopics[name]))
+			list = append(list, fmt.Sprintf("%s has min.insync.replicas=1, so the loss of one disk can lose %s: "+
+				"run `gregor configs set topic:%[1]s min.insync.replicas=2`", name, config.InternalTopicNamed(name).Holds))
 		}
 	}
 	return list
@@ -97,14 +84,14 @@ func (c *Client) automaticTopics(ctx context.Context, s *clusterState) (names []
 	if err != nil {
 		return nil
 	}
-	for name, key := range factorKeys {
+	for _, t := range config.InternalTopics {
 		setByOperator := func(broker kadm.ResourceConfig) bool {
 			_, isGregor := findConfig(kadm.ResourceConfigs{broker}, ManualFactorsKey)
-			factor, described := findConfig(kadm.ResourceConfigs{broker}, key) // a plugin's key is described only if it is set
+			factor, described := findConfig(kadm.ResourceConfigs{broker}, t.FactorKey) // a plugin's key is described only if it is set
 			return !isGregor || described && factor.Source != kmsg.ConfigSourceDefaultConfig
 		}
 		if !slices.ContainsFunc(described, setByOperator) {
-			names = append(names, name)
+			names = append(names, t.Name)
 		}
 	}
 	return names

@@ -121,7 +121,9 @@ func (c *Client) promptWarnings(ctx context.Context, s *clusterState) []string {
 	var partly, internal, elr []string
 	var requests sync.WaitGroup
 	requests.Go(func() { partly, _ = c.visibility(ctx, max(len(s.partitions), 1)) })
-	requests.Go(func() { internal = s.internalTopicWarnings(c.internalMinISRs(ctx, s)) })
+	requests.Go(func() {
+		internal = append(s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.protectionWarnings(ctx, s)...)
+	})
 	requests.Go(func() { elr = c.elrWarnings(ctx, s) })
 	requests.Wait()
 	return slices.Concat(partly, internal, elr)

@@ -351,7 +351,10 @@ func (p *produceWork) admit(t *produceTopic, i int32, set []byte) (*replica.Part
 	if topic.IsInternal(partition.ID().Topic) && !p.internal {
 		return nil, errInternalTopic
 	}
-	return partition, p.checkSet(set)
+	if err := p.checkSet(set); err != nil {
+		return partition, err
+	}
+	return partition, p.checkRemoteLogMetadata(partition.ID().Topic, set)
 }
 
 // isLate reports whether the request's timeout has passed. Kafka appends the records regardless, but the client then

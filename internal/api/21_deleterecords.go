@@ -22,7 +22,7 @@ type recordDeletion struct {
 
 // deleteRecords advances the log start offsets of all partitions first and then waits for the followers. A request
 // therefore takes one round of follower fetches, regardless of its number of partitions.
-func (s *Server) deleteRecords(ctx context.Context, _ *Request, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
+func (s *Server) deleteRecords(ctx context.Context, r *Request, req *kmsg.DeleteRecordsRequest) (*kmsg.DeleteRecordsResponse, error) {
 	deadline := time.Now().Add(time.Duration(req.TimeoutMillis) * time.Millisecond)
 	var once merged[int64]
 	for _, t := range req.Topics {
@@ -39,7 +39,7 @@ func (s *Server) deleteRecords(ctx context.Context, _ *Request, req *kmsg.Delete
 		}
 		resp.Topics = append(resp.Topics, kmsg.DeleteRecordsResponseTopic{Topic: t.name, Partitions: results})
 	}
-	s.pool.Each(len(deletions), func(i int) { s.beginDeletion(&deletions[i]) }) // each may wait for a sync
+	s.pool.Each(len(deletions), func(i int) { s.beginDeletion(r, &deletions[i]) }) // each may wait for a sync
 	s.syncDeletions(deletions)
 	for _, d := range deletions {
 		low := int64(-1)
@@ -67,8 +67,8 @@ func (s *Server) syncDeletions(deletions []recordDeletion) {
 	}
 }
 
-func (s *Server) beginDeletion(d *recordDeletion) {
-	if topic.IsInternal(d.id.Topic) {
+func (s *Server) beginDeletion(r *Request, d *recordDeletion) {
+	if topic.IsInternal(d.id.Topic) || s.Config().Protects(d.id.Topic) && r.ClientID != adminClientID {
 		d.err = errInternalTopic
 		return
 	}

@@ -44,7 +44,7 @@ func (s *Server) describeResource(ctx context.Context, kind int8, name string) (
 		if img.Topic(name) == nil {
 			return nil, errcode.New(kerr.UnknownTopicOrPartition, "topic "+name+" does not exist")
 		}
-		return broker.Topic(img.TopicConfigs(name)).Describe(), nil
+		return broker.TopicNamed(name, img.TopicConfigs(name)).Describe(), nil
 	case metadata.ResourceBroker:
 		if name == "" {
 			return broker.DescribeDefaults(), nil

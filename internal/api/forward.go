@@ -80,12 +80,7 @@ func (s *Server) serveOnController(ctx context.Context, a *api, r *Request, w *w
 // forwardOnce makes one attempt to forward a request to the active controller on another node.
 func (s *Server) forwardOnce(ctx context.Context, a *api, r *Request, w *wire.Response) (err error) {
 	r.Account.Waiting(true)
-	var body []byte
-	if a.forward != nil {
-		body, err = a.forward(s, ctx, r)
-	} else {
-		body, err = s.Active.Forward(ctx, r)
-	}
+	body, err := s.forwardProtected(ctx, a, r)
 	switch {
 	case err == nil:
 		w.Buf = append(w.Buf, s.throttleForwarded(r, body)...)
@@ -95,4 +90,12 @@ func (s *Server) forwardOnce(ctx context.Context, a *api, r *Request, w *wire.Re
 		s.Logger.Warn("the active controller rejected a forwarded request", "request", a.key.Name(), "err", err)
 	}
 	return err
+}
+
+// sendToController forwards a request in the way that its API requires, and returns the body of the response.
+func (s *Server) sendToController(ctx context.Context, a *api, r *Request) ([]byte, error) {
+	if a.forward != nil {
+		return a.forward(s, ctx, r)
+	}
+	return s.Active.Forward(ctx, r)
 }

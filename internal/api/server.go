@@ -309,9 +309,13 @@ func (s *Server) serveDecoded(ctx context.Context, a *api, r *Request, w *wire.R
 	if r.Account != nil && a.waits {
 		r.Account.Waiting(true)
 	}
+	complete := s.protectInternalTopics(r, req)
 	resp, err := s.callAuthorized(ctx, a, r, req)
 	if err != nil {
 		return err
+	}
+	if complete != nil {
+		complete(resp)
 	}
 	if err := s.checkSendable(ctx, resp, a.codes); err != nil {
 		return err

@@ -284,6 +284,11 @@ func replicationProbes() map[string]*probe {
 			time.Sleep(2 * time.Minute)
 			return len(l.quorum.Image().Topic(topic.ConsumerOffsets).Partitions[0].Replicas)
 		}},
+		"gregor.internal.topics.unprotected": {value: topic.ConsumerOffsets, scenario: func(l *probeRun) any {
+			call[kmsg.Response](l.wire(), 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: "g"})
+			req := &kmsg.DeleteTopicsRequest{TopicNames: []string{topic.ConsumerOffsets}, TimeoutMillis: 5000}
+			return call[*kmsg.DeleteTopicsResponse](l.wire(), 3, req).Topics[0].ErrorCode
+		}},
 		"num.replica.fetchers": {value: "2", replicas: []int32{1, 2}, more: "u", scenario: func(l *probeRun) any {
 			time.Sleep(5 * time.Second)
 			l.write(1, 1) // with acks=all

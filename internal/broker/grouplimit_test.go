@@ -31,24 +31,28 @@ func TestCoordinatorsFollowMaxMessageBytes(t *testing.T) {
 			}).ErrorCode
 		},
 	}
-	const small = "message.max.bytes=2000"
+	limit := func(l *probeRun, name, value string) {
+		errs, err := l.controller.AlterConfigs(l.Context(), []controller.AlterConfig{{
+			Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name},
+			Changes:  []controller.ConfigChange{{Key: "max.message.bytes", Op: controller.ConfigSet, Value: &value}},
+		}}, false)
+		l.Must(err)
+		l.Must(errs[0])
+	}
 	for name, request := range requests {
-		(&probe{static: []string{small}}).run(t, func(l *probeRun) {
-			fits := []bool{request(l) == 0}
-			l.Must(l.set(&config.Key{Dynamic: config.ClusterWide}, "message.max.bytes=4000"))
+		(&probe{static: []string{"message.max.bytes=2000"}}).run(t, func(l *probeRun) {
+			fits := []bool{request(l) == 0} // such a low limit applies only if it is set on an unprotected topic
+			limit(l, name, "2000")
 			fits = append(fits, request(l) == 0)
-			l.Must(l.set(&config.Key{Dynamic: config.ClusterWide}, small))
+			l.Must(l.set(&config.Key{Dynamic: config.ClusterWide}, config.UnprotectedKey+"="+name))
 			fits = append(fits, request(l) == 0)
-			errs, err := l.controller.AlterConfigs(l.Context(), []controller.AlterConfig{{
-				Resource: metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name},
-				Changes:  []controller.ConfigChange{{Key: "max.message.bytes", Op: controller.ConfigSet, Value: new("4000")}},
-			}}, false)
-			l.Must(err)
-			l.Must(errs[0])
-			l.wantText("[false true false true]", fmt.Sprint(append(fits, request(l) == 0)), name)
+			limit(l, name, "4000")
+			l.wantText("[true true false true]", fmt.Sprint(append(fits, request(l) == 0)), name)
 		})
 	}
-	(&probe{static: []string{small, "offsets.topic.compression.codec=1"}}).run(t, func(l *probeRun) {
+	(&probe{static: []string{config.UnprotectedKey + "=" + topic.ConsumerOffsets, "offsets.topic.compression.codec=1"}}).run(t, func(l *probeRun) {
+		requests[topic.ConsumerOffsets](l) // creates the topic
+		limit(l, topic.ConsumerOffsets, "2000")
 		l.Must(kerr.ErrorForCode(requests[topic.ConsumerOffsets](l)))
 		l.Must(kerr.ErrorForCode(call[*kmsg.ConsumerGroupHeartbeatResponse](l.wire(), 1, &kmsg.ConsumerGroupHeartbeatRequest{
 			Group: "h", MemberID: long, RebalanceTimeoutMillis: 1000, SubscribedTopicNames: []string{"t"}, Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},

@@ -55,6 +55,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 		b.logger.Error("partitions are offline because their logs could not be created or deleted", "err", err)
 	}
 	b.recordApplied(d)
+	b.reportInternalTopics(d)
 	b.compareDirectories(d)
 	b.groups.Apply(d)
 	b.shareCoordinator.Apply(d)

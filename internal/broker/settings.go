@@ -84,6 +84,7 @@ type derivedLogConfig struct {
 func (s *settings) rules() controller.Rules {
 	rules := controller.Rules{Tokens: tokenRules(s.now()), TopicDefaults: s.topicDefaults, ValidateConfigs: s.validate, ListConfig: s.listConfig, Topics: s.topicRules}
 	rules.IgnoresCase = s.ignoresCase
+	rules.MissingOverrides = func(name string, own map[string]string) map[string]string { return s.now().MissingOverrides(name, own) }
 	voters, _ := s.now().QuorumVoters() // checked at startup
 	for _, v := range voters {
 		rules.Controllers = append(rules.Controllers, v.ID)

@@ -21,7 +21,7 @@ var readHere = []string{
 	"super.users", "listeners", "advertised.listeners", "listener.security.protocol.map", "controller.listener.names",
 	"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "cordoned.log.dirs", "gregor.http.listener",
 	"max.connections.per.ip.overrides", "controller.quorum.voters", "controller.quorum.auto.join.enable", "group.consumer.assignors",
-	"client.quota.callback.class",
+	"client.quota.callback.class", UnprotectedKey,
 	TierKey, tierEnableKey, storageClassKey, storagePrefixKey, catalogClassKey, catalogPrefixKey,
 	"group.streams.assignors", "group.streams.assignor.name", "group.streams.topology.description.plugin.class",
 	"group.streams.min.assignment.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.min.session.timeout.ms",
@@ -46,6 +46,11 @@ func usedKeys(t *testing.T) map[string]bool {
 	used := make(map[string]bool)
 	for _, name := range readHere {
 		used[name] = true
+	}
+	for _, internal := range InternalTopics {
+		for _, name := range []string{internal.PartitionsKey, internal.FactorKey, internal.MinISRKey, internal.segmentBytesKey} {
+			used[name] = true
+		}
 	}
 	root := filepath.Join("..", "..")
 	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {

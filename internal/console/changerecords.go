@@ -133,7 +133,7 @@ func produceCommand(record *kgo.Record) string {
 
 // planRecord plans to write a record to a topic. It sets the record's topic, and its partition if that is negative.
 func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier any) (*changePlan, error) {
-	if topic.IsInternal(t.Name) {
+	if topic.IsBrokerState(t.Name) {
 		return nil, fmt.Errorf("clients cannot write to the internal topic %s", t.Name)
 	}
 	record.Topic = t.Name

@@ -4,35 +4,31 @@ import (
 	"math"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // The controller does not see a broker's server.properties, but some of its decisions must respect that file. A broker therefore
-// announces these keys when it registers.
-const (
-	offsetsFactorKey     = "offsets.topic.replication.factor"
-	transactionFactorKey = "transaction.state.log.replication.factor"
-	transactionMinISRKey = "transaction.state.log.min.isr"
-	shareFactorKey       = "share.coordinator.state.topic.replication.factor"
-	shareMinISRKey       = "share.coordinator.state.topic.min.isr"
-	tierFactorKey        = "rlmm.config.remote.log.metadata.topic.replication.factor"
-	tierMinISRKey        = "rlmm.config.remote.log.metadata.topic.min.isr"
-	minISRKey            = "min.insync.replicas"
-)
+// announces min.insync.replicas and the replication settings of the internal topics when it registers.
+const minISRKey = "min.insync.replicas"
 
 // AnnouncedSettings returns the features that a broker adds to its registration to announce its static configuration. Each
 // supports the levels from 0 to the value of its key and is never finalized, so Kafka's controllers store and ignore it.
 func AnnouncedSettings(value func(key string) int) (features []metadata.BrokerFeature) {
-	for _, key := range []string{offsetsFactorKey, transactionFactorKey, transactionMinISRKey, shareFactorKey, shareMinISRKey, minISRKey} {
-		features = append(features, announcement(key, value(key)))
+	for _, s := range slices.Concat(internalFactors, internalMinISRs) {
+		if s.topic != topic.RemoteLogMetadata {
+			features = append(features, announcement(s.key, value(s.key)))
+		}
 	}
-	return features
+	return append(features, announcement(minISRKey, value(minISRKey)))
 }
 
 // AnnouncedTierSettings returns the features that a broker with tiered storage adds, for __remote_log_metadata.
 func AnnouncedTierSettings(replicationFactor, minISR int) []metadata.BrokerFeature {
-	return []metadata.BrokerFeature{announcement(tierFactorKey, replicationFactor), announcement(tierMinISRKey, minISR)}
+	t := config.InternalTopicNamed(topic.RemoteLogMetadata)
+	return []metadata.BrokerFeature{announcement(t.FactorKey, replicationFactor), announcement(t.MinISRKey, minISR)}
 }
 
 func announcement(key string, value int) metadata.BrokerFeature {

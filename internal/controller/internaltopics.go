@@ -1,13 +1,14 @@
 package controller
 
 import (
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // An internal topic that was created in a small cluster has fewer replicas than Kafka's defaults specify. The
@@ -21,15 +22,17 @@ type internalSetting struct {
 	limit int // Kafka's default; the controller raises nothing beyond it
 }
 
-var (
-	internalFactors = []internalSetting{
-		{topic.ConsumerOffsets, offsetsFactorKey, 3}, {topic.TransactionState, transactionFactorKey, 3}, {topic.ShareGroupState, shareFactorKey, 3},
-		{topic.RemoteLogMetadata, tierFactorKey, 3},
+var internalFactors, internalMinISRs = internalSettings()
+
+func internalSettings() (factors, minISRs []internalSetting) {
+	for _, t := range config.InternalTopics {
+		factors = append(factors, internalSetting{t.Name, t.FactorKey, config.InternalReplicas})
+		if t.MinISRKey != "" {
+			minISRs = append(minISRs, internalSetting{t.Name, t.MinISRKey, config.InternalMinISR})
+		}
 	}
-	transactionMinISR = internalSetting{topic.TransactionState, transactionMinISRKey, 2}
-	shareMinISR       = internalSetting{topic.ShareGroupState, shareMinISRKey, 2}
-	tierMinISR        = internalSetting{topic.RemoteLogMetadata, tierMinISRKey, 2}
-)
+	return factors, minISRs
+}
 
 // manualKey lists the keys of the internal settings that an operator has lowered by hand.
 const manualKey = "gregor.internal.topics.manual"
@@ -90,6 +93,28 @@ func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.R
 	return records[:min(len(records), recordsMax)]
 }
 
+// addMissingOverrides stores the configs that shield internal topics from the defaults. gregor's brokers apply them in any
+// case, but those of Apache Kafka and of older releases do not.
+func addMissingOverrides(img *metadata.Image, rules *Rules) (records []metadata.Record) {
+	for _, t := range config.InternalTopics {
+		if rules.MissingOverrides == nil || img.Topic(t.Name) == nil {
+			continue
+		}
+		missing := rules.MissingOverrides(t.Name, img.TopicConfigs(t.Name))
+		for _, key := range slices.Sorted(maps.Keys(missing)) {
+			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.Name, Name: key, Value: new(missing[key])})
+		}
+	}
+	return records
+}
+
+func raiseInternalMinISRs(img *metadata.Image, rules *Rules) (records []metadata.Record) {
+	for _, s := range internalMinISRs {
+		records = append(records, s.raiseMinISR(img, rules)...)
+	}
+	return records
+}
+
 // raiseMinISR raises the min.insync.replicas of the setting's topic once every partition has more in-sync replicas than the
 // new value, so that its coordinator continues when one broker stops.
 func (s internalSetting) raiseMinISR(img *metadata.Image, rules *Rules) []metadata.Record {
@@ -118,9 +143,9 @@ func (m *manualChoices) factor(name string, replicas int) {
 // minISR records that an operator set the min.insync.replicas of a topic.
 func (m *manualChoices) minISR(name, value string) {
 	if n, err := strconv.Atoi(strings.TrimSpace(value)); err == nil {
-		m.add(transactionMinISR, name, n)
-		m.add(shareMinISR, name, n)
-		m.add(tierMinISR, name, n)
+		for _, s := range internalMinISRs {
+			m.add(s, name, n)
+		}
 	}
 }
 

@@ -11,6 +11,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
+const (
+	offsetsFactorKey     = "offsets.topic.replication.factor"
+	transactionFactorKey = "transaction.state.log.replication.factor"
+	transactionMinISRKey = "transaction.state.log.min.isr"
+	shareFactorKey       = "share.coordinator.state.topic.replication.factor"
+	shareMinISRKey       = "share.coordinator.state.topic.min.isr"
+)
+
 // join registers and unfences a broker whose file has these settings; other keys have Kafka's defaults.
 func (f *fleet) join(id int32, rack string, set map[string]int) {
 	f.t.Helper()

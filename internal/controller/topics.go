@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -125,9 +124,6 @@ func addPartitions(img *metadata.Image, increase PartitionsIncrease, place *plac
 	t := img.Topic(increase.Topic)
 	if t == nil {
 		return nil, unknownTopic(increase.Topic)
-	}
-	if t.Name == topic.RemoteLogMetadata { // unlike Kafka, whose brokers then fail at startup
-		return nil, reject(InvalidPartitions, "the partition count of %s cannot change, because it determines where the metadata of remote segments is found", t.Name)
 	}
 	have, want := len(t.Partitions), int(increase.Count)
 	added, assignments := want-have, increase.Assignments

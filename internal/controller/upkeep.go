@@ -17,9 +17,8 @@ type upkeepStep struct {
 var upkeepSteps = []upkeepStep{
 	{"setting the cluster-wide min.insync.replicas, which eligible leader replicas require", restoreClusterMinISR},
 	{"adding replicas to internal topics because the cluster has grown", growInternalTopics},
-	{"raising min.insync.replicas of __transaction_state because it has enough replicas now", transactionMinISR.raiseMinISR},
-	{"raising min.insync.replicas of __share_group_state because it has enough replicas now", shareMinISR.raiseMinISR},
-	{"raising min.insync.replicas of __remote_log_metadata because it has enough replicas now", tierMinISR.raiseMinISR},
+	{"raising min.insync.replicas of internal topics because they have enough replicas now", raiseInternalMinISRs},
+	{"setting configs on internal topics because the broker defaults would lose their records", addMissingOverrides},
 }
 
 // upkeep runs the upkeep steps on the active controller. It runs periodically, and directly after a broker is unfenced: a

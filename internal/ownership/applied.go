@@ -13,10 +13,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 )
 
 // AppliedFile is the file in each log directory that holds an Applied.
-const AppliedFile = "gregor-applied-metadata"
+const AppliedFile = checkpoint.AppliedMetadata
 
 // Applied describes the metadata under which a log directory was last used. It shows that the metadata has gone back even
 // if no node has the newer metadata log (docs/decisions/0041). An outdated Applied is valid, and only shows less.
@@ -137,7 +138,8 @@ func (r Rewind) Remaining(img *metadata.Image, c *config.Broker) Rewind {
 	}
 	r.Shortened = maps.Clone(r.Shortened)
 	maps.DeleteFunc(r.Shortened, func(name string, lost Retention) bool {
-		return img.Topic(name) == nil || len(lost.ShortenedBy(RetentionOf(c, img.TopicConfigs(name)))) == 0
+		// The settings of a protected internal topic cannot delete live records.
+		return img.Topic(name) == nil || c.Protects(name) || len(lost.ShortenedBy(RetentionOf(c, img.TopicConfigs(name)))) == 0
 	})
 	return r
 }
