@@ -48,7 +48,8 @@ older form, in which everything is base64.
 records, it retries without limit; an explicit --timeout ends it once no record has arrived for that long.
 
 If the broker reports corrupt records, the command skips them and prints their offsets to standard
-error. After the first 1,000 corrupt offsets it searches in growing steps for the next readable one.
+error. It probes each offset of a corrupt range. If the range is too long for that, it samples the rest and
+says so. A group stops instead, so that it never commits past a record that may be intact.
 With --read-committed it also skips transactions whose marker is lost; see "gregor topics decide".
 
 ` + decodingHelp + "\n\n" + shareHelp,

@@ -405,6 +405,57 @@ tests:
               summary: "Node 1 cannot write to its object store or read from it."
               runbook: docs/runbook.md#gregortierstorefailing
       - {alertname: GregorTierStoreFailing, eval_time: 59m, exp_alerts: []}
+  - name: GregorTierReadsFailing
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_tier_unreadable_partitions{job="j", instance="a"}'
+        values: 0x19 1x19 0x20
+    alert_rule_test:
+      - {alertname: GregorTierReadsFailing, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorTierReadsFailing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Partitions whose remote records node 1 cannot read: 1."
+              runbook: docs/runbook.md#gregortierreadsfailing
+      - {alertname: GregorTierReadsFailing, eval_time: 59m, exp_alerts: []}
+  - name: GregorTierObjectsCorrupt
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_tier_corrupt_partitions{job="j", instance="a"}'
+        values: 0x19 1x19 0x20
+    alert_rule_test:
+      - {alertname: GregorTierObjectsCorrupt, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorTierObjectsCorrupt
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Partitions in which node 1 has found corrupt or missing remote objects: 1."
+              runbook: docs/runbook.md#gregortierobjectscorrupt
+      - {alertname: GregorTierObjectsCorrupt, eval_time: 59m, exp_alerts: []}
+  - name: GregorTierRequestsStalled
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_tier_stalled_requests{job="j", instance="a"}'
+        values: 0x19 1x19 0x20
+    alert_rule_test:
+      - {alertname: GregorTierRequestsStalled, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorTierRequestsStalled
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Uploads and deletions of objects that make no progress on node 1: 1."
+              runbook: docs/runbook.md#gregortierrequestsstalled
+      - {alertname: GregorTierRequestsStalled, eval_time: 59m, exp_alerts: []}
   - name: GregorTierMetadataFailing
     interval: 1m
     input_series:

@@ -192,6 +192,33 @@ groups:
         annotations:
           summary: "Node {{ $labels.node_id }} cannot write to its object store or read from it."
           runbook: docs/runbook.md#gregortierstorefailing
+      - alert: GregorTierReadsFailing
+        expr: |
+          (gregor_tier_unreadable_partitions > 0 unless gregor_tier_store_failing > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions whose remote records node {{ $labels.node_id }} cannot read: {{ $value }}."
+          runbook: docs/runbook.md#gregortierreadsfailing
+      - alert: GregorTierObjectsCorrupt
+        expr: |
+          (gregor_tier_corrupt_partitions > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions in which node {{ $labels.node_id }} has found corrupt or missing remote objects: {{ $value }}."
+          runbook: docs/runbook.md#gregortierobjectscorrupt
+      - alert: GregorTierRequestsStalled
+        expr: |
+          (gregor_tier_stalled_requests > 0 unless gregor_tier_store_failing > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Uploads and deletions of objects that make no progress on node {{ $labels.node_id }}: {{ $value }}."
+          runbook: docs/runbook.md#gregortierrequestsstalled
       - alert: GregorTierMetadataFailing
         expr: |
           (gregor_tier_metadata_failing > 0)
