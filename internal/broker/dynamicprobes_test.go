@@ -167,6 +167,9 @@ func segmentProbes() map[string]*probe {
 		"retention.bytes":        {value: "1", scenario: after(3, 1, start), static: []string{"log.roll.ms=500"}},
 		"retention.ms":           {value: "1000", scenario: after(1, 1, start)},
 		"file.delete.delay.ms":   {value: "0", scenario: after(1, 1, func(l *probeRun) any { return l.fileSizes(".deleted") }), static: []string{"log.retention.ms=1000"}},
+		"gregor.restored.defaults": {
+			value: "log.retention.ms=-1", scenario: after(1, 1, start), static: []string{"log.retention.ms=1000"},
+		},
 		"cordoned.log.dirs": {value: "/b", static: twoDirs, scenario: func(l *probeRun) any {
 			l.create("u", nil)
 			_, dir := l.logs.Place(topic.Partition{Topic: "u"})

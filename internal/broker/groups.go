@@ -32,6 +32,9 @@ func (b *Broker) groupOptions() group.Options {
 		Streams:       b.streamsOptions(c),
 		MaxBatch:      b.maxMessageBytes(topic.ConsumerOffsets),
 		Codec:         record.Codec(c.Int("offsets.topic.compression.codec")),
+		OffsetsRetention: func() time.Duration {
+			return min(time.Duration(b.settings.now().Long("offsets.retention.minutes")), config.Never/time.Minute) * time.Minute
+		},
 		Random: func(partition int32) io.Reader {
 			return b.env.Random(fmt.Sprintf("members in partition %d", partition))
 		},
@@ -97,7 +100,6 @@ func groupConfig(c *config.Broker) group.Config {
 		InitialRebalanceDelay: c.Milliseconds("group.initial.rebalance.delay.ms"),
 		MaxSize:               c.Int("group.max.size"),
 		OffsetMetadataMax:     c.Int("offset.metadata.max.bytes"),
-		OffsetsRetention:      time.Duration(c.Long("offsets.retention.minutes")) * time.Minute,
 		ExpiryInterval:        c.Milliseconds("offsets.retention.check.interval.ms"),
 		MaxGroups:             c.Int("gregor.groups.max"),
 		ConsumerMaxSize:       c.Int("group.consumer.max.size"),

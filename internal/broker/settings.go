@@ -50,6 +50,10 @@ func (s *settings) load(img *metadata.Image) {
 	for _, err := range rejected {
 		s.logger.Warn("ignoring an invalid dynamic config", "err", err)
 	}
+	if restored := next.Restored(); len(restored) > 0 && !maps.Equal(restored, s.now().Restored()) {
+		s.logger.Warn("settings from the restore of this cluster replace this node's own, which would delete more; to end that, "+
+			"configure all brokers and run: gregor configs delete cluster "+config.RestoredDefaultsKey, "settings", restored.String())
+	}
 	s.current.Store(next)
 	s.channels.reconfigure(next)
 }

@@ -38,6 +38,9 @@ type Options struct {
 	Random func(partition int32) io.Reader
 	Logger *slog.Logger // nil disables logging
 
+	// OffsetsRetention, if not nil, replaces Config.OffsetsRetention. In a restored cluster the value depends on the metadata.
+	OffsetsRetention func() time.Duration
+
 	ShareSettings func(group string) Settings // default: Kafka's defaults
 	ShareStates   ShareStates                 // if nil, the share coordinator is unavailable
 }

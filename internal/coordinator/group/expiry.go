@@ -64,6 +64,9 @@ func (s *Shard) expired(g *group, nowMs int64) []partition {
 		return nil
 	}
 	retentionMs := s.cfg.OffsetsRetention.Milliseconds()
+	if s.o.OffsetsRetention != nil {
+		retentionMs = s.o.OffsetsRetention().Milliseconds()
+	}
 	var list []partition
 	for name, partitions := range g.offsets.sortedTopics() {
 		if g.isSubscribed(name) {
