@@ -35,14 +35,30 @@ func newCopier(ctx context.Context, o *Options, s *survey) (*copier, error) {
 		}
 		s.replaces = append(s.replaces, backup.ID(b.Generation))
 	}
-	return c, target.Storage.List(ctx, func(l remote.Listed) error {
+	var complete []remote.Segment
+	err = target.Storage.List(ctx, func(l remote.Listed) error {
 		if s.topics[l.Segment.TopicID] == nil {
 			return fmt.Errorf("the new tier %s already has segments of %v, which is not in the source; choose an empty prefix", target.Config.URL, l.Segment.Partition)
 		}
 		if l.Complete {
-			c.copied.Store(l.Segment.ID, true)
+			complete = append(complete, l.Segment)
 		}
 		return nil
+	})
+	if err != nil {
+		return nil, err
+	}
+	return c, o.each(ctx, "checking earlier copies", len(complete), concurrentReads, func(ctx context.Context, i int) error {
+		key, err := target.Storage.SegmentKeyID(ctx, &complete[i])
+		switch {
+		case errors.As(err, new(*remote.CorruptError)):
+			return nil // it is copied again
+		case err == nil && key == target.Storage.ActiveKey():
+			c.copied.Store(complete[i].ID, true)
+		case err == nil:
+			err = fmt.Errorf("the new tier %s has segments that were copied with other encryption settings; use those settings, or choose an empty prefix", target.Config.URL)
+		}
+		return err
 	})
 }
 
@@ -63,7 +79,7 @@ func (c *copier) copy(ctx context.Context, p *plan) error {
 		err := c.copyOne(ctx, list[i])
 		if err == nil {
 			c.copied.Store(list[i].ID, true)
-		} else if err = c.survey.drop(list[i], err); errors.Is(err, errUnusable) {
+		} else if err = c.survey.drop(ctx, list[i], err); errors.Is(err, errUnusable) {
 			unusable.Store(true)
 			return c.o.Target.Storage.Delete(ctx, &list[i].Segment)
 		}

@@ -13,6 +13,8 @@ import (
 type upload struct {
 	remote.Segment
 	outcomes []remote.Outcome
+	keyID    string // "" for plain text
+	failed   bool   // a read has found it corrupt or missing
 }
 
 // A history is a list of leader epochs, in ascending order.

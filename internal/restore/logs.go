@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -24,6 +25,12 @@ type plannedPartition struct {
 	epochs     history
 	segments   []*upload // in the order of the log
 	fillers    []filler
+	spare      []*upload // see findSpare
+
+	forked     bool          // the source has segments of several histories
+	rolledBack time.Time     // of the first upload after the last rollback, or zero
+	backupLag  time.Duration // for how long uploads have continued past the offsets in the backup
+	warnings   []string
 
 	snapshot      []byte          // of the producers at end
 	markers       []record.EndTxn // for the transactions that are open at end
@@ -34,15 +41,7 @@ type plannedPartition struct {
 
 // planLogs plans the logs of all partitions. It returns errUnusable if it has found corrupt segments.
 func (p *plan) planLogs(ctx context.Context) error {
-	type key struct {
-		topic     backup.ID
-		partition int32
-	}
-	positions := map[key]backup.Position{} // the most advanced replica's
-	for _, at := range p.old.Positions {
-		k := key{at.TopicID, at.Partition}
-		positions[k] = backup.Position{LogStart: max(at.LogStart, positions[k].LogStart), HighWatermark: max(at.HighWatermark, positions[k].HighWatermark)}
-	}
+	positions := p.old.Positions.Latest()
 	var all []*plannedPartition
 	for _, t := range p.sortedTopics() {
 		for i, log := range t.partitions {
@@ -53,7 +52,7 @@ func (p *plan) planLogs(ctx context.Context) error {
 	var unusable atomic.Bool
 	err := p.o.each(ctx, "choosing segments", len(all), concurrentReads, func(ctx context.Context, i int) (err error) {
 		log := all[i]
-		switch old := positions[key{backup.ID(log.id.TopicID), log.id.Index}]; {
+		switch old := positions[backup.PartitionID{TopicID: log.id.TopicID, Index: log.id.Index}]; {
 		case p.topics[log.id.Topic].tiered():
 			err = p.planTiered(ctx, log, old)
 		case !isInternal(log.id.Topic):
@@ -70,6 +69,7 @@ func (p *plan) planLogs(ctx context.Context) error {
 	}
 	for _, log := range all {
 		p.report.Missing = append(p.report.Missing, log.missing...)
+		p.report.Warnings = append(p.report.Warnings, log.warnings...)
 		if p.topics[log.id.Topic].tiered() {
 			p.report.Partitions = append(p.report.Partitions, log.summary())
 		}
@@ -97,11 +97,15 @@ func (log *plannedPartition) summary() Partition {
 // planTiered chooses the segments of a partition. old is its position in the backup.
 func (p *plan) planTiered(ctx context.Context, log *plannedPartition, old backup.Position) error {
 	log.start, log.end = old.LogStart, old.LogStart
-	if uploads := p.survey.uploads(log.id); len(uploads) > 0 {
+	uploads, err := p.oneHistory(ctx, log)
+	if err != nil {
+		return err
+	}
+	if len(uploads) > 0 {
 		top := newest(uploads)
 		text, err := p.o.Source.Storage.Index(ctx, &top.Segment, remote.LeaderEpochs)
 		if err != nil {
-			return p.survey.drop(top, err)
+			return p.survey.drop(ctx, top, err)
 		}
 		h, err := checkpoint.ParseEpochs(text)
 		if err != nil || len(h) == 0 {
@@ -114,8 +118,19 @@ func (p *plan) planTiered(ctx context.Context, log *plannedPartition, old backup
 		if err := p.follow(ctx, log, chain(uploads, top, h, log.start), h); err != nil {
 			return err
 		}
+		log.findSpare(uploads, h)
+		log.backupLag = uploadSpan(log.segments, old.HighWatermark)
 	}
-	log.lacks(log.end, old.HighWatermark-1, notUploaded)
+	if !p.o.UploadedBefore.IsZero() {
+		log.lacks(log.end, old.HighWatermark-1, leftOut)
+		return nil
+	}
+	uploaded := max(log.end, old.Uploaded, p.survey.uploadedEnd(log.id))
+	if uploaded > max(log.end, old.Uploaded) { // the end of an unreadable segment may be unknown
+		uploaded = max(uploaded, old.HighWatermark)
+	}
+	log.lacks(log.end, uploaded-1, lost)
+	log.lacks(uploaded, old.HighWatermark-1, notUploaded)
 	return nil
 }
 
@@ -162,13 +177,13 @@ type marker struct {
 func (p *plan) endTransactions(ctx context.Context, log *plannedPartition, u *upload, first, last int64) (snapshot []byte, markers []marker, _ error) {
 	snapshot, err := p.o.Source.Storage.Index(ctx, &u.Segment, remote.ProducerSnapshot)
 	if err != nil {
-		return nil, nil, p.survey.drop(u, err)
+		return nil, nil, p.survey.drop(ctx, u, err)
 	}
 	state := producer.NewState(u.End + 1)
 	if len(snapshot) == 0 {
 		snapshot = state.Encode()
 	} else if state, err = producer.DecodeSnapshot(snapshot, u.End+1); err != nil {
-		return nil, nil, p.survey.drop(u, &remote.CorruptError{Object: p.o.Source.Storage.Object(&u.Segment), Position: -1, Start: u.Start, End: u.End, Err: err})
+		return nil, nil, p.survey.drop(ctx, u, &remote.CorruptError{Object: p.o.Source.Storage.Object(&u.Segment), Position: -1, Start: u.Start, End: u.End, Err: err})
 	}
 	producers := state.Infos()
 	listsort.SortFunc(producers, func(a, b producer.Info) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })

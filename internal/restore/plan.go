@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -44,12 +45,15 @@ type plan struct {
 	image                *metadata.Image
 	groups               backup.Groups
 	report               *Report
+
+	defaults      config.Defaults // nil without a backup
+	defaultsKnown bool            // none of them stands for an unknown value
 }
 
 func newPlan(ctx context.Context, o *Options, s *survey) (_ *plan, err error) {
 	p := &plan{o: o, survey: s, old: s.backup, now: o.Now(), topics: map[string]*plannedTopic{}}
 	p.report = &Report{
-		DryRun: o.DryRun, Source: o.Source.Config.URL, Tier: o.tier().Config.URL,
+		DryRun: o.DryRun, Source: o.Source.Config.URL, Tier: o.tier().Config.URL, Expiring: []Expiring{},
 		Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: []MovedOffset{}, Warnings: append([]string{}, slices.Sorted(slices.Values(s.warnings))...),
 	}
 	if p.old != nil {
@@ -68,6 +72,10 @@ func newPlan(ctx context.Context, o *Options, s *survey) (_ *plan, err error) {
 	if err := p.planLogs(ctx); err != nil {
 		return nil, err
 	}
+	if err := p.checkEncryption(); err != nil {
+		return nil, err
+	}
+	p.planRetention()
 	if p.image, err = p.buildImage(); err != nil {
 		return nil, fmt.Errorf("cannot build the metadata of the new cluster: %w", err)
 	}
@@ -84,7 +92,7 @@ func (p *plan) warnf(format string, args ...any) {
 }
 
 func (p *plan) withoutBackup() (err error) {
-	p.warnf("the bucket has no backup, so there are no configs, ACLs or groups; topics get unlimited retention and no partitions after the last one with a segment, " +
+	p.warnf("the bucket has no usable backup, so there are no configs, ACLs or groups; topics get unlimited retention and no partitions after the last one with a segment, " +
 		"and deleted topics and records come back if their objects still exist")
 	p.old = &backup.Backup{Source: backup.Source{ClusterID: uuid.From(p.o.Random).String()}}
 	p.old.Image, _, err = metadata.NewImage(p.old.ClusterID).Apply(quorum.DefaultRecords(), 0, 0)
@@ -134,6 +142,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 		}
 		records = append(records, r)
 	}
+	records = append(records, p.defaultRecords()...)
 	for _, id := range p.brokers {
 		records = append(records, &metadata.RegisterBrokerRecord{BrokerID: id, BrokerEpoch: brokerEpoch, Features: metadata.BrokerFeatures(), Fenced: true})
 	}
@@ -190,10 +199,15 @@ func (p *plan) firstBackup() *backup.Backup {
 		Metadata: backup.MetadataOf(p.image, p.o.tier().Storage.Encrypts()), Image: p.image, Time: p.now, Groups: p.groups,
 	}
 	b.Brokers, b.Controllers, b.Deleted, b.Replaces = p.brokers, p.controllers, p.old.Deleted, p.survey.replaces
+	if p.defaultsKnown {
+		for _, id := range p.brokers {
+			b.Settings = append(b.Settings, backup.Settings{Broker: id, BrokerEpoch: brokerEpoch, Defaults: p.defaults})
+		}
+	}
 	for _, t := range p.sortedTopics() {
 		for i, log := range t.partitions {
 			if log.end > 0 {
-				b.Positions = append(b.Positions, backup.Position{TopicID: backup.ID(t.id), Partition: int32(i), LogStart: log.start, HighWatermark: log.end})
+				b.Positions = append(b.Positions, backup.Position{TopicID: backup.ID(t.id), Partition: int32(i), LogStart: log.start, HighWatermark: log.end, Uploaded: log.end})
 			}
 		}
 	}

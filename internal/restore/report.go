@@ -21,6 +21,21 @@ type Report struct {
 	Missing      []Missing     `json:"missing"`
 	MovedOffsets []MovedOffset `json:"movedOffsets"`
 	Warnings     []string      `json:"warnings"`
+
+	// Defaults are the lost brokers' settings that delete data. The new brokers' own apply only where they delete less.
+	Defaults map[string]string `json:"defaults,omitempty"`
+	Expiring []Expiring        `json:"expiring"`
+}
+
+// Expiring is a range of restored offsets that retention deletes as soon as the new cluster runs.
+type Expiring struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	FirstOffset int64  `json:"firstOffset"`
+	LastOffset  int64  `json:"lastOffset"`
+	Segments    int    `json:"segments"`
+	Bytes       int64  `json:"bytes"`
+	Setting     string `json:"setting"` // as key=value
 }
 
 // A Node is a node of the new cluster.
@@ -57,6 +72,7 @@ type Missing struct {
 const (
 	notTiered   = "the topic was not tiered"
 	notUploaded = "not uploaded"
+	leftOut     = "not uploaded before the time of --uploaded-before"
 	expired     = "expired after the last backup, or lost from the bucket"
 	lost        = "missing or corrupt in the bucket; transactions that overlap this range may be incomplete"
 )

@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -40,9 +41,17 @@ type Options struct {
 	Exclude   []string // names or IDs of topics to leave out
 	DryRun    bool
 
+	Force          bool      // take over the source even if its owner is running
+	KeepAll        bool      // give the topics that have segments unlimited retention
+	WithoutBackup  bool      // restore only the segments
+	UploadedBefore time.Time // if not zero, later segments are left out
+
 	Random   io.Reader
 	Now      func() time.Time
 	Progress func(step string, done, total int) // may be nil; not called concurrently
+	Waiting  func(atMost time.Duration)         // see owner.Takeover; may be nil
+
+	generation uuid.UUID // of the new cluster; Run sets it
 }
 
 // Run restores a cluster, or with DryRun only reports what it would restore.
@@ -53,31 +62,48 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := checkEmpty(o.FS, o.Dir); err != nil {
 		return nil, err
 	}
-	s, err := newSurvey(ctx, &o)
+	o.generation = uuid.From(o.Random)
+	if o.takesOver() {
+		if err := o.checkStopped(ctx); err != nil {
+			return nil, err
+		}
+	}
+	p, err := prepare(ctx, &o)
+	if err == nil && o.takesOver() {
+		err = p.fence(ctx)
+		if err == nil && o.Force { // the owner may have changed the tier until now
+			p, err = prepare(ctx, &o)
+		}
+	}
+	if err == nil && !o.DryRun {
+		err = p.write(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return p.report, nil
+}
+
+// prepare returns a plan whose segments are in the new cluster's tier, unless this is a dry run.
+func prepare(ctx context.Context, o *Options) (*plan, error) {
+	s, err := newSurvey(ctx, o)
 	if err != nil {
 		return nil, err
 	}
 	var c *copier
 	if o.Target != nil {
-		if c, err = newCopier(ctx, &o, s); err != nil {
+		if c, err = newCopier(ctx, o, s); err != nil {
 			return nil, err
 		}
 	}
 	for {
-		p, err := newPlan(ctx, &o, s)
+		p, err := newPlan(ctx, o, s)
 		if err == nil && !o.DryRun && c != nil {
 			err = c.copy(ctx, p)
 		}
-		if errors.Is(err, errUnusable) {
-			continue // the survey no longer has those segments
+		if !errors.Is(err, errUnusable) {
+			return p, err
 		}
-		if err == nil && !o.DryRun {
-			err = p.write(ctx)
-		}
-		if err != nil {
-			return nil, err
-		}
-		return p.report, nil
 	}
 }
 

@@ -16,11 +16,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-// errUnusable means that a segment has turned out to be corrupt and was removed from the survey, so a new plan is needed.
-var errUnusable = errors.New("a segment is unusable")
-
 // A survey is the content of the source.
 type survey struct {
+	storage *remote.Storage
+	keyID   string // of a key pair that the lost cluster has encrypted its backup with, or ""
+
 	backup *backup.Backup   // nil if the bucket has none
 	others []*backup.Backup // of other clusters, and of the clusters that backup replaces
 	topics map[uuid.UUID]*foundTopic
@@ -28,8 +28,9 @@ type survey struct {
 	// replaces lists the generations that the new cluster supersedes in its tier.
 	replaces []backup.ID
 
-	mu       sync.Mutex // guards warnings and the uploads of the topics during drop
-	warnings []string
+	mu            sync.Mutex // guards the following fields, and the uploads of the topics during drop
+	warnings      []string
+	unreadableEnd map[remote.Partition]int64 // see uploadedEnd
 }
 
 // A foundTopic is the segments that have one topic ID.
@@ -43,7 +44,7 @@ type foundTopic struct {
 }
 
 func newSurvey(ctx context.Context, o *Options) (*survey, error) {
-	s := &survey{topics: map[uuid.UUID]*foundTopic{}}
+	s := &survey{storage: o.Source.Storage, unreadableEnd: map[remote.Partition]int64{}, topics: map[uuid.UUID]*foundTopic{}}
 	if err := s.chooseBackup(ctx, o); err != nil {
 		return nil, err
 	}
@@ -54,9 +55,14 @@ func newSurvey(ctx context.Context, o *Options) (*survey, error) {
 		if s.topics[p.TopicID] == nil {
 			s.topics[p.TopicID] = &foundTopic{name: p.Topic, id: p.TopicID, partitions: map[int32][]*upload{}}
 		}
-		if s.topics[p.TopicID].partitions[p.Index] = nil; l.Complete {
+		s.topics[p.TopicID].partitions[p.Index] = nil
+		switch {
+		case l.Complete:
 			list = append(list, l)
-		} else {
+		case l.Committed():
+			s.warnings = append(s.warnings, "a segment was skipped, because its object "+l.Missing[0]+" is missing")
+			s.markUnreadable(&l.Segment)
+		default:
 			incomplete++
 		}
 		return nil
@@ -71,11 +77,15 @@ func newSurvey(ctx context.Context, o *Options) (*survey, error) {
 	}
 	uploads := make([]*upload, len(list))
 	err = o.each(ctx, "reading manifests", len(list), concurrentReads, func(ctx context.Context, i int) error {
-		segment, outcomes, err := o.Source.Storage.Describe(ctx, list[i])
-		if err == nil {
-			uploads[i] = &upload{segment, outcomes}
-		} else if !s.skips(err) {
-			return fmt.Errorf("cannot read a segment of %v: %w", list[i].Segment.Partition, err)
+		u, err := s.describe(ctx, list[i])
+		if errors.As(err, new(*remote.CorruptError)) {
+			u, err = s.describe(ctx, list[i])
+		}
+		if err != nil {
+			return s.skip(ctx, &list[i].Segment, err)
+		}
+		if o.UploadedBefore.IsZero() || u.EventTimestamp < o.UploadedBefore.UnixMilli() {
+			uploads[i] = u
 		}
 		return nil
 	})
@@ -106,27 +116,13 @@ func (t *foundTopic) add(u *upload, at time.Time) {
 	t.partitions[u.Index] = append(t.partitions[u.Index], u)
 }
 
-// skips reports whether err means that a segment is corrupt, and records a warning if so.
-func (s *survey) skips(err error) bool {
-	if !errors.As(err, new(*remote.CorruptError)) {
-		return false
+func (s *survey) describe(ctx context.Context, l remote.Listed) (u *upload, err error) {
+	u = new(upload)
+	u.Segment, u.outcomes, err = s.storage.Describe(ctx, l)
+	if err == nil {
+		u.keyID, err = s.storage.SegmentKeyID(ctx, &u.Segment)
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.warnings = append(s.warnings, "a segment was skipped: "+err.Error())
-	return true
-}
-
-// drop removes u from the survey if err means that it is corrupt. It returns errUnusable then, and otherwise err.
-func (s *survey) drop(u *upload, err error) error {
-	if !s.skips(err) {
-		return fmt.Errorf("%v: %w", u.Segment, err)
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	partitions := s.topics[u.TopicID].partitions
-	partitions[u.Index] = slices.DeleteFunc(slices.Clone(partitions[u.Index]), func(other *upload) bool { return other == u })
-	return errUnusable
+	return u, err
 }
 
 // uploads returns the usable segments of a partition.
@@ -145,14 +141,10 @@ func (s *survey) chooseBackup(ctx context.Context, o *Options) error {
 	if err != nil {
 		return err
 	}
-	replaces := func(a, b *backup.Backup) bool { return slices.Contains(a.Replaces, backup.ID(b.Generation)) }
+	current := backup.Current(all)
 	var candidates []*backup.Backup
 	for _, b := range all {
-		// A cluster that has never run adds nothing to the backup from which it was restored.
-		obsolete := slices.ContainsFunc(all, func(other *backup.Backup) bool {
-			return replaces(other, b) && (other.Started || !b.Started) || !b.Started && other.Started && replaces(b, other)
-		})
-		if b.Generation.String() == o.Backup || !obsolete && (o.Backup == "" || o.Backup == b.ClusterID) {
+		if b.Generation.String() == o.Backup || slices.Contains(current, b) && (o.Backup == "" || o.Backup == b.ClusterID) {
 			candidates = append(candidates, b)
 		}
 	}
@@ -168,16 +160,20 @@ func (s *survey) chooseBackup(ctx context.Context, o *Options) error {
 	s.others = slices.DeleteFunc(all, func(b *backup.Backup) bool { return b == chosen })
 	s.replaces = append(slices.Clone(chosen.Replaces), backup.ID(chosen.Generation))
 	for _, b := range s.others {
-		if !b.Started && replaces(b, chosen) {
+		if !slices.Contains(s.replaces, backup.ID(b.Generation)) && (chosen.Supersedes(b) || !b.Started && b.Supersedes(chosen)) {
 			s.replaces = append(s.replaces, backup.ID(b.Generation))
 		}
+	}
+	s.keyID, err = chosen.KeyID(ctx)
+	if err != nil || o.WithoutBackup {
+		return err
 	}
 	if err := chosen.Load(ctx); err != nil {
 		return err
 	}
 	for _, err := range chosen.Skipped {
 		if chosen.Image == nil && errors.Is(err, remote.ErrNoKey) {
-			return err
+			return fmt.Errorf("%w; if that key is lost, --without-backup restores the segments alone", err)
 		}
 		s.warnings = append(s.warnings, err.Error())
 	}
@@ -192,7 +188,7 @@ func describeBackups(list []*backup.Backup) string {
 	for _, found := range list {
 		fmt.Fprintf(&b, "\n  %s  cluster %s, ", found.Generation, found.ClusterID)
 		if found.Image == nil {
-			b.WriteString("corrupt")
+			b.WriteString("corrupt, or its key is missing")
 		} else {
 			fmt.Fprintf(&b, "%d topics, metadata of %s", countTopics(found.Image), found.Time.UTC().Format(time.RFC3339))
 		}

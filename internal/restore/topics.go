@@ -27,6 +27,7 @@ type plannedTopic struct {
 	id         uuid.UUID
 	configs    map[string]string
 	partitions []*plannedPartition
+	changed    bool // the segments show that the configs are not the topic's last ones
 }
 
 func (t *plannedTopic) tiered() bool {
@@ -109,7 +110,7 @@ func (p *plan) addFound(found *foundTopic) {
 		return
 	case known && !t.tiered():
 		p.warnf("tiered storage was enabled for topic %s after the last backup; check its configs", t.name)
-		t.configs[tieredKey] = "true"
+		t.configs[tieredKey], t.changed = "true", true
 		maps.DeleteFunc(t.configs, func(key, _ string) bool { return key == "cleanup.policy" })
 	case known:
 	case slices.Contains(p.old.Deleted, backup.ID(found.id)):
@@ -141,7 +142,7 @@ func (p *plan) addCatalogTopic() {
 		t.grow(spec.Partitions, spec.ReplicationFactor)
 		p.topics[t.name] = t
 	}
-	t.id = uuid.From(p.o.Random)
+	t.id = p.o.generation
 }
 
 // place keeps the replicas of a partition if the new cluster has all of their brokers, and otherwise assigns them in

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -19,6 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -38,6 +40,9 @@ func (c contents) add(name string, index int32, records ...coordinator.Record) {
 func (p *plan) write(ctx context.Context) error {
 	fsys, tier := p.o.FS, p.o.tier()
 	if err := prepareDir(fsys, p.o.Dir); err != nil {
+		return err
+	}
+	if err := owner.Record(ctx, tier.Storage, owner.Identity{History: lineage.Of(p.image).ID, Generation: p.o.generation}); err != nil {
 		return err
 	}
 	records := contents{}
@@ -80,8 +85,8 @@ func (p *plan) write(ctx context.Context) error {
 	return err
 }
 
-// addSegments adds the records of __remote_log_metadata for a partition. In a source that is taken over, the segments
-// that the log does not need are recorded as unfinished copies, so that the leader deletes them.
+// addSegments adds the records of __remote_log_metadata for a partition. In a source that is taken over, the spare
+// segments are recorded as unfinished copies, so that the leader deletes them.
 func (p *plan) addSegments(records contents, log *plannedPartition) {
 	index := catalog.PartitionFor(log.id, len(p.topics[topic.RemoteLogMetadata].partitions))
 	add := func(s remote.Segment, finished bool) {
@@ -91,17 +96,15 @@ func (p *plan) addSegments(records contents, log *plannedPartition) {
 			records.add(topic.RemoteLogMetadata, index, coordinator.Record{Value: catalog.AppendUpdate(nil, &s)})
 		}
 	}
-	used, fillers := map[uuid.UUID]bool{}, log.fillers
+	fillers := log.fillers
 	for _, u := range log.segments { // Kafka needs them in the order of the log
 		for ; len(fillers) > 0 && fillers[0].Start < u.Start; fillers = fillers[1:] {
 			add(fillers[0].Segment, true)
-			used[fillers[0].ID] = true
 		}
 		add(u.Segment, true)
-		used[u.ID] = true
 	}
-	for _, u := range p.survey.uploads(log.id) {
-		if p.o.Target == nil && !used[u.ID] {
+	for _, u := range log.spare {
+		if p.o.Target == nil {
 			add(u.Segment, false)
 		}
 	}

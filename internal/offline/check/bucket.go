@@ -15,7 +15,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -37,6 +36,10 @@ type bucketRun struct {
 func Bucket(ctx context.Context, storage *remote.Storage, args []string, o Options) (*BucketReport, error) {
 	b := &bucketRun{checkRun: checkRun{o: o, began: time.Now()}, storage: storage, workers: make(chan struct{}, max(1, o.Workers))}
 	report := &BucketReport{}
+	backups, err := readBackups(ctx, storage)
+	if err != nil {
+		return report, err
+	}
 	var others otherObjects
 	list, err := files.SelectRemote(ctx, storage, args, func(o objectstore.Object) {
 		if !storage.IsState(o.Key) {
@@ -62,14 +65,21 @@ func Bucket(ctx context.Context, storage *remote.Storage, args []string, o Optio
 	}
 	b.checkSegments(ctx, stop, partitions)
 	var noKey error
+	spans := map[remote.Partition]span{}
 	for _, p := range partitions {
-		found := p.findings()
+		id, found := p.listed[0].Segment.Partition, p.findings()
 		if found.damaged() && ctx.Err() == nil {
 			if err := p.listAgain(ctx, storage); err != nil {
 				stop(err)
 			}
 			b.checkSegments(ctx, stop, []*remotePartition{p})
 			found = p.findings()
+		}
+		if err := b.checkHistories(ctx, p, found); err != nil {
+			stop(err)
+		}
+		if p.whole {
+			spans[id] = p.span()
 		}
 		report.Findings = append(report.Findings, found.take(p.name)...)
 		report.Partitions++
@@ -81,16 +91,21 @@ func Bucket(ctx context.Context, storage *remote.Storage, args []string, o Optio
 			}
 		}
 	}
-	if len(args) == 0 && ctx.Err() == nil {
-		found := &collector{}
-		others.report(found)
-		if err := checkBackups(ctx, storage, found); errors.Is(err, remote.ErrNoKey) {
-			noKey = cmp.Or(noKey, err)
-		} else if err != nil {
-			stop(err)
-		}
-		report.Findings = append(report.Findings, found.take(remote.StatePrefix)...)
+	found := &collector{}
+	if err := b.checkEnds(ctx, backups, spans, args, found); err != nil {
+		stop(err)
 	}
+	if len(args) == 0 && ctx.Err() == nil {
+		others.report(found)
+		for _, err := range backups.skipped {
+			if errors.Is(err, remote.ErrNoKey) {
+				noKey = cmp.Or(noKey, err)
+			} else {
+				found.damage(remote.StatePrefix, -1, -1, "%v", err)
+			}
+		}
+	}
+	report.Findings = append(report.Findings, found.take(remote.StatePrefix)...)
 	report.Bytes, report.Elapsed = b.done.Load(), time.Since(b.began)
 	return report, cmp.Or(context.Cause(ctx), noKey)
 }
@@ -203,21 +218,4 @@ func (o *otherObjects) report(found *collector) {
 		found.note(name[1:len(name)-1], -1, -1, "belongs to no segment (%s of %s in all); the bucket may be shared, or the prefix may be wrong",
 			human.Count(o.count, "such object"), human.Bytes(o.size))
 	}
-}
-
-// checkBackups reads the copies of the cluster's state that gregor tier restore would use.
-func checkBackups(ctx context.Context, storage *remote.Storage, found *collector) error {
-	backups, err := backup.Find(ctx, storage)
-	for _, b := range backups {
-		if err := b.Load(ctx); err != nil {
-			return err
-		}
-		for _, problem := range b.Skipped {
-			if errors.Is(problem, remote.ErrNoKey) {
-				return problem
-			}
-			found.damage(remote.StatePrefix, -1, -1, "%s", problem)
-		}
-	}
-	return err
 }

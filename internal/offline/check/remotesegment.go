@@ -20,6 +20,7 @@ type remoteResult struct {
 	err     error // the segment could not be checked
 
 	described     bool
+	segment       remote.Segment
 	end           int64 // last offset
 	endUnrecorded bool  // end is derived from the objects, because the layout does not store it
 	compacted     bool  // some offsets have no record
@@ -53,6 +54,7 @@ func (b *bucketRun) checkSegment(ctx context.Context, l remote.Listed, r *remote
 	} else if err != nil {
 		return err
 	}
+	r.segment = seg
 	r.described, r.end, r.endUnrecorded = true, seg.End, b.storage.Layout() == remote.Local
 	for _, key := range l.Missing {
 		r.corrupt(&remote.CorruptError{Object: key, Position: -1, Start: seg.Start, End: seg.End, Err: remote.ErrMissing})

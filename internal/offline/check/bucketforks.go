@@ -1,0 +1,40 @@
+package check
+
+import (
+	"context"
+	"errors"
+
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/fork"
+)
+
+// checkHistories reports the intact segments of a partition that have different records at the same offset.
+func (b *bucketRun) checkHistories(ctx context.Context, p *remotePartition, found *collector) error {
+	var segments []*remote.Segment
+	for _, l := range p.listed {
+		r := p.results[l.Segment.ID]
+		if r != nil && r.described && r.err == nil && !r.damaged() {
+			segments = append(segments, &r.segment)
+		}
+	}
+	result, err := fork.Find(ctx, b.storage, segments)
+	if e, ok := errors.AsType[*remote.CorruptError](err); ok {
+		found.note(e.Object, -1, e.Start, "changed during the check (%v), so overlapping segments were not compared; repeat the check", e.Err)
+		return nil
+	}
+	const remedy = "move the objects of the discarded history out of the tier (docs/tier-recovery.md)"
+	for _, c := range result.Conflicts {
+		if c.Rollback {
+			found.damage(b.storage.Object(c.Earlier), -1, c.Offset, "%v; %s", c, remedy)
+			delete(result.Losers, c.Earlier.ID)
+		} else {
+			found.note(b.storage.Object(c.Earlier), -1, c.Offset, "%v; the higher leader epoch counts", c)
+		}
+	}
+	for _, s := range segments {
+		if result.Losers[s.ID] {
+			found.damage(b.storage.Object(s), -1, s.Start, "%v continues a history that conflicts with later uploads; %s", s, remedy)
+		}
+	}
+	return err
+}

@@ -1,0 +1,186 @@
+package restore
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+)
+
+const (
+	retentionMsKey    = "retention.ms"
+	retentionBytesKey = "retention.bytes"
+
+	// backupLagMax is for how long uploads can continue past the offsets in a backup that is still being written.
+	backupLagMax = time.Hour
+)
+
+// planRetention makes sure that only settings of the lost cluster delete records, and reports what they will delete.
+func (p *plan) planRetention() {
+	outdated := p.whyOutdated()
+	complete := p.chooseDefaults(outdated)
+	c, _ := config.Default().With(p.defaults, nil)
+	for _, t := range p.sortedTopics() {
+		if isInternal(t.name) {
+			continue
+		}
+		switch own := c.Topic(t.configs); {
+		case !t.hasSegments():
+		case p.o.KeepAll:
+			p.keepAll(t, own, "--keep-all was given")
+		case outdated != "":
+			p.keepAll(t, own, outdated)
+		case t.changed:
+			p.keepAll(t, own, "its configs have changed after the last backup")
+		case !complete && !own.IsSet("cleanup.policy") && t.expiring(own, p.old.Time) != nil:
+			p.keepAll(t, own, "the lost cluster had not deleted its expired records, and its default cleanup policy is unknown")
+		}
+		p.report.Expiring = append(p.report.Expiring, t.expiring(c.Topic(t.configs), p.now)...)
+	}
+}
+
+// whyOutdated says why the configs in the backup may not be the last ones of the lost cluster, or returns "".
+func (p *plan) whyOutdated() string {
+	if p.old.Fallback {
+		return "the newest backup of the metadata is unreadable"
+	}
+	for _, t := range p.sortedTopics() {
+		for _, log := range t.partitions {
+			switch {
+			case log.rolledBack.After(p.old.Time):
+				return "the backup of the metadata may belong to a discarded history"
+			case log.backupLag > backupLagMax:
+				return "uploads have continued long after the last backup"
+			}
+		}
+	}
+	return ""
+}
+
+// chooseDefaults takes, for each key, the value of the lost broker that deleted the least. It reports whether the values
+// of all brokers are known.
+func (p *plan) chooseDefaults(outdated string) (complete bool) {
+	if p.survey.backup == nil {
+		return false // each topic has unlimited retention
+	}
+	p.defaults = config.Defaults{}
+	var all []config.Defaults
+	var unknown []int32
+	for _, id := range p.old.Brokers {
+		dynamic := map[string]string{}
+		for _, name := range []string{"", strconv.Itoa(int(id))} {
+			maps.Copy(dynamic, p.old.Image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker, Name: name}))
+		}
+		s := p.old.SettingsOf(id)
+		if s == nil {
+			s, unknown = &backup.Settings{Defaults: config.UnlimitedDefaults()}, append(unknown, id)
+			maps.Copy(s.Defaults, dynamic)
+		}
+		if s.CleanerDisabled {
+			p.warnf("broker %d had log.cleaner.enable=false; give the new brokers that setting if they must not compact new records", id)
+		}
+		p.defaults.Extend(s.Defaults)
+		p.defaults.Extend(dynamic) // the metadata may be newer than the settings
+		all = append(all, s.Defaults)
+	}
+	const remedy = "configure the new brokers, and then run: gregor configs delete cluster " + config.RestoredDefaultsKey
+	switch {
+	case outdated != "" || all == nil:
+		p.defaults.Extend(config.UnlimitedDefaults())
+		p.warnf("no static or built-in default expires records or group offsets, because %s; %s", cmp.Or(outdated, "the backup lists no broker"), remedy)
+	case unknown != nil:
+		p.warnf("no static or built-in default expires records or group offsets, because the backup lacks the settings of the brokers %v; %s", unknown, remedy)
+	default:
+		complete = true
+		for _, key := range slices.Sorted(maps.Keys(p.defaults)) {
+			if slices.ContainsFunc(all, func(d config.Defaults) bool { return d[key] != p.defaults[key] }) {
+				p.warnf("the brokers had different values of %s; the new cluster uses %q", key, p.defaults[key])
+			}
+		}
+	}
+	p.report.Defaults, p.defaultsKnown = p.defaults, complete
+	return complete
+}
+
+// defaultRecords returns the records that give the new cluster its defaults. They follow the configs of the backup.
+func (p *plan) defaultRecords() (records []metadata.Record) {
+	if p.defaults == nil {
+		return nil
+	}
+	set := func(key, value string) {
+		records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: key, Value: &value})
+	}
+	set(config.RestoredDefaultsKey, p.defaults.String())
+	dynamic := p.old.Image.Configs(metadata.ConfigResource{Type: metadata.ResourceBroker})
+	for _, key := range slices.Sorted(maps.Keys(p.defaults)) {
+		old, isSet := dynamic[key]
+		switch value := p.defaults[key]; {
+		case isSet && old != value: // it would take precedence
+			p.warnf("the cluster's dynamic config %s is %q instead of %q, because a broker may have used that value", key, value, old)
+			set(key, value)
+		case p.defaultsKnown && key == "log.retention.ms" && value == "-1":
+			set(key, value) // Kafka and earlier releases ignore RestoredDefaultsKey
+		}
+	}
+	return records
+}
+
+// keepAll gives a topic unlimited retention.
+func (p *plan) keepAll(t *plannedTopic, own config.Topic, because string) {
+	for _, key := range []string{retentionMsKey, retentionBytesKey} {
+		limit := own.Long(key)
+		if limit < 0 {
+			continue
+		}
+		t.configs[key] = "-1"
+		p.warnf("topic %s has %s=-1 instead of %d, because %s; set the limit again after checking the topic", t.name, key, limit, because)
+	}
+}
+
+func (t *plannedTopic) hasSegments() bool {
+	return slices.ContainsFunc(t.partitions, func(log *plannedPartition) bool { return len(log.segments) > 0 })
+}
+
+// expiring returns the oldest segments of each partition that exceed a limit of c at the given time.
+func (t *plannedTopic) expiring(c config.Topic, now time.Time) (list []Expiring) {
+	if !slices.Contains(c.List("cleanup.policy"), "delete") {
+		return nil
+	}
+	limitMs, limitBytes := c.Long(retentionMsKey), c.Long(retentionBytesKey)
+	for _, log := range t.partitions {
+		e, size := Expiring{Topic: t.name, Partition: log.id.Index, FirstOffset: log.start}, log.summary().Bytes
+		for _, u := range log.segments {
+			newestMs := u.MaxTimestamp
+			if newestMs < 0 {
+				newestMs = u.EventTimestamp
+			}
+			if limitMs >= 0 && now.UnixMilli()-newestMs > limitMs {
+				e.Setting = fmt.Sprintf("%s=%d", retentionMsKey, limitMs)
+			} else if limitBytes >= 0 && size-e.Bytes-u.Size >= limitBytes {
+				e.Setting = fmt.Sprintf("%s=%d", retentionBytesKey, limitBytes)
+			} else {
+				break
+			}
+			e.LastOffset, e.Segments, e.Bytes = u.End, e.Segments+1, e.Bytes+u.Size
+		}
+		if e.Segments > 0 {
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+// uploadSpan returns the time between the first and the last upload of the segments that reach an offset.
+func uploadSpan(segments []*upload, offset int64) time.Duration {
+	i := slices.IndexFunc(segments, func(u *upload) bool { return u.End >= offset })
+	if i < 0 {
+		return 0
+	}
+	return time.Duration(segments[len(segments)-1].EventTimestamp-segments[i].EventTimestamp) * time.Millisecond
+}
