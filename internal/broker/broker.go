@@ -163,7 +163,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 		b.openLogDirs, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
-		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.endEarlyAccess, b.loadLogs, b.checkApplied, b.watchSetAside, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.startTierManager, b.serve, b.startBackup)
+		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.endEarlyAccess, b.loadLogs, b.checkApplied, b.watchSetAside, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.runTierGate, b.startTierManager, b.serve, b.startBackup)
 	} else {
 		steps = append(steps, b.watchSetAside, b.runAsController)
 	}

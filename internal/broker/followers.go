@@ -47,7 +47,7 @@ func (b *Broker) followTier() *replica.FollowTier {
 		return nil
 	}
 	return &replica.FollowTier{
-		StateAfter:   tier.States{Catalog: b.tier.catalog, Storage: b.tier.storage}.After,
+		StateAfter:   tier.States{Catalog: b.tier.catalog, Gate: b.tier.gate, Storage: b.tier.storage}.After,
 		SkipUploaded: func() bool { return b.settings.now().Bool("follower.fetch.last.tiered.offset.enable") },
 	}
 }

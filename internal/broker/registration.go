@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -25,6 +26,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	r := controller.Registration{ID: b.logs.NodeID(), IncarnationID: uuid.From(b.env.Random("incarnations"))}
 	r.Features = append(metadata.BrokerFeatures(), controller.AnnouncedSettings(c.Int)...)
 	if t := c.Tier(); t != nil {
+		r.Features = append(r.Features, owner.Announce())
 		r.Features = append(r.Features, controller.AnnouncedTierSettings(t.Metadata.ReplicationFactor(math.MaxInt), t.Metadata.MinISR(math.MaxInt))...)
 	}
 	if b.timings.DetectsSilence {

@@ -10,12 +10,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/tier"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 // tiering holds the components of tiered storage. A broker without tiered storage has none.
 type tiering struct {
 	store   *tier.Store
-	storage *remote.Storage
+	gate    *owner.Gate
+	storage *remote.Storage // on the store of gate
 	manager *tier.Manager
 	backup  atomic.Pointer[backup.Writer] // nil until the startup has ended, and if the backup is disabled
 
@@ -34,16 +36,20 @@ func (b *Broker) makeTier(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	store := tier.NewStore(b.objects)
-	storage, err := remote.New(store, options)
+	ungated, err := remote.New(store, options)
 	if err != nil {
 		store.Close()
 		return err
 	}
-	b.tier = &tiering{store: store, storage: storage}
+	b.tier = &tiering{store: store}
 	b.makeCatalog(c)
+	b.makeTierGate(c, ungated)
+	b.tier.storage, _ = remote.New(b.tier.gate.Store(), options) // the options are valid
 	b.makeTierManager(c)
+	b.tier.manager.SetGate(b.tier.gate)
 	b.onStop("remote storage", func(context.Context) error {
-		storage.Close()
+		b.tier.storage.Close()
+		ungated.Close()
 		store.Close()
 		return nil
 	})

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -42,8 +43,8 @@ func (b *Broker) startBackup(_ context.Context, c *config.Broker) error {
 	b.tier.backup.Store(w)
 	b.web.Collect(web.TierBackup(w.Age))
 	b.onStop("final backup", func(ctx context.Context) error {
-		if w.Failure() != nil {
-			return nil // already logged; the shutdown should not wait for a store that is failing
+		if w.Failure() != nil || b.tier.gate.Permits(owner.Destroy) != nil {
+			return nil // the shutdown should not wait for a tier that is failing or frozen
 		}
 		ctx, cancel := context.WithTimeout(ctx, finalBackupTimeout)
 		defer cancel()
@@ -57,11 +58,11 @@ func (b *Broker) startBackup(_ context.Context, c *config.Broker) error {
 }
 
 // backupPermitted returns an error while a backup from this broker could replace a better one.
-func (b *Broker) backupPermitted(context.Context) error {
+func (b *Broker) backupPermitted(ctx context.Context) error {
 	if b.metadataOutdated() {
 		return errors.New("the metadata has gone back, so the previous backup is kept; the backup resumes when that is resolved (docs/recovery.md#restored-metadata)")
 	}
-	return nil
+	return b.tier.gate.Await(ctx, owner.Destroy)
 }
 
 // backupProblems reports a backup that has been failing for a while.

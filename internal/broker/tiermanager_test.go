@@ -1,10 +1,13 @@
 package broker
 
 import (
+	"regexp"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/tier"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 func tierManagerProbes() map[string]*probe {
@@ -23,6 +26,20 @@ func tierManagerProbes() map[string]*probe {
 			}
 			time.Sleep(3 * time.Second)
 			return l.tLog().TieredEnd()
+		}),
+		// The value that works is known only after the freeze, so the scenario puts it in place of the probed one.
+		owner.ClaimKey: remoteReadProbe("token", func(l *probeRun, store *storetest.Store) any {
+			l.writeRemote(1, 10)
+			for _, key := range store.Keys("") {
+				store.Remove(key)
+			}
+			time.Sleep(time.Minute)
+			if l.settings.now().String(owner.ClaimKey) != "" {
+				key, _ := config.Lookup(config.ScopeBroker, owner.ClaimKey)
+				l.Must(l.set(key, regexp.MustCompile(`gregor\.tier\.claim=\w+`).FindString(l.logged())))
+			}
+			time.Sleep(10 * time.Second)
+			return len(l.tier.gate.Problems())
 		}),
 		"gregor.tier.upload.lag.max.ms": remoteReadProbe("1000", func(l *probeRun, _ *storetest.Store) any {
 			l.write(1, 100)

@@ -14,6 +14,7 @@ func (b *Broker) makeRemoteReader(c *config.Broker) *reader.Reader {
 		return nil
 	}
 	r := reader.New(b.tier.storage, b.tier.catalog, readerSettings(c), b.logger)
+	r.CheckPlace = b.tier.gate.CheckPlace
 	b.remoteReader.Store(r)
 	b.web.Collect(web.RemoteReads(r))
 	b.web.Collect(web.TierCache(b.tier.storage))

@@ -9,6 +9,8 @@ type cause func(m *Manager, partitions []*partition) []string
 func causes() []cause {
 	return []cause{
 		(*Manager).jobProblems,
+		(*Manager).gateProblems,
+		(*Manager).confirmationProblems,
 		(*Manager).orphanProblems,
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/throttle"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -46,7 +47,8 @@ func (m *Manager) copyNext(p *partition) error {
 	if err != nil {
 		return err
 	}
-	if unwritable, _ := m.monitor.failure(); unwritable {
+	unwritable, _ := m.monitor.failure()
+	if unwritable || m.o.Gate.Permits(owner.Upload) != nil {
 		t.recordBacklog(false, 0) // the backlog of an outage says nothing about the store's speed
 		return errWaiting
 	}
@@ -61,7 +63,7 @@ func (m *Manager) copyNext(p *partition) error {
 		u.Release()
 	}
 	switch {
-	case errors.Is(err, errReplaced) || err != nil && !p.leads(t):
+	case errors.Is(err, errReplaced) || errors.Is(err, owner.ErrFrozen) || err != nil && !p.leads(t):
 		return errWaiting
 	case err != nil:
 		m.count(p, func(c *Counters) { c.CopyErrors.Add(1) })
@@ -108,7 +110,8 @@ func (m *Manager) copySegment(p *partition, t *tenure, log *commitlog.Log, u *co
 	if err := m.awaitQuota(t, u.Segment.Size); err != nil {
 		return err
 	}
-	wanted := func() bool { return p.leads(t) && log.Tiered() && !u.Outdated() }
+	place := m.o.Gate.Place()
+	wanted := func() bool { return p.leads(t) && log.Tiered() && !u.Outdated() && m.o.Gate.Place() == place }
 	if !wanted() {
 		return errReplaced
 	}
@@ -144,6 +147,7 @@ func (m *Manager) copySegment(p *partition, t *tenure, log *commitlog.Log, u *co
 		_ = m.o.Storage.Delete(ctx, &seg)
 		return err
 	}
+	m.confirmUpload(p, place, seg, log.Offsets().LocalStart())
 	m.count(p, func(c *Counters) { c.CopyBytes.Add(seg.Size) })
 	m.o.Logger.Info("segment uploaded", "partition", p.id, "first", seg.Start, "last", seg.End, "bytes", seg.Size, "id", seg.ID)
 	return nil

@@ -7,8 +7,10 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 const (
@@ -21,6 +23,9 @@ const (
 
 // deleteDue is the job that deletes the segments that retention has made due.
 func (m *Manager) deleteDue(p *partition) error {
+	if m.o.Gate.Permits(owner.Destroy) != nil {
+		return errWaiting
+	}
 	if p.orphan != nil {
 		return m.deleteOrphan(p)
 	}
@@ -93,7 +98,7 @@ func (m *Manager) deleteSegments(p *partition, t *tenure, batch []remote.Segment
 	switch {
 	case err == nil:
 		t.record(deleting, nil, m.o.Now())
-	case !errors.Is(err, errWaiting) && t.ctx.Err() == nil:
+	case !errors.Is(err, errWaiting) && !errors.Is(err, owner.ErrFrozen) && t.ctx.Err() == nil:
 		m.report(p, t, deleting, err)
 	}
 	return err
@@ -131,7 +136,11 @@ func (m *Manager) deleteSegment(ctx context.Context, seg *remote.Segment) error 
 	}
 	limited, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
-	if err := m.o.Storage.Delete(limited, seg); err != nil {
+	err := m.o.Gate.CheckDeletion(limited)
+	if err == nil {
+		err = m.o.Storage.Delete(limited, seg)
+	}
+	if err != nil {
 		if ctx.Err() == nil {
 			m.monitor.suspect()
 		}
@@ -146,8 +155,8 @@ func (m *Manager) abortUpload(ctx context.Context, seg *remote.Segment) error {
 	limited, cancel := context.WithTimeout(ctx, deleteTimeout)
 	defer cancel()
 	key := m.o.Storage.Object(seg)
-	if _, err := m.o.Store.AbortUploads(limited, key, time.Now().Add(-m.Settings().grace()/2)); err != nil {
-		if !m.monitor.reachable(ctx) {
+	if _, err := objectstore.AbortUploads(limited, m.o.Gate.Store(), key, time.Now().Add(-m.Settings().grace()/2)); err != nil {
+		if errors.Is(err, owner.ErrFrozen) || !m.monitor.reachable(ctx) {
 			return fmt.Errorf("abort the upload of %v: %w", seg, err)
 		}
 		if suppressed, ok := m.abortReports.allow(); ok {

@@ -2,6 +2,7 @@ package tier
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"log/slog"
 	"strings"
@@ -12,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -20,6 +22,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -161,12 +164,23 @@ func (n *node) start() {
 	n.storage, err = remote.New(store, remote.Options{Prefix: "own/", ChunkSize: 4096})
 	n.must(err)
 	n.Manager = New(Options{
-		NodeID: n.nodeID, Cluster: n, Catalog: n.catalog, Storage: n.storage, Store: store, URL: "s3://b/own/", ProbeKey: fmt.Sprint("own/probe", n.nodeID),
+		NodeID: n.nodeID, Cluster: n, Gate: openGate{store}, Catalog: n.catalog, Storage: n.storage, Store: store, URL: "s3://b/own/", ProbeKey: fmt.Sprint("own/probe", n.nodeID),
 		Settings: n.settings, Now: time.Now, Random: random.Host("ids"), Logger: slog.New(slog.NewTextHandler(&n.logged, &slog.HandlerOptions{Level: slog.LevelWarn})),
 	})
 	n.Start()
 	synctest.Wait()
 }
+
+// An openGate permits everything. The tests in clustertest use the real gate.
+type openGate struct{ store *Store }
+
+func (g openGate) Store() objectstore.Store          { return g.store }
+func (openGate) Permits(owner.Access) error          { return nil }
+func (openGate) CheckDeletion(context.Context) error { return nil }
+func (openGate) Place() int                          { return 0 }
+func (openGate) Uploaded(remote.Segment)             {}
+func (openGate) Hurry()                              {}
+func (openGate) Problems() []string                  { return nil }
 
 func (n *node) stop() {
 	n.Manager.Close()

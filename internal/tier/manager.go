@@ -51,8 +51,9 @@ type Options struct {
 	NodeID  int32
 	Cluster Cluster
 	Catalog *catalog.Catalog
-	Storage *remote.Storage
-	Store   *Store // the store of Storage
+	Gate    Gate
+	Storage *remote.Storage // on the Gate's store
+	Store   *Store          // the store without the Gate
 
 	URL      string // names the store in messages
 	ProbeKey string // of an object that only this broker writes, to check the store
@@ -67,11 +68,12 @@ type Options struct {
 // of workers while there is work. Its methods may be called concurrently.
 type Manager struct {
 	o        Options
+	created  time.Time
 	settings atomic.Pointer[Settings]
 	monitor  monitor
 
 	// Each kind of job has its own lane, so that a store that hangs does not keep the log start offsets from moving.
-	loads, surveys, copies, deletions *lane
+	loads, surveys, copies, deletions, confirmations *lane
 
 	quota     throttle.Throttler // remote.log.manager.copy.max.bytes.per.second
 	quotaTurn chan struct{}      // held by the upload that is the next to pass the quota
@@ -104,7 +106,7 @@ type Manager struct {
 // New returns a Manager that does nothing until Start.
 func New(o Options) *Manager {
 	m := &Manager{
-		o: o, quotaTurn: make(chan struct{}, 1), kick: make(chan struct{}, 1),
+		o: o, created: o.Now(), quotaTurn: make(chan struct{}, 1), kick: make(chan struct{}, 1),
 		partitions: map[topic.Partition]*partition{}, orphans: map[remote.Partition]*partition{},
 		removed: map[uuid.UUID]time.Time{}, counters: map[string]*Counters{},
 	}
@@ -113,10 +115,13 @@ func New(o Options) *Manager {
 	m.monitor.recovered = func() {
 		m.copies.hurry(nil)
 		m.deletions.hurry(nil)
+		m.confirmations.hurry(nil)
+		m.o.Gate.Hurry()
 	}
 	retry := o.Settings.backoff()
 	m.loads, m.surveys = newLane(retry, m.load), newLane(retry, m.survey)
 	m.copies, m.deletions = newLane(retry, m.copyNext), newLane(retry, m.deleteDue)
+	m.confirmations = newLane(retry, m.confirmNext)
 	m.settings.Store(&o.Settings)
 	return m
 }
@@ -136,7 +141,7 @@ func (m *Manager) Start() {
 func (m *Manager) Close() {
 	m.cancel()
 	m.running.Wait()
-	for _, l := range []*lane{m.loads, m.surveys, m.copies, m.deletions} {
+	for _, l := range []*lane{m.loads, m.surveys, m.copies, m.deletions, m.confirmations} {
 		l.close()
 	}
 }
@@ -158,6 +163,7 @@ func (m *Manager) applySettingsLocked() {
 	m.quota.SetRate(float64(s.CopyBytesPerSecond))
 	m.pace.SetRate(float64(s.UploadBytesPerSecond))
 	m.loads.setLimit(concurrentLoads)
+	m.confirmations.setLimit(concurrentConfirmations)
 	m.surveys.setLimit(s.Trackers)
 	m.copies.setLimit(s.Copiers)
 	m.deletions.setLimit(s.Deleters)

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 // catalogTimeout limits the wait for one record of the metadata topic, or for its replay.
@@ -33,7 +34,8 @@ type partition struct {
 	tenure  atomic.Pointer[tenure] // nil unless this broker leads; replaced under Manager.mu
 	watched *commitlog.Log         // the log that wakes the copy job; only the survey uses it
 
-	tracking sync.Mutex // held while the tiered end is computed and set
+	tracking  sync.Mutex // held while the tiered end is computed and set
+	confirmed confirmation
 }
 
 // A tenure is the work of a leader in one leader epoch, or the work on a deleted topic.
@@ -212,6 +214,7 @@ func epochsBefore(known checkpoint.EpochEntry, segments []remote.Segment) (list 
 func (m *Manager) trackTieredEnd(p *partition, log *commitlog.Log) (int64, error) {
 	p.tracking.Lock()
 	defer p.tracking.Unlock()
+	log.LimitLocalRetention(func(wanted int64) int64 { return m.deletableEnd(p, wanted) })
 	for {
 		o, epochs := log.Offsets(), log.Epochs()
 		view, err := m.o.Catalog.Partition(p.id)
@@ -219,6 +222,10 @@ func (m *Manager) trackTieredEnd(p *partition, log *commitlog.Log) (int64, error
 			return -1, err
 		}
 		end := tieredEnd(view, catalog.History{Epochs: epochs, End: o.End}, o.LocalStart())
+		c := p.confirmed.update(m.o.Gate.Place(), func(c *confirmed) { c.end = min(c.end, end+1) })
+		if max(c.end, o.LocalStart()) <= end {
+			m.confirmations.wake(p)
+		}
 		if log.SetTieredEnd(end); slices.Equal(epochs, log.Epochs()) { // otherwise a follower may have truncated its log
 			return end, nil
 		}
@@ -279,7 +286,7 @@ func (m *Manager) untrack(p *partition, log *commitlog.Log) {
 
 // applyRetention raises the log start offset past the remote segments that have expired, and wakes their deletion.
 func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) error {
-	if !m.o.Cluster.Current() {
+	if !m.o.Cluster.Current() || m.o.Gate.Permits(owner.Destroy) != nil {
 		return errWaiting
 	}
 	rules, view, err := m.policy(p, t, log)

@@ -8,12 +8,14 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 // States reads the state with which a follower continues after the remote records of a partition (Kafka class
 // TierStateMachine).
 type States struct {
 	Catalog *catalog.Catalog
+	Gate    Gate
 	Storage *remote.Storage
 }
 
@@ -21,6 +23,9 @@ type States struct {
 // small indexes and no records, so its cost does not depend on the size of the partition. LogStart is not set.
 func (t States) After(ctx context.Context, p remote.Partition, epoch int32, offset int64) (commitlog.RemoteState, error) {
 	s, err := t.find(ctx, p, epoch, offset)
+	if err == nil {
+		err = t.Gate.Permits(owner.Upload) // the follower is about to give up its own log
+	}
 	if err != nil {
 		return commitlog.RemoteState{}, err
 	}

@@ -179,6 +179,7 @@ func (l *Log) CopyStateFrom(from *Log) error {
 	next := l.offsets.next()
 	if l.Tiered() {
 		next.LogStart = min(next.LogStart, from.Offsets().LogStart)
+		l.localLimit.Store(from.localLimit.Load())
 		l.uploaded.Store(from.uploaded.Load())
 	}
 	l.offsets.publish(next, l.mu.producers)

@@ -78,12 +78,20 @@ func expiredLocally(segments []retentionInfo, c *Config, logStart, uploaded int6
 	return count, reason, count < due && segments[count].last && !c.CopyDisabled
 }
 
+// LimitLocalRetention makes local retention call limit before it deletes uploaded segments. limit receives the offset after
+// them, and returns the offset below which records may leave the disk. It must not block or call the log.
+func (l *Log) LimitLocalRetention(limit func(wanted int64) int64) { l.localLimit.Store(&limit) }
+
 // planLocalRetention applies local retention to the log, and keeps the producer state that the deletion would lose.
 func (l *Log) planLocalRetention(o *Offsets, infos []retentionInfo, c *Config, now time.Time) (count int, reason string, roll bool, err error) {
 	if err := o.replaceFutureTimestamps(infos, now); err != nil {
 		return 0, "", false, err
 	}
-	count, reason, roll = o.leavingDisk(infos, c, min(l.TieredEnd()+1, o.LastStable), now)
+	uploaded, limit := min(l.TieredEnd()+1, o.LastStable), l.localLimit.Load()
+	count, reason, roll = o.leavingDisk(infos, c, uploaded, now)
+	if limit != nil && count > 0 {
+		count, reason, _ = o.leavingDisk(infos, c, min(uploaded, (*limit)(infos[count-1].end)), now)
+	}
 	if count > 0 && count < len(infos) && o.LogStart < infos[count].base {
 		err = l.keepProducers(o, count)
 	}

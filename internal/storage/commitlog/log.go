@@ -122,6 +122,8 @@ type Log struct {
 
 	uploaded atomic.Int64 // the offset after the tiered end; changed under mu
 
+	localLimit atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention
+
 	txns   *txnindex.Index
 	epochs *epoch.Cache
 	flush  flusher

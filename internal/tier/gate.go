@@ -1,0 +1,37 @@
+package tier
+
+import (
+	"context"
+
+	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
+)
+
+// A Gate decides whether this broker may change the tier. *owner.Gate implements it. Its Store enforces the decision for
+// all objects. The jobs also consult it before they change the catalog or a log.
+type Gate interface {
+	Store() objectstore.Store
+	Permits(owner.Access) error
+	CheckDeletion(context.Context) error
+	Place() int
+	Uploaded(remote.Segment)
+	Hurry()
+	Problems() []string
+}
+
+// SetGate sets Options.Gate. It must be called before any other method.
+func (m *Manager) SetGate(g Gate) { m.o.Gate = g }
+
+// GateOpened implements owner.Listener. It resumes the jobs that the Gate has stopped.
+func (m *Manager) GateOpened() {
+	for _, l := range []*lane{m.surveys, m.copies, m.deletions, m.confirmations} {
+		l.hurry(nil)
+	}
+	m.startRound()
+}
+
+// StoreFailed implements owner.Listener.
+func (m *Manager) StoreFailed() { m.monitor.suspect() }
+
+func (m *Manager) gateProblems([]*partition) []string { return m.o.Gate.Problems() }

@@ -1,0 +1,187 @@
+package owner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+)
+
+const (
+	// catalogPatience is how long a broker waits for the whole catalog. It then uses the part that it has, so that one
+	// offline partition does not stop all uploads.
+	catalogPatience = 20 * time.Second
+	catalogTimeout  = 5 * time.Second
+
+	// tracesAgeMax is how often a broker that deletes segments looks for a restore by an earlier release.
+	tracesAgeMax = time.Minute
+)
+
+var errNoCatalog = frozen(unverified, "this broker cannot verify the tier until it has replayed __remote_log_metadata")
+
+// join verifies the place and then writes the broker's presence, unless the place still has it.
+func (v *verifier) join(ctx context.Context) error {
+	if v.joined {
+		return nil
+	}
+	if !v.facts.Member {
+		return errNoMember
+	}
+	views, err := v.o.Catalog.Partitions()
+	if err != nil && (time.Since(v.began) < catalogPatience || len(views) == 0 && !hasOwner(v.peers)) {
+		return errNoCatalog
+	}
+	err = v.checkTraces(ctx)
+	if err == nil {
+		err = v.checkUploads(ctx)
+	}
+	if err == nil {
+		err = v.checkPlace(ctx, views)
+	}
+	if err != nil {
+		return err
+	}
+	if v.own.Role == roleOwner {
+		return v.enter(ctx, roleOwner)
+	}
+	for _, p := range v.peers {
+		if !p.watched() && v.facts.mayBeOriginal(p) {
+			p.silentSince = time.Now()
+		}
+	}
+	return v.enter(ctx, roleCandidate)
+}
+
+// enter writes the cluster's identity and the broker's presence. It returns errListAgain if it succeeds.
+func (v *verifier) enter(ctx context.Context, r role) (err error) {
+	name := v.facts.identity().name()
+	if !v.listed.has(name) {
+		err = v.bucket.mark(ctx, name)
+	}
+	if err == nil {
+		err = v.become(ctx, r)
+	}
+	if err != nil {
+		return err
+	}
+	v.joined, v.joins = true, v.joins+1
+	return errListAgain
+}
+
+// checkTraces finds a restore or a rollback that happened under a release without presences and fences.
+func (v *verifier) checkTraces(ctx context.Context) error {
+	began := time.Now()
+	t, err := backup.FindTraces(ctx, v.o.Storage, v.generations)
+	if err != nil {
+		return err
+	}
+	for _, successor := range t.Successors {
+		claimedBack := func(f fence) bool { return f.replaced == successor && slices.Contains(v.generations, f.by) }
+		if !slices.ContainsFunc(v.all.fences, claimedBack) {
+			v.joined = false
+			return errReplaced(v.o.URL, successor)
+		}
+	}
+	v.traced = began
+	if t.Epoch == 0 || v.owned || hasOwner(v.peers) {
+		return nil
+	}
+	end := metalog.Point{OffsetAndEpoch: metalog.OffsetAndEpoch{Offset: t.Offset + 1, Epoch: t.Epoch}}
+	v.catchUp(ctx, func() bool { return v.facts.mayLag(end) })
+	if v.facts.lacksPoint(end) {
+		return frozen(diverged, "%s has a backup of metadata that this cluster lacks (epoch %d, offset %d), %s", v.o.URL, t.Epoch, t.Offset, divergedRemedy)
+	}
+	return nil
+}
+
+// checkUploads finds a return to a snapshot after which the cluster uploaded segments without changing its metadata. The
+// tier then has a segment that the catalog lacks.
+func (v *verifier) checkUploads(ctx context.Context) error {
+	for _, p := range v.peers {
+		seg := p.Upload.segment()
+		if v.owned || p.generation != v.self.generation || p.Metadata.Epoch == v.facts.Image.Epoch ||
+			v.facts.lacks(p) || v.facts.Image.TopicByID(seg.TopicID) == nil {
+			continue
+		}
+		state, err := v.stateOf(ctx, &seg)
+		if err != nil && time.Since(v.began) < catalogPatience {
+			return errNoCatalog
+		}
+		if err != nil || state != remote.DeleteFinished {
+			continue
+		}
+		_, err = v.o.Storage.Confirm(ctx, &seg)
+		if isOutage(err) {
+			return err
+		}
+		if !errors.Is(err, remote.ErrMissing) {
+			return frozen(diverged, "__remote_log_metadata lacks the segment of %v at offset %d that broker %d has uploaded to %s, %s; "+
+				"if only that topic has lost records, run gregor tier rebuild", seg.Partition, seg.Start, p.node, v.o.URL, divergedRemedy)
+		}
+	}
+	return nil
+}
+
+// stateOf returns the latest state of a segment, which is DeleteFinished if the catalog does not list it.
+func (v *verifier) stateOf(ctx context.Context, seg *remote.Segment) (remote.State, error) {
+	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
+	defer cancel()
+	view, err := v.o.Catalog.Await(ctx, seg.Partition)
+	if err != nil {
+		return 0, err
+	}
+	for other := range view.All() {
+		if other.ID == seg.ID {
+			return other.State, nil
+		}
+	}
+	return remote.DeleteFinished, nil
+}
+
+// checkPlace reads some segments of the catalog, and rejects a place that is not the cluster's tier.
+func (v *verifier) checkPlace(ctx context.Context, views []*catalog.View) error {
+	found := place{
+		url: v.o.URL, recorded: len(v.listed.identities) > 0 && hasOwner(v.peers), moved: true,
+		expected: v.owned || v.o.Cluster.RemembersTier(v.facts.identity()),
+	}
+	accepted, count := int64(0), samplesUsual
+	for _, p := range v.peers {
+		found.newest, accepted = max(found.newest, p.Newest), max(accepted, p.Accepted)
+		found.moved = found.moved && p.URL != v.o.URL
+	}
+	if found.recorded && found.moved {
+		count = samplesMoved
+	}
+	found.samples = chooseSamples(views, count, accepted)
+	err := readSamples(ctx, v.o.Storage, found.samples)
+	if err != nil {
+		return err
+	}
+	err = found.check(v.own.keyring)
+	if err != nil {
+		if v.missesDeletedSample(ctx, found.samples) {
+			return errNoCatalog
+		}
+		return err
+	}
+	v.own.Newest, v.own.Accepted, v.proved = found.newest, accepted, len(found.samples) > 0
+	if v.proved {
+		v.own.Newest = max(v.own.Newest, found.samples[0].EventTimestamp)
+	}
+	return nil
+}
+
+// missesDeletedSample reports whether the first missing sample is missing because its leader has deleted it meanwhile.
+func (v *verifier) missesDeletedSample(ctx context.Context, list []sample) bool {
+	i := slices.IndexFunc(list, func(s sample) bool { return errors.Is(s.err, remote.ErrMissing) })
+	if i < 0 {
+		return false
+	}
+	state, err := v.stateOf(ctx, &list[i].Segment)
+	return err == nil && state != remote.CopyFinished
+}
