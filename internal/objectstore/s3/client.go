@@ -5,6 +5,7 @@ import (
 	"io"
 	"iter"
 	"net/http"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -33,17 +34,18 @@ type client struct {
 }
 
 func (s *Store) newClient(region string, transport http.RoundTripper) (*client, error) {
-	o := &minio.Options{Creds: s.credentials, Secure: s.endpoint.Scheme == "https", Transport: verifyingTransport{transport}, Region: region, MaxRetries: 1}
-	if s.config.PathStyle != nil {
-		if o.BucketLookup = minio.BucketLookupDNS; *s.config.PathStyle {
-			o.BucketLookup = minio.BucketLookupPath
-		}
+	o := &minio.Options{
+		Creds: s.credentials, Secure: s.endpoint.Scheme == "https", Region: region, MaxRetries: 1,
+		Transport: verifyingTransport{s.withHost(transport, region)}, BucketLookup: minio.BucketLookupPath,
+	}
+	if s.isVirtualHosted() {
+		o.BucketLookup = minio.BucketLookupDNS
 	}
 	core, err := minio.NewCore(s.endpoint.Host, o)
 	if err != nil {
 		return nil, err
 	}
-	core.SetS3EnableDualstack(false) // as in the AWS SDK; private endpoints often lack the dual-stack names
+	core.SetS3EnableDualstack(strings.Contains(s.endpoint.Host, "dualstack.")) // private networks often lack these names
 	return &client{
 		region:                  region,
 		GetObject:               core.GetObject,

@@ -21,6 +21,7 @@ import (
 const (
 	credentialsTimeout = 10 * time.Second // for one request to a source of temporary credentials
 	rereadInterval     = time.Minute      // for credentials without an expiration, which a file may replace
+	timeoutBackoff     = time.Second      // after a source has timed out
 )
 
 // A credentialsError means that no credentials could be obtained.
@@ -39,6 +40,9 @@ type provider struct {
 
 	renewal time.Time
 	current atomic.Pointer[obtained]
+
+	timeout   error // the latest failure that took credentialsTimeout
+	timeoutAt time.Time
 }
 
 type obtained struct {
@@ -53,7 +57,7 @@ func (p *provider) Retrieve() (credentials.Value, error) { return p.RetrieveWith
 // RetrieveWithCredContext obtains credentials. Temporary ones are renewed after four fifths of their time. While their
 // source fails, they stay in use until they expire.
 func (p *provider) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
-	next, err := p.obtain()
+	next, err := p.obtainWithBackoff()
 	now := time.Now()
 	if old := p.current.Load(); err != nil && old != nil && now.Before(old.Expiration) {
 		p.renewal = now.Add(min(rereadInterval, old.Expiration.Sub(now)))
@@ -66,6 +70,20 @@ func (p *provider) RetrieveWithCredContext(*credentials.CredContext) (credential
 	}
 	p.current.Store(&next)
 	return next.Value, nil
+}
+
+// obtainWithBackoff repeats the error of a source that has just timed out. Otherwise each of the requests that have queued
+// meanwhile would wait for a timeout of its own, one after the other.
+func (p *provider) obtainWithBackoff() (obtained, error) {
+	began := time.Now()
+	if began.Sub(p.timeoutAt) < timeoutBackoff {
+		return obtained{}, p.timeout
+	}
+	next, err := p.obtain()
+	if err != nil && time.Since(began) >= credentialsTimeout {
+		p.timeout, p.timeoutAt = err, time.Now()
+	}
+	return next, err
 }
 
 // renewable reports whether obtaining the credentials again can yield other ones.
@@ -121,8 +139,12 @@ func (p *provider) obtain() (obtained, error) {
 	if c.Credentials != config.CredentialsDefault {
 		return obtained{}, &credentialsError{text: fmt.Sprintf("the source %q has no credentials", c.Credentials)}
 	}
-	return obtained{}, &credentialsError{text: "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or allow the role of the instance or " +
-		"container with ?credentials=chain in " + config.TierKey + " or with " + c.Keys.CredentialsProvider + "=DefaultCredentialsProvider"}
+	return obtained{}, &credentialsError{text: "no credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or " + p.chainRemedy()}
+}
+
+func (p *provider) chainRemedy() string {
+	return "allow the role of the instance or container with ?credentials=chain in " + config.TierKey + " or with " +
+		p.config.Keys.CredentialsProvider + "=DefaultCredentialsProvider"
 }
 
 // from asks one source. The result is empty if the machine does not have the source.
@@ -143,7 +165,7 @@ func (p *provider) from(source config.CredentialSource) (obtained, error) {
 		if iam.EKSIdentity.TokenFile, origin = getenv("AWS_WEB_IDENTITY_TOKEN_FILE"); origin == "" {
 			return obtained{}, nil
 		}
-		iam.Endpoint = variable("AWS_ENDPOINT_URL_STS", "AWS_ENDPOINT_URL")
+		iam.Endpoint = stsEndpoint(cmp.Or(variable("AWS_REGION"), p.config.Region))
 	case config.CredentialsContainer:
 		if _, origin = getenv("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"); origin == "" {
 			return obtained{}, nil
@@ -161,29 +183,21 @@ func (p *provider) from(source config.CredentialSource) (obtained, error) {
 		return obtained{}, &credentialsError{text: fmt.Sprintf("unknown source of credentials %q", source)}
 	}
 	value, err := iam.RetrieveWithCredContext(&credentials.CredContext{Client: p.client})
-	if err != nil {
-		rejected, _ := errors.AsType[credentials.ErrorResponse](err)
-		wrong := errors.Is(err, fs.ErrNotExist) || rejected.STSError.Code == "AccessDenied" || rejected.STSError.Code == "ValidationError"
-		return obtained{}, &credentialsError{fmt.Sprintf("get %s credentials: %v", source, err), !wrong}
-	}
-	return obtained{value, origin}, nil
+	return obtained{value, origin}, serviceError(fmt.Sprintf("get %s credentials", source), value, err)
 }
 
-// fromProfile reads the shared files of the AWS tools.
-func (p *provider) fromProfile() (obtained, error) {
-	value, err := new(credentials.FileAWSCredentials).RetrieveWithCredContext(&credentials.CredContext{Client: p.client})
-	profile, named := getenv("AWS_PROFILE")
-	switch {
-	case err == nil:
-		return obtained{value, "the AWS profile " + cmp.Or(profile, "default")}, nil
-	case named == "" && p.config.Credentials != config.CredentialsProfile:
-		return obtained{}, nil
+// serviceError classifies the result of a request for temporary credentials. It returns nil if they are usable.
+func serviceError(what string, value credentials.Value, err error) error {
+	if err == nil && (value.AccessKeyID == "" || value.SecretAccessKey == "") {
+		err = errors.New("the response has no credentials")
 	}
-	reason := err.Error()
-	if _, ok := errors.AsType[*fs.PathError](err); !ok {
-		reason, _, _ = strings.Cut(reason, ": ") // a syntax error goes on to quote the line
+	if err == nil {
+		return nil
 	}
-	return obtained{}, &credentialsError{text: "read the AWS profile " + cmp.Or(profile, "default") + ": " + reason}
+	rejected, _ := errors.AsType[credentials.ErrorResponse](err)
+	code := rejected.STSError.Code
+	wrong := errors.Is(err, fs.ErrNotExist) || code == "AccessDenied" || code == "ValidationError" || code == "InvalidClientTokenId"
+	return &credentialsError{fmt.Sprintf("%s: %v", what, err), !wrong}
 }
 
 // fromFile reads the credentials file of Aiven's plugin. Its keys are those of server.properties, with any prefix.

@@ -9,6 +9,8 @@
 //   - A broken download resumes where it broke, and Content-Range decides what a response holds (get.go).
 //   - Every upload carries Content-MD5, and no newer checksum header, which some stores reject (put.go).
 //
+// It also chooses AWS's host names (endpoint.go), and resolves the roles and processes of profiles (profile.go).
+//
 // The package reads AWS's environment variables from the process. It contacts the metadata address of a container or
 // an instance only if the configuration selects that source of credentials.
 package s3
@@ -30,7 +32,6 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
-	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
@@ -77,7 +78,7 @@ func New(c config.S3, env Env) (_ *Store, err error) {
 		c.Keys.Endpoint = name
 	}
 	s := &Store{config: c}
-	if s.endpoint, err = url.Parse(cmp.Or(c.Endpoint, "https://s3.amazonaws.com")); err != nil {
+	if s.endpoint, err = url.Parse(cmp.Or(c.Endpoint, "https://"+globalHost)); err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Keys.Endpoint, err)
 	}
 	if s.transport, err = newTransport(c, env); err != nil {
@@ -85,7 +86,7 @@ func New(c config.S3, env Env) (_ *Store, err error) {
 	}
 	s.provider = &provider{config: c, readFile: env.ReadFile, client: &http.Client{Transport: s.transport, Timeout: credentialsTimeout}}
 	s.credentials = credentials.New(s.provider)
-	first, err := s.newClient(cmp.Or(c.Region, s3utils.GetRegionFromURL(*s.endpoint), "us-east-1"), s.transport)
+	first, err := s.newClient(cmp.Or(c.Region, regionOf(s.endpoint)), s.transport)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.Keys.Endpoint, err)
 	}
