@@ -1,7 +1,12 @@
 # The variables and functions are shared with lib.sh, which shellcheck does not see.
 # shellcheck shell=bash disable=SC2034,SC2153,SC2317,SC2329
 # Tiered storage; sourced by run. gregor tiers to SeaweedFS, and shares a LocalTieredStorage folder with a real Kafka.
-# PARTS can name s3, in-place and mixed.
+# PARTS can name s3, restore, previous, in-place, mixed and retention.
+
+# shellcheck source=/dev/null
+. ./tiered/restore.sh
+# shellcheck source=/dev/null
+. ./tiered/retention.sh
 
 TIERED=$WORK/tiered
 TIER_KEYS=(log.retention.check.interval.ms=500 log.initial.task.delay.ms=0 log.segment.delete.delay.ms=0
@@ -70,6 +75,12 @@ start_store() {
   await 120 store_works || { tail "$dir.log" && return 1; }
 }
 
+# new_store installs SeaweedFS, and starts it without objects.
+new_store() {
+  read -ra S3_PORTS < <(free_port 8)
+  rm -rf "$TIERED/store" && need curl && from_conda_forge seaweedfs && start_store
+}
+
 store_works() {
   s3_request logs -X PUT # fails if the bucket exists
   s3_request logs/ready -X PUT -d ready
@@ -130,8 +141,7 @@ has_no_objects() { s3_request "logs?list-type=2&prefix=prod%2F$1-" >"$TIERED/lis
 deletes_objects() { "$GREGOR" topics delete small -b "$BROKER" --yes && await 120 has_no_objects small && reads_all large; }
 
 tiered_s3() {
-  read -ra S3_PORTS < <(free_port 8)
-  next "SeaweedFS starts" eval 'need curl && from_conda_forge seaweedfs && start_store'
+  next "SeaweedFS starts" new_store
   next "a missing bucket is rejected" await 60 is_rejected "$S3_SECRET" missing 'gregor.tier: .*NoSuchBucket'
   next "a wrong secret is rejected" await 60 is_rejected "wrong-$S3_SECRET" logs 'AWS_ACCESS_KEY_ID: .*SignatureDoesNotMatch'
   next "gregor uploads segments and reads them back" tiers_to_s3
@@ -224,13 +234,16 @@ tiered_suite() {
   local part failed POLL=0.5
   next() { [ "$FAILED" -gt "$failed" ] || check "tiered, $part: $1" "${@:2}"; } # each step builds on the earlier ones
   rm -rf "$TIERED" && mkdir -p "$TIERED" || return 1
-  for part in ${PARTS:-s3 in-place mixed}; do
+  for part in ${PARTS:-s3 restore previous in-place mixed retention}; do
     failed=$FAILED
     case $part in
       s3) tiered_s3 ;;
+      restore) with_store tiered_restore ;;
+      previous) with_store tiered_previous ;;
+      retention) tiered_retention ;;
       in-place) tiered_in_place ;;
       mixed) tiered_mixed ;;
-      *) check "tiered: PARTS has only s3, in-place and mixed, not $part" false ;;
+      *) check "tiered: there is no part $part; see conformance/run" false ;;
     esac
   done
 }

@@ -3,17 +3,8 @@
 
 # shellcheck source=/dev/null
 . ./ledger/cluster.sh
-
-PREVIOUS_COMMIT=${PREVIOUS_COMMIT:-0bcc617a}
-
-build_previous() {
-  [ -z "${PREVIOUS:-}" ] || { test -x "$PREVIOUS"; return; }
-  PREVIOUS=$WORK/gregor-$PREVIOUS_COMMIT
-  [ ! -x "$PREVIOUS" ] || return 0
-  git cat-file -e "$PREVIOUS_COMMIT" || { echo "this checkout lacks commit $PREVIOUS_COMMIT; fetch the history, or set PREVIOUS to its binary"; return 1; }
-  mkdir -p "$PREVIOUS.source" && git -C .. archive "$PREVIOUS_COMMIT" | tar -x -C "$PREVIOUS.source" &&
-    CGO_ENABLED=0 go -C "$PREVIOUS.source" build -buildvcs=false -o "$PREVIOUS" ./cmd/gregor && rm -r "$PREVIOUS.source"
-}
+# shellcheck source=/dev/null
+. ./ledger/previous.sh
 
 previous_begins() { trio_start "$PREVIOUS" 1 2 3 && trio_healthy && trio_topics && trio_begin_load && trio_verify; }
 
