@@ -23,6 +23,8 @@
 //	kafka-4.4.0-stopped-in-turn    nodes 2 and 1 shut down under load, and then node 3 was killed
 //	kafka-3.9.1-zookeeper          a broker in ZooKeeper mode, and three controllers in the middle of a migration
 //
+// ReleasedTierSet is the only set that gregor wrote.
+//
 // # Files
 //
 // A file with DIR in its name describes the partitions in that log directory.

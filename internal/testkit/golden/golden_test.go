@@ -62,6 +62,7 @@ func TestSets(t *testing.T) {
 		}
 	}
 	delete(left, AivenSet+".tar.gz")
+	delete(left, ReleasedTierSet+".tar.gz")
 	if len(left) > 0 {
 		t.Errorf("unused files: %v", slices.Sorted(maps.Keys(left)))
 	}
