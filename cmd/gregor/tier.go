@@ -12,8 +12,9 @@ import (
 )
 
 func tierCommand() *cobra.Command {
-	f := newAdminFamily("tier", "Show the progress of tiered storage, verify a bucket, or restore a cluster from it")
+	f := newAdminFamily("tier", "Show the progress of tiered storage, verify a bucket, or recover metadata or a cluster from it")
 	addTierStatus(f)
+	addTierRebuild(f)
 	f.AddCommand(tierCheckCommand())
 	f.AddCommand(tierRestoreCommand())
 	return f.Command

@@ -24,6 +24,9 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 	if resp.ErrorCode != 0 {
 		return resp, nil
 	}
+	if order, ok := extension.Find(&req.UnknownTags, extension.TierRebuildTag); ok {
+		return resp, s.serveTierRebuild(ctx, r, order, resp)
+	}
 	s.addGroupView(ctx, r, req, resp)
 	s.addHistory(r, req, resp)
 	img := s.Metadata()

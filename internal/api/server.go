@@ -95,6 +95,9 @@ type Deps struct {
 	// Health returns this node's state and the reasons why it is not ready; it may be nil. With inSync, a replica that is
 	// not in its ISR is such a reason.
 	Health func(inSync bool) (state string, reasons []string)
+
+	// RebuildTier starts or polls a step of gregor tier rebuild. It may be nil.
+	RebuildTier func(context.Context, extension.RebuildOrder) extension.RebuildReport
 }
 
 // A Controller applies the metadata changes that clients request. Its methods return controller.NotController if they

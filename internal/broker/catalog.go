@@ -50,6 +50,7 @@ func (b *Broker) runCatalog(context.Context, *config.Broker) error {
 		b.tier.catalogLog.Local = b.replicas
 		b.web.Collect(web.RemoteLogMetadata(b.tier.catalog))
 		b.background("remote log metadata", b.tier.catalog.Run)
+		b.keepCatalog()
 	}
 	return nil
 }

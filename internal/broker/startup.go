@@ -212,7 +212,7 @@ func (b *Broker) newAPI() *api.Server {
 		Config: b.settings.now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
 		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions,
 		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
-		ShareCoordinator: b.shareCoordinator, Shares: b.shares, Inspector: b.newInspector(), Explainer: b.newExplainer(),
+		ShareCoordinator: b.shareCoordinator, Shares: b.shares, Inspector: b.newInspector(), Explainer: b.newExplainer(), RebuildTier: b.rebuildTier,
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
 		EndOffsets:   b.newEndOffsets(b.settings.now(), "share"),
 		NodeProblems: b.recovery.agent.NodeProblems,

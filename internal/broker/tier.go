@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
+	"github.com/gregor-kafka/gregor/internal/tier/rebuild"
 )
 
 // tiering holds the components of tiered storage. A broker without tiered storage has none.
@@ -23,6 +24,7 @@ type tiering struct {
 
 	catalog    *catalog.Catalog
 	catalogLog *rpc.RemoteLogMetadata
+	rebuilds   *rebuild.Agent
 }
 
 // makeTier creates the components of tiered storage, if it is configured. It runs before makeReplicas.

@@ -11,29 +11,36 @@ import (
 
 const offsetEntrySize = 8
 
-// batchesDiffer reports whether two segments have different batches at an offset. A batch that compaction has changed
-// shows nothing, because replicas compact independently.
+// batchesDiffer reports whether two segments have different batches at an offset.
 func batchesDiffer(ctx context.Context, storage *remote.Storage, a, b *remote.Segment, offset int64) (bool, error) {
 	var headers [2]record.Batch
 	for i, s := range []*remote.Segment{a, b} {
-		h, err := headerAt(ctx, storage, s, offset)
+		h, err := HeaderAt(ctx, storage, s, offset)
 		if err != nil {
 			return false, &ReadError{s, err}
 		}
+		headers[i] = h
+	}
+	return Differ(headers[0], headers[1]), nil
+}
+
+// Differ reports whether two headers from the same offset are those of different batches. A batch that compaction has
+// changed or removed (nil) shows nothing, because replicas compact independently.
+func Differ(a, b record.Batch) bool {
+	for _, h := range []record.Batch{a, b} {
 		if h == nil {
-			return false, nil
+			return false
 		}
 		_, cleaned := h.DeleteHorizon()
 		if cleaned || h.Count() != h.LastOffsetDelta()+1 {
-			return false, nil
+			return false
 		}
-		headers[i] = h
 	}
-	return headers[0].BaseOffset() != headers[1].BaseOffset() || headers[0].CRC() != headers[1].CRC(), nil
+	return a.BaseOffset() != b.BaseOffset() || a.CRC() != b.CRC()
 }
 
-// headerAt returns the header of the batch that has an offset, or nil if there is none.
-func headerAt(ctx context.Context, storage *remote.Storage, s *remote.Segment, offset int64) (record.Batch, error) {
+// HeaderAt returns the header of the batch that has an offset, or nil if there is none.
+func HeaderAt(ctx context.Context, storage *remote.Storage, s *remote.Segment, offset int64) (record.Batch, error) {
 	index, err := storage.Index(ctx, s, remote.OffsetIndex)
 	if err != nil {
 		return nil, err

@@ -1,0 +1,148 @@
+package rebuild
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/parallel"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+)
+
+// catalogTimeout limits the wait for the replay of a partition's metadata.
+const catalogTimeout = time.Minute
+
+var errChanged = errors.New("the partition's leader or config has changed, or the leader has lost contact with the controller")
+
+// A partition is the rebuild of one tiered partition on its leader.
+type partition struct {
+	*job
+	id      remote.Partition
+	replica tier.Replica
+	epoch   int32
+	log     *commitlog.Log
+	pool    *parallel.Pool
+	result  extension.RebuiltPartition
+}
+
+// attachAll rebuilds the tiered partitions that this broker leads.
+func (j *job) attachAll(ctx context.Context) error {
+	tiered, pool := j.Manager.TieredTopics(), parallel.NewPool()
+	for _, count := range tiered {
+		j.report.Total += count
+	}
+	var list []*partition
+	j.Cluster.Replicas(func(r tier.Replica) {
+		epoch, leads := r.LeaderEpoch()
+		if leads && tiered[r.TopicID()] > 0 {
+			id := remote.Partition{Topic: r.ID().Topic, TopicID: r.TopicID(), Index: r.ID().Partition}
+			list = append(list, &partition{job: j, id: id, replica: r, epoch: epoch, pool: pool})
+		}
+	})
+	j.report.Partitions = make([]extension.RebuiltPartition, len(list))
+	pool.Each(len(list), func(i int) {
+		p := list[i]
+		p.result = extension.RebuiltPartition{Topic: p.id.Topic, Partition: p.id.Index, Skipped: map[string]int{}}
+		if err := p.rebuild(ctx); err != nil {
+			p.result.Error, p.result.Added, p.result.Expired = err.Error(), 0, 0
+		}
+		j.report.Partitions[i] = p.result
+	})
+	return ctx.Err()
+}
+
+func (p *partition) rebuild(ctx context.Context) (err error) {
+	p.log, err = p.replica.Log()
+	if err != nil || !p.log.Tiered() {
+		return err
+	}
+	list, err := p.survey(ctx)
+	if err != nil {
+		return err
+	}
+	own := p.log.Epochs() // before the offsets, because raising the log start offset shortens them
+	lacking := tier.LackingEpochs(p.log, p.epoch, segmentsOf(list))
+	epochs := slices.CompactFunc(slices.Concat(lacking, own), func(a, b checkpoint.EpochEntry) bool { return a.Epoch == b.Epoch })
+	o := p.log.Offsets()
+	x := extent{catalog.History{Epochs: epochs, End: o.End}, o.LogStart, o.LocalStart(), p.epoch}
+	x.place(list)
+	if err := p.compare(ctx, list, x); err != nil {
+		return err
+	}
+	p.result.Conflicts, p.result.Missing = x.choose(list)
+	added := p.count(list)
+	if p.order.DryRun {
+		return nil
+	}
+	if err := p.unchanged(); err != nil {
+		return err
+	}
+	if len(lacking) > 0 && len(p.result.Conflicts) == 0 {
+		if err := p.log.AddRemoteEpochs(lacking); err != nil {
+			return err
+		}
+	}
+	return p.attach(ctx, added)
+}
+
+// count fills in the numbers of the result, and returns the segments to add.
+func (p *partition) count(list []*candidate) (added []remote.Segment) {
+	config, now := p.log.Config(), p.Now().UnixMilli()
+	for _, c := range list {
+		switch {
+		case c.known:
+			p.result.Known++
+		case c.skipped != "":
+			p.result.Skipped[c.skipped]++
+		default:
+			added = append(added, c.Segment)
+			if config.Delete && config.RetentionMs >= 0 && c.MaxTimestamp >= 0 && now-c.MaxTimestamp > config.RetentionMs {
+				p.result.Expired++
+			}
+		}
+	}
+	p.result.Added = len(added)
+	return added
+}
+
+// attach records the segments. If the metadata partition has lost records, it also records the known segments, which
+// may exist only in this broker's memory.
+func (p *partition) attach(ctx context.Context, segments []remote.Segment) error {
+	view, home := p.Catalog.Peek(p.id)
+	if slices.Contains(p.order.Affected, home) {
+		segments = slices.AppendSeq(segments, view.All())
+	}
+	start := p.log.Offsets().LogStart
+	segments = slices.DeleteFunc(segments, func(s remote.Segment) bool { return s.State != remote.CopyFinished || s.End < start })
+	err := p.Catalog.Attach(ctx, p.id, segments, p.unchanged)
+	if err == nil && p.result.Added > 0 {
+		p.Logger.Info("remote log metadata rebuilt from the bucket", "partition", p.id, "segments", p.result.Added)
+	}
+	return err
+}
+
+// unchanged returns an error unless the log on which the choice of segments rests is still the partition's log.
+func (p *partition) unchanged() error {
+	epoch, leads := p.replica.LeaderEpoch()
+	if !leads || epoch != p.epoch || !p.log.Tiered() || !p.Cluster.Current() {
+		return errChanged
+	}
+	return nil
+}
+
+// view returns the current metadata. A dry run does not wait for a replay that a corrupt batch may have stopped.
+func (p *partition) view(ctx context.Context) (*catalog.View, error) {
+	view, home := p.Catalog.Peek(p.id)
+	if p.order.DryRun && slices.Contains(p.order.Affected, home) {
+		return view, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
+	defer cancel()
+	return p.Catalog.Await(ctx, p.id)
+}
