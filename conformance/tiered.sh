@@ -1,9 +1,10 @@
 # The variables and functions are shared with lib.sh, which shellcheck does not see.
 # shellcheck shell=bash disable=SC2034,SC2153,SC2317,SC2329
 # Tiered storage; sourced by run. gregor tiers to SeaweedFS, and shares a LocalTieredStorage folder with a real Kafka.
-# PARTS can name s3, restore, previous, in-place, mixed and retention.
+# PARTS can name s3, restore, previous, in-place, mixed, metadata and retention.
 
 # shellcheck source=/dev/null
+. ./tiered/metadata.sh
 . ./tiered/restore.sh
 # shellcheck source=/dev/null
 . ./tiered/retention.sh
@@ -234,7 +235,7 @@ tiered_suite() {
   local part failed POLL=0.5
   next() { [ "$FAILED" -gt "$failed" ] || check "tiered, $part: $1" "${@:2}"; } # each step builds on the earlier ones
   rm -rf "$TIERED" && mkdir -p "$TIERED" || return 1
-  for part in ${PARTS:-s3 restore previous in-place mixed retention}; do
+  for part in ${PARTS:-s3 restore previous in-place mixed metadata retention}; do
     failed=$FAILED
     case $part in
       s3) tiered_s3 ;;
@@ -243,6 +244,7 @@ tiered_suite() {
       retention) tiered_retention ;;
       in-place) tiered_in_place ;;
       mixed) tiered_mixed ;;
+      metadata) tiered_metadata ;;
       *) check "tiered: there is no part $part; see conformance/run" false ;;
     esac
   done
