@@ -16,6 +16,7 @@ func tierCommand() *cobra.Command {
 	addTierStatus(f)
 	addTierRebuild(f)
 	f.AddCommand(tierCheckCommand())
+	f.AddCommand(tierKeysCommand())
 	f.AddCommand(tierRestoreCommand())
 	return f.Command
 }

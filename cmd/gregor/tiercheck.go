@@ -31,8 +31,9 @@ checksums, batches, records, indexes, leader epochs and producer snapshots, and 
 the segments of a partition. Without arguments it also verifies the backups of the cluster's state. An argument can
 also be the ID of a segment or the key of an object.
 
-It needs no broker and never writes. It can run while a cluster is using the bucket. The bucket does not show
-whether a partition's first or last segment is missing altogether; "gregor tier status" shows what the brokers expect.
+It needs no broker and never writes. It can run while a cluster is using the bucket. It compares each partition with
+the offsets in the backup, which shows whether its first, last or all segments are missing. It also reports segments
+that have different records at the same offset.
 
 Each finding names an object, a byte position and an offset. The severity "damage" means that bytes are corrupt
 or lost. The severity "note" marks objects of an unfinished upload or deletion, and objects that belong to no segment.`,

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ type restoreFlags struct {
 	restore.Options
 	source       *bucketFlags
 	to, toConfig string
+	before       string
 	takeOver     bool
 }
 
@@ -35,12 +37,14 @@ cluster has the topics, configs, ACLs and group offsets of the bucket's backup, 
 command reports what is missing. A bucket that Apache Kafka wrote has no backup, and gives only topics and records.
 
 With --to, the command copies the segments to the new cluster's own tier, and only reads the source. With
---take-over it copies nothing, and the new cluster uploads to the source and deletes from it. The lost cluster
-must never run again then.
+--take-over it copies nothing, and the new cluster uploads to the source and deletes from it. That fences the lost
+cluster, and is rejected while that cluster is running.
+
+Only settings that the lost cluster had delete records. The command lists the records that they will delete at once.
 
 With several nodes, each gets a subdirectory of --data, as for "gregor serve --cluster". Move each one to its
 node. They are small, because the records stay in the tier. --data must be empty. If the command is interrupted,
-run it again; it does not copy a segment twice. See docs/tiered-storage.md.`,
+run it again; it does not copy a segment twice. See docs/tier-recovery.md.`,
 		Example: `  gregor tier restore --tier s3://logs/prod --dry-run
   gregor tier restore --tier s3://logs/prod --to s3://logs/drill --data drill --nodes 1
   gregor tier restore --config server.properties --take-over --data restored`,
@@ -51,6 +55,10 @@ run it again; it does not copy a segment twice. See docs/tiered-storage.md.`,
 	f.StringVar(&r.to, "to", "", "copy the segments to this `URL`, the new cluster's tier; without parameters it has the source's endpoint and credentials")
 	f.StringVar(&r.toConfig, "to-config", "", "like --to, but take the tier from the configuration `file` of a new broker")
 	f.BoolVar(&r.takeOver, "take-over", false, "make the source the new cluster's tier")
+	f.BoolVar(&r.Force, "force", false, "with --take-over, fence the cluster that owns the source even if it is running")
+	f.BoolVar(&r.KeepAll, "keep-all", false, "give the topics that have restored records unlimited retention")
+	f.BoolVar(&r.WithoutBackup, "without-backup", false, "restore only topics and records, if the key of the backup is lost")
+	f.StringVar(&r.before, "uploaded-before", "", "leave out the segments that were uploaded at this `time` (RFC 3339) or later")
 	f.BoolVar(&r.DryRun, "dry-run", false, "report what would be restored, and write nothing")
 	f.Int32SliceVar(&r.Brokers, "nodes", nil, "`IDs` of the new cluster's brokers (default: the nodes in the backup, or 1)")
 	f.Int32SliceVar(&r.Controllers, "controllers", nil, "`IDs` of the new cluster's controllers that are not brokers")
@@ -66,6 +74,9 @@ run it again; it does not copy a segment twice. See docs/tiered-storage.md.`,
 		}
 		ctx, deadline := limit.start(cmd, "the restore to complete")
 		deadline.quiet()
+		r.Waiting = func(atMost time.Duration) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "a broker of the source has not shut down; watching for up to %v whether it is running\n", atMost)
+		}
 		out := terminal(cmd.ErrOrStderr())
 		if out != nil {
 			r.Progress = func(step string, done, total int) {
@@ -87,7 +98,7 @@ run it again; it does not copy a segment twice. See docs/tiered-storage.md.`,
 
 // tiers checks the flags, and returns the source and the target. The target is nil without --to and --to-config.
 func (r *restoreFlags) tiers(cmd *cobra.Command) (source, target *config.Tier, _ error) {
-	for _, name := range []string{"data", "to", "to-config", "backup", "cluster-id"} { // usually an unset shell variable
+	for _, name := range []string{"data", "to", "to-config", "backup", "cluster-id", "uploaded-before"} { // usually an unset shell variable
 		if f := cmd.Flag(name); f.Changed && f.Value.String() == "" {
 			return nil, nil, usagef("--%s is empty: give a value, or leave the flag out", name)
 		}
@@ -96,11 +107,19 @@ func (r *restoreFlags) tiers(cmd *cobra.Command) (source, target *config.Tier, _
 	if err != nil {
 		return nil, nil, err
 	}
+	if r.before != "" {
+		r.UploadedBefore, err = time.Parse(time.RFC3339, r.before)
+		if err != nil {
+			return nil, nil, usagef("--uploaded-before %q: want a time such as 2026-01-31T12:00:00Z", r.before)
+		}
+	}
 	switch err := config.CheckClusterID(r.ClusterID); {
 	case err != nil:
 		return nil, nil, usagef("--cluster-id %w", err)
 	case slices.ContainsFunc(slices.Concat(r.Brokers, r.Controllers), func(id int32) bool { return id < 0 }):
 		return nil, nil, usagef("--nodes or --controllers has a negative ID")
+	case r.Force && !r.takeOver:
+		return nil, nil, usagef("--force applies only to --take-over")
 	case r.Dir == "" && !r.DryRun:
 		return nil, nil, usagef("missing flag: want --data or --dry-run")
 	case r.to != "":
@@ -160,6 +179,11 @@ func restoreText(r *restore.Report) string {
 		m := r.MovedOffsets[i]
 		return fmt.Sprintf("moved: group %s resumes %s-%d at offset %d instead of %d", m.Group, m.Topic, m.Partition, m.To, m.From)
 	})
+	list(len(r.Expiring), func(i int) string {
+		e := r.Expiring[i]
+		return fmt.Sprintf("expiring: %s-%d offsets %d-%d (%s, %s): %s deletes them when the new cluster starts, unless you restore with --keep-all",
+			e.Topic, e.Partition, e.FirstOffset, e.LastOffset, human.Count(e.Segments, "segment"), human.Bytes(e.Bytes), e.Setting)
+	})
 	var segments, aborted int
 	var size int64
 	for _, p := range r.Partitions {
@@ -176,6 +200,15 @@ func restoreText(r *restore.Report) string {
 		human.Count(r.Groups, "group"), human.Count(r.ACLs, "ACL"))
 	if r.Backup != "" {
 		fmt.Fprintf(&b, "backup %s, with the metadata of %s\n", r.Backup, r.BackupTime.Format(time.RFC3339))
+	}
+	builtIn := config.Default().Defaults()
+	for _, key := range slices.Sorted(maps.Keys(r.Defaults)) {
+		if r.Defaults[key] != builtIn[key] {
+			fmt.Fprintf(&b, "default: %s=%s\n", key, human.Printable(r.Defaults[key]))
+		}
+	}
+	if len(r.Expiring) == 0 {
+		b.WriteString("retention deletes none of the restored records now\n")
 	}
 	list(len(r.Nodes), func(i int) string {
 		if r.DryRun {
