@@ -2,11 +2,15 @@ package restore
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 // checkEncryption rejects a plan that stores anything of an encrypted tier in plain text. It warns of segments whose key
@@ -29,6 +33,18 @@ func (p *plan) checkEncryption() error {
 		}
 	}
 	return requireEncryption(p.o.tier(), p.o.Source.Config.URL, key)
+}
+
+// keyOf returns the ID of a key pair that a backup's cluster has used, or "". Earlier releases do not record their keys.
+func keyOf(ctx context.Context, storage *remote.Storage, b *backup.Backup) (string, error) {
+	recorded, err := owner.Keys(ctx, storage, b.Generation)
+	if err != nil {
+		return "", err
+	}
+	if len(recorded) > 0 {
+		return recorded[0].ID, nil
+	}
+	return b.KeyID(ctx)
 }
 
 // requireEncryption returns an error if the tier at url uses a key pair, but writes to the bucket would be plain text.

@@ -39,6 +39,16 @@ func (p *plan) oneHistory(ctx context.Context, log *plannedPartition) ([]*upload
 	return slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return found.Losers[u.ID] }), nil
 }
 
+// reaching returns the uploads that reach the log start offset, or all if none does. The others must not choose the
+// history: a discarded segment can have the highest epoch, and outlive the segments that it conflicts with.
+func reaching(uploads []*upload, logStart int64) []*upload {
+	live := slices.DeleteFunc(slices.Clone(uploads), func(u *upload) bool { return u.End < logStart })
+	if len(live) == 0 {
+		return uploads
+	}
+	return live
+}
+
 // findSpare selects the unused uploads that the new cluster may delete: those below the log start offset, and copies of
 // restored records. In a partition with two histories it selects none.
 func (log *plannedPartition) findSpare(uploads []*upload, h history) {
@@ -52,7 +62,7 @@ func (log *plannedPartition) findSpare(uploads []*upload, h history) {
 	for _, u := range uploads {
 		switch {
 		case used[u.ID], log.forked:
-		case u.End < log.start, u.End < log.end && u.validEnd(h, log.start) == u.End:
+		case u.End < log.start && u.lastEpoch() <= h.at(log.start), u.End < log.end && u.validEnd(h, log.start) == u.End:
 			log.spare = append(log.spare, u)
 		default:
 			log.warnings = append(log.warnings, fmt.Sprintf("%v belongs to a discarded history of the log; it is not restored, and stays in the source", u.Segment))

@@ -19,7 +19,7 @@ import (
 // A survey is the content of the source.
 type survey struct {
 	storage *remote.Storage
-	keyID   string // of a key pair that the lost cluster has encrypted its backup with, or ""
+	keyID   string // of a key pair that the lost cluster has encrypted with, or ""
 
 	backup *backup.Backup   // nil if the bucket has none
 	others []*backup.Backup // of other clusters, and of the clusters that backup replaces
@@ -164,7 +164,7 @@ func (s *survey) chooseBackup(ctx context.Context, o *Options) error {
 			s.replaces = append(s.replaces, backup.ID(b.Generation))
 		}
 	}
-	s.keyID, err = chosen.KeyID(ctx)
+	s.keyID, err = keyOf(ctx, o.Source.Storage, chosen)
 	if err != nil || o.WithoutBackup {
 		return err
 	}

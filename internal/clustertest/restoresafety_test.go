@@ -1,0 +1,322 @@
+package clustertest
+
+import (
+	"cmp"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/restore"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const archiveSettings = quickTiering + "gregor.tier=file:///tier "
+
+// archiveBucket opens the tier with the given further settings.
+func (c *testCluster) archiveBucket(settings string) *restore.Bucket {
+	c.Helper()
+	tier := c.tierOf(archiveSettings + settings)
+	storage, closeTier, err := broker.OpenTier(c.Context(), tier, broker.Env{TierFS: c.TierFS})
+	c.Must(err)
+	c.Cleanup(closeTier)
+	return &restore.Bucket{Config: tier, Storage: storage}
+}
+
+// restoreArchive restores the tier to one node, whose disk is o.FS if that is set.
+func (c *testCluster) restoreArchive(settings string, o restore.Options) (*restore.Report, error) {
+	o.Source, o.FS, o.Dir, o.Brokers = *c.archiveBucket(settings), cmp.Or[vfs.FS](o.FS, vfs.NewMem()), "/restored", []int32{1}
+	o.Random, o.Now = random.Host("restore"), time.Now
+	return restore.Run(c.Context(), o)
+}
+
+// resumeArchive takes the tier over and starts node 1 with the given further settings.
+func (c *testCluster) resumeArchive(settings string, o restore.Options) *restore.Report {
+	c.Helper()
+	disk := vfs.NewMem()
+	o.FS = disk
+	report, err := c.restoreArchive(settings, o)
+	c.Must(err)
+	c.Node(1).Disk = disk.CrashClone(nil)
+	c.startArchive(settings + " log.dirs=/restored")
+	return report
+}
+
+func (c *testCluster) startArchive(settings string) {
+	c.Configure(strings.Fields(archiveSettings+standalone+" "+settings), 1)
+	c.Start(1)
+	time.Sleep(10 * time.Second)
+}
+
+// archiveFiles lists the objects whose keys contain text.
+func (c *testCluster) archiveFiles(text string) []string {
+	return slices.DeleteFunc(filesUnder(c, c.TierFS, "/tier"), func(name string) bool { return !strings.Contains(filepath.ToSlash(name), text) })
+}
+
+func (c *testCluster) removeArchiveFiles(text string) {
+	for _, name := range c.archiveFiles(text) {
+		c.Must(c.TierFS.Remove(name))
+	}
+}
+
+func (c *testCluster) wantMention(what string, got any, text string) {
+	c.Helper()
+	if !strings.Contains(fmt.Sprint(got), text) {
+		c.Errorf("%s: got %v, want %q in it", what, got, text)
+	}
+}
+
+func TestRestoreKeepsTheRetentionOfTheSource(t *testing.T) {
+	t.Parallel()
+	const lasting = "log.retention.hours=2400 offsets.retention.minutes=2147483647"
+	for name, test := range map[string]struct {
+		source, warning string
+		before, after   func(*testCluster) // the shutdown
+	}{
+		"unlimited":       {source: "log.retention.ms=-1"},
+		"static":          {source: lasting},
+		"no cleanup":      {source: "log.cleanup.policy="},
+		"per broker":      {before: func(c *testCluster) { c.setConfig(kmsg.ConfigResourceTypeBroker, "1", "log.retention.ms", "-1") }},
+		"earlier release": {source: lasting, warning: "lacks the settings", after: func(c *testCluster) { c.removeArchiveFiles("/settings-") }},
+		"older copy": {warning: "instead of 3600000", before: func(c *testCluster) {
+			for _, limit := range []string{"3600000", "-1"} {
+				c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", limit)
+				time.Sleep(5 * time.Second)
+			}
+		}, after: func(c *testCluster) {
+			for _, name := range c.archiveFiles("/metadata/")[2:] {
+				c.Must(vfs.WriteFileAtomic(c.TierFS, name, []byte("garbage")))
+			}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				c := startCluster(t, 1, archiveSettings+test.source)
+				c.fillTier(1)
+				if test.before != nil {
+					test.before(c)
+				}
+				c.Stop(1)
+				if test.after != nil {
+					test.after(c)
+				}
+				time.Sleep(30 * 24 * time.Hour)
+				report := c.resumeArchive("log.retention.bytes=1 offsets.retention.minutes=1 offsets.retention.check.interval.ms=10000", restore.Options{})
+				c.want("expiring", report.Expiring, "[]")
+				c.wantMention("warnings", report.Warnings, test.warning)
+				time.Sleep(2 * time.Minute)
+				c.wantResumed(1, "c", "a", "b", "c")
+			})
+		})
+	}
+}
+
+func TestRestoreShowsWhatExpires(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, archiveSettings)
+		c.setConfig(kmsg.ConfigResourceTypeBroker, "1", "log.retention.ms", "1000000000")
+		c.fillTier(1, 2)
+		c.Stop(1, 2, 3)
+		time.Sleep(30 * 24 * time.Hour)
+		report, err := c.restoreArchive("", restore.Options{DryRun: true, KeepAll: true})
+		c.Must(err)
+		c.want("expiring with --keep-all", report.Expiring, "[]")
+
+		report = c.resumeArchive("log.retention.ms=-1", restore.Options{})
+		c.wantMention("warnings", report.Warnings, "different values of log.retention.ms")
+		c.wantMention("expiring", report.Expiring, "{t 0 0 1 ")
+		c.wantMention("expiring", report.Expiring, "retention.ms=1000000000")
+		time.Sleep(2 * time.Minute)
+		c.wantValues("t", "a", "b") // a longer retention of the new broker applies
+		c.Stop(1)
+		c.startArchive("log.dirs=/restored")
+		time.Sleep(2 * time.Minute)
+		c.want("objects", c.archiveFiles("/t-"), "[]")
+	})
+}
+
+// rotationKeys creates the key pairs a and b. The result returns the settings for some of them, of which the first is active.
+func rotationKeys(t *testing.T) func(ids ...string) string {
+	dir := t.TempDir()
+	for _, id := range []string{"a", "b"} {
+		key, err := rsa.GenerateKey(rand.Reader, 1536)
+		if err != nil {
+			t.Fatal(err)
+		}
+		private, privateErr := x509.MarshalPKCS8PrivateKey(key)
+		public, publicErr := x509.MarshalPKIXPublicKey(&key.PublicKey)
+		err = errors.Join(privateErr, publicErr,
+			os.WriteFile(filepath.Join(dir, id+".key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600),
+			os.WriteFile(filepath.Join(dir, id+".pub"), pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o600))
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	return func(ids ...string) string {
+		const p = " rsm.config.encryption."
+		settings := p + "enabled=true" + p + "key.pair.id=" + ids[0] + p + "key.pairs=" + strings.Join(ids, ",")
+		for _, id := range ids {
+			settings += fmt.Sprintf("%[1]s.public.key.file=%[2]s.pub%[1]s.private.key.file=%[2]s.key", p+"key.pairs."+id, filepath.Join(dir, id))
+		}
+		return settings
+	}
+}
+
+func TestRestoreAfterKeyRotation(t *testing.T) {
+	t.Parallel()
+	keys := rotationKeys(t)
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, archiveSettings)
+		wantKeys := func(want string) {
+			t.Helper()
+			uses, err := check.Keys(t.Context(), c.archiveBucket("").Storage)
+			c.Must(err)
+			got := ""
+			for _, use := range uses {
+				got += fmt.Sprintf("[%q %v %v]", use.ID, use.Segments > 0, use.Backups > 0)
+			}
+			c.want("keys with their use by segments and backups", got, want)
+		}
+		c.fillTier(1)
+		c.Stop(1)
+		c.startArchive(keys("a"))
+		c.wantResumed(1, "c", "a", "b", "c")
+		wantKeys(`["" true false]["a" true true]`)
+		c.Stop(1)
+		c.startArchive(keys("b", "a"))
+		c.wantResumed(1, "end", "a", "b", "c", "end")
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, 3, -1)
+		_, err := kadm.NewClient(c.Client()).DeleteRecords(t.Context(), offsets)
+		c.Must(err)
+		time.Sleep(time.Minute)
+		wantKeys(`["b" true true]`)
+		c.Stop(1)
+
+		before := c.archiveFiles("")
+		_, err = c.restoreArchive("", restore.Options{})
+		c.wantMention("without keys", err, "no private key")
+		_, err = c.restoreArchive(keys("b"), restore.Options{Target: c.archiveBucket("gregor.tier=file:///copy")})
+		c.wantMention("copy to a plain tier", err, "would write plain text")
+		c.want("objects", slices.Concat(c.archiveFiles(""), filesUnder(t, c.TierFS, "/copy")), before)
+
+		report := c.resumeArchive(keys("b"), restore.Options{})
+		c.want("groups and warnings", fmt.Sprint(report.Groups, report.Warnings), "1 []")
+		c.want("values", valuesOf(c.readCommitted(kgo.ConsumeTopics("t"))), "[end]")
+		c.Stop(1)
+		c.startArchive("log.dirs=/restored")
+		c.produce("t", "secret")
+		time.Sleep(time.Minute)
+		wantKeys(`["b" true true]`)
+	})
+}
+
+// The bucket gets the uploads of two histories, as under a release that does not notice a rollback.
+func TestRestoreDoesNotMixHistories(t *testing.T) {
+	t.Parallel()
+	for _, restarts := range []int{0, 2} { // the discarded records have the same leader epoch, or a higher one
+		bubble.Test(t, func(t *testing.T) {
+			c := startCluster(t, 1, archiveSettings)
+			c.fillTier(1)
+			c.Stop(1)
+			objects := func(text string) map[string][]byte {
+				all := map[string][]byte{}
+				for _, name := range c.archiveFiles(text) {
+					var err error
+					all[name], err = vfs.ReadFile(c.TierFS, name, 1<<20)
+					c.Must(err)
+				}
+				return all
+			}
+			put := func(all map[string][]byte) {
+				for name, data := range all {
+					c.Must(errors.Join(vfs.MkdirAll(c.TierFS, filepath.Dir(name), 0o755), vfs.WriteFileAtomic(c.TierFS, name, data)))
+				}
+			}
+			disk, tier := c.Node(1).Disk.CrashClone(nil), objects("")
+			for range restarts {
+				c.Start(1)
+				c.Stop(1)
+			}
+			c.Start(1)
+			c.wantResumed(1, "x", "a", "b", "x")
+			c.wantResumed(1, "y", "a", "b", "x", "y")
+			c.Stop(1)
+			discarded, rollback := objects("/t-"), time.Now()
+			c.removeArchiveFiles("")
+			put(tier)
+			c.Node(1).Disk = disk
+			c.Start(1)
+			c.wantResumed(1, "c", "a", "b", "c")
+			c.Stop(1)
+			put(discarded)
+
+			checked, err := check.Bucket(t.Context(), c.archiveBucket("").Storage, nil, check.Options{})
+			c.Must(err)
+			c.want("segments that the check reports", checked.Damaged(), 2)
+			earlier, err := c.restoreArchive("", restore.Options{DryRun: true, UploadedBefore: rollback})
+			c.Must(err)
+			c.want("end of the earlier history", earlier.Partitions[0].End, 4)
+			c.wantMention("warnings", c.resumeArchive("", restore.Options{}).Warnings, "different records at offset 2")
+			time.Sleep(12 * time.Minute)
+			c.wantResumed(1, "d", "a", "b", "c", "d")
+			for name := range discarded {
+				c.wantMention("objects", c.archiveFiles("/t-"), name)
+			}
+		})
+	}
+}
+
+func TestCheckAndRestoreReportMissingEnds(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, archiveSettings)
+		c.fillTier(1)
+		c.wantResumed(1, "c", "a", "b", "c")
+		c.wantResumed(1, "d", "a", "b", "c", "d")
+		c.Stop(1)
+		for _, step := range [][2]string{{"nothing", "[]"}, {"3-", "offsets 3-3 of t-0"}, {"0-", "offsets 0-1 of t-0"}, {"2-", "offsets 0-3 of t-0"}} {
+			c.removeArchiveFiles("/0/0000000000000000000" + step[0])
+			checked, err := check.Bucket(t.Context(), c.archiveBucket("").Storage, nil, check.Options{})
+			c.Must(err)
+			c.wantMention("findings", checked.Findings, step[1])
+		}
+		report, err := c.restoreArchive("", restore.Options{DryRun: true})
+		c.Must(err)
+		c.wantMention("missing", report.Missing, "{t 0 0 3 missing or corrupt")
+	})
+}
+
+func TestRestoreTakesOverRunningClusterOnlyByForce(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 1, archiveSettings)
+		c.fillTier(1)
+		_, err := c.restoreArchive("", restore.Options{})
+		c.wantMention("takeover", err, "--force")
+		c.wantResumed(1, "c", "a", "b", "c")
+		_, err = c.restoreArchive("", restore.Options{Force: true})
+		c.Must(err)
+		before := c.archiveFiles("/t-")
+		c.produce("t", "late")
+		time.Sleep(time.Minute)
+		c.want("objects", c.archiveFiles("/t-"), before)
+	})
+}
