@@ -41,6 +41,7 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 	}
 	plan := &ElectionPlan{Unclean: unclean, Elections: []Election{}}
 	var blocked []topic.Partition
+	tiered, diskLost := map[string]bool{}, false
 	for _, p := range s.partitions {
 		if len(p.Replicas) == 0 || unclean && p.Leader >= 0 || !unclean && p.Leader == p.Replicas[0] {
 			continue
@@ -49,6 +50,16 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 			_, online := s.brokers[id]
 			return online && !slices.Contains(p.OfflineReplicas, id) && (unclean || id == p.Replicas[0] && slices.Contains(p.ISR, id))
 		})
+		if _, running := s.brokers[p.Replicas[0]]; i < 0 && unclean && running && len(p.Replicas) == 1 {
+			resumes, err := c.resumesFromTier(ctx, partitionID(p).Topic, tiered)
+			if err != nil {
+				return nil, err
+			}
+			if resumes {
+				i = 0
+			}
+			diskLost = diskLost || !resumes
+		}
 		if i < 0 {
 			blocked = append(blocked, partitionID(p))
 		} else {
@@ -63,6 +74,9 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 	switch {
 	case len(blocked) == 0:
 		return plan, nil
+	case diskLost:
+		err = withMessage(kerr.EligibleLeadersNotAvailable, "all replicas are offline; a broker runs without the disk of an only replica, so restart it with that disk; "+
+			`if the disk is lost, see "Only replica on a lost disk" in docs/recovery.md`)
 	case unclean:
 		err = withMessage(kerr.EligibleLeadersNotAvailable, "all replicas are offline; start one of their brokers, or restart it with the replica's disk; "+
 			`if the disk is lost, see "Only replica on a lost disk" in docs/recovery.md`)
@@ -70,6 +84,20 @@ func (c *Client) PlanElections(ctx context.Context, unclean bool, selected ...Se
 		err = withMessage(kerr.PreferredLeaderNotAvailable, "the preferred replica is offline or out of sync; run `gregor cluster health` for the cause")
 	}
 	return plan, fmt.Errorf("%s: %w", somePartitions(blocked), err)
+}
+
+// resumesFromTier reports whether a topic is tiered, so that a replica on a new disk can lead it. known caches the results.
+func (c *Client) resumesFromTier(ctx context.Context, name string, known map[string]bool) (bool, error) {
+	if tiered, found := known[name]; found {
+		return tiered, nil
+	}
+	configs, err := c.resourceConfigs(ctx, ConfigResource{Kind: TopicConfigs, Name: name})
+	if unauthorized(err) {
+		return true, nil // the controller decides
+	}
+	value := configs["remote.storage.enable"].Value
+	known[name] = value != nil && *value == "true"
+	return known[name], err
 }
 
 // somePartitions names the first few partitions of a list, and counts the rest.

@@ -100,6 +100,7 @@ func (b *Broker) recordApplied(d *metadata.Delta) {
 }
 
 func (b *Broker) setApplied(img *metadata.Image, r ownership.Rewind) {
+	b.updateLostTiering(img, r)
 	c, others := b.settings.now(), b.otherReports()
 	report := suspension.NewReport(strings.Join(slices.Sorted(maps.Keys(r.Shortened)), ","))
 	encode := func() ([]byte, error) { return ownership.NewApplied(img, b.quorum.Ancestry(), c, r, others).Encode() }

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 )
@@ -25,6 +26,8 @@ type settings struct {
 
 	// lastLogConfig saves parsing the same values for each of thousands of logs that are loaded or created together.
 	lastLogConfig atomic.Pointer[derivedLogConfig]
+
+	rewind atomic.Pointer[ownership.Rewind] // nil without tiered storage; see findLostTiering
 
 	ignoresCase bool // the file system of a log directory does
 }
@@ -74,7 +77,9 @@ func (s *settings) logConfig(img *metadata.Image, topicName string) commitlog.Co
 		last = &derivedLogConfig{now, own, logdir.LogConfig(now.Topic(own))}
 		s.lastLogConfig.Store(last)
 	}
-	return last.log
+	c := last.log
+	c.Tiered = c.Tiered || s.wasTiered(topicName)
+	return c
 }
 
 // A derivedLogConfig is a log configuration with the inputs that it was derived from.

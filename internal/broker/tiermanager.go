@@ -95,8 +95,6 @@ func (c tierCluster) Image() *metadata.Image { return c.b.image() }
 
 func (c tierCluster) Current() bool { return c.b.standing().Current }
 
-// RemovedTopics follows docs/decisions/0006: only a node of a cluster concludes anything from a trimmed metadata log.
-func (c tierCluster) RemovedTopics(ids map[uuid.UUID]bool) (removed map[uuid.UUID]bool, mayLack bool, err error) {
-	removed, err = c.b.quorum.RemovedTopics(ids)
-	return removed, c.b.mode.Shared() && c.b.quorum.Trimmed() && !c.b.settings.now().Bool("gregor.accept.metadata.loss"), err
+func (c tierCluster) RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
+	return c.b.quorum.RemovedTopics(ids)
 }

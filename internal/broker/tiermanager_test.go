@@ -41,6 +41,8 @@ func tierManagerProbes() map[string]*probe {
 			time.Sleep(10 * time.Second)
 			return len(l.tier.gate.Problems())
 		}),
+		// TestAcceptedGap in clustertest shows what an accepted loss does.
+		"gregor.tier.accept.loss": pool("gap:AAAAAAAAAAAAAAAAAAAAAQ@1", func(s tier.Settings) int { return len(s.AcceptedLosses) }),
 		"gregor.tier.upload.lag.max.ms": remoteReadProbe("1000", func(l *probeRun, _ *storetest.Store) any {
 			l.write(1, 100)
 			time.Sleep(3 * time.Second)

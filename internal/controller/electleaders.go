@@ -90,6 +90,7 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 	c.election = electPreferred
 	if kind == ElectUnclean {
 		c.election, c.best = electUnclean, best(at)
+		c.giveUpLostDisk(t)
 	}
 	r, after := c.record()
 	switch {

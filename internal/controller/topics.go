@@ -53,7 +53,7 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 			}
 		}
 	}
-	return records, results, nil
+	return append(records, recordTieredDeletions(img, results, recordsMax-len(records))...), results, nil
 }
 
 func findTopic(img *metadata.Image, ref TopicRef) (*metadata.Topic, error) {

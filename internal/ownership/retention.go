@@ -15,6 +15,7 @@ type Retention struct {
 	Bytes              int64  `json:"retention.bytes"`
 	MinCompactionLagMs int64  `json:"min.compaction.lag.ms"`
 	TombstoneMs        int64  `json:"delete.retention.ms"`
+	Tiered             bool   `json:"remote.storage.enable,omitempty"`
 }
 
 // RetentionOf returns the Retention of a topic with the given configs.
@@ -22,7 +23,7 @@ func RetentionOf(c *config.Broker, own map[string]string) Retention {
 	t := c.Topic(own)
 	return Retention{
 		Policy: strings.Join(t.List("cleanup.policy"), ","), Ms: t.Long("retention.ms"), Bytes: t.Long("retention.bytes"),
-		MinCompactionLagMs: t.Long("min.compaction.lag.ms"), TombstoneMs: t.Long("delete.retention.ms"),
+		MinCompactionLagMs: t.Long("min.compaction.lag.ms"), TombstoneMs: t.Long("delete.retention.ms"), Tiered: t.Bool("remote.storage.enable"),
 	}
 }
 
@@ -57,5 +58,8 @@ func (r Retention) ShortenedBy(next Retention) (list []string) {
 	limit("delete", "retention.bytes", r.Bytes, next.Bytes)
 	limit("compact", "min.compaction.lag.ms", r.MinCompactionLagMs, next.MinCompactionLagMs)
 	limit("compact", "delete.retention.ms", r.TombstoneMs, next.TombstoneMs)
+	if r.Tiered && !next.Tiered {
+		list = append(list, "remote.storage.enable=true")
+	}
 	return list
 }

@@ -77,6 +77,7 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 	}
 	dir := m.directoryFor(mp)
 	isNew := mp.PartitionEpoch == 0
+	p.created = !isNew || !m.applied
 	create := func() (*commitlog.Log, error) {
 		return m.o.Logs.Create(id, t.ID, m.o.LogConfig(t.Name), dir, isNew)
 	}
@@ -90,6 +91,20 @@ func (m *Manager) host(t *Topic, i int32, mp *metadata.Partition) (*Partition, e
 		err = fmt.Errorf("%v: %w: %w", id, err, errOnlyDiskMissing)
 	}
 	return p, err
+}
+
+// hostOnNewDisk creates the log of an only replica whose lost disk an unclean election has given up.
+func (m *Manager) hostOnNewDisk(p *Partition, mp *metadata.Partition) error {
+	lost, _ := p.State().assigned.Directory(m.o.NodeID)
+	dir, _ := mp.Directory(m.o.NodeID)
+	if dir == lost || p.deferred != nil || mp.Leader != m.o.NodeID || mp.RecoveryState != metadata.Recovering {
+		return nil
+	}
+	log, err := m.o.Logs.Create(p.ID(), p.TopicID(), m.o.LogConfig(p.topic.Name), dir, false)
+	if err == nil {
+		p.log.Store(log)
+	}
+	return err
 }
 
 var errOnlyDiskMissing = errors.New("the disk with the only replica is missing or has failed; mount or restore it and restart the broker, " +

@@ -61,6 +61,9 @@ type Options struct {
 	// RemoteReader serves consumers from tiered storage. It is nil if the broker has none.
 	RemoteReader *reader.Reader
 
+	// LeadersAwaitTier makes a leader that may lack uploaded records wait for Partition.Resume.
+	LeadersAwaitTier bool
+
 	// FastFailover lets requests wait for the fencing of a leader that this broker cannot reach
 	// (gregor.fast.failover.enable). See AwaitFailover.
 	FastFailover bool
@@ -85,6 +88,7 @@ type Manager struct {
 	isrs           isrSender
 	alter          func(p *Partition, c *ISRChange) // isrs.send, or nil without AlterPartition
 	started        time.Time
+	applied        bool // the first Apply has ended
 	events         [NumEvents]atomic.Int64
 	tasks          sync.WaitGroup
 	unrepaired     atomic.Pointer[repairFailures] // result of the repairer's last round
@@ -247,6 +251,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 		m.fetchers.follow(p)
 	}
 	m.brokersChanged(d)
+	m.applied = true
 	return errors.Join(errs...)
 }
 
@@ -311,6 +316,8 @@ func (m *Manager) partitionsAfter(c topicChange) (list, changed, gone []*Partiti
 			p = c.added[0].p
 			errs = append(errs, c.added[0].err)
 			list[i], c.added = p, c.added[1:]
+		case p.log.Load() == nil:
+			errs = append(errs, m.hostOnNewDisk(p, change.New))
 		}
 		if p.applyMetadata(change.New, m.o.NodeID) {
 			changed = append(changed, p)

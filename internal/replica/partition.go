@@ -35,6 +35,12 @@ type Partition struct {
 	// ahead is set while the replica is stopped because its log is ahead of the metadata.
 	ahead atomic.Pointer[aheadError]
 
+	// tierCheck is not checkNothing while a new leader waits for the end of the tier. It is changed under mu.
+	tierCheck atomic.Int32
+	// created means that the log was missing although the partition may have had records. It is set before the partition
+	// is published.
+	created bool
+
 	// follows is held during each follower step, such as a truncation, and during state changes. So a fetcher never
 	// truncates a log that has become the leader's. It is locked before all other mutexes.
 	follows sync.Mutex
@@ -104,8 +110,17 @@ func (p *Partition) Log() (*commitlog.Log, error) {
 // Waiting returns the number of fetches that are waiting on the partition.
 func (p *Partition) Waiting() int { return p.fetches.Len() }
 
-// hosted returns the log and the state, or an error if the replica is removed, resigned or offline.
+// hosted is like online, but also fails while the leader waits for the end of the tier.
 func (p *Partition) hosted() (*commitlog.Log, *PartitionState, error) {
+	log, s, err := p.online()
+	if err == nil && p.tierCheck.Load() != checkNothing && s.Leading && log.Tiered() {
+		return nil, s, ErrNotLeaderOrFollower
+	}
+	return log, s, err
+}
+
+// online returns the log and the state, or an error if the replica is removed, resigned or offline.
+func (p *Partition) online() (*commitlog.Log, *PartitionState, error) {
 	s := p.state.Load()
 	if s.Removed {
 		return nil, s, ErrUnknownTopicOrPartition
@@ -363,6 +378,7 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 		p.mu.Unlock()
 		return false
 	}
+	p.setTierCheck(old, s)
 	p.enterEpoch(p.log.Load(), s)
 	p.state.Store(s)
 	if old != nil && old.Leading {

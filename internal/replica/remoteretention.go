@@ -4,7 +4,7 @@ import "slices"
 
 // LeaderEpoch returns the partition's leader epoch, and whether this broker leads in it with a usable log.
 func (p *Partition) LeaderEpoch() (epoch int32, leads bool) {
-	_, s, err := p.leading(NoEpoch)
+	_, s, err := p.elected(NoEpoch)
 	return s.LeaderEpoch, err == nil
 }
 

@@ -8,10 +8,13 @@ type cause func(m *Manager, partitions []*partition) []string
 // causes returns the causes in the order of their lines.
 func causes() []cause {
 	return []cause{
+		(*Manager).waitingProblems,
+		(*Manager).gapProblems,
 		(*Manager).jobProblems,
 		(*Manager).gateProblems,
 		(*Manager).confirmationProblems,
 		(*Manager).orphanProblems,
+		(*Manager).untieredProblems,
 	}
 }
 

@@ -52,6 +52,9 @@ func (m *Manager) copyNext(p *partition) error {
 		t.recordBacklog(false, 0) // the backlog of an outage says nothing about the store's speed
 		return errWaiting
 	}
+	if p.hasGap.Load() && log.LacksRemoteEpochs() {
+		return errWaiting // a restore would take the first uploaded leader epoch for the log start
+	}
 	u, err := log.NextUpload(end+1, m.o.Now())
 	t.recordBacklog(u != nil, log.UploadLag().Bytes)
 	switch {
@@ -140,6 +143,9 @@ func (m *Manager) copySegment(p *partition, t *tenure, log *commitlog.Log, u *co
 		if err = m.transition(t.ctx, &seg, remote.CopyFinished); err != nil && !errors.Is(err, catalog.ErrTransition) {
 			return err // the record may still be written, so the objects must stay
 		}
+	}
+	if err != nil && (!p.leads(t) || !m.o.Cluster.Current()) {
+		return err // the next leader may lack these records, and either records the upload or sweeps it
 	}
 	if err != nil {
 		ctx, cancel := context.WithTimeout(m.ctx, cleanupTimeout)

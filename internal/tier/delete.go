@@ -33,11 +33,18 @@ func (m *Manager) deleteDue(p *partition) error {
 	if t == nil {
 		return nil
 	}
+	if t.get().mismatch.skippable {
+		err := m.skipGap(p, t, log)
+		if err != nil && !errors.Is(err, errWaiting) && p.leads(t) {
+			m.report(p, t, deleting, err)
+		}
+		return err
+	}
 	rules, view, err := m.policy(p, t, log)
 	if err != nil {
 		return err
 	}
-	batch := firstDue(view, rules.isDue)
+	batch := firstDue(view, rules)
 	if len(batch) == 0 {
 		return nil
 	}
@@ -46,7 +53,7 @@ func (m *Manager) deleteDue(p *partition) error {
 		return cmp.Or(err, errWaiting)
 	}
 	err = m.deleteSegments(p, t, batch, func() bool {
-		return p.leads(t) && m.o.Cluster.Current() && !(rules.dropAll && log.Tiered())
+		return p.leads(t) && m.o.Cluster.Current() && !(rules.dropAll != noReason && log.Tiered())
 	})
 	if err == nil && len(batch) == deleteBatch {
 		m.deletions.wake(p)
@@ -56,11 +63,17 @@ func (m *Manager) deleteDue(p *partition) error {
 	return err
 }
 
+// A dueSegment is a segment that has a reason to be deleted.
+type dueSegment struct {
+	remote.Segment
+	reason reason
+}
+
 // firstDue returns up to deleteBatch segments.
-func firstDue(view *catalog.View, isDue func(*remote.Segment) bool) (batch []remote.Segment) {
+func firstDue(view *catalog.View, rules *policy) (batch []dueSegment) {
 	for seg := range view.All() {
-		if isDue(&seg) {
-			if batch = append(batch, seg); len(batch) == deleteBatch {
+		if why := rules.reasonToDelete(&seg); why != noReason {
+			if batch = append(batch, dueSegment{seg, why}); len(batch) == deleteBatch {
 				break
 			}
 		}
@@ -69,10 +82,10 @@ func firstDue(view *catalog.View, isDue func(*remote.Segment) bool) (batch []rem
 }
 
 // deleteSegments deletes a batch in order. It calls allowed before each deletion, and reports the outcome.
-func (m *Manager) deleteSegments(p *partition, t *tenure, batch []remote.Segment, allowed func() bool) (err error) {
-	deleted, failures := 0, 0
+func (m *Manager) deleteSegments(p *partition, t *tenure, batch []dueSegment, allowed func() bool) (err error) {
+	deleted, failures := map[reason]int{}, 0
 	for i := 0; i < len(batch) && failures < deleteFailuresMax; i++ {
-		seg := &batch[i]
+		seg := &batch[i].Segment
 		if !allowed() {
 			err = cmp.Or(err, errWaiting)
 			break
@@ -89,11 +102,11 @@ func (m *Manager) deleteSegments(p *partition, t *tenure, batch []remote.Segment
 			}
 			continue
 		}
-		deleted++
+		deleted[batch[i].reason]++
 		t.set(func(s *progress) { s.dueSegments, s.dueBytes = max(s.dueSegments-1, 0), max(s.dueBytes-seg.Size, 0) })
 	}
-	if deleted > 0 {
-		m.o.Logger.Info("remote segments deleted", "partition", p.id, "count", deleted)
+	for why, count := range deleted {
+		m.o.Logger.Info("remote segments deleted", "partition", p.id, "count", count, "reason", why)
 	}
 	switch {
 	case err == nil:

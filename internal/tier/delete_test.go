@@ -5,7 +5,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -178,16 +180,17 @@ func TestTopicDeletion(t *testing.T) {
 			n.start()
 			pass(2 * round)
 		},
-		"after the grace period, if the metadata log is trimmed": func(w *world, n *node) {
+		"after the metadata log is trimmed": func(w *world, n *node) {
 			n.gone.Store(true)
-			n.isTrimmed.Store(true)
 			n.stale.Store(true)
-			w.deleteTopic()
+			empty := metadata.NewImage("")
+			img, _, err := empty.Apply(lineage.RecordDeletions(empty, []uuid.UUID{w.id.TopicID}, 2), 0, 0)
+			w.must(err)
+			w.image.Store(img)
 			pass(2 * grace)
-			n.stale.Store(false)
-			pass(grace - round)
 			w.wantSegments("0-9 10-19 20-29")
-			pass(2 * round)
+			n.stale.Store(false)
+			pass(3 * round)
 		},
 		"during an upload": func(w *world, n *node) {
 			w.store.Slow(time.Second)
@@ -215,6 +218,9 @@ func TestUnknownTopicIsNotDeleted(t *testing.T) {
 		w.wantSegments("0-9 10-19 20-29")
 		w.wantText("problems", strings.Join(n.Problems(), "\n"), "does not record its deletion")
 		w.want("segments", n.Status("").Deletions[0].Segments, 3)
+		n.acceptLoss()
+		w.wantSegments("")
+		w.want("problems", n.Problems(), "[]")
 	})
 }
 

@@ -25,7 +25,7 @@ func (m *Manager) SetGate(g Gate) { m.o.Gate = g }
 
 // GateOpened implements owner.Listener. It resumes the jobs that the Gate has stopped.
 func (m *Manager) GateOpened() {
-	for _, l := range []*lane{m.surveys, m.copies, m.deletions, m.confirmations} {
+	for _, l := range []*lane{m.loads, m.surveys, m.copies, m.deletions, m.confirmations} {
 		l.hurry(nil)
 	}
 	m.startRound()

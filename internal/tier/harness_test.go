@@ -123,10 +123,11 @@ type node struct {
 	settings Settings
 	storage  *remote.Storage
 
-	leaderEpoch               atomic.Int32 // -1 for a follower
-	followerStart             atomic.Int64 // if not negative, the log start offset of a follower that lags
-	gone, stale               atomic.Bool
-	recordsRemoval, isTrimmed atomic.Bool // of the metadata log
+	leaderEpoch    atomic.Int32 // -1 for a follower
+	followerStart  atomic.Int64 // if not negative, the log start offset of a follower that lags
+	gone, stale    atomic.Bool
+	recordsRemoval atomic.Bool // the metadata log does
+	waits          atomic.Bool // see Replica.AwaitsTier
 }
 
 // node starts a follower whose topic has no retention limits, except local.retention.bytes=0.
@@ -206,6 +207,16 @@ func (n *node) AdvanceLogStart(_ int32, offset int64) (int64, error) {
 	return n.log.Offsets().LogStart, err
 }
 
+func (n *node) AwaitsTier() (bool, bool) { return n.waits.Load(), n.waits.Load() }
+
+func (n *node) Resume(_ int32, c *commitlog.Continuation) error {
+	defer n.waits.Store(false)
+	if c == nil {
+		return nil
+	}
+	return n.log.RestartAfter(c.RemoteState)
+}
+
 func (n *node) Replica(id topic.Partition) Replica {
 	if n.gone.Load() || id != n.ID() {
 		return nil
@@ -219,8 +230,8 @@ func (n *node) Replicas(f func(Replica)) {
 	}
 }
 
-func (n *node) RemovedTopics(map[uuid.UUID]bool) (map[uuid.UUID]bool, bool, error) {
-	return map[uuid.UUID]bool{n.id.TopicID: n.recordsRemoval.Load()}, n.isTrimmed.Load(), nil
+func (n *node) RemovedTopics(map[uuid.UUID]bool) (map[uuid.UUID]bool, error) {
+	return map[uuid.UUID]bool{n.id.TopicID: n.recordsRemoval.Load()}, nil
 }
 
 // lead makes the node the leader in an epoch, or a follower for -1.

@@ -56,10 +56,10 @@ func TestKAFKA15241(t *testing.T) {
 		old.stop()
 		next.write(0, 10)
 		next.append(0, 5)
-		next.lead(1).wantOffsets(0, 0, 14)
 		pass(time.Minute)
-		next.write(1, 10)
-		next.dropLocal()
+		next.wantOffsets(0, 0, 14)
+		next.write(1, 10) // from a leader that does not continue after the tier, such as Kafka
+		next.lead(2).dropLocal()
 		pass(grace)
 		w.wantSegments("0-19 10-24 20-29")
 		next.wantOffsets(0, 25, 24) // offsets 0 to 9 are only in a segment that ends with discarded records

@@ -28,6 +28,11 @@ type Replica interface {
 	LeaderEpoch() (epoch int32, leads bool)
 	// AdvanceLogStart raises the leader's log start offset, and returns the lowest one of the in-sync replicas.
 	AdvanceLogStart(epoch int32, offset int64) (replicated int64, err error)
+	// AwaitsTier reports whether the leader may lack uploaded records, and so rejects requests until Resume. With
+	// searchBucket, the catalog may lack them too.
+	AwaitsTier() (waits, searchBucket bool)
+	// Resume lets the leader serve requests. If c is not nil, its log first restarts after the tier.
+	Resume(epoch int32, c *commitlog.Continuation) error
 }
 
 // A Cluster is what a Manager knows of its broker and of the cluster.
@@ -41,9 +46,8 @@ type Cluster interface {
 	// Current reports whether this broker is unfenced and in contact with the controller. Otherwise its metadata may
 	// be outdated, and it deletes nothing.
 	Current() bool
-	// RemovedTopics returns those of the topics whose deletion the metadata log records. mayLack is true if the log is
-	// intact but has been trimmed, so that it may have recorded the deletion of the others.
-	RemovedTopics(ids map[uuid.UUID]bool) (removed map[uuid.UUID]bool, mayLack bool, err error)
+	// RemovedTopics returns those of the topics whose deletion the metadata log records.
+	RemovedTopics(ids map[uuid.UUID]bool) (map[uuid.UUID]bool, error)
 }
 
 // Options configure a Manager.
@@ -113,6 +117,7 @@ func New(o Options) *Manager {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.monitor = monitor{store: o.Store, url: o.URL, key: o.ProbeKey, logger: o.Logger, now: o.Now, suspicion: make(chan struct{}, 1)}
 	m.monitor.recovered = func() {
+		m.loads.hurry(nil)
 		m.copies.hurry(nil)
 		m.deletions.hurry(nil)
 		m.confirmations.hurry(nil)
@@ -163,6 +168,7 @@ func (m *Manager) applySettingsLocked() {
 	m.quota.SetRate(float64(s.CopyBytesPerSecond))
 	m.pace.SetRate(float64(s.UploadBytesPerSecond))
 	m.loads.setLimit(concurrentLoads)
+	m.loads.hurry(nil) // for AcceptedLosses
 	m.confirmations.setLimit(concurrentConfirmations)
 	m.surveys.setLimit(s.Trackers)
 	m.copies.setLimit(s.Copiers)
@@ -259,8 +265,10 @@ func (m *Manager) update(id topic.Partition, hasSegments bool) {
 	m.updating.Lock()
 	defer m.updating.Unlock()
 	r, tiered, epoch, leads := m.o.Cluster.Replica(id), false, int32(0), false
+	off := false
 	if r != nil {
 		log, err := r.Log()
+		off = err == nil && !log.Tiered() && log.Config().DeleteOnDisable
 		tiered = err == nil && log.Tiered()
 		epoch, leads = r.LeaderEpoch()
 	}
@@ -277,6 +285,9 @@ func (m *Manager) update(id topic.Partition, hasSegments bool) {
 		}
 		p = &partition{id: remote.Partition{Topic: id.Topic, TopicID: r.TopicID(), Index: id.Partition}, replica: r, counters: m.countersLocked(id.Topic)}
 		m.partitions[id] = p
+	}
+	if tiered || off {
+		p.switchedOff.Store(off)
 	}
 	switch t := p.tenure.Load(); {
 	case !leads:
@@ -298,9 +309,10 @@ func (m *Manager) untrackLocked(p *partition) {
 	}
 }
 
-// catalogChanged lets a follower learn the tiered end as soon as the leader has finished an upload.
+// catalogChanged lets a follower learn the tiered end as soon as the leader has finished an upload, and a leader that a
+// gap has closed.
 func (m *Manager) catalogChanged(v *catalog.View) {
-	if p := m.find(localID(v.Partition())); p != nil && p.tenure.Load() == nil {
+	if p := m.find(localID(v.Partition())); p != nil && (p.tenure.Load() == nil || p.hasGap.Load()) {
 		m.surveys.wake(p)
 	}
 }

@@ -1,13 +1,16 @@
 package tier
 
 import (
+	"fmt"
 	"hash/crc32"
 	"maps"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -15,20 +18,30 @@ import (
 
 // An orphan is a partition that has segments in the catalog, although its topic is not in the metadata. That alone does
 // not show a deletion: this broker's metadata may lag, or the cluster may have lost metadata. Its segments are deleted
-// only if the deletion is recorded, or if the record may have been trimmed and the topic stays unknown for the grace period.
+// only if the deletion is recorded, or if the operator accepts their loss.
 //
 // The partition's last leader deletes at once. In case it is down, the other brokers take over one after the other while
 // the catalog shows no progress. Two brokers that delete the same segment do no harm.
 type orphan struct {
-	deleted atomic.Bool // the topic is known to be deleted
-	active  atomic.Bool // this broker has taken over
+	deleted  atomic.Bool // the topic is known to be deleted
+	accepted atomic.Bool // the operator has given the segments up
+	active   atomic.Bool // this broker has taken over
 
 	// Only the rounds use the following fields.
 	checked   bool          // the metadata log has been searched
-	mayLack   bool          // see Cluster.RemovedTopics
-	known     time.Time     // the last round in which this broker's metadata may have been outdated
 	seen      *catalog.View // in the last round
 	unchanged time.Time     // since when the view is seen
+}
+
+// reason returns why the orphan's segments may be deleted.
+func (o *orphan) reason() reason {
+	switch {
+	case o.deleted.Load():
+		return topicDeleted
+	case o.accepted.Load():
+		return lossAccepted
+	}
+	return noReason
 }
 
 // TopicDeleted tells the Manager that the metadata has deleted a topic. Call it before the replicas are removed.
@@ -51,7 +64,7 @@ func (m *Manager) TopicDeleted(t *metadata.Topic) {
 func (m *Manager) orphanLocked(id remote.Partition) *partition {
 	p := m.orphans[id]
 	if p == nil {
-		p = &partition{id: id, orphan: &orphan{known: time.Now()}, counters: m.countersLocked(id.Topic)}
+		p = &partition{id: id, orphan: new(orphan), counters: m.countersLocked(id.Topic)}
 		p.lead(m.ctx, -1)
 		m.orphans[id] = p
 	}
@@ -71,7 +84,7 @@ func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
 		}
 		p := m.orphanLocked(id)
 		found[p] = v
-		if _, removed := m.removed[id.TopicID]; removed {
+		if _, removed := m.removed[id.TopicID]; removed || lineage.Deleted(img, id.TopicID) {
 			p.orphan.deleted.Store(true)
 		} else if !p.orphan.checked && !p.orphan.deleted.Load() {
 			unchecked[id.TopicID] = true
@@ -92,12 +105,13 @@ func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
 	m.searchMetadataLog(found, unchecked)
 	for p, v := range found {
 		o := p.orphan
-		if !current {
-			o.known = time.Now()
+		t := p.tenure.Load()
+		if !current || t == nil {
 			continue
 		}
-		if o.mayLack && time.Since(o.known) >= grace {
-			o.deleted.Store(true)
+		if m.Settings().accepts(lossOfTopic, p.id.TopicID, t.began) {
+			o.accepted.Store(true)
+			o.active.Store(true)
 		}
 		if v != o.seen {
 			o.seen, o.unchanged = v, time.Now()
@@ -114,7 +128,7 @@ func (m *Manager) searchMetadataLog(found map[*partition]*catalog.View, topics m
 	if len(topics) == 0 {
 		return
 	}
-	removed, mayLack, err := m.o.Cluster.RemovedTopics(topics)
+	removed, err := m.o.Cluster.RemovedTopics(topics)
 	if err != nil {
 		if suppressed, ok := m.dropReports.allow(); ok {
 			m.o.Logger.Warn("cannot search the metadata log for deleted topics that have remote segments", "err", err, "suppressed", suppressed)
@@ -123,7 +137,7 @@ func (m *Manager) searchMetadataLog(found map[*partition]*catalog.View, topics m
 	}
 	for p := range found {
 		if topics[p.id.TopicID] {
-			p.orphan.checked, p.orphan.mayLack = true, mayLack
+			p.orphan.checked = true
 		}
 		if removed[p.id.TopicID] {
 			p.orphan.deleted.Store(true)
@@ -158,8 +172,12 @@ func (m *Manager) deleteOrphan(p *partition) error {
 	if err != nil {
 		return err
 	}
-	deleted := p.orphan.deleted.Load()
-	if deleted {
+	why := p.orphan.reason()
+	rules := &policy{dropAll: why, frozen: why == noReason, leaderEpoch: math.MaxInt32, abandonedBefore: m.o.Now().Add(-m.Settings().grace()).UnixMilli()}
+	if why != noReason {
+		if finished, _ := view.Finished(); finished > 0 {
+			m.o.Logger.Info("deleting all remote segments", "partition", p.id, "count", finished, "reason", why)
+		}
 		// These records keep the deletion known if the store is down for longer than the metadata log is retained.
 		for seg := range view.All() {
 			if seg.State != remote.CopyFinished {
@@ -176,13 +194,23 @@ func (m *Manager) deleteOrphan(p *partition) error {
 			return err
 		}
 	}
-	abandonedBefore := m.o.Now().Add(-m.Settings().grace()).UnixMilli()
-	batch := firstDue(view, func(seg *remote.Segment) bool {
-		return seg.State == remote.DeleteStarted || deleted && seg.State == remote.CopyStarted && seg.EventTimestamp < abandonedBefore
-	})
+	batch := firstDue(view, rules)
 	err = m.deleteSegments(p, t, batch, func() bool { return t.ctx.Err() == nil })
 	if err == nil && len(batch) == deleteBatch {
 		m.deletions.wake(p)
 	}
 	return err
+}
+
+// orphanProblems reports the remote segments that are kept although their topic is not in the metadata.
+func (m *Manager) orphanProblems(partitions []*partition) []string {
+	var r lossReport
+	for _, p := range partitions {
+		t := p.tenure.Load()
+		if p.orphan == nil || p.orphan.reason() != noReason || t == nil || time.Since(t.began) < m.Settings().rounds(2) {
+			continue // this broker's metadata may only lag
+		}
+		r.add(p, t.began, fmt.Sprintf("topic %s with ID %v is not in the metadata, which does not record its deletion", p.id.Topic, p.id.TopicID))
+	}
+	return r.lines("remote segments of an unknown topic are kept", "if metadata was lost, copy the topic with `gregor tier restore --to`; delete the objects with", lossOfTopic)
 }

@@ -9,9 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -34,6 +32,9 @@ type partition struct {
 	tenure  atomic.Pointer[tenure] // nil unless this broker leads; replaced under Manager.mu
 	watched *commitlog.Log         // the log that wakes the copy job; only the survey uses it
 
+	hasGap      atomic.Bool // the last survey has found a gap, so local retention waits
+	switchedOff atomic.Bool // with remote.log.delete.on.disable, which may have been removed since
+
 	tracking  sync.Mutex // held while the tiered end is computed and set
 	confirmed confirmation
 }
@@ -52,10 +53,10 @@ type tenure struct {
 
 // progress is what the jobs of a tenure report.
 type progress struct {
-	uploading     *remote.Segment // nil if no upload is running
-	throttled     bool            // the next upload waits for the quota
-	stopped       bool            // copying has failed in a way that a retry would repeat
-	untieredSince time.Time       // when the survey first found tiering switched off, or zero
+	uploading *remote.Segment // nil if no upload is running
+	throttled bool            // the next upload waits for the quota
+	stopped   bool            // copying has failed in a way that a retry would repeat
+	mismatch  mismatch
 
 	// behindSince is when the current backlog of due segments began, or zero. backlog is the size of the sealed segments
 	// that are not uploaded, and firstBacklog what it was then.
@@ -115,6 +116,14 @@ func (t *tenure) record(kind jobKind, err error, now time.Time) {
 	})
 }
 
+// progress returns that of the current tenure, or the zero value.
+func (p *partition) progress() progress {
+	if t := p.tenure.Load(); t != nil {
+		return t.get()
+	}
+	return progress{}
+}
+
 func (p *partition) lead(ctx context.Context, epoch int32) {
 	p.resign()
 	p.tenure.Store(newTenure(ctx, epoch))
@@ -145,7 +154,8 @@ func (p *partition) leading() (*tenure, *commitlog.Log) {
 	return t, log
 }
 
-// load is the first job of a tenure. It waits until the catalog has what earlier leaders have written.
+// load is the first job of a tenure. It waits until the catalog has what earlier leaders have written, and then
+// compares the end of the log with that of the tier.
 func (m *Manager) load(p *partition) error {
 	t := p.tenure.Load()
 	if t == nil || t.loaded.Load() {
@@ -154,8 +164,11 @@ func (m *Manager) load(p *partition) error {
 	ctx, cancel := context.WithTimeout(t.ctx, catalogTimeout)
 	defer cancel()
 	view, err := m.o.Catalog.Await(ctx, p.id)
+	waived := m.Settings().accepts(lossOfEnd, p.id.TopicID, t.began)
 	if err == nil {
-		err = p.recoverEpochs(view)
+		err = m.resume(p, t, view, waived)
+	} else if waived {
+		err = errors.Join(err, p.replica.Resume(t.epoch, nil))
 	}
 	if t.record(loading, err, m.o.Now()); err == nil {
 		t.loaded.Store(true)
@@ -164,57 +177,16 @@ func (m *Manager) load(p *partition) error {
 	return err
 }
 
-// recoverEpochs gives a log that has lost leader-epoch-checkpoint the epochs of its remote records. Without them, the
-// remote segments would look like those of another lineage, and retention would delete them.
-func (p *partition) recoverEpochs(view *catalog.View) error {
-	log, err := p.replica.Log()
-	if err != nil || !log.LacksRemoteEpochs() {
-		return err
-	}
-	known := checkpoint.EpochEntry{Epoch: p.latestEpoch(), StartOffset: log.Offsets().LocalStart()}
-	if own := log.Epochs(); len(own) > 0 {
-		known = own[0]
-	}
-	if earlier := epochsBefore(known, slices.Collect(view.All())); len(earlier) > 0 {
-		return log.AddRemoteEpochs(earlier)
-	}
-	return nil
-}
-
-func (p *partition) latestEpoch() int32 {
-	epoch, _ := p.replica.LeaderEpoch()
-	return epoch
-}
-
-// epochsBefore returns the leader epochs of the offsets before a known entry, as far as finished segments have them. If
-// segments disagree about an offset, the highest possible epoch wins, because its leader has replaced the others' records.
-func epochsBefore(known checkpoint.EpochEntry, segments []remote.Segment) (list []checkpoint.EpochEntry) {
-	var all []checkpoint.EpochEntry
-	for _, seg := range segments {
-		if seg.State == remote.CopyFinished {
-			all = append(all, seg.Epochs...)
-		}
-	}
-	listsort.SortFunc(all, func(a, b checkpoint.EpochEntry) int { // highest epoch first, and in it the lowest offset
-		if a.Epoch != b.Epoch {
-			return int(b.Epoch) - int(a.Epoch)
-		}
-		return int(max(min(a.StartOffset-b.StartOffset, 1), -1))
-	})
-	for _, e := range all {
-		if e.Epoch <= known.Epoch && e.StartOffset < known.StartOffset {
-			list, known = append(list, e), e
-		}
-	}
-	slices.Reverse(list)
-	return list
-}
-
 // trackTieredEnd sets the log's tiered end from the catalog, and returns it.
 func (m *Manager) trackTieredEnd(p *partition, log *commitlog.Log) (int64, error) {
 	p.tracking.Lock()
 	defer p.tracking.Unlock()
-	log.LimitLocalRetention(func(wanted int64) int64 { return m.deletableEnd(p, wanted) })
+	log.LimitLocalRetention(func(wanted int64) int64 {
+		if p.hasGap.Load() {
+			return 0
+		}
+		return m.deletableEnd(p, wanted)
+	})
 	for {
 		o, epochs := log.Offsets(), log.Epochs()
 		view, err := m.o.Catalog.Partition(p.id)
@@ -260,10 +232,16 @@ func (m *Manager) survey(p *partition) error {
 			}
 		})
 	}
-	if _, err := m.trackTieredEnd(p, log); err != nil {
-		return nil // the catalog reports when it is ready
-	}
 	t, _ := p.leading()
+	err = m.compare(p, t, log)
+	if err == nil {
+		_, err = m.trackTieredEnd(p, log)
+	}
+	if errors.Is(err, catalog.ErrNotReady) {
+		return nil // the catalog reports when it is ready
+	} else if err != nil {
+		return err
+	}
 	if view, err := m.o.Catalog.Partition(p.id); err == nil && view.Len() == 0 && !log.Tiered() && (t != nil || p.tenure.Load() == nil) {
 		m.untrack(p, log)
 		return nil
@@ -303,6 +281,7 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 			}
 			return err
 		}
+		m.o.Logger.Info("log start offset passes remote segments", "partition", p.id, "offset", plan.logStart, "reason", plan.reason)
 	}
 	t.set(func(s *progress) {
 		s.dueSegments, s.dueBytes, s.retention = plan.dueSegments, plan.dueBytes, rules.explain(&plan)
@@ -310,7 +289,7 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 	})
 	if plan.dueSegments > 0 {
 		m.deletions.wake(p)
-	} else {
+	} else if !t.get().mismatch.skippable {
 		t.record(deleting, nil, rules.now)
 	}
 	return nil
@@ -321,10 +300,9 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 func (m *Manager) policy(p *partition, t *tenure, log *commitlog.Log) (*policy, *catalog.View, error) {
 	uploaded := log.TieredEnd()
 	pending := log.UploadLag().OnlyLocal
-	epochs := log.Epochs() // before the offsets, because raising the log start offset shortens them
-	c, s, o, now := log.Config(), m.Settings(), log.Offsets(), m.o.Now()
+	c, s, x, now := log.Config(), m.Settings(), extentOf(log), m.o.Now()
 	rules := &policy{
-		extent: extent{logStart: o.LogStart, localStart: o.LocalStart(), end: o.End, epochs: epochs},
+		extent: x,
 		now:    now, leaderEpoch: t.epoch, retentionMs: -1, retentionBytes: -1, pendingBytes: pending,
 	}
 	if c.Tiered && c.Delete {
@@ -333,24 +311,21 @@ func (m *Manager) policy(p *partition, t *tenure, log *commitlog.Log) (*policy, 
 	if time.Since(t.began) >= s.rounds(2) { // gives the former leader time to end its upload
 		rules.abandonedBefore = now.Add(-s.grace()).UnixMilli()
 	}
-	off := !c.Tiered && !asksForTiering(m.o.Cluster.Image(), p.id.Topic)
-	t.set(func(state *progress) {
-		if !off {
-			state.untieredSince = time.Time{}
-		} else if state.untieredSince.IsZero() {
-			state.untieredSince = time.Now()
-		}
-		// Switching off needs remote.log.delete.on.disable, but the key may have been removed since.
-		rules.dropAll = off && (c.DeleteOnDisable || time.Since(state.untieredSince) >= s.grace())
-		if state.uploading != nil {
-			rules.uploading = state.uploading.ID
-		}
-	})
+	if !c.Tiered && (c.DeleteOnDisable || p.switchedOff.Load()) && !asksForTiering(m.o.Cluster.Image(), p.id.Topic) {
+		rules.dropAll = switchedOff
+	}
+	if running := t.get().uploading; running != nil {
+		rules.uploading = running.ID
+	}
 	view, err := m.o.Catalog.Partition(p.id)
-	if err == nil && c.Tiered && tieredEnd(view, catalog.History{Epochs: epochs, End: o.End}, o.LocalStart()) != uploaded {
+	if err != nil {
+		return nil, nil, err
+	}
+	rules.frozen = p.lostTiering(log, view) || x.firstGap(view.All()).exists()
+	if c.Tiered && tieredEnd(view, catalog.History{Epochs: x.epochs, End: x.end}, x.localStart) != uploaded {
 		rules.pendingBytes = 0 // an upload has just finished, and must not count twice
 	}
-	return rules, view, err
+	return rules, view, nil
 }
 
 // asksForTiering reports whether a topic has remote.storage.enable=true, even if that has no effect on its logs.

@@ -6,8 +6,10 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/filler"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
@@ -59,11 +61,39 @@ func (t States) find(ctx context.Context, p remote.Partition, epoch int32, offse
 	return s, nil
 }
 
-// epochs returns the leader epochs up to the end of s. The stored file also has those of earlier segments.
+// boundary returns the producer snapshot at the end of s, and what is known about the transactions that are open there.
+func (t States) boundary(ctx context.Context, s *remote.Segment) (snapshot []byte, b filler.Boundary, err error) {
+	b.End = s.End + 1
+	snapshot, err = t.Storage.Index(ctx, s, remote.ProducerSnapshot)
+	if err != nil || len(snapshot) == 0 {
+		return producer.NewState(b.End).Encode(), b, err
+	}
+	state, err := producer.DecodeSnapshot(snapshot, b.End)
+	if err != nil {
+		return nil, b, &remote.CorruptError{Object: t.Storage.Object(s), Position: -1, Start: s.Start, End: s.End, Err: err}
+	}
+	b.Producers = state.Infos()
+	_, b.Outcomes, err = t.Storage.Describe(ctx, remote.Listed{Segment: *s})
+	if isCorrupt(err) { // not every layout has the outcomes
+		err = nil
+	}
+	return snapshot, b, err
+}
+
+// epochs returns the leader epochs up to the end of s.
 func (t States) epochs(ctx context.Context, s *remote.Segment) ([]checkpoint.EpochEntry, error) {
+	epochs, err := t.storedEpochs(ctx, s)
+	if len(epochs) == 0 {
+		return s.Epochs, err
+	}
+	return epochs, err
+}
+
+// storedEpochs returns the leader epochs that were uploaded with s, which include those of earlier segments.
+func (t States) storedEpochs(ctx context.Context, s *remote.Segment) ([]checkpoint.EpochEntry, error) {
 	text, err := t.Storage.Index(ctx, s, remote.LeaderEpochs)
 	if err != nil || len(text) == 0 {
-		return s.Epochs, err
+		return nil, err
 	}
 	epochs, err := checkpoint.ParseEpochs(text)
 	if err != nil {
@@ -71,9 +101,6 @@ func (t States) epochs(ctx context.Context, s *remote.Segment) ([]checkpoint.Epo
 	}
 	for len(epochs) > 0 && epochs[len(epochs)-1].StartOffset > s.End {
 		epochs = epochs[:len(epochs)-1]
-	}
-	if len(epochs) == 0 {
-		return s.Epochs, nil
 	}
 	return epochs, nil
 }

@@ -140,27 +140,18 @@ func lagging(list []*partition) (names []string, first string) {
 // jobProblems describes a failing store, or else failing, stalled or lagging jobs.
 func (m *Manager) jobProblems(partitions []*partition) (list []string) {
 	if problem := m.monitor.problem(); problem != "" {
-		list = append(list, problem)
-	} else if names, first := m.failing(partitions); len(names) > 0 {
+		return []string{problem}
+	}
+	if names, first := m.failing(partitions); len(names) > 0 {
 		list = append(list, fmt.Sprintf("partitions whose tiering fails: %d, the first is %s; gregor explain TOPIC shows each%s",
 			len(names), first, extension.AffectedPartitions(names)))
-	} else if n, oldest := m.o.Store.writes.stalled(); n > 0 {
+	}
+	if n, oldest := m.o.Store.writes.stalled(); n > 0 {
 		list = append(list, fmt.Sprintf("tiered storage has stalled requests: %d; %s; check the store and the network", n, oldest))
-	} else if names, first := lagging(partitions); len(names) > 0 {
+	}
+	if names, first := lagging(partitions); len(names) > 0 {
 		list = append(list, fmt.Sprintf("partitions that are written faster than they are uploaded: %d, the first is %s; check the store's speed, "+
 			"remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size%s", len(names), first, extension.AffectedPartitions(names)))
-	}
-	return list
-}
-
-// orphanProblems names the first topic whose remote segments are kept although it is not in the metadata.
-func (m *Manager) orphanProblems(partitions []*partition) (list []string) {
-	for _, p := range partitions {
-		t := p.tenure.Load()
-		if p.orphan != nil && !p.orphan.deleted.Load() && t != nil && time.Since(t.began) > 2*m.Settings().grace() {
-			return append(list, fmt.Sprintf("topic %s with ID %v has remote segments but is not in the metadata, which does not record its deletion; "+
-				"the objects are kept in case metadata was lost", p.id.Topic, p.id.TopicID))
-		}
 	}
 	return list
 }
@@ -234,6 +225,8 @@ func (m *Manager) explainUpload(t *tenure, state *progress, log *commitlog.Log, 
 		return "tiering is off for the topic"
 	case c.CopyDisabled:
 		return "copying is disabled by remote.log.copy.disable"
+	case state.mismatch.gap.exists() && log.LacksRemoteEpochs():
+		return "waiting for the leader epochs of the remote records; gregor cluster health names the remedy"
 	case !t.loaded.Load():
 		return "waiting for the replay of __remote_log_metadata"
 	case next >= s.End:
@@ -272,7 +265,7 @@ func (m *Manager) deletionStatus(p *partition) Deletion {
 		}
 	}
 	switch t := p.tenure.Load(); {
-	case !p.orphan.deleted.Load():
+	case p.orphan.reason() == noReason:
 		d.State = "kept, because the metadata does not record the topic's deletion"
 	case !p.orphan.active.Load():
 		d.State = "left to another broker while that makes progress"

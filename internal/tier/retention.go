@@ -1,6 +1,7 @@
 package tier
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"slices"
@@ -56,7 +57,8 @@ type policy struct {
 	retentionMs, retentionBytes int64 // negative: no limit
 	pendingBytes                int64 // of the local segments above the tiered end
 
-	dropAll bool // tiering was switched off for the topic
+	dropAll reason // why all segments go, or noReason
+	frozen  bool   // the log, the metadata and the catalog disagree
 
 	// abandonedBefore is the time in milliseconds before which an unfinished upload must have begun to be deleted.
 	abandonedBefore int64
@@ -65,7 +67,8 @@ type policy struct {
 
 // A plan is the outcome of remote retention for one partition.
 type plan struct {
-	logStart int64 // the new log start offset, which is at least the old one
+	logStart int64  // the new log start offset, which is at least the old one
+	reason   reason // for the last step of logStart
 
 	bytes int64 // of the finished segments that hold records of the log
 
@@ -79,23 +82,20 @@ type plan struct {
 
 // plan applies the retention limits to the segments, which are ordered by start offset.
 func (p *policy) plan(segments iter.Seq[remote.Segment]) plan {
-	out, firstRemote := plan{logStart: p.logStart}, p.localStart
-	p.eachLive(segments, func(_ *remote.Segment, first, _, weight int64) bool {
-		firstRemote = min(firstRemote, first)
+	out := plan{logStart: p.logStart}
+	p.eachLive(segments, func(_ *remote.Segment, _, _, weight int64) bool {
 		out.bytes += weight
 		return true
 	})
-	// A former leader may have deleted segments without this replica having seen its log start offset.
-	out.logStart = max(out.logStart, firstRemote)
-	if p.dropAll {
-		out.logStart = max(out.logStart, p.localStart)
+	if p.dropAll != noReason {
+		out.logStart, out.reason = max(out.logStart, p.localStart), p.dropAll
 	} else {
 		p.expire(segments, &out)
 	}
 	after := *p
 	after.logStart = out.logStart
 	for seg := range segments {
-		if after.isDue(&seg) {
+		if after.reasonToDelete(&seg) != noReason {
 			out.dueSegments++
 			out.dueBytes += seg.Size
 		}
@@ -109,10 +109,12 @@ func (p *policy) expire(segments iter.Seq[remote.Segment], out *plan) {
 		out.excess = out.bytes + p.pendingBytes - p.retentionBytes
 	}
 	p.eachLive(segments, func(seg *remote.Segment, _, last, weight int64) bool {
-		if last >= out.logStart && !p.tooOld(seg) && (out.excess <= 0 || weight > out.excess) {
+		why := p.reasonToExpire(seg, weight, out.excess)
+		if last >= out.logStart && why == noReason {
 			out.oldest = new(*seg)
 			return false
 		}
+		out.reason = cmp.Or(why, out.reason)
 		out.logStart, out.excess = max(out.logStart, last+1), out.excess-weight
 		return true
 	})
@@ -146,23 +148,6 @@ func (p *policy) eachLive(segments iter.Seq[remote.Segment], f func(seg *remote.
 	}
 }
 
-// isDue reports whether a segment may be deleted, given that the log starts at p.logStart on all in-sync replicas.
-func (p *policy) isDue(seg *remote.Segment) bool {
-	switch n := len(seg.Epochs); {
-	case seg.State == remote.DeleteStarted:
-		return true
-	case seg.State == remote.DeleteFinished, n > 0 && seg.Epochs[n-1].Epoch > p.leaderEpoch: // a later leader wrote it
-		return false
-	case seg.State == remote.CopyStarted:
-		return seg.EventTimestamp < p.abandonedBefore && seg.ID != p.uploading
-	case p.dropAll, seg.End < p.logStart:
-		return true
-	}
-	// Another unclean election can bring back discarded records, so they stay as long as retention would have kept them.
-	_, _, live := p.shared(seg)
-	return !live && seg.Start <= p.logStart && p.tooOld(seg)
-}
-
 func (p *policy) tooOld(seg *remote.Segment) bool {
 	return p.retentionMs >= 0 && p.now.UnixMilli()-newest(seg) > p.retentionMs
 }
@@ -178,6 +163,8 @@ func newest(seg *remote.Segment) int64 {
 // explain says why the oldest remote segment is not deleted yet.
 func (p *policy) explain(out *plan) string {
 	switch {
+	case p.frozen:
+		return "deletion is frozen; gregor cluster health names the cause and the remedy"
 	case out.dueSegments > 0:
 		return fmt.Sprintf("deleting %s, after the in-sync replicas have moved their log start to %d", human.Count(out.dueSegments, "segment"), out.logStart)
 	case out.oldest == nil:

@@ -19,6 +19,7 @@ type Settings struct {
 	Copiers, Deleters, Trackers int           // the sizes of the copier, expiration and follower thread pools
 	CopyBytesPerSecond          int64         // remote.log.manager.copy.max.bytes.per.second; 0: no limit
 	UploadLagMax                time.Duration // gregor.tier.upload.lag.max.ms; 0: no limit
+	AcceptedLosses              []string      // see AcceptKey
 }
 
 // BrokerSettings returns the settings in a broker's configuration.
@@ -32,6 +33,7 @@ func BrokerSettings(c *config.Broker) Settings {
 		Deleters:          c.Int("remote.log.manager.expiration.thread.pool.size"),
 		Trackers:          c.Int("remote.log.manager.follower.thread.pool.size"),
 		UploadLagMax:      c.Milliseconds("gregor.tier.upload.lag.max.ms"),
+		AcceptedLosses:    c.List("gregor.tier.accept.loss"),
 	}
 	if rate := c.Long("remote.log.manager.copy.max.bytes.per.second"); rate < math.MaxInt64 {
 		s.CopyBytesPerSecond = rate

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 )
 
@@ -20,7 +21,7 @@ func lostConfigs(kept, other *metadata.Image) (list []string) {
 		}
 		for key, value := range values {
 			own, ok := kept.Configs(r)[key]
-			if (!ok || own != value) && !suspension.IsKey(key) {
+			if (!ok || own != value) && !suspension.IsKey(key) && !lineage.IsDeletionKey(key) {
 				list = append(list, describeConfig(kept, other, r, key))
 			}
 		}
@@ -38,7 +39,7 @@ func extraConfigs(kept, other *metadata.Image) (deleting, harmless []string) {
 		for key, value := range values {
 			_, shared := other.Configs(r)[key]
 			switch {
-			case shared, suspension.IsKey(key):
+			case shared, suspension.IsKey(key), lineage.IsDeletionKey(key):
 			case canDelete(key, value):
 				deleting = append(deleting, describeConfig(kept, other, r, key))
 			default:

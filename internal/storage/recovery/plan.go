@@ -113,7 +113,11 @@ func NewPlan(f *Findings) *Plan {
 		p.planCleanup(f, bases)
 		p.LogStart, p.End, p.RecoveryPoint = max(x.logStart, bases[0]), x.end, x.end
 		if o := f.options; o.Tiered {
-			p.LogStart = TieredLogStart(x.logStart, o.LogStartKnown, f.epochs.Entries(), p.LogStart)
+			stored := f.epochs.Entries()
+			if f.firstEpoch < 0 {
+				stored = nil // the scan has rebuilt them from the local batches, so they do not show the log start
+			}
+			p.LogStart = TieredLogStart(x.logStart, o.LogStartKnown, stored, p.LogStart)
 		}
 		if f.recoverFrom >= 0 && !(x.newActive && x.logStart == x.end) {
 			p.RecoveryPoint = min(f.recoveryPoint(), x.end)

@@ -1,0 +1,37 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+func topicSets(img *metadata.Image, name, key string) bool {
+	return strings.EqualFold(strings.TrimSpace(img.TopicConfigs(name)[key]), "true")
+}
+
+// recordTieredDeletions returns at most limit records that remember the deleted topics which may have remote segments.
+func recordTieredDeletions(img *metadata.Image, results []DeletedTopic, limit int) []metadata.Record {
+	var ids []uuid.UUID
+	for _, t := range results {
+		if t.Err == nil && (topicSets(img, t.Name, "remote.storage.enable") || topicSets(img, t.Name, "remote.log.delete.on.disable")) {
+			ids = append(ids, t.ID)
+		}
+	}
+	return lineage.RecordDeletions(img, ids, limit)
+}
+
+// giveUpLostDisk lets a requested unclean election choose the only replica of a tiered partition although its broker runs
+// without the replica's disk. The broker creates the log in another directory, and continues after the tier.
+func (c *partitionChange) giveUpLostDisk(t *metadata.Topic) {
+	if len(c.replicas) != 1 || slices.ContainsFunc(c.replicas, c.mayLead) || !topicSets(c.set.img, t.Name, "remote.storage.enable") {
+		return
+	}
+	b := c.set.broker(c.replicas[0])
+	if b.Active() && len(b.LogDirs) > 0 {
+		c.moved, c.movedOn, c.recovery = &b.LogDirs[0], b.ID, metadata.Recovering
+	}
+}

@@ -1,0 +1,153 @@
+package replica
+
+import (
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// The values of Partition.tierCheck say where a new leader of a tiered partition must look for records that its log lacks.
+// It rejects requests until then, because it could otherwise assign offsets that the tier holds.
+const (
+	checkNothing int32 = iota
+	checkCatalog
+	checkBucket // and the catalog
+)
+
+// A newLeaderLog describes the log of a replica that becomes the leader.
+type newLeaderLog struct {
+	blank      bool // it has neither records nor leader epochs
+	created    bool // this process has created it for an existing partition
+	incomplete bool // see commitlog.Log.RestartIncomplete
+}
+
+// tierCheckFor returns the check for a new leader. A clean election and a new topic need none. An only replica that
+// restarts with its log does not depend on the store.
+func tierCheckFor(mp *metadata.Partition, l newLeaderLog) int32 {
+	unclean, emptied := mp.RecoveryState == metadata.Recovering, l.blank && !mp.CleanSince(0)
+	switch {
+	case l.incomplete, l.created && (emptied || unclean), unclean && len(mp.Replicas) > 1:
+		return checkBucket
+	case unclean, emptied, l.blank && l.created && len(mp.Replicas) == 1:
+		return checkCatalog
+	}
+	return checkNothing
+}
+
+// setTierCheck must run before the state s replaces old. The caller must hold p.mu.
+func (p *Partition) setTierCheck(old, s *PartitionState) {
+	m, log := p.topic.manager, p.log.Load()
+	if old != nil && !old.Leading && !s.Leading && s.Leader != metadata.NoLeader {
+		p.tierCheck.Store(checkNothing) // the log follows that of another leader
+	}
+	if !m.o.LeadersAwaitTier || !s.Leading || old != nil && old.Leading && s.LeaderEpoch-old.LeaderEpoch <= 1 {
+		return
+	}
+	check := checkNothing
+	switch {
+	case log == nil && m.o.LogConfig(p.topic.Name).Tiered:
+		check = tierCheckFor(s.assigned, newLeaderLog{blank: true, created: p.created})
+	case log != nil && log.Tiered():
+		o := log.Offsets()
+		check = tierCheckFor(s.assigned, newLeaderLog{o.LogStart == o.End && len(log.Epochs()) == 0, p.created, log.RestartIncomplete()})
+	}
+	p.tierCheck.Store(max(check, p.tierCheck.Load())) // an earlier leadership may have ended before its check
+}
+
+// AwaitsTier reports whether the leader rejects requests until Resume, and whether the bucket must be searched first.
+func (p *Partition) AwaitsTier() (waits, searchBucket bool) {
+	check := p.tierCheck.Load()
+	if check == checkNothing {
+		return false, false
+	}
+	log := p.log.Load()
+	waits = p.State().Leading && log != nil && log.Tiered()
+	return waits, waits && check == checkBucket
+}
+
+// Resume lets the leader of an epoch serve requests. If c is not nil, its log first restarts after the tier.
+func (p *Partition) Resume(epoch int32, c *commitlog.Continuation) error {
+	if c != nil {
+		if err := p.continueAfterTier(epoch, c); err != nil {
+			return err
+		}
+	}
+	if p.tierCheck.Load() == checkNothing {
+		return nil
+	}
+	var err error
+	p.change(func(s *PartitionState) *PartitionState {
+		var log *commitlog.Log
+		log, _, err = p.elected(epoch)
+		if err != nil {
+			return s
+		}
+		next, v := *s, p.fullView(log, log.Offsets())
+		if s.leadership != nil { // the epoch starts now, and the followers could not fetch before
+			next.leadership = (*PartitionState)(nil).lead(&next, s.Leader, &v)
+		} else if s.Commits(v.MinISR) {
+			log.IncrementHighWatermark(v.End)
+		}
+		p.tierCheck.Store(checkNothing)
+		return &next
+	})
+	return err
+}
+
+// elected is like leading, but also succeeds while the leader waits for the tier.
+func (p *Partition) elected(epoch int32) (*commitlog.Log, *PartitionState, error) {
+	log, s, err := p.online()
+	if err == nil {
+		err = s.CheckLeader(epoch)
+	}
+	return log, s, err
+}
+
+// continueAfterTier restarts the leader's log. Requests stay rejected afterwards, also if it fails halfway.
+func (p *Partition) continueAfterTier(epoch int32, c *commitlog.Continuation) error {
+	p.follows.Lock()
+	defer p.follows.Unlock()
+	log, err := p.rejectRequests(epoch, c.Replaces)
+	if err != nil {
+		return err
+	}
+	m := p.topic.manager
+	if !c.Redundant {
+		err = p.truncate(log, discard.Truncation{Offset: c.LogStart, Fully: true, Reason: discard.Diverged,
+			Detail: fmt.Sprintf("the leader continues at offset %d, after the tier, which may lack some of these records", c.End)})
+		if err != nil {
+			return err
+		}
+	}
+	if err := m.o.Logs.RestartAfter(p.ID(), c.RemoteState); err != nil {
+		return err
+	}
+	log.EnterEpoch(epoch)
+	for _, marker := range c.Markers {
+		if _, err := log.AppendAsLeader(marker, epoch, commitlog.AppendOptions{Origin: record.Coordinator}); err != nil {
+			return err
+		}
+	}
+	m.o.Logger.Warn("leader continues after the records in remote storage; later records that were not uploaded are lost", "partition", p.ID(),
+		"log start", c.LogStart, "local start", c.End, "previous log end", c.Replaces, "ended transactions", len(c.Markers))
+	return log.Flush()
+}
+
+// rejectRequests makes a leader wait for the tier, unless its log no longer ends at end.
+func (p *Partition) rejectRequests(epoch int32, end int64) (*commitlog.Log, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	log, _, err := p.elected(epoch)
+	if err != nil {
+		return nil, err
+	}
+	if log.Offsets().End != end {
+		return nil, fmt.Errorf("%v: records were appended while the log was compared with the tier", p.ID())
+	}
+	p.tierCheck.CompareAndSwap(checkNothing, checkCatalog)
+	p.tenure.Add(1)
+	return log, nil
+}

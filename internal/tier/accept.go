@@ -1,0 +1,65 @@
+package tier
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// AcceptKey is the dynamic config by which an operator gives up records. Each entry is KIND:TOPIC-ID@TIME, and covers the
+// problems of that kind that a broker has found up to the time, in Unix milliseconds. So an entry that stays in the
+// metadata does not cover a later problem.
+const AcceptKey = "gregor.tier.accept.loss"
+
+// A lossKind is what an entry of AcceptKey gives up.
+type lossKind string
+
+const (
+	lossOfGaps  lossKind = "gap"   // offsets that are in neither tier
+	lossOfEnd   lossKind = "end"   // remote records that a new leader cannot look up
+	lossOfTopic lossKind = "topic" // the remote segments of a topic that is not in the metadata
+)
+
+func (k lossKind) prefix(topicID uuid.UUID) string { return fmt.Sprintf("%s:%v@", k, topicID) }
+
+// accepts reports whether the operator has accepted a loss that was found at the given time.
+func (s Settings) accepts(kind lossKind, topicID uuid.UUID, found time.Time) bool {
+	return slices.ContainsFunc(s.AcceptedLosses, func(entry string) bool {
+		text, matches := strings.CutPrefix(entry, kind.prefix(topicID))
+		until, err := strconv.ParseInt(text, 10, 64)
+		return matches && err == nil && found.UnixMilli() <= until
+	})
+}
+
+// A lossReport collects the partitions that have one kind of problem. It offers to accept the loss only for the topic that
+// it names.
+type lossReport struct {
+	names  []string
+	first  *partition
+	detail string    // about first
+	found  time.Time // the latest in the topic of first
+}
+
+func (r *lossReport) add(p *partition, found time.Time, detail string) {
+	r.names = append(r.names, localID(p.id).String())
+	if r.first == nil {
+		r.first, r.detail = p, detail
+	}
+	if p.id.TopicID == r.first.id.TopicID && found.After(r.found) {
+		r.found = found
+	}
+}
+
+// lines returns the health line, or nil. remedy ends where the command that accepts the loss follows.
+func (r *lossReport) lines(summary, remedy string, kind lossKind) []string {
+	if r.first == nil {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s: %s; %s `gregor configs set cluster %s=%s%d`%s",
+		summary, r.detail, remedy, AcceptKey, kind.prefix(r.first.id.TopicID), r.found.UnixMilli(), extension.AffectedPartitions(r.names))}
+}

@@ -1,0 +1,190 @@
+package tier
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/filler"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A mismatch is what a leader's last survey has found to disagree between the log, the metadata and the catalog.
+type mismatch struct {
+	gap       gap
+	found     time.Time // since when the log has had a gap
+	skippable bool      // there is a reason to give the gap up, and the deletion job does that
+
+	untiered bool // the topic has remote segments and is not tiered, but nothing asks for their deletion
+}
+
+func extentOf(log *commitlog.Log) extent {
+	epochs := log.Epochs() // before the offsets, because raising the log start offset shortens them
+	o := log.Offsets()
+	return extent{logStart: o.LogStart, localStart: o.LocalStart(), end: o.End, epochs: epochs}
+}
+
+// compare looks for a gap in a replica's log, and keeps its local segments while there is one. t is nil on a follower.
+func (m *Manager) compare(p *partition, t *tenure, log *commitlog.Log) error {
+	if err := m.recoverEpochs(p, log, false); err != nil {
+		return err
+	}
+	x := extentOf(log)
+	view, err := m.o.Catalog.Partition(p.id)
+	if err != nil {
+		return err
+	}
+	next := mismatch{gap: x.firstGap(view.All()), found: m.o.Now()}
+	p.hasGap.Store(next.gap.exists())
+	if t == nil {
+		return nil
+	}
+	before := t.get().mismatch
+	if before.gap.exists() {
+		next.found = before.found
+	}
+	_, why := m.skippable(p, &x, view, next.gap, next.found)
+	next.skippable, next.untiered = why != noReason, p.lostTiering(log, view)
+	t.set(func(s *progress) { s.mismatch = next })
+	if next.skippable {
+		m.deletions.wake(p)
+	} else if next.gap.exists() && !before.gap.exists() {
+		m.o.Logger.Error("offsets are neither local nor in __remote_log_metadata; deletion is frozen; run gregor tier rebuild",
+			"partition", p.id, "first", next.gap.start, "last", next.gap.end-1)
+	}
+	return nil
+}
+
+// lostTiering reports whether a log with remote segments is not tiered, although tiering was not seen to be switched off.
+func (p *partition) lostTiering(log *commitlog.Log, view *catalog.View) bool {
+	c := log.Config()
+	finished, _ := view.Finished()
+	return finished > 0 && !c.Tiered && !c.DeleteOnDisable && !p.switchedOff.Load()
+}
+
+func (m *Manager) skippable(p *partition, x *extent, view *catalog.View, g gap, found time.Time) (gap, reason) {
+	var deletedEnd int64
+	if seg, ok := view.LastDeleted(); ok {
+		deletedEnd = seg.End + 1
+	}
+	return x.reasonToSkip(g, deletedEnd, m.Settings().accepts(lossOfGaps, p.id.TopicID, found))
+}
+
+// skipGap gives up the first gap of a log, if there is a reason and the bucket has none of its offsets. At the start of the
+// log it raises the log start offset. Elsewhere it stores a filler, so that the records before the gap stay.
+func (m *Manager) skipGap(p *partition, t *tenure, log *commitlog.Log) error {
+	ctx, cancel := context.WithTimeout(t.ctx, listTimeout)
+	defer cancel()
+	state, x := t.get().mismatch, extentOf(log)
+	view, err := m.o.Catalog.Await(ctx, p.id)
+	if err != nil {
+		return err
+	}
+	g, why := m.skippable(p, &x, view, x.firstGap(view.All()), state.found)
+	if why == noReason || !state.skippable {
+		return nil
+	}
+	stored, err := m.unrecorded(ctx, view, 1, g.end, func(seg *remote.Segment) bool {
+		_, last, live := x.shared(seg)
+		return live && last >= g.start || seg.End >= g.start && log.LacksRemoteEpochs()
+	})
+	if err == nil {
+		err = m.o.Gate.CheckDeletion(ctx) // the listing must be that of this cluster's tier
+	}
+	switch {
+	case err != nil:
+		return err
+	case len(stored) > 0:
+		return fmt.Errorf("the offsets are not given up, because the bucket has %d to %d", stored[0].Start, stored[0].End)
+	case !p.leads(t) || !m.o.Cluster.Current():
+		return errWaiting
+	}
+	if why == lossAccepted {
+		err = m.recoverEpochs(p, log, true)
+	}
+	if now := extentOf(log); err != nil || now.firstGap(view.All()) != x.firstGap(view.All()) {
+		return err // the next survey finds what remains of the gap
+	}
+	if g.start == x.logStart {
+		_, err = p.replica.AdvanceLogStart(t.epoch, g.end)
+	} else {
+		err = m.fillGap(ctx, &x, view, g)
+	}
+	if err != nil {
+		return err
+	}
+	m.o.Logger.Info("consumers now skip offsets that are in neither tier", "partition", p.id, "first", g.start, "last", g.end-1, "reason", why)
+	if g.start > x.logStart || log.Offsets().LogStart > x.logStart { // the high watermark limits the log start offset
+		m.surveys.wake(p)
+	}
+	return nil
+}
+
+// fillGap stores a segment without records for a gap that follows a remote segment.
+func (m *Manager) fillGap(ctx context.Context, x *extent, view *catalog.View, g gap) error {
+	last := min(g.end-1, g.start+math.MaxInt32)
+	for before := range view.Lineage(catalog.History{Epochs: x.epochs, End: x.end}, g.start-1) {
+		_, boundary, err := m.states().boundary(ctx, &before)
+		if err != nil && !isCorrupt(err) {
+			return err
+		}
+		seg := remote.Segment{
+			Partition: before.Partition, ID: uuid.From(m.o.Random), Start: g.start, End: last, Epochs: epochsWithin(x.epochs, g.start, last),
+			MaxTimestamp: before.MaxTimestamp, EventTimestamp: m.o.Now().UnixMilli(), BrokerID: m.o.NodeID,
+		}
+		err = filler.Upload(ctx, m.o.Storage, &seg, epochsWithin(x.epochs, x.logStart, last), boundary.Markers(g.start, last, seg.MaxTimestamp))
+		if err != nil {
+			return err
+		}
+		return m.o.Catalog.AddFinished(ctx, seg)
+	}
+	return errWaiting
+}
+
+// epochsWithin returns the leader epochs of the offsets from first to last.
+func epochsWithin(epochs []checkpoint.EpochEntry, first, last int64) (part []checkpoint.EpochEntry) {
+	for _, e := range epochs {
+		if e.StartOffset <= first {
+			part = append(part[:0], checkpoint.EpochEntry{Epoch: e.Epoch, StartOffset: first})
+		} else if e.StartOffset <= last {
+			part = append(part, e)
+		}
+	}
+	return part
+}
+
+// gapProblems reports the gaps that do not close by themselves.
+func (m *Manager) gapProblems(partitions []*partition) []string {
+	var r lossReport
+	for _, p := range partitions {
+		s := p.progress()
+		g, failed := s.mismatch.gap, s.failures[deleting].err
+		if !g.exists() || s.mismatch.skippable && failed == nil {
+			continue
+		}
+		detail := fmt.Sprintf("offsets %d to %d of %v are neither on the leader's disk nor in __remote_log_metadata", g.start, g.end-1, p.id)
+		if failed != nil {
+			detail += "; " + oneLine(failed)
+		}
+		r.add(p, s.mismatch.found, detail)
+	}
+	return r.lines("tiered storage has a gap", "consumers wait at the gap, and deletion is frozen in both tiers; run `gregor tier rebuild`; "+
+		"if the bucket lacks the offsets too, give them up with", lossOfGaps)
+}
+
+// untieredProblems names the first topic whose remote segments are kept although it is not tiered.
+func (m *Manager) untieredProblems(partitions []*partition) []string {
+	for _, p := range partitions {
+		if p.progress().mismatch.untiered {
+			return []string{fmt.Sprintf("topic %s has remote segments, but neither remote.storage.enable=true nor remote.log.delete.on.disable=true; "+
+				"the objects are kept in case metadata was lost; delete them with `gregor configs set topic %[1]s remote.log.delete.on.disable=true`, "+
+				`or see "Lost tiering config" in docs/tier-recovery.md before you switch tiering on`, p.id.Topic)}
+		}
+	}
+	return nil
+}
