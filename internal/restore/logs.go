@@ -1,18 +1,17 @@
 package restore
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	fillers "github.com/gregor-kafka/gregor/internal/tier/filler"
 )
 
 // A plannedPartition is a partition of the new cluster. The log of a topic that is not tiered is empty and starts at 0.
@@ -165,16 +164,10 @@ func (p *plan) follow(ctx context.Context, log *plannedPartition, links []link, 
 	return err
 }
 
-// A marker ends a transaction whose own marker is not in the bucket.
-type marker struct {
-	record.EndTxn
-	firstOffset int64 // of the transaction
-}
-
 // endTransactions returns the producer snapshot of u, and markers for the transactions that are open at its end. They have
 // consecutive offsets from first on. If last is not -1, the log continues after last, and transactions that are known to
 // end there get no marker.
-func (p *plan) endTransactions(ctx context.Context, log *plannedPartition, u *upload, first, last int64) (snapshot []byte, markers []marker, _ error) {
+func (p *plan) endTransactions(ctx context.Context, log *plannedPartition, u *upload, first, last int64) (snapshot []byte, markers []fillers.Marker, _ error) {
 	snapshot, err := p.o.Source.Storage.Index(ctx, &u.Segment, remote.ProducerSnapshot)
 	if err != nil {
 		return nil, nil, p.survey.drop(ctx, u, err)
@@ -185,39 +178,15 @@ func (p *plan) endTransactions(ctx context.Context, log *plannedPartition, u *up
 	} else if state, err = producer.DecodeSnapshot(snapshot, u.End+1); err != nil {
 		return nil, nil, p.survey.drop(ctx, u, &remote.CorruptError{Object: p.o.Source.Storage.Object(&u.Segment), Position: -1, Start: u.Start, End: u.End, Err: err})
 	}
-	producers := state.Infos()
-	listsort.SortFunc(producers, func(a, b producer.Info) int { return cmp.Compare(a.TxnStartOffset, b.TxnStartOffset) })
-	for _, info := range producers {
+	boundary := fillers.Boundary{End: u.End + 1, Producers: state.Infos(), Outcomes: u.outcomes}
+	for _, info := range boundary.Producers {
 		log.producerIDMax = max(log.producerIDMax, info.ProducerID)
-		if info.TxnStartOffset < 0 || info.TxnStartOffset >= first {
-			continue
-		}
-		outcome, at := u.outcome(info), first+int64(len(markers))
-		if last >= 0 && (outcome.LastOffset > last || at > last) {
-			continue
-		}
-		m := marker{record.EndTxn{
-			Type: record.ControlAbort, ProducerID: info.ProducerID, ProducerEpoch: info.ProducerEpoch, CoordinatorEpoch: max(info.CoordinatorEpoch, 0),
-			Timestamp: p.now.UnixMilli(), BaseOffset: at,
-		}, info.TxnStartOffset}
-		switch {
-		case outcome.Aborted:
-		case first == u.End+1 && outcome.Whole:
-			m.Type = record.ControlCommit
-		default:
+	}
+	markers = boundary.Markers(first, last, p.now.UnixMilli())
+	for _, m := range markers {
+		if m.Incomplete {
 			log.aborted++
 		}
-		markers = append(markers, m)
 	}
 	return snapshot, markers, nil
-}
-
-// outcome returns how a producer's open transaction has ended. Its LastOffset is -1 if that is not known.
-func (u *upload) outcome(info producer.Info) remote.Outcome {
-	for _, o := range u.outcomes {
-		if o.ProducerID == info.ProducerID && o.FirstOffset == info.TxnStartOffset {
-			return o
-		}
-	}
-	return remote.Outcome{LastOffset: -1}
 }

@@ -182,8 +182,11 @@ func TestFormerLeaderDoesNotFinishUpload(t *testing.T) {
 		n.leaderEpoch.Store(-1)
 		pass(round)
 		w.wantSegments("0-9?")
-		w.want("objects", w.store.Keys("own/t-"), []string{})
+		w.want("objects that an unclean leader may need", len(w.store.Keys("own/t-")), 3)
 		n.wantOffsets(0, 0, -1)
+		n.lead(1)
+		pass(grace + 2*round)
+		w.wantSegments("0-9")
 	})
 }
 
