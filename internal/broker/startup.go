@@ -139,7 +139,8 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		RemoteReader: b.makeRemoteReader(c),
 		FastFailover: b.timings.Fast,
 
-		AlterPartition: b.alterPartition(),
+		LeadersAwaitTier: b.tier != nil,
+		AlterPartition:   b.alterPartition(),
 	})
 	b.makePeers(c)
 	b.makeShareStates(c)
@@ -162,6 +163,7 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	img := b.quorum.Image()
 	b.reconfigureLogs()                                                         // dynamic configs survive a restart
 	defer func() { b.ownership = ownership.Result{Image: b.ownership.Image} }() // frees its per-partition results
+	b.findLostTiering(img)
 	return b.logs.Load(ctx, logdir.LoadOptions{
 		LogConfig: func(name string) commitlog.Config { return b.settings.logConfig(img, name) },
 		Decide:    b.decidePartition,

@@ -101,7 +101,7 @@ func (p *plan) planTiered(ctx context.Context, log *plannedPartition, old backup
 		return err
 	}
 	if len(uploads) > 0 {
-		top := newest(uploads)
+		top := newest(reaching(uploads, old.LogStart))
 		text, err := p.o.Source.Storage.Index(ctx, &top.Segment, remote.LeaderEpochs)
 		if err != nil {
 			return p.survey.drop(ctx, top, err)
