@@ -59,7 +59,7 @@ func TestProduceWaitsForTheLastRecord(t *testing.T) {
 // Only the client ID of Kafka's tools may produce to internal topics.
 func TestProduceToInternalTopic(t *testing.T) {
 	n := startNode(t, vfs.NewMem(), "data")
-	n.Commit(testTopic("__consumer_offsets", 9, testPartition(testNode, testNode))...)
+	n.Commit(testTopic("__share_group_state", 9, testPartition(testNode, testNode))...)
 	c := n.client()
 	f := func(clientID, name string, want int16) {
 		t.Helper()
@@ -77,8 +77,8 @@ func TestProduceToInternalTopic(t *testing.T) {
 			t.Errorf("client %s, topic %s: got error %d, want %d", clientID, name, got, want)
 		}
 	}
-	f("test", "__consumer_offsets", kerr.InvalidTopicException.Code)
-	f("__admin_client", "__consumer_offsets", 0)
+	f("test", "__share_group_state", kerr.InvalidTopicException.Code)
+	f("__admin_client", "__share_group_state", 0)
 	f("__admin_client", "t", 0)
 }
 

@@ -93,7 +93,7 @@ type derivedLogConfig struct {
 func (s *settings) rules() controller.Rules {
 	rules := controller.Rules{Tokens: tokenRules(s.now()), TopicDefaults: s.topicDefaults, ValidateConfigs: s.validate, ListConfig: s.listConfig, Topics: s.topicRules}
 	rules.IgnoresCase = s.ignoresCase
-	rules.MissingOverrides = func(name string, own map[string]string) map[string]string { return s.now().MissingOverrides(name, own) }
+	rules.MissingOverrides = s.missingOverrides
 	voters, _ := s.now().QuorumVoters() // checked at startup
 	for _, v := range voters {
 		rules.Controllers = append(rules.Controllers, v.ID)
@@ -162,6 +162,12 @@ func (s *settings) topicRules(img *metadata.Image) func(string) controller.Topic
 		t := c.TopicNamed(name, img.TopicConfigs(name))
 		return controller.TopicRules{MinISR: t.Int("min.insync.replicas"), Unclean: t.Bool("unclean.leader.election.enable")}
 	}
+}
+
+// missingOverrides implements controller.Rules.MissingOverrides.
+func (s *settings) missingOverrides(img *metadata.Image) func(string) map[string]string {
+	c, _ := s.now().With(img.Configs(clusterResource), img.Configs(s.nodeResource()))
+	return func(name string) map[string]string { return c.MissingOverrides(name, img.TopicConfigs(name)) }
 }
 
 func (s *settings) topicDefaults() (int32, int16) {

@@ -69,6 +69,10 @@ func alterConfigs(img *metadata.Image, resources []AlterConfig, g decisionContex
 			manual.minISR(c.ResourceName, *c.Value)
 		}
 	}
+	records, err := withMissingOverrides(img, records, &g.Rules)
+	if err != nil {
+		return nil, nil, err
+	}
 	moved, err := configuredPartitions(img, records, &g.Rules)
 	return slices.Concat(records, moved, manual.records(img, &g.Rules)), results, err
 }

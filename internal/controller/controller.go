@@ -64,9 +64,9 @@ type Rules struct {
 	// Topics returns a function that looks up a topic's rules in an image. If it is nil, every topic has the defaults.
 	Topics func(img *metadata.Image) func(topic string) TopicRules
 
-	// MissingOverrides returns the configs that an internal topic needs in addition to its own, because the defaults would
-	// lose its records. It may be nil.
-	MissingOverrides func(topic string, own map[string]string) map[string]string
+	// MissingOverrides returns a function that looks up the configs that an internal topic lacks in an image, where the
+	// defaults would lose its records. It may be nil.
+	MissingOverrides func(img *metadata.Image) func(topic string) map[string]string
 
 	// ListConfig reports whether a key is a list, and returns its default value. If it is nil, no key is a list.
 	ListConfig func(r metadata.ConfigResource, key string) (value string, isList bool)

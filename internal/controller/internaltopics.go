@@ -96,16 +96,37 @@ func growInternalTopics(img *metadata.Image, rules *Rules) (records []metadata.R
 // addMissingOverrides stores the configs that shield internal topics from the defaults. gregor's brokers apply them in any
 // case, but those of Apache Kafka and of older releases do not.
 func addMissingOverrides(img *metadata.Image, rules *Rules) (records []metadata.Record) {
+	if rules.MissingOverrides == nil {
+		return nil
+	}
+	missingOf := rules.MissingOverrides(img)
 	for _, t := range config.InternalTopics {
-		if rules.MissingOverrides == nil || img.Topic(t.Name) == nil {
+		if img.Topic(t.Name) == nil {
 			continue
 		}
-		missing := rules.MissingOverrides(t.Name, img.TopicConfigs(t.Name))
+		missing := missingOf(t.Name)
 		for _, key := range slices.Sorted(maps.Keys(missing)) {
 			records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: t.Name, Name: key, Value: new(missing[key])})
 		}
 	}
 	return records
+}
+
+// withMissingOverrides extends config records by the overrides that they make necessary, so that no broker sees a
+// harmful default without them.
+func withMissingOverrides(img *metadata.Image, configs []metadata.Record, rules *Rules) ([]metadata.Record, error) {
+	matters := func(r metadata.Record) bool {
+		c := r.(*metadata.ConfigRecord)
+		return c.ResourceType == metadata.ResourceBroker || config.InternalTopicNamed(c.ResourceName) != nil
+	}
+	if !slices.ContainsFunc(configs, matters) {
+		return configs, nil
+	}
+	after, _, err := img.Apply(configs, img.Offset, img.Epoch)
+	if err != nil {
+		return nil, err
+	}
+	return append(configs, addMissingOverrides(after, rules)...), nil
 }
 
 func raiseInternalMinISRs(img *metadata.Image, rules *Rules) (records []metadata.Record) {
