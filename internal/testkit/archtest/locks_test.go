@@ -37,6 +37,7 @@ var acrossSyncs = map[string]string{
 	"internal/storage/logdir.mover.step":        "a log and its future copy must be truncated together",
 	"internal/quorum/metalog.Log.mu":            "repairs at startup, before anything else uses the log",
 	"internal/quorum/metalog.QuorumState.mu":    writesOneFile,
+	"internal/replica.Partition.follows":        "a log must be truncated or restarted completely before its partition gets another leader",
 	"internal/replica.Partition.mu":             "only for the first append in a leader epoch",
 	"internal/storage/segment.Segment.flushing": "only serializes syncs",
 	"internal/storage/segment.Segment.index":    "a .txnindex file is replaced after corruption",
