@@ -12,10 +12,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
-	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
-	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // deadLetterReadBytes is how much the dead letter writer reads at a time. Most letters are single records.
@@ -36,7 +34,7 @@ func (b *Broker) makeDeadLetters(c *config.Broker) {
 	})
 }
 
-// readDeadLetters implements deadletter.Options.Read.
+// readDeadLetters implements deadletter.Options.Read. A record counts as lost only if it is known to be corrupt or deleted.
 func (b *Broker) readDeadLetters(p topic.Partition, offset int64) ([]byte, error) {
 	partition, err := b.replicas.Partition(p)
 	var log *commitlog.Log
@@ -54,10 +52,12 @@ func (b *Broker) readDeadLetters(p topic.Partition, offset int64) ([]byte, error
 		_, err = read.Slice.ReadAt(set, 0)
 	}
 	switch {
+	case err == nil && len(set) == 0 && offset >= read.Offsets.HighWatermark:
+		err = errors.New("the high watermark of the new leader has not reached the record yet")
 	case err == nil:
 		return set, nil
-	case err == reader.ErrPending || errors.Is(err, catalog.ErrNotReady) || errors.Is(err, commitlog.ErrStorage) || vfs.FaultOf(err) > vfs.ValueFault:
-		return nil, fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
+	case errors.Is(err, segment.ErrCorrupt), offset < log.Offsets().LogStart:
+		return nil, err
 	}
-	return nil, err
+	return nil, fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
 }

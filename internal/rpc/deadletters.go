@@ -36,7 +36,9 @@ func (p *DeadLetterProducer) Produce(ctx context.Context, to deadletter.Destinat
 	switch k := kerr.TypedErrorForCode(errcode.Of(err)); {
 	case k == kerr.MessageTooLarge || k == kerr.RecordListTooLarge:
 		return fmt.Errorf("%w: %v", deadletter.ErrTooLarge, err)
-	case noResponse || k.Retriable && k != kerr.CorruptMessage:
+	case k == kerr.InvalidRecord || k == kerr.CorruptMessage || k == kerr.InvalidTimestamp:
+		return fmt.Errorf("%w: %v", deadletter.ErrInvalidRecord, err)
+	case noResponse || k.Retriable || k == kerr.UnknownServerError:
 		return fmt.Errorf("%w: %v", deadletter.ErrUnavailable, err)
 	}
 	return err

@@ -39,6 +39,7 @@ type limits struct {
 	copies bool // errors.deadletterqueue.copy.record.enable
 	batch  int  // bytes of a batch with several records
 	record int  // bytes of a batch with one record
+	count  int  // records in a batch
 }
 
 // A batch collects dead letters until it is full.
@@ -57,7 +58,9 @@ func newBatch(from cursor, l limits, nowMs int64) *batch {
 	return &batch{builder: record.NewBuilder(record.BuilderOptions{}), rest: from, limits: l, nowMs: nowMs}
 }
 
-func (b *batch) wantsMore() bool { return !b.full && !b.rest.done() }
+func (b *batch) wantsMore() bool {
+	return !b.full && b.builder.Count() < b.limits.count && !b.rest.done()
+}
 
 // add adds the record for the next offset, or marks the batch as full. source is at the original record, or is nil if there
 // is nothing to copy.

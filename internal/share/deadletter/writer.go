@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -28,10 +30,12 @@ const (
 	topicKey        = "errors.deadletterqueue.group.enable"
 )
 
-// Errors of Options.Produce and Options.Read that the Writer handles. Any other error of Produce is permanent.
+// Errors of Options.Produce and Options.Read that the Writer handles. Any other error of Produce is permanent, and
+// applies to all records.
 var (
-	ErrUnavailable = errors.New("the partition is unavailable")
-	ErrTooLarge    = errors.New("the batch is too large for the dead letter topic")
+	ErrUnavailable   = errors.New("the partition is unavailable")
+	ErrTooLarge      = errors.New("the batch is too large for the dead letter topic")
+	ErrInvalidRecord = errors.New("the dead letter topic rejects a record")
 )
 
 // A Destination is a partition of a dead letter topic.
@@ -84,13 +88,14 @@ func groupConfigs(img *metadata.Image, group string) map[string]string {
 }
 
 // Write produces one record for each offset of the letters, which are of one share partition and in offset order. It
-// retries for as long as the topic is unavailable. It logs a failure before it returns it.
+// retries for as long as the topic is unavailable. A record that the topic rejects does not affect the others. Write logs a
+// failure before it returns it.
 func (w *Writer) Write(ctx context.Context, letters []share.DeadLetter) error {
 	if len(letters) == 0 {
 		return nil
 	}
 	first := &letters[0]
-	job := &job{rest: cursor{letters, first.First}, stats: w.stats.of(first.Group), batchMax: batchTarget}
+	job := &job{rest: cursor{letters, first.First}, stats: w.stats.of(first.Group), batchMax: batchTarget, countMax: math.MaxInt32}
 	job.stats.Pending.Add(job.rest.count())
 	defer func() { job.stats.Pending.Add(-job.rest.count()) }()
 	delays, failingSince := backoff.Exponential(backoffMin, backoffMax), time.Time{}
@@ -104,11 +109,7 @@ func (w *Writer) Write(ctx context.Context, letters []share.DeadLetter) error {
 		case ctx.Err() != nil:
 			return ctx.Err()
 		case !errors.Is(err, ErrUnavailable):
-			job.stats.Dropped.Add(job.rest.count())
-			if job.stats.droppedLog.allow() {
-				w.o.Logger.Error("share group records are archived without dead letters", "group", first.Group, "partition", first.Partition,
-					"first_offset", job.rest.offset, "records", job.rest.count(), "err", err)
-			}
+			w.reportDropped(job, job.rest.count(), err)
 			return err
 		case failingSince.IsZero():
 			failingSince = time.Now()
@@ -120,7 +121,17 @@ func (w *Writer) Write(ctx context.Context, letters []share.DeadLetter) error {
 			return err
 		}
 	}
-	return nil
+	return job.rejection
+}
+
+// reportDropped counts and logs that the job's next records get no dead letters.
+func (w *Writer) reportDropped(j *job, count int64, err error) {
+	j.stats.Dropped.Add(count)
+	if j.stats.droppedLog.allow() {
+		l := &j.rest.letters[0]
+		w.o.Logger.Error("share group records are archived without dead letters", "group", l.Group, "partition", l.Partition,
+			"first_offset", j.rest.offset, "records", count, "err", err)
+	}
 }
 
 // A job is the progress of one Write.
@@ -131,6 +142,9 @@ type job struct {
 	// The leader's limit on batches may be lower than the one that this broker knows. These adapt to its rejections.
 	batchMax  int // of a batch with several records
 	recordMax int // of a batch with one record; 0 if the leader has not rejected one
+
+	countMax  int   // of a batch; it is halved until an invalid record is alone, and doubles after a success
+	rejection error // of the last record that was dropped alone
 }
 
 // attempt produces the next batch of a job. It returns nil if the job can continue without a backoff.
@@ -142,7 +156,7 @@ func (w *Writer) attempt(ctx context.Context, j *job) error {
 	if j.recordMax > 0 {
 		limits.record = min(limits.record, j.recordMax)
 	}
-	limits.batch = min(limits.record, j.batchMax)
+	limits.batch, limits.count = min(limits.record, j.batchMax), j.countMax
 	select {
 	case w.attempts <- struct{}{}:
 		defer func() { <-w.attempts }()
@@ -156,20 +170,27 @@ func (w *Writer) attempt(ctx context.Context, j *job) error {
 	count, size := b.builder.Count(), b.builder.Size()
 	j.stats.Requests.Add(1)
 	if err = w.o.Produce(ctx, to, b.builder.Build()); err == nil {
-		j.rest = b.rest
+		j.rest, j.countMax = b.rest, max(j.countMax, 2*count)
 		j.stats.Written.Add(int64(count))
 		j.stats.Pending.Add(-int64(count))
 		j.stats.Uncopied.Add(int64(b.uncopied))
 		return nil
 	}
 	j.stats.FailedRequests.Add(1)
-	switch tooLarge := errors.Is(err, ErrTooLarge); {
+	err = fmt.Errorf("cannot produce to %v: %w", to.Partition, err)
+	switch tooLarge, invalid := errors.Is(err, ErrTooLarge), errors.Is(err, ErrInvalidRecord); {
 	case tooLarge && count > 1:
 		j.batchMax = size / 2
 	case tooLarge && b.copied > 0:
 		j.recordMax = size - 1
+	case invalid && count > 1:
+		j.countMax = count / 2
+	case invalid, tooLarge:
+		w.reportDropped(j, 1, err)
+		j.stats.Pending.Add(-1)
+		j.rest, j.rejection = b.rest, err
 	default:
-		return fmt.Errorf("cannot produce to %v: %w", to.Partition, err)
+		return err
 	}
 	return nil
 }
@@ -214,7 +235,12 @@ func (w *Writer) create(ctx context.Context, name string) error {
 		Configs: map[string]*string{topicKey: new("true"), "message.timestamp.type": new("CreateTime")},
 	})
 	switch controller.KindOf(err) {
-	case controller.InvalidTopic, controller.InvalidConfig, controller.InvalidReplicationFactor, controller.PolicyViolation,
+	case controller.InvalidReplicationFactor:
+		if slices.ContainsFunc(w.o.Metadata().Brokers(), func(b *metadata.Broker) bool { return b.Fenced }) {
+			break // the topic may fit once that broker is back
+		}
+		fallthrough
+	case controller.InvalidTopic, controller.InvalidConfig, controller.PolicyViolation,
 		"TOPIC_AUTHORIZATION_FAILED", "CLUSTER_AUTHORIZATION_FAILED":
 		return fmt.Errorf("cannot create the dead letter topic %.250q: %w", name, err)
 	}
