@@ -4,9 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
@@ -95,14 +98,15 @@ type shareMember struct {
 
 	shared struct {
 		sync.Mutex
-		leaders   map[int32][]sharePartition // has an entry for each broker with a fetcher
-		responded map[int32]time.Time        // when each leader last had no records
-		stale     bool                       // a leader may have moved
-		troubles  map[string]*trouble        // by source
-		busy      int                        // the number of fetchers that hold records
-		idleSince time.Time
-		delivered int64
-		lost      error // of the last acknowledgements
+		leaders    map[int32][]sharePartition // has an entry for each broker with a fetcher
+		responded  map[int32]time.Time        // when each leader last had no records
+		stale      bool                       // a leader may have moved
+		troubles   map[string]*trouble        // by source
+		busy       int                        // the number of fetchers that hold records
+		idleSince  time.Time
+		delivered  int64
+		lost       error // of the last acknowledgements
+		unreadable error // a storage error since the last record; empty responses do not clear it, because a remote read may be pending
 	}
 }
 
@@ -110,6 +114,7 @@ type shareMember struct {
 type trouble struct {
 	since time.Time
 	told  bool
+	last  error
 }
 
 func newShareMember(s *session, o ShareOptions, deliver func(*kgo.Record) error) *shareMember {
@@ -173,6 +178,11 @@ func (m *shareMember) checkIdle(told *bool) error {
 			healthy = false
 		}
 	}
+	cause := m.shared.unreadable
+	if len(m.shared.troubles) > 0 {
+		source := slices.Min(slices.Collect(maps.Keys(m.shared.troubles)))
+		cause = fmt.Errorf("%s: %w", source, m.shared.troubles[source].last)
+	}
 	if m.shared.busy > 0 {
 		idle = 0
 	}
@@ -193,11 +203,15 @@ func (m *shareMember) checkIdle(told *bool) error {
 		return nil
 	case !healthy:
 		what = "a response from the brokers of " + m.subject
+	case cause != nil:
 	case m.o.Count > 0:
 		what = fmt.Sprintf("record %d of %d", delivered+1, m.o.Count)
 	default:
 		m.say("no record has arrived for %v; stopping after %s", limit, human.Count(delivered, "record"))
 		return errDone
+	}
+	if cause != nil {
+		return fmt.Errorf("%w; the last error was: %v", timeoutError{limit, what}, cause)
 	}
 	return timeoutError{limit, what}
 }
@@ -215,6 +229,13 @@ func (m *shareMember) report(source string, err error) time.Duration {
 	if t == nil {
 		t = &trouble{since: time.Now()}
 		m.shared.troubles[source] = t
+	}
+	t.last = err
+	if errors.Is(err, kerr.KafkaStorageError) {
+		if m.shared.unreadable == nil && !t.told {
+			m.say("retrying: %s: %v", source, err)
+		}
+		m.shared.unreadable, t.told = err, true
 	}
 	if m.shared.stale = true; time.Since(t.since) >= noticeDelay && !t.told && !unknownTopic(err) {
 		m.say("retrying: %s: %v", source, err)

@@ -270,6 +270,7 @@ func (m *shareMember) processed(ctx context.Context, n int64, err error) {
 	m.shared.Lock()
 	defer m.shared.Unlock()
 	m.shared.busy, m.shared.delivered, m.shared.idleSince = m.shared.busy-1, m.shared.delivered+n, time.Now()
+	m.shared.unreadable = nil
 	if m.o.Count > 0 && m.shared.delivered >= m.o.Count {
 		m.stop(errDone)
 	}
