@@ -89,6 +89,25 @@ type shareChecker struct {
 	records   map[position]*recordHistory
 	confirmed int       // acceptances and rejections
 	served    time.Time // when the last of them was sent
+
+	// For each partition, the deliveries that raised the highest leader epoch in which it has certainly delivered.
+	takeovers [transactors][]takeover
+}
+
+// A takeover is the first delivery in a leader epoch. The leader has fenced its predecessors before it.
+type takeover struct {
+	epoch int32
+	at    time.Time
+}
+
+// checkFencedLocked checks a confirmed acknowledgement that the leader had to store.
+func (c *shareChecker) checkFencedLocked(at position, epoch int32, sent time.Time) {
+	for _, t := range c.takeovers[at.partition] {
+		if t.epoch > epoch && sent.After(t.at) {
+			c.violate("the acknowledgement of %v was confirmed in leader epoch %d, although epoch %d had delivered before it was sent", at, epoch, t.epoch)
+			return
+		}
+	}
 }
 
 func (c *shareChecker) closing(s *shareSession) {
@@ -135,6 +154,9 @@ func (c *shareChecker) acknowledged(x *shareExchange, partition int32, code int1
 		r := c.records[a.position]
 		h := r.holds[x.session]
 		live := epochs.same(h.epochs) && now.Before(h.until)
+		if code == 0 && live && a.kind != ackRenew { // renewals and records before the start offset need no write
+			c.checkFencedLocked(a.position, epochs.high, x.sent)
+		}
 		switch {
 		case code == kerr.InvalidRecordState.Code && a.kind == ackAccept:
 			r.maybeAccepted--
@@ -176,6 +198,9 @@ func (c *shareChecker) delivered(x *shareExchange, at position, value string, co
 		c.violate("%v has the delivery count %d, but the limit is %d", at, count, deliveryLimit)
 	case finished && (epochs.low > r.finishedEpoch || epochs.low == r.finishedEpoch && x.sent.After(r.finishedAt)):
 		c.violate("the acknowledgement of %v was confirmed in leader epoch %d, but the record was delivered again in epoch %d", at, r.finishedEpoch, epochs.low)
+	}
+	if list := c.takeovers[at.partition]; len(list) == 0 || list[len(list)-1].epoch < epochs.low {
+		c.takeovers[at.partition] = append(list, takeover{epochs.low, now})
 	}
 	acquired := hold{epochs: epochs, until: x.sent.Add(lockDuration)}
 	for s, h := range r.holds {
