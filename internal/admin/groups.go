@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -42,6 +43,8 @@ type Group struct {
 	Totals      *GroupTotals      `json:"totals,omitempty"`
 	Topology    *Topology         `json:"topology,omitempty"` // of a streams group
 	Configs     map[string]string `json:"configs,omitempty"`  // those set on a share group or streams group
+
+	Repairs []extension.ShareRepair `json:"repairs,omitempty"` // of a share group in the last hour, latest first
 }
 
 // GroupTotals sums up the partitions of a group.
@@ -52,12 +55,16 @@ type GroupTotals struct {
 	Unavailable        int   `json:"unavailable"`        // partitions whose end offset is unknown
 	Uncommitted        int   `json:"uncommitted"`        // partitions without a committed offset
 	UncommittedOffsets int64 `json:"uncommittedOffsets"` // the number of offsets in those partitions
+	PastEnd            int   `json:"pastEnd,omitempty"`  // partitions in which the group is past the log end
 }
 
 func totalsOf(list []*GroupPartition) *GroupTotals {
 	t := &GroupTotals{Partitions: len(list), LagSeconds: Unknown}
 	for _, p := range list {
 		t.Lag, t.LagSeconds = t.Lag+max(p.Lag, 0), max(t.LagSeconds, p.LagSeconds)
+		if p.PastEnd {
+			t.PastEnd++
+		}
 		if p.End < 0 {
 			t.Unavailable++
 		}
@@ -93,6 +100,7 @@ type GroupPartition struct {
 	LagSeconds int64    `json:"lagSeconds"` // age of the first unread record
 	Member     string   `json:"member,omitempty"`
 	Members    []string `json:"members,omitempty"` // in a share group, instead of Member
+	PastEnd    bool     `json:"pastEnd,omitempty"` // Committed is greater than End, so Lag is Unknown
 }
 
 // ListGroups returns the groups of all brokers, sorted by ID. If some brokers fail, it returns the groups of the others
@@ -215,6 +223,9 @@ func (c *Client) describeGroup(ctx context.Context, id string, measure func(lead
 		return nil, err
 	}
 	g.Totals = totalsOf(g.Partitions)
+	if g.Type == ShareGroup {
+		g.Repairs = c.shareRepairs(ctx, id)
+	}
 	if g.Type == ShareGroup || g.Type == StreamsGroup {
 		g.Configs, err = c.groupConfigs(ctx, id)
 	}
@@ -298,10 +309,15 @@ func (g *Group) partition(key topic.Partition, offsets map[topic.Partition]progr
 	return p
 }
 
-// setRange sets Start, End and, unless the coordinator has reported it, Lag.
+// setRange sets Start, End and, unless the coordinator has reported it, Lag. The end offset must have been read after
+// Committed, because a fast consumer would otherwise seem to be past it.
 func (p *GroupPartition) setRange(start, end int64) {
-	if p.Start, p.End = start, end; p.End >= 0 && p.Committed >= 0 && p.Lag < 0 {
-		p.Lag = max(0, p.End-p.Committed)
+	p.Start, p.End, p.PastEnd = start, end, end >= 0 && p.Committed > end
+	switch {
+	case p.PastEnd:
+		p.Lag = Unknown
+	case p.End >= 0 && p.Committed >= 0 && p.Lag < 0:
+		p.Lag = p.End - p.Committed
 	}
 }
 

@@ -18,8 +18,8 @@ type Health struct {
 	Partitions int       `json:"partitions"`
 	Problems   []Problem `json:"problems,omitempty"` // causes come before their effects
 
-	// Warnings name settings that put data at risk. The operator may have chosen them, so they do not make the cluster
-	// unhealthy.
+	// Warnings name settings that put data at risk, and groups whose offsets disagreed with the log. A user may have chosen
+	// either, so they do not make the cluster unhealthy.
 	Warnings []string `json:"warnings,omitempty"`
 
 	// Advice names the topics with which one failure loses records. It is not among Warnings, because scripts act on those
@@ -79,7 +79,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	}
 	return &Health{
 		Brokers: len(s.brokers), Voters: len(s.quorum.CurrentVoters), Partitions: len(s.partitions), Problems: s.problems(),
-		Warnings: slices.Concat(partly, s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.protectionWarnings(ctx, s), c.elrWarnings(ctx, s)),
+		Warnings: slices.Concat(partly, s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.protectionWarnings(ctx, s), c.elrWarnings(ctx, s), c.groupWarnings(ctx)),
 		Advice:   c.durabilityWarnings(ctx, s),
 	}, nil
 }

@@ -72,6 +72,7 @@ type GroupPosition struct {
 	State     string `json:"state"`
 	Committed int64  `json:"committed"` // for a share group, its start offset
 	Lag       int64  `json:"lag"`
+	PastEnd   bool   `json:"pastEnd,omitempty"` // see GroupPartition
 }
 
 // A PartitionProducer is a Producer with the ID of its open transaction.
@@ -145,10 +146,8 @@ func (d *PartitionDetail) derive(sizes dirListing) {
 		}
 	}
 	for i := range d.Groups {
-		if g := &d.Groups[i]; g.Type != ShareGroup && d.HighWatermark >= 0 {
-			p := GroupPartition{Committed: g.Committed, Lag: Unknown}
-			p.setRange(d.LogStart, d.HighWatermark)
-			g.Lag = p.Lag
+		if g := &d.Groups[i]; g.Type != ShareGroup && d.HighWatermark >= 0 && !g.PastEnd {
+			g.Lag = max(0, d.HighWatermark-g.Committed) // the high watermark may have been read first
 		}
 	}
 }
@@ -158,7 +157,7 @@ func (c *Client) loadGroupPositions(ctx context.Context, d *PartitionDetail, id 
 	for _, g := range groups {
 		for _, p := range g.Partitions {
 			if p.Partition == id.Partition && p.Committed >= 0 {
-				d.Groups = append(d.Groups, GroupPosition{g.Group.Group, g.Type, g.State, p.Committed, p.Lag})
+				d.Groups = append(d.Groups, GroupPosition{g.Group.Group, g.Type, g.State, p.Committed, p.Lag, p.PastEnd})
 			}
 		}
 	}

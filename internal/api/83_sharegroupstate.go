@@ -94,9 +94,11 @@ func (s *Server) readShareGroupState(ctx context.Context, _ *Request, req *kmsg.
 		for i, b := range r.Batches {
 			batches[i].FirstOffset, batches[i].LastOffset, batches[i].DeliveryState, batches[i].DeliveryCount = b.First, b.Last, int8(b.State), b.DeliveryCount
 		}
-		return partition{
+		p := partition{
 			Partition: r.partition, ErrorCode: r.code, ErrorMessage: r.message, StateEpoch: r.StateEpoch, StartOffset: r.StartOffset, StateBatches: batches,
 		}
+		r.LogEpoch.AddTo(&p.UnknownTags)
+		return p
 	}, func(id uuid.UUID, list []partition) {
 		resp.Topics = append(resp.Topics, kmsg.ReadShareGroupStateResponseTopic{TopicID: id, Partitions: list})
 	})
@@ -110,7 +112,7 @@ func (s *Server) writeShareGroupState(ctx context.Context, _ *Request, req *kmsg
 			p := &t.Partitions[i]
 			change := sharestate.State{
 				StateEpoch: p.StateEpoch, LeaderEpoch: p.LeaderEpoch, StartOffset: p.StartOffset, DeliveryCompleteCount: p.DeliveryCompleteCount,
-				Batches: make([]sharestate.Batch, len(p.StateBatches)),
+				Batches: make([]sharestate.Batch, len(p.StateBatches)), LogEpoch: sharestate.LogEpochIn(&p.UnknownTags),
 			}
 			for n, b := range p.StateBatches {
 				change.Batches[n] = sharestate.Batch{First: b.FirstOffset, Last: b.LastOffset, State: sharestate.RecordState(b.DeliveryState), DeliveryCount: b.DeliveryCount}

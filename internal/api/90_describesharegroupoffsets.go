@@ -180,7 +180,7 @@ func (s *Server) fillShareLag(ctx context.Context, img *metadata.Image, leader i
 	for i, q := range queries {
 		err := failure
 		if err == nil {
-			q.result.Lag, err = max(0, ends[i].Offset-q.done), ends[i].Err
+			q.result.Lag, err = max(-1, ends[i].Offset-q.done), ends[i].Err // unknown if the group is past the log end
 		}
 		if err != nil {
 			q.result.Lag, q.result.ErrorCode, q.result.ErrorMessage = -1, errcode.Of(err), errcode.Message(err)

@@ -21,7 +21,8 @@ type Explainer interface {
 	ExplainGroup(ctx context.Context, id string, mayDescribe func(topic string) bool) ([]byte, error)
 }
 
-// addExplanation adds extension.ExplainTopicTag or extension.ExplainGroupTag to the response if the request has it.
+// addExplanation adds extension.ExplainTopicTag, extension.ExplainGroupTag or extension.ShareRepairsTag to the response if
+// the request has it.
 func (s *Server) addExplanation(ctx context.Context, r *Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
 	name, isTopic := extension.Find(&req.UnknownTags, extension.ExplainTopicTag)
 	id, isGroup := extension.Find(&req.UnknownTags, extension.ExplainGroupTag)
@@ -29,7 +30,7 @@ func (s *Server) addExplanation(ctx context.Context, r *Request, req *kmsg.Descr
 	var err error
 	switch {
 	case s.Explainer == nil || !isTopic && !isGroup:
-		return nil
+		return s.addShareRepairs(r, req, resp)
 	case isTopic:
 		report, err = s.explainTopic(r, string(name))
 		resp.UnknownTags.Set(extension.ExplainTopicTag, report)

@@ -12,6 +12,7 @@ import (
 func (b *Broker) makeShares(c *config.Broker) {
 	b.shares = share.NewManager(share.Options{
 		Source: b.shareSource, States: b.shareStates, DeadLetters: b.deadLetters, Metadata: b.quorum.Image, Now: b.env.Now, Logger: b.logger,
+		Repairs:     &b.shareStates.RepairLog,
 		MaxSessions: c.Int("group.share.max.share.sessions"),
 		Settings: func(img *metadata.Image, group string) share.Settings {
 			return b.settings.now().ShareDelivery(img.Configs(metadata.ConfigResource{Type: metadata.ResourceGroup, Name: group}))

@@ -30,14 +30,15 @@ func (g *groupRow) Lags() groupLag { return groupLagOf(g.Totals) }
 type groupLag struct {
 	Records, Seconds int64
 	Partial          bool // the end offsets of some partitions are unknown, so the lag may be higher
+	PastEnd          bool // the group is past the log end in some partitions, which are not counted
 }
 
 // groupLagOf returns an unknown lag if t is nil, or if no partition has a lag.
 func groupLagOf(t *admin.GroupTotals) groupLag {
 	if t == nil || t.Lag == 0 && t.LagSeconds < 0 {
-		return groupLag{Records: admin.Unknown, Seconds: admin.Unknown}
+		return groupLag{Records: admin.Unknown, Seconds: admin.Unknown, PastEnd: t != nil && t.PastEnd > 0}
 	}
-	return groupLag{t.Lag, t.LagSeconds, t.Unavailable > 0}
+	return groupLag{t.Lag, t.LagSeconds, t.Unavailable+t.PastEnd > 0, t.PastEnd > 0}
 }
 
 // A groupSurvey holds all groups, with their totals by topic but without their partitions.
@@ -86,7 +87,7 @@ func groupsPage(r *request) (*page, error) {
 		lag := g.Lags()
 		v.Members += max(g.MemberCount, 0)
 		v.LargestLag, v.Lag.Seconds = max(v.LargestLag, lag.Records), max(v.Lag.Seconds, lag.Seconds)
-		v.Lag.Partial = v.Lag.Partial || g.Totals == nil || g.Totals.Unavailable > 0
+		v.Lag.Partial = v.Lag.Partial || g.Totals == nil || g.Totals.Unavailable > 0 || lag.PastEnd
 		if lag.Records >= 0 {
 			v.Lag.Records = max(v.Lag.Records, 0) + lag.Records
 		}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/share"
 )
 
@@ -49,6 +50,8 @@ type wireShares struct {
 	DeliveryCountLimit int                  `json:"deliveryCountLimit"`
 	MaxRecordLocks     int                  `json:"maxRecordLocks"`
 	Partitions         []wireSharePartition `json:"partitions"`
+
+	Repairs []extension.ShareRepair `json:"repairs,omitempty"`
 }
 
 type wireSharePartition struct {
@@ -88,7 +91,7 @@ func (v GroupView) Encode() []byte {
 	if s := v.Shares; s != nil {
 		w.Shares = &wireShares{
 			Group: s.Group, Now: s.Now, DeliveryCountLimit: s.DeliveryCountLimit, MaxRecordLocks: s.MaxRecordLocks,
-			Partitions: convertAll(s.Partitions, sharePartitionToWire),
+			Partitions: convertAll(s.Partitions, sharePartitionToWire), Repairs: s.Repairs,
 		}
 	}
 	text, _ := json.Marshal(w) // its types cannot fail
@@ -112,7 +115,7 @@ func DecodeGroupView(text []byte) (GroupView, error) {
 	if s := w.Shares; s != nil {
 		v.Shares = &share.Explanation{
 			Group: s.Group, Now: s.Now, DeliveryCountLimit: s.DeliveryCountLimit, MaxRecordLocks: s.MaxRecordLocks,
-			Partitions: convertAll(s.Partitions, sharePartitionFromWire),
+			Partitions: convertAll(s.Partitions, sharePartitionFromWire), Repairs: s.Repairs,
 		}
 	}
 	return v, nil

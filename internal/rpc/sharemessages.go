@@ -98,10 +98,12 @@ func writtenPartition(index int32, s *sharestate.State) kmsg.WriteShareGroupStat
 	for i, b := range s.Batches {
 		batches[i].FirstOffset, batches[i].LastOffset, batches[i].DeliveryState, batches[i].DeliveryCount = b.First, b.Last, int8(b.State), b.DeliveryCount
 	}
-	return kmsg.WriteShareGroupStateRequestTopicPartition{
+	p := kmsg.WriteShareGroupStateRequestTopicPartition{
 		Partition: index, StateEpoch: s.StateEpoch, LeaderEpoch: s.LeaderEpoch, StartOffset: s.StartOffset,
 		DeliveryCompleteCount: s.DeliveryCompleteCount, StateBatches: batches,
 	}
+	s.LogEpoch.AddTo(&p.UnknownTags)
+	return p
 }
 
 // visitShareResults calls visit for each partition in a response of the share coordinator.
@@ -116,7 +118,7 @@ func visitShareResults(resp kmsg.Response, visit func(id uuid.UUID, partition in
 	case *kmsg.ReadShareGroupStateResponse:
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				state := sharestate.State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset}
+				state := sharestate.State{StateEpoch: p.StateEpoch, StartOffset: p.StartOffset, LogEpoch: sharestate.LogEpochIn(&p.UnknownTags)}
 				for _, b := range p.StateBatches {
 					state.Batches = append(state.Batches, sharestate.Batch{
 						First: b.FirstOffset, Last: b.LastOffset, State: sharestate.RecordState(b.DeliveryState), DeliveryCount: b.DeliveryCount,

@@ -48,6 +48,8 @@ type ShareStatesOptions struct {
 // coordinator moves, and do not retain their arguments. An error is that of ctx, matches an error of package sharestate, or
 // is unexpected. After sharestate.ErrCoordinatorNotAvailable or the end of ctx, the change may or may not have been stored.
 type ShareStates struct {
+	sharestate.RepairLog // of all users of this client
+
 	o       ShareStatesOptions
 	life    context.Context // canceled by Close
 	end     context.CancelFunc

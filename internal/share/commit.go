@@ -117,13 +117,14 @@ func (p *partition) flush(ctx context.Context) {
 	}
 	p.pending, p.writing = nil, true
 	number, state := p.window.beginWrite()
-	state.StateEpoch, state.LeaderEpoch = p.stateEpoch, p.leaderEpoch
+	state.StateEpoch = p.stateEpoch
+	end := p.window.end
 	p.sentStart = max(p.sentStart, state.StartOffset)
 	p.busy.Add(1)
 	defer p.busy.Done()
 	p.mu.Unlock()
 
-	stale, err := stateError(p.m.o.States.Write(ctx, p.key, state))
+	stale, err := p.store(ctx, state, end)
 	if err != nil {
 		p.m.stats.FailedWrites.Add(1)
 		p.logFailure("cannot store the state of a share partition; its acknowledgements are rolled back", err)

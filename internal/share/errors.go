@@ -20,7 +20,8 @@ var (
 var (
 	errNotLoaded = fmt.Errorf("%w: the group has not fetched this partition from this leader", replica.ErrUnknownTopicOrPartition)
 	errUnloaded  = fmt.Errorf("%w: the share partition was unloaded", replica.ErrNotLeaderOrFollower)
-	errNoState   = errors.New("the share coordinator has no state for this partition: it was not assigned to the group, or its offsets were deleted")
+	errNoState   = errors.New("the share coordinator has no state for this partition: it was not assigned to the group, its offsets were deleted, " +
+		"or the state was lost and the group coordinator has not recreated it yet")
 )
 
 // stateError converts an error of the share coordinator to the one for the client. stale reports that the share

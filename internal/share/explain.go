@@ -26,6 +26,9 @@ func (m *Manager) Explain(groupID string) *Explanation {
 		Group: groupID, Now: m.o.Now(), DeliveryCountLimit: s.DeliveryCountLimit, MaxRecordLocks: s.MaxRecordLocks,
 		Partitions: []PartitionExplanation{},
 	}
+	if groupID != "" {
+		e.Repairs = m.o.Repairs.RecentRepairs(groupID)
+	}
 	origin := e.Now.Add(-m.now())
 	for _, p := range partitions {
 		if pe, ok := p.explain(&s, origin); ok {

@@ -1,6 +1,10 @@
 package share
 
-import "time"
+import (
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+)
 
 // An Explanation describes the records that a share group has in flight on the partitions that one broker leads. The
 // HTTP route GET /shares?id=GROUP returns it.
@@ -10,6 +14,8 @@ type Explanation struct {
 	DeliveryCountLimit int                    `json:"deliveryCountLimit"` // share.delivery.count.limit
 	MaxRecordLocks     int                    `json:"maxRecordLocks"`     // share.partition.max.record.locks
 	Partitions         []PartitionExplanation `json:"partitions"`         // sorted; only those that members are fetching
+
+	Repairs []extension.ShareRepair `json:"repairs,omitempty"` // those that this broker has made recently
 }
 
 // A PartitionExplanation describes one share partition.

@@ -111,6 +111,11 @@ func (s *testStore) Read(context.Context, sharestate.Key, int32) (sharestate.Sta
 	return state, s.err
 }
 
+func (s *testStore) Initialize(_ context.Context, _ sharestate.Key, epoch int32, start int64) error {
+	s.with(func() { s.epoch, s.start, s.records = epoch, start, map[int64]sharestate.Batch{} })
+	return nil
+}
+
 func (s *testStore) Write(ctx context.Context, _ sharestate.Key, change sharestate.State) error {
 	var hold chan struct{}
 	s.with(func() { hold = s.hold })

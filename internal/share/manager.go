@@ -40,15 +40,17 @@ type Source interface {
 
 // States stores the state of share partitions with their share coordinators. Its methods block and retry.
 type States interface {
+	Initialize(ctx context.Context, k sharestate.Key, stateEpoch int32, startOffset int64) error
 	Read(ctx context.Context, k sharestate.Key, leaderEpoch int32) (sharestate.State, error)
 	Write(ctx context.Context, k sharestate.Key, s sharestate.State) error
 }
 
-// Options configure a Manager. Only DeadLetters may be nil.
+// Options configure a Manager. Only DeadLetters and Repairs may be nil.
 type Options struct {
 	Source      func(ID) (Source, error) // finds a hosted partition, or returns the error for clients
 	States      States
 	DeadLetters DeadLetters
+	Repairs     *sharestate.RepairLog
 	Metadata    func() *metadata.Image
 	Settings    func(img *metadata.Image, group string) Settings // called when the metadata has changed
 	MaxSessions int                                              // group.share.max.share.sessions
@@ -103,6 +105,9 @@ type cachedSettings struct {
 
 // NewManager returns a Manager without sessions.
 func NewManager(o Options) *Manager {
+	if o.Repairs == nil {
+		o.Repairs = new(sharestate.RepairLog)
+	}
 	m := &Manager{o: o, began: time.Now(), groups: map[string]*group{}, partitions: map[sharestate.Key]*partition{}}
 	m.operations.New = func() any { return purgatory.New() }
 	return m

@@ -107,20 +107,30 @@ func (p *partition) run(previous *partition) {
 	close(p.done)
 }
 
-// load reads the stored state. If that has no start offset yet, it chooses and stores one. Otherwise the next leader
-// would choose again, and skip the records in between.
+// readState reads the stored state, and reconciles it with the log. If it has no start offset yet, readState chooses and
+// stores one. Otherwise the next leader would choose again, and skip the records in between.
+func (p *partition) readState() (sharestate.State, error) {
+	s, err := p.m.o.States.Read(p.ctx, p.key, p.leaderEpoch)
+	if _, err := stateError(err); err != nil {
+		return s, err
+	}
+	if s.StartOffset >= 0 {
+		return p.reconcile(s)
+	}
+	s.StartOffset, err = p.resetOffset()
+	if err == nil {
+		_, err = p.store(p.ctx, sharestate.State{StateEpoch: s.StateEpoch, StartOffset: s.StartOffset}, endOf(s))
+	}
+	return s, err
+}
+
+// load builds the window from the stored state.
 func (p *partition) load() error {
 	if err := p.err(); err != nil {
 		return err
 	}
-	s, err := p.m.o.States.Read(p.ctx, p.key, p.leaderEpoch)
-	if err == nil && s.StartOffset < 0 {
-		if s.StartOffset, err = p.resetOffset(); err != nil {
-			return err
-		}
-		err = p.m.o.States.Write(p.ctx, p.key, sharestate.State{StateEpoch: s.StateEpoch, LeaderEpoch: p.leaderEpoch, StartOffset: s.StartOffset})
-	}
-	if _, err := stateError(err); err != nil {
+	s, err := p.readState()
+	if err != nil {
 		return err
 	}
 	w, err := newWindow(s, int16(p.settings.Load().DeliveryCountLimit))

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -40,6 +41,8 @@ type ShareReport struct {
 	Partitions         []SharePartition `json:"partitions"`        // those that members are fetching
 	Missing            []MissingBroker  `json:"missing,omitempty"` // brokers whose partitions are not listed
 	Hidden             int              `json:"hidden,omitempty"`  // partitions of topics that the caller may not describe
+
+	Repairs []extension.ShareRepair `json:"repairs,omitempty"` // of the last hour
 }
 
 // A SharePartition is a leader's report of one partition. Its times are relative to the Now of the whole report.
@@ -67,6 +70,9 @@ func mergeViews(id string, views []rpc.BrokerView) (*ClusterGroupReport, error) 
 	for _, v := range views {
 		if v.Err != nil {
 			shares.Missing = append(shares.Missing, MissingBroker{v.Broker, v.Err.Error()})
+		}
+		if v.Shares != nil {
+			shares.Repairs = append(shares.Repairs, v.Shares.Repairs...)
 		}
 		if v.Shares == nil || len(v.Shares.Partitions) == 0 {
 			continue
@@ -136,6 +142,9 @@ func (r *ClusterGroupReport) Text() string {
 		line("group %s: share; its coordinator has not reported", r.Group)
 	} else {
 		b.WriteString(r.GroupReport.Text())
+	}
+	for _, repair := range r.Shares.Repairs {
+		line("warning: %v", repair)
 	}
 	for _, p := range r.Shares.Partitions {
 		line("%s-%d on broker %d: start offset %d, %s not delivered yet", p.Topic, p.Partition, p.Leader, p.StartOffset,

@@ -22,6 +22,8 @@ var (
 		"Offset that a group has committed for a partition. For a share group, it is the start offset.", "group", "topic", "partition")
 	groupLag = gauge("gregor_group_lag_records",
 		"Consumer lag: the high watermark minus the committed offset, and at least 0. For a share group, it is the number of records that are neither acknowledged nor archived. If the leader does not respond, the high watermark is that of the coordinator's replica, if it has one.", "group", "topic", "partition")
+	groupPastEnd = gauge("gregor_group_partitions_past_log_end",
+		"Partitions of a topic in which a group's offset is past the leader's high watermark, usually after log truncation. Absent if there are none.", "group", "topic")
 
 	groupsLeftOut = gauge("gregor_groups_without_series",
 		"Groups that have no per-group series, because their ID is longer than 255 bytes or not UTF-8, or because the broker coordinates more than 100,000 groups or 2,000,000 offsets.")
@@ -63,6 +65,7 @@ func Groups(c *group.Coordinator, v *ClusterView, leaders *rpc.EndOffsets, logge
 		writeGroups(w, s, shown, v.Replicas)
 		if s.current {
 			writeExportedGroups(w, s, shown)
+			writePastEnd(w, s.topics)
 		}
 	}
 }
@@ -143,6 +146,22 @@ func writeGroups(w *metrics.Writer, s *lagSnapshot, shown shownOffsets, replicas
 		}
 		return max(0, end-o.Offset-int64(o.Complete))
 	})
+}
+
+// writePastEnd uses only the end offsets of leaders, because a follower's high watermark can be below a valid offset.
+func writePastEnd(w *metrics.Writer, topics []groupTopic) {
+	w.Begin(groupPastEnd)
+	for _, t := range topics {
+		var count int64
+		for _, o := range t.offsets {
+			if t.topic.ends[o.Partition] != noSample && lag(t.topic, o) < 0 {
+				count++
+			}
+		}
+		if count > 0 {
+			w.Int(count, t.group, t.topic.Name)
+		}
+	}
 }
 
 func writeExportedGroups(w *metrics.Writer, s *lagSnapshot, shown shownOffsets) {

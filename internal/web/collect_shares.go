@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"unicode/utf8"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/share"
@@ -26,6 +27,8 @@ var (
 	shareExhausted    = counter("gregor_share_exhausted_records_total", "Records that share groups gave up on because they reached share.delivery.count.limit.")
 	shareFailedWrites = counter("gregor_share_state_write_failures_total", "Failed writes to the share coordinator. Their acknowledgements are rolled back.")
 
+	shareRepairs = counter("gregor_share_state_repairs_total",
+		"Share partitions whose state was repaired, because the log was truncated or an internal topic had lost records. Records may be delivered again.", "cause")
 	shareInFlight = gauge("gregor_share_in_flight_records",
 		"Offsets from the start offset to the end offset of a share partition. No new records are delivered while it is at share.partition.max.record.locks.", "group", "topic", "partition")
 	shareLocked = gauge("gregor_share_locked_records", "Records of a share partition that consumers have acquired and not yet acknowledged.", "group", "topic", "partition")
@@ -52,6 +55,10 @@ func Shares(m *share.Manager, limits SeriesLimits) Collector {
 		w.Single(shareExpired, s.ExpiredLocks.Load())
 		w.Single(shareExhausted, s.Exhausted.Load())
 		w.Single(shareFailedWrites, s.FailedWrites.Load())
+		w.Begin(shareRepairs)
+		for _, cause := range []string{extension.ShareGroupLost, extension.ShareLogTruncated, extension.ShareStateLost} {
+			w.Int(m.Repairs().RepairCount(cause), cause)
+		}
 
 		list := slices.DeleteFunc(u.Partitions, func(p share.PartitionUsage) bool { return len(p.Group) > 255 || !utf8.ValidString(p.Group) })
 		listsort.SortFunc(list, func(a, b share.PartitionUsage) int {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/tier"
@@ -40,6 +41,7 @@ func (e *Explainer) ExplainGroup(ctx context.Context, id string, mayDescribe fun
 	if s := r.Shares; s != nil {
 		all := len(s.Partitions)
 		s.Partitions = slices.DeleteFunc(s.Partitions, func(p SharePartition) bool { return !mayDescribe(p.Topic) })
+		s.Repairs = slices.DeleteFunc(s.Repairs, func(r extension.ShareRepair) bool { return !mayDescribe(r.Topic) })
 		s.Hidden = all - len(s.Partitions)
 	}
 	return json.Marshal(r)

@@ -21,7 +21,15 @@ func Groups(list []admin.Group) string {
 func Group(g *admin.Group) string {
 	text := fmt.Sprintf("group %s: %s, %s, coordinator %d, assignor %s\n", g.Group, g.Type, g.State, g.Coordinator, human.Printable(cmp.Or(g.Assignor, "-")))
 	text += lines(slices.Sorted(maps.Keys(g.Configs)), func(key string) string { return "  " + human.Printable(key+"="+g.Configs[key]) })
-	return text + "\n" + groupPartitions(g) + groupMembers(g) + topology(g.Topology)
+	return text + "\n" + groupPartitions(g) + groupWarnings(g) + groupMembers(g) + topology(g.Topology)
+}
+
+func groupWarnings(g *admin.Group) string {
+	list := g.RepairWarnings()
+	if pastEnd := g.PastEndWarning(); pastEnd != "" {
+		list = append(list, pastEnd)
+	}
+	return lines(list, func(warning string) string { return "warning: " + human.Printable(warning) })
 }
 
 func groupPartitions(g *admin.Group) string {
@@ -58,6 +66,9 @@ func groupTotals(t *admin.GroupTotals, offsetName string) string {
 	}
 	if text += "\n"; t.Uncommitted > 0 {
 		text += fmt.Sprintf("not counted: %s in %s without a %s\n", human.Count(t.UncommittedOffsets, "offset"), human.Count(t.Uncommitted, "partition"), offsetName)
+	}
+	if t.PastEnd > 0 {
+		text += fmt.Sprintf("not counted: %s whose %s is past the log end\n", human.Count(t.PastEnd, "partition"), offsetName)
 	}
 	if t.Unavailable > 0 {
 		text += fmt.Sprintf("not counted: %s whose end offset is unavailable\n", human.Count(t.Unavailable, "partition"))

@@ -23,6 +23,7 @@ import (
 // g, and its topic is t.
 type shareFixture struct {
 	*testing.T
+	sharestate.RepairLog
 	c *Coordinator
 
 	mu        sync.Mutex
@@ -113,7 +114,19 @@ func (f *shareFixture) Initialize(ctx context.Context, k sharestate.Key, epoch i
 }
 
 func (f *shareFixture) Summary(ctx context.Context, k sharestate.Key) (state sharestate.State, err error) {
-	err = f.call(ctx, k, func() { state = f.states[k.Partition] })
+	state, err = f.Read(ctx, k, 0)
+	if err == sharestate.ErrInvalidRequest {
+		return sharestate.State{StartOffset: -1}, nil
+	}
+	return state, err
+}
+
+func (f *shareFixture) Read(ctx context.Context, k sharestate.Key, _ int32) (state sharestate.State, err error) {
+	var exists bool
+	err = f.call(ctx, k, func() { state, exists = f.states[k.Partition] })
+	if err == nil && !exists {
+		err = sharestate.ErrInvalidRequest
+	}
 	return state, err
 }
 

@@ -19,7 +19,8 @@ type shareGroup struct {
 	*sharegroup.Group
 	epochGroup
 
-	task *shareTask // nil unless the state of its share partitions is being changed
+	task     *shareTask // nil unless the state of its share partitions is being changed
+	verifyAt time.Time  // when maybeVerifyShares is due
 
 	// These fields describe the last attempt to initialize share partitions, if that has failed.
 	initErr error

@@ -154,6 +154,7 @@ func (s *Shard) applyShareHeartbeat(step *coordinator.Step, change shareChange, 
 			return
 		}
 		s.restartSession(step, change.g, r.MemberID, settings.SessionTimeout)
+		s.maybeVerifyShares(step, r.Group, sg)
 		reply(resp)
 	})
 }

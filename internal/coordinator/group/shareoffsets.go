@@ -50,12 +50,14 @@ type ShareOffset struct {
 func (o ShareOffset) HasLag() bool { return o.Start >= 0 && o.Complete >= 0 }
 
 // ShareOffsets reads the positions in share partitions from the share coordinator. A partition that does not exist has
-// no position and no error.
+// no position and no error. It starts the repair of state that it finds lost, which covers groups without members.
 func (c *Coordinator) ShareOffsets(ctx context.Context, keys []sharestate.Key) []ShareOffset {
 	list, img := slices.Repeat([]ShareOffset{{Start: -1, Complete: -1}}, len(keys)), c.o.Metadata()
-	if img.Topic(topic.ShareGroupState) == nil { // a read must not create the topic
+	if img.Topic(topic.ShareGroupState) == nil { // a read must not create the topic, unless a group had state in it
+		c.repairMissing(ctx, keys, slices.Repeat([]bool{true}, len(keys)))
 		return list
 	}
+	missing := make([]bool, len(keys))
 	errs := c.o.callShareStates(ctx, len(keys), func(ctx context.Context, i int) error {
 		if t, p := img.TopicByID(keys[i].TopicID), keys[i].Partition; t == nil || p < 0 || int(p) >= len(t.Partitions) || keys[i].Group == "" {
 			return nil
@@ -63,9 +65,11 @@ func (c *Coordinator) ShareOffsets(ctx context.Context, keys []sharestate.Key) [
 		state, err := c.o.ShareStates.Summary(ctx, keys[i])
 		if err == nil {
 			list[i] = ShareOffset{state.StartOffset, state.DeliveryCompleteCount, state.LeaderEpoch, nil}
+			missing[i] = looksMissing(state)
 		}
 		return err
 	})
+	c.repairMissing(ctx, keys, missing)
 	for i, err := range errs {
 		if !errors.Is(err, sharestate.ErrUnknownTopicOrPartition) {
 			list[i].Err = err
@@ -142,7 +146,7 @@ func (c *Coordinator) AlterShareOffsets(ctx context.Context, id string, resets [
 		work: func(ctx context.Context) {
 			errs = c.o.callShareStates(ctx, len(resets), func(ctx context.Context, i int) error {
 				r := resets[i]
-				return c.o.ShareStates.Initialize(ctx, sharestate.Key{Group: id, TopicID: r.Topic.ID, Partition: r.Partition}, epoch, r.Offset)
+				return c.o.resetShareState(ctx, sharestate.Key{Group: id, TopicID: r.Topic.ID, Partition: r.Partition}, epoch, r.Offset)
 			})
 		},
 		end: func(change shareChange) {

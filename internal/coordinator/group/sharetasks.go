@@ -10,14 +10,17 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // ShareStates is the client of the share coordinator. Its methods block, and may be called concurrently.
 type ShareStates interface {
 	Initialize(ctx context.Context, k sharestate.Key, stateEpoch int32, startOffset int64) error
+	Read(ctx context.Context, k sharestate.Key, leaderEpoch int32) (sharestate.State, error)
 	Summary(ctx context.Context, k sharestate.Key) (sharestate.State, error)
 	Delete(ctx context.Context, k sharestate.Key) error
+	RecordRepair(extension.ShareRepair)
 }
 
 const (
@@ -109,6 +112,10 @@ func (s *Shard) maybeInitialize(step *coordinator.Step, change shareChange) writ
 	if !sg.Incomplete() || sg.task != nil || step.Now.Before(sg.retryAt) {
 		return nil
 	}
+	listed := map[uuid.UUID]sharegroup.Topic{}
+	for _, t := range sg.Topics() {
+		listed[t.ID] = t
+	}
 	list := change.InitializeSubscribed()
 	if len(list) == 0 {
 		return nil
@@ -126,7 +133,7 @@ func (s *Shard) maybeInitialize(step *coordinator.Step, change shareChange) writ
 		var failed map[uuid.UUID]error
 		step.Go(func(ctx context.Context, _ int32) {
 			failed = s.o.callByTopic(ctx, g.id, list, func(ctx context.Context, k sharestate.Key) error {
-				return s.o.ShareStates.Initialize(ctx, k, epoch, starts[k.TopicID])
+				return s.initializeOrAdopt(ctx, k, listed[k.TopicID], epoch, starts[k.TopicID])
 			})
 		}, func(step *coordinator.Step) { s.endInitialize(step, g, list, failed) })
 	}

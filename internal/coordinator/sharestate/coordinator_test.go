@@ -187,12 +187,12 @@ func TestLifecycle(t *testing.T) {
 		h.do(Initialize, key, State{StateEpoch: 2, StartOffset: -1})
 		h.do(Read, key, State{LeaderEpoch: 4})
 		h.do(Read, key, State{LeaderEpoch: 4})
-		h.do(Write, key, State{2, 4, 10, 2, []Batch{{12, 13, Acknowledged, 1}}})
-		h.do(Write, key, State{2, 4, 10, 1, []Batch{{11, 11, Available, 1}}}) // the higher count wins at one start offset
-		h.do(Write, key, State{2, 4, 5, 9, []Batch{{5, 10, Available, 1}}})   // the start offset does not go back
+		h.do(Write, key, State{2, 4, 10, 2, []Batch{{12, 13, Acknowledged, 1}}, LogEpoch{}})
+		h.do(Write, key, State{2, 4, 10, 1, []Batch{{11, 11, Available, 1}}, LogEpoch{}}) // the higher count wins at one start offset
+		h.do(Write, key, State{2, 4, 5, 9, []Batch{{5, 10, Available, 1}}, LogEpoch{}})   // the start offset does not go back
 		h.want(h.logged(), "S0 u u u S1")
 		for range 2 {
-			h.want(h.do(Read, key, State{LeaderEpoch: 4}), State{2, 4, 10, 2, []Batch{{10, 11, Available, 1}, {12, 13, Acknowledged, 1}}})
+			h.want(h.do(Read, key, State{LeaderEpoch: 4}), State{2, 4, 10, 2, []Batch{{10, 11, Available, 1}, {12, 13, Acknowledged, 1}}, LogEpoch{}})
 			h.reload()
 		}
 		h.do(Initialize, key, State{StateEpoch: 3, StartOffset: 1})
@@ -228,9 +228,9 @@ func TestRejectedRequestsChangeNothing(t *testing.T) {
 			{Request{Initialize, Key{strings.Repeat("g", 1<<15), topicID, 0}, State{}}, ErrInvalidRequest},
 			{Request{Initialize, Key{"g", topicID, 2}, State{}}, ErrUnknownTopicOrPartition},
 			{Request{Summarize, Key{Group: "g"}, State{}}, ErrUnknownTopicOrPartition},
-			{Request{Write, key, State{2, 4, 0, 0, []Batch{{First: 2, Last: 1}}}}, ErrInvalidRequest},
-			{Request{Write, key, State{2, 4, 0, 0, []Batch{{State: 5}}}}, ErrInvalidRequest},
-			{Request{Write, key, State{2, 4, 0, 0, huge}}, coordinator.ErrBatchTooLarge},
+			{Request{Write, key, State{2, 4, 0, 0, []Batch{{First: 2, Last: 1}}, LogEpoch{}}}, ErrInvalidRequest},
+			{Request{Write, key, State{2, 4, 0, 0, []Batch{{State: 5}}, LogEpoch{}}}, ErrInvalidRequest},
+			{Request{Write, key, State{2, 4, 0, 0, huge, LogEpoch{}}}, coordinator.ErrBatchTooLarge},
 			{Request{Summarize, key, State{}}, nil},
 		}
 		var requests []Request

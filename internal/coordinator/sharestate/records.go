@@ -6,6 +6,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 // The record types of __share_group_state. A key starts with its type, and a value with its version, which is 0.
@@ -17,7 +19,7 @@ const (
 const (
 	tagDeliveryCompleteCount = 0  // omitted if the count is -1
 	batchSize                = 20 // of an encoded Batch without tagged fields
-	valueOverheadMax         = 50 // of an encoded value, in addition to its batches
+	valueOverheadMax         = 65 // of an encoded value, in addition to its batches
 )
 
 // A value is a ShareSnapshotValue or a ShareUpdateValue. An update has no state epoch and no timestamps.
@@ -64,10 +66,17 @@ func encodeValue(recordType int16, v *value) []byte {
 		b = kbin.AppendInt64(kbin.AppendInt64(b, batch.First), batch.Last)
 		b = append(kbin.AppendInt16(append(b, byte(batch.State)), batch.DeliveryCount), 0)
 	}
-	if v.DeliveryCompleteCount == -1 {
-		return append(b, 0)
+	tagCount := len(b)
+	b = append(b, 0)
+	if v.DeliveryCompleteCount != -1 {
+		b[tagCount]++
+		b = kbin.AppendInt32(append(b, tagDeliveryCompleteCount, 4), v.DeliveryCompleteCount)
 	}
-	return kbin.AppendInt32(append(b, 1, tagDeliveryCompleteCount, 4), v.DeliveryCompleteCount)
+	if v.LogEpoch.Known {
+		b[tagCount]++
+		b = v.LogEpoch.appendTo(append(kbin.AppendUvarint(b, extension.ShareLogEpochTag), logEpochSize))
+	}
+	return b
 }
 
 func decodeValue(recordType int16, data []byte) (v value, err error) {
@@ -87,6 +96,8 @@ func decodeValue(recordType int16, data []byte) (v value, err error) {
 		v.Batches = append(v.Batches, Batch{First: r.Int64(), Last: r.Int64(), State: RecordState(r.Int8()), DeliveryCount: r.Int16()})
 		readTag(&r, tagDeliveryCompleteCount) // skips the tagged fields of the batch, which has no known ones
 	}
+	tags := r
+	v.LogEpoch = decodeLogEpoch(readTag(&tags, extension.ShareLogEpochTag))
 	v.DeliveryCompleteCount = -1
 	if count := readTag(&r, tagDeliveryCompleteCount); len(count) == 4 {
 		v.DeliveryCompleteCount = int32(binary.BigEndian.Uint32(count))

@@ -1,6 +1,7 @@
 package sharestate
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -56,6 +57,7 @@ func (e *revocable) addUpdate(v *value) {
 		e.LeaderEpoch = v.LeaderEpoch
 	}
 	e.leaderEpochMax, e.DeliveryCompleteCount = max(e.leaderEpochMax, v.LeaderEpoch), v.DeliveryCompleteCount
+	e.LogEpoch = v.LogEpoch
 	e.updates++
 	if e.Batches = append(e.Batches, v.Batches...); len(e.Batches) > 2*e.combined+uncombinedMax {
 		e.combine()
@@ -152,12 +154,15 @@ func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result Sta
 		if v.StartOffset == -1 {
 			v.DeliveryCompleteCount = -1
 		}
+		if t := s.c.o.Metadata().TopicByID(r.Key.TopicID); t != nil && v.StartOffset > 0 {
+			v.LogEpoch = LogEpoch{true, t.Partitions[r.Key.Partition].LeaderEpoch, math.MaxInt64}
+		}
 		w, err = s.snapshot(r.Key, e, v)
 	case Read:
 		result = e.State
 		result.Batches = combine(e.Batches, e.StartOffset)
 		if r.State.LeaderEpoch != e.leaderEpochMax {
-			w, err = s.update(step, r.Key, e, State{LeaderEpoch: r.State.LeaderEpoch, StartOffset: -1, DeliveryCompleteCount: -1})
+			w, err = s.update(step, r.Key, e, State{LeaderEpoch: r.State.LeaderEpoch, StartOffset: -1, DeliveryCompleteCount: -1, LogEpoch: e.LogEpoch})
 		}
 	case Write:
 		change := r.State
@@ -166,7 +171,7 @@ func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result Sta
 	case Summarize:
 		if result = (State{StartOffset: -1, DeliveryCompleteCount: -1}); e != nil {
 			result = e.State
-			result.Batches = nil
+			result.Batches, result.LogEpoch = nil, LogEpoch{}
 		}
 	case Delete:
 		if e != nil {
@@ -179,7 +184,7 @@ func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result Sta
 // update applies a change to an entry, and returns its write. That is a snapshot if the entry has had enough updates.
 func (s *shard) update(step *coordinator.Step, k Key, e *entry, change State) (coordinator.Write, error) {
 	v := e.value
-	v.LeaderEpoch = change.LeaderEpoch
+	v.LeaderEpoch, v.LogEpoch = change.LeaderEpoch, e.LogEpoch.after(change.LogEpoch)
 	v.Merge(State{StartOffset: change.StartOffset, DeliveryCompleteCount: change.DeliveryCompleteCount})
 	if e.updates >= s.c.o.UpdatesPerSnapshot {
 		v.Batches = combine(slices.Concat(e.Batches, change.Batches), v.StartOffset)

@@ -75,6 +75,7 @@ type State struct {
 	// DeliveryCompleteCount is the number of acknowledged or archived offsets at or after StartOffset, or -1 if unknown.
 	DeliveryCompleteCount int32
 	Batches               []Batch
+	LogEpoch              LogEpoch
 }
 
 // Merge adds a change to s. It appends the batches without combining them, and ignores the epochs. The start offset never

@@ -1,0 +1,97 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
+)
+
+const (
+	groupCheckTimeout = time.Second // for each of the checks in this file, which only add warnings
+	groupWarningsMax  = 5           // of each kind; the rest are only counted
+)
+
+// PastEndWarning returns the consequence and the remedy if offsets of the group are past the log end, or else "".
+func (g *Group) PastEndWarning() string {
+	i := slices.IndexFunc(g.Partitions, func(p *GroupPartition) bool { return p.PastEnd })
+	if i < 0 {
+		return ""
+	}
+	p, advice := g.Partitions[i], "its consumers may skip new records; stop them and run gregor groups reset"
+	if g.Type == ShareGroup {
+		advice = "a gregor leader moves the start offset back when a member fetches; with Apache Kafka, run gregor groups reset"
+	}
+	return fmt.Sprintf("group %.255q is past the log end in %s (%s-%d: offset %d, log end %d), so the log may have been truncated: %s",
+		g.Group, human.Count(totalsOf(g.Partitions).PastEnd, "partition"), p.Topic, p.Partition, p.Committed, p.End, advice)
+}
+
+// RepairWarnings describes the latest repairs of a share group.
+func (g *Group) RepairWarnings() []string { return repairWarnings(g.Repairs) }
+
+func repairWarnings(repairs []extension.ShareRepair) (list []string) {
+	for _, r := range repairs {
+		list = append(list, r.String())
+	}
+	return firstWarnings(list, "further repairs of share partitions, which the brokers have logged")
+}
+
+func firstWarnings(list []string, rest string) []string {
+	if len(list) <= groupWarningsMax {
+		return list
+	}
+	return append(list[:groupWarningsMax], fmt.Sprintf("%s: %d", rest, len(list)-groupWarningsMax))
+}
+
+// groupWarnings names the groups that are past the log end or were recently repaired, as far as brokers report them in time.
+func (c *Client) groupWarnings(ctx context.Context) []string {
+	ctx, cancel := context.WithTimeout(ctx, groupCheckTimeout)
+	defer cancel()
+	var repaired, pastEnd []string
+	var requests sync.WaitGroup
+	requests.Go(func() { repaired = repairWarnings(c.shareRepairs(ctx, "")) })
+	groups, _, _ := c.SummarizeGroups(ctx, LagOptions{}) // other checks report brokers that do not respond
+	for i := range groups {
+		if warning := groups[i].PastEndWarning(); warning != "" {
+			pastEnd = append(pastEnd, warning)
+		}
+	}
+	requests.Wait()
+	return append(firstWarnings(pastEnd, "further groups that are past the log end"), repaired...)
+}
+
+// shareRepairs returns the recent repairs of a share group, or of all if id is empty, with the latest first. It omits brokers
+// that do not respond in time or lack the extension.
+func (c *Client) shareRepairs(ctx context.Context, id string) []extension.ShareRepair {
+	ctx, cancel := context.WithTimeout(ctx, groupCheckTimeout)
+	defer cancel()
+	brokers := c.kafka.DiscoveredBrokers()
+	lists := make([][]extension.ShareRepair, len(brokers))
+	var requests sync.WaitGroup
+	for i, broker := range brokers {
+		requests.Go(func() {
+			req := kmsg.NewPtrDescribeClusterRequest()
+			req.UnknownTags.Set(extension.ShareRepairsTag, []byte(id))
+			resp, err := req.RequestWith(ctx, broker)
+			if err != nil {
+				return
+			}
+			value, _ := extension.Find(&resp.UnknownTags, extension.ShareRepairsTag)
+			if json.Unmarshal(value, &lists[i]) != nil {
+				lists[i] = nil
+			}
+		})
+	}
+	requests.Wait()
+	all := slices.Concat(lists...)
+	listsort.SortStableFunc(all, func(a, b extension.ShareRepair) int { return b.Time.Compare(a.Time) })
+	return all
+}
