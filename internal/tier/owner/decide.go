@@ -88,8 +88,19 @@ func (f *Facts) mayBeOriginal(p *peer) bool {
 
 const divergedRemedy = "so this cluster was rolled back to a snapshot or is a copy of another cluster; stop it if it is a copy"
 
-func errCopy(url string) error {
-	return frozen(diverged, "this cluster was started from a copy of the data directories of a running cluster, which owns %s; stop this cluster", url)
+func errOutdated(url string) error {
+	return frozen(diverged, "%s has a backup of metadata that this cluster lacks, %s", url, divergedRemedy)
+}
+
+// check returns the freeze that a role records for the cluster of its process, or nil.
+func (r role) check(url string) error {
+	switch r {
+	case roleCopy:
+		return frozen(diverged, "this cluster was started from a copy of the data directories of a running cluster, which owns %s; stop this cluster", url)
+	case roleOutdated:
+		return errOutdated(url)
+	}
+	return nil
 }
 
 func errReplaced(url string, by uuid.UUID) error {
@@ -105,8 +116,9 @@ func checkHistory(f *Facts, peers []*peer, url string) error {
 			return frozen(diverged, "broker %d has used %s with metadata that this cluster lacks (broker epoch %d, metadata offset %d), %s",
 				p.node, url, p.epoch, p.Metadata.Offset, divergedRemedy)
 		}
-		if !lacks && p.Role == roleCopy {
-			return errCopy(url)
+		err := p.Role.check(url)
+		if !lacks && err != nil {
+			return err
 		}
 	}
 	return nil

@@ -93,10 +93,16 @@ func (v *verifier) checkTraces(ctx context.Context) error {
 	}
 	end := metalog.Point{OffsetAndEpoch: metalog.OffsetAndEpoch{Offset: t.Offset + 1, Epoch: t.Epoch}}
 	v.catchUp(ctx, func() bool { return v.facts.mayLag(end) })
-	if v.facts.lacksPoint(end) {
-		return frozen(diverged, "%s has a backup of metadata that this cluster lacks (epoch %d, offset %d), %s", v.o.URL, t.Epoch, t.Offset, divergedRemedy)
+	if !v.facts.lacksPoint(end) {
+		return nil
 	}
-	return nil
+	// A backup has no epoch checksum, so this cluster's log may grow past it. The finding is stored once a second check has
+	// shown that the broker does not merely lag.
+	if v.lacked == end {
+		return v.enter(ctx, roleOutdated)
+	}
+	v.lacked = end
+	return errOutdated(v.o.URL)
 }
 
 // checkUploads finds a return to a snapshot after which the cluster uploaded segments without changing its metadata. The
@@ -105,7 +111,7 @@ func (v *verifier) checkUploads(ctx context.Context) error {
 	for _, p := range v.peers {
 		seg := p.Upload.segment()
 		if v.owned || p.generation != v.self.generation || p.Metadata.Epoch == v.facts.Image.Epoch ||
-			v.facts.lacks(p) || v.facts.Image.TopicByID(seg.TopicID) == nil {
+			v.facts.lacks(p) || seg.ID.IsZero() {
 			continue
 		}
 		state, err := v.stateOf(ctx, &seg)

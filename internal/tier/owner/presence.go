@@ -25,7 +25,8 @@ type role string
 const (
 	roleCandidate role = "candidate" // it has neither deleted an object nor written a backup
 	roleOwner     role = "owner"
-	roleCopy      role = "copy" // it has seen the process running from whose data directories it was started
+	roleCopy      role = "copy"     // it has seen the process running from whose data directories it was started
+	roleOutdated  role = "outdated" // it has found a backup of metadata that it lacks
 )
 
 // A presence is what a broker process tells the other users of the tier.

@@ -61,7 +61,7 @@ func (t *Takeover) unstopped(ctx context.Context, b bucket) (map[session]int64, 
 		if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
 			return nil, fmt.Errorf("cannot find out whether broker %d is running: %w", s.node, err)
 		}
-		if !p.Stopped && p.Role != roleCopy {
+		if !p.Stopped && (p.Role == roleOwner || p.Role == roleCandidate) {
 			found[s] = p.Sequence
 		}
 	}

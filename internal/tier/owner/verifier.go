@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -46,6 +47,7 @@ type verifier struct {
 	news         bool      // the presence should be written before the next heartbeat
 
 	began, wasMember, traced time.Time
+	lacked                   metalog.Point // the version of a backup that the last check did not find in the metadata log
 }
 
 // verify returns nil if the broker may upload, a *freeze if it may not, and another error if the store has failed.
@@ -178,13 +180,14 @@ func (v *verifier) checkRivals(ctx context.Context) error {
 			return err
 		}
 	}
-	if v.joined && v.own.Role == roleCopy {
-		return errCopy(v.o.URL)
+	err := v.own.Role.check(v.o.URL)
+	if v.joined && err != nil {
+		return err
 	}
 	v.catchUp(ctx, func() bool {
 		return slices.ContainsFunc(v.peers, func(p *peer) bool { return p.Role == roleOwner && v.facts.mayLag(p.Metadata) })
 	})
-	err := checkHistory(&v.facts, v.peers, v.o.URL)
+	err = checkHistory(&v.facts, v.peers, v.o.URL)
 	if err != nil && !v.facts.Member {
 		return errNoMember
 	}
