@@ -48,7 +48,6 @@ func (b *Broker) makeTier(ctx context.Context, c *config.Broker) error {
 	b.makeTierGate(c, ungated)
 	b.tier.storage, _ = remote.New(b.tier.gate.Store(), options) // the options are valid
 	b.makeTierManager(c)
-	b.tier.manager.SetGate(b.tier.gate)
 	b.onStop("remote storage", func(context.Context) error {
 		b.tier.storage.Close()
 		ungated.Close()

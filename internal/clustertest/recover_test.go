@@ -36,7 +36,7 @@ func supervise(_ context.Context, env cluster.Env) (cluster.Broker, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &supervised{cancel: cancel, ended: make(chan struct{})}
 	run := func() error {
-		b, err := gregor.Start(ctx, gregor.Options{Set: env.Settings, FS: env.FS, Network: env.Network, Logger: env.Logger})
+		b, err := gregor.Start(ctx, gregor.Options{Set: env.Settings, FS: env.FS, TierFS: env.TierFS, Network: env.Network, Logger: env.Logger})
 		if err != nil {
 			return err
 		}

@@ -20,9 +20,6 @@ type Gate interface {
 	Problems() []string
 }
 
-// SetGate sets Options.Gate. It must be called before any other method.
-func (m *Manager) SetGate(g Gate) { m.o.Gate = g }
-
 // GateOpened implements owner.Listener. It resumes the jobs that the Gate has stopped.
 func (m *Manager) GateOpened() {
 	for _, l := range []*lane{m.loads, m.surveys, m.copies, m.deletions, m.confirmations} {
