@@ -81,13 +81,17 @@ func (t *tailer) run(ctx context.Context) {
 		t.c.o.Log.Fetch(ctx, t.r.topicID, t.leader, queries, wait)
 		healthy := len(located) == len(cursors)
 		for i, k := range located {
-			err := queries[i].Err
+			err, before := queries[i].Err, k.at.next
 			if err == nil {
 				err = t.consume(k, queries[i].Batches)
 			}
 			if errors.Is(err, record.ErrCorrupt) && k.salvaging.Load() {
 				t.skipCorrupt(k)
 				err = nil
+			}
+			if err == nil && k.at.next == before && before < k.end {
+				healthy = false // reading the last replayed batch again does not show that the next one is readable
+				continue
 			}
 			t.report(ctx, k, err)
 			healthy = healthy && err == nil
