@@ -1,0 +1,256 @@
+package clustertest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/admin/render"
+	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
+	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const catalogMayBeLost = "gregor.internal.topics.unprotected=" + topic.RemoteLogMetadata
+
+// withThreeSegments runs a test in which t has the records a, b and c, each in a segment that exists only in the store.
+func withThreeSegments(t *testing.T, test func(storeCluster), settings ...string) {
+	withStore(t, func(c storeCluster) {
+		c.createTiered(2, 3, 1)
+		for i, value := range []string{"a", "b", "c"} {
+			c.produce("t", value)
+			c.awaitUploaded(i + 1)
+		}
+		c.awaitBody(2, "/tier?topic=t", `"localStart": 3`)
+		time.Sleep(5 * time.Second)
+		test(c)
+	}, append(settings, catalogMayBeLost)...)
+}
+
+func (c *testCluster) dropCatalogTopic() {
+	client := c.clientOf(1)
+	defer client.Close()
+	_, err := kadm.NewClient(client).DeleteTopic(c.Context(), topic.RemoteLogMetadata)
+	c.Must(err)
+	time.Sleep(5 * time.Second)
+}
+
+// startWithoutCatalogSnapshots starts the stopped cluster, so that all nodes replay the metadata topic from its start.
+func (c *testCluster) startWithoutCatalogSnapshots() {
+	for id := 1; id <= 3; id++ {
+		_ = c.Node(id).Disk.Remove("/data/" + catalog.SnapshotFile) // a crash leaves none
+	}
+	c.Start(1, 2, 3)
+	time.Sleep(90 * time.Second)
+}
+
+func (c *testCluster) wantTierRebuild(o admin.TierRebuildOptions, complete bool, text string) {
+	c.Helper()
+	r, err := c.operator(1).RebuildTier(c.Context(), o)
+	c.Must(err)
+	if out := render.TierRebuild(r); r.Complete() != complete || !strings.Contains(out, text) {
+		c.Fatalf("rebuild: want %v and %q, got %v and\n%s", complete, text, r.Complete(), out)
+	}
+}
+
+// plantSegment uploads a segment of t with one record, without recording it.
+func (c *testCluster) plantSegment(storage *remote.Storage, topicID uuid.UUID, offset int64) uuid.UUID {
+	b, now := record.NewBuilder(record.BuilderOptions{}), time.Now().UnixMilli()
+	c.Must(b.Append(record.Record{Timestamp: now, Value: []byte("planted")}))
+	batch := record.Batch(b.Build())
+	batch.SetBaseOffset(offset)
+	s := remote.Segment{
+		Partition: remote.Partition{Topic: "t", TopicID: topicID}, ID: uuid.New(), Start: offset, End: offset, Size: int64(len(batch)),
+		MaxTimestamp: now, EventTimestamp: now, Epochs: []checkpoint.EpochEntry{{StartOffset: offset}}, TxnIndexEmpty: true,
+	}
+	_, err := storage.Upload(c.Context(), &s, remote.Files{Log: bytes.NewReader(batch), LeaderEpochs: checkpoint.EncodeEpochs(s.Epochs)})
+	c.Must(err)
+	return s.ID
+}
+
+func TestTierRebuildAfterLoss(t *testing.T) {
+	f := func(name, added string, lose func(storeCluster)) {
+		t.Run(name, func(t *testing.T) {
+			withThreeSegments(t, func(c storeCluster) {
+				lose(c)
+				c.wantHealth(1, false, "gregor tier rebuild")
+				c.wantTierRebuild(admin.TierRebuildOptions{DryRun: true}, true, "would add 3 segments")
+				c.wantTierRebuild(admin.TierRebuildOptions{}, true, added)
+				c.wantTierRebuild(admin.TierRebuildOptions{}, true, "added 0 segments; 3 already known")
+				c.wantValues("t", "a", "b", "c")
+				time.Sleep(2 * time.Minute)
+				c.wantHealth(1, true, "")
+
+				c.Stop(1, 2, 3)
+				c.startWithoutCatalogSnapshots()
+				c.produce("t", "d")
+				c.awaitUploaded(4)
+				c.wantValues("t", "a", "b", "c", "d")
+				c.wantHealth(1, true, "")
+			})
+		})
+	}
+	f("deleted", "added 3 segments", func(c storeCluster) {
+		c.dropCatalogTopic()
+		time.Sleep(time.Minute)
+	})
+	f("truncated", "added 3 segments", func(c storeCluster) {
+		client := c.clientOf(1)
+		var offsets kadm.Offsets
+		offsets.AddOffset(topic.RemoteLogMetadata, 0, -1, -1)
+		resp, err := kadm.NewClient(client).DeleteRecords(c.Context(), offsets)
+		c.Must(errors.Join(err, resp.Error()))
+		c.killNow(1, 2, 3) // before a leader can restate what it has in memory
+		c.Kill(1, 2, 3)
+		client.Close()
+		c.startWithoutCatalogSnapshots()
+	})
+	f("corrupt", "added 1 segment;", func(c storeCluster) {
+		c.Stop(1, 2, 3)
+		for id := 1; id <= 3; id++ {
+			c.corruptSecondBatch(id, topic.RemoteLogMetadata)
+		}
+		c.startWithoutCatalogSnapshots()
+	})
+}
+
+func TestTierRebuildSkipsOtherHistories(t *testing.T) {
+	withThreeSegments(t, func(c storeCluster) {
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "local.retention.bytes", "-2")
+		c.produce("t", "d")
+		c.awaitUploaded(4)
+		storage, err := remote.New(c.store, remote.Options{ChunkSize: 1 << 20})
+		c.Must(err)
+		defer storage.Close()
+		id := c.topic(1, "t").TopicID
+		clone := c.plantSegment(storage, id, 1)
+		c.plantSegment(storage, id, 3)
+		c.plantSegment(storage, id, 4)
+		c.plantSegment(storage, uuid.New(), 0)
+		keys := c.store.Keys("t-")
+		c.wantTierRebuild(admin.TierRebuildOptions{}, true, "2 other-history, 1 past-log-end\nadded 0")
+
+		c.dropCatalogTopic()
+		c.wantTierRebuild(admin.TierRebuildOptions{}, false, clone.String())
+		c.wantTierRebuild(admin.TierRebuildOptions{Exclude: []string{clone.String()}}, true, "1 excluded, 1 other-history, 1 past-log-end\nadded 1")
+		c.wantValues("t", "a", "b", "c", "d")
+		time.Sleep(time.Minute)
+		for _, key := range keys {
+			c.want(key+" exists", slices.Contains(c.store.Keys("t-"), key), true)
+		}
+	})
+}
+
+func TestTierRebuildWithFailingStore(t *testing.T) {
+	withThreeSegments(t, func(c storeCluster) {
+		c.dropCatalogTopic()
+		c.store.Down()
+		c.wantTierRebuild(admin.TierRebuildOptions{}, false, "t-0: cannot list the segments")
+
+		c.store.Hang()
+		ctx, cancel := context.WithCancel(c.Context())
+		defer cancel()
+		_, err := c.operator(1).RebuildTier(ctx, admin.TierRebuildOptions{Progress: func(int, int) { cancel() }})
+		c.want("interrupted", errors.Is(err, context.Canceled), true)
+		time.Sleep(time.Minute)
+
+		c.store.Heal()
+		key := c.store.Keys("t-")[0]
+		data, _ := c.store.Bytes(key)
+		c.store.Remove(key)
+		c.wantTierRebuild(admin.TierRebuildOptions{}, false, "the offsets 0 to 0")
+		c.store.Set(key, data)
+		c.wantTierRebuild(admin.TierRebuildOptions{}, true, "added 1 segment;")
+		c.wantValues("t", "a", "b", "c")
+	})
+}
+
+func TestTierRebuildNeedsAlter(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.start(standalone+" authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer allow.everyone.if.no.acl.found=true", 1)
+		client := c.clientOf(1)
+		defer client.Close()
+		acls := kadm.NewACLs().Clusters().Allow("User:*").AllowHosts("*").Operations(kadm.OpClusterAction, kadm.OpDescribe).ResourcePatternType(kadm.ACLPatternLiteral)
+		_, err := kadm.NewClient(client).CreateACLs(c.Context(), acls)
+		c.Must(err)
+		time.Sleep(time.Second)
+		_, err = c.operator(1).RebuildTier(c.Context(), admin.TierRebuildOptions{})
+		c.want("denied", errors.Is(err, kerr.ClusterAuthorizationFailed), true)
+	})
+}
+
+// The files of all replicas stay small although t keeps its segments, and a broker with an old snapshot catches up.
+func TestCatalogTopicIsTrimmed(t *testing.T) {
+	withThreeSegments(t, func(c storeCluster) {
+		c.Stop(3)
+		obsolete := string(catalog.AppendUpdate(nil, &remote.Segment{Partition: remote.Partition{Topic: "gone"}, State: remote.DeleteFinished}))
+		for range 3 {
+			c.produce(topic.RemoteLogMetadata, slices.Repeat([]string{obsolete}, 1100)...)
+			time.Sleep(20 * time.Second)
+		}
+		c.Start(3)
+		time.Sleep(90 * time.Second)
+		for id := range int32(3) {
+			c.want("records", c.logEnd(topic.RemoteLogMetadata, id+1)-c.logStart(topic.RemoteLogMetadata, id+1), 7)
+			_, err := vfs.ReadFile(c.Node(int(id+1)).Disk, "/data/"+topic.RemoteLogMetadata+"-0/00000000000000000000.log", 1<<20)
+			c.want("the first file is deleted", err != nil, true)
+		}
+		c.wantHealth(1, true, "")
+		c.Stop(1, 2, 3)
+		c.startWithoutCatalogSnapshots()
+		c.wantValues("t", "a", "b", "c")
+		c.wantHealth(1, true, "")
+	})
+}
+
+// BenchmarkTierRebuild rebuilds one partition with b.N segments from a folder. Run it with -benchtime=100000x.
+func BenchmarkTierRebuild(b *testing.B) {
+	folder, c := objectstore.NewFolder(vfs.OS, b.TempDir()), new(testCluster)
+	c.Cluster = cluster.New(b, func(ctx context.Context, env cluster.Env) (cluster.Broker, error) {
+		parsed, _, err := config.Parse(nil, "", env.Settings)
+		if err != nil {
+			return nil, err
+		}
+		return broker.Start(ctx, broker.Options{Config: parsed, Logger: env.Logger, Env: broker.Env{FS: env.FS, Network: env.Network, TierStore: folder}})
+	})
+	c.start(threeVoters+" "+withHTTP+" gregor.tier=file:///tier remote.log.manager.task.interval.ms=1000 gregor.tier.upload.lag.max.ms=1000"+
+		" log.initial.task.delay.ms=0 log.retention.check.interval.ms=1000 "+catalogMayBeLost, 1, 2, 3)
+	storeCluster{testCluster: c}.createTiered(1)
+	c.produce("t", make([]string, b.N)...)
+	storeCluster{testCluster: c}.awaitBody(1, "/tier?topic=t", fmt.Sprint(`"localStart": `, b.N))
+
+	// Segments of one record each replace the uploaded ones.
+	storage, err := remote.New(folder, remote.Options{ChunkSize: 1 << 20})
+	c.Must(err)
+	defer storage.Close()
+	c.Must(storage.List(b.Context(), func(l remote.Listed) error { return storage.Delete(b.Context(), &l.Segment) }))
+	id := c.topic(1, "t").TopicID
+	for offset := range int64(b.N) {
+		c.plantSegment(storage, id, offset)
+	}
+	c.dropCatalogTopic()
+	b.ResetTimer()
+	c.wantTierRebuild(admin.TierRebuildOptions{}, true, "; 0 already known")
+	b.StopTimer()
+	b.ReportMetric(b.Elapsed().Seconds(), "s")
+}
