@@ -31,7 +31,7 @@ var uncoded = map[string]string{
 	"commitlog.ErrNotUndecided":     "only returned on gregor.sock",
 	"commitlog.ErrStopped":          "only from a load that shutdown interrupts",
 	"commitlog.ErrSegmentsChanged":  "only from compaction and repair, which retry",
-	"commitlog.ErrUnexpectedOffset": "only from appends by a follower",
+	"commitlog.ErrUnexpectedOffset": "only from appends by a follower, and from checkpoints of the remote log metadata",
 
 	"replica.ErrInvalidUpdateVersion":  "only received in AlterPartition responses",
 	"replica.ErrOperationNotAttempted": "only received in AlterPartition responses",
