@@ -31,7 +31,7 @@ trims_metadata() {
 
 kafka_reads_kept() {
   stop "$GREGOR_PID"
-  real_kafka up && reads_all kept
+  real_kafka up && await 60 reads_all kept # Kafka 3.9 fails remote reads until its metadata manager has started
 }
 
 tiered_metadata() {

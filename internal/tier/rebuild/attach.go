@@ -83,7 +83,8 @@ func (p *partition) rebuild(ctx context.Context) (err error) {
 	if err := p.unchanged(); err != nil {
 		return err
 	}
-	if len(lacking) > 0 && len(p.result.Conflicts) == 0 {
+	waits, _ := p.replica.AwaitsTier() // the manager then takes the epochs from the catalog, with the producer state
+	if len(lacking) > 0 && len(p.result.Conflicts) == 0 && !waits {
 		if err := p.log.AddRemoteEpochs(lacking); err != nil {
 			return err
 		}
