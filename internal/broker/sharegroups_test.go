@@ -101,7 +101,7 @@ func TestShareGroupOffsetsAcrossBrokers(t *testing.T) {
 		f("68", 0, deleteShareRequest("t"))
 		l.shareGroupBeat("a", -1)
 		f("0 t:0 far:0 absent:3", 0, alterShareRequest(3, "t", "far", "absent"))
-		f("0 far:0 start 3 lag 0 t:0 start 3 lag 7", 1, describeShareRequest())
+		f("0 far:0 start 3 lag -1 t:0 start 3 lag 7", 1, describeShareRequest())
 
 		key := sharestate.Key{Group: "g", TopicID: l.quorum.Image().Topic("t").ID}
 		acknowledged := []sharestate.Batch{{First: 5, Last: 6, State: sharestate.Acknowledged, DeliveryCount: 1}}
