@@ -128,6 +128,13 @@ func (m *Manager) searchBucket(ctx context.Context, p *partition, log *commitlog
 		}
 		return view, m.recoverEpochs(p, log, true)
 	case top != nil && slices.ContainsFunc(found, func(seg remote.Segment) bool { return seg.ID == top.ID }):
+		// The producer state of another history would make the leader drop new batches as duplicates.
+		err := m.o.Gate.Permits(owner.Upload)
+		if owner.IsContested(err) && own.epoch >= 0 {
+			return view, nil
+		} else if err != nil {
+			return nil, err
+		}
 		if err := m.o.Catalog.AddFinished(ctx, *top); err != nil {
 			return nil, err
 		}

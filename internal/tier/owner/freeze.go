@@ -48,6 +48,10 @@ func frozen(c cause, format string, args ...any) error {
 func (f *freeze) Error() string { return ErrFrozen.Error() + ": " + f.text }
 func (f *freeze) Unwrap() error { return ErrFrozen }
 
+// IsContested reports whether an error of a Gate means that another history of the cluster has used the tier. Segments that
+// the catalog lacks may then belong to that history.
+func IsContested(err error) bool { return causeOf(err) == diverged || causeOf(err) == replaced }
+
 func causeOf(err error) cause {
 	f, ok := errors.AsType[*freeze](err)
 	if !ok {
