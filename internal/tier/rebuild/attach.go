@@ -84,7 +84,7 @@ func (p *partition) rebuild(ctx context.Context) (err error) {
 		return err
 	}
 	waits, _ := p.replica.AwaitsTier() // the manager then takes the epochs from the catalog, with the producer state
-	if len(lacking) > 0 && len(p.result.Conflicts) == 0 && !waits {
+	if len(lacking) > 0 && len(p.result.Conflicts)+len(p.result.Missing) == 0 && !waits {
 		if err := p.log.AddRemoteEpochs(lacking); err != nil {
 			return err
 		}
