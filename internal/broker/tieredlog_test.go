@@ -2,6 +2,8 @@ package broker
 
 import (
 	"fmt"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -72,14 +74,19 @@ func TestNewReplicaOfTieredPartition(t *testing.T) {
 	p.run(t, func(l *probeRun) {
 		l.tierSegments()
 		store := l.tierStore.(*storetest.Store)
-		store.Slow(30 * time.Millisecond)
-		store.ResetCounts()
+		var downloads atomic.Int32
+		store.SetHook(func(r storetest.Request) storetest.Fault {
+			if r.Op == storetest.Get && strings.HasSuffix(r.Key, ".log") && r.Length != 1 { // one byte confirms an object's length
+				downloads.Add(1)
+			}
+			return storetest.Fault{Delay: 30 * time.Millisecond}
+		})
 		l.addReplica()
 		time.Sleep(time.Second)
 		follower := l.broker(2).logs.Log(probed)
 		state := func() string {
 			o := follower.Offsets()
-			return fmt.Sprint(l.quorum.Image().Topic("t").Partitions[0].ISR, o.LogStart, o.LocalStart(), o.End, store.Gets(".log"))
+			return fmt.Sprint(l.quorum.Image().Topic("t").Partitions[0].ISR, o.LogStart, o.LocalStart(), o.End, downloads.Load())
 		}
 		if got, want := state(), "[1 2] 0 2 3 0"; got != want {
 			t.Fatalf("ISR, log start, local start, log end and downloads: got %s, want %s", got, want)
