@@ -61,6 +61,9 @@ type Process struct {
 	killed atomic.Bool
 }
 
+// Killed reports whether the process has been killed.
+func (p *Process) Killed() bool { return p.killed.Load() }
+
 // Listen is memnet.Host.Listen until the process is killed.
 func (p *Process) Listen(ctx context.Context, network, address string) (net.Listener, error) {
 	if p.killed.Load() {

@@ -56,7 +56,7 @@ type Options struct {
 	Tiered  bool // use tiered storage
 	Focused bool // use tiered storage, and only the clients and phases that concern it (focused.go)
 
-	// Operator runs a seed of package operator instead. The other options have no effect then.
+	// Operator runs a seed of package operator instead. Of the other options, only Tiered applies then.
 	Operator bool
 }
 
@@ -110,7 +110,11 @@ type timer struct {
 // testing/synctest bubble.
 func Run(seed uint64, o Options, history *slog.Logger) Result {
 	if o.Operator {
-		r := operator.Run(seed, history)
+		run := operator.Run
+		if o.Tiered {
+			run = operator.RunTiered
+		}
+		r := run(seed, history)
 		return Result{Violation: r.Violation, Faults: r.Counts, Acknowledged: r.Acknowledged, Virtual: r.Virtual}
 	}
 	s := &simulation{rng: rand.New(rand.NewPCG(seed, 0)), streams: random.NewSeeded(seed), logger: history, metadata: newMetadataWatch()}

@@ -33,6 +33,8 @@ func TestFocusedSeeds(t *testing.T) { testSeeds(t, Options{Focused: true}) }
 
 func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
 
+func TestTieredOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true, Tiered: true}) }
+
 // In this seed, all controllers and one broker lose their disks, and form an empty cluster beside the surviving brokers.
 func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 	r := runSeed(t, 1197, Options{Operator: true}, nil)

@@ -18,6 +18,9 @@ const readTimeout = 2 * time.Second
 // It returns what the disks hold.
 func (r *run) checkDisks() inventory {
 	found := r.scanCluster()
+	if r.plan.tiered && r.bucket.breach() != nil {
+		r.violate("%v", r.bucket.breach())
+	}
 	gone := slices.DeleteFunc(r.ledger.owed(), func(c commit) bool {
 		_, held := found[c.value]
 		return held
@@ -34,7 +37,11 @@ func (r *run) checkDisks() inventory {
 }
 
 func (r *run) scanCluster() inventory {
-	return scan(slices.DeleteFunc(slices.Clone(r.nodes), func(n *node) bool { return n.foreign.Load() })...)
+	found := scan(slices.DeleteFunc(slices.Clone(r.nodes), func(n *node) bool { return n.foreign.Load() })...)
+	if r.plan.tiered {
+		r.bucket.addTo(found)
+	}
+	return found
 }
 
 // changeDisks runs an action of the operator that takes no time, and that may destroy records or bring them back.
@@ -81,6 +88,9 @@ func (r *run) health() (*admin.Health, error) {
 	}
 	for _, c := range r.unreadable(missing) {
 		held := r.checkDisks()[c.value]
+		if held.inTier && r.ledger.waived[c.value] { // the operator has chosen another history
+			continue
+		}
 		r.violate("the cluster is reported healthy, but %v is unreadable: it is in the logs of %v, and set aside on %v", c, held.inLog, held.setAside)
 	}
 	return h, nil
@@ -138,6 +148,8 @@ func (r *run) accountFor(missing []commit, found inventory) (outcomes map[string
 		switch held := found[c.value]; {
 		case !r.ledger.waived[c.value]:
 			return nil, fmt.Errorf("the best log is not served: %v is in the logs of %v, and set aside on %v", c, held.inLog, held.setAside)
+		case held.inTier:
+			outcomes["records of an abandoned history that stay in the tier"]++
 		case len(held.setAside) == 0:
 			return nil, fmt.Errorf("%v is neither served nor set aside: it is in the logs of %v", c, held.inLog)
 		case !slices.ContainsFunc(held.setAside, reported):

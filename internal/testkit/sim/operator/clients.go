@@ -79,10 +79,14 @@ func (r *run) leaders() (map[topic.Partition]string, error) {
 }
 
 func (r *run) createTopic(name string, partitions int32, replicas int16) {
+	configs := r.plan.topicConfigs()
+	if r.plan.tiered && name != mainTopic { // the brokers may have a short default by now
+		configs = append(configs, kmsg.CreateTopicsRequestTopicConfig{Name: "retention.ms", Value: new("-1")})
+	}
 	r.await("creating topic "+name, time.Minute, func() error {
 		resp, err := r.request(&kmsg.CreateTopicsRequest{TimeoutMillis: int32(requestTimeout.Milliseconds()), Topics: []kmsg.CreateTopicsRequestTopic{{
 			Topic: name, NumPartitions: partitions, ReplicationFactor: replicas,
-			Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "segment.ms", Value: new("20000")}},
+			Configs: configs,
 		}}})
 		if err == nil {
 			err = kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
@@ -96,7 +100,7 @@ func (r *run) createTopic(name string, partitions int32, replicas int16) {
 
 // addTopic creates a topic, and starts a producer for each of its partitions.
 func (r *run) addTopic(name string, partitions int32, replicas int16) {
-	r.createTopic(name, partitions, replicas)
+	r.createTopic(name, partitions, min(replicas, int16(len(r.brokers))))
 	for i := range partitions {
 		p := topic.Partition{Topic: name, Partition: i}
 		r.partitions = append(r.partitions, p)
@@ -173,7 +177,7 @@ func (r *run) consume() map[value]int64 {
 	read := map[value]int64{}
 	leaders, _ := r.leaders() // without metadata, nothing is readable
 	for p, host := range leaders {
-		if host != "" {
+		if host != "" && p.Topic != remoteMetadata {
 			r.consumePartition(host, p, read)
 		}
 	}
@@ -200,6 +204,9 @@ func (r *run) consumePartition(host string, p topic.Partition, read map[value]in
 	for next := listed.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].Offset; next >= 0; {
 		req, wanted := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
 		wanted.Partition, wanted.FetchOffset, wanted.PartitionMaxBytes = p.Partition, next, 1<<20
+		if r.plan.tiered { // a remote read takes time
+			req.MinBytes, req.MaxWaitMillis = 1, 500
+		}
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, Partitions: []kmsg.FetchRequestTopicPartition{wanted}}}
 		resp, err := c.Request(r.ctx, req, 12)
 		if err != nil {
@@ -211,8 +218,10 @@ func (r *run) consumePartition(host string, p topic.Partition, read map[value]in
 			read[v], next = offset, max(next, offset+1)
 		}
 		switch {
+		case got.ErrorCode == kerr.CorruptMessage.Code && r.plan.tiered:
+			r.violate("offset %d of %v is reported as corrupt, although no segment was damaged", wanted.FetchOffset, p)
 		case got.ErrorCode == kerr.CorruptMessage.Code:
-		case got.ErrorCode != 0 || next >= got.HighWatermark:
+		case got.ErrorCode != 0 || r.plan.tiered && len(got.RecordBatches) == 0 || next >= got.HighWatermark:
 			return
 		}
 	}

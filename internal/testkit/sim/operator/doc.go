@@ -12,5 +12,9 @@
 // The checks (audit.go) never inspect a broker's memory. They compare the acknowledgements (ledger.go) with the bytes on
 // the disks (scan.go), with what a consumer reads, and with the result of `gregor cluster health`.
 //
+// RunTiered (tier.go; add TIERED=1) moves all records to a tier, whose objects the checks read too (bucket.go). Its
+// incidents concern the tier's place (tierplace.go), keys (tierkeys.go) and metadata (tiermetadata.go), and other histories
+// of the cluster (tierrivals.go).
+//
 // RunSchedule applies one timed schedule of faults with fast failover on or off (schedule.go).
 package operator

@@ -70,6 +70,11 @@ func (l *ledger) owed() []commit {
 	})
 }
 
+// served returns the records that a consumer must be able to read.
+func (l *ledger) served() []commit {
+	return slices.DeleteFunc(l.owed(), func(c commit) bool { return l.waived[c.value] })
+}
+
 // disksChanged records what the operator has done to the disks. It includes records that are not acknowledged yet,
 // because their response may be in flight.
 func (l *ledger) disksChanged(before, after inventory) {
@@ -78,7 +83,7 @@ func (l *ledger) disksChanged(before, after inventory) {
 		if !exists {
 			l.destroyed[v] = true
 		}
-		if len(had.inLog) > 0 && len(left.inLog) == 0 {
+		if len(had.inLog) > 0 && len(left.inLog) == 0 && !left.inTier {
 			l.waived[v] = true
 		}
 	}
@@ -95,7 +100,7 @@ func (l *ledger) disksChanged(before, after inventory) {
 func (l *ledger) scattered(found inventory) map[topic.Partition]bool {
 	complete, scattered := map[topic.Partition][]*node{}, map[topic.Partition]bool{}
 	for _, c := range l.owed() {
-		if l.waived[c.value] {
+		if l.waived[c.value] || found[c.value].inTier {
 			continue
 		}
 		holders := found[c.value].inLog

@@ -37,6 +37,8 @@ type remedies struct {
 	recovery   bool // gregor cluster recover
 	acceptLoss bool // --accept-metadata-loss
 	deletion   bool // gregor topics delete-records, for offsets that no replica can repair
+	claim      bool // gregor.tier.claim
+	rebuild    bool // gregor tier rebuild
 
 	// emptied are the nodes whose disks the incident has emptied. Only these may be emptied again.
 	emptied []*node
@@ -63,6 +65,10 @@ func (r *run) followManual() {
 }
 
 func (r *run) applyRemedies() {
+	if r.plan.tiered {
+		r.applyTierRemedies()
+		return
+	}
 	r.deleteLostTopics()
 	for _, n := range r.nodes {
 		if r.allowed.acceptLoss && suggests(ready(n), "--accept-metadata-loss") {
@@ -80,7 +86,7 @@ func suggests(err error, flag string) bool { return err != nil && strings.Contai
 func (r *run) works() error {
 	unexpected := func(p admin.Problem) bool { return !isSetAside(p) && !(r.allowed.deletion && isLostRange(p)) }
 	h, err := r.health()
-	if err == nil && (h.Voters != voterCount || slices.ContainsFunc(h.Problems, unexpected)) {
+	if err == nil && (h.Voters != r.plan.voters || slices.ContainsFunc(h.Problems, unexpected)) {
 		err = fmt.Errorf("%d voters, problems %v", h.Voters, h.Problems)
 	}
 	return cmp.Or(ready(r.nodes...), err)
@@ -185,28 +191,35 @@ func (r *run) deleteLostTopics() {
 			continue
 		}
 		r.ledger.deletedTopics = append(r.ledger.deletedTopics, p.Topic)
-		r.command("topics delete", func(ctx context.Context, c *admin.Client) error {
-			_, err := c.DeleteTopics(ctx, p.Topic)
-			return err
-		})
+		r.deleteTopic(p.Topic)
 	}
+}
+
+func (r *run) deleteTopic(name string) {
+	r.command("topics delete", func(ctx context.Context, c *admin.Client) error {
+		_, err := c.DeleteTopics(ctx, name)
+		return err
+	})
 }
 
 // deleteRecords empties all partitions.
 func (r *run) deleteRecords() {
 	for _, p := range r.partitions {
-		if p.Partition > 0 {
-			continue
+		if p.Partition == 0 {
+			r.deleteRecordsOf(p.Topic)
 		}
-		r.command("delete-records", func(ctx context.Context, c *admin.Client) error {
-			plan, err := c.PlanDeleteRecords(ctx, admin.End(), admin.Selection{Topic: p.Topic})
-			if err != nil {
-				return err
-			}
-			return c.DeleteRecords(ctx, plan)
-		})
 	}
 	r.ledger.deletedAt = time.Now()
+}
+
+func (r *run) deleteRecordsOf(name string) {
+	r.command("delete-records", func(ctx context.Context, c *admin.Client) error {
+		plan, err := c.PlanDeleteRecords(ctx, admin.End(), admin.Selection{Topic: name})
+		if err != nil {
+			return err
+		}
+		return c.DeleteRecords(ctx, plan)
+	})
 }
 
 func (r *run) removeVoter(id int32) {
@@ -226,8 +239,9 @@ func (r *run) addVoter(id int32) {
 // removeSetAside runs `gregor set-aside remove` on everything, until the cluster is healthy. The audit must have passed, so
 // that the operator gives up only records that were reported.
 func (r *run) removeSetAside() {
+	found := r.scanCluster()
 	for _, c := range r.unreadable(r.ledger.owed()) {
-		r.ledger.destroyed[c.value] = r.ledger.waived[c.value]
+		r.ledger.destroyed[c.value] = r.ledger.waived[c.value] && !found[c.value].inTier
 	}
 	for _, n := range without(r.voters, r.brokers...) {
 		r.moveSetAsideAway(n)

@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -43,7 +45,10 @@ type node struct {
 	// foreign is set while the node has a volume of another cluster. The clients do not connect to it then.
 	foreign atomic.Bool
 
+	mounted atomic.Pointer[storetest.Store] // what the node takes for the tier
+
 	// Only the operator's goroutine uses these fields.
+	edits         []string // the operator's changes to the configuration file
 	snapshots     []*vfs.Mem
 	earlierVolume *vfs.Mem
 	overrides     []string           // of the operator's last start
@@ -60,6 +65,9 @@ type node struct {
 func (r *run) newNode(id int32, host string) *node {
 	n := &node{r: r, id: id, host: host}
 	n.mu.machine, n.mu.state = machine.New(&r.network, host), errDown
+	if r.plan.tiered {
+		n.mounted.Store(r.bucket.objects)
+	}
 	for _, o := range r.nodes {
 		for _, ends := range [][2]string{{host, o.host}, {o.host, host}} {
 			rng := r.fork()
@@ -113,13 +121,13 @@ func (n *node) startWith(overrides ...string) {
 	}
 	n.r.logger.Info("OPERATOR start", "at", n, "overrides", overrides)
 	ctx, terminate := context.WithCancel(n.r.ctx)
-	ended := make(chan struct{})
+	ended, settings := make(chan struct{}), append(n.r.plan.settings(n.id, n.host), n.edits...)
 	n.terminate, n.ended, n.overrides = terminate, ended, overrides
 	n.whileSupervised(ctx, func() { n.mu.state = errStarting })
 	n.r.running.Go(func() {
 		defer close(ended)
 		for ; ctx.Err() == nil; overrides = nil {
-			err := n.serve(ctx, overrides)
+			err := n.serve(ctx, slices.Concat(settings, overrides))
 			n.whileSupervised(ctx, func() {
 				n.r.logger.Warn("EXIT", "node", n, "err", err)
 				n.mu.machine.Exit()
@@ -142,14 +150,17 @@ func (n *node) whileSupervised(supervisor context.Context, f func()) {
 }
 
 // serve runs one broker process until it fails or ctx ends.
-func (n *node) serve(ctx context.Context, overrides []string) error {
-	c, _, err := config.Parse(nil, "", append(n.r.plan.settings(n.id, n.host), overrides...))
+func (n *node) serve(ctx context.Context, settings []string) error {
+	c, _, err := config.Parse(nil, "", settings)
 	must(err)
 	o := broker.Options{Config: c, ClusterID: broker.ClusterID{ID: clusterID}}
 	o.Env.Random = func(purpose string) io.Reader { return n.r.streams.Stream(n.host + " " + purpose) }
 	n.whileSupervised(ctx, func() {
 		p := n.mu.machine.NewProcess()
 		o.Env.FS, o.Env.Network, o.Logger = n.mu.machine.Disk, p, p.Logger(n.r.logger.With("node", n).Handler())
+		if n.r.plan.tiered {
+			o.Env.TierStore, o.Env.ReadFile = mount{n, p}, readKeyFile
+		}
 	})
 	if ctx.Err() != nil {
 		return ctx.Err()

@@ -4,11 +4,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// A plan holds the settings that a seed chooses. All timers have their defaults.
+// A plan holds the settings that a seed chooses. All timers but those of uploads and retention have their defaults.
 type plan struct {
+	voters    int  // voterCount, or 1 for a single node
 	dedicated bool // the three voters are not brokers
 	observers int  // the number of brokers without a vote
 	static    bool // controller.quorum.voters instead of controller.quorum.bootstrap.servers
@@ -17,6 +21,9 @@ type plan struct {
 	snapshots bool // metadata snapshots are frequent
 	slow      bool // fast failover is off
 	minISR    int
+
+	tiered, encrypted bool
+	folder            bool // the tier is a folder, and not in S3
 }
 
 const voterCount = 3
@@ -24,7 +31,7 @@ const voterCount = 3
 func drawPlan(rng *rand.Rand) plan {
 	p := plan{
 		dedicated: oneIn(rng, 3), static: oneIn(rng, 2), autoJoin: oneIn(rng, 2), durable: oneIn(rng, 2), snapshots: oneIn(rng, 2),
-		minISR: 1 + rng.IntN(2),
+		voters: voterCount, minISR: 1 + rng.IntN(2),
 	}
 	switch {
 	case p.dedicated:
@@ -33,6 +40,50 @@ func drawPlan(rng *rand.Rand) plan {
 		p.observers = 1
 	}
 	return p
+}
+
+// uploadLag is the age at which a segment of a tiered topic is rolled and uploaded.
+const uploadLag = 4 * time.Second
+
+// drawTier adds tiered storage. The quorum is static, as that of a restored cluster is.
+func (p *plan) drawTier(rng *rand.Rand) {
+	p.tiered, p.encrypted, p.folder, p.static = true, oneIn(rng, 5), oneIn(rng, 2), true
+	if oneIn(rng, 2) {
+		p.voters, p.observers, p.minISR, p.dedicated = 1, 0, 1, false
+	}
+}
+
+// tierSettings keep all records for ever. broker.Env.TierStore replaces the store that they name.
+func (p plan) tierSettings() []string {
+	const plugin = "io.aiven.kafka.tieredstorage."
+	list := []string{
+		"remote.log.storage.system.enable=true", "remote.log.storage.manager.class.name=" + plugin + "RemoteStorageManager",
+		"rsm.config.key.prefix=" + tierPrefix, "rsm.config.chunk.size=65536",
+		"log.retention.ms=-1",
+		"rlmm.config.remote.log.metadata.topic.num.partitions=2", "remote.log.manager.task.interval.ms=1000",
+		"remote.log.manager.task.retry.backoff.max.ms=4000", "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=500",
+	}
+	if p.folder {
+		list = append(list, "rsm.config.storage.backend.class="+plugin+"storage.filesystem.FileSystemStorage", "rsm.config.storage.root=/tier")
+	} else {
+		list = append(list, "rsm.config.storage.backend.class="+plugin+"storage.s3.S3Storage", "rsm.config.storage.s3.bucket.name=logs", "rsm.config.storage.s3.region=us-east-1")
+	}
+	if p.encrypted {
+		list = append(list, keySettings(firstKey)...)
+	}
+	return list
+}
+
+// topicConfigs returns the configs of every topic.
+func (p plan) topicConfigs() []kmsg.CreateTopicsRequestTopicConfig {
+	if !p.tiered {
+		return []kmsg.CreateTopicsRequestTopicConfig{{Name: "segment.ms", Value: new("20000")}}
+	}
+	return []kmsg.CreateTopicsRequestTopicConfig{
+		{Name: "remote.storage.enable", Value: new("true")}, {Name: "local.retention.ms", Value: new("1000")},
+		{Name: "segment.ms", Value: new(fmt.Sprint(uploadLag.Milliseconds()))},
+		{Name: "retention.bytes", Value: new("-1")}, {Name: "file.delete.delay.ms", Value: new("1000")},
+	}
 }
 
 // settings returns the configuration of a node on a host.
@@ -51,9 +102,12 @@ func (p plan) settings(id int32, host string) []string {
 		list = append(list, "process.roles=broker,controller", "listeners="+clients+","+controllers)
 	}
 	if p.static {
-		list = append(list, "controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093")
+		list = append(list, "controller.quorum.voters="+strings.Join([]string{"1@n1:9093", "2@n2:9093", "3@n3:9093"}[:p.voters], ","))
 	} else {
 		list = append(list, "controller.quorum.bootstrap.servers=n1:9093,n2:9093,n3:9093", fmt.Sprint("controller.quorum.auto.join.enable=", p.autoJoin))
+	}
+	if p.tiered {
+		list = append(list, p.tierSettings()...)
 	}
 	if p.durable {
 		list = append(list, "log.flush.interval.messages=1")
@@ -89,9 +143,9 @@ var incidents = []incident{
 }
 
 // drawIncidents returns one to three incidents.
-func drawIncidents(rng *rand.Rand) (list []incident) {
+func drawIncidents(rng *rand.Rand, possible []incident) (list []incident) {
 	var urn []incident
-	for _, i := range incidents {
+	for _, i := range possible {
 		urn = append(urn, slices.Repeat([]incident{i}, i.weight)...)
 	}
 	for range pick(rng, []int{1, 2, 2, 3}) {

@@ -38,6 +38,9 @@ type run struct {
 
 	nodes, voters, brokers []*node
 
+	bucket *bucket // nil without tiered storage
+	rival  string  // for a second cluster on the same tier, its kind
+
 	ledger       *ledger
 	partitions   []topic.Partition
 	unreplicated []topic.Partition // those with one replica
@@ -50,7 +53,7 @@ type run struct {
 // testing/synctest bubble.
 func Run(seed uint64, history *slog.Logger) Result {
 	r := newRun(seed, history)
-	list := drawIncidents(r.rng)
+	list := drawIncidents(r.rng, incidents)
 	return r.execute(func() {
 		if slices.ContainsFunc(list, func(i incident) bool { return i.name == earlierVolumes }) {
 			r.runEarlierCluster()
@@ -78,24 +81,35 @@ func newRun(seed uint64, history *slog.Logger) *run {
 // execute adds the nodes, runs a script in the operator's goroutine, and ends all goroutines.
 func (r *run) execute(script func()) Result {
 	r.logger.Info("PLAN", "plan", fmt.Sprintf("%+v", r.plan))
-	for id := range int32(voterCount + r.plan.observers) {
-		r.nodes = append(r.nodes, r.newNode(id+1, fmt.Sprint("n", id+1)))
-	}
-	r.voters, r.brokers = r.nodes[:voterCount], r.nodes
-	if r.plan.dedicated {
-		r.brokers = r.nodes[voterCount:]
-	}
-	var end context.CancelFunc
-	r.ctx, end = context.WithCancel(context.Background())
+	r.addNodes()
+	defer r.begin()()
 	began := time.Now()
 	var operator sync.WaitGroup
 	operator.Go(script)
 	operator.Wait()
 	r.result.Virtual, r.result.Acknowledged = time.Since(began), r.ledger.count()
-	kill(r.nodes...)
-	end()
-	r.running.Wait()
 	return r.result
+}
+
+func (r *run) addNodes() {
+	for id := range int32(r.plan.voters + r.plan.observers) {
+		r.nodes = append(r.nodes, r.newNode(id+1, fmt.Sprint("n", id+1)))
+	}
+	r.voters, r.brokers = r.nodes[:r.plan.voters], r.nodes
+	if r.plan.dedicated {
+		r.brokers = r.nodes[r.plan.voters:]
+	}
+}
+
+// begin lets nodes and clients run until end is called.
+func (r *run) begin() (end func()) {
+	ctx, cancel := context.WithCancel(context.Background())
+	r.ctx = ctx
+	return func() {
+		kill(r.nodes...)
+		cancel()
+		r.running.Wait()
+	}
 }
 
 // form starts a new cluster, creates the main topic and waits until it has records.

@@ -18,6 +18,7 @@ type inventory map[value]copies
 type copies struct {
 	inLog    []*node // in the directory of a partition
 	setAside []*node // in a -stray directory
+	inTier   bool
 }
 
 // scan reads the segment files of the nodes while all other goroutines are blocked. It skips corrupt batches, and files
@@ -29,7 +30,7 @@ func scan(nodes ...*node) inventory {
 		disk := n.disk()
 		for _, file := range files(disk, logDir) {
 			dir := path.Dir(file)
-			if path.Ext(file) != ".log" || strings.Contains(dir, metadataLog) || strings.HasSuffix(dir, "-delete") {
+			if path.Ext(file) != ".log" || strings.Contains(dir, metadataLog) || strings.Contains(dir, remoteMetadata) || strings.HasSuffix(dir, "-delete") {
 				continue
 			}
 			for _, v := range values(readFile(disk, file)) {
@@ -88,10 +89,16 @@ func readFile(disk *vfs.Mem, name string) []byte {
 // copyOf returns an atomic snapshot of a disk, including what is not synced yet.
 func copyOf(disk *vfs.Mem) *vfs.Mem {
 	synctest.Wait()
+	return copyTree(disk, logDir)
+}
+
+// copyTree returns a disk whose log directory has the files below dir.
+func copyTree(disk *vfs.Mem, dir string) *vfs.Mem {
 	image := vfs.NewMem()
-	for _, file := range files(disk, logDir) {
-		must(vfs.MkdirAll(image, path.Dir(file), 0o755))
-		must(vfs.WriteFileAtomic(image, file, readFile(disk, file)))
+	for _, file := range files(disk, dir) {
+		target := logDir + strings.TrimPrefix(file, dir)
+		must(vfs.MkdirAll(image, path.Dir(target), 0o755))
+		must(vfs.WriteFileAtomic(image, target, readFile(disk, file)))
 	}
 	return image
 }
