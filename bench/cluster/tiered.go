@@ -43,7 +43,9 @@ func folderTier(c *cluster) string {
 }
 
 // tiers returns the additional settings of each measurement of tiered storage.
-var tiers = map[string]func(*cluster) string{"tierfolder": folderTier, "tierjoin": folderTier, "tiers3": s3Tier, "tierlatency": s3Tier}
+var tiers = map[string]func(*cluster) string{
+	"tierfolder": folderTier, "tierjoin": folderTier, "uploadfolder": folderTier, "tiers3": s3Tier, "tierlatency": s3Tier, "uploads3": s3Tier,
+}
 
 // createTiered creates a tiered topic on node 1.
 func (c *cluster) createTiered(name string, segmentBytes int) {
@@ -61,17 +63,21 @@ func (c *cluster) createTiered(name string, segmentBytes int) {
 func (c *cluster) fillTier(segmentBytes, batchBytes, batches int) {
 	c.createTiered("t", segmentBytes)
 	c.produceBatches("t", 0, batchBytes, batches)
-	resp := c.call(1, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t", // set earlier, it would roll segments before they are full
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "local.retention.ms", Value: new("100")}},
-	}}}, 1)
-	c.must(kerr.ErrorForCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode))
+	c.setTopicConfig("t", "local.retention.ms", "100") // set earlier, it would roll segments before they are full
 	const earliestLocal = -4
 	for began := time.Now(); c.listOffset(1, "t", earliestLocal) < int64(batches); time.Sleep(50 * time.Millisecond) {
 		if time.Since(began) > 2*time.Minute {
 			c.must(fmt.Errorf("the local log still starts at offset %d of %d", c.listOffset(1, "t", earliestLocal), batches))
 		}
 	}
+}
+
+func (c *cluster) setTopicConfig(name, key, value string) {
+	resp := c.call(1, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: key, Value: &value}},
+	}}}, 1)
+	c.must(kerr.ErrorForCode(resp.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode))
 }
 
 func (c *cluster) listOffset(node int32, name string, timestamp int64) int64 {
