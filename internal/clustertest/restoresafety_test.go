@@ -320,3 +320,16 @@ func TestRestoreTakesOverRunningClusterOnlyByForce(t *testing.T) {
 		c.want("objects", c.archiveFiles("/t-"), before)
 	})
 }
+
+func TestRestoredClusterProtectsItsInternalTopics(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, archiveSettings)
+		c.setConfig(kmsg.ConfigResourceTypeBroker, "", "gregor.internal.topics.unprotected", "__remote_log_metadata")
+		c.fillTier(1, 2)
+		c.Stop(1, 2, 3)
+		c.wantMention("warnings", c.resumeArchive("", restore.Options{}).Warnings, "protects its internal topics")
+		_, err := c.operator(1).DeleteTopics(c.Context(), "__remote_log_metadata")
+		c.wantMention("deletion", err, "gregor.internal.topics.unprotected")
+	})
+}

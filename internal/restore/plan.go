@@ -135,6 +135,10 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 			if r.ResourceType == metadata.ResourceTopic || lineage.In(r).ID != "" {
 				continue
 			}
+			if r.Name == config.UnprotectedKey {
+				p.warnf("the config %s was skipped, so that the new cluster protects its internal topics", r.Name)
+				continue
+			}
 			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" { // such as listeners and key stores
 				p.warnf("the config %s of broker %s was skipped, because it may not fit the new node", r.Name, r.ResourceName)
 				continue
