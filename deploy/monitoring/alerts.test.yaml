@@ -456,6 +456,23 @@ tests:
               summary: "Uploads and deletions of objects that make no progress on node 1: 1."
               runbook: docs/runbook.md#gregortierrequestsstalled
       - {alertname: GregorTierRequestsStalled, eval_time: 59m, exp_alerts: []}
+  - name: GregorTierFrozen
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_tier_frozen{job="j", instance="a"}'
+        values: 0x19 1x19 0x20
+    alert_rule_test:
+      - {alertname: GregorTierFrozen, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorTierFrozen
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Node 1 cannot match its tier with its disks and metadata."
+              runbook: docs/runbook.md#gregortierfrozen
+      - {alertname: GregorTierFrozen, eval_time: 59m, exp_alerts: []}
   - name: GregorTierMetadataFailing
     interval: 1m
     input_series:

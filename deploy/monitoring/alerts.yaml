@@ -219,6 +219,15 @@ groups:
         annotations:
           summary: "Uploads and deletions of objects that make no progress on node {{ $labels.node_id }}: {{ $value }}."
           runbook: docs/runbook.md#gregortierrequestsstalled
+      - alert: GregorTierFrozen
+        expr: |
+          (gregor_tier_frozen > 0 unless gregor_tier_store_failing > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot match its tier with its disks and metadata."
+          runbook: docs/runbook.md#gregortierfrozen
       - alert: GregorTierMetadataFailing
         expr: |
           (gregor_tier_metadata_failing > 0)

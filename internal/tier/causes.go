@@ -1,5 +1,7 @@
 package tier
 
+import "slices"
+
 // A cause returns health lines for one reason why tiered storage does not work, or nil. It must not wait for a disk or for
 // the store. "gregor tier status" shows the start of a line of the form "tiered storage SUMMARY: DETAILS" as the status
 // of the partitions that the broker leads.
@@ -16,6 +18,11 @@ func causes() []cause {
 		(*Manager).orphanProblems,
 		(*Manager).untieredProblems,
 	}
+}
+
+// disagreements returns the problems that stop uploads, deletions or a leader although the store may work.
+func (m *Manager) disagreements(partitions []*partition) []string {
+	return slices.Concat(m.waitingProblems(partitions), m.gapProblems(partitions), m.gateProblems(partitions), m.confirmationProblems(partitions))
 }
 
 // Problems describes what keeps tiered storage from working. It never waits for a disk or for the store.

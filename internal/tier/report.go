@@ -64,13 +64,14 @@ type Stats struct {
 	Topics map[string]*Counters
 	Store  *Store
 
-	StoreFailing bool
-	Failing      int           // partitions whose uploads or deletions keep failing
-	Stalled      int           // uploads and deletions of objects that make no progress
-	Lagging      int           // partitions that are written faster than they are uploaded
-	Abandoned    int64         // unfinished uploads that were swept
-	Throttled    time.Duration // total wait for the copy quota
-	Idle         float64       // fraction of the copiers that are idle
+	StoreFailing  bool
+	Disagreements int           // health problems that say that the disks, the metadata and the tier disagree
+	Failing       int           // partitions whose uploads or deletions keep failing
+	Stalled       int           // uploads and deletions of objects that make no progress
+	Lagging       int           // partitions that are written faster than they are uploaded
+	Abandoned     int64         // unfinished uploads that were swept
+	Throttled     time.Duration // total wait for the copy quota
+	Idle          float64       // fraction of the copiers that are idle
 }
 
 // Stats returns the current values.
@@ -81,11 +82,12 @@ func (m *Manager) Stats() Stats {
 	failing, _ := m.failing(partitions)
 	stalled, _ := m.o.Store.writes.stalled()
 	lagging, _ := lagging(partitions)
+	disagreements := len(m.disagreements(partitions))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return Stats{
 		Total: &m.total, Topics: maps.Clone(m.counters), Store: m.o.Store, StoreFailing: err != nil,
-		Failing: len(failing), Lagging: len(lagging), Stalled: stalled,
+		Failing: len(failing), Lagging: len(lagging), Stalled: stalled, Disagreements: disagreements,
 		Abandoned: m.abandoned.Load(), Throttled: time.Duration(m.throttled.Load()), Idle: 1 - min(float64(running)/float64(max(limit, 1)), 1),
 	}
 }

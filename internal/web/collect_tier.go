@@ -44,6 +44,8 @@ var (
 	tierFailing   = gauge("gregor_tier_failing_partitions", "Partitions whose uploads or remote deletions have been failing for 30 seconds.")
 	tierLagging   = gauge("gregor_tier_lagging_partitions", "Partitions whose backlog of uploads has lasted for 10 minutes and has grown.")
 	tierStalled   = gauge("gregor_tier_stalled_requests", "Uploads and deletions of objects that have made no progress for 20 seconds.")
+	tierFrozen    = gauge("gregor_tier_frozen",
+		"1 while this broker stops uploads, deletions or a leader because it cannot match the tier with its disks and metadata.")
 	storeFailing  = gauge("gregor_tier_store_failing", "1 while this broker cannot write to the object store or read from it.")
 	storeRequests = counter("gregor_tier_store_requests_total",
 		"Calls to the object store: put, get, delete or list. Retries within a call are not counted.", "operation")
@@ -70,6 +72,8 @@ func Tier(m *tier.Manager, limits SeriesLimits) Collector {
 			left += int64(d.Segments)
 		}
 		w.Single(tierDeletions, left)
+		w.Begin(tierFrozen)
+		w.Bool(stats.Disagreements > 0)
 		w.Begin(storeFailing)
 		w.Bool(stats.StoreFailing)
 
