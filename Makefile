@@ -46,7 +46,7 @@ faults: ## faults in log directories (COUNT=10000 SEED=1 ATONCE=2 FIXTURE=kraft 
 	go test ./internal/testkit/faultdir -run='^TestFaults$$' -count=1 -v -timeout=24h -faults.count=$(or $(COUNT),1000) -faults.seed=$(or $(SEED),1) \
 		-faults.atonce=$(or $(ATONCE),1) -faults.fixture='$(or $(FIXTURE),$(SUBJECT))' -faults.files='$(FILES)' -faults.one='$(FAULT)'
 
-sim: ## whole clusters through faults, on all cores; Ctrl-C prints the totals; failed seeds leave their logs in OUT (COUNT=10000 SEED=1 OUT=nightly-sim; TIERED=1 for tiered storage in all seeds; FOCUSED=1 for short seeds of only tiered storage; OPERATOR=1 for seeds with an operator who makes mistakes)
+sim: ## whole clusters through faults, on all cores; Ctrl-C prints the totals; failed seeds leave their logs in OUT (COUNT=10000 SEED=1 OUT=nightly-sim; TIERED=1 for tiered storage in all seeds; FOCUSED=1 for short seeds of only tiered storage; OPERATOR=1 for seeds with an operator who makes mistakes, which concern the tier with TIERED=1)
 	go test -c -o $(or $(OUT),nightly-sim)/sim.test ./internal/testkit/sim
 	exec $(abspath $(or $(OUT),nightly-sim))/sim.test -test.v -test.timeout=0 -test.run='^TestSweep$$' -sweep=$(or $(OUT),nightly-sim) -seeds=$(or $(COUNT),10000) -first=$(or $(SEED),1) -tiered=$(or $(TIERED),0) -focused=$(or $(FOCUSED),0) -operator=$(or $(OPERATOR),0)
 

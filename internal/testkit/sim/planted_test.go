@@ -76,6 +76,24 @@ var operatorPlants = []planted.Fault{
 	{Name: "one view taken for proof", Changes: [][3]string{{"../../liveness/detector.go", " && d.peersConfirmStop(img, b, now)", ""}}},
 }
 
+// tierOperatorPlants each remove one safeguard of the tier.
+var tierOperatorPlants = []planted.Fault{
+	{Name: "any place accepted", Changes: [][3]string{{"../../tier/owner/sample.go", "check(keys keyring) error {", "check(keys keyring) error {\n\tp.samples, p.expected = nil, false"}}},
+	{Name: "folder not checked for each request", Changes: [][3]string{{"../../tier/owner/gate.go", "err != nil || !g.o.Folder", "true"}}},
+	{Name: "replaced cluster continues", Changes: [][3]string{{"../../tier/owner/decide.go", "by uuid.UUID) error {", "by uuid.UUID) error {\n\treturn nil"}}},
+	{Name: "clone continues", Changes: [][3]string{
+		{"../../tier/owner/decide.go", "return !p.Stopped &&", "return false &&"},
+		{"../../tier/owner/decide.go", "lacks && p.Role == roleOwner", "false"},
+	}},
+	{Name: "plain text in an encrypted tier", Changes: [][3]string{{"../../tier/owner/decide.go", "errPlainText(url string) error {", "errPlainText(url string) error {\n\treturn nil"}}},
+	{Name: "gap taken for a deletion", Changes: [][3]string{{"../../tier/retention.go", "out := plan{logStart: p.logStart}", "out := plan{logStart: max(p.logStart, p.firstGap(segments).end)}"}}},
+	{Name: "restore without the source's retention", Changes: [][3]string{{"../../restore/plan.go", "records = append(records, p.defaultRecords()...)", ""}}},
+}
+
+func TestPlantedWithTieredOperator(t *testing.T) {
+	planted.Find(t, tierOperatorPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestTieredOperatorSeeds", "-seeds=300")
+}
+
 func TestPlantedWithOperator(t *testing.T) {
 	planted.Find(t, operatorPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestOperatorSeeds", "-seeds=300")
 }
