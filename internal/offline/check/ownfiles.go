@@ -34,6 +34,7 @@ var ownFileChecks = map[string]func(ownFile){
 	checkpoint.SeenCluster:     ownFile.checkSighting,
 	checkpoint.SetAsideNote:    ownFile.checkSetAside,
 	checkpoint.StoppedReplicas: ownFile.checkStopped,
+	checkpoint.TierUsed:        ownFile.checkTierUsed,
 
 	// These are checked together with the logs and checkpoints that they describe.
 	checkpoint.CopyMarker: nil, checkpoint.LeftAlone: nil, checkpoint.LogStarts: nil, checkpoint.Losses: nil,
@@ -85,6 +86,12 @@ func (f ownFile) checkOrder() {
 func (f ownFile) checkDiverged() {
 	if len(f.data) > 0 {
 		f.damage("the next startup waits for gregor cluster recover, because the node has stopped with %.1000q", f.data)
+	}
+}
+
+func (f ownFile) checkTierUsed() {
+	if !json.Valid(f.data) {
+		f.note("is not valid JSON; the broker rewrites it when it has verified its tier")
 	}
 }
 
