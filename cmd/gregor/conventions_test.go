@@ -144,6 +144,7 @@ func TestMisuseExitsWithTwo(t *testing.T) {
 func TestEveryCommandHasTheCommonFlags(t *testing.T) {
 	printsNoResult := []string{"serve", "console", "completion", "help"}
 	destroys := regexp.MustCompile(`\b(delete|remove|expire|abort|reset|unregister|downgrade|disable|drain|decide)`)
+	exitCodes := map[string]int{"tier rebuild": 1} // its output lists the broker without a tier as a problem
 	for _, cmd := range leafCommands() {
 		name := nameOf(cmd)
 		if !hasFlag(cmd, "output") && !slices.Contains(printsNoResult, name) {
@@ -269,7 +270,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"check": dir, "dump": dir, "consume": "orders --from beginning -e", "topics create": "new --if-not-exists", "profiles add": "new -b x --replace",
 		"explain": "orders --http " + httpAddress, "topics clean": "compacted --http " + httpAddress,
 		"users add": "bob --password-file " + password, "config check": "-",
-		"tier check": tier, "tier restore": tier, // the examples name a bucket in the cloud
+		"tier check": tier, "tier keys": tier, "tier restore": tier, // the examples name a bucket in the cloud
 	}
 	// These fail here, so they must print nothing. Their own tests cover their output.
 	fails := []string{
@@ -298,7 +299,7 @@ func TestStructuredOutputParses(t *testing.T) {
 				if got.code == 0 || got.stdout != "" {
 					t.Errorf("%s -o %s: got %+v, want a failure without output", name, format, got)
 				}
-			} else if got.code != 0 || !parses(format, got.stdout) {
+			} else if got.code != exitCodes[name] || !parses(format, got.stdout) {
 				t.Errorf("%s -o %s: got %+v", args, format, got)
 			}
 		}

@@ -21,7 +21,7 @@ var readHere = []string{
 	"super.users", "listeners", "advertised.listeners", "listener.security.protocol.map", "controller.listener.names",
 	"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "cordoned.log.dirs", "gregor.http.listener",
 	"max.connections.per.ip.overrides", "controller.quorum.voters", "controller.quorum.auto.join.enable", "group.consumer.assignors",
-	"client.quota.callback.class", UnprotectedKey,
+	"client.quota.callback.class", UnprotectedKey, RestoredDefaultsKey,
 	TierKey, tierEnableKey, storageClassKey, storagePrefixKey, catalogClassKey, catalogPrefixKey,
 	"group.streams.assignors", "group.streams.assignor.name", "group.streams.topology.description.plugin.class",
 	"group.streams.min.assignment.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.min.session.timeout.ms",

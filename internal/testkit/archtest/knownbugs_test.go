@@ -10,7 +10,7 @@ import (
 )
 
 var (
-	bugPackage = regexp.MustCompile("`([a-z/]+|\\.)`")
+	bugPackage = regexp.MustCompile("`([a-z0-9/]+|\\.)`")
 	bugTest    = regexp.MustCompile(`\bTest\w+(/[\w-]+)?`)
 )
 

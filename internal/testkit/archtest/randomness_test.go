@@ -26,6 +26,7 @@ const secret = "a secret must not be predictable, even with a seed"
 // drawsFromProcess lists the functions and variables that may use process-wide randomness, with the reason.
 var drawsFromProcess = map[string]string{
 	"internal/admin.Client.RebuildTier":       "the ID only tells concurrent runs of the command apart",
+	"internal/testkit/sim/operator.keyPairs":  "no decision of a run depends on the values of its keys",
 	"internal/random.Host":                    "the single entry point for the system's randomness",
 	"internal/broker.Env.complete":            "the default for a real broker",
 	"internal/security/scram.NewSalt":         "the salt of a password",

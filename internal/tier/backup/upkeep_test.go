@@ -5,19 +5,19 @@ import (
 	"crypto/rsa"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 func TestBackupResumesAfterRollback(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFixture(t, remote.Options{})
 		snapshot := f.image
 		var err error
@@ -48,7 +48,7 @@ func TestBackupResumesAfterRollback(t *testing.T) {
 }
 
 func TestLostAndCorruptCopiesAreStoredAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFixture(t, remote.Options{})
 		w := f.writer(1)
 		f.write(w)
