@@ -93,6 +93,7 @@ func (s *partitionChanges) afterRestart(t *metadata.Topic, p *metadata.Partition
 	c.moved, c.movedOn = dir, r.ID
 	if unclean {
 		c.lost = r.ID
+		c.verifyOnlyReplica(t)
 	}
 	return c
 }

@@ -35,3 +35,12 @@ func (c *partitionChange) giveUpLostDisk(t *metadata.Topic) {
 		c.moved, c.movedOn, c.recovery = &b.LogDirs[0], b.ID, metadata.Recovering
 	}
 }
+
+// verifyOnlyReplica makes the only replica of a tiered partition compare its log with the tier before it serves requests.
+// Its broker has crashed or has returned to a snapshot. With ELR, the unclean election that follows has the same effect.
+func (c *partitionChange) verifyOnlyReplica(t *metadata.Topic) {
+	b := c.set.broker(c.lost)
+	if !c.set.elr && len(c.replicas) == 1 && reportsLogs(b) && b.Serves(c.directory(b.ID)) && topicSets(c.set.img, t.Name, "remote.storage.enable") {
+		c.recovery = metadata.Recovering
+	}
+}
