@@ -11,6 +11,7 @@ func (b *Broker) findLostTiering(img *metadata.Image) {
 	if b.tier == nil {
 		return
 	}
+	b.findRemoteRecords(img)
 	var stored []*ownership.Applied
 	for _, dir := range b.onlineDataDirs() {
 		if a, err := readApplied(b.fs, dir); err == nil { // checkApplied reports the error
@@ -30,6 +31,7 @@ func (b *Broker) updateLostTiering(img *metadata.Image, r ownership.Rewind) {
 	if before == nil {
 		return
 	}
+	b.settings.forgetDecided(img)
 	b.settings.rewind.Store(&r)
 	for name, lost := range before.Shortened {
 		if lost.Tiered && !r.Shortened[name].Tiered {

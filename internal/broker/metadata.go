@@ -85,6 +85,12 @@ func (b *Broker) reconfigure(img *metadata.Image) {
 
 // configureTopic applies a topic's configuration to its logs. It does nothing for a deleted topic (nil).
 func (b *Broker) configureTopic(img *metadata.Image, t *metadata.Topic) {
+	b.settings.configuring.Lock()
+	defer b.settings.configuring.Unlock()
+	b.configureTopicLocked(img, t)
+}
+
+func (b *Broker) configureTopicLocked(img *metadata.Image, t *metadata.Topic) {
 	if t != nil {
 		b.logs.SetConfig(t.Name, len(t.Partitions), b.settings.logConfig(img, t.Name))
 	}

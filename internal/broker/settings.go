@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"strconv"
+	"sync"
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -28,6 +29,9 @@ type settings struct {
 	lastLogConfig atomic.Pointer[derivedLogConfig]
 
 	rewind atomic.Pointer[ownership.Rewind] // nil without tiered storage; see findLostTiering
+
+	keptRemote  sync.Map   // []remote.Partition by topic ID; see findRemoteRecords
+	configuring sync.Mutex // held while a topic's configuration is derived and given to its logs
 
 	ignoresCase bool // the file system of a log directory does
 }
@@ -79,7 +83,7 @@ func (s *settings) logConfig(img *metadata.Image, topicName string) commitlog.Co
 	}
 	c := last.log
 	c.Tiered = c.Tiered || s.wasTiered(topicName)
-	return c
+	return s.keepingRemote(img.Topic(topicName), c)
 }
 
 // A derivedLogConfig is a log configuration with the inputs that it was derived from.

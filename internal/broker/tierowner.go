@@ -35,6 +35,7 @@ func (b *Broker) runTierGate(context.Context, *config.Broker) error {
 			b.tier.gate.MetadataChanged()
 		}
 	})
+	b.background("remote records of untiered topics", b.verifyRemoteRecords)
 	b.background("tier ownership", func(ctx context.Context) { b.tier.gate.Run(ctx, b.tier.manager) })
 	return nil
 }

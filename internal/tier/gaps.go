@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -177,9 +178,24 @@ func (m *Manager) gapProblems(partitions []*partition) []string {
 		"if the bucket lacks the offsets too, give them up with", lossOfGaps)
 }
 
+// keepsRemoteRecords reports whether the broker keeps a log tiered, without uploads, although its topic is not.
+func (p *partition) keepsRemoteRecords(img *metadata.Image) bool {
+	if p.replica == nil || asksForTiering(img, p.id.Topic) {
+		return false
+	}
+	log, err := p.replica.Log()
+	return err == nil && log.Tiered() && log.Config().CopyDisabled
+}
+
 // untieredProblems names the first topic whose remote segments are kept although it is not tiered.
 func (m *Manager) untieredProblems(partitions []*partition) []string {
+	img := m.o.Cluster.Image()
 	for _, p := range partitions {
+		if p.keepsRemoteRecords(img) {
+			return []string{fmt.Sprintf("topic %s has remote records, but its tiering config is lost, so uploads and retention have stopped; run "+
+				"`gregor configs set topic %[1]s remote.storage.enable=true retention.ms=-1 retention.bytes=-1` and then set the retention that it had, "+
+				"or delete the remote records with remote.log.delete.on.disable=true", p.id.Topic)}
+		}
 		if p.progress().mismatch.untiered {
 			return []string{fmt.Sprintf("topic %s has remote segments, but neither remote.storage.enable=true nor remote.log.delete.on.disable=true; "+
 				"the objects are kept in case metadata was lost; delete them with `gregor configs set topic %[1]s remote.log.delete.on.disable=true`, "+
