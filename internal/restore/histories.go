@@ -28,6 +28,10 @@ func (p *plan) oneHistory(ctx context.Context, log *plannedPartition) ([]*upload
 		return nil, fmt.Errorf("%v; both histories were uploaded at the same time and cannot be separated; move the objects of one out of the tier "+
 			"(gregor tier check lists them), or give --uploaded-before %s or --exclude %s", c, c.Time(), log.id.Topic)
 	}
+	t := p.survey.topics[log.id.TopicID]
+	if t != nil && t.discarded.ClaimedMs > 0 {
+		log.rolledBack = time.UnixMilli(t.discarded.ClaimedMs)
+	}
 	for _, c := range found.Conflicts {
 		log.warnings = append(log.warnings, fmt.Sprintf("%v; the most recent history is restored, and the objects of the other stay in the source; "+
 			"--uploaded-before %s restores the earlier one", c, c.Time()))

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/tier/discarded"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -38,6 +39,9 @@ type foundTopic struct {
 	name       string
 	id         uuid.UUID
 	partitions map[int32][]*upload // sorted by start offset; a partition may have none
+
+	discarded discarded.Record
+	tooLate   []uuid.UUID // the uploads that Options.UploadedBefore leaves out
 
 	// The times of the first and the last upload. They are zero if no segment is complete.
 	first, last time.Time
@@ -75,6 +79,10 @@ func newSurvey(ctx context.Context, o *Options) (*survey, error) {
 	case incomplete > 0:
 		s.warnings = append(s.warnings, fmt.Sprintf("segments that lack some of their objects were ignored: %d; an interrupted upload or deletion leaves such segments", incomplete))
 	}
+	list, err = s.withoutDiscarded(ctx, o, list)
+	if err != nil {
+		return nil, err
+	}
 	uploads := make([]*upload, len(list))
 	err = o.each(ctx, "reading manifests", len(list), concurrentReads, func(ctx context.Context, i int) error {
 		u, err := s.describe(ctx, list[i])
@@ -84,14 +92,17 @@ func newSurvey(ctx context.Context, o *Options) (*survey, error) {
 		if err != nil {
 			return s.skip(ctx, &list[i].Segment, err)
 		}
-		if o.UploadedBefore.IsZero() || u.EventTimestamp < o.UploadedBefore.UnixMilli() {
-			uploads[i] = u
-		}
+		uploads[i] = u
 		return nil
 	})
 	for i, u := range uploads {
-		if u != nil {
-			s.topics[u.TopicID].add(u, list[i].Modified)
+		t := s.topics[list[i].Segment.TopicID]
+		switch {
+		case u == nil:
+		case o.UploadedBefore.IsZero() || u.EventTimestamp < o.UploadedBefore.UnixMilli():
+			t.add(u, list[i].Modified)
+		default:
+			t.tooLate = append(t.tooLate, u.ID)
 		}
 	}
 	for _, t := range s.topics {

@@ -45,6 +45,9 @@ func (p *plan) write(ctx context.Context) error {
 	if err := owner.Record(ctx, tier.Storage, owner.Identity{History: lineage.Of(p.image).ID, Generation: p.o.generation}); err != nil {
 		return err
 	}
+	if err := p.recordDiscarded(ctx); err != nil {
+		return err
+	}
 	records := contents{}
 	for _, t := range p.sortedTopics() {
 		for _, log := range t.partitions {

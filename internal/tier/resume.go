@@ -114,6 +114,7 @@ func emptyState(logStart, end int64) commitlog.RemoteState {
 // searchBucket records the upload that ends the tier, if the catalog lacks it, and returns the view after that. Other
 // unrecorded uploads remain a gap.
 func (m *Manager) searchBucket(ctx context.Context, p *partition, log *commitlog.Log, view *catalog.View, own logEnd) (*catalog.View, error) {
+	before := m.o.Gate.Permits(owner.Upload) // a claim during the search may discard what the search finds
 	found, err := m.unrecorded(ctx, view, newestUnrecorded, math.MaxInt64, func(*remote.Segment) bool { return true })
 	if err != nil {
 		return nil, err
@@ -129,7 +130,7 @@ func (m *Manager) searchBucket(ctx context.Context, p *partition, log *commitlog
 		return view, m.recoverEpochs(p, log, true)
 	case top != nil && slices.ContainsFunc(found, func(seg remote.Segment) bool { return seg.ID == top.ID }):
 		// The producer state of another history would make the leader drop new batches as duplicates.
-		err := m.o.Gate.Permits(owner.Upload)
+		err := cmp.Or(m.o.Gate.Permits(owner.Upload), before)
 		if owner.IsContested(err) && own.epoch >= 0 {
 			return view, nil
 		} else if err != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/discarded"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -16,7 +17,8 @@ import (
 const listTimeout = 5 * time.Minute
 
 // unrecorded returns the complete uploads in the bucket that the catalog does not know, or knows only as started. It
-// returns at most limit that start below an offset and are wanted, beginning with the highest start offset.
+// returns at most limit that start below an offset and are wanted, beginning with the highest start offset. It leaves
+// out the uploads of discarded histories.
 func (m *Manager) unrecorded(ctx context.Context, view *catalog.View, limit int, below int64, wanted func(*remote.Segment) bool) (found []remote.Segment, _ error) {
 	recorded := map[uuid.UUID]bool{}
 	for seg := range view.All() {
@@ -32,6 +34,14 @@ func (m *Manager) unrecorded(ctx context.Context, view *catalog.View, limit int,
 	if err != nil {
 		return nil, fmt.Errorf("list the remote segments: %w", err)
 	}
+	if len(listed) == 0 {
+		return nil, nil
+	}
+	foreign, err := discarded.Read(ctx, m.o.Storage, view.Partition().TopicID)
+	if err != nil {
+		return nil, err
+	}
+	listed = slices.DeleteFunc(listed, func(l remote.Listed) bool { return foreign.Has(l.Segment.ID) })
 	for _, l := range slices.Backward(listed) {
 		seg, _, err := m.o.Storage.Describe(ctx, l)
 		if err != nil && !isCorrupt(err) {

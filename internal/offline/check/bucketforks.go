@@ -5,15 +5,27 @@ import (
 	"errors"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/discarded"
 	"github.com/gregor-kafka/gregor/internal/tier/fork"
 )
 
 // checkHistories reports the intact segments of a partition that have different records at the same offset.
 func (b *bucketRun) checkHistories(ctx context.Context, p *remotePartition, found *collector) error {
+	if len(p.listed) == 0 {
+		return nil
+	}
+	foreign, err := discarded.Read(ctx, b.storage, p.listed[0].Segment.TopicID)
+	if e, ok := errors.AsType[*remote.CorruptError](err); ok {
+		found.damage(e.Object, -1, -1, "%v", e.Err)
+	} else if err != nil {
+		return err
+	}
 	var segments []*remote.Segment
 	for _, l := range p.listed {
 		r := p.results[l.Segment.ID]
-		if r != nil && r.described && r.err == nil && !r.damaged() {
+		if foreign.Has(l.Segment.ID) {
+			found.note(l.Objects[0].Key, -1, l.Segment.Start, "belongs to a discarded history, and is neither used nor deleted (docs/tier-recovery.md)")
+		} else if r != nil && r.described && r.err == nil && !r.damaged() {
 			segments = append(segments, &r.segment)
 		}
 	}

@@ -25,6 +25,18 @@ func claimToken(s session, n int) string {
 // claim makes this cluster the owner of the place that the last step has listed. The other brokers of the cluster then
 // find no reason for a freeze, and those of any rival do. It deletes no segment and no backup, and may be repeated.
 func (v *verifier) claim(ctx context.Context, c cause, token string) error {
+	if c == diverged || c == replaced { // first, because the other brokers may adopt uploads once the freeze has ended
+		s := &scan{generation: v.self.generation, claimedMs: time.Now().UnixMilli()}
+		limited, cancel := context.WithTimeout(ctx, scanTimeout)
+		defer cancel()
+		err := s.run(limited, v.o, v.bucket.store)
+		if err != nil {
+			return fmt.Errorf("cannot record the uploads of the discarded history: %w", err)
+		}
+		v.afterClaim = s
+	}
+	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
 	traces, err := backup.FindTraces(ctx, v.o.Storage, v.generations)
 	if err != nil {
 		return err

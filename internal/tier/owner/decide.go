@@ -51,6 +51,8 @@ type peer struct {
 	// If the process must be seen to have stopped, silentSince is when its presence was last found changed.
 	silentSince time.Time
 	changes     int
+
+	lackedSince time.Time // since when this broker has lacked its metadata; see nextScan
 }
 
 func (p *peer) watched() bool { return !p.silentSince.IsZero() }

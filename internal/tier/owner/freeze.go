@@ -22,6 +22,8 @@ const (
 	diverged
 	wrongKey
 	misconfigured
+	unwritable  // the store rejects the presence
+	deletesOnly // likewise, but the broker may delete segments
 )
 
 // claimIf returns when an operator should override a freeze, or "" if that is not possible.

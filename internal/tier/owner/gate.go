@@ -71,6 +71,9 @@ func (s *status) permits(a Access) error {
 	if s.err == nil && a == Destroy && !s.owner {
 		return errCandidate
 	}
+	if a == Destroy && causeOf(s.err) == deletesOnly {
+		return nil
+	}
 	return s.err
 }
 
@@ -161,6 +164,13 @@ func (g *Gate) Check(ctx context.Context, a Access) (err error) {
 	if err != nil || !g.o.Folder {
 		return err
 	}
+	if s.err != nil { // there is no presence to read, so a new check must verify the place
+		s, err = g.await(ctx, time.Now())
+		if err != nil {
+			return err
+		}
+		return s.permits(a)
+	}
 	return g.CheckPlace(ctx)
 }
 
@@ -218,7 +228,7 @@ const (
 
 // problem describes the freeze and its remedies, or returns "".
 func (s *status) problem() string {
-	delay := map[cause]time.Duration{alone: aloneDelay, unverified: unverifiedDelay}[causeOf(s.err)]
+	delay := map[cause]time.Duration{alone: aloneDelay, unverified: unverifiedDelay, unwritable: unverifiedDelay, deletesOnly: unverifiedDelay}[causeOf(s.err)]
 	if s.err == nil || errors.Is(s.err, errUnused) || time.Since(s.since) < delay {
 		return ""
 	}

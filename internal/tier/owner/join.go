@@ -46,15 +46,21 @@ func (v *verifier) join(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	r := roleCandidate
 	if v.own.Role == roleOwner {
-		return v.enter(ctx, roleOwner)
+		r = roleOwner
 	}
 	for _, p := range v.peers {
-		if !p.watched() && v.facts.mayBeOriginal(p) {
+		if r == roleCandidate && !p.watched() && v.facts.mayBeOriginal(p) {
 			p.silentSince = time.Now()
 		}
 	}
-	return v.enter(ctx, roleCandidate)
+	err = v.enter(ctx, r)
+	if errors.Is(err, errListAgain) {
+		return err
+	}
+	v.restartWatch()
+	return v.writeFailed(ctx, err)
 }
 
 // enter writes the cluster's identity and the broker's presence. It returns errListAgain if it succeeds.

@@ -1,8 +1,10 @@
 package owner
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
@@ -31,6 +33,7 @@ type runner struct {
 	*Gate
 	v        verifier
 	listener Listener
+	scans    chan *scan
 
 	retry   backoff.Backoff
 	retryAt time.Time // of a check that has not succeeded
@@ -44,8 +47,11 @@ type runner struct {
 // Run verifies the tier until ctx is done, and then records the clean shutdown in it.
 func (g *Gate) Run(ctx context.Context, l Listener) {
 	defer close(g.ended)
-	r := runner{Gate: g, listener: l, retry: backoff.Exponential(retryMin, retryMax)}
+	r := runner{Gate: g, listener: l, scans: make(chan *scan), retry: backoff.Exponential(retryMin, retryMax)}
 	r.v = verifier{o: &g.o, bucket: g.bucket, own: presence{Role: roleCandidate, URL: g.o.URL, keyring: keyringOf(g.o.Storage)}}
+	var scanning sync.WaitGroup
+	defer scanning.Wait()
+	scanning.Go(func() { g.runScans(ctx, r.scans) })
 	for ctx.Err() == nil {
 		wait := time.Until(r.due())
 		if g.checkWanted.Swap(false) || wait <= 0 {
@@ -114,20 +120,25 @@ func (r *runner) check(parent context.Context) {
 		r.publish(frozen(unverified, "this broker has not verified %s yet", r.o.URL), began)
 	}
 	err := v.verify(ctx)
-	if err == nil && r.tracesWanted.Swap(false) {
-		err = v.checkTraces(ctx)
+	if (err == nil || causeOf(err) == deletesOnly) && r.tracesWanted.Swap(false) {
+		err = cmp.Or(v.checkTraces(ctx), err)
 	}
 	r.lastClaim = v.facts.Claim
 	if r.claimable != unverified && causeOf(err) == r.claimable && v.facts.Claim == claimToken(v.self, r.freezes) {
 		r.o.Logger.Warn("claiming the tier for this cluster, as "+ClaimKey+" requests", "store", r.o.URL, "overrides", err)
-		err = v.claim(ctx, r.claimable, v.facts.Claim)
+		err = v.claim(parent, r.claimable, v.facts.Claim)
 		if err == nil {
 			r.claimable = unverified
 			err = v.verify(ctx)
+		} else if parent.Err() == nil {
+			r.o.Logger.Error("cannot claim the tier; the claim is retried", "store", r.o.URL, "err", err)
 		}
 	}
 	if parent.Err() == nil {
 		r.publish(err, began)
+	}
+	if err == nil {
+		r.startScan()
 	}
 }
 
@@ -163,7 +174,7 @@ func (r *runner) publish(err error, began time.Time) {
 	}
 	r.status.Store(s)
 	close(old.replaced)
-	if s.err == nil && (old.err != nil || s.owner != old.owner || s.joins != old.joins) {
+	if s.err == nil && (old.err != nil || s.owner != old.owner || s.joins != old.joins) || c == deletesOnly && c != causeOf(old.err) {
 		r.listener.GateOpened()
 	}
 }

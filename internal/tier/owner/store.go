@@ -43,7 +43,13 @@ func (s gatedStore) Put(ctx context.Context, key string, body io.ReaderAt, size 
 	if strings.HasPrefix(key, s.gate.bucket.prefix+remote.StatePrefix) {
 		a = Destroy // a restore uses only the newest backup
 	}
-	return s.change(ctx, a, func() error { return s.Store.Put(ctx, key, body, size) })
+	return s.change(ctx, a, func() error {
+		err := s.gate.Permits(Upload) // a broker without a presence may only delete
+		if err != nil {
+			return err
+		}
+		return s.Store.Put(ctx, key, body, size)
+	})
 }
 
 func (s gatedStore) Delete(ctx context.Context, keys ...string) error {

@@ -46,6 +46,8 @@ type verifier struct {
 	attempted    time.Time // the last write
 	news         bool      // the presence should be written before the next heartbeat
 
+	afterClaim *scan // finds what a rival has uploaded during the last claim; nil once it has started
+
 	began, wasMember, traced time.Time
 	lacked                   metalog.Point // the version of a backup that the last check did not find in the metadata log
 }
@@ -284,7 +286,7 @@ func (v *verifier) promote(ctx context.Context) error {
 		}
 		err := v.become(ctx, roleOwner)
 		if err != nil {
-			return err
+			return v.writeFailed(ctx, err)
 		}
 		return errListAgain
 	}

@@ -19,6 +19,7 @@ const (
 	skippedOtherHistory = "other-history" // the log has other records at these offsets
 	skippedPastEnd      = "past-log-end"  // the log does not have these offsets
 	skippedAmbiguous    = "ambiguous"     // see extension.SegmentConflict
+	skippedDiscarded    = "discarded"     // see package discarded
 	skippedExcluded     = "excluded"      // by the operator
 )
 

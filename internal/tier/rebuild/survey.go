@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/discarded"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -67,11 +68,22 @@ func (p *partition) readBucket(ctx context.Context, ignored map[uuid.UUID]bool) 
 	if err != nil {
 		return nil, fmt.Errorf("cannot list the segments: %w", err)
 	}
+	if len(listed) == 0 {
+		return nil, nil
+	}
+	foreign, err := discarded.Read(ctx, p.Storage, p.id.TopicID)
+	if err != nil {
+		return nil, err
+	}
 	p.listed.Add(int64(len(listed)))
 	found := make([]*candidate, len(listed))
 	err = p.each(ctx, len(listed), func(ctx context.Context, i int) error {
 		defer p.read.Add(1)
 		found[i] = &candidate{Segment: listed[i].Segment}
+		if foreign.Has(found[i].ID) {
+			found[i].skipped = skippedDiscarded
+			return nil
+		}
 		return found[i].skipIfCorrupt(p.describe(ctx, found[i], listed[i]))
 	})
 	return found, err
