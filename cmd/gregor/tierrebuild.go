@@ -28,7 +28,9 @@ interrupt and to repeat. It has no time limit unless --timeout is given.`,
 			}
 		}
 		c.unlimited("the rebuild")
-		o.Progress = func(done, total int) { c.progress(fmt.Sprintf("examined %d of the %d segments found so far", done, total)) }
+		o.Progress = func(done, total int) {
+			c.progress(fmt.Sprintf("examined %d of the %d segments found so far", done, total))
+		}
 		result, err := c.client.RebuildTier(c.ctx, o)
 		c.endProgress()
 		if err != nil {

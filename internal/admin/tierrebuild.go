@@ -183,7 +183,9 @@ func (r *tierRebuilder) step(ctx context.Context, step extension.RebuildStep, af
 	return all, nil
 }
 
-func sortedSet(a, b []int32) []int32 { return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b)))) }
+func sortedSet(a, b []int32) []int32 {
+	return slices.Compact(slices.Sorted(slices.Values(slices.Concat(a, b))))
+}
 
 // pollAll repeats an order until each broker has finished it or has failed.
 func (r *tierRebuilder) pollAll(ctx context.Context, order extension.RebuildOrder) ([]extension.RebuildReport, []error) {
