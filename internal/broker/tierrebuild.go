@@ -14,7 +14,8 @@ func (b *Broker) keepCatalog() {
 	keeper := catalog.NewKeeper(t.catalog, t.catalogLog)
 	b.background("checkpoints of remote log metadata", func(ctx context.Context) { keeper.Run(ctx, t.manager.Settings().Interval) })
 	t.rebuilds = rebuild.New(rebuild.Options{
-		Cluster: tierCluster{b}, Manager: t.manager, Catalog: t.catalog, Keeper: keeper, Storage: t.storage, Now: b.env.Now, Logger: b.logger,
+		Cluster: tierCluster{b}, Manager: t.manager, Catalog: t.catalog, Keeper: keeper, Storage: t.storage, Gate: t.gate,
+		Now: b.env.Now, Logger: b.logger,
 	})
 	b.onStop("rebuilds of remote log metadata", func(context.Context) error {
 		t.rebuilds.Close()

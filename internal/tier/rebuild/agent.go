@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 const (
@@ -36,6 +37,7 @@ type Options struct {
 	Catalog *catalog.Catalog
 	Keeper  *catalog.Keeper
 	Storage *remote.Storage
+	Gate    *owner.Gate
 	Now     func() time.Time
 	Logger  *slog.Logger
 }

@@ -3,6 +3,7 @@ package rebuild
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -52,6 +53,7 @@ func (j *job) attachAll(ctx context.Context) error {
 		if err := p.rebuild(ctx); err != nil {
 			p.result.Error, p.result.Added, p.result.Expired = err.Error(), 0, 0
 		}
+		p.confirmMissing(ctx)
 		j.report.Partitions[i] = p.result
 	})
 	return ctx.Err()
@@ -90,6 +92,17 @@ func (p *partition) rebuild(ctx context.Context) (err error) {
 		}
 	}
 	return p.attach(ctx, added)
+}
+
+// confirmMissing replaces the missing ranges with an error unless the store is the cluster's tier, because the operator may
+// give those ranges up.
+func (p *partition) confirmMissing(ctx context.Context) {
+	if len(p.result.Missing) == 0 {
+		return
+	}
+	if err := p.Gate.CheckPlace(ctx); err != nil {
+		p.result.Missing, p.result.Error = nil, fmt.Sprintf("cannot tell whether segments are missing: %v", err)
+	}
 }
 
 // count fills in the numbers of the result, and returns the segments to add.
