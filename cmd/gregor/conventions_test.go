@@ -144,7 +144,6 @@ func TestMisuseExitsWithTwo(t *testing.T) {
 func TestEveryCommandHasTheCommonFlags(t *testing.T) {
 	printsNoResult := []string{"serve", "console", "completion", "help"}
 	destroys := regexp.MustCompile(`\b(delete|remove|expire|abort|reset|unregister|downgrade|disable|drain|decide)`)
-	exitCodes := map[string]int{"tier rebuild": 1} // its output lists the broker without a tier as a problem
 	for _, cmd := range leafCommands() {
 		name := nameOf(cmd)
 		if !hasFlag(cmd, "output") && !slices.Contains(printsNoResult, name) {
@@ -272,6 +271,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"users add": "bob --password-file " + password, "config check": "-",
 		"tier check": tier, "tier keys": tier, "tier restore": tier, // the examples name a bucket in the cloud
 	}
+	exitCodes := map[string]int{"tier rebuild": 1} // its output lists the broker without a tier as a problem
 	// These fail here, so they must print nothing. Their own tests cover their output.
 	fails := []string{
 		"cluster add-voter", "cluster drain", "cluster dynamic-voters", "cluster remove-voter", "tokens create", "tokens expire", "tokens list",
