@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -45,6 +46,7 @@ func (b *Broker) setAsideProblems() []string {
 // read them, although another replica may have some of them.
 func (b *Broker) unrepairedProblems() []string {
 	var list []string
+	inCatalog := false
 	b.replicas.Partitions(func(p *replica.Partition) {
 		log := b.logs.Log(p.ID())
 		if log == nil || !p.State().Leading {
@@ -53,14 +55,19 @@ func (b *Broker) unrepairedProblems() []string {
 		for _, r := range log.Quarantine() {
 			if r.End > max(r.First, log.Offsets().LogStart) {
 				list = append(list, fmt.Sprintf("offsets %d-%d of %v", r.First, r.End-1, p.ID()))
+				inCatalog = inCatalog || p.ID().Topic == topic.RemoteLogMetadata
 			}
 		}
 	})
 	if len(list) == 0 {
 		return nil
 	}
+	remedy := `see "Corrupt data" in docs/recovery.md`
+	if inCatalog {
+		remedy = "run gregor tier rebuild for " + topic.RemoteLogMetadata + ", and for other topics " + remedy
+	}
 	return []string{fmt.Sprintf("corrupt or lost ranges that are not repaired yet: %d, the first is %s; start any replica that is down, and if this "+
-		"persists, see \"Corrupt data\" in docs/recovery.md", len(list), slices.Min(list))}
+		"persists, %s", len(list), slices.Min(list), remedy)}
 }
 
 // heldTopics returns the topics in the log directories that exist according to this node's own copy of the metadata. It
