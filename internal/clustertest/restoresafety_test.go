@@ -333,3 +333,22 @@ func TestRestoredClusterProtectsItsInternalTopics(t *testing.T) {
 		c.wantMention("deletion", err, "gregor.internal.topics.unprotected")
 	})
 }
+
+func TestRestoreDistrustsBackupFromBeforeACrash(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startCluster(t, 3, archiveSettings)
+		c.fillTier(1, 2)
+		c.TierFS = c.TierFS.(*vfs.Mem).Kill() // so that no shutdown is recorded
+		c.Kill(1, 2, 3)
+		c.Start(1, 2, 3)
+		time.Sleep(20 * time.Second) // too short for a backup
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "-1")
+		c.Stop(1, 2, 3)
+		time.Sleep(30 * 24 * time.Hour)
+		report, err := c.restoreArchive("", restore.Options{DryRun: true})
+		c.Must(err)
+		c.want("expiring", report.Expiring, "[]")
+		c.wantMention("warnings", report.Warnings, "without writing a backup")
+	})
+}

@@ -75,7 +75,9 @@ func newPlan(ctx context.Context, o *Options, s *survey) (_ *plan, err error) {
 	if err := p.checkEncryption(); err != nil {
 		return nil, err
 	}
-	p.planRetention()
+	if err := p.planRetention(ctx); err != nil {
+		return nil, err
+	}
 	if p.image, err = p.buildImage(); err != nil {
 		return nil, fmt.Errorf("cannot build the metadata of the new cluster: %w", err)
 	}

@@ -2,6 +2,7 @@ package restore
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 const (
@@ -22,8 +24,17 @@ const (
 )
 
 // planRetention makes sure that only settings of the lost cluster delete records, and reports what they will delete.
-func (p *plan) planRetention() {
+func (p *plan) planRetention(ctx context.Context) error {
 	outdated := p.whyOutdated()
+	if outdated == "" && p.survey.backup != nil {
+		ran, err := owner.RanWithoutBackup(ctx, p.o.Source.Storage, p.survey.backup.Generation)
+		if err != nil {
+			return err
+		}
+		if ran {
+			outdated = "the cluster has run again after a crash, without writing a backup"
+		}
+	}
 	complete := p.chooseDefaults(outdated)
 	c, _ := config.Default().With(p.defaults, nil)
 	for _, t := range p.sortedTopics() {
@@ -43,6 +54,7 @@ func (p *plan) planRetention() {
 		}
 		p.report.Expiring = append(p.report.Expiring, t.expiring(c.Topic(t.configs), p.now)...)
 	}
+	return nil
 }
 
 // whyOutdated says why the configs in the backup may not be the last ones of the lost cluster, or returns "".
