@@ -20,6 +20,36 @@ func TestRebuildGivesUpNothingInAWrongPlace(t *testing.T) {
 	})
 }
 
+func TestBrokerThatMissesAMoveOfTheTierFreezes(t *testing.T) {
+	runOwning(t, 3, "old place", func(c *owningCluster) {
+		c.begin("", "a")
+		c.Stop(c.nodes...)
+		moved := c.copyVolume()
+		c.mount(moved)
+		c.mounts[1].volume.Store(c.volume)
+		c.boot("")
+		time.Sleep(10 * time.Second)
+		c.wantHealth(1, false, "is not shared with the brokers")
+		c.add("b")
+		c.wantRemote(1)
+		c.mount(moved)
+		c.wantSettled("a", "b")
+	})
+}
+
+func TestMissingObjectsOfADeletedTopicFreezeNothing(t *testing.T) {
+	runOwning(t, 1, "removed by hand", func(c *owningCluster) {
+		c.begin("", "a", "b", "c", "d")
+		c.Kill(1)
+		c.boot("") // deletions wait after a crash
+		_, err := c.operator(1).DeleteTopics(c.Context(), "t")
+		c.Must(err)
+		c.removeObjects("t-")
+		c.begin("", "e")
+		c.wantSettled("e")
+	})
+}
+
 func TestFrozenTierHasAMetric(t *testing.T) {
 	runOwning(t, 1, "unmounted", func(c *owningCluster) {
 		c.begin(withHTTP, "a")

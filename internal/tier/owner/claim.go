@@ -70,6 +70,7 @@ func (v *verifier) claim(ctx context.Context, c cause, token string) error {
 	for _, f := range v.listed.fences {
 		keys = append(keys, v.bucket.key(f.name()))
 	}
+	v.chosen = true
 	err = v.enter(ctx, roleOwner)
 	v.joined = false // the checks that the claim does not override still apply
 	if !errors.Is(err, errListAgain) {

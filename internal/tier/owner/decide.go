@@ -130,8 +130,9 @@ func hasOwner(peers []*peer) bool {
 	return slices.ContainsFunc(peers, func(p *peer) bool { return p.Role == roleOwner })
 }
 
-// checkShared rejects a new tier until most brokers have reached it. Kafka and earlier releases do not count.
-func checkShared(f *Facts, self int32, peers []*peer, url string) error {
+// checkShared rejects a place until most running brokers have reached it. Half are enough for an owner, so that it
+// continues beside one misconfigured broker. Kafka and earlier releases do not count.
+func checkShared(f *Facts, self int32, peers []*peer, url string, isOwner bool) error {
 	var absent []int32
 	present := 1
 	for _, b := range f.Image.Brokers() {
@@ -143,7 +144,7 @@ func checkShared(f *Facts, self int32, peers []*peer, url string) error {
 			absent = append(absent, b.ID)
 		}
 	}
-	if present > len(absent) {
+	if present > len(absent) || isOwner && present == len(absent) {
 		return nil
 	}
 	return frozen(alone, "%s is not shared with the brokers %v; give all brokers the same bucket and prefix, or mount the same folder", url, absent)

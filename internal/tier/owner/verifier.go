@@ -38,6 +38,7 @@ type verifier struct {
 	own    presence
 	joined bool // the place is verified and has the presence
 	joins  int
+	chosen bool // a claim has chosen the place, and most brokers have not reached it since
 	proved bool // the place has held segments of the catalog
 	owned  bool // this process has been an owner
 
@@ -63,7 +64,7 @@ func (v *verifier) verify(ctx context.Context) error {
 }
 
 func (v *verifier) step(ctx context.Context) error {
-	for _, stage := range []func(context.Context) error{v.look, v.checkRivals, v.join, v.heartbeat, v.useKey, v.promote} {
+	for _, stage := range []func(context.Context) error{v.look, v.checkRivals, v.join, v.heartbeat, v.checkMajority, v.useKey, v.promote} {
 		err := stage(ctx)
 		if err != nil {
 			return err
@@ -250,15 +251,24 @@ func (v *verifier) become(ctx context.Context, r role) error {
 	return err
 }
 
-// useKey checks that the brokers share the place and their key pairs, and records the pair with which this one encrypts.
-func (v *verifier) useKey(ctx context.Context) error {
-	if v.own.Role != roleOwner && !v.proved && !hasOwner(v.peers) {
-		err := checkShared(&v.facts, v.o.NodeID, v.peers, v.o.URL)
-		if err != nil {
-			v.joined = false // the others may upload to another place meanwhile
-			return err
-		}
+// checkMajority rejects a place that most brokers do not use, such as the old one after a move of the tier.
+func (v *verifier) checkMajority(context.Context) error {
+	isOwner := v.own.Role == roleOwner
+	err := checkShared(&v.facts, v.o.NodeID, v.peers, v.o.URL, isOwner)
+	switch {
+	case err == nil:
+		v.chosen = false
+	case v.chosen:
+	case isOwner && v.stored < v.own.Sequence: // a full store rejects the presences of the others too
+	default:
+		v.joined = false // the others may upload to another place meanwhile
+		return err
 	}
+	return nil
+}
+
+// useKey checks that the brokers share their key pairs, and records the pair with which this one encrypts.
+func (v *verifier) useKey(ctx context.Context) error {
 	used := v.listed.usedKeys()
 	err := checkKeys(&v.facts, &v.own, used, v.peers, v.o.URL)
 	if err != nil || !v.own.encrypts() || slices.Contains(used, v.own.Active) {
