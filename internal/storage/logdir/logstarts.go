@@ -53,6 +53,15 @@ func (m *Manager) logStartRaised(d *dir, l *commitlog.Log) error {
 	return err
 }
 
+// tieringSwitched stores the start offset of a log whose tiering was switched on or off. A tiered log starts at its stored
+// offset even if that is below its first segment, so an outdated entry would bring deleted records back after a crash.
+func (m *Manager) tieringSwitched(d *dir, l *commitlog.Log) {
+	err := m.storeLogStart(d, l, false)
+	if err != nil {
+		m.logger.Warn("cannot store the log start offset; deleted remote records may reappear if the broker crashes before the next checkpoint", "partition", l.Partition(), "err", err)
+	}
+}
+
 // SyncLogStarts makes the log start offsets of the partitions durable, with one sync per directory. It returns an error
 // for each partition whose directory failed to sync.
 func (m *Manager) SyncLogStarts(partitions []topic.Partition) map[topic.Partition]error {
@@ -109,7 +118,7 @@ func (m *Manager) appendLogStart(d *dir, l *commitlog.Log) (listed bool, err err
 	start, needed := l.StoredLogStart()
 	stored, listed := f.entries[p]
 	switch {
-	case stored.Offset == start.Offset && (listed || !needed) || stored.Offset < start.Offset && !needed:
+	case listed && stored.Offset == start.Offset, !listed && !needed:
 		return listed, nil
 	case f.size == 0 || f.appended >= max(appendedMin, len(f.entries)):
 		_, err := m.replaceLogStartsLocked(d)

@@ -142,7 +142,11 @@ func (m *Manager) SetConfig(topicName string, partitions int, c commitlog.Config
 	for n := range partitions {
 		p := topic.Partition{Topic: topicName, Partition: int32(n)}
 		if e, ok := m.registry.entry(p); ok {
+			wasTiered := e.log.Tiered()
 			m.setConfig(e.log, c)
+			if e.log.Tiered() != wasTiered {
+				m.tieringSwitched(e.dir, e.log)
+			}
 		}
 		if e, ok := m.registry.future(p); ok {
 			m.setConfig(e.log, c)
