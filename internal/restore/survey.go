@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/discarded"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -148,7 +149,7 @@ func (s *survey) uploads(p remote.Partition) []*upload {
 
 // chooseBackup selects the requested backup, or else the only one that no other replaces.
 func (s *survey) chooseBackup(ctx context.Context, o *Options) error {
-	all, err := backup.Find(ctx, o.Source.Storage)
+	all, err := owner.FindBackups(ctx, o.Source.Storage)
 	if err != nil {
 		return err
 	}

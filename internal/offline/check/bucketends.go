@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
 
 // backupDelay is the time within which a running cluster stores a deletion in its backup.
@@ -25,7 +26,7 @@ type backupState struct {
 
 // readBackups reads the copies of the cluster's state that gregor tier restore would use.
 func readBackups(ctx context.Context, storage *remote.Storage) (*backupState, error) {
-	all, err := backup.Find(ctx, storage)
+	all, err := owner.FindBackups(ctx, storage)
 	state, current := &backupState{positions: map[remote.Partition]backup.Position{}}, backup.Current(all)
 	for _, b := range all {
 		if err := b.Load(ctx); err != nil {
