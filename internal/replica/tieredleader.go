@@ -14,7 +14,8 @@ import (
 const (
 	checkNothing int32 = iota
 	checkCatalog
-	checkBucket // and the catalog
+	checkBucketIfAvailable // and the catalog
+	checkBucket            // and the catalog
 )
 
 // A newLeaderLog describes the log of a replica that becomes the leader.
@@ -24,13 +25,15 @@ type newLeaderLog struct {
 	incomplete bool // see commitlog.Log.RestartIncomplete
 }
 
-// tierCheckFor returns the check for a new leader. A clean election and a new topic need none. An only replica that
-// restarts with its log does not depend on the store.
+// tierCheckFor returns the check for a new leader. A clean election and a new topic need none. A replica that still has
+// its log does not depend on the store.
 func tierCheckFor(mp *metadata.Partition, l newLeaderLog) int32 {
 	unclean, emptied := mp.RecoveryState == metadata.Recovering, l.blank && !mp.CleanSince(0)
 	switch {
-	case l.incomplete, l.created && (emptied || unclean), unclean && len(mp.Replicas) > 1:
+	case l.incomplete, l.created && (emptied || unclean):
 		return checkBucket
+	case unclean && len(mp.Replicas) > 1:
+		return checkBucketIfAvailable
 	case unclean, emptied, l.blank && l.created && len(mp.Replicas) == 1:
 		return checkCatalog
 	}
@@ -57,7 +60,7 @@ func (p *Partition) setTierCheck(old, s *PartitionState) {
 	p.tierCheck.Store(max(check, p.tierCheck.Load())) // an earlier leadership may have ended before its check
 }
 
-// AwaitsTier reports whether the leader rejects requests until Resume, and whether the bucket must be searched first.
+// AwaitsTier reports whether the leader rejects requests until Resume, and whether the bucket is searched first.
 func (p *Partition) AwaitsTier() (waits, searchBucket bool) {
 	check := p.tierCheck.Load()
 	if check == checkNothing {
@@ -65,8 +68,11 @@ func (p *Partition) AwaitsTier() (waits, searchBucket bool) {
 	}
 	log := p.log.Load()
 	waits = p.State().Leading && log != nil && log.Tiered()
-	return waits, waits && check == checkBucket
+	return waits, waits && check >= checkBucketIfAvailable
 }
+
+// LostLog reports whether the leader awaits the tier because its log was recreated or is incomplete.
+func (p *Partition) LostLog() bool { return p.tierCheck.Load() == checkBucket }
 
 // Resume lets the leader of an epoch serve requests. If c is not nil, its log first restarts after the tier.
 func (p *Partition) Resume(epoch int32, c *commitlog.Continuation) error {

@@ -207,6 +207,8 @@ func (n *node) AdvanceLogStart(_ int32, offset int64) (int64, error) {
 	return n.log.Offsets().LogStart, err
 }
 
+func (n *node) LostLog() bool { return n.waits.Load() }
+
 func (n *node) AwaitsTier() (bool, bool) { return n.waits.Load(), n.waits.Load() }
 
 func (n *node) Resume(_ int32, c *commitlog.Continuation) error {

@@ -31,6 +31,8 @@ type Replica interface {
 	// AwaitsTier reports whether the leader may lack uploaded records, and so rejects requests until Resume. With
 	// searchBucket, the catalog may lack them too.
 	AwaitsTier() (waits, searchBucket bool)
+	// LostLog reports whether the leader awaits the tier because its log was recreated or is incomplete.
+	LostLog() bool
 	// Resume lets the leader serve requests. If c is not nil, its log first restarts after the tier.
 	Resume(epoch int32, c *commitlog.Continuation) error
 }
@@ -78,6 +80,8 @@ type Manager struct {
 
 	// Each kind of job has its own lane, so that a store that hangs does not keep the log start offsets from moving.
 	loads, surveys, copies, deletions, confirmations *lane
+
+	lastPing atomic.Pointer[ping] // see storeResponds
 
 	quota     throttle.Throttler // remote.log.manager.copy.max.bytes.per.second
 	quotaTurn chan struct{}      // held by the upload that is the next to pass the quota

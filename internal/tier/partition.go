@@ -46,6 +46,7 @@ type tenure struct {
 	ctx    context.Context // ends with the tenure
 	cancel context.CancelFunc
 	loaded atomic.Bool // the catalog has the records of all earlier leaders
+	search search      // only the load job uses it
 
 	mu       sync.Mutex // guards the fields below
 	progress progress

@@ -78,7 +78,7 @@ func (m *Manager) resume(p *partition, t *tenure, view *catalog.View, waived boo
 		own.epoch = -1
 	}
 	if !waived && (search || waits && own.tierEnd(slices.Collect(view.Unfinished())) != nil) {
-		view, err = m.searchBucket(ctx, p, log, view, own)
+		view, err = m.searchOrSkip(ctx, p, t, log, view, own)
 		if err != nil {
 			return err
 		}
@@ -113,9 +113,12 @@ func emptyState(logStart, end int64) commitlog.RemoteState {
 
 // searchBucket records the upload that ends the tier, if the catalog lacks it, and returns the view after that. Other
 // unrecorded uploads remain a gap.
-func (m *Manager) searchBucket(ctx context.Context, p *partition, log *commitlog.Log, view *catalog.View, own logEnd) (*catalog.View, error) {
+func (m *Manager) searchBucket(ctx context.Context, p *partition, t *tenure, log *commitlog.Log, view *catalog.View, own logEnd) (*catalog.View, error) {
 	before := m.o.Gate.Permits(owner.Upload) // a claim during the search may discard what the search finds
-	found, err := m.unrecorded(ctx, view, newestUnrecorded, math.MaxInt64, func(*remote.Segment) bool { return true })
+	found, err := m.unrecorded(ctx, view, newestUnrecorded, math.MaxInt64, func(seg *remote.Segment) bool {
+		t.search.tierAhead = t.search.tierAhead || own.precedes(seg)
+		return true
+	})
 	if err != nil {
 		return nil, err
 	}
