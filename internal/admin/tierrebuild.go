@@ -125,8 +125,8 @@ func rebuildProblem(p *extension.RebuiltPartition) string {
 		return "segments of two histories fit the log, as after a rollback or the start of a clone; name the wrong ones with --exclude"
 	case len(p.Missing) > 0:
 		return fmt.Sprintf("the bucket has no usable segment for %s, starting with the offsets %d to %d; check the tier's location and restore "+
-			"the objects, or give up all records before offset %d with gregor topics delete-records; then repeat the command",
-			human.Count(len(p.Missing), "range"), p.Missing[0].First, p.Missing[0].Last, p.Missing[len(p.Missing)-1].Last+1)
+			"the objects and repeat the command, or give up only the missing offsets with the value of gregor.tier.accept.loss that gregor cluster health shows",
+			human.Count(len(p.Missing), "range"), p.Missing[0].First, p.Missing[0].Last)
 	}
 	return ""
 }
