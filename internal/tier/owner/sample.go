@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
@@ -58,8 +59,10 @@ func chooseSamples(views []*catalog.View, count int, accepted int64) (list []sam
 	return list
 }
 
-// readSamples stores the results in the samples. It returns an error only for a failure of the store.
-func readSamples(ctx context.Context, storage *remote.Storage, list []sample) error {
+// readSamples stores the results in the samples. It returns an error only for a failure of the store. A segment that
+// the store lists but does not return, as in an archive storage class, counts as present. With needsNewest that does not apply
+// to the first sample, which shows how the tier is encrypted.
+func readSamples(ctx context.Context, storage *remote.Storage, list []sample, needsNewest bool) error {
 	for batch := range slices.Chunk(list, concurrentSamples) {
 		var reading sync.WaitGroup
 		for i := range batch {
@@ -68,12 +71,23 @@ func readSamples(ctx context.Context, storage *remote.Storage, list []sample) er
 		}
 		reading.Wait()
 		for _, s := range batch {
-			if isOutage(s.err) {
+			if isOutage(s.err) && (needsNewest && s.ID == list[0].ID || !isListed(ctx, storage, &s.Segment)) {
 				return s.err
 			}
 		}
 	}
 	return nil
+}
+
+// isListed reports whether a listing shows the log object of a segment.
+func isListed(ctx context.Context, storage *remote.Storage, seg *remote.Segment) bool {
+	store, _ := storage.Place()
+	key, found := storage.Object(seg), false
+	err := store.List(ctx, key, func(o objectstore.Object) error {
+		found = found || o.Key == key
+		return nil
+	})
+	return err == nil && found
 }
 
 // isOutage reports whether an error of remote.Storage.Confirm says nothing about the segment.
