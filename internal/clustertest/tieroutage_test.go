@@ -1,13 +1,18 @@
 package clustertest
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -38,9 +43,14 @@ func TestCrashOfAllBrokersDuringStoreOutage(t *testing.T) {
 					c.crashAll(powerLoss)
 					c.boot("")
 					c.produceWithin("t", "c", 30*time.Second)
-					c.produceWithin("empty", "a", 10*time.Second)
+					c.produceWithin("empty", "a", 20*time.Second)
 					c.volume.Heal()
 					time.Sleep(time.Minute)
+					if powerLoss { // __remote_log_metadata may have lost its last record
+						_, err := c.operator(1).RebuildTier(c.Context(), admin.TierRebuildOptions{})
+						c.Must(err)
+						time.Sleep(time.Minute)
+					}
 					c.wantSettled("a", "b", "c")
 				})
 			}
@@ -67,4 +77,59 @@ func TestLeaderThatLacksUploadWaitsForStore(t *testing.T) {
 		c.produceWithin("t", "c", time.Minute)
 		c.wantValues("t", "a", "b", "c")
 	})
+}
+
+func TestRetentionAfterRestartDuringStoreOutage(t *testing.T) {
+	t.Parallel()
+	for name, restart := range map[string]func(*owningCluster){
+		"down":    func(c *owningCluster) { c.volume.Down(); c.boot("") },
+		"hanging": func(c *owningCluster) { c.volume.Hang(); c.boot("") },
+		"down soon after a crash": func(c *owningCluster) {
+			c.Kill(1)
+			c.boot("")
+			time.Sleep(5 * time.Second)
+			c.volume.Down()
+		},
+	} {
+		runOwning(t, 1, name, func(c *owningCluster) {
+			c.begin("", "a")
+			restart(c)
+			c.add("b")
+			c.expireAll()
+			time.Sleep(3 * time.Minute)
+			c.wantLocalStart(1, 2)
+			c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "-1")
+			c.volume.Heal()
+			time.Sleep(2 * time.Minute)
+			c.add("c")
+			c.wantSettled("c")
+			c.wantRemote(1)
+		})
+	}
+}
+
+func TestArchivedSegmentsDoNotFreezeTier(t *testing.T) {
+	t.Parallel()
+	for _, values := range [][]string{{"a"}, {"a", "b"}} {
+		for _, adopted := range []bool{false, true} {
+			runOwning(t, 1, fmt.Sprint("segments=", len(values), ",adopted=", adopted), func(c *owningCluster) {
+				c.begin("", values...)
+				c.Stop(1)
+				if adopted {
+					c.removeObjects(owner.Directory)
+				}
+				c.volume.SetHook(func(r storetest.Request) (f storetest.Fault) {
+					if r.Op == storetest.Get && strings.HasPrefix(r.Key, "t-") && strings.Contains(r.Key, "/00000000000000000000-") {
+						f.Err = errors.New("InvalidObjectState")
+					}
+					return f
+				})
+				c.boot("")
+				c.add("c")
+				time.Sleep(time.Minute)
+				c.wantRemote(len(values) + 1)
+				c.wantLocalStart(1, int64(len(values)+1))
+			})
+		}
+	}
 }

@@ -162,13 +162,11 @@ func (m *Manager) load(p *partition) error {
 	if t == nil || t.loaded.Load() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(t.ctx, catalogTimeout)
-	defer cancel()
-	view, err := m.o.Catalog.Await(ctx, p.id)
+	view, err := m.awaitCatalog(p, t)
 	waived := m.Settings().accepts(lossOfEnd, p.id.TopicID, t.began)
 	if err == nil {
 		err = m.resume(p, t, view, waived)
-	} else if waived {
+	} else if waived || m.servesWithoutCatalog(p, t, err) {
 		err = errors.Join(err, p.replica.Resume(t.epoch, nil))
 	}
 	if t.record(loading, err, m.o.Now()); err == nil {
@@ -265,7 +263,7 @@ func (m *Manager) untrack(p *partition, log *commitlog.Log) {
 
 // applyRetention raises the log start offset past the remote segments that have expired, and wakes their deletion.
 func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) error {
-	if !m.o.Cluster.Current() || m.o.Gate.Permits(owner.Destroy) != nil {
+	if !m.o.Cluster.Current() || m.o.Gate.Permits(owner.Expire) != nil {
 		return errWaiting
 	}
 	rules, view, err := m.policy(p, t, log)
@@ -275,6 +273,9 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 	began := time.Now()
 	plan := rules.plan(view.All())
 	took := time.Since(began)
+	if plan.logStart < rules.localStart && m.o.Gate.Permits(owner.Destroy) != nil {
+		return errWaiting // it would free no disk space, and the tier may yet show that the configs are outdated
+	}
 	if plan.logStart > rules.logStart {
 		if _, err := p.replica.AdvanceLogStart(t.epoch, plan.logStart); err != nil {
 			if p.leads(t) {

@@ -37,6 +37,16 @@ type logEnd struct {
 	stateInDoubt bool
 }
 
+// endOf describes the log of a new leader. waits says that the leader rejects requests.
+func endOf(log *commitlog.Log, waits bool) logEnd {
+	o := log.Offsets()
+	own := logEnd{o.LogStart, o.End, log.LastRecordEpoch(), waits && (log.RestartIncomplete() || slices.ContainsFunc(log.Producers(), inTransaction))}
+	if len(log.Epochs()) == 0 {
+		own.epoch = -1
+	}
+	return own
+}
+
 // precedes reports whether the log must continue after a segment. As in a best-log election, the later leader epoch wins,
 // and within an epoch the higher offset.
 func (l logEnd) precedes(seg *remote.Segment) bool {
@@ -72,11 +82,7 @@ func (m *Manager) resume(p *partition, t *tenure, view *catalog.View, waived boo
 	ctx, cancel := context.WithTimeout(t.ctx, listTimeout)
 	defer cancel()
 	waits, search := p.replica.AwaitsTier()
-	o := log.Offsets()
-	own := logEnd{o.LogStart, o.End, log.LastRecordEpoch(), waits && (log.RestartIncomplete() || slices.ContainsFunc(log.Producers(), inTransaction))}
-	if len(log.Epochs()) == 0 {
-		own.epoch = -1
-	}
+	own := endOf(log, waits)
 	if !waived && (search || waits && own.tierEnd(slices.Collect(view.Unfinished())) != nil) {
 		view, err = m.searchOrSkip(ctx, p, t, log, view, own)
 		if err != nil {
@@ -96,11 +102,11 @@ func (m *Manager) resume(p *partition, t *tenure, view *catalog.View, waived boo
 		if err != nil {
 			return err
 		}
-	case waits && hasDeleted && o.LogStart == o.End && deleted.End >= o.End: // all remote records have expired
+	case waits && hasDeleted && own.logStart == own.end && deleted.End >= own.end: // all remote records have expired
 		next = &commitlog.Continuation{RemoteState: emptyState(deleted.End+1, deleted.End+1), Redundant: true}
 	}
 	if next != nil {
-		next.Replaces = o.End
+		next.Replaces = own.end
 	}
 	return p.replica.Resume(t.epoch, next)
 }
@@ -115,10 +121,7 @@ func emptyState(logStart, end int64) commitlog.RemoteState {
 // unrecorded uploads remain a gap.
 func (m *Manager) searchBucket(ctx context.Context, p *partition, t *tenure, log *commitlog.Log, view *catalog.View, own logEnd) (*catalog.View, error) {
 	before := m.o.Gate.Permits(owner.Upload) // a claim during the search may discard what the search finds
-	found, err := m.unrecorded(ctx, view, newestUnrecorded, math.MaxInt64, func(seg *remote.Segment) bool {
-		t.search.tierAhead = t.search.tierAhead || own.precedes(seg)
-		return true
-	})
+	found, err := m.unrecorded(ctx, view, newestUnrecorded, math.MaxInt64, t.search.comparing(own))
 	if err != nil {
 		return nil, err
 	}

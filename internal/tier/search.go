@@ -3,10 +3,12 @@ package tier
 import (
 	"context"
 	"errors"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 
@@ -16,6 +18,8 @@ import (
 const (
 	precautionPatience = 3 * time.Second  // how long such a search is retried
 	precautionTimeout  = 20 * time.Second // for one attempt
+
+	catalogPatience = 15 * time.Second // how long a leader that still has its log rejects requests for lack of the catalog
 
 	pingTimeout = 3 * time.Second
 	pingAgeMax  = 2 * time.Second
@@ -29,6 +33,19 @@ type search struct {
 	failingSince time.Time
 }
 
+// comparing returns a filter that accepts all uploads, and records whether one is ahead of the log.
+func (s *search) comparing(own logEnd) func(*remote.Segment) bool {
+	return func(seg *remote.Segment) bool {
+		s.tierAhead = s.tierAhead || own.precedes(seg)
+		return true
+	}
+}
+
+// lacksAnnounced reports whether a started or finished upload has records that the log lacks.
+func (l logEnd) lacksAnnounced(view *catalog.View) bool {
+	return l.tierEnd(slices.AppendSeq(finishedSegments(view.All()), view.Unfinished())) != nil
+}
+
 // A ping is the outcome of one read from the store.
 type ping struct {
 	ended time.Time
@@ -37,8 +54,7 @@ type ping struct {
 
 // searchOrSkip calls searchBucket. If the search is a precaution and keeps failing, it returns the given view.
 func (m *Manager) searchOrSkip(ctx context.Context, p *partition, t *tenure, log *commitlog.Log, view *catalog.View, own logEnd) (*catalog.View, error) {
-	announced := slices.AppendSeq(finishedSegments(view.All()), view.Unfinished())
-	if p.replica.LostLog() || t.search.tierAhead || own.tierEnd(announced) != nil {
+	if p.replica.LostLog() || t.search.tierAhead || own.lacksAnnounced(view) {
 		return m.searchBucket(ctx, p, t, log, view, own)
 	}
 	ctx, cancel := context.WithTimeout(ctx, precautionTimeout)
@@ -59,6 +75,48 @@ func (m *Manager) searchOrSkip(ctx context.Context, p *partition, t *tenure, log
 	m.o.Logger.Warn("cannot search the object store; the leader serves requests because __remote_log_metadata has no upload past its log",
 		"partition", p.id, "log end", own.end, "err", err)
 	return view, nil
+}
+
+// awaitCatalog calls Catalog.Await. It waits for a replay only until catalogPatience has passed in the tenure, so that an
+// unreadable partition of the catalog does not hold up the queued leaders.
+func (m *Manager) awaitCatalog(p *partition, t *tenure) (*catalog.View, error) {
+	timeout := catalogPatience - time.Since(t.began)
+	_, err := m.o.Catalog.Partition(p.id)
+	if err == nil {
+		timeout = catalogPatience
+	} else if timeout <= 0 {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, timeout)
+	defer cancel()
+	return m.o.Catalog.Await(ctx, p.id)
+}
+
+// servesWithoutCatalog reports whether a waiting leader may serve although it cannot read the catalog, which a power failure
+// can leave corrupt. It may unless its log was lost, or the replayed records or the bucket show that the tier is ahead.
+func (m *Manager) servesWithoutCatalog(p *partition, t *tenure, cause error) bool {
+	waits, _ := p.replica.AwaitsTier()
+	log, err := p.replica.Log()
+	if err != nil || !waits || p.replica.LostLog() || t.search.tierAhead || time.Since(t.began) < catalogPatience {
+		return false
+	}
+	own := endOf(log, waits)
+	view, err := m.o.Catalog.Partition(p.id)
+	if err == nil && own.lacksAnnounced(view) {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(t.ctx, precautionTimeout)
+	defer cancel()
+	err = errNoResponse
+	if m.storeResponds(ctx) {
+		_, err = m.uploadsExcept(ctx, p.id, nil, newestUnrecorded, math.MaxInt64, t.search.comparing(own))
+	}
+	if t.search.tierAhead || t.ctx.Err() != nil {
+		return false
+	}
+	m.o.Logger.Warn("cannot read __remote_log_metadata; the leader serves requests because no known upload is past its log",
+		"partition", p.id, "log end", own.end, "err", errors.Join(cause, err))
+	return true
 }
 
 // storeResponds reports whether a recent read has worked. The partitions share the result, so that they do not wait for a

@@ -43,8 +43,11 @@ type Access int
 const (
 	// Upload adds a segment, or relies on one that the broker has read.
 	Upload Access = iota
-	// Destroy expires or deletes segments, or replaces a backup.
+	// Destroy deletes segments, or replaces a backup.
 	Destroy
+	// Expire raises a log start offset past remote segments. It is permitted with Destroy, and also if only a lasting outage
+	// of the store prevents the verification, because the disks would otherwise fill.
+	Expire
 )
 
 // A status is the immutable result of a check.
@@ -54,6 +57,7 @@ type status struct {
 	token string    // that overrides it, or ""
 
 	failure         error     // of the store, which has kept this check from updating the other fields
+	failingSince    time.Time // when the first of the consecutive failed checks began
 	checked, traced time.Time // when this check began, and the last one that read the backups
 
 	owner    bool
@@ -68,6 +72,12 @@ type status struct {
 var errCandidate = frozen(unverified, "after a crash, deletions and backups wait %v for signs that the previous process is still running", Silence)
 
 func (s *status) permits(a Access) error {
+	if a == Expire {
+		if s.failure != nil && causeOf(s.err) == unverified && time.Since(s.failingSince) >= unverifiedDelay {
+			return nil
+		}
+		a = Destroy
+	}
 	if s.err == nil && a == Destroy && !s.owner {
 		return errCandidate
 	}
@@ -99,7 +109,7 @@ func NewGate(o Options) *Gate {
 	return g
 }
 
-// Permits returns the result of the last check. It never blocks, and an outage of the store does not change it.
+// Permits returns the result of the last check. It never blocks, and an outage of the store revokes nothing.
 func (g *Gate) Permits(a Access) error { return g.status.Load().permits(a) }
 
 // Place returns a number that changes whenever the broker may have come to another place. What the broker has read from

@@ -151,6 +151,7 @@ func (r *runner) publish(err error, began time.Time) {
 	}
 	if err != nil && !errors.Is(err, ErrFrozen) {
 		s.failure, s.err, s.owner = err, old.err, old.owner
+		s.failingSince = cmp.Or(old.failingSince, began)
 		if causeOf(old.err) == unverified && (old.err != nil || !v.joined || v.joins != old.joins) {
 			s.err = frozen(unverified, "this broker cannot verify %s: %v; check the store, the network and the credentials", r.o.URL, err)
 		}
