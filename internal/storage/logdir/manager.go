@@ -145,7 +145,7 @@ func (m *Manager) SetConfig(topicName string, partitions int, c commitlog.Config
 			wasTiered := e.log.Tiered()
 			m.setConfig(e.log, c)
 			if e.log.Tiered() != wasTiered {
-				m.tieringSwitched(e.dir, e.log)
+				m.enqueue(func() { m.tieringSwitched(e.dir, e.log) })
 			}
 		}
 		if e, ok := m.registry.future(p); ok {
