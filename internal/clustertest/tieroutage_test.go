@@ -3,7 +3,9 @@ package clustertest
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -132,4 +134,33 @@ func TestArchivedSegmentsDoNotFreezeTier(t *testing.T) {
 			})
 		}
 	}
+}
+
+// The unreadable objects are the backup of a predecessor, and all records of ownership.
+func TestArchivedStateDoesNotFreezeTier(t *testing.T) {
+	runOwning(t, 1, "restart", func(c *owningCluster) {
+		c.begin("", "a")
+		c.Stop(1)
+		archived := c.volume.Keys("gregor-state/")
+		c = c.takeOver(time.Time{})
+		c.wantSettled("a")
+		c.Stop(1)
+		archived = append(archived, c.volume.Keys(owner.Directory)...)
+		var rewritten sync.Map
+		c.volume.SetHook(func(r storetest.Request) (f storetest.Fault) {
+			if r.Op == storetest.Put {
+				rewritten.Store(r.Key, true)
+			}
+			_, fresh := rewritten.Load(r.Key)
+			if r.Op == storetest.Get && !fresh && slices.Contains(archived, r.Key) {
+				f.Err = errors.New("InvalidObjectState")
+			}
+			return f
+		})
+		c.boot("")
+		c.add("b")
+		c.wantRemote(1)
+		time.Sleep(4 * time.Minute)
+		c.wantSettled("a", "b")
+	})
 }

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,8 +23,9 @@ type Traces struct {
 }
 
 // FindTraces returns the Traces of the cluster that has the given generations. It skips the backups that it cannot
-// decrypt, because independent clusters may share a prefix.
-func FindTraces(ctx context.Context, objects *remote.Storage, generations []uuid.UUID) (t Traces, _ error) {
+// decrypt, because independent clusters may share a prefix. filter receives the result of reading each backup of another
+// cluster, and may return nil in place of an error to skip that backup too.
+func FindTraces(ctx context.Context, objects *remote.Storage, generations []uuid.UUID, filter func(Source, error) error) (t Traces, failure error) {
 	names, err := objects.ListState(ctx, "")
 	if err != nil {
 		return t, fmt.Errorf("cannot list the backups: %w", err)
@@ -49,12 +51,12 @@ func FindTraces(ctx context.Context, objects *remote.Storage, generations []uuid
 		s := source.series(objects, metadataSeries)
 		s.versions = versions
 		_, _, err := s.read(ctx, &m)
-		if err != nil && !errors.Is(err, remote.ErrNoKey) {
-			return t, err
+		if !errors.Is(err, remote.ErrNoKey) {
+			failure = cmp.Or(failure, filter(source, err))
 		}
 		if slices.ContainsFunc(m.Replaces, func(id ID) bool { return slices.Contains(generations, uuid.UUID(id)) }) {
 			t.Successors = append(t.Successors, source.Generation)
 		}
 	}
-	return t, nil
+	return t, failure
 }

@@ -61,3 +61,12 @@ func (b bucket) presence(ctx context.Context, s session) (presence, error) {
 	data, err := b.get(ctx, b.key(s.name()), presenceSizeMax)
 	return decodePresence(data), err
 }
+
+// lists reports whether a listing succeeds and shows a key.
+func (b bucket) lists(ctx context.Context, key string) (found bool) {
+	err := b.store.List(ctx, key, func(o objectstore.Object) error {
+		found = found || o.Key == key
+		return nil
+	})
+	return err == nil && found
+}

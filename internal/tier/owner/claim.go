@@ -11,7 +11,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -37,7 +36,7 @@ func (v *verifier) claim(ctx context.Context, c cause, token string) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	traces, err := backup.FindTraces(ctx, v.o.Storage, v.generations)
+	traces, err := v.findTraces(ctx)
 	if err != nil {
 		return err
 	}

@@ -221,6 +221,9 @@ func (g *Gate) CheckPlace(ctx context.Context) error {
 	p, err := g.bucket.presence(ctx, s.self)
 	if err == nil {
 		_, err = g.bucket.get(ctx, g.bucket.key(s.identity.name()), presenceSizeMax)
+		if ignoreMissing(err) != nil && g.bucket.lists(ctx, g.bucket.key(s.identity.name())) {
+			err = nil // the object is never rewritten, so a lifecycle rule may have archived it
+		}
 	}
 	if errors.Is(err, objectstore.ErrNotFound) || err == nil && p.Sequence < s.stored {
 		g.displaced.Store(true)

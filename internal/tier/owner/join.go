@@ -8,7 +8,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
-	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 
@@ -82,7 +81,7 @@ func (v *verifier) enter(ctx context.Context, r role) (err error) {
 // checkTraces finds a restore or a rollback that happened under a release without presences and fences.
 func (v *verifier) checkTraces(ctx context.Context) error {
 	began := time.Now()
-	t, err := backup.FindTraces(ctx, v.o.Storage, v.generations)
+	t, err := v.findTraces(ctx)
 	if err != nil {
 		return err
 	}

@@ -49,6 +49,7 @@ func (g *Gate) Run(ctx context.Context, l Listener) {
 	defer close(g.ended)
 	r := runner{Gate: g, listener: l, scans: make(chan *scan), retry: backoff.Exponential(retryMin, retryMax)}
 	r.v = verifier{o: &g.o, bucket: g.bucket, own: presence{Role: roleCandidate, URL: g.o.URL, keyring: keyringOf(g.o.Storage)}}
+	r.v.unreadable = map[string]*unreadable{}
 	var scanning sync.WaitGroup
 	defer scanning.Wait()
 	scanning.Go(func() { g.runScans(ctx, r.scans) })

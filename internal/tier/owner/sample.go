@@ -6,7 +6,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
@@ -71,23 +70,12 @@ func readSamples(ctx context.Context, storage *remote.Storage, list []sample, ne
 		}
 		reading.Wait()
 		for _, s := range batch {
-			if isOutage(s.err) && (needsNewest && s.ID == list[0].ID || !isListed(ctx, storage, &s.Segment)) {
+			if isOutage(s.err) && (needsNewest && s.ID == list[0].ID || !bucketOf(storage).lists(ctx, storage.Object(&s.Segment))) {
 				return s.err
 			}
 		}
 	}
 	return nil
-}
-
-// isListed reports whether a listing shows the log object of a segment.
-func isListed(ctx context.Context, storage *remote.Storage, seg *remote.Segment) bool {
-	store, _ := storage.Place()
-	key, found := storage.Object(seg), false
-	err := store.List(ctx, key, func(o objectstore.Object) error {
-		found = found || o.Key == key
-		return nil
-	})
-	return err == nil && found
 }
 
 // isOutage reports whether an error of remote.Storage.Confirm says nothing about the segment.

@@ -58,8 +58,8 @@ func (t *Takeover) unstopped(ctx context.Context, b bucket) (map[session]int64, 
 			continue
 		}
 		p, err := b.presence(ctx, s)
-		if err != nil && !errors.Is(err, objectstore.ErrNotFound) {
-			return nil, fmt.Errorf("cannot find out whether broker %d is running: %w", s.node, err)
+		if err != nil && !errors.Is(err, objectstore.ErrNotFound) && !t.Force {
+			return nil, fmt.Errorf("cannot find out whether broker %d is running: %w; --force skips this check", s.node, err)
 		}
 		if !p.Stopped && (p.Role == roleOwner || p.Role == roleCandidate) {
 			found[s] = p.Sequence

@@ -47,6 +47,8 @@ type verifier struct {
 	attempted    time.Time // the last write
 	news         bool      // the presence should be written before the next heartbeat
 
+	unreadable map[string]*unreadable // by the name of a presence or the generation of a backup
+
 	afterClaim *scan // finds what a rival has uploaded during the last claim; nil once it has started
 
 	began, wasMember, traced time.Time
@@ -143,6 +145,7 @@ func (v *verifier) readPeers(ctx context.Context) error {
 		known[p.session] = p
 	}
 	var peers []*peer
+	var failure error
 	for _, s := range v.listed.sessions {
 		if s == v.self && v.joined {
 			continue
@@ -154,8 +157,12 @@ func (v *verifier) readPeers(ctx context.Context) error {
 		changed := listed.Size != p.listed.Size || !listed.Modified.Equal(p.listed.Modified)
 		if known[s] == nil || p.watched() || !v.joined || changed && (p.Role != roleOwner || !p.intact()) {
 			now, err := v.bucket.presence(ctx, s)
+			err = v.tolerate(ctx, s.name(), listed.Modified, err)
 			if errors.Is(err, objectstore.ErrNotFound) {
 				return errListAgain // its successor may be missing from the listing
+			} else if err != nil && v.unreadable[s.name()] != nil {
+				failure = err
+				continue // so that the waits for several unreadable objects overlap
 			} else if err != nil {
 				return err
 			}
@@ -166,8 +173,10 @@ func (v *verifier) readPeers(ctx context.Context) error {
 		}
 		peers = append(peers, p)
 	}
-	v.peers = peers
-	return nil
+	if failure == nil {
+		v.peers = peers
+	}
+	return failure
 }
 
 var errNoMember = frozen(unverified, "this broker cannot verify the tier while it is fenced or has no controller")
