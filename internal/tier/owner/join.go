@@ -169,8 +169,11 @@ func (v *verifier) checkPlace(ctx context.Context, views []*catalog.View) error 
 		count = samplesMoved
 	}
 	// The objects of a deleted topic may be gone before the catalog says so.
-	views = slices.DeleteFunc(slices.Clone(views), func(view *catalog.View) bool { return v.facts.Image.TopicByID(view.Partition().TopicID) == nil })
-	found.samples = chooseSamples(views, count, accepted)
+	live := slices.DeleteFunc(slices.Clone(views), func(view *catalog.View) bool { return v.facts.Image.TopicByID(view.Partition().TopicID) == nil })
+	found.samples = chooseSamples(live, count, accepted)
+	if len(found.samples) == 0 && found.expected && !found.recorded { // nothing else can identify the place
+		found.samples = chooseSamples(views, count, accepted)
+	}
 	err := readSamples(ctx, v.o.Storage, found.samples, !found.recorded && time.Since(v.began) < unverifiedDelay)
 	if err != nil {
 		return err
