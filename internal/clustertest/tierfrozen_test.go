@@ -50,6 +50,33 @@ func TestMissingObjectsOfADeletedTopicFreezeNothing(t *testing.T) {
 	})
 }
 
+func TestCloneDoesNotWinWhileTheOriginalIsInterrupted(t *testing.T) {
+	t.Parallel()
+	for name, interrupt := range map[string]func(*owningCluster){
+		"store down":      func(c *owningCluster) { c.volume.Down() },
+		"writes rejected": func(c *owningCluster) { c.volume.SetFault(storetest.Fault{Err: storetest.ErrDown}, storetest.Put) },
+		"crash":           func(c *owningCluster) { c.Kill(1); c.boot("") },
+	} {
+		runOwning(t, 1, name, func(c *owningCluster) {
+			c.begin("log.flush.interval.messages=1", "a")
+			clone := c.clone()
+			clone.boot("")
+			time.Sleep(3 * time.Second)
+			_, err := clone.operator(1).DeleteTopics(c.Context(), "t")
+			c.Must(err)
+			interrupt(c)
+			time.Sleep(70 * time.Second)
+			c.volume.Heal()
+			time.Sleep(3 * time.Minute)
+			c.wantRemote(1)
+			clone.wantHealth(1, false, "copy")
+			clone.Stop(1)
+			c.add("b")
+			c.wantSettled("a", "b")
+		})
+	}
+}
+
 func TestFrozenTierHasAMetric(t *testing.T) {
 	runOwning(t, 1, "unmounted", func(c *owningCluster) {
 		c.begin(withHTTP, "a")

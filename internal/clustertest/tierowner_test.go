@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"regexp"
 	"strings"
 	"sync"
@@ -30,6 +31,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
+	"github.com/gregor-kafka/gregor/internal/testkit/machine"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -65,6 +67,19 @@ func (m *mountPoint) Get(ctx context.Context, key string, offset, length int64) 
 
 func (m *mountPoint) List(ctx context.Context, prefix string, each func(objectstore.Object) error) error {
 	return m.volume.Load().List(ctx, prefix, each)
+}
+
+// A processStore keeps a killed process from recording a clean shutdown.
+type processStore struct {
+	objectstore.Store
+	process *machine.Process
+}
+
+func (s processStore) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
+	if s.process.Killed() {
+		return net.ErrClosed
+	}
+	return s.Store.Put(ctx, key, body, size)
 }
 
 // An owningCluster has one node or three, each with its own mount point for the tier.
@@ -105,7 +120,7 @@ func newOwningCluster(tb testing.TB, volume *storetest.Store, size int) *owningC
 			return nil, err
 		}
 		return broker.Start(ctx, broker.Options{Config: parsed, Logger: env.Logger, ClusterID: broker.ClusterID{ID: "MkU3OEVBNTcwNTJENDM2Qg"}, Env: broker.Env{
-			FS: env.FS, Network: env.Network, TierStore: &c.mounts[env.ID], ReadFile: func(path string) ([]byte, error) { return ownerKeyFiles()[path], nil },
+			FS: env.FS, Network: env.Network, TierStore: processStore{&c.mounts[env.ID], env.Network}, ReadFile: func(path string) ([]byte, error) { return ownerKeyFiles()[path], nil },
 		}})
 	})
 	c.mount(volume)

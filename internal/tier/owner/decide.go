@@ -46,6 +46,7 @@ type peer struct {
 	session
 	presence
 	listed  objectstore.Object // when the presence was read
+	changed time.Time          // when the presence was first read, or last found rewritten
 	removed bool               // this broker has tried to delete it
 
 	// If the process must be seen to have stopped, silentSince is when its presence was last found changed.

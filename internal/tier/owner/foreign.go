@@ -109,7 +109,7 @@ func (v *verifier) nextScan() *scan {
 	}
 	next := v.afterClaim
 	for _, p := range v.peers {
-		done := fmt.Sprintf("scanned.%v.%d", p.incarnation, p.Sequence)
+		done := fmt.Sprint(p.scannedPrefix(), p.Sequence)
 		switch {
 		case p.generation != v.self.generation || !v.facts.lacks(p):
 			p.lackedSince = time.Time{}

@@ -24,9 +24,7 @@ func mayDeleteUnannounced(f *Facts, peers []*peer) bool {
 	if !f.Member || slices.ContainsFunc(peers, (*peer).running) {
 		return false
 	}
-	return f.Claim == f.deletionToken() || slices.ContainsFunc(peers, func(p *peer) bool {
-		return p.Role == roleOwner && p.intact() && p.Metadata.Epoch == f.Image.Epoch && !f.lacks(p)
-	})
+	return f.Claim == f.deletionToken() || hasCurrentOwner(f, peers)
 }
 
 // writeFailed returns the result of a check that has verified the place, and has then failed to write the presence.
@@ -49,7 +47,7 @@ func (v *verifier) writeFailed(ctx context.Context, failure error) error {
 		"run: gregor configs set cluster %s=%s", text, ClaimKey, v.facts.deletionToken())
 }
 
-// restartWatch follows a failed write. The silence of a peer shows nothing while the store may reject its writes too.
+// restartWatch follows a failed request. The silence of a peer shows nothing while the store may reject its writes too.
 func (v *verifier) restartWatch() {
 	for _, p := range v.peers {
 		if p.watched() {

@@ -58,7 +58,6 @@ func (v *verifier) join(ctx context.Context) error {
 	if errors.Is(err, errListAgain) {
 		return err
 	}
-	v.restartWatch()
 	return v.writeFailed(ctx, err)
 }
 

@@ -29,6 +29,7 @@ type verifier struct {
 	bucket bucket
 
 	// The inputs of the current step.
+	lookedAt    time.Time // before the listing
 	facts       Facts
 	generations []uuid.UUID
 	all, listed *listing // listed has only the cluster's objects
@@ -45,6 +46,7 @@ type verifier struct {
 	stored       int64     // the Sequence of the last write that succeeded
 	listedStored int64     // stored, at the last listing
 	attempted    time.Time // the last write
+	writeErr     error     // of that write
 	news         bool      // the presence should be written before the next heartbeat
 
 	unreadable map[string]*unreadable // by the name of a presence or the generation of a backup
@@ -62,11 +64,17 @@ func (v *verifier) verify(ctx context.Context) error {
 	for i := 0; i < steps && errors.Is(err, errListAgain); i++ {
 		err = v.step(ctx)
 	}
+	if v.writeErr != nil || err != nil && !errors.Is(err, ErrFrozen) {
+		v.restartWatch()
+	}
 	return err
 }
 
 func (v *verifier) step(ctx context.Context) error {
-	for _, stage := range []func(context.Context) error{v.look, v.checkRivals, v.join, v.heartbeat, v.checkMajority, v.useKey, v.promote} {
+	stages := []func(context.Context) error{
+		v.look, v.checkRivals, v.join, v.heartbeat, v.checkCandidates, v.checkMajority, v.useKey, v.promote,
+	}
+	for _, stage := range stages {
 		err := stage(ctx)
 		if err != nil {
 			return err
@@ -100,6 +108,7 @@ func (v *verifier) look(ctx context.Context) error {
 		}
 		v.self, v.own.Upload, v.began = session{id.Generation, b.ID, b.Epoch, b.IncarnationID}, upload{}, time.Now()
 	}
+	v.lookedAt = time.Now()
 	all, err := v.bucket.list(ctx)
 	if err != nil {
 		return err
@@ -168,6 +177,9 @@ func (v *verifier) readPeers(ctx context.Context) error {
 			}
 			if p.watched() && now.Sequence > p.Sequence {
 				p.silentSince, p.changes = time.Now(), p.changes+1
+			}
+			if now.Sequence > p.Sequence {
+				p.changed = time.Now()
 			}
 			p.presence, p.listed = now, listed
 		}
@@ -242,7 +254,7 @@ func (v *verifier) write(ctx context.Context) error {
 	v.own.Sequence++
 	v.own.Metadata, v.attempted = v.facts.point(), time.Now()
 	err := v.bucket.put(ctx, v.bucket.key(v.self.name()), v.own.encode())
-	v.news = err != nil
+	v.news, v.writeErr = err != nil, err
 	if err == nil {
 		v.stored = v.own.Sequence
 	}
@@ -268,7 +280,7 @@ func (v *verifier) checkMajority(context.Context) error {
 	case err == nil:
 		v.chosen = false
 	case v.chosen:
-	case isOwner && v.stored < v.own.Sequence: // a full store rejects the presences of the others too
+	case isOwner && v.writeErr != nil: // a full store rejects the presences of the others too
 	default:
 		v.joined = false // the others may upload to another place meanwhile
 		return err
@@ -300,7 +312,10 @@ func (v *verifier) promotion() (at time.Time) {
 // that its own supersedes.
 func (v *verifier) promote(ctx context.Context) error {
 	if v.own.Role == roleCandidate {
-		if time.Now().Before(v.promotion()) || !v.facts.Member {
+		if v.writeErr != nil {
+			return v.writeFailed(ctx, v.writeErr)
+		}
+		if v.lookedAt.Before(v.promotion()) || !v.facts.Member {
 			return nil
 		}
 		err := v.become(ctx, roleOwner)
