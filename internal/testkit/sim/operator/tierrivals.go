@@ -124,7 +124,7 @@ func (r *run) restoreFromTier() (map[int32]*vfs.Mem, error) {
 // rollBack returns all disks to snapshots of one moment. What was uploaded since then must stay in the tier.
 func (r *run) rollBack() {
 	if oneIn(r.rng, 2) {
-		stop(r.nodes...)
+		r.takeDown(r.nodes...)
 	}
 	var snapshots []*vfs.Mem
 	for _, n := range r.nodes {
