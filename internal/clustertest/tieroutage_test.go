@@ -9,12 +9,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -77,6 +79,39 @@ func TestLeaderThatLacksUploadWaitsForStore(t *testing.T) {
 		c.wantCode("produce", c.produceBatch(3, 0), kerr.NotLeaderForPartition)
 		c.store.Heal()
 		c.produceWithin("t", "c", time.Minute)
+		c.wantValues("t", "a", "b", "c")
+	})
+}
+
+func TestUncleanLeaderWaitsWithoutStoreAndCatalog(t *testing.T) {
+	runOwning(t, 3, "catalog on the lost leader", func(c *owningCluster) {
+		c.boot("")
+		c.Must(tryCreate(c.Context(), c.clientOf(1), tieredTopic("t", 2, 3)))
+		time.Sleep(5 * time.Second)
+		var moves kadm.AlterPartitionAssignmentsReq
+		for _, p := range c.topic(1, topic.RemoteLogMetadata).Partitions {
+			moves.Assign(topic.RemoteLogMetadata, p.Partition, []int32{2})
+		}
+		c.setConfig(kmsg.ConfigResourceTypeTopic, topic.RemoteLogMetadata, "min.insync.replicas", "1")
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1")
+		moved, err := kadm.NewClient(c.clientOf(1)).AlterPartitionAssignments(c.Context(), moves)
+		c.Must(errors.Join(err, moved.Error()))
+		c.add("a")
+		c.Stop(3)
+		c.add("b")
+		c.Stop(2)
+		c.volume.Down()
+		c.Start(3)
+		time.Sleep(15 * time.Second)
+		s := storeCluster{testCluster: c.testCluster}
+		_, err = kadm.NewClient(c.clientOf(1)).ElectLeaders(c.Context(), kadm.ElectLiveReplica, kadm.TopicsSet{"t": {0: {}}})
+		c.Must(err)
+		time.Sleep(time.Minute)
+		c.want("leader", c.partition(1, "t").Leader, 3)
+		c.wantCode("produce", s.produceBatch(3, 0), kerr.NotLeaderForPartition)
+		c.volume.Heal()
+		c.Start(2)
+		c.produceWithin("t", "c", 2*time.Minute)
 		c.wantValues("t", "a", "b", "c")
 	})
 }
