@@ -68,10 +68,16 @@ func TestCloneDoesNotWinWhileTheOriginalIsInterrupted(t *testing.T) {
 			time.Sleep(70 * time.Second)
 			c.volume.Heal()
 			time.Sleep(3 * time.Minute)
+			c.Stop(1)
+			time.Sleep(time.Minute)
+			c.boot("")
 			c.wantRemote(1)
 			clone.wantHealth(1, false, "copy")
 			clone.Stop(1)
 			c.add("b")
+			if name == "crash" {
+				c.claim()
+			}
 			c.wantSettled("a", "b")
 		})
 	}

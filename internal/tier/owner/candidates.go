@@ -1,43 +1,44 @@
 package owner
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
-	"time"
 )
 
 // A candidate of another history freezes no owner. But if neither history has an owner, nothing shows which one is the
 // copy, so the operator chooses.
 
-// checkCandidates freezes a candidate because of those of other histories.
-func (v *verifier) checkCandidates(context.Context) error {
+// checkCandidates freezes a candidate because of those of other histories. The freeze is stored, so that it does not end
+// when the original is restarted.
+func (v *verifier) checkCandidates(ctx context.Context) error {
 	if v.own.Role != roleCandidate || hasCurrentOwner(&v.facts, v.peers) {
 		return nil
 	}
+	v.catchUp(ctx, func() bool {
+		return slices.ContainsFunc(v.peers, func(p *peer) bool { return v.contends(p) && v.facts.mayLag(p.Metadata) })
+	})
+	var result error
 	for _, p := range v.peers {
-		if p.Role != roleCandidate || !v.facts.lacks(p) || v.facts.registered(p) {
+		if !v.contends(p) {
 			continue
 		}
-		err := v.checkCandidate(p)
-		if err != nil {
-			v.news = true // the peer must not take this process for stopped
-			return err
+		result = roleContested.check(v.o.URL)
+		if p.Role == roleContested || !v.facts.mayLag(p.Metadata) { // otherwise the peer may be in this cluster
+			return cmp.Or(v.become(ctx, roleContested), result)
 		}
 	}
-	return nil
+	return result
 }
 
-func (v *verifier) checkCandidate(p *peer) error {
-	// After a clean shutdown there is no wait, and the first copy to start is the owner.
-	hasWaited := !v.promotion().IsZero() && !v.lookedAt.Before(v.promotion())
-	switch {
-	case p.Upload != upload{} && !v.listed.hasScanned(p):
-		return frozen(diverged, "broker %d has uploaded to %s with metadata that this cluster lacks, %s", p.node, v.o.URL, divergedRemedy)
-	case hasWaited && !p.Stopped && time.Since(p.changed) < Silence:
-		return frozen(diverged, "this cluster and another one that uses %s were started from the same data directories; stop the copy", v.o.URL)
+// contends reports whether a peer of another history has as good a right to the tier as this candidate. After a clean
+// shutdown there is no wait, and the first copy to start or to upload has the better one.
+func (v *verifier) contends(p *peer) bool {
+	if !v.facts.lacks(p) || v.facts.registered(p) || v.listed.hasScanned(p) {
+		return false
 	}
-	return nil
+	return p.Role == roleContested || p.Role == roleCandidate && (p.Upload != upload{} || !v.promotion().IsZero())
 }
 
 // hasCurrentOwner reports whether an owner has seen this cluster's current controller epoch.

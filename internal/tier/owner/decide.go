@@ -46,7 +46,6 @@ type peer struct {
 	session
 	presence
 	listed  objectstore.Object // when the presence was read
-	changed time.Time          // when the presence was first read, or last found rewritten
 	removed bool               // this broker has tried to delete it
 
 	// If the process must be seen to have stopped, silentSince is when its presence was last found changed.
@@ -100,6 +99,9 @@ func (r role) check(url string) error {
 	switch r {
 	case roleCopy:
 		return frozen(diverged, "this cluster was started from a copy of the data directories of a running cluster, which owns %s; stop this cluster", url)
+	case roleContested:
+		return frozen(diverged, "%s was used by another cluster that started from the same data directories, as a copy or before a rollback; "+
+			"stop the copy, and claim the tier on the cluster that stays", url)
 	case roleOutdated:
 		return errOutdated(url)
 	}

@@ -178,9 +178,6 @@ func (v *verifier) readPeers(ctx context.Context) error {
 			if p.watched() && now.Sequence > p.Sequence {
 				p.silentSince, p.changes = time.Now(), p.changes+1
 			}
-			if now.Sequence > p.Sequence {
-				p.changed = time.Now()
-			}
 			p.presence, p.listed = now, listed
 		}
 		peers = append(peers, p)
