@@ -73,6 +73,7 @@ func (c gateCluster) SyncCatalog(p remote.Partition) bool {
 type usedTier struct {
 	History    string `json:"history,omitempty"`
 	Generation string `json:"generation"`
+	Rival      bool   `json:"rival,omitempty"`
 }
 
 // used returns the zero value if the file is missing or unreadable. The catalog's segments then identify the tier.
@@ -90,13 +91,24 @@ func (c gateCluster) RemembersTier(id owner.Identity) bool {
 }
 
 func (c gateCluster) RememberTier(id owner.Identity) {
-	u := usedTier{id.History, id.Generation.String()}
+	c.store(usedTier{History: id.History, Generation: id.Generation.String()})
+}
+
+func (c gateCluster) RemembersRival() bool { return c.used().Rival }
+
+func (c gateCluster) RememberRival(rival bool) {
+	u := c.used()
+	u.Rival = rival
+	c.store(u)
+}
+
+func (c gateCluster) store(u usedTier) {
 	if c.used() == u {
 		return
 	}
-	text, _ := json.Marshal(u) // cannot fail for strings
+	text, _ := json.Marshal(u) // no field can fail
 	err := vfs.WriteFileAtomic(c.b.fs, c.file, append(text, '\n'))
 	if err != nil {
-		c.b.logger.Warn("cannot store that the cluster has a tier; the next startup tries again", "file", c.file, "err", err)
+		c.b.logger.Warn("cannot store the state of the tier; the next startup tries again", "file", c.file, "err", err)
 	}
 }

@@ -145,6 +145,27 @@ func TestRetentionAfterRestartDuringStoreOutage(t *testing.T) {
 	}
 }
 
+func TestKnownRollbackExpiresNothingDuringStoreOutage(t *testing.T) {
+	runOwning(t, 1, "restart", func(c *owningCluster) {
+		c.begin("log.flush.interval.messages=1", "a")
+		rollBack := c.backUp(1)
+		c.add("discarded")
+		c.Stop(1)
+		rollBack()
+		c.boot("")
+		c.add("b")
+		c.volume.Down()
+		c.boot("")
+		c.expireAll()
+		time.Sleep(3 * time.Minute)
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "-1")
+		c.volume.Heal()
+		time.Sleep(time.Minute)
+		c.claim()
+		c.wantSettled("a", "b")
+	})
+}
+
 func TestArchivedSegmentsDoNotFreezeTier(t *testing.T) {
 	t.Parallel()
 	for _, values := range [][]string{{"a"}, {"a", "b"}} {

@@ -274,7 +274,8 @@ func (m *Manager) applyRetention(p *partition, t *tenure, log *commitlog.Log) er
 	began := time.Now()
 	plan := rules.plan(view.All())
 	took := time.Since(began)
-	if plan.logStart < rules.localStart && m.o.Gate.Permits(owner.Destroy) != nil {
+	reachesLocal := plan.logStart >= rules.localStart && rules.localStart < rules.end
+	if !reachesLocal && m.o.Gate.Permits(owner.Destroy) != nil {
 		return errWaiting // it would free no disk space, and the tier may yet show that the configs are outdated
 	}
 	if plan.logStart > rules.logStart {

@@ -24,6 +24,9 @@ type Cluster interface {
 	// RememberTier stores on the broker's disk that the cluster has a tier, and RemembersTier reports that.
 	RememberTier(Identity)
 	RemembersTier(Identity) bool
+	// RememberRival stores on the broker's disk whether another history has used the tier, and RemembersRival reports that.
+	RememberRival(bool)
+	RemembersRival() bool
 }
 
 // Options configure a Gate. All fields must be set.
@@ -61,6 +64,7 @@ type status struct {
 	checked, traced time.Time // when this check began, and the last one that read the backups
 
 	owner    bool
+	rival    bool // another history has used the tier, and this broker has not been an owner since
 	joins    int
 	identity Identity
 	self     session
@@ -73,7 +77,7 @@ var errCandidate = frozen(unverified, "after a crash, deletions and backups wait
 
 func (s *status) permits(a Access) error {
 	if a == Expire {
-		if s.failure != nil && causeOf(s.err) == unverified && time.Since(s.failingSince) >= unverifiedDelay {
+		if s.failure != nil && !s.rival && causeOf(s.err) == unverified && time.Since(s.failingSince) >= unverifiedDelay {
 			return nil
 		}
 		a = Destroy
@@ -105,7 +109,7 @@ type Gate struct {
 // NewGate returns a Gate. It sends no request.
 func NewGate(o Options) *Gate {
 	g := &Gate{o: o, bucket: bucketOf(o.Storage), wake: make(chan struct{}, 1), ended: make(chan struct{})}
-	g.status.Store(&status{err: errUnused, replaced: make(chan struct{})})
+	g.status.Store(&status{err: errUnused, rival: o.Cluster.RemembersRival(), replaced: make(chan struct{})})
 	return g
 }
 

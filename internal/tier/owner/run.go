@@ -158,6 +158,10 @@ func (r *runner) publish(err error, began time.Time) {
 		}
 		r.listener.StoreFailed()
 	}
+	s.rival = IsContested(s.err) || old.rival && (s.err != nil || !s.owner)
+	if s.rival != old.rival {
+		r.o.Cluster.RememberRival(s.rival)
+	}
 	c := causeOf(s.err)
 	if c != causeOf(old.err) || old.err == nil || errors.Is(old.err, errUnused) {
 		s.since = time.Now()
