@@ -120,6 +120,9 @@ func (n *node) startWith(overrides ...string) {
 		return
 	}
 	n.r.logger.Info("OPERATOR start", "at", n, "overrides", overrides)
+	if n.ended != nil {
+		n.r.restarted = time.Now()
+	}
 	ctx, terminate := context.WithCancel(n.r.ctx)
 	ended, settings := make(chan struct{}), append(n.r.plan.settings(n.id, n.host), n.edits...)
 	n.terminate, n.ended, n.overrides = terminate, ended, overrides

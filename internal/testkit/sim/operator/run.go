@@ -38,8 +38,9 @@ type run struct {
 
 	nodes, voters, brokers []*node
 
-	bucket *bucket // nil without tiered storage
-	rival  string  // for a second cluster on the same tier, its kind
+	bucket    *bucket   // nil without tiered storage
+	restarted time.Time // when the operator last started a node that had run before
+	rival     string    // for a second cluster on the same tier, its kind
 
 	ledger       *ledger
 	partitions   []topic.Partition

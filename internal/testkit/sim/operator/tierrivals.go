@@ -66,6 +66,8 @@ func (r *run) cloneCluster() {
 		r.awaitArchived()
 	}
 	r.wait(2 * uploadLag)
+	// An original that is still waiting after a crash has no better right to the tier, so both freeze.
+	r.allowed.claim = time.Since(r.restarted) < owner.Silence+patience
 	r.endureRival(clone)
 }
 
