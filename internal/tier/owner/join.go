@@ -42,6 +42,11 @@ func (v *verifier) join(ctx context.Context) error {
 	if err == nil {
 		err = v.checkPlace(ctx, views)
 	}
+	if causeOf(err) == wrongPlace {
+		for _, p := range v.peers { // their newer presences in the right place must not count as signs of life
+			p.silentSince, p.changes = time.Time{}, 0
+		}
+	}
 	if err != nil {
 		return err
 	}
