@@ -121,6 +121,7 @@ func TestShareGroupAheadOfLog(t *testing.T) {
 				c.produce("t", later...)
 				c.Stop(1) // only an idle snapshot is left to load
 				c.Start(1)
+				time.Sleep(5 * time.Second) // until broker 3 lists the coordinator again
 				c.wantShared(later...)
 				c.wantShareRepair(3, "log-truncated", "delivery resumed at offset 1")
 				c.wantShared()
