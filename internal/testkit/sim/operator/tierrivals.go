@@ -41,7 +41,7 @@ func (r *run) endureRival(rival *run) {
 	r.wait(3 * uploadLag)
 	pick(r.rng, []func(){
 		rival.deleteRecords,
-		func() { rival.setConfig("shorten the retention", topicConfigs(mainTopic), "retention.ms=1") },
+		func() { rival.setConfig("shorten the retention", topicConfigs(mainTopic), "retention.ms=1000") },
 		func() { rival.deleteTopic(mainTopic) },
 	})()
 	if oneIn(r.rng, 3) {
