@@ -39,7 +39,7 @@ type run struct {
 	nodes, voters, brokers []*node
 
 	bucket    *bucket   // nil without tiered storage
-	restarted time.Time // when the operator last started a node that had run before
+	restarted time.Time // when the operator last restarted a node or ended a freeze, which begins the wait after a crash
 	rival     string    // for a second cluster on the same tier, its kind
 
 	ledger       *ledger

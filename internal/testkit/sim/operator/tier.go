@@ -114,6 +114,7 @@ func (r *run) applyTierRemedies() {
 		return
 	}
 	advice := fmt.Sprint(h.Problems)
+	r.restarted = time.Now()
 	claim := claimSetting.FindString(advice)
 	if r.allowed.claim && claim != "" {
 		r.setConfig("claim the tier", clusterDefaults, claim)

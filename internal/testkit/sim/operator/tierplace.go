@@ -2,6 +2,7 @@ package operator
 
 import (
 	"slices"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 )
@@ -55,6 +56,7 @@ func (r *run) unmount() {
 		r.takeDown(nodes...)
 	}
 	r.record("mount the tier", "at", nodes)
+	r.restarted = time.Now()
 	for _, n := range nodes {
 		n.mounted.Store(r.bucket.objects)
 	}
