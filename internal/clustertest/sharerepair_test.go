@@ -44,6 +44,7 @@ func (c *testCluster) createForShares(name string, replicas ...int32) {
 	c.Helper()
 	c.Must(tryCreate(c.Context(), c.clientOf(1), assigned(name, replicas...)))
 	c.awaitTopic(name, 1)
+	time.Sleep(time.Second) // a client may ask any broker
 }
 
 // workOn runs a share consumer until it is idle, and returns the values that it got.
