@@ -88,7 +88,7 @@ var OwnFiles = []OwnFile{
 	{RemoteLogSnapshot, InMetadataDir, Cache, Binary, "a snapshot of the replayed remote log metadata; used only if it matches the topic"},
 	{Restore, InMetadataDir, State, Text, "JSON: whether the restore that wrote the directory has completed, and its tiers"},
 	{SeenCluster, InMetadataDir, State, Text, "JSON: the controller whose metadata keeps this one from leading; removed once this node has followed a leader"},
-	{TierUsed, InMetadataDir, State, Text, "JSON: the history ID and generation under which the broker has used a tier, so that it rejects an empty place"},
+	{TierUsed, InMetadataDir, State, Text, "JSON: the history ID and generation under which the broker has used a tier, so that it rejects an empty place; the field rival is true from when it finds another history in the tier until it is an owner again"},
 	{TookOver, InMetadataDir, State, Text, "empty; keeps --take-over-as-only-voter from taking effect again, until a startup without the flag"},
 
 	{Committed, InMetadataLog, State, Binary, "the epoch, offset and epoch checksum up to which the metadata log is known to be committed, and a CRC-32"},
