@@ -124,13 +124,19 @@ func (c *Client) offsetChanges(ctx context.Context, partitions []*GroupPartition
 	return changes, nil
 }
 
+// A noOffsetsError means that no leader has returned the offsets of a partition. It is retriable.
+type noOffsetsError struct{}
+
+func (noOffsetsError) Error() string { return "the partition does not exist or has no leader" }
+func (noOffsetsError) Unwrap() error { return kerr.LeaderNotAvailable }
+
 // target returns the new offset of a partition, before clamping.
 func (o *ResetOptions) target(p *GroupPartition, atTime int64) (int64, error) {
 	switch {
 	case p.Member != "":
 		return 0, fmt.Errorf("the partition is assigned to member %q, which would overwrite the new offset: stop that consumer first", p.Member)
 	case p.Start < 0 || p.End < 0:
-		return 0, errors.New("the partition does not exist or has no leader")
+		return 0, noOffsetsError{}
 	case o.To != nil:
 		return o.To.Resolve(p.Start, p.End, atTime), nil
 	case o.Offsets != nil:

@@ -34,7 +34,6 @@ func startShareCluster(t *testing.T, replicas ...int32) *testCluster {
 	for len(c.IDs()) < int(replicas[len(replicas)-1]) {
 		c.addBroker()
 	}
-	time.Sleep(time.Second)
 	c.createForShares("t", replicas...)
 	c.wantShared() // the group starts at the end of the empty log
 	return c
@@ -44,7 +43,6 @@ func (c *testCluster) createForShares(name string, replicas ...int32) {
 	c.Helper()
 	c.Must(tryCreate(c.Context(), c.clientOf(1), assigned(name, replicas...)))
 	c.awaitTopic(name, 1)
-	time.Sleep(time.Second) // a client may ask any broker
 }
 
 // workOn runs a share consumer until it is idle, and returns the values that it got.
@@ -122,7 +120,6 @@ func TestShareGroupAheadOfLog(t *testing.T) {
 				c.produce("t", later...)
 				c.Stop(1) // only an idle snapshot is left to load
 				c.Start(1)
-				time.Sleep(5 * time.Second) // until broker 3 lists the coordinator again
 				c.wantShared(later...)
 				c.wantShareRepair(3, "log-truncated", "delivery resumed at offset 1")
 				c.wantShared()
@@ -260,5 +257,20 @@ func TestShareGroupWorkerNamesTheFetchError(t *testing.T) {
 		if !strings.Contains(strings.ToLower(fmt.Sprint(err)), "corrupt") {
 			t.Errorf("got %v, want an error that names the corruption", err)
 		}
+	})
+}
+
+func TestShareConsumerWaitsForLaggingMetadata(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := startShareCluster(t, 2, 3)
+		c.Link(1, 2).Cut()
+		c.Link(1, 3).Cut()
+		defer time.AfterFunc(2*time.Second, c.Network.Heal).Stop()
+		c.createForShares("new", 1)
+		c.Must(records.ConsumeShare(c.Context(), records.ShareOptions{
+			Brokers: admin.Brokers{Addresses: []string{cluster.Addr(2)}, Dial: c.Dial}, Group: "late", Topics: []string{"new"},
+			From: &admin.Position{}, Ack: records.Accept, Timeout: time.Minute, IdleTimeout: 8 * time.Second,
+		}, func(*kgo.Record) error { return errors.New("the empty topic has a record") }))
 	})
 }

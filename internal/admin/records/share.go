@@ -130,12 +130,7 @@ func (m *shareMember) prepare(ctx context.Context) (err error) {
 	if m.client, err = m.open(ctx); err != nil {
 		return err
 	}
-	start, err := await(ctx, m.session, "the offsets of share group "+m.o.Group, func(ctx context.Context) (admin.ShareStart, error) {
-		if _, err := (ConsumeOptions{Topics: m.o.Topics, Partition: -1}).partitions(ctx, m.admin()); err != nil {
-			return admin.ShareStart{}, err
-		}
-		return admin.NewClient(m.client).PrepareShareGroup(ctx, m.o.Group, m.o.Topics, m.o.From)
-	})
+	start, err := await(ctx, m.session, "the offsets of share group "+m.o.Group, m.findStart)
 	if err == nil && m.o.OnStart != nil {
 		m.o.OnStart(start)
 	}

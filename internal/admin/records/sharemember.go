@@ -69,7 +69,8 @@ func (m *shareMember) maintain(ctx context.Context) (time.Duration, error) {
 		if ctx.Err() != nil {
 			return 0, nil
 		}
-		if failing := m.report("metadata", err); fatal(err) || unknownTopic(err) && failing >= unknownTopicMax {
+		failing := m.report("metadata", err)
+		if fatal(err) || unknownTopic(err) && failing >= unknownTopicMax && !m.anyBrokerKnowsTopics(ctx) {
 			return 0, err
 		}
 	}
@@ -166,11 +167,7 @@ func (m *shareMember) assign(list []kmsg.ShareGroupHeartbeatResponseAssignmentTo
 // findLeaders gives the assigned partitions to the fetchers of their leaders, and starts the missing fetchers. It returns an
 // error if a topic is unknown or a partition has no leader.
 func (m *shareMember) findLeaders(ctx context.Context) error {
-	req := kmsg.NewPtrMetadataRequest()
-	for _, name := range m.o.Topics {
-		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
-	}
-	resp, err := send[*kmsg.MetadataResponse](ctx, checkMax, m.client, req)
+	resp, err := send[*kmsg.MetadataResponse](ctx, checkMax, m.client, m.metadataRequest())
 	if err != nil {
 		return err
 	}
