@@ -41,7 +41,7 @@ var InternalTopics = []*InternalTopic{
 		FactorKey:     "rlmm.config.remote.log.metadata.topic.replication.factor",
 		MinISRKey:     "rlmm.config.remote.log.metadata.topic.min.isr",
 		created:       map[string]string{"cleanup.policy": "delete", tieredKey: "false"},
-		needs:         []requirement{neverCompacted, noTimeLimit, noSizeLimit, cleanElections},
+		needs:         []requirement{neverCompacted, noTimeLimit, noSizeLimit, cleanElections, syncedAppends},
 	},
 	{
 		Name: topic.ShareGroupState, Holds: "the state of share groups", // its coordinator deletes obsolete records

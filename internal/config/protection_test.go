@@ -36,7 +36,8 @@ func TestInternalTopicsInheritNoHarmfulDefault(t *testing.T) {
 				t.Errorf("an ordinary topic has retention.bytes=%d, want 0", got)
 			}
 		}
-		if got := Default().Harms(internal.Name, Default().NewInternalTopic(internal, 3).Configs); got != nil {
+		durable := mustParse(t, "log.flush.interval.messages=1") // the only built-in default that is replaced
+		if got := durable.Harms(internal.Name, Default().NewInternalTopic(internal, 3).Configs); got != nil {
 			t.Errorf("%s is created with %v", internal.Name, got)
 		}
 	}

@@ -107,8 +107,8 @@ func (m *Manager) awaitCatalog(p *partition, t *tenure) (*catalog.View, error) {
 	return m.o.Catalog.Await(ctx, p.id)
 }
 
-// servesWithoutCatalog reports whether a waiting leader may serve although it cannot read the catalog, which a power failure
-// can leave corrupt. It may unless its log was lost, or the replayed records or the bucket show that the tier is ahead.
+// servesWithoutCatalog reports whether a waiting leader may serve although it cannot read the catalog, which may be
+// corrupt. It may unless its log was lost, or the replayed records or the bucket show that the tier is ahead.
 // If a replica was down, that one may have uploaded more, so the leader needs a listing of the verified tier.
 func (m *Manager) servesWithoutCatalog(p *partition, t *tenure, cause error) bool {
 	waits, _ := p.replica.AwaitsTier()
