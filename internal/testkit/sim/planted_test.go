@@ -79,6 +79,7 @@ var operatorPlants = []planted.Fault{
 // tierOperatorPlants each remove one safeguard of the tier.
 var tierOperatorPlants = []planted.Fault{
 	{Name: "any place accepted", Changes: [][3]string{{"../../tier/owner/sample.go", "check(keys keyring) error {", "check(keys keyring) error {\n\tp.samples, p.expected = nil, false"}}},
+	{Name: "folder not checked for each request", Changes: [][3]string{{"../../tier/owner/gate.go", "err != nil || !g.o.Folder", "true"}}},
 	{Name: "replaced cluster continues", Changes: [][3]string{{"../../tier/owner/decide.go", "by uuid.UUID) error {", "by uuid.UUID) error {\n\treturn nil"}}},
 	{Name: "clone continues", Changes: [][3]string{
 		{"../../tier/owner/decide.go", "return !p.Stopped &&", "return false &&"},

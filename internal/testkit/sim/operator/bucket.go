@@ -167,6 +167,7 @@ func (m mount) place(ctx context.Context) (*storetest.Store, error) {
 }
 
 func (m mount) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
+	m.node.beginLapse(key)
 	store, err := m.place(ctx)
 	if err == nil {
 		err = store.Put(ctx, key, body, size)

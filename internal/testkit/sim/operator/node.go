@@ -46,6 +46,7 @@ type node struct {
 	foreign atomic.Bool
 
 	mounted atomic.Pointer[storetest.Store] // what the node takes for the tier
+	lapse   atomic.Pointer[lapse]           // awaits the next upload, or is nil
 
 	// Only the operator's goroutine uses these fields.
 	edits         []string // the operator's changes to the configuration file

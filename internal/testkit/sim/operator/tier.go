@@ -28,7 +28,8 @@ var (
 		{"lost remote metadata", 4, (*run).loseRemoteMetadata},
 		{"altered internal topic", 2, (*run).alterInternalTopic},
 	}
-	keyIncidents = []incident{{"wrong keys", 6, (*run).breakKeys}, {"key rotation", 3, (*run).rotateKeys}}
+	folderIncidents = []incident{{"folder unmounted during an upload", 3, (*run).unmountBriefly}}
+	keyIncidents    = []incident{{"wrong keys", 6, (*run).breakKeys}, {"key rotation", 3, (*run).rotateKeys}}
 )
 
 // RunTiered is like Run, for a cluster whose records soon exist only in the tier.
@@ -39,6 +40,9 @@ func RunTiered(seed uint64, history *slog.Logger) Result {
 	possible := tierIncidents
 	if r.plan.encrypted {
 		possible = slices.Concat(tierIncidents, keyIncidents)
+	}
+	if r.plan.folder {
+		possible = slices.Concat(possible, folderIncidents)
 	}
 	list := drawIncidents(r.rng, possible)
 	return r.execute(func() {

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"path"
 	"slices"
 	"time"
 
@@ -60,4 +61,37 @@ func (r *run) unmount() {
 	for _, n := range nodes {
 		n.mounted.Store(r.bucket.objects)
 	}
+}
+
+// A lapse is a short loss of a node's mount. It begins after the broker has decided to write an object of a segment.
+type lapse struct {
+	suffix string // of that object
+	length time.Duration
+}
+
+// unmountBriefly gives each broker a lapse, which usually ends before its next periodic check of the tier.
+func (r *run) unmountBriefly() {
+	const shortest, spread = 10 * storeLatency, time.Second
+	suffixes := []string{".log", ".indexes", manifestSuffix}
+	for _, n := range r.brokers {
+		n.lapse.Store(&lapse{suffixes[r.rng.IntN(len(suffixes))], shortest + upTo(r.rng, spread)})
+	}
+	time.Sleep(2 * uploadLag)
+	for _, n := range r.brokers {
+		if n.lapse.Swap(nil) == nil {
+			r.record("lose the mount during an upload", "at", n)
+		}
+	}
+	time.Sleep(shortest + spread)
+	r.restarted = time.Now()
+}
+
+// beginLapse unmounts the tier if a lapse awaits an object.
+func (n *node) beginLapse(key string) {
+	l := n.lapse.Load()
+	if l == nil || path.Ext(key) != l.suffix || !n.lapse.CompareAndSwap(l, nil) {
+		return
+	}
+	tier := n.mounted.Swap(storetest.New())
+	time.AfterFunc(l.length, func() { n.mounted.Store(tier) })
 }
