@@ -66,6 +66,8 @@ func TestProfileRoles(t *testing.T) {
 	f("role_arn=a\nsource_profile=default\naws_access_key_id=own\naws_secret_access_key=s", "own>a")
 	f("role_arn=b\nsource_profile=next\n[profile next]\nrole_arn=a\nsource_profile=base", "base>a3600>b")
 	f("[profile named]\nrole_arn=a\nsource_profile=base", "base>a", "AWS_PROFILE=named")
+	f("ROLE_ARN=a\rSource_Profile=base", "base>a")
+	f("role_arn=a # caf\xe9\nsource_profile=base", "base>a")
 	f("role_arn=a\nweb_identity_token_file=token", "web")
 	f("role_arn=a\nsource_profile=next\n[profile next]\nrole_arn=b\nsource_profile=default", "cycle")
 	f("role_arn=a\nsource_profile=typo", "typo")

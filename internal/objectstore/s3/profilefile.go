@@ -4,6 +4,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/textfile"
 )
 
 // A profile holds the settings of one section of the AWS tools' shared files.
@@ -21,7 +23,11 @@ func readProfiles() profiles {
 			path = filepath.Join(home, ".aws", name)
 		}
 		data, _ := os.ReadFile(path)
-		return strings.TrimPrefix(string(data), "\ufeff")
+		text, err := textfile.Decode(data)
+		if err != nil {
+			return string(data) // a stray byte must not hide a role
+		}
+		return string(text)
 	}
 	all := profiles{}
 	all.parse(read("AWS_CONFIG_FILE", "config"), "profile ")
@@ -38,7 +44,7 @@ func (all profiles) parse(text, prefix string) {
 			section, _, _ = strings.Cut(section, "]")
 			current = all.section(strings.TrimSpace(section), prefix)
 		} else if i := strings.IndexAny(line, "=:"); i > 0 {
-			current[strings.TrimSpace(line[:i])] = unquote(strings.TrimSpace(line[i+1:]))
+			current[strings.ToLower(strings.TrimSpace(line[:i]))] = unquote(strings.TrimSpace(line[i+1:]))
 		}
 	}
 }
