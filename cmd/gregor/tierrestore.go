@@ -40,9 +40,7 @@ With --to, the command copies the segments to the new cluster's own tier, and on
 --take-over it copies nothing, and the new cluster uploads to the source and deletes from it. That fences the lost
 cluster, and is rejected while that cluster is running.
 
-Topics with restored records get unlimited retention, because the backup lacks changes that were made while the
-tier was frozen or unreachable. The command lists the backup's limits, and the records that they would delete at
-once. If a dry run shows the right limits, restore with --apply-retention.
+Only settings that the lost cluster had delete records. The command lists the records that they will delete at once.
 
 With several nodes, each gets a subdirectory of --data, as for "gregor serve --cluster". Move each one to its
 node. They are small, because the records stay in the tier. --data must be empty. If the command is interrupted,
@@ -58,8 +56,7 @@ run it again; it does not copy a segment twice. See docs/tier-recovery.md.`,
 	f.StringVar(&r.toConfig, "to-config", "", "like --to, but take the tier from the configuration `file` of a new broker")
 	f.BoolVar(&r.takeOver, "take-over", false, "make the source the new cluster's tier")
 	f.BoolVar(&r.Force, "force", false, "with --take-over, fence the cluster that owns the source even if it is running")
-	f.Bool("keep-all", false, "give the topics that have restored records unlimited retention, which is the default")
-	f.BoolVar(&r.ApplyRetention, "apply-retention", false, "let the retention limits in the backup delete restored records")
+	f.BoolVar(&r.KeepAll, "keep-all", false, "give the topics that have restored records unlimited retention")
 	f.BoolVar(&r.WithoutBackup, "without-backup", false, "restore only topics and records, if the key of the backup is lost")
 	f.StringVar(&r.before, "uploaded-before", "", "leave out the segments that were uploaded at this `time` (RFC 3339) or later")
 	f.BoolVar(&r.DryRun, "dry-run", false, "report what would be restored, and write nothing")
@@ -69,7 +66,6 @@ run it again; it does not copy a segment twice. See docs/tier-recovery.md.`,
 	f.StringVar(&r.ClusterID, "cluster-id", "", "`ID` of the new cluster (default: that of the backup, or a random ID)")
 	f.StringSliceVar(&r.Exclude, "exclude", nil, "names or IDs of `topics` to leave out")
 	cmd.MarkFlagsMutuallyExclusive("to", "to-config", "take-over")
-	cmd.MarkFlagsMutuallyExclusive("keep-all", "apply-retention")
 	chosen, limit := addOutputFlags(cmd), addTimeoutFlag(cmd, 0)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		source, target, err := r.tiers(cmd)
@@ -185,7 +181,7 @@ func restoreText(r *restore.Report) string {
 	})
 	list(len(r.Expiring), func(i int) string {
 		e := r.Expiring[i]
-		return fmt.Sprintf("expiring: %s-%d offsets %d-%d (%s, %s): %s deletes them when the new cluster starts, unless you restore without --apply-retention",
+		return fmt.Sprintf("expiring: %s-%d offsets %d-%d (%s, %s): %s deletes them when the new cluster starts, unless you restore with --keep-all",
 			e.Topic, e.Partition, e.FirstOffset, e.LastOffset, human.Count(e.Segments, "segment"), human.Bytes(e.Bytes), e.Setting)
 	})
 	var segments, aborted int
@@ -210,18 +206,6 @@ func restoreText(r *restore.Report) string {
 		if r.Defaults[key] != builtIn[key] {
 			fmt.Fprintf(&b, "default: %s=%s\n", key, human.Printable(r.Defaults[key]))
 		}
-	}
-	list(len(r.RemovedLimits), func(i int) string {
-		l := r.RemovedLimits[i]
-		return fmt.Sprintf("unlimited: topic %s has %s=-1 instead of %d", l.Topic, l.Key, l.Value)
-	})
-	list(len(r.Kept), func(i int) string {
-		e := r.Kept[i]
-		return fmt.Sprintf("kept: %s-%d offsets %d-%d (%s, %s): %s would delete them at once",
-			e.Topic, e.Partition, e.FirstOffset, e.LastOffset, human.Count(e.Segments, "segment"), human.Bytes(e.Bytes), e.Setting)
-	})
-	if len(r.RemovedLimits) > 0 {
-		b.WriteString("the backup may lack a later change of these limits; if they are right, set them with \"gregor topics alter\", or restore with --apply-retention\n")
 	}
 	if len(r.Expiring) == 0 {
 		b.WriteString("retention deletes none of the restored records now\n")

@@ -117,7 +117,7 @@ func TestRestoreKeepsTheRetentionOfTheSource(t *testing.T) {
 					test.after(c)
 				}
 				time.Sleep(30 * 24 * time.Hour)
-				report := c.resumeArchive("log.retention.bytes=1 offsets.retention.minutes=1 offsets.retention.check.interval.ms=10000", restore.Options{ApplyRetention: true})
+				report := c.resumeArchive("log.retention.bytes=1 offsets.retention.minutes=1 offsets.retention.check.interval.ms=10000", restore.Options{})
 				c.want("expiring", report.Expiring, "[]")
 				c.wantMention("warnings", report.Warnings, test.warning)
 				time.Sleep(2 * time.Minute)
@@ -135,12 +135,11 @@ func TestRestoreShowsWhatExpires(t *testing.T) {
 		c.fillTier(1, 2)
 		c.Stop(1, 2, 3)
 		time.Sleep(30 * 24 * time.Hour)
-		report, err := c.restoreArchive("", restore.Options{DryRun: true})
+		report, err := c.restoreArchive("", restore.Options{DryRun: true, KeepAll: true})
 		c.Must(err)
-		c.want("expiring by default", report.Expiring, "[]")
-		c.wantMention("kept", report.Kept, "{t 0 0 1 ")
+		c.want("expiring with --keep-all", report.Expiring, "[]")
 
-		report = c.resumeArchive("log.retention.ms=-1", restore.Options{ApplyRetention: true})
+		report = c.resumeArchive("log.retention.ms=-1", restore.Options{})
 		c.wantMention("warnings", report.Warnings, "different values of log.retention.ms")
 		c.wantMention("expiring", report.Expiring, "{t 0 0 1 ")
 		c.wantMention("expiring", report.Expiring, "retention.ms=1000000000")
@@ -347,37 +346,9 @@ func TestRestoreDistrustsBackupFromBeforeACrash(t *testing.T) {
 		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "-1")
 		c.Stop(1, 2, 3)
 		time.Sleep(30 * 24 * time.Hour)
-		report, err := c.restoreArchive("", restore.Options{DryRun: true, ApplyRetention: true})
+		report, err := c.restoreArchive("", restore.Options{DryRun: true})
 		c.Must(err)
 		c.want("expiring", report.Expiring, "[]")
 		c.wantMention("warnings", report.Warnings, "without writing a backup")
 	})
-}
-
-// The bucket ends with a clean shutdown and a complete backup, and has no trace of the later change.
-func TestRestoreKeepsRecordsWhoseRetentionWasRaisedWithoutTheTier(t *testing.T) {
-	t.Parallel()
-	for name, delay := range map[string]time.Duration{"expired": time.Hour, "expires later": 0} {
-		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) {
-				c := startCluster(t, 1, archiveSettings)
-				c.fillTier(1)
-				c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "120000")
-				time.Sleep(5 * time.Second)
-				c.Stop(1)
-				mounted := c.TierFS
-				c.TierFS = vfs.NewMem()
-				c.Start(1)
-				c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "retention.ms", "-1")
-				c.Stop(1)
-				c.TierFS = mounted
-				time.Sleep(delay)
-				report := c.resumeArchive("", restore.Options{})
-				c.want("removed limits", report.RemovedLimits, "[{t retention.ms 120000}]")
-				c.want("expiring", report.Expiring, "[]")
-				time.Sleep(3 * time.Minute)
-				c.wantResumed(1, "c", "a", "b", "c")
-			})
-		})
-	}
 }

@@ -53,7 +53,7 @@ type plan struct {
 func newPlan(ctx context.Context, o *Options, s *survey) (_ *plan, err error) {
 	p := &plan{o: o, survey: s, old: s.backup, now: o.Now(), topics: map[string]*plannedTopic{}}
 	p.report = &Report{
-		DryRun: o.DryRun, Source: o.Source.Config.URL, Tier: o.tier().Config.URL, Expiring: []Expiring{}, Kept: []Expiring{}, RemovedLimits: []Limit{},
+		DryRun: o.DryRun, Source: o.Source.Config.URL, Tier: o.tier().Config.URL, Expiring: []Expiring{},
 		Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: []MovedOffset{}, Warnings: append([]string{}, slices.Sorted(slices.Values(s.warnings))...),
 	}
 	if p.old != nil {

@@ -25,17 +25,6 @@ type Report struct {
 	// Defaults are the lost brokers' settings that delete data. The new brokers' own apply only where they delete less.
 	Defaults map[string]string `json:"defaults,omitempty"`
 	Expiring []Expiring        `json:"expiring"`
-
-	// RemovedLimits would apply with Options.ApplyRetention, and would then delete Kept.
-	RemovedLimits []Limit    `json:"removedLimits"`
-	Kept          []Expiring `json:"kept"`
-}
-
-// A Limit is the retention.ms or retention.bytes that the backup gives a topic.
-type Limit struct {
-	Topic string `json:"topic"`
-	Key   string `json:"key"`
-	Value int64  `json:"value"`
 }
 
 // Expiring is a range of restored offsets that retention deletes as soon as the new cluster runs.

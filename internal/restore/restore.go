@@ -42,7 +42,7 @@ type Options struct {
 	DryRun    bool
 
 	Force          bool      // take over the source even if its owner is running
-	ApplyRetention bool      // keep the backup's retention limits for the topics that have segments
+	KeepAll        bool      // give the topics that have segments unlimited retention
 	WithoutBackup  bool      // restore only the segments
 	UploadedBefore time.Time // if not zero, later segments are left out
 

@@ -24,8 +24,6 @@ const (
 )
 
 // planRetention makes sure that only settings of the lost cluster delete records, and reports what they will delete.
-// The bucket cannot show that the backup has the last retention limits, because the lost cluster may have run without
-// access to it. They therefore apply to restored records only with ApplyRetention, and if nothing shows that they are outdated.
 func (p *plan) planRetention(ctx context.Context) error {
 	outdated := p.whyOutdated()
 	if outdated == "" && p.survey.backup != nil {
@@ -45,15 +43,14 @@ func (p *plan) planRetention(ctx context.Context) error {
 		}
 		switch own := c.Topic(t.configs); {
 		case !t.hasSegments():
+		case p.o.KeepAll:
+			p.keepAll(t, own, "--keep-all was given")
 		case outdated != "":
 			p.keepAll(t, own, outdated)
 		case t.changed:
 			p.keepAll(t, own, "its configs have changed after the last backup")
 		case !complete && !own.IsSet("cleanup.policy") && t.expiring(own, p.old.Time) != nil:
 			p.keepAll(t, own, "the lost cluster had not deleted its expired records, and its default cleanup policy is unknown")
-		case !p.o.ApplyRetention:
-			p.report.Kept = append(p.report.Kept, t.expiring(own, p.now)...)
-			p.report.RemovedLimits = append(p.report.RemovedLimits, t.removeLimits(own)...)
 		}
 		p.report.Expiring = append(p.report.Expiring, t.expiring(c.Topic(t.configs), p.now)...)
 	}
@@ -146,23 +143,16 @@ func (p *plan) defaultRecords() (records []metadata.Record) {
 	return records
 }
 
-// keepAll gives a topic unlimited retention, and warns that its limits are unreliable.
+// keepAll gives a topic unlimited retention.
 func (p *plan) keepAll(t *plannedTopic, own config.Topic, because string) {
-	for _, l := range t.removeLimits(own) {
-		p.warnf("topic %s has %s=-1 instead of %d, because %s; set the limit again after checking the topic", t.name, l.Key, l.Value, because)
-	}
-}
-
-// removeLimits gives the topic unlimited retention, and returns the limits that it had.
-func (t *plannedTopic) removeLimits(own config.Topic) (removed []Limit) {
 	for _, key := range []string{retentionMsKey, retentionBytesKey} {
 		limit := own.Long(key)
-		if limit >= 0 {
-			t.configs[key] = "-1"
-			removed = append(removed, Limit{t.name, key, limit})
+		if limit < 0 {
+			continue
 		}
+		t.configs[key] = "-1"
+		p.warnf("topic %s has %s=-1 instead of %d, because %s; set the limit again after checking the topic", t.name, key, limit, because)
 	}
-	return removed
 }
 
 func (t *plannedTopic) hasSegments() bool {

@@ -102,7 +102,7 @@ func (r *run) replaceCluster() {
 	}
 }
 
-// restoreFromTier runs `gregor tier restore --take-over --apply-retention`, and returns the disk of each node.
+// restoreFromTier runs `gregor tier restore --take-over`, and returns the disk of each node.
 func (r *run) restoreFromTier() (map[int32]*vfs.Mem, error) {
 	c, _, err := config.Parse(nil, "", r.plan.settings(r.brokers[0].id, r.brokers[0].host))
 	must(err)
@@ -110,7 +110,7 @@ func (r *run) restoreFromTier() (map[int32]*vfs.Mem, error) {
 	defer storage.Close()
 	report, err := restore.Run(r.ctx, restore.Options{
 		Source: restore.Bucket{Config: c.Tier(), Storage: storage}, FS: output, Dir: "/restored",
-		Random: r.streams.Stream("restore"), Now: time.Now, ApplyRetention: true,
+		Random: r.streams.Stream("restore"), Now: time.Now,
 	})
 	r.logger.Info("OPERATOR restore", "report", report, "err", err)
 	if err != nil {
