@@ -50,7 +50,7 @@ type gateCluster struct {
 func (c gateCluster) Facts() owner.Facts {
 	s := c.b.standing()
 	return owner.Facts{
-		Image: c.b.quorum.Image(), Ancestry: c.b.quorum.Ancestry(), Member: s.Problem == "" && !s.CutOff,
+		Image: c.b.quorum.Image(), LogEnd: c.b.quorum.LogEnd(), Ancestry: c.b.quorum.Ancestry(), Member: s.Problem == "" && !s.CutOff,
 		Claim: c.b.settings.now().String("gregor.tier.claim"),
 	}
 }

@@ -76,9 +76,7 @@ func (q *Quorum) origin() string {
 }
 
 // endPosition returns the end of the log, including uncommitted batches.
-func (q *Quorum) endPosition() lineage.Position {
-	return lineage.Position(q.log.EndOfEpoch(math.MaxInt32, q.snapshots.Newest().End))
-}
+func (q *Quorum) endPosition() lineage.Position { return lineage.Position(q.LogEnd()) }
 
 // historyRecords returns the record with a new history ID, unless the options disable it. added is zero for a new cluster.
 func (q *Quorum) historyRecords(added lineage.Position) []metadata.Record {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -202,6 +203,12 @@ func (q *Quorum) Image() *metadata.Image { return q.machine.image.Load() }
 
 // NextOffset returns the offset of the next record in the log.
 func (q *Quorum) NextOffset() int64 { return q.log.NextOffset() }
+
+// LogEnd returns the end of the log, whose last batches may be uncommitted. It can stay past the Image indefinitely,
+// because the batches of an election or a voter change advance the Image on only some nodes.
+func (q *Quorum) LogEnd() OffsetAndEpoch {
+	return q.log.EndOfEpoch(math.MaxInt32, q.snapshots.Newest().End)
+}
 
 // Subscribe calls f with the current Image and a Delta from the empty image, and then once for each change. The calls
 // are made in order, one at a time, on the publisher's goroutine, and end with Close. f must not wait for a proposal or

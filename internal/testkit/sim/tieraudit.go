@@ -10,13 +10,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/peer"
-	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// cleanupTimeout is how soon uploads and deletions must finish in a cluster without faults. After a crash, deletions first
-// wait for owner.Silence, which begins again when a check finds a delayed write of the crashed process.
-const cleanupTimeout = owner.Silence + time.Minute
+// cleanupTimeout is how soon uploads and deletions must finish in a cluster without faults.
+const cleanupTimeout = time.Minute
 
 // An ending is the way in which the remote segments of the main topic are deleted at the end of a run.
 type ending int

@@ -23,9 +23,10 @@ func Announce() metadata.BrokerFeature {
 // Facts are what a broker knows of its cluster at one moment.
 type Facts struct {
 	Image    *metadata.Image
-	Ancestry metalog.Ancestry // loaded after Image
-	Member   bool             // the broker is registered, unfenced and in contact with the controller
-	Claim    string           // the value of ClaimKey
+	LogEnd   metalog.OffsetAndEpoch // of the metadata log; loaded after Image
+	Ancestry metalog.Ancestry       // loaded after LogEnd
+	Member   bool                   // the broker is registered, unfenced and in contact with the controller
+	Claim    string                 // the value of ClaimKey
 }
 
 // identity has the zero Generation until a topic is tiered.
@@ -61,14 +62,18 @@ func (p *peer) watched() bool { return !p.silentSince.IsZero() }
 // process that has crashed.
 func (p *peer) running() bool { return p.changes > 1 || p.changes == 1 && p.Stopped && !p.Detached }
 
+// lacksPoint compares with the log and not with the Image, whose offset can differ between nodes that are up to date.
 func (f *Facts) lacksPoint(p metalog.Point) bool {
-	return p.Offset > f.Image.Offset+1 || p.Epoch > f.Image.Epoch || f.Ancestry.Excludes(p)
+	return p.Offset > f.LogEnd.Offset || p.Epoch > f.LogEnd.Epoch || f.Ancestry.Excludes(p)
 }
 
 // lacks reports whether a peer has seen metadata that this broker has not.
 func (f *Facts) lacks(p *peer) bool {
 	b := f.Image.Broker(p.node)
-	return f.lacksPoint(p.Metadata) || b != nil && (b.Epoch < p.epoch || b.Epoch == p.epoch && b.IncarnationID != p.incarnation)
+	if b == nil {
+		return f.lacksPoint(p.Metadata) || f.mayLag(p.Metadata)
+	}
+	return f.lacksPoint(p.Metadata) || b.Epoch < p.epoch || b.Epoch == p.epoch && b.IncarnationID != p.incarnation
 }
 
 // mayLag reports whether a point can be in a part of this broker's metadata log that it has not applied yet.

@@ -101,7 +101,7 @@ func (v *verifier) checkTraces(ctx context.Context) error {
 		return nil
 	}
 	end := metalog.Point{OffsetAndEpoch: metalog.OffsetAndEpoch{Offset: t.Offset + 1, Epoch: t.Epoch}}
-	v.catchUp(ctx, func() bool { return v.facts.mayLag(end) })
+	v.catchUp(ctx, func() bool { return v.facts.lacksPoint(end) && v.facts.mayLag(end) })
 	if !v.facts.lacksPoint(end) {
 		return nil
 	}

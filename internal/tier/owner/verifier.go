@@ -206,7 +206,7 @@ func (v *verifier) checkRivals(ctx context.Context) error {
 		return err
 	}
 	v.catchUp(ctx, func() bool {
-		return slices.ContainsFunc(v.peers, func(p *peer) bool { return p.Role == roleOwner && v.facts.mayLag(p.Metadata) })
+		return slices.ContainsFunc(v.peers, func(p *peer) bool { return p.Role == roleOwner && v.facts.lacks(p) && v.facts.mayLag(p.Metadata) })
 	})
 	err = checkHistory(&v.facts, v.peers, v.o.URL)
 	if err != nil && !v.facts.Member {
