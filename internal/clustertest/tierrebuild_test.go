@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/admin"
@@ -78,11 +79,16 @@ func (c *testCluster) plantSegment(storage *remote.Storage, topicID uuid.UUID, o
 	c.Must(b.Append(record.Record{Timestamp: now, Value: []byte("planted")}))
 	batch := record.Batch(b.Build())
 	batch.SetBaseOffset(offset)
+	return c.plantBatch(storage, topicID, batch)
+}
+
+func (c *testCluster) plantBatch(storage *remote.Storage, topicID uuid.UUID, batch record.Batch, outcomes ...remote.Outcome) uuid.UUID {
+	offset, now := batch.BaseOffset(), time.Now().UnixMilli()
 	s := remote.Segment{
 		Partition: remote.Partition{Topic: "t", TopicID: topicID}, ID: uuid.New(), Start: offset, End: offset, Size: int64(len(batch)),
 		MaxTimestamp: now, EventTimestamp: now, Epochs: []checkpoint.EpochEntry{{StartOffset: offset}}, TxnIndexEmpty: true,
 	}
-	_, err := storage.Upload(c.Context(), &s, remote.Files{Log: bytes.NewReader(batch), LeaderEpochs: checkpoint.EncodeEpochs(s.Epochs)})
+	_, err := storage.Upload(c.Context(), &s, remote.Files{Log: bytes.NewReader(batch), LeaderEpochs: checkpoint.EncodeEpochs(s.Epochs), Outcomes: outcomes})
 	c.Must(err)
 	return s.ID
 }
@@ -130,6 +136,52 @@ func TestTierRebuildAfterLoss(t *testing.T) {
 			c.corruptSecondBatch(id, topic.RemoteLogMetadata)
 		}
 		c.startWithoutCatalogSnapshots()
+	})
+}
+
+func TestTierRebuildComparesOutcomes(t *testing.T) {
+	withThreeSegments(t, func(c storeCluster) {
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "local.retention.bytes", "-2")
+		producer := c.Client(kgo.TransactionalID("x"))
+		c.Must(producer.BeginTransaction())
+		c.Must(producer.ProduceSync(c.Context(), &kgo.Record{Topic: "t"}).FirstErr())
+		c.Must(producer.EndTransaction(c.Context(), kgo.TryAbort))
+		time.Sleep(time.Minute)
+		data, err := vfs.ReadFile(c.Node(2).Disk, "/data/t-0/00000000000000000003.log", 1<<20)
+		c.Must(err)
+		batch, err := record.First(data)
+		c.Must(err)
+		storage, err := remote.New(c.store, remote.Options{ChunkSize: 1 << 20})
+		c.Must(err)
+		defer storage.Close()
+		for _, o := range []remote.Outcome{{LastOffset: 4, Aborted: true}, {LastOffset: 4}, {LastOffset: 5, Aborted: true}} {
+			o.ProducerID, o.FirstOffset = batch.ProducerID(), 3
+			c.plantBatch(storage, c.topic(1, "t").TopicID, batch, o)
+		}
+		c.wantTierRebuild(admin.TierRebuildOptions{DryRun: true}, true, "2 other-history")
+	})
+}
+
+func TestTierRebuildAfterLostDeletions(t *testing.T) {
+	withThreeSegments(t, func(c storeCluster) {
+		const path = "/data/" + topic.RemoteLogMetadata + "-0/00000000000000000000.log"
+		before, err := vfs.ReadFile(c.Node(1).Disk, path, 1<<20)
+		c.Must(err)
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, 3, -1)
+		resp, err := kadm.NewClient(c.clientOf(1)).DeleteRecords(c.Context(), offsets)
+		c.Must(errors.Join(err, resp.Error()))
+		c.produce("t", "d")
+		time.Sleep(time.Minute)
+		c.Stop(1, 2, 3)
+		for id := 1; id <= 3; id++ {
+			c.Must(vfs.WriteFileAtomic(c.Node(id).Disk, path, before))
+		}
+		c.startWithoutCatalogSnapshots()
+		c.wantTierRebuild(admin.TierRebuildOptions{}, true, "added 1 segment")
+		time.Sleep(2 * time.Minute)
+		c.wantHealth(1, true, "")
+		c.wantValues("t", "d")
 	})
 }
 

@@ -91,7 +91,33 @@ func (p *partition) rebuild(ctx context.Context) (err error) {
 			return err
 		}
 	}
+	if err := p.recordDeletions(ctx, list); err != nil {
+		return err
+	}
 	return p.attach(ctx, added)
+}
+
+// recordDeletions starts the deletion of the known segments below the log start offset. If the catalog has lost the
+// records of their deletion, their missing objects make the tier look like a partial copy, which freezes retention.
+func (p *partition) recordDeletions(ctx context.Context, list []*candidate) error {
+	for _, c := range list {
+		if !c.known || c.skipped != skippedDeleted {
+			continue
+		}
+		_, err := p.Storage.Confirm(ctx, &c.Segment)
+		if !errors.Is(err, remote.ErrMissing) {
+			continue
+		}
+		replicated, err := p.replica.AdvanceLogStart(p.epoch, c.End+1)
+		if err != nil || replicated <= c.End {
+			continue // an in-sync replica may still offer its records
+		}
+		err = p.Catalog.Update(ctx, &c.Segment, remote.DeleteStarted)
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // confirmMissing replaces the missing ranges with an error unless the store is the cluster's tier, because the operator may

@@ -33,6 +33,8 @@ type candidate struct {
 	unfinished bool // the catalog has it in state CopyStarted
 	trusted    bool // it is known, or has the same batch as the local log
 
+	outcomes []remote.Outcome // unless it is known
+
 	last    int64        // the last offset at which it has the log's leader epoch
 	rivals  []*candidate // have other records at a common offset
 	skipped string       // the reason, or ""

@@ -45,7 +45,7 @@ func (p *partition) compareWithLog(ctx context.Context, c *candidate) error {
 	if _, err := p.Storage.Confirm(ctx, &c.Segment); err != nil {
 		return err
 	}
-	local, err := p.localHeader(c.last)
+	local, err := p.localPrefix(c.last, record.HeaderSize)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,11 @@ func (p *partition) compareWithLog(ctx context.Context, c *candidate) error {
 	if err != nil {
 		return err
 	}
-	if fork.Differ(local, stored) {
+	contradicted, err := p.contradictsOutcomes(c)
+	if err != nil {
+		return err
+	}
+	if contradicted || fork.Differ(local, stored) {
 		c.skipped = skippedOtherHistory
 	} else {
 		c.trusted = local != nil && stored != nil
@@ -61,8 +65,44 @@ func (p *partition) compareWithLog(ctx context.Context, c *candidate) error {
 	return nil
 }
 
-// localHeader returns the header of the local batch that has an offset, or nil if that batch is deleted or corrupt.
-func (p *partition) localHeader(offset int64) (record.Batch, error) {
+// contradictsOutcomes reports whether the log lacks a marker that the segment's manifest names. Two histories can share a
+// segment and end its transactions differently. A segment with records that are no longer local is needed regardless.
+func (p *partition) contradictsOutcomes(c *candidate) (bool, error) {
+	const markerSizeMax = 256
+	o := p.log.Offsets()
+	if max(c.Start, o.LogStart) < o.LocalStart() {
+		return false, nil
+	}
+	for _, outcome := range c.outcomes {
+		if outcome.LastOffset < 0 {
+			continue
+		}
+		if outcome.LastOffset >= o.End {
+			return true, nil
+		}
+		prefix, err := p.localPrefix(outcome.LastOffset, markerSizeMax)
+		if err != nil {
+			return false, err
+		}
+		if prefix != nil && !isMarkerOf(outcome, prefix) {
+			return true, nil
+		}
+	}
+	return false, nil
+}
+
+// isMarkerOf reports whether data starts with the marker that an outcome describes.
+func isMarkerOf(o remote.Outcome, data []byte) bool {
+	batch, err := record.First(data)
+	if err != nil || !batch.IsControl() || batch.ProducerID() != o.ProducerID {
+		return false
+	}
+	kind, ok := batch.ControlType()
+	return ok && (kind == record.ControlAbort) == o.Aborted
+}
+
+// localPrefix returns up to size bytes of the local batch that has an offset, or nil if that batch is deleted or corrupt.
+func (p *partition) localPrefix(offset int64, size int) (record.Batch, error) {
 	r, err := p.log.Read(offset, record.HeaderSize, commitlog.ReadUncommitted, segment.WholeFirst)
 	if errors.Is(err, commitlog.ErrOffsetRemote) || errors.Is(err, commitlog.ErrOffsetOutOfRange) || errors.Is(err, record.ErrCorrupt) {
 		return nil, nil
@@ -77,7 +117,7 @@ func (p *partition) localHeader(offset int64) (record.Batch, error) {
 	if r.Slice.Size() < record.HeaderSize {
 		return nil, nil
 	}
-	header := make(record.Batch, record.HeaderSize)
+	header := make(record.Batch, min(size, r.Slice.Size()))
 	if _, err := r.Slice.ReadAt(header, 0); err != nil || header.BaseOffset() > offset {
 		return nil, err
 	}

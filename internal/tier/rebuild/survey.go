@@ -98,7 +98,7 @@ func (p *partition) describe(ctx context.Context, c *candidate, l remote.Listed)
 		c.skipped = skippedIncomplete
 		return nil
 	}
-	described, _, err := p.Storage.Describe(ctx, l)
+	described, outcomes, err := p.Storage.Describe(ctx, l)
 	if err != nil {
 		return err
 	}
@@ -106,7 +106,7 @@ func (p *partition) describe(ctx context.Context, c *candidate, l remote.Listed)
 	if err != nil {
 		return err
 	}
-	c.Segment = described
+	c.Segment, c.outcomes = described, outcomes
 	if l.Objects[0].Size < format.StoredSize {
 		c.skipped = skippedIncomplete
 	}
