@@ -77,7 +77,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 				continue
 			}
 		case *metadata.ConfigRecord:
-			if v.ResourceType == metadata.ResourceBroker && (v.Name == selfrepair.StateKey || v.Name == extension.HistoryIDKey || suspension.IsKey(v.Name)) {
+			if v.ResourceType == metadata.ResourceBroker && (v.Name == selfrepair.StateKey || v.Name == extension.HistoryIDKey || suspension.IsKey(v.Name) || lineage.IsDeletionKey(v.Name)) {
 				continue
 			}
 			if !withSecrets && v.ResourceType == metadata.ResourceBroker && mayBeSecret(v.Name) {

@@ -44,6 +44,7 @@ func newFixture(t *testing.T, o remote.Options) *fixture {
 		&metadata.PartitionRecord{TopicID: offsetsID, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1},
 		&metadata.UserScramCredentialRecord{Name: "alice", Mechanism: 1, Salt: []byte("salt")},
 		&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, ResourceName: "1", Name: "listener.name.tls.ssl.key.password", Value: new("secret")},
+		&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, ResourceName: "1", Name: "gregor.deleted.topic.x", Value: new("1")},
 	)
 	return f
 }
