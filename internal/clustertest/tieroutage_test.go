@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -50,11 +49,6 @@ func TestCrashOfAllBrokersDuringStoreOutage(t *testing.T) {
 					c.produceWithin("empty", "a", 20*time.Second)
 					c.volume.Heal()
 					time.Sleep(time.Minute)
-					if powerLoss { // __remote_log_metadata may have lost its last record
-						_, err := c.operator(1).RebuildTier(c.Context(), admin.TierRebuildOptions{})
-						c.Must(err)
-						time.Sleep(time.Minute)
-					}
 					c.wantSettled("a", "b", "c")
 				})
 			}
@@ -113,6 +107,30 @@ func TestUncleanLeaderWaitsWithoutStoreAndCatalog(t *testing.T) {
 		c.Start(2)
 		c.produceWithin("t", "c", 2*time.Minute)
 		c.wantValues("t", "a", "b", "c")
+	})
+}
+
+func TestLeaderWaitsAlthoughAllReplicasAreUp(t *testing.T) {
+	withStore(t, func(c storeCluster) {
+		c.createTiered(2, 3)
+		c.produce("t", "a")
+		c.awaitUploaded(1)
+		c.produce("t", "b")
+		c.awaitUploaded(2)
+		c.Stop(1, 2, 3)
+		c.Start(1, 2, 3)
+		time.Sleep(time.Minute)
+		c.killNow(1, 2, 3)
+		c.Kill(1, 2, 3)
+		c.Node(2).ReplaceDisk()
+		c.corruptSecondBatch(1, topic.RemoteLogMetadata)
+		c.corruptSecondBatch(3, topic.RemoteLogMetadata)
+		c.store.Down()
+		c.startWithoutCatalogSnapshots()
+		c.want("leader", c.partition(1, "t").Leader, 3)
+		c.wantCode("produce", c.produceBatch(3, 0), kerr.NotLeaderForPartition)
+		c.store.Heal()
+		c.produceWithin("t", "c", 2*time.Minute)
 	})
 }
 

@@ -162,7 +162,6 @@ func (m *Manager) load(p *partition) error {
 	if t == nil || t.loaded.Load() {
 		return nil
 	}
-	t.search.replicaDown = t.search.replicaDown || hasReplicaDown(m.o.Cluster.Image(), p.id)
 	view, err := m.awaitCatalog(p, t)
 	waived := m.Settings().accepts(lossOfEnd, p.id.TopicID, t.began)
 	if err == nil {

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -32,7 +31,6 @@ var errNoResponse = errors.New("the object store fails or does not respond")
 // A search is what a leader remembers between its attempts to search the bucket.
 type search struct {
 	tierAhead    bool // an attempt has found an upload with records that the log lacks
-	replicaDown  bool // an attempt has found a replica down, whose log the election may not have compared
 	failingSince time.Time
 }
 
@@ -47,18 +45,6 @@ func (s *search) comparing(own logEnd) func(*remote.Segment) bool {
 // lacksAnnounced reports whether a started or finished upload has records that the log lacks.
 func (l logEnd) lacksAnnounced(view *catalog.View) bool {
 	return l.tierEnd(slices.AppendSeq(finishedSegments(view.All()), view.Unfinished())) != nil
-}
-
-// hasReplicaDown reports whether a replica of a partition is on a fenced broker.
-func hasReplicaDown(img *metadata.Image, p remote.Partition) bool {
-	t := img.TopicByID(p.TopicID)
-	if t == nil || int(p.Index) >= len(t.Partitions) {
-		return false
-	}
-	return slices.ContainsFunc(t.Partitions[p.Index].Replicas, func(id int32) bool {
-		b := img.Broker(id)
-		return b == nil || b.Fenced
-	})
 }
 
 // A ping is the outcome of one read from the store.
@@ -109,9 +95,9 @@ func (m *Manager) awaitCatalog(p *partition, t *tenure) (*catalog.View, error) {
 
 // servesWithoutCatalog reports whether a waiting leader may serve although it cannot read the catalog, which may be
 // corrupt. It may unless its log was lost, or the replayed records or the bucket show that the tier is ahead.
-// If a replica was down, that one may have uploaded more, so the leader needs a listing of the verified tier.
+// After an unclean election, another replica may have uploaded more, so the leader needs a listing of the verified tier.
 func (m *Manager) servesWithoutCatalog(p *partition, t *tenure, cause error) bool {
-	waits, _ := p.replica.AwaitsTier()
+	waits, mustSearch := p.replica.AwaitsTier()
 	log, err := p.replica.Log()
 	if err != nil || !waits || p.replica.LostLog() || t.search.tierAhead || time.Since(t.began) < catalogPatience {
 		return false
@@ -130,7 +116,7 @@ func (m *Manager) servesWithoutCatalog(p *partition, t *tenure, cause error) boo
 	if t.search.tierAhead || t.ctx.Err() != nil {
 		return false
 	}
-	if t.search.replicaDown && (err != nil || m.o.Gate.Permits(owner.Upload) != nil) {
+	if mustSearch && (err != nil || m.o.Gate.Permits(owner.Upload) != nil) {
 		return false
 	}
 	m.o.Logger.Warn("cannot read __remote_log_metadata; the leader serves requests because no known upload is past its log",
