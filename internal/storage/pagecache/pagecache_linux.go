@@ -1,0 +1,13 @@
+package pagecache
+
+import "golang.org/x/sys/unix"
+
+// writeBack must not use the SYNC_FILE_RANGE_WAIT flags. They consume the file's write error, so that the next sync
+// would report success for lost bytes.
+func writeBack(fd uintptr, position, size int64) {
+	_ = unix.SyncFileRange(int(fd), position, size, unix.SYNC_FILE_RANGE_WRITE)
+}
+
+func evict(fd uintptr, position, size int64) {
+	_ = unix.Fadvise(int(fd), position, size, unix.FADV_DONTNEED)
+}

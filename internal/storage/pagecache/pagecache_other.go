@@ -1,0 +1,7 @@
+//go:build !linux
+
+package pagecache
+
+func writeBack(fd uintptr, position, size int64) {}
+
+func evict(fd uintptr, position, size int64) {}
