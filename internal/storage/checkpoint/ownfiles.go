@@ -17,6 +17,7 @@ const (
 	RecoveryOrder     = "gregor-recovery"
 	RemoteLogSnapshot = "gregor-remote-log-metadata"
 	Restore           = "gregor-restore"
+	Scrub             = "gregor-scrub"
 	SeenCluster       = "gregor-seen-cluster"
 	SetAsideNote      = "gregor-set-aside"
 	Socket            = "gregor.sock"
@@ -79,6 +80,7 @@ var OwnFiles = []OwnFile{
 	{DiskProbe, InLogDir, Temporary, Binary, "test data; exists briefly while the disk is full or stalled"},
 	{LeftAlone, InLogDir, State, Text, "the partitions that are skipped"},
 	{LogStarts, InLogDir, State, Text, "the log start offsets again, with topic IDs and checksums"},
+	{Scrub, InLogDir, Cache, Text, "JSON and a CRC-32C: when the last scrub ended, where an unfinished one continues, and the known corrupt offsets"},
 	{Socket, InLogDir, Temporary, Binary, "the Unix socket for HTTP requests, in the first directory only"},
 	{StoppedReplicas, InLogDir, State, Text, "the replicas that are ahead of the metadata, each with its last leader epoch"},
 	{Truncations, InLogDir, State, Text, "upper limits for checkpoint entries; exists for a few seconds while many logs are truncated"},
