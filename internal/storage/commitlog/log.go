@@ -129,6 +129,8 @@ type Log struct {
 	flush  flusher
 	pins   pins
 
+	retired retiredSegments
+
 	bytesTruncated int64 // see BytesTruncated
 	disk           *Disk
 
@@ -344,7 +346,8 @@ func (l *Log) renameDir(dir string) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	rename := func() error { return segment.RenameDir(l.fs, l.dirLocked(), dir, l.offsets.Load().segments) }
+	segments := append(l.retired.list(), l.offsets.Load().segments...)
+	rename := func() error { return segment.RenameDir(l.fs, l.dirLocked(), dir, segments) }
 	if err := l.epochs.MoveDir(dir, rename); err != nil {
 		return l.stepError("rename", err)
 	}

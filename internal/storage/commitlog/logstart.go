@@ -65,6 +65,11 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	if err := l.prepare(); err != nil {
 		return 0, err
 	}
+	// The first check after startup reads from every segment. Segments cache the results, so do that without the lock,
+	// which a truncation or the deletion of the partition may need. The second call reports any error.
+	if l.NumSegments() > 1 {
+		_, _ = l.offsets.Load().retentionInfos()
+	}
 	l.files.Lock()
 	defer l.files.Unlock()
 	c := l.config.Load()
@@ -102,6 +107,9 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 		return 0, err
 	}
 	l.logger.Info("segments deleted", "partition", l.partition, "count", len(gone), "last", gone[len(gone)-1].BaseOffset(), "reason", reason)
+	if err := l.removeSnapshotsOf(gone); err != nil {
+		return 0, err
+	}
 	// The name of the new first segment may not be durable yet. A crash during the deletion could then leave no file
 	// that shows how far the log had come.
 	if err := l.fs.SyncDir(dir); err != nil {
@@ -155,11 +163,6 @@ func (l *Log) dropOldestLocked(seen *Offsets, count int, c *Config) ([]*segment.
 		}
 	}
 	gone := slices.Clone(o.segments[:count])
-	for _, s := range gone {
-		if err := l.mu.snapshots.Remove(s.BaseOffset()); err != nil {
-			return nil, l.fail("remove producer snapshot", err)
-		}
-	}
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(gone, s) })
 	start := o.LogStart
 	if !c.Tiered {

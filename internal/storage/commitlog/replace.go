@@ -71,7 +71,11 @@ func (l *Log) replace(v *CleanerView, cleaned, old []*segment.Segment) error {
 	if err := l.stage(dir, cleaned); err != nil {
 		return err
 	}
-	if err := l.publish(cleaned, old); err != nil {
+	l.publish(cleaned, old)
+	merged := slices.DeleteFunc(slices.Clone(old), func(s *segment.Segment) bool {
+		return slices.ContainsFunc(cleaned, func(c *segment.Segment) bool { return c.BaseOffset() == s.BaseOffset() })
+	})
+	if err := l.removeSnapshotsOf(merged); err != nil {
 		return err
 	}
 	for _, s := range old {
@@ -139,7 +143,7 @@ func (l *Log) stage(dir string, cleaned []*segment.Segment) (err error) {
 }
 
 // publish makes the cleaned segments visible to readers, and forgets file positions in the old ones.
-func (l *Log) publish(cleaned, old []*segment.Segment) error {
+func (l *Log) publish(cleaned, old []*segment.Segment) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	next := l.offsets.next()
@@ -156,13 +160,4 @@ func (l *Log) publish(cleaned, old []*segment.Segment) error {
 	l.mu.unsynced = slices.DeleteFunc(l.mu.unsynced, func(s *segment.Segment) bool { return slices.Contains(old, s) })
 	l.txns.Replaced(next.segments, cleaned, old)
 	l.offsets.publish(next, l.mu.producers)
-	for _, s := range old {
-		if slices.ContainsFunc(cleaned, func(c *segment.Segment) bool { return c.BaseOffset() == s.BaseOffset() }) {
-			continue
-		}
-		if err := l.mu.snapshots.Remove(s.BaseOffset()); err != nil {
-			return l.fail("remove producer snapshot", err)
-		}
-	}
-	return nil
 }

@@ -24,6 +24,9 @@ func (l *Log) TrimCopy(from *Log) error {
 	gone, err := l.dropOldestLocked(o, count, c)
 	dir := l.dirLocked()
 	l.unlockRolled()
+	if err == nil {
+		err = l.removeSnapshotsOf(gone)
+	}
 	if err != nil {
 		return err
 	}

@@ -314,11 +314,6 @@ func (l *Log) retire(dir string, segments []*segment.Segment) error {
 	return nil
 }
 
-// removeLater removes .deleted files after file.delete.delay.ms, once no CleanerView is in use.
-func (l *Log) removeLater(segments []*segment.Segment) {
-	l.releaseLater(segments, (*segment.Segment).Remove)
-}
-
 func (l *Log) releaseLater(segments []*segment.Segment, release func(*segment.Segment) error) {
 	if len(segments) == 0 {
 		return

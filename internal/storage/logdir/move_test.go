@@ -168,7 +168,7 @@ func TestMoveTruncated(t *testing.T) {
 	if err := m.Move(orders0, "/b"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := copyLog(t.Context(), l, m.Future(orders0), 1<<20, m.mover.copyStep); err != nil {
+	if _, err := copyLog(t.Context(), l, m.Future(orders0), 1<<20, m.mover.copyStepper(orders0)); err != nil {
 		t.Fatal(err)
 	}
 	if err := m.TruncateTo(orders0, 4); err != nil {
@@ -193,7 +193,7 @@ func TestMoveFallsBehind(t *testing.T) {
 	if err := m.Move(orders0, "/b"); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := copyLog(t.Context(), l, m.Future(orders0), 1<<20, m.mover.copyStep); err != nil {
+	if _, err := copyLog(t.Context(), l, m.Future(orders0), 1<<20, m.mover.copyStepper(orders0)); err != nil {
 		t.Fatal(err)
 	}
 	mustAppend(t, l, 20)

@@ -35,9 +35,9 @@ type mover struct {
 	pace  throttle.Throttler // shared by all moves
 	woken chan struct{}      // capacity 1; signals that there may be something to copy
 
-	// step is read-locked from the read of records until their append to the copy. It is write-locked while a log and
-	// its copy are truncated.
-	step sync.RWMutex
+	// steps has a lock for each partition. It is held from the read of records until their append to the copy, and while
+	// a log and its copy are truncated.
+	steps partitionLocks
 
 	mu struct {
 		sync.Mutex
@@ -190,6 +190,9 @@ func (v *mover) advance(ctx context.Context, live, future *commitlog.Log, state 
 		return err == nil, err
 	}
 	err = checkComplete(v.fs, live, future)
+	if err == nil {
+		err = future.Flush() // so that little is left to sync while appends are blocked
+	}
 	if err != nil {
 		return false, err
 	}
@@ -202,7 +205,7 @@ func (v *mover) advance(ctx context.Context, live, future *commitlog.Log, state 
 
 // catchUp copies up to roundBytes.
 func (v *mover) catchUp(ctx context.Context, live, future *commitlog.Log) (progress, caughtUp bool, err error) {
-	copied, err := copyLog(ctx, live, future, roundBytes, v.copyStep)
+	copied, err := copyLog(ctx, live, future, roundBytes, v.copyStepper(live.Partition()))
 	return copied > 0, err == nil && future.Offsets().End == live.Offsets().End, err
 }
 
@@ -224,12 +227,14 @@ func (v *mover) complete(future *commitlog.Log) error {
 // A stepper runs one step of a copy, and then throttles by the number of bytes that the step returned.
 type stepper func(ctx context.Context, step func() (int, error)) (int, error)
 
-// copyStep is the stepper that excludes truncations and applies the shared rate limit.
-func (v *mover) copyStep(ctx context.Context, step func() (int, error)) (int, error) {
-	v.step.RLock()
-	n, err := step()
-	v.step.RUnlock()
-	return n, errors.Join(err, v.pace.Use(ctx, n))
+// copyStepper returns the stepper that excludes truncations of a partition and applies the shared rate limit.
+func (v *mover) copyStepper(p topic.Partition) stepper {
+	return func(ctx context.Context, step func() (int, error)) (int, error) {
+		unlock := v.steps.lock(p)
+		n, err := step()
+		unlock()
+		return n, errors.Join(err, v.pace.Use(ctx, n))
+	}
 }
 
 // copyLog replicates the log from into the log to, like a follower: it aligns the start and end offsets and copies

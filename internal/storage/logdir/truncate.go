@@ -45,8 +45,8 @@ func (m *Manager) RestartAfter(p topic.Partition, r commitlog.RemoteState) error
 func (m *Manager) truncate(p topic.Partition, offset int64, prepare func(entry) (int64, error), truncate func(*commitlog.Log) error) error {
 	m.cfg.Cleaner.Pause(p)
 	defer m.cfg.Cleaner.Resume(p)
-	m.mover.step.Lock() // the future log is truncated together with the live log
-	defer m.mover.step.Unlock()
+	unlock := m.mover.steps.lock(p) // the future log is truncated together with the live log
+	defer unlock()
 	e, ok := m.registry.entry(p)
 	if !ok {
 		return fmt.Errorf("%v: %w", p, ErrUnknownPartition)

@@ -17,7 +17,7 @@ type verification struct {
 	repeated bool        // an earlier copy of this move was rejected
 	found    atomic.Bool // the copy was found at startup, and is not yet known to have only records of the live log
 
-	// The rest belongs to the goroutine that has acquired the move and read-locked mover.step, or has write-locked it.
+	// The rest belongs to the goroutine that holds the partition's lock in mover.steps.
 	next     int64 // the logs are equal below this offset
 	end      int64 // the end of the copy when the comparison began, or 0 before that
 	outdated bool  // the live log was truncated without the copy
@@ -41,9 +41,9 @@ func (v *mover) verify(ctx context.Context, live, future *commitlog.Log, state *
 	c := comparer{live: live, copied: future}
 	size := 0
 	for size < roundBytes && ctx.Err() == nil {
-		v.step.RLock()
+		unlock := v.steps.lock(live.Partition())
 		done, err = state.advance(&c)
-		v.step.RUnlock()
+		unlock()
 		if done || err != nil {
 			return done, err
 		}
@@ -73,7 +73,7 @@ func (s *verification) advance(c *comparer) (done bool, err error) {
 }
 
 // followTruncation repeats a truncation of the live log on its future log, unless that may have records of its own. The
-// caller must have write-locked v.step.
+// caller must hold the partition's lock in v.steps.
 func (v *mover) followTruncation(live, future *commitlog.Log, truncate func(*commitlog.Log) error) error {
 	state, o := v.verificationOf(future), live.Offsets()
 	switch {
@@ -94,8 +94,8 @@ func (v *mover) verifyAgain(p topic.Partition) {
 	if state == nil {
 		return
 	}
-	v.step.Lock()
-	defer v.step.Unlock()
+	unlock := v.steps.lock(p)
+	defer unlock()
 	state.next, state.end = 0, 0
 }
 
@@ -158,9 +158,9 @@ func (v *mover) trimFutures() {
 		if !ok || state == nil || state.found.Load() {
 			continue
 		}
-		v.step.Lock()
+		unlock := v.steps.lock(live.log.Partition())
 		err := future.log.TrimCopy(live.log)
-		v.step.Unlock()
+		unlock()
 		if err != nil && future.log.Failed() == nil {
 			v.logger.Error("cannot delete old segments of a future log; will retry", "partition", live.log.Partition(), "err", err)
 		}

@@ -245,13 +245,20 @@ func (s *Snapshots) Read(offset int64) (*State, error) {
 
 // Remove deletes the snapshot at offset if there is one.
 func (s *Snapshots) Remove(offset int64) error {
-	i, found := slices.BinarySearch(s.Offsets, offset)
-	if !found {
+	if !s.Forget(offset) {
 		return nil
 	}
-	s.Offsets = slices.Delete(s.Offsets, i, i+1)
-	s.unsynced = slices.DeleteFunc(s.unsynced, func(o int64) bool { return o == offset })
 	return s.Discard(offset)
+}
+
+// Forget takes a snapshot off the list and reports whether it was listed. The caller removes its file with Discard.
+func (s *Snapshots) Forget(offset int64) bool {
+	i, found := slices.BinarySearch(s.Offsets, offset)
+	if found {
+		s.Offsets = slices.Delete(s.Offsets, i, i+1)
+		s.unsynced = slices.DeleteFunc(s.unsynced, func(o int64) bool { return o == offset })
+	}
+	return found
 }
 
 // RemoveIf deletes the snapshots for which drop returns true.

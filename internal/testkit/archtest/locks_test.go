@@ -34,7 +34,6 @@ var acrossSyncs = map[string]string{
 	"internal/storage/commitlog.flusher.mu":     "a log's first sync also writes its metadata files",
 	"internal/storage/logdir.dir.changing":      "only while the directory is shut down, after which nothing uses it",
 	"internal/storage/logdir.dir.writing":       writesOneFile,
-	"internal/storage/logdir.mover.step":        "a log and its future copy must be truncated together",
 	"internal/quorum/metalog.Log.mu":            "repairs at startup, before anything else uses the log",
 	"internal/quorum/metalog.QuorumState.mu":    writesOneFile,
 	"internal/replica.Partition.follows":        "a log must be truncated or restarted completely before its partition gets another leader",
