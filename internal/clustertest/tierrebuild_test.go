@@ -164,11 +164,16 @@ func TestTierRebuildComparesOutcomes(t *testing.T) {
 
 func TestTierRebuildAfterLostDeletions(t *testing.T) {
 	withThreeSegments(t, func(c storeCluster) {
+		for count := 4; count <= 6; count++ {
+			c.produce("t", "deleted")
+			c.awaitUploaded(count)
+		}
+		time.Sleep(5 * time.Second)
 		const path = "/data/" + topic.RemoteLogMetadata + "-0/00000000000000000000.log"
 		before, err := vfs.ReadFile(c.Node(1).Disk, path, 1<<20)
 		c.Must(err)
 		var offsets kadm.Offsets
-		offsets.AddOffset("t", 0, 3, -1)
+		offsets.AddOffset("t", 0, 6, -1)
 		resp, err := kadm.NewClient(c.clientOf(1)).DeleteRecords(c.Context(), offsets)
 		c.Must(errors.Join(err, resp.Error()))
 		c.produce("t", "d")
@@ -179,7 +184,8 @@ func TestTierRebuildAfterLostDeletions(t *testing.T) {
 		}
 		c.startWithoutCatalogSnapshots()
 		c.wantTierRebuild(admin.TierRebuildOptions{}, true, "added 1 segment")
-		time.Sleep(2 * time.Minute)
+		c.Stop(1, 2, 3)
+		c.startWithoutCatalogSnapshots()
 		c.wantHealth(1, true, "")
 		c.wantValues("t", "d")
 	})

@@ -104,10 +104,6 @@ func (p *partition) recordDeletions(ctx context.Context, list []*candidate) erro
 		if !c.known || c.skipped != skippedDeleted {
 			continue
 		}
-		_, err := p.Storage.Confirm(ctx, &c.Segment)
-		if !errors.Is(err, remote.ErrMissing) {
-			continue
-		}
 		replicated, err := p.replica.AdvanceLogStart(p.epoch, c.End+1)
 		if err != nil || replicated <= c.End {
 			continue // an in-sync replica may still offer its records
