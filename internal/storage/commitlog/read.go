@@ -49,6 +49,9 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 	if start < o.segments[0].BaseOffset() {
 		return ErrOffsetRemote
 	}
+	if maxBytes == 0 && first == segment.CutFirst { // the response is full, so a lookup would be wasted
+		return nil
+	}
 	limit, err := l.locate(o, limit)
 	if err != nil {
 		return err

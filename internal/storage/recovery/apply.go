@@ -55,6 +55,9 @@ func (a *applier) run(p *Plan) error {
 		return nil
 	}
 	r := a.r
+	for _, s := range r.Segments {
+		s.ReleaseIndexFiles()
+	}
 	r.Epochs.TruncateFromEnd(r.End)
 	r.Epochs.TruncateFromStart(r.LogStart)
 	r.Producers.EndReplay()

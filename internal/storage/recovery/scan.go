@@ -213,6 +213,7 @@ func (s *scanner) openSegments() error {
 		if err != nil {
 			return err
 		}
+		seg.HoldIndexFiles()
 		if !s.dir.has(base, segment.TxnIndexFile) {
 			seg.SetNoTxnIndex()
 		}

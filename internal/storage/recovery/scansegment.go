@@ -33,18 +33,14 @@ func (c *crashScan) readSegment(i int) (err error) {
 		return err
 	}
 	limit := c.hints.flippedBase
-	var indexed *segment.IndexedEnds
-	if !s.isLast { // see findCleanEnd for why the indexes of the last segment prove nothing
+	if !s.isLast {
 		limit = c.segments[i+1].base
-		if indexed, err = seg.ReadIndexedEnds(); err != nil {
-			return err
-		}
 	}
 	c.unsyncedEnd = s.isLast && c.options.Durable // a roll syncs the earlier segments of such a log
 	if v.pending, err = seg.BeginRecovery(s.visit, limit, s.keepTail, s.startsTornTail); err != nil {
 		return err
 	}
-	if err := s.finish(indexed, limit); err != nil {
+	if err := s.finish(limit); err != nil {
 		return err
 	}
 	v.tornTail, v.open = v.pending.Cut, c.producers.OpenTxns()
@@ -190,7 +186,7 @@ func (s *segmentScan) keepTail(first int64) (end int64, keep bool, err error) {
 }
 
 // finish processes what follows the last valid batch: a quarantined tail, and batches that only the old indexes know.
-func (s *segmentScan) finish(indexed *segment.IndexedEnds, nextBase int64) error {
+func (s *segmentScan) finish(nextBase int64) error {
 	for _, d := range s.seg.CorruptRanges() {
 		if s.found = max(s.found, d.End); d.Position >= s.next {
 			if err := s.applyCorruptRange(s.seg, d); err != nil {
@@ -199,10 +195,10 @@ func (s *segmentScan) finish(indexed *segment.IndexedEnds, nextBase int64) error
 		}
 	}
 	s.producers.End = max(s.producers.End, s.found)
-	if indexed == nil {
+	if s.isLast { // see findCleanEnd for why the indexes of the last segment prove nothing
 		return nil
 	}
-	end, err := s.seg.IndexedEndFrom(indexed, s.found, nextBase)
+	end, err := s.seg.IndexedEnd(s.found, nextBase)
 	if end > 0 {
 		s.losses.add(s.found, nextBase, fmt.Errorf("%w: the indexes have entries up to offset %d", segment.ErrEndLost, end))
 	}

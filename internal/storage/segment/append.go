@@ -102,8 +102,11 @@ func (s *Segment) indexBatch(f frame, store bool) {
 	idx := s.idx.Load()
 	largest, _ := s.stamps.largest()
 	b := indexBuilder{base: s.base, cfg: &s.cfg, idx: idx, max: largest, bytes: s.bytes}
-	if b.add(f) && store {
+	added := b.add(f)
+	if added && store {
 		s.maybeStorePieceLocked(idx)
+	} else if added {
+		s.maybeReusePieceLocked(idx)
 	}
 	s.bytes = b.bytes
 }

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -13,10 +12,11 @@ import (
 // indexes agree with the batches. It returns a *CorruptError for the first problem, or an I/O error. The segment must
 // not be appended to or truncated during the call.
 func (s *Segment) Check() error {
-	c, err := s.newChecker()
+	x, err := s.encodeIndexes()
 	if err != nil {
 		return err
 	}
+	c := s.newChecker(x)
 	if err := c.walk(); err != nil {
 		return err
 	}
@@ -29,39 +29,40 @@ func (s *Segment) Check() error {
 // A checker walks the batches and consumes each index entry when it reaches the entry's batch.
 type checker struct {
 	s       *Segment
-	offsets []offsetEntry
-	times   []timeEntry
+	offsets []byte // the remaining entries, as in the file
+	times   []byte
 	last    int64 // last offset of the previous batch
 	entry   int64 // offset of the previous offset index entry
 	max     int64 // largest timestamp of the batches so far, or -1
 }
 
-// newChecker starts from the index entries in memory. Entries loaded from files are known to be ordered and within the
-// log, because the indexes would otherwise have been rebuilt.
-func (s *Segment) newChecker() (*checker, error) {
-	idx, err := s.indexes()
-	if err != nil {
-		return nil, err
-	}
-	c := &checker{
-		s: s, offsets: idx.offsets.Load().view(), times: idx.times.Load().view(),
-		last: s.base - 1, entry: s.base - 1, max: -1,
-	}
+func (s *Segment) newChecker(x ExportedIndexes) *checker {
+	c := &checker{s: s, offsets: x.Offsets, times: x.Times, last: s.base - 1, entry: s.base - 1, max: -1}
 	c.leaveOut(s.CorruptRanges())
-	return c, nil
+	return c
 }
 
 // leaveOut drops the index entries that point into ranges which were quarantined after the entries were written.
 func (c *checker) leaveOut(list []Damage) {
 	for _, d := range list {
-		c.offsets = slices.DeleteFunc(slices.Clone(c.offsets), func(e offsetEntry) bool {
+		c.offsets = offsetLayout.without(c.offsets, func(e offsetEntry) bool {
 			return int64(e.position) >= d.Position && int64(e.position) < d.end()
 		})
-		c.times = slices.DeleteFunc(slices.Clone(c.times), func(e timeEntry) bool {
+		c.times = timeLayout.without(c.times, func(e timeEntry) bool {
 			offset := c.s.base + int64(e.offset)
 			return offset >= d.First && offset < d.End
 		})
 	}
+}
+
+// without returns a copy of the encoded entries b without those for which drop is true.
+func (l *layout[E]) without(b []byte, drop func(E) bool) (kept []byte) {
+	for ; len(b) > 0; b = b[l.size:] {
+		if !drop(l.parse(b)) {
+			kept = append(kept, b[:l.size]...)
+		}
+	}
+	return kept
 }
 
 func (c *checker) walk() error {
@@ -106,11 +107,11 @@ func (c *checker) batch(l Located) error {
 // offsetEntry checks the next offset index entry if its position is at or before this batch. An entry must point to a
 // batch whose first offset is at most the entry's offset and greater than the previous entry's offset.
 func (c *checker) offsetEntry(l Located) error {
-	if len(c.offsets) == 0 || int64(c.offsets[0].position) > l.Position {
+	if len(c.offsets) == 0 || int64(parseOffsetEntry(c.offsets).position) > l.Position {
 		return nil
 	}
-	e := c.offsets[0]
-	c.offsets = c.offsets[1:]
+	e := parseOffsetEntry(c.offsets)
+	c.offsets = c.offsets[offsetEntrySize:]
 	if int64(e.position) < l.Position {
 		return c.badEntry(IndexFile, int64(e.offset), "no batch at position %d", e.position)
 	}
@@ -128,9 +129,9 @@ func (c *checker) offsetEntry(l Located) error {
 // timeEntries checks the time index entries for offsets up to the end of this batch. Entries for v0 messages cannot be
 // verified, because the messages lost their timestamps when they were stored.
 func (c *checker) timeEntries(b record.Batch) error {
-	for len(c.times) > 0 && c.s.base+int64(c.times[0].offset) <= c.last {
-		e := c.times[0]
-		c.times = c.times[1:]
+	for len(c.times) > 0 && c.s.base+int64(parseTimeEntry(c.times).offset) <= c.last {
+		e := parseTimeEntry(c.times)
+		c.times = c.times[timeEntrySize:]
 		if b.Magic() > 0 && (e.timestamp != b.MaxTimestamp() || e.timestamp != c.max) {
 			return c.badEntry(TimeIndexFile, int64(e.offset),
 				"timestamp %d does not match the batch's maximum %d or the segment's maximum so far %d", e.timestamp, b.MaxTimestamp(), c.max)
@@ -141,13 +142,14 @@ func (c *checker) timeEntries(b record.Batch) error {
 
 func (c *checker) leftOver() error {
 	if len(c.offsets) > 0 {
-		return c.badEntry(IndexFile, int64(c.offsets[0].offset), "no batch at position %d", c.offsets[0].position)
+		e := parseOffsetEntry(c.offsets)
+		return c.badEntry(IndexFile, int64(e.offset), "no batch at position %d", e.position)
 	}
 	if c.entry > c.last {
 		return c.badEntry(IndexFile, c.entry-c.s.base, "no batch with that offset")
 	}
 	if len(c.times) > 0 {
-		return c.badEntry(TimeIndexFile, int64(c.times[0].offset), "no batch with that offset")
+		return c.badEntry(TimeIndexFile, int64(parseTimeEntry(c.times).offset), "no batch with that offset")
 	}
 	return nil
 }

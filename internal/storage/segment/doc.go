@@ -35,6 +35,7 @@
 //   - Kafka preallocates 10 MiB for each index of its active segment and trims the files later. This package creates
 //     the index files shortly after the .log file and extends them as needed; Kafka reads both forms. Zeros after the
 //     last entry are left by a Kafka crash, and by Kafka 4.4 in its metadata log.
+//   - Only the last entries of an index are in memory. A lookup reads the pages that it needs (see indexView).
 //   - The .log file is authoritative. An entry loaded from an index file is checked against its batch on every use.
 //     An index that is missing, corrupt or copied from another segment is rebuilt from the batch headers. A bad offset
 //     or time index therefore costs time, but never causes a wrong result or an error.
@@ -55,6 +56,6 @@
 //
 // A reader sees complete batches up to the size that it loaded. A read returns a Slice of the file instead of bytes.
 // Descriptors belong to a FileCache, which closes those that were not used recently; a Slice keeps its descriptor open
-// until Release. The indexes of sealed segments belong to an IndexCache in the same way. An idle segment therefore
-// holds neither a descriptor nor index memory.
+// until Release. Index pages, and the index tails of sealed segments, belong to an IndexCache in the same way. An idle
+// sealed segment therefore holds neither a descriptor nor index memory.
 package segment

@@ -17,49 +17,62 @@ func (s *Segment) Export() (ExportedIndexes, error) {
 	if err != nil {
 		return ExportedIndexes{}, err
 	}
-	if err = s.checkComplete(); errors.Is(err, ErrCorrupt) && len(s.CorruptRanges()) == 0 {
-		if _, err = s.Scrub(nil); err == nil && len(s.CorruptRanges()) == 0 {
-			err = s.rebuildAndCheck(idx)
+	x, err := s.checkComplete()
+	if errors.Is(err, ErrCorrupt) && len(s.CorruptRanges()) == 0 {
+		_, err = s.Scrub(nil)
+		if err == nil && len(s.CorruptRanges()) == 0 {
+			x, err = s.rebuildAndCheck(idx)
 		}
 	}
 	if list := s.CorruptRanges(); len(list) > 0 {
 		d := list[0]
 		err = &CorruptError{Path: s.Path(LogFile), Position: d.Position, Offset: d.First, End: d.End, Err: d.Err}
 	}
-	if err == nil {
-		idx, err = s.indexes()
-	}
 	if err != nil {
 		return ExportedIndexes{}, err
 	}
-	return ExportedIndexes{encodeEntries(idx.offsets.Load().view()), encodeEntries(idx.times.Load().view())}, nil
+	return x, nil
 }
 
-func (s *Segment) rebuildAndCheck(idx *indexes) error {
+func (s *Segment) rebuildAndCheck(idx *indexes) (ExportedIndexes, error) {
 	if err := s.rebuild(idx); err != nil {
-		return err
+		return ExportedIndexes{}, err
 	}
 	return s.checkComplete()
 }
 
-// checkComplete is Check without the transaction index. It also requires the time index to end with the largest
-// timestamp, because a reader of a remote segment cannot find that otherwise.
-func (s *Segment) checkComplete() error {
-	c, err := s.newChecker()
-	if err != nil {
+// encodeIndexes returns all entries of both indexes. They are in order and within the log, because the indexes are
+// rebuilt otherwise.
+func (s *Segment) encodeIndexes() (x ExportedIndexes, err error) {
+	err = s.withIndexes(func(idx *indexes) (err error) {
+		x.Offsets, err = idx.offsets.Load().encode(offsetLayout)
+		if err == nil {
+			x.Times, err = idx.times.Load().encode(timeLayout)
+		}
 		return err
+	})
+	return x, err
+}
+
+// checkComplete is Check without the transaction index, and returns the bytes that it has checked. It also requires the
+// time index to end with the largest timestamp, because a reader of a remote segment cannot find that otherwise.
+func (s *Segment) checkComplete() (ExportedIndexes, error) {
+	x, err := s.encodeIndexes()
+	if err != nil {
+		return x, err
 	}
 	last := beforeTimes
-	if n := len(c.times); n > 0 {
-		last = c.times[n-1]
+	if len(x.Times) > 0 {
+		last = parseTimeEntry(x.Times[len(x.Times)-timeEntrySize:])
 	}
+	c := s.newChecker(x)
 	if err := c.walk(); err != nil {
-		return err
+		return x, err
 	}
 	if c.max >= 0 && c.max > last.timestamp {
-		return c.badEntry(TimeIndexFile, int64(last.offset), "the largest timestamp %d is missing", c.max)
+		return x, c.badEntry(TimeIndexFile, int64(last.offset), "the largest timestamp %d is missing", c.max)
 	}
-	return c.leftOver()
+	return x, c.leftOver()
 }
 
 // EncodeAborted returns the content of a .txnindex file.
@@ -67,13 +80,6 @@ func EncodeAborted(list []AbortedTxn) []byte {
 	b := slices.Grow([]byte(nil), len(list)*txnEntrySize)
 	for _, a := range list {
 		b = a.append(b)
-	}
-	return b
-}
-
-func encodeEntries[E entry[E]](entries []E) (b []byte) {
-	for _, e := range entries {
-		b = e.append(b)
 	}
 	return b
 }

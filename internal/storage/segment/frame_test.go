@@ -175,7 +175,7 @@ func TestIndexBuilderBounds(t *testing.T) {
 	f := func(name string, bytes int64, fr frame, want int) {
 		t.Helper()
 		cfg := Config{IndexIntervalBytes: 100, MaxIndexSize: 1 << 20}.withDefaults()
-		b := indexBuilder{base: 1000, cfg: &cfg, idx: newIndexes(nil, nil), max: unknownMax(1000), bytes: bytes}
+		b := indexBuilder{base: 1000, cfg: &cfg, idx: newIndexes(true), max: unknownMax(1000), bytes: bytes}
 		added := b.add(fr)
 		if got := len(b.idx.offsets.Load().view()); got != want || added != (want > 0) {
 			t.Errorf("%s: %d entries, added %v, want %d", name, got, added, want)

@@ -17,9 +17,9 @@ import (
 //   - Something else confirms it: its offset is in the gap between the last batch and the next segment, the file ends
 //     in corrupt bytes, the other index also points past the end, or another entry of the same index matches its batch.
 //
-// The .log file is read only if an entry points to next or beyond.
+// Only the ends of the index files are read, unless an entry points to next or beyond.
 func (s *Segment) IndexedEnd(next, bound int64) (int64, error) {
-	w, err := s.ReadIndexedEnds()
+	w, err := s.readIndexedEndsFrom(next)
 	if err != nil {
 		return 0, err
 	}
@@ -63,6 +63,23 @@ func (s *Segment) ReadIndexedEnds() (*IndexedEnds, error) {
 	times, _, _, timesErr := timeLayout.load(s, func(timeEntry) bool { return true })
 	w := &IndexedEnds{base: s.base, next: s.base, offsets: offsets, times: times, largest: -1}
 	return w, errors.Join(err, timesErr)
+}
+
+// readIndexedEndsFrom is like ReadIndexedEnds, but reads only the ends of the files if they are below offset next.
+func (s *Segment) readIndexedEndsFrom(next int64) (*IndexedEnds, error) {
+	offsets, err := offsetLayout.readEnd(s)
+	if err != nil && err != errBadIndex {
+		return nil, err
+	}
+	times, err := timeLayout.readEnd(s)
+	if err != nil && err != errBadIndex {
+		return nil, err
+	}
+	w := &IndexedEnds{base: s.base, offsets: offsets.entries, times: times.entries}
+	if !w.reaches(next) {
+		return w, nil
+	}
+	return s.ReadIndexedEnds()
 }
 
 // reaches reports whether an entry has an offset of at least next.

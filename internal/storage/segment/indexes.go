@@ -3,168 +3,128 @@ package segment
 import (
 	"io"
 	"math"
-	"sync/atomic"
 )
 
 // pieceSize is the number of bytes of index entries that the active segment buffers before writing them.
 const pieceSize = 4 << 10
 
-// indexes holds a segment's offset index and time index in memory. Readers take no lock. appendTo changes them while
-// Segment.index is held.
+// indexes are a segment's offset index and time index.
 type indexes struct {
-	offsets atomic.Pointer[table[offsetEntry]]
-	times   atomic.Pointer[table[timeEntry]]
+	offsets pagedIndex[offsetEntry]
+	times   pagedIndex[timeEntry]
 
-	// built is true if this process computed the entries from the .log file. Entries loaded from index files are
-	// instead checked against their batch on every use.
+	// built is true if this process computed the entries from the .log file. Other entries are checked against their
+	// batch on every use.
 	built bool
 
 	// partial is true if the entries stop at a corrupt batch because quarantine was off when they were built.
 	partial bool
 
-	// slot is in the index cache while the indexes can be reloaded from the files.
+	// generation changes when the indexes are replaced, but not when they are evicted and loaded again.
+	generation int
+
+	// slot is in the index cache while the tails can be reloaded from the files.
 	slot slot
 }
 
-func newIndexes(offsets []offsetEntry, times []timeEntry) *indexes {
-	idx := &indexes{}
-	idx.offsets.Store(newTable(offsets))
-	idx.times.Store(newTable(times))
+// All empty indexes share these views, which have no room to grow.
+var (
+	noOffsets indexView[offsetEntry]
+	noTimes   indexView[timeEntry]
+)
+
+func newIndexes(built bool) *indexes {
+	idx := &indexes{built: built}
+	idx.offsets.Store(&noOffsets)
+	idx.times.Store(&noTimes)
 	idx.slot.index = -1
 	return idx
 }
 
 // lastOffset returns the last entry of the offset index, or beforeOffsets if it is empty.
-func (idx *indexes) lastOffset() offsetEntry {
-	if v := idx.offsets.Load().view(); len(v) > 0 {
-		return v[len(v)-1]
-	}
-	return beforeOffsets
-}
+func (idx *indexes) lastOffset() offsetEntry { return idx.offsets.Load().last(beforeOffsets) }
 
 // lastTime returns the last entry of the time index, or beforeTimes if it is empty.
-func (idx *indexes) lastTime() timeEntry {
-	if v := idx.times.Load().view(); len(v) > 0 {
-		return v[len(v)-1]
-	}
-	return beforeTimes
+func (idx *indexes) lastTime() timeEntry { return idx.times.Load().last(beforeTimes) }
+
+// hasPiece reports whether enough entries are buffered to be worth a write.
+func (idx *indexes) hasPiece() bool { return len(idx.offsets.unstored())*offsetEntrySize >= pieceSize }
+
+// markStored records that the files have all entries, and frees the memory of all but the last ones.
+func (idx *indexes) markStored(s *Segment) {
+	idx.offsets.markStored(s, offsetLayout, idx.built)
+	idx.times.markStored(s, timeLayout, idx.built)
 }
 
-// An IndexCache limits the memory used by the indexes of segments that have no writer. Evicted indexes are reloaded on
-// demand. All methods are safe for concurrent use.
-type IndexCache struct{ cache clockCache }
-
-// NewIndexCache returns a cache that holds at most maxBytes of index entries.
-func NewIndexCache(maxBytes int64) *IndexCache { return &IndexCache{clockCache{budget: maxBytes}} }
-
-// DropIdle drops the indexes that were not used since the last call.
-func (c *IndexCache) DropIdle() { c.cache.evictIdle() }
-
-// Size returns how many indexes are cached, and their size in bytes.
-func (c *IndexCache) Size() (count int, bytes int64) { return c.cache.len() }
-
-// indexes returns the indexes, loading them if they are not in memory.
+// indexes returns the indexes. If their tails are not in memory, it loads them, or else rebuilds the indexes.
 func (s *Segment) indexes() (*indexes, error) {
 	if idx := s.idx.Load(); idx != nil {
 		idx.slot.use()
 		return idx, nil
 	}
-	s.index.Lock()
-	defer s.index.Unlock()
-	return s.loadLocked()
+	for stream := true; ; stream = false {
+		s.index.Lock()
+		idx, err := s.loadLocked()
+		generation := s.index.generation
+		s.index.Unlock()
+		if err != errBadIndex {
+			return idx, err
+		}
+		if err := s.rebuildGeneration(generation, stream); err != nil {
+			return nil, err
+		}
+	}
 }
 
-func (s *Segment) loadLocked() (*indexes, error) {
-	if idx := s.idx.Load(); idx != nil {
-		return idx, nil
+// withIndexes calls use, and calls it again with rebuilt indexes if it returns errBadIndex. A second rebuild stays in
+// memory, so that the loop ends even if the disk corrupts every index file. For built indexes, use may return
+// errBadIndex only if a page is bad.
+func (s *Segment) withIndexes(use func(*indexes) error) error {
+	for stream := true; ; stream = false {
+		idx, err := s.indexes()
+		if err == nil {
+			err = use(idx)
+		}
+		if err != errBadIndex {
+			return err
+		}
+		if err := s.rebuildGeneration(idx.generation, stream); err != nil {
+			return err
+		}
 	}
-	size := s.size.Load()
-	offsets, found, sound, err := offsetLayout.load(s, func(e offsetEntry) bool { return int64(e.position) < size })
-	if err != nil {
-		return nil, err
-	}
-	times, timesFound, timesSound, err := timeLayout.load(s, func(timeEntry) bool { return true })
-	if err != nil {
-		return nil, err
-	}
-	if !found && size > 0 || !timesFound && size > 0 || !sound || !timesSound || len(times) == 0 && s.hasTimestamp() {
-		return s.rebuildLocked()
-	}
-	idx := newIndexes(offsets, times)
-	s.index.stored.offsets, s.index.stored.times = len(offsets), len(times)
-	s.idx.Store(idx)
-	s.cacheLocked(idx)
-	return idx, nil
 }
 
-// hasTimestamp reports whether the first batch has a timestamp. If so, the time index must not be empty.
-func (s *Segment) hasTimestamp() bool {
-	fr, err := s.frameAt(0)
-	return err == nil && fr.maxTimestamp >= 0
+// floorEntry returns the last entry of the offset index at or below offset. The caller must check it against its batch.
+func (s *Segment) floorEntry(offset int64) (e offsetEntry, ok bool, err error) {
+	err = s.withIndexes(func(idx *indexes) (err error) {
+		e, ok, err = idx.offsets.Load().floor(byOffset, offset-s.base)
+		return err
+	})
+	return e, ok, err
 }
 
-// cacheLocked adds idx, which must not be cached yet, to the index cache so that it can be evicted. It does nothing if
-// the segment has a writer or the index files are out of date.
+// replaceLocked publishes idx as the next generation, and pins its tails in memory.
+func (s *Segment) replaceLocked(idx *indexes) {
+	s.index.generation++
+	idx.generation = s.index.generation
+	old := s.idx.Swap(idx)
+	if old != nil {
+		s.cfg.Indexes.cache.remove(&old.slot)
+	}
+}
+
+// cacheLocked adds the tails of idx, which must not be cached yet, to the index cache so that they can be evicted. It
+// does nothing if the segment has a writer or the index files are out of date.
 func (s *Segment) cacheLocked(idx *indexes) {
 	if s.index.owned || s.index.dirty {
 		return
 	}
-	bytes := int64(cap(idx.offsets.Load().entries))*8 + int64(cap(idx.times.Load().entries))*16
-	idx.slot.cost = max(bytes, 64)
+	idx.slot.cost = slotBytes + offsetLayout.tailBytes(idx.offsets.Load()) + timeLayout.tailBytes(idx.times.Load())
 	idx.slot.drop = func() evict {
 		s.idx.CompareAndSwap(idx, nil)
 		return nil
 	}
 	s.cfg.Indexes.cache.add(&idx.slot)
-}
-
-// invalidate rebuilds the indexes after an entry of idx pointed to the wrong place. It is for callers that scan the log
-// next, and so will see the error if the log cannot be read.
-func (s *Segment) invalidate(idx *indexes) { _ = s.rebuild(idx) }
-
-// rebuild replaces idx with indexes built from the log, unless idx was built from the log or is already replaced.
-func (s *Segment) rebuild(idx *indexes) error {
-	s.index.Lock()
-	defer s.index.Unlock()
-	if idx.built || s.idx.Load() != idx {
-		return nil
-	}
-	s.cfg.Indexes.cache.remove(&idx.slot)
-	_, err := s.rebuildLocked()
-	return err
-}
-
-// rebuildLocked rebuilds the indexes from the batch headers. With quarantine on it skips corrupt ranges; otherwise it
-// stops at the first one. The new indexes are written when the segment is sealed or closed, unless the old files record
-// batches that are missing from the log.
-func (s *Segment) rebuildLocked() (*indexes, error) {
-	f, err := s.log.acquire()
-	if err != nil {
-		return nil, err
-	}
-	defer f.release()
-	if _, err := s.health.verifyAll(&s.files, f, nil); err != nil {
-		return nil, err
-	}
-	idx := newIndexes(nil, nil)
-	idx.built = true
-	b := indexBuilder{base: s.base, cfg: &s.cfg, idx: idx, max: unknownMax(s.base)}
-	next := s.base
-	ended, _, err := s.eachValid(f, 0, s.base-1, func(fr frame) {
-		b.add(fr)
-		next = fr.last + 1
-	})
-	if err != nil {
-		return nil, err
-	}
-	idx.partial = !ended && s.health.scope.Load() == nil
-	b.addTime(true)
-	s.index.stored = storedEntries{}
-	s.files.renamed.Store(true) // the files may be missing
-	s.idx.Store(idx)
-	lost, err := s.quarantineLostEnd(next)
-	s.index.dirty = !lost
-	return idx, err
 }
 
 // eachValid calls visit for each batch from position onward and skips quarantined ranges. last is the last offset
@@ -220,8 +180,8 @@ func (b *indexBuilder) add(f frame) (added bool) {
 	}
 	if b.bytes > int64(b.cfg.IndexIntervalBytes) && f.position <= math.MaxInt32 && inRange(f.last, b.base) {
 		e := offsetEntry{int32(f.last - b.base), int32(f.position)}
-		if e.follows(b.idx.lastOffset()) && len(b.idx.offsets.Load().view()) < b.cfg.maxOffsetEntries() {
-			appendTo(&b.idx.offsets, e)
+		if e.follows(b.idx.lastOffset()) && b.idx.offsets.Load().count() < b.cfg.maxOffsetEntries() {
+			b.idx.offsets.add(e)
 			added = true
 		}
 		b.addTime(false)
@@ -242,8 +202,8 @@ func (b *indexBuilder) addTime(final bool) {
 		room--
 	}
 	e := timeEntry{b.max.timestamp, int32(b.max.offset - b.base)}
-	if e.follows(b.idx.lastTime()) && len(b.idx.times.Load().view()) < room {
-		appendTo(&b.idx.times, e)
+	if e.follows(b.idx.lastTime()) && b.idx.times.Load().count() < room {
+		b.idx.times.add(e)
 	}
 }
 
@@ -260,19 +220,17 @@ func (s *Segment) storeLocked(trim bool) error {
 		return err
 	}
 	idx := s.idx.Load()
-	offsets, times := idx.offsets.Load().view(), idx.times.Load().view()
-	changed, err := offsetLayout.store(s, offsets, s.index.stored.offsets, trim)
+	changed, err := offsetLayout.store(s, &idx.offsets, trim)
 	s.index.unsynced = s.index.unsynced || changed
 	if err != nil {
 		return err
 	}
-	s.index.stored.offsets = len(offsets)
-	changed, err = timeLayout.store(s, times, s.index.stored.times, trim)
+	changed, err = timeLayout.store(s, &idx.times, trim)
 	s.index.unsynced = s.index.unsynced || changed
 	if err != nil {
 		return err
 	}
-	s.index.stored.times = len(times)
+	idx.markStored(s)
 	s.index.dirty = s.index.dirty && !trim
 	return nil
 }
@@ -280,14 +238,22 @@ func (s *Segment) storeLocked(trim bool) error {
 // maybeStorePieceLocked writes the buffered entries once there are pieceSize bytes of them. It can ignore an error
 // because the entries stay buffered, and Seal or Close retries the write.
 func (s *Segment) maybeStorePieceLocked(idx *indexes) {
-	if n := len(idx.offsets.Load().view()); (n-s.index.stored.offsets)*offsetEntrySize >= pieceSize {
+	if idx.hasPiece() {
 		_ = s.storeLocked(false)
+	}
+}
+
+// maybeReusePieceLocked is the counterpart of maybeStorePieceLocked for a recovery, which must not write yet. It frees the
+// buffered entries if the files already have them. From the first difference on, all entries stay in memory.
+func (s *Segment) maybeReusePieceLocked(idx *indexes) {
+	if len(idx.offsets.unstored()) == streamEntries && offsetLayout.has(s, &idx.offsets) && timeLayout.has(s, &idx.times) {
+		idx.markStored(s)
 	}
 }
 
 // syncIndexFiles makes the index files durable.
 func (s *Segment) syncIndexFiles() error {
-	for _, kind := range []Kind{IndexFile, TimeIndexFile} {
+	for _, kind := range indexKinds {
 		if err := s.files.sync(kind); err != nil {
 			return err
 		}

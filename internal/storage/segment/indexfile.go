@@ -27,7 +27,8 @@ type entry[E any] interface {
 // A layout describes how the entries of one kind of index are encoded and ordered.
 type layout[E entry[E]] struct {
 	kind   Kind
-	size   int
+	size   int // bytes of an entry in the file
+	memory int // bytes of an E
 	parse  func([]byte) E
 	before E // sentinel that the first entry must follow
 
@@ -37,14 +38,14 @@ type layout[E entry[E]] struct {
 }
 
 var (
-	offsetLayout = layout[offsetEntry]{IndexFile, offsetEntrySize, parseOffsetEntry, beforeOffsets, true}
-	timeLayout   = layout[timeEntry]{TimeIndexFile, timeEntrySize, parseTimeEntry, beforeTimes, false}
+	offsetLayout = &layout[offsetEntry]{IndexFile, offsetEntrySize, 8, parseOffsetEntry, beforeOffsets, true}
+	timeLayout   = &layout[timeEntry]{TimeIndexFile, timeEntrySize, 16, parseTimeEntry, beforeTimes, false}
 )
 
 // decode reads an index file of the given size. Entries must be in order and satisfy accept. They may be followed by
 // the zeros that Kafka leaves after a crash, if the layout allows padding. For any other content sound is false, and no
 // entry of the file may be trusted.
-func (l layout[E]) decode(r io.ReaderAt, size int64, accept func(E) bool) (entries []E, sound bool, err error) {
+func (l *layout[E]) decode(r io.ReaderAt, size int64, accept func(E) bool) (entries []E, sound bool, err error) {
 	if size%int64(l.size) != 0 {
 		return nil, false, nil
 	}
@@ -67,7 +68,7 @@ func (l layout[E]) decode(r io.ReaderAt, size int64, accept func(E) bool) (entri
 
 // A decoder parses the entries of an index file and then checks its padding.
 type decoder[E entry[E]] struct {
-	layout[E]
+	*layout[E]
 	accept  func(E) bool
 	last    E
 	entries []E
@@ -108,8 +109,8 @@ var zeros [readChunk]byte
 
 func allZero(b []byte) bool { return bytes.Equal(b, zeros[:len(b)]) }
 
-// load reads an index file of a segment. A missing file counts as empty.
-func (l layout[E]) load(s *Segment, accept func(E) bool) (entries []E, found, sound bool, err error) {
+// load reads a whole index file, to find out whether the log has lost batches. A missing file counts as empty.
+func (l *layout[E]) load(s *Segment, accept func(E) bool) (entries []E, found, sound bool, err error) {
 	f, err := s.files.open(l.kind, os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, false, true, nil
@@ -126,28 +127,73 @@ func (l layout[E]) load(s *Segment, accept func(E) bool) (entries []E, found, so
 	return entries, true, sound, err
 }
 
-// store writes entries[from:] to their place in the index file. If trim is true, it also truncates the file after the
-// last entry. changed reports whether the file needs a sync.
-func (l layout[E]) store(s *Segment, entries []E, from int, trim bool) (changed bool, err error) {
+// parseOrdered parses consecutive entries. ordered is false if one does not follow its predecessor.
+func (l *layout[E]) parseOrdered(b []byte) (entries []E, ordered bool) {
+	entries = make([]E, len(b)/l.size)
+	last := l.before
+	for i := range entries {
+		e := l.parse(b[i*l.size:])
+		if !e.follows(last) {
+			return nil, false
+		}
+		entries[i], last = e, e
+	}
+	return entries, true
+}
+
+func (l *layout[E]) encode(entries []E) []byte {
+	return appendEntries(make([]byte, 0, len(entries)*l.size), entries)
+}
+
+func appendEntries[E entry[E]](b []byte, entries []E) []byte {
+	for _, e := range entries {
+		b = e.append(b)
+	}
+	return b
+}
+
+// readAt fills b from the index file, starting with entry first. The file is opened for each read, because a page
+// serves megabytes of the log and descriptors can be scarce.
+func (l *layout[E]) readAt(s *Segment, b []byte, first int) error {
+	f, err := s.files.open(l.kind, os.O_RDONLY)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = f.ReadAt(b, int64(first)*int64(l.size))
+	return err
+}
+
+// has reports whether the index file is readable and already has the unstored entries of x.
+func (l *layout[E]) has(s *Segment, x *pagedIndex[E]) bool {
+	want := l.encode(x.unstored())
+	got := make([]byte, len(want))
+	return len(want) == 0 || l.readAt(s, got, x.stored) == nil && bytes.Equal(got, want)
+}
+
+// write writes the unstored entries of x to their place in f.
+func (l *layout[E]) write(f vfs.File, x *pagedIndex[E]) error {
+	if len(x.unstored()) == 0 {
+		return nil
+	}
+	_, err := f.WriteAt(l.encode(x.unstored()), int64(x.stored)*int64(l.size))
+	return err
+}
+
+// store writes the unstored entries of x to the index file. If trim is true, it also truncates the file after the last
+// entry. changed reports whether the file needs a sync.
+func (l *layout[E]) store(s *Segment, x *pagedIndex[E], trim bool) (changed bool, err error) {
 	f, err := s.files.open(l.kind, os.O_RDWR|os.O_CREATE)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
-	b := make([]byte, 0, (len(entries)-from)*l.size)
-	for _, e := range entries[from:] {
-		b = e.append(b)
+	changed = len(x.unstored()) > 0
+	err = l.write(f, x)
+	if err != nil || !trim {
+		return changed, err
 	}
-	if len(b) > 0 {
-		changed = true
-		if _, err := f.WriteAt(b, int64(from)*int64(l.size)); err != nil {
-			return true, err
-		}
-	}
-	if !trim {
-		return changed, nil
-	}
-	size := int64(len(entries)) * int64(l.size)
+	size := int64(x.Load().count()) * int64(l.size)
 	have, err := f.Size()
 	if err != nil || have <= size {
 		return changed, err

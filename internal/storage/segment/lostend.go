@@ -37,18 +37,19 @@ func (s *Segment) indexedPastEnd(next, bound int64) (bool, error) {
 }
 
 // quarantineLostEnd quarantines the offsets after the last batch if the offset index or time index shows that batches
-// are missing there, and reports whether it did. from is a lower limit for the segment's end offset. The caller must
-// then keep the index files unchanged, so that the loss is detected again after a restart.
-func (s *Segment) quarantineLostEnd(from int64) (found bool, err error) {
+// are missing there, and reports whether it did. from is a lower limit for the segment's end offset, and nextOffset
+// returns the exact one. The caller must then keep the index files unchanged, so that the loss is detected again after
+// a restart.
+func (s *Segment) quarantineLostEnd(from int64, nextOffset func() (int64, error)) (found bool, err error) {
 	g := s.health.scope.Load()
 	if g == nil || from >= g.bound {
 		return false, nil
 	}
-	w, err := s.ReadIndexedEnds()
+	w, err := s.readIndexedEndsFrom(from)
 	if err != nil || !w.reaches(from) {
 		return false, err
 	}
-	next, err := s.NextOffset()
+	next, err := nextOffset()
 	if errors.Is(err, ErrCorrupt) {
 		return false, nil // reads of that range report the corruption
 	}
@@ -75,7 +76,7 @@ func (s *Segment) errorPastEnd(offset int64) error {
 	if s.base+int64(idx.lastTime().offset) < offset {
 		return ErrNotFound // loadLocked has already checked the offset index
 	}
-	if _, err := s.quarantineLostEnd(s.base); err != nil {
+	if _, err := s.quarantineLostEnd(s.base, s.NextOffset); err != nil {
 		return err
 	}
 	return s.health.lossAt(&s.files, offset)

@@ -27,37 +27,3 @@ func (e offsetEntry) follows(last offsetEntry) bool {
 
 // beforeOffsets is the sentinel that the first entry must follow.
 var beforeOffsets = offsetEntry{-1, -1}
-
-// searchOffsets returns the last entry whose offset is at most target.
-func searchOffsets(entries []offsetEntry, target int64) (offsetEntry, bool) {
-	low, high := 0, len(entries)
-	for low < high {
-		mid := int(uint(low+high) >> 1)
-		if int64(entries[mid].offset) <= target {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	if low == 0 {
-		return offsetEntry{}, false
-	}
-	return entries[low-1], true
-}
-
-// searchPositions returns the first entry whose position is at least target.
-func searchPositions(entries []offsetEntry, target int64) (offsetEntry, bool) {
-	low, high := 0, len(entries)
-	for low < high {
-		mid := int(uint(low+high) >> 1)
-		if int64(entries[mid].position) < target {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	if low == len(entries) {
-		return offsetEntry{}, false
-	}
-	return entries[low], true
-}

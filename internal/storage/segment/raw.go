@@ -24,7 +24,7 @@ func (s *Segment) ReadBytes(p []byte, position int64) error {
 // they are in memory. A missing index has 0 bytes.
 func (s *Segment) IndexSizes() (offsets, times int64, err error) {
 	if idx := s.idx.Load(); idx != nil {
-		return int64(len(idx.offsets.Load().view())) * offsetEntrySize, int64(len(idx.times.Load().view())) * timeEntrySize, nil
+		return int64(idx.offsets.Load().count()) * offsetEntrySize, int64(idx.times.Load().count()) * timeEntrySize, nil
 	}
 	if offsets, err = s.files.size(IndexFile); err == nil {
 		times, err = s.files.size(TimeIndexFile)

@@ -102,7 +102,7 @@ const (
 // Read returns a slice that begins with the batch containing offset start, or else the next batch. The slice has at
 // most maxBytes bytes, except that WholeFirst extends it to the end of the first batch. It never extends past
 // maxPosition or into a quarantined range. The error is ErrNotFound if all batches are below start. The caller must
-// release the slice even if it is empty. Read does not allocate.
+// release the slice even if it is empty. Read allocates only if it has to load a part of an index.
 func (s *Segment) Read(start int64, maxBytes int, maxPosition int64, first FirstBatch) (Slice, error) {
 	if maxBytes < 0 {
 		return Slice{}, fmt.Errorf("segment: negative read size %d", maxBytes)
@@ -177,18 +177,28 @@ func (s *Segment) locate(f *openFile, offset, from int64) (frame, error) {
 }
 
 // search scans for offset from the nearest index entry. If the entry turns out to be wrong, it rebuilds the indexes and
-// scans from position from. It returns errTorn if it reaches an incomplete batch.
+// tries again. It returns errTorn if it reaches an incomplete batch.
 func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
 	sc := s.scanner(f)
 	defer sc.release()
-	if fr, ok := s.newestFrame(&sc, offset, from); ok {
+	fr, ok := s.newestFrame(&sc, offset, from)
+	if ok {
 		return fr, nil
 	}
-	idx, err := s.indexes()
+	err := s.withIndexes(func(idx *indexes) (err error) {
+		fr, err = s.searchWith(f, idx, offset, from)
+		return err
+	})
+	return fr, err
+}
+
+func (s *Segment) searchWith(f *openFile, idx *indexes, offset, from int64) (frame, error) {
+	e, hit, err := idx.offsets.Load().floor(byOffset, offset-s.base)
 	if err != nil {
 		return frame{}, err
 	}
-	e, hit := searchOffsets(idx.offsets.Load().view(), offset-s.base)
+	sc := s.scanner(f)
+	defer sc.release()
 	if !hit || int64(e.position) <= from {
 		return s.scan(&sc, from, offset)
 	}
@@ -202,8 +212,7 @@ func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
 	if idx.built { // the entry is correct, so the log is corrupt or torn
 		return s.scan(&sc, int64(e.position), offset)
 	}
-	s.invalidate(idx)
-	return s.scan(&sc, from, offset)
+	return frame{}, errBadIndex
 }
 
 // newestFrame returns the last appended batch if it begins at offset, and not before position from. Followers and
@@ -342,10 +351,15 @@ func (s *Segment) End() (next, position int64, err error) {
 }
 
 func (s *Segment) endIn(f *openFile) (next, position int64, err error) {
-	idx, err := s.indexes()
-	if err != nil {
-		return 0, 0, err
-	}
+	err = s.withIndexes(func(idx *indexes) (err error) {
+		next, position, err = s.endWith(f, idx)
+		return err
+	})
+	return next, position, err
+}
+
+// endWith finds the end of the segment from the last entry of the offset index.
+func (s *Segment) endWith(f *openFile, idx *indexes) (next, position int64, err error) {
 	sc := s.scanner(f)
 	defer sc.release()
 	if e := idx.lastOffset(); e != beforeOffsets {
@@ -356,9 +370,10 @@ func (s *Segment) endIn(f *openFile) (next, position int64, err error) {
 		if !isBadFrame(err) {
 			return 0, 0, err
 		}
-		s.invalidate(idx)
+		if !idx.built {
+			return 0, 0, errBadIndex
+		}
 	}
-	sc.quarantine = s.health.quarantine.Load()
 	fr, err := s.scan(&sc, 0, s.base)
 	if err == ErrNotFound || err == errTorn && s.health.scope.Load() == nil {
 		return s.base, 0, nil
@@ -391,24 +406,33 @@ func (s *Segment) walkToEnd(sc *scanner, fr frame) (next, position int64, err er
 // UpperBound returns an upper limit for the offsets in the byte range [startPosition, startPosition+size), taken from
 // the next index entry. ok is false if there is no such entry; the caller can then use the next segment's base offset.
 func (s *Segment) UpperBound(startPosition int64, size int) (offset int64, ok bool) {
-	idx, err := s.indexes()
+	var e offsetEntry
+	err := s.withIndexes(func(idx *indexes) (err error) {
+		e, ok, err = idx.offsets.Load().ceiling(byPosition, startPosition+int64(size))
+		if !ok || idx.built {
+			return err
+		}
+		return s.checkOffsetEntry(e)
+	})
 	if err != nil {
 		return 0, false
 	}
-	e, ok := searchPositions(idx.offsets.Load().view(), startPosition+int64(size))
-	if !ok || idx.built {
-		return s.base + int64(e.offset), ok
-	}
+	return s.base + int64(e.offset), ok
+}
+
+// checkOffsetEntry returns errBadIndex if e does not point to its batch.
+func (s *Segment) checkOffsetEntry(e offsetEntry) error {
 	f, err := s.log.acquire()
 	if err != nil {
-		return 0, false
+		return err
 	}
 	defer f.release()
 	sc := s.scanner(f)
 	defer sc.release()
-	if _, err := s.entryFrame(&sc, e); err != nil {
-		s.invalidate(idx)
-		return 0, false
+	sc.large = true // reads only the header
+	_, err = s.entryFrame(&sc, e)
+	if isBadFrame(err) {
+		return errBadIndex
 	}
-	return s.base + int64(e.offset), true
+	return err
 }

@@ -46,6 +46,7 @@ func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail fun
 		return nil, ErrReadOnly
 	}
 	s.resetIndexes()
+	defer s.endIndexing()
 	f, err := s.log.acquire()
 	if err != nil {
 		return nil, err
@@ -91,20 +92,23 @@ func (r *Recovery) Commit() error {
 
 // resetIndexes makes the caller the writer of a segment with empty indexes.
 func (s *Segment) resetIndexes() {
+	s.rebuilding.Lock()
+	defer s.rebuilding.Unlock()
 	s.index.Lock()
 	defer s.index.Unlock()
-	if old := s.idx.Load(); old != nil && !s.index.owned {
-		s.cfg.Indexes.cache.remove(&old.slot)
-	}
-	idx := newIndexes(nil, nil)
-	idx.built = true
-	s.idx.Store(idx)
-	s.index.owned, s.index.dirty = true, true
+	s.replaceLocked(newIndexes(true))
+	s.index.owned, s.index.dirty, s.index.recovering = true, true, true
 	s.index.unsynced = true // the previous process may not have synced the files
-	s.index.stored = storedEntries{}
 	s.bytes = 0
 	s.stamps.set(unknownMax(s.base))
 	s.holdTxnsLocked()
+}
+
+// endIndexing allows rebuilds again after resetIndexes.
+func (s *Segment) endIndexing() {
+	s.index.Lock()
+	defer s.index.Unlock()
+	s.index.recovering = false
 }
 
 // recoverBatches verifies and indexes all batches. It returns the new size of the file and the corrupt ranges within

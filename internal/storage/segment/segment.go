@@ -76,7 +76,9 @@ type Segment struct {
 	// index, then path.
 	index struct {
 		sync.Mutex
-		stored      storedEntries
+		generation  int  // of the current indexes
+		held        bool // a rebuild must not replace the index files
+		recovering  bool // BeginRecovery is building the indexes
 		owned       bool // the segment has a writer, so the indexes in memory may be ahead of the files
 		noFiles     bool // .index and .timeindex are not created yet; files with those names are stale
 		dirty       bool // the index files must be rewritten from memory
@@ -86,6 +88,9 @@ type Segment struct {
 		txnHeld     bool // .txnindex must not be written while recovery builds a new one
 		noTxnFile   bool // there is no .txnindex
 	}
+
+	// rebuilding is held while the indexes are rebuilt or truncated. Lock order: rebuilding, then index.
+	rebuilding sync.Mutex
 
 	// flushing is held by Flush. Lock order: flushing, then index.
 	flushing sync.Mutex
@@ -97,9 +102,6 @@ type Segment struct {
 
 	stamps timestamps
 }
-
-// storedEntries says how many entries the index files have.
-type storedEntries struct{ offsets, times int }
 
 func newSegment(fsys vfs.FS, dir string, base int64, cfg Config) *Segment {
 	s := &Segment{base: base, cfg: cfg.withDefaults()}
@@ -135,8 +137,7 @@ func Create(fsys vfs.FS, dir string, base int64, cfg Config, now time.Time) (*Se
 // begin initializes a newly created, empty segment and makes the caller its writer.
 func (s *Segment) begin(now time.Time) {
 	s.created.Store(now.UnixNano())
-	s.idx.Store(newIndexes(nil, nil))
-	s.idx.Load().built = true
+	s.idx.Store(newIndexes(true))
 	s.txns.Store(newTable[AbortedTxn](nil))
 	s.txnsVerified.Store(true)
 	s.txnsComplete.Store(true)
@@ -244,8 +245,8 @@ func (s *Segment) IndexFull() bool {
 	if err != nil {
 		return false
 	}
-	return len(idx.offsets.Load().view()) >= s.cfg.maxOffsetEntries() ||
-		len(idx.times.Load().view()) >= s.cfg.maxTimeEntries()-1
+	return idx.offsets.Load().count() >= s.cfg.maxOffsetEntries() ||
+		idx.times.Load().count() >= s.cfg.maxTimeEntries()-1
 }
 
 // Path returns the path of a file, which may not exist.
@@ -258,8 +259,8 @@ func (s *Segment) openLog() (vfs.File, error) {
 	return s.files.open(LogFile, os.O_RDWR)
 }
 
-// becomeWriter prepares the segment for writing. It loads the indexes, pins them in memory, and verifies their last
-// entries before any are added.
+// becomeWriter prepares the segment for writing. It verifies the last index entries before any are added, and pins the
+// tails of the indexes in memory.
 func (s *Segment) becomeWriter() error {
 	if s.index.owned { // only the writer sets it
 		return nil
@@ -267,7 +268,7 @@ func (s *Segment) becomeWriter() error {
 	if s.cfg.ReadOnly {
 		return ErrReadOnly
 	}
-	idx, err := s.uncacheIndexes()
+	idx, err := s.indexes()
 	if err != nil {
 		return err
 	}
@@ -277,24 +278,28 @@ func (s *Segment) becomeWriter() error {
 	if _, err := s.loadMax(); err != nil {
 		return err
 	}
-	s.index.Lock()
-	defer s.index.Unlock()
-	s.index.owned = true
 	s.bytes = 0
+	for !s.own(idx) {
+		idx, err = s.indexes()
+		if err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
-// uncacheIndexes loads the indexes and takes them out of the cache.
-func (s *Segment) uncacheIndexes() (*indexes, error) {
+// own makes the caller the writer and takes the indexes out of the cache. It returns false if idx has been replaced.
+func (s *Segment) own(idx *indexes) bool {
 	s.index.Lock()
 	defer s.index.Unlock()
-	idx, err := s.loadLocked()
-	if err != nil {
-		return nil, err
+	current := s.idx.Load()
+	if idx.generation != s.index.generation || current != nil && current != idx {
+		return false
 	}
 	s.cfg.Indexes.cache.remove(&idx.slot)
-	s.idx.Store(idx) // the cache may just have evicted it
-	return idx, nil
+	s.idx.Store(idx) // the cache may have evicted it
+	s.index.owned = true
+	return true
 }
 
 // offsetIndexEndValid reports whether the last entry of the offset index points to its batch and is below the segment's

@@ -28,20 +28,3 @@ func (e timeEntry) follows(last timeEntry) bool {
 
 // beforeTimes is the sentinel that the first entry must follow. It keeps the unknown timestamp -1 out of the index.
 var beforeTimes = timeEntry{-1, 0}
-
-// searchTimes returns the last entry whose timestamp is at most target.
-func searchTimes(entries []timeEntry, target int64) (timeEntry, bool) {
-	low, high := 0, len(entries)
-	for low < high {
-		mid := int(uint(low+high) >> 1)
-		if entries[mid].timestamp <= target {
-			low = mid + 1
-		} else {
-			high = mid
-		}
-	}
-	if low == 0 {
-		return timeEntry{}, false
-	}
-	return entries[low-1], true
-}

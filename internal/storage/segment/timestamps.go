@@ -19,22 +19,21 @@ func (s *Segment) loadMax() (maxTimestamp, error) {
 	if known {
 		return m, nil
 	}
-	idx, err := s.indexes()
-	indexOnly := false
-	if err == nil && !idx.built {
-		var valid bool
-		if indexOnly, valid = s.timeIndexEndValid(idx); !valid {
-			if err := s.rebuild(idx); err != nil {
-				return m, err
-			}
-			idx, err = s.indexes()
+	err := s.withIndexes(func(idx *indexes) error {
+		m = s.maxOf(idx)
+		if idx.built {
+			return nil
 		}
-	}
+		indexOnly, valid := s.timeIndexEndValid(idx)
+		if !valid {
+			return errBadIndex
+		}
+		m.indexOnly = indexOnly
+		return nil
+	})
 	if err != nil {
-		return m, err
+		return maxTimestamp{}, err
 	}
-	m = s.maxOf(idx)
-	m.indexOnly = indexOnly
 	s.stamps.learn(m)
 	m, _ = s.stamps.largest()
 	return m, nil
@@ -231,25 +230,50 @@ func (s *Segment) offsetByTimestamp(f *openFile, timestamp, start int64) (t Time
 // startByTime returns the position at which a lookup by timestamp starts to scan. No earlier record reaches both
 // timestamp and start.
 func (s *Segment) startByTime(f *openFile, timestamp, start int64) (int64, error) {
-	idx, err := s.indexes()
+	var from int64
+	err := s.withIndexes(func(idx *indexes) (err error) {
+		from, err = s.positionByTime(f, idx, timestamp)
+		return err
+	})
 	if err != nil {
 		return 0, err
 	}
-	from := int64(0)
-	if e, hit := searchTimes(idx.times.Load().view(), timestamp); hit {
-		fr, err := s.locate(f, s.base+int64(e.offset), 0)
-		switch {
-		case err == nil && (idx.built || fr.magic > 0 && s.entryMatches(e, fr)):
-			from = fr.position
-		case err == nil && s.entryMatches(e, fr): // a v0 message cannot confirm the entry, so scan from the start
-		case err == nil || err == ErrNotFound:
-			s.invalidate(idx) // and scan from the start
-		default:
-			return 0, err
-		}
-	}
 	fr, err := s.locate(f, start, from)
 	return fr.position, err
+}
+
+// positionByTime returns a position before which no batch reaches timestamp.
+//
+// A batch can confirm that it has the timestamp of an entry, but not that it is the first such batch. So with an index
+// that this process did not build, the scan starts one entry earlier. The two entries are known to be in order, so the
+// position is correct if either of them is.
+func (s *Segment) positionByTime(f *openFile, idx *indexes, timestamp int64) (int64, error) {
+	times := idx.times.Load()
+	e, hit, err := times.floor(byTimestamp, timestamp)
+	if hit && !idx.built {
+		e, hit, err = times.floor(byTimestamp, e.timestamp-1)
+	}
+	if !hit {
+		return 0, err
+	}
+	fr, err := s.timeEntryFrame(f, idx, e)
+	if err != nil || !idx.built && fr.magic == 0 { // a v0 message cannot confirm the entry, so scan from the start
+		return 0, err
+	}
+	return fr.position, nil
+}
+
+// timeEntryFrame returns the batch that a time index entry points to, or errBadIndex if the two do not match. If the log
+// has lost the batch of a built entry, the result is the zero frame, whose position is the start of the segment.
+func (s *Segment) timeEntryFrame(f *openFile, idx *indexes, e timeEntry) (frame, error) {
+	fr, err := s.locate(f, s.base+int64(e.offset), 0)
+	switch {
+	case err != nil && err != ErrNotFound:
+		return frame{}, err
+	case !idx.built && (err != nil || !s.entryMatches(e, fr)):
+		return frame{}, errBadIndex
+	}
+	return fr, nil
 }
 
 // entryMatches reports whether a time index entry could have been written for batch f. A v0 message matches any
@@ -279,6 +303,10 @@ func (s *Segment) MaxTimestampRecord() (t TimestampOffset, ok bool, err error) {
 	}
 	if err != nil {
 		return t, false, err
+	}
+	idx := s.idx.Load()
+	if idx == nil || !idx.built && m == s.maxOf(idx) { // the entry may point to a later batch with the same timestamp
+		return s.OffsetByTimestamp(m.timestamp, s.base)
 	}
 	r := newBatchReader(&s.files, s.health.quarantine.Load(), f, fr.position, s.size.Load())
 	defer r.release()

@@ -26,15 +26,8 @@ func (s *Segment) TruncateTo(offset int64) (cut int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := s.truncateIndexes(fr, offset); err != nil {
-		return 0, err
-	}
 	cut = s.size.Load() - fr.position
-	s.newest.Store(0)
-	s.size.Store(fr.position)
-	s.health.truncate(&s.files, fr.position, offset)
-	err = f.Truncate(fr.position)
-	s.dirty.Store(true)
+	err = s.withIndexes(func(*indexes) error { return s.truncateFiles(f, fr, offset) })
 	if err != nil {
 		return 0, err
 	}
@@ -42,7 +35,23 @@ func (s *Segment) TruncateTo(offset int64) (cut int64, err error) {
 	if fr.position == 0 {
 		err = s.restart(f)
 	}
-	return cut, errors.Join(err, s.reloadMax(f))
+	return cut, errors.Join(err, s.reloadMax(f, fr))
+}
+
+// truncateFiles removes fr and all later batches from the indexes and the log. It excludes a rebuild, which could index
+// those batches again. After errBadIndex nothing has changed.
+func (s *Segment) truncateFiles(f *openFile, fr frame, offset int64) error {
+	s.rebuilding.Lock()
+	defer s.rebuilding.Unlock()
+	if err := s.truncateIndexes(fr, offset); err != nil {
+		return err
+	}
+	s.newest.Store(0)
+	s.size.Store(fr.position)
+	s.health.truncate(&s.files, fr.position, offset)
+	err := f.Truncate(fr.position)
+	s.dirty.Store(true)
+	return err
 }
 
 // truncateIndexes drops the index entries for fr and all later batches, in memory and in the files. Entries left in a
@@ -53,23 +62,21 @@ func (s *Segment) truncateIndexes(fr frame, offset int64) error {
 	idx := s.idx.Load()
 	// Kafka up to 4.0 could index the offset of any record, so an entry for fr may be below offset.
 	limit := min(offset, fr.base) - s.base
-	var offsets []offsetEntry
-	for _, e := range idx.offsets.Load().view() {
-		if int64(e.offset) < limit && int64(e.position) < fr.position {
-			offsets = append(offsets, e)
-		}
+	offsets, err := idx.offsets.Load().upTo(byOffset, limit-1)
+	if len(offsets.entries) > 0 && byPosition(offsets.last()) >= fr.position {
+		offsets, err = idx.offsets.Load().upTo(byPosition, fr.position-1)
 	}
-	var times []timeEntry
-	for _, e := range idx.times.Load().view() {
-		if int64(e.offset) < limit {
-			times = append(times, e)
-		}
+	if err != nil {
+		return err
 	}
-	shorter := newIndexes(offsets, times)
-	shorter.built = idx.built
-	s.index.stored.offsets = min(s.index.stored.offsets, len(offsets))
-	s.index.stored.times = min(s.index.stored.times, len(times))
-	s.idx.Store(shorter)
+	times, err := idx.times.Load().upTo(byTimeOffset, limit-1)
+	if err != nil {
+		return err
+	}
+	shorter := newIndexes(idx.built)
+	shorter.offsets.setPrefix(&idx.offsets, offsets)
+	shorter.times.setPrefix(&idx.times, times)
+	s.replaceLocked(shorter)
 	if err := s.storeLocked(true); err != nil {
 		return err
 	}
@@ -94,16 +101,25 @@ func (s *Segment) restart(f vfs.File) error {
 	return nil
 }
 
-// reloadMax recomputes the largest timestamp from the last time index entry and the batches after it.
-func (s *Segment) reloadMax(f *openFile) error {
-	best := s.maxOf(s.idx.Load())
-	from := int64(0)
-	fr, err := s.locate(f, best.offset, 0)
-	if err == nil {
-		from = fr.position
-		best.indexOnly = best.timestamp >= 0 && fr.magic == 0
-	} else if err != ErrNotFound {
-		return err
+// reloadMax updates the largest timestamp after a truncation that began with the batch removed.
+func (s *Segment) reloadMax(f *openFile, removed frame) error {
+	m, _ := s.stamps.largest()
+	if m.offset < removed.base && removed.magic == 2 && !removed.corrupt { // its batch is still there
+		s.stamps.set(m)
+		return nil
+	}
+	return s.withIndexes(func(idx *indexes) error { return s.scanMax(f, idx) })
+}
+
+// scanMax recomputes the largest timestamp from the last time index entry and the batches after it.
+func (s *Segment) scanMax(f *openFile, idx *indexes) error {
+	best, from := s.maxOf(idx), int64(0)
+	if best.timestamp >= 0 {
+		fr, err := s.timeEntryFrame(f, idx, idx.lastTime())
+		if err != nil {
+			return err
+		}
+		from, best.indexOnly = fr.position, fr.size > 0 && fr.magic == 0
 	}
 	sc := s.scanner(f)
 	defer sc.release()

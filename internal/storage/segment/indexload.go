@@ -1,0 +1,133 @@
+package segment
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+)
+
+// endEntries is the number of entries at the end of an index file that are read and checked when it is opened.
+const endEntries = 256
+
+// loadLocked returns the indexes, and reads the ends of their files if they are not in memory. The error is errBadIndex
+// if they must be rebuilt.
+func (s *Segment) loadLocked() (*indexes, error) {
+	idx := s.idx.Load()
+	if idx != nil {
+		return idx, nil
+	}
+	idx = newIndexes(false)
+	idx.generation = s.index.generation
+	if err := idx.offsets.open(s, offsetLayout); err != nil {
+		return nil, err
+	}
+	if err := idx.times.open(s, timeLayout); err != nil {
+		return nil, err
+	}
+	if !s.coversLogLocked(idx) || idx.lastTime() == beforeTimes && s.hasTimestamp() {
+		return nil, errBadIndex
+	}
+	s.idx.Store(idx)
+	s.cacheLocked(idx)
+	return idx, nil
+}
+
+// maxUnindexed is the number of bytes by which the end of a log may exceed the index interval without an entry. Kafka up
+// to 4.0 wrote at most one entry for all batches of a follower's fetch.
+const maxUnindexed = 16 << 20
+
+// coversLogLocked reports whether the offset index ends within the log and near its end. A truncated index would give
+// correct results, but every lookup would scan the rest of the segment.
+func (s *Segment) coversLogLocked(idx *indexes) bool {
+	position, size := int64(idx.lastOffset().position), s.size.Load()
+	near := size - int64(s.cfg.IndexIntervalBytes) - maxUnindexed
+	if position >= near || idx.offsets.stored >= s.cfg.maxOffsetEntries() {
+		return position < size
+	}
+	fr, err := s.frameAt(max(position, 0))
+	return err != nil || fr.end() >= near // the lookup that uses the entry handles an error
+}
+
+// hasTimestamp reports whether the first batch has a timestamp. If so, the time index must not be empty.
+func (s *Segment) hasTimestamp() bool {
+	fr, err := s.frameAt(0)
+	return err == nil && fr.maxTimestamp >= 0
+}
+
+// open sets an empty index to the content of its file.
+func (x *pagedIndex[E]) open(s *Segment, l *layout[E]) error {
+	r, err := l.readEnd(s)
+	if err != nil {
+		return err
+	}
+	x.Store(x.Load().withTail(r.first, r.entries, 0))
+	x.markStored(s, l, false)
+	return nil
+}
+
+// readEnd returns the last endEntries entries of an index file. The error is errBadIndex if they are not in order, or
+// if the file is missing although the segment has batches.
+func (l *layout[E]) readEnd(s *Segment) (r entryRun[E], err error) {
+	f, err := s.files.open(l.kind, os.O_RDONLY)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && s.size.Load() == 0:
+		return r, nil
+	case errors.Is(err, fs.ErrNotExist):
+		return r, errBadIndex
+	case err != nil:
+		return r, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return r, err
+	}
+	if size%int64(l.size) != 0 || size>>31 != 0 {
+		return r, errBadIndex
+	}
+	count := int(size) / l.size
+	r, err = l.readBefore(f, count)
+	if err == errBadIndex && l.padding {
+		r, err = l.readBeforePadding(f, count)
+	}
+	if err == io.EOF {
+		err = errBadIndex
+	}
+	return r, err
+}
+
+// readBefore returns up to endEntries entries before entry end.
+func (l *layout[E]) readBefore(f io.ReaderAt, end int) (entryRun[E], error) {
+	if end == 0 {
+		return entryRun[E]{}, nil
+	}
+	first := max(0, end-endEntries)
+	b := make([]byte, (end-first)*l.size)
+	if _, err := f.ReadAt(b, int64(first*l.size)); err != nil {
+		return entryRun[E]{}, err
+	}
+	entries, ordered := l.parseOrdered(b)
+	if !ordered {
+		return entryRun[E]{}, errBadIndex
+	}
+	return entryRun[E]{first, entries}, nil
+}
+
+// readBeforePadding is readBefore for a file of count entries that ends in zeros, as Kafka preallocates it. It bisects
+// to find where they start.
+func (l *layout[E]) readBeforePadding(f io.ReaderAt, count int) (entryRun[E], error) {
+	b := make([]byte, l.size)
+	low, high := 0, count
+	for at := count - 1; low < high; at = (low + high) / 2 {
+		if _, err := f.ReadAt(b, int64(at*l.size)); err != nil {
+			return entryRun[E]{}, err
+		}
+		if allZero(b) {
+			high = at
+		} else {
+			low = at + 1
+		}
+	}
+	return l.readBefore(f, low)
+}
