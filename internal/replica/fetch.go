@@ -86,6 +86,7 @@ type FetchResult struct {
 	Preferred  int32
 
 	skippedTo int64 // the end of the lost ranges that a follower's read has skipped, or 0
+	tooLarge  bool  // no records are returned, because the first batch exceeds the byte limit
 }
 
 // CorruptEnd returns the end of the corrupt or lost offsets that start at the fetch offset, or 0 if there are none. Either
@@ -232,10 +233,14 @@ func Release(parts []*FetchPartition) {
 	}
 }
 
+// misfitsMax is the number of batches that may be too large for the rest of a response before it counts as full. A few
+// spare bytes would otherwise cost a lookup in every remaining partition.
+const misfitsMax = 4
+
 // read reads the partitions once. respond reports that the client needs a response regardless of the number of bytes.
 // The first read of a follower's fetch also records the follower's position.
 func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, respond bool) {
-	left := req.MaxBytes
+	left, misfits := req.MaxBytes, 0
 	req.awaitsRemote = false
 	for _, p := range parts {
 		p.Result = FetchResult{}
@@ -253,6 +258,12 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 		respond = respond || segment.SliceInMemory(r.Read.Slice) // waiting would add nothing to a remote segment
 		bytes += n
 		left -= n
+		if r.tooLarge && left < p.MaxBytes {
+			misfits++
+		}
+		if misfits >= misfitsMax && bytes >= req.MinBytes {
+			left = 0
+		}
 	}
 	return bytes, respond
 }
@@ -330,7 +341,7 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	if r.Read.Slice.FirstBatchIncomplete() {
 		// The client cannot use a partial batch. It gets the whole batch in its next fetch.
 		r.Read.Slice.Release()
-		r.Read.Slice = segment.Slice{}
+		r.Read.Slice, r.tooLarge = segment.Slice{}, true
 	}
 }
 

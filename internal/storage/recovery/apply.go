@@ -116,7 +116,7 @@ func (a *applier) perform(action *Action) (err error) {
 		err = a.createSegment(offset)
 	case SealSegment:
 		r.Unsynced = append(r.Unsynced, a.segmentAt(offset))
-		err = a.segmentAt(offset).Seal()
+		err = a.segmentAt(offset).SealRecovered()
 	case SyncSegment:
 		r.Unsynced = slices.DeleteFunc(r.Unsynced, func(s *segment.Segment) bool { return s.BaseOffset() == offset })
 		err = a.segmentAt(offset).Flush()

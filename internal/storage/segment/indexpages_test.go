@@ -121,7 +121,8 @@ func TestIndexCostIsIndependentOfSize(t *testing.T) {
 			_, _, err := s.MaxTimestampRecord()
 			must(t, err)
 		})
-		f("sequential", 3+count/pageEntries, math.MaxInt64, func() {
+		// Each page is read once. When the cache first fills, it may evict the tails and the current page.
+		f("sequential", 6+count/pageEntries, math.MaxInt64, func() {
 			for o := int64(0); o < count; o += 250 {
 				translate(o)
 			}
@@ -270,7 +271,7 @@ func TestLargeIndexRebuild(t *testing.T) {
 		s.size.Store(s.Size() / count * (count - 10))
 		s.EnableQuarantine(count)
 	})
-	for _, kind := range []vfs.OpKind{vfs.OpOpen, vfs.OpWrite, vfs.OpSync, vfs.OpRename} {
+	for _, kind := range []vfs.OpKind{vfs.OpCreate, vfs.OpWrite, vfs.OpSync, vfs.OpRename} {
 		f("failed "+kind.String(), false, func(m *vfs.Mem, _ *Segment) {
 			m.SetHook(func(op vfs.Op) error {
 				if op.Kind == kind && strings.HasSuffix(op.Name, DeletedSuffix) {
@@ -341,4 +342,21 @@ func TestEmptiedOffsetIndexIsRebuilt(t *testing.T) {
 	if e.offset != 17 || err != nil {
 		t.Errorf("got %v, %v, want the entry of offset 17", e, err)
 	}
+}
+
+func TestRecoveryWithoutSpaceForIndexes(t *testing.T) {
+	m, s := reopenedRange(t, 2000)
+	m.SetHook(func(op vfs.Op) error {
+		if op.Kind == vfs.OpWrite {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	_, err := s.Recover(func(Located) error { return nil }, math.MaxInt64, nil)
+	must(t, err)
+	wantFound(t, s, 100)
+	must(t, s.SealRecovered())
+	must(t, s.Flush())
+	wantFound(t, s, 100)
+	must(t, s.Close())
 }

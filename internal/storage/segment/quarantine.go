@@ -41,11 +41,10 @@ func (s *Segment) verifiedFrame(f *openFile, start int64, size int) (frame, erro
 	if found && d.verified[i].to >= to {
 		return fr, nil
 	}
-	idx, err := s.indexes()
+	e, ok, err := s.floorEntry(start)
 	if err != nil {
 		return frame{}, err
 	}
-	e, ok := searchOffsets(idx.offsets.Load().view(), start-s.base)
 	sp := span{next: s.base}
 	if ok {
 		sp = span{from: int64(e.position), to: int64(e.position), next: -1}

@@ -193,12 +193,15 @@ func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
 }
 
 func (s *Segment) searchWith(f *openFile, idx *indexes, offset, from int64) (frame, error) {
+	sc := s.scanner(f)
+	defer sc.release()
+	if offset <= s.base { // no entry can help, so no page is read
+		return s.scan(&sc, from, offset)
+	}
 	e, hit, err := idx.offsets.Load().floor(byOffset, offset-s.base)
 	if err != nil {
 		return frame{}, err
 	}
-	sc := s.scanner(f)
-	defer sc.release()
 	if !hit || int64(e.position) <= from {
 		return s.scan(&sc, from, offset)
 	}

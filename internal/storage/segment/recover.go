@@ -3,6 +3,8 @@ package segment
 import (
 	"fmt"
 	"io"
+
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // Recover reads the whole segment after an unclean shutdown. It verifies each batch, passes it to visit, and rebuilds
@@ -69,7 +71,8 @@ func (s *Segment) BeginRecovery(visit func(Located) error, bound int64, tail fun
 	return r, nil
 }
 
-// Commit is the second half of Recover: it truncates the .log file and writes the indexes.
+// Commit is the second half of Recover: it truncates the .log file and writes the indexes. On a full disk their
+// entries stay buffered, as after an append.
 func (r *Recovery) Commit() error {
 	s := r.s
 	s.dirty.Store(true)
@@ -87,7 +90,32 @@ func (r *Recovery) Commit() error {
 	if err := s.keepTxns(r.ranges, r.aborts); err != nil {
 		return err
 	}
-	return s.finishIndexes()
+	err := s.finishIndexes()
+	if vfs.FaultOf(err) == vfs.SpaceFault {
+		return nil
+	}
+	return err
+}
+
+// SealRecovered is Seal for startup, which a full disk must not prevent. If there is no space for the offset index and
+// the time index, it removes their incomplete files, so that the next use rebuilds them.
+func (s *Segment) SealRecovered() error {
+	err := s.Seal()
+	if vfs.FaultOf(err) != vfs.SpaceFault {
+		return err
+	}
+	s.index.Lock()
+	defer s.index.Unlock()
+	s.files.renamed.Store(true)
+	for _, kind := range indexKinds {
+		if err := s.files.remove(kind); err != nil {
+			return err
+		}
+	}
+	s.idx.Store(nil)
+	s.index.generation++
+	s.index.owned, s.index.dirty, s.index.unsynced = false, false, false
+	return s.storeTxnsLocked()
 }
 
 // resetIndexes makes the caller the writer of a segment with empty indexes.
