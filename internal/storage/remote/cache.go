@@ -86,6 +86,7 @@ type cache struct {
 	expiry  *time.Timer // runs while there are entries
 	period  int         // number of expiries
 	stats   Stats
+	blocks  int64 // the part of stats.CacheBytes that is used by blocks of logs
 
 	transfers map[*transfer]bool
 	failures  map[itemKey]*Failure
@@ -207,13 +208,45 @@ func (c *cache) finish(e *entry, result content) {
 	}
 	close(e.done)
 	c.touch(e)
-	c.stats.CacheBytes += e.cost()
-	for c.stats.CacheBytes > c.options.CacheSize && c.order.newer != e {
-		c.stats.Evictions++
-		c.remove(c.order.newer)
-	}
+	c.charge(e, e.cost())
+	c.makeRoomFor(e)
 	if c.expiry == nil && c.options.CacheRetention > 0 {
 		c.expiry = time.AfterFunc(c.options.CacheRetention, c.expire)
+	}
+}
+
+func (c *cache) charge(e *entry, bytes int64) {
+	c.stats.CacheBytes += bytes
+	if e.key.item >= 0 {
+		c.blocks += bytes
+	}
+}
+
+// makeRoomFor evicts the least recently used entries until the newest one fits. Manifests and indexes stay while they
+// use at most a quarter of the cache, because they cost a request like a block and are much smaller.
+func (c *cache) makeRoomFor(newest *entry) {
+	size := c.options.CacheSize
+	for c.stats.CacheBytes > size && c.order.newer != newest {
+		oldest := c.order.newer
+		if oldest.key.item < 0 && c.stats.CacheBytes-c.blocks <= size/4 && newest.cost() <= size/2 {
+			c.touch(oldest)
+			continue
+		}
+		c.stats.Evictions++
+		c.remove(oldest)
+	}
+}
+
+// demote makes the items from first to last the next ones to be evicted.
+func (c *cache) demote(seg *Segment, first, last int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for item := first; item <= last; item++ {
+		if e := c.entries[keyOf(seg, item)]; e != nil && e.finished {
+			e.newer.older, e.older.newer = e.older, e.newer
+			e.newer, e.older, e.period = c.order.newer, &c.order, c.period-1
+			e.newer.older, c.order.newer = e, e
+		}
 	}
 }
 
@@ -246,7 +279,7 @@ func (c *cache) remove(e *entry) {
 	e.newer.older, e.older.newer = e.older, e.newer
 	e.newer, e.older = nil, nil
 	delete(c.entries, e.key)
-	c.stats.CacheBytes -= e.cost()
+	c.charge(e, -e.cost())
 	c.recycleIfUnused(e)
 }
 

@@ -63,5 +63,6 @@ func (s *Storage) Evict(seg *Segment, found *CorruptError) {
 		first, last = m.at(found.Position), m.at(found.Position+max(found.Length-1, 0))
 	}
 	s.cache.drop(seg, first, last)
+	s.cache.dropPages(seg)
 	s.cache.drop(seg, indexItem(indexKinds-1), manifestItem)
 }

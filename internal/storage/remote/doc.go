@@ -12,7 +12,7 @@
 //
 // # Cache
 //
-// Manifests, indexes and chunks share one cache with one size limit. All readers of an item wait for the same
+// Manifests, index pages and chunks share one cache with one size limit. All readers of an item wait for the same
 // download, which continues when they give up, so a store that is slower than a fetch's wait still makes progress.
 // The number of downloads and their memory are limited, and read-ahead never takes the last quarter of either.
 package remote

@@ -114,6 +114,8 @@ func (s *Storage) Retry(ctx context.Context, f *Failure) error {
 	m, err := s.manifest(ctx, seg)
 	switch {
 	case err != nil:
+	case f.item <= firstPageItem:
+		err = s.retryPage(ctx, seg, f.item)
 	case f.item < manifestItem:
 		_, err = s.Index(ctx, seg, IndexKind(indexItem(0)-f.item))
 	case f.item > manifestItem && f.item < m.count():

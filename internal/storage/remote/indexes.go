@@ -42,7 +42,7 @@ func checkIndex(seg *Segment, kind IndexKind, b []byte) ([]byte, error) {
 	case kind == LeaderEpochs:
 		return b, checkEpochs(b)
 	}
-	size := [indexKinds]int{OffsetIndex: offsetEntrySize, TimeIndex: timeEntrySize, TxnIndex: txnEntrySize}[kind]
+	size := kind.entrySize()
 	if len(b)%size != 0 {
 		return nil, fmt.Errorf("%d bytes are not a multiple of the entry size %d", len(b), size)
 	}

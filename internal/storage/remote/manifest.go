@@ -75,6 +75,9 @@ type extension struct {
 	BlockCRCs []byte             `json:"blockCrc32c"` // four big-endian bytes for each block of the log
 	IndexCRCs [indexKinds]uint32 `json:"indexCrc32c"`
 	Outcomes  []Outcome          `json:"openTransactions,omitempty"`
+
+	// PageTables have the first key and the checksum of each page of the large indexes, unless those are encrypted.
+	PageTables [indexKinds][]byte `json:"indexPages,omitzero"`
 }
 
 // The manifest's own checksum is its last member, and covers the text before it. A manifest that a tool has

@@ -23,8 +23,9 @@ const (
 
 // Defaults of Options.
 const (
-	DefaultChunkSize = 4 << 20
-	DefaultCacheSize = 256 << 20
+	DefaultChunkSize       = 4 << 20
+	DefaultCacheSize       = 256 << 20
+	DefaultUploadCacheSize = 32 << 20
 
 	defaultCacheRetention  = 10 * time.Minute
 	defaultDownloads       = 32
@@ -42,6 +43,7 @@ type Options struct {
 	Compress             bool   // uploads are compressed with zstd
 	CompressionHeuristic bool   // except segments whose first batch is compressed
 	EncryptWith          string // ID of the key pair that encrypts uploads, or empty
+	UploadCacheSize      int64  // bytes of compressed or encrypted chunks that one upload keeps
 
 	// CustomFields are the fields of the CustomMetadata that Upload returns: REMOTE_SIZE, OBJECT_PREFIX, OBJECT_KEY.
 	CustomFields []string
@@ -57,6 +59,7 @@ type Options struct {
 
 func (o *Options) complete() {
 	o.ChunkSize = cmp.Or(o.ChunkSize, DefaultChunkSize)
+	o.UploadCacheSize = cmp.Or(o.UploadCacheSize, DefaultUploadCacheSize)
 	o.CacheSize = cmp.Or(o.CacheSize, DefaultCacheSize)
 	o.CacheRetention = cmp.Or(o.CacheRetention, defaultCacheRetention)
 	o.Downloads = cmp.Or(o.Downloads, defaultDownloads)

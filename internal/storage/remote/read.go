@@ -74,7 +74,8 @@ func (s *Storage) lacksIndex(m *manifest, kind IndexKind) bool {
 	return s.options.Layout == Aiven && m.indexes[kind].Size == 0
 }
 
-// Index returns a verified index, which the caller must not modify. A segment without that index has an empty one.
+// Index returns a whole verified index, which the caller must not modify. A segment without that index has an empty one.
+// Lookups use an IndexReader instead.
 func (s *Storage) Index(ctx context.Context, seg *Segment, kind IndexKind) ([]byte, error) {
 	if index, ok := s.CachedIndex(seg, kind); ok {
 		return index, nil
@@ -229,6 +230,7 @@ func (s *Storage) Reject(seg *Segment, position, length int64, reason error) *Co
 		}
 	}
 	s.cache.drop(seg, indexItem(TimeIndex), indexItem(OffsetIndex))
+	s.cache.dropPages(seg)
 	s.cache.mu.Lock()
 	defer s.cache.mu.Unlock()
 	s.cache.stats.Corrupt++

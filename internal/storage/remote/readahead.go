@@ -29,6 +29,10 @@ func (s *Storage) ReadAhead(seg *Segment, from, to int64, following iter.Seq[Seg
 		return
 	}
 	distance := s.readers.advance(seg, from, to, s.options.ReadAhead, s.options.CacheSize/3, time.Now())
+	if m := s.cachedManifest(seg); m != nil && isCrowded(s.readers.number(), min(m.blockSize, m.size), s.options.CacheSize) {
+		s.cache.demote(seg, m.at(from), m.at(to)-1)
+		return
+	}
 	// A long distance advances in steps of whole requests.
 	step := int64(1)
 	if distance >= 2*requestSize {
@@ -52,6 +56,12 @@ func (s *Storage) ReadAhead(seg *Segment, from, to int64, following iter.Seq[Seg
 	s.readers.release(seg, to, distance) // the remote segments end before the distance does
 }
 
+// isCrowded reports whether the cache is too small for the previous, the current and the next block of each consumer. It
+// then keeps only the current ones. Otherwise consumers that take turns would evict each other's blocks before their use.
+func isCrowded(readers int, blockSize, cacheSize int64) bool {
+	return readers > 1 && 3*int64(readers)*blockSize > cacheSize
+}
+
 // readAhead starts the downloads that reads of the bytes [from, to) need. It returns false if a limit was reached.
 func (s *Storage) readAhead(seg *Segment, from, to, step int64) bool {
 	if from >= seg.Size {
@@ -65,7 +75,7 @@ func (s *Storage) readAhead(seg *Segment, from, to, step int64) bool {
 			return d
 		})
 	}
-	if from == 0 && !s.lacksIndex(m, OffsetIndex) &&
+	if from == 0 && !s.lacksIndex(m, OffsetIndex) && pagesOf(s.options.Layout, m, OffsetIndex).access == wholeIndex &&
 		!s.prefetchItem(seg, indexItem(OffsetIndex), func() download { return s.indexDownload(*seg, m, OffsetIndex) }) {
 		return false
 	}
@@ -160,6 +170,12 @@ func (r *sequentialReaders) advance(seg *Segment, from, to, limit, budget int64,
 	r.reserved += next.distance
 	r.byPartition[seg.Partition] = append(list, next)
 	return next.distance
+}
+
+func (r *sequentialReaders) number() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.count
 }
 
 // release returns an unused part of its distance to the budget, for the reader whose last read ended at to.

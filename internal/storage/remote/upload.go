@@ -19,10 +19,9 @@ const (
 	// maxUploadChunks limits the size of a manifest. A segment that would have more chunks gets larger ones.
 	maxUploadChunks = 1 << 16
 
-	// An upload keeps its most recently used blocks: at least this many, and as many as fit in this memory. The store
-	// reads a part once for its digest and again to send it, and several parts at once.
+	// An upload keeps its most recently used blocks: at least this many, and as many as fit in Options.UploadCacheSize.
+	// The store reads a part once for its digest and again to send it, and several parts at once.
 	uploadBlocks = 4
-	uploadMemory = 32 << 20
 )
 
 func (f *Files) indexes() [indexKinds][]byte {
@@ -41,6 +40,17 @@ func (s *Storage) Upload(ctx context.Context, seg *Segment, f Files) (custom []b
 		return nil, fmt.Errorf("upload %s: %w", seg, err)
 	}
 	return custom, nil
+}
+
+// UploadMemory estimates the memory that the upload of a segment needs, including its Files.
+func (s *Storage) UploadMemory(logSize, indexesSize int64) int64 {
+	o := &s.options
+	block, recent := int64(plainBlockSize), int64(uploadBlocks*plainBlockSize)
+	if o.Compress || o.EncryptWith != "" {
+		block = int64(o.ChunkSize)
+		recent = max(uploadBlocks*block, o.UploadCacheSize)
+	}
+	return 2*indexesSize + min(recent, logSize) + 2*min(block, logSize)
 }
 
 func checkUpload(seg *Segment, f *Files) error {
@@ -75,7 +85,7 @@ func (s *Storage) uploadLocal(ctx context.Context, seg *Segment, f *Files) error
 func (s *Storage) uploadAiven(ctx context.Context, seg *Segment, f *Files) (_ []byte, err error) {
 	j := manifestJSON{Version: "1"}
 	j.Compression = s.options.Compress && !(s.options.CompressionHeuristic && startsCompressed(f.Log, seg.Size))
-	body := &logBody{log: f.Log}
+	body := &logBody{log: f.Log, recentMax: s.options.UploadCacheSize}
 	if j.Compression {
 		body.zstd = &s.zstd
 	}
@@ -89,18 +99,22 @@ func (s *Storage) uploadAiven(ctx context.Context, seg *Segment, f *Files) (_ []
 		return nil, err
 	}
 	x := &extension{BlockSize: body.blockSize, BlockCRCs: body.checksums, Outcomes: f.Outcomes}
-	var indexes []byte
+	var parts [indexKinds][]byte
+	var position int64
 	var extents [indexKinds]*extent
 	for kind, index := range f.indexes() {
 		x.IndexCRCs[kind] = crc32c.Checksum(index)
-		if body.cipher != nil && len(index) > 0 {
+		if body.cipher == nil {
+			x.PageTables[kind] = pageTable(IndexKind(kind), index)
+		} else if len(index) > 0 {
 			index = body.cipher.seal(indexItem(IndexKind(kind)), index)
 		}
 		if IndexKind(kind) != TxnIndex || len(index) > 0 {
-			extents[kind] = &extent{int64(len(indexes)), int64(len(index))}
+			extents[kind] = &extent{position, int64(len(index))}
 		}
-		indexes = append(indexes, index...)
+		parts[kind], position = index, position+int64(len(index))
 	}
+	indexes := slices.Concat(parts[:]...)
 	j.Indexes = indexesJSON{extents[OffsetIndex], extents[TimeIndex], extents[ProducerSnapshot], extents[LeaderEpochs], extents[TxnIndex]}
 	text, err := j.encode(seg, x)
 	if err == nil {
@@ -135,6 +149,7 @@ type logBody struct {
 
 	blocks
 	checksums []byte
+	recentMax int64 // bytes
 
 	mu      sync.Mutex
 	recent  []encodedBlock // the most recently used one is last
@@ -207,7 +222,7 @@ func (b *logBody) encode(i int32, data []byte) []byte {
 	if b.cipher != nil {
 		data = b.cipher.seal(i, data)
 	}
-	if n := int64(len(b.recent)); n >= uploadBlocks && n*max(b.blockSize, plainBlockSize) >= uploadMemory {
+	if n := int64(len(b.recent)); n >= uploadBlocks && n*max(b.blockSize, plainBlockSize) >= b.recentMax {
 		b.recent = slices.Delete(b.recent, 0, 1)
 	}
 	b.recent = append(b.recent, encodedBlock{i, data})

@@ -4,14 +4,11 @@ import (
 	"encoding/binary"
 	"math"
 	"slices"
-	"sort"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
-
-const txnEntrySize = 34
 
 // transactions tracks the transactions that have records in a read, so that indexes are consulted only for those whose
 // outcome matters and is not known.
@@ -41,6 +38,7 @@ func (t *transactions) add(b *batch, whole record.Batch) {
 type abortSearch struct {
 	*transactions
 	upper int64
+	next  int64 // the markers below it have been added; a scan that failed midway resumes here
 	list  []segment.AbortedTxn
 	done  bool
 }
@@ -52,6 +50,7 @@ func (s *abortSearch) add(t segment.AbortedTxn) {
 			delete(s.open, t.ProducerID)
 		}
 	}
+	s.next = t.LastOffset + 1
 	s.done = t.LastStableOffset >= s.upper || t.LastOffset >= s.upper && len(s.open) == 0
 }
 
@@ -102,18 +101,15 @@ func (a *attempt) scanAborted(s span, search *abortSearch) error {
 	if s.TxnIndexEmpty {
 		return nil
 	}
-	index, err := a.index(s, remote.TxnIndex)
-	entry := func(i int) segment.AbortedTxn {
-		field := func(n int) int64 { return int64(binary.BigEndian.Uint64(index[i*txnEntrySize+2+8*n:])) }
-		return segment.AbortedTxn{ProducerID: field(0), FirstOffset: field(1), LastOffset: field(2), LastStableOffset: field(3)}
-	}
-	n := len(index) / txnEntrySize
-	for i := sort.Search(n, func(i int) bool { return entry(i).LastOffset >= s.from }); i < n && !search.done; i++ {
-		t := entry(i)
-		if t.LastOffset >= s.to {
-			break
-		}
-		search.add(t)
-	}
-	return err
+	return a.searchIndex(s, remote.TxnIndex, func(index *remote.IndexReader) error {
+		return index.Scan(a.ctx, max(s.from, search.next), func(entry []byte) bool {
+			field := func(n int) int64 { return int64(binary.BigEndian.Uint64(entry[2+8*n:])) }
+			t := segment.AbortedTxn{ProducerID: field(0), FirstOffset: field(1), LastOffset: field(2), LastStableOffset: field(3)}
+			if t.LastOffset >= s.to {
+				return false
+			}
+			search.add(t)
+			return !search.done
+		})
+	})
 }

@@ -109,31 +109,39 @@ func (a *attempt) use(s span, part remote.IndexKind, read func(span) error) (spa
 	return s, err
 }
 
-func (a *attempt) index(s span, kind remote.IndexKind) ([]byte, error) {
-	if a.mode == withDownloads {
-		b, err := a.storage.Index(a.ctx, s.Segment, kind)
-		if err == nil {
-			a.indexRepaired(s.Segment, kind)
+// searchIndex calls search with an index of s.
+func (a *attempt) searchIndex(s span, kind remote.IndexKind, search func(*remote.IndexReader) error) error {
+	if a.mode == cachedOnly {
+		index, ok := a.storage.CachedIndexReader(s.Segment, kind)
+		if !ok || search(index) != nil {
+			return errNotCached
 		}
-		return b, err
+		return nil
 	}
-	if b, ok := a.storage.CachedIndex(s.Segment, kind); ok {
-		return b, nil
+	index, err := a.storage.IndexReader(a.ctx, s.Segment, kind)
+	if err == nil {
+		err = search(index)
 	}
-	return nil, errNotCached
+	if err == nil && index.ReadsWhole() {
+		a.indexRepaired(s.Segment, kind)
+	}
+	return err
 }
 
-// seekIndex returns an index that only speeds up a search. A corrupt one is reported, and treated as empty.
-func (a *attempt) seekIndex(s span, kind remote.IndexKind) (b []byte, err error) {
-	err = a.confirmed(s, kind, func(s span) (err error) {
-		b, err = a.index(s, kind)
-		return err
+// floor returns the nearest entries at or below a key, from an index that only speeds up a search. A corrupt index is
+// reported, and treated as empty.
+func (a *attempt) floor(s span, kind remote.IndexKind, key int64) (entries []remote.IndexEntry, err error) {
+	err = a.confirmed(s, kind, func(s span) error {
+		return a.searchIndex(s, kind, func(index *remote.IndexReader) (err error) {
+			entries, err = index.Floor(a.ctx, key, entriesTried)
+			return err
+		})
 	})
 	if corrupt, ok := errors.AsType[*remote.CorruptError](err); ok {
 		a.report(s, kind, corrupt)
 		return nil, nil
 	}
-	return b, err
+	return entries, err
 }
 
 // failure returns the error for the client of a read or lookup that has failed with err.

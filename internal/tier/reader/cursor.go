@@ -13,8 +13,7 @@ import (
 )
 
 const (
-	offsetEntrySize = 8
-	// entriesTried is how many entries of an offset index may be wrong before a search starts at the first batch.
+	// entriesTried is how many entries of an index may be wrong before a search starts at the first batch.
 	entriesTried = 3
 	// hugeBatch is the size from which a batch is downloaded only if a valid header follows it, because such a length
 	// is usually corrupt.
@@ -59,21 +58,19 @@ func (a *attempt) open(s span, ahead int) (*cursor, error) {
 		c.reset(position)
 		return c, nil
 	}
-	index, err := a.seekIndex(s, remote.OffsetIndex)
+	// The entry is below the offset, so that the batch before the wanted one shows whether there is a gap.
+	entries, err := a.floor(s, remote.OffsetIndex, s.from-1)
 	if err != nil {
 		return nil, err
 	}
-	field := func(i, at int) int64 { return int64(int32(binary.BigEndian.Uint32(index[i*offsetEntrySize+at:]))) }
-	// The entry is below the offset, so that the batch before the wanted one shows whether there is a gap.
-	n := sort.Search(len(index)/offsetEntrySize, func(i int) bool { return s.Start+field(i, 0) >= s.from })
-	for i := n - 1; i >= max(0, n-entriesTried); i-- {
-		position := field(i, 4)
+	for _, entry := range entries {
+		position := entry.Value
 		if position < 0 || position >= s.Size {
 			continue
 		}
 		c.reset(position)
 		b, err := c.header(position)
-		if err == nil && b.BaseOffset >= s.Start && b.BaseOffset <= s.Start+field(i, 0) {
+		if err == nil && b.BaseOffset >= s.Start && b.BaseOffset <= entry.Key {
 			c.position = position
 			return c, nil
 		}

@@ -3,10 +3,8 @@ package reader
 import (
 	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"io"
-	"sort"
 
 	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -16,11 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
 
-const (
-	timeEntrySize = 12
-	// lookupAhead is how many bytes a lookup requests at a time.
-	lookupAhead = 64 << 10
-)
+// lookupAhead is how many bytes a lookup requests at a time.
+const lookupAhead = 64 << 10
 
 // A match is the result of a search by timestamp.
 type match struct {
@@ -182,19 +177,11 @@ func (a *attempt) search(s span, timestamp int64) (m match, err error) {
 // eachRecord calls visit with the records of s whose timestamp is at least atLeast. visit returns the new value of
 // atLeast, or a negative one to end the search.
 func (a *attempt) eachRecord(s span, atLeast int64, visit func(segment.TimestampOffset) (atLeast int64)) error {
-	index, err := a.seekIndex(s, remote.TimeIndex)
-	if err != nil {
+	from, err := a.searchStart(s, atLeast)
+	if err != nil || from >= s.to {
 		return err
 	}
-	rest := s
-	n := sort.Search(len(index)/timeEntrySize, func(i int) bool { return int64(binary.BigEndian.Uint64(index[i*timeEntrySize:])) > atLeast })
-	if n > 0 {
-		rest.from = max(s.from, s.Start+int64(int32(binary.BigEndian.Uint32(index[n*timeEntrySize-4:]))))
-	}
-	if rest.from >= s.to {
-		return nil
-	}
-	c, err := a.open(rest, lookupAhead)
+	c, err := a.open(span{s.Segment, from, s.to}, lookupAhead)
 	if err != nil {
 		return err
 	}
@@ -216,6 +203,35 @@ func (a *attempt) eachRecord(s span, atLeast int64, visit func(segment.Timestamp
 		return nil
 	}
 	return c.reject(err)
+}
+
+// searchStart returns an offset of the batch at which the search for a timestamp in s begins.
+func (a *attempt) searchStart(s span, timestamp int64) (int64, error) {
+	entries, err := a.floor(s, remote.TimeIndex, timestamp)
+	for _, entry := range entries {
+		if entry.Value <= s.from {
+			break
+		}
+		ok, err := a.matchesBatch(s.Segment, entry)
+		if ok || err != nil {
+			return entry.Value, err
+		}
+	}
+	return s.from, err
+}
+
+// matchesBatch reports whether an entry of the time index points to a valid batch with its timestamp.
+func (a *attempt) matchesBatch(seg *remote.Segment, entry remote.IndexEntry) (bool, error) {
+	c, err := a.open(span{seg, entry.Value, seg.End + 1}, lookupAhead)
+	if err != nil {
+		return false, err
+	}
+	defer c.release()
+	b, err := c.first()
+	if _, flawed := err.(*flaw); flawed || err == io.EOF {
+		return false, nil // the search reports the batch if it gets there
+	}
+	return b.maxTimestamp == entry.Key, err
 }
 
 func visitRecords(b record.Batch, from, atLeast int64, visit func(segment.TimestampOffset) int64) (int64, error) {
