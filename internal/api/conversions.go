@@ -12,16 +12,16 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/wire"
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 )
 
 // conversions limits the total memory of down-conversion, regardless of the number of clients. Its three limits cannot
 // deadlock: the holder of a turn only computes, no request waits for ready, and the holder of sending waits only for
 // its own client, for at most sendingMax if other responses need the memory.
 type conversions struct {
-	turns   chan struct{} // a token for each running conversion; limits decompressed batches too
-	ready   *wire.Budget  // records converted up front; if it is exhausted, they are converted while sending
-	sending *wire.Budget  // the buffers of responses that are converted while they are sent
+	turns   chan struct{}    // a token for each running conversion; limits decompressed batches too
+	ready   *memlimit.Budget // records converted up front; if it is exhausted, they are converted while sending
+	sending *memlimit.Budget // the buffers of responses that are converted while they are sent
 }
 
 const (
@@ -32,8 +32,8 @@ const (
 func newConversions() *conversions {
 	return &conversions{
 		turns:   make(chan struct{}, max(2, runtime.GOMAXPROCS(0))),
-		ready:   wire.NewBudget(conversionReadyBytes),
-		sending: wire.NewBudget(conversionSendingBytes),
+		ready:   memlimit.NewBudget(conversionReadyBytes),
+		sending: memlimit.NewBudget(conversionSendingBytes),
 	}
 }
 
@@ -66,7 +66,7 @@ var errSlowClient = errors.New("the client reads down-converted records too slow
 
 // A sendShare is the part of conversions.sending that one response holds.
 type sendShare struct {
-	budget *wire.Budget
+	budget *memlimit.Budget
 	size   int64
 	since  time.Time
 }

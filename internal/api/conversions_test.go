@@ -17,17 +17,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/logtest"
-	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
 // With very little conversion memory, many concurrent old clients take turns, all get their records, and release the
 // memory.
 func TestConversionsShareMemory(t *testing.T) {
 	n := oldLog(t, 2)
-	n.conversions = &conversions{turns: make(chan struct{}, 1), ready: wire.NewBudget(1000), sending: wire.NewBudget(100)}
+	n.conversions = &conversions{turns: make(chan struct{}, 1), ready: memlimit.NewBudget(1000), sending: memlimit.NewBudget(100)}
 	producer := n.client()
 	var want []string
 	for i := range 30 {
@@ -57,7 +57,7 @@ func TestConversionsShareMemory(t *testing.T) {
 // A client that stops reading loses its share of memory when other responses wait for it, and not before.
 func TestSlowClientGivesUpItsShare(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		budget := wire.NewBudget(100)
+		budget := memlimit.NewBudget(100)
 		slow := sendShare{budget: budget}
 		if err := slow.acquire(t.Context(), 60); err != nil {
 			t.Fatal(err)
@@ -97,7 +97,7 @@ func TestSlowClientGivesUpItsShare(t *testing.T) {
 // A client that keeps reading its response keeps its share.
 func TestSteadyClientKeepsItsShare(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		held := sendShare{budget: wire.NewBudget(100)}
+		held := sendShare{budget: memlimit.NewBudget(100)}
 		if err := held.acquire(t.Context(), 60); err != nil {
 			t.Fatal(err)
 		}
@@ -136,7 +136,7 @@ func TestPausingTLSClientKeepsItsShare(t *testing.T) {
 			_, readErr := io.ReadFull(client, make([]byte, 1000))
 			received <- errors.Join(err, readErr)
 		}()
-		held := sendShare{budget: wire.NewBudget(100)}
+		held := sendShare{budget: memlimit.NewBudget(100)}
 		if err := held.acquire(t.Context(), 60); err != nil {
 			t.Fatal(err)
 		}

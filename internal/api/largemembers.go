@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -15,9 +16,9 @@ const largeMemberMin = 64 << 10
 // pools while they wait, because they wait for each other, and because a group retains a member's metadata after the
 // response.
 type largeMembers struct {
-	turn    *wire.Budget // admits one request at a time
-	waiting atomic.Int64 // the bytes of requests that wait in the coordinator
-	kept    atomic.Int64 // an upper limit on the bytes that groups retain; recounted when the limit is reached
+	turn    *memlimit.Budget // admits one request at a time
+	waiting atomic.Int64     // the bytes of requests that wait in the coordinator
+	kept    atomic.Int64     // an upper limit on the bytes that groups retain; recounted when the limit is reached
 }
 
 // serveGroupMember serves a JoinGroup or SyncGroup request, and counts it against the limit if it is large.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -191,7 +192,7 @@ const listersMax = 2
 
 // gatherAll is gather for a list from all shards of a coordinator. Requests take turns, because each holds a partial
 // list, for which nothing is reserved yet, while it waits for the next shard.
-func gatherAll[T any](ctx context.Context, r *Request, turns *wire.Budget, read func() ([]T, error)) ([]T, error) {
+func gatherAll[T any](ctx context.Context, r *Request, turns *memlimit.Budget, read func() ([]T, error)) ([]T, error) {
 	return gather(r, func() ([]T, error) {
 		if err := turns.Acquire(ctx, 1); err != nil {
 			return nil, err

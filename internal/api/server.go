@@ -26,6 +26,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/history"
 	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/liveness"
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -155,7 +156,7 @@ type Server struct {
 	unserved    unserved
 	disabled    unserved // see logDisabled
 
-	groupListers, transactionListers *wire.Budget
+	groupListers, transactionListers *memlimit.Budget
 	largeMembers                     largeMembers
 }
 
@@ -191,8 +192,8 @@ func newServer(d Deps, forControllers bool) *Server {
 	}
 	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(), pool: parallel.NewPool()}
 	s.RequestMemoryMax = cmp.Or(d.RequestMemoryMax, DefaultRequestMemoryMax)
-	s.largeMembers.turn = wire.NewBudget(1)
-	s.groupListers, s.transactionListers = wire.NewBudget(listersMax), wire.NewBudget(listersMax)
+	s.largeMembers.turn = memlimit.NewBudget(1)
+	s.groupListers, s.transactionListers = memlimit.NewBudget(listersMax), memlimit.NewBudget(listersMax)
 	s.consumerProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "consumer")
 	s.streamsProtocol = slices.Contains(d.Config().List("group.coordinator.rebalance.protocols"), "streams")
 	for _, row := range specs() {

@@ -1,9 +1,6 @@
 package wire
 
-import (
-	"context"
-	"sync"
-)
+import "sync"
 
 // readBufferSize is the size of a connection's read buffer, and so also of the largest frame that is handled in place.
 const readBufferSize = 64 << 10
@@ -53,94 +50,5 @@ func putBuffer(b *buffer) {
 			bufferPools[i].Put(b)
 			return
 		}
-	}
-}
-
-// A Budget limits the total bytes that concurrent tasks use. Each task acquires all of its bytes at once. When too few
-// are free, tasks wait in order of arrival.
-type Budget struct {
-	size int64
-
-	mu struct {
-		sync.Mutex
-		used    int64
-		waiters []budgetWaiter // in order of arrival
-	}
-}
-
-type budgetWaiter struct {
-	n     int64
-	ready chan struct{} // closed after the bytes have been counted as used
-}
-
-// NewBudget returns a Budget of size bytes.
-func NewBudget(size int64) *Budget { return &Budget{size: size} }
-
-// Acquire waits until n bytes are free and takes them. A request for more than the whole budget takes the whole budget.
-func (b *Budget) Acquire(ctx context.Context, n int64) error {
-	n = min(n, b.size)
-	b.mu.Lock()
-	if len(b.mu.waiters) == 0 && b.mu.used+n <= b.size {
-		b.mu.used += n
-		b.mu.Unlock()
-		return nil
-	}
-	w := budgetWaiter{n, make(chan struct{})}
-	b.mu.waiters = append(b.mu.waiters, w)
-	b.mu.Unlock()
-	select {
-	case <-w.ready:
-		return nil
-	case <-ctx.Done():
-		b.abandon(w)
-		return ctx.Err()
-	}
-}
-
-// TryAcquire takes n bytes if they are free and no task is waiting, and reports whether it did.
-func (b *Budget) TryAcquire(n int64) bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if len(b.mu.waiters) > 0 || b.mu.used+n > b.size {
-		return false
-	}
-	b.mu.used += n
-	return true
-}
-
-// Contended reports whether a task is waiting.
-func (b *Budget) Contended() bool {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return len(b.mu.waiters) > 0
-}
-
-func (b *Budget) abandon(w budgetWaiter) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	for i := range b.mu.waiters {
-		if b.mu.waiters[i].ready == w.ready {
-			b.mu.waiters = append(b.mu.waiters[:i], b.mu.waiters[i+1:]...)
-			b.grantLocked()
-			return
-		}
-	}
-	b.mu.used -= w.n // granted in the meantime
-	b.grantLocked()
-}
-
-// Release returns the n bytes of one earlier Acquire or TryAcquire.
-func (b *Budget) Release(n int64) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	b.mu.used -= min(n, b.size)
-	b.grantLocked()
-}
-
-func (b *Budget) grantLocked() {
-	for len(b.mu.waiters) > 0 && b.mu.used+b.mu.waiters[0].n <= b.size {
-		b.mu.used += b.mu.waiters[0].n
-		close(b.mu.waiters[0].ready)
-		b.mu.waiters = b.mu.waiters[1:]
 	}
 }

@@ -554,36 +554,6 @@ func TestRequestDoesNotAllocate(t *testing.T) {
 	}
 }
 
-func TestBudget(t *testing.T) {
-	b := Budget{size: 100}
-	if err := b.Acquire(t.Context(), 60); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithCancel(t.Context())
-	cancel()
-	if err := b.Acquire(ctx, 41); err == nil {
-		t.Error("acquired more than the budget")
-	}
-	var wg sync.WaitGroup
-	for range 20 {
-		wg.Go(func() {
-			if err := b.Acquire(t.Context(), 50); err != nil {
-				t.Error(err)
-			}
-			b.Release(50)
-		})
-	}
-	b.Release(60)
-	wg.Wait()
-	if err := b.Acquire(t.Context(), 1<<40); err != nil { // takes the whole budget
-		t.Fatal(err)
-	}
-	b.Release(1 << 40)
-	if b.mu.used != 0 || len(b.mu.waiters) != 0 {
-		t.Errorf("%d used, %d waiters, want none", b.mu.used, len(b.mu.waiters))
-	}
-}
-
 func FuzzHeader(f *testing.F) {
 	f.Add(frame(1, []byte("body"))[4:])
 	f.Add([]byte{0, 18, 0, 4, 0, 0, 0, 1, 0xff, 0xff, 0, 2, 'a', 2, 'b', 0})

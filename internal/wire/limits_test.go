@@ -264,61 +264,6 @@ func TestBufferClasses(t *testing.T) {
 	}
 }
 
-func TestTryAcquire(t *testing.T) {
-	b := NewBudget(100)
-	try := func(n int64, want bool) {
-		t.Helper()
-		if got := b.TryAcquire(n); got != want {
-			t.Errorf("%d of 100, %d used: got %v", n, b.mu.used, got)
-		}
-	}
-	try(60, true)
-	try(41, false)
-	try(40, true)
-	try(1, false)
-	b.Release(100)
-	try(101, false)
-	try(100, true)
-	if b.Contended() {
-		t.Error("Contended is true without waiters")
-	}
-	// Waiters take precedence over TryAcquire, and a canceled waiter unblocks the ones after it.
-	ctx, cancel := context.WithCancel(t.Context())
-	first, second := make(chan error), make(chan error)
-	go func() { first <- b.Acquire(ctx, 80) }()
-	waiters := func(n int) {
-		for {
-			b.mu.Lock()
-			got := len(b.mu.waiters)
-			b.mu.Unlock()
-			if got == n {
-				return
-			}
-			runtime.Gosched()
-		}
-	}
-	waiters(1)
-	go func() { second <- b.Acquire(t.Context(), 30) }()
-	waiters(2)
-	if !b.Contended() {
-		t.Error("Contended is false with two waiters")
-	}
-	b.Release(50)
-	try(1, false) // though 50 are free
-	cancel()
-	if err := <-first; err == nil {
-		t.Error("a canceled Acquire succeeded")
-	}
-	if err := <-second; err != nil {
-		t.Error(err)
-	}
-	if b.Contended() || b.mu.used != 80 {
-		t.Errorf("%d used, contended %v", b.mu.used, b.Contended())
-	}
-	try(20, true)
-	b.Release(100)
-}
-
 func TestConnectionLimitsMath(t *testing.T) {
 	s := quietServer(t, Config{})
 	c, _ := piped(t, s)

@@ -21,7 +21,7 @@ const (
 // slowBytesPerSecond bytes that it holds.
 const slowBytesPerSecond = 16 << 20
 
-// A pool limits the memory that all connections hold for one purpose. Unlike with a Budget, a holder may wait for
+// A pool limits the memory that all connections hold for one purpose. Unlike with a memlimit.Budget, a holder may wait for
 // more while it holds some.
 //
 // Waiters are served smallest first, so a large one blocks no other. One share at a time has the overdraft: it is

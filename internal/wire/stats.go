@@ -86,13 +86,3 @@ type listenerCount struct {
 	warnAt             int64 // the earliest tick of the next warning that the listener is blocked
 	rate               quota.Rate
 }
-
-// Size returns the total size of the budget in bytes.
-func (b *Budget) Size() int64 { return b.size }
-
-// InUse returns the number of acquired bytes.
-func (b *Budget) InUse() int64 {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.mu.used
-}
