@@ -6,12 +6,11 @@ import (
 )
 
 // A Budget limits the total bytes that concurrent tasks use. Each task acquires all of its bytes at once. When too few
-// are free, tasks wait in order of arrival.
+// are free, tasks wait in order of arrival. The zero value has no limit.
 type Budget struct {
-	size int64
-
 	mu struct {
 		sync.Mutex
+		size    int64 // 0: no limit
 		used    int64
 		waiters []budgetWaiter // in order of arrival
 	}
@@ -23,13 +22,26 @@ type budgetWaiter struct {
 }
 
 // NewBudget returns a Budget of size bytes.
-func NewBudget(size int64) *Budget { return &Budget{size: size} }
+func NewBudget(size int64) *Budget {
+	b := new(Budget)
+	b.SetSize(size)
+	return b
+}
 
-// Acquire waits until n bytes are free and takes them. A request for more than the whole budget takes the whole budget.
-func (b *Budget) Acquire(ctx context.Context, n int64) error {
-	n = min(n, b.size)
+// SetSize changes the size; 0 means no limit. Tasks keep what they have acquired.
+func (b *Budget) SetSize(size int64) {
 	b.mu.Lock()
-	if len(b.mu.waiters) == 0 && b.mu.used+n <= b.size {
+	defer b.mu.Unlock()
+	b.mu.size = size
+	b.grantLocked()
+}
+
+func (b *Budget) fitsLocked(n int64) bool { return b.mu.size == 0 || b.mu.used+n <= b.mu.size }
+
+// Acquire waits until n bytes are free and takes them. A task that needs more than the whole budget runs alone.
+func (b *Budget) Acquire(ctx context.Context, n int64) error {
+	b.mu.Lock()
+	if len(b.mu.waiters) == 0 && (b.mu.used == 0 || b.fitsLocked(n)) {
 		b.mu.used += n
 		b.mu.Unlock()
 		return nil
@@ -50,7 +62,7 @@ func (b *Budget) Acquire(ctx context.Context, n int64) error {
 func (b *Budget) TryAcquire(n int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if len(b.mu.waiters) > 0 || b.mu.used+n > b.size {
+	if len(b.mu.waiters) > 0 || !b.fitsLocked(n) {
 		return false
 	}
 	b.mu.used += n
@@ -82,12 +94,12 @@ func (b *Budget) abandon(w budgetWaiter) {
 func (b *Budget) Release(n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.mu.used -= min(n, b.size)
+	b.mu.used -= n
 	b.grantLocked()
 }
 
 func (b *Budget) grantLocked() {
-	for len(b.mu.waiters) > 0 && b.mu.used+b.mu.waiters[0].n <= b.size {
+	for len(b.mu.waiters) > 0 && (b.mu.used == 0 || b.fitsLocked(b.mu.waiters[0].n)) {
 		b.mu.used += b.mu.waiters[0].n
 		close(b.mu.waiters[0].ready)
 		b.mu.waiters = b.mu.waiters[1:]
@@ -95,7 +107,11 @@ func (b *Budget) grantLocked() {
 }
 
 // Size returns the total size of the budget in bytes.
-func (b *Budget) Size() int64 { return b.size }
+func (b *Budget) Size() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.mu.size
+}
 
 // InUse returns the number of acquired bytes.
 func (b *Budget) InUse() int64 {

@@ -5,11 +5,10 @@ import (
 	"runtime"
 	"sync"
 	"testing"
-	"time"
 )
 
 func TestBudget(t *testing.T) {
-	b := Budget{size: 100}
+	b := NewBudget(100)
 	if err := b.Acquire(t.Context(), 60); err != nil {
 		t.Fatal(err)
 	}

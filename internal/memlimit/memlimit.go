@@ -1,8 +1,8 @@
 // Package memlimit determines how much memory this process may use, and configures the garbage collector accordingly.
+// A Budget shares a part of that memory among concurrent tasks.
 package memlimit
 
 import (
-	"math"
 	"os"
 	"runtime/debug"
 )
@@ -18,19 +18,21 @@ const heapPercent = 80
 // GOGC is left at Go's default, because the hot paths allocate so little that a higher value saves no CPU
 // (docs/decisions/0003).
 func Apply() {
+	offHeap.Lock()
+	defer offHeap.Unlock()
+	offHeap.applied = true
 	if limit := cgroupHeap(); limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
-		debug.SetMemoryLimit(limit)
+		debug.SetMemoryLimit(limit - offHeap.deducted)
 	}
 }
 
 // Heap returns how many bytes the Go runtime may use: the smaller of its soft memory limit and 80 % of the control
 // group's limit. It returns 0 if there is neither.
 func Heap() int64 {
-	runtimeLimit := debug.SetMemoryLimit(-1) // a negative value only reads the limit
-	if runtimeLimit == math.MaxInt64 {
-		runtimeLimit = 0
-	}
-	return lower(runtimeLimit, cgroupHeap())
+	group := cgroupHeap()
+	offHeap.Lock()
+	defer offHeap.Unlock()
+	return lower(runtimeLimitLocked(), group)
 }
 
 func cgroupHeap() int64 { return cgroupLimit(os.DirFS("/")) / 100 * heapPercent }

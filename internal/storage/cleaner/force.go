@@ -25,7 +25,7 @@ var (
 // whole log again to remove expired tombstones and markers. If roll is set, it first rolls the active segment so that
 // its records are included.
 //
-// Concurrent calls run one at a time. A call needs as much memory as an additional cleaner thread.
+// Concurrent calls run one at a time. A call waits if its offset map does not fit in addition to those of the threads.
 func (m *Manager) CleanNow(ctx context.Context, p topic.Partition, roll bool) (*Outcome, error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/throttle"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -51,6 +52,7 @@ type Manager struct {
 	now      func() time.Time
 	random   io.Reader
 	throttle *throttle.Throttler
+	maps     *memlimit.Budget // for the offset maps of the threads and of a forced cleaning
 
 	suspended func() bool
 	outOfSync func(topic.Partition) []int32
@@ -100,6 +102,7 @@ func NewManager(o ManagerOptions) *Manager {
 	m := &Manager{
 		fs: o.FS, logger: o.Logger, now: o.Now, random: o.Random, outOfSync: o.OutOfSync, suspended: o.Suspended,
 		throttle:    throttle.New(o.Config.BytesPerSecond),
+		maps:        memlimit.NewBudget(o.Config.DedupeBytes),
 		states:      newStates(),
 		checkpoints: newCheckpoints(o.FS, o.Logger),
 		forcing:     make(chan struct{}, 1),
@@ -155,10 +158,14 @@ func (m *Manager) Reconfigure(c Config) {
 		m.stopThreads() // before the rate changes, or they would continue at the new rate
 	}
 	m.throttle.SetRate(c.BytesPerSecond)
+	m.maps.SetSize(c.DedupeBytes)
 	if running {
 		m.startThreads(c)
 	}
 }
+
+// MapMemory returns the memory that running cleanings have reserved for their offset maps, and its limit.
+func (m *Manager) MapMemory() (used, limit int64) { return m.maps.InUse(), m.maps.Size() }
 
 // dropUnknown removes the checkpoint entries of logs that do not exist.
 func (m *Manager) dropUnknown() {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/throttle"
@@ -24,6 +25,7 @@ type Options struct {
 	// both this and the topic's max.message.bytes, its segment is scrubbed first, because the length may be corrupt.
 	MaxMessageBytes int
 
+	Maps     *memlimit.Budget    // shared by the offset maps of all cleaners; nil means no limit
 	Throttle *throttle.Throttler // nil means no I/O limit
 	Logger   *slog.Logger        // nil discards log messages
 	Now      func() time.Time    // nil means time.Now
@@ -71,6 +73,9 @@ func New(o Options) *Cleaner {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Maps == nil {
+		o.Maps = new(memlimit.Budget)
+	}
 	if o.Now == nil {
 		o.Now = time.Now
 	}
@@ -83,6 +88,7 @@ func New(o Options) *Cleaner {
 // A run holds the state of one cleaning.
 type run struct {
 	ctx      context.Context
+	maps     *memlimit.Budget
 	throttle *throttle.Throttler
 	logger   *slog.Logger
 	random   io.Reader
@@ -128,7 +134,7 @@ func (c *Cleaner) Clean(ctx context.Context, l *commitlog.Log, p Plan) (Result, 
 func (c *Cleaner) newRun(ctx context.Context, l *commitlog.Log, p Plan) *run {
 	r := &run{
 		ctx: ctx, throttle: c.o.Throttle, logger: c.o.Logger, random: c.o.Random, log: l, config: l.Config(), plan: p,
-		view: l.CleanerView(), now: c.o.Now().UnixMilli(), progress: p.Progress, txns: newTransactions(),
+		view: l.CleanerView(), now: c.o.Now().UnixMilli(), progress: p.Progress, txns: newTransactions(), maps: c.o.Maps,
 	}
 	if r.progress == nil {
 		r.progress = &Progress{}
@@ -152,8 +158,14 @@ func (r *run) clean(mapBytes int64, loadFactor float64) error {
 	if r.legacyDeleteHorizon, err = r.legacyHorizon(); err != nil {
 		return err
 	}
+	keys, versioned := r.plan.FirstUncleanable-r.plan.FirstDirty, r.reading.strategy != commitlog.CompactByOffset
+	_, bytes := mapSize(mapBytes, keys, loadFactor, versioned)
+	if err := r.maps.Acquire(r.ctx, bytes); err != nil {
+		return err
+	}
+	defer r.maps.Release(bytes)
 	began := time.Now()
-	r.m, err = newOffsetMap(r.random, mapBytes, r.plan.FirstUncleanable-r.plan.FirstDirty, loadFactor, r.reading.strategy != commitlog.CompactByOffset)
+	r.m, err = newOffsetMap(r.random, mapBytes, keys, loadFactor, versioned)
 	if err != nil {
 		return err
 	}

@@ -108,30 +108,30 @@ func (r *run) mapWindow() (full bool, err error) {
 	for i := range r.window.batches {
 		b := &r.window.batches[i]
 		r.window.each(b, &r.reading, func(entries []entry) bool {
-			full, err = r.mapEntries(entries)
-			return !full && err == nil
+			full = r.mapEntries(entries)
+			return !full
 		})
-		if full || err != nil {
-			return full, err
+		if full {
+			return true, nil
 		}
 		r.latest = max(r.latest, b.LastOffset())
 	}
 	return false, nil
 }
 
-func (r *run) mapEntries(entries []entry) (full bool, err error) {
+func (r *run) mapEntries(entries []entry) (full bool) {
 	for i := range entries {
 		e := &entries[i]
 		if e.keyless || e.offset < r.plan.FirstDirty {
 			continue
 		}
-		if ok, err := r.m.put(e); !ok || err != nil {
-			return !ok, err
+		if !r.m.put(e) {
+			return true
 		}
 		r.latest = e.offset
 	}
 	r.result.MapRecords += int64(len(entries))
-	return false, nil
+	return false
 }
 
 // raiseWindow lets records that are already clean supersede dirty records with a lower version.

@@ -15,8 +15,8 @@ import (
 //	+--------+--------+--------+
 //
 // A key goes into the first free slot at or after hi * slots / 2^64. This preserves the order of the digests, so a
-// resize copies the table sequentially. The map starts small and doubles when it is full. At its size limit it rejects
-// new keys.
+// resize moves through the table sequentially. The map starts with a small part of its memory, and doubles in place when
+// it is full. At its size limit it rejects new keys.
 type offsetMap struct {
 	*hasher
 	slots      []slot
@@ -46,19 +46,37 @@ const (
 	firstSlots  = 32 << 10 // maximum initial number of slots, small enough for the CPU cache
 )
 
-// newOffsetMap returns a map for up to keys keys that grows to at most maxBytes bytes. During a resize the old table
-// takes up to half as much again. The secret hash key is read from source.
-func newOffsetMap(source io.Reader, maxBytes, keys int64, loadFactor float64, versioned bool) (*offsetMap, error) {
+// mapSize returns the number of slots and the bytes of a map for up to keys keys that has at most maxBytes bytes.
+func mapSize(maxBytes, keys int64, loadFactor float64, versioned bool) (slots int, bytes int64) {
 	size := int64(slotSize)
 	if versioned {
 		size += versionSize
 	}
-	if loadFactor <= 0 || loadFactor > 1 {
-		loadFactor = 0.9
+	n := max(2, min(maxBytes/size, int64(float64(keys)/validLoadFactor(loadFactor))+2))
+	return int(n), n * size
+}
+
+func validLoadFactor(f float64) float64 {
+	if f <= 0 || f > 1 {
+		return 0.9
 	}
-	m := &offsetMap{hasher: newHasher(source), loadFactor: loadFactor, versioned: versioned}
-	m.limit = int(max(2, min(maxBytes/size, int64(float64(keys)/loadFactor)+2)))
-	return m, m.resize(min(m.limit, firstSlots))
+	return f
+}
+
+// newOffsetMap returns a map of the size that mapSize returns. The secret hash key is read from source.
+func newOffsetMap(source io.Reader, maxBytes, keys int64, loadFactor float64, versioned bool) (_ *offsetMap, err error) {
+	m := &offsetMap{hasher: newHasher(source), loadFactor: validLoadFactor(loadFactor), versioned: versioned}
+	m.limit, _ = mapSize(maxBytes, keys, loadFactor, versioned)
+	m.memory, err = allocate(m.limit * slotSize)
+	if err == nil && versioned {
+		m.versionsMemory, err = allocate(m.limit * versionSize)
+	}
+	if err != nil {
+		m.memory.free()
+		return nil, fmt.Errorf("allocate offset map of %d slots: %w", m.limit, err)
+	}
+	m.resize(min(m.limit, firstSlots))
+	return m, nil
 }
 
 // close frees the map's memory.
@@ -68,36 +86,43 @@ func (m *offsetMap) close() {
 	*m = offsetMap{}
 }
 
-// resize rehashes the map into n slots.
-func (m *offsetMap) resize(n int) error {
-	old := *m
-	var err error
-	if m.memory, err = allocate(n * slotSize); err != nil {
-		*m = old
-		return fmt.Errorf("allocate offset map of %d slots: %w", n, err)
-	}
+// resize rehashes the map into n slots, without a second table. The keys that have yet to move are marked by
+// complemented offsets, which are negative. Most keys move up, so it starts at the top.
+func (m *offsetMap) resize(n int) {
+	old := m.slots
 	m.slots = slotsOf(m.memory, n)
 	if m.versioned {
-		if m.versionsMemory, err = allocate(n * versionSize); err != nil {
-			m.memory.free()
-			*m = old
-			return fmt.Errorf("allocate versions for offset map of %d slots: %w", n, err)
-		}
 		m.versions = versionsOf(m.versionsMemory, n)
 	}
 	m.max = min(max(1, int(float64(n)*m.loadFactor)), n-1)
-	for i, s := range old.slots {
-		if s.digest != (digest{}) {
-			k, _ := m.find(s.digest)
-			m.slots[k] = s
-			if m.versioned {
-				m.versions[k] = old.versions[i]
-			}
+	for i := range old {
+		if old[i].digest != (digest{}) {
+			old[i].offset = ^old[i].offset
 		}
 	}
-	old.memory.free()
-	old.versionsMemory.free()
-	return nil
+	for i := len(old) - 1; i >= 0; i-- {
+		for old[i].offset < 0 {
+			m.move(i)
+		}
+	}
+}
+
+// move swaps the marked key in slot i with the first free or marked slot from its home on. A search for the key
+// therefore passes only keys that do not move again.
+func (m *offsetMap) move(i int) {
+	slots := m.slots
+	k := m.home(slots[i].digest)
+	for slots[k].offset >= 0 && slots[k].digest != (digest{}) {
+		k++
+		if k == len(slots) {
+			k = 0
+		}
+	}
+	slots[i].offset = ^slots[i].offset
+	slots[i], slots[k] = slots[k], slots[i]
+	if m.versioned {
+		m.versions[i], m.versions[k] = m.versions[k], m.versions[i]
+	}
 }
 
 // home returns the slot at which the search for a digest begins.
@@ -137,27 +162,25 @@ func (m *offsetMap) touch(entries []entry) {
 
 // put stores an entry if it supersedes the record that the map holds for its key. It returns false if the key is new
 // and the map is full.
-func (m *offsetMap) put(e *entry) (ok bool, err error) {
+func (m *offsetMap) put(e *entry) bool {
 	i, found := m.find(e.digest)
 	if !found {
 		if m.count == m.max {
 			if len(m.slots) == m.limit {
-				return false, nil
+				return false
 			}
-			if err := m.resize(min(2*len(m.slots), m.limit)); err != nil {
-				return false, err
-			}
+			m.resize(min(2*len(m.slots), m.limit))
 			i, _ = m.find(e.digest)
 		}
 		m.count++
 	} else if m.versioned && e.version < m.versions[i] {
-		return true, nil
+		return true
 	}
 	m.slots[i] = slot{e.digest, e.offset}
 	if m.versioned {
 		m.versions[i] = e.version
 	}
-	return true, nil
+	return true
 }
 
 // raise is like put, but ignores keys that are not in the map.

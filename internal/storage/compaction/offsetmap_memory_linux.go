@@ -4,6 +4,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 )
 
 // A memory is a buffer outside the Go heap. It costs the garbage collector nothing, its pages are allocated on first
@@ -17,12 +19,14 @@ func allocate(size int) (memory, error) {
 		return nil, err
 	}
 	_ = unix.Madvise(m, unix.MADV_HUGEPAGE) // only an optimization
+	memlimit.AddOffHeap(int64(size))
 	return m, nil
 }
 
 func (m memory) free() {
 	if m != nil {
 		_ = unix.Munmap(m) // fails only for memory that is not mapped
+		memlimit.AddOffHeap(-int64(len(m)))
 	}
 }
 

@@ -22,8 +22,8 @@ func TestOffsetMap(t *testing.T) {
 		want := map[int64]winner{}
 		for offset := range int64(200_000) {
 			key, version := rng.Int64N(100_000), rng.Int64N(100)
-			if ok, err := m.put(testEntry(m, key, offset, version)); !ok || err != nil {
-				t.Fatalf("no room for key %d of %d: %v", key, len(want), err)
+			if !m.put(testEntry(m, key, offset, version)) {
+				t.Fatalf("no room for key %d of %d", key, len(want))
 			}
 			if w, ok := want[key]; !ok || !versioned || version >= w.version {
 				want[key] = winner{offset, version}
@@ -54,8 +54,7 @@ func TestOffsetMapFull(t *testing.T) {
 		must(t, err)
 		defer m.close()
 		for i := int64(0); ; i++ {
-			ok, err := m.put(testEntry(m, i, i, 0))
-			must(t, err)
+			ok := m.put(testEntry(m, i, i, 0))
 			if !ok {
 				break
 			}
@@ -63,7 +62,7 @@ func TestOffsetMapFull(t *testing.T) {
 		if m.count != want {
 			t.Errorf("%d slots, load factor %v: %d keys, want %d", slots, loadFactor, m.count, want)
 		}
-		if ok, _ := m.put(testEntry(m, 0, 99, 0)); !ok || !m.superseded(testEntry(m, 0, 98, 0)) {
+		if ok := m.put(testEntry(m, 0, 99, 0)); !ok || !m.superseded(testEntry(m, 0, 98, 0)) {
 			t.Error("a full map rejects an update of an existing key")
 		}
 	}
@@ -82,7 +81,7 @@ func TestOffsetMapRaise(t *testing.T) {
 	m, err := newOffsetMap(random.Host("test"), 1<<20, 100, 0.9, true)
 	must(t, err)
 	defer m.close()
-	put := func(key, offset, version int64) { _, _ = m.put(testEntry(m, key, offset, version)) }
+	put := func(key, offset, version int64) { m.put(testEntry(m, key, offset, version)) }
 	put(1, 10, 5)
 	put(2, 11, 5)
 	put(3, 12, 5)
@@ -103,5 +102,26 @@ func TestOffsetMapRaise(t *testing.T) {
 	f(4, 6, false) // not in the map
 	if m.count != 3 {
 		t.Errorf("%d keys", m.count)
+	}
+}
+
+// The map keeps every key while it grows within its one allocation, even if the last step is tiny.
+func TestOffsetMapGrowsInPlace(t *testing.T) {
+	for _, slots := range []int64{firstSlots + 10, 5 * firstSlots} {
+		m, err := newOffsetMap(random.Host("test"), slots*slotSize, 1<<40, 0.95, false)
+		must(t, err)
+		first, keys := &m.slots[0], int64(0)
+		for m.put(testEntry(m, keys, keys, 0)) {
+			keys++
+		}
+		if first != &m.slots[0] || len(m.memory) != int(slots*slotSize) || len(m.slots) != int(slots) {
+			t.Errorf("got %d slots in %d bytes at %p, want %d slots at %p", len(m.slots), len(m.memory), m.slots, slots, first)
+		}
+		for key := range keys {
+			if m.superseded(testEntry(m, key, key, 0)) || !m.superseded(testEntry(m, key, key-1, 0)) {
+				t.Fatalf("key %d has lost its offset", key)
+			}
+		}
+		m.close()
 	}
 }
