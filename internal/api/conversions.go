@@ -24,16 +24,15 @@ type conversions struct {
 	sending *memlimit.Budget // the buffers of responses that are converted while they are sent
 }
 
-const (
-	conversionReadyBytes   = 16 << 20
-	conversionSendingBytes = 48 << 20
-)
+// DefaultConversionMemory is the default of Deps.ConversionMemory.
+const DefaultConversionMemory = 64 << 20
 
-func newConversions() *conversions {
+func newConversions(memory int64) *conversions {
+	memory = cmp.Or(memory, DefaultConversionMemory)
 	return &conversions{
 		turns:   make(chan struct{}, max(2, runtime.GOMAXPROCS(0))),
-		ready:   memlimit.NewBudget(conversionReadyBytes),
-		sending: memlimit.NewBudget(conversionSendingBytes),
+		ready:   memlimit.NewBudget(memory / 4),
+		sending: memlimit.NewBudget(memory - memory/4),
 	}
 }
 

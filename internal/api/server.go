@@ -81,6 +81,7 @@ type Deps struct {
 	Inspector *inspect.Inspector // describes partitions for the console and gregor explain; may be nil
 
 	RequestMemoryMax int64 // gregor.request.max.memory.bytes; 0 means DefaultRequestMemoryMax
+	ConversionMemory int64 // for records that are converted for old clients; 0 means DefaultConversionMemory
 
 	Quotas      *quota.Manager                                                        // nil disables quotas
 	LookupNetIP func(ctx context.Context, network, host string) ([]netip.Addr, error) // if nil, no host name resolves
@@ -190,7 +191,7 @@ func newServer(d Deps, forControllers bool) *Server {
 	if d.Telemetry == nil {
 		d.Telemetry = telemetry.NewReceiver(telemetry.LimitsOf(d.Config()), d.Metadata, d.Now, d.Logger)
 	}
-	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(), pool: parallel.NewPool()}
+	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(d.ConversionMemory), pool: parallel.NewPool()}
 	s.RequestMemoryMax = cmp.Or(d.RequestMemoryMax, DefaultRequestMemoryMax)
 	s.largeMembers.turn = memlimit.NewBudget(1)
 	s.groupListers, s.transactionListers = memlimit.NewBudget(listersMax), memlimit.NewBudget(listersMax)

@@ -64,6 +64,7 @@ type Broker struct {
 	env        Env // with all defaults filled in
 	fs         vfs.FS
 	caches     segment.Caches // shared by all logs
+	pools      memoryPools
 	settings   *settings
 
 	channels                 channels

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -21,6 +22,7 @@ type coordinatorLog struct {
 	replicas   *replica.Manager
 	timeout    func() time.Duration // for a batch to be committed
 	loadBuffer func() int           // bytes read at once when a shard loads
+	loads      *memlimit.Budget     // shared by the load buffers of all coordinators
 }
 
 func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, o coordinator.AppendOptions) (int64, error) {
@@ -97,6 +99,11 @@ func (l *coordinatorLog) Replay(ctx context.Context, p topic.Partition, visit fu
 	if err != nil {
 		return err
 	}
+	bytes := min(int64(l.loadBuffer()), log.Size())
+	if err := l.loads.Acquire(ctx, bytes); err != nil {
+		return err
+	}
+	defer l.loads.Release(bytes)
 	skipped, err := replayLog(ctx, log, l.loadBuffer(), visit)
 	if err != nil || len(skipped) == 0 {
 		return err

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
@@ -106,7 +107,7 @@ func TestReplayToTheHighWatermark(t *testing.T) {
 	}
 	l.SetHighWatermark(2) // 2 has not fetched the last one
 
-	c := &coordinatorLog{replicas: replicas, loadBuffer: func() int { return 1 << 20 }}
+	c := &coordinatorLog{replicas: replicas, loads: new(memlimit.Budget), loadBuffer: func() int { return 1 << 20 }}
 	count := func() (n int) {
 		if err := c.Replay(t.Context(), id, func(record.Batch) error { n++; return nil }); err != nil {
 			t.Fatal(err)

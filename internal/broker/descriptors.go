@@ -40,7 +40,7 @@ func shareDescriptors(limit, dirs int) descriptorShares {
 	return s
 }
 
-// divideDescriptors computes the shares and sizes the segment file cache.
+// divideDescriptors computes the shares and creates the segment caches.
 func (b *Broker) divideDescriptors(_ context.Context, c *config.Broker) error {
 	limit, err := b.env.Descriptors()
 	if err != nil {
@@ -48,6 +48,7 @@ func (b *Broker) divideDescriptors(_ context.Context, c *config.Broker) error {
 	}
 	b.descriptors = shareDescriptors(limit, len(c.LogDirs()))
 	b.caches = segment.NewCaches()
+	b.divideMemory(c)
 	b.caches.Files.SetMax(b.descriptors.segments / segmentsPerSlot)
 	b.fs = b.env.fileSystem(b.caches.Files.CloseUnused)
 	s := &b.descriptors

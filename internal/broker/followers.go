@@ -25,7 +25,7 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 	return replica.FollowOptions{
 		Leader: func(id int32, fetcher int) replica.Leader {
-			return b.monitorLeader(id, b.leader(c, id, fetcher))
+			return b.monitorLeader(id, b.pools.replicaFetches.add(b.leader(c, id, fetcher)))
 		},
 		BrokerEpoch:       func() int64 { return b.lifecycle.Epoch() },
 		MetadataCurrent:   func() bool { return b.standing().Current },

@@ -22,7 +22,8 @@ func (b *Broker) groupOptions() group.Options {
 		Log: &coordinatorLog{
 			replicas:   b.replicas,
 			timeout:    func() time.Duration { return b.settings.now().Milliseconds("offsets.commit.timeout.ms") },
-			loadBuffer: func() int { return b.settings.now().Int("offsets.load.buffer.size") },
+			loadBuffer: func() int { return loadBufferBytes(b.settings.now(), "offsets.load.buffer.size", b.env.Memory()) },
+			loads:      &b.pools.coordinatorLoads,
 		},
 		Partitions:    b.partitionCount(topic.ConsumerOffsets),
 		Metadata:      b.quorum.Image,

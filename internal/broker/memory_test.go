@@ -32,3 +32,22 @@ func TestMemoryLimitsAreApplied(t *testing.T) {
 		t.Errorf("got %+v and %+v", stats.Requests, stats.Responses)
 	}
 }
+
+func TestOffsetMapBytes(t *testing.T) {
+	f := func(properties string, heapMiB, wantMiB int64) {
+		t.Helper()
+		c, _, err := config.Parse(strings.NewReader(properties), "server.properties", nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := offsetMapBytes(c, heapMiB<<20); got != wantMiB<<20 {
+			t.Errorf("%q with a heap of %d MiB: got %d bytes, want %d MiB", properties, heapMiB, got, wantMiB)
+		}
+	}
+	f("", 0, 128)
+	f("", 200, 25)
+	f("", 8000, 128)
+	f(dedupeBufferKey+"=2097152", 200, 2)
+	f(dedupeBufferKey+"=1073741824", 200, 100)
+	f(dedupeBufferKey+"=1073741824", 0, 1024)
+}

@@ -8,7 +8,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -76,7 +75,7 @@ func (b *Broker) reconfigure(img *metadata.Image) {
 	}
 	b.configureReplication()
 	b.configureRemoteReads()
-	b.cleaner.Reconfigure(cleaner.BrokerConfig(now))
+	b.cleaner.Reconfigure(b.cleanerConfig(now))
 	b.reconfigureLogs()
 	if l := b.limiter.Load(); l != nil && limitsDiffer(before, now) {
 		l.set(now)

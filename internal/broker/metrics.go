@@ -40,6 +40,9 @@ func (b *Broker) collectClusterView(c *config.Broker) {
 	b.web.Collect(web.Exporter(view), web.Groups(b.groups, view, leaders, b.logger))
 }
 
+// collectMemory adds the metrics of the memory budget.
+func (b *Broker) collectMemory() { b.web.Collect(web.Memory(b.env.Memory(), b.memoryUse)) }
+
 // processMetrics collects the metrics that Linux keeps for the whole process.
 func processMetrics() web.Collector { return web.Process(os.DirFS("/proc/self")) }
 

@@ -19,7 +19,8 @@ func (b *Broker) makeShareStates(c *config.Broker) {
 		Log: &coordinatorLog{
 			replicas:   b.replicas,
 			timeout:    func() time.Duration { return c.Milliseconds("share.coordinator.write.timeout.ms") },
-			loadBuffer: func() int { return c.Int("share.coordinator.load.buffer.size") },
+			loadBuffer: func() int { return loadBufferBytes(c, "share.coordinator.load.buffer.size", b.env.Memory()) },
+			loads:      &b.pools.coordinatorLoads,
 		},
 		Partitions:           b.partitionCount(topic.ShareGroupState),
 		MaxBatch:             b.maxMessageBytes(topic.ShareGroupState),

@@ -221,6 +221,8 @@ func (b *Broker) newAPI() *api.Server {
 		StorageProblems: func() []string {
 			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.rewindProblems(), b.tierProblems(), b.setAsideProblems(), b.unrepairedProblems(), b.quorum.SplitProblems())
 		},
+		ConversionMemory: conversionShare.of(b.env.Memory()),
+
 		Health:   b.describeHealth,
 		History:  b.reportHistory,
 		Isolated: b.isolation.Isolated,

@@ -21,7 +21,8 @@ func (b *Broker) makeTierManager(c *config.Broker) {
 	b.tier.manager = tier.New(tier.Options{
 		NodeID: b.logs.NodeID(), Cluster: tierCluster{b}, Catalog: b.tier.catalog, Gate: b.tier.gate, Storage: b.tier.storage, Store: b.tier.store,
 		URL: t.URL, ProbeKey: fmt.Sprintf("%sgregor-probe-%s-%d", t.Prefix, url.PathEscape(b.logs.ClusterID()), b.logs.NodeID()),
-		Settings: tier.BrokerSettings(c), Now: b.env.Now, Random: b.env.Random("remote segment IDs"), Logger: b.logger,
+		UploadMemory: &b.pools.tierUploads,
+		Settings:     tier.BrokerSettings(c), Now: b.env.Now, Random: b.env.Random("remote segment IDs"), Logger: b.logger,
 	})
 }
 

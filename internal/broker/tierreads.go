@@ -13,7 +13,7 @@ func (b *Broker) makeRemoteReader(c *config.Broker) *reader.Reader {
 	if b.tier == nil {
 		return nil
 	}
-	r := reader.New(b.tier.storage, b.tier.catalog, readerSettings(c), b.logger)
+	r := reader.New(b.tier.storage, b.tier.catalog, b.readerSettings(c), b.logger)
 	r.CheckPlace = b.tier.gate.CheckPlace
 	b.remoteReader.Store(r)
 	b.web.Collect(web.RemoteReads(r))
@@ -28,16 +28,17 @@ func (b *Broker) makeRemoteReader(c *config.Broker) *reader.Reader {
 // configureRemoteReads applies the current values of the dynamic keys.
 func (b *Broker) configureRemoteReads() {
 	if r := b.remoteReader.Load(); r != nil {
-		r.Configure(readerSettings(b.settings.now()))
+		r.Configure(b.readerSettings(b.settings.now()))
 	}
 }
 
-func readerSettings(c *config.Broker) reader.Settings {
+func (b *Broker) readerSettings(c *config.Broker) reader.Settings {
+	reads := c.Int("remote.log.reader.threads") + c.Int("remote.log.reader.max.pending.tasks")
 	return reader.Settings{
 		MaxWait:        c.Milliseconds("remote.fetch.max.wait.ms"),
 		LookupTimeout:  c.Milliseconds("remote.list.offsets.request.timeout.ms"),
 		BytesPerSecond: c.Long("remote.log.manager.fetch.max.bytes.per.second"),
-		Reads:          c.Int("remote.log.reader.threads") + c.Int("remote.log.reader.max.pending.tasks"),
+		Reads:          remoteReadsMax(reads, b.tier.storage.Stats().CacheSize, b.env.Memory()),
 	}
 }
 

@@ -83,9 +83,10 @@ func storageOptions(t *config.Tier, env Env) (remote.Options, error) {
 	if t.LocalLayout {
 		o.Layout = remote.Local
 	}
-	if heap := env.Memory(); o.CacheSize == 0 && heap > 0 {
-		o.CacheSize = min(max(heap/8, derivedLimitMin), remote.DefaultCacheSize)
+	if o.CacheSize == 0 {
+		o.CacheSize = tierCacheShare.of(env.Memory())
 	}
+	o.UploadCacheSize = min(tierUploadsShare.of(env.Memory())/4, remote.DefaultUploadCacheSize)
 	for _, pair := range t.KeyPairs {
 		var err error
 		if o.Keys[pair.ID], err = readKeyPair(pair, env.ReadFile); err != nil {

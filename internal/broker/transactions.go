@@ -41,7 +41,8 @@ func (b *Broker) makeTransactions(c *config.Broker) {
 		Log: &coordinatorLog{
 			replicas:   b.replicas,
 			timeout:    func() time.Duration { return c.Milliseconds("request.timeout.ms") },
-			loadBuffer: func() int { return c.Int("transaction.state.log.load.buffer.size") },
+			loadBuffer: func() int { return loadBufferBytes(c, "transaction.state.log.load.buffer.size", b.env.Memory()) },
+			loads:      &b.pools.coordinatorLoads,
 		},
 		Partitions:     b.partitionCount(topic.TransactionState),
 		Level:          func() int16 { return b.quorum.Image().Feature(metadata.TransactionVersion) },

@@ -106,6 +106,7 @@ func (b *Broker) collect() {
 	b.web.HandleClusterGroups(b.newExplainer().Groups.Views)
 	b.web.HandleShares(b.shares)
 	b.collectQuorum()
+	b.collectMemory()
 	b.collectClusterView(b.settings.now())
 	b.web.Collect(
 		web.Replicas(b.replicas, b.api.Sessions, b.seriesLimits), web.Requests(b.api), web.Connections(b.server.Load()),

@@ -35,6 +35,13 @@ func (s *Session) memory() sessionMemory {
 	return m
 }
 
+// Memory returns the estimated memory of the sessions of consumers and of followers.
+func (c *Sessions) Memory() (consumers, followers int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.ofConsumers.all, c.mu.ofFollowers.all
+}
+
 // totalLocked returns the memory of the sessions of the same kind as s. Consumers cannot crowd out followers.
 func (c *Sessions) totalLocked(s *Session) *sessionMemory {
 	if s.privileged {

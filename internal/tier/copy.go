@@ -55,6 +55,11 @@ func (m *Manager) copyNext(p *partition) error {
 	if p.hasGap.Load() && log.LacksRemoteEpochs() {
 		return errWaiting // a restore would take the first uploaded leader epoch for the log start
 	}
+	release, err := m.reserveUpload(t.ctx, log)
+	if err != nil {
+		return errWaiting // the leadership has ended
+	}
+	defer release()
 	u, err := log.NextUpload(end+1, m.o.Now())
 	t.recordBacklog(u != nil, log.UploadLag().Bytes)
 	switch {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -63,6 +64,8 @@ type Options struct {
 
 	URL      string // names the store in messages
 	ProbeKey string // of an object that only this broker writes, to check the store
+
+	UploadMemory *memlimit.Budget // shared by all uploads; nil means no limit
 
 	Settings Settings
 	Now      func() time.Time

@@ -10,9 +10,7 @@ import (
 
 // Limits for unauthenticated connections. Each one is charged pendingConnBytes plus all the bytes that it has sent.
 const (
-	pendingConnBytes       = 8 << 10
-	pendingBytesMax        = 64 << 20
-	pendingBytesPerAddrMax = 32 << 20
+	pendingConnBytes = 8 << 10
 
 	// heavyBytes is more than an authentication needs. Below it, the address that holds the most bytes is merely the
 	// one whose authentication has progressed furthest, so it is not evicted first.
@@ -29,10 +27,18 @@ var (
 // address that holds the most bytes. It does not reject the newest connection, because a legitimate client
 // authenticates within milliseconds, and lingering connections must not lock it out.
 type pendingAuth struct {
+	bytesMax int // one address may hold half
+
 	mu     sync.Mutex // also guards the pendingConns
 	all    pendingQueue
 	byAddr map[netip.Addr]*pendingQueue // keyed by originOf
 	heavy  map[*pendingQueue]bool       // the queues in byAddr that exceed heavyBytes; a few hundred at most
+}
+
+func (l *pendingAuth) bytes() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return int64(l.all.bytes)
 }
 
 // originOf returns the address under which a client is accounted. For IPv6 that is the /64 network, because one host
@@ -87,10 +93,10 @@ func (v *pendingConn) add(n int) {
 	if own.bytes > heavyBytes {
 		l.heavy[own] = true
 	}
-	for own.bytes > pendingBytesPerAddrMax {
+	for own.bytes > l.bytesMax/2 {
 		own.oldest().endLocked(errTooManyPending)
 	}
-	for l.all.bytes > pendingBytesMax {
+	for l.all.bytes > l.bytesMax {
 		l.nextVictimLocked().endLocked(errTooManyPending)
 	}
 }

@@ -28,7 +28,7 @@ func TestPendingAuthEviction(t *testing.T) {
 		flood(before)
 		legitimate := enter("2001:db8:ffff::1", 4<<10)
 		flood(during)
-		if err := legitimate.leave(); err != nil || s.pending.all.bytes > pendingBytesMax {
+		if err := legitimate.leave(); err != nil || s.pending.all.bytes > DefaultPendingBytes {
 			t.Errorf("%s: got %v, with %d pending bytes", format, err, s.pending.all.bytes)
 		}
 		for _, v := range pending {

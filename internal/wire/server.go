@@ -32,6 +32,7 @@ type Config struct {
 	IdleTimeout        time.Duration                // connections.max.idle.ms; negative: never
 	BufferBytes        int64                        // queued.max.request.bytes: all frames above 64 KiB being read or handled
 	ResponseBytes      int64                        // gregor.queued.max.response.bytes: all large responses being built or sent
+	PendingBytes       int                          // all unauthenticated connections
 	SendBufferBytes    int                          // socket buffer size; 0 lets the kernel decide
 	ReceiveBufferBytes int                          // socket buffer size; 0 lets the kernel decide
 	Logger             *slog.Logger
@@ -41,6 +42,7 @@ type Config struct {
 const (
 	DefaultBufferBytes   = 512 << 20
 	DefaultResponseBytes = 128 << 20
+	DefaultPendingBytes  = 64 << 20
 )
 
 // How many seconds a client may take to send a long request, or to read a large response, while other requests are
@@ -62,6 +64,9 @@ func (c Config) withDefaults() Config {
 	}
 	if c.ResponseBytes == 0 {
 		c.ResponseBytes = DefaultResponseBytes
+	}
+	if c.PendingBytes == 0 {
+		c.PendingBytes = DefaultPendingBytes
 	}
 	if c.Logger == nil {
 		c.Logger = slog.New(slog.DiscardHandler)
@@ -112,6 +117,7 @@ func NewServer(cfg Config) *Server {
 	s := &Server{cfg: cfg.withDefaults()}
 	s.room.L = &s.mu
 	s.pending.byAddr, s.pending.heavy = map[netip.Addr]*pendingQueue{}, map[*pendingQueue]bool{}
+	s.pending.bytesMax = s.cfg.PendingBytes
 	s.handshakes = make(chan struct{}, max(runtime.GOMAXPROCS(0)-1, 1))
 	s.requests.size, s.requests.graceSeconds = s.cfg.BufferBytes, requestGraceSeconds
 	s.responses.size, s.responses.graceSeconds = s.cfg.ResponseBytes, responseGraceSeconds

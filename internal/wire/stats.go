@@ -22,6 +22,8 @@ type Stats struct {
 	Requests  PoolStats        // long frames that are being read or handled
 	Responses PoolStats        // large responses that are being built or sent
 	Exceeded  map[string]int64 // connections that were closed for a LimitError, by limit
+
+	PendingBytes int64 // charged to unauthenticated connections
 }
 
 // ListenerStats describes the connections of one listener.
@@ -51,7 +53,7 @@ func (s *Server) Connections() int {
 func (s *Server) Stats() Stats {
 	stats := Stats{
 		Requests: s.requests.stats(), Responses: s.responses.stats(), Exceeded: s.exceeded.snapshot(),
-		Killed: s.killed.Load(), Displaced: s.displacedTotal.Load(),
+		Killed: s.killed.Load(), Displaced: s.displacedTotal.Load(), PendingBytes: s.pending.bytes(),
 	}
 	kinds := map[SoftwareStats]int{}
 	s.mu.Lock()

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// budgetBytes is the memory that all operations on compressed batches share.
-	budgetBytes = 64 << 20
+	// DefaultDecompressionMemory is the memory that all operations on compressed batches share by default.
+	DefaultDecompressionMemory = 64 << 20
 
 	// leaseFreeBytes is the memory that each operation may use without the budget. It is enough for a batch that
 	// expands to 1 MiB, so ordinary producers never wait.
@@ -16,7 +16,15 @@ const (
 )
 
 // decompression is the budget of the process.
-var decompression = budget{size: budgetBytes}
+var decompression = budget{size: DefaultDecompressionMemory}
+
+// SetDecompressionMemory changes the size of the budget of the process.
+func SetDecompressionMemory(size int64) {
+	decompression.mu.Lock()
+	defer decompression.mu.Unlock()
+	decompression.size = size
+	decompression.grantLocked()
+}
 
 // DecompressionMemory reports how many bytes operations on large compressed batches have reserved in this process,
 // the size of their budget, and how many operations wait for it. One operation at a time may exceed the budget.
@@ -28,7 +36,7 @@ func DecompressionMemory() (used, size int64, waiting int) { return decompressio
 //
 // A lease must be held for computation only: its holder does no I/O and runs no code of library users.
 type budget struct {
-	size int64
+	size int64 // guarded by mu
 
 	mu struct {
 		sync.Mutex
@@ -58,7 +66,7 @@ func (l *lease) reserve(n int) {
 	l.bytes += int64(n)
 	if more := l.bytes - leaseFreeBytes - l.charged; more > 0 && l.budget != nil {
 		l.budget.take(l, more)
-		if more > budgetBytes/2 {
+		if more > DefaultDecompressionMemory/2 {
 			// One allocation of this size can overshoot the runtime's memory limit, if the previous one is still resident.
 			debug.FreeOSMemory()
 		}
