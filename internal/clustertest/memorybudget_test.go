@@ -91,7 +91,7 @@ func TestCompactionFollowsHeapLimit(t *testing.T) {
 		c.Poll(200*time.Millisecond, time.Minute, func() error {
 			used := c.poolUse(1, "offset_maps")
 			peak = max(peak, used)
-			if passes := strings.Count(c.Node(1).Logged(), "log cleaned"); passes != 2 || used > 0 {
+			if passes := c.metric(1, `gregor_cleaner_cleanings_total{outcome="done"}`); passes != 2 || used > 0 {
 				return fmt.Errorf("%v passes, %v bytes in use", passes, used)
 			}
 			return nil
