@@ -10,10 +10,12 @@ import (
 	"net"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
@@ -30,12 +32,14 @@ import (
 type cluster struct {
 	size      int32
 	command   []string // see server
+	kafka     bool     // the server is Apache Kafka
 	report    func(figure, unit string, value float64)
 	endTurn   func() // lets the other servers run a round of the same measurement
 	dir       string
 	more      string // additional lines for server.properties
 	processes [4]*exec.Cmd
 	clients   [4]*peer.Client
+	cleanups  []func() error // run after the processes have ended
 }
 
 const properties = `node.id=%d
@@ -66,13 +70,15 @@ func connect(node int32) *peer.Client {
 // started lists the clusters that have not been removed.
 var started []*cluster
 
-// start creates the cluster's directory and runs the nodes. tier, if not nil, prepares tiered storage.
-func (c *cluster) start(tier func(*cluster) string) {
+// start creates the cluster's directory and runs the nodes. prepare, if not nil, sets up tiered storage or the disk, and
+// returns additional properties.
+func (c *cluster) start(prepare func(*cluster) string) {
 	var err error
 	c.dir, err = os.MkdirTemp(*dir, "cluster")
 	c.must(err)
-	if started = append(started, c); tier != nil {
-		c.more = tier(c)
+	started = append(started, c)
+	if prepare != nil {
+		c.more = prepare(c)
 	}
 	c.run()
 }
@@ -110,17 +116,39 @@ func (c *cluster) remove() {
 			p.Wait()
 		}
 	}
+	for _, cleanup := range c.cleanups {
+		if err := cleanup(); err != nil {
+			log.Print(err)
+		}
+	}
 	os.RemoveAll(c.dir)
 	started = slices.DeleteFunc(started, func(other *cluster) bool { return other == c })
 }
 
 func (c *cluster) must(err error) {
 	if err != nil {
-		for _, other := range slices.Clone(started) {
-			other.remove()
+		fail(err)
+	}
+}
+
+// failing makes further failures wait while the first one removes the clusters.
+var failing sync.Once
+
+// fail removes all clusters and ends the program.
+func fail(err error) {
+	failing.Do(func() {
+		for _, c := range slices.Clone(started) {
+			c.remove()
 		}
 		log.Fatal(err)
-	}
+	})
+}
+
+// failOnSignal removes the clusters at an interrupt, because mounts and cgroups would outlive the program.
+func failOnSignal() {
+	signals := make(chan os.Signal, 1)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	go func() { fail(fmt.Errorf("received signal: %v", <-signals)) }()
 }
 
 // status returns a field of /proc/PID/stat, by its number in proc(5).

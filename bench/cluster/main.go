@@ -26,7 +26,7 @@ import (
 var (
 	dir          = flag.String("dir", os.TempDir(), "directory for the brokers' data")
 	port         = flag.Int("port", 18100, "the first of the free ports, of which each server needs 20")
-	what         = flag.String("what", strings.Join(measurements(), ","), "the measurements to run")
+	what         = flag.String("what", strings.Join(measurements(), ","), "the measurements to run; aged stands for "+strings.Join(agedMeasurements(), ",")+", which need FUSE")
 	chart        = flag.String("chart", "", "write an SVG chart of the figures of -what node to this file")
 	chartOfThree = flag.String("chart.replication", "", "write an SVG chart of the replication and failover times to this file")
 	rounds       = flag.Int("rounds", 12, "rounds of -what basics, catchup, copy, share and sharelatency, of which the first third is a warm-up")
@@ -48,8 +48,9 @@ type server struct {
 // ofFloor lists the measurements that the replication floor can serve.
 var ofFloor = []string{"copy", "latency"}
 
-// needS3 lists the measurements that bench/kafka.sh cannot serve, because Kafka has no S3 plugin.
-var needS3 = []string{"tiers3", "tierlatency"}
+// notOfKafka lists the measurements that bench/kafka.sh cannot serve: Kafka has no S3 plugin, and its heap exceeds the
+// limit of agedlimit.
+var notOfKafka = []string{"tiers3", "tierlatency", "agedlimit"}
 
 // charted lists the measurements of -chart.replication.
 var charted = []string{"copy", "latency", "outage", "failover", "shutdown"}
@@ -70,6 +71,8 @@ func parseServer(text string) (server, error) {
 func measurements() []string {
 	return slices.Concat(slices.Sorted(maps.Keys(ofOneNode)), slices.Sorted(maps.Keys(ofThreeNodes)))
 }
+
+func agedMeasurements() []string { return slices.Sorted(maps.Keys(ofAgedNode)) }
 
 func main() {
 	var servers []server
@@ -101,12 +104,22 @@ func main() {
 	if *tierMB < 300 || *tierRounds < 1 || *tierTime <= 0 || *s3Parallel < 1 {
 		log.Fatal("-tier.mb must be at least 300, and -tier.rounds, -tier.time and -s3.parallel must be positive")
 	}
-	names := strings.Split(*what, ",")
-	for _, name := range names {
-		if !slices.Contains(measurements(), name) {
-			log.Fatalf("-what: unknown measurement %q; choose from %v", name, measurements())
+	if err := checkAgedFlags(); err != nil {
+		log.Fatal(err)
+	}
+	var names []string
+	known := append(measurements(), agedMeasurements()...)
+	for name := range strings.SplitSeq(*what, ",") {
+		switch {
+		case name == "aged":
+			names = append(names, agedMeasurements()...)
+		case slices.Contains(known, name):
+			names = append(names, name)
+		default:
+			log.Fatalf("-what: unknown measurement %q; choose from %v", name, known)
 		}
 	}
+	failOnSignal()
 	var all results
 	for _, s := range servers {
 		all.servers = append(all.servers, s.name)
@@ -136,11 +149,12 @@ var turn int
 func compare(name string, servers []server, all *results) {
 	resume := map[int]func() (struct{}, bool){}
 	for i, s := range servers {
-		if s.floor && !slices.Contains(ofFloor, name) || strings.HasSuffix(s.command[0], "kafka.sh") && slices.Contains(needS3, name) {
+		kafka := strings.HasSuffix(s.command[0], "kafka.sh")
+		if s.floor && !slices.Contains(ofFloor, name) || kafka && slices.Contains(notOfKafka, name) {
 			continue
 		}
 		resume[i], _ = iter.Pull(func(yield func(struct{}) bool) {
-			measure(name, &cluster{command: s.command, endTurn: func() { yield(struct{}{}) }, report: func(figure, unit string, value float64) {
+			measure(name, &cluster{command: s.command, kafka: kafka, endTurn: func() { yield(struct{}{}) }, report: func(figure, unit string, value float64) {
 				log.Printf("%s: %s: %s %s", s.name, figure, formatValue(value), unit)
 				all.add(name, figure, unit, i, value)
 			}})
@@ -157,6 +171,10 @@ func compare(name string, servers []server, all *results) {
 
 // measure starts the cluster, runs one measurement on it and removes it.
 func measure(name string, c *cluster) {
+	if ofAgedNode[name] != nil {
+		measureAged(name, c)
+		return
+	}
 	run := ofThreeNodes[name]
 	if c.size = 3; run == nil {
 		c.size, run = 1, ofOneNode[name]
