@@ -101,6 +101,7 @@ var importers = map[string][]string{
 	"github.com/twmb/franz-go/pkg/kmsg": speaksKafka,
 	"github.com/twmb/franz-go/pkg/kerr": knowsCodes,
 	"github.com/hashicorp/raft":         {"internal/quorum", "internal/quorum/metalog"},
+	"github.com/hanwen/go-fuse/v2/fuse": {"bench"},
 	"github.com/spf13/cobra":            {"cmd"},
 	"github.com/minio/minio-go/v7":      {"internal/objectstore/s3"},
 }

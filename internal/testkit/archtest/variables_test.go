@@ -37,6 +37,7 @@ var shared = map[string]string{
 	"internal/extension.entries":             "filled during package initialization",
 	"internal/storage/segment.defaultCaches": "for programs that read segments without a broker; brokers have their own",
 	"vfs.locked":                             "the kernel tracks fcntl locks per process",
+	"bench/cluster.failing":                  "a benchmark whose brokers are other processes; only the first fatal error stops them",
 	"bench/cluster.pins":                     "a benchmark whose brokers are other processes; the file must stay open until it exits",
 	"bench/cluster.started":                  "a benchmark whose brokers are other processes; a fatal error must stop all of them",
 }
