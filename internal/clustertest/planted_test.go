@@ -40,7 +40,7 @@ func TestPlantedInHealth(t *testing.T) {
 
 func TestPlantedInReplication(t *testing.T) {
 	planted.Find(t, []planted.Fault{
-		{Name: "followers do not flush", Changes: [][3]string{{"../replica/flush.go", "err = log.FlushTo(due[i].Offset)", "_ = log"}}},
+		{Name: "followers do not flush", Changes: [][3]string{{"../replica/flush.go", "return log.FlushTo(w.Offset)", "return log.Failed()"}}},
 		{Name: "high watermark passes unflushed records", Changes: [][3]string{{"../replica/flush.go", "return min(replicated, synced)\n", "return replicated\n"}}},
 		{Name: "recovered records are not synced", Changes: [][3]string{{"../storage/commitlog/load.go", "l.FlushDue(r.End); due {", "l.FlushDue(r.End); due && false {"}}},
 		{Name: "a request waits for a sync on a former leader", Changes: [][3]string{{"../replica/flush.go", "if p.Tenure() != in {", "if false {"}}},

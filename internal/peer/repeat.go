@@ -69,6 +69,13 @@ func (c *Client) ExpectBlockingCalls() {
 	c.turn <- struct{}{}
 }
 
+// DetachBuffer keeps the byte slices of the last response valid despite Options.Reuse. The next request gets a new buffer.
+func (c *Client) DetachBuffer() {
+	<-c.turn
+	c.buf = nil
+	c.turn <- struct{}{}
+}
+
 func (w *watch) start(ctx, life context.Context, nc net.Conn) {
 	interrupt := func() {
 		defer w.running.Done()

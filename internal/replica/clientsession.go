@@ -51,6 +51,17 @@ func (s *clientSession) forget(requested []RequestedPartition, q *LeaderFetch) {
 	}
 }
 
+// remove removes partitions from the session after amend, and lists those that it had in q.
+func (s *clientSession) remove(ids []PartitionID, q *LeaderFetch) {
+	for _, id := range ids {
+		if _, ok := s.known[id]; ok {
+			q.Forgotten = append(q.Forgotten, id)
+			delete(s.known, id)
+		}
+	}
+	slices.SortFunc(q.Forgotten, PartitionID.compare)
+}
+
 // handleResponse updates the session from a response and reports whether the response may be used. It may not if it has
 // a session error, lacks partitions of a full fetch, or has partitions that were not requested.
 func (s *clientSession) handleResponse(a *LeaderResponse) bool {

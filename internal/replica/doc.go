@@ -27,6 +27,9 @@
 //	        -> fetchState chooses the next step -> append the batches unchanged, truncate, or reset the offset
 //	        -> adopt the leader's high watermark and log start offset
 //
+// A partition that waits for a disk does not delay the others of its fetcher. The follower runs such steps in the
+// background (steps.go), and the leader reads old records in the background (prefetch.go).
+//
 // The scripts in testdata/fetcher show the decisions of a fetcher. Before a follower outside the ISR starts to fetch,
 // planRejoin decides whether its log is kept, repaired, truncated or copied again, for example after a power loss.
 //

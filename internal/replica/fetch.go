@@ -32,11 +32,14 @@ type FetchRequest struct {
 	// Gate, if not nil, can reject a partition with an error, whether or not the partition is hosted here.
 	Gate interface{ Admit(*FetchPartition) error }
 
-	wakeups *wakeups // of a follower's session; a wakeup of an idle partition ends the wait
-	waited  bool     // the request has waited, and is read again because of such a wakeup
-	last    *Topic   // the topic found last, which the next partition or fetch probably needs too
+	wakeups     *wakeups // of a follower's session; a wakeup of an idle partition ends the wait
+	waited      bool     // the request has waited, and is read again because of such a wakeup
+	sessionSize int      // the partitions in a follower's session, including idle ones
+	last        *Topic   // the topic found last, which the next partition or fetch probably needs too
 
 	awaitsRemote bool // in the last read, a partition had to wait for tiered storage
+
+	prefetches prefetchPlan
 }
 
 // Reset clears the request for reuse, but keeps its cached topic.
@@ -110,6 +113,7 @@ func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 		return m.fetch(ctx, req, parts)
 	}
 	m.followerFetchMs.Store(m.nowMs())
+	req.prefetches.enabled = req.MinBytes > 0 && (len(parts) > 1 || req.sessionSize > 1)
 	if debt := m.leaderQuota.Debt(); debt > 0 {
 		req.MaxWait = min(req.MaxWait, debt, throttleRecheck) // throttled partitions may be readable by then
 	}
@@ -242,6 +246,7 @@ const misfitsMax = 4
 func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, respond bool) {
 	left, misfits := req.MaxBytes, 0
 	req.awaitsRemote = false
+	req.prefetches = prefetchPlan{enabled: req.prefetches.enabled}
 	for _, p := range parts {
 		p.Result = FetchResult{}
 		if p.partition == nil {
@@ -264,6 +269,9 @@ func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, re
 		if misfits >= misfitsMax && bytes >= req.MinBytes {
 			left = 0
 		}
+	}
+	if left > 0 {
+		req.prefetches.start(req)
 	}
 	return bytes, respond
 }
@@ -318,6 +326,10 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 	}
 	if req.Follower != nil && p.throttlesFollower(req.Follower.ID) && p.topic.manager.leaderQuota.Debt() > 0 {
 		maxBytes, first = 0, segment.CutFirst
+	}
+	if req.prefetches.enabled && p.awaitsPrefetch(log, f, req, maxBytes) {
+		r.Read.Offsets = log.Offsets()
+		return
 	}
 	r.Read, r.Err = log.Read(f.Offset, maxBytes, req.Isolation, first)
 	if r.Err == commitlog.ErrOffsetRemote && req.Follower == nil {

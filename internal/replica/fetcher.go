@@ -36,33 +36,37 @@ type FollowOptions struct {
 	Backoff           time.Duration // replica.fetch.backoff.ms
 }
 
-// A fetcher replicates a set of partitions from one leader. Its goroutine runs for as long as the set is not empty.
-// (Kafka class ReplicaFetcherThread.)
+// A fetcher replicates a set of partitions from one leader, for as long as the set is not empty. Its loop sends the fetches
+// and runs the quick steps. Steps that wait for the disk run in the background; see steps.go. (Kafka class
+// ReplicaFetcherThread.)
 type fetcher struct {
-	m      *Manager
-	key    fetcherKey
-	leader Leader
-	ctx    context.Context
-	cancel context.CancelFunc
-	wake   chan struct{} // capacity 1; signals pending changes
+	m       *Manager
+	key     fetcherKey
+	conn    Leader        // for the fetches of the loop
+	leader  *sharedLeader // for the requests of steps
+	stopped chan struct{} // closed when the loop and all steps have ended
+	ctx     context.Context
+	cancel  context.CancelFunc
+	wake    chan struct{} // capacity 1; signals pending changes
 
-	// mu guards the changes that the goroutine has not applied yet.
+	// mu guards the changes that the loop has not applied yet.
 	mu struct {
 		sync.Mutex
 		changes     []followChange
 		cancelRound context.CancelFunc // cancels the fetch that started before these changes
 	}
 
-	// Only the goroutine uses the fields below.
+	// Only the loop uses the fields below.
 	round     context.Context // of the fetches since the last call of cancelRound
 	followed  map[PartitionID]*followedPartition
 	session   clientSession
 	request   LeaderFetch
 	requested []RequestedPartition
-	// unflushed are the partitions to sync before the next fetch.
-	unflushed []*followedPartition
-	// steady means that the session contains all partitions, and that only those in requested have changed since the
-	// last fetch. The next request is then built without visiting the others.
+	forgotten []PartitionID
+	touched   []*followedPartition // have had a step since the last fetch
+	steps     stepRunner
+	// steady means that the session contains all partitions that are not busy, and that only those in touched have changed
+	// since the last fetch. The next request is then built without visiting the others.
 	steady       bool
 	loggedAt     time.Time // when a connection or session error was last logged
 	failingSince time.Time // when fetches began to fail
@@ -70,12 +74,13 @@ type fetcher struct {
 
 // A followChange adds a partition to a fetcher, gives it a new leader epoch, or removes it.
 type followChange struct {
-	p      *Partition
-	epoch  int32
-	remove bool
+	p          *Partition
+	epoch      int32
+	assignment uint32
+	remove     bool
 }
 
-// A followedPartition is a fetcher's state for one partition.
+// A followedPartition is a fetcher's state for one partition. While it is busy, its step owns all fields except pace.
 type followedPartition struct {
 	fetchState
 	p            *Partition
@@ -86,15 +91,20 @@ type followedPartition struct {
 	// otherStart exchanges the leader's local start and its tiered end as the place to start, because the remote
 	// segment before the usual one is unusable.
 	otherStart bool
+
+	pace pace
 }
 
 func newFetcher(m *Manager, key fetcherKey) *fetcher {
-	f := &fetcher{m: m, key: key, leader: m.o.Follow.Leader(key.leader, key.index), wake: make(chan struct{}, 1), followed: map[PartitionID]*followedPartition{}}
+	f := &fetcher{m: m, key: key, wake: make(chan struct{}, 1), stopped: make(chan struct{}), followed: map[PartitionID]*followedPartition{}}
+	connect := func() Leader { return m.o.Follow.Leader(key.leader, key.index) }
+	f.conn, f.leader = connect(), newSharedLeader(connect)
+	f.steps.init(f)
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
 }
 
-// change passes a change to the goroutine. After a leader election, acks=all producers wait for this follower, so a
+// change passes a change to the loop. After a leader election, acks=all producers wait for this follower, so a
 // fetch that is waiting at the leader without the partition is canceled. Canceling costs the connection and the fetch
 // session, so it is not done for a newly created partition.
 func (f *fetcher) change(c followChange) {
@@ -115,12 +125,32 @@ func (f *fetcher) wakeUp() {
 	}
 }
 
+// run returns when the fetcher has been canceled and all its steps have ended.
 func (f *fetcher) run() {
-	defer f.leader.Close()
+	f.loop()
+	<-f.stopped
+}
+
+// loop fetches until the fetcher is canceled. It returns early if another goroutine has taken over the loop.
+func (f *fetcher) loop() {
 	for f.ctx.Err() == nil {
 		f.takeChanges()
+		f.steps.takeEnded()
+		if !f.steady {
+			f.queueStarts()
+		}
+		if !f.steps.runQueued() {
+			return
+		}
 		f.fetch(f.round)
+		if !f.steps.runQueued() {
+			return
+		}
 	}
+	f.conn.Close()
+	f.steps.close()
+	f.leader.Close()
+	close(f.stopped)
 }
 
 // takeChanges applies the pending changes, and replaces the context of the fetches if a change has canceled it.
@@ -138,53 +168,59 @@ func (f *fetcher) takeChanges() {
 		if _, ok := f.session.known[id]; ok { // the last response may have been dropped, and this session would not repeat it
 			f.session.failed()
 		}
-		if w := f.followed[id]; w != nil && w.load != nil {
-			w.load.cancel()
+		if w := f.followed[id]; w != nil && !w.pace.busy {
+			w.cancelLoad()
 		}
 		if c.remove {
 			delete(f.followed, id)
 		} else {
-			f.followed[id] = &followedPartition{fetchState: fetchState{LeaderEpoch: c.epoch}, p: c.p}
+			f.followed[id] = &followedPartition{fetchState: fetchState{LeaderEpoch: c.epoch, assignment: c.assignment}, p: c.p}
 		}
 	}
 }
 
-// startPartitions finds the first fetch offset of partitions that are new or were reset, and truncates their logs if
-// necessary.
-func (f *fetcher) startPartitions() {
+// queueStarts queues a step for each partition that is new, was reset, or has loaded its remote state.
+func (f *fetcher) queueStarts() {
 	now := f.m.nowMs()
 	for _, w := range f.followed {
-		if w.phase == phaseLoading {
-			f.continueTieredStart(w)
+		switch {
+		case w.pace.busy:
+		case w.phase == phaseLoading:
+			f.checkLoad(w)
+		case w.phase <= phaseTruncating && now >= w.WaitUntilMs:
+			f.steps.queue(step{w: w, kind: stepStart})
 		}
-		if w.phase > phaseTruncating || now < w.WaitUntilMs {
-			continue
-		}
-		err := f.confirmLeader(w)
-		if err == nil {
-			err = w.p.startFollowing(&w.fetchState)
-		}
-		if err == nil && w.phase == phaseTruncating {
-			err = w.p.truncateToHighWatermark(&w.fetchState)
-		}
-		if err == nil && f.mayHaveReusedEpochs(w) {
-			err = f.compareWithLeader(w)
-		}
-		if err != nil { // success must not reset the backoff: the fetch may still fail
-			f.recordResult(w, err)
-		}
-		f.queueFlush(w)
 	}
-	f.flush()
 }
 
-// fetch sends one fetch request and applies the response, or waits if no partition is ready.
+// start finds the first fetch offset of a partition, and truncates its log if necessary.
+func (f *fetcher) start(w *followedPartition) error {
+	err := f.confirmLeader(w)
+	if err == nil {
+		err = w.p.startFollowing(&w.fetchState)
+	}
+	if err == nil && w.phase == phaseTruncating {
+		err = w.p.truncateToHighWatermark(&w.fetchState)
+	}
+	if err == nil && f.mayHaveReusedEpochs(w) {
+		err = f.compareWithLeader(w)
+	}
+	return err
+}
+
+// self returns this broker's identity in a fetch request.
+func (f *fetcher) self() Follower {
+	return Follower{ID: f.m.o.NodeID, BrokerEpoch: f.m.o.Follow.BrokerEpoch()}
+}
+
+// fetch sends one fetch request and queues the steps for its response, or waits if no partition is ready.
 func (f *fetcher) fetch(round context.Context) {
 	if !f.prepare() {
 		return
 	}
 	sent := f.session.known // kept, because the response may restart the session
-	a, err := f.leader.Fetch(round, &f.request)
+	a, err := f.conn.Fetch(round, &f.request)
+	f.request.AfterSync, f.request.KeepRecords = false, false
 	switch {
 	case err != nil:
 		f.session.failed()
@@ -199,20 +235,20 @@ func (f *fetcher) fetch(round context.Context) {
 		}
 		return
 	}
-	f.loggedAt, f.failingSince, f.requested = time.Time{}, time.Time{}, f.requested[:0]
+	f.loggedAt, f.failingSince = time.Time{}, time.Time{}
 	for i := range a.Partitions {
 		f.handleResponse(&a.Partitions[i], sent)
 	}
-	f.request.AfterSync = len(f.unflushed) > 0
-	f.flush()
 }
 
-// collect returns the partitions to fetch now, and the time at which another one becomes ready.
-func (f *fetcher) collect(nowMs int64) (requested []RequestedPartition, nextMs int64) {
+// collect returns the partitions to fetch now, the number of busy ones, and the time at which another one becomes ready.
+func (f *fetcher) collect(nowMs int64) (requested []RequestedPartition, busy int, nextMs int64) {
 	requested, nextMs = f.requested[:0], nowMs+time.Hour.Milliseconds()
 	debt := min(f.m.followerQuota.Debt(), throttleRecheck).Milliseconds()
 	for _, w := range f.followed {
 		switch {
+		case w.pace.busy:
+			busy++
 		case debt > 0 && w.p.throttlesOwnFetch():
 			nextMs = min(nextMs, nowMs+debt)
 		case w.isReady(nowMs):
@@ -222,7 +258,7 @@ func (f *fetcher) collect(nowMs int64) (requested []RequestedPartition, nextMs i
 		}
 	}
 	f.requested = requested
-	return requested, nextMs
+	return requested, busy, nextMs
 }
 
 func (w *followedPartition) toRequest() RequestedPartition {
@@ -232,16 +268,23 @@ func (w *followedPartition) toRequest() RequestedPartition {
 // prepare builds the next request. If no partition is ready, it waits and returns false.
 func (f *fetcher) prepare() bool {
 	o, q := &f.m.o.Follow, &f.request
-	q.Follower = Follower{ID: f.m.o.NodeID, BrokerEpoch: o.BrokerEpoch()}
+	q.Follower = f.self()
 	q.MaxWait, q.MinBytes, q.MaxBytes, q.PartitionMax = o.MaxWait, o.MinBytes, o.MaxBytes, o.PartitionMaxBytes
-	if f.steady && f.session.epoch != InitialEpoch && f.m.followerQuota.Debt() <= 0 {
-		f.session.amend(f.requested, q)
+	if f.steps.busy > 0 {
+		q.MaxWait, q.AfterSync = min(q.MaxWait, f.steps.pollInterval()), true
+	} else {
+		f.leader.Close()
+	}
+	amended := f.steady && f.session.epoch != InitialEpoch && f.m.followerQuota.Debt() <= 0 && f.amendSession()
+	clear(f.touched)
+	f.touched = f.touched[:0]
+	if amended {
 		return true
 	}
-	f.startPartitions()
 	now := f.m.nowMs()
-	requested, next := f.collect(now)
-	if f.steady = len(requested) == len(f.followed) && len(requested) > 0; len(requested) == 0 {
+	requested, busy, next := f.collect(now)
+	f.steady = len(requested)+busy == len(f.followed) && len(requested) > 0
+	if len(requested) == 0 {
 		f.sleep(next - now)
 		return false
 	}
@@ -250,12 +293,32 @@ func (f *fetcher) prepare() bool {
 	return true
 }
 
-// sleep waits for ms milliseconds, a change, or shutdown.
+// amendSession builds the request from the touched partitions. A busy one leaves the session, because the leader would
+// send its records again. amendSession changes nothing and returns false if the session might become empty.
+func (f *fetcher) amendSession() bool {
+	f.requested, f.forgotten = f.requested[:0], f.forgotten[:0]
+	for _, w := range f.touched {
+		if w.pace.busy {
+			f.forgotten = append(f.forgotten, w.p.PartitionID())
+		} else {
+			f.requested = append(f.requested, w.toRequest())
+		}
+	}
+	if len(f.requested) == 0 && len(f.forgotten) >= len(f.session.known) {
+		return false
+	}
+	f.session.amend(f.requested, &f.request)
+	f.session.remove(f.forgotten, &f.request)
+	return true
+}
+
+// sleep waits for ms milliseconds, a change, the end of a step, or shutdown.
 func (f *fetcher) sleep(ms int64) {
 	timer := time.NewTimer(time.Duration(max(ms, 1)) * time.Millisecond)
 	defer timer.Stop()
 	select {
 	case <-f.wake:
+	case <-f.steps.ended:
 	case <-timer.C:
 	case <-f.ctx.Done():
 	}
@@ -292,25 +355,36 @@ func (f *fetcher) retryDelay(failing time.Duration) time.Duration {
 	return min(max(failing, backoffMin), f.m.o.Follow.Backoff)
 }
 
-// handleResponse applies the response for one partition.
+// handleResponse queues the step for one partition of a response.
 func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]RequestedPartition) {
 	w := f.followed[a.PartitionID]
 	req, ok := sent[a.PartitionID]
-	if w == nil || !ok {
+	if w == nil || !ok || w.pace.busy {
 		return
 	}
-	step := w.stepFor(req.LeaderEpoch, req.Offset, a.Err, a.Diverging != nil)
-	if step == stepRestart && f.skipsUploaded(w) {
-		step = stepTieredStart
-	}
-	switch step {
-	case stepAppend:
-		if w.p.throttlesOwnFetch() {
-			f.m.followerQuota.Charge(len(a.Records))
-		}
-		f.recordResult(w, w.p.applyResponse(&w.fetchState, a))
-	case stepTruncate:
+	kind := w.stepFor(req.LeaderEpoch, req.Offset, a.Err, a.Diverging != nil)
+	switch {
+	case kind == stepRestart && f.skipsUploaded(w):
+		kind = stepTieredStart
+	case kind == stepAppend && w.p.throttlesOwnFetch():
+		f.m.followerQuota.Charge(len(a.Records))
+	case kind == stepTruncate:
 		f.session.failed() // the leader will not resend watermarks that we could not use yet
+	}
+	f.steps.queue(step{w: w, kind: kind, response: *a})
+}
+
+// do runs a step. It may run concurrently with the loop and with the steps of other partitions.
+func (f *fetcher) do(s *step) {
+	w, a := s.w, &s.response
+	switch s.kind {
+	case stepStart:
+		f.recordFailure(w, f.start(w))
+	case stepAppend:
+		f.recordResult(w, w.p.applyResponse(&w.fetchState, a))
+	case stepSync:
+		f.recordFailure(w, w.sync())
+	case stepTruncate:
 		f.recordResult(w, w.p.truncateDiverging(&w.fetchState, *a.Diverging, a.LogStart))
 		if w.phase == phaseFetching && f.mayHaveReusedEpochs(w) {
 			w.reset(0)
@@ -318,16 +392,21 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 	case stepRestart:
 		f.recordResult(w, f.restart(w))
 	case stepTieredStart:
-		if err := f.beginTieredStart(w); err != nil { // success must not reset the backoff: the load may still fail
-			f.recordResult(w, err)
-		}
+		f.recordFailure(w, f.beginTieredStart(w))
+	case stepTieredFinish:
+		f.finishTieredStart(w)
 	case stepWait:
 		f.recordResult(w, a.Err)
 	case stepFail:
 		w.fail()
 	}
-	f.queueFlush(w)
-	f.requested, f.steady = append(f.requested, w.toRequest()), f.steady && w.phase == phaseFetching
+}
+
+// recordFailure is recordResult for a step whose success must not reset the backoff, because the next one may still fail.
+func (f *fetcher) recordFailure(w *followedPartition, err error) {
+	if err != nil {
+		f.recordResult(w, err)
+	}
 }
 
 func (f *fetcher) restart(w *followedPartition) error {

@@ -130,7 +130,7 @@ func TestOnlyFollowersFollow(t *testing.T) {
 		f := func(node, epoch int32, want error) {
 			t.Helper()
 			p := h.nodes[node].current().topics.find([]byte("t")).Partition(0)
-			if err := p.applyResponse(&fetchState{LeaderEpoch: epoch}, &ResponsePartition{}); err != want {
+			if err := p.applyResponse(&fetchState{LeaderEpoch: epoch, assignment: p.assignment.Load()}, &ResponsePartition{}); err != want {
 				t.Errorf("broker %d in epoch %d: got %v, want %v", node, epoch, err, want)
 			}
 		}

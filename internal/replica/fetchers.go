@@ -23,8 +23,7 @@ type fetchers struct {
 		running map[fetcherKey]*runningFetcher
 		closed  bool
 
-		perLeader int             // num.replica.fetchers; 0 until SetFetchers overrides FollowOptions
-		retired   []chan struct{} // of fetchers from before a change of perLeader; replaced, never modified
+		perLeader int // num.replica.fetchers; 0 until SetFetchers overrides FollowOptions
 	}
 }
 
@@ -32,7 +31,6 @@ type fetchers struct {
 type runningFetcher struct {
 	*fetcher
 	partitions int
-	ended      chan struct{} // closed when the goroutine returns
 }
 
 // follow assigns a partition to the fetcher that its state calls for, or to none.
@@ -62,6 +60,7 @@ func (fs *fetchers) isLeaving(s *PartitionState) bool {
 
 func (fs *fetchers) leaveLocked(p *Partition, f *runningFetcher) {
 	p.fetcher = nil
+	p.assignment.Add(1)
 	f.partitions--
 	if f.partitions == 0 {
 		f.cancel()
@@ -79,20 +78,19 @@ func (fs *fetchers) joinLocked(p *Partition, s *PartitionState) {
 		return // only the ISR has changed
 	}
 	p.followedIn = s.LeaderEpoch
-	p.fetcher.change(followChange{p: p, epoch: s.LeaderEpoch})
+	p.fetcher.change(followChange{p: p, epoch: s.LeaderEpoch, assignment: p.assignment.Add(1)})
 }
 
 // fetcherLocked returns the fetcher for key, and starts it if necessary.
 func (fs *fetchers) fetcherLocked(key fetcherKey) *runningFetcher {
 	f := fs.mu.running[key]
 	if f == nil {
-		f = &runningFetcher{fetcher: newFetcher(fs.m, key), ended: make(chan struct{})}
+		f = &runningFetcher{fetcher: newFetcher(fs.m, key)}
 		if fs.mu.running == nil {
 			fs.mu.running = map[fetcherKey]*runningFetcher{}
 		}
 		fs.mu.running[key] = f
-		retired := fs.mu.retired
-		fs.done.Go(func() { f.runAfter(retired) })
+		fs.done.Go(f.run)
 	}
 	return f
 }
@@ -105,6 +103,16 @@ func (fs *fetchers) keyOf(p *Partition, s *PartitionState) fetcherKey {
 	}
 	hash = 31*hash + p.index
 	return fetcherKey{s.Leader, int(uint32(hash)&0x7fffffff) % max(cmp.Or(fs.mu.perLeader, fs.m.o.Follow.FetchersPerLeader), 1)}
+}
+
+// background runs task on a goroutine that close waits for. It returns false and does nothing after close.
+func (fs *fetchers) background(task func()) bool {
+	fs.mu.Lock()
+	defer fs.mu.Unlock()
+	if !fs.mu.closed {
+		fs.done.Go(task)
+	}
+	return !fs.mu.closed
 }
 
 // close stops all fetchers and waits for them.

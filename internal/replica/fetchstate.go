@@ -30,6 +30,7 @@ const (
 // (Kafka class PartitionFetchState.)
 type fetchState struct {
 	LeaderEpoch int32
+	assignment  uint32 // see Partition.assignment
 	phase       followPhase
 	Offset      int64 // the next offset to fetch
 	LastEpoch   int32 // leader epoch of the record before Offset, or -1 if unknown
@@ -59,7 +60,7 @@ func (f *fetchState) isReady(nowMs int64) bool {
 	return f.phase == phaseFetching && nowMs >= f.WaitUntilMs
 }
 
-// A followStep is what a follower does with the response for one partition.
+// A followStep is what a follower does next with one partition.
 type followStep int8
 
 // The steps of a follower.
@@ -71,6 +72,11 @@ const (
 	stepTieredStart                   // continue after the records in remote storage
 	stepWait                          // back off, then fetch again
 	stepFail                          // wait for new metadata
+
+	// These steps do not follow from a response.
+	stepStart        // check the log, and find the first fetch offset
+	stepTieredFinish // restart the log with the remote state that was loaded
+	stepSync         // sync the log, as flush.messages requires
 )
 
 // stepFor returns what to do with the response to a fetch of fetchOffset in fetchEpoch.
@@ -94,7 +100,7 @@ func (f *fetchState) stepFor(fetchEpoch int32, fetchOffset int64, err error, div
 
 // reset returns the partition to phaseNew, so that its log is checked again, no earlier than atMs.
 func (f *fetchState) reset(atMs int64) {
-	*f = fetchState{LeaderEpoch: f.LeaderEpoch, WaitUntilMs: atMs}
+	*f = fetchState{LeaderEpoch: f.LeaderEpoch, assignment: f.assignment, WaitUntilMs: atMs}
 }
 
 // fail stops fetching the partition until the metadata changes.

@@ -131,37 +131,21 @@ func (p *Partition) awaitDueFlush(ctx context.Context, in Tenure, offset int64) 
 	return p.AwaitFlushed(ctx, in, offset)
 }
 
-// flush syncs the followed partitions for which flush.messages requires it. A partition whose sync fails is left out of
-// the next fetch.
-func (f *fetcher) flush() {
-	due := f.unflushed
-	if len(due) == 0 {
-		return
+// syncDue reports whether flush.messages requires a sync before the follower fetches from its current offset.
+func (w *followedPartition) syncDue() bool {
+	log := w.p.log.Load()
+	if log == nil || w.phase != phaseFetching {
+		return false
 	}
-	errs := make([]error, len(due))
-	forEachConcurrently(len(due), commitlog.SyncsPerDisk, func(i int) {
-		log, err := due[i].p.Log()
-		if err == nil {
-			err = log.FlushTo(due[i].Offset)
-		}
-		errs[i] = err
-	})
-	for i, err := range errs {
-		if err != nil {
-			f.steady = false
-			f.recordResult(due[i], err)
-		}
-	}
-	clear(due)
-	f.unflushed = due[:0]
+	_, due := log.FlushDue(w.Offset)
+	return due
 }
 
-// queueFlush adds a partition to the next flush if flush.messages requires a sync before it fetches from its current
-// offset.
-func (f *fetcher) queueFlush(w *followedPartition) {
-	if log := w.p.log.Load(); log != nil && w.phase == phaseFetching {
-		if _, due := log.FlushDue(w.Offset); due {
-			f.unflushed = append(f.unflushed, w)
-		}
+// sync syncs the follower's log up to its fetch offset.
+func (w *followedPartition) sync() error {
+	log, err := w.p.Log()
+	if err != nil {
+		return err
 	}
+	return log.FlushTo(w.Offset)
 }

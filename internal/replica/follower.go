@@ -16,14 +16,14 @@ var errNotFollowing = errors.New("replica is no longer a follower in this leader
 // errLaterEpoch is normal just after an election. If it persists, the metadata has gone back.
 var errLaterEpoch = errors.New("the leader's log is newer than the metadata (see gregor cluster recover)")
 
-// asFollower calls f if the partition is a follower in the given leader epoch. Neither that role nor the log changes
-// until f returns.
-func (p *Partition) asFollower(epoch int32, f func(log *commitlog.Log, v *View) error) error {
+// asFollower calls f if the partition is a follower in the given leader epoch and assignment. Neither that role nor the
+// log changes until f returns.
+func (p *Partition) asFollower(in *fetchState, f func(log *commitlog.Log, v *View) error) error {
 	p.follows.Lock()
 	defer p.follows.Unlock()
 	log, s, err := p.hosted()
 	switch {
-	case s.Removed || s.Leading || s.LeaderEpoch != epoch:
+	case s.Removed || s.Leading || s.LeaderEpoch != in.LeaderEpoch || p.assignment.Load() != in.assignment:
 		return errNotFollowing
 	case err != nil:
 		return err
@@ -34,12 +34,14 @@ func (p *Partition) asFollower(epoch int32, f func(log *commitlog.Log, v *View) 
 
 // startFollowing prepares the log and sets f to the position at which fetching starts in f's leader epoch.
 func (p *Partition) startFollowing(f *fetchState) error {
-	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
+	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
 		if err := p.prepareLog(log, v); err != nil {
 			return err
 		}
 		w := p.fullView(log, log.Offsets())
-		*f = newFetchState(f.LeaderEpoch, log.LatestEpoch(), &w)
+		next := newFetchState(f.LeaderEpoch, log.LatestEpoch(), &w)
+		next.assignment = f.assignment
+		*f = next
 		return nil
 	})
 }
@@ -47,7 +49,7 @@ func (p *Partition) startFollowing(f *fetchState) error {
 // truncateToHighWatermark truncates a log without leader epochs, of which only the committed part is known to match the
 // leader's.
 func (p *Partition) truncateToHighWatermark(f *fetchState) error {
-	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
+	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
 		if err := p.truncateTail(log, v.HW, v); err != nil {
 			return err
 		}
@@ -60,7 +62,7 @@ func (p *Partition) truncateToHighWatermark(f *fetchState) error {
 // truncateDiverging removes the records that the leader does not have. leader is the diverging epoch from its fetch
 // response.
 func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd, leaderStart int64) error {
-	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
+	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
 		var ours EpochEnd
 		ours.Epoch, ours.End = log.EpochEndOffset(leader.Epoch)
 		t := TruncationFor(leader, ours, v)
@@ -80,7 +82,7 @@ func (p *Partition) truncateDiverging(f *fetchState, leader EpochEnd, leaderStar
 
 // restart resets the fetch offset after OFFSET_OUT_OF_RANGE. The leader's log has the offsets [start, end).
 func (p *Partition) restart(f *fetchState, start, end int64) error {
-	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
+	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
 		r := RestartFor(start, end, v)
 		var err error
 		switch {
@@ -102,7 +104,7 @@ func (p *Partition) restart(f *fetchState, start, end int64) error {
 
 // applyResponse appends the records of a fetch response, and adopts the leader's high watermark and log start offset.
 func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
-	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
+	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
 		if f.Offset != v.End {
 			return fmt.Errorf("%w: fetch offset %d differs from log end offset %d", errNotFollowing, f.Offset, v.End)
 		}

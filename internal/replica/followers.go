@@ -27,7 +27,8 @@ type ReplicaState struct {
 
 	BrokerEpoch int64 // from the follower's last fetch
 
-	idle *FetchPartition // its fetch session's entry while the partition is idle, or nil; see idle.go
+	idle     *FetchPartition // its fetch session's entry while the partition is idle, or nil; see idle.go
+	prefetch *prefetch       // the latest one for this follower, or nil; see prefetch.go
 }
 
 // Special broker epochs.

@@ -69,7 +69,7 @@ func (m *Manager) FetchIncremental(ctx context.Context, req *FetchRequest, s *Se
 			}
 		}
 	}
-	req.wakeups, req.waited = &s.wakeups, false
+	req.wakeups, req.waited, req.sessionSize = &s.wakeups, false, s.Len()
 	for deadline := now.Add(req.MaxWait); ; req.MaxWait = time.Until(deadline) {
 		s.activateWoken()
 		list = s.Append(list[:0])

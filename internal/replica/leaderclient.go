@@ -34,7 +34,9 @@ type LeaderFetch struct {
 	Partitions   []RequestedPartition // grouped by topic
 	Forgotten    []PartitionID        // grouped by topic
 
-	AfterSync bool // the follower has synced logs since its previous fetch; not sent to the leader
+	// These fields are not sent to the leader.
+	AfterSync   bool // the follower has waited for its disk since its previous fetch
+	KeepRecords bool // the records of the previous response are still in use, so their buffer must not be reused
 }
 
 // A RequestedPartition is one partition of a LeaderFetch.

@@ -48,6 +48,9 @@ type Partition struct {
 	// Both fields are guarded by fetchers.mu.
 	fetcher    *runningFetcher
 	followedIn int32
+	// assignment changes whenever the partition joins or leaves a fetcher. That fences the steps that are still queued from
+	// before, even if the leader epoch is the same.
+	assignment atomic.Uint32
 	// beingAdded records that a reassignment was adding this replica when it last started to follow. It is guarded by
 	// follows.
 	beingAdded bool

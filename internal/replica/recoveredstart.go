@@ -58,7 +58,7 @@ func (f *fetcher) compareStarts(w *followedPartition) (emptied bool, err error) 
 	if t == nil {
 		return false, ignoreUnavailable(err)
 	}
-	return true, w.p.asFollower(w.LeaderEpoch, func(log *commitlog.Log, _ *View) error {
+	return true, w.p.asFollower(&w.fetchState, func(log *commitlog.Log, _ *View) error {
 		w.setPosition(0, -1)
 		return w.p.truncate(log, *t)
 	})
@@ -91,7 +91,7 @@ func planForExtraFront(log *commitlog.Log, c *commitlog.Config, start, end int64
 func (f *fetcher) planForMissingFront(w *followedPartition, log *commitlog.Log, c *commitlog.Config) (*discard.Truncation, error) {
 	start := log.Offsets().LogStart
 	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: start - 1, LogStart: -1, LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
-	set, err := fetchOnce(f.ctx, f.leader, f.request.Follower, sent, 1)
+	set, err := fetchOnce(f.ctx, f.leader, f.self(), sent, 1)
 	if err != nil || len(set) == 0 {
 		return nil, err
 	}

@@ -1,12 +1,7 @@
 package replica
 
-import "slices"
-
 // SetFetchers changes num.replica.fetchers and spreads the followed partitions over new fetchers. It must not run concurrently with
-// Apply. It does not wait.
-//
-// A partition moves within one leader epoch here, so nothing fences its old fetcher, which may still have a truncation to apply.
-// Therefore the new fetchers start only after all old ones have ended.
+// Apply. It does not wait for the old fetchers, because Partition.assignment fences their steps.
 func (m *Manager) SetFetchers(count int) {
 	fs := &m.fetchers
 	fs.mu.Lock()
@@ -15,10 +10,6 @@ func (m *Manager) SetFetchers(count int) {
 		return
 	}
 	fs.mu.perLeader = count
-	fs.mu.retired = slices.DeleteFunc(slices.Clone(fs.mu.retired), hasEnded)
-	for _, f := range fs.mu.running {
-		fs.mu.retired = append(fs.mu.retired, f.ended)
-	}
 	var moved []*Partition
 	m.Partitions(func(p *Partition) {
 		if p.fetcher != nil {
@@ -30,22 +21,4 @@ func (m *Manager) SetFetchers(count int) {
 	for _, p := range moved {
 		fs.follow(p)
 	}
-}
-
-func hasEnded(ended chan struct{}) bool {
-	select {
-	case <-ended:
-		return true
-	default:
-		return false
-	}
-}
-
-// runAfter runs a fetcher when the given fetchers have ended.
-func (f *runningFetcher) runAfter(retired []chan struct{}) {
-	defer close(f.ended)
-	for _, ended := range retired {
-		<-ended
-	}
-	f.run()
 }

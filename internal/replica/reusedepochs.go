@@ -30,7 +30,7 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 	}
 	offset := w.Offset - 1
 	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
-	set, err := fetchOnce(f.ctx, f.leader, f.request.Follower, sent, 1)
+	set, err := fetchOnce(f.ctx, f.leader, f.self(), sent, 1)
 	if err != nil || len(set) == 0 {
 		return ignoreUnavailable(err)
 	}
@@ -38,7 +38,7 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 	if err != nil {
 		return err
 	}
-	return w.p.asFollower(w.LeaderEpoch, func(log *commitlog.Log, _ *View) error {
+	return w.p.asFollower(&w.fetchState, func(log *commitlog.Log, _ *View) error {
 		ours, err := batchAt(log, offset, commitlog.ReadLogEnd, nil)
 		if ours == nil || theirs.BaseOffset() > offset || isSameBatch(ours, theirs, log.Config().Compact) {
 			return ignoreUnavailable(err)

@@ -129,16 +129,26 @@ func (f *fetcher) epochBefore(w *followedPartition, t segment.TimestampOffset) (
 	return epoch, err
 }
 
-// continueTieredStart restarts the follower's log if its state has been loaded. Otherwise it sets the time of the next
+// checkLoad queues the restart of the follower's log if its state has been loaded. Otherwise it sets the time of the next
 // check, which limits how long a fetch of the other partitions may wait at the leader.
-func (f *fetcher) continueTieredStart(w *followedPartition) {
-	load := w.load
+func (f *fetcher) checkLoad(w *followedPartition) {
 	select {
-	case <-load.done:
+	case <-w.load.done:
+		f.steps.queue(step{w: w, kind: stepTieredFinish})
 	default:
-		w.WaitUntilMs = f.m.nowMs() + max(1, f.retryDelay(time.Since(load.started)/2).Milliseconds())
-		return
+		w.WaitUntilMs = f.m.nowMs() + max(1, f.retryDelay(time.Since(w.load.started)/2).Milliseconds())
 	}
+}
+
+func (w *followedPartition) cancelLoad() {
+	if w.load != nil {
+		w.load.cancel()
+	}
+}
+
+// finishTieredStart restarts the follower's log after the load of its state has ended.
+func (f *fetcher) finishTieredStart(w *followedPartition) {
+	load := w.load
 	w.load = nil
 	err := load.err
 	if err == nil {
@@ -171,7 +181,7 @@ func (f *fetcher) checkLineage(w *followedPartition, r *commitlog.RemoteState) e
 // restartAfter empties the follower's log, which continues after the remote records. The follower keeps its log start
 // offset if retention or DeleteRecords has raised it past the one that the leader had before the download.
 func (p *Partition) restartAfter(f *fetchState, r commitlog.RemoteState) error {
-	return p.asFollower(f.LeaderEpoch, func(log *commitlog.Log, v *View) error {
+	return p.asFollower(f, func(log *commitlog.Log, v *View) error {
 		defer p.fetches.WakeAll()
 		m := p.topic.manager
 		if v.LogStart < r.End {

@@ -37,6 +37,9 @@ func (l *Leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.Le
 	if l.fetch.q = q; q.AfterSync {
 		l.client.ExpectBlockingCalls()
 	}
+	if q.KeepRecords {
+		l.client.DetachBuffer()
+	}
 	resp, err := l.client.Repeat(ctx, &l.fetch, FetchVersion(l.level()))
 	if err != nil {
 		return nil, err

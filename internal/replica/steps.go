@@ -1,0 +1,267 @@
+package replica
+
+import (
+	"sync"
+	"time"
+)
+
+// This file decides where a fetcher's steps run, so that a partition that waits for its disk does not delay the others.
+//
+//   - The loop runs the steps that are expected to be quick. They need no goroutine and no copy of their records.
+//   - Workers run the steps that are known to sync files, and those of partitions that were slow the last time.
+//   - If a step on the loop is slow nevertheless, it keeps its goroutine. A new goroutine takes over the loop, and gives
+//     the remaining steps to the workers.
+//
+// A partition has at most one step at a time. It is busy from the moment that the step is queued until the loop has seen
+// it end, and no fetch request contains it meanwhile. The leader therefore learns only of offsets that have been written.
+
+const (
+	// quickStepMax is the duration above which a step counts as slow. It also limits how long the loop waits for workers.
+	quickStepMax = 4 * time.Millisecond
+	// overdueMax limits the steps that keep a former goroutine of the loop, because each also keeps a whole response in
+	// memory. At the limit, workers run all steps.
+	overdueMax = 2
+	// cautionFor is how long workers run all steps after one has become overdue, because the disk is probably slow for
+	// other partitions too.
+	cautionFor = 100 * time.Millisecond
+	// activeFor is how long a partition counts as active after an append.
+	activeFor = 10 * time.Second
+)
+
+// A step is the next piece of work for one partition.
+type step struct {
+	w        *followedPartition
+	kind     followStep
+	response ResponsePartition // if the step follows from one
+
+	pool      *stepPool // nil unless the step was given to workers
+	awaitedIn int       // the batch that waits for the step, or 0
+	took      time.Duration
+}
+
+// A pace is what the loop knows about the steps of a partition. Only the loop uses it.
+type pace struct {
+	busy                 bool
+	slowAppend, slowSync bool          // the last such step was slow
+	activeUntil          time.Duration // on stepRunner.clock
+}
+
+// wasSlow reports whether the partition's previous step of this kind was slow.
+func (s *step) wasSlow() bool {
+	if s.kind == stepSync {
+		return s.w.pace.slowSync
+	}
+	return len(s.response.Records) > 0 && s.w.pace.slowAppend
+}
+
+// writesMetadata reports whether the step is known to sync files other than segments, or to call the leader.
+func (s *step) writesMetadata() bool {
+	switch s.kind {
+	case stepTruncate, stepRestart, stepTieredStart, stepTieredFinish:
+		return true
+	case stepAppend:
+		a := &s.response
+		first := len(a.Records) > 0 && s.w.LastEpoch < 0 && s.w.pace.activeUntil == 0
+		return first || a.CorruptEnd > 0 || a.LogStart > s.w.p.logStart()
+	}
+	return false
+}
+
+// A stepRunner runs the steps of one fetcher. Only the loop may call its methods, except end and takeOver.
+type stepRunner struct {
+	f *fetcher
+
+	inline     []step // queued for the loop
+	next       int    // index of the first one that has not started
+	watchdog   watchdog
+	overdue    int
+	cautious   bool // until cautionEnd
+	cautionEnd time.Duration
+
+	pools map[poolKey]*stepPool
+
+	busy       int           // partitions
+	progressAt time.Duration // when a step last went to the background or ended there
+	batch      int           // counts the calls of runQueued
+	awaited    int           // background steps of this batch that are expected to be quick
+
+	ended chan struct{} // capacity 1; signals additions to mu.ended
+	mu    struct {
+		sync.Mutex
+		ended []*step // in the background
+	}
+}
+
+func (r *stepRunner) init(f *fetcher) {
+	r.f, r.batch, r.ended = f, 1, make(chan struct{}, 1)
+	r.watchdog.takeOver = r.takeOver
+	r.pools = map[poolKey]*stepPool{}
+}
+
+func (r *stepRunner) clock() time.Duration { return time.Since(r.f.m.started) }
+
+// queue makes a partition busy with a step. The caller must call runQueued before the next fetch.
+func (r *stepRunner) queue(s step) {
+	s.w.pace.busy = true
+	r.busy++
+	r.f.touched = append(r.f.touched, s.w)
+	r.cautious = r.cautious && r.clock() < r.cautionEnd
+	if s.wasSlow() || s.writesMetadata() || r.cautious || r.overdue >= overdueMax {
+		r.delegate(s)
+	} else {
+		r.inline = append(r.inline, s)
+	}
+}
+
+// delegate gives a step to the workers.
+func (r *stepRunner) delegate(s step) {
+	r.progressAt = r.clock()
+	dir, _ := s.w.p.State().assigned.Directory(r.f.m.o.NodeID)
+	s.pool = r.poolOf(poolKey{dir: dir, active: r.progressAt < s.w.pace.activeUntil})
+	if !s.wasSlow() {
+		s.awaitedIn = r.batch
+		r.awaited++
+	}
+	s.pool.add(&s)
+}
+
+// runQueued runs the steps that are queued for the loop, and waits briefly for those that workers are expected to finish
+// quickly. If it returns false, another goroutine has taken over the loop, and the caller must not use the fetcher again.
+func (r *stepRunner) runQueued() bool {
+	if len(r.inline) > 0 && !r.runInline() {
+		return false
+	}
+	if r.awaited > 0 {
+		r.awaitQuickSteps()
+	}
+	r.batch, r.awaited = r.batch+1, 0
+	return true
+}
+
+func (r *stepRunner) runInline() bool {
+	began := r.clock()
+	for r.next < len(r.inline) {
+		s := &r.inline[r.next]
+		r.next++
+		r.watchdog.enter(s)
+		r.f.do(s)
+		now := r.clock()
+		s.took, began = now-began, now
+		if !r.watchdog.leave(s) {
+			r.end(s)
+			return false
+		}
+		r.settle(s, now, r.next == len(r.inline))
+	}
+	r.watchdog.endBatch()
+	clear(r.inline)
+	r.inline, r.next = r.inline[:0], 0
+	return true
+}
+
+// awaitQuickSteps delays the next fetch by at most quickStepMax. On a fast disk, all partitions then stay in the session.
+func (r *stepRunner) awaitQuickSteps() {
+	timer := time.NewTimer(quickStepMax)
+	defer timer.Stop()
+	for r.awaited > 0 {
+		select {
+		case <-r.ended:
+			r.takeEnded()
+		case <-timer.C:
+			return
+		}
+	}
+}
+
+// takeOver continues the loop on the calling goroutine, while the previous one is in an overdue step.
+func (r *stepRunner) takeOver() {
+	r.overdue++
+	r.progressAt = r.clock()
+	r.cautious, r.cautionEnd = true, r.progressAt+cautionFor
+	r.f.request.KeepRecords = true
+	for _, s := range r.inline[r.next:] {
+		r.delegate(s)
+	}
+	r.inline, r.next = nil, 0 // the overdue step still uses its element
+	r.f.loop()
+}
+
+// end passes a step that has ended in the background to the loop.
+func (r *stepRunner) end(s *step) {
+	r.mu.Lock()
+	r.mu.ended = append(r.mu.ended, s)
+	r.mu.Unlock()
+	select {
+	case r.ended <- struct{}{}:
+	default:
+	}
+}
+
+// takeEnded settles the steps that have ended in the background.
+func (r *stepRunner) takeEnded() {
+	if r.busy == 0 {
+		return
+	}
+	r.mu.Lock()
+	ended := r.mu.ended
+	r.mu.ended = nil
+	r.mu.Unlock()
+	for _, s := range ended {
+		if s.pool == nil {
+			r.overdue--
+		} else {
+			s.pool.release(s)
+		}
+		if s.awaitedIn == r.batch {
+			r.awaited--
+		}
+		r.progressAt = r.clock()
+		r.f.touched = append(r.f.touched, s.w)
+		r.settle(s, r.progressAt, false)
+	}
+}
+
+// settle records the end of a step. This is the only place where a partition stops being busy, and it does so only after
+// the sync that flush.messages requires. last means that the loop has no other step left, so it can run that sync itself.
+func (r *stepRunner) settle(s *step, now time.Duration, last bool) {
+	f, w := r.f, s.w
+	switch {
+	case s.kind == stepSync:
+		w.pace.slowSync = s.took > quickStepMax
+	case len(s.response.Records) > 0:
+		w.pace.slowAppend, w.pace.activeUntil = s.took > quickStepMax, now+activeFor
+	}
+	switch {
+	case w.assignment != w.p.assignment.Load():
+		w.cancelLoad()
+		w.fail()
+	case s.kind != stepSync && w.syncDue():
+		f.request.AfterSync = true
+		sync := step{w: w, kind: stepSync}
+		if last && !sync.wasSlow() {
+			r.inline = append(r.inline, sync)
+		} else {
+			r.delegate(sync)
+		}
+		return
+	}
+	w.pace.busy = false
+	r.busy--
+	f.steady = f.steady && w.phase == phaseFetching
+}
+
+// pollInterval returns how long a fetch may wait at the leader while partitions are busy. They can rejoin the session only
+// with the next request, and canceling a request would cost the connection and the session. When many are busy, they rejoin
+// in larger groups, because each request makes the leader read all partitions that are not idle.
+func (r *stepRunner) pollInterval() time.Duration {
+	grouping := min(time.Duration(r.busy)*20*time.Microsecond, 100*time.Millisecond)
+	return max((r.clock()-r.progressAt)/8, grouping, time.Millisecond)
+}
+
+// close waits for the steps in the background. The fetcher must have been canceled.
+func (r *stepRunner) close() {
+	r.watchdog.stop()
+	for r.takeEnded(); r.busy > 0; r.takeEnded() {
+		<-r.ended
+	}
+}
