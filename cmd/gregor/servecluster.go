@@ -166,13 +166,11 @@ func startCluster(ctx context.Context, options []gregor.Options) ([]*gregor.Brok
 
 // closeCluster stops brokers concurrently. It skips nil entries, which are brokers that did not start.
 func closeCluster(ctx context.Context, brokers []*gregor.Broker) error {
-	ctx, cancel := context.WithTimeout(ctx, launch.CloseTimeout)
-	defer cancel()
 	errs := make([]error, len(brokers))
 	var closing sync.WaitGroup
 	for i, b := range brokers {
 		if b != nil {
-			closing.Go(func() { errs[i] = b.Close(ctx) })
+			closing.Go(func() { errs[i] = launch.Close(ctx, b) })
 		}
 	}
 	closing.Wait()

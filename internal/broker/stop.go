@@ -15,7 +15,7 @@ type component struct {
 	logs bool // the log directories, which get most of the remaining time
 }
 
-// stopTimeout limits the shutdown after a failed startup.
+// stopTimeout limits the shutdown after a failed startup, and that of a broker with few replicas.
 const stopTimeout = 10 * time.Second
 
 // onStop registers the stop function of a component that has just started.
@@ -27,6 +27,8 @@ func (b *Broker) onStop(name string, stop func(context.Context) error) {
 // component that hangs, for example on an unresponsive disk, is abandoned. The next startup recovers any logs that were
 // not closed.
 func (b *Broker) stop(ctx context.Context) error {
+	ctx, cancel := b.limitStop(ctx)
+	defer cancel()
 	if b.logs != nil {
 		b.logs.Halt() // so that the components that stop first do not wait for thousands of new logs
 	}

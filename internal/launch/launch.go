@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 )
 
-// CloseTimeout limits the time for a shutdown. Logs that are not flushed by then are recovered at the next startup.
-const CloseTimeout = 10 * time.Second
+// interruptTimeout limits the wait for a startup that has been interrupted.
+const interruptTimeout = 10 * time.Second
 
 // Prepare sets up the process for the nodes that it will run. o must have a logger.
 func Prepare(o gregor.Options) {
@@ -30,7 +30,7 @@ func Prepare(o gregor.Options) {
 	}
 }
 
-// Start starts a node. If ctx ends and startup does not return within CloseTimeout, Start abandons the node and leaves it
+// Start starts a node. If ctx ends and startup does not return within interruptTimeout, Start abandons the node and leaves it
 // to the exit of the process, because a hung disk could block it forever.
 func Start(ctx context.Context, o gregor.Options) (*gregor.Broker, error) {
 	type result struct {
@@ -48,8 +48,8 @@ func Start(ctx context.Context, o gregor.Options) (*gregor.Broker, error) {
 	case <-ctx.Done():
 		select {
 		case r = <-started:
-		case <-time.After(CloseTimeout):
-			return nil, fmt.Errorf("startup did not stop within %v of the interrupt", CloseTimeout)
+		case <-time.After(interruptTimeout):
+			return nil, fmt.Errorf("startup did not stop within %v of the interrupt", interruptTimeout)
 		}
 	}
 	if errors.Is(r.err, context.Canceled) && o.Logger != nil {
@@ -88,7 +88,10 @@ func waitOnce(ctx context.Context, b *gregor.Broker) error {
 	case <-ctx.Done():
 	case <-b.Done():
 	}
-	closing, cancel := context.WithTimeout(context.WithoutCancel(ctx), CloseTimeout)
-	defer cancel()
-	return b.Close(closing)
+	return Close(context.WithoutCancel(ctx), b)
+}
+
+// Close shuts a node down within the shutdown timeout. Logs that are not flushed by then are recovered at the next startup.
+func Close(ctx context.Context, b *gregor.Broker) error {
+	return b.Close(broker.WithStopTimeout(ctx))
 }

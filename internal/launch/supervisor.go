@@ -22,7 +22,7 @@ const (
 	notifyInterval   = time.Second
 	notifyTimeout    = 100 * time.Millisecond // limits a write to a socket whose queue is full
 	startupExtension = 5 * time.Minute        // the time that a startup may take without progress
-	stopExtension    = CloseTimeout + 5*time.Second
+	stopExtension    = broker.StopTimeoutMax + 5*time.Second
 	statusBytesMax   = 1000 // systemd drops datagrams of more than 4096 bytes
 )
 

@@ -88,7 +88,7 @@ func TestSupervisorFollowsLifecycle(t *testing.T) {
 		f.after(func() { f.status, f.full = statusOf(web.Running, 0, false), true; f.Ready() })
 		f.after(func() { f.full = false }, "READY=1", "STATUS=ready")
 		f.after(func() { f.status.Reasons = []string{"a\nMAINPID=1"} }, `STATUS=running, but not ready: a\nMAINPID=1`)
-		f.after(func() { f.status.Reasons = nil; interrupt() }, "STOPPING=1", "EXTEND_TIMEOUT_USEC=15000000", "STATUS=shutting down")
+		f.after(func() { f.status.Reasons = nil; interrupt() }, "STOPPING=1", "EXTEND_TIMEOUT_USEC=30000000", "STATUS=shutting down")
 		f.after(func() {})
 		f.Close(errors.New("x" + strings.Repeat("é", 4000)))
 		if !strings.HasPrefix(f.received, "STATUS=failed: xé") || len(f.received) > 1100 || !utf8.ValidString(f.received) {

@@ -95,7 +95,7 @@ readinessProbe: {periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 3}
 
 # The pause between two pods of a rolling update. It lets DNS caches forget the restarted pod's old address.
 minReadySeconds: 30
-# A shutdown takes at most 10 seconds.
+# A shutdown takes at most 10 seconds, or 25 with more than 20,000 replicas on the node.
 terminationGracePeriodSeconds: 30
 
 podSecurityContext:
