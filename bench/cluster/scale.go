@@ -55,6 +55,7 @@ func restart(c *cluster) {
 		c.processes[victim].Wait()
 	}
 	c.reportPhase("clean stop after writes to all", victim, stop)
+	c.report(fmt.Sprintf("%d partitions: exit status of that stop", *scale), "", float64(c.processes[victim].ProcessState.ExitCode()))
 	c.reportPhase("restart until in sync", victim, rejoin)
 	reportMemory("after a restart")
 	c.reportPhase("clean stop without writes", victim, stop)
