@@ -2,6 +2,8 @@ package commitlog
 
 import (
 	"fmt"
+	"math"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -12,7 +14,7 @@ import (
 // Its offsets are never reused.
 //
 // Corruption is found by recovery after a crash, by the first read of data from before Open, by a lookup and by Scrub.
-// Corrupt bytes are not recorded anywhere, because the next Open finds them in the same ways. Ranges whose bytes are
+// The log does not record corrupt bytes, because the next Open finds them in the same ways. Ranges whose bytes are
 // gone are recorded in gregor-losses.
 type Quarantined struct {
 	Segment int64 // base offset
@@ -46,6 +48,32 @@ func (l *Log) Scrub(pace func(bytes int) error) error {
 		}
 	}
 	return nil
+}
+
+// ScrubPart is like Scrub for about size bytes of one segment; see segment.Segment.ScrubPart. The log may change freely
+// between two calls. done is true at the end of the log. After an error the cursor is past the segment that has failed.
+func (l *Log) ScrubPart(c *segment.ScrubCursor, size int64, pace func(bytes int) error) (done bool, err error) {
+	o := l.offsets.Load()
+	i := max(0, o.floor(c.Offset))
+	s := o.segments[i]
+	next := int64(math.MaxInt64)
+	if s != o.active() {
+		next = o.segments[i+1].BaseOffset()
+	}
+	done, err = s.ScrubPart(c, size, pace)
+	for err == nil && !done && c.Offset >= next { // bytes after the last offset, which no cursor can select
+		done, err = s.ScrubPart(c, size, pace)
+	}
+	if err != nil && !slices.Contains(l.offsets.Load().segments, s) {
+		return false, nil // the segment was deleted or replaced
+	}
+	if err != nil {
+		done, err = true, fmt.Errorf("%v: %w", l.partition, err)
+	}
+	if done {
+		*c = segment.ScrubCursor{Offset: next}
+	}
+	return done && s == o.active(), err
 }
 
 func (l *Log) logCorruption(path string, d segment.Damage) {

@@ -102,7 +102,7 @@ func (r *batchReader) next() (Located, error) {
 		return Located{}, r.corrupt(err)
 	}
 	if f.size >= hugeBatch {
-		if err := r.verifyChecksum(f); err != nil {
+		if err := r.verifyHuge(f); err != nil {
 			return Located{}, err
 		}
 	}

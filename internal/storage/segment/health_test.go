@@ -6,8 +6,6 @@ import (
 	"io"
 	"slices"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
 
 var errCorruptBytes = errors.New("corrupt bytes")
@@ -115,20 +113,25 @@ func TestCorruptRangeLookup(t *testing.T) {
 	with(8, -1)
 }
 
+// spanOf returns a span of batches that have ten bytes and one offset each.
+func spanOf(from, to int64) span { return span{boundary{from, from / 10}, boundary{to, to / 10}} }
+
 func TestVerifyProgressFind(t *testing.T) {
-	d := &verifyProgress{[]span{{from: 10, to: 20}, {from: 30, to: 40}}}
-	f := func(position int64, want int) {
+	d := &verifyProgress{[]span{spanOf(10, 30), spanOf(50, 70)}}
+	f := func(offset, end int64, want int) {
 		t.Helper()
-		if i, ok := d.find(position); ok != (want >= 0) || ok && i != want {
-			t.Errorf("byte %d: got %d, %v", position, i, ok)
+		sp, _ := d.find(&verifyScope{end: end}, offset)
+		if got := slices.Index(d.verified, sp); got != want {
+			t.Errorf("offset %d: got span %d, want %d", offset, got, want)
 		}
 	}
-	f(9, -1)
-	f(10, 0)
-	f(19, 0)
-	f(20, -1)
-	f(30, 1)
-	f(40, -1)
+	f(0, 100, -1)
+	f(1, 100, 0)
+	f(3, 100, 0)
+	f(4, 100, -1)
+	f(5, 100, 1)
+	f(8, 100, -1)
+	f(8, 70, 1)
 }
 
 // unverifiedSegment returns a reopened segment of ten batches with offsets 0-19, none of which is verified yet.
@@ -147,58 +150,28 @@ func unverifiedSegment(t *testing.T) (s *Segment, f *openFile, at func(batch int
 	return s, f, func(batch int) int64 { return int64(batch) * size }
 }
 
-// Verified spans are remembered and merged. If a span starts at an index entry, its first batch must match the entry.
-func TestVerifySpan(t *testing.T) {
-	s, f, at := unverifiedSegment(t)
-	verify := func(sp span, entry, to int64, ok bool, want ...span) {
+// Verified spans are merged, and their number is limited.
+func TestVerifyProgressWith(t *testing.T) {
+	p := new(verifyProgress)
+	f := func(added span, want ...span) {
 		t.Helper()
-		if got := s.health.verifySpan(&s.files, f, sp, entry, to); got != ok {
-			t.Errorf("%+v to %d: got %v", sp, to, got)
-		}
-		var got []span
-		if d := s.health.progress.Load(); d != nil {
-			got = d.verified
-		}
-		if diff := cmp.Diff(want, got, cmp.AllowUnexported(span{})); diff != "" {
-			t.Errorf("%+v to %d (-want +got):\n%s", sp, to, diff)
+		p = p.with(added, 10_000)
+		if !slices.Equal(p.verified, want) {
+			t.Errorf("with %v: got %v, want %v", added, p.verified, want)
 		}
 	}
-	entry := func(batch int) span { return span{from: at(batch), to: at(batch), next: -1} }
-	first := span{0, at(2), 4}
-	verify(span{next: 0}, 0, at(2), true, first)
-	verify(entry(5), 12, at(6), false, first)
-	verify(entry(5), 10, at(6), false, first)
-	verify(entry(5), 11, at(6), true, first, span{at(5), at(6), 12})
-	verify(entry(4), 9, at(7), true, first, span{at(4), at(7), 14}) // merges with the existing span
-	verify(entry(6), 13, at(6)+1, true, first, span{at(4), at(7), 14})
-	verify(entry(1), 3, at(3), true, span{at(4), at(7), 14}, span{0, at(3), 6})
-	verify(span{next: 7}, 0, at(9), true, span{0, at(9), 18})
-	verify(entry(9), 19, at(10), true, span{0, at(9), 18}, span{at(9), at(10), 20})
-	verify(span{next: 0}, 0, at(10), true)
-	if s.health.progress.Load() != nil {
-		t.Error("the whole file was verified, but is still marked as unverified")
+	f(spanOf(0, 20), spanOf(0, 20))
+	f(spanOf(50, 50), spanOf(0, 20))
+	f(spanOf(50, 60), spanOf(0, 20), spanOf(50, 60))
+	f(spanOf(40, 70), spanOf(0, 20), spanOf(40, 70))
+	f(spanOf(50, 60), spanOf(0, 20), spanOf(40, 70))
+	f(spanOf(20, 40), spanOf(0, 70))
+	for at := int64(100); at < 9000; at += 20 {
+		p = p.with(spanOf(at, at+10), 10_000)
 	}
-	verify(span{next: 0}, 0, at(10), true)
-}
-
-// A batch with a wrong checksum, length or base offset is not recorded as verified.
-func TestVerifySpanRejectsCorruption(t *testing.T) {
-	f := func(name string, bit int64, next int64) {
-		t.Helper()
-		s, file, at := unverifiedSegment(t)
-		flip(t, s.files.fs, s.Path(LogFile), at(2)*8+bit)
-		if s.health.verifySpan(&s.files, file, span{next: next}, 0, at(5)) {
-			t.Errorf("%s: verifySpan did not detect the problem", name)
-		}
-		if n := len(s.health.progress.Load().verified); n > 0 {
-			t.Errorf("%s: %d spans", name, n)
-		}
-		flip(t, s.files.fs, s.Path(LogFile), at(2)*8+bit)
+	if len(p.verified) != spansMax || p.with(spanOf(70, 10_000), 10_000) != nil {
+		t.Errorf("got %v, want %d spans that include the largest", p.verified, spansMax)
 	}
-	f("body", 70*8, 0)
-	f("base offset", 7*8+5, 0)
-	f("nothing, but another start", 12*8, 1)
-	f("length", 10*8, 0)
 }
 
 // A read verifies only the bytes that it needs, and only once.
@@ -213,7 +186,7 @@ func TestReadsVerifyOnce(t *testing.T) {
 	}
 	verified := func(d *verifyProgress) (bytes int64) {
 		for _, sp := range d.verified {
-			bytes += sp.to - sp.from
+			bytes += sp.size()
 		}
 		return bytes
 	}
@@ -242,7 +215,7 @@ func TestTruncateDropsVerifiedSpans(t *testing.T) {
 		t.Helper()
 		h, _ := recordingHealth()
 		h.scope.Store(&verifyScope{end: 100, bound: 50})
-		h.progress.Store(&verifyProgress{[]span{{from: 0, to: 20}, {from: 30, to: 40}}})
+		h.progress.Store(&verifyProgress{[]span{spanOf(0, 20), spanOf(30, 40)}})
 		h.truncate(new(fileSet), position, 25)
 		if got := h.progress.Load().verified; !slices.Equal(got, want) {
 			t.Errorf("truncated at %d: got %v, want %v", position, got, want)
@@ -251,7 +224,7 @@ func TestTruncateDropsVerifiedSpans(t *testing.T) {
 			t.Errorf("truncated at %d: scope %+v", position, g)
 		}
 	}
-	a, b := span{from: 0, to: 20}, span{from: 30, to: 40}
+	a, b := spanOf(0, 20), spanOf(30, 40)
 	f(200, a, b)
 	f(40, a, b)
 	f(39, a)

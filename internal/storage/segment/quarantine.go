@@ -12,7 +12,8 @@ func (s *Segment) EnableQuarantine(bound int64) {
 }
 
 // Scrub verifies the whole segment, quarantines corrupt ranges, and reports whether it found a new one. If pace is not
-// nil, it is called with the size of each read beforehand; it may sleep, or return an error to stop the scrub.
+// nil, it is called with the size of each read beforehand; it may sleep, or return an error to stop the scrub. No lock is
+// held meanwhile.
 func (s *Segment) Scrub(pace func(bytes int) error) (found bool, err error) {
 	f, err := s.log.acquire()
 	if err != nil {
@@ -25,35 +26,60 @@ func (s *Segment) Scrub(pace func(bytes int) error) (found bool, err error) {
 // verifiedFrame returns the batch that a read from offset start begins with. It first verifies the bytes from the
 // preceding index entry to size bytes after the start of that batch, unless they are already verified.
 func (s *Segment) verifiedFrame(f *openFile, start int64, size int) (frame, error) {
-	fr, err := s.locate(f, start, 0)
-	d, g := s.health.progress.Load(), s.health.scope.Load()
-	if d == nil || err != nil && err != ErrNotFound || err == nil && fr.position >= g.end || start >= g.bound {
-		return fr, err
-	}
-	if err == ErrNotFound { // start is below the bound, so a batch was expected
-		if _, err := s.health.verifyAll(&s.files, f, nil); err != nil {
-			return frame{}, err
+	for {
+		g, p := s.health.scope.Load(), s.health.progress.Load()
+		if g == nil || p == nil || start >= g.bound {
+			return s.locate(f, start, 0)
 		}
-		return s.locate(f, start, 0)
+		fr, err := s.verifyRead(f, g, p, start, size)
+		if err != errOutdated {
+			return fr, err
+		}
 	}
-	to := min(g.end, fr.position+int64(max(size, fr.size)))
-	i, found := d.find(fr.position)
-	if found && d.verified[i].to >= to {
-		return fr, nil
+}
+
+// verifyRead is one attempt of verifiedFrame.
+func (s *Segment) verifyRead(f *openFile, g *verifyScope, p *verifyProgress, start int64, size int) (frame, error) {
+	var from *boundary
+	known, ok := p.find(g, start)
+	switch {
+	case ok && start == known.to.offset && known.to.position < g.end:
+		from = &known.to
+	case ok:
+		fr, err := s.locate(f, start, 0)
+		if err == nil && known.covers(g, fr, size) {
+			return fr, nil
+		}
+		if err == nil && known.covers(g, fr, 0) {
+			_, err = s.verifyAt(f, g, &known.to, start, int64(size)-(known.to.position-fr.position), nil)
+			return fr, err
+		}
 	}
-	e, ok, err := s.floorEntry(start)
+	sp, err := s.verifyAt(f, g, from, start, int64(size), nil)
 	if err != nil {
 		return frame{}, err
 	}
-	sp := span{next: s.base}
-	if ok {
-		sp = span{from: int64(e.position), to: int64(e.position), next: -1}
+	fr, err := s.locate(f, start, 0)
+	misled := err == nil && !sp.covers(g, fr, size) || err == ErrNotFound && start < sp.to.offset
+	if !misled {
+		return fr, err
 	}
-	if s.health.verifySpan(&s.files, f, sp, int64(e.offset)+s.base, to) {
-		return s.locate(f, start, 0) // the same batch, unless a corrupt range precedes it
-	}
+	// The lookup contradicts the verified batches, so there is corruption at an unknown place.
 	if _, err := s.health.verifyAll(&s.files, f, nil); err != nil {
 		return frame{}, err
 	}
 	return s.locate(f, start, 0)
+}
+
+// quarantineNear verifies the batches from the index entry before offset to the batch with that offset, even if they were
+// verified before. It reports whether the quarantined ranges now differ from seen. An I/O error counts as no finding,
+// because the caller is already handling an error. The caller must not hold Segment.index.
+func (s *Segment) quarantineNear(f *openFile, offset int64, seen *corruptRanges) bool {
+	for g := s.health.scope.Load(); g != nil; g = s.health.scope.Load() {
+		_, err := s.verifyAt(f, g, nil, offset, 0, nil)
+		if err != errOutdated {
+			break
+		}
+	}
+	return s.health.quarantine.Load() != seen
 }

@@ -262,9 +262,12 @@ func (p *verifier) hasSuspectBase(f frame) bool {
 	return next.base <= f.last || next.base > f.last+1 && suspect
 }
 
-// frameAt reads the header at position without using the reader's buffer.
+// frameAt reads the header at position without changing the reader's buffer.
 func (r *batchReader) frameAt(position int64) (frame, error) {
 	left := max(r.limit-position, 0)
+	if skip := position - r.start; skip >= 0 && skip+record.HeaderSize <= int64(r.n) {
+		return parseFrame(r.chunk[skip:r.n], position, left)
+	}
 	var head [record.HeaderSize]byte
 	n := min(left, record.HeaderSize)
 	if _, err := r.file.ReadAt(head[:n], position); err != nil {
@@ -299,6 +302,19 @@ func (r *batchReader) verifyChecksum(f frame) error {
 		return r.corrupt(badFrame("crc %08x, want %08x", sum.Sum32(), want))
 	}
 	return nil
+}
+
+// verifyHuge verifies a batch of at least hugeBatch bytes. It first tests whether the highest bit of the length field is
+// flipped, which saves reading a large part of the segment.
+func (r *batchReader) verifyHuge(f frame) error {
+	length := uint(f.size - record.LogOverhead)
+	shorter := f
+	shorter.size -= 1 << (bits.Len(length) - 1)
+	_, err := r.frameAt(shorter.end())
+	if err == nil && shorter.size >= smallest[f.magic] && r.verifyChecksum(shorter) == nil {
+		return r.corrupt(badFrame("batch size %d differs from the true size %d by a bit flip", f.size, shorter.size))
+	}
+	return r.verifyChecksum(f)
 }
 
 // HasBatch reports whether the file contains a valid batch, even after corrupt bytes.

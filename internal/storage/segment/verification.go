@@ -1,0 +1,205 @@
+package segment
+
+import (
+	"errors"
+	"io"
+	"math"
+	"slices"
+)
+
+// errOutdated means that the scope or the quarantined ranges have changed during a verification, which must be repeated.
+var errOutdated = errors.New("segment changed during its verification")
+
+// A verification verifies a part of a .log file. It reads without a lock, and takes health.mu only to publish its result.
+// Two verifications of the same bytes therefore both do the work, but neither waits for the other.
+type verification struct {
+	*verifier
+	health *health
+	scope  *verifyScope
+	seen   *corruptRanges // the quarantined ranges when it began
+}
+
+// begin returns a verification that is positioned at the start of the file. The caller must release it.
+func (h *health) begin(files *fileSet, f *openFile, g *verifyScope, pace func(int) error) verification {
+	p := newVerifier(files, f, g.end, g.bound)
+	p.r.pace = pace
+	return verification{p, h, g, h.quarantine.Load()}
+}
+
+func (v verification) at() boundary { return boundary{v.r.position, v.next} }
+
+func (v verification) seek(b boundary) {
+	v.r.position, v.r.last, v.next = b.position, b.offset-1, b.offset
+}
+
+// within returns the quarantined range that the current position would split.
+func (v verification) within() (Damage, bool) {
+	if v.seen == nil {
+		return Damage{}, false
+	}
+	d, ok := v.seen.at(v.r.position)
+	return d, ok && d.Position < v.r.position
+}
+
+// run verifies up to the first batch or corrupt range that reaches offset, and at least size bytes from the start of that.
+// It publishes the result, and reports whether it found a new corrupt range.
+func (v verification) run(offset, size int64) (sp span, found bool, err error) {
+	if d, ok := v.within(); ok {
+		v.seek(boundary{d.Position, d.First})
+	}
+	sp.from = v.at()
+	start := v.r.position
+	var list []Damage
+	for {
+		_, d, err := v.step()
+		if err == io.EOF {
+			break
+		}
+		if err != nil && v.health.scope.Load() != v.scope {
+			err = errOutdated // the file may have been truncated
+		}
+		if err != nil {
+			return span{}, false, err
+		}
+		if v.tail {
+			d.End = max(d.First, v.bound)
+		}
+		if d.Size > 0 {
+			list = append(list, d)
+		}
+		_, splits := v.within()
+		if v.next <= offset {
+			start = v.r.position
+		} else if v.r.position-start >= size && !splits {
+			break
+		}
+	}
+	sp.to = v.at()
+	found, err = v.publish(sp, list)
+	return sp, found, err
+}
+
+// publish records sp as verified, and makes list its corrupt ranges.
+func (v verification) publish(sp span, list []Damage) (found bool, err error) {
+	h := v.health
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.scope.Load() != v.scope || h.quarantine.Load() != v.seen {
+		return false, errOutdated
+	}
+	list = replaceRanges(h.list(), sp, list)
+	if !slices.EqualFunc(list, h.list(), sameRange) {
+		found = h.setLocked(v.r.files, list)
+	}
+	h.progress.Store(h.progress.Load().with(sp, v.scope.end)) // last, so that a reader who sees it also sees the ranges
+	return found, nil
+}
+
+// replaceRanges returns known with the corrupt bytes in sp replaced by found. It keeps the lost offsets, which a
+// verification cannot detect.
+func replaceRanges(known []Damage, sp span, found []Damage) (list []Damage) {
+	for _, d := range known {
+		for len(found) > 0 && found[0].Position < d.Position {
+			list, found = append(list, found[0]), found[1:]
+		}
+		if d.Size == 0 || d.Position < sp.from.position || d.Position >= sp.to.position {
+			list = append(list, d)
+		}
+	}
+	return append(list, found...)
+}
+
+func sameRange(a, b Damage) bool {
+	return a.Position == b.Position && a.Size == b.Size && a.First == b.First && a.End == b.End
+}
+
+// verifyAll verifies every byte in the scope, replaces the list of quarantined ranges, and reports whether a new one was
+// found during the call. It does nothing if quarantine is off. It does not use the indexes.
+func (h *health) verifyAll(files *fileSet, f *openFile, pace func(int) error) (found bool, err error) {
+	known := len(h.list())
+	for g := h.scope.Load(); g != nil; g = h.scope.Load() {
+		v := h.begin(files, f, g, pace)
+		_, found, err = v.run(math.MaxInt64, 0)
+		v.release()
+		if err != errOutdated {
+			return found || len(h.list()) > known, err
+		}
+	}
+	return false, nil
+}
+
+// verifyAt verifies the batch with an offset and size bytes from its start; see verification.run. It begins at from, which
+// must be a boundary of scope g, or near an index entry if from is nil.
+func (s *Segment) verifyAt(f *openFile, g *verifyScope, from *boundary, offset, size int64, pace func(int) error) (span, error) {
+	v := s.health.begin(&s.files, f, g, pace)
+	defer v.release()
+	if from == nil {
+		b, err := s.boundaryBefore(v, offset)
+		if err != nil {
+			return span{}, err
+		}
+		from = &b
+	}
+	v.seek(*from)
+	sp, _, err := v.run(offset, size)
+	return sp, err
+}
+
+// boundaryBefore returns a boundary at or shortly below offset. Neither index entries nor base offsets have a checksum,
+// so it goes back in growing steps until the batches confirm an entry.
+func (s *Segment) boundaryBefore(v verification, offset int64) (boundary, error) {
+	for step := int64(1); offset >= s.base; step *= 2 {
+		e, ok, err := s.entryAtOrBelow(offset)
+		if err != nil {
+			return boundary{}, err
+		}
+		if !ok {
+			break
+		}
+		entry := s.base + int64(e.offset)
+		b, ok, err := v.confirm(int64(e.position), entry)
+		if ok || err != nil {
+			return b, err
+		}
+		offset = min(offset, entry) - step
+	}
+	return boundary{0, s.base}, nil
+}
+
+func (s *Segment) entryAtOrBelow(offset int64) (e offsetEntry, ok bool, err error) {
+	idx, err := s.indexes()
+	if err != nil {
+		return e, false, err
+	}
+	e, ok = searchOffsets(idx.offsets.Load().view(), offset-s.base)
+	return e, ok, nil
+}
+
+// confirm reads valid batches from the position of an index entry, and returns the start of the first one whose offsets
+// have a second source: it ends at the entry's offset, or the next batch starts where it ends.
+func (v verification) confirm(position, entry int64) (b boundary, ok bool, err error) {
+	v.r.position = max(position, 0)
+	for next := int64(-1); ; {
+		l, err := v.r.next()
+		if err != nil && err != io.EOF && !isCorruption(err) {
+			return b, false, err
+		}
+		if err != nil || l.Batch.Verify() != nil {
+			return b, false, nil
+		}
+		first, err := l.Batch.FirstOffset()
+		last := l.Batch.LastOffset()
+		switch {
+		case err != nil || first < max(next, v.r.files.base) || last >= v.bound:
+			return b, false, nil
+		case first == next:
+			return b, true, nil
+		case first > entry:
+			return b, false, nil
+		}
+		b, next = boundary{l.Position, first}, last+1
+		if last == entry {
+			return b, true, nil
+		}
+	}
+}
