@@ -32,6 +32,7 @@
 // concern tiered storage (focused.go).
 //
 // A seed with an operator has its own cluster, faults and checks; see package operator.
+// Package longrun runs past the default timers on slow disks.
 //
 // At every tick, when all goroutines are blocked, the checker tests the invariants on all brokers (checker.go).
 //
