@@ -53,6 +53,12 @@ func (l *Log) rebuildProducersLocked(next *Offsets, ongoing []segment.OpenTxn) e
 	if err != nil {
 		return err
 	}
+	l.adoptProducersLocked(state, ongoing)
+	return nil
+}
+
+// adoptProducersLocked makes the result of a replay the producer state.
+func (l *Log) adoptProducersLocked(state *producer.State, ongoing []segment.OpenTxn) {
 	state.Resume(func(producerID, first int64) bool {
 		return l.mu.producers.IsOpenAt(producerID, first) || slices.Contains(ongoing, segment.OpenTxn{ProducerID: producerID, FirstOffset: first})
 	})
@@ -60,7 +66,6 @@ func (l *Log) rebuildProducersLocked(next *Offsets, ongoing []segment.OpenTxn) e
 	l.mu.producers = state
 	again := l.offsets.next()
 	l.offsets.publish(again, l.mu.producers)
-	return nil
 }
 
 // Guard returns the verification guard for a producer's next transactional batch. ownEpoch is true if the producer uses

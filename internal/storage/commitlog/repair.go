@@ -51,6 +51,10 @@ func (l *Log) Repair(base int64, source RepairSource, beforeSwap ...func() error
 			err = l.saveCorruptBytes(old.Segment, d)
 		}
 	}
+	var replay *earlyReplay
+	if err == nil && m.producers {
+		replay, err = l.replayEarly(v, old.Segment, m.out)
+	}
 	for _, discard := range beforeSwap {
 		if err == nil {
 			err = discard()
@@ -63,7 +67,7 @@ func (l *Log) Repair(base int64, source RepairSource, beforeSwap ...func() error
 		err = l.ReplaceSegments(v, m.out, []*segment.Segment{old.Segment})
 	}
 	if err == nil {
-		return l.finishRepair(base, &m)
+		return l.finishRepair(base, &m, replay)
 	}
 	if l.Failed() == nil { // otherwise the next startup completes or undoes the swap
 		for _, s := range m.out {
@@ -122,7 +126,7 @@ func lossesOf(segments []*segment.Segment) (merged []checkpoint.Loss) {
 
 // finishRepair removes the repaired offsets from gregor-losses and the obsolete entries from gregor-transactions. If the
 // repair affects producers, it also rebuilds the producer state from the offset first on.
-func (l *Log) finishRepair(first int64, m *segmentRepair) error {
+func (l *Log) finishRepair(first int64, m *segmentRepair, replay *earlyReplay) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.storeLossesLocked(lossesOf(l.offsets.Load().segments)); err != nil {
@@ -134,11 +138,11 @@ func (l *Log) finishRepair(first int64, m *segmentRepair) error {
 	if err := l.invalidateFromLocked(first); err != nil {
 		return err
 	}
-	return l.rebuildProducersLocked(l.offsets.Load(), nil)
+	return l.finishReplayLocked(replay)
 }
 
 // changesProducers reports whether the producer state must be rebuilt after the repair of a batch. Most idempotent batches
-// do not require that, which matters because a rebuild reads the rest of the log and blocks appends.
+// do not require that, which matters because a rebuild reads the rest of the log.
 func (l *Log) changesProducers(b record.Batch) bool {
 	if b.ProducerID() < 0 {
 		return false

@@ -53,15 +53,23 @@ func Replay(snapshots *Snapshots, segments []*segment.Segment, recorded []checkp
 	if err != nil {
 		return nil, err
 	}
-	state.recorded = recorded
-	for i := max(0, segment.Floor(segments, state.End)); i < len(segments) && state.End < end; i++ {
-		if err := replaySegment(state, segments[i], end); err != nil {
-			return nil, err
-		}
+	if err := state.ReplayTo(segments, recorded, end); err != nil {
+		return nil, err
 	}
-	state.End = end
 	state.EndRecorded(end)
 	return state, nil
+}
+
+// ReplayTo applies the batches from s.End up to end. A replay in several steps calls EndRecorded after the last one.
+func (s *State) ReplayTo(segments []*segment.Segment, recorded []checkpoint.LostTransaction, end int64) error {
+	s.recorded = recorded
+	for i := max(0, segment.Floor(segments, s.End)); i < len(segments) && s.End < end; i++ {
+		if err := replaySegment(s, segments[i], end); err != nil {
+			return err
+		}
+	}
+	s.End = end
+	return nil
 }
 
 // EndReplay forgets the unresolved and recorded transactions, because batches appended from now on cannot belong to them.
