@@ -40,10 +40,14 @@ func (s *Segment) Batches(from, to int64) iter.Seq2[Located, error] {
 		defer f.release()
 		r := newBatchReader(&s.files, s.health.quarantine.Load(), f, from, min(to, s.size.Load()))
 		defer r.release()
-		for {
+		for checked := int64(-1); ; {
 			b, err := r.next()
 			if err == io.EOF {
 				return
+			}
+			if err != nil && isCorruption(err) && r.position > checked {
+				checked = r.position
+				s.quarantineNear(f, r.last+1, r.quarantine)
 			}
 			if err != nil && s.health.handleCorruption(&s.files, f, err, r.quarantine) {
 				r.quarantine = s.health.quarantine.Load()

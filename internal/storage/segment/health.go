@@ -112,7 +112,7 @@ func (h *health) lossAt(files *fileSet, offset int64) error {
 
 // handleCorruption is called after a read failed with err. If err reports corruption that is not quarantined yet, it
 // verifies the whole segment. It returns true if the quarantined ranges now differ from seen, the list that the read
-// used, so that the caller should retry.
+// used, so that the caller should retry. A caller that knows the offset tries Segment.quarantineNear first.
 func (h *health) handleCorruption(files *fileSet, f *openFile, err error, seen *corruptRanges) bool {
 	if h.scope.Load() == nil || !isCorruption(err) {
 		return false

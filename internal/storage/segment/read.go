@@ -3,6 +3,7 @@ package segment
 import (
 	"fmt"
 	"io"
+	"math"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -167,6 +168,10 @@ func (s *Segment) locate(f *openFile, offset, from int64) (frame, error) {
 	if err == nil || err == ErrNotFound {
 		return fr, err
 	}
+	if isCorruption(err) && s.quarantineNear(f, offset, seen) {
+		seen = s.health.quarantine.Load()
+		fr, err = s.search(f, offset, from)
+	}
 	if s.health.handleCorruption(&s.files, f, err, seen) {
 		fr, err = s.search(f, offset, from)
 	}
@@ -186,7 +191,11 @@ func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
 		return fr, nil
 	}
 	err := s.withIndexes(func(idx *indexes) (err error) {
+		seen := s.health.quarantine.Load()
 		fr, err = s.searchWith(f, idx, offset, from)
+		if err == errBadIndex && s.quarantineNear(f, offset, seen) { // a batch was wrong, so the index may be correct
+			fr, err = s.searchWith(f, idx, offset, from)
+		}
 		return err
 	})
 	return fr, err
@@ -355,7 +364,11 @@ func (s *Segment) End() (next, position int64, err error) {
 
 func (s *Segment) endIn(f *openFile) (next, position int64, err error) {
 	err = s.withIndexes(func(idx *indexes) (err error) {
+		seen := s.health.quarantine.Load()
 		next, position, err = s.endWith(f, idx)
+		if (err == errBadIndex || isCorruption(err)) && s.quarantineNear(f, s.base+math.MaxInt32, seen) {
+			next, position, err = s.endWith(f, idx)
+		}
 		return err
 	})
 	return next, position, err

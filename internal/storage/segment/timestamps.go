@@ -202,11 +202,16 @@ func (s *Segment) OffsetByTimestamp(timestamp, start int64) (t TimestampOffset, 
 		return t, false, err
 	}
 	defer f.release()
-	for {
+	for checked := int64(-1); ; {
 		seen := s.health.quarantine.Load()
 		t, ok, err = s.offsetByTimestamp(f, timestamp, start)
 		if ok && s.health.progress.Load() != nil { // the checksum does not cover the base offset
 			_, err = s.verifiedFrame(f, t.Offset, 0)
+		}
+		corrupt, located := errors.AsType[*CorruptError](err)
+		if located && corrupt.Position > checked {
+			checked = corrupt.Position
+			s.quarantineNear(f, corrupt.Offset, seen)
 		}
 		if !s.health.handleCorruption(&s.files, f, err, seen) && s.health.quarantine.Load() == seen {
 			return t, ok, err

@@ -149,7 +149,7 @@ func (s *Segment) verifyAt(f *openFile, g *verifyScope, from *boundary, offset, 
 // so it goes back in growing steps until the batches confirm an entry.
 func (s *Segment) boundaryBefore(v verification, offset int64) (boundary, error) {
 	for step := int64(1); offset >= s.base; step *= 2 {
-		e, ok, err := s.entryAtOrBelow(offset)
+		e, ok, err := s.floorEntry(offset)
 		if err != nil {
 			return boundary{}, err
 		}
@@ -164,15 +164,6 @@ func (s *Segment) boundaryBefore(v verification, offset int64) (boundary, error)
 		offset = min(offset, entry) - step
 	}
 	return boundary{0, s.base}, nil
-}
-
-func (s *Segment) entryAtOrBelow(offset int64) (e offsetEntry, ok bool, err error) {
-	idx, err := s.indexes()
-	if err != nil {
-		return e, false, err
-	}
-	e, ok = searchOffsets(idx.offsets.Load().view(), offset-s.base)
-	return e, ok, nil
 }
 
 // confirm reads valid batches from the position of an index entry, and returns the start of the first one whose offsets

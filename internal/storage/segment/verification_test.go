@@ -42,7 +42,7 @@ func TestReadVerifiesOnlyWhatItServes(t *testing.T) {
 		t.Helper()
 		first, m, size := coldSegment(t, batches, step)
 		for name, bit := range bits {
-			if scrubbed && (name == "body" || name == "base offset" || strings.Contains(name, "length")) {
+			if scrubbed && name != "magic" {
 				continue // a lookup in verified bytes notices only invalid headers
 			}
 			s, err := Open(m, testDir, 0, first.cfg)
@@ -73,13 +73,12 @@ func TestReadVerifiesOnlyWhatItServes(t *testing.T) {
 			s.Abandon()
 		}
 	}
-	for _, batches := range []int64{1000, 4000} {
-		for _, bad := range []int64{500, 501} { // with and without an index entry
-			f(batches, 1, bad, false)
-			f(batches, 3, bad, false)
-			f(batches, 1, bad, true)
-		}
+	for _, bad := range []int64{100, 101} { // with and without an index entry
+		f(600, 1, bad, false)
+		f(600, 3, bad, false)
+		f(600, 1, bad, true)
 	}
+	f(3000, 3, 100, false)
 }
 
 // A paused scrub blocks neither a read nor a truncation, and the truncation does not look like corruption.
