@@ -49,7 +49,12 @@ func assignmentsOf(req *kmsg.AssignReplicasToDirsRequest) (list []controller.Dir
 	for _, d := range req.Directories {
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
-				list = append(list, controller.DirectoryAssignment{TopicID: uuid.UUID(t.TopicID), Partition: p.Partition, Directory: uuid.UUID(d.ID)})
+				a := controller.DirectoryAssignment{TopicID: uuid.UUID(t.TopicID), Partition: p.Partition, Directory: uuid.UUID(d.ID)}
+				cause, _ := extension.Find(&p.UnknownTags, extension.WithdrawalTag)
+				if len(cause) > 0 {
+					a.Cause = controller.WithdrawalCause(cause[0])
+				}
+				list = append(list, a)
 			}
 		}
 	}

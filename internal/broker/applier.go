@@ -22,6 +22,7 @@ type applier struct {
 	ahead atomic.Pointer[metadata.Image] // the newest image while the publisher is not waiting, otherwise nil
 
 	skipped atomic.Pointer[metadata.Image] // the newest image while applyUnlessReplaced skips changes, otherwise nil
+	applied atomic.Int64                   // counts the changes
 }
 
 // deliver is the subscriber. Changes that arrive while an earlier one is blocked are merged into one.
@@ -33,6 +34,7 @@ func (a *applier) deliver(_ *metadata.Image, d *metadata.Delta) {
 	go func() {
 		for next := d; next != nil; next = a.after(next.After) {
 			a.apply(next)
+			a.applied.Add(1)
 		}
 	}()
 	select {
@@ -69,6 +71,13 @@ func (a *applier) after(applied *metadata.Image) *metadata.Delta {
 	close(a.busy)
 	a.busy = nil
 	return nil
+}
+
+// running returns how many changes have been applied, and whether one is being applied.
+func (a *applier) running() (applied int64, busy bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.applied.Load(), a.busy != nil
 }
 
 // wait returns when no change is being applied. The publisher must have ended.

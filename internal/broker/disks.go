@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/diskhealth"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -29,6 +30,7 @@ type diskWatch struct {
 // A diskCondition is the immutable result of one check of all directories.
 type diskCondition struct {
 	problems []diskProblem
+	slow     []slowDisk
 
 	// unwritable means that no replica of this broker can be relied on to write: every log directory is full, or any
 	// disk has stalled. A stall also affects the replicas on other disks, because they share the fetchers and the
@@ -52,10 +54,19 @@ func (c *diskCondition) blocks(dir uuid.UUID) bool {
 	return c.unwritable || slices.ContainsFunc(c.problems, func(p diskProblem) bool { return p.id == dir })
 }
 
+// cause returns why the replicas that the condition blocks are withdrawn.
+func (c *diskCondition) cause() controller.WithdrawalCause {
+	if len(c.problems) == 0 {
+		return controller.MetadataStalled
+	}
+	return controller.DiskUnwritable
+}
+
 // observeDisks routes all file operations through the monitor.
 func (b *Broker) observeDisks(_ context.Context, c *config.Broker) error {
 	w := &diskWatch{timeout: c.Milliseconds("gregor.disk.stall.timeout.ms"), logger: b.logger, changed: make(chan struct{}, 1)}
 	w.monitor = diskhealth.New(b.fs, append(slices.Clone(c.LogDirs()), metadataDir(c)), w.timeout)
+	w.monitor.Awaited = b.awaited
 	w.current.Store(&diskCondition{onStall: make(chan struct{})})
 	b.disks, b.fs = w, w.monitor.FS()
 	return nil
@@ -97,7 +108,11 @@ func (w *diskWatch) check(dirs []logdir.Status, metadataStalled bool) {
 		if d.Err != nil {
 			continue
 		}
-		if s := w.monitor.Check(d.Path); s.Stalled || s.NoSpace || d.Full {
+		s := w.monitor.Check(d.Path)
+		if s.Slow != "" {
+			next.slow = append(next.slow, slowDisk{d.Path, s.Slow})
+		}
+		if s.Stalled || s.NoSpace || d.Full {
 			next.problems = append(next.problems, diskProblem{d.Path, d.ID, s.Stalled})
 			next.stalled = next.stalled || s.Stalled
 		} else if d.HoldsLogs {
@@ -105,7 +120,8 @@ func (w *diskWatch) check(dirs []logdir.Status, metadataStalled bool) {
 		}
 	}
 	next.unwritable = next.stalled || !writable && len(next.problems) > 0
-	if next.unwritable == before.unwritable && metadataStalled == before.metadataStalled && slices.Equal(next.problems, before.problems) {
+	if next.unwritable == before.unwritable && metadataStalled == before.metadataStalled &&
+		slices.Equal(next.problems, before.problems) && slices.Equal(next.slow, before.slow) {
 		return
 	}
 	switch {
@@ -117,6 +133,11 @@ func (w *diskWatch) check(dirs []logdir.Status, metadataStalled bool) {
 	w.current.Store(new(next))
 	signal(w.changed)
 	w.logChanges(before.problems, next.problems)
+	for _, s := range next.slow {
+		if !slices.Contains(before.slow, s) {
+			w.logger.Warn("a background file operation is slow; check the device and its load", "dir", s.dir, "file", s.file, "waited", w.timeout)
+		}
+	}
 }
 
 func (w *diskWatch) logChanges(before, now []diskProblem) {

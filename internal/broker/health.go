@@ -30,7 +30,7 @@ func (b *Broker) health() web.Health {
 		h.Reasons = slices.Concat(h.Reasons, []string{loadingReason(b.logs.Progress())}, b.storageProblems())
 	case web.Running:
 		h.Reasons = slices.Concat(h.Reasons, b.storageProblems(), b.replicaProblems(), b.clusterProblems())
-		h.Warnings = slices.Concat(b.rewindProblems(), b.tierProblems(), b.setAsideProblems())
+		h.Warnings = slices.Concat(b.slowDiskProblems(), b.rewindProblems(), b.tierProblems(), b.setAsideProblems())
 		b.addHistoryProblems(&h)
 	case web.ShuttingDown:
 		h.Reasons = append(h.Reasons, b.storageProblems()...)

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -15,14 +16,23 @@ import (
 // withdrawalTimeout limits one request to the controller.
 const withdrawalTimeout = 5 * time.Second
 
+// withdrawalRetry is the backoff after the controller has rejected a withdrawal of a broker whose metadata has stalled.
+// Such a broker learns only from the response that it is no longer the leader.
+const withdrawalRetry = time.Second
+
 // withdrawals removes the replicas that cannot write from leadership and from the ISR. It restores them when they can
-// write again or when their partition has no other leader (see controller.MayWithdraw). It compares the metadata with
+// write again or when their partition needs them (see controller.MayWithdraw). It compares the metadata with
 // the state of the disks, so it also corrects the effects of a crash or a lost request. It never waits for a disk.
 type withdrawals struct {
 	b *Broker
 
-	// sent has the accepted requests whose effect is not in the metadata yet. They are not repeated.
+	// sent has the requests whose effect is not in the metadata yet. They are not repeated.
 	sent map[replicaID]sentAssignment
+	// resigned has the partitions whose leadership the broker has given up since its disks were last healthy. It does not
+	// request that again where the replica is needed in the ISR. Kafka's controllers grant every request, so equally slow
+	// brokers would keep passing the leadership to each other.
+	resigned map[replicaID]bool
+	retryAt  time.Time // when rejected requests are repeated, or zero
 	// The inputs of the last complete pass.
 	image     *metadata.Image
 	condition *diskCondition
@@ -38,6 +48,7 @@ type replicaID struct {
 type sentAssignment struct {
 	dir            uuid.UUID
 	partitionEpoch int32
+	rejected       bool
 }
 
 // A reassignedReplica is a replica that is to be withdrawn or restored.
@@ -69,8 +80,14 @@ func (w *withdrawals) pass(ctx context.Context) {
 	b := w.b
 	img, condition, offline := b.quorum.Image(), b.disks.current.Load(), b.replicas.Offline()
 	self := img.Broker(b.logs.NodeID())
+	if !w.retryAt.IsZero() && time.Now().After(w.retryAt) {
+		w.forgetRejected()
+	}
 	if self == nil || img == w.image && condition == w.condition && len(offline)+w.offline == 0 {
 		return
+	}
+	if condition != w.condition {
+		w.forgetRejected()
 	}
 	w.image = nil
 	for batch := range slices.Chunk(w.due(img, self, condition, offline), assignmentsMax) {
@@ -85,14 +102,24 @@ func (w *withdrawals) pass(ctx context.Context) {
 	w.image, w.condition, w.offline, w.failing = img, condition, len(offline), false
 }
 
+// forgetRejected makes the next pass repeat the requests that the controller has rejected.
+func (w *withdrawals) forgetRejected() {
+	maps.DeleteFunc(w.sent, func(_ replicaID, s sentAssignment) bool { return s.rejected })
+	w.image, w.retryAt = nil, time.Time{}
+}
+
 // due returns the replicas whose directory in the metadata has to change, leaders first.
 func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition *diskCondition, offline map[topic.Partition]error) []reassignedReplica {
 	var leaders, followers []reassignedReplica
 	healthy := !condition.unwritable && len(condition.problems)+len(offline)+len(w.sent) == 0
+	if w.resigned == nil || len(w.resigned) > 0 && !condition.unwritable && len(condition.problems) == 0 {
+		w.resigned = map[replicaID]bool{}
+	}
 	if healthy && img.ReplicaCounts(self.ID).Lost == 0 {
 		return nil
 	}
 	sent := map[replicaID]sentAssignment{}
+	minISR := controller.MinISRs(img, new(w.b.settings.rules()))
 	for t := range img.Topics() {
 		for n, p := range t.Partitions {
 			known, hosted := p.Directory(self.ID)
@@ -100,16 +127,24 @@ func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition 
 				continue
 			}
 			name, id := topic.Partition{Topic: t.Name, Partition: int32(n)}, replicaID{t.ID, int32(n)}
-			if known == uuid.Lost && p.Leader != self.ID {
+			if (known == uuid.Lost || condition.stalled) && p.Leader != self.ID {
 				w.b.replicas.Resign(name, t.ID, p.LeaderEpoch)
 			}
 			actual, _ := w.b.logs.DirectoryID(name)
 			last := w.sent[id]
-			dir, change := wantedDirectory(img, self, p, actual, last.dir, condition.blocks(actual) || offline[name] != nil)
+			failed, needed := offline[name] != nil, minISR(t.Name)
+			if failed || p.Leader == self.ID && !w.resigned[id] {
+				needed = 1 // the controller may transfer only the leadership
+			}
+			withdraw := (failed || condition.blocks(actual)) && controller.MayWithdraw(img, p, self.ID, needed)
+			dir, change := wantedDirectory(self, p, actual, last.dir, withdraw)
 			r := reassignedReplica{controller.DirectoryAssignment{TopicID: t.ID, Partition: int32(n), Directory: dir}, t.Name, p}
+			if withdraw && !failed {
+				r.Cause = condition.cause()
+			}
 			switch {
 			case !change:
-			case last == sentAssignment{dir, p.PartitionEpoch}:
+			case last.dir == dir && last.partitionEpoch == p.PartitionEpoch:
 				sent[id] = last
 			case p.Leader == self.ID:
 				leaders = append(leaders, r)
@@ -124,9 +159,9 @@ func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition 
 
 // wantedDirectory returns the directory to which a replica of this broker is to be assigned, and whether a request is needed.
 // actual is the directory of its log, or zero if it has none. lastSent is the directory of the previous request, or zero.
-func wantedDirectory(img *metadata.Image, self *metadata.Broker, p *metadata.Partition, actual, lastSent uuid.UUID, unwritable bool) (dir uuid.UUID, change bool) {
+func wantedDirectory(self *metadata.Broker, p *metadata.Partition, actual, lastSent uuid.UUID, withdraw bool) (dir uuid.UUID, change bool) {
 	known, _ := p.Directory(self.ID)
-	if unwritable && controller.MayWithdraw(img, p, self.ID) {
+	if withdraw {
 		// Kafka's controller lets a withdrawn replica join the ISR if its leader requests that.
 		return uuid.Lost, self.Serves(known) || known == uuid.Lost && slices.Contains(p.ISR, self.ID)
 	}
@@ -149,18 +184,22 @@ func (w *withdrawals) send(ctx context.Context, self *metadata.Broker, batch []r
 	}
 	withdrawn, restored := 0, 0
 	for i, r := range batch {
-		w.sent[replicaID{r.TopicID, r.Partition}] = sentAssignment{r.Directory, r.state.PartitionEpoch}
+		id := replicaID{r.TopicID, r.Partition}
+		w.sent[id] = sentAssignment{r.Directory, r.state.PartitionEpoch, rejected[i] != nil}
 		switch {
+		case rejected[i] != nil && w.b.disks.current.Load().metadataStalled:
+			w.retryAt = time.Now().Add(withdrawalRetry)
 		case rejected[i] != nil: // the metadata has changed, and a later pass decides again
 		case r.Directory == uuid.Lost:
 			withdrawn++
+			w.resigned[id] = w.resigned[id] || r.state.Leader == self.ID
 			w.b.replicas.Resign(topic.Partition{Topic: r.name, Partition: r.Partition}, r.TopicID, r.state.LeaderEpoch)
 		default:
 			restored++
 		}
 	}
 	if withdrawn > 0 {
-		w.b.logger.Warn("replicas that cannot write have given up leadership and left the ISR", "replicas", withdrawn)
+		w.b.logger.Warn("replicas that cannot write have given up leadership and left the ISR, unless min.insync.replicas requires them in it", "replicas", withdrawn)
 	}
 	if restored > 0 {
 		w.b.logger.Info("replicas are online again", "replicas", restored)

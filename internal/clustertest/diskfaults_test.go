@@ -92,13 +92,13 @@ func TestFullDiskGivesUpLeadership(t *testing.T) {
 func TestAllDisksFull(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, "min.insync.replicas=2")
+		c := startCluster(t, 3, "min.insync.replicas=1")
 		for id := range int32(3) {
 			c.createTopic(fmt.Sprint("lone", id+1), id+1)
 		}
 		c.createTopic("t", 1, 2)
 		c.produce("t", "kept")
-		time.Sleep(time.Second) // the follower learns the high watermark, which cannot move below min.insync.replicas
+		time.Sleep(time.Second) // the follower learns the high watermark
 		for id := 1; id <= 3; id++ {
 			c.Node(id).FillDisk()
 			c.client(kgo.DefaultProduceTopic(fmt.Sprint("lone", id))).Produce(t.Context(), kgo.StringRecord("x"), nil)

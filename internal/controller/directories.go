@@ -14,37 +14,43 @@ type DirectoryAssignment struct {
 	TopicID   uuid.UUID
 	Partition int32
 	Directory uuid.UUID
+	Cause     WithdrawalCause // if Directory is uuid.Lost
 }
 
 // AssignDirectories records where a broker keeps its replicas, and returns an error (or nil) for each. A replica that
 // is assigned to a directory that is not online goes offline. (Kafka's AssignReplicasToDirs, KIP-858.)
 func (c *Controller) AssignDirectories(ctx context.Context, broker int32, brokerEpoch int64, list []DirectoryAssignment) ([]error, error) {
 	return decide(ctx, c, false, func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
-		return assignDirectories(img, broker, brokerEpoch, list, &g.Rules)
+		return assignDirectories(img, broker, brokerEpoch, list, &g.Rules, g.sessions)
 	})
 }
 
-func assignDirectories(img *metadata.Image, broker int32, brokerEpoch int64, list []DirectoryAssignment, rules *Rules) ([]metadata.Record, []error, error) {
+func assignDirectories(img *metadata.Image, broker int32, brokerEpoch int64, list []DirectoryAssignment, rules *Rules, s *sessions) ([]metadata.Record, []error, error) {
 	if err := checkBrokerEpoch(img.Broker(broker), broker, brokerEpoch); err != nil {
 		return nil, nil, err
 	}
 	var records []metadata.Record
 	results := make([]error, len(list))
-	changes := newPartitionChanges(img, rules, nil)
+	w := s.withdrawal(img, broker, rules)
 	changed := map[*metadata.Partition]bool{}
 	for i, a := range list {
 		t, p, err := findReplica(img, a, broker)
 		if err == nil && changed[p] {
 			err = reject(InvalidRequest, "the request names %s-%d twice", t.Name, a.Partition)
 		}
-		if err == nil && a.Directory == uuid.Lost {
-			err = checkWithdrawal(img, t, a.Partition, broker)
-		}
 		if results[i] = err; err != nil {
 			continue
 		}
+		c := w.changes.assign(t, p, broker, a.Directory)
+		if a.Directory == uuid.Lost {
+			c = w.of(t, p, a.Cause)
+		}
+		if c == nil {
+			results[i] = reject(EligibleLeadersNotAvailable, "cannot take the replica of %s-%d offline: no other in-sync replica can take over", t.Name, a.Partition)
+			continue
+		}
 		changed[p] = true
-		if r, _ := changes.assign(t, p, broker, a.Directory).record(); r != nil {
+		if r, _ := c.record(); r != nil {
 			r.TopicID, r.PartitionID = a.TopicID, a.Partition
 			records = append(records, r)
 		}

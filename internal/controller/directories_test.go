@@ -20,7 +20,7 @@ func TestAssignDirectories(t *testing.T) {
 	}
 	f := func(broker int32, a DirectoryAssignment, kind Kind, want []uuid.UUID) {
 		t.Helper()
-		records, results, err := assignDirectories(img, broker, int64(10+broker), []DirectoryAssignment{a}, &rules)
+		records, results, err := assignDirectories(img, broker, int64(10+broker), []DirectoryAssignment{a}, &rules, nil)
 		if err != nil || KindOf(results[0]) != kind {
 			t.Errorf("got %v, %v, want %q", results, err, kind)
 		}
@@ -36,20 +36,20 @@ func TestAssignDirectories(t *testing.T) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}
-	f(1, DirectoryAssignment{topicID, 0, dir}, "", []uuid.UUID{dir, old})
-	f(2, DirectoryAssignment{topicID, 0, dir}, "", []uuid.UUID{old, dir})
-	f(1, DirectoryAssignment{topicID, 0, old}, "", nil)
-	f(3, DirectoryAssignment{topicID, 0, dir}, NotLeaderOrFollower, nil)
-	f(1, DirectoryAssignment{topicID, 1, dir}, UnknownTopicOrPartition, nil)
-	f(1, DirectoryAssignment{topicID, -1, dir}, UnknownTopicOrPartition, nil)
-	f(1, DirectoryAssignment{uuid.New(), 0, dir}, UnknownTopicID, nil)
+	f(1, DirectoryAssignment{TopicID: topicID, Partition: 0, Directory: dir}, "", []uuid.UUID{dir, old})
+	f(2, DirectoryAssignment{TopicID: topicID, Partition: 0, Directory: dir}, "", []uuid.UUID{old, dir})
+	f(1, DirectoryAssignment{TopicID: topicID, Partition: 0, Directory: old}, "", nil)
+	f(3, DirectoryAssignment{TopicID: topicID, Partition: 0, Directory: dir}, NotLeaderOrFollower, nil)
+	f(1, DirectoryAssignment{TopicID: topicID, Partition: 1, Directory: dir}, UnknownTopicOrPartition, nil)
+	f(1, DirectoryAssignment{TopicID: topicID, Partition: -1, Directory: dir}, UnknownTopicOrPartition, nil)
+	f(1, DirectoryAssignment{TopicID: uuid.New(), Directory: dir}, UnknownTopicID, nil)
 	for _, epoch := range []int64{10, 12} {
-		if _, _, err := assignDirectories(img, 1, epoch, nil, &rules); KindOf(err) != StaleBrokerEpoch {
+		if _, _, err := assignDirectories(img, 1, epoch, nil, &rules, nil); KindOf(err) != StaleBrokerEpoch {
 			t.Errorf("epoch %d: %v", epoch, err)
 		}
 	}
-	twice := []DirectoryAssignment{{topicID, 0, dir}, {topicID, 0, old}}
-	if records, results, err := assignDirectories(img, 1, 11, twice, &rules); err != nil || len(records) != 1 || KindOf(results[1]) != InvalidRequest {
+	twice := []DirectoryAssignment{{TopicID: topicID, Directory: dir}, {TopicID: topicID, Directory: old}}
+	if records, results, err := assignDirectories(img, 1, 11, twice, &rules, nil); err != nil || len(records) != 1 || KindOf(results[1]) != InvalidRequest {
 		t.Errorf("twice: %v, %v, %v", records, results, err)
 	}
 }

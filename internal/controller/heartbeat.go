@@ -98,7 +98,7 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContex
 		records = beginShutdown(img, b, &g.Rules)
 		s.setShutdown(b.ID, g.nextOffset+int64(len(records)))
 	case h.Unwritable:
-		records = withdrawAll(img, b.ID, &g.Rules)
+		records = s.withdrawAll(img, h, g)
 	}
 	return records, a, nil
 }

@@ -190,7 +190,7 @@ func (h *history) assign() decision[any] {
 	broker, epoch := h.broker()
 	a := DirectoryAssignment{TopicID: h.id(), Partition: h.random.Int32N(3), Directory: dirID(10*int(broker) + h.random.IntN(3))}
 	return untyped(func(img *metadata.Image, g decisionContext) ([]metadata.Record, []error, error) {
-		return assignDirectories(img, broker, epoch, []DirectoryAssignment{a}, &g.Rules)
+		return assignDirectories(img, broker, epoch, []DirectoryAssignment{a}, &g.Rules, nil)
 	})
 }
 

@@ -33,7 +33,9 @@ type session struct {
 	lastHeartbeat time.Time
 	offset        int64 // the highest metadata offset applied, or -1 before the first heartbeat
 	shutdownAt    int64 // the offset after the records of its controlled shutdown, or 0
-	unwritable    bool  // Heartbeat.Unwritable
+
+	unwritable      bool // Heartbeat.Unwritable
+	unwritableSince time.Time
 
 	heard      bool            // a heartbeat has arrived in this epoch of the quorum
 	connection context.Context // Heartbeat.Connection
@@ -72,6 +74,9 @@ func (s *sessions) renew(h *Heartbeat, now time.Time) {
 	known := s.known[h.Broker]
 	if known.brokerEpoch != h.BrokerEpoch {
 		known = session{brokerEpoch: h.BrokerEpoch}
+	}
+	if h.Unwritable && !known.unwritable {
+		known.unwritableSince = now
 	}
 	known.lastHeartbeat, known.offset, known.unwritable = now, h.MetadataOffset, h.Unwritable
 	known.heard, known.connection = true, h.Connection

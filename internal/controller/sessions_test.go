@@ -136,7 +136,7 @@ func (f *fleet) create(name string, partitions int32, factor int16) {
 func (f *fleet) assign(broker int32, list ...DirectoryAssignment) []error {
 	f.t.Helper()
 	rules := testRules()
-	records, results, err := assignDirectories(f.img, broker, f.img.Broker(broker).Epoch, list, &rules)
+	records, results, err := assignDirectories(f.img, broker, f.img.Broker(broker).Epoch, list, &rules, f.sessions)
 	if err := f.apply(records, err); err != nil {
 		f.t.Fatal(err)
 	}
@@ -310,7 +310,7 @@ func TestHeartbeatOfFailedDirectories(t *testing.T) {
 	}
 	f.beat(1, serving)
 	f.create("t", 1, 1)
-	if errs := f.assign(1, DirectoryAssignment{f.img.Topic("t").ID, 0, r.LogDirs[1]}); errs[0] != nil {
+	if errs := f.assign(1, DirectoryAssignment{TopicID: f.img.Topic("t").ID, Directory: r.LogDirs[1]}); errs[0] != nil {
 		t.Fatal(errs)
 	}
 	f.wantLeader("t", 0, 1)

@@ -2,6 +2,9 @@ package diskhealth
 
 import (
 	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -17,21 +20,27 @@ type watchedFS struct {
 
 func (w watchedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, error) {
 	d := w.m.diskOf(name)
-	op := d.begin()
+	segment := isServedSegment(name)
+	op := d.beginEither(segment || flag&os.O_CREATE == 0, name)
 	f, err := w.FS.OpenFile(name, flag, perm)
 	if op.end(err) != nil || d == nil {
 		return f, err
 	}
-	return &watchedFile{f, d}, nil
+	return &watchedFile{f, d, segment}, nil
+}
+
+// isServedSegment reports whether a file is a segment that clients write to, unlike the output of compaction or of a move.
+func isServedSegment(name string) bool {
+	return strings.HasSuffix(name, ".log") && !strings.HasSuffix(filepath.Dir(name), "-future")
 }
 
 func (w watchedFS) Remove(name string) error {
-	op := w.m.diskOf(name).begin()
+	op := w.m.diskOf(name).beginBackground(name)
 	return op.end(w.FS.Remove(name))
 }
 
 func (w watchedFS) Rename(oldname, newname string) error {
-	op := w.m.diskOf(newname).begin()
+	op := w.m.diskOf(newname).beginBackground(newname)
 	return op.end(w.FS.Rename(oldname, newname))
 }
 
@@ -41,7 +50,7 @@ func (w watchedFS) Mkdir(name string, perm fs.FileMode) error {
 }
 
 func (w watchedFS) SyncDir(name string) error {
-	op := w.m.diskOf(name).begin()
+	op := w.m.diskOf(name).beginBackground(name)
 	return op.end(w.FS.SyncDir(name))
 }
 
@@ -53,11 +62,12 @@ func (w watchedFS) Space(name string) (total, free int64, err error) {
 
 type watchedFile struct {
 	vfs.File
-	disk *disk
+	disk    *disk
+	segment bool // see isServedSegment
 }
 
 func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
-	op := f.disk.begin()
+	op := f.disk.beginEither(f.segment, f.Name())
 	n, err := f.File.WriteAt(p, off)
 	if err != nil {
 		f.disk.failedBytes.Store(int64(len(p)))
@@ -66,11 +76,11 @@ func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
 }
 
 func (f *watchedFile) Truncate(size int64) error {
-	op := f.disk.begin()
+	op := f.disk.beginBackground(f.Name())
 	return op.end(f.File.Truncate(size))
 }
 
 func (f *watchedFile) Sync() error {
-	op := f.disk.begin()
+	op := f.disk.beginBackground(f.Name())
 	return op.end(f.File.Sync())
 }

@@ -1,6 +1,8 @@
 // Package diskhealth detects disks that cannot accept writes although they have not failed: an operation hangs, or
 // fails for lack of space. It observes the operations of a vfs.FS, and writes a probe file to detect recovery.
 //
+// Only an operation that clients wait for makes a disk stalled. A long background operation makes it slow.
+//
 // The package takes no lock that a file operation holds, so the state of a hung disk can always be read.
 package diskhealth
 
@@ -30,12 +32,16 @@ const (
 
 // A State describes what is wrong with a disk. The zero value is a healthy disk.
 type State struct {
-	Stalled bool // an operation has not returned within the timeout
-	NoSpace bool // an operation failed with ENOSPC or EDQUOT
+	Stalled bool   // clients have waited for an operation for the timeout
+	NoSpace bool   // an operation failed with ENOSPC or EDQUOT
+	Slow    string // unless Stalled, the path of a background operation that has exceeded the timeout
 }
 
 // A Monitor watches the disks of some directories.
 type Monitor struct {
+	// Awaited may be replaced before the first Check. By default, clients wait for every operation.
+	Awaited Awaited
+
 	fs      vfs.FS
 	timeout time.Duration
 	disks   []*disk
@@ -44,13 +50,15 @@ type Monitor struct {
 
 // A disk is one watched directory.
 //
-// Operations do not read the clock. Each one counts itself in the current of two generations, and Check switches to the
-// other generation whenever that one is empty. A generation that does not become empty contains a hung operation.
+// Operations do not read the clock. One that clients always wait for counts itself in the current of two generations, and
+// Check switches to the other generation whenever that one is empty.
+// A generation that does not become empty contains a hung operation.
 type disk struct {
 	path, prefix string
 
 	generation atomic.Uint32
 	inFlight   [2]atomic.Int32
+	background backgroundCalls
 
 	symptoms    atomic.Int64 // counts overdue operations and those that found no space
 	noSpace     atomic.Bool
@@ -67,7 +75,7 @@ type disk struct {
 
 // New returns a Monitor for directories of fsys. A timeout of 0 disables the detection of stalls.
 func New(fsys vfs.FS, dirs []string, timeout time.Duration) *Monitor {
-	m := &Monitor{fs: fsys, timeout: timeout}
+	m := &Monitor{fs: fsys, timeout: timeout, Awaited: func(string) (int64, bool) { return 0, true }}
 	for _, dir := range dirs {
 		dir = filepath.Clean(dir)
 		if d := m.diskOf(dir); d == nil || d.path != dir {
@@ -93,7 +101,8 @@ func (m *Monitor) diskOf(path string) (found *disk) {
 // the lost time for a stalled disk.
 func (m *Monitor) Check(dir string) State {
 	d := m.diskOf(filepath.Clean(dir))
-	if d.overdue(m.timeout) {
+	slow, blocking := d.background.check(m.timeout, m.Awaited)
+	if d.overdue(m.timeout) || blocking {
 		d.stalled = true
 		d.symptoms.Add(1)
 		return State{Stalled: true, NoSpace: d.noSpace.Load()}
@@ -102,7 +111,7 @@ func (m *Monitor) Check(dir string) State {
 	if d.probedOK.Load() == symptoms {
 		d.stalled, d.sinceProbe = false, 0
 		d.noSpace.Store(false)
-		return State{}
+		return State{Slow: slow}
 	}
 	if d.sinceProbe += Interval; d.sinceProbe >= probeInterval && d.probing.CompareAndSwap(false, true) {
 		d.sinceProbe = 0
@@ -113,7 +122,10 @@ func (m *Monitor) Check(dir string) State {
 			}
 		})
 	}
-	return State{Stalled: d.stalled, NoSpace: d.noSpace.Load() || !d.stalled}
+	if d.stalled {
+		return State{Stalled: true, NoSpace: d.noSpace.Load()}
+	}
+	return State{NoSpace: true, Slow: slow}
 }
 
 // overdue reports whether an operation has been running for the timeout or longer.
@@ -125,11 +137,14 @@ func (d *disk) overdue(timeout time.Duration) bool {
 		return false
 	}
 	d.waited += Interval
-	return timeout > 0 && d.waited >= timeout
+	return exceeds(d.waited, timeout)
 }
 
-// probe writes and syncs a file. It is watched like any other operation, so a probe that hangs is a symptom.
+func exceeds(waited, timeout time.Duration) bool { return timeout > 0 && waited >= timeout }
+
+// probe writes and syncs a file. A probe that exceeds the timeout is a symptom.
 func (m *Monitor) probe(d *disk) error {
+	defer d.begin().end(nil)
 	fsys, path := m.FS(), filepath.Join(d.path, ProbeFile)
 	size := min(max(d.failedBytes.Load(), probeBytesMin), probeBytesMax)
 	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
@@ -149,15 +164,32 @@ func (m *Monitor) Wait() { m.probes.Wait() }
 type operation struct {
 	disk       *disk
 	generation uint32
+	background int // the index in disk.background, or -1
 }
 
+// begin starts an operation that clients wait for.
 func (d *disk) begin() operation {
 	if d == nil {
 		return operation{}
 	}
 	generation := d.generation.Load()
 	d.inFlight[generation].Add(1)
-	return operation{d, generation}
+	return operation{d, generation, -1}
+}
+
+// beginBackground starts an operation for which Monitor.Awaited decides whether clients wait.
+func (d *disk) beginBackground(path string) operation {
+	if d == nil {
+		return operation{}
+	}
+	return operation{disk: d, background: d.background.add(path)}
+}
+
+func (d *disk) beginEither(awaited bool, path string) operation {
+	if awaited {
+		return d.begin()
+	}
+	return d.beginBackground(path)
 }
 
 // end records the result of the operation and returns it.
@@ -165,7 +197,11 @@ func (o operation) end(err error) error {
 	if o.disk == nil {
 		return err
 	}
-	o.disk.inFlight[o.generation].Add(-1)
+	if o.background < 0 {
+		o.disk.inFlight[o.generation].Add(-1)
+	} else {
+		o.disk.background.remove(o.background)
+	}
 	if err != nil && vfs.IsFull(err) {
 		o.disk.noSpace.Store(true)
 		o.disk.symptoms.Add(1)

@@ -117,3 +117,40 @@ func BenchmarkWrite(b *testing.B) {
 		})
 	}
 }
+
+func TestBackgroundOperation(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		mem, m := watched(t)
+		release := make(chan struct{})
+		mem.SetHook(func(op vfs.Op) error {
+			if op.Kind == vfs.OpSyncDir {
+				<-release
+			}
+			return nil
+		})
+		var progress, step int64
+		waiting := false
+		m.Awaited = func(string) (int64, bool) {
+			progress += step
+			return progress, waiting
+		}
+		slow, stalled := State{Slow: "/ab"}, State{Stalled: true}
+
+		go m.FS().SyncDir("/ab")
+		wantStates(t, during(t, m, 2*timeout), State{}, slow)
+		waiting, step = true, 1 // a busy log
+		wantStates(t, during(t, m, 2*timeout), slow)
+		step = 0
+		wantStates(t, during(t, m, timeout), slow, stalled)
+		waiting = false
+		wantStates(t, during(t, m, timeout), stalled)
+		release <- struct{}{}
+		wantStates(t, during(t, m, timeout), stalled, State{})
+
+		go m.FS().SyncDir("/ab")
+		wantStates(t, during(t, m, hungFactor*timeout), State{}, slow)
+		wantStates(t, during(t, m, Interval), stalled)
+		release <- struct{}{}
+		m.Wait()
+	})
+}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -35,7 +36,11 @@ func assignmentRequest(broker int32, epoch int64, list []controller.DirectoryAss
 	for _, a := range list {
 		dir := directoryOf(req, a.Directory)
 		topic := topicIn(dir, a.TopicID)
-		topic.Partitions = append(topic.Partitions, kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: a.Partition})
+		p := kmsg.AssignReplicasToDirsRequestDirectoryTopicPartition{Partition: a.Partition}
+		if a.Cause != controller.ReplicaOffline {
+			p.UnknownTags.Set(extension.WithdrawalTag, []byte{byte(a.Cause)})
+		}
+		topic.Partitions = append(topic.Partitions, p)
 	}
 	return req
 }

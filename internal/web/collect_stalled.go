@@ -8,13 +8,21 @@ import (
 )
 
 var dirStalled = gauge("gregor_log_directory_stalled",
-	"1 if a write or fsync has exceeded gregor.disk.stall.timeout.ms and the disk has not completed a probe since.", "logdirectory")
+	"1 if clients have waited for a file operation longer than gregor.disk.stall.timeout.ms and the disk has not completed a probe since.", "logdirectory")
+
+var dirSlow = gauge("gregor_log_directory_slow",
+	"1 while a background file operation exceeds gregor.disk.stall.timeout.ms on a disk that has not stalled.", "logdirectory")
 
 // StalledDirs collects for each directory whether its disk has stalled.
-func StalledDirs(stalled func() map[string]bool) Collector {
+func StalledDirs(stalled func() map[string]bool) Collector { return dirFlags(dirStalled, stalled) }
+
+// SlowDirs collects for each directory whether its disk is slow.
+func SlowDirs(slow func() map[string]bool) Collector { return dirFlags(dirSlow, slow) }
+
+func dirFlags(f *metrics.Family, flags func() map[string]bool) Collector {
 	return func(w *metrics.Writer) {
-		dirs := stalled()
-		w.Begin(dirStalled)
+		dirs := flags()
+		w.Begin(f)
 		for _, path := range slices.Sorted(maps.Keys(dirs)) {
 			w.Int(number(dirs[path]), path)
 		}

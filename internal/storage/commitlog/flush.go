@@ -24,6 +24,7 @@ type flusher struct {
 	done    sync.Cond // signaled when a sync ends
 	running bool
 
+	rolls     atomic.Int32 // calls of flushSealed whose work is not done
 	lastFlush atomic.Int64 // ms
 
 	times atomic.Pointer[metrics.Histogram] // nil unless ObserveFlushes was called
@@ -77,8 +78,17 @@ func (l *Log) FlushTo(offset int64) error {
 func (l *Log) Flush() error { return l.syncOnce(l.syncAll) }
 
 // flushSealed syncs the sealed segments and moves the recovery point past them, so that a crash leaves only the active
-// segment to recover.
-func (l *Log) flushSealed() error { return l.syncOnce(l.syncSealed) }
+// segment to recover. If another call is in progress, that one does the work, so that a log with a slow sync occupies only
+// one of the workers that all logs share.
+func (l *Log) flushSealed() (err error) {
+	if l.flush.rolls.Add(1) > 1 {
+		return nil
+	}
+	for pending := int32(1); pending > 0; pending = l.flush.rolls.Add(-pending) {
+		err = l.syncOnce(l.syncSealed)
+	}
+	return err
+}
 
 // syncOnce waits for the running sync, if any, and then runs sync exclusively.
 func (l *Log) syncOnce(sync func() error) error {
