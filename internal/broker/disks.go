@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/diskhealth"
+	"github.com/gregor-kafka/gregor/internal/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -20,6 +21,7 @@ import (
 // A diskWatch tracks the directories that are online but cannot accept writes.
 type diskWatch struct {
 	monitor *diskhealth.Monitor
+	queue   *diskqueue.Queue
 	timeout time.Duration // gregor.disk.stall.timeout.ms
 	logger  *slog.Logger
 
@@ -62,13 +64,14 @@ func (c *diskCondition) cause() controller.WithdrawalCause {
 	return controller.DiskUnwritable
 }
 
-// observeDisks routes all file operations through the monitor.
+// observeDisks routes all file operations through the queue and the monitor.
 func (b *Broker) observeDisks(_ context.Context, c *config.Broker) error {
 	w := &diskWatch{timeout: c.Milliseconds("gregor.disk.stall.timeout.ms"), logger: b.logger, changed: make(chan struct{}, 1)}
 	w.monitor = diskhealth.New(b.fs, append(slices.Clone(c.LogDirs()), metadataDir(c)), w.timeout)
 	w.monitor.Awaited = b.awaited
 	w.current.Store(&diskCondition{onStall: make(chan struct{})})
 	b.disks, b.fs = w, w.monitor.FS()
+	b.queueFileOperations(c)
 	return nil
 }
 

@@ -90,7 +90,7 @@ func (b *Broker) serveWeb(ctx context.Context, c *config.Broker) error {
 func (b *Broker) serveSocket(context.Context, *config.Broker) error {
 	b.web.Collect(
 		web.Broker(b.logs.ClusterID(), b.logs.NodeID(), b.health), web.Logs(b.logs, b.seriesLimits, b.remoteCorruption), web.StalledDirs(b.stalledDirs),
-		web.SlowDirs(b.slowDirs), web.Descriptors(b.descriptorUse), web.Authentication(b.channels.describe),
+		web.SlowDirs(b.slowDirs), web.DiskQueue(b.disks.queue), web.Descriptors(b.descriptorUse), web.Authentication(b.channels.describe),
 	)
 	if first := b.logs.Dirs()[0]; first.Online && b.env.FS == nil { // the directory is locked, and on the host's file system
 		if err := b.web.ServeSocket(first.Path); err != nil {

@@ -16,20 +16,27 @@ type mount struct {
 }
 
 // usualMounts are searched in addition to those in /proc/self/mountinfo, because sandboxes do not always list theirs.
-var usualMounts = []mount{{false, "/", "/sys/fs/cgroup"}, {true, "/", "/sys/fs/cgroup/memory"}}
+func usualMounts(controller string) []mount {
+	return []mount{{false, "/", "/sys/fs/cgroup"}, {true, "/", "/sys/fs/cgroup/" + controller}}
+}
 
 // unlimited is a lower bound of the values that cgroup v1 shows for "no limit", which depend on the page size.
 const unlimited = 1 << 62
 
 // cgroupLimit returns the lowest memory limit of the process's control group and of its visible ancestors, in
 // cgroup v1 or v2. It returns 0 if there is no limit. root is the root of the file system.
-func cgroupLimit(root fs.FS) (limit int64) {
-	groupV1, groupV2 := ownGroups(read(root, "/proc/self/cgroup"))
-	for _, m := range append(parseMounts(read(root, "/proc/self/mountinfo")), usualMounts...) {
-		// Above memory.high the kernel throttles the process, which is no better for a broker than being killed.
-		group, files := groupV2, []string{"memory.max", "memory.high"}
+func cgroupLimit(root fs.FS) int64 {
+	// Above memory.high the kernel throttles the process, which is no better for a broker than being killed.
+	return controllerLimit(root, "memory", []string{"memory.limit_in_bytes"}, []string{"memory.max", "memory.high"})
+}
+
+// controllerLimit is cgroupLimit for the given files of any controller.
+func controllerLimit(root fs.FS, controller string, filesV1, filesV2 []string) (limit int64) {
+	groupV1, groupV2 := ownGroups(read(root, "/proc/self/cgroup"), controller)
+	for _, m := range append(parseMounts(read(root, "/proc/self/mountinfo"), controller), usualMounts(controller)...) {
+		group, files := groupV2, filesV2
 		if m.v1 {
-			group, files = groupV1, []string{"memory.limit_in_bytes"}
+			group, files = groupV1, filesV1
 		}
 		for dir := m.dirOf(group); ; dir = path.Dir(dir) {
 			for _, name := range files {
@@ -52,22 +59,22 @@ func (m mount) dirOf(group string) string {
 	return path.Join(m.dir, rest)
 }
 
-// ownGroups parses /proc/self/cgroup. It returns the group in the v1 memory hierarchy and the group in the v2 hierarchy.
-func ownGroups(text string) (v1, v2 string) {
+// ownGroups parses /proc/self/cgroup. It returns the group in a controller's v1 hierarchy and the group in the v2 hierarchy.
+func ownGroups(text, controller string) (v1, v2 string) {
 	for line := range strings.SplitSeq(text, "\n") {
 		switch f := strings.SplitN(line, ":", 3); {
 		case len(f) < 3:
 		case f[1] == "":
 			v2 = f[2]
-		case slices.Contains(strings.Split(f[1], ","), "memory"):
+		case slices.Contains(strings.Split(f[1], ","), controller):
 			v1 = f[2]
 		}
 	}
 	return v1, v2
 }
 
-// parseMounts returns the mounts in /proc/self/mountinfo that can have memory limits.
-func parseMounts(text string) (mounts []mount) {
+// parseMounts returns the mounts in /proc/self/mountinfo that can have the limits of a controller.
+func parseMounts(text, controller string) (mounts []mount) {
 	unescape := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`).Replace
 	for line := range strings.SplitSeq(text, "\n") {
 		before, after, _ := strings.Cut(line, " - ")
@@ -75,7 +82,7 @@ func parseMounts(text string) (mounts []mount) {
 		if len(place) < 5 || len(kind) < 3 {
 			continue
 		}
-		v1 := kind[0] == "cgroup" && slices.Contains(strings.Split(kind[2], ","), "memory")
+		v1 := kind[0] == "cgroup" && slices.Contains(strings.Split(kind[2], ","), controller)
 		if v1 || kind[0] == "cgroup2" {
 			mounts = append(mounts, mount{v1, unescape(place[3]), path.Clean(unescape(place[4]))})
 		}

@@ -1,0 +1,12 @@
+// Package diskqueue schedules the file operations on a broker's log directories. It limits how many run at once, and
+// starts the write-back of files while they grow.
+//
+// A goroutine that waits in a system call occupies a thread, and one that waits here does not. The caller's own goroutine
+// makes the call, so an operation that need not wait costs only two short critical sections.
+//
+// Each directory has one lane for each kind of operation. A lane has a few reserved threads, of which a file can use only
+// one. Further operations borrow from a pool that all lanes share, with limits for each file, lane and directory.
+// A file, a kind of operation or a disk that hangs therefore leaves threads for the others. Waiting files take turns.
+//
+// The metadata log is exempt, because a fixed number of goroutines for each node use it.
+package diskqueue
