@@ -219,7 +219,7 @@ func (b *Broker) newAPI() *api.Server {
 		EndOffsets:   b.newEndOffsets(b.settings.now(), "share"),
 		NodeProblems: b.recovery.agent.NodeProblems,
 		StorageProblems: func() []string {
-			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.rewindProblems(), b.tierProblems(), b.setAsideProblems(), b.unrepairedProblems(), b.quorum.SplitProblems())
+			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.slowDiskProblems(), b.rewindProblems(), b.tierProblems(), b.setAsideProblems(), b.unrepairedProblems(), b.quorum.SplitProblems())
 		},
 		ConversionMemory: conversionShare.of(b.env.Memory()),
 
