@@ -77,6 +77,7 @@ func (b *Broker) makeClientGate(_ context.Context, c *config.Broker) error {
 		SendBufferBytes:    socketBuffer(c, "socket.send.buffer.bytes"),
 		ReceiveBufferBytes: socketBuffer(c, "socket.receive.buffer.bytes"),
 		Logger:             b.logger,
+		Disk:               b.disks.queue,
 	}))
 	g.accept = sync.OnceFunc(func() {
 		for _, l := range b.listeners {

@@ -44,6 +44,8 @@ func (c *Conn) initWriter() {
 		return true
 	}
 	wr.sendfile = func(fd uintptr) bool {
+		// The socket never blocks, so a slow client holds no permit.
+		defer c.server.cfg.Disk.AcquireRead(uintptr(wr.file), wr.pos, int64(wr.left)).Release()
 		for wr.left > 0 {
 			n, err := unix.Sendfile(int(fd), wr.file, &wr.pos, wr.left)
 			switch {

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
@@ -36,6 +37,7 @@ type Config struct {
 	SendBufferBytes    int                          // socket buffer size; 0 lets the kernel decide
 	ReceiveBufferBytes int                          // socket buffer size; 0 lets the kernel decide
 	Logger             *slog.Logger
+	Disk               *diskqueue.Queue // limits the threads in sendfile; may be nil
 }
 
 // Defaults of the memory limits in Config.
