@@ -87,29 +87,32 @@ func TestFullDiskGivesUpLeadership(t *testing.T) {
 	})
 }
 
-// Replicas fill up at the same time, because they hold the same data. One of them must continue to serve reads, even if
-// only a withdrawn one is left. A restart must not leave a replica withdrawn.
+// Replicas fill up at the same time, because they hold the same data. min.insync.replicas of them must stay in the ISR,
+// even if that needs a withdrawn one. A restart must not leave a replica withdrawn.
 func TestAllDisksFull(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
-		c := startCluster(t, 3, "min.insync.replicas=1")
+		c := startCluster(t, 3, "min.insync.replicas=2")
 		for id := range int32(3) {
 			c.createTopic(fmt.Sprint("lone", id+1), id+1)
 		}
 		c.createTopic("t", 1, 2)
+		c.createTopic("wide", 3, 1, 2)
 		c.produce("t", "kept")
-		time.Sleep(time.Second) // the follower learns the high watermark
+		time.Sleep(time.Second) // the follower learns the high watermark, which cannot move below min.insync.replicas
 		for id := 1; id <= 3; id++ {
 			c.Node(id).FillDisk()
 			c.client(kgo.DefaultProduceTopic(fmt.Sprint("lone", id))).Produce(t.Context(), kgo.StringRecord("x"), nil)
 		}
 		time.Sleep(3 * time.Second)
-		c.awaitISR(3, "t", 1, 0)
+		c.awaitISR(3, "t", 2, 0)
+		c.awaitISR(3, "wide", 2, 0)
 		c.wantValues("t", "kept")
 
 		leader := c.partition(3, "t").Leader
 		c.Node(int(leader)).Stop()
 		c.awaitLeader(3, "t", 3-leader, 2*time.Second)
+		c.awaitISR(3, "wide", 2, 3*time.Second)
 		c.wantValues("t", "kept")
 
 		c.Node(int(leader)).RepairDisk()
@@ -119,6 +122,7 @@ func TestAllDisksFull(t *testing.T) {
 		c.Node(int(3 - leader)).Start()
 		c.awaitISR(3, "t", 2, 5*time.Second)
 		c.Node(3).RepairDisk()
+		c.awaitISR(3, "wide", 3, 5*time.Second)
 	})
 }
 

@@ -18,7 +18,7 @@ func TestWaitingFetchesOccupyFewThreads(t *testing.T) {
 	t.Parallel()
 	bubble.Test(t, func(t *testing.T) {
 		const consumers, blockedMax = 60, 16
-		c := startCluster(t, 1)
+		c := startCluster(t, 3)
 		c.createTopic("cold", 1)
 		c.createTopic("hot", 1)
 		c.produce("cold", "a")

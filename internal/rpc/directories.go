@@ -79,7 +79,7 @@ func assignmentResults(resp *kmsg.AssignReplicasToDirsResponse, list []controlle
 	}
 	errs := make([]error, len(list))
 	for i, a := range list {
-		err, found := results[a]
+		err, found := results[controller.DirectoryAssignment{TopicID: a.TopicID, Partition: a.Partition, Directory: a.Directory}]
 		if !found {
 			return nil, fmt.Errorf("the controller's AssignReplicasToDirs response has no result for partition %d of topic %s", a.Partition, a.TopicID)
 		}
