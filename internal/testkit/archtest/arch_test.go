@@ -14,7 +14,7 @@ const module = "github.com/gregor-kafka/gregor"
 var order = [][]string{
 	{"internal/storage/pagecache", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
-	{"internal/uuid", "internal/quorum/rebuild", "internal/history", "internal/logview", "internal/objectstore", "internal/diskhealth", "internal/testkit/machine"},
+	{"internal/uuid", "internal/quorum/rebuild", "internal/history", "internal/logview", "internal/objectstore", "internal/diskhealth", "internal/diskqueue", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/bestlog", "internal/durability", "internal/selfrepair"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
 	{"internal/testkit/cluster"},
