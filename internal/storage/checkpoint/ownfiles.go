@@ -26,6 +26,7 @@ const (
 	TookOver          = "gregor-took-over"
 	TransactionsFile  = "gregor-transactions"
 	Truncations       = "gregor-truncations"
+	TxnSummaries      = "gregor-txn-summaries"
 
 	// AsideFiles stands for all files with this extension.
 	AsideFiles = "*.aside"
@@ -99,6 +100,7 @@ var OwnFiles = []OwnFile{
 	{CopyMarker, InPartition, State, Text, "empty; marks the copy during the final swap of a move between log directories"},
 	{Losses, InPartition, State, Text, "the offsets whose records are missing"},
 	{TransactionsFile, InPartition, State, Text, "the outcomes of transactions whose marker is lost"},
+	{TxnSummaries, InPartition, Cache, Binary, "the checksums of the verified transaction indexes of sealed segments, and their open transactions; used only for segments whose size and modification time still match"},
 
 	{SetAsideNote, InSetAside, State, Text, "JSON: what the directory holds, and why it was set aside"},
 }

@@ -321,8 +321,8 @@ func (l *Log) writeLocked(s *stampedSet, c *Config) (AppendInfo, error) {
 	}
 	o := l.offsets.Load()
 	active := o.active()
-	if s.hasProducer && !active.TxnIndexVerified() {
-		if err := l.txns.PrepareWrite(l.txnViewLocked(), active); err != nil {
+	if s.hasProducer && !active.TxnIndexVerified() && hasAbortMarker(s.bytes) {
+		if err := l.txns.PrepareMarker(l.txnViewLocked(), active, s.first); err != nil {
 			return AppendInfo{}, l.stepError("verify transaction index", err)
 		}
 	}
@@ -373,6 +373,9 @@ func (l *Log) applyProducersLocked(set []byte, at segment.Place) error {
 			}
 			if ended {
 				l.mu.producers.Complete(t)
+			}
+			if ended && t.FirstOffset < at.Segment.BaseOffset() {
+				l.txns.Closed(l.offsets.Load().segments, at.Segment, segment.OpenTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
 			}
 		}
 		at.Position += int64(b.Size())

@@ -31,6 +31,8 @@ type CleanState struct {
 	// The findings are what the log had learned from its segments, and need not read again. See AppendFindings.
 	epochsVerified bool
 	timestamps     []int64 // segment.Segment.KnownTimestamp of each segment; nil if unknown
+
+	txns []*txnindex.Summary // of each segment; nil if unknown. See AppendTxnSummaries.
 }
 
 // A fileState describes a file that Open would otherwise read or stat.
@@ -94,6 +96,7 @@ func (l *Log) CleanState() (*CleanState, error) {
 		epochs:    l.epochs.Entries(),
 
 		epochsVerified: l.epochs.Verified(),
+		txns:           l.txns.Summaries(l.txnViewLocked()),
 	}
 	for _, seg := range l.offsets.Load().segments {
 		s.timestamps = append(s.timestamps, seg.KnownTimestamp())
@@ -248,6 +251,10 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 	id := s.topicID // a pointer into the state would keep all of it alive
 	l.topicID.Store(&id)
 	l.start(&r)
+	l.txns.Recall(l.txnViewLocked(), s.txns)
+	if s.txns == nil { // an earlier release has written the state
+		l.recallTxnSummaries()
+	}
 	l.mu.loadedFiles = &loadedFiles{s.dirModified, s.files, s.epochs, r.Segments}
 	return true, nil
 }

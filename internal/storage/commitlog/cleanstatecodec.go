@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 )
 
 // AppendTo appends the state in a form that ParseCleanState reads.
@@ -47,6 +48,30 @@ func (s *CleanState) ParseFindings(b []byte) ([]byte, error) {
 		s.timestamps[i] = d.varint()
 	}
 	if d.bad {
+		return nil, errBadCleanState
+	}
+	return d.b, nil
+}
+
+// AppendTxnSummaries appends the transaction summaries, in a form that ParseTxnSummaries reads. Like the findings, they
+// are optional.
+func (s *CleanState) AppendTxnSummaries(b []byte) []byte {
+	b = binary.AppendUvarint(b, uint64(len(s.txns)))
+	for _, m := range s.txns {
+		b = txnindex.AppendSummary(b, m)
+	}
+	return b
+}
+
+// ParseTxnSummaries reads the transaction summaries of s from the start of b and returns the remaining bytes.
+func (s *CleanState) ParseTxnSummaries(b []byte) ([]byte, error) {
+	d := stateDecoder{b: b}
+	s.txns = make([]*txnindex.Summary, d.count(1))
+	ok := !d.bad
+	for i := 0; ok && i < len(s.txns); i++ {
+		s.txns[i], d.b, ok = txnindex.ParseSummary(d.b)
+	}
+	if !ok {
 		return nil, errBadCleanState
 	}
 	return d.b, nil

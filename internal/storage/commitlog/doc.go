@@ -23,6 +23,7 @@
 //	partition.metadata        the topic ID
 //	gregor-losses             offsets whose records are lost, if any (see recovery.LossFile)
 //	gregor-transactions       transactions whose marker is lost, if any (see txnindex.Recorded)
+//	gregor-txn-summaries      what was verified about sealed segments, if any (see txnindex.SummaryFile)
 //	*.deleted                 files that are removed after file.delete.delay.ms
 //	*.aside                   files that are not part of the log
 //	*.cleaned, *.swap         the output of a running compaction, repair or split

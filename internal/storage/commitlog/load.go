@@ -86,6 +86,7 @@ func (l *Log) load(o *Options) error {
 		l.mu.recreated = r.End > 0
 	}
 	l.start(r)
+	l.recallTxnSummaries()
 	if _, due := l.FlushDue(r.End); due {
 		if err := l.syncRecovered(r); err != nil {
 			l.Abandon()

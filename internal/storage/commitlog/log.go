@@ -124,10 +124,11 @@ type Log struct {
 
 	localLimit atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention
 
-	txns   *txnindex.Index
-	epochs *epoch.Cache
-	flush  flusher
-	pins   pins
+	txns      *txnindex.Index
+	summaries summaryFile
+	epochs    *epoch.Cache
+	flush     flusher
+	pins      pins
 
 	retired retiredSegments
 

@@ -113,6 +113,10 @@ var errUndecided = errors.New("transaction is undecided: its marker is corrupt o
 // were corrupt.
 func (l *Log) addTransactions(i int, start int64, r *ReadResult) error {
 	o := r.Offsets
+	if aborted, ok := l.txns.LookAhead(o.segments, i, r.Slice); ok {
+		r.Aborted = aborted
+		return nil
+	}
 	s := o.segments[i]
 	upper, ok := s.UpperBound(r.Slice.Position(), r.Slice.Size())
 	switch {

@@ -159,5 +159,8 @@ func (l *Log) changesProducers(b record.Batch) bool {
 // base: later producer snapshots, and the resolved transactions from that segment on.
 func (l *Log) invalidateFromLocked(base int64) error {
 	l.txns.Invalidate(l.offsets.Load().segments, base)
+	if err := l.removeTxnSummariesLocked(); err != nil {
+		return err
+	}
 	return errors.Join(l.mu.snapshots.RemoveIf(func(offset int64) bool { return offset > base }), l.fs.SyncDir(l.dirLocked()))
 }

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/storage/producer"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 )
 
@@ -30,6 +32,16 @@ func (l *Log) txnViewLocked() txnindex.View {
 		Cutoff: l.expiryCutoff(l.now()), Compact: l.config.Load().Compact,
 		Partition: l.partition, Logger: l.logger, Failed: l.Failed(), WriteFailed: l.stepError,
 	}
+}
+
+// hasAbortMarker reports whether appending the set may add an entry to the transaction index.
+func hasAbortMarker(set []byte) bool {
+	for b, err := range record.Batches(set) {
+		if err == nil && b.IsControl() && producer.ParseMarker(b).Abort {
+			return true
+		}
+	}
+	return false
 }
 
 // UndecidedTxns lists the undecided transactions by first offset. It first resolves the transactions of all segments

@@ -77,6 +77,11 @@ func (l *Log) truncateLocked(offset int64, dispose disposal) error {
 	if err != nil {
 		return err
 	}
+	if kept < len(o.segments) {
+		if err := l.removeTxnSummariesLocked(); err != nil {
+			return err
+		}
+	}
 	next := l.shrinkLocked(o.segments[:kept], end) // before the files shrink, so that new reads stay within them
 	if err := l.removeEndSourcesLocked(next.segments, offset); err != nil {
 		return err
@@ -273,6 +278,9 @@ func (l *Log) restartLocked(base, logStart int64, dispose disposal) error {
 // and leader epochs go before the segment, because recovery would otherwise report it as lost after a crash. Nothing of
 // the old log is left when the first segment of the new one is created.
 func (l *Log) removeAllLocked(o *Offsets, dispose disposal) error {
+	if err := l.removeTxnSummariesLocked(); err != nil {
+		return err
+	}
 	for i, s := range slices.Backward(o.segments) {
 		if i == 0 && o.LogStart < s.BaseOffset() { // see RestartIncomplete
 			l.epochs.Clear()

@@ -66,6 +66,7 @@ func (h *txnHistory) roll() {
 	h.trace("roll")
 	must(h.t, h.l.Roll())
 	h.l.background.Wait()
+	must(h.t, h.l.StoreTxnSummaries())
 }
 
 // kill restarts the log without a shutdown. The checkpoint has the current recovery point or an older one.
@@ -127,7 +128,12 @@ func (h *txnHistory) corrupt(offset int64, clean bool) RepairSource {
 	file, err := vfs.ReadFile(h.o.FS, path, 1<<20)
 	must(h.t, err)
 	clear(file[bytes.Index(file, good[offset]):][:len(good[offset])])
+	info, err := h.o.FS.Stat(path)
+	must(h.t, err)
 	must(h.t, vfs.WriteFileAtomic(h.o.FS, path, file))
+	if offset%2 == 0 { // the summary of the segment still applies
+		must(h.t, h.o.FS.SetModTime(path, info.ModTime()))
+	}
 	if h.o.Clean, h.o.CleanState, h.o.HighWatermark = clean, nil, o.End; clean {
 		h.o.RecoveryPoint = o.End
 	}
@@ -245,6 +251,9 @@ func TestTxnHistories(t *testing.T) {
 		h, rng := newTxnHistory(t), rand.New(rand.NewPCG(seed, 0))
 		for range rng.IntN(40) {
 			h.step(rng)
+			if seed%2 == 0 {
+				must(t, h.l.StoreTxnSummaries())
+			}
 		}
 		h.read(0)
 		must(t, h.l.Close())
@@ -300,7 +309,9 @@ func TestRollOfUnverifiedSegment(t *testing.T) {
 	h.write(1)
 	h.end(1, true)
 	h.write(2)
-	h.restart()
+	must(t, h.l.Close())
+	h.o.Clean, h.o.RecoveryPoint = true, 3 // without a CleanState, as after Kafka
+	h.open()
 	removeAll(t, h.o.FS.(*vfs.Mem), txnName(0))
 	h.roll()
 	sealed := h.l.Offsets().segments[0]

@@ -21,7 +21,8 @@ import (
 //
 //	"GCS1" | CRC-32C of all that follows | modification time of the marker, i64 ns |
 //	count, uvarint | count entries of: topic length, uvarint; topic; partition, uvarint; state |
-//	optionally the findings of each state, in the same order
+//	optionally the findings of each state, in the same order |
+//	optionally the transaction summaries of each state, in the same order
 //
 // The file is not synced, because the checksum detects a torn write.
 const (
@@ -93,14 +94,14 @@ func (m *Manager) removeCleanState(d *dir) bool {
 func encodeCleanStates(states cleanStates, markerTime int64) []byte {
 	b := make([]byte, cleanStateHeader, cleanStateHeader+192*len(states))
 	b = binary.AppendUvarint(b, uint64(len(states)))
-	var findings []byte
+	var findings, txns []byte
 	for p, s := range states {
 		b = binary.AppendUvarint(b, uint64(len(p.Topic)))
 		b = append(b, p.Topic...)
 		b = binary.AppendUvarint(b, uint64(p.Partition))
-		b, findings = s.AppendTo(b), s.AppendFindings(findings)
+		b, findings, txns = s.AppendTo(b), s.AppendFindings(findings), s.AppendTxnSummaries(txns)
 	}
-	b = append(b, findings...)
+	b = append(append(b, findings...), txns...)
 	seal(b, markerTime)
 	return b
 }
@@ -154,14 +155,25 @@ func decodeCleanStates(b []byte, markerTime int64) (cleanStates, error) {
 		states[topic.Partition{Topic: last, Partition: int32(partition)}] = s
 		ordered = append(ordered, s)
 	}
-	if len(b) == 0 {
-		return states, nil
+	b, err := parseOptional(b, ordered, (*commitlog.CleanState).ParseFindings)
+	if err == nil {
+		_, err = parseOptional(b, ordered, (*commitlog.CleanState).ParseTxnSummaries)
 	}
-	for _, s := range ordered {
-		var err error
-		if b, err = s.ParseFindings(b); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	return states, nil
+}
+
+// parseOptional reads a section that has an entry for each state, unless the file has ended, and returns the rest.
+func parseOptional(b []byte, states []*commitlog.CleanState, parse func(*commitlog.CleanState, []byte) ([]byte, error)) (_ []byte, err error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	for _, s := range states {
+		if b, err = parse(s, b); err != nil {
 			return nil, err
 		}
 	}
-	return states, nil
+	return b, nil
 }

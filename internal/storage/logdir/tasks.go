@@ -40,6 +40,8 @@ func (m *Manager) Start(ctx context.Context) {
 	m.every(ctx, m.cfg.HighWatermarkInterval, func(time.Time) { m.checkpointAll(highWatermarks) })
 	m.every(ctx, m.cfg.ProducerExpiryInterval, m.expireProducers)
 	m.every(ctx, producerCountInterval, func(time.Time) { m.countProducers() })
+	m.every(ctx, txnSummaryInterval, func(time.Time) { m.verifyTxnIndexes(ctx) })
+	m.every(ctx, txnSummaryInterval, func(time.Time) { m.storeTxnSummaries(ctx) })
 	m.every(ctx, idleInterval, func(time.Time) { m.cfg.Caches.CloseIdle() })
 }
 

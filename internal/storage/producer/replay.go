@@ -17,10 +17,6 @@ func replaySegment(state *State, s *segment.Segment, end int64) error {
 	if err != nil || !ok {
 		return err
 	}
-	aborted, _, err := s.StoredAborted()
-	if err != nil {
-		return err
-	}
 	return Walk(s, from.Position, func(located segment.Located) bool {
 		b := located.Batch
 		if b.BaseOffset() >= end {
@@ -36,6 +32,10 @@ func replaySegment(state *State, s *segment.Segment, end int64) error {
 	}, func(d segment.Damage) error {
 		if d.End <= state.End || d.First >= end {
 			return nil
+		}
+		aborted, _, err := s.StoredAborted()
+		if err != nil {
+			return err
 		}
 		t, ended, err := state.ApplyCorruptRange(s, d, aborted)
 		if ended {

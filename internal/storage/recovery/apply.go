@@ -206,6 +206,9 @@ func (a *applier) commit(s *segmentInfo) error {
 		}
 	}
 	a.r.Txns.Sealed(a.r.Segments, s.Segment, v.open)
+	for _, t := range v.closed {
+		a.r.Txns.Closed(a.r.Segments, s.Segment, t)
+	}
 	return nil
 }
 

@@ -17,6 +17,7 @@ type verifiedSegment struct {
 	stored   []segment.AbortedTxn // from the old .txnindex file
 	lostEnd  []segment.AbortedTxn // those of stored whose markers were in batches that are missing at the end
 	open     []segment.OpenTxn    // at the end of the segment
+	closed   []segment.OpenTxn    // those that start before the segment and have their marker in it
 }
 
 // A crashScan reads the segments from the recovery point on.

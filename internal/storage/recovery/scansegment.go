@@ -105,6 +105,9 @@ func (s *segmentScan) applyBatch(at segment.Located) (err error) {
 		s.seg.verified.aborts = append(s.seg.verified.aborts, a)
 		err = s.seg.AppendAborted(a)
 	}
+	if t.FirstOffset < s.seg.base {
+		s.seg.verified.closed = append(s.seg.verified.closed, segment.OpenTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
+	}
 	s.producers.Complete(t)
 	return err
 }

@@ -62,9 +62,3 @@ func (s *Segment) ReadCorruptRange(d Damage, part func(b []byte, at int64) error
 	}
 	return nil
 }
-
-// InvalidateTxnIndex marks the transaction index as neither verified nor complete, so that it is checked again.
-func (s *Segment) InvalidateTxnIndex() {
-	s.txnsComplete.Store(false)
-	s.txnsVerified.Store(false)
-}

@@ -65,8 +65,8 @@ type Segment struct {
 	created atomic.Int64  // UnixNano
 	dirty   atomic.Bool   // .log has changed since its last sync
 
-	idx  atomic.Pointer[indexes]           // nil: not in memory
-	txns atomic.Pointer[table[AbortedTxn]] // nil: not in memory
+	idx  atomic.Pointer[indexes] // nil: not in memory
+	txns atomic.Pointer[txnList] // nil: not in memory
 	// txnsVerified is true if txns was verified against the batches or built from them.
 	txnsVerified atomic.Bool
 	// txnsComplete is true if txns is known to list every aborted transaction.
@@ -138,7 +138,7 @@ func Create(fsys vfs.FS, dir string, base int64, cfg Config, now time.Time) (*Se
 func (s *Segment) begin(now time.Time) {
 	s.created.Store(now.UnixNano())
 	s.idx.Store(newIndexes(true))
-	s.txns.Store(newTable[AbortedTxn](nil))
+	s.txns.Store(noTxns)
 	s.txnsVerified.Store(true)
 	s.txnsComplete.Store(true)
 	s.index.owned, s.index.noFiles, s.index.noTxnFile = true, true, true

@@ -51,11 +51,10 @@ func (s *Segment) AppendAborted(a AbortedTxn) error {
 	if err != nil {
 		return err
 	}
-	known := txns.view()
-	if n := len(known); n > 0 && a.LastOffset <= known[n-1].LastOffset {
-		return fmt.Errorf("aborted transaction ends at offset %d, which is not after the previous one at %d", a.LastOffset, known[n-1].LastOffset)
+	if txns.count() > 0 && a.LastOffset <= txns.lastOffset() {
+		return fmt.Errorf("aborted transaction ends at offset %d, which is not after the previous one at %d", a.LastOffset, txns.lastOffset())
 	}
-	appendTo(&s.txns, a)
+	s.txns.Store(txns.with(a))
 	if err := s.storeTxnsLocked(); err != nil && !vfs.IsFull(err) {
 		return err
 	}
@@ -65,7 +64,7 @@ func (s *Segment) AppendAborted(a AbortedTxn) error {
 // storeTxnsLocked writes the transactions that are not in the file yet.
 func (s *Segment) storeTxnsLocked() (err error) {
 	txns := s.txns.Load()
-	if txns == nil || s.index.txnHeld || len(txns.view()) == s.index.storedTxns {
+	if txns == nil || s.index.txnHeld || txns.count() == s.index.storedTxns {
 		return nil
 	}
 	s.index.noTxnFile = false
@@ -76,33 +75,60 @@ func (s *Segment) storeTxnsLocked() (err error) {
 	defer func() { err = errors.Join(err, f.Close()) }()
 	s.index.txnUnsynced = true
 	s.files.renamed.Store(true)
-	var b []byte
-	for _, a := range txns.view()[s.index.storedTxns:] {
-		b = a.append(b)
-	}
+	b := EncodeAborted(txns.tail[s.index.storedTxns-txns.paged():])
 	if _, err := f.WriteAt(b, int64(s.index.storedTxns)*txnEntrySize); err != nil {
 		return err
 	}
-	s.index.storedTxns = len(txns.view())
+	s.txnsStoredLocked()
 	return nil
+}
+
+// txnsStoredLocked records that the file has all entries, and drops those of full pages from memory.
+func (s *Segment) txnsStoredLocked() {
+	txns := s.txns.Load().pagedOut()
+	s.txns.Store(txns)
+	s.index.storedTxns = txns.count()
 }
 
 // Aborted returns the aborted transactions that overlap the offsets [fetchOffset, upper) and whose markers are in this
 // segment. done is true if, according to the last stable offsets in the index, no later segment can have more.
+// The error is a *CorruptError if a page of the file has changed.
 func (s *Segment) Aborted(fetchOffset, upper int64) (list []AbortedTxn, done bool, err error) {
-	txns, err := s.loadTxns()
-	if err != nil {
-		return nil, false, err
-	}
-	all := txns.view()
-	from, _ := slices.BinarySearchFunc(all, fetchOffset, func(a AbortedTxn, at int64) int { return cmp.Compare(a.LastOffset, at) })
-	for i := range all[from:] {
-		a := &all[from+i]
-		if a.FirstOffset < upper {
-			list = append(list, *a)
+	for {
+		txns, err := s.loadTxns()
+		if err != nil {
+			return nil, false, err
 		}
-		done = done || a.LastStableOffset >= upper
+		list, done, err = s.abortedIn(txns, fetchOffset, upper)
+		if err == nil || s.txns.Load() == txns { // the writer replaces the list before it changes a page
+			return list, done, err
+		}
 	}
+}
+
+func (s *Segment) abortedIn(txns *txnList, fetchOffset, upper int64) (list []AbortedTxn, done bool, err error) {
+	collect := func(entries []AbortedTxn) {
+		for _, a := range entries[txnsFrom(entries, fetchOffset):] {
+			if a.FirstOffset < upper {
+				list = append(list, a)
+			}
+			done = done || a.LastStableOffset >= upper
+		}
+	}
+	r := txnPageReader{s: s}
+	defer r.close()
+	for _, p := range txns.pages[txns.pageFrom(fetchOffset):] {
+		if p.FirstOffset >= upper {
+			done = done || p.LastStableOffset >= upper
+			continue
+		}
+		entries, err := r.read(p)
+		if err != nil {
+			return nil, false, err
+		}
+		collect(entries)
+	}
+	collect(txns.tail)
 	return list, done, nil
 }
 
@@ -123,7 +149,7 @@ func (s *Segment) openTxnsLocked(flag int) (vfs.File, error) {
 	return f, err
 }
 
-func (s *Segment) loadTxns() (*table[AbortedTxn], error) {
+func (s *Segment) loadTxns() (*txnList, error) {
 	if t := s.txns.Load(); t != nil {
 		return t, nil
 	}
@@ -149,10 +175,14 @@ func (s *Segment) StoredAborted() ([]AbortedTxn, TxnIndexState, error) {
 	s.index.Lock()
 	defer s.index.Unlock()
 	list, state, err := s.storedAborted()
-	if t := s.txns.Load(); err == nil && t != nil && len(t.view()) > len(list) && !s.index.txnHeld {
-		list = slices.Clone(t.view())
+	t := s.txns.Load()
+	switch {
+	case err != nil || t == nil || t.count() <= len(list) || s.index.txnHeld:
+		return list, state, err
+	case len(list) < t.paged():
+		return list, TxnIndexCorrupt, nil
 	}
-	return list, state, err
+	return append(list[:t.paged()], t.tail...), state, nil
 }
 
 func (s *Segment) storedAborted() (list []AbortedTxn, state TxnIndexState, err error) {
@@ -186,26 +216,25 @@ func (s *Segment) CheckTxnIndex() error {
 	return err
 }
 
-// loadTxnsLocked reads the file once; the list then stays in memory.
-func (s *Segment) loadTxnsLocked() (*table[AbortedTxn], error) {
+// loadTxnsLocked reads the file once; the descriptions of its pages and its tail then stay in memory.
+func (s *Segment) loadTxnsLocked() (*txnList, error) {
 	if t := s.txns.Load(); t != nil {
 		return t, nil
 	}
-	list, err := s.readTxns()
+	t, err := s.readTxns()
 	if err != nil {
 		return nil, err
 	}
-	t := newTable(list)
 	s.txns.Store(t)
-	s.index.storedTxns = len(list)
+	s.index.storedTxns = t.count()
 	return t, nil
 }
 
 // readTxns reads all complete entries and ignores an incomplete one at the end.
-func (s *Segment) readTxns() ([]AbortedTxn, error) {
+func (s *Segment) readTxns() (*txnList, error) {
 	f, err := s.openTxnsLocked(os.O_RDONLY)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
+		return noTxns, nil
 	}
 	if err != nil {
 		return nil, err
@@ -215,35 +244,43 @@ func (s *Segment) readTxns() ([]AbortedTxn, error) {
 	if err != nil {
 		return nil, err
 	}
-	list, bad, err := decodeTxns(f, size/txnEntrySize, s.base)
-	if err != nil {
-		return nil, err
+	t := noTxns
+	for position := int64(0); position+txnEntrySize <= size; position += TxnPageEntries * txnEntrySize {
+		count := min(TxnPageEntries, (size-position)/txnEntrySize)
+		list, bad, err := decodeTxns(io.NewSectionReader(f, position, size), count, max(s.base, t.lastOffset()+1))
+		if err != nil {
+			return nil, err
+		}
+		if bad != nil {
+			return nil, &CorruptError{Path: f.Name(), Position: position + int64(len(list))*txnEntrySize, Offset: -1, Err: bad}
+		}
+		t = t.with(list...).pagedOut()
 	}
-	if bad != nil {
-		position := int64(len(list)) * txnEntrySize
-		return nil, &CorruptError{Path: f.Name(), Position: position, Offset: -1, Err: bad}
-	}
-	return list, nil
+	return t, nil
 }
 
-// decodeTxns reads count entries. It reads them one at a time, because there are usually few and a huge corrupt file
-// should fail at its first invalid entry. bad describes the invalid entry that follows list, if any.
+// decodeTxns reads count entries. It reads them a page at a time, because a huge corrupt file should fail at its first
+// invalid entry. bad describes the invalid entry that follows list, if any.
 func decodeTxns(r io.ReaderAt, count, base int64) (list []AbortedTxn, bad, err error) {
 	last := base - 1
-	b := make([]byte, txnEntrySize)
-	for i := range count {
-		if _, err := r.ReadAt(b, i*txnEntrySize); err != nil {
+	list = slices.Grow(list, int(min(count, TxnPageEntries)))
+	page := make([]byte, min(count, TxnPageEntries)*txnEntrySize)
+	for i := int64(0); i < count; i += TxnPageEntries {
+		page = page[:min(count-i, TxnPageEntries)*txnEntrySize]
+		if _, err := r.ReadAt(page, i*txnEntrySize); err != nil {
 			return nil, nil, err
 		}
-		a := parseAbortedTxn(b)
-		switch {
-		case int8(b[0]) > 0: // like Kafka, check only the first byte of the two-byte version
-			return list, fmt.Errorf("unknown version %d", b[0]), nil
-		case a.LastOffset <= last:
-			return list, fmt.Errorf("last offset %d is not above %d", a.LastOffset, last), nil
+		for b := range slices.Chunk(page, txnEntrySize) {
+			a := parseAbortedTxn(b)
+			switch {
+			case int8(b[0]) > 0: // like Kafka, check only the first byte of the two-byte version
+				return list, fmt.Errorf("unknown version %d", b[0]), nil
+			case a.LastOffset <= last:
+				return list, fmt.Errorf("last offset %d is not above %d", a.LastOffset, last), nil
+			}
+			last = a.LastOffset
+			list = append(list, a)
 		}
-		last = a.LastOffset
-		list = append(list, a)
 	}
 	return list, nil, nil
 }
@@ -251,26 +288,27 @@ func decodeTxns(r io.ReaderAt, count, base int64) (list []AbortedTxn, bad, err e
 // truncateTxnsLocked drops the transactions that end at or after offset.
 func (s *Segment) truncateTxnsLocked(offset int64) error {
 	txns, err := s.loadTxnsLocked()
-	if err != nil {
+	if err != nil || txns.lastOffset() < offset {
 		return err
 	}
-	known := txns.view()
-	keep := 0
-	for keep < len(known) && known[keep].LastOffset < offset {
-		keep++
+	i, tail := txns.pageFrom(offset), txns.tail
+	if i < len(txns.pages) {
+		r := txnPageReader{s: s}
+		defer r.close()
+		if tail, err = r.read(txns.pages[i]); err != nil {
+			return err
+		}
 	}
-	if keep == len(known) {
-		return nil
-	}
-	s.txns.Store(newTable(append([]AbortedTxn(nil), known[:keep]...)))
-	s.index.storedTxns = min(s.index.storedTxns, keep)
+	kept := &txnList{slices.Clip(txns.pages[:i]), slices.Clip(tail[:txnsFrom(tail, offset)]), txns.recalled}
+	s.txns.Store(kept)
+	s.index.storedTxns = min(s.index.storedTxns, kept.count())
 	return s.trimTxnFile(int64(s.index.storedTxns) * txnEntrySize)
 }
 
 // holdTxnsLocked starts a new, empty transaction index in memory. The file is not touched until keepTxns, so a crash
 // during recovery cannot lose entries that the batches can no longer supply.
 func (s *Segment) holdTxnsLocked() {
-	s.txns.Store(newTable[AbortedTxn](nil))
+	s.txns.Store(noTxns)
 	s.index.storedTxns = 0
 	s.index.txnHeld = true
 	s.txnsVerified.Store(true)
@@ -291,17 +329,19 @@ func (s *Segment) keepTxns(ranges corruptRanges, aborts map[int64]int64) error {
 	if err != nil {
 		return err
 	}
-	list := slices.Clone(s.txns.Load().view())
+	built := s.txns.Load().tail
+	list := slices.Clone(built)
 	verified := true
 	for _, a := range stored {
-		i := slices.IndexFunc(list, func(m AbortedTxn) bool { return m.LastOffset == a.LastOffset })
+		i := txnsFrom(built, a.LastOffset)
+		derived := i < len(built) && built[i].LastOffset == a.LastOffset
 		_, quarantined := ranges.with(a.LastOffset)
 		switch {
 		case checkTxnEntry(a, s.base) != nil:
 			continue
-		case i < 0 && (quarantined || offsetOr(aborts, a.LastOffset, -1) == a.ProducerID):
+		case !derived && (quarantined || offsetOr(aborts, a.LastOffset, -1) == a.ProducerID):
 			list = append(list, a)
-		case i >= 0 && list[i].ProducerID == a.ProducerID && list[i].FirstOffset > a.FirstOffset:
+		case derived && list[i].ProducerID == a.ProducerID && list[i].FirstOffset > a.FirstOffset:
 			list[i] = a // a corrupt range may hide the first batch
 		default:
 			continue
@@ -312,9 +352,10 @@ func (s *Segment) keepTxns(ranges corruptRanges, aborts map[int64]int64) error {
 	s.txnsVerified.Store(verified)
 	s.txnsComplete.Store(true)
 	s.index.txnHeld = false
-	s.txns.Store(newTable(list))
+	s.txns.Store(&txnList{tail: list})
 	if slices.Equal(list, stored) && state != TxnIndexCorrupt {
-		s.index.storedTxns, s.index.txnUnsynced = len(list), len(list) > 0
+		s.txnsStoredLocked()
+		s.index.txnUnsynced = len(list) > 0
 		return nil
 	}
 	return s.replaceTxnsLocked(list)
@@ -330,15 +371,11 @@ func (s *Segment) replaceTxnsLocked(list []AbortedTxn) error {
 	if len(list) == 0 {
 		return s.trimTxnFile(0)
 	}
-	var b []byte
-	for _, a := range list {
-		b = a.append(b)
-	}
 	s.index.noTxnFile = false
-	err := vfs.WriteFileAtomic(s.files.fs, s.Path(TxnIndexFile), b)
+	err := vfs.WriteFileAtomic(s.files.fs, s.Path(TxnIndexFile), EncodeAborted(list))
 	switch {
 	case err == nil:
-		s.index.storedTxns = len(list)
+		s.txnsStoredLocked()
 	case vfs.IsFull(err):
 		err = nil
 	}

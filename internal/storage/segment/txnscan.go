@@ -30,6 +30,10 @@ type ScannedTxn struct {
 	After       int64 // offset after the producer's previous marker in the segment, or -1
 }
 
+func (t ScannedTxn) is(a AbortedTxn) bool {
+	return t.ProducerID == a.ProducerID && t.FirstOffset == a.FirstOffset && t.LastOffset == a.LastOffset
+}
+
 // An OpenTxn is a transaction that is still open at the end of a segment.
 type OpenTxn struct {
 	ProducerID  int64
@@ -38,7 +42,13 @@ type OpenTxn struct {
 
 // ScanTxns scans the first size bytes for transactions. It reads only batch headers, markers, and the first batch of
 // each transaction, whose checksum it verifies. Corruption that it finds is quarantined.
-func (s *Segment) ScanTxns(size int64) (TxnScan, error) {
+func (s *Segment) ScanTxns(size int64) (TxnScan, error) { return s.ScanTxnsPaced(size, nil) }
+
+// txnPaceBytes is how many bytes a scan passes between two calls of its pace function.
+const txnPaceBytes = 64 << 10
+
+// ScanTxnsPaced is ScanTxns with a pace function as for Scrub.
+func (s *Segment) ScanTxnsPaced(size int64, pace func(bytes int) error) (TxnScan, error) {
 	if len(s.CorruptRanges()) > 0 {
 		return TxnScan{}, nil
 	}
@@ -47,7 +57,7 @@ func (s *Segment) ScanTxns(size int64) (TxnScan, error) {
 		return TxnScan{}, err
 	}
 	defer f.release()
-	w := txnScanner{s: s, f: f, open: map[int64]int64{}, ended: map[int64]int64{}, next: s.base}
+	w := txnScanner{s: s, f: f, pace: pace, open: map[int64]int64{}, ended: map[int64]int64{}, next: s.base}
 	w.sc = scanner{file: f, limit: min(size, s.size.Load())}
 	defer w.sc.release()
 	intact, err := w.run()
@@ -61,7 +71,8 @@ type txnScanner struct {
 	s        *Segment
 	f        *openFile
 	sc       scanner
-	next     int64 // offset after the previous batch
+	pace     func(bytes int) error // may be nil
+	next     int64                 // offset after the previous batch
 	aborted  []ScannedTxn
 	open     map[int64]int64 // first offset of the open transaction, by producer ID
 	ended    map[int64]int64 // offset after the last marker, by producer ID
@@ -69,7 +80,13 @@ type txnScanner struct {
 }
 
 func (w *txnScanner) run() (intact bool, err error) {
-	for position := int64(0); ; {
+	for position, paced := int64(0), int64(0); ; {
+		if w.pace != nil && position-paced >= txnPaceBytes {
+			if err := w.pace(int(position - paced)); err != nil {
+				return false, err
+			}
+			paced = position
+		}
 		fr, err := w.sc.at(position)
 		if err == io.EOF {
 			return true, nil
@@ -84,7 +101,7 @@ func (w *txnScanner) run() (intact bool, err error) {
 			}
 		}
 		if corrupt || !w.follows(fr) {
-			if found, err := w.s.health.verifyAll(&w.s.files, w.f, nil); err != nil || found || corrupt || len(w.s.CorruptRanges()) > 0 {
+			if found, err := w.s.health.verifyAll(&w.s.files, w.f, w.pace); err != nil || found || corrupt || len(w.s.CorruptRanges()) > 0 {
 				return false, err
 			}
 			w.verified = true

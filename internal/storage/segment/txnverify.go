@@ -7,6 +7,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -32,27 +33,54 @@ func (s *Segment) TxnIndexVerified() bool { return s.txnsVerified.Load() }
 // transaction that starts before this segment it calls begins, which reports whether the producer's transaction could
 // start at that offset. An error from begins is returned.
 func (s *Segment) VerifyTxnIndex(begins func(producerID, offset int64) (bool, error)) error {
-	if err := s.checkTxnFileSize(); err != nil {
-		return err
-	}
-	txns, err := s.loadTxns()
+	return s.VerifyScannedTxnIndex(nil, begins)
+}
+
+// VerifyScannedTxnIndex is VerifyTxnIndex, but reads no batch for an entry that the result of ScanTxns confirms.
+func (s *Segment) VerifyScannedTxnIndex(scanned []ScannedTxn, begins func(producerID, offset int64) (bool, error)) error {
+	txns, err := s.loadWholeTxns()
 	if err != nil {
 		return err
 	}
-	p := txnVerifier{s: s, begins: begins}
-	for i, a := range txns.view() {
-		if err := p.verify(a); err != nil {
-			if errors.Is(err, ErrCorrupt) {
-				continue // corrupt batches cannot refute the entry
-			}
-			if isBadFrame(err) {
-				err = &CorruptError{Path: s.Path(TxnIndexFile), Position: int64(i) * txnEntrySize, Offset: -1, Err: err}
-			}
-			return err
+	p, position := txnVerifier{s: s, begins: begins}, int64(0)
+	err = s.eachTxn(txns, func(a AbortedTxn) error {
+		for len(scanned) > 0 && scanned[0].LastOffset < a.LastOffset {
+			scanned = scanned[1:]
 		}
+		err := checkTxnEntry(a, s.base)
+		if len(scanned) == 0 || !scanned[0].is(a) {
+			err = IgnoreCorrupt(p.verify(a)) // corrupt batches cannot refute the entry
+		}
+		if isBadFrame(err) {
+			return &CorruptError{Path: s.Path(TxnIndexFile), Position: position, Offset: -1, Err: err}
+		}
+		position += txnEntrySize
+		return err
+	})
+	if err != nil {
+		return err
 	}
-	s.txnsVerified.Store(true)
+	s.index.Lock()
+	defer s.index.Unlock()
+	if s.txns.Load() != nil { // otherwise the file has changed meanwhile
+		s.txnsVerified.Store(true)
+	}
 	return nil
+}
+
+// loadWholeTxns is loadTxns, but does not ignore an incomplete entry.
+func (s *Segment) loadWholeTxns() (*txnList, error) {
+	if err := s.checkTxnFileSize(); err != nil {
+		return nil, err
+	}
+	return s.loadTxns()
+}
+
+// CanAppendAborted reports whether the .txnindex file is well-formed and accepts the entry of a marker at offset. It
+// reads no batches.
+func (s *Segment) CanAppendAborted(offset int64) bool {
+	txns, err := s.loadWholeTxns()
+	return err == nil && txns.lastOffset() < offset
 }
 
 // checkTxnFileSize reports an incomplete entry at the end of the file, which a clean shutdown never leaves.
@@ -226,7 +254,7 @@ func (s *Segment) ReplaceAborted(list []AbortedTxn) error {
 	}
 	s.index.Lock()
 	defer s.index.Unlock()
-	s.txns.Store(newTable(list))
+	s.txns.Store(&txnList{tail: slices.Clip(list)})
 	s.txnsVerified.Store(true)
 	s.txnsComplete.Store(true)
 	return s.replaceTxnsLocked(list)

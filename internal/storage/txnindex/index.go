@@ -61,6 +61,16 @@ type Index struct {
 	// generation increases with every change that can make a running scan wrong.
 	generation atomic.Uint64
 
+	// version increases with every published result.
+	version atomic.Uint64
+
+	// wanted is 1 more than the base offset from which VerifyWanted scans, or 0. Readers change it without the lock.
+	wanted atomic.Int64
+
+	// producersWrong is true if the producer state at startup had the wrong open transactions. The entries that this
+	// process derives from it then get no summary, so that the next one compares them with the batches.
+	producersWrong bool
+
 	// scanning has a channel for each segment that a reader is scanning. It is closed when the scan ends.
 	scanning map[*segment.Segment]chan struct{}
 }
@@ -70,6 +80,13 @@ type result struct {
 	open  []segment.OpenTxn // transactions that continue after the segment; some may have no records in it
 	ended []segment.OpenTxn // transactions that end in a corrupt range of the segment
 
+	// closed are transactions that start before the segment and are known to have their marker in it, with a correct
+	// index entry if it is an ABORT. The list may be incomplete: it only saves the search for the marker.
+	closed []segment.OpenTxn
+
+	// inferred is true if open omits a transaction for which no marker was found.
+	inferred bool
+
 	// provisional is true if the segment has unresolved transactions, so that later batches contributed to the result.
 	provisional bool
 
@@ -78,6 +95,11 @@ type result struct {
 
 	// reach caches how far readers must look for the markers of the open transactions.
 	reach atomic.Pointer[reach]
+}
+
+// isTrivial reports whether the .txnindex file alone describes the records of the segment. r may be nil.
+func (r *result) isTrivial() bool {
+	return r == nil || len(r.open) == 0 && len(r.ended) == 0 && !r.provisional && !r.stale && !r.inferred
 }
 
 // A reach is the base offset of the last segment in which an open transaction ends, as of one generation.
@@ -143,12 +165,23 @@ func (x *Index) resultOf(s *segment.Segment) (r *result, ok bool) {
 	if results := x.results.Load(); results != nil {
 		r = (*results)[s]
 	}
-	return r, ok && (r == nil || !r.stale)
+	outdated := s.TxnsRecalled() && len(s.CorruptRanges()) > 0 // the summary is that of a healthy segment
+	return r, ok && !outdated && (r == nil || !r.stale)
+}
+
+// copyOfResult returns a copy of the published result of s, which is never nil.
+func (x *Index) copyOfResult(s *segment.Segment) *result {
+	r, _ := x.resultOf(s)
+	if r == nil {
+		return new(result)
+	}
+	return &result{open: r.open, ended: r.ended, closed: r.closed, inferred: r.inferred, provisional: r.provisional, stale: r.stale}
 }
 
 // setResult publishes the result of s, which may be nil, and drops those of segments that have left the log.
 func (x *Index) setResult(segments []*segment.Segment, s *segment.Segment, r *result) {
-	if r != nil && len(r.open) == 0 && len(r.ended) == 0 && !r.provisional && !r.stale {
+	x.version.Add(1)
+	if r != nil && r.isTrivial() && len(r.closed) == 0 {
 		r = nil
 	}
 	old := x.results.Load()
@@ -220,7 +253,7 @@ func (x *Index) beginScan(log Log, s *segment.Segment) (*scanner, int, error) {
 	return x.newScanner(v), i, nil
 }
 
-// endScan publishes the outcome of a scan. done is false if the scan is outdated, in which case its error is void too.
+// endScan wakes the readers that wait for a scan, and calls publishScan.
 func (x *Index) endScan(log Log, sc *scanner, i int, publish update, scanErr error) (done bool, err error) {
 	log.Lock()
 	defer log.Unlock()
@@ -228,7 +261,12 @@ func (x *Index) endScan(log Log, sc *scanner, i int, publish update, scanErr err
 	if delete(x.scanning, sc.segments[i]); len(x.scanning) == 0 {
 		x.scanning = nil
 	}
-	v, n := log.View(), len(sc.segments)
+	return x.publishScan(log.View(), sc, i, publish, scanErr)
+}
+
+// publishScan publishes the outcome of a scan. done is false if the scan is outdated, in which case its error is void too.
+func (x *Index) publishScan(v View, sc *scanner, i int, publish update, scanErr error) (done bool, err error) {
+	n := len(sc.segments)
 	switch {
 	case x.generation.Load() != sc.generation, len(v.Segments) < n, !slices.Equal(v.Segments[:n], sc.segments):
 		return false, nil

@@ -22,13 +22,34 @@ type Query struct {
 // Lookup returns the aborted and the undecided transactions that may have records in the queried offsets. It takes no
 // lock if the segments are already resolved.
 func (x *Index) Lookup(log Log, q *Query) ([]segment.AbortedTxn, []Undecided, error) {
+	for {
+		aborted, undecided, err := x.lookup(log, q)
+		if err != errRescan {
+			return aborted, undecided, err
+		}
+	}
+}
+
+// aborted returns the entries of a resolved segment that overlap the offsets [start, end).
+func (x *Index) aborted(log Log, s *segment.Segment, start, end int64) ([]segment.AbortedTxn, error) {
+	generation := x.generation.Load()
+	_, before := x.resultOf(s)
+	list, _, err := s.Aborted(start, end)
+	_, after := x.resultOf(s)
+	if !before || !after || x.generation.Load() != generation { // the entries may come from a file that another reader has rejected
+		return nil, errRescan
+	}
+	return list, x.forgetIfChanged(log, s, err)
+}
+
+func (x *Index) lookup(log Log, q *Query) ([]segment.AbortedTxn, []Undecided, error) {
 	var aborted []segment.AbortedTxn
 	for k, last := q.First, q.Last; k <= last; k++ {
 		r, err := x.resolved(log, q.Segments[k])
 		if err != nil {
 			return nil, nil, err
 		}
-		more, _, err := q.Segments[k].Aborted(q.Start, q.End)
+		more, err := x.aborted(log, q.Segments[k], q.Start, q.End)
 		if err != nil {
 			return nil, nil, err
 		}
@@ -91,35 +112,70 @@ func (x *Index) follow(log Log, q *Query, i int, r *result) (int, error) {
 
 // dropEnded removes the transactions that end in s from pending.
 func (x *Index) dropEnded(log Log, s *segment.Segment, pending map[int64]int64) error {
-	r, err := x.resolved(log, s)
-	if err != nil {
+	if _, err := x.resolved(log, s); err != nil {
 		return err
 	}
+	generation, r := x.generation.Load(), x.copyOfResult(s)
+	unknown := map[int64]int64{}
 	for id, first := range pending {
-		indexed, _, err := s.Aborted(first, first+1) // its marker may be corrupt
+		indexed, err := x.aborted(log, s, first, first+1) // its marker may be corrupt
 		if err != nil {
 			return err
 		}
-		if slices.ContainsFunc(indexed, func(a segment.AbortedTxn) bool { return a.ProducerID == id }) ||
-			r != nil && slices.ContainsFunc(r.ended, func(t segment.OpenTxn) bool { return t.ProducerID == id && t.FirstOffset <= first }) {
+		switch {
+		case includes(r.ended, id, first), includes(r.closed, id, first),
+			slices.ContainsFunc(indexed, func(a segment.AbortedTxn) bool { return a.ProducerID == id }):
 			delete(pending, id)
+		case r.provisional || !includes(r.open, id, first):
+			unknown[id] = first
 		}
 	}
-	if len(pending) == 0 {
+	if len(unknown) == 0 {
 		return nil
 	}
-	ends := map[int64]segment.OpenTxn{} // by the offset of the producer's first marker in s
-	err = s.Headers(0, s.Size(), func(h segment.Header) bool {
-		if first, ok := pending[h.ProducerID]; ok && h.Control {
-			ends[h.Last] = segment.OpenTxn{ProducerID: h.ProducerID, FirstOffset: first}
-			delete(pending, h.ProducerID)
-		}
-		return len(pending) > 0
-	})
-	if err != nil || len(s.CorruptRanges()) > 0 { // a corrupt range may hide an earlier marker, and s was rebuilt anyway
+	ends, err := firstMarkers(s, unknown)
+	if _, ok := x.resultOf(s); !ok { // the search has found corruption
+		return errRescan
+	}
+	for _, t := range ends {
+		delete(pending, t.ProducerID)
+	}
+	if err != nil || len(ends) == 0 || len(s.CorruptRanges()) > 0 { // a corrupt range may hide an earlier marker, and s was rebuilt anyway
 		return err
 	}
-	return x.checkFirstOffsets(log, s, ends)
+	if err := x.checkFirstOffsets(log, s, ends); err != nil {
+		return err
+	}
+	log.Lock()
+	defer log.Unlock()
+	if x.generation.Load() == generation {
+		for _, offset := range slices.Sorted(maps.Keys(ends)) {
+			x.Closed(log.View().Segments, s, ends[offset])
+		}
+	}
+	return nil
+}
+
+// includes reports whether the list has a transaction of the producer that starts at or before first.
+func includes(list []segment.OpenTxn, producerID, first int64) bool {
+	return slices.ContainsFunc(list, func(t segment.OpenTxn) bool { return t.ProducerID == producerID && t.FirstOffset <= first })
+}
+
+// firstMarkers returns the transactions of open that end in s, by the offset of their producer's first marker, and
+// removes them from open.
+func firstMarkers(s *segment.Segment, open map[int64]int64) (map[int64]segment.OpenTxn, error) {
+	ends := map[int64]segment.OpenTxn{}
+	visit := func(producerID, offset int64, control bool) bool {
+		if first, ok := open[producerID]; ok && control {
+			ends[offset] = segment.OpenTxn{ProducerID: producerID, FirstOffset: first}
+			delete(open, producerID)
+		}
+		return len(open) > 0
+	}
+	if s.TxnsRecalled() { // a bit flip since the last scan could make a batch look like a marker
+		return ends, verifiedHeaders(s, s.BaseOffset(), func(h segment.BatchHeader) bool { return visit(h.ProducerID, h.Last, h.Control) })
+	}
+	return ends, s.Headers(0, s.Size(), func(h segment.Header) bool { return visit(h.ProducerID, h.Last, h.Control) })
 }
 
 // checkFirstOffsets corrects the entries of s that start later than the transactions that their markers end. Only a
@@ -130,7 +186,11 @@ func (x *Index) checkFirstOffsets(log Log, s *segment.Segment, ends map[int64]se
 		_, recorded := x.Recorded().covering(t.ProducerID, t.FirstOffset)
 		return ok && !recorded && t.ProducerID == a.ProducerID && t.FirstOffset < a.FirstOffset
 	}
-	if list, _, err := s.Aborted(0, math.MaxInt64); err != nil || !slices.ContainsFunc(list, startsLate) {
+	list, err := x.aborted(log, s, 0, slices.Max(slices.Collect(maps.Keys(ends)))+1)
+	if err != nil || !slices.ContainsFunc(list, startsLate) {
+		return err
+	}
+	if err := x.forgetIfChanged(log, s, s.CheckTxnPages()); err != nil { // all entries are about to be copied
 		return err
 	}
 	return x.scanUnlocked(log, s, func(sc *scanner, i int) (update, error) {
@@ -204,7 +264,7 @@ func (x *Index) resolveEndless(sc *scanner, i int, endless map[int64]int64) (upd
 		if err := x.record(v, r); err != nil {
 			return err
 		}
-		x.setResult(v.Segments, s, &result{open: r.Open, ended: had.ended, provisional: had.provisional})
+		x.setResult(v.Segments, s, &result{open: r.Open, ended: had.ended, provisional: had.provisional, inferred: true})
 		return nil
 	}, nil
 }

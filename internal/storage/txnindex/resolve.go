@@ -215,12 +215,11 @@ func (e *StoredEntry) startsBefore(a segment.AbortedTxn) bool {
 
 // listsAll reports whether there is a stored entry for each of the aborts.
 func listsAll(stored []StoredEntry, aborts []segment.AbortedTxn) bool {
-	for _, a := range aborts {
-		if !slices.ContainsFunc(stored, func(e StoredEntry) bool { return e.LastOffset == a.LastOffset && e.ProducerID == a.ProducerID }) {
-			return false
-		}
+	listed := make(map[[2]int64]bool, len(stored))
+	for _, e := range stored {
+		listed[[2]int64{e.ProducerID, e.LastOffset}] = true
 	}
-	return true
+	return !slices.ContainsFunc(aborts, func(a segment.AbortedTxn) bool { return !listed[[2]int64{a.ProducerID, a.LastOffset}] })
 }
 
 func byMarker(a, b segment.AbortedTxn) int { return cmp.Compare(a.LastOffset, b.LastOffset) }

@@ -1,6 +1,7 @@
 package txnindex
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
@@ -20,6 +21,8 @@ type scanner struct {
 	failed     error
 	recorded   Recorded
 	generation uint64
+
+	pace func(bytes int) error // nil unless the scan runs in the background
 }
 
 // newScanner copies what a scan needs. The caller must hold the append lock.
@@ -31,6 +34,17 @@ func (x *Index) newScanner(v View) *scanner {
 	}
 }
 
+// wait paces a background scan that has read a number of bytes.
+func (sc *scanner) wait(bytes int) error {
+	if sc.pace == nil {
+		return nil
+	}
+	return sc.pace(bytes)
+}
+
+// entryCheckBytes is what the pace counts for comparing one index entry with its two batches.
+const entryCheckBytes = 1 << 10
+
 // size returns how many bytes segments[i] had when the scanner was created.
 func (sc *scanner) size(i int) int64 {
 	if i == len(sc.segments)-1 {
@@ -41,7 +55,7 @@ func (sc *scanner) size(i int) int64 {
 
 // isOpen reports whether a producer has a transaction open at the log end that starts at or before first.
 func (sc *scanner) isOpen(producerID, first int64) bool {
-	return slices.ContainsFunc(sc.open, func(t segment.OpenTxn) bool { return t.ProducerID == producerID && t.FirstOffset <= first })
+	return includes(sc.open, producerID, first)
 }
 
 // matchesHeaders reports whether the index of segments[i] agrees with a scan of its batch headers, and no batches are
@@ -116,13 +130,16 @@ func (sc *scanner) gather(i int) (Input, error) {
 }
 
 // storedEntries reads the .txnindex file of s and checks each entry against the batches. whole is false if the file is
-// missing or malformed.
+// malformed, or if it is missing and no summary shows that the segment has no aborts.
 func (sc *scanner) storedEntries(s *segment.Segment) (entries []StoredEntry, whole bool, err error) {
 	stored, state, err := s.StoredAborted()
 	if err != nil {
 		return nil, false, err
 	}
 	for _, a := range stored {
+		if err := sc.wait(entryCheckBytes); err != nil {
+			return nil, false, err
+		}
 		e := StoredEntry{AbortedTxn: a}
 		if e.Disproved, err = s.ContradictsTxn(a, mayBeginIn(sc.segments)); err == nil && !e.Disproved {
 			e.MarkerUnreadable, err = isUnreadable(s, a.LastOffset)
@@ -135,7 +152,8 @@ func (sc *scanner) storedEntries(s *segment.Segment) (entries []StoredEntry, who
 		}
 		entries = append(entries, e)
 	}
-	return entries, state == segment.TxnIndexValid, nil
+	noAborts := state == segment.TxnIndexMissing && s.TxnsRecalled() && s.TxnIndexVerified()
+	return entries, state == segment.TxnIndexValid || noAborts, nil
 }
 
 // isUnreadable reports whether an offset of s is in a corrupt range or in a gap.
@@ -200,12 +218,15 @@ func (sc *scanner) replayLater(i int, state *producer.State, txns func() []produ
 // corrupt range.
 func (sc *scanner) walk(i int, state *producer.State, applied func(producer.CompletedTxn, bool), corrupt func(segment.Damage) error) error {
 	s, size := sc.segments[i], sc.size(i)
-	return producer.Walk(s, 0, func(l segment.Located) bool {
+	var stopped error
+	err := producer.Walk(s, 0, func(l segment.Located) bool {
 		if b := l.Batch; b.ProducerID() >= 0 && l.Position < size {
 			applied(state.Apply(b, segment.Place{Offset: b.BaseOffset(), Segment: s, Position: l.Position}))
 		}
-		return l.Position < size
+		stopped = sc.wait(l.Batch.Size())
+		return l.Position < size && stopped == nil
 	}, corrupt)
+	return cmp.Or(err, stopped)
 }
 
 // describe adds what the log end and the indexes after segments[i] show about an unresolved transaction.

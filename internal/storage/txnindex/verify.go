@@ -13,8 +13,31 @@ var errIncomplete = errors.New("the index does not match the ABORT markers of th
 
 // Verify makes sure that the .txnindex file of s is correct and complete, and that its transactions are resolved.
 func (x *Index) Verify(log Log, s *segment.Segment) error {
+	if err := x.forgetIfChanged(log, s, s.CheckTxnPages()); err != nil && err != errRescan {
+		return err
+	}
 	_, err := x.resolved(log, s)
 	return err
+}
+
+// errRescan means that a segment has lost its result, so that the lookup must start again.
+var errRescan = errors.New("the transaction index must be verified again")
+
+// forgetIfChanged returns errRescan and drops the index of s if err shows that its file has changed since it was verified.
+// Otherwise it returns err.
+func (x *Index) forgetIfChanged(log Log, s *segment.Segment, err error) error {
+	if !segment.IsTxnIndexCorrupt(err) {
+		return err
+	}
+	log.Lock()
+	defer log.Unlock()
+	x.forget(s)
+	return errRescan
+}
+
+func (x *Index) forget(s *segment.Segment) {
+	x.generation.Add(1)
+	s.ForgetTxnIndex()
 }
 
 // resolved returns the result of s, or nil if it is empty. It scans the segment if that has not been done yet.
@@ -32,36 +55,54 @@ func (x *Index) resolved(log Log, s *segment.Segment) (*result, error) {
 // verify compares the index of a segment with its batch headers, and rebuilds it if they disagree.
 func (x *Index) verify(sc *scanner, i int) (update, error) {
 	s := sc.segments[i]
-	problem := verifyEntries(sc.segments, s)
+	if err := s.ConfirmRecalledTxns(); err != nil {
+		return nil, err
+	}
+	if _, ok := x.resultOf(s); ok {
+		return nil, nil
+	}
+	scan, err := s.ScanTxnsPaced(sc.size(i), sc.pace)
+	if err != nil {
+		return nil, err
+	}
+	problem := verifyEntries(sc.segments, s, scan.Aborted)
 	if problem != nil && !segment.IsTxnIndexCorrupt(problem) {
 		return nil, problem
 	}
 	if _, ok := x.resultOf(s); ok {
 		return nil, nil
 	}
-	if problem == nil {
-		scan, err := s.ScanTxns(sc.size(i))
-		healthy := scan.Intact
-		if err == nil && healthy && !s.TxnsComplete() {
-			healthy, err = sc.matchesHeaders(i, &scan)
-		}
-		if err != nil || healthy {
-			return func(v View) error {
-				x.setResult(v.Segments, s, &result{open: openIfSealed(v, s, scan.Open)})
-				s.TrustTxnIndex()
-				return nil
-			}, err
+	healthy := problem == nil && scan.Intact && len(s.CorruptRanges()) == 0
+	if healthy && !s.TxnsComplete() {
+		if healthy, err = sc.matchesHeaders(i, &scan); err != nil {
+			return nil, err
 		}
 	}
-	return x.rebuild(sc, i, problem)
+	if !healthy && segment.IsTxnIndexCorrupt(s.CheckTxnPages()) {
+		return func(View) error { x.forget(s); return nil }, nil // the writer must not append to this file during a rebuild
+	}
+	if !healthy {
+		return x.rebuild(sc, i, problem)
+	}
+	return func(v View) error {
+		x.producersWrong = x.producersWrong || sc.lacksOpen(i, scan.Open)
+		x.setResult(v.Segments, s, &result{open: openIfSealed(v, s, scan.Open)})
+		s.TrustTxnIndex()
+		return nil
+	}, nil
 }
 
-// verifyEntries checks each entry in the index of s against its marker and its first batch, once.
-func verifyEntries(segments []*segment.Segment, s *segment.Segment) error {
+// lacksOpen reports whether segments[i] is the active one and the producer state lacks one of its open transactions.
+func (sc *scanner) lacksOpen(i int, open []segment.OpenTxn) bool {
+	return i == len(sc.segments)-1 && slices.ContainsFunc(open, func(t segment.OpenTxn) bool { return !sc.isOpen(t.ProducerID, t.FirstOffset) })
+}
+
+// verifyEntries checks each entry in the index of s against its marker and its first batch, once. scanned may be nil.
+func verifyEntries(segments []*segment.Segment, s *segment.Segment, scanned []segment.ScannedTxn) error {
 	if s.TxnIndexVerified() {
 		return nil
 	}
-	return s.VerifyTxnIndex(mayBeginIn(segments))
+	return s.VerifyScannedTxnIndex(scanned, mayBeginIn(segments))
 }
 
 // openIfSealed returns open, or nil for the active segment, whose open transactions the producer state tracks.
@@ -83,6 +124,7 @@ func (x *Index) rebuild(sc *scanner, i int, problem error) (update, error) {
 	}
 	s, r := sc.segments[i], Resolve(in)
 	return func(v View) error {
+		x.producersWrong = x.producersWrong || len(in.Unresolved) == 0 && sc.lacksOpen(i, r.Open)
 		if err := x.publish(v, s, in, r); err != nil {
 			return err
 		}

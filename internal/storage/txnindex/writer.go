@@ -11,9 +11,25 @@ import (
 
 // This file has the operations of the log's writer. The caller must hold the append lock for all of them.
 
+// PrepareMarker makes sure that the writer can index an ABORT marker at offset in s, the active segment. The earlier
+// entries need not be correct for that, so no batch is read unless the file is malformed.
+func (x *Index) PrepareMarker(v View, s *segment.Segment, offset int64) error {
+	err := s.ConfirmRecalledTxns()
+	if err != nil || s.TxnIndexVerified() || s.CanAppendAborted(offset) {
+		return err
+	}
+	return x.PrepareWrite(v, s)
+}
+
 // PrepareWrite makes sure that the index of s is correct before the writer appends to it or truncates it.
 func (x *Index) PrepareWrite(v View, s *segment.Segment) error {
-	problem := verifyEntries(v.Segments, s)
+	if err := s.ConfirmRecalledTxns(); err != nil {
+		return err
+	}
+	if segment.IsTxnIndexCorrupt(s.CheckTxnPages()) {
+		x.forget(s)
+	}
+	problem := verifyEntries(v.Segments, s, nil)
 	if !segment.IsTxnIndexCorrupt(problem) {
 		return problem
 	}
@@ -37,10 +53,19 @@ func (x *Index) Sealed(segments []*segment.Segment, s *segment.Segment, open []s
 	if !s.TxnsComplete() {
 		return // the first reader scans it
 	}
-	r := &result{open: open}
-	if had, _ := x.resultOf(s); had != nil {
-		r.ended, r.provisional = had.ended, had.provisional
+	r := x.copyOfResult(s)
+	r.open, r.stale = open, false
+	x.setResult(segments, s, r)
+}
+
+// Closed stores that s has the marker of a transaction that starts in an earlier segment, and that its index is correct
+// for that transaction. Readers of the earlier records then need not search for the marker.
+func (x *Index) Closed(segments []*segment.Segment, s *segment.Segment, t segment.OpenTxn) {
+	if !s.TxnsComplete() {
+		return
 	}
+	r := x.copyOfResult(s)
+	r.closed = append(slices.Clip(r.closed), t)
 	x.setResult(segments, s, r)
 }
 
@@ -50,7 +75,7 @@ func (x *Index) Replaced(segments, replacements, old []*segment.Segment) {
 	x.generation.Add(1)
 	stale := slices.ContainsFunc(old, func(s *segment.Segment) bool {
 		r, ok := x.resultOf(s)
-		return r != nil || !ok
+		return !r.isTrivial() || !ok
 	})
 	for _, s := range replacements {
 		x.setResult(segments, s, &result{stale: stale})
@@ -107,11 +132,11 @@ func (x *Index) PrepareTruncation(v View, offset int64) (ongoing []segment.OpenT
 // without known corruption, because the batches that would reveal it are about to be removed.
 func (x *Index) mayHaveUnresolved(s *segment.Segment, truncated bool) bool {
 	corrupt := len(s.CorruptRanges()) > 0
-	if !s.TxnsComplete() || !s.TxnIndexVerified() {
+	if !s.TxnsComplete() || !s.TxnIndexVerified() || s.TxnsRecalled() {
 		return corrupt || truncated
 	}
 	r, _ := x.resultOf(s)
-	return r != nil && (corrupt || r.provisional)
+	return !r.isTrivial() && (corrupt || r.provisional)
 }
 
 // Truncated invalidates the results that depended on batches at or after offset, the new log end. The view must have

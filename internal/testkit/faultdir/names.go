@@ -20,6 +20,7 @@ const (
 	ProducerSnapshot  FileKind = ".snapshot"
 	LeaderEpochs      FileKind = "leader-epoch-checkpoint"
 	PartitionMetadata FileKind = "partition.metadata"
+	TxnSummaries      FileKind = checkpoint.TxnSummaries
 	PartitionDir      FileKind = "partition directory"
 
 	RecoveryPoints FileKind = "recovery-point-offset-checkpoint"
@@ -59,7 +60,7 @@ func kindOf(name string) FileKind {
 	}
 	kind := OtherFile
 	switch ext := FileKind(path.Ext(base)); {
-	case base == string(LeaderEpochs), base == string(PartitionMetadata):
+	case base == string(LeaderEpochs), base == string(PartitionMetadata), base == string(TxnSummaries):
 		kind = FileKind(base)
 	case base == string(QuorumState):
 		return QuorumState

@@ -89,6 +89,16 @@ func (w *writer) log(name string, partition int32) *commitlog.Log {
 	return nil
 }
 
+// close closes a log with the transaction summaries that a broker would have stored by then.
+func (w *writer) close(l *commitlog.Log) {
+	w.t.Helper()
+	_, err := l.AbortedIn(0, l.Offsets().End)
+	w.must(err)
+	w.must(l.Flush())
+	w.must(l.StoreTxnSummaries())
+	w.must(l.Close())
+}
+
 // batch builds a batch of n records.
 func (w *writer) batch(o record.BuilderOptions, n int) []byte {
 	w.t.Helper()
@@ -148,7 +158,7 @@ func (w *writer) plain(l *commitlog.Log, c record.Codec, batches int) {
 	for i := range batches {
 		w.appendTo(l, w.batch(record.BuilderOptions{Codec: c}, 1+i%4), record.Client)
 	}
-	w.must(l.Close())
+	w.close(l)
 }
 
 // sequences appends the batches of three idempotent producers in turn.
@@ -159,7 +169,7 @@ func (w *writer) sequences(l *commitlog.Log, phase int) {
 		o := record.BuilderOptions{Producer: &record.Producer{ID: id, BaseSequence: int32((phase-1)*12 + i/3*2)}}
 		w.appendTo(l, w.batch(o, 2), record.Client)
 	}
-	w.must(l.Close())
+	w.close(l)
 }
 
 // transactions appends sequential and interleaved transactions of three producers, and aborts some.
@@ -190,7 +200,7 @@ func (w *writer) transactions(l *commitlog.Log, phase int, leaveOpen bool) {
 		write(2002, 2)
 		w.appendTo(l, w.batch(record.BuilderOptions{}, 2), record.Client)
 	}
-	w.must(l.Close())
+	w.close(l)
 }
 
 // serve runs a broker on the directories to commit offsets, delete records, compact logs and append a few records. It

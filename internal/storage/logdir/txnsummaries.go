@@ -1,0 +1,47 @@
+package logdir
+
+import (
+	"context"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/throttle"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const (
+	// txnSummaryInterval is how often the logs are checked for transaction indexes to verify and summaries to store.
+	txnSummaryInterval = 30 * time.Second
+
+	// txnVerifyBytesPerSecond limits the reads that verify transaction indexes in the background.
+	txnVerifyBytesPerSecond = 16 << 20
+)
+
+// verifyTxnIndexes scans the segments that read_committed consumers have read without a verified transaction index.
+func (m *Manager) verifyTxnIndexes(ctx context.Context) {
+	limit := throttle.New(txnVerifyBytesPerSecond)
+	pace := func(bytes int) error { return limit.Use(ctx, bytes) }
+	for p, l := range m.Logs() {
+		if m.halted.Load() || ctx.Err() != nil {
+			return
+		}
+		err := l.VerifyTxnIndexes(pace)
+		if err != nil && ctx.Err() == nil && l.Failed() == nil {
+			m.logger.Warn("cannot verify a transaction index; the next read_committed fetch causes another attempt", "partition", p, "err", err)
+		}
+	}
+}
+
+// storeTxnSummaries stores what is known about the transactions of sealed segments, so that it survives a crash.
+func (m *Manager) storeTxnSummaries(ctx context.Context) {
+	warned := false
+	for p, l := range m.Logs() {
+		if m.halted.Load() || ctx.Err() != nil {
+			return
+		}
+		err := l.StoreTxnSummaries()
+		if err != nil && !warned && !vfs.IsFull(err) && l.Failed() == nil {
+			m.logger.Warn("cannot store transaction summaries; after a crash the transaction indexes will be verified again", "partition", p, "err", err)
+			warned = true
+		}
+	}
+}

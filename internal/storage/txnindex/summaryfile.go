@@ -1,0 +1,71 @@
+package txnindex
+
+import (
+	"encoding/binary"
+	"errors"
+
+	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A SummaryFile is the content of gregor-txn-summaries, which keeps the summaries of sealed segments across a crash.
+//
+//	"GTS1" | CRC-32C of all that follows | topic ID | partition, varint |
+//	for each segment: the fields of SegmentID, varints; summary
+type SummaryFile struct {
+	TopicID   uuid.UUID
+	Partition int32
+	Segments  []SealedSummary
+}
+
+// A SealedSummary is the summary of a sealed segment.
+type SealedSummary struct {
+	ID      SegmentID
+	Summary *Summary
+}
+
+// A SegmentID identifies the content of a sealed .log file. It changes when Kafka or a release that does not know the
+// summaries truncates, rewrites or compacts the segment.
+type SegmentID struct {
+	Base, End int64 // End is the next base offset
+	Size      int64
+	Modified  int64 // ns
+}
+
+const (
+	summaryMagic  = "GTS1"
+	summaryHeader = len(summaryMagic) + 4
+)
+
+var errBadSummaryFile = errors.New("wrong checksum or format")
+
+// Encode returns the bytes of the file.
+func (f *SummaryFile) Encode() []byte {
+	b := append(make([]byte, summaryHeader), f.TopicID[:]...)
+	b = appendNumbers(b, int64(f.Partition))
+	for _, s := range f.Segments {
+		b = AppendSummary(appendNumbers(b, s.ID.Base, s.ID.End, s.ID.Size, s.ID.Modified), s.Summary)
+	}
+	copy(b, summaryMagic)
+	binary.BigEndian.PutUint32(b[len(summaryMagic):], crc32c.Checksum(b[summaryHeader:]))
+	return b
+}
+
+// DecodeSummaryFile is the inverse of Encode.
+func DecodeSummaryFile(b []byte) (*SummaryFile, error) {
+	f := new(SummaryFile)
+	if len(b) < summaryHeader+len(f.TopicID) || string(b[:len(summaryMagic)]) != summaryMagic ||
+		binary.BigEndian.Uint32(b[len(summaryMagic):]) != crc32c.Checksum(b[summaryHeader:]) {
+		return nil, errBadSummaryFile
+	}
+	copy(f.TopicID[:], b[summaryHeader:])
+	d := decoder{b: b[summaryHeader+len(f.TopicID):]}
+	f.Partition = int32(d.number())
+	for len(d.b) > 0 && !d.bad {
+		f.Segments = append(f.Segments, SealedSummary{SegmentID{d.number(), d.number(), d.number(), d.number()}, d.summary()})
+	}
+	if d.bad {
+		return nil, errBadSummaryFile
+	}
+	return f, nil
+}
