@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuilder"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -35,6 +36,8 @@ var ownFileChecks = map[string]func(ownFile){
 	checkpoint.SetAsideNote:    ownFile.checkSetAside,
 	checkpoint.StoppedReplicas: ownFile.checkStopped,
 	checkpoint.TierUsed:        ownFile.checkTierUsed,
+
+	checkpoint.TxnSummaries: ownFile.checkTxnSummaries, // a cache
 
 	// These are checked together with the logs and checkpoints that they describe.
 	checkpoint.CopyMarker: nil, checkpoint.LeftAlone: nil, checkpoint.LogStarts: nil, checkpoint.Losses: nil,
@@ -115,6 +118,12 @@ func (f ownFile) checkApplied() {
 
 func (f ownFile) checkCommitted() {
 	if _, ok := metalog.DecodeCommitted(f.data); !ok && len(f.data) > 0 {
+		f.note("torn or corrupt; gregor ignores the file and rewrites it")
+	}
+}
+
+func (f ownFile) checkTxnSummaries() {
+	if _, err := txnindex.DecodeSummaryFile(f.data); err != nil {
 		f.note("torn or corrupt; gregor ignores the file and rewrites it")
 	}
 }

@@ -57,5 +57,6 @@ func TestCheckNamesOwnFiles(t *testing.T) {
 	f(checkpoint.StoppedReplicas, "0\n1\nt 0 5\n", Note)
 	f(checkpoint.StoppedReplicas, "0\n1\nt\n", Damage)
 	f("__cluster_metadata-0/"+checkpoint.Committed, "x", Note)
+	f("orders-0/"+checkpoint.TxnSummaries, "x", Note)
 	f("t-0.0123-stray/"+checkpoint.SetAsideNote, "{", Damage)
 }

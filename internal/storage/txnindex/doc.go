@@ -16,13 +16,15 @@
 //
 // # When a segment is scanned
 //
-// The index of a segment is compared with its batches once, before the first read_committed read from it:
+// The index of a segment is compared with its batches once, before its first use:
 //
 //	this process wrote the segment    nothing is read
+//	an earlier one left a Summary     the pages of the index are compared with their checksums
 //	otherwise                         the batch headers and the markers are read
 //	they disagree, or are corrupt     every batch is read, and the index is rebuilt by Resolve
 //
 // Later segments are consulted only for transactions that are still open at the end of the segment that is read.
+// A fetch avoids the scan of a large segment with LookAhead, and leaves it to VerifyWanted (docs/decisions/0046).
 //
 // # Rules
 //
