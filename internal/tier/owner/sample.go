@@ -107,7 +107,8 @@ func (p *place) check(keys keyring) error {
 	case !p.recorded && (most || p.expected || missing[0].ID == p.samples[0].ID):
 		return frozen(wrongPlace, "%s is not this cluster's tier, because it lacks the cluster's record and %v; %s", p.url, missing[0].Segment, placeRemedy)
 	case p.recorded && (p.moved || missing[0].EventTimestamp > p.newest || most && len(missing) > 2):
-		return frozen(wrongPlace, "%s is an outdated or partial copy of this cluster's tier, because it lacks %d of %d checked segments, such as %v; complete the copy, %s",
+		return frozen(wrongPlace, "%s is an outdated or partial copy of this cluster's tier, because it lacks %d of %d checked segments, such as %v; "+
+			"complete the copy, %s; if the cluster has deleted these records, run gregor tier rebuild",
 			p.url, len(missing), len(p.samples), missing[0].Segment, placeRemedy)
 	}
 	for _, s := range p.samples {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -91,10 +92,10 @@ func (p *partition) rebuild(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if err := p.recordDeletions(ctx, list); err != nil {
+	if err := p.attach(ctx, added); err != nil {
 		return err
 	}
-	return p.attach(ctx, added)
+	return p.recordDeletions(ctx, list)
 }
 
 // recordDeletions starts the deletion of the known segments below the log start offset. If the catalog has lost the
@@ -104,16 +105,30 @@ func (p *partition) recordDeletions(ctx context.Context, list []*candidate) erro
 		if !c.known || c.skipped != skippedDeleted {
 			continue
 		}
-		replicated, err := p.replica.AdvanceLogStart(p.epoch, c.End+1)
-		if err != nil || replicated <= c.End {
-			continue // an in-sync replica may still offer its records
+		err := p.awaitLogStart(ctx, c.End+1)
+		if err == nil {
+			err = p.Catalog.Update(ctx, &c.Segment, remote.DeleteStarted)
 		}
-		err = p.Catalog.Update(ctx, &c.Segment, remote.DeleteStarted)
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// awaitLogStart waits until no in-sync replica offers the records before an offset. A new leader learns that from the
+// first fetches of its followers.
+func (p *partition) awaitLogStart(ctx context.Context, offset int64) error {
+	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
+	defer cancel()
+	err := backoff.Retry(ctx, backoff.Exponential(10*time.Millisecond, time.Second), func() bool {
+		replicated, err := p.replica.AdvanceLogStart(p.epoch, offset)
+		return err == nil && replicated >= offset || p.unchanged() != nil
+	})
+	if err != nil {
+		return fmt.Errorf("the in-sync replicas have not moved their log start to %d; repeat the command: %w", offset, err)
+	}
+	return p.unchanged()
 }
 
 // confirmMissing replaces the missing ranges with an error unless the store is the cluster's tier, because the operator may
