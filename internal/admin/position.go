@@ -94,6 +94,19 @@ func parseAge(s string) (age time.Duration, ok bool) {
 // IsLocalStart reports whether p is the first offset on the leader's disk, which ResetOffset cannot express.
 func (p Position) IsLocalStart() bool { return p.kind == atLocalStart }
 
+// NeedsEnd reports whether Resolve depends on the latest offset, given its other arguments.
+func (p Position) NeedsEnd(earliest, at int64) bool {
+	switch p.kind {
+	case atBeginning:
+		return false
+	case beforeEnd:
+		return true
+	case atOffset:
+		return p.offset > earliest
+	}
+	return at < 0
+}
+
 // ListTimeOffsets requests the first offset at or after p's time, or the local start, in each partition. It returns nil
 // for any other position.
 //

@@ -32,6 +32,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/share"
 	"github.com/gregor-kafka/gregor/internal/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
+	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
@@ -63,6 +64,7 @@ type Broker struct {
 	logger     *slog.Logger
 	env        Env // with all defaults filled in
 	fs         vfs.FS
+	space      *diskspace.Ledger
 	caches     segment.Caches // shared by all logs
 	pools      memoryPools
 	settings   *settings
@@ -159,7 +161,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	ctx, b.cancelStartup = context.WithCancel(ctx)
 	defer b.cancelStartup()
 	steps := []func(context.Context, *config.Broker) error{
-		b.makeAuthorizer, b.setUpSecurity, b.divideDescriptors, b.observeDisks, b.rejectNestedDirs, b.checkRestoredDirs, b.bind, b.serveWeb,
+		b.makeAuthorizer, b.setUpSecurity, b.divideDescriptors, b.observeDisks, b.countDiskSpace, b.rejectNestedDirs, b.checkRestoredDirs, b.bind, b.serveWeb,
 		b.prepareRecovery, b.makeClientGate, b.becomeMember,
 		b.openLogDirs, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
 	}

@@ -57,9 +57,11 @@ func isSuperseded(img *metadata.Image, p topic.Partition, epoch int32) bool {
 	return t != nil && int(p.Partition) < len(t.Partitions) && t.Partitions[p.Partition].LeaderEpoch > epoch
 }
 
-// uncertain adds coordinator.ErrUncertain to a storage error, because part of the batch may have been written.
+// uncertain adds coordinator.ErrUncertain if the log has failed, because part of the batch may have been written. A lack
+// of disk space, descriptors or memory leaves the log unchanged, so the coordinator need not reload it.
 func uncertain(err error) error {
-	if errors.Is(err, commitlog.ErrStorage) {
+	_, failed := errors.AsType[*commitlog.StorageError](err)
+	if failed {
 		return errors.Join(coordinator.ErrUncertain, err)
 	}
 	return err

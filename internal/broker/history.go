@@ -6,7 +6,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/history"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // brokerHistory is what the broker keeps for the console's charts.
@@ -18,18 +17,10 @@ type brokerHistory struct {
 	dirs    map[string]string // the absolute path of each log directory, by its configured path
 }
 
-// spaceRecorder stores the results of the periodic check of free space, so that the history needs no file operation that a
+// recordSpace stores a result of the periodic check of free space, so that the history needs no file operation that a
 // hanging disk could block.
-type spaceRecorder struct {
-	vfs.FS
-	disks *history.Disks
-}
-
-func (r spaceRecorder) Space(name string) (total, free int64, err error) {
-	if total, free, err = r.FS.Space(name); err == nil {
-		r.disks.Observe(time.Now(), name, total, free)
-	}
-	return total, free, err
+func (b *Broker) recordSpace(dir string, total, free int64) {
+	b.history.disks.Observe(time.Now(), dir, total, free)
 }
 
 // startHistory takes a sample at each history.Interval until shutdown. It uses a timer, so no goroutine exists in between.

@@ -38,7 +38,7 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc := logdir.BrokerConfig(c)
 	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.caches, b.env.Random("log directories"), b.logger
-	lc.FS = spaceRecorder{lc.FS, &b.history.disks}
+	lc.Space, lc.OnSpace = b.space, b.recordSpace
 	lc.Now, lc.OnDirFailure = b.env.Now, b.dirFailed
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)

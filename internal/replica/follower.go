@@ -128,8 +128,9 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		moved := log.IncrementHighWatermark(FollowerHighWatermark(a.HighWatermark, &w))
 		w.HW = log.Offsets().HighWatermark
 		start := FollowerLogStart(a.LogStart, &w)
-		if err == nil && start > w.LogStart && !p.keepsFront(f, a.LogStart) {
-			err = log.IncrementLogStart(start)
+		_, full := errors.AsType[*commitlog.DiskFullError](err) // the deletion is the remedy
+		if (err == nil || full) && start > w.LogStart && !p.keepsFront(f, a.LogStart) {
+			err = errors.Join(err, log.IncrementLogStart(start))
 			moved = true
 		}
 		f.setPosition(o.End, log.LatestEpoch())

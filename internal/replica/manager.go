@@ -146,6 +146,7 @@ func (m *Manager) Start() {
 	}
 	if m.o.Follow.Leader != nil {
 		m.tasks.Go(func() { (&repairer{m: m}).run(m.isrs.ctx) })
+		m.every(withdrawnStartInterval, m.adoptLogStarts)
 		m.every(epochSyncInterval, m.syncEpochs)
 		m.every(offlineInterval, func(context.Context) { stopped = m.storeStopped(stopped) })
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/admin"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -28,7 +29,9 @@ type CorruptRange struct {
 // skipCorrupt finds the corrupt range at the consumer's position, reports it, and resumes after it. It has to probe for
 // the range, because a fetch response only says that one offset cannot be read.
 func (c *consumer) skipCorrupt(ctx context.Context, p topic.Partition) error {
-	found, err := c.o.offsets(ctx, c.admin(), []topic.Partition{p})
+	toEnd := c.o
+	toEnd.To = new(admin.End())
+	found, err := toEnd.offsets(ctx, c.admin(), []topic.Partition{p})
 	if err != nil {
 		return err
 	}

@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -103,7 +105,9 @@ func (o ConsumeOptions) locate(ctx context.Context, client *kgo.Client) (spans, 
 	}
 }
 
-// offsets resolves o.From and o.To in the given partitions. A failure in another partition of their topics is no error.
+// offsets resolves o.From and o.To in the given partitions. A failure in another partition of their topics is no error. It
+// requests end offsets only if they are needed, because a new leader can serve records before it has one. A span without an
+// end offset is unlimited.
 func (o ConsumeOptions) offsets(ctx context.Context, adm *kadm.Client, list []topic.Partition) (spans, error) {
 	found := spans{}
 	if len(list) == 0 {
@@ -118,12 +122,16 @@ func (o ConsumeOptions) offsets(ctx context.Context, adm *kadm.Client, list []to
 	if o.ReadCommitted {
 		listEnds = adm.ListCommittedOffsets
 	}
-	earliest, latest := listed(adm.ListStartOffsets(ctx, names...)), listed(listEnds(ctx, names...))
+	earliest := listed(adm.ListStartOffsets(ctx, names...))
+	ends := sync.OnceValues(func() (kadm.ListedOffsets, error) { return listEnds(ctx, names...) })
 	fromTime, toTime := listed(admin.ListTimeOffsets(ctx, adm, o.From, names...)), listed(admin.ListTimeOffsets(ctx, adm, to, names...))
 	for _, p := range list {
 		var err error
-		first, last := earliest(p, &err), latest(p, &err)
-		found[p] = span{o.From.Resolve(first, last, fromTime(p, &err)), min(last, to.Resolve(first, last, toTime(p, &err)))}
+		first, at, last := earliest(p, &err), fromTime(p, &err), int64(math.MaxInt64)
+		if o.To != nil || o.Tail > 0 || o.From.NeedsEnd(first, at) {
+			last = listed(ends())(p, &err)
+		}
+		found[p] = span{o.From.Resolve(first, last, at), min(last, to.Resolve(first, last, toTime(p, &err)))}
 		if err != nil {
 			return nil, fmt.Errorf("topic %s partition %d: %w", p.Topic, p.Partition, err)
 		}

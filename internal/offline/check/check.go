@@ -113,7 +113,7 @@ func locateAll(fsys vfs.FS, paths []string) (dirs []string, _ error) {
 			return nil, err
 		}
 		entries, _ := fsys.ReadDir(path)
-		if len(found) == 0 && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" }) {
+		if len(found) == 0 && slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return !files.IsSystemDir(e.Name()) }) {
 			return nil, fmt.Errorf("%s: %w", path, files.ErrNoLogDir)
 		}
 		dirs = append(dirs, slices.DeleteFunc(found, func(dir string) bool { return slices.Contains(dirs, dir) })...)
@@ -163,14 +163,14 @@ func (c *checkRun) open(path string) (*dirCheck, error) {
 		if !files.IsDir(c.o.FS, sub, e) {
 			continue
 		}
-		inner, err := c.o.FS.ReadDir(sub)
+		inner, isPartition, err := files.ReadPartition(c.o.FS, sub)
 		if errors.Is(err, fs.ErrNotExist) { // a running broker has deleted it
 			continue
 		}
 		if err != nil {
 			return nil, err
 		}
-		if files.IsPartitionDir(sub, inner) {
+		if isPartition {
 			d.partitions = append(d.partitions, c.partition(sub))
 			if err := c.measure(sub, inner); err != nil {
 				return nil, err

@@ -152,9 +152,9 @@ func (d *dumper) logDir(path string, entries []fs.DirEntry) error {
 			if !d.o.JSON {
 				err = d.file(sub, "", 0)
 			}
-		} else if inner, readErr := d.o.FS.ReadDir(sub); readErr != nil {
+		} else if inner, isPartition, readErr := files.ReadPartition(d.o.FS, sub); readErr != nil {
 			err = readErr
-		} else if files.IsPartitionDir(sub, inner) {
+		} else if isPartition {
 			err = d.partition(sub, inner, logStart)
 		}
 		if err != nil {

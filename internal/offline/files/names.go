@@ -120,8 +120,11 @@ func ParseDir(path string) (p topic.Partition, inactive string, ok bool) {
 }
 
 // IsPartitionDir reports whether a directory is a partition, as opposed to a log directory: it contains a segment, or
-// has a partition's name and no subdirectories.
+// has a partition's name and no subdirectories. A directory with meta.properties never is.
 func IsPartitionDir(path string, entries []fs.DirEntry) bool {
+	if slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() == checkpoint.MetaPropertyFile }) {
+		return false
+	}
 	for _, e := range entries {
 		if kind, _ := Classify(e.Name()); !e.IsDir() && kind == LogFile {
 			return true

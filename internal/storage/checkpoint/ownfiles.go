@@ -16,6 +16,7 @@ const (
 	Losses            = "gregor-losses"
 	RecoveryOrder     = "gregor-recovery"
 	RemoteLogSnapshot = "gregor-remote-log-metadata"
+	Reserve           = "gregor-reserve"
 	Restore           = "gregor-restore"
 	Scrub             = "gregor-scrub"
 	SeenCluster       = "gregor-seen-cluster"
@@ -82,6 +83,7 @@ var OwnFiles = []OwnFile{
 	{LeftAlone, InLogDir, State, Text, "the partitions that are skipped"},
 	{LogStarts, InLogDir, State, Text, "the log start offsets again, with topic IDs and checksums"},
 	{Scrub, InLogDir, Cache, Text, "JSON and a CRC-32C: when the last scrub ended, where an unfinished one continues, and the known corrupt offsets"},
+	{Reserve, InLogDir, Cache, Binary, "no data; holds disk space for elections and deletions on a full disk; also in metadata.log.dir"},
 	{Socket, InLogDir, Temporary, Binary, "the Unix socket for HTTP requests, in the first directory only"},
 	{StoppedReplicas, InLogDir, State, Text, "the replicas that are ahead of the metadata, each with its last leader epoch"},
 	{Truncations, InLogDir, State, Text, "upper limits for checkpoint entries; exists for a few seconds while many logs are truncated"},

@@ -71,9 +71,10 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 	if err := l.prepare(); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := l.checkDiskSpace(); err != nil {
+	if err := l.takeSpace(leaderUse(l.partition.Topic, o.Origin), len(set)); err != nil {
 		return AppendInfo{}, err
 	}
+	defer l.spaceDone(len(set))
 	c := l.config.Load()
 	vo := record.ValidateOptions{
 		Magic:           c.MessageFormat,
@@ -223,9 +224,10 @@ func (l *Log) AppendAsFollower(set []byte, maxEpoch int32) (AppendInfo, error) {
 	if err := l.prepare(); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := l.checkDiskSpace(); err != nil {
+	if err := l.takeSpace(followerUse(l.partition.Topic, set, maxEpoch), len(set)); err != nil {
 		return AppendInfo{}, err
 	}
+	defer l.spaceDone(len(set))
 	s, err := verifyBatches(set, maxEpoch)
 	if err != nil {
 		return AppendInfo{}, fmt.Errorf("%v: %w", l.partition, err)

@@ -1,15 +1,18 @@
 package commitlog
 
 import (
+	"math"
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// A Disk is the state that the logs of one log directory share: the caches, and whether the disk is full. While it is
-// full, appends fail with a *DiskFullError, and operations that free space continue.
+// A Disk is the state that the logs of one log directory share: the caches, and the free space. An append that
+// finds no space fails with a *DiskFullError, and operations that free space continue.
 type Disk struct {
 	// Caches are the segment caches. The zero value selects those of the process.
 	Caches segment.Caches
@@ -26,7 +29,9 @@ type Disk struct {
 	EpochsShowStart atomic.Bool
 	OnStaleEpochs   func() error
 
-	full       atomic.Bool
+	// Space, if not nil, admits the appends.
+	Space Space
+
 	lastConfig atomic.Pointer[Config] // see shareConfig
 
 	makeSyncs sync.Once
@@ -44,11 +49,12 @@ func (d *Disk) shareConfig(c Config) *Config {
 	return shared
 }
 
-// SetFull makes the logs reject appends, or accept them again.
-func (d *Disk) SetFull(full bool) { d.full.Store(full) }
-
-// Full reports whether the disk is marked as full.
-func (d *Disk) Full() bool { return d.full.Load() }
+// A Space decides which appends a disk has room for. *diskspace.Dir implements it.
+type Space interface {
+	// Take reports whether size bytes may be written. If so, the caller must call Done afterwards.
+	Take(u diskspace.Use, size int64) bool
+	Done(size int64)
+}
 
 // A DiskFullError reports that the disk is full. It matches ErrStorage, but the log is unchanged and accepts appends
 // again when there is space.
@@ -71,10 +77,45 @@ func (e *DiskFullError) Unwrap() error { return e.Err }
 // Is makes the error match ErrStorage.
 func (e *DiskFullError) Is(target error) bool { return target == ErrStorage }
 
-// checkDiskSpace returns a *DiskFullError while the disk is full.
-func (l *Log) checkDiskSpace() error {
-	if l.disk.full.Load() {
+// takeSpace returns a *DiskFullError unless the disk has room for an append. Otherwise the caller must call spaceDone.
+func (l *Log) takeSpace(u diskspace.Use, size int) error {
+	if l.disk.Space != nil && !l.disk.Space.Take(u, int64(size)) {
 		return &DiskFullError{Partition: l.partition, Op: "append"}
 	}
 	return nil
+}
+
+func (l *Log) spaceDone(size int) {
+	if l.disk.Space != nil {
+		l.disk.Space.Done(int64(size))
+	}
+}
+
+// checkDiskSpace returns a *DiskFullError while the disk is full.
+func (l *Log) checkDiskSpace() error { return l.takeSpace(diskspace.NewRecords, 0) }
+
+// leaderUse returns the purpose of a leader's append to a topic.
+func leaderUse(name string, origin record.Origin) diskspace.Use {
+	switch {
+	case topic.IsBrokerState(name):
+		return diskspace.BrokerState
+	case origin == record.Coordinator:
+		return diskspace.Completion
+	}
+	return diskspace.NewRecords
+}
+
+// followerUse returns the purpose of an append that was fetched in a leader epoch. A copy within the broker has the epoch
+// math.MaxInt32.
+func followerUse(name string, set []byte, epoch int32) diskspace.Use {
+	first, err := record.First(set)
+	switch {
+	case epoch == math.MaxInt32 || err != nil:
+		return diskspace.NewRecords
+	case topic.IsBrokerState(name):
+		return diskspace.BrokerState
+	case first.LeaderEpoch() < epoch || first.Size() == len(set) && first.IsControl():
+		return diskspace.Completion
+	}
+	return diskspace.Copies
 }

@@ -7,8 +7,15 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/vfs"
 )
+
+// noSpace rejects every append.
+type noSpace struct{}
+
+func (noSpace) Take(diskspace.Use, int64) bool { return false }
+func (noSpace) Done(int64)                     {}
 
 // needsRoom reports whether the operation fails on a full disk.
 func needsRoom(op vfs.Op) bool {
@@ -92,7 +99,7 @@ func TestDiskMarkedFull(t *testing.T) {
 	o.Disk = &Disk{}
 	l := openLog(t, o)
 	mustAppend(t, l, spec{}.build(t))
-	o.Disk.SetFull(true)
+	o.Disk.Space = noSpace{}
 	for _, err := range []error{
 		second(l.AppendAsLeader(spec{}.build(t), 0, AppendOptions{})),
 		second(l.AppendAsFollower(spec{}.build(t), 0)),
@@ -106,7 +113,7 @@ func TestDiskMarkedFull(t *testing.T) {
 	must(t, l.Roll())
 	_, err := l.DeleteOldSegments(testTime)
 	must(t, err)
-	o.Disk.SetFull(false)
+	o.Disk.Space = nil
 	if info := mustAppend(t, l, spec{}.build(t)); info.FirstOffset != 1 {
 		t.Errorf("append got %d, want 1", info.FirstOffset)
 	}

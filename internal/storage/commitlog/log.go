@@ -342,7 +342,7 @@ func (l *Log) RenameDir(dir string) error {
 
 // renameDir must run in place of a sync, so that no sync uses the old name.
 func (l *Log) renameDir(dir string) error {
-	if err := l.syncEpochs(); err != nil {
+	if err := l.syncEpochsSoon(); err != nil { // a full disk must not prevent a deletion
 		return err
 	}
 	l.mu.Lock()

@@ -85,6 +85,9 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 		return 0, fmt.Errorf("%v: %w", l.partition, err)
 	}
 	count, reason := expired(infos, c, o.LogStart, o.HighWatermark, now)
+	if o.LogStart == o.End && o.active().Size() > 0 && l.checkDiskSpace() != nil { // no append will roll the deleted records away
+		count, reason = len(infos), "log start offset"
+	}
 	if c.Tiered {
 		var roll bool
 		if count, reason, roll, err = l.planLocalRetention(o, infos, c, now); err != nil {
@@ -154,7 +157,7 @@ func (l *Log) dropOldestLocked(seen *Offsets, count int, c *Config) ([]*segment.
 		count-- // also if that segment has been sealed since
 	}
 	if count == len(o.segments) {
-		if err := l.rollLocked(l.offsets.data, "retention", c); err == nil {
+		if err := l.rollLocked(l.offsets.data, rollForRetention, c); err == nil {
 			o = l.offsets.Load()
 		} else if _, full := errors.AsType[*DiskFullError](err); full && count > 1 {
 			count-- // deleting the others frees the space for the roll

@@ -112,6 +112,9 @@ func (l *Log) Roll() error {
 	return l.rollLocked(l.offsets.data, "requested", l.config.Load())
 }
 
+// rollForRetention is the reason of a roll after which all older segments are deleted.
+const rollForRetention = "retention"
+
 // rollLocked seals the active segment and starts a new one at base. The sealed segment is synced in the background,
 // or first if the log is durable. If the disk is full, the log is unchanged.
 func (l *Log) rollLocked(base int64, reason string, c *Config) error {
@@ -119,7 +122,9 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	if active := old.active(); base <= active.BaseOffset() {
 		return l.fail("roll", fmt.Errorf("BUG: new segment at %d, active one at %d", base, active.BaseOffset()))
 	}
-	if err := old.active().Seal(); err != nil {
+	// The indexes and the producer snapshot of batches that are about to be deleted must not keep a disk full.
+	dispensable := func(err error) bool { return reason == rollForRetention && vfs.IsFull(err) }
+	if err := old.active().Seal(); err != nil && !dispensable(err) {
 		return l.stepError("seal segment", err)
 	}
 	if l.offsets.recoveryPoint.Load() >= base {
@@ -142,7 +147,11 @@ func (l *Log) rollLocked(base int64, reason string, c *Config) error {
 	}
 	before := l.mu.producers.End
 	l.mu.producers.End = base
-	if err := l.mu.snapshots.Write(l.mu.producers); err != nil {
+	err = l.mu.snapshots.Write(l.mu.producers)
+	if dispensable(err) {
+		err = l.mu.snapshots.Discard(base)
+	}
+	if err != nil {
 		l.mu.producers.End = before
 		if undo := errors.Join(s.Remove(), l.mu.snapshots.Discard(base)); undo != nil {
 			return l.fail("undo a roll", undo)

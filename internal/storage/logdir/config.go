@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -41,6 +42,11 @@ type Config struct {
 	DiskReserve         int64         // gregor.disk.reserve.bytes; 0 disables the reserve
 	ScrubInterval       time.Duration // gregor.scrub.interval.ms
 	ScrubBytesPerSecond int64         // gregor.scrub.bytes.per.second
+
+	// Space is the ledger through which FS writes, with all directories. Nil means that only the periodic check finds a full disk.
+	Space *diskspace.Ledger
+	// OnSpace, if not nil, receives the results of the periodic check.
+	OnSpace func(dir string, total, free int64)
 
 	MoverThreads int   // num.replica.alter.log.dirs.threads; 0 means one per directory
 	MoveRate     int64 // replica.alter.log.dirs.io.max.bytes.per.second; 0 means no limit

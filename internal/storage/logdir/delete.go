@@ -67,7 +67,7 @@ func (m *Manager) renameForDeletion(p topic.Partition) (*dir, error) {
 		err := e.log.RenameDir(path)
 		if err != nil {
 			m.failSoon(e.dir, err)
-			if vfs.FaultOf(err) == vfs.ProcessFault {
+			if isTemporary(err) {
 				m.postponeDeletion(e, err)
 			}
 			return nil, err
@@ -78,6 +78,9 @@ func (m *Manager) renameForDeletion(p topic.Partition) (*dir, error) {
 	}
 	return m.renameParkedForDeletion(p)
 }
+
+// isTemporary reports whether an operation lacked only disk space or a resource of the process.
+func isTemporary(err error) bool { return vfs.FaultOf(err) == vfs.ProcessFault || vfs.IsFull(err) }
 
 // errDeleting is the reason why a log is parked by postponeDeletion.
 var errDeleting = errors.New("directory of the deleted partition has not been renamed yet")
@@ -94,7 +97,7 @@ func (m *Manager) postponeDeletion(e entry, cause error) {
 	e.dir.park(p, e.log.Dir(), fmt.Errorf("%w: %w", errDeleting, cause))
 	var retry func()
 	retry = func() {
-		if l, ok := e.dir.parked(p); ok && errors.Is(l.err, errDeleting) && e.dir.failure() == nil && vfs.FaultOf(m.Delete(p)) == vfs.ProcessFault {
+		if l, ok := e.dir.parked(p); ok && errors.Is(l.err, errDeleting) && e.dir.failure() == nil && isTemporary(m.Delete(p)) {
 			m.deleteLater(deleteRetryInterval, retry)
 		}
 	}

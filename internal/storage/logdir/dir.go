@@ -9,6 +9,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -21,6 +22,7 @@ type dir struct {
 	holdsLogs bool      // false if it holds only the metadata log
 	id        uuid.UUID // set by Open; zero if the directory was offline then
 	lock      io.Closer // set by Open; released when the directory goes offline, or by Close
+	onHost    bool      // set by Open: the directory is not in memory
 
 	fileSystem fileSystem // set by Load and valid as long as lock; nil if it cannot be synced as a whole
 
@@ -37,6 +39,7 @@ type dir struct {
 	cordoned atomic.Bool // accepts no new logs
 
 	disk  commitlog.Disk
+	space *diskspace.Dir
 	meter loadMeter
 
 	// Set by Load for Close: whether the clean-shutdown marker existed, and its broker epoch.

@@ -40,6 +40,7 @@ func (m *Manager) open() error {
 	if err := m.addDirs(); err != nil {
 		return err
 	}
+	m.attachSpace()
 	m.Reconfigure(m.cfg)
 	for _, d := range m.dirs {
 		if err := m.lockDir(d); err != nil {
@@ -59,6 +60,7 @@ func (m *Manager) open() error {
 	if err := m.rejectDuplicates(); err != nil {
 		return err
 	}
+	m.loadSpace()
 	if err := m.writeMeta(id); err != nil {
 		return err
 	}
@@ -125,6 +127,7 @@ func (m *Manager) lockDir(d *dir) error {
 	if err != nil {
 		return m.failedToOpen(d, err)
 	}
+	_, d.onHost = d.lock.(interface{ Fd() (uintptr, bool) })
 	if d.holdsLogs && ignoresCase(m.cfg.FS, d) {
 		m.ignoresCase.Store(true)
 	}

@@ -21,7 +21,7 @@ type Status struct {
 func (m *Manager) Statuses() []Status {
 	list := make([]Status, len(m.dirs))
 	for i, d := range m.dirs {
-		list[i] = Status{Path: d.path, ID: d.id, HoldsLogs: d.holdsLogs, Err: errors.Unwrap(d.failure()), Full: d.disk.Full()}
+		list[i] = Status{Path: d.path, ID: d.id, HoldsLogs: d.holdsLogs, Err: errors.Unwrap(d.failure()), Full: d.holdsLogs && d.space.Full()}
 	}
 	return list
 }

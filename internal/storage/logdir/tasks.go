@@ -105,7 +105,9 @@ func (m *Manager) retain(now time.Time) {
 			continue
 		}
 		m.cfg.Cleaner.Pause(e.log.Partition()) // the topic may become compacted at any time
-		m.retainLog(e.log, now)
+		if m.registry.holds(e.dir, e.log) {
+			m.retainLog(e.log, now)
+		}
 		m.cfg.Cleaner.Resume(e.log.Partition())
 	}
 	m.mover.trimFutures()
@@ -124,11 +126,16 @@ func (m *Manager) RetentionSchedule() (next time.Time, interval time.Duration) {
 func (m *Manager) retainLog(l *commitlog.Log, now time.Time) {
 	n, err := l.DeleteOldSegments(now)
 	switch {
-	case err != nil && l.Failed() == nil:
+	case err != nil && m.isServing(l):
 		m.logger.Error("retention failed", "partition", l.Partition(), "err", err)
 	case n > 0:
 		m.logger.Debug("old segments deleted", "partition", l.Partition(), "segments", n)
 	}
+}
+
+// isServing reports whether a log has neither failed nor been deleted or replaced, so that its errors are worth logging.
+func (m *Manager) isServing(l *commitlog.Log) bool {
+	return l.Failed() == nil && m.Log(l.Partition()) == l
 }
 
 // flushOverdue flushes logs whose flush.ms has elapsed (Kafka's kafka-log-flusher task).
@@ -140,7 +147,7 @@ func (m *Manager) flushOverdue(now time.Time) {
 		if !flushIsDue(l.Config(), l.LastFlush(), now) {
 			continue
 		}
-		if err := l.Flush(); err != nil && l.Failed() == nil {
+		if err := l.Flush(); err != nil && m.isServing(l) {
 			m.logger.Error("flush failed", "partition", p, "err", err)
 		}
 	}

@@ -123,6 +123,9 @@ func (a *applier) perform(action *Action) (err error) {
 	case WriteSnapshot, KeepSnapshot:
 		rebuilt := a.f.snapshots.rebuilt
 		err = r.Snapshots.Add(offset, rebuilt[slices.IndexFunc(rebuilt, func(s rebuiltSnapshot) bool { return s.offset == offset })].data)
+		if vfs.IsFull(err) { // the next recovery replays the batches from an earlier snapshot
+			err = r.Snapshots.Discard(offset)
+		}
 	case SyncSnapshots:
 		err = a.syncSnapshots()
 	case WriteLosses:

@@ -16,10 +16,10 @@ var order = [][]string{
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/quorum/rebuild", "internal/history", "internal/logview", "internal/objectstore", "internal/diskhealth", "internal/diskqueue", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/bestlog", "internal/durability", "internal/selfrepair"},
-	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
+	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
-	{"internal/objectstore/s3"},
+	{"internal/objectstore/s3", "internal/storage/diskspace"},
 	{"internal/objectstore/connect"},
 	{"internal/security/tlsconf"},
 	{"internal/security/sasl"},

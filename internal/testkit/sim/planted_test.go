@@ -21,7 +21,7 @@ var plants = []planted.Fault{
 	{Name: "acknowledgement before the ISR", Changes: [][3]string{{"../../replica/state.go", "case v.HW < offset:", "case v.HW < offset-1:"}}},
 	{Name: "offsets of aborted transactions", Changes: [][3]string{{"../../coordinator/group/offsets.go", "if commit {", "if true {"}}},
 	{Name: "decided transactions not taken over", Changes: [][3]string{{"../../coordinator/txn/shard.go", "range s.ids {\n\t\ts.schedule(step, e, s.o.OverdueDelay)", "range s.ids {\n\t\te.markersWritten = e.isPrepared()\n\t\ts.schedule(step, e, s.o.OverdueDelay)"}}},
-	{Name: "log start not propagated", Changes: [][3]string{{"../../replica/follower.go", "err = log.IncrementLogStart(start)", ""}}},
+	{Name: "log start not propagated", Changes: [][3]string{{"../../replica/follower.go", "err = errors.Join(err, log.IncrementLogStart(start))", ""}}},
 	{Name: "followers do not flush", Changes: [][3]string{{"../../replica/flush.go", "return log.FlushTo(w.Offset)", "return log.Failed()"}}},
 	{Name: "tombstones are not kept", Changes: [][3]string{{"../../storage/cleaner/thread.go", "len(m.outOfSync(l.Partition())) > 0", "false"}}},
 	{Name: "stale AlterPartition accepted", Changes: [][3]string{{"../../controller/alterpartition.go", "case c.PartitionEpoch < p.PartitionEpoch:", "case false:"}}},

@@ -1,0 +1,76 @@
+package replica
+
+import (
+	"context"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+)
+
+// withdrawnStartInterval is how often withdrawn replicas request the log start offsets of their leaders.
+const withdrawnStartInterval = 15 * time.Second
+
+// adoptLogStarts applies the leaders' log start offsets to the withdrawn replicas. They do not fetch, so DeleteRecords
+// would otherwise never free the space that they need to rejoin.
+func (m *Manager) adoptLogStarts(ctx context.Context) {
+	if m.Image().ReplicaCounts(m.o.NodeID).Lost == 0 {
+		return
+	}
+	byLeader := map[int32][]*Partition{}
+	m.Partitions(func(p *Partition) {
+		log, s, err := p.hosted()
+		if err == nil && p.mayAdoptStart(log, s) {
+			byLeader[s.Leader] = append(byLeader[s.Leader], p)
+		}
+	})
+	for id, partitions := range byLeader {
+		m.adoptLogStartsOf(ctx, id, partitions)
+	}
+}
+
+// adoptLogStartsOf handles the partitions of one leader. The next round repeats the requests that fail.
+func (m *Manager) adoptLogStartsOf(ctx context.Context, broker int32, partitions []*Partition) {
+	leader := m.o.Follow.Leader(broker, repairerIndex)
+	defer leader.Close()
+	for _, p := range partitions {
+		id, s := p.ID(), p.State()
+		if ctx.Err() != nil || s.Leader != broker {
+			continue
+		}
+		start, err := leader.Lookup(ctx, id.Topic, id.Partition, s.LeaderEpoch, commitlog.Earliest)
+		if err != nil || start.Offset <= p.logStart() {
+			continue
+		}
+		err = p.adoptStart(s.LeaderEpoch, start.Offset)
+		if err != nil {
+			m.o.Logger.Warn("cannot delete the records that the leader has deleted; retrying", "partition", id, "log start", start.Offset, "err", err)
+		}
+	}
+}
+
+// mayAdoptStart reports whether a replica is withdrawn, and has records that are known to be from its leader's history.
+// Any other log has to be compared by a fetcher first.
+func (p *Partition) mayAdoptStart(log *commitlog.Log, s *PartitionState) bool {
+	m := p.topic.manager
+	if s.Removed || s.Leading || s.Leader < 0 || !s.withdrawn(m.o.NodeID) || log.Size() == 0 {
+		return false
+	}
+	last := log.LastRecordEpoch()
+	return s.assigned.CleanSince(last) && !recoveredSince(s.LeaderEpoch, last) && !p.suspended() && !p.retentionOutdated() && !m.HasStopped()
+}
+
+// adoptStart deletes the records below the log start offset that the leader has reported in a leader epoch.
+func (p *Partition) adoptStart(epoch int32, start int64) error {
+	p.follows.Lock()
+	defer p.follows.Unlock()
+	log, s, err := p.hosted()
+	if err != nil || s.LeaderEpoch != epoch || !p.mayAdoptStart(log, s) {
+		return nil
+	}
+	o := log.Offsets()
+	if start >= o.End {
+		return p.truncate(log, discard.Truncation{Offset: start, Fully: true, Reason: discard.Retention})
+	}
+	return log.IncrementLogStart(min(start, o.HighWatermark))
+}

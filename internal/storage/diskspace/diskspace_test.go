@@ -1,0 +1,136 @@
+package diskspace
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/smalldisk"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const (
+	reserve = 1 << 20
+	held    = reserve / 4
+)
+
+// A fixture has the directories /a and /b on one disk.
+type fixture struct {
+	*Ledger
+	t    *testing.T
+	mem  *vfs.Mem
+	disk *smalldisk.Disk
+}
+
+func newFixture(t *testing.T) *fixture {
+	x := &fixture{t: t, mem: vfs.NewMem(), disk: &smalldisk.Disk{Size: 20 * reserve}}
+	x.Ledger = New(x.disk.Limit(x.mem), []string{"/a", "/b"}, reserve)
+	for _, d := range x.dirs {
+		must(t, x.mem.Mkdir(d.path, 0o755))
+		hold(t, d)
+	}
+	return x
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func hold(t *testing.T, d *Dir) {
+	level, err := d.Measure()
+	must(t, errors.Join(err, d.Hold(level)))
+}
+
+func (x *fixture) create(path string) vfs.File {
+	must(x.t, vfs.MkdirAll(x.mem, filepath.Dir(path), 0o755))
+	f, err := x.FS().OpenFile(filepath.Clean(path), os.O_RDWR|os.O_CREATE, 0o644)
+	must(x.t, err)
+	return f
+}
+
+// exhaust writes to a new file until that fails for lack of space, and returns its size.
+func (x *fixture) exhaust(path string) (size int64) {
+	f := x.create(path)
+	defer f.Close()
+	for ; ; size += blockSize {
+		_, err := f.WriteAt(make([]byte, blockSize), size)
+		if vfs.IsFull(err) {
+			return size
+		}
+		must(x.t, err)
+	}
+}
+
+func TestWritersOfOneFileSystemStopAtTheReserve(t *testing.T) {
+	const batch = 64 << 10
+	x := newFixture(t)
+	var writers sync.WaitGroup
+	for i := range 32 {
+		d := x.dirs[i%2]
+		f := x.create(fmt.Sprintf("%s/t-%d/0.log", d.path, i))
+		writers.Go(func() {
+			for size := int64(0); d.Take(NewRecords, batch); size += batch {
+				_, err := f.WriteAt(make([]byte, batch), size)
+				d.Done(batch)
+				if err != nil {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	writers.Wait()
+	if free := x.disk.Free(x.mem); free < reserve-batch || free >= reserve+32*batch {
+		t.Errorf("producers left %d bytes, want about %d", free, reserve)
+	}
+	x.exhaust("/b/t-1/0.log.cleaned")
+	if free := x.disk.Free(x.mem); free != reserve/2 || !x.dirs[1].Full() {
+		t.Errorf("compaction left %d bytes, want %d and a full disk", free, reserve/2)
+	}
+}
+
+func TestReserveFileIsSpentInOrderAndRefilled(t *testing.T) {
+	x := newFixture(t)
+	x.exhaust("/a/old-0/0.log.cleaned")
+	x.disk.Fill(x.mem)
+	f := func(path string, want int64) {
+		t.Helper()
+		if got := x.exhaust(path); got != want {
+			t.Errorf("%s got %d bytes, want %d", path, got, want)
+		}
+	}
+	f("/a/t-0/0.log.cleaned", 0)
+	f("/a/t-0/0.log", held/2)
+	f("/a/__consumer_offsets-7/0.log", held/4)
+	f("/a/t-0/0.index", held/8)
+	f("/a/replication-offset-checkpoint.tmp", held/16)
+	f("/a/__cluster_metadata-0/0.log", held/16)
+
+	must(t, vfs.RemoveAll(x.mem, "/a/old-0"))
+	d := x.dirs[0]
+	hold(t, d)
+	if size := d.file.size.Load(); size != held || !d.Take(NewRecords, 1) {
+		t.Errorf("the reserve file has %d bytes, want %d and appends to resume", size, held)
+	}
+}
+
+func TestReserveFileOnHost(t *testing.T) {
+	dir := t.TempDir()
+	d := New(vfs.OS, []string{dir}, reserve).Dir(dir)
+	hold(t, d)
+	if !d.file.release(blockSize, 0) || d.file.size.Load() != held-blockSize {
+		t.Errorf("got %d bytes, want %d", d.file.size.Load(), held-blockSize)
+	}
+	New(vfs.OS, []string{dir}, 0).Dir(dir).Load()
+	_, err := os.Stat(d.file.path)
+	if !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("without a reserve: got %v, want no file", err)
+	}
+}

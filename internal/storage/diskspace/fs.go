@@ -1,0 +1,120 @@
+package diskspace
+
+import (
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"syscall"
+
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// blockSize is the assumed unit of allocation. Measurements correct the error on a file system with another one.
+const blockSize = 4 << 10
+
+var errReserved = fmt.Errorf("%w outside gregor.disk.reserve.bytes", syscall.ENOSPC)
+
+// FS returns the file system that counts and limits writes, and takes space from the reserve file when the disk has none.
+// It never repeats a sync.
+func (l *Ledger) FS() vfs.FS {
+	if l.reserve == 0 {
+		return l.fs
+	}
+	return countingFS{l.fs, l}
+}
+
+type countingFS struct {
+	vfs.FS
+	ledger *Ledger
+}
+
+// run runs an operation that allocates about size bytes. While it fails for lack of space, run shrinks the reserve file
+// and repeats it. The steps begin small, because another program may take whatever is left over. d may be nil.
+func (d *Dir) run(u Use, size int64, op func() error) error {
+	err := op()
+	if d == nil {
+		return err
+	}
+	for step := size + blockSize; err != nil && vfs.IsFull(err); step *= 2 {
+		level, _ := d.Measure() // it marks the directory as full
+		if u <= Copies || !d.file.release(min(step, d.ledger.reserve), level.kept(u)) {
+			break
+		}
+		err = op()
+	}
+	if size > 0 {
+		d.ledger.written.Add(size)
+	}
+	return err
+}
+
+func (c countingFS) OpenFile(name string, flag int, perm fs.FileMode) (f vfs.File, err error) {
+	d := c.ledger.Dir(name)
+	if d == nil || flag&(os.O_WRONLY|os.O_RDWR) == 0 {
+		return c.FS.OpenFile(name, flag, perm)
+	}
+	u, isLog := useOfFile(name)
+	err = d.run(max(u, Checkpoints), 0, func() error { // retention needs an empty segment to delete the last one
+		f, err = c.FS.OpenFile(name, flag, perm)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return &countingFile{f, d, u, isLog}, nil
+}
+
+func (c countingFS) Mkdir(name string, perm fs.FileMode) error {
+	d, u := c.ledger.Dir(name), useOfDir(name)
+	if d != nil && !d.admits(u, blockSize, 0) {
+		return &fs.PathError{Op: "mkdir", Path: name, Err: errReserved}
+	}
+	return d.run(u, blockSize, func() error { return c.FS.Mkdir(name, perm) })
+}
+
+// Rename may use all of the reserve file, because each deletion begins with a longer name.
+func (c countingFS) Rename(oldname, newname string) error {
+	return c.ledger.Dir(newname).run(Metadata, 0, func() error { return c.FS.Rename(oldname, newname) })
+}
+
+// Remove needs space on a copy-on-write file system.
+func (c countingFS) Remove(name string) error {
+	return c.ledger.Dir(name).run(Metadata, 0, func() error { return c.FS.Remove(name) })
+}
+
+func (c countingFS) Lock(name string) (lock io.Closer, err error) {
+	err = c.ledger.Dir(name).run(Metadata, 0, func() error {
+		lock, err = c.FS.Lock(name)
+		return err
+	})
+	return lock, err
+}
+
+type countingFile struct {
+	vfs.File
+	dir   *Dir
+	use   Use
+	isLog bool
+}
+
+func (f *countingFile) WriteAt(p []byte, off int64) (n int, err error) {
+	u, size := f.use, WholeBlocks(off+int64(len(p)))-WholeBlocks(off)
+	switch {
+	case f.isLog && u == Completion && !f.dir.Full():
+		u = NewRecords // the append may be a producer's, admitted just before another program filled the disk
+	case !f.isLog && size > 0 && (u < Checkpoints || f.dir.exhausted.Load()):
+		if !f.dir.Take(u, size) {
+			return 0, &fs.PathError{Op: "write", Path: f.Name(), Err: errReserved}
+		}
+		defer f.dir.Done(size)
+	}
+	err = f.dir.run(u, size, func() error {
+		n, err = f.File.WriteAt(p, off)
+		return err
+	})
+	return n, err
+}
+
+// WholeBlocks returns the space that a file of the given size occupies.
+func WholeBlocks(size int64) int64 { return (size + blockSize - 1) &^ (blockSize - 1) }

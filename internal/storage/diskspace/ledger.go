@@ -1,0 +1,121 @@
+package diskspace
+
+import (
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// A Ledger counts what a node writes to its directories. It is safe for concurrent use.
+//
+// Each write counts against all directories, because device numbers do not show which of them share a pool or a quota.
+// The estimate is therefore too low at times, and a directory is measured again before it rejects a write.
+type Ledger struct {
+	fs      vfs.FS
+	reserve int64
+	dirs    []*Dir
+
+	written atomic.Int64 // bytes of all completed writes, in whole blocks
+	pending atomic.Int64 // bytes between Take and Done
+}
+
+// A Dir is the account of one directory. It admits every write until its first measurement.
+type Dir struct {
+	ledger       *Ledger
+	path, prefix string
+	last         atomic.Pointer[measurement]
+	exhausted    atomic.Bool // from Load until the reserve file exists
+	file         reserveFile
+}
+
+// A measurement is a result of vfs.FS.Space.
+type measurement struct {
+	total, free int64
+	written     int64 // Ledger.written before the call
+}
+
+// New returns a Ledger for directories of fsys. reserve is gregor.disk.reserve.bytes, and 0 disables all limits.
+func New(fsys vfs.FS, dirs []string, reserve int64) *Ledger {
+	l := &Ledger{fs: fsys, reserve: reserve}
+	for _, path := range dirs {
+		d := &Dir{ledger: l, path: filepath.Clean(path)}
+		d.prefix = strings.TrimSuffix(d.path, string(filepath.Separator)) + string(filepath.Separator)
+		d.file.init(fsys, d.path)
+		l.dirs = append(l.dirs, d)
+	}
+	return l
+}
+
+// Dir returns the innermost directory that contains a clean path, or nil.
+func (l *Ledger) Dir(path string) (found *Dir) {
+	for _, d := range l.dirs {
+		contains := path == d.path || strings.HasPrefix(path, d.prefix) || d.path == "." && filepath.IsLocal(path)
+		if contains && (found == nil || len(d.path) > len(found.path) || found.path == "." && d.path != ".") {
+			found = d
+		}
+	}
+	return found
+}
+
+// Measure reads the free space of the file system. It must be called periodically, because only it notices freed space.
+func (d *Dir) Measure() (Level, error) {
+	written := d.ledger.written.Load()
+	total, free, err := d.ledger.fs.Space(d.path)
+	if err != nil {
+		return Level{}, err
+	}
+	m := &measurement{total, free, written}
+	if d.level(m).Reserve > 0 { // some FUSE file systems report a size of 0
+		d.last.Store(m)
+	}
+	return d.level(m), nil
+}
+
+func (d *Dir) level(m *measurement) Level {
+	return Level{Total: m.total, Free: m.free, Reserve: ReserveOf(d.ledger.reserve, m.total), Held: d.file.size.Load(), exhausted: d.exhausted.Load()}
+}
+
+// Full reports whether the last measurement found less free space than the reserve. It does not access the disk.
+func (d *Dir) Full() bool {
+	m := d.last.Load()
+	return m != nil && d.level(m).Full()
+}
+
+// Take reports whether size bytes may be written. If so, they count as used until the caller calls Done.
+func (d *Dir) Take(u Use, size int64) bool {
+	others := d.ledger.pending.Add(size) - size
+	if u > Completion {
+		others = 0 // the earlier uses stop before the space of this one
+	}
+	if d.admits(u, size, others) {
+		return true
+	}
+	d.Done(size)
+	return false
+}
+
+// Done ends a write that Take has admitted, whether or not it succeeded.
+func (d *Dir) Done(size int64) { d.ledger.pending.Add(-size) }
+
+// admits decides by the estimate if that is recent and leaves room, and otherwise by a new measurement. An estimate is recent
+// for an eighth of the reserve, so that several nodes can share a file system.
+func (d *Dir) admits(u Use, size, pending int64) bool {
+	m := d.last.Load()
+	if m == nil {
+		return true
+	}
+	level, since := d.level(m), d.ledger.written.Load()-m.written
+	wasFull := level.Full()
+	if wasFull && u == NewRecords {
+		return false
+	}
+	level.Free -= since + pending
+	if since <= level.Reserve/8 && level.Full() == wasFull && level.admits(u, size) {
+		return true
+	}
+	level, err := d.Measure()
+	level.Free -= pending
+	return err != nil || level.admits(u, size) // the write reports what is wrong with the disk
+}
