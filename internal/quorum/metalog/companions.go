@@ -20,13 +20,17 @@ var metadataTopicID = uuid.Metadata
 // leader-epoch-checkpoint and, for a new log, a bootstrap checkpoint with the given records. Errors are only logged,
 // because the log itself is intact.
 func (s *Store) WriteCompanions(bootstrap []metadata.Record) {
-	if path := filepath.Join(s.dir, checkpoint.PartitionMetadataFile); !s.exists(path) {
-		s.warnUnwritten(path, checkpoint.WritePartitionMetadata(s.opts.FS, path, metadataTopicID))
-	}
+	s.maybeWriteTopicID()
 	if path := s.Snapshots.path(bootstrapID); s.isNew && !s.exists(path) && !s.exists(filepath.Join(s.opts.Dir, checkpoint.BootstrapSnapshot)) {
 		s.warnUnwritten(path, s.writeBootstrap(path, bootstrap))
 	}
 	s.updateEpochs()
+}
+
+func (s *Store) maybeWriteTopicID() {
+	if path := filepath.Join(s.dir, checkpoint.PartitionMetadataFile); !s.exists(path) {
+		s.warnUnwritten(path, checkpoint.WritePartitionMetadata(s.opts.FS, path, metadataTopicID))
+	}
 }
 
 func (s *Store) updateEpochs() {
@@ -87,6 +91,7 @@ func (s *Store) RecordShutdown() {
 		return
 	}
 	s.writeEnd()
+	s.maybeWriteTopicID() // the disk may have been full at startup
 	if s.mode.Clustered() { // new epochs may have begun since startup
 		s.updateEpochs()
 	}
