@@ -121,6 +121,12 @@ func TestIndexCostIsIndependentOfSize(t *testing.T) {
 			_, _, err := s.MaxTimestampRecord()
 			must(t, err)
 		})
+		f("last entries", 2, 8<<10, func() {
+			_, offset, err := s.LastIndexed()
+			if err != nil || offset != count-1 {
+				t.Errorf("got the last indexed offset %d (%v), want %d", offset, err, count-1)
+			}
+		})
 		// Each page is read once. When the cache first fills, it may evict the tails and the current page.
 		f("sequential", 6+count/pageEntries, math.MaxInt64, func() {
 			for o := int64(0); o < count; o += 250 {

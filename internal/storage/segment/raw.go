@@ -36,15 +36,25 @@ func (s *Segment) IndexSizes() (offsets, times int64, err error) {
 // that ends before them has lost data.
 func (s *Segment) LastIndexed() (position, offset int64, err error) {
 	position, offset = -1, -1
-	offsets, _, _, err := offsetLayout.load(s, func(offsetEntry) bool { return true })
+	offsets, err := offsetLayout.lastEntries(s)
 	if n := len(offsets); n > 0 {
 		position, offset = int64(offsets[n-1].position), s.base+int64(offsets[n-1].offset)
 	}
-	times, _, _, timesErr := timeLayout.load(s, func(timeEntry) bool { return true })
+	times, timesErr := timeLayout.lastEntries(s)
 	if n := len(times); n > 0 {
 		offset = max(offset, s.base+int64(times[n-1].offset))
 	}
 	return position, offset, errors.Join(err, timesErr)
+}
+
+// lastEntries returns the entries at the end of an index file. It reads the whole file only if that end is corrupt.
+func (l *layout[E]) lastEntries(s *Segment) ([]E, error) {
+	end, err := l.readEnd(s)
+	if err != errBadIndex {
+		return end.entries, err
+	}
+	entries, _, _, err := l.load(s, func(E) bool { return true })
+	return entries, err
 }
 
 // TimeIndexHas reports whether the time index has an entry with the given last offset and maximum timestamp. Such an entry
