@@ -166,7 +166,7 @@ func (a *agedNode) tail(t agedTopic, when string) error {
 func (a *agedNode) waitForDisk(t agedTopic) error {
 	a.must(a.disk.Evict())
 	var connected sync.WaitGroup
-	var connecting sync.Mutex // Kafka's listen backlog is only 50
+	connecting := make(chan struct{}, 16) // Kafka's listen backlog is only 50
 	connected.Add(waitingFetches)
 	hold := sync.OnceValue(func() time.Time {
 		connected.Wait()
@@ -176,9 +176,9 @@ func (a *agedNode) waitForDisk(t agedTopic) error {
 	})
 	return a.phase(fmt.Sprintf("%d fetches wait for the disk", waitingFetches), 0, func() error {
 		return firstError(waitingFetches, func(i int, client *peer.Client) error {
-			connecting.Lock()
+			connecting <- struct{}{}
 			_, connectErr := a.request(client, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}, 9)
-			connecting.Unlock()
+			<-connecting
 			connected.Done()
 			until := hold()
 			// Partition 0 is left out, because the scrubber may have cached a part of it.

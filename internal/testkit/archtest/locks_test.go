@@ -27,22 +27,29 @@ var syncs = []string{"Sync", "SyncDir"}
 
 // acrossSyncs lists the only mutexes that may be held across a sync, each with the reason why that is acceptable.
 var acrossSyncs = map[string]string{
-	"internal/storage/cleaner.Manager.choosing": "only delays the choice of the next log to clean while a checkpoint is corrected",
-	"internal/storage/commitlog.Log.files":      "only serializes changes to files",
-	"internal/storage/commitlog.Log.mu":         "only in the rare cases that the field's comment lists",
-	"internal/storage/epoch.Cache.file":         writesOneFile,
-	"internal/storage/commitlog.flusher.mu":     "a log's first sync also writes its metadata files",
-	"internal/storage/logdir.dir.changing":      "only while the directory is shut down, after which nothing uses it",
-	"internal/storage/logdir.dir.writing":       writesOneFile,
-	"internal/quorum/metalog.Log.mu":            "repairs at startup, before anything else uses the log",
-	"internal/quorum/metalog.QuorumState.mu":    writesOneFile,
-	"internal/replica.Partition.follows":        "a log must be truncated or restarted completely before its partition gets another leader",
-	"internal/replica.Partition.mu":             "only for the first append in a leader epoch",
-	"internal/storage/segment.Segment.flushing": "only serializes syncs",
-	"internal/storage/segment.Segment.index":    "a .txnindex file is replaced after corruption",
+	"internal/storage/cleaner.Manager.choosing":   "only delays the choice of the next log to clean while a checkpoint is corrected",
+	"internal/storage/commitlog.Log.files":        "only serializes changes to files",
+	"internal/storage/commitlog.Log.mu":           "only in the rare cases that the field's comment lists",
+	"internal/storage/epoch.Cache.file":           writesOneFile,
+	"internal/storage/commitlog.flusher.mu":       "a log's first sync also writes its metadata files",
+	"internal/storage/logdir.dir.changing":        "only while the directory is shut down, after which nothing uses it",
+	"internal/storage/logdir.dir.writing":         writesOneFile,
+	"internal/quorum/metalog.Log.mu":              "repairs at startup, before anything else uses the log",
+	"internal/quorum/metalog.QuorumState.mu":      writesOneFile,
+	"internal/replica.Partition.follows":          "a log must be truncated or restarted completely before its partition gets another leader",
+	"internal/replica.Partition.mu":               "only for the first append in a leader epoch",
+	"internal/storage/segment.Segment.flushing":   "only serializes syncs",
+	"internal/storage/segment.Segment.index":      "a .txnindex file is replaced after corruption",
+	"internal/storage/segment.Segment.rebuilding": "only rebuilds of the segment's indexes and truncations wait for it",
+	"internal/share.partition.fetching":           rebuildsIndex,
+	"internal/tier.partition.tracking":            rebuildsIndex,
+	"internal/testkit/sim.checker.mu":             rebuildsIndex,
 }
 
-const writesOneFile = "only serializes the writing of one small file"
+const (
+	writesOneFile = "only serializes the writing of one small file"
+	rebuildsIndex = "only if a lookup has to rebuild a missing or corrupt index"
+)
 
 // No slow function is called between Lock and Unlock.
 func TestNothingSlowUnderMutex(t *testing.T) {

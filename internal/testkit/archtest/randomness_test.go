@@ -49,6 +49,7 @@ var drawsFromProcess = map[string]string{
 	"internal/quorum.jittered":                "election timers, which hashicorp/raft also randomizes globally",
 	"internal/security/sasl.newScramServer":   "nonces and keys must not be derivable from a seed",
 	"internal/storage/remote.newEncryption":   "keys must not be derivable from a seed",
+	"internal/diskqueue.New":                  hashSeed,
 	"internal/api.duplicateSeed":              hashSeed,
 	"internal/metadata.cowEdit.shard":         hashSeed,
 	"internal/replica.topics.init":            hashSeed,

@@ -20,6 +20,8 @@ var shared = map[string]string{
 	"internal/offline/files.buffers":         bufferPool,
 	"internal/wire.bufferPools":              bufferPool,
 	"internal/storage/record.decompression":  "limits the memory of the process; it only delays work, and keeps no data",
+	"internal/storage/segment.noOffsets":     "an empty view without capacity, which an append replaces",
+	"internal/storage/segment.noTimes":       "like noOffsets",
 	"internal/memlimit.offHeap":              "the runtime's memory limit belongs to the process",
 	"internal/storage/record.streams":        bufferPool,
 	"internal/storage/record.largeBuffers":   bufferPool,
