@@ -205,9 +205,6 @@ func (s *Segment) OffsetByTimestamp(timestamp, start int64) (t TimestampOffset, 
 	for checked := int64(-1); ; {
 		seen := s.health.quarantine.Load()
 		t, ok, err = s.offsetByTimestamp(f, timestamp, start)
-		if ok && s.health.progress.Load() != nil { // the checksum does not cover the base offset
-			_, err = s.verifiedFrame(f, t.Offset, 0)
-		}
 		corrupt, located := errors.AsType[*CorruptError](err)
 		if located && corrupt.Position > checked {
 			checked = corrupt.Position
@@ -229,7 +226,16 @@ func (s *Segment) offsetByTimestamp(f *openFile, timestamp, start int64) (t Time
 	}
 	r := newBatchReader(&s.files, s.health.quarantine.Load(), f, position, s.size.Load())
 	defer r.release()
-	return r.firstRecord(timestamp, start)
+	t, ok, err = r.firstRecord(timestamp, start)
+	if !ok || s.health.progress.Load() == nil {
+		return t, ok, err
+	}
+	// The checksum covers neither the base offset of the batch nor its place in the file.
+	fr, err := s.verifiedFrame(f, t.Offset, 0)
+	if err == nil && fr.position != r.frame.position && s.health.quarantine.Load() == r.quarantine {
+		_, err = s.health.verifyAll(&s.files, f, nil)
+	}
+	return t, ok, err
 }
 
 // startByTime returns the position at which a lookup by timestamp starts to scan. No earlier record reaches both
@@ -251,16 +257,29 @@ func (s *Segment) startByTime(f *openFile, timestamp, start int64) (int64, error
 //
 // A batch can confirm that it has the timestamp of an entry, but not that it is the first such batch. So with an index
 // that this process did not build, the scan starts one entry earlier. The two entries are known to be in order, so the
-// position is correct if either of them is.
+// position is correct if either of them is. If they are far apart, advanceToTimeEntry shortens the scan.
 func (s *Segment) positionByTime(f *openFile, idx *indexes, timestamp int64) (int64, error) {
 	times := idx.times.Load()
 	e, hit, err := times.floor(byTimestamp, timestamp)
-	if hit && !idx.built {
-		e, hit, err = times.floor(byTimestamp, e.timestamp-1)
-	}
 	if !hit {
 		return 0, err
 	}
+	if idx.built {
+		return s.timeEntryPosition(f, idx, e)
+	}
+	var from int64
+	previous, hit, err := times.floor(byTimestamp, e.timestamp-1)
+	if hit {
+		from, err = s.timeEntryPosition(f, idx, previous)
+	}
+	if err != nil {
+		return 0, err
+	}
+	return s.advanceToTimeEntry(f, idx, e, from)
+}
+
+// timeEntryPosition returns the position at which a scan from a time index entry starts.
+func (s *Segment) timeEntryPosition(f *openFile, idx *indexes, e timeEntry) (int64, error) {
 	fr, err := s.timeEntryFrame(f, idx, e)
 	if err != nil || !idx.built && fr.magic == 0 { // a v0 message cannot confirm the entry, so scan from the start
 		return 0, err

@@ -166,8 +166,9 @@ func (s *Segment) boundaryBefore(v verification, offset int64) (boundary, error)
 	return boundary{0, s.base}, nil
 }
 
-// confirm reads valid batches from the position of an index entry, and returns the start of the first one whose offsets
-// have a second source: it ends at the entry's offset, or the next batch starts where it ends.
+// confirm reads valid batches from the position of an index entry, and returns the start of the one that contains the
+// entry's offset. Its offsets need a second source: it ends at that offset, or the next batch starts where it ends.
+// Batches below the entry's offset confirm nothing, because a misdirected write may have put them there.
 func (v verification) confirm(position, entry int64) (b boundary, ok bool, err error) {
 	v.r.position = max(position, 0)
 	for next := int64(-1); ; {
@@ -183,7 +184,7 @@ func (v verification) confirm(position, entry int64) (b boundary, ok bool, err e
 		switch {
 		case err != nil || first < max(next, v.r.files.base) || last >= v.bound:
 			return b, false, nil
-		case first == next:
+		case first == next && next > entry:
 			return b, true, nil
 		case first > entry:
 			return b, false, nil

@@ -27,7 +27,7 @@ import (
 //
 // The checksum does not cover the base offset. So a batch that follows an offset gap, such as compaction leaves, is
 // valid only if it does not overlap the next batch, and the gap is not a single bit flip too large for compaction to
-// have caused.
+// have caused. The log must also not continue inside the gap; see afterMisplaced.
 type verifier struct {
 	r     *batchReader
 	next  int64 // smallest offset that the next batch may have
@@ -75,7 +75,7 @@ func (p *verifier) step() (Located, Damage, error) {
 
 func isCorruption(err error) bool { return isBadFrame(err) || errors.Is(err, record.ErrCorrupt) }
 
-// check verifies the checksum and offsets of a batch whose framing is valid.
+// check verifies the checksum and offsets of the batch that the reader returned last.
 func (p *verifier) check(l Located) error {
 	if err := l.Batch.Verify(); err != nil {
 		return err
@@ -90,7 +90,17 @@ func (p *verifier) check(l Located) error {
 	if from > p.next && p.overlapsNext(l, last) {
 		return badFrame("offsets %d-%d overlap the next batch", from, last)
 	}
-	return nil
+	if from == p.next {
+		return nil
+	}
+	f, err := p.afterMisplaced(p.r.frame)
+	switch err {
+	case nil:
+		return badFrame("offsets %d-%d are misplaced: the log continues with offset %d at byte %d", from, last, f.base, f.position)
+	case ErrNotFound:
+		return nil
+	}
+	return err
 }
 
 // overlapsNext reports whether the next valid batch after l starts at or below offset last. It may overwrite the
@@ -114,7 +124,7 @@ func (p *verifier) skip(cause error) (Damage, error) {
 	if inner := (*CorruptError)(nil); errors.As(cause, &inner) {
 		d.Err = inner.Err // the Damage already has the position
 	}
-	f, err := p.search()
+	f, err := p.resume()
 	p.tail = errors.Is(err, ErrNotFound)
 	if p.tail {
 		d.Size = p.r.limit - d.Position
@@ -128,6 +138,19 @@ func (p *verifier) skip(cause error) (Damage, error) {
 	p.r.position, p.next = f.position, f.base
 	p.r.last = f.base - 1
 	return d, nil
+}
+
+// resume is like search, but also skips misplaced batches.
+func (p *verifier) resume() (frame, error) {
+	f, err := p.search()
+	if err != nil {
+		return f, err
+	}
+	after, err := p.afterMisplaced(f)
+	if err == ErrNotFound {
+		return f, nil
+	}
+	return after, err
 }
 
 // search returns the first valid batch after the reader's position, or ErrNotFound.
