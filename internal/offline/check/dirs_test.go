@@ -201,6 +201,11 @@ func TestCheckDirectoriesOfABroker(t *testing.T) {
 	f("quorum-state of a later epoch", func(x *fixture) {
 		offlinetest.MustWrite(t, x.Mem, "/other/__cluster_metadata-0/quorum-state", []byte(`{"leaderId":1,"leaderEpoch":7,"votedId":1,"data_version":0}`))
 	}, "note: /other/__cluster_metadata-0/quorum-state: node 1 is leader in epoch 7, but the log ends with epoch 0")
+	f("topic ID of the metadata log missing", func(x *fixture) {
+		if err := x.Mem.Remove("/other/" + metadataDir + "/partition.metadata"); err != nil {
+			t.Fatal(err)
+		}
+	}, "note: /other/__cluster_metadata-0/partition.metadata: missing")
 	f("a directory missing", func(x *fixture) {
 		if err := vfs.RemoveAll(x.Mem, offlinetest.FixtureDir); err != nil {
 			t.Fatal(err)

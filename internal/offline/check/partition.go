@@ -247,6 +247,9 @@ func (p *partition) checkIdentity() error {
 	path := filepath.Join(p.dir, checkpoint.PartitionMetadataFile)
 	m, err := checkpoint.ReadPartitionMetadata(p.fs, path)
 	switch {
+	case errors.Is(err, fs.ErrNotExist) && p.kraft && p.name.Topic == topic.ClusterMetadata: // its topic ID is a constant
+		p.note(path, -1, -1, "missing, as after a startup on a full disk; the next startup or shutdown with free space writes it")
+		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		if p.kraft {
 			p.damage(path, -1, -1, "missing; a KRaft broker may treat a partition without a topic ID as a stray")

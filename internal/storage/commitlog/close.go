@@ -60,6 +60,9 @@ func (l *Log) snapshotAtEnd() error {
 		l.epochs.TruncateFromEnd(end)
 	}
 	err := l.mu.snapshots.Write(l.mu.producers)
+	if vfs.IsFull(err) {
+		_ = l.mu.snapshots.Discard(end) // the incomplete file would look corrupt; if it remains, recovery removes it
+	}
 	l.mu.Unlock()
 	if err != nil {
 		return l.stepError("write producer snapshot", err)

@@ -107,9 +107,18 @@ func TestReserveFileIsSpentInOrderAndRefilled(t *testing.T) {
 		}
 	}
 	f("/a/t-0/0.log.cleaned", 0)
-	f("/a/t-0/0.log", held/2)
+	end := x.dirs[0].Conserve()
+	f("/a/t-0/0.snapshot", held/8)
+	f("/a/t-0/0.index", 0)
+	f("/a/t-0/0.timeindex", 0)
+	f("/a/t-0/gregor-txn-summaries.tmp", 0)
+	end()
+	_, err := x.create("/a/t-0/1.snapshot").WriteAt(make([]byte, held/8), 0) // a marker can still roll the log
+	must(t, err)
+	f("/a/t-0/0.log", held/4)
+	f("/a/t-0/2.snapshot", 0)
 	f("/a/__consumer_offsets-7/0.log", held/4)
-	f("/a/t-0/0.index", held/8)
+	f("/a/__consumer_offsets-7/0.index", held/8)
 	f("/a/replication-offset-checkpoint.tmp", held/16)
 	f("/a/__cluster_metadata-0/0.log", held/16)
 
@@ -128,7 +137,7 @@ func TestReserveFileOnHost(t *testing.T) {
 	if !d.file.release(blockSize, 0) || d.file.size.Load() != held-blockSize {
 		t.Errorf("got %d bytes, want %d", d.file.size.Load(), held-blockSize)
 	}
-	New(vfs.OS, []string{dir}, 0).Dir(dir).Load()
+	New(vfs.OS, []string{dir}, 0).Dir(dir).Load(0)
 	_, err := os.Stat(d.file.path)
 	if !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("without a reserve: got %v, want no file", err)

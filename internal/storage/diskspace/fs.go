@@ -100,6 +100,9 @@ type countingFile struct {
 
 func (f *countingFile) WriteAt(p []byte, off int64) (n int, err error) {
 	u, size := f.use, WholeBlocks(off+int64(len(p)))-WholeBlocks(off)
+	if u == Rebuildable && !f.dir.conserving.Load() {
+		u = Completion
+	}
 	switch {
 	case f.isLog && u == Completion && !f.dir.Full():
 		u = NewRecords // the append may be a producer's, admitted just before another program filled the disk

@@ -27,6 +27,7 @@ type Dir struct {
 	path, prefix string
 	last         atomic.Pointer[measurement]
 	exhausted    atomic.Bool // from Load until the reserve file exists
+	conserving   atomic.Bool // see Conserve
 	file         reserveFile
 }
 
@@ -81,6 +82,12 @@ func (d *Dir) level(m *measurement) Level {
 func (d *Dir) Full() bool {
 	m := d.last.Load()
 	return m != nil && d.level(m).Full()
+}
+
+// Conserve applies the limit of Rebuildable until the caller calls end. It is for loading or closing all logs.
+func (d *Dir) Conserve() (end func()) {
+	d.conserving.Store(true)
+	return func() { d.conserving.Store(false) }
 }
 
 // Take reports whether size bytes may be written. If so, they count as used until the caller calls Done.

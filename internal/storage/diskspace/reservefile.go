@@ -45,28 +45,36 @@ func (r *reserveFile) statLocked() (size int64) {
 // Load finds the reserve file and takes the first measurement. It removes the file if the reserve is disabled. The caller
 // must hold the directory's lock file.
 //
-// Load reports whether the disk is exhausted: neither it nor the reserve file has StartupRoom. The caller should then free
-// what it can. Checkpoints leave the last blocks of such a disk to the metadata log.
-func (d *Dir) Load() (exhausted bool) {
+// If the disk and the reserve file have too little room for a startup with that many partitions, wanted is the free space
+// that the caller should make. Otherwise it is 0. The disk is exhausted if they do not even have StartupRoom. Checkpoints
+// leave the last blocks of such a disk to the metadata log.
+func (d *Dir) Load(partitions int) (wanted int64, exhausted bool) {
 	r := &d.file
 	defer r.lock()()
 	if r.statLocked() > 0 && d.ledger.reserve == 0 && r.fs.Remove(r.path) == nil {
 		r.size.Store(0)
 	}
 	level, err := d.Measure()
-	exhausted = err == nil && level.Reserve > 0 && level.Free+level.Held < StartupRoom && vfs.IsFull(d.probe())
+	lacks := func(room int64) bool {
+		return err == nil && level.Reserve > 0 && level.Free+level.Held < room && vfs.IsFull(d.probe(room))
+	}
+	wanted = level.startupRoom(partitions)
+	if !lacks(wanted) {
+		return 0, false
+	}
+	exhausted = lacks(StartupRoom)
 	d.exhausted.Store(exhausted)
-	return exhausted
+	return wanted, exhausted
 }
 
-// probe writes and removes a file of StartupRoom bytes. That can succeed without free space, as it does for root on ext4.
-func (d *Dir) probe() error {
+// probe writes and removes a file of the given size. That can succeed without free space, as it does for root on ext4.
+func (d *Dir) probe(size int64) error {
 	path := filepath.Join(d.path, checkpoint.DiskProbe)
 	f, err := d.ledger.fs.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
 		return err
 	}
-	return errors.Join(fill(f, 0, StartupRoom), f.Close(), d.ledger.fs.Remove(path))
+	return errors.Join(fill(f, 0, size), f.Close(), d.ledger.fs.Remove(path))
 }
 
 // Hold gives the reserve file its complete size, if that leaves half of the reserve free. The caller must hold the

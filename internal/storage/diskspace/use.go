@@ -17,12 +17,15 @@ const (
 	// Copies are the appends of followers, and the output of compaction and repair. Followers continue after producers have
 	// stopped, so that equal disks do not leave accepted records uncommitted.
 	Copies
+	// Rebuildable is the indexes, producer snapshots and transaction summaries of user topics, which a startup or shutdown
+	// writes for every partition. At other times they count as Completion, because a transaction marker may need a roll.
+	Rebuildable
 	// Completion is a write that readers wait for: a transaction marker, a new partition's directory, or a follower's copy
 	// of an earlier leader epoch, without which the new leader has no end offset.
 	Completion
 	// BrokerState is the records of the internal topics, which consumer groups and uploads to tiered storage need.
 	BrokerState
-	// Indexes are the offset and time indexes, which can be rebuilt.
+	// Indexes are the offset and time indexes of the internal topics.
 	Indexes
 	// Checkpoints are all other files.
 	Checkpoints
@@ -31,10 +34,12 @@ const (
 )
 
 const (
-	// StartupRoom is the space that is enough for a node to start, win an election and delete a topic.
+	// StartupRoom is the space that is enough for a node with few partitions to start, win an election and delete a topic.
 	StartupRoom = 128 << 10
 	// MetadataRoom is the part of StartupRoom that only Metadata may use.
 	MetadataRoom = 32 << 10
+	// partitionRoom is the space for the metadata records of one partition during the elections after a restart.
+	partitionRoom = 2 << 10
 )
 
 // A Level is the space of a directory at one moment, in bytes.
@@ -55,11 +60,18 @@ func (l Level) Full() bool { return l.Free < l.Reserve }
 // heldMax returns the size of a complete reserve file.
 func (l Level) heldMax() int64 { return l.Reserve / 4 }
 
+// startupRoom returns the space that a startup with the given number of partitions should have.
+func (l Level) startupRoom(partitions int) int64 {
+	return max(StartupRoom, min(int64(partitions)*partitionRoom, l.kept(BrokerState)))
+}
+
 // kept returns how much of the reserve file a use must leave to the later ones.
 func (l Level) kept(u Use) int64 {
 	switch u {
 	case NewRecords, Copies:
 		return l.heldMax()
+	case Rebuildable:
+		return l.heldMax() / 8 * 7
 	case Completion:
 		return l.heldMax() / 2
 	case BrokerState:
@@ -91,8 +103,13 @@ func (l Level) admits(u Use, size int64) bool {
 // useOfFile returns the use of the writes to a file. isLog means that Dir.Take has already admitted them.
 func useOfFile(path string) (u Use, isLog bool) {
 	name, parent := filepath.Base(path), topicOf(filepath.Dir(path))
+	isIndex := strings.Contains(name, ".index") || strings.Contains(name, ".timeindex")
+	isSnapshot := strings.Contains(name, checkpoint.ProducersSuffix)
+	isInternal := parent == topic.ClusterMetadata || topic.IsBrokerState(parent)
 	switch {
-	case strings.HasPrefix(name, checkpoint.PartitionMetadataFile), strings.Contains(name, checkpoint.ProducersSuffix): // the metadata log works without them
+	case !isInternal && (isIndex || isSnapshot || strings.HasPrefix(name, checkpoint.TxnSummaries)):
+		return Rebuildable, false
+	case strings.HasPrefix(name, checkpoint.PartitionMetadataFile), isSnapshot: // the metadata log works without them
 		return Checkpoints, false
 	case parent == topic.ClusterMetadata, strings.HasPrefix(name, checkpoint.LogStarts):
 		return Metadata, false
@@ -102,7 +119,7 @@ func useOfFile(path string) (u Use, isLog bool) {
 		return Completion, true
 	case strings.Contains(name, ".log.") && !strings.Contains(name, ".aside"):
 		return Copies, false
-	case strings.Contains(name, ".index"), strings.Contains(name, ".timeindex"):
+	case isIndex:
 		return Indexes, false
 	}
 	return Checkpoints, false

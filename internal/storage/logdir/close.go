@@ -71,6 +71,7 @@ func (m *Manager) close(ctx context.Context) error {
 func (m *Manager) closeDir(ctx context.Context, d *dir) error {
 	d.changing.Lock() // wait for operations that have entered the directory
 	defer d.changing.Unlock()
+	defer d.space.Conserve()()
 	states, err := m.closeLogs(ctx, d)
 	d.mu.Lock()
 	listed, mark := d.mu.listed, d.isCleanLocked()

@@ -45,6 +45,7 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 	dirs := m.dirs.online()
 	found := make([]listing, len(dirs))
 	for i, d := range dirs {
+		defer d.space.Conserve()()
 		found[i], d.listing = d.listing, listing{}
 		d.fileSystem = fileSystemOf(d.lock, d.path)
 		if !m.takeCleanState(d) {

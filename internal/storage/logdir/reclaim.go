@@ -12,31 +12,33 @@ import (
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-// A reclaimer makes room for a startup on a disk that has neither free space nor a reserve file, as Kafka or an earlier
-// release can leave it. It removes only files that are already deleted, or that loading rebuilds from other files.
+// A reclaimer makes room for a startup on a disk that has no free space, and whose reserve file is missing or nearly
+// used up. It removes only files that are already deleted, or that loading rebuilds from other files.
 type reclaimer struct {
 	fs      vfs.FS
 	freed   int64
 	removed []string
 }
 
-// reclaim removes files until a startup has room, beginning with those that cost least. No log may be open.
-func (m *Manager) reclaim(d *dir) {
+// reclaim removes files until wanted bytes are free, beginning with those that cost least. Only an exhausted disk loses
+// more than deleted segments and offset indexes. No log may be open.
+func (m *Manager) reclaim(d *dir, wanted int64, exhausted bool) {
 	r := reclaimer{fs: m.cfg.FS}
 	_, r.freed, _ = r.fs.Space(d.path)
 	for _, name := range []string{checkpoint.RecoveryPoints, checkpoint.HighWatermarks, checkpoint.LogStartOffsets} {
 		r.remove(d.file(name + ".tmp"))
 	}
-	r.eachFile(d, diskspace.StartupRoom, func(path string, _ []fs.DirEntry) bool {
+	r.eachFile(d, wanted, func(path string, _ []fs.DirEntry) bool {
 		return strings.HasSuffix(path, ".log"+segment.DeletedSuffix)
 	})
-	r.eachFile(d, diskspace.StartupRoom, func(path string, _ []fs.DirEntry) bool { return filepath.Ext(path) == ".index" })
-	if r.freed < diskspace.MetadataRoom {
+	r.eachFile(d, wanted, func(path string, _ []fs.DirEntry) bool { return filepath.Ext(path) == ".index" })
+	if exhausted && r.freed < diskspace.MetadataRoom {
 		r.remove(filepath.Join(d.path, metadataLogName, checkpoint.PartitionMetadataFile)) // its topic ID is a constant
+		r.eachFile(d, diskspace.MetadataRoom, r.isRebuildableEpochs)
 	}
-	r.eachFile(d, diskspace.MetadataRoom, r.isRebuildableEpochs)
-	m.logger.Warn("disk is completely full and has no reserve file; removed files that can be rebuilt, so that the node can start; free space or delete a topic",
-		"dir", d.path, "files", r.removed)
+	const namesMax = 40
+	m.logger.Warn("disk is completely full and its reserve file is missing or nearly used up; removed files that can be rebuilt, so that the node can start; free space or delete a topic",
+		"dir", d.path, "count", len(r.removed), "files", r.removed[:min(len(r.removed), namesMax)])
 }
 
 // eachFile removes the matching files of the partitions until enough bytes are free.

@@ -59,9 +59,17 @@ func (m *Manager) loadSpace() {
 	if m.cfg.Space == nil {
 		return
 	}
+	partitions := 0 // of all directories, because they share the metadata log
 	for _, d := range m.dirs {
-		if d.failure() == nil && d.space.Load() {
-			m.reclaim(d)
+		partitions += len(d.listing.live)
+	}
+	for _, d := range m.dirs {
+		if d.failure() != nil {
+			continue
+		}
+		wanted, exhausted := d.space.Load(partitions)
+		if wanted > 0 {
+			m.reclaim(d, wanted, exhausted)
 		}
 	}
 }
