@@ -179,6 +179,22 @@ func TestAnotherProgramFillsAllDisks(t *testing.T) {
 	})
 }
 
+func TestFollowersOnFullDisksStayOutOfISR(t *testing.T) {
+	withSmallDisks(t, 3, "", func(c *smallCluster) {
+		for _, id := range []int{2, 3} {
+			c.disks[id].Fill(c.Node(id).Disk)
+		}
+		time.Sleep(5 * time.Second)
+		client := c.client(kgo.DefaultProduceTopic("t"), kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
+		c.Must(client.ProduceSync(c.Context(), kgo.StringRecord("uncommitted")).FirstErr())
+		time.Sleep(time.Minute)
+		for range 10 {
+			c.awaitISR(1, "t", 1, time.Second)
+			time.Sleep(4 * time.Second)
+		}
+	})
+}
+
 // Kafka and earlier releases leave no reserve file.
 func TestStartupOnFullDiskWithoutReserveFile(t *testing.T) {
 	withSmallDisks(t, 1, "gregor.disk.reserve.bytes=0", func(c *smallCluster) {

@@ -45,6 +45,10 @@ func (s *PartitionState) ExpandISR(id int32, v *View) *PartitionState {
 		return nil
 	case r.LogEnd < v.HW || r.LogEnd < s.leadership.epochStart || r.LogStart < v.LogStart && !v.Suspended:
 		return nil
+	case !s.EnoughInSync(v.MinISR) && r.LogEnd == v.HW && !r.caughtUp(v):
+		// The high watermark stands still, so a follower that cannot append also has it. That follower would commit nothing,
+		// and producers would time out instead of getting NOT_ENOUGH_REPLICAS.
+		return nil
 	case !s.eligible(r, v.Brokers):
 		return nil
 	}
