@@ -96,11 +96,28 @@ func TestKAFKA13773(t *testing.T) {
 			})
 		}
 	}
-	f("full, when logs must be recovered", func(fsys *vfs.Mem) {
+	f("write errors, when logs must be recovered", func(fsys *vfs.Mem) {
 		if err := fsys.Remove("/b/" + checkpoint.CleanShutdown); err != nil {
 			t.Fatal(err)
 		}
+		fail(syscall.EIO, vfs.OpCreate, vfs.OpWrite, vfs.OpMkdir)(fsys)
+	})
+	t.Run("a full directory stays online, but is not marked as clean", func(t *testing.T) {
+		fsys := vfs.NewMem()
+		c, marker := testConfig(fsys, "/b"), "/b/"+checkpoint.CleanShutdown
+		m := mustLoad(t, c)
+		mustAppend(t, mustCreate(t, m, orders0), 1)
+		mustClose(t, m)
+		if err := fsys.Remove(marker); err != nil {
+			t.Fatal(err)
+		}
 		fail(syscall.ENOSPC, vfs.OpCreate, vfs.OpWrite, vfs.OpMkdir)(fsys)
+		m = mustLoad(t, c)
+		wantState(t, m, orders0, [3]int64{0, 1, 1})
+		err := m.Close(t.Context())
+		if !vfs.IsFull(err) || exists(t, fsys, marker) {
+			t.Errorf("got %v, want a full disk and no clean shutdown marker", err)
+		}
 	})
 	f("unreadable", fail(syscall.EACCES, vfs.OpOpen, vfs.OpCreate, vfs.OpRead, vfs.OpReadDir))
 	f("a bad disk", fail(syscall.EIO, vfs.OpRead, vfs.OpReadDir))
