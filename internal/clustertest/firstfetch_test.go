@@ -19,7 +19,7 @@ func TestFirstCommittedFetchAfterRestart(t *testing.T) {
 	t.Parallel()
 	for _, batches := range []int{150, 600} {
 		bubble.Test(t, func(t *testing.T) {
-			c := startCluster(t, 1, "compression.type=uncompressed")
+			c := startCluster(t, 3, "compression.type=uncompressed")
 			c.createTopic("t", 1)
 			client := c.client(kgo.ProducerBatchCompression(kgo.NoCompression()))
 			for range batches {
