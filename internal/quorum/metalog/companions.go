@@ -91,7 +91,7 @@ func (s *Store) RecordShutdown() {
 		return
 	}
 	s.writeEnd()
-	s.maybeWriteTopicID() // the disk may have been full at startup
+	s.maybeWriteTopicID()   // the disk may have been full at startup
 	if s.mode.Clustered() { // new epochs may have begun since startup
 		s.updateEpochs()
 	}
