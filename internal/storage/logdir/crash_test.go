@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -46,6 +47,25 @@ func TestCrash(t *testing.T) {
 		}
 	}
 	t.Logf("%d crashes", seen)
+}
+
+// A crash can leave an entry in gregor-log-starts whose log is deleted, and which Kafka's checkpoints never had.
+func TestStartupDropsLogStartOfDeletedLog(t *testing.T) {
+	fsys := vfs.NewMem()
+	c := testConfig(fsys, "/a")
+	mustClose(t, mustLoad(t, c))
+	const path = "/a/" + checkpoint.LogStarts
+	_, err := checkpoint.WriteLogStarts(fsys, path, map[topic.Partition]checkpoint.LogStart{orders0: {Offset: 3}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	m := mustLoad(t, c)
+	defer mustClose(t, m)
+	mustCreate(t, m, orders0)
+	table, err := checkpoint.ReadLogStarts(fsys, path)
+	if err != nil || len(table.Entries) > 0 {
+		t.Errorf("got the entries %v (%v), want none", table.Entries, err)
+	}
 }
 
 func intFromEnv(t *testing.T, name string, otherwise int) int {

@@ -190,10 +190,14 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, 
 	if info, err := m.cfg.FS.Stat(path); err == nil && !outdated {
 		d.starts.size = info.Size()
 	}
+	unused := len(table.Entries) // the entry of a deleted log must not apply to a new one with its name
 	for _, at := range live {
 		p := at.Partition
 		listed := read[logStarts][p]
 		own, stored := table.Entries[p]
+		if stored {
+			unused--
+		}
 		start, err := table.Resolve(m.cfg.FS, checkpoint.FoundLog{
 			Partition: p, Dir: at.Path, TopicID: at.TopicID, LogStart: listed, RecoveryPoint: read[recoveryPoints][p], Clean: d.startedClean,
 			Tiered: own.Offset != listed && configOf(p.Topic).Tiered, // the configuration matters only if the files disagree
@@ -211,7 +215,7 @@ func (m *Manager) resolveLogStarts(d *dir, live []FoundPartition, read offsets, 
 		}
 		outdated = outdated || start != listed || start != own.Offset || start > 0 && own.TopicID != at.TopicID
 	}
-	return outdated, nil
+	return outdated || unused > 0, nil
 }
 
 // deleteAllRecords durably advances the log start offset to the log end offset. A crash while the segments are removed
