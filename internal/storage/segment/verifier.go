@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"hash"
@@ -205,6 +206,10 @@ func (p *verifier) byContent() (frame, error) {
 		n := min(int64(len(window)), p.r.limit-start)
 		if err := p.r.readFull(window[:n], start); err != nil {
 			return frame{}, err
+		}
+		if bytes.Count(window[:n], []byte{0}) == int(n) { // a hole has no header
+			start += n - minFrame + 1
+			continue
 		}
 		i := 0
 		for ; int64(i)+minFrame <= n; i++ {
