@@ -8,5 +8,7 @@
 // one. Further operations borrow from a pool that all lanes share, with limits for each file, lane and directory.
 // A file, a kind of operation or a disk that hangs therefore leaves threads for the others. Waiting files take turns.
 //
+// A read that starts with BeginRead also waits without a buffer.
+//
 // The metadata log is exempt, because a fixed number of goroutines for each node use it.
 package diskqueue

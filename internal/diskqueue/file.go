@@ -24,27 +24,8 @@ type file struct {
 
 func (f *file) acquire(k kind) Permit { return f.dir.lanes[k].acquire(f.key) }
 
-// acquireRead waits for the permit to read a range. It finds out whether the read needs the disk only if the read would
-// otherwise have to wait, because that costs system calls.
-func (f *file) acquireRead(position, size int64) Permit {
-	p, ok := f.dir.lanes[coldRead].try(f.key)
-	if ok {
-		return p
-	}
-	q := f.dir.queue
-	if f.tail.contains(position, time.Since(q.created)) {
-		return f.acquire(tailRead)
-	}
-	p = f.acquire(cachedRead)
-	if q.resident(f, position, size) {
-		return p
-	}
-	p.Release()
-	return f.acquire(coldRead)
-}
-
 func (f *file) ReadAt(p []byte, off int64) (int, error) {
-	defer f.acquireRead(off, int64(len(p))).Release()
+	defer f.acquireRead(off, int64(len(p)), nil).Release()
 	return f.File.ReadAt(p, off)
 }
 

@@ -104,7 +104,7 @@ func (q *Queue) AcquireRead(fd uintptr, position, size int64) Permit {
 	if f == nil {
 		return Permit{}
 	}
-	return f.acquireRead(position, size)
+	return f.acquireRead(position, size, nil)
 }
 
 // Stats describes a Queue at one moment.

@@ -172,6 +172,7 @@ func (c *Conn) next() ([]byte, error) {
 	if err := c.need(4 + size); err != nil {
 		return nil, err
 	}
+	c.in.shrink()
 	frame := c.in.buffered()[4 : 4+size : 4+size]
 	c.in.r += 4 + size
 	c.in.frames++

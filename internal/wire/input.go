@@ -8,7 +8,7 @@ import (
 
 // An input holds the bytes of a connection that were read and not handled yet.
 type input struct {
-	buf  *buffer // borrowed while there are unhandled bytes; its length equals its capacity
+	buf  *buffer // borrowed while there are unhandled bytes; its length is readBufferSize or shrunkSize
 	r, w int     // buf.b[r:w] is not handled yet
 
 	frames int // frames handled since the last read
@@ -28,15 +28,34 @@ func (in *input) buffered() []byte {
 
 // room makes space for n bytes starting at r, and returns the free part of the buffer to read into.
 func (in *input) room(n int) []byte {
-	if in.buf == nil {
-		in.buf = getBuffer(readBufferSize)
-		in.buf.b = in.buf.b[:readBufferSize]
+	if in.buf == nil || len(in.buf.b) < readBufferSize {
+		in.moveTo(readBufferSize)
 	}
 	if in.r+n > len(in.buf.b) {
 		in.w = copy(in.buf.b, in.buf.b[in.r:in.w])
 		in.r = 0
 	}
 	return in.buf.b[in.w:]
+}
+
+// shrunkSize is the size of the buffer that holds small requests while they are handled.
+const shrunkSize = 4 << 10
+
+// shrink exchanges the read buffer for a small one if the unhandled bytes fit, because a request may wait long for
+// records or for the disk.
+func (in *input) shrink() {
+	if in.w-in.r <= shrunkSize && len(in.buf.b) > shrunkSize {
+		in.moveTo(shrunkSize)
+	}
+}
+
+// moveTo moves the unhandled bytes to the start of a new buffer of size bytes.
+func (in *input) moveTo(size int) {
+	next := getBuffer(size)
+	next.b = next.b[:size]
+	n := copy(next.b, in.buffered())
+	in.release()
+	in.buf, in.r, in.w = next, 0, n
 }
 
 // releaseIfEmpty returns the read buffer to its pool unless it holds unhandled bytes.

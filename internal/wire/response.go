@@ -197,13 +197,12 @@ func (w *Response) AppendSlice(s segment.Slice) error {
 		return nil
 	}
 	defer s.Release()
-	w.Grow(n + 64) // leave room for the few bytes that usually follow
 	at := len(w.Buf)
-	k, err := s.ReadAt(w.Buf[at:at+n], 0)
-	if k < n {
-		if err == nil || err == io.EOF {
-			err = io.ErrUnexpectedEOF
-		}
+	err := segment.ReadSlice(s, 0, n, nil, func() []byte {
+		w.Grow(n + 64) // leave room for the few bytes that usually follow
+		return w.Buf[at : at+n]
+	})
+	if err != nil {
 		return err
 	}
 	w.Buf = w.Buf[:at+n]

@@ -1,8 +1,8 @@
 package wire
 
 import (
+	"cmp"
 	"fmt"
-	"io"
 
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
@@ -71,21 +71,34 @@ func (c *Conn) sendPieces(s segment.Slice) error {
 // copySlice sends a file range through memory, skipping the first sent bytes.
 func (c *Conn) copySlice(f *file, sent int) error {
 	size := f.slice.Size()
-	b := getBuffer(min(size, copyStep))
-	defer putBuffer(b)
-	for off := sent; off < size; {
-		piece := b.b[:min(size-off, copyStep)]
-		n, err := f.slice.ReadAt(piece, int64(off))
-		if n < len(piece) {
-			if err == nil || err == io.EOF {
-				err = io.ErrUnexpectedEOF
-			}
+	for off := sent; off < size; off += copyStep {
+		if err := c.copyPiece(f.slice, off, min(size-off, copyStep)); err != nil {
 			return err
 		}
-		if _, err := c.stream.Write(piece); err != nil {
-			return err
-		}
-		off += n
 	}
 	return nil
+}
+
+// copyPiece sends size bytes of a slice from off. While it waits for a thread, it holds neither a buffer for them nor
+// gathered TLS records.
+func (c *Conn) copyPiece(s segment.Slice, off, size int) error {
+	var b *buffer
+	var sendErr error
+	beforeWait := func() {
+		if c.tls != nil && sendErr == nil {
+			sendErr = c.tls.sendGathered()
+		}
+	}
+	readErr := segment.ReadSlice(s, off, size, beforeWait, func() []byte {
+		b = getBuffer(size)
+		return b.b[:size]
+	})
+	if b != nil {
+		defer putBuffer(b)
+	}
+	if sendErr != nil || readErr != nil {
+		return cmp.Or(sendErr, readErr)
+	}
+	_, err := c.stream.Write(b.b[:size])
+	return err
 }

@@ -27,7 +27,8 @@ type transport struct {
 	// mu is needed because crypto/tls also writes while it reads, for alerts and key updates.
 	mu struct {
 		sync.Mutex
-		gathered *buffer // if nil, records are sent immediately
+		gathering bool    // otherwise records are sent immediately
+		gathered  *buffer // nil if there are none
 	}
 }
 
@@ -93,10 +94,13 @@ func (t *transport) Write(p []byte) (n int, err error) {
 	t.endTurn()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	g := t.mu.gathered
-	if g == nil {
+	if !t.mu.gathering {
 		return t.Conn.Write(p)
 	}
+	if t.mu.gathered == nil {
+		t.mu.gathered = getBuffer(gatherSize)
+	}
+	g := t.mu.gathered
 	if len(g.b)+len(p) > cap(g.b) {
 		_, err = t.Conn.Write(g.b)
 		g.b = g.b[:0]
@@ -107,17 +111,35 @@ func (t *transport) Write(p []byte) (n int, err error) {
 
 // gather calls write and sends the TLS records that it produces in few system calls.
 func (t *transport) gather(write func() error) error {
-	g := getBuffer(gatherSize)
-	defer putBuffer(g)
 	t.mu.Lock()
-	t.mu.gathered = g
+	t.mu.gathering = true
 	t.mu.Unlock()
 	err := write()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.gathered = nil; err == nil {
-		_, err = t.Conn.Write(g.b)
+	t.mu.gathering = false
+	if err != nil {
+		t.mu.gathered = nil
+		return err
 	}
+	return t.sendGatheredLocked()
+}
+
+// sendGathered sends the records that have been gathered so far, and frees their buffer.
+func (t *transport) sendGathered() error {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.sendGatheredLocked()
+}
+
+func (t *transport) sendGatheredLocked() error {
+	g := t.mu.gathered
+	if g == nil {
+		return nil
+	}
+	t.mu.gathered = nil
+	defer putBuffer(g)
+	_, err := t.Conn.Write(g.b)
 	return err
 }
 

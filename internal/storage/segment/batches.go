@@ -3,8 +3,8 @@ package segment
 import (
 	"io"
 	"iter"
-	"sync"
 
+	"github.com/gregor-kafka/gregor/internal/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
@@ -16,8 +16,6 @@ const (
 	// such a large length field is usually corrupt.
 	hugeBatch = 8 << 20
 )
-
-var chunks = sync.Pool{New: func() any { return new([chunkSize]byte) }}
 
 // A Located is a batch and its byte position in the .log file. The batch is valid until the next step of the iteration.
 type Located struct {
@@ -71,19 +69,21 @@ type batchReader struct {
 	quarantine *corruptRanges
 	pace       func(bytes int) error // nil, or called before each read
 
-	chunk *[chunkSize]byte
-	large []byte // buffer for batches larger than chunk
+	chunk []byte // from getChunk; nil before the first read, and while fill waits for a thread
 	start int64  // position of the first byte in chunk
 	n     int    // bytes in chunk
 }
 
 // newBatchReader returns a reader for the byte range [from, to) that skips the ranges in quarantine, which may be nil.
 func newBatchReader(files *fileSet, quarantine *corruptRanges, f *openFile, from, to int64) *batchReader {
-	chunk := chunks.Get().(*[chunkSize]byte)
-	return &batchReader{files: files, file: f, position: from, limit: to, last: files.base - 1, quarantine: quarantine, chunk: chunk}
+	return &batchReader{files: files, file: f, position: from, limit: to, last: files.base - 1, quarantine: quarantine}
 }
 
-func (r *batchReader) release() { chunks.Put(r.chunk) }
+// release frees the buffer. A later read takes a new one.
+func (r *batchReader) release() {
+	putChunk(r.chunk)
+	r.chunk, r.n = nil, 0
+}
 
 // next returns the next batch, or io.EOF at the limit. It skips quarantined ranges. After an invalid batch the reader's
 // position is still the start of that batch.
@@ -131,17 +131,41 @@ func (r *batchReader) bytes(n int64) ([]byte, error) {
 	if n <= int64(len(have)) {
 		return have, nil
 	}
-	if n > chunkSize {
-		return r.readLarge(int(n), have)
+	err := r.fill(max(n, min(r.limit-r.position, chunkSize)))
+	return r.chunk[:r.n], err
+}
+
+// fill makes the chunk hold size bytes from the reader's position. It keeps those that are buffered, unless it has to wait
+// for a thread.
+func (r *batchReader) fill(size int64) error {
+	if r.pace != nil {
+		if err := r.pace(int(size) - len(r.buffered())); err != nil {
+			return err
+		}
 	}
-	kept := copy(r.chunk[:], have)
-	want := min(r.limit-r.position, chunkSize)
+	read := diskqueue.BeginRead(r.file, r.position, size, r.release)
+	kept := r.rebase(size)
+	n, err := read.Finish(r.chunk[kept:size], r.position+int64(kept))
+	if kept+n == int(size) {
+		r.n = int(size)
+		return nil
+	}
+	if err == io.EOF { // the file was truncated concurrently
+		return r.corrupt(errTorn)
+	}
+	return err
+}
+
+// rebase moves the buffered bytes to the start of a chunk of at least size bytes, and returns their number. The chunk
+// then counts as empty.
+func (r *batchReader) rebase(size int64) (kept int) {
+	have := r.buffered()
+	if size > int64(len(r.chunk)) {
+		defer putChunk(r.chunk)
+		r.chunk = getChunk(size)
+	}
 	r.start, r.n = r.position, 0
-	if err := r.readFull(r.chunk[kept:want], r.position+int64(kept)); err != nil {
-		return nil, err
-	}
-	r.n = int(want)
-	return r.chunk[:want], nil
+	return copy(r.chunk, have)
 }
 
 // buffered returns the bytes of the chunk from the reader's position onward.
@@ -151,15 +175,6 @@ func (r *batchReader) buffered() []byte {
 		return nil
 	}
 	return r.chunk[skip:r.n]
-}
-
-func (r *batchReader) readLarge(n int, have []byte) ([]byte, error) {
-	if cap(r.large) < n {
-		r.large = make([]byte, n)
-	}
-	r.large = r.large[:n]
-	kept := copy(r.large, have)
-	return r.large, r.readFull(r.large[kept:], r.position+int64(kept))
 }
 
 // readFull fills b from a position before the limit. A short read means that the file was truncated concurrently, and

@@ -4,10 +4,12 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 )
 
@@ -94,11 +96,21 @@ func (ps *pageSet[E]) remove(p *page[E]) {
 // up to the tail, and match the page's checksum if there is one.
 func (v *indexView[E]) readPage(first int) (entryRun[E], error) {
 	l := v.pages.layout
+	f, err := v.pages.segment.files.open(l.kind, os.O_RDONLY)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = errBadIndex
+	}
+	if err != nil {
+		return entryRun[E]{}, err
+	}
+	defer f.Close()
+	position, size := int64(first)*int64(l.size), (min(pageEntries, v.first-first)+1)*l.size
+	read := diskqueue.BeginRead(f, position, int64(size), nil)
 	block := blocks.Get().(*[blockSize]byte)
 	defer blocks.Put(block)
-	b := block[:(min(pageEntries, v.first-first)+1)*l.size]
-	err := l.readAt(v.pages.segment, b, first)
-	if err == io.EOF || errors.Is(err, fs.ErrNotExist) {
+	b := block[:size]
+	_, err = read.Finish(b, position)
+	if err == io.EOF {
 		err = errBadIndex
 	}
 	if err != nil {

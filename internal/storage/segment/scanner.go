@@ -2,8 +2,8 @@ package segment
 
 import (
 	"io"
-	"sync"
 
+	"github.com/gregor-kafka/gregor/internal/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -11,8 +11,6 @@ import (
 // blockSize is the size of the read at an index entry. With an entry every 4 KiB, that read nearly always contains the
 // wanted batch.
 const blockSize = 16 << 10
-
-var blocks = sync.Pool{New: func() any { return new([blockSize]byte) }}
 
 // A scanner reads batch headers in file order. It reads whole blocks, but only a single header after a batch that is
 // larger than a block. It does not allocate. The caller must call release when done.
@@ -62,14 +60,15 @@ func (sc *scanner) at(position int64) (frame, error) {
 }
 
 func (sc *scanner) fill(position, left int64) error {
-	if sc.block == nil {
-		sc.block = blocks.Get().(*[blockSize]byte)
-	}
 	want := min(left, blockSize)
 	if sc.large {
 		want = min(left, record.HeaderSize)
 	}
-	n, err := sc.file.ReadAt(sc.block[:want], position)
+	read := diskqueue.BeginRead(sc.file, position, want, sc.release)
+	if sc.block == nil {
+		sc.block = blocks.Get().(*[blockSize]byte)
+	}
+	n, err := read.Finish(sc.block[:want], position)
 	sc.start, sc.n = position, n
 	if int64(n) < want {
 		if err == io.EOF { // the file was truncated after limit was set
