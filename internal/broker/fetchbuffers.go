@@ -11,6 +11,10 @@ import (
 // fetchBytesMin keeps replication efficient for a follower of very many leaders.
 const fetchBytesMin = 256 << 10
 
+// responsesPerFetcher is the number of responses that must fit in a connection's share. On a slow disk, a fetcher has the
+// current one, the copies for its workers, and the one that an overdue append still uses.
+const responsesPerFetcher = 3
+
 // fetchBuffers divides memory equally among the connections of the replica fetchers. It lowers the size of their
 // requests and never makes one wait, because a leader that hangs must not delay replication from the others.
 type fetchBuffers struct {
@@ -24,7 +28,7 @@ func (f *fetchBuffers) maxBytes(wanted int) int {
 	if f.limit == 0 {
 		return wanted
 	}
-	return int(min(int64(wanted), max(f.limit/max(f.connections.Load(), 1), fetchBytesMin)))
+	return int(min(int64(wanted), max(f.limit/responsesPerFetcher/max(f.connections.Load(), 1), fetchBytesMin)))
 }
 
 // add gives a connection its share until it is closed.

@@ -52,7 +52,7 @@ func (b *Broker) memoryUse() (pools []web.MemoryPool) {
 	add("index_pages", used, indexPagesShare.of(heap))
 	used, limit = b.cleaner.MapMemory()
 	add("offset_maps", used, limit)
-	add("replica_fetch", b.pools.replicaFetches.used.Load(), b.pools.replicaFetches.limit)
+	add("replica_fetch", b.pools.replicaFetches.used.Load()+b.replicas.StepMemory(), b.pools.replicaFetches.limit)
 	add("coordinator_load", b.pools.coordinatorLoads.InUse(), b.pools.coordinatorLoads.Size())
 	if b.tier != nil {
 		cache := b.tier.storage.Stats()
@@ -61,4 +61,13 @@ func (b *Broker) memoryUse() (pools []web.MemoryPool) {
 		add("tier_uploads", b.pools.tierUploads.InUse(), b.pools.tierUploads.Size())
 	}
 	return pools
+}
+
+// unpooledMemory returns the uses of memory that have no share. The broker must have started.
+func (b *Broker) unpooledMemory() web.UnpooledMemory {
+	m := web.UnpooledMemory{ScanBuffers: segment.ScanMemory()}
+	for _, l := range b.logs.Logs() {
+		m.TxnSummaries += l.TxnMemory()
+	}
+	return m
 }

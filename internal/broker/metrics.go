@@ -41,7 +41,9 @@ func (b *Broker) collectClusterView(c *config.Broker) {
 }
 
 // collectMemory adds the metrics of the memory budget.
-func (b *Broker) collectMemory() { b.web.Collect(web.Memory(b.env.Memory(), b.memoryUse)) }
+func (b *Broker) collectMemory() {
+	b.web.Collect(web.Memory(b.env.Memory(), b.memoryUse, b.unpooledMemory))
+}
 
 // processMetrics collects the metrics that Linux keeps for the whole process.
 func processMetrics() web.Collector { return web.Process(os.DirFS("/proc/self")) }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 )
 
 // A fetcherKey identifies a fetcher. The partitions of one leader are spread over num.replica.fetchers fetchers.
@@ -16,6 +17,8 @@ type fetcherKey struct {
 type fetchers struct {
 	m    *Manager
 	done sync.WaitGroup
+
+	stepBytes atomic.Int64 // see Manager.StepMemory
 
 	// mu guards the fields below, Partition.fetcher and Partition.followedIn. Lock order: mu, then fetcher.mu.
 	mu struct {

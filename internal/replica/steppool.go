@@ -75,6 +75,7 @@ func (p *stepPool) add(s *step) {
 		return
 	}
 	p.bytes += size
+	p.runner.hold(s, size)
 	s.response.Records = bytes.Clone(s.response.Records)
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -37,6 +37,7 @@ type step struct {
 	pool      *stepPool // nil unless the step was given to workers
 	awaitedIn int       // the batch that waits for the step, or 0
 	took      time.Duration
+	holds     int // bytes of records that stay in memory until the step has ended in the background
 }
 
 // A pace is what the loop knows about the steps of a partition. Only the loop uses it.
@@ -73,6 +74,7 @@ type stepRunner struct {
 
 	inline     []step // queued for the loop
 	next       int    // index of the first one that has not started
+	received   int    // bytes of records in the response that the queued steps come from
 	watchdog   watchdog
 	overdue    int
 	cautious   bool // until cautionEnd
@@ -104,6 +106,7 @@ func (r *stepRunner) clock() time.Duration { return time.Since(r.f.m.started) }
 func (r *stepRunner) queue(s step) {
 	s.w.pace.busy = true
 	r.busy++
+	r.received += len(s.response.Records)
 	r.f.touched = append(r.f.touched, s.w)
 	r.cautious = r.cautious && r.clock() < r.cautionEnd
 	if s.wasSlow() || s.writesMetadata() || r.cautious || r.overdue >= overdueMax {
@@ -134,7 +137,7 @@ func (r *stepRunner) runQueued() bool {
 	if r.awaited > 0 {
 		r.awaitQuickSteps()
 	}
-	r.batch, r.awaited = r.batch+1, 0
+	r.batch, r.awaited, r.received = r.batch+1, 0, 0
 	return true
 }
 
@@ -179,12 +182,24 @@ func (r *stepRunner) takeOver() {
 	r.progressAt = r.clock()
 	r.cautious, r.cautionEnd = true, r.progressAt+cautionFor
 	r.f.request.KeepRecords = true
+	r.hold(&r.inline[r.next-1], r.received)
+	r.received = 0
 	for _, s := range r.inline[r.next:] {
 		r.delegate(s)
 	}
 	r.inline, r.next = nil, 0 // the overdue step still uses its element
 	r.f.loop()
 }
+
+// hold counts bytes of records as used until the loop has seen the step end.
+func (r *stepRunner) hold(s *step, bytes int) {
+	s.holds = bytes
+	r.f.m.fetchers.stepBytes.Add(int64(bytes))
+}
+
+// StepMemory returns the size of the fetched records that wait for a disk: the workers' copies, and the responses that
+// overdue steps keep.
+func (m *Manager) StepMemory() int64 { return m.fetchers.stepBytes.Load() }
 
 // end passes a step that has ended in the background to the loop.
 func (r *stepRunner) end(s *step) {
@@ -207,6 +222,7 @@ func (r *stepRunner) takeEnded() {
 	r.mu.ended = nil
 	r.mu.Unlock()
 	for _, s := range ended {
+		r.f.m.fetchers.stepBytes.Add(-int64(s.holds))
 		if s.pool == nil {
 			r.overdue--
 		} else {

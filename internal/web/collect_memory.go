@@ -6,6 +6,8 @@ var (
 	memoryHeapLimit = gauge("gregor_memory_heap_limit_bytes", "Memory that the broker divides among its pools: GOMEMLIMIT, or 80 % of the control group's limit; 0 if there is neither.")
 	memoryUsed      = gauge("gregor_memory_used_bytes", "Memory that is used or reserved in a pool, such as index_pages or offset_maps.", "pool")
 	memoryLimit     = gauge("gregor_memory_limit_bytes", "Limit of gregor_memory_used_bytes; 0 if the pool has none.", "pool")
+	memoryScans     = gauge("gregor_memory_scan_buffer_bytes", "Buffers in which the process is verifying or searching batches. A read that waits for a thread has none.")
+	memoryTxns      = gauge("gregor_memory_transaction_summary_bytes", "Memory that describes the aborted and open transactions of local segments.")
 )
 
 // A MemoryPool is one share of a broker's memory.
@@ -14,12 +16,18 @@ type MemoryPool struct {
 	Used, Limit int64
 }
 
+// UnpooledMemory has the bytes that belong to no pool.
+type UnpooledMemory struct{ ScanBuffers, TxnSummaries int64 }
+
 // Memory collects the metrics of the memory budget.
-func Memory(heap int64, pools func() []MemoryPool) Collector {
+func Memory(heap int64, pools func() []MemoryPool, unpooled func() UnpooledMemory) Collector {
 	return func(w *metrics.Writer) {
 		w.Single(memoryHeapLimit, heap)
 		each := eachOf(w, pools(), func(p *MemoryPool) []string { return []string{p.Name} })
 		each(memoryUsed, func(p *MemoryPool) int64 { return p.Used })
 		each(memoryLimit, func(p *MemoryPool) int64 { return p.Limit })
+		other := unpooled()
+		w.Single(memoryScans, other.ScanBuffers)
+		w.Single(memoryTxns, other.TxnSummaries)
 	}
 }
