@@ -10,6 +10,10 @@ type txnWalk struct {
 	open map[int64]int64 // producer id -> first offset of its open transaction
 	last map[int64]int64 // producer id -> offset of its last marker
 	lost bool            // a corrupt batch may have begun or ended a transaction
+
+	// emptiedEnd is the offset after the last transactional batch that compaction has emptied. When a replica copies such
+	// a batch, Kafka starts a transaction there and gregor does not, so an index may or may not include it.
+	emptiedEnd int64
 }
 
 func (w *txnWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
@@ -20,6 +24,10 @@ func (w *txnWalk) batch(s *segmentCheck, b record.Batch, in batchInfo) {
 		w.open, w.last = map[int64]int64{}, map[int64]int64{}
 	}
 	id := b.ProducerID()
+	if !b.IsControl() && b.Count() == 0 {
+		w.emptiedEnd = in.last + 1
+		return
+	}
 	if !b.IsControl() {
 		if _, ok := w.open[id]; !ok {
 			w.open[id] = in.first
@@ -46,7 +54,7 @@ func (w *txnWalk) stable(marker int64) int64 {
 	return stable
 }
 
-// abort compares an ABORT marker with the .txnindex file. The entry is optional if no batch of the transaction was
+// abort compares an ABORT marker with the .txnindex file. The entry is optional if no record of the transaction was
 // seen, because compaction or retention may have removed them.
 func (w *txnWalk) abort(s *segmentCheck, want segment.AbortedTxn, known bool) {
 	list := &s.indexes.txns
@@ -63,7 +71,7 @@ func (w *txnWalk) abort(s *segmentCheck, want segment.AbortedTxn, known bool) {
 	got := (*list)[0]
 	*list = (*list)[1:]
 	marker, ended := w.last[want.ProducerID]
-	if ended && got.FirstOffset <= marker || w.wrong(got, want, known, s.partition.wholeFrom()) {
+	if ended && got.FirstOffset <= marker || w.wrong(got, want, known, max(s.partition.wholeFrom(), w.emptiedEnd)) {
 		s.damage(s.partition.path(s.base, segment.TxnIndexFile), -1, got.LastOffset, "transaction index does not match the log: entry %+v, the log says %+v", got, want)
 	}
 }
