@@ -113,10 +113,14 @@ func (t *transactions) marker(b record.Batch) (empty bool, aborted *segment.Abor
 	case ok && kind == record.ControlAbort:
 		a := t.ongoing(b.ProducerID(), b.BaseOffset())
 		delete(t.aborted, b.ProducerID())
-		if a != nil && (a.seen || t.unseenRecords) {
+		// The index of a copied log omits emptied batches. Their marker must stay, because a Kafka replica would otherwise
+		// keep the transaction open.
+		unindexed := t.committed[b.ProducerID()]
+		delete(t.committed, b.ProducerID())
+		if a != nil && (a.seen || unindexed || t.unseenRecords) {
 			return false, &a.AbortedTxn
 		}
-		return !t.unseenRecords, nil
+		return !unindexed && !t.unseenRecords, nil
 	case ok && kind == record.ControlCommit:
 		seen := t.committed[b.ProducerID()]
 		delete(t.committed, b.ProducerID())
