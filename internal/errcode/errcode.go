@@ -134,6 +134,7 @@ var codes = []struct {
 	{telemetry.ErrPayload, kerr.InvalidRecord, nil},
 
 	{commitlog.ErrOffsetOutOfRange, kerr.OffsetOutOfRange, nil},
+	{commitlog.ErrNotReady, kerr.ReplicaNotAvailable, nil},
 	{commitlog.ErrOffsetRemote, kerr.OffsetMovedToTieredStorage, nil},
 	{commitlog.ErrRecordListTooLarge, kerr.RecordListTooLarge, kerr.UnknownServerError},
 	{commitlog.ErrOutOfOrderSequence, kerr.OutOfOrderSequenceNumber, nil},

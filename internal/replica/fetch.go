@@ -38,6 +38,7 @@ type FetchRequest struct {
 	last        *Topic   // the topic found last, which the next partition or fetch probably needs too
 
 	awaitsRemote bool // in the last read, a partition had to wait for tiered storage
+	awaitsScan   bool // in the last read, a partition had to wait for a scan
 
 	prefetches prefetchPlan
 }
@@ -88,8 +89,9 @@ type FetchResult struct {
 	Redirected bool
 	Preferred  int32
 
-	skippedTo int64 // the end of the lost ranges that a follower's read has skipped, or 0
-	tooLarge  bool  // no records are returned, because the first batch exceeds the byte limit
+	skippedTo  int64 // the end of the lost ranges that a follower's read has skipped, or 0
+	tooLarge   bool  // no records are returned, because the first batch exceeds the byte limit
+	awaitsScan bool  // no records are returned, because a scan has not ended
 }
 
 // CorruptEnd returns the end of the corrupt or lost offsets that start at the fetch offset, or 0 if there are none. Either
@@ -110,7 +112,11 @@ func (r *FetchResult) CorruptEnd() int64 {
 // their slices.
 func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPartition) error {
 	if req.Follower == nil {
-		return m.fetch(ctx, req, parts)
+		err := m.fetch(ctx, req, parts)
+		if req.awaitsScan && !req.longPolls() {
+			failAwaitedScans(parts)
+		}
+		return err
 	}
 	m.followerFetchMs.Store(m.nowMs())
 	req.prefetches.enabled = req.MinBytes > 0 && (len(parts) > 1 || req.sessionSize > 1)
@@ -245,7 +251,7 @@ const misfitsMax = 4
 // The first read of a follower's fetch also records the follower's position.
 func read(req *FetchRequest, parts []*FetchPartition, first bool) (bytes int, respond bool) {
 	left, misfits := req.MaxBytes, 0
-	req.awaitsRemote = false
+	req.awaitsRemote, req.awaitsScan = false, false
 	req.prefetches = prefetchPlan{enabled: req.prefetches.enabled}
 	for _, p := range parts {
 		p.Result = FetchResult{}
@@ -331,9 +337,10 @@ func (p *Partition) fetch(f *FetchPartition, req *FetchRequest, maxBytes int, fi
 		r.Read.Offsets = log.Offsets()
 		return
 	}
-	r.Read, r.Err = log.Read(f.Offset, maxBytes, req.Isolation, first)
+	q := reader.Query{Offset: f.Offset, MaxBytes: maxBytes, Isolation: req.Isolation, First: first}
+	p.fetchLocal(log, f, req, q)
 	if r.Err == commitlog.ErrOffsetRemote && req.Follower == nil {
-		p.fetchRemote(log, f, req, reader.Query{Offset: f.Offset, MaxBytes: maxBytes, Isolation: req.Isolation, First: first})
+		p.fetchRemote(log, f, req, q)
 	}
 	if r.Err != nil && req.Follower != nil {
 		for at := f.Offset; ; { // corrupt ranges can be adjacent

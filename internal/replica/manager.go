@@ -85,6 +85,7 @@ type Manager struct {
 	image          atomic.Pointer[metadata.Image] // of the last Apply
 	operations     sync.Pool                      // of *purgatory.Operation
 	fetchers       fetchers
+	scans          scanQueue
 	isrs           isrSender
 	alter          func(p *Partition, c *ISRChange) // isrs.send, or nil without AlterPartition
 	started        time.Time
@@ -185,9 +186,10 @@ func (m *Manager) every(interval time.Duration, do func(context.Context)) {
 // nowMs returns the time used for lags and backoffs. It does not jump when the host's clock is set.
 func (m *Manager) nowMs() int64 { return m.started.UnixMilli() + time.Since(m.started).Milliseconds() }
 
-// Close stops the fetchers, the ISR updates and the periodic tasks, and waits for them. Partitions continue to serve
-// requests.
+// Close stops the fetchers, the scans, the ISR updates and the periodic tasks, and waits for them. Partitions continue to
+// serve the requests that need no scan.
 func (m *Manager) Close() {
+	m.scans.closed.Store(true)
 	m.fetchers.close()
 	m.isrs.close()
 	m.tasks.Wait()

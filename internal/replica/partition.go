@@ -34,6 +34,8 @@ type Partition struct {
 	deferred *deferredLog
 	// ahead is set while the replica is stopped because its log is ahead of the metadata.
 	ahead atomic.Pointer[aheadError]
+	// scan is the read that a worker repeats for the waiting fetches, or nil.
+	scan atomic.Pointer[scan]
 
 	// tierCheck is not checkNothing while a new leader waits for the end of the tier. It is changed under mu.
 	tierCheck atomic.Int32

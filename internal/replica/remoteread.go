@@ -19,7 +19,10 @@ func (p *Partition) remoteSource(log *commitlog.Log) reader.Source {
 // Read reads the partition's log for a consumer, from whichever tier has the offset. It never waits. After
 // reader.ErrPending, the operations that watch the partition's reads are signalled when it is time to try again.
 func (p *Partition) Read(log *commitlog.Log, q reader.Query) (commitlog.ReadResult, error) {
-	read, err := log.Read(q.Offset, q.MaxBytes, q.Isolation, q.First)
+	read, err := p.readLocal(log, q)
+	if err == commitlog.ErrNotReady {
+		return read, reader.ErrPending
+	}
 	if err != commitlog.ErrOffsetRemote {
 		return read, err
 	}
@@ -53,15 +56,17 @@ func (p *Partition) fetchRemote(log *commitlog.Log, f *FetchPartition, req *Fetc
 }
 
 // hasEnough reports whether a fetch that has read so many bytes can respond. An empty response is never enough while
-// a download runs, because a consumer that does not want to wait would spin.
+// a download or a scan runs, because a consumer that does not want to wait would spin.
 func (r *FetchRequest) hasEnough(bytes int) bool {
-	return bytes >= r.MinBytes && (bytes > 0 || !r.awaitsRemote)
+	return bytes >= r.MinBytes && (bytes > 0 || !r.awaitsRemote && !r.awaitsScan)
 }
 
 // waitOf returns how long a fetch may wait after it has read so many bytes. As in Kafka, remote.fetch.max.wait.ms takes
 // the place of the request's limit. Unlike in Kafka, it never delays local records.
 func (m *Manager) waitOf(req *FetchRequest, bytes int) time.Duration {
 	switch {
+	case req.awaitsScan && bytes == 0 && !req.longPolls():
+		return scanWaitMax
 	case !req.awaitsRemote:
 		return req.MaxWait
 	case bytes > 0:
@@ -105,7 +110,7 @@ func (m *Manager) RemoteLookupTimeout() time.Duration {
 	return m.o.RemoteReader.Settings().LookupTimeout
 }
 
-// ReadWaiting is like Read, but waits for tiered storage until the deadline or the end of ctx. The error is then
+// ReadWaiting is like Read, but waits for tiered storage or a scan until the deadline or the end of ctx. The error is then
 // reader.ErrPending.
 func (p *Partition) ReadWaiting(ctx context.Context, log *commitlog.Log, q reader.Query, deadline time.Time) (commitlog.ReadResult, error) {
 	op := p.topic.manager.operations.Get().(*purgatory.Operation)

@@ -40,6 +40,9 @@ func (r *reader) fetch(ctx context.Context, group []*partition, wait time.Durati
 	request := r.fetchRequest(fetchSizeMax, wait)
 	for _, p := range group {
 		addPartition(request, p, r.openWindow(p).at, r.fetchSize(p))
+		if p.window.emptyEnd > p.window.at {
+			request.MinBytes = 0 // see skipEmpty
+		}
 	}
 	response, ok := r.request(ctx, group[0], request).(*kmsg.FetchResponse)
 	if !ok {
@@ -96,7 +99,7 @@ func (r *reader) accept(ctx context.Context, p *partition, f *kmsg.FetchResponse
 	case !errors.Is(err, record.ErrShort):
 		r.scan(ctx, p, f)
 	case p.window.at >= p.log.end && r.follow:
-		p.attempts = 0
+		p.attempts, p.window.emptyEnd = 0, 0
 	case p.window.at >= p.log.end: // a new leader has not caught up yet, or the log was truncated
 		r.retry(p, fmt.Errorf("the log now ends at offset %d", p.log.end))
 	case empty:
@@ -129,7 +132,8 @@ func (r *reader) skipDeleted(ctx context.Context, p *partition) error {
 
 // skipEmpty handles a response without data for offsets below the end of the log. Either compaction has removed all
 // batches from there on, or the broker is still reading them from tiered storage. The offsets are skipped only after a
-// second empty response, because a segment may have been downloaded or replaced since the first.
+// second empty response, because a segment may have been downloaded or replaced since the first. The second fetch
+// has no minimum size, so that a broker which is still scanning the segment returns an error instead of no data.
 func (r *reader) skipEmpty(ctx context.Context, p *partition) error {
 	starts, err := r.listOffsets(ctx, []*partition{p}, earliestLocal, 0)
 	w := p.window
@@ -159,6 +163,7 @@ func (r *reader) skipCorrupt(ctx context.Context, p *partition, detail string) {
 	}
 	probe := func(at int64) (int64, bool, error) {
 		request := r.fetchRequest(1, fetchWait)
+		request.MinBytes = 0            // see skipEmpty
 		addPartition(request, p, at, 1) // the broker then returns exactly one batch
 		response, ok := r.request(ctx, p, request).(*kmsg.FetchResponse)
 		if !ok {

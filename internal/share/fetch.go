@@ -208,7 +208,7 @@ func (f *Fetch) hasMinBytes() bool {
 		if err != nil || next >= log.Offsets().End {
 			continue
 		}
-		read, err := log.Read(next, missing, isolation(p.settings.Load()), segment.CutFirst)
+		read, err := log.TryRead(next, missing, isolation(p.settings.Load()), segment.CutFirst)
 		missing -= read.Slice.Size()
 		if read.Slice.Release(); missing <= 0 || err != nil { // acquire handles the error
 			return true

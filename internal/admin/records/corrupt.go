@@ -209,14 +209,18 @@ func (p *prober) fetch(at int64) (*kmsg.FetchResponseTopicPartition, error) {
 		return nil, errors.New("the fetch response does not match the requested partition")
 	}
 	result := &fetched.Topics[0].Partitions[0]
+	if result.ErrorCode == kerr.ReplicaNotAvailable.Code {
+		return nil, errPending
+	}
 	if result.ErrorCode == 0 && len(result.RecordBatches) == 0 && at < result.HighWatermark && p.isRemote(at) {
-		return nil, errDownloading
+		return nil, errPending
 	}
 	return result, nil
 }
 
-// errDownloading means that a fetch returned no records because the broker is still reading them from tiered storage.
-var errDownloading = errors.New("the records are being read from tiered storage")
+// errPending means that a fetch returned no records because the broker is still reading them from tiered storage,
+// or scanning their segment.
+var errPending = errors.New("the broker is still preparing the records")
 
 // isRemote reports whether the leader has an offset only in tiered storage.
 func (p *prober) isRemote(offset int64) bool {
@@ -235,7 +239,7 @@ func (p *prober) isRemote(offset int64) bool {
 
 func (p *prober) probe(at int64) (int64, bool, error) {
 	result, err := p.fetch(at)
-	for ; err == errDownloading; result, err = p.fetch(at) {
+	for ; err == errPending; result, err = p.fetch(at) {
 		time.Sleep(10 * time.Millisecond) // the broker does most of the waiting
 	}
 	if err != nil {

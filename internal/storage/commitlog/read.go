@@ -24,12 +24,35 @@ type ReadResult struct {
 // ending before the isolation's limit. WholeFirst lets the first batch exceed maxBytes. At or above the limit the slice
 // is empty. Outside the log the error matches ErrOffsetOutOfRange. Below the local start it is ErrOffsetRemote. In both
 // cases the result still has Offsets. Read takes no lock, except briefly to verify a transaction index.
-func (l *Log) Read(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch) (r ReadResult, err error) {
+func (l *Log) Read(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch) (ReadResult, error) {
+	return l.readWith(start, maxBytes, upTo, first, txnindex.ScanPolicy{})
+}
+
+// ErrNotReady means that a read must first scan a large part of the log. PrepareRead does that.
+var ErrNotReady = txnindex.ErrNotReady
+
+// TryRead is like Read, but returns an error that matches ErrNotReady instead of starting or waiting for a long scan.
+func (l *Log) TryRead(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch) (ReadResult, error) {
+	return l.readWith(start, maxBytes, upTo, first, txnindex.ScanPolicy{Short: true})
+}
+
+// PrepareRead runs the scans that a read needs, and returns the read's error. ready is false if TryRead still returns
+// ErrNotReady. pace is called with the number of bytes that a scan has read. It must not sleep, and once it has returned an
+// error to stop the scan, it must keep doing so.
+func (l *Log) PrepareRead(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch, pace func(bytes int) error) (ready bool, err error) {
+	r, err := l.readWith(start, maxBytes, upTo, first, txnindex.ScanPolicy{Pace: pace})
+	r.Slice.Release()
+	r, again := l.TryRead(start, maxBytes, upTo, first)
+	r.Slice.Release()
+	return !errors.Is(again, ErrNotReady), err
+}
+
+func (l *Log) readWith(start int64, maxBytes int, upTo Isolation, first segment.FirstBatch, scan txnindex.ScanPolicy) (r ReadResult, err error) {
 	for {
 		o := l.offsets.Load()
 		r.Offsets = o
-		err = l.read(&r, start, maxBytes, upTo, first)
-		if err == nil || l.offsets.Load() == o {
+		err = l.read(&r, start, maxBytes, upTo, first, scan)
+		if err == nil || l.offsets.Load() == o || errors.Is(err, ErrNotReady) || scan.Pace != nil && scan.Pace(0) != nil {
 			return r, err
 		}
 		r = ReadResult{} // a truncation or a deletion may have removed the file, so try again
@@ -37,7 +60,7 @@ func (l *Log) Read(start int64, maxBytes int, upTo Isolation, first segment.Firs
 }
 
 // read fills in r, in which only Offsets is set.
-func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, first segment.FirstBatch) error {
+func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, first segment.FirstBatch, scan txnindex.ScanPolicy) error {
 	o := r.Offsets
 	if start < o.LogStart || start > o.End {
 		return ErrOffsetOutOfRange
@@ -76,7 +99,7 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 			r.Slice.Release()
 			r.Slice = segment.Slice{}
 		} else if upTo == ReadCommitted {
-			err = l.addTransactions(i, start, r)
+			err = l.addTransactions(i, start, r, scan)
 		}
 		return err
 	}
@@ -111,7 +134,7 @@ var errUndecided = errors.New("transaction is undecided: its marker is corrupt o
 // addTransactions sets r.Aborted for a slice that was read from offset start of segment i, and ends the slice before
 // the first record of an undecided transaction. If the slice starts with such a record, the read fails as if the record
 // were corrupt.
-func (l *Log) addTransactions(i int, start int64, r *ReadResult) error {
+func (l *Log) addTransactions(i int, start int64, r *ReadResult, scan txnindex.ScanPolicy) error {
 	o := r.Offsets
 	if aborted, ok := l.txns.LookAhead(o.segments, i, r.Slice); ok {
 		r.Aborted = aborted
@@ -126,7 +149,7 @@ func (l *Log) addTransactions(i int, start int64, r *ReadResult) error {
 	default:
 		upper = o.End
 	}
-	q := txnindex.Query{Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: start, End: upper}
+	q := txnindex.Query{Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: start, End: upper, Scan: scan}
 	aborted, undecided, err := l.txns.Lookup((*txnLog)(l), &q)
 	if err == nil && len(undecided) > 0 {
 		r.Slice, err = endBeforeUndecided(s, r.Slice, start, undecided)

@@ -103,9 +103,18 @@ func (l *Log) pendingUpload(o *Offsets) int64 {
 // error matches segment.ErrCorrupt. Local retention may delete markers at any time, so the caller must read the remote
 // indexes up to a local start that it has loaded after the call.
 func (l *Log) AbortedIn(start, end int64) ([]segment.AbortedTxn, error) {
+	return l.abortedWith(start, end, txnindex.ScanPolicy{})
+}
+
+// TryAbortedIn is like AbortedIn, but returns an error that matches ErrNotReady instead of running a long scan.
+func (l *Log) TryAbortedIn(start, end int64) ([]segment.AbortedTxn, error) {
+	return l.abortedWith(start, end, txnindex.ScanPolicy{Short: true})
+}
+
+func (l *Log) abortedWith(start, end int64, scan txnindex.ScanPolicy) ([]segment.AbortedTxn, error) {
 	for {
 		o := l.offsets.Load()
-		list, err := l.abortedIn(o, start, end)
+		list, err := l.abortedIn(o, start, end, scan)
 		if err == nil {
 			return list, nil
 		}
@@ -115,13 +124,13 @@ func (l *Log) AbortedIn(start, end int64) ([]segment.AbortedTxn, error) {
 	}
 }
 
-func (l *Log) abortedIn(o *Offsets, start, end int64) (list []segment.AbortedTxn, _ error) {
+func (l *Log) abortedIn(o *Offsets, start, end int64, scan txnindex.ScanPolicy) (list []segment.AbortedTxn, _ error) {
 	for i := max(0, o.floor(start)); i < len(o.segments); i++ {
 		s := o.segments[i]
 		if s.BaseOffset() >= end && l.endedBefore(s.BaseOffset(), end) {
 			break
 		}
-		q := txnindex.Query{Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: start, End: end}
+		q := txnindex.Query{Segments: o.segments, LastStable: o.LastStable, First: i, Last: i, Start: start, End: end, Scan: scan}
 		aborted, undecided, err := l.txns.Lookup((*txnLog)(l), &q)
 		if err != nil {
 			return nil, err

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/storage/txnindex"
 )
 
 // An Upload is a verified, sealed segment. Its file stays readable until Release, even if it leaves the log.
@@ -144,7 +145,7 @@ func (l *Log) outcomes(o *Offsets, i int, open []segment.OpenTxn) ([]remote.Outc
 		return nil, nil
 	}
 	end := o.segments[i+1].BaseOffset()
-	aborted, err := l.abortedIn(o, end-1, end)
+	aborted, err := l.abortedIn(o, end-1, end, txnindex.ScanPolicy{})
 	if err != nil {
 		return nil, err
 	}

@@ -49,18 +49,24 @@ func SliceHeaders(sl Slice, yield func(BatchHeader) bool) error {
 		case err != nil:
 			return err
 		}
-		b := record.Batch(sc.block[position-sc.start : sc.n])
-		h := BatchHeader{
-			BatchPosition: f.location(), First: f.base, Last: f.last, ProducerID: b.ProducerID(),
-			Transactional: b.IsTransactional(), Control: b.IsControl(), Empty: b.Count() == 0,
-		}
-		if size = f.size; f.wrapper {
-			h.First = -1
-		}
-		if !yield(h) {
+		size = f.size
+		if !yield(sc.header(f)) {
 			return nil
 		}
 	}
+}
+
+// header describes the scanner's current batch.
+func (sc *scanner) header(f frame) BatchHeader {
+	b := record.Batch(sc.block[f.position-sc.start : sc.n])
+	h := BatchHeader{
+		BatchPosition: f.location(), First: f.base, Last: f.last, ProducerID: b.ProducerID(),
+		Transactional: b.IsTransactional(), Control: b.IsControl(), Empty: b.Count() == 0,
+	}
+	if f.wrapper {
+		h.First = -1
+	}
+	return h
 }
 
 // SliceContains reports whether other is a part of the slice.

@@ -25,6 +25,7 @@
 //
 // Later segments are consulted only for transactions that are still open at the end of the segment that is read.
 // A fetch avoids the scan of a large segment with LookAhead, and leaves it to VerifyWanted (docs/decisions/0046).
+// If that is not possible, its ScanPolicy rejects the scan, and a worker repeats the lookup.
 //
 // # Rules
 //

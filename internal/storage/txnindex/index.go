@@ -219,7 +219,7 @@ type update func(View) error
 
 // scanUnlocked runs scan on a segment without the append lock, and then runs its update with the lock. It starts over
 // if the log changed in a way that can make the scan wrong; appends do not. Only one reader scans a segment at a time.
-func (x *Index) scanUnlocked(log Log, s *segment.Segment, scan func(sc *scanner, i int) (update, error)) error {
+func (x *Index) scanUnlocked(log access, s *segment.Segment, scan func(sc *scanner, i int) (update, error)) error {
 	for {
 		sc, i, err := x.beginScan(log, s)
 		if err != nil {
@@ -233,10 +233,13 @@ func (x *Index) scanUnlocked(log Log, s *segment.Segment, scan func(sc *scanner,
 }
 
 // beginScan waits until no other reader is scanning s, and returns a scanner and the position of s in its list.
-func (x *Index) beginScan(log Log, s *segment.Segment) (*scanner, int, error) {
+func (x *Index) beginScan(log access, s *segment.Segment) (*scanner, int, error) {
 	log.Lock()
 	defer log.Unlock()
 	for running := x.scanning[s]; running != nil; running = x.scanning[s] {
+		if log.Short {
+			return nil, 0, ErrNotReady
+		}
 		log.Unlock()
 		<-running
 		log.Lock()
@@ -250,11 +253,13 @@ func (x *Index) beginScan(log Log, s *segment.Segment) (*scanner, int, error) {
 		x.scanning = map[*segment.Segment]chan struct{}{}
 	}
 	x.scanning[s] = make(chan struct{})
-	return x.newScanner(v), i, nil
+	sc := x.newScanner(v)
+	sc.policy = log.ScanPolicy
+	return sc, i, nil
 }
 
 // endScan wakes the readers that wait for a scan, and calls publishScan.
-func (x *Index) endScan(log Log, sc *scanner, i int, publish update, scanErr error) (done bool, err error) {
+func (x *Index) endScan(log access, sc *scanner, i int, publish update, scanErr error) (done bool, err error) {
 	log.Lock()
 	defer log.Unlock()
 	close(x.scanning[sc.segments[i]])

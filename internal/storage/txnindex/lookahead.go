@@ -1,6 +1,7 @@
 package txnindex
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
@@ -12,9 +13,9 @@ const (
 	// stepBytes is the size of one read in search of markers. A segment up to this size is simply scanned.
 	stepBytes = 64 << 10
 
-	// lookaheadBytesMax limits the search after a slice. Each fetch repeats it, so one scan is cheaper for longer
-	// transactions.
-	lookaheadBytesMax = 16 << 20
+	// lookaheadBytesMax limits the bytes that the search reads after a slice. Each fetch repeats it, so one scan is
+	// cheaper for longer transactions.
+	lookaheadBytesMax = 640 << 10
 )
 
 // LookAhead returns the aborted transactions of a slice of segments[i] if Lookup would first have to scan a large segment.
@@ -32,7 +33,8 @@ func (x *Index) LookAhead(segments []*segment.Segment, i int, slice segment.Slic
 		if err != nil || !w.continues() {
 			break
 		}
-		err = verifiedHeaders(s, w.next, func(h segment.BatchHeader) bool { return w.afterSlice(s, h) })
+		err = s.MarkerHeaders(w.position, func(h segment.BatchHeader, cost int) bool { return w.afterSlice(s, h, cost) })
+		w.position = 0
 	}
 	if w.transactional {
 		x.wantVerified(0)
@@ -64,6 +66,7 @@ type markerSearch struct {
 	open      map[int64]int64 // first offset in the slice, by producer ID
 	aborted   []segment.AbortedTxn
 	next      int64 // offset after the previous batch
+	position  int64 // after the previous batch
 	bytesLeft int
 
 	transactional bool // the slice has transactional records
@@ -81,9 +84,9 @@ func (w *markerSearch) inSlice(s *segment.Segment, h segment.BatchHeader) bool {
 	return !w.failed
 }
 
-func (w *markerSearch) afterSlice(s *segment.Segment, h segment.BatchHeader) bool {
+func (w *markerSearch) afterSlice(s *segment.Segment, h segment.BatchHeader, cost int) bool {
 	w.visit(s, h)
-	w.bytesLeft -= h.Size
+	w.bytesLeft -= cost
 	return w.continues()
 }
 
@@ -91,8 +94,12 @@ func (w *markerSearch) afterSlice(s *segment.Segment, h segment.BatchHeader) boo
 func (w *markerSearch) visit(s *segment.Segment, h segment.BatchHeader) {
 	first, isOpen := w.open[h.ProducerID]
 	w.failed = len(w.open) > 0 && h.First != w.next || isOpen && !h.Transactional
-	w.next = h.Last + 1
+	w.next, w.position = h.Last+1, h.Position+int64(h.Size)
 	if w.failed || !isOpen || !h.Control {
+		return
+	}
+	if h.Size > stepBytes { // the length is corrupt
+		w.failed = true
 		return
 	}
 	b := make(record.Batch, h.Size)
@@ -144,8 +151,8 @@ func (x *Index) wantVerified(base int64) {
 
 // VerifyWanted scans the segments that readers have avoided with LookAhead, newest first. If a reader has met a
 // transaction, that is the whole log. pace is called with a number of bytes that were read; it may wait, or stop the scan
-// with an error. No reader waits for these scans: one that needs a segment meanwhile scans it too. A segment is skipped
-// if the log changes during its scan, until the next reader asks for it.
+// with an error. No reader waits for these scans: one that needs a segment meanwhile scans it at full speed, and its
+// result ends the paced scan. A segment is skipped if the log changes during its scan, until the next reader asks for it.
 func (x *Index) VerifyWanted(log Log, segments []*segment.Segment, pace func(bytes int) error) error {
 	from := x.wanted.Swap(0) - 1
 	if from < 0 {
@@ -159,22 +166,29 @@ func (x *Index) VerifyWanted(log Log, segments []*segment.Segment, pace func(byt
 	return nil
 }
 
+var errScanned = errors.New("a reader has scanned the segment meanwhile")
+
 func (x *Index) verifyPaced(log Log, s *segment.Segment, pace func(bytes int) error) error {
 	if _, ok := x.resultOf(s); ok {
 		return nil
 	}
 	log.Lock()
-	sc := x.newScanner(log.View())
+	sc, running := x.newScanner(log.View()), x.scanning[s] != nil
 	log.Unlock()
 	i := slices.Index(sc.segments, s)
-	if i < 0 {
+	if i < 0 || running {
 		return nil
 	}
-	sc.pace = pace
+	sc.policy.Pace = func(bytes int) error { // it may sleep, because this scan is not in x.scanning
+		if _, ok := x.resultOf(s); ok {
+			return errScanned
+		}
+		return pace(bytes)
+	}
 	publish, err := x.verify(sc, i)
 	log.Lock()
 	defer log.Unlock()
-	if _, ok := x.resultOf(s); ok {
+	if _, ok := x.resultOf(s); ok || errors.Is(err, errScanned) {
 		return nil
 	}
 	_, err = x.publishScan(log.View(), sc, i, publish, err)

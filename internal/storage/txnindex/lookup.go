@@ -17,13 +17,14 @@ type Query struct {
 	LastStable  int64              // the reader's last stable offset
 	First, Last int
 	Start, End  int64
+	Scan        ScanPolicy
 }
 
 // Lookup returns the aborted and the undecided transactions that may have records in the queried offsets. It takes no
 // lock if the segments are already resolved.
 func (x *Index) Lookup(log Log, q *Query) ([]segment.AbortedTxn, []Undecided, error) {
 	for {
-		aborted, undecided, err := x.lookup(log, q)
+		aborted, undecided, err := x.lookup(access{log, q.Scan}, q)
 		if err != errRescan {
 			return aborted, undecided, err
 		}
@@ -31,7 +32,7 @@ func (x *Index) Lookup(log Log, q *Query) ([]segment.AbortedTxn, []Undecided, er
 }
 
 // aborted returns the entries of a resolved segment that overlap the offsets [start, end).
-func (x *Index) aborted(log Log, s *segment.Segment, start, end int64) ([]segment.AbortedTxn, error) {
+func (x *Index) aborted(log access, s *segment.Segment, start, end int64) ([]segment.AbortedTxn, error) {
 	generation := x.generation.Load()
 	_, before := x.resultOf(s)
 	list, _, err := s.Aborted(start, end)
@@ -42,7 +43,7 @@ func (x *Index) aborted(log Log, s *segment.Segment, start, end int64) ([]segmen
 	return list, x.forgetIfChanged(log, s, err)
 }
 
-func (x *Index) lookup(log Log, q *Query) ([]segment.AbortedTxn, []Undecided, error) {
+func (x *Index) lookup(log access, q *Query) ([]segment.AbortedTxn, []Undecided, error) {
 	var aborted []segment.AbortedTxn
 	for k, last := q.First, q.Last; k <= last; k++ {
 		r, err := x.resolved(log, q.Segments[k])
@@ -76,7 +77,7 @@ func (x *Index) UndecidedIn(start, end int64) []Undecided {
 
 // follow finds the ends of the transactions that are open after q.Segments[i] and have queried records. It returns the
 // position of the last segment that holds one of those ends.
-func (x *Index) follow(log Log, q *Query, i int, r *result) (int, error) {
+func (x *Index) follow(log access, q *Query, i int, r *result) (int, error) {
 	pending := map[int64]int64{} // first offsets by producer ID
 	for _, t := range r.open {
 		if t.FirstOffset < min(q.End, q.LastStable) {
@@ -111,7 +112,7 @@ func (x *Index) follow(log Log, q *Query, i int, r *result) (int, error) {
 }
 
 // dropEnded removes the transactions that end in s from pending.
-func (x *Index) dropEnded(log Log, s *segment.Segment, pending map[int64]int64) error {
+func (x *Index) dropEnded(log access, s *segment.Segment, pending map[int64]int64) error {
 	if _, err := x.resolved(log, s); err != nil {
 		return err
 	}
@@ -133,7 +134,7 @@ func (x *Index) dropEnded(log Log, s *segment.Segment, pending map[int64]int64) 
 	if len(unknown) == 0 {
 		return nil
 	}
-	ends, err := firstMarkers(s, unknown)
+	ends, err := firstMarkers(s, unknown, log.ScanPolicy)
 	if _, ok := x.resultOf(s); !ok { // the search has found corruption
 		return errRescan
 	}
@@ -163,24 +164,36 @@ func includes(list []segment.OpenTxn, producerID, first int64) bool {
 
 // firstMarkers returns the transactions of open that end in s, by the offset of their producer's first marker, and
 // removes them from open.
-func firstMarkers(s *segment.Segment, open map[int64]int64) (map[int64]segment.OpenTxn, error) {
-	ends := map[int64]segment.OpenTxn{}
-	visit := func(producerID, offset int64, control bool) bool {
+func firstMarkers(s *segment.Segment, open map[int64]int64, policy ScanPolicy) (ends map[int64]segment.OpenTxn, err error) {
+	var stopped error
+	var paced int64
+	ends = map[int64]segment.OpenTxn{}
+	visit := func(producerID, offset, position int64, control bool) bool {
 		if first, ok := open[producerID]; ok && control {
 			ends[offset] = segment.OpenTxn{ProducerID: producerID, FirstOffset: first}
 			delete(open, producerID)
 		}
-		return len(open) > 0
+		switch {
+		case len(open) == 0:
+			return false
+		case policy.Short && position > shortScanBytes:
+			stopped = ErrNotReady
+		case policy.Pace != nil:
+			stopped, paced = policy.Pace(int(position-paced)), position
+		}
+		return stopped == nil
 	}
 	if s.TxnsRecalled() { // a bit flip since the last scan could make a batch look like a marker
-		return ends, verifiedHeaders(s, s.BaseOffset(), func(h segment.BatchHeader) bool { return visit(h.ProducerID, h.Last, h.Control) })
+		err = verifiedHeaders(s, s.BaseOffset(), func(h segment.BatchHeader) bool { return visit(h.ProducerID, h.Last, h.Position, h.Control) })
+	} else {
+		err = s.Headers(0, s.Size(), func(h segment.Header) bool { return visit(h.ProducerID, h.Last, h.Position, h.Control) })
 	}
-	return ends, s.Headers(0, s.Size(), func(h segment.Header) bool { return visit(h.ProducerID, h.Last, h.Control) })
+	return ends, cmp.Or(err, stopped)
 }
 
 // checkFirstOffsets corrects the entries of s that start later than the transactions that their markers end. Only a
 // reader of the earlier records can notice this, because nothing in s contradicts such an entry.
-func (x *Index) checkFirstOffsets(log Log, s *segment.Segment, ends map[int64]segment.OpenTxn) error {
+func (x *Index) checkFirstOffsets(log access, s *segment.Segment, ends map[int64]segment.OpenTxn) error {
 	startsLate := func(a segment.AbortedTxn) bool {
 		t, ok := ends[a.LastOffset]
 		_, recorded := x.Recorded().covering(t.ProducerID, t.FirstOffset)
@@ -194,6 +207,9 @@ func (x *Index) checkFirstOffsets(log Log, s *segment.Segment, ends map[int64]se
 		return err
 	}
 	return x.scanUnlocked(log, s, func(sc *scanner, i int) (update, error) {
+		if err := sc.checkLongScan(); err != nil {
+			return nil, err
+		}
 		list, _, err := s.StoredAborted()
 		var in Input
 		for _, a := range list {
@@ -239,6 +255,9 @@ func (x *Index) resolveEndless(sc *scanner, i int, endless map[int64]int64) (upd
 			first = math.MaxInt64
 		}
 		if u.OpenAtLogEnd = sc.isOpen(t.ProducerID, first); !u.OpenAtLogEnd {
+			if err := sc.checkLongScan(); err != nil {
+				return nil, err
+			}
 			// The marker may have been appended since the reader took its view of the log.
 			found, err := hasControlBatch(sc.segments, t.ProducerID, t.FirstOffset, math.MaxInt64)
 			if err != nil {

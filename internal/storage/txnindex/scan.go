@@ -22,7 +22,7 @@ type scanner struct {
 	recorded   Recorded
 	generation uint64
 
-	pace func(bytes int) error // nil unless the scan runs in the background
+	policy ScanPolicy
 }
 
 // newScanner copies what a scan needs. The caller must hold the append lock.
@@ -36,10 +36,10 @@ func (x *Index) newScanner(v View) *scanner {
 
 // wait paces a background scan that has read a number of bytes.
 func (sc *scanner) wait(bytes int) error {
-	if sc.pace == nil {
+	if sc.policy.Pace == nil {
 		return nil
 	}
-	return sc.pace(bytes)
+	return sc.policy.Pace(bytes)
 }
 
 // entryCheckBytes is what the pace counts for comparing one index entry with its two batches.
@@ -72,6 +72,9 @@ func (sc *scanner) matchesHeaders(i int, scan *segment.TxnScan) (bool, error) {
 	}
 	for k, a := range scan.Aborted {
 		if first := entries[k].FirstOffset; a.After < 0 && first < s.BaseOffset() {
+			if err := sc.checkLongScan(); err != nil {
+				return false, err
+			}
 			if found, err := hasControlBatch(sc.segments[:i], a.ProducerID, first, a.LastOffset); found || err != nil {
 				return false, err
 			}

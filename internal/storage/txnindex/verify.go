@@ -12,7 +12,8 @@ import (
 var errIncomplete = errors.New("the index does not match the ABORT markers of the segment")
 
 // Verify makes sure that the .txnindex file of s is correct and complete, and that its transactions are resolved.
-func (x *Index) Verify(log Log, s *segment.Segment) error {
+func (x *Index) Verify(l Log, s *segment.Segment) error {
+	log := access{Log: l}
 	if err := x.forgetIfChanged(log, s, s.CheckTxnPages()); err != nil && err != errRescan {
 		return err
 	}
@@ -25,7 +26,7 @@ var errRescan = errors.New("the transaction index must be verified again")
 
 // forgetIfChanged returns errRescan and drops the index of s if err shows that its file has changed since it was verified.
 // Otherwise it returns err.
-func (x *Index) forgetIfChanged(log Log, s *segment.Segment, err error) error {
+func (x *Index) forgetIfChanged(log access, s *segment.Segment, err error) error {
 	if !segment.IsTxnIndexCorrupt(err) {
 		return err
 	}
@@ -41,7 +42,7 @@ func (x *Index) forget(s *segment.Segment) {
 }
 
 // resolved returns the result of s, or nil if it is empty. It scans the segment if that has not been done yet.
-func (x *Index) resolved(log Log, s *segment.Segment) (*result, error) {
+func (x *Index) resolved(log access, s *segment.Segment) (*result, error) {
 	for {
 		if r, ok := x.resultOf(s); ok {
 			return r, nil
@@ -61,7 +62,10 @@ func (x *Index) verify(sc *scanner, i int) (update, error) {
 	if _, ok := x.resultOf(s); ok {
 		return nil, nil
 	}
-	scan, err := s.ScanTxnsPaced(sc.size(i), sc.pace)
+	if sc.policy.Short && sc.size(i) > stepBytes {
+		return nil, ErrNotReady
+	}
+	scan, err := s.ScanTxnsPaced(sc.size(i), sc.policy.Pace)
 	if err != nil {
 		return nil, err
 	}
@@ -117,6 +121,9 @@ func openIfSealed(v View, s *segment.Segment, open []segment.OpenTxn) []segment.
 func (x *Index) rebuild(sc *scanner, i int, problem error) (update, error) {
 	if sc.failed != nil {
 		return nil, cmp.Or(problem, sc.failed)
+	}
+	if err := sc.checkLongScan(); err != nil {
+		return nil, err
 	}
 	in, err := sc.gather(i)
 	if err != nil {

@@ -223,9 +223,12 @@ func (r *reader) fetchAll(isolation int8, size int32) error {
 		if err != nil {
 			return err
 		}
+		partial := hasRecords(resp)
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				if c := byID[topic.Partition{Topic: t.Topic, Partition: p.Partition}]; c != nil {
+				// A partition may wait for a scan. It is stuck only if the whole response is empty.
+				c := byID[topic.Partition{Topic: t.Topic, Partition: p.Partition}]
+				if c != nil && !(partial && c.mayAwaitScan(&p)) {
 					c.take(&p, isolation)
 				}
 			}
@@ -233,6 +236,18 @@ func (r *reader) fetchAll(isolation int8, size int32) error {
 		open = slices.DeleteFunc(open, func(c *cursor) bool { return c.at >= c.end })
 	}
 	return nil
+}
+
+// hasRecords reports whether a partition has records or corrupt records, so that the broker has responded at once.
+func hasRecords(resp *kmsg.FetchResponse) bool {
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if len(p.RecordBatches) > 0 || p.ErrorCode == kerr.CorruptMessage.Code {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func fetchRequest(open []*cursor, isolation int8) *kmsg.FetchRequest {
@@ -248,6 +263,10 @@ func fetchRequest(open []*cursor, isolation int8) *kmsg.FetchRequest {
 		last.Partitions = append(last.Partitions, p)
 	}
 	return req
+}
+
+func (c *cursor) mayAwaitScan(p *kmsg.FetchResponseTopicPartition) bool {
+	return p.ErrorCode == kerr.ReplicaNotAvailable.Code || p.ErrorCode == 0 && len(p.RecordBatches) == 0 && c.size >= fetchSize
 }
 
 // take processes a fetch response like a consumer, and advances the cursor. After an error it tries the next offset, to

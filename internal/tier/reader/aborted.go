@@ -85,7 +85,11 @@ func (a *attempt) aborted(first span, upper int64, txns *transactions) ([]segmen
 			continue
 		}
 		var local []segment.AbortedTxn
-		local, err = a.source.Log.AbortedIn(first.from, upper)
+		if a.mode == cachedOnly {
+			local, err = a.source.Log.TryAbortedIn(first.from, upper)
+		} else {
+			local, err = a.source.Log.AbortedIn(first.from, upper)
+		}
 		if a.source.Log.Offsets().LocalStart() != a.offsets.LocalStart() { // retention has deleted a segment meanwhile
 			err = a.refresh()
 			continue
