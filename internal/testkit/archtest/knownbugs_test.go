@@ -14,9 +14,9 @@ var (
 	bugTest    = regexp.MustCompile(`\bTest\w+(/[\w-]+)?`)
 )
 
-// Every test in the regression tables of docs/internals/testing.md exists in the package that is named before it.
+// Every test in the tables of docs/internals/regression-tests.md exists in the package that is named before it.
 func TestKnownBugsHaveTheirTests(t *testing.T) {
-	checkNamedTests(t, "testing.md", "## Regression tests", 75, func(columns []string) bool {
+	checkNamedTests(t, "regression-tests.md", "## ", 75, func(columns []string) bool {
 		return len(columns) == 5 && columns[3] != " tests " && columns[1] != "---"
 	})
 }
