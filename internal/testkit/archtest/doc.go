@@ -7,6 +7,7 @@
 //   - env_test.go, randomness_test.go: a broker gets files, connections and randomness only from its Env
 //   - bubbles_test.go: tests start testing/synctest bubbles only through package bubble
 //   - knownbugs_test.go: the tests that the manual names exist
+//   - markdown_test.go, manual_test.go: the manual has valid links and complete tables, and cites no commits
 //
 // Each rule is a table, in which every exception has a reason. To add a package, add it to the order in arch_test.go.
 // Avoid adding dependencies to the storage packages.
