@@ -31,7 +31,7 @@ generate: ## generated code, and the reference pages in docs/
 	go test ./internal/web -run='^TestDocumented$$' -update
 
 conformance: ## other people's clients and tools against gregor
-	conformance/run smoke old compaction mixed migration upgrade groups tiered security quotas kerberos tools console image containers chart packages monitoring
+	conformance/run $$(conformance/run --list)
 
 fuzz: ## a minute for every decoder (FUZZTIME=10m for longer)
 	.ci/fuzz $(or $(FUZZTIME),60s)

@@ -65,5 +65,6 @@ console_kafka() {
   stop "$GREGOR_PID"
 }
 
+PARTS=${CONSOLE_PARTS:-$PARTS} choose_parts browser kafka || return
 check "the console's test program builds" go build -o "$WORK/console" ./console
-for part in ${CONSOLE_PARTS:-browser kafka}; do "console_$part"; done
+for part in "${CHOSEN_PARTS[@]}"; do "console_$part"; done

@@ -226,8 +226,32 @@ counted() {
   if [ "$rc" -ne 0 ] && [ "$bad" -eq 0 ]; then
     echo "FAIL $1 ended with $rc"
     bad=1
+  elif [ "$bad" -eq 0 ] && ! grep -q '^ok ' "$out"; then
+    echo "FAIL $1 has checked nothing"
+    bad=1
   fi
   FAILED=$((FAILED + bad))
+}
+
+# choose_parts PART... sets CHOSEN_PARTS to the parts that PARTS names, or to all of them.
+choose_parts() {
+  local part
+  read -ra CHOSEN_PARTS <<<"${PARTS:-}"
+  [ ${#CHOSEN_PARTS[@]} -gt 0 ] || CHOSEN_PARTS=("$@")
+  for part in "${CHOSEN_PARTS[@]}"; do
+    [[ " $* " = *" $part "* ]] || { check "there is no part $part; the parts are: $*" false; return 1; }
+  done
+}
+has_part() { [[ " ${CHOSEN_PARTS[*]} " = *" $1 "* ]]; }
+
+run_suite() { # SUITE[:PART,PART]
+  local PARTS=${PARTS:-} CHOSEN_PARTS=() checks_before=$((PASSED + FAILED)) suite_began=$SECONDS
+  [[ $1 != *:* ]] || PARTS=$(tr , ' ' <<<"${1#*:}")
+  echo "suite $1"
+  . "./${1%%:*}.sh"
+  [[ $1 != *:* || ${#CHOSEN_PARTS[@]} -gt 0 ]] || check "suite ${1%%:*} has no parts" false
+  [ $((PASSED + FAILED)) -gt "$checks_before" ] || check "suite $1 has checked nothing" false
+  echo "suite $1 took $((SECONDS - suite_began)) s"
 }
 
 summary() {

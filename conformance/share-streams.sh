@@ -4,7 +4,7 @@
 
 GROUP_CLASSES=$WORK/group-classes
 
-has_part() { [[ " ${PARTS:-differential clients moves} " = *" $1 "* ]]; }
+choose_parts differential clients moves || return
 
 build_group_clients() {
   go build -o "$WORK/differential" ./differential &&

@@ -235,7 +235,8 @@ tiered_suite() {
   local part failed POLL=0.5
   next() { [ "$FAILED" -gt "$failed" ] || check "tiered, $part: $1" "${@:2}"; } # each step builds on the earlier ones
   rm -rf "$TIERED" && mkdir -p "$TIERED" || return 1
-  for part in ${PARTS:-s3 restore previous in-place mixed metadata retention}; do
+  choose_parts s3 restore previous in-place mixed metadata retention || return
+  for part in "${CHOSEN_PARTS[@]}"; do
     failed=$FAILED
     case $part in
       s3) tiered_s3 ;;
@@ -245,7 +246,6 @@ tiered_suite() {
       in-place) tiered_in_place ;;
       mixed) tiered_mixed ;;
       metadata) tiered_metadata ;;
-      *) check "tiered: there is no part $part; see conformance/run" false ;;
     esac
   done
 }

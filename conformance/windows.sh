@@ -1,6 +1,6 @@
 # shellcheck shell=bash disable=SC2153 # LOG is set by lib.sh
-# The Windows build under Wine: Go tests, and gregor.exe with Linux clients; sourced by run. It cross-compiles, so it
-# needs LONG=1. Wine is not Windows: docs/platforms.md says what this suite cannot show.
+# The Windows build under Wine: Go tests, and gregor.exe with Linux clients; sourced by run. The Go tests
+# need LONG=1. Wine is not Windows: docs/platforms.md says what this suite cannot show.
 
 windows_packages=(./vfs ./internal/winfs ./internal/neterr ./internal/storage/checkpoint ./internal/storage/segment ./internal/storage/commitlog . ./gregortest ./record ./segment)
 
@@ -75,10 +75,6 @@ survives_kill() { stop "$GREGOR_PID" -KILL && start_gregor_exe && has_numbers co
 # Wine turns SIGINT into Ctrl-C.
 stops_cleanly() { stop "$GREGOR_PID" -INT && [ -f "$WORK/wine/drive_c/data/a/.kafka_cleanshutdown" ]; }
 
-if [ -z "${LONG:-}" ]; then
-  echo "skipped: set LONG=1 to cross-compile and run Wine"
-  return 0
-fi
 check "Wine and gregor.exe are ready" prepare_wine
 check "gregor.exe starts with drive letters in log.dirs" start_gregor_exe
 check "kcat produces to and consumes from a topic with a reserved name" serves_kcat
@@ -90,7 +86,7 @@ check "an open partition moves between log directories" moves_partition
 check "an open topic is deleted" deletes_topic
 check "the records survive a kill" survives_kill
 check "Ctrl-C stops the broker cleanly" stops_cleanly
-for package in "${windows_packages[@]}"; do
-  check "go test $package" test_in_wine "$package"
-done
+if [ -n "${LONG:-}" ]; then
+  for package in "${windows_packages[@]}"; do check "go test $package" test_in_wine "$package"; done
+fi
 in_wine wineserver --kill # only the server of this prefix
