@@ -29,9 +29,12 @@ gregor_waits() {
 
 kafka_ends() { trio_stop 2 && trio_end && cp -a "$TRIO/state" "$TRIO/from-kafka" && ls "$TRIO"/state/?/__cluster_metadata-0/*.{log,checkpoint}; }
 
+controller_listens() { (: <"/dev/tcp/127.0.0.1/${TRIO_PORTS[$1 + 3]}"); } # ID
+
 # gregor_starts ORDER: the last node starts after the others have formed a quorum and taken snapshots.
 gregor_starts() {
-  trio_start "$GREGOR" "${1:0:1}" && sleep 1 && trio_start "$GREGOR" "${1:1:1}" && trio_serves "${1:1:1}" && trio_change_metadata &&
+  trio_start "$GREGOR" "${1:0:1}" && await 60 controller_listens "${1:0:1}" &&
+    trio_start "$GREGOR" "${1:1:1}" && trio_serves "${1:1:1}" && trio_change_metadata &&
     trio_start "$GREGOR" "${1:2:1}" && trio_verify
 }
 

@@ -20,7 +20,10 @@ checksums_verify() ( # DIR
 )
 
 # in_private_root SCENARIO GIVEN runs a scenario of packages/scenarios.sh, with the directory GIVEN at /tmp/given.
-in_private_root() { counted packages/private-root.sh "$PACKAGES/overlay" "$2" "$1"; }
+# The private root shows the host's package database, so no other suite may install a package meanwhile.
+in_private_root() {
+  flock 9 && counted packages/private-root.sh "$PACKAGES/overlay" "$2" "$1" 9>&-
+} 9>>"${TMPDIR:-/tmp}/gregor-conformance.lock"
 
 workflows_pass() { { command -v actionlint || from_conda_forge actionlint; } && actionlint ../.github/workflows/*.yml; }
 

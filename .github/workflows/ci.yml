@@ -26,15 +26,7 @@ jobs:
         with:
           fetch-depth: 0
           persist-credentials: false
-      - name: Install Java, Maven, Node.js and Python
-        run: |
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          apt-get update -qq
-          apt-get install -y -qq --no-install-recommends bzip2 default-jdk-headless maven nodejs npm python3-pip python3-venv
-      - name: Install micromamba, with which the suites get helm and actionlint
-        uses: mamba-org/setup-micromamba@v2
-        with:
-          init-shell: none
+      - uses: ./.github/actions/setup
       - run: .ci/run
 
   vet:
