@@ -25,7 +25,6 @@ var ignoreReasons = []*IgnoreReason{
 	{"metrics", "Metrics reporters", "it serves Prometheus metrics over HTTP instead of using Java reporters", SeverityWarning},
 	{"assertions", "OAuth assertions", "it does not request tokens with JWT bearer assertions", SeverityWarning},
 	{"scopes", "OAuth scopes", "it authorizes by the token's subject and does not read the scopes of signed tokens", SeverityInfo},
-	{"tiered", "Tiered storage", "it does not implement tiered storage", SeverityWarning},
 	{"builtin", "Plugins of tiered storage", "it has these plugins built in, and they use the inter-broker listener", SeverityInfo},
 	{"unreleased", "Features in development", "it does not implement features that Kafka has not finished", SeverityWarning},
 	{"removed", "Keys of older Kafka releases", "only older Kafka releases support the setting", SeverityWarning},

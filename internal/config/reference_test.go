@@ -97,9 +97,15 @@ The column **Dynamic** says whether a broker key can be changed without a restar
 | per broker | The key can be changed for one running broker. ´ssl.*´ and ´sasl.*´ keys need the listener prefix. |
 | cluster-wide | The key can be changed for one running broker or for all of them. |
 
-The defaults are Kafka's, with two exceptions: if they are not set, ´log.dirs´ is ´./gregor-data´ and ´listeners´ is
-´PLAINTEXT://127.0.0.1:9092´. A single node also needs none of ´node.id´, ´process.roles´ and
-´controller.listener.names´, which Kafka requires.
+The column **Default** shows Kafka's defaults. gregor behaves differently if one of these keys is not set:
+
+- ´log.dirs´ is ´./gregor-data´, and ´listeners´ is ´PLAINTEXT://127.0.0.1:9092´.
+- A single node needs none of ´node.id´, ´process.roles´ and ´controller.listener.names´, which Kafka requires.
+- The replication factor and minimum ISR of the internal topics are limited by the number of brokers.
+- The timeouts of brokers and voters are shorter, for [fast failover](failover.md#settings).
+- Metadata snapshots are more frequent, and the kernel chooses the size of socket buffers.
+
+A [memory limit](limits.md#memory-pools) also reduces the size of caches and buffers.
 `
 
 const ignoredIntro = `
