@@ -2,10 +2,12 @@ package commitlog
 
 import (
 	"errors"
+	"sync/atomic"
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 func (h *outcomeLog) wantTryRead(offset int64, want error) {
@@ -49,6 +51,33 @@ func TestTryReadLeavesLongScansToPrepareRead(t *testing.T) {
 		h.wantCheap("the background task", func() { must(t, h.l.VerifyTxnIndexes(func(int) error { return nil })) })
 		h.fetchAll()
 	}
+}
+
+func TestManyAbortsAreNotLookedUpOneByOne(t *testing.T) {
+	f := func(how, what string, do func(*outcomeLog) error) {
+		for _, n := range []int{1000, 3000} {
+			h := newOutcomeLog(t, n)
+			h.end(1, true) // a marker without an index entry, as compaction leaves it
+			h.restart(how, nil)
+			var read atomic.Int64
+			h.mem.SetHook(func(op vfs.Op) error {
+				if op.Kind == vfs.OpRead {
+					read.Add(op.Size)
+				}
+				return nil
+			})
+			must(t, do(h))
+			size := h.l.Offsets().active().Size()
+			if read.Load() > 10*size {
+				t.Errorf("%s after a %s shutdown read %d bytes, want a few passes over the segment of %d", what, how, read.Load(), size)
+			}
+			h.fetchAll()
+		}
+	}
+	truncate := func(h *outcomeLog) error { return h.l.TruncateTo(h.l.Offsets().End - 1) }
+	f("clean", "a truncation", truncate)
+	f("Kafka", "a truncation", truncate)
+	f("Kafka", "a scan", func(h *outcomeLog) error { return h.l.txns.Verify((*txnLog)(h.l), h.l.Offsets().active()) })
 }
 
 // writeLarge appends n batches of 10 KB to the transaction of a producer.

@@ -23,6 +23,9 @@ type scanner struct {
 	generation uint64
 
 	policy ScanPolicy
+
+	// confirmed are the ABORT markers of an intact segment whose index entries have just been verified.
+	confirmed []segment.ScannedTxn
 }
 
 // newScanner copies what a scan needs. The caller must hold the append lock.
@@ -94,6 +97,25 @@ func entryMatches(e segment.AbortedTxn, a segment.ScannedTxn) bool {
 		(a.FirstOffset < 0 || e.FirstOffset <= a.FirstOffset) && e.FirstOffset >= a.After
 }
 
+// isIntact reports whether one pass over segments[i] finds nothing that could hide a marker. gather would then find no
+// unresolved transaction, but would also look up each index entry. After an I/O error the result is false.
+func (sc *scanner) isIntact(i int) bool {
+	s := sc.segments[i]
+	if len(s.CorruptRanges()) > 0 {
+		return false
+	}
+	next, position := s.BaseOffset(), int64(0)
+	err := producer.Walk(s, 0, func(l segment.Located) bool {
+		b := l.Batch
+		follows := b.BaseOffset() == next || sc.compact && b.BaseOffset() > next
+		if follows {
+			next, position = b.NextOffset(), l.Position+int64(b.Size())
+		}
+		return follows
+	}, func(segment.Damage) error { return segment.ErrCorrupt })
+	return err == nil && position == sc.size(i) && next <= endOf(sc.segments, i) && len(s.CorruptRanges()) == 0
+}
+
 // gather reads every batch of segments[i], starting from the producer state at its base offset, and reads later
 // segments until they have nothing more to show about its unresolved transactions.
 func (sc *scanner) gather(i int) (Input, error) {
@@ -140,6 +162,10 @@ func (sc *scanner) storedEntries(s *segment.Segment) (entries []StoredEntry, who
 		return nil, false, err
 	}
 	for _, a := range stored {
+		if sc.isConfirmed(a) {
+			entries = append(entries, StoredEntry{AbortedTxn: a})
+			continue
+		}
 		if err := sc.wait(entryCheckBytes); err != nil {
 			return nil, false, err
 		}
@@ -157,6 +183,11 @@ func (sc *scanner) storedEntries(s *segment.Segment) (entries []StoredEntry, who
 	}
 	noAborts := state == segment.TxnIndexMissing && s.TxnsRecalled() && s.TxnIndexVerified()
 	return entries, state == segment.TxnIndexValid || noAborts, nil
+}
+
+func (sc *scanner) isConfirmed(a segment.AbortedTxn) bool {
+	i, found := slices.BinarySearchFunc(sc.confirmed, a.LastOffset, func(t segment.ScannedTxn, offset int64) int { return cmp.Compare(t.LastOffset, offset) })
+	return found && sc.confirmed[i].ProducerID == a.ProducerID && sc.confirmed[i].FirstOffset == a.FirstOffset
 }
 
 // isUnreadable reports whether an offset of s is in a corrupt range or in a gap.

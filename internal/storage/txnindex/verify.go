@@ -78,6 +78,7 @@ func (x *Index) verify(sc *scanner, i int) (update, error) {
 	}
 	healthy := problem == nil && scan.Intact && len(s.CorruptRanges()) == 0
 	if healthy && !s.TxnsComplete() {
+		sc.confirmed = scan.Aborted
 		if healthy, err = sc.matchesHeaders(i, &scan); err != nil {
 			return nil, err
 		}

@@ -29,7 +29,11 @@ func (x *Index) PrepareWrite(v View, s *segment.Segment) error {
 	if segment.IsTxnIndexCorrupt(s.CheckTxnPages()) {
 		x.forget(s)
 	}
-	problem := verifyEntries(v.Segments, s, nil)
+	scanned, err := scanIfCheaper(s)
+	if err != nil {
+		return err
+	}
+	problem := verifyEntries(v.Segments, s, scanned)
 	if !segment.IsTxnIndexCorrupt(problem) {
 		return problem
 	}
@@ -38,6 +42,23 @@ func (x *Index) PrepareWrite(v View, s *segment.Segment) error {
 		return err
 	}
 	return x.rebuildLocked(v, slices.Index(v.Segments, s), problem)
+}
+
+// entryLookupBytes is about how much it takes to read the two batches of an index entry by their offsets.
+const entryLookupBytes = 32 << 10
+
+// scanIfCheaper returns the aborted transactions of s if its index is unverified and has so many entries that one scan
+// reads less than their lookups.
+func scanIfCheaper(s *segment.Segment) ([]segment.ScannedTxn, error) {
+	if s.TxnIndexVerified() {
+		return nil, nil
+	}
+	entries, _, err := s.StoredAborted()
+	if err != nil || int64(len(entries))*entryLookupBytes <= max(s.Size(), shortScanBytes) {
+		return nil, segment.IgnoreCorrupt(err) // verifyEntries reports corruption
+	}
+	scan, err := s.ScanTxns(s.Size())
+	return scan.Aborted, err
 }
 
 func (x *Index) rebuildLocked(v View, i int, problem error) error {
@@ -108,7 +129,7 @@ func (x *Index) PrepareTruncation(v View, offset int64) (ongoing []segment.OpenT
 	sc, last := x.newScanner(v), segment.Floor(v.Segments, offset)
 	after := Input{End: math.MaxInt64, Recorded: sc.recorded}
 	for i, s := range v.Segments[:last+1] {
-		if !x.mayHaveUnresolved(s, i == last) {
+		if !x.mayHaveUnresolved(s, i == last) || sc.isIntact(i) {
 			continue
 		}
 		in, err := sc.gather(i)
