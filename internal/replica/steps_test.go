@@ -69,7 +69,8 @@ func TestSlowStepsDelayNoOtherPartition(t *testing.T) {
 	}{
 		{name: "first writes", partitions: 600, then: write, slow: isSync, delay: 10 * time.Millisecond, limit: predicted},
 		{name: "appends", partitions: 20, before: write, then: write, slow: isAppend, delay: 2 * time.Second, limit: unexpected},
-		{name: "many short waits", partitions: 200, before: write, then: write, slow: isAppend, delay: time.Millisecond, limit: unexpected},
+		// No append may end at the instant of a check, because a watchdog that finds no step starts over.
+		{name: "many short waits", partitions: 200, before: write, then: write, slow: isAppend, delay: 1001 * time.Microsecond, limit: unexpected},
 		{name: "flush.messages", partitions: 20, flush: true, before: write, then: write, slow: isSync, delay: 400 * time.Millisecond, limit: unexpected},
 		{name: "rolls", partitions: 20, before: write, delay: 200 * time.Millisecond, limit: unexpected,
 			then: func(h *replicaHarness, i int32) { h.nodes[1].appendUnacknowledged(i, strings.Repeat("v", 14000)) },
