@@ -65,10 +65,10 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	if err := l.prepare(); err != nil {
 		return 0, err
 	}
-	// The first check after startup reads from every segment. Segments cache the results, so do that without the lock,
+	// The first check after startup reads from some segments. Segments cache the results, so do that without the lock,
 	// which a truncation or the deletion of the partition may need. The second call reports any error.
 	if l.NumSegments() > 1 {
-		_, _ = l.offsets.Load().retentionInfos()
+		_, _ = l.offsets.Load().retentionInfosAt(l.config.Load(), now)
 	}
 	l.files.Lock()
 	defer l.files.Unlock()
@@ -80,7 +80,7 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 	}
 	o := l.offsets.Load()
 	l.backdateSkipped(o)
-	infos, err := o.retentionInfos()
+	infos, err := o.retentionInfosAt(c, now)
 	if err != nil {
 		return 0, fmt.Errorf("%v: %w", l.partition, err)
 	}
@@ -125,22 +125,6 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 		return 0, l.fail("delete segments", err)
 	}
 	return len(gone), nil
-}
-
-// retentionInfos describes the segments for the retention rules.
-func (o *Offsets) retentionInfos() ([]retentionInfo, error) {
-	list := make([]retentionInfo, len(o.segments))
-	for i, s := range o.segments {
-		largest, err := o.retentionTimestamp(i)
-		if err != nil {
-			return nil, err
-		}
-		list[i] = retentionInfo{base: s.BaseOffset(), end: o.End, size: s.Size(), largest: largest, last: i == len(o.segments)-1}
-		if i > 0 {
-			list[i-1].end = s.BaseOffset()
-		}
-	}
-	return list, nil
 }
 
 // dropOldestLocked takes the count oldest segments out of the log. count was computed from seen, and records that were

@@ -33,6 +33,7 @@ func (m *Manager) Start(ctx context.Context) {
 		m.retain(now)
 		m.nextRetention.Store(m.cfg.Now().Add(m.cfg.RetentionInterval).UnixMilli())
 	})
+	m.everyAfter(ctx, delay, m.cfg.RetentionInterval, func(time.Time) { m.loadTimestamps(ctx) })
 	m.everyAfter(ctx, delay, m.cfg.FlushInterval, m.flushOverdue)
 	m.everyAfter(ctx, delay, m.cfg.RecoveryPointInterval, func(time.Time) { m.checkpointAll(recoveryPoints) })
 	m.everyAfter(ctx, delay, m.cfg.LogStartInterval, func(time.Time) { m.checkpointAll(logStarts) })
