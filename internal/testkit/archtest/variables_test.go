@@ -32,6 +32,7 @@ var shared = map[string]string{
 	"internal/storage/record.zstdNow":        "stateless codecs whose concurrency is limited to the number of processors; see record.ForgetZstd for bubbles",
 	"internal/storage/segment.blocks":        bufferPool,
 	"internal/storage/segment.chunks":        bufferPool,
+	"internal/storage/segment.scanBytes":     "counts the chunks in use for a metric of the process; no decision depends on it",
 	"vfs.direntBuffers":                      bufferPool,
 	"internal/testkit/bubble.running":        "for tests; GOMAXPROCS is process-wide",
 	"internal/testkit/golden.archives":       "for tests; the unpacked archives never change",
