@@ -2,6 +2,7 @@ package logdir
 
 import (
 	"io/fs"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -13,9 +14,11 @@ import (
 )
 
 // A reclaimer makes room for a startup on a disk that has no free space, and whose reserve file is missing or nearly
-// used up. It removes only files that are already deleted, or that loading rebuilds from other files.
+// used up. It frees only files that are already deleted, or that loading rebuilds from other files. It runs before
+// recovery, so it keeps every file and name by which recovery tells lost records from deleted ones.
 type reclaimer struct {
 	fs      vfs.FS
+	caches  segment.Caches
 	freed   int64
 	removed []string
 }
@@ -23,26 +26,24 @@ type reclaimer struct {
 // reclaim removes files until wanted bytes are free, beginning with those that cost least. Only an exhausted disk loses
 // more than deleted segments and offset indexes. No log may be open.
 func (m *Manager) reclaim(d *dir, wanted int64, exhausted bool) {
-	r := reclaimer{fs: m.cfg.FS}
+	r := reclaimer{fs: m.cfg.FS, caches: m.cfg.Caches}
 	_, r.freed, _ = r.fs.Space(d.path)
 	for _, name := range []string{checkpoint.RecoveryPoints, checkpoint.HighWatermarks, checkpoint.LogStartOffsets} {
-		r.remove(d.file(name + ".tmp"))
+		r.remove(d.file(name + ".tmp")) // no reader opens these
 	}
-	r.eachFile(d, wanted, func(path string, _ []fs.DirEntry) bool {
-		return strings.HasSuffix(path, ".log"+segment.DeletedSuffix)
-	})
-	r.eachFile(d, wanted, func(path string, _ []fs.DirEntry) bool { return filepath.Ext(path) == ".index" })
+	r.eachFile(d, wanted, isDeletedSegment, r.empty)
+	r.eachFile(d, wanted, r.isRebuildableIndex, r.remove)
 	if exhausted && r.freed < diskspace.MetadataRoom {
 		r.remove(filepath.Join(d.path, metadataLogName, checkpoint.PartitionMetadataFile)) // its topic ID is a constant
-		r.eachFile(d, diskspace.MetadataRoom, r.isRebuildableEpochs)
+		r.eachFile(d, diskspace.MetadataRoom, r.isRebuildableEpochs, r.remove)
 	}
 	const namesMax = 40
 	m.logger.Warn("disk is completely full and its reserve file is missing or nearly used up; removed files that can be rebuilt, so that the node can start; free space or delete a topic",
 		"dir", d.path, "count", len(r.removed), "files", r.removed[:min(len(r.removed), namesMax)])
 }
 
-// eachFile removes the matching files of the partitions until enough bytes are free.
-func (r *reclaimer) eachFile(d *dir, enough int64, matches func(path string, siblings []fs.DirEntry) bool) {
+// eachFile calls free for the matching files of the partitions until enough bytes are free.
+func (r *reclaimer) eachFile(d *dir, enough int64, matches func(path string, siblings []fs.DirEntry) bool, free func(path string)) {
 	for _, at := range d.listing.live {
 		if r.freed >= enough {
 			return
@@ -50,38 +51,114 @@ func (r *reclaimer) eachFile(d *dir, enough int64, matches func(path string, sib
 		entries, _ := r.fs.ReadDir(at.Path) // loading reports the error
 		for _, e := range entries {
 			path := filepath.Join(at.Path, e.Name())
-			if r.freed < enough && matches(path, entries) {
-				r.remove(path)
+			if r.freed < enough && e.Type().IsRegular() && matches(path, entries) {
+				free(path)
 			}
 		}
 	}
 }
 
-// isRebuildableEpochs reports whether a file lists leader epochs that begin with the first segment. Others also describe
-// remote or missing records.
+func isDeletedSegment(path string, _ []fs.DirEntry) bool {
+	return strings.HasSuffix(path, ".log"+segment.DeletedSuffix)
+}
+
+// isRebuildableIndex reports whether a file is the offset index of an intact segment. Any other index may be the only sign
+// that a segment is missing, truncated or overwritten.
+func (r *reclaimer) isRebuildableIndex(path string, _ []fs.DirEntry) bool {
+	base, kind, suffix, ok := segment.ParseName(filepath.Base(path))
+	if !ok || kind != segment.IndexFile || suffix != "" || r.sizeOf(path) == 0 {
+		return false
+	}
+	_, intact := r.segmentEnd(filepath.Dir(path), base)
+	return intact
+}
+
+// segmentEnd returns the offset after the last batch of a segment. intact means that its .log file exists, starts at or
+// above its base offset, ends with a whole batch, and reaches the last entries of its indexes.
+func (r *reclaimer) segmentEnd(dir string, base int64) (end int64, intact bool) {
+	s, err := segment.Open(r.fs, dir, base, segment.Config{ReadOnly: true, Files: r.caches.Files, Indexes: r.caches.Indexes})
+	if err != nil {
+		return 0, false
+	}
+	defer s.Abandon()
+	position, offset, err := s.LastIndexed()
+	if err != nil || position >= s.Size() {
+		return 0, false
+	}
+	below, err := s.FirstBelowBase()
+	if err != nil || below > 0 {
+		return 0, false
+	}
+	end, size, err := s.End()
+	return end, err == nil && size == s.Size() && offset < end
+}
+
+// isRebuildableEpochs reports whether a file lists leader epochs that begin with the first segment and do not pass the end
+// of the last one. Others also describe remote or missing records.
 func (r *reclaimer) isRebuildableEpochs(path string, siblings []fs.DirEntry) bool {
 	if filepath.Base(path) != checkpoint.LeaderEpochs {
 		return false
 	}
 	epochs, err := checkpoint.ReadEpochs(r.fs, path)
-	first := slices.IndexFunc(siblings, func(e fs.DirEntry) bool { return filepath.Ext(e.Name()) == ".log" })
+	var bases []int64 // ascending, as the names are
+	for _, e := range siblings {
+		base, kind, suffix, ok := segment.ParseName(e.Name())
+		if ok && kind == segment.LogFile && suffix == "" {
+			bases = append(bases, base)
+		}
+	}
 	hasLosses := slices.ContainsFunc(siblings, func(e fs.DirEntry) bool { return e.Name() == checkpoint.Losses })
-	if err != nil || len(epochs) == 0 || first < 0 || hasLosses {
+	if err != nil || len(epochs) == 0 || len(bases) == 0 || hasLosses || bases[0] != epochs[0].StartOffset {
 		return false
 	}
-	base, ok := checkpoint.LeadingOffset(siblings[first].Name())
-	return ok && base == epochs[0].StartOffset
+	end, intact := r.segmentEnd(filepath.Dir(path), bases[len(bases)-1])
+	return intact && epochs[len(epochs)-1].StartOffset <= end
 }
 
 // remove removes a file unless it is empty or missing.
 func (r *reclaimer) remove(path string) {
-	info, err := r.fs.Stat(path)
-	if err != nil || info.Size() == 0 {
+	size := r.sizeOf(path)
+	if size == 0 {
 		return
 	}
-	err = r.fs.Remove(path)
+	err := r.fs.Remove(path)
 	if err == nil {
-		r.freed += diskspace.WholeBlocks(info.Size())
-		r.removed = append(r.removed, path)
+		r.count(path, size)
 	}
+}
+
+// empty truncates a deleted segment. Its name stays, because it tells recovery that the segment is not lost. A file with
+// another hard link stays as it is, because that link may be a backup and keeps the blocks in use anyway.
+func (r *reclaimer) empty(path string) {
+	info, err := r.fs.Stat(path)
+	if err != nil || info.Size() == 0 || mayHaveOtherLinks(path, info) {
+		return
+	}
+	f, err := r.fs.OpenFile(path, os.O_RDWR, 0)
+	if err != nil {
+		return
+	}
+	defer f.Close()
+	err = r.fs.SyncDir(filepath.Dir(path)) // otherwise a power failure could give the empty file its former name
+	if err == nil {
+		err = f.Truncate(0)
+	}
+	if err == nil {
+		_ = f.Sync() // some file systems reuse blocks only after a commit
+		r.count(path, info.Size())
+	}
+}
+
+// sizeOf returns the size of a file, or 0 if it is unknown.
+func (r *reclaimer) sizeOf(path string) int64 {
+	info, err := r.fs.Stat(path)
+	if err != nil {
+		return 0
+	}
+	return info.Size()
+}
+
+func (r *reclaimer) count(path string, size int64) {
+	r.freed += diskspace.WholeBlocks(size)
+	r.removed = append(r.removed, path)
 }
