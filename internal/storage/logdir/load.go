@@ -293,10 +293,11 @@ func (l *loader) loadLog(d *dir, at FoundPartition) error {
 	if err == nil && at.fromCleanState && log.TopicID() != at.TopicID { // partition.metadata has changed since the shutdown
 		m.readTopicID(&at)
 		at.Changed = true
-		return errors.Join(log.Close(), l.loadLog(d, at))
+		return errors.Join(closeForReopen(log), l.loadLog(d, at))
 	}
 	if err == nil && log.TopicID().IsZero() && l.o.TopicID != nil {
-		if err = log.Close(); err == nil {
+		err = closeForReopen(log)
+		if err == nil {
 			log, err = l.openAs(d, p, l.o.TopicID(p.Topic))
 		}
 	}
@@ -320,6 +321,16 @@ func (l *loader) loadLog(d *dir, at FoundPartition) error {
 	}
 	d.loaded(log)
 	return nil
+}
+
+// closeForReopen closes a log that was just loaded and is about to be loaded again. A full disk is no error, because the
+// next load rebuilds whatever could not be written.
+func closeForReopen(log *commitlog.Log) error {
+	err := log.Close()
+	if vfs.FaultOf(err) == vfs.SpaceFault {
+		return nil
+	}
+	return err
 }
 
 // applyDecision carries out the result of LoadOptions.Decide, and reports whether the partition is to be loaded.
