@@ -214,8 +214,12 @@ func (f *fetchWork) readPartition(d *wire.Decoder, p *replica.FetchPartition) {
 		p.LogStart = d.Int64()
 	}
 	p.MaxBytes = int(d.Int32())
-	if f.flexible {
-		d.SkipTags()
+	if !f.flexible {
+		return
+	}
+	for n := d.Uvarint(); n > 0 && !d.Bad(); n-- {
+		tag, _ := d.Tag()
+		p.DiskFull = p.DiskFull || tag == extension.FollowerFullTag
 	}
 }
 

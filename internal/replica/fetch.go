@@ -63,6 +63,7 @@ type FetchPartition struct {
 	LeaderEpoch      int32 // the client's current leader epoch, or NoEpoch
 	LastFetchedEpoch int32 // of the record before Offset, or -1
 	MaxBytes         int
+	DiskFull         bool // see FollowerFetch.DiskFull
 
 	Result FetchResult
 
@@ -294,7 +295,7 @@ func (f *FetchPartition) recordPosition(from Follower, waited bool) {
 	default:
 		return
 	}
-	fetch := FollowerFetch{Follower: from, Offset: f.Offset, LogStart: f.LogStart, Waited: waited}
+	fetch := FollowerFetch{Follower: from, Offset: f.Offset, LogStart: f.LogStart, Waited: waited, DiskFull: f.DiskFull}
 	if err := f.partition.onFollowerFetch(fetch, f.LeaderEpoch, end); err != nil {
 		r.Read.Slice.Release()
 		*r = FetchResult{Err: err}

@@ -87,6 +87,10 @@ type followedPartition struct {
 	lastLogged   string    // the last error that was logged
 	failingSince time.Time // when replication of the partition began to fail
 
+	// diskFull means that the last append, at the offset fullAt, failed for lack of space.
+	diskFull bool
+	fullAt   int64
+
 	load *stateLoad // in phaseLoading
 	// otherStart exchanges the leader's local start and its tiered end as the place to start, because the remote
 	// segment before the usual one is unusable.
@@ -262,7 +266,10 @@ func (f *fetcher) collect(nowMs int64) (requested []RequestedPartition, busy int
 }
 
 func (w *followedPartition) toRequest() RequestedPartition {
-	return RequestedPartition{PartitionID: w.p.PartitionID(), Offset: w.Offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: w.LastEpoch}
+	return RequestedPartition{
+		PartitionID: w.p.PartitionID(), Offset: w.Offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: w.LastEpoch,
+		DiskFull: w.diskFull && w.fullAt == w.Offset,
+	}
 }
 
 // prepare builds the next request. If no partition is ready, it waits and returns false.
@@ -381,7 +388,12 @@ func (f *fetcher) do(s *step) {
 	case stepStart:
 		f.recordFailure(w, f.start(w))
 	case stepAppend:
-		f.recordResult(w, w.p.applyResponse(&w.fetchState, a))
+		err := w.p.applyResponse(&w.fetchState, a)
+		if len(a.Records) > 0 {
+			_, w.diskFull = errors.AsType[*commitlog.DiskFullError](err)
+			w.fullAt = w.Offset
+		}
+		f.recordResult(w, err)
 	case stepSync:
 		f.recordFailure(w, w.sync())
 	case stepTruncate:

@@ -19,7 +19,8 @@ type ReplicaState struct {
 	LogStart int64 // -1 if unknown
 	LogEnd   int64 // -1 if unknown
 
-	// CaughtUpMs is the latest time up to which the follower is known to have all of the leader's records, or 0.
+	// CaughtUpMs is the latest time up to which the follower is known to have all of the leader's records. It is 0 if
+	// there is no such time, or if the follower is stuck on a full disk.
 	CaughtUpMs int64
 	// The leader's log end offset at the follower's last fetch, and the time of that fetch.
 	fetchEnd int64
@@ -50,7 +51,13 @@ type FollowerFetch struct {
 
 	// Waited means that the request has been waiting at the leader. The follower may have abandoned it and sent a later one.
 	Waited bool
+	// DiskFull means that the follower has failed to append the records at Offset for lack of space.
+	DiskFull bool
 }
+
+// stuck reports whether the follower cannot append, and has no record left that it could help to commit. Waiting
+// replica.lag.time.max.ms for it would only make acks=all writes time out.
+func (f FollowerFetch) stuck(v *View) bool { return f.DiskFull && f.Offset <= v.HW && f.Offset < v.End }
 
 // CheckFollower returns an error if the broker is not a follower of the partition. A broker that has the current leader
 // epoch may have learned of its assignment before the leader, so it gets an error that makes it retry.
@@ -89,6 +96,8 @@ func (s *PartitionState) Fetched(f FollowerFetch, v *View) (changed bool, err er
 		return false, ErrNotLeaderOrFollower
 	}
 	switch {
+	case f.stuck(v):
+		r.CaughtUpMs = 0
 	case f.Offset >= v.End:
 		r.CaughtUpMs = max(r.CaughtUpMs, v.NowMs)
 	case f.Offset >= r.fetchEnd: // it has caught up to the leader's log end as of its previous fetch

@@ -38,7 +38,13 @@ func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f Followe
 	if err != nil {
 		return false, false, nil, err
 	}
-	return s.LowWatermark(&v) > before, changed, p.propose(s, s.ExpandISR(f.ID, &v)), nil
+	var next *PartitionState
+	if f.stuck(&v) {
+		next = s.ShrinkISR(&v)
+	} else {
+		next = s.ExpandISR(f.ID, &v)
+	}
+	return s.LowWatermark(&v) > before, changed, p.propose(s, next), nil
 }
 
 // propose replaces s with next, a state that has a pending ISR change, and returns that change. It returns nil if next

@@ -46,6 +46,7 @@ type RequestedPartition struct {
 	LogStart    int64
 	LeaderEpoch int32
 	LastEpoch   int32
+	DiskFull    bool // see FollowerFetch.DiskFull
 }
 
 // A LeaderResponse is the response to a LeaderFetch. If Err, a fetch session error, is set, there are no partitions.

@@ -275,6 +275,7 @@ func (s *Session) Update(f *FetchPartition) {
 	s.markActive(own)
 	own.Offset, own.LogStart, own.MaxBytes = f.Offset, f.LogStart, f.MaxBytes
 	own.LeaderEpoch, own.LastFetchedEpoch = f.LeaderEpoch, f.LastFetchedEpoch
+	own.DiskFull = f.DiskFull
 }
 
 // Forget removes a partition.

@@ -80,6 +80,9 @@ func (r *fetchRequest) AppendTo(b []byte) []byte {
 		b = int32To(b, p.LastEpoch)
 		b = int64To(b, p.LogStart)
 		b = int32To(b, int32(q.PartitionMax))
+		if p.DiskFull {
+			return append(binary.AppendUvarint(append(b, 1), extension.FollowerFullTag), 0)
+		}
 		return append(b, 0)
 	})
 	b = topicsTo(b, q.Forgotten, forgottenID, func(b []byte, p replica.PartitionID) []byte { return int32To(b, p.Index) })

@@ -1,0 +1,17 @@
+package extension
+
+// FollowerFullTag marks a partition of a Fetch request whose follower has no disk space for the next records.
+const FollowerFullTag = 10_601
+
+// StalledDirsTag lists the stalled log directories of a broker whose other directories can write.
+const StalledDirsTag = 10_602
+
+var _ = declare(Entry{
+	Kind: TaggedField, In: "Fetch", Number: FollowerFullTag, Permission: clusterAction,
+	Codec:   "request, for each partition: empty",
+	Purpose: "the follower had no disk space for the records at the fetch offset, so the leader need not wait for it",
+}, Entry{
+	Kind: TaggedField, In: "BrokerHeartbeat", Number: StalledDirsTag, Permission: clusterAction,
+	Codec:   "request: directory IDs, 16 bytes each",
+	Purpose: "these log directories have stalled, and the broker can write to others",
+})
