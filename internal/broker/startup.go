@@ -93,10 +93,12 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	q.Subscribe(b.settings.warnOfNoEffect)
 	b.channels.users.quorum.Store(q)
 	b.followACLsAndQuotas(c)
+	rules := b.settings.rules()
+	rules.HasRoomForPartitions = b.metadataSpace(c).HasRoomForPartitions
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
-		Rules: b.settings.rules(), Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q,
+		Rules: rules, Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q,
 	})
 	b.failovers = control.FailoverTimes()
 	b.onStop("controller", func(context.Context) error {

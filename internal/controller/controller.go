@@ -78,6 +78,9 @@ type Rules struct {
 	// would share directories. A controller knows only its own file system.
 	IgnoresCase bool
 
+	// HasRoomForPartitions reports whether the disk of the metadata log has space for count new partitions. It may be nil.
+	HasRoomForPartitions func(count int) bool
+
 	Tokens TokenRules
 }
 

@@ -73,6 +73,9 @@ func createTopics(img *metadata.Image, topics []NewTopic, g decisionContext) ([]
 		}
 		created, result, err := createTopic(t, uuid.From(source), place, &g.Rules)
 		if err == nil {
+			err = g.checkRoom(t.Name, len(records)+int(result.Partitions))
+		}
+		if err == nil {
 			err = g.mutations.use(int(result.Partitions))
 		}
 		if err != nil {

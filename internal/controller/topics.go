@@ -108,6 +108,9 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g decisi
 		}
 		added, err := addPartitions(img, t, place)
 		if err == nil {
+			err = g.checkRoom(t.Topic, len(records)+len(added))
+		}
+		if err == nil {
 			err = g.mutations.use(len(added))
 		}
 		if results[i] = err; err != nil {

@@ -10,11 +10,11 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/dirmap"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -44,7 +44,7 @@ type Monitor struct {
 
 	fs      vfs.FS
 	timeout time.Duration
-	disks   []*disk
+	disks   dirmap.Map[*disk]
 	probes  sync.WaitGroup
 }
 
@@ -54,7 +54,7 @@ type Monitor struct {
 // Check switches to the other generation whenever that one is empty.
 // A generation that does not become empty contains a hung operation.
 type disk struct {
-	path, prefix string
+	path string
 
 	generation atomic.Uint32
 	inFlight   [2]atomic.Int32
@@ -76,24 +76,14 @@ type disk struct {
 // New returns a Monitor for directories of fsys. A timeout of 0 disables the detection of stalls.
 func New(fsys vfs.FS, dirs []string, timeout time.Duration) *Monitor {
 	m := &Monitor{fs: fsys, timeout: timeout, Awaited: func(string) (int64, bool) { return 0, true }}
-	for _, dir := range dirs {
-		dir = filepath.Clean(dir)
-		if d := m.diskOf(dir); d == nil || d.path != dir {
-			m.disks = append(m.disks, &disk{path: dir, prefix: strings.TrimSuffix(dir, string(filepath.Separator)) + string(filepath.Separator)})
-		}
-	}
+	m.disks = dirmap.New(dirs, func(path string) *disk { return &disk{path: path} })
 	return m
 }
 
 // diskOf returns the innermost watched directory that contains a path, or nil.
-func (m *Monitor) diskOf(path string) (found *disk) {
-	for _, d := range m.disks {
-		contains := path == d.path || strings.HasPrefix(path, d.prefix) || d.path == "." && filepath.IsLocal(path)
-		if contains && (found == nil || found.path == "." || len(d.path) > len(found.path)) {
-			found = d
-		}
-	}
-	return found
+func (m *Monitor) diskOf(path string) *disk {
+	d, _ := m.disks.Find(path)
+	return d
 }
 
 // Check returns the state of a watched directory, and starts a probe if one is due. A single goroutine must call it for

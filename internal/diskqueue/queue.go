@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/dirmap"
 	"github.com/gregor-kafka/gregor/internal/storage/pagecache"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -16,7 +17,7 @@ import (
 type Queue struct {
 	fs      vfs.FS
 	limits  limits
-	dirs    []*directory
+	dirs    dirmap.Map[*directory]
 	lanes   []*lane
 	seed    maphash.Seed
 	created time.Time
@@ -34,10 +35,10 @@ type Queue struct {
 }
 
 type directory struct {
-	queue        *Queue
-	path, prefix string
-	lanes        [kinds]lane
-	borrowed     int
+	queue    *Queue
+	path     string
+	lanes    [kinds]lane
+	borrowed int
 
 	dirty       []*file       // wait for write-back
 	writer      chan struct{} // closed when the goroutine that writes back ends; nil if there is none
@@ -50,32 +51,22 @@ func New(fsys vfs.FS, dirs []string, r Resources) *Queue {
 		fs: fsys, limits: limitsFor(r, len(dirs)), seed: maphash.MakeSeed(), created: time.Now(),
 		resident: pagecache.Resident, writeBack: pagecache.WriteBack, descriptors: map[uintptr]*file{},
 	}
-	const separator = string(filepath.Separator)
-	for _, path := range dirs {
-		d := &directory{queue: q, path: filepath.Clean(path)}
-		d.prefix = strings.TrimSuffix(d.path, separator) + separator
+	q.dirs = dirmap.New(dirs, func(path string) *directory {
+		d := &directory{queue: q, path: path}
 		for k := range kinds {
 			d.lanes[k] = lane{dir: d, borrowMax: q.limits.perDir, files: map[fileKey]*waitingFile{}}
 			q.lanes = append(q.lanes, &d.lanes[k])
 		}
 		d.lanes[coldRead].borrowMax = q.limits.perColdLane
-		q.dirs = append(q.dirs, d)
-	}
+		return d
+	})
 	return q
 }
 
 // directoryOf returns the innermost directory that contains a path, or nil if the path has no limits.
-func (q *Queue) directoryOf(path string) (found *directory) {
-	for _, d := range q.dirs {
-		contains := path == d.path || strings.HasPrefix(path, d.prefix) || d.path == "." && filepath.IsLocal(path)
-		if contains && (found == nil || found.path == "." || len(d.path) > len(found.path)) {
-			found = d
-		}
-	}
-	if found == nil {
-		return nil
-	}
-	first, _, _ := strings.Cut(strings.TrimPrefix(path, found.prefix), string(filepath.Separator))
+func (q *Queue) directoryOf(path string) *directory {
+	found, rest := q.dirs.Find(path)
+	first, _, _ := strings.Cut(rest, string(filepath.Separator))
 	if first == topic.ClusterMetadata+"-0" {
 		return nil
 	}
@@ -126,7 +117,7 @@ func (q *Queue) Stats() Stats {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	s := Stats{ThreadsMax: q.limits.shared + q.limits.reserved*len(q.lanes)}
-	for _, d := range q.dirs {
+	for _, d := range q.dirs.Values() {
 		s.WrittenBack += d.writtenBack
 		for k := range kinds {
 			l := &d.lanes[k]

@@ -64,7 +64,7 @@ func (d *directory) nextStep() (f *file, position int64) {
 
 // Wait waits for the write-back in progress. Once all files are closed, that is at most one step in each directory.
 func (q *Queue) Wait() {
-	for _, d := range q.dirs {
+	for _, d := range q.dirs.Values() {
 		q.mu.Lock()
 		done := d.writer
 		q.mu.Unlock()

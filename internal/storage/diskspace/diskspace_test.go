@@ -29,7 +29,7 @@ type fixture struct {
 func newFixture(t *testing.T) *fixture {
 	x := &fixture{t: t, mem: vfs.NewMem(), disk: &smalldisk.Disk{Size: 20 * reserve}}
 	x.Ledger = New(x.disk.Limit(x.mem), []string{"/a", "/b"}, reserve)
-	for _, d := range x.dirs {
+	for _, d := range x.dirs.Values() {
 		must(t, x.mem.Mkdir(d.path, 0o755))
 		hold(t, d)
 	}
@@ -73,7 +73,7 @@ func TestWritersOfOneFileSystemStopAtTheReserve(t *testing.T) {
 	x := newFixture(t)
 	var writers sync.WaitGroup
 	for i := range 32 {
-		d := x.dirs[i%2]
+		d := x.dirs.Values()[i%2]
 		f := x.create(fmt.Sprintf("%s/t-%d/0.log", d.path, i))
 		writers.Go(func() {
 			for size := int64(0); d.Take(NewRecords, batch); size += batch {
@@ -91,7 +91,7 @@ func TestWritersOfOneFileSystemStopAtTheReserve(t *testing.T) {
 		t.Errorf("producers left %d bytes, want about %d", free, reserve)
 	}
 	x.exhaust("/b/t-1/0.log.cleaned")
-	if free := x.disk.Free(x.mem); free != reserve/2 || !x.dirs[1].Full() {
+	if free := x.disk.Free(x.mem); free != reserve/2 || !x.dirs.Values()[1].Full() {
 		t.Errorf("compaction left %d bytes, want %d and a full disk", free, reserve/2)
 	}
 }
@@ -107,7 +107,7 @@ func TestReserveFileIsSpentInOrderAndRefilled(t *testing.T) {
 		}
 	}
 	f("/a/t-0/0.log.cleaned", 0)
-	end := x.dirs[0].Conserve()
+	end := x.dirs.Values()[0].Conserve()
 	f("/a/t-0/0.snapshot", held/8)
 	f("/a/t-0/0.index", 0)
 	f("/a/t-0/0.timeindex", 0)
@@ -123,7 +123,7 @@ func TestReserveFileIsSpentInOrderAndRefilled(t *testing.T) {
 	f("/a/__cluster_metadata-0/0.log", held/16)
 
 	must(t, vfs.RemoveAll(x.mem, "/a/old-0"))
-	d := x.dirs[0]
+	d := x.dirs.Values()[0]
 	hold(t, d)
 	if size := d.file.size.Load(); size != held || !d.Take(NewRecords, 1) {
 		t.Errorf("the reserve file has %d bytes, want %d and appends to resume", size, held)

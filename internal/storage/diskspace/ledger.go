@@ -1,10 +1,9 @@
 package diskspace
 
 import (
-	"path/filepath"
-	"strings"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/dirmap"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -15,7 +14,7 @@ import (
 type Ledger struct {
 	fs      vfs.FS
 	reserve int64
-	dirs    []*Dir
+	dirs    dirmap.Map[*Dir]
 
 	written atomic.Int64 // bytes of all completed writes, in whole blocks
 	pending atomic.Int64 // bytes between Take and Done
@@ -23,12 +22,12 @@ type Ledger struct {
 
 // A Dir is the account of one directory. It admits every write until its first measurement.
 type Dir struct {
-	ledger       *Ledger
-	path, prefix string
-	last         atomic.Pointer[measurement]
-	exhausted    atomic.Bool // from Load until the reserve file exists
-	conserving   atomic.Bool // see Conserve
-	file         reserveFile
+	ledger     *Ledger
+	path       string
+	last       atomic.Pointer[measurement]
+	exhausted  atomic.Bool // from Load until the reserve file exists
+	conserving atomic.Bool // see Conserve
+	file       reserveFile
 }
 
 // A measurement is a result of vfs.FS.Space.
@@ -40,24 +39,18 @@ type measurement struct {
 // New returns a Ledger for directories of fsys. reserve is gregor.disk.reserve.bytes, and 0 disables all limits.
 func New(fsys vfs.FS, dirs []string, reserve int64) *Ledger {
 	l := &Ledger{fs: fsys, reserve: reserve}
-	for _, path := range dirs {
-		d := &Dir{ledger: l, path: filepath.Clean(path)}
-		d.prefix = strings.TrimSuffix(d.path, string(filepath.Separator)) + string(filepath.Separator)
-		d.file.init(fsys, d.path)
-		l.dirs = append(l.dirs, d)
-	}
+	l.dirs = dirmap.New(dirs, func(path string) *Dir {
+		d := &Dir{ledger: l, path: path}
+		d.file.init(fsys, path)
+		return d
+	})
 	return l
 }
 
 // Dir returns the innermost directory that contains a clean path, or nil.
-func (l *Ledger) Dir(path string) (found *Dir) {
-	for _, d := range l.dirs {
-		contains := path == d.path || strings.HasPrefix(path, d.prefix) || d.path == "." && filepath.IsLocal(path)
-		if contains && (found == nil || len(d.path) > len(found.path) || found.path == "." && d.path != ".") {
-			found = d
-		}
-	}
-	return found
+func (l *Ledger) Dir(path string) *Dir {
+	d, _ := l.dirs.Find(path)
+	return d
 }
 
 // Measure reads the free space of the file system. It must be called periodically, because only it notices freed space.
@@ -82,6 +75,17 @@ func (d *Dir) level(m *measurement) Level {
 func (d *Dir) Full() bool {
 	m := d.last.Load()
 	return m != nil && d.level(m).Full()
+}
+
+// HasRoomForPartitions reports whether a metadata log in this directory may take the records of count new partitions.
+// It does not access the disk.
+func (d *Dir) HasRoomForPartitions(count int) bool {
+	m := d.last.Load()
+	if m == nil {
+		return true
+	}
+	level := d.level(m)
+	return !level.Full() || level.admits(NewPartitions, int64(count)*partitionRoom)
 }
 
 // Conserve applies the limit of Rebuildable until the caller calls end. It is for loading or closing all logs.

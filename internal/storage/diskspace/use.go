@@ -20,8 +20,10 @@ const (
 	// Rebuildable is the indexes, producer snapshots and transaction summaries of user topics, which a startup or shutdown
 	// writes for every partition. At other times they count as Completion, because a transaction marker may need a roll.
 	Rebuildable
-	// Completion is a write that readers wait for: a transaction marker, a new partition's directory, or a follower's copy
-	// of an earlier leader epoch, without which the new leader has no end offset.
+	// NewPartitions is the directory and the partition.metadata of a user topic's partition.
+	NewPartitions
+	// Completion is a write that readers wait for: a transaction marker, or a follower's copy of an earlier leader epoch,
+	// without which the new leader has no end offset.
 	Completion
 	// BrokerState is the records of the internal topics, which consumer groups and uploads to tiered storage need.
 	BrokerState
@@ -72,6 +74,8 @@ func (l Level) kept(u Use) int64 {
 		return l.heldMax()
 	case Rebuildable:
 		return l.heldMax() / 8 * 7
+	case NewPartitions:
+		return l.heldMax() / 4 * 3
 	case Completion:
 		return l.heldMax() / 2
 	case BrokerState:
@@ -109,6 +113,8 @@ func useOfFile(path string) (u Use, isLog bool) {
 	switch {
 	case !isInternal && (isIndex || isSnapshot || strings.HasPrefix(name, checkpoint.TxnSummaries)):
 		return Rebuildable, false
+	case strings.HasPrefix(name, checkpoint.PartitionMetadataFile) && useOfDir(filepath.Dir(path)) == NewPartitions:
+		return NewPartitions, false
 	case strings.HasPrefix(name, checkpoint.PartitionMetadataFile), isSnapshot: // the metadata log works without them
 		return Checkpoints, false
 	case parent == topic.ClusterMetadata, strings.HasPrefix(name, checkpoint.LogStarts):
@@ -133,7 +139,11 @@ func useOfDir(path string) Use {
 	case topic.IsBrokerState(name):
 		return BrokerState
 	}
-	return Completion
+	_, err := topic.ParsePartition(filepath.Base(path))
+	if err != nil {
+		return Completion // a follower may have to set records aside before it can copy any
+	}
+	return NewPartitions
 }
 
 // topicOf returns the topic in the name of a partition's directory.

@@ -12,7 +12,7 @@ const module = "github.com/gregor-kafka/gregor"
 // order lists the packages from the lowest layer up. A package may import only packages of lower layers. An unlisted
 // subdirectory of a listed package (vfs/vfstest, coordinator/group) belongs to that package's layer and may import it.
 var order = [][]string{
-	{"internal/storage/pagecache", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
+	{"internal/storage/pagecache", "internal/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/quorum/rebuild", "internal/history", "internal/logview", "internal/objectstore", "internal/diskhealth", "internal/diskqueue", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/bestlog", "internal/durability", "internal/selfrepair"},
@@ -85,7 +85,7 @@ var neverImports = map[string][]string{
 // storage lists the packages of the storage engine. They may import only each other, the standard library and
 // storageLibraries.
 var storage = []string{
-	"internal/backoff", "internal/random", "internal/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/memlimit", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
+	"internal/backoff", "internal/random", "internal/dirmap", "internal/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/memlimit", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
 	"internal/storage/checkpoint", "internal/config", "internal/storage/segment", "internal/storage/epoch", "internal/storage/producer",
 	"internal/diskqueue", "internal/storage/pagecache", "internal/storage/discard", "internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
 }
