@@ -42,6 +42,10 @@ func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
 		switch tag {
 		case extension.UnwritableTag:
 			h.Unwritable = true
+		case extension.StalledDirsTag:
+			for size := len(uuid.Zero); len(value) >= size; value = value[size:] {
+				h.StalledDirs = append(h.StalledDirs, uuid.UUID(value))
+			}
 		case extension.OutdatedTag:
 			h.Outdated = suspension.NewReport(string(value))
 		case extension.SuspectsTag:

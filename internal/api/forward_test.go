@@ -356,7 +356,7 @@ func TestBrokerRequests(t *testing.T) {
 	ids := []uuid.UUID{{0: 1}, {0: 2}}
 	for _, h := range []controller.Heartbeat{
 		{}, {Broker: 3, BrokerEpoch: 7, MetadataOffset: 9, WantFence: true}, {WantShutdown: true, OfflineDirs: ids},
-		{CordonedDirs: []uuid.UUID{}}, {CordonedDirs: ids[:1]}, {Unwritable: true},
+		{CordonedDirs: []uuid.UUID{}}, {CordonedDirs: ids[:1]}, {Unwritable: true}, {StalledDirs: ids},
 	} {
 		if _, err := c.Heartbeat(t.Context(), h); err != nil {
 			t.Fatal(err)

@@ -23,6 +23,7 @@ type applier struct {
 
 	skipped atomic.Pointer[metadata.Image] // the newest image while applyUnlessReplaced skips changes, otherwise nil
 	applied atomic.Int64                   // counts the changes
+	base    atomic.Pointer[metadata.Image] // the result of the last change that was applied completely
 }
 
 // deliver is the subscriber. Changes that arrive while an earlier one is blocked are merged into one.
@@ -34,6 +35,7 @@ func (a *applier) deliver(_ *metadata.Image, d *metadata.Delta) {
 	go func() {
 		for next := d; next != nil; next = a.after(next.After) {
 			a.apply(next)
+			a.base.Store(next.After)
 			a.applied.Add(1)
 		}
 	}()
@@ -78,6 +80,15 @@ func (a *applier) running() (applied int64, busy bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return a.applied.Load(), a.busy != nil
+}
+
+// busyAfter returns the image that the running change starts from. It is nil if no change is running, or only the first.
+func (a *applier) busyAfter() *metadata.Image {
+	_, busy := a.running()
+	if !busy {
+		return nil
+	}
+	return a.base.Load()
 }
 
 // wait returns when no change is being applied. The publisher must have ended.

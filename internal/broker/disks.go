@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/diskhealth"
 	"github.com/gregor-kafka/gregor/internal/diskqueue"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -27,21 +28,30 @@ type diskWatch struct {
 
 	current atomic.Pointer[diskCondition]
 	changed chan struct{} // capacity 1
+
+	// These belong to check: the last result of applier.busyAfter, and for how long it has been the same.
+	busyAfter *metadata.Image
+	busyFor   time.Duration
 }
+
+// applyTimeout is how long one metadata change may take during a stall before it counts as blocked by that stall.
+const applyTimeout = time.Second
 
 // A diskCondition is the immutable result of one check of all directories.
 type diskCondition struct {
 	problems []diskProblem
 	slow     []slowDisk
 
-	// unwritable means that no replica of this broker can be relied on to write: every log directory is full, or any
-	// disk has stalled. A stall also affects the replicas on other disks, because they share the fetchers and the
-	// goroutine that applies metadata.
+	// unwritable means that no replica of this broker can be relied on to write: every log directory is full or
+	// stalled, or the metadata disk has stalled.
 	unwritable bool
 	stalled    bool
 	onStall    chan struct{} // closed when stalled is true, or becomes true
 
 	metadataStalled bool // see Broker.metadataStalled; it implies stalled
+
+	// frozen is the metadata that the replicas act on while a stall blocks the next change. Otherwise it is nil.
+	frozen *metadata.Image
 }
 
 // A diskProblem is a directory that is full or stalled.
@@ -54,6 +64,29 @@ type diskProblem struct {
 // blocks reports whether the replicas in a directory cannot write.
 func (c *diskCondition) blocks(dir uuid.UUID) bool {
 	return c.unwritable || slices.ContainsFunc(c.problems, func(p diskProblem) bool { return p.id == dir })
+}
+
+// stalledIDs returns the stalled directories of a broker that can write to others.
+func (c *diskCondition) stalledIDs() (ids []uuid.UUID) {
+	for _, p := range c.problems {
+		if p.stalled && !c.unwritable {
+			ids = append(ids, p.id)
+		}
+	}
+	return ids
+}
+
+// missedRole reports whether a stall keeps a broker from taking up its role in the current leader epoch of a partition.
+func (c *diskCondition) missedRole(broker int32, id replicaID, p *metadata.Partition) bool {
+	if c.frozen == nil {
+		return false
+	}
+	t := c.frozen.TopicByID(id.topicID)
+	if t == nil || int(id.partition) >= len(t.Partitions) {
+		return true
+	}
+	applied := t.Partitions[id.partition]
+	return applied.LeaderEpoch != p.LeaderEpoch || !slices.Contains(applied.Replicas, broker)
 }
 
 // cause returns why the replicas that the condition blocks are withdrawn.
@@ -89,7 +122,7 @@ func (b *Broker) watchDisks(_ context.Context, c *config.Broker) error {
 			case <-ctx.Done():
 				return
 			case <-ticker.C:
-				b.disks.check(b.logs.Statuses(), b.metadataStalled())
+				b.disks.check(b.logs.Statuses(), b.metadataStalled(), b.applier.busyAfter())
 			}
 		}
 	})
@@ -103,8 +136,8 @@ func (b *Broker) metadataStalled() bool {
 	return ok && b.mode.Clustered() && stall.Waited > b.timings.MetadataStall
 }
 
-// check publishes a new condition if the state of a directory has changed.
-func (w *diskWatch) check(dirs []logdir.Status, metadataStalled bool) {
+// check publishes a new condition if the state of a directory has changed. busyAfter is from applier.busyAfter.
+func (w *diskWatch) check(dirs []logdir.Status, metadataStalled bool, busyAfter *metadata.Image) {
 	before := w.current.Load()
 	next, writable := diskCondition{onStall: before.onStall, stalled: metadataStalled, metadataStalled: metadataStalled}, false
 	for _, d := range dirs {
@@ -118,12 +151,16 @@ func (w *diskWatch) check(dirs []logdir.Status, metadataStalled bool) {
 		if s.Stalled || s.NoSpace || d.Full {
 			next.problems = append(next.problems, diskProblem{d.Path, d.ID, s.Stalled})
 			next.stalled = next.stalled || s.Stalled
+			next.unwritable = next.unwritable || s.Stalled && !d.HoldsLogs
 		} else if d.HoldsLogs {
 			writable = true
 		}
 	}
-	next.unwritable = next.stalled || !writable && len(next.problems) > 0
-	if next.unwritable == before.unwritable && metadataStalled == before.metadataStalled &&
+	next.unwritable = next.unwritable || metadataStalled || !writable && len(next.problems) > 0
+	if w.applyOverdue(busyAfter) && next.stalled {
+		next.frozen = busyAfter
+	}
+	if next.unwritable == before.unwritable && metadataStalled == before.metadataStalled && next.frozen == before.frozen &&
 		slices.Equal(next.problems, before.problems) && slices.Equal(next.slow, before.slow) {
 		return
 	}
@@ -141,6 +178,15 @@ func (w *diskWatch) check(dirs []logdir.Status, metadataStalled bool) {
 			w.logger.Warn("a background file operation is slow; check the device and its load", "dir", s.dir, "file", s.file, "waited", w.timeout)
 		}
 	}
+}
+
+// applyOverdue advances time by one check, and reports whether the same metadata change has run for applyTimeout.
+func (w *diskWatch) applyOverdue(busyAfter *metadata.Image) bool {
+	w.busyFor += diskhealth.Interval
+	if busyAfter == nil || busyAfter != w.busyAfter {
+		w.busyAfter, w.busyFor = busyAfter, 0
+	}
+	return w.busyFor >= applyTimeout
 }
 
 func (w *diskWatch) logChanges(before, now []diskProblem) {

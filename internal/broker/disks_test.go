@@ -18,7 +18,7 @@ func TestDiskCondition(t *testing.T) {
 	dirs := []logdir.Status{{Path: "/a", ID: uuid.UUID{1}, HoldsLogs: true}, {Path: "/b", ID: uuid.UUID{2}, HoldsLogs: true}, {Path: "/meta", ID: uuid.UUID{3}}}
 	want := func(blocksA, blocksB, unwritable bool) {
 		t.Helper()
-		w.check(dirs, false)
+		w.check(dirs, false, nil)
 		if c := w.current.Load(); c.blocks(dirs[0].ID) != blocksA || c.blocks(dirs[1].ID) != blocksB || c.unwritable != unwritable {
 			t.Errorf("%+v gives %+v", dirs, c)
 		}

@@ -16,8 +16,9 @@ import (
 // withdrawalTimeout limits one request to the controller.
 const withdrawalTimeout = 5 * time.Second
 
-// withdrawalRetry is the backoff after the controller has rejected a withdrawal of a broker whose metadata has stalled.
-// Such a broker learns only from the response that it is no longer the leader.
+// withdrawalRetry is the backoff after the controller has rejected a withdrawal that the heartbeats do not make up for. A
+// broker whose metadata has stalled learns only from the response that it is no longer the leader, and heartbeats do not
+// withdraw the replicas in healthy directories.
 const withdrawalRetry = time.Second
 
 // withdrawals removes the replicas that cannot write from leadership and from the ISR. It restores them when they can
@@ -132,14 +133,15 @@ func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition 
 			}
 			actual, _ := w.b.logs.DirectoryID(name)
 			last := w.sent[id]
-			failed, needed := offline[name] != nil, minISR(t.Name)
-			if failed || p.Leader == self.ID && !w.resigned[id] {
-				needed = 1 // the controller may transfer only the leadership
+			state := replicaCondition{
+				failed: offline[name] != nil, blocked: condition.blocks(actual), leads: p.Leader == self.ID, resigned: w.resigned[id],
+				frozen: condition.frozen != nil, missedRole: condition.missedRole(self.ID, id, p),
 			}
-			withdraw := (failed || condition.blocks(actual)) && controller.MayWithdraw(img, p, self.ID, needed)
+			needed, unfit := state.replacements(minISR(t.Name))
+			withdraw := unfit && controller.MayWithdraw(img, p, self.ID, needed)
 			dir, change := wantedDirectory(self, p, actual, last.dir, withdraw)
 			r := reassignedReplica{controller.DirectoryAssignment{TopicID: t.ID, Partition: int32(n), Directory: dir}, t.Name, p}
-			if withdraw && !failed {
+			if withdraw && !state.failed {
 				r.Cause = condition.cause()
 			}
 			switch {
@@ -155,6 +157,31 @@ func (w *withdrawals) due(img *metadata.Image, self *metadata.Broker, condition 
 	}
 	w.sent = sent
 	return append(leaders, followers...)
+}
+
+// A replicaCondition has the facts that decide whether a replica is withdrawn.
+type replicaCondition struct {
+	failed     bool // it has no usable log
+	blocked    bool // see diskCondition.blocks
+	leads      bool
+	resigned   bool // see withdrawals.resigned
+	frozen     bool // see diskCondition.frozen
+	missedRole bool // see diskCondition.missedRole
+}
+
+// replacements reports whether the replica should give up its role, and how many other in-sync replicas that requires.
+// With fewer than minISR of them, the controller transfers only the leadership, unless the replica has failed.
+func (r replicaCondition) replacements(minISR int) (needed int, unfit bool) {
+	switch {
+	case r.failed, r.leads && r.missedRole, r.leads && r.blocked && !r.resigned:
+		return 1, true
+	case r.blocked, r.missedRole:
+		return minISR, true
+	case r.leads && r.frozen:
+		// The leader learns of no ISR changes by the controller, but it could not follow a successor either.
+		return minISR, true
+	}
+	return 0, false
 }
 
 // wantedDirectory returns the directory to which a replica of this broker is to be assigned, and whether a request is needed.
@@ -182,12 +209,14 @@ func (w *withdrawals) send(ctx context.Context, self *metadata.Broker, batch []r
 	if err != nil {
 		return err
 	}
+	condition := w.b.disks.current.Load()
+	retry := condition.metadataStalled || condition.frozen != nil && !condition.unwritable
 	withdrawn, restored := 0, 0
 	for i, r := range batch {
 		id := replicaID{r.TopicID, r.Partition}
 		w.sent[id] = sentAssignment{r.Directory, r.state.PartitionEpoch, rejected[i] != nil}
 		switch {
-		case rejected[i] != nil && w.b.disks.current.Load().metadataStalled:
+		case rejected[i] != nil && retry:
 			w.retryAt = time.Now().Add(withdrawalRetry)
 		case rejected[i] != nil: // the metadata has changed, and a later pass decides again
 		case r.Directory == uuid.Lost:

@@ -19,13 +19,13 @@ func TestPlantedInHealth(t *testing.T) {
 	find("TestFullDiskGivesUp", "the high watermark waits for a withdrawn follower",
 		change("replica/followers.go", "b.Serves(dir) && ", "(b.Serves(dir) || true) && "))
 	find("TestFullDiskGivesUp", "new partitions are placed on a full disk",
-		change("controller/withdrawal.go", "if known.unwritable {", "if known.unwritable && false {"))
+		change("controller/withdrawal.go", "if known.impaired() {", "if known.impaired() && false {"))
 	find("TestStalledDisk", "a stall is not detected",
 		change("diskhealth/monitor.go", "return timeout > 0 && ", "return false && "))
 	find("TestStalledDisk", "the controller waits for a stalled disk",
 		change("broker/applier.go", "if !b.mode.Clustered() {", "if true {"))
 	find("TestStalledDisk", "a broker without metadata keeps new partitions",
-		change("controller/heartbeat.go", "case h.Unwritable:", "case false:"))
+		change("controller/heartbeat.go", "case h.Unwritable, len(h.StalledDirs) > 0:", "case false:"))
 	find("TestHealthFollows|TestHealthOfDedicated", "health ignores the cluster",
 		change("broker/health.go", ", b.clusterProblems())", ")"))
 	find("TestCleanShutdownKeeps", "the previous epoch is unknown at registration",

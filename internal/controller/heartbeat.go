@@ -17,11 +17,12 @@ type Heartbeat struct {
 	MetadataOffset int64 // the highest metadata offset that the broker has applied
 	WantFence      bool  // the broker is not ready to serve
 	WantShutdown   bool
-	Unwritable     bool // its disks are full or one hangs; overrides WantFence, which is then set for Kafka's controllers
+	Unwritable     bool // none of its replicas can write; overrides WantFence, which is then set for Kafka's controllers
 
 	Outdated *suspension.Report // nil unless the broker has noticed that the metadata has gone back
 
 	OfflineDirs  []uuid.UUID // all that have failed since the registration
+	StalledDirs  []uuid.UUID // the log directories that hang; empty if Unwritable is set
 	CordonedDirs []uuid.UUID // nil if not reported
 
 	Contacts   []liveness.Contact // the other brokers that this one has recently heard from
@@ -97,7 +98,7 @@ func (s *sessions) heartbeat(img *metadata.Image, h *Heartbeat, g decisionContex
 	case h.WantShutdown:
 		records = beginShutdown(img, b, &g.Rules)
 		s.setShutdown(b.ID, g.nextOffset+int64(len(records)))
-	case h.Unwritable:
+	case h.Unwritable, len(h.StalledDirs) > 0:
 		records = s.withdrawAll(img, h, g)
 	}
 	return records, a, nil

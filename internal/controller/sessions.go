@@ -35,6 +35,7 @@ type session struct {
 	shutdownAt    int64 // the offset after the records of its controlled shutdown, or 0
 
 	unwritable      bool // Heartbeat.Unwritable
+	stalled         bool // Heartbeat.StalledDirs is not empty
 	unwritableSince time.Time
 
 	heard      bool            // a heartbeat has arrived in this epoch of the quorum
@@ -79,6 +80,7 @@ func (s *sessions) renew(h *Heartbeat, now time.Time) {
 		known.unwritableSince = now
 	}
 	known.lastHeartbeat, known.offset, known.unwritable = now, h.MetadataOffset, h.Unwritable
+	known.stalled = len(h.StalledDirs) > 0
 	known.heard, known.connection = true, h.Connection
 	s.known[h.Broker] = known
 	for _, c := range h.Contacts {

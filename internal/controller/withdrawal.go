@@ -114,7 +114,7 @@ func (w withdrawal) successor(p *metadata.Partition, cause WithdrawalCause) int3
 	for _, id := range p.Replicas {
 		other := w.sessions.known[id]
 		// A broker that has no newer metadata may have stalled too, and would not learn of its election.
-		better := !other.unwritable && (cause != MetadataStalled || other.offset > own.offset)
+		better := !other.impaired() && (cause != MetadataStalled || other.offset > own.offset)
 		if better && slices.Contains(p.ISR, id) && replaces(w.changes.img, p, id, w.broker) {
 			return id
 		}
@@ -122,14 +122,19 @@ func (w withdrawal) successor(p *metadata.Partition, cause WithdrawalCause) int3
 	return metadata.NoLeader
 }
 
-// withdrawAll withdraws the in-sync replicas of a broker that cannot write at all. The broker cannot always request that
-// itself: if the disk of its metadata log hangs, it does not learn of new partitions or of changes to the ISR.
+// withdrawAll withdraws a broker's in-sync replicas in its stalled directories, or all if it cannot write at all. The
+// broker cannot always request that itself: if the disk of its metadata log hangs, it does not learn of new partitions or
+// of changes to the ISR.
 func (s *sessions) withdrawAll(img *metadata.Image, h *Heartbeat, g decisionContext) []metadata.Record {
 	w, cause := s.withdrawal(img, h.Broker, &g.Rules), DiskUnwritable
 	if h.WantFence && g.now.Sub(s.known[h.Broker].unwritableSince) < metadataStallGrace {
 		cause = MetadataStalled
 	}
 	return w.changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		dir, _ := p.Directory(h.Broker)
+		if !h.Unwritable && !slices.Contains(h.StalledDirs, dir) {
+			return nil
+		}
 		if !isInSync(p, h.Broker) || !MayWithdraw(img, p, h.Broker, 1) {
 			return nil
 		}
@@ -140,13 +145,17 @@ func (s *sessions) withdrawAll(img *metadata.Image, h *Heartbeat, g decisionCont
 	})
 }
 
-// unwritable returns the brokers whose last heartbeat reported that they cannot write.
+// impaired reports whether a broker should get no new roles. One stalled directory is enough, because it can keep the
+// broker from applying metadata changes.
+func (s session) impaired() bool { return s.unwritable || s.stalled }
+
+// unwritable returns the brokers that are impaired according to their last heartbeat.
 func (s *sessions) unwritable() (brokers []int32) {
 	if s == nil {
 		return nil
 	}
 	for id, known := range s.known {
-		if known.unwritable {
+		if known.impaired() {
 			brokers = append(brokers, id)
 		}
 	}

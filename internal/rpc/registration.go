@@ -109,6 +109,13 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 	if h.Unwritable {
 		req.UnknownTags.Set(extension.UnwritableTag, []byte{1})
 	}
+	if len(h.StalledDirs) > 0 {
+		var value []byte
+		for _, id := range h.StalledDirs {
+			value = append(value, id[:]...)
+		}
+		req.UnknownTags.Set(extension.StalledDirsTag, value)
+	}
 	if h.Outdated != nil {
 		req.UnknownTags.Set(extension.OutdatedTag, []byte(h.Outdated.Topics))
 	}

@@ -42,6 +42,8 @@ type Options struct {
 type Disks struct {
 	Unwritable      bool // see controller.Heartbeat.Unwritable
 	MetadataStalled bool // the metadata disk has hung for Timings.MetadataStall
+
+	StalledDirs []uuid.UUID // see controller.Heartbeat.StalledDirs
 }
 
 // A Manager sends this broker's heartbeats to the active controller. They request unfencing and controlled shutdown,
@@ -274,7 +276,8 @@ func (m *Manager) next() controller.Heartbeat {
 		Broker: m.o.NodeID, BrokerEpoch: m.epoch.Load(), MetadataOffset: img.Offset, WantShutdown: m.mu.stopping,
 		WantFence:   !m.mu.ready || disks.MetadataStalled, // Kafka's controllers do not support Unwritable
 		OfflineDirs: slices.Clone(m.mu.offline), Unwritable: disks.Unwritable, Contacts: m.o.Contacts.Recent(), Unreached: m.checker.Unreached(),
-		Outdated: m.o.Outdated(), // under mu, because it must not be older than ready
+		StalledDirs: disks.StalledDirs,
+		Outdated:    m.o.Outdated(), // under mu, because it must not be older than ready
 	}
 	if metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		h.CordonedDirs = slices.Clone(m.mu.cordoned)
