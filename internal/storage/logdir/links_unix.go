@@ -2,13 +2,11 @@
 
 package logdir
 
-import (
-	"io/fs"
-	"syscall"
-)
+import "syscall"
 
-// mayHaveOtherLinks reports whether a file may have a second hard link. An in-memory file has none.
-func mayHaveOtherLinks(_ string, info fs.FileInfo) bool {
-	stat, onHost := info.Sys().(*syscall.Stat_t)
-	return onHost && stat.Nlink != 1
+// hasOneLink reports whether a file of the host is known to have no other hard link.
+func hasOneLink(path string) bool {
+	var stat syscall.Stat_t
+	err := syscall.Stat(path, &stat)
+	return err == nil && stat.Nlink == 1
 }

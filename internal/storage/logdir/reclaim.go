@@ -19,6 +19,7 @@ import (
 type reclaimer struct {
 	fs      vfs.FS
 	caches  segment.Caches
+	onHost  bool // see dir.onHost
 	freed   int64
 	removed []string
 }
@@ -26,7 +27,7 @@ type reclaimer struct {
 // reclaim removes files until wanted bytes are free, beginning with those that cost least. Only an exhausted disk loses
 // more than deleted segments and offset indexes. No log may be open.
 func (m *Manager) reclaim(d *dir, wanted int64, exhausted bool) {
-	r := reclaimer{fs: m.cfg.FS, caches: m.cfg.Caches}
+	r := reclaimer{fs: m.cfg.FS, caches: m.cfg.Caches, onHost: d.onHost}
 	_, r.freed, _ = r.fs.Space(d.path)
 	for _, name := range []string{checkpoint.RecoveryPoints, checkpoint.HighWatermarks, checkpoint.LogStartOffsets} {
 		r.remove(d.file(name + ".tmp")) // no reader opens these
@@ -131,7 +132,7 @@ func (r *reclaimer) remove(path string) {
 // another hard link stays as it is, because that link may be a backup and keeps the blocks in use anyway.
 func (r *reclaimer) empty(path string) {
 	info, err := r.fs.Stat(path)
-	if err != nil || info.Size() == 0 || mayHaveOtherLinks(path, info) {
+	if err != nil || info.Size() == 0 || r.onHost && !hasOneLink(path) {
 		return
 	}
 	f, err := r.fs.OpenFile(path, os.O_RDWR, 0)

@@ -82,7 +82,7 @@ func TestReclaimKeepsEpochsPastLogEnd(t *testing.T) {
 }
 
 func TestReclaimKeepsHardLinks(t *testing.T) {
-	r, dir := reclaimer{fs: vfs.OS}, t.TempDir()
+	r, dir := reclaimer{fs: vfs.OS, onHost: true}, t.TempDir()
 	single, linked, backup := dir+"/0.log.deleted", dir+"/1.log.deleted", dir+"/backup"
 	mustWrite(t, r.fs, single, "records")
 	mustWrite(t, r.fs, linked, "records")
