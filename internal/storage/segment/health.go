@@ -10,6 +10,7 @@ import (
 // health tracks which bytes of a .log file are verified and which are corrupt. Readers load the pointers without a
 // lock; changing them requires mu. Only recovery, which runs before any reader, holds mu during I/O.
 type health struct {
+	segment    *Segment                       // whose offset index helps to find misplaced batches
 	quarantine atomic.Pointer[corruptRanges]  // nil if no corruption is known
 	scope      atomic.Pointer[verifyScope]    // nil if quarantine is off
 	progress   atomic.Pointer[verifyProgress] // nil once every byte was verified or written by this process

@@ -3,6 +3,7 @@ package segment
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 )
 
@@ -67,6 +68,9 @@ func TestMisdirectedWrite(t *testing.T) {
 			f(step, source, 9, 25, 500)
 		}
 	}
+	for _, shift := range []int64{-20, -19, -5, 1, 5, 19, 20} { // the copy touches or overlaps its source
+		f(1, at+shift, 20, 0, 0)
+	}
 }
 
 // One corrupt base offset that falls into a compaction gap does not make the batches before it look misplaced.
@@ -78,5 +82,72 @@ func TestBaseOffsetInsideEarlierGap(t *testing.T) {
 	d := s.CorruptRanges()
 	if err != nil || len(d) != 1 || d[0].First != 82 || d[0].End != 83 {
 		t.Errorf("got %v, %v, want offsets [82,83)", d, err)
+	}
+}
+
+// A consumer gets each batch or an error, and at most one index interval of intact batches is quarantined with the copy.
+func TestLongOrOverlappingCopy(t *testing.T) {
+	const at = 50
+	f := func(step, shift, count int64, modes ...string) {
+		batches := at + max(shift, 0) + count + 20
+		first, m, size := coldSegment(t, batches, step)
+		b, index := content(t, first, LogFile), content(t, first, IndexFile)
+		copy(b[at*size:(at+count)*size], b[(at+shift)*size:])
+		mustReplace(t, first, LogFile, b)
+		for _, mode := range modes {
+			mustReplace(t, first, IndexFile, index)
+			if mode == "no index" {
+				must(t, m.Remove(first.Path(IndexFile)))
+			}
+			for restarts := range 2 {
+				s := open(t, m, 0, first.cfg)
+				if mode == "crash" {
+					_, err := s.Recover(func(Located) error { return nil }, batches*step, nil)
+					must(t, err)
+				}
+				s.EnableQuarantine(batches * step)
+				for c, done := new(ScrubCursor), mode != "scrub"; !done; {
+					var err error
+					done, err = s.ScrubPart(c, 100_000, nil)
+					must(t, err)
+				}
+				for i := range batches {
+					sl, err := s.Read(i*step, 1, s.Size(), WholeFirst)
+					sl.Release()
+					if (err != nil || sl.First().BaseOffset != i*step) && (!errors.Is(err, ErrCorrupt) || i < at-2 || i >= at+count+2) {
+						t.Errorf("step %d, shift %d, %s, %d restarts: batch %d: got %+v, %v, quarantined %v", step, shift, mode, restarts, i, sl.First(), err, s.CorruptRanges())
+						break
+					}
+				}
+				must(t, s.Close())
+			}
+		}
+	}
+	const long = misplacedBytesMax/3000 + 50
+	all := []string{"fetch", "scrub", "crash", "no index"}
+	f(1, long+10, long, all...)
+	f(3, long+10, long, all...)
+	for _, shift := range []int64{-30, -7, -1, 1, 7, 30} {
+		f(1, shift, 30, all...)
+	}
+	for _, shift := range []int64{-30, -7, 7, 30} {
+		f(3, shift, 30, "fetch", "scrub", "crash")
+	}
+}
+
+// An index from before a compaction has entries inside the gaps, which are real.
+func TestStaleIndexCondemnsNoGap(t *testing.T) {
+	first, m, size := coldSegment(t, 300, 1)
+	b := content(t, first, LogFile)
+	mustReplace(t, first, LogFile, slices.Concat(b[:20*size], b[60*size:100*size], b[101*size:]))
+	mustReplace(t, first, IndexFile, content(t, first, IndexFile)[:100*offsetEntrySize]) // it ends within the log
+	s := open(t, m, 0, first.cfg)
+	s.EnableQuarantine(300)
+	for _, offset := range []int64{0, 60, 101, 250} {
+		must(t, readOne(s, offset))
+	}
+	_, err := s.Scrub(nil)
+	if err != nil || len(s.CorruptRanges()) > 0 {
+		t.Errorf("got %v, %v, want no corruption", s.CorruptRanges(), err)
 	}
 }

@@ -144,6 +144,7 @@ func (s *Segment) endIndexing() {
 func (s *Segment) recoverBatches(f *openFile, visit func(Located) error, bound int64, tail func(int64) (int64, bool, error), torn func(Damage) (bool, error), aborts map[int64]int64) (end int64, list corruptRanges, err error) {
 	p := newVerifier(&s.files, f, s.size.Load(), bound)
 	defer p.release()
+	p.loadOffsets = s.storedOffsets
 	for {
 		l, d, err := p.step()
 		if err == nil && d.Size > 0 && torn != nil {

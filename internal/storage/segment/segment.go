@@ -108,6 +108,7 @@ func newSegment(fsys vfs.FS, dir string, base int64, cfg Config) *Segment {
 	s.files.fs, s.files.base = fsys, base
 	s.files.path.dir, s.files.path.suffix = filepath.Clean(dir), s.cfg.Suffix
 	s.log.cache, s.log.opener = s.cfg.Files, s.openLog
+	s.health.segment = s
 	return s
 }
 

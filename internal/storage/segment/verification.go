@@ -23,6 +23,7 @@ type verification struct {
 func (h *health) begin(files *fileSet, f *openFile, g *verifyScope, pace func(int) error) verification {
 	p := newVerifier(files, f, g.end, g.bound)
 	p.r.pace = pace
+	p.loadOffsets = h.segment.uncheckedOffsets
 	return verification{p, h, g, h.quarantine.Load()}
 }
 
@@ -114,7 +115,7 @@ func sameRange(a, b Damage) bool {
 }
 
 // verifyAll verifies every byte in the scope, replaces the list of quarantined ranges, and reports whether a new one was
-// found during the call. It does nothing if quarantine is off. It does not use the indexes.
+// found during the call. It does nothing if quarantine is off. It works without the indexes.
 func (h *health) verifyAll(files *fileSet, f *openFile, pace func(int) error) (found bool, err error) {
 	known := len(h.list())
 	for g := h.scope.Load(); g != nil; g = h.scope.Load() {
@@ -168,9 +169,11 @@ func (s *Segment) boundaryBefore(v verification, offset int64) (boundary, error)
 
 // confirm reads valid batches from the position of an index entry, and returns the start of the one that contains the
 // entry's offset. Its offsets need a second source: it ends at that offset, or the next batch starts where it ends.
-// Batches below the entry's offset confirm nothing, because a misdirected write may have put them there.
+// Batches below the entry's offset confirm nothing, because a misdirected write may have put them there. Neither
+// does a batch that the index has at an earlier position.
 func (v verification) confirm(position, entry int64) (b boundary, ok bool, err error) {
 	v.r.position = max(position, 0)
+	following := v.entryFrom(position + 1)
 	for next := int64(-1); ; {
 		l, err := v.r.next()
 		if err != nil && err != io.EOF && !isCorruption(err) {
@@ -186,7 +189,7 @@ func (v verification) confirm(position, entry int64) (b boundary, ok bool, err e
 			return b, false, nil
 		case first == next && next > entry:
 			return b, true, nil
-		case first > entry:
+		case first > entry || following.offset >= 0 && l.Position >= following.position:
 			return b, false, nil
 		}
 		b, next = boundary{l.Position, first}, last+1

@@ -39,15 +39,26 @@ type verifier struct {
 	// budget limits how many bytes are read to verify the checksums of candidates. Without it, a corrupt range full of
 	// bytes that resemble long batches would take quadratic time.
 	budget int64
+
+	// loadOffsets returns the offset index, which shows how far to look for misplaced batches. If it is nil, the verifier
+	// looks no further than misplacedBytesMax.
+	loadOffsets func() *indexView[offsetEntry]
+	offsets     *indexView[offsetEntry] // nil until it is needed
+	ahead       scanner                 // reads the headers that the reader has not buffered
+	lookahead   *lookahead              // the latest one, or nil
 }
 
 // newVerifier returns a verifier for the first limit bytes of the file, whose offsets must be below bound.
 func newVerifier(files *fileSet, f *openFile, limit, bound int64) *verifier {
 	r := newBatchReader(files, nil, f, 0, limit)
-	return &verifier{r: r, next: files.base, bound: bound, budget: 4*limit + 64<<20}
+	ahead := scanner{file: f, limit: limit, large: true}
+	return &verifier{r: r, ahead: ahead, next: files.base, bound: bound, budget: 4*limit + 64<<20}
 }
 
-func (p *verifier) release() { p.r.release() }
+func (p *verifier) release() {
+	p.r.release()
+	p.ahead.release()
+}
 
 // step returns either the next valid batch or a corrupt range, which has a nonzero Size. The error is io.EOF at the end
 // of the file, or an I/O error. If no valid batch follows a corrupt range, step sets tail and the range's End is
@@ -148,6 +159,9 @@ func (p *verifier) resume() (frame, error) {
 		return f, err
 	}
 	after, err := p.afterMisplaced(f)
+	if err == ErrNotFound {
+		after, err = p.afterShifted(f)
+	}
 	if err == ErrNotFound {
 		return f, nil
 	}
