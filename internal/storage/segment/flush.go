@@ -2,6 +2,9 @@ package segment
 
 import (
 	"errors"
+	"io/fs"
+
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // Seal finishes the active segment. It adds the final time index entry, writes the remaining index entries, and trims
@@ -39,7 +42,7 @@ func (s *Segment) trimLog() error {
 }
 
 // Flush makes everything durable that was appended before the call: the .log file, the file names and, for a sealed
-// segment, the indexes. The indexes of an active segment are not synced, because Recover rebuilds them after a crash.
+// segment, the indexes. Those of an active segment need not be durable, because Recover rebuilds them after a crash.
 // After an error the file's contents are unknown and the segment must be closed. Concurrent calls run one at a time.
 func (s *Segment) Flush() error {
 	s.flushing.Lock() // a caller that finds dirty cleared must wait for the sync that cleared it
@@ -53,7 +56,39 @@ func (s *Segment) Flush() error {
 	if err := s.flushIndexes(); err != nil {
 		return err
 	}
+	if err := s.syncGrowingIndexes(); err != nil {
+		return err
+	}
 	return s.files.syncNames()
+}
+
+// indexSyncBytes is the growth of an active segment after which Flush also syncs its index files. That is 80 KiB of
+// entries with the default index interval.
+const indexSyncBytes = 16 << 20
+
+// syncGrowingIndexes syncs the index files of an active segment from time to time. If all batches are flushed, a roll
+// must sync these files under the append lock, and that work must not grow with the segment. The caller must hold
+// Segment.flushing.
+func (s *Segment) syncGrowingIndexes() error {
+	size := s.size.Load()
+	s.flushing.indexesSyncedAt = min(s.flushing.indexesSyncedAt, size) // after a truncation
+	if size-s.flushing.indexesSyncedAt < indexSyncBytes {
+		return nil
+	}
+	s.index.Lock()
+	unsynced := s.index.unsynced || s.index.txnUnsynced
+	s.index.Unlock()
+	if !unsynced {
+		return nil
+	}
+	for _, kind := range []Kind{IndexFile, TimeIndexFile, TxnIndexFile} {
+		err := s.files.sync(kind)
+		if err != nil && !errors.Is(err, fs.ErrNotExist) && vfs.FaultOf(err) != vfs.ProcessFault {
+			return err
+		}
+	}
+	s.flushing.indexesSyncedAt = size
+	return nil
 }
 
 // WriteBack puts the batches and the name of the .log file on disk without waiting for a Flush that is in progress. It

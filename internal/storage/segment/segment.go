@@ -93,7 +93,10 @@ type Segment struct {
 	rebuilding sync.Mutex
 
 	// flushing is held by Flush. Lock order: flushing, then index.
-	flushing sync.Mutex
+	flushing struct {
+		sync.Mutex
+		indexesSyncedAt int64 // size of the .log file when syncGrowingIndexes last synced
+	}
 
 	health health // of .log. Lock order: index, then health.mu, then files.path.
 
