@@ -75,7 +75,7 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 	if maxBytes == 0 && first == segment.CutFirst { // the response is full, so a lookup would be wasted
 		return nil
 	}
-	limit, err := l.locate(o, limit)
+	limit, err := l.locate(o, limit, scan)
 	if err != nil {
 		return err
 	}
@@ -87,6 +87,9 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 				break
 			}
 			end = s.Size() // a sealed segment does not grow
+		}
+		if err := prepareIndexes(s, start, scan); err != nil {
+			return fmt.Errorf("%v: %w", l.partition, err)
 		}
 		r.Slice, err = s.Read(start, maxBytes, end, first)
 		if err == segment.ErrNotFound {
@@ -108,7 +111,7 @@ func (l *Log) read(r *ReadResult, start int64, maxBytes int, upTo Isolation, fir
 
 // locate looks up the file position of a limit if it is unknown or refers to a replaced segment. A limit inside a batch
 // gets the position of that batch.
-func (l *Log) locate(o *Offsets, limit segment.Place) (segment.Place, error) {
+func (l *Log) locate(o *Offsets, limit segment.Place, scan txnindex.ScanPolicy) (segment.Place, error) {
 	if s := limit.Segment; s == o.active() && s.BaseOffset() <= limit.Offset {
 		return limit, nil
 	}
@@ -117,6 +120,9 @@ func (l *Log) locate(o *Offsets, limit segment.Place) (segment.Place, error) {
 		return limit, nil
 	}
 	for i := floor; i < len(o.segments); i++ {
+		if err := prepareIndexes(o.segments[i], limit.Offset, scan); err != nil {
+			return limit, fmt.Errorf("%v: %w", l.partition, err)
+		}
 		p, ok, err := o.segments[i].Translate(limit.Offset, 0)
 		if err != nil {
 			return limit, fmt.Errorf("%v: %w", l.partition, err)

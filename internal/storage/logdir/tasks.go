@@ -6,6 +6,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
 // Start starts the background tasks, each in its own goroutine. They run until ctx ends or Close is called.
@@ -25,6 +26,8 @@ func (m *Manager) Start(ctx context.Context) {
 		m.background(func() { m.mover.run(ctx) })
 	}
 	m.background(func() { m.watchFailedLogs(ctx) })
+	rebuilds := segment.NewRebuildQueue(m.cfg.Caches.Indexes)
+	m.background(func() { m.rebuildIndexes(ctx, rebuilds) })
 
 	// As in Kafka, log.initial.task.delay.ms delays only these tasks of its LogManager.
 	delay := m.cfg.InitialTaskDelay

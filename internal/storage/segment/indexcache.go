@@ -28,10 +28,15 @@ var errBadIndex = errors.New("index is corrupt")
 
 // An IndexCache limits the memory of index pages, and of the index tails of segments that have no writer. Evicted
 // entries are reloaded on demand. All methods are safe for concurrent use.
-type IndexCache struct{ cache clockCache }
+type IndexCache struct {
+	cache    clockCache
+	rebuilds atomic.Pointer[RebuildQueue] // nil if lookups rebuild bad indexes themselves
+}
 
 // NewIndexCache returns a cache that holds at most maxBytes of index entries.
-func NewIndexCache(maxBytes int64) *IndexCache { return &IndexCache{clockCache{budget: maxBytes}} }
+func NewIndexCache(maxBytes int64) *IndexCache {
+	return &IndexCache{cache: clockCache{budget: maxBytes}}
+}
 
 // DropIdle drops the pages and tails that were not used since the last call.
 func (c *IndexCache) DropIdle() { c.cache.evictIdle() }

@@ -58,22 +58,28 @@ func (idx *indexes) markStored(s *Segment) {
 
 // indexes returns the indexes. If their tails are not in memory, it loads them, or else rebuilds the indexes.
 func (s *Segment) indexes() (*indexes, error) {
-	if idx := s.idx.Load(); idx != nil {
-		idx.slot.use()
-		return idx, nil
-	}
 	for stream := true; ; stream = false {
-		s.index.Lock()
-		idx, err := s.loadLocked()
-		generation := s.index.generation
-		s.index.Unlock()
+		idx, generation, err := s.loadIndexes()
 		if err != errBadIndex {
 			return idx, err
 		}
-		if err := s.rebuildGeneration(generation, stream); err != nil {
+		if err := s.rebuildGeneration(generation, stream, nil); err != nil {
 			return nil, err
 		}
 	}
+}
+
+// loadIndexes is like indexes, but returns errBadIndex and the generation to replace instead of rebuilding.
+func (s *Segment) loadIndexes() (idx *indexes, generation int, err error) {
+	idx = s.idx.Load()
+	if idx != nil {
+		idx.slot.use()
+		return idx, idx.generation, nil
+	}
+	s.index.Lock()
+	defer s.index.Unlock()
+	idx, err = s.loadLocked()
+	return idx, s.index.generation, err
 }
 
 // withIndexes calls use, and calls it again with rebuilt indexes if it returns errBadIndex. A second rebuild stays in
@@ -88,16 +94,16 @@ func (s *Segment) withIndexes(use func(*indexes) error) error {
 		if err != errBadIndex {
 			return err
 		}
-		if err := s.rebuildGeneration(idx.generation, stream); err != nil {
+		if err := s.rebuildGeneration(idx.generation, stream, nil); err != nil {
 			return err
 		}
 	}
 }
 
-// floorEntry returns the last entry of the offset index at or below offset. The caller must check it against its batch.
+// floorEntry returns an entry of the offset index at or shortly below offset. The caller must check it against its batch.
 func (s *Segment) floorEntry(offset int64) (e offsetEntry, ok bool, err error) {
 	err = s.withIndexes(func(idx *indexes) (err error) {
-		e, ok, err = idx.offsets.Load().floor(byOffset, offset-s.base)
+		e, ok, err = nearFloor(s, idx, idx.offsets.Load(), byOffset, offset-s.base)
 		return err
 	})
 	return e, ok, err

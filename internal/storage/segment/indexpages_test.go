@@ -149,6 +149,11 @@ func TestPagedIndexModel(t *testing.T) {
 		rng, m, corrupt := rand.New(rand.NewPCG(seed, 1)), newFS(t), seed%2 == 1
 		cfg := pagedConfig()
 		cfg.Indexes = NewIndexCache(1 << (seed / 2 * 7))
+		padding := 0
+		if seed%4 == 3 { // lookups in a large segment skip the corrupt entries, which accumulate because nothing runs the queue
+			NewRebuildQueue(cfg.Indexes)
+			padding = 500
+		}
 		s := create(t, m, 0, cfg)
 		var offsets, times []int64
 		next, now := int64(0), int64(t0)
@@ -157,7 +162,7 @@ func TestPagedIndexModel(t *testing.T) {
 			for range 2 + rng.IntN(1500) {
 				next, now = next+step, now+rng.Int64N(1+step)
 				offsets, times = append(offsets, next), append(times, now-rng.Int64N(3))
-				must(t, s.Append(batch(t, next, 1, times[len(times)-1], 0)))
+				must(t, s.Append(batch(t, next, 1, times[len(times)-1], padding)))
 			}
 			if rng.IntN(8) == 0 {
 				must(t, s.Close())

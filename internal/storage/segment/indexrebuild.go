@@ -14,15 +14,15 @@ func (s *Segment) rebuild(idx *indexes) error {
 	if idx.built {
 		return nil
 	}
-	return s.rebuildGeneration(idx.generation, true)
+	return s.rebuildGeneration(idx.generation, true, nil)
 }
 
 // rebuildGeneration rebuilds the indexes from the batch headers, unless that generation is already replaced. Appends,
 // and lookups that the old indexes can serve, continue meanwhile.
 //
 // If stream is true, large indexes go to new files as they are built. Otherwise, and if that fails, as on a full disk,
-// they stay in memory until the segment is written to or closed.
-func (s *Segment) rebuildGeneration(generation int, stream bool) error {
+// they stay in memory until the segment is written to or closed. pace may be nil; see RebuildMissingIndexes.
+func (s *Segment) rebuildGeneration(generation int, stream bool, pace func(int) error) error {
 	s.rebuilding.Lock()
 	defer s.rebuilding.Unlock()
 	s.index.Lock()
@@ -39,7 +39,7 @@ func (s *Segment) rebuildGeneration(generation int, stream bool) error {
 		return err
 	}
 	defer f.release()
-	if _, err := s.health.verifyAll(&s.files, f, nil); err != nil {
+	if _, err := s.health.verifyAll(&s.files, f, pace); err != nil {
 		return err
 	}
 	err = s.newRebuild(f, &cfg, stream && !held && !cfg.ReadOnly).run()

@@ -181,8 +181,8 @@ func (s *Segment) locate(f *openFile, offset, from int64) (frame, error) {
 	return fr, err
 }
 
-// search scans for offset from the nearest index entry. If the entry turns out to be wrong, it rebuilds the indexes and
-// tries again. It returns errTorn if it reaches an incomplete batch.
+// search scans for offset from the nearest index entry. If the entry turns out to be wrong, it tries again from an
+// earlier entry or with rebuilt indexes. It returns errTorn if it reaches an incomplete batch.
 func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
 	sc := s.scanner(f)
 	defer sc.release()
@@ -196,22 +196,33 @@ func (s *Segment) search(f *openFile, offset, from int64) (frame, error) {
 		if err == errBadIndex && s.quarantineNear(f, offset, seen) { // a batch was wrong, so the index may be correct
 			fr, err = s.searchWith(f, idx, offset, from)
 		}
+		if err == errBadIndex && s.defersRebuilds() {
+			fr, err = s.searchSkipping(f, idx, offset, from)
+		}
 		return err
 	})
 	return fr, err
 }
 
 func (s *Segment) searchWith(f *openFile, idx *indexes, offset, from int64) (frame, error) {
-	sc := s.scanner(f)
-	defer sc.release()
 	if offset <= s.base { // no entry can help, so no page is read
-		return s.scan(&sc, from, offset)
+		return s.searchFrom(f, idx, beforeOffsets, offset, from)
 	}
-	e, hit, err := idx.offsets.Load().floor(byOffset, offset-s.base)
+	e, hit, err := nearFloor(s, idx, idx.offsets.Load(), byOffset, offset-s.base)
 	if err != nil {
 		return frame{}, err
 	}
-	if !hit || int64(e.position) <= from {
+	if !hit {
+		e = beforeOffsets
+	}
+	return s.searchFrom(f, idx, e, offset, from)
+}
+
+// searchFrom scans for offset from entry e of idx, or from position from if that is later.
+func (s *Segment) searchFrom(f *openFile, idx *indexes, e offsetEntry, offset, from int64) (frame, error) {
+	sc := s.scanner(f)
+	defer sc.release()
+	if int64(e.position) <= from {
 		return s.scan(&sc, from, offset)
 	}
 	fr, err := s.entryFrame(&sc, e)
@@ -425,10 +436,14 @@ func (s *Segment) UpperBound(startPosition int64, size int) (offset int64, ok bo
 	var e offsetEntry
 	err := s.withIndexes(func(idx *indexes) (err error) {
 		e, ok, err = idx.offsets.Load().ceiling(byPosition, startPosition+int64(size))
-		if !ok || idx.built {
-			return err
+		if ok && !idx.built {
+			err = s.checkOffsetEntry(e)
 		}
-		return s.checkOffsetEntry(e)
+		if err == errBadIndex && s.defersRebuilds() {
+			e, ok = s.ceilingSkipping(idx, startPosition+int64(size))
+			return nil
+		}
+		return err
 	})
 	if err != nil {
 		return 0, false

@@ -7,11 +7,11 @@ const timeEntryWindow = 128 << 10
 // entry, and the log confirms e. Otherwise it returns from. Entries are far apart after a run of equal timestamps.
 func (s *Segment) advanceToTimeEntry(f *openFile, idx *indexes, e timeEntry, from int64) (int64, error) {
 	offsets := idx.offsets.Load()
-	near, hit, err := offsets.floor(byOffset, int64(e.offset))
+	near, hit, err := nearFloor(s, idx, offsets, byOffset, int64(e.offset))
 	if !hit || int64(near.position)-from <= 2*timeEntryWindow {
 		return from, err
 	}
-	window, hit, err := offsets.floor(byPosition, int64(near.position)-timeEntryWindow)
+	window, hit, err := nearFloor(s, idx, offsets, byPosition, int64(near.position)-timeEntryWindow)
 	if !hit {
 		return from, err
 	}

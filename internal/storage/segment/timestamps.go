@@ -244,6 +244,9 @@ func (s *Segment) startByTime(f *openFile, timestamp, start int64) (int64, error
 	var from int64
 	err := s.withIndexes(func(idx *indexes) (err error) {
 		from, err = s.positionByTime(f, idx, timestamp)
+		if err == errBadIndex && s.defersRebuilds() {
+			from, err = s.positionSkipping(f, idx, timestamp)
+		}
 		return err
 	})
 	if err != nil {
@@ -260,7 +263,7 @@ func (s *Segment) startByTime(f *openFile, timestamp, start int64) (int64, error
 // position is correct if either of them is. If they are far apart, advanceToTimeEntry shortens the scan.
 func (s *Segment) positionByTime(f *openFile, idx *indexes, timestamp int64) (int64, error) {
 	times := idx.times.Load()
-	e, hit, err := times.floor(byTimestamp, timestamp)
+	e, hit, err := nearFloor(s, idx, times, byTimestamp, timestamp)
 	if !hit {
 		return 0, err
 	}
@@ -268,7 +271,7 @@ func (s *Segment) positionByTime(f *openFile, idx *indexes, timestamp int64) (in
 		return s.timeEntryPosition(f, idx, e)
 	}
 	var from int64
-	previous, hit, err := times.floor(byTimestamp, e.timestamp-1)
+	previous, hit, err := nearFloor(s, idx, times, byTimestamp, e.timestamp-1)
 	if hit {
 		from, err = s.timeEntryPosition(f, idx, previous)
 	}

@@ -336,7 +336,7 @@ func (r *batchReader) verifyChecksum(f frame) error {
 		sum, skip = crc32c.New(), 21
 	}
 	body := io.NewSectionReader(r.file, f.position+skip, int64(f.size)-skip)
-	r.n = 0 // the chunk is used as a buffer
+	r.rebase(chunkSize) // the chunk is used as a buffer
 	if _, err := io.CopyBuffer(onlyWriter{sum}, body, r.chunk[:]); err != nil {
 		return err
 	}
