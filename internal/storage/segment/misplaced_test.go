@@ -68,7 +68,7 @@ func TestMisdirectedWrite(t *testing.T) {
 			f(step, source, 9, 25, 500)
 		}
 	}
-	for _, shift := range []int64{-20, -19, -5, 1, 5, 19, 20} { // the copy touches or overlaps its source
+	for _, shift := range []int64{-20, -19, -5, -1, 1, 5, 19, 20} { // the copy touches or overlaps its source
 		f(1, at+shift, 20, 0, 0)
 	}
 }

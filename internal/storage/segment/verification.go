@@ -159,12 +159,39 @@ func (s *Segment) boundaryBefore(v verification, offset int64) (boundary, error)
 		}
 		entry := s.base + int64(e.offset)
 		b, ok, err := v.confirm(int64(e.position), entry)
+		if ok && b.position != int64(e.position) {
+			return v.preferExact(b)
+		}
 		if ok || err != nil {
 			return b, err
 		}
 		offset = min(offset, entry) - step
 	}
 	return boundary{0, s.base}, nil
+}
+
+// preferExact handles a boundary that is after the position of its index entry. Kafka up to 4.0 wrote such entries, but a
+// misdirected write may also have shifted the batches, which shows only at its start. So preferExact returns an earlier
+// boundary with an exact entry if it finds one within misplacedBytesMax, and otherwise b.
+func (v verification) preferExact(b boundary) (boundary, error) {
+	for distance := int64(blockSize); distance <= misplacedBytesMax; distance *= 4 {
+		if distance >= b.position {
+			return boundary{0, v.r.files.base}, nil
+		}
+		e := v.entryFrom(b.position - distance)
+		if e.position >= b.position {
+			continue
+		}
+		f, err := v.r.frameAt(e.position)
+		if err != nil || f.last != e.offset {
+			continue
+		}
+		exact, ok, err := v.confirm(e.position, e.offset)
+		if ok && exact.offset < b.offset || err != nil {
+			return exact, err
+		}
+	}
+	return b, nil
 }
 
 // confirm reads valid batches from the position of an index entry, and returns the start of the one that contains the

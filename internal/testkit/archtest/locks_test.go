@@ -48,7 +48,7 @@ var acrossSyncs = map[string]string{
 
 const (
 	writesOneFile = "only serializes the writing of one small file"
-	rebuildsIndex = "only if a lookup has to rebuild a missing or corrupt index"
+	rebuildsIndex = "only if a lookup can neither skip the bad part of an index nor leave its rebuild to a worker"
 )
 
 // No slow function is called between Lock and Unlock.
