@@ -119,12 +119,16 @@ func (s *Segment) flushIndexes() error {
 	s.index.Lock()
 	indexes := s.index.unsynced && !s.index.owned
 	txns := s.index.txnUnsynced && !s.index.owned
+	incomplete := s.index.dirty
 	s.index.unsynced = s.index.unsynced && !indexes
 	s.index.txnUnsynced = s.index.txnUnsynced && !txns
 	s.index.Unlock()
 	var err error
 	if indexes {
 		err = s.syncIndexFiles()
+	}
+	if incomplete && errors.Is(err, fs.ErrNotExist) { // a write failed before it created the file, and will be repeated
+		err = nil
 	}
 	if txns && err == nil {
 		err = s.files.sync(TxnIndexFile)
