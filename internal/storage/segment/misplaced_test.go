@@ -10,8 +10,9 @@ import (
 // After a misdirected write, exactly the overwritten batches are unreadable, whichever operation comes first.
 func TestMisdirectedWrite(t *testing.T) {
 	const batches, at = 600, 200
+	valueSize := 3000
 	f := func(step, source, count, head, tail int64) {
-		first, m, size := coldSegment(t, batches, step)
+		first, m, size := coldSegmentOf(t, batches, step, valueSize)
 		b := content(t, first, LogFile)
 		copy(b[at*size+head:(at+count)*size-tail], b[source*size+head:])
 		if tail > 0 { // the batches have equal values, so the last one would be intact
@@ -70,6 +71,11 @@ func TestMisdirectedWrite(t *testing.T) {
 	}
 	for _, shift := range []int64{-20, -19, -5, -1, 1, 5, 19, 20} { // the copy touches or overlaps its source
 		f(1, at+shift, 20, 0, 0)
+	}
+	// With batches of 512 bytes, these shifts could be mistaken for a bit flip in the length of the first batch.
+	valueSize = 400 + 512 - len(batch(t, 0, 1, t0, 400))
+	for _, shift := range []int64{-16, -8, -4, -2, -1, 1, 2, 4, 8, 16} {
+		f(1, at+shift, 32, 0, 0)
 	}
 }
 

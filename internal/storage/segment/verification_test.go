@@ -11,10 +11,15 @@ import (
 // coldSegment returns a reopened segment of batches with one record each, whose offsets are step apart.
 func coldSegment(t *testing.T, batches, step int64) (s *Segment, m *vfs.Mem, batchSize int64) {
 	t.Helper()
+	return coldSegmentOf(t, batches, step, 3000)
+}
+
+func coldSegmentOf(t *testing.T, batches, step int64, valueSize int) (s *Segment, m *vfs.Mem, batchSize int64) {
+	t.Helper()
 	m = newFS(t)
 	s = create(t, m, 0, Config{IndexIntervalBytes: 4096})
 	for i := range batches {
-		must(t, s.Append(batch(t, i*step, 1, t0+i, 3000)))
+		must(t, s.Append(batch(t, i*step, 1, t0+i, valueSize)))
 	}
 	must(t, s.Close())
 	s, err := Open(m, testDir, 0, Config{IndexIntervalBytes: 4096})

@@ -196,6 +196,9 @@ func (p *verifier) byLength() (f frame, sure bool, err error) {
 	if f, err := p.candidate(position + record.LogOverhead + int64(length)); err == nil {
 		return f, true, nil
 	}
+	if base < p.next && p.hasValidChecksum(position) { // a misplaced batch, whose length is correct
+		return frame{}, false, ErrNotFound
+	}
 	for bit := range 31 {
 		f, err := p.candidate(position + record.LogOverhead + int64(length^1<<bit))
 		if err == nil && f.base == p.next+offsetCount(head[:]) {
@@ -203,6 +206,11 @@ func (p *verifier) byLength() (f frame, sure bool, err error) {
 		}
 	}
 	return frame{}, false, ErrNotFound
+}
+
+func (p *verifier) hasValidChecksum(position int64) bool {
+	f, err := p.r.frameAt(position)
+	return err == nil && p.r.verifyChecksum(f) == nil
 }
 
 // offsetCount returns the number of offsets that a batch covers according to its header.
