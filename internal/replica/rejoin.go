@@ -51,7 +51,7 @@ const (
 // A rejoinPlan is the result of planRejoin. The zero value keeps the log and starts to fetch.
 type rejoinPlan struct {
 	action      rejoinAction
-	offset      int64  // the new log end offset, for truncateLog
+	offset      int64  // the new log end offset, for truncateLog and copyLog
 	reason      string // why records are removed, for the log message
 	awaitRepair bool   // corrupt ranges remain after the action; do not fetch until they are repaired
 }
@@ -64,7 +64,7 @@ func planRejoin(l *followerLog) rejoinPlan {
 	case l.recreated:
 		return rejoinPlan{action: copyLog, reason: "the partition directory was missing at startup"}
 	case l.incomplete:
-		return rejoinPlan{action: copyLog, reason: "a crash interrupted the start after the remote records"}
+		return rejoinPlan{action: copyLog, offset: l.logStart, reason: "a crash or a disk error interrupted the start after the remote records"}
 	case l.newlyAdded && l.compacted && l.end > l.logStart:
 		// The log may be left from an earlier assignment that ended while this broker was down, and no replica has kept
 		// tombstones for it since. A restart during the reassignment looks the same, so it also copies the log again.
@@ -143,7 +143,7 @@ func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
 	case copyLog:
 		m.o.Logger.Warn("discarding the follower's log to copy it from the leader again", "partition", p.ID(), "reason", plan.reason,
 			"log start", v.LogStart, "log end", v.End)
-		err = p.truncate(log, discard.Truncation{Fully: true, Reason: discard.Rebuilt, Detail: plan.reason})
+		err = p.truncate(log, discard.Truncation{Fully: true, Offset: plan.offset, Reason: discard.Rebuilt, Detail: plan.reason})
 	}
 	if err != nil {
 		return err

@@ -24,6 +24,7 @@ func TestPlanRejoin(t *testing.T) {
 
 	f("healthy", followerLog{compacted: true}, keep)
 	f("missing directory", followerLog{recreated: true}, copyAll)
+	f("interrupted start after remote records", followerLog{incomplete: true}, rejoinPlan{action: copyLog, offset: 10})
 	f("added by a reassignment", followerLog{newlyAdded: true}, keep)
 	f("added by a reassignment, compacted", followerLog{newlyAdded: true, compacted: true}, copyAll)
 	f("may be elected", followerLog{reliedOn: true, recreated: true, newlyAdded: true, compacted: true}, keep)
