@@ -242,6 +242,7 @@ func (p *partition) checkEpochs() error {
 	}
 	switch odd := len(w.mismatches) + w.more; {
 	case !exists && p.appeared(p.epochsPath()): // a running broker has just created it
+	case !exists && p.setAside():
 	case !exists:
 		p.damage(p.epochsPath(), -1, -1, "missing, although the log has batches with leader epochs")
 	case !w.present: // already reported

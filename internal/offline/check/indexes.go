@@ -208,7 +208,7 @@ func (s *segmentCheck) finishIndexes() {
 		s.note(s.partition.path(s.base, segment.TimeIndexFile), -1, -1,
 			"the largest timestamp of the segment, %d, is not in the index; Kafka would use %d for retention and lookups by time", w.maxTimestamp, w.timestamp)
 	}
-	if s.name.Topic == topic.ClusterMetadata { // gregor writes no indexes for its metadata log
+	if s.name.Topic == topic.ClusterMetadata || s.setAside() { // gregor writes no indexes for these
 		return
 	}
 	if s.size == 0 {

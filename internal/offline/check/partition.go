@@ -88,6 +88,12 @@ func (p *partition) path(base int64, kind segment.Kind) string {
 	return filepath.Join(p.dir, segment.Name(base, kind, ""))
 }
 
+// setAside reports whether this is a -stray directory. No broker loads it, so it needs no indexes or leader epochs, and
+// gregor writes none for the records that it copies there.
+func (p *partition) setAside() bool {
+	return strings.HasSuffix(filepath.Clean(p.dir), checkpoint.StrayDirSuffix)
+}
+
 // list classifies the files in the directory and reports those that do not belong there.
 func (p *partition) list() error {
 	entries, err := p.fs.ReadDir(p.dir)

@@ -110,7 +110,7 @@ func (w *txnWalk) reportUnindexed(s *segmentCheck, want segment.AbortedTxn) {
 	if !s.indexes.missing[segment.TxnIndexFile] {
 		s.damage(path, -1, want.LastOffset, "the aborted transaction of producer %d, offsets %d-%d, is not in the index; read_committed consumers may receive its records",
 			want.ProducerID, want.FirstOffset, want.LastOffset)
-	} else if !s.indexes.txnsReported {
+	} else if !s.indexes.txnsReported && !s.setAside() {
 		s.indexes.txnsReported = true
 		s.damage(path, -1, want.LastOffset, "missing, although transactions were aborted in this segment")
 	}

@@ -1,0 +1,28 @@
+package check
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/offline/offlinetest"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+func TestCheckSetAsideTail(t *testing.T) {
+	const dir = "../orders-0.cfee3120ce5c461781502005ee7f3698-stray/"
+	x := newFixture(t)
+	tail := slices.Concat[[]byte](
+		offlinetest.Batch(40, 3, record.BuilderOptions{Producer: &record.Producer{ID: 7}, Transactional: true}),
+		record.EndTxnMarker(record.EndTxn{Type: record.ControlAbort, BaseOffset: 42, ProducerID: 7, LeaderEpoch: new(int32(3)), Timestamp: 2000}))
+	x.Put(dir+log40, tail)
+	x.Put(dir+"partition.metadata", x.Get("partition.metadata"))
+	for _, path := range []string{"/data", x.Path(dir)} {
+		r := mustCheck(t, offlinetest.ReadOnly{FS: x.Mem}, path)
+		if r.Damaged() > 0 {
+			t.Errorf("%s: got %v, want only notes", path, r.Findings)
+		}
+	}
+	tail[record.HeaderSize+2] ^= 1
+	x.Put(dir+log40, tail)
+	x.wantFinding(dir+log40, "corrupt")
+}
