@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -51,7 +52,7 @@ func (m *Manager) choose(now time.Time) choice {
 		if !l.Config().Compact || l.Size() == 0 || m.suspended() {
 			continue
 		}
-		c, skip := m.assessLog(l, dir, now)
+		c, skip := m.assessLog(l, dir, now, layoutOf)
 		if c != nil {
 			found.dirtiest = max(found.dirtiest, c.ratio)
 			if c.overdue {
@@ -79,7 +80,7 @@ func (c *choice) correct(dir string, p topic.Partition, offset int64) {
 }
 
 // assessLog assesses one log. The candidate is nil if the log is busy, paused or uncleanable, or if reading it failed.
-func (m *Manager) assessLog(l *commitlog.Log, dir string, now time.Time) (*candidate, Skip) {
+func (m *Manager) assessLog(l *commitlog.Log, dir string, now time.Time, layout func(*commitlog.Log) *logLayout) (*candidate, Skip) {
 	p := l.Partition()
 	if t, paused := m.states.running(p); t != nil || paused {
 		return nil, SkipBusy
@@ -89,7 +90,7 @@ func (m *Manager) assessLog(l *commitlog.Log, dir string, now time.Time) (*candi
 	}
 	c := &candidate{log: l, dir: dir}
 	var err error
-	s, config := layoutOf(l), l.Config()
+	s, config := layout(l), l.Config()
 	if c.assessment, err = assess(s, m.checkpoints.get(dir, p), &config, now); err != nil {
 		m.handleError(p, l, dir, err)
 		return nil, SkipUncleanable
@@ -111,12 +112,21 @@ func (a *assessment) skip(s *logLayout) Skip {
 }
 
 // layoutOf returns the current layout of a log.
-func layoutOf(l *commitlog.Log) *logLayout {
+func layoutOf(l *commitlog.Log) *logLayout { return layoutWith(l, (*segment.Segment).LargestTimestamp) }
+
+// confirmedLayoutOf is layoutOf for planning a cleaning, which must not remove records that are younger than
+// min.compaction.lag.ms because of a stale time index. Its largest timestamps may read whole segments.
+func confirmedLayoutOf(l *commitlog.Log) *logLayout {
+	return layoutWith(l, (*segment.Segment).ConfirmedTimestamp)
+}
+
+func layoutWith(l *commitlog.Log, largest func(*segment.Segment) (int64, error)) *logLayout {
 	o := l.Offsets()
 	s := &logLayout{logStart: o.LogStart, lastStable: o.LastStable, highWatermark: o.HighWatermark, end: o.End}
 	for _, seg := range o.CleanSegments() {
 		s.segments = append(s.segments, segmentInfo{
-			base: seg.BaseOffset(), next: seg.Next, bytes: seg.Bytes, largest: seg.LargestTimestamp, first: seg.FirstTimestamp,
+			base: seg.BaseOffset(), next: seg.Next, bytes: seg.Bytes, first: seg.FirstTimestamp,
+			largest: func() (int64, error) { return largest(seg.Segment) },
 		})
 	}
 	return s
@@ -147,7 +157,11 @@ func (m *Manager) startNext(ctx context.Context) *cleaning {
 	if found.best == nil {
 		return nil
 	}
-	run := m.newCleaning(ctx, found.best.log, found.best.dir, found.best.plan())
+	best, skip := m.assessLog(found.best.log, found.best.dir, found.at, confirmedLayoutOf)
+	if skip != "" {
+		return nil
+	}
+	run := m.newCleaning(ctx, best.log, best.dir, best.plan())
 	if !m.begin(run) {
 		run.cancel()
 		return nil

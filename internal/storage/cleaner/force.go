@@ -139,7 +139,7 @@ func (m *Manager) planForced(ctx context.Context, p topic.Partition, from int64)
 		return nil, fmt.Errorf("%v: %w", p, ErrUnknownPartition)
 	}
 	config, checkpoint := l.Config(), m.checkpoints.get(dir, p)
-	a, err := assessForced(layoutOf(l), checkpoint, &config, m.now())
+	a, err := assessForced(confirmedLayoutOf(l), checkpoint, &config, m.now())
 	if err != nil {
 		return nil, err
 	}

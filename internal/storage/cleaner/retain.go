@@ -46,6 +46,7 @@ func mayExpire(l *commitlog.Log, c *commitlog.Config) bool {
 
 // retain deletes the old segments of a log, unless the log is paused or has a running task.
 func (m *Manager) retain(l *commitlog.Log, dir string, now time.Time) {
+	l.ConfirmExpired(now) // before the task begins, because a truncation or deletion of the log waits for the task
 	p := l.Partition()
 	t := &task{kind: retentionTask, cancel: func() {}}
 	if !m.states.begin(p, t) {

@@ -39,7 +39,7 @@ func orElse(value, unset, other int64) int64 {
 // The log start is stored in any case, because the segments that are deleted next no longer show it.
 func (l *Log) expireTiered(now time.Time) error {
 	o, c := l.offsets.Load(), l.Config()
-	infos, err := o.retentionInfos()
+	infos, err := o.retentionInfosAt(&c, now)
 	if err != nil {
 		return fmt.Errorf("%v: %w", l.partition, err)
 	}

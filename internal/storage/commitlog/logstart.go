@@ -66,9 +66,9 @@ func (l *Log) DeleteOldSegments(now time.Time) (int, error) {
 		return 0, err
 	}
 	// The first check after startup reads from some segments. Segments cache the results, so do that without the lock,
-	// which a truncation or the deletion of the partition may need. The second call reports any error.
-	if l.NumSegments() > 1 {
-		_, _ = l.offsets.Load().retentionInfosAt(l.config.Load(), now)
+	// which a truncation or the deletion of the partition may need.
+	if l.Size() > 0 || l.NumSegments() > 1 {
+		l.ConfirmExpired(now)
 	}
 	l.files.Lock()
 	defer l.files.Unlock()

@@ -2,6 +2,7 @@ package commitlog
 
 import (
 	"math"
+	"slices"
 	"time"
 )
 
@@ -34,23 +35,65 @@ func (o *Offsets) retentionInfos() (list []retentionInfo, err error) {
 	return list, nil
 }
 
-// retentionInfosAt is retentionInfos for one check. Unless the log is tiered, it reads only the timestamps of the segments
-// that retention.ms deletes, and of the first one that it keeps.
-func (o *Offsets) retentionInfosAt(c *Config, now time.Time) (list []retentionInfo, err error) {
-	if c.Tiered {
-		return o.retentionInfos()
-	}
+// retentionInfosAt is retentionInfos for a check that deletes segments. A segment whose timestamp is not confirmed counts
+// as written now, so that no time limit deletes it; see ConfirmExpired.
+func (o *Offsets) retentionInfosAt(c *Config, now time.Time) ([]retentionInfo, error) {
+	return o.retentionInfosWith(c, now, func(i int) (int64, error) {
+		confirmed := o.segments[i].TimestampConfirmed() // first, because a confirmation can raise the timestamp
+		largest, err := o.retentionTimestamp(i)
+		if !confirmed {
+			largest = max(largest, now.UnixMilli())
+		}
+		return largest, err
+	})
+}
+
+// ConfirmExpired loads the timestamps that DeleteOldSegments needs, and confirms those that are past a time limit. It may
+// read whole segments, so the caller must hold no lock. DeleteOldSegments reports a timestamp that cannot be loaded. A
+// failed confirmation is only logged, so that the other retention rules still apply.
+func (l *Log) ConfirmExpired(now time.Time) {
+	o, c := l.offsets.Load(), l.config.Load()
+	_, _ = o.retentionInfosWith(c, now, func(i int) (int64, error) {
+		s := o.segments[i]
+		largest, err := o.retentionTimestamp(i)
+		if err != nil || !c.pastTimeLimit(now.UnixMilli()-largest) {
+			return largest, err
+		}
+		_, err = s.ConfirmedTimestamp()
+		if err == nil {
+			return o.retentionTimestamp(i)
+		}
+		if l.Failed() == nil && slices.Contains(l.offsets.Load().segments, s) {
+			l.logger.Warn("cannot read the timestamps of a segment; retention by time keeps it until a read succeeds; check the disk",
+				"partition", l.partition, "segment", s.BaseOffset(), "err", err)
+		}
+		return unreadTimestamp, nil
+	})
+}
+
+// pastTimeLimit reports whether an age exceeds retention.ms, or local.retention.ms in a tiered log.
+func (c *Config) pastTimeLimit(ageMs int64) bool {
+	localMs, _ := c.LocalRetention()
+	return c.RetentionMs >= 0 && ageMs > c.RetentionMs || c.Tiered && localMs >= 0 && ageMs > localMs
+}
+
+// retentionInfosWith describes the segments for one check. Unless the log is tiered, it calls timestamp only for the
+// segments that retention.ms deletes, and for the first one that it keeps.
+func (o *Offsets) retentionInfosWith(c *Config, now time.Time, timestamp func(i int) (int64, error)) (list []retentionInfo, err error) {
 	list = o.retentionSizes()
-	if !c.Delete || c.RetentionMs < 0 {
-		return list, nil
+	byOtherRules := 0
+	if !c.Tiered {
+		if !c.Delete || c.RetentionMs < 0 {
+			return list, nil
+		}
+		byOtherRules, _ = expired(list, c, o.LogStart, o.HighWatermark, now)
 	}
-	byOtherRules, _ := expired(list, c, o.LogStart, o.HighWatermark, now)
 	for i := byOtherRules; i < len(list); i++ {
-		list[i].largest, err = o.retentionTimestamp(i)
+		list[i].largest, err = timestamp(i)
 		if err != nil {
 			return nil, err
 		}
-		if now.UnixMilli()-list[i].largest <= c.RetentionMs {
+		if !c.Tiered && now.UnixMilli()-list[i].largest <= c.RetentionMs {
 			break
 		}
 	}

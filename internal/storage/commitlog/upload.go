@@ -96,7 +96,7 @@ func (l *Log) describeUpload(u *Upload, i int) error {
 	if err != nil {
 		return err
 	}
-	largest, err := s.LargestTimestamp()
+	largest, err := s.ConfirmedTimestamp() // remote retention deletes the segment by it
 	if err != nil {
 		return err
 	}

@@ -104,6 +104,7 @@ func (r *indexRebuild) run() error {
 	r.idx.partial = !r.ended && s.health.scope.Load() == nil
 	s.files.renamed.Store(true) // the files may be missing
 	s.replaceLocked(r.idx)
+	s.stamps.learnRebuilt(r.max)
 	written := streamed && len(r.idx.offsets.unstored())+len(r.idx.times.unstored()) == 0
 	s.index.dirty = !written && !lost && !r.keepFiles
 	if written {

@@ -128,6 +128,7 @@ func (s *Segment) resetIndexes() {
 	s.index.owned, s.index.dirty, s.index.recovering = true, true, true
 	s.index.unsynced = true // the previous process may not have synced the files
 	s.bytes = 0
+	s.stamps.truncate(0)
 	s.stamps.set(unknownMax(s.base))
 	s.holdTxnsLocked()
 }

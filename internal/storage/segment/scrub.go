@@ -18,7 +18,7 @@ type ScrubCursor struct {
 
 // ScrubPart verifies about size bytes from the cursor on, quarantines corrupt ranges, and advances the cursor. done is
 // true at the end of the segment. It bypasses the page cache, so it checks the bytes on the disk and leaves the cached
-// pages to consumers. See Scrub for pace.
+// pages to consumers. It queues a rebuild of a time index that lacks the largest timestamp. See Scrub for pace.
 func (s *Segment) ScrubPart(c *ScrubCursor, size int64, pace func(bytes int) error) (done bool, err error) {
 	g := s.health.scope.Load()
 	if g == nil || g.end == 0 {
@@ -49,6 +49,7 @@ func (s *Segment) ScrubPart(c *ScrubCursor, size int64, pace func(bytes int) err
 		// Cached pages may differ from the disk. A verification that read them would lift the quarantine without a repair.
 		pagecache.Evict(file, 0, 0)
 	}
+	s.maybeQueueStaleTimeIndex()
 	*c = ScrubCursor{Offset: sp.to.offset, scope: g, position: sp.to.position}
 	return sp.to.position >= g.end, nil
 }

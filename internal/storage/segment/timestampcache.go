@@ -11,9 +11,12 @@ type timestamps struct {
 	firstKnown bool
 	shown      shownMax
 
-	// recalled is the largest timestamp as of the last clean shutdown, or 0. It is used only for retention, and only
-	// until max is known. Loading max also verifies the time index, which appends and lookups rely on.
+	// recalled is the largest timestamp as of the last clean shutdown, or 0. It does not replace loading max, which
+	// also verifies the time index that appends and lookups rely on.
 	recalled int64
+
+	verified  int64          // the largest timestamp that a verification has seen, or 0
+	unchecked uncheckedRange // empty if this process has computed max
 }
 
 // A maxTimestamp is the largest timestamp of a segment, in ms, and the last offset of the batch
@@ -55,22 +58,63 @@ func (t *timestamps) largest() (m maxTimestamp, known bool) {
 	return t.max, t.maxKnown
 }
 
-// set replaces the largest timestamp and clears the other cached values, after a truncation or recovery.
+// set replaces the largest timestamp, after a truncation or recovery.
 func (t *timestamps) set(m maxTimestamp) {
 	t.Lock()
 	defer t.Unlock()
 	t.max, t.maxKnown = m, true
+}
+
+// truncate clears the values other than max that may describe batches at or after position.
+func (t *timestamps) truncate(position int64) {
+	t.Lock()
+	defer t.Unlock()
 	t.firstKnown = false
 	t.shown = shownMax{}
+	t.recalled, t.verified = 0, 0
+	t.unchecked.end = min(t.unchecked.end, position)
 }
 
 // learn stores the largest timestamp unless it is already known.
-func (t *timestamps) learn(m maxTimestamp) {
+func (t *timestamps) learn(m maxTimestamp, unchecked uncheckedRange) {
 	t.Lock()
 	defer t.Unlock()
 	if !t.maxKnown {
+		t.max, t.maxKnown, t.unchecked = m, true, unchecked
+	}
+}
+
+// learnRebuilt accounts for the largest timestamp that an index rebuild has found in all batches. It never lowers max,
+// which may belong to a concurrent append or to a batch that has become corrupt.
+func (t *timestamps) learnRebuilt(m maxTimestamp) {
+	t.Lock()
+	defer t.Unlock()
+	if !t.maxKnown || m.timestamp > t.max.timestamp {
 		t.max, t.maxKnown = m, true
 	}
+	t.recalled, t.verified, t.unchecked = 0, 0, uncheckedRange{}
+}
+
+// learnVerified accounts for the timestamp of a batch that has passed a verification.
+func (t *timestamps) learnVerified(timestamp int64) {
+	t.Lock()
+	defer t.Unlock()
+	t.verified = max(t.verified, timestamp)
+}
+
+// learnChecked records that no batch in the unchecked range has a larger timestamp.
+func (t *timestamps) learnChecked() {
+	t.Lock()
+	defer t.Unlock()
+	t.unchecked = uncheckedRange{}
+}
+
+// confirmation returns what is known about the correctness of max.
+func (t *timestamps) confirmation() confirmation {
+	t.Lock()
+	defer t.Unlock()
+	stale := t.maxKnown && max(t.recalled, t.verified) > max(t.max.timestamp, 0)
+	return confirmation{loaded: t.maxKnown, stale: stale, unchecked: t.unchecked}
 }
 
 // forgetMax clears the largest timestamp, so that it is loaded again.
@@ -121,11 +165,11 @@ func (s *Segment) KnownTimestamp() int64 {
 	case t.max.indexOnly:
 		return 0
 	}
-	return max(t.max.timestamp, 0)
+	return max(t.max.timestamp, t.recalled)
 }
 
 // RecallTimestamp restores a result of KnownTimestamp for a segment that has not changed since, so that retention need
-// not open its files.
+// not open its files until it expires.
 func (s *Segment) RecallTimestamp(timestamp int64) {
 	s.stamps.Lock()
 	defer s.stamps.Unlock()

@@ -19,61 +19,57 @@ func (s *Segment) loadMax() (maxTimestamp, error) {
 	if known {
 		return m, nil
 	}
+	var unchecked uncheckedRange
 	err := s.withIndexes(func(idx *indexes) error {
 		m = s.maxOf(idx)
 		if idx.built {
 			return nil
 		}
-		indexOnly, valid := s.timeIndexEndValid(idx)
+		checked, indexOnly, valid := s.timeIndexEndValid(idx)
 		if !valid {
 			return errBadIndex
 		}
 		m.indexOnly = indexOnly
+		unchecked = uncheckedRange{start: checked, end: s.size.Load(), timestamp: m.timestamp}
 		return nil
 	})
 	if err != nil {
 		return maxTimestamp{}, err
 	}
-	s.stamps.learn(m)
+	s.stamps.learn(m, unchecked)
+	s.maybeQueueStaleTimeIndex()
 	m, _ = s.stamps.largest()
 	return m, nil
 }
 
 // timeIndexEndValid reports whether the last entry of the time index matches its batch and no later batch is found to
-// have a larger timestamp. Retention depends on this entry, so a wrong one could keep data forever or delete it too
-// early. indexOnly is true if the batch is a v0 message, which has no timestamp.
-func (s *Segment) timeIndexEndValid(idx *indexes) (indexOnly, valid bool) {
+// have a larger timestamp. Usually few batches follow that entry, but with unordered timestamps many can. The scan is
+// limited because requests wait for it; checked is the position from which ConfirmedTimestamp must continue it.
+// indexOnly is true if the batch is a v0 message, which has no timestamp.
+func (s *Segment) timeIndexEndValid(idx *indexes) (checked int64, indexOnly, valid bool) {
 	f, err := s.log.acquire()
 	if err != nil {
-		return false, false
+		return 0, false, false
 	}
 	defer f.release()
 	e, tail := idx.lastTime(), int64(max(0, idx.lastOffset().position))
+	scan := func(start int64) (stop int64, larger bool) {
+		stop, larger, _ = s.findLarger(f, uncheckedRange{start, start + tailSize, e.timestamp}) // the rest stays unchecked
+		return stop, larger
+	}
 	if e == beforeTimes { // the index is empty if all messages have format v0
-		return false, s.noneLater(f, tail, e)
+		_, larger := scan(tail)
+		return 0, false, !larger
 	}
 	fr, err := s.locate(f, s.base+int64(e.offset), 0)
-	valid = err == nil && s.entryMatches(e, fr) && s.noneLater(f, fr.end(), e) && (tail <= fr.end() || s.noneLater(f, tail, e))
-	return valid && fr.magic == 0, valid
-}
-
-// noneLater reports whether no batch within tailSize bytes from position has a larger timestamp than e. Such a batch
-// exists after the last entry only if the index file is stale or truncated. Usually few batches follow that entry, but
-// with unordered timestamps many can. The scan is limited because it runs for every segment, possibly on a cold disk.
-func (s *Segment) noneLater(f *openFile, position int64, e timeEntry) bool {
-	sc := s.scanner(f)
-	defer sc.release()
-	for end := min(s.size.Load(), position+tailSize); position < end; {
-		fr, err := sc.at(position)
-		if err != nil {
-			break
-		}
-		if fr.maxTimestamp > e.timestamp && fr.magic > 0 {
-			return false
-		}
-		position = fr.end()
+	if err != nil || !s.entryMatches(e, fr) {
+		return 0, false, false
 	}
-	return true
+	checked, larger := scan(fr.end())
+	if !larger && tail > fr.end() {
+		_, larger = scan(tail)
+	}
+	return checked, fr.magic == 0, !larger
 }
 
 // tailSize limits how many bytes are scanned after the last entry of an index. Less than that follows the last entry of
@@ -140,7 +136,7 @@ func (s *Segment) maxShown() (maxTimestamp, error) {
 }
 
 // LargestTimestamp returns the timestamp that retention uses, in ms: the largest timestamp, or the modification time of
-// the file if no batch has one.
+// the file if no batch has one. It can be too small if the time index has lost entries; see ConfirmedTimestamp.
 func (s *Segment) LargestTimestamp() (int64, error) {
 	if timestamp := s.KnownTimestamp(); timestamp > 0 {
 		return timestamp, nil

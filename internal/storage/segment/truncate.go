@@ -103,9 +103,9 @@ func (s *Segment) restart(f vfs.File) error {
 
 // reloadMax updates the largest timestamp after a truncation that began with the batch removed.
 func (s *Segment) reloadMax(f *openFile, removed frame) error {
+	s.stamps.truncate(removed.position)
 	m, _ := s.stamps.largest()
 	if m.offset < removed.base && removed.magic == 2 && !removed.corrupt { // its batch is still there
-		s.stamps.set(m)
 		return nil
 	}
 	return s.withIndexes(func(idx *indexes) error { return s.scanMax(f, idx) })

@@ -51,8 +51,9 @@ func (v verification) run(offset, size int64) (sp span, found bool, err error) {
 	sp.from = v.at()
 	start := v.r.position
 	var list []Damage
+	var largest int64 // timestamp
 	for {
-		_, d, err := v.step()
+		l, d, err := v.step()
 		if err == io.EOF {
 			break
 		}
@@ -67,6 +68,8 @@ func (v verification) run(offset, size int64) (sp span, found bool, err error) {
 		}
 		if d.Size > 0 {
 			list = append(list, d)
+		} else {
+			largest = max(largest, l.Batch.MaxTimestamp())
 		}
 		_, splits := v.within()
 		if v.next <= offset {
@@ -77,6 +80,9 @@ func (v verification) run(offset, size int64) (sp span, found bool, err error) {
 	}
 	sp.to = v.at()
 	found, err = v.publish(sp, list)
+	if err == nil {
+		v.health.segment.stamps.learnVerified(largest)
+	}
 	return sp, found, err
 }
 
