@@ -15,6 +15,6 @@ var (
 	ErrTorn = segment.ErrTorn
 )
 
-// A CorruptError reports where a segment file is corrupt: its Path, the byte Position, the Offset there (or -1), and
-// the cause Err. It matches [github.com/gregor-kafka/gregor/record.ErrCorrupt].
+// A CorruptError reports where a segment file is corrupt: its Path, the byte Position (or -1), the Offset there
+// (or -1), and the cause Err. It matches [github.com/gregor-kafka/gregor/record.ErrCorrupt].
 type CorruptError = segment.CorruptError
