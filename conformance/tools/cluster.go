@@ -165,7 +165,9 @@ func (d *side) startNode(id int) (*process, error) {
 	if d.real {
 		return startProcess(d.jvm.separate([]string{"kafka-server-start", d.configPath(id)}))
 	}
-	return startProcess(exec.Command(d.gregor, "serve", "--config", d.configPath(id)))
+	cmd := exec.Command(d.gregor, "serve", "--config", d.configPath(id))
+	cmd.Env = environment()
+	return startProcess(cmd)
 }
 
 func (d *side) controlNode(ctx context.Context, action, number string) error {

@@ -81,19 +81,32 @@ func mask(text string, re *regexp.Regexp) string {
 // check returns why the normalized results of a step do not pass.
 func check(s *step, results []result) error {
 	for i, r := range results {
-		for _, re := range slices.Concat(s.want, s.wantOf[i]) {
-			if !re.MatchString(r.String()) {
-				return fmt.Errorf("%s: no match for %s", sideName(i), re)
-			}
-		}
-		if s.verb == "gregor" && r.code != 0 {
-			return errors.New("the command failed")
+		if err := checkSide(s, i, r); err != nil {
+			return err
 		}
 	}
 	if len(results) < 2 || s.verb == "gregor" {
 		return nil
 	}
-	err := difference(s, results[0], results[1])
+	return checkPair(s, results[0], results[1])
+}
+
+// checkSide returns why the result of side i does not pass on its own.
+func checkSide(s *step, i int, r result) error {
+	for _, re := range slices.Concat(s.want, s.wantOf[i]) {
+		if !re.MatchString(r.String()) {
+			return fmt.Errorf("%s: no match for %s", sideName(i), re)
+		}
+	}
+	if s.verb == "gregor" && r.code != 0 {
+		return errors.New("the command failed")
+	}
+	return nil
+}
+
+// checkPair returns an error unless the results are equal, or differ as intended.
+func checkPair(s *step, kafka, gregor result) error {
+	err := difference(s, kafka, gregor)
 	switch {
 	case s.differs == "":
 		return err

@@ -1,12 +1,28 @@
 // Tools compares Kafka's command-line tools with gregor's tools of the same names.
 //
 //	go run ./conformance/tools -gregor BINARY -jars FOLDER [-v] [-show] [-real] [TOOL[:LINE]...]
+//	go run ./conformance/tools -gregor BINARY -jars FOLDER -record [TOOL...]
+//	go run ./conformance/tools -gregor BINARY -replay [-v] [TOOL...]
 //
 // It runs the case files cases/TOOL.txt, or all of them. TOOL:LINE runs only the section that contains the line.
 // The files in cases/nightly run only if they are named, or with the argument nightly.
 // There are two sides, each with a cluster and a directory of its own. Kafka's tool runs on one side and gregor's on
 // the other. The clusters are gregor, or Apache Kafka with -real. -v prints every result. -show runs only Kafka's
-// side and prints its results. Each compared step prints "ok NAME" or "FAIL NAME".
+// side and prints its results. Each compared step prints "ok NAME" or "FAIL NAME". A run that compares nothing fails.
+//
+// # Recordings
+//
+// -record runs the comparison, and writes the normalized results of Kafka's side to recorded/TOOL.txt for each case
+// file that passes. The arguments ". nightly" select all files. A recording repeats each step and its input, followed
+// by the lines of the standard output ("out") and the standard error ("err"), and the exit code. Of a help text it
+// keeps only the names of the options.
+//
+// -replay runs only gregor's side and compares it with the recordings, so it needs no JVM. gregor's tools also run the
+// java steps. A recording that is missing, or that lists other steps than its case file, is an error. TestReplay
+// replays all files.
+//
+// Record a file again after changing its steps or masks, or a broker response that its tool prints. A recorded result
+// must not depend on the machine, the date or the load; see the modifiers varies, unrecorded and retry.
 //
 // # Case files
 //
@@ -59,6 +75,8 @@
 //	gregor REGEXP     must match the result of gregor's side.
 //	background NAME   leaves the step running, until an interrupt step or the end of the section.
 //	process           runs Kafka's tool in a JVM of its own, in $DIR. All other Java steps share one JVM.
+//	varies REGEXP     is a mask for recordings only, for values that both sides share but that change between runs.
+//	unrecorded REASON keeps the result out of the recording. A replay runs the step, and checks only want and gregor.
 //
 // # Clusters and variables
 //

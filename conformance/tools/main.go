@@ -5,9 +5,11 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,27 +21,36 @@ type harness struct {
 	gregor, jars, conformance string
 	work                      string
 	real, verbose, show       bool
+	record, replay            bool
+	quiet                     bool // omits the steps that pass
 	firstPort, ports          int
 	jvm                       *jvm
 
-	mu                             sync.Mutex // guards the fields below and the standard output
+	mu                             sync.Mutex // guards the fields below
+	out                            io.Writer
 	compared, intended, effects, n int
-	failed                         int
+	failed, unrecorded             int
 	lastPort                       int
 }
 
+func newHarness(out io.Writer) *harness {
+	// Servers bind their ports later, so the range is below the one from which the kernel picks ports for other
+	// processes, and above the range of free_port in lib.sh.
+	return &harness{out: out, firstPort: 17000, ports: 5000, lastPort: os.Getpid()}
+}
+
 func main() {
-	h := &harness{lastPort: os.Getpid()}
+	h := newHarness(os.Stdout)
 	flag.StringVar(&h.gregor, "gregor", os.Getenv("GREGOR"), "the gregor `binary`")
 	flag.StringVar(&h.jars, "jars", os.Getenv("JARS"), "the `folder` with Kafka's jars")
 	flag.StringVar(&h.conformance, "conformance", "conformance", "the project's conformance `folder`")
 	flag.BoolVar(&h.real, "real", false, "run the clusters with Apache Kafka")
 	flag.BoolVar(&h.verbose, "v", false, "print every result")
 	flag.BoolVar(&h.show, "show", false, "run only Kafka's side, and print its results")
-	// Servers bind their ports later, so the range is below the one from which the kernel picks ports for other
-	// processes, and above the range of free_port in lib.sh.
-	flag.IntVar(&h.firstPort, "first-port", 17000, "the lowest `port` for the clusters")
-	flag.IntVar(&h.ports, "ports", 5000, "the `number` of ports for the clusters")
+	flag.BoolVar(&h.record, "record", false, "store the results of Kafka's side for the case files that pass")
+	flag.BoolVar(&h.replay, "replay", false, "run only gregor's side, and compare it with the stored results")
+	flag.IntVar(&h.firstPort, "first-port", h.firstPort, "the lowest `port` for the clusters")
+	flag.IntVar(&h.ports, "ports", h.ports, "the `number` of ports for the clusters")
 	lanes := flag.Int("parallel", 3, "the `number` of sections that run at the same time")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGPIPE)
@@ -51,9 +62,22 @@ func main() {
 	}
 }
 
+func (h *harness) checkFlags(names []string) error {
+	switch {
+	case h.gregor == "" || h.jars == "" && !h.replay:
+		return errors.New("-gregor is required, and so is -jars or -replay")
+	case !h.record && !h.replay:
+	case h.record && h.replay || h.real || h.show:
+		return errors.New("-record and -replay cannot be combined with each other, -real or -show")
+	case slices.ContainsFunc(names, func(name string) bool { return strings.Contains(name, ":") }):
+		return errors.New("-record and -replay take whole case files; omit the line number")
+	}
+	return nil
+}
+
 func (h *harness) run(ctx context.Context, names []string, lanes int) (err error) {
-	if h.gregor == "" || h.jars == "" {
-		return errors.New("-gregor and -jars are required")
+	if err := h.checkFlags(names); err != nil {
+		return err
 	}
 	for _, path := range []*string{&h.gregor, &h.jars, &h.conformance} {
 		if *path, err = filepath.Abs(*path); err != nil {
@@ -68,10 +92,17 @@ func (h *harness) run(ctx context.Context, names []string, lanes int) (err error
 		return err
 	}
 	defer os.RemoveAll(h.work)
-	if h.jvm, err = newJVM(h.jars, filepath.Join(h.conformance, "java")); err != nil {
-		return err
+	recordings := filepath.Join(h.conformance, "tools", "recorded")
+	if h.replay {
+		if err := readRecordings(recordings, sections); err != nil {
+			return err
+		}
+	} else {
+		if h.jvm, err = newJVM(h.jars, filepath.Join(h.conformance, "java")); err != nil {
+			return err
+		}
+		defer h.jvm.close()
 	}
-	defer h.jvm.close()
 
 	var wg sync.WaitGroup
 	free := make(chan struct{}, lanes)
@@ -83,12 +114,26 @@ func (h *harness) run(ctx context.Context, names []string, lanes int) (err error
 		})
 	}
 	wg.Wait()
-	fmt.Printf("%d invocations compared, %d of them with an intended difference; %d effects compared; %d failed\n",
+	if h.record {
+		err = writeRecordings(recordings, sections)
+	}
+	return errors.Join(err, ctx.Err(), h.summarize())
+}
+
+// summarize prints the totals after all sections have ended. It returns an error if the run does not pass.
+func (h *harness) summarize() error {
+	if h.unrecorded > 0 {
+		fmt.Fprintf(h.out, "%d steps are marked as unrecorded, and were not compared\n", h.unrecorded)
+	}
+	fmt.Fprintf(h.out, "%d invocations compared, %d of them with an intended difference; %d effects compared; %d failed\n",
 		h.compared, h.intended, h.effects, h.failed)
 	if h.failed > 0 {
 		return errors.New("the tools differ")
 	}
-	return ctx.Err()
+	if h.compared+h.effects == 0 {
+		return errors.New("no step was compared")
+	}
+	return nil
 }
 
 // selectSections reads the named case files. A folder stands for its files, and the default is dir itself.
@@ -147,6 +192,8 @@ func (h *harness) report(s *step, results []result, problem error) {
 	defer h.mu.Unlock()
 	switch {
 	case len(results) == 0:
+	case h.replay && s.unrecorded != "":
+		h.unrecorded++
 	case s.verb == "$" || s.verb == "interrupt":
 		h.compared++
 		if s.differs != "" {
@@ -157,16 +204,16 @@ func (h *harness) report(s *step, results []result, problem error) {
 	}
 	if problem != nil {
 		h.failed++
-		fmt.Printf("FAIL %s\n%s", s, indent(problem.Error()))
-	} else {
-		fmt.Printf("ok   %s\n", s)
+		fmt.Fprintf(h.out, "FAIL %s\n%s", s, indent(problem.Error()))
+	} else if !h.quiet {
+		fmt.Fprintf(h.out, "ok   %s\n", s)
 	}
 	if problem == nil && !h.verbose && !h.show {
 		return
 	}
 	for i, r := range results {
 		if i == 0 || problem != nil || s.differs != "" {
-			fmt.Printf("  %s stdout:\n%s  stderr:\n%s  exit %d\n", sideName(i), indent(r.stdout), indent(r.stderr), r.code)
+			fmt.Fprintf(h.out, "  %s stdout:\n%s  stderr:\n%s  exit %d\n", sideName(i), indent(r.stdout), indent(r.stderr), r.code)
 		}
 	}
 }

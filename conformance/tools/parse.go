@@ -15,11 +15,14 @@ type step struct {
 	verb, rest string
 
 	input                               []string // the "<" and "<<" lines
-	want, masks                         []*regexp.Regexp
+	want, masks, varies                 []*regexp.Regexp
 	wantOf                              [2][]*regexp.Regexp // by side
 	sets                                map[string]*regexp.Regexp
 	sort, squeeze, retry, help, process bool
-	differs, background                 string
+	differs, background, unrecorded     string
+
+	recorded result // the normalized result of Kafka's side, from this run or from the recording
+	passed   bool
 }
 
 func (s *step) String() string {
@@ -99,6 +102,10 @@ func (s *step) modify(name, rest string) (err error) {
 		s.wantOf[1] = append(s.wantOf[1], pattern("(?ms)", rest))
 	case name == "mask":
 		s.masks = append(s.masks, pattern("(?m)", rest))
+	case name == "varies":
+		s.varies = append(s.varies, pattern("(?m)", rest))
+	case name == "unrecorded":
+		s.unrecorded = rest
 	case name == "set":
 		variable, text, _ := strings.Cut(rest, " ")
 		s.sets[variable] = pattern("(?m)", text)

@@ -1,12 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,12 +31,16 @@ type side struct {
 
 // runSection runs the steps on both sides. A failed preparation ends the section.
 func (h *harness) runSection(ctx context.Context, steps []*step) {
-	sides := make([]*side, 2)
-	if h.show {
-		sides = sides[:1]
+	indexes := []int{0, 1}
+	switch {
+	case h.show:
+		indexes = []int{0}
+	case h.replay:
+		indexes = []int{1}
 	}
-	for i := range sides {
-		sides[i] = &side{harness: h, index: i, vars: map[string]string{}, background: map[string]running{}}
+	sides := make([]*side, len(indexes))
+	for i, index := range indexes {
+		sides[i] = &side{harness: h, index: index, vars: map[string]string{}, background: map[string]running{}}
 		defer sides[i].close()
 	}
 	for _, s := range steps {
@@ -42,13 +48,19 @@ func (h *harness) runSection(ctx context.Context, steps []*step) {
 			return
 		}
 		start := time.Now()
-		results, err := runStep(ctx, sides, s)
+		results, err := h.runStep(ctx, sides, s)
 		for end := time.Now().Add(retryTimeout); err != nil && s.retry && time.Now().Before(end) && ctx.Err() == nil; {
 			time.Sleep(100 * time.Millisecond)
-			results, err = runStep(ctx, sides, s)
+			results, err = h.runStep(ctx, sides, s)
 		}
 		if took := time.Since(start); took > slowStep {
-			fmt.Printf("slow %s.txt:%d took %v\n", s.file, s.line, took.Round(time.Second))
+			h.mu.Lock()
+			fmt.Fprintf(h.out, "slow %s.txt:%d took %v\n", s.file, s.line, took.Round(time.Second))
+			h.mu.Unlock()
+		}
+		s.passed = err == nil
+		if h.record && s.hasRecording() {
+			s.recorded = results[0]
 		}
 		if err != nil || s.compared() {
 			h.report(s, results, err)
@@ -65,7 +77,7 @@ func (s *step) compared() bool {
 }
 
 // runStep runs a step on all sides concurrently, and checks the results.
-func runStep(ctx context.Context, sides []*side, s *step) ([]result, error) {
+func (h *harness) runStep(ctx context.Context, sides []*side, s *step) ([]result, error) {
 	ctx, cancel := context.WithTimeout(ctx, stepTimeout)
 	defer cancel()
 	results, errs := make([]result, len(sides)), make([]error, len(sides))
@@ -82,6 +94,9 @@ func runStep(ctx context.Context, sides []*side, s *step) ([]result, error) {
 	switch {
 	case s.background != "" || !s.compared() && s.verb != "gregor":
 		return nil, err
+	case h.replay:
+		pair, problem := checkReplay(s, results[0])
+		return pair, cmp.Or(err, problem)
 	case err != nil:
 		return results, err
 	}
@@ -135,7 +150,7 @@ func (d *side) start(s *step, words []string, stdin string) (running, error) {
 		cmd = exec.Command("bash", "-c", s.rest)
 	case s.verb == "gregor":
 		cmd = exec.Command(d.gregor, words...)
-	case s.verb == "$" && d.index == 1:
+	case s.verb == "$" && d.index == 1, d.replay:
 		cmd = &exec.Cmd{Path: d.gregor, Args: words}
 	case s.process:
 		cmd = d.jvm.separate(words)
@@ -146,7 +161,7 @@ func (d *side) start(s *step, words []string, stdin string) (running, error) {
 		}
 		return d.jvm.start(dir, words, stdin)
 	}
-	cmd.Dir, cmd.Stdin, cmd.Env = d.vars["DIR"], strings.NewReader(stdin), append(os.Environ(), "TZ=UTC")
+	cmd.Dir, cmd.Stdin, cmd.Env = d.vars["DIR"], strings.NewReader(stdin), environment()
 	if s.verb == "sh" || s.verb == "gregor" {
 		cmd.Env = append(cmd.Env, "GREGOR_BROKER="+d.vars["BROKER"])
 	}
@@ -156,6 +171,14 @@ func (d *side) start(s *step, words []string, stdin string) (running, error) {
 		}
 	}
 	return startProcess(cmd)
+}
+
+// environment returns the environment for commands and nodes, without the user's settings that would change results.
+func environment() []string {
+	env := slices.DeleteFunc(os.Environ(), func(entry string) bool {
+		return strings.HasPrefix(entry, "GREGOR_") || strings.HasPrefix(entry, "KAFKA_") || strings.HasPrefix(entry, "CLUSTER_ID=")
+	})
+	return append(env, "TZ=UTC", "LC_ALL=C")
 }
 
 // capture applies the set modifiers.
