@@ -26,6 +26,7 @@ type clusterState struct {
 	unchecked       []int32        // offline brokers, if some topics are hidden from the user
 	storageProblems []Problem      // set only by stateWithStorage
 	elections       []Problem      // likewise
+	unavailable     []Problem      // likewise
 	cordoned        map[int32]bool // brokers that accept no new replicas; set only by planningState
 	storage         dirListing     // set only by plan
 }
@@ -56,6 +57,7 @@ func (c *Client) stateWithStorage(ctx context.Context) (*clusterState, error) {
 	s, err := c.loadMetadata(ctx)
 	if err == nil {
 		s.storageProblems = c.storageProblems(ctx, s.brokers)
+		s.unavailable = c.unavailablePartitions(ctx, s)
 		s.quorum, s.quorumErr = c.describeQuorum(ctx)
 		s.elections = c.electionProblems(ctx, s)
 	}

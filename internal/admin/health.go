@@ -41,16 +41,17 @@ type ProblemKind string
 
 // The kinds of problems, in the order in which they are reported.
 const (
-	Unauthorized    ProblemKind = "unauthorized" // only from DescribeCluster; Health fails instead
-	NoController    ProblemKind = "no-controller"
-	LaggingVoter    ProblemKind = "lagging-voter"
-	StoppedNode     ProblemKind = "stopped-node"
-	Unresponsive    ProblemKind = "unresponsive-broker"
-	StorageFailure  ProblemKind = "storage"
-	OfflineBroker   ProblemKind = "offline-broker"
-	WaitingElection ProblemKind = "waiting-election"
-	Offline         ProblemKind = "offline-partitions"
-	UnderReplicated ProblemKind = "under-replicated-partitions"
+	Unauthorized          ProblemKind = "unauthorized" // only from DescribeCluster; Health fails instead
+	NoController          ProblemKind = "no-controller"
+	LaggingVoter          ProblemKind = "lagging-voter"
+	StoppedNode           ProblemKind = "stopped-node"
+	Unresponsive          ProblemKind = "unresponsive-broker"
+	StorageFailure        ProblemKind = "storage"
+	OfflineBroker         ProblemKind = "offline-broker"
+	WaitingElection       ProblemKind = "waiting-election"
+	Offline               ProblemKind = "offline-partitions"
+	UnavailablePartitions ProblemKind = "unavailable-partitions"
+	UnderReplicated       ProblemKind = "under-replicated-partitions"
 )
 
 func problemf(kind ProblemKind, format string, args ...any) Problem {
@@ -87,6 +88,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 func (s *clusterState) problems() []Problem {
 	return slices.Concat(s.quorumProblems(), s.nodeProblems(), s.storageProblems, s.offlineBrokers(), s.elections,
 		s.partitionProblem(Offline, "offline partitions (no leader)", func(p kadm.PartitionDetail) bool { return p.Leader < 0 }),
+		s.unavailable,
 		s.partitionProblem(UnderReplicated, "under-replicated partitions", func(p kadm.PartitionDetail) bool {
 			return p.Leader >= 0 && len(p.ISR) < len(p.Replicas)
 		}))

@@ -36,13 +36,16 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 				return
 			}
 			for _, problem := range problemsIn(resp) {
-				found[i] = append(found[i], problemf(storageProblemKind(problem), "broker %d: %s", id, problem))
+				found[i] = append(found[i], problemf(storageProblemKind(problem), "%s%s", reportedBy(id), problem))
 			}
 		})
 	}
 	requests.Wait()
 	return slices.Concat(found...)
 }
+
+// reportedBy returns the prefix of the problems that a broker reports about itself.
+func reportedBy(broker int32) string { return fmt.Sprintf("broker %d: ", broker) }
 
 // problemsIn extracts the problems from a response. An Apache Kafka broker reports only offline log directories.
 func problemsIn(resp *kmsg.DescribeLogDirsResponse) (list []string) {

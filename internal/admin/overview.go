@@ -76,6 +76,7 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	}
 	requests.Wait()
 	s.storageProblems, o.Disks = slices.Concat(problems...), slices.Concat(disks...)
+	s.unavailable = c.unavailablePartitions(ctx, s)
 	o.summarize(s)
 	return o, nil
 }

@@ -46,6 +46,8 @@ func heartbeatOf(req *kmsg.BrokerHeartbeatRequest) controller.Heartbeat {
 			for size := len(uuid.Zero); len(value) >= size; value = value[size:] {
 				h.StalledDirs = append(h.StalledDirs, uuid.UUID(value))
 			}
+		case extension.FrozenRolesTag:
+			h.FrozenRoles = controller.DecodeFrozenRoles(value)
 		case extension.OutdatedTag:
 			h.Outdated = suspension.NewReport(string(value))
 		case extension.SuspectsTag:

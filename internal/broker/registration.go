@@ -104,7 +104,7 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
 		Disks: func() lifecycle.Disks {
 			d := b.disks.current.Load()
-			return lifecycle.Disks{Unwritable: d.unwritable, MetadataStalled: d.metadataStalled, StalledDirs: d.stalledIDs()}
+			return lifecycle.Disks{Unwritable: d.unwritable, MetadataStalled: d.metadataStalled, StalledDirs: d.stalledIDs(), FrozenRoles: b.frozenRoles(d)}
 		},
 	})
 	b.onStop("heartbeats", b.lifecycle.Close)

@@ -9,8 +9,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/diskhealth"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // withdrawalTimeout limits one request to the controller.
@@ -234,6 +236,22 @@ func (w *withdrawals) send(ctx context.Context, self *metadata.Broker, batch []r
 		w.b.logger.Info("replicas are online again", "replicas", restored)
 	}
 	return nil
+}
+
+// frozenRoles returns the partitions that this broker acts as the leader of, or nil unless a stall keeps it from taking up
+// new roles. It takes no lock.
+func (b *Broker) frozenRoles(condition *diskCondition) *controller.FrozenRoles {
+	blocked := condition.frozen != nil || condition.metadataStalled
+	if !blocked || web.State(b.state.Load()) != web.Running {
+		return nil
+	}
+	led := map[uuid.UUID][]int32{}
+	b.replicas.Partitions(func(p *replica.Partition) {
+		if p.State().Leading && !b.replicas.Resigned(p.ID()) {
+			led[p.TopicID()] = append(led[p.TopicID()], p.ID().Partition)
+		}
+	})
+	return &controller.FrozenRoles{Led: led}
 }
 
 // previousEpoch returns the broker epoch of the last clean shutdown, or -1. It also returns -1 if a log directory is

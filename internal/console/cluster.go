@@ -106,7 +106,7 @@ func clusterNotices(o *admin.Overview) (list []clusterNotice) {
 			n.Class, n.Label = "", "Limited view"
 		case admin.StorageFailure:
 			n.Link = link{Label: "Disks", URL: "disks"}
-		case admin.Offline, admin.UnderReplicated:
+		case admin.Offline, admin.UnavailablePartitions, admin.UnderReplicated:
 			n.Link = link{Label: "Topics", URL: "topics"}
 		}
 		list = append(list, n)

@@ -82,6 +82,9 @@ type Rules struct {
 	HasRoomForPartitions func(count int) bool
 
 	Tokens TokenRules
+
+	// impaired are the brokers that elections avoid (see session.impaired). The controller sets it for each decision.
+	impaired []int32
 }
 
 // A decisionContext holds all inputs of a decision other than the Image and the request. Equal inputs produce identical
@@ -209,7 +212,11 @@ func (c *Controller) Close() {
 
 // newContext collects the inputs of the next decision.
 func (c *Controller) newContext(t quorum.Tail) decisionContext {
-	return decisionContext{Rules: c.opts.Rules, now: c.opts.Now(), nextOffset: t.NextOffset, epoch: t.Epoch, random: &seed{stream: c.opts.Random}, sessions: c.sessions}
+	rules := c.opts.Rules
+	if c.sessions != nil && c.sessions.epoch == t.Epoch {
+		rules.impaired = c.sessions.unwritable()
+	}
+	return decisionContext{Rules: rules, now: c.opts.Now(), nextOffset: t.NextOffset, epoch: t.Epoch, random: &seed{stream: c.opts.Random}, sessions: c.sessions}
 }
 
 // A decision computes records and a response from an image. It must not modify anything, including its request, because

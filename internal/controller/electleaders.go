@@ -98,7 +98,7 @@ func (s *partitionChanges) electLeader(at topic.Partition, kind ElectionType, do
 		r.TopicID, r.PartitionID = t.ID, at.Partition
 		return r, nil
 	case kind == ElectPreferred:
-		return nil, reject(PreferredLeaderNotAvailable, "preferred replica %d of %s is out of sync, fenced or offline", p.Replicas[0], at)
+		return nil, reject(PreferredLeaderNotAvailable, "preferred replica %d of %s is out of sync, fenced or offline, or its broker has a full or stalled disk", p.Replicas[0], at)
 	}
 	return nil, reject(EligibleLeadersNotAvailable, "all replicas of %s are fenced or offline", at)
 }

@@ -25,6 +25,8 @@ type Heartbeat struct {
 	StalledDirs  []uuid.UUID // the log directories that hang; empty if Unwritable is set
 	CordonedDirs []uuid.UUID // nil if not reported
 
+	FrozenRoles *FrozenRoles // nil unless a stalled disk keeps the broker from applying metadata changes
+
 	Contacts   []liveness.Contact // the other brokers that this one has recently heard from
 	Unreached  []liveness.Contact // the suspects that this broker has failed to reach
 	Connection context.Context    // ends when the heartbeat's connection closes; nil for a broker in this process

@@ -41,13 +41,15 @@ type partitionChanges struct {
 	rules func(topic string) TopicRules
 	after *metadata.Broker // if not nil, overrides that broker's registration in img
 
+	impaired []int32 // see Rules.impaired
+
 	elr           bool // KIP-966 is enabled
 	epochByShrink bool // an ISR shrink bumps the leader epoch, so that brokers notice it (KAFKA-15021)
 }
 
 func newPartitionChanges(img *metadata.Image, rules *Rules, after *metadata.Broker) *partitionChanges {
 	return &partitionChanges{
-		img: img, rules: rules.Topics(img), after: after, elr: img.Feature(metadata.ELRVersion) > 0,
+		img: img, rules: rules.Topics(img), after: after, impaired: rules.impaired, elr: img.Feature(metadata.ELRVersion) > 0,
 		epochByShrink: metadata.ShrinkBumpsLeaderEpoch(img.Feature(metadata.MetadataVersion)),
 	}
 }
@@ -200,17 +202,22 @@ func (c *partitionChange) comparesLog(id int32) bool {
 		slices.ContainsFunc(c.replicas, func(other int32) bool { return other != id && reportsLogs(c.set.broker(other)) })
 }
 
-// electAsKafka is like elect, but decides from the metadata alone.
+// electAsKafka is like elect, but compares no logs. Unlike Kafka, it chooses an impaired broker as the new leader only if
+// no other clean election is possible.
 func (c *partitionChange) electAsKafka(after *metadata.Partition) (leader int32, unclean bool) {
 	clean := func(id int32) bool {
 		return (slices.Contains(after.ISR, id) || len(after.ISR) == 0 && slices.Contains(after.ELR, id)) && c.mayLead(id)
 	}
+	healthy := func(id int32) bool { return clean(id) && !slices.Contains(c.set.impaired, id) }
 	first := c.first
-	if preferred := after.Replicas[0]; c.election == electPreferred && clean(preferred) {
+	if preferred := after.Replicas[0]; c.election == electPreferred && healthy(preferred) {
 		first = preferred
 	}
 	if clean(first) {
 		return first, false
+	}
+	if i := slices.IndexFunc(after.Replicas, healthy); i >= 0 {
+		return after.Replicas[i], false
 	}
 	if i := slices.IndexFunc(after.Replicas, clean); i >= 0 {
 		return after.Replicas[i], false

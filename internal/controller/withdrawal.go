@@ -124,13 +124,17 @@ func (w withdrawal) successor(p *metadata.Partition, cause WithdrawalCause) int3
 
 // withdrawAll withdraws a broker's in-sync replicas in its stalled directories, or all if it cannot write at all. The
 // broker cannot always request that itself: if the disk of its metadata log hangs, it does not learn of new partitions or
-// of changes to the ISR.
+// of changes to the ISR. withdrawAll also replaces the broker where it has missed its election.
 func (s *sessions) withdrawAll(img *metadata.Image, h *Heartbeat, g decisionContext) []metadata.Record {
 	w, cause := s.withdrawal(img, h.Broker, &g.Rules), DiskUnwritable
 	if h.WantFence && g.now.Sub(s.known[h.Broker].unwritableSince) < metadataStallGrace {
 		cause = MetadataStalled
 	}
+	missed := h.FrozenRoles.missedElections(img, h.Broker)
 	return w.changes.each(func(t *metadata.Topic, p *metadata.Partition) *partitionChange {
+		if missed[p] && w.successor(p, DiskUnwritable) == metadata.NoLeader {
+			return w.electEligible(t, p)
+		}
 		dir, _ := p.Directory(h.Broker)
 		if !h.Unwritable && !slices.Contains(h.StalledDirs, dir) {
 			return nil

@@ -116,6 +116,9 @@ func heartbeatRequest(h *controller.Heartbeat) *kmsg.BrokerHeartbeatRequest {
 		}
 		req.UnknownTags.Set(extension.StalledDirsTag, value)
 	}
+	if h.FrozenRoles != nil {
+		req.UnknownTags.Set(extension.FrozenRolesTag, h.FrozenRoles.Encode())
+	}
 	if h.Outdated != nil {
 		req.UnknownTags.Set(extension.OutdatedTag, []byte(h.Outdated.Topics))
 	}

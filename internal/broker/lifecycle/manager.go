@@ -43,7 +43,8 @@ type Disks struct {
 	Unwritable      bool // see controller.Heartbeat.Unwritable
 	MetadataStalled bool // the metadata disk has hung for Timings.MetadataStall
 
-	StalledDirs []uuid.UUID // see controller.Heartbeat.StalledDirs
+	StalledDirs []uuid.UUID             // see controller.Heartbeat.StalledDirs
+	FrozenRoles *controller.FrozenRoles // see controller.Heartbeat.FrozenRoles
 }
 
 // A Manager sends this broker's heartbeats to the active controller. They request unfencing and controlled shutdown,
@@ -277,6 +278,7 @@ func (m *Manager) next() controller.Heartbeat {
 		WantFence:   !m.mu.ready || disks.MetadataStalled, // Kafka's controllers do not support Unwritable
 		OfflineDirs: slices.Clone(m.mu.offline), Unwritable: disks.Unwritable, Contacts: m.o.Contacts.Recent(), Unreached: m.checker.Unreached(),
 		StalledDirs: disks.StalledDirs,
+		FrozenRoles: disks.FrozenRoles,
 		Outdated:    m.o.Outdated(), // under mu, because it must not be older than ready
 	}
 	if metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
