@@ -54,11 +54,6 @@ type subset[T any] struct {
 type list[T any] struct {
 	Rows    []*T // with format=json, the rows of all pages, unless the request names one
 	Matches []*T // the rows of all pages
-	listControls
-}
-
-// listControls are the filter, the headers and the page links of a list.
-type listControls struct {
 	Subsets []link
 	Empty   bool // no subset has a row
 
@@ -80,88 +75,38 @@ type parameter struct{ Name, Value string }
 
 // apply filters, sorts and pages rows, and leaves the slice unchanged. Without the parameter sort, the rows keep their order.
 func (s listing[T]) apply(r *request, rows []T) (*list[T], error) {
-	x := indexListing{noun: s.noun, prefix: s.prefix, shared: s.shared, count: len(rows)}
-	if s.text != nil {
-		x.text = func(i int) string { return s.text(&rows[i]) }
-	}
-	for _, c := range s.columns {
-		ic := indexColumn{key: c.key, label: c.label, numeric: c.numeric}
-		if compare := c.compare; compare != nil {
-			ic.compare = func(i, j int) int { return compare(&rows[i], &rows[j]) }
-		}
-		x.columns = append(x.columns, ic)
-	}
-	for _, u := range s.subsets {
-		has := u.has
-		x.subsets = append(x.subsets, indexSubset{u.key, u.label, func(i int) bool { return has == nil || has(&rows[i]) }})
-	}
-	l := new(list[T])
-	matches, err := x.match(r, &l.listControls)
-	if err != nil {
-		return nil, err
-	}
-	l.Matches = make([]*T, len(matches))
-	for n, i := range matches {
-		l.Matches[n] = &rows[i]
-	}
-	start, end, err := l.turnToPage(r)
-	l.Rows = l.Matches[start:end]
-	return l, err
-}
-
-// An indexListing is a listing that refers to rows by their indexes. It is not generic, because the compiler would
-// otherwise emit its methods and the sort algorithm once for each row type.
-type indexListing struct {
-	noun, prefix string
-	shared       bool
-	count        int // of rows
-	text         func(i int) string
-	columns      []indexColumn
-	subsets      []indexSubset
-}
-
-type indexColumn struct {
-	key, label string
-	numeric    bool
-	compare    func(i, j int) int // nil if the column cannot be sorted
-}
-
-type indexSubset struct {
-	key, label string
-	has        func(i int) bool
-}
-
-// match returns the indexes of the rows that the request selects, in the requested order. It sets all of l but the page.
-func (s *indexListing) match(r *request, l *listControls) ([]int, error) {
 	filter := s.prefix + "q"
 	if s.shared {
 		filter = "q"
 	}
-	*l = listControls{Noun: s.noun, Prefix: s.prefix, Query: strings.TrimSpace(r.param(filter)), Empty: s.count == 0}
+	l := &list[T]{Noun: s.noun, Prefix: s.prefix, Query: strings.TrimSpace(r.param(filter)), Empty: len(rows) == 0, Rows: make([]*T, 0, len(rows))}
 	selected, err := s.subset(r, l)
 	if err != nil {
 		return nil, err
 	}
-	query, matches := strings.ToLower(l.Query), make([]int, 0, s.count)
-	for i := range s.count {
-		if selected.has != nil && !selected.has(i) {
+	query := strings.ToLower(l.Query)
+	for i := range rows {
+		if selected.has != nil && !selected.has(&rows[i]) {
 			continue
 		}
-		if l.Total++; query == "" || s.text == nil || strings.Contains(strings.ToLower(s.text(i)), query) {
-			matches = append(matches, i)
+		if l.Total++; query == "" || s.text == nil || strings.Contains(strings.ToLower(s.text(&rows[i])), query) {
+			l.Rows = append(l.Rows, &rows[i])
 		}
 	}
-	l.Matched = len(matches)
+	l.Matches, l.Matched = l.Rows, len(l.Rows)
 	for _, name := range slices.Sorted(maps.Keys(r.query)) {
 		if name != s.prefix+"q" && name != s.prefix+"page" && name != "format" {
 			l.Kept = append(l.Kept, parameter{name, r.query.Get(name)})
 		}
 	}
-	return matches, s.sort(r, l, matches)
+	if err := s.sort(r, l); err != nil {
+		return nil, err
+	}
+	return l, l.cut(r)
 }
 
 // subset returns the subset that the parameter show selects, and sets the links to all subsets.
-func (s *indexListing) subset(r *request, l *listControls) (selected indexSubset, _ error) {
+func (s listing[T]) subset(r *request, l *list[T]) (selected subset[T], _ error) {
 	if len(s.subsets) == 0 {
 		return selected, nil
 	}
@@ -180,8 +125,7 @@ func (s *indexListing) subset(r *request, l *listControls) (selected indexSubset
 }
 
 // sort orders the rows by the parameter sort, which is a column's key with an optional "-" for descending order.
-// It breaks ties by index, because slices.SortStableFunc moves each row O(log² n) times.
-func (s *indexListing) sort(r *request, l *listControls, rows []int) error {
+func (s listing[T]) sort(r *request, l *list[T]) error {
 	key, descending := strings.CutPrefix(r.param(s.prefix+"sort"), "-")
 	var keys []string
 	for _, c := range s.columns {
@@ -198,10 +142,10 @@ func (s *indexListing) sort(r *request, l *listControls, rows []int) error {
 		case c.compare == nil || c.key != key:
 		case descending:
 			h.Sorted = "descending"
-			slices.SortFunc(rows, func(i, j int) int { return cmp.Or(c.compare(j, i), i-j) })
+			sortRows(l.Rows, func(a, b *T) int { return c.compare(b, a) })
 		default:
 			h.Sorted = "ascending"
-			slices.SortFunc(rows, func(i, j int) int { return cmp.Or(c.compare(i, j), i-j) })
+			sortRows(l.Rows, c.compare)
 		}
 		l.Headers = append(l.Headers, h)
 	}
@@ -211,29 +155,45 @@ func (s *indexListing) sort(r *request, l *listControls, rows []int) error {
 	return nil
 }
 
-// turnToPage returns the range of the matches on the requested page, and sets the links to its neighbors. A browser gets
-// the last page if the list has become too short.
-func (l *listControls) turnToPage(r *request) (start, end int, _ error) {
+// sortRows is a stable sort. It breaks ties by position, because slices.SortStableFunc moves each row O(log² n) times.
+func sortRows[T any](rows []*T, compare func(a, b *T) int) {
+	type entry struct {
+		row      *T
+		position int
+	}
+	entries := make([]entry, len(rows))
+	for i, row := range rows {
+		entries[i] = entry{row, i}
+	}
+	slices.SortFunc(entries, func(a, b entry) int { return cmp.Or(compare(a.row, b.row), a.position-b.position) })
+	for i, e := range entries {
+		rows[i] = e.row
+	}
+}
+
+// cut keeps the rows of the requested page. A browser gets the last page if the list has become too short.
+func (l *list[T]) cut(r *request) error {
 	name, number := l.Prefix+"page", 1
 	if r.param(name) != "" {
 		n, err := r.integer(name, 1, 1<<20)
 		if err != nil {
-			return 0, 0, err
+			return err
 		}
 		number = int(n)
 	} else if r.format == formatJSON {
-		return 0, l.Matched, nil
+		return nil
 	}
 	pages := max((l.Matched+pageRows-1)/pageRows, 1)
 	if r.format != formatJSON {
 		number = min(number, pages)
 	}
 	l.First, l.Last = min((number-1)*pageRows, l.Matched)+1, min(number*pageRows, l.Matched)
+	l.Rows = l.Rows[l.First-1 : l.Last]
 	if number > 1 {
 		l.Previous = r.urlWith(name, strconv.Itoa(number-1))
 	}
 	if number < pages {
 		l.Next = r.urlWith(name, strconv.Itoa(number+1))
 	}
-	return l.First - 1, l.Last, nil
+	return nil
 }
