@@ -9,8 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-kafka/gregor/internal/admin"
-	"github.com/gregor-kafka/gregor/internal/admin/render"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 )
 
 const configResourceHelp = `RESOURCE is one of the following. A space may replace the colon.

@@ -10,11 +10,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/gregor-kafka/gregor/internal/admin/records"
-	"github.com/gregor-kafka/gregor/internal/decode"
-	"github.com/gregor-kafka/gregor/internal/filter"
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
+	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/client/filter"
+	"github.com/gregor-kafka/gregor/internal/client/search"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/search"
 )
 
 const decodingHelp = `--filter takes a condition on key, value, headers, topic, partition, offset and timestamp, in the syntax of

@@ -8,8 +8,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/gregor-kafka/gregor/internal/kafkatools"
-	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/client/kafkatools"
+	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
 
 func main() {

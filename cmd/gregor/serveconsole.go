@@ -7,7 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/broker"
-	"github.com/gregor-kafka/gregor/internal/console"
+	"github.com/gregor-kafka/gregor/internal/client/console"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 

@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/kafkatools/groups/groupstest"
+	"github.com/gregor-kafka/gregor/internal/client/kafkatools/groups/groupstest"
 )
 
 func (d *side) client(opts ...kgo.Opt) (*kgo.Client, error) {

@@ -10,7 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 )
 
 // This file serves the tagged field extension.SelfRepairTag. Each message needs the permission of the request that carries it.

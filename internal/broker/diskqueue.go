@@ -5,8 +5,8 @@ import (
 	"runtime"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
+	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
 )
 
 // queueFileOperations limits the threads that the log directories occupy. The queue is above the disk monitor, so that a long

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/history"
+	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
 

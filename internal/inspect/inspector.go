@@ -12,7 +12,7 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/logview"
+	"github.com/gregor-kafka/gregor/internal/extension/logview"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"

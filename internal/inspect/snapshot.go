@@ -3,7 +3,7 @@ package inspect
 import (
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/logview"
+	"github.com/gregor-kafka/gregor/internal/extension/logview"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"

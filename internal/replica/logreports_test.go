@@ -3,7 +3,7 @@ package replica
 import (
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/bestlog"
+	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"

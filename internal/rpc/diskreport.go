@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 )
 
 // ErrNoSelfRepair means that the active controller is one of Apache Kafka or of an earlier gregor release.

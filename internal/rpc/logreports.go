@@ -4,8 +4,8 @@ import (
 	"context"
 	"errors"
 
-	"github.com/gregor-kafka/gregor/internal/bestlog"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 )
 
 // ErrNoBestLogElections means that the active controller elects leaders by Kafka's rules.

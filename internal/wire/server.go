@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/quota"
+	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
 )
 
 // A Handler processes requests. It is called concurrently, but with only one request of each connection at a time.

@@ -3,7 +3,7 @@ package diskspace
 import (
 	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/dirmap"
+	"github.com/gregor-kafka/gregor/internal/storage/dirmap"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -4,7 +4,7 @@ import (
 	"io"
 	"iter"
 
-	"github.com/gregor-kafka/gregor/internal/diskqueue"
+	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 

@@ -5,7 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/diskqueue"
+	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

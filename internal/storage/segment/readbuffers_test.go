@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/gregor-kafka/gregor/internal/diskqueue"
+	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/vfs"
 )

@@ -3,7 +3,7 @@ package segment
 import (
 	"io"
 
-	"github.com/gregor-kafka/gregor/internal/diskqueue"
+	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
 )

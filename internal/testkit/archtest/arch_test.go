@@ -12,10 +12,10 @@ const module = "github.com/gregor-kafka/gregor"
 // order lists the packages from the lowest layer up. A package may import only packages of lower layers. An unlisted
 // subdirectory of a listed package (vfs/vfstest, coordinator/group) belongs to that package's layer and may import it.
 var order = [][]string{
-	{"internal/storage/pagecache", "internal/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
+	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
-	{"internal/uuid", "internal/quorum/rebuild", "internal/history", "internal/logview", "internal/objectstore", "internal/diskhealth", "internal/diskqueue", "internal/testkit/machine"},
-	{"internal/security", "internal/balance", "internal/bestlog", "internal/durability", "internal/selfrepair"},
+	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/testkit/machine"},
+	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/client/durability", "internal/extension/selfrepair"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
@@ -23,7 +23,7 @@ var order = [][]string{
 	{"internal/objectstore/connect"},
 	{"internal/security/tlsconf"},
 	{"internal/security/sasl"},
-	{"internal/admin"},
+	{"internal/client/admin"},
 	{"internal/storage/segment", "internal/testkit/logtest"}, // only tests import logtest
 	{"internal/storage/discard", "internal/storage/epoch", "internal/storage/producer"},
 	{"internal/storage/txnindex"},
@@ -36,9 +36,9 @@ var order = [][]string{
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
-	{"internal/decode"},
-	{"internal/filter"},
-	{"internal/search"},
+	{"internal/client/decode"},
+	{"internal/client/filter"},
+	{"internal/client/search"},
 	{"internal/ownership", "internal/quorum/rebuilder", "internal/liveness"},
 	{"internal/controller"},
 	{"internal/tier"},
@@ -48,7 +48,7 @@ var order = [][]string{
 	{"internal/inspect"},
 	{"internal/wire"},
 	{"internal/coordinator"},
-	{"internal/share", "internal/restore"},
+	{"internal/share", "internal/offline/restore"},
 	{"internal/errcode"},
 	{"internal/rpc"},
 	{"internal/api"},
@@ -58,9 +58,9 @@ var order = [][]string{
 	{"record"},          // public, on top of internal/storage/record
 	{"segment"},         // public, on top of internal/storage/segment
 	{".", "gregortest"}, // "." is the package gregor itself
-	{"internal/console"},
+	{"internal/client/console"},
 	{"internal/launch"},
-	{"internal/kafkatools"},
+	{"internal/client/kafkatools"},
 	{"cmd", "conformance", "bench", "examples", "internal/clustertest", "internal/testkit/tooltest"},
 }
 
@@ -77,7 +77,7 @@ var onlyImports = map[string][]string{
 // neverImports lists imports that the order allows but that are forbidden.
 var neverImports = map[string][]string{
 	// Programs that embed a broker must not have to link the libraries of the console.
-	"internal/broker": {"internal/decode", "internal/filter", "internal/search"},
+	"internal/broker": {"internal/client/decode", "internal/client/filter", "internal/client/search"},
 
 	"internal/api": {"internal/peer"}, // api serves inbound requests; outbound requests belong in rpc
 }
@@ -85,9 +85,9 @@ var neverImports = map[string][]string{
 // storage lists the packages of the storage engine. They may import only each other, the standard library and
 // storageLibraries.
 var storage = []string{
-	"internal/backoff", "internal/random", "internal/dirmap", "internal/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/memlimit", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
+	"internal/backoff", "internal/random", "internal/storage/dirmap", "internal/uuid", "internal/objectstore", "internal/storage/crc32c", "internal/topic", "internal/textfile", "internal/properties", "internal/throttle", "internal/memlimit", "internal/metrics", "internal/winfs", "vfs", "internal/storage/record", "record", "segment",
 	"internal/storage/checkpoint", "internal/config", "internal/storage/segment", "internal/storage/epoch", "internal/storage/producer",
-	"internal/diskqueue", "internal/storage/pagecache", "internal/storage/discard", "internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
+	"internal/storage/diskqueue", "internal/storage/pagecache", "internal/storage/discard", "internal/storage/txnindex", "internal/storage/remote", "internal/storage/recovery", "internal/storage/commitlog", "internal/storage/logdir", "internal/storage/compaction", "internal/storage/cleaner",
 }
 
 var storageLibraries = []string{
@@ -107,12 +107,12 @@ var importers = map[string][]string{
 }
 
 // knowsCodes lists the packages that may use the protocol's error codes.
-var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/admin", "internal/search", "internal/console", "internal/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "conformance", "bench"}
+var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/client/admin", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "conformance", "bench"}
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
 	"internal/peer", "internal/rpc", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker",
-	"internal/admin", "internal/search", "internal/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
+	"internal/client/admin", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
 }
 
 func TestImports(t *testing.T) {

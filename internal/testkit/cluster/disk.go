@@ -5,7 +5,7 @@ import (
 	"sync"
 	"syscall"
 
-	"github.com/gregor-kafka/gregor/internal/diskhealth"
+	"github.com/gregor-kafka/gregor/internal/storage/diskhealth"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -63,7 +63,7 @@ var tierPlants = []planted.Fault{
 // operatorPlants each remove one safeguard against an operator's mistakes.
 var operatorPlants = []planted.Fault{
 	{Name: "diverged records truncated", Changes: [][3]string{{"../../replica/discard.go", "offset >= highWatermark && mp.CleanSince(lastEpoch)", "true"}}},
-	{Name: "logs not compared", Changes: [][3]string{{"../../bestlog/compare.go", "slices.MinFunc(candidates, c.rank)", "candidates[0]"}}},
+	{Name: "logs not compared", Changes: [][3]string{{"../../extension/bestlog/compare.go", "slices.MinFunc(candidates, c.rank)", "candidates[0]"}}},
 	{Name: "cluster ID taken for an identity", Changes: [][3]string{{"../../quorum/lineage/claim.go", `case x.ID != "" && x.ID == y.ID:`, "case true:"}}},
 	{Name: "existing cluster forgotten", Changes: [][3]string{{"../../quorum/sighting.go", "others []neighbor) *sighting {", "others []neighbor) *sighting {\n\tlast = nil"}}},
 	{Name: "clone replaces its original", Changes: [][3]string{{"../../controller/duplicates.go", "case s.hasEnded(old, r, g.now):", "case true:"}}},
@@ -87,7 +87,7 @@ var tierOperatorPlants = []planted.Fault{
 	}},
 	{Name: "plain text in an encrypted tier", Changes: [][3]string{{"../../tier/owner/decide.go", "errPlainText(url string) error {", "errPlainText(url string) error {\n\treturn nil"}}},
 	{Name: "gap taken for a deletion", Changes: [][3]string{{"../../tier/retention.go", "out := plan{logStart: p.logStart}", "out := plan{logStart: max(p.logStart, p.firstGap(segments).end)}"}}},
-	{Name: "restore without the source's retention", Changes: [][3]string{{"../../restore/plan.go", "records = append(records, p.defaultRecords()...)", ""}}},
+	{Name: "restore without the source's retention", Changes: [][3]string{{"../../offline/restore/plan.go", "records = append(records, p.defaultRecords()...)", ""}}},
 }
 
 func TestPlantedWithTieredOperator(t *testing.T) {

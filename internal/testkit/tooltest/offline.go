@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
 
 // RunOffline runs a tool that needs no cluster.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/gregortest"
-	"github.com/gregor-kafka/gregor/internal/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 )
 
 // readTimeout is how long a consumer retries, because a new leader needs a moment to learn its high watermark.

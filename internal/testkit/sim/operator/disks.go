@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/testkit/memnet"
 )
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 )
 
 // mistakeTime is the longest time until the operator notices a mistake. It exceeds the grace period of unfinished uploads

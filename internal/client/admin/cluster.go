@@ -1,0 +1,150 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+)
+
+// A clusterState is a snapshot of the cluster's metadata and of its controller quorum.
+type clusterState struct {
+	id              string
+	brokers         map[int32]kgo.BrokerMetadata // unfenced brokers only
+	partitions      []kadm.PartitionDetail       // sorted by topic and partition
+	quorum          kmsg.DescribeQuorumResponseTopicPartition
+	quorumErr       error
+	unchecked       []int32        // offline brokers, if some topics are hidden from the user
+	storageProblems []Problem      // set only by stateWithStorage
+	elections       []Problem      // likewise
+	unavailable     []Problem      // likewise
+	cordoned        map[int32]bool // brokers that accept no new replicas; set only by planningState
+	storage         dirListing     // set only by plan
+}
+
+// controllerTimeout limits the wait for the active controller. A broker would keep looking for one for a minute.
+const controllerTimeout = 5 * time.Second
+
+// loadMetadata returns a clusterState with the brokers and partitions, but without the quorum.
+func (c *Client) loadMetadata(ctx context.Context) (*clusterState, error) {
+	m, err := c.adm().Metadata(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &clusterState{id: m.Cluster, brokers: map[int32]kgo.BrokerMetadata{}}
+	for _, b := range m.Brokers {
+		s.brokers[b.NodeID] = b
+	}
+	for _, t := range m.Topics.Sorted() {
+		s.partitions = append(s.partitions, t.Partitions.Sorted()...)
+	}
+	return s, nil
+}
+
+// stateWithStorage returns a clusterState with the quorum and the disk problems of each broker. It requests the quorum last:
+// without a quorum, DescribeQuorum blocks its connection even after its context has ended, and later requests to that
+// broker would wait for it.
+func (c *Client) stateWithStorage(ctx context.Context) (*clusterState, error) {
+	s, err := c.loadMetadata(ctx)
+	if err == nil {
+		s.storageProblems = c.storageProblems(ctx, s.brokers)
+		s.unavailable = c.unavailablePartitions(ctx, s)
+		s.quorum, s.quorumErr = c.describeQuorum(ctx)
+		s.elections = c.electionProblems(ctx, s)
+	}
+	if err == nil && s.quorumErr == nil {
+		s.unchecked, err = c.uncheckedBrokers(ctx)
+	}
+	return s, err
+}
+
+func (c *Client) describeQuorum(ctx context.Context) (quorumPartition, error) {
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	defer cancel()
+	return quorumFrom(ctx, c.kafka)
+}
+
+// A QuorumRole is a node's part in the controller quorum. It is empty for a node that does not vote.
+type QuorumRole string
+
+// The roles of voters.
+const (
+	Voter            QuorumRole = "voter"
+	ActiveController QuorumRole = "controller"
+)
+
+// A Node is a broker, a controller or both.
+type Node struct {
+	ID       int32      `json:"id"`
+	Address  string     `json:"address,omitempty"` // empty unless the node is an unfenced broker
+	Rack     string     `json:"rack,omitempty"`
+	Quorum   QuorumRole `json:"quorum,omitempty"`
+	Replicas int        `json:"replicas"`
+	InSync   int        `json:"inSync"`
+	Leaders  int        `json:"leaders"`
+}
+
+// nodes returns every node that is an unfenced broker, is a voter, or has a replica.
+func (s *clusterState) nodes() map[int32]*Node {
+	nodes := map[int32]*Node{}
+	node := func(id int32) *Node {
+		nodes[id] = cmp.Or(nodes[id], &Node{ID: id})
+		return nodes[id]
+	}
+	for id, b := range s.brokers {
+		node(id).Address, node(id).Rack = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), rackOf(b)
+	}
+	for _, v := range s.quorum.CurrentVoters {
+		node(v.ReplicaID).Quorum = Voter
+		node(s.quorum.LeaderID).Quorum = ActiveController
+	}
+	for _, p := range s.partitions {
+		for _, id := range p.Replicas {
+			node(id).Replicas++
+		}
+		for _, id := range p.ISR {
+			node(id).InSync++
+		}
+		if p.Leader >= 0 {
+			node(p.Leader).Leaders++
+		}
+	}
+	return nodes
+}
+
+func rackOf(b kgo.BrokerMetadata) string { return *cmp.Or(b.Rack, new(string)) }
+
+// A Cluster is the result of DescribeCluster.
+type Cluster struct {
+	ID         string    `json:"id"`
+	Partitions int       `json:"partitions"`
+	Nodes      []Node    `json:"nodes"` // sorted by ID
+	Problems   []Problem `json:"problems,omitempty"`
+
+	Repair *selfrepair.Status `json:"repair,omitempty"` // nil unless self-repair is on
+}
+
+// DescribeCluster returns the nodes of the cluster, the problems that Health would report, and the status of self-repair.
+func (c *Client) DescribeCluster(ctx context.Context) (*Cluster, error) {
+	s, err := c.stateWithStorage(ctx)
+	if err != nil {
+		return nil, err
+	}
+	d, nodes := &Cluster{ID: s.id, Partitions: len(s.partitions), Problems: s.problems()}, s.nodes()
+	for _, id := range slices.Sorted(maps.Keys(nodes)) {
+		d.Nodes = append(d.Nodes, *nodes[id])
+	}
+	if s.quorumErr == nil {
+		d.Repair = c.activeRepair(ctx)
+	}
+	return d, nil
+}

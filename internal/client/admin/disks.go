@@ -1,0 +1,76 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
+)
+
+// largestReplicas is the number of replicas that a Disk names.
+const largestReplicas = 5
+
+// A Disk is a log directory with the forecast for its volume.
+type Disk struct {
+	LogDir
+	Forecast *history.Forecast `json:"forecast,omitempty"` // nil if the broker keeps no history
+	Largest  []Replica         `json:"largest,omitempty"`
+
+	History  *history.Disk `json:"-"` // set together with Forecast
+	Received time.Time     `json:"-"` // when History arrived
+}
+
+// DescribeDisks returns the log directories of the given brokers, or of all online brokers, sorted by broker and path.
+// incomplete names the brokers that did not report theirs.
+func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Disk, incomplete, err error) {
+	_, s, err := c.responsiveBroker(ctx)
+	if err == nil {
+		brokers, err = chooseBrokers(s.brokerIDs(), brokers)
+	}
+	if err != nil {
+		return nil, nil, err
+	}
+	disks, failures := make([][]Disk, len(brokers)), make([]error, len(brokers))
+	c.eachBroker(brokers, func(i int, _ kmsg.Requestor) {
+		past, err := c.BrokerHistory(ctx, brokers[i])
+		if timedOut(err) {
+			failures[i] = fmt.Errorf("broker %d does not respond: %w", brokers[i], err)
+			return
+		}
+		l, err := c.listDirs(ctx, brokers[i:i+1], nil)
+		disks[i], failures[i] = disksOf(l, past), err
+	})
+	if list, incomplete = slices.Concat(disks...), errors.Join(failures...); len(list) == 0 && Denied(incomplete) {
+		return nil, nil, incomplete
+	}
+	return list, incomplete, nil
+}
+
+// disksOf combines the listing of one broker with its history, which may be nil.
+func disksOf(l dirListing, past *history.Source) []Disk {
+	listsort.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
+	disks := make([]Disk, len(l.dirs))
+	for i, dir := range l.dirs {
+		d := &disks[i]
+		d.LogDir = dir
+		for _, r := range l.replicas {
+			if r.Path == dir.Path && len(d.Largest) < largestReplicas {
+				d.Largest = append(d.Largest, r)
+			}
+		}
+		if past == nil || !dir.Online {
+			continue
+		}
+		if j := slices.IndexFunc(past.Disks, func(h history.Disk) bool { return h.Path == dir.Path }); j >= 0 {
+			d.History, d.Received, d.Forecast = &past.Disks[j], past.Received, new(past.Disks[j].Forecast())
+		}
+	}
+	return disks
+}

@@ -1,0 +1,304 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/human/listsort"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// debuggingReplica is the replica ID with which ListOffsets returns the log end offset of a follower too.
+const debuggingReplica = -2
+
+// Moves is the result of DescribeMoves.
+type Moves struct {
+	Reassignments []RunningMove      `json:"reassignments"` // sorted by partition
+	DirMoves      []RunningDirMove   `json:"dirMoves"`      // sorted by partition and broker
+	Throttles     []Throttle         `json:"throttles"`     // of the brokers that have one
+	Repair        *selfrepair.Status `json:"repair,omitempty"`
+}
+
+// A RunningMove is the reassignment of one partition. Sizes and offsets may be Unknown.
+type RunningMove struct {
+	Partition topic.Partition `json:"partition"`
+	From      []int32         `json:"from"`
+	To        []int32         `json:"to"`
+	Size      int64           `json:"size"`   // of the largest replica, in bytes
+	LogEnd    int64           `json:"logEnd"` // of the longest replica
+	Adding    []AddingReplica `json:"adding"`
+}
+
+// An AddingReplica is the progress of a new replica. Its figures may be Unknown.
+type AddingReplica struct {
+	Broker    int32 `json:"broker"`
+	Copied    int64 `json:"copied"`    // in bytes
+	Lag       int64 `json:"lag"`       // in offsets
+	Throttled bool  `json:"throttled"` // the topic lists it in follower.replication.throttled.replicas
+}
+
+// A RunningDirMove is the move of a replica to another log directory of its broker.
+type RunningDirMove struct {
+	DirMove
+	Broker int32 `json:"broker"`
+	Copied int64 `json:"copied"` // in bytes
+	Lag    int64 `json:"lag"`    // in offsets
+}
+
+// A Throttle holds the limits of one broker in bytes per second. Each is Unknown if it is not set.
+type Throttle struct {
+	Broker   int32 `json:"broker"`
+	Leader   int64 `json:"leader"`
+	Follower int64 `json:"follower"`
+	LogDirs  int64 `json:"logDirs"`
+}
+
+// brokerMoves is what one broker knows about moves.
+type brokerMoves struct {
+	listing  dirListing
+	ends     map[topic.Partition]int64
+	throttle Throttle
+	silent   bool // the broker does not respond
+	err      error
+}
+
+// DescribeMoves returns the running reassignments, the moves between log directories, their throttles and the status of
+// self-repair. incomplete says what is missing. It needs the permission Describe on the cluster.
+func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err error) {
+	source, s, err := c.responsiveBroker(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	ids := s.brokerIDs()
+	found, responded := make([]brokerMoves, len(ids)), make(chan int, len(ids))
+	var running map[topic.Partition]reassignment
+	listed := make(chan struct{}) // closed when running is set
+	var requests sync.WaitGroup
+	for i, id := range ids {
+		requests.Go(func() {
+			b := &found[i]
+			b.throttle, b.err = c.throttleOf(ctx, id)
+			if b.silent = Unanswered(b.err) && !Denied(b.err); b.silent {
+				b.err = fmt.Errorf("broker %d does not respond: %w", id, b.err)
+			}
+			responded <- i
+			if <-listed; !b.silent {
+				c.movesOn(ctx, id, running, b)
+			}
+		})
+	}
+	m, err = &Moves{Reassignments: []RunningMove{}, DirMoves: []RunningDirMove{}, Throttles: []Throttle{}}, errNoBroker
+	for range ids {
+		if i := <-responded; !found[i].silent {
+			running, m.Repair, err = c.controllerMoves(ctx, s.brokers[ids[i]])
+			break
+		}
+	}
+	close(listed)
+	throttled, incomplete := throttledReplicas(ctx, source, running)
+	if requests.Wait(); Denied(err) {
+		return nil, nil, err
+	} else if err != nil {
+		incomplete = errors.Join(fmt.Errorf("no active controller responds, so reassignments or self-repair are unknown: %w", err), incomplete)
+	}
+	m.collect(ids, found, running, throttled)
+	for _, b := range found {
+		incomplete = errors.Join(incomplete, b.err)
+	}
+	return m, incomplete, nil
+}
+
+// controllerMoves returns the running reassignments, and the status of self-repair if the cluster has that.
+func (c *Client) controllerMoves(ctx context.Context, through kgo.BrokerMetadata) (map[topic.Partition]reassignment, *selfrepair.Status, error) {
+	spare, release, err := c.spareConnection(through)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
+	running, err := promptly(ctx, func(ctx context.Context) (map[topic.Partition]reassignment, error) {
+		return reassignmentsFrom(ctx, spare)
+	})
+	if err != nil {
+		return nil, nil, err
+	}
+	status, err := repairStatusFrom(ctx, spare)
+	if errors.Is(err, ErrNoSelfRepair) {
+		err = nil
+	}
+	return running, status, err
+}
+
+// collect adds the moves and the throttles. found is parallel to ids.
+func (m *Moves) collect(ids []int32, found []brokerMoves, running map[topic.Partition]reassignment, throttled map[string]map[string]bool) {
+	type replicaID struct {
+		topic.Partition
+		broker int32
+	}
+	sizes, ends := map[replicaID]int64{}, map[replicaID]int64{}
+	for i, b := range found {
+		m.DirMoves = append(m.DirMoves, b.listing.dirMoves()...)
+		if t := b.throttle; max(t.Leader, t.Follower, t.LogDirs) != Unknown {
+			m.Throttles = append(m.Throttles, t)
+		}
+		for _, r := range b.listing.replicas {
+			if _, moving := running[r.Partition]; moving && !r.Future {
+				sizes[replicaID{r.Partition, ids[i]}] = r.Size
+			}
+		}
+		for p, end := range b.ends {
+			ends[replicaID{p, ids[i]}] = end
+		}
+	}
+	listsort.SortStableFunc(m.DirMoves, func(a, b RunningDirMove) int { return a.Partition.Compare(b.Partition) })
+	for _, p := range listsort.SortedFunc(maps.Keys(running), topic.Partition.Compare) {
+		r := running[p]
+		of := func(values map[replicaID]int64, broker int32) int64 {
+			if v, ok := values[replicaID{p, broker}]; ok {
+				return v
+			}
+			return Unknown
+		}
+		without := func(ids []int32) []int32 {
+			return slices.DeleteFunc(slices.Clone(r.Replicas), func(id int32) bool { return slices.Contains(ids, id) })
+		}
+		move := RunningMove{Partition: p, From: without(r.AddingReplicas), To: without(r.RemovingReplicas), Size: Unknown, LogEnd: Unknown, Adding: []AddingReplica{}}
+		for _, id := range move.From {
+			move.Size, move.LogEnd = max(move.Size, of(sizes, id)), max(move.LogEnd, of(ends, id))
+		}
+		for _, id := range r.AddingReplicas {
+			list := throttled[p.Topic]
+			a := AddingReplica{Broker: id, Copied: of(sizes, id), Lag: Unknown, Throttled: list["*"] || list[fmt.Sprintf("%d:%d", p.Partition, id)]}
+			if end := of(ends, id); end != Unknown && move.LogEnd != Unknown {
+				a.Lag = max(move.LogEnd-end, 0)
+			}
+			move.Adding = append(move.Adding, a)
+		}
+		m.Reassignments = append(m.Reassignments, move)
+	}
+}
+
+func reassignmentsFrom(ctx context.Context, from kmsg.Requestor) (map[topic.Partition]reassignment, error) {
+	resp, err := kmsg.NewPtrListPartitionReassignmentsRequest().RequestWith(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	running := map[topic.Partition]reassignment{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			running[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = p
+		}
+	}
+	return running, responseError(resp.ErrorCode, resp.ErrorMessage)
+}
+
+// throttledReplicas returns the entries of follower.replication.throttled.replicas of the topics that are being reassigned.
+func throttledReplicas(ctx context.Context, from kmsg.Requestor, running map[topic.Partition]reassignment) (map[string]map[string]bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, promptTimeout)
+	defer cancel()
+	entries := map[string]map[string]bool{}
+	var resources []ConfigResource
+	for p := range running {
+		if entries[p.Topic] == nil {
+			entries[p.Topic], resources = map[string]bool{}, append(resources, ConfigResource{TopicConfigs, p.Topic})
+		}
+	}
+	described, err := describeConfigs(ctx, from, resources, []string{"follower.replication.throttled.replicas"})
+	for r, configs := range described {
+		for _, config := range configs {
+			for entry := range strings.SplitSeq(*cmp.Or(config.Value, new("")), ",") {
+				entries[r.Name][strings.TrimSpace(entry)] = true
+			}
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("throttled replicas: %w", err)
+	}
+	return entries, err
+}
+
+// movesOn adds a broker's replicas to b, and the log end offsets of those that are being reassigned.
+func (c *Client) movesOn(ctx context.Context, id int32, running map[topic.Partition]reassignment, b *brokerMoves) {
+	listing, err := c.listDirs(ctx, []int32{id}, nil)
+	b.listing, b.err, b.ends = listing, errors.Join(b.err, err), map[topic.Partition]int64{}
+	var hosted []topic.Partition
+	for p, r := range running {
+		if slices.Contains(r.Replicas, id) {
+			hosted = append(hosted, p)
+		}
+	}
+	if hosted == nil {
+		return
+	}
+	req := &kmsg.ListOffsetsRequest{ReplicaID: debuggingReplica}
+	for name, numbers := range byTopic(hosted) {
+		t := kmsg.ListOffsetsRequestTopic{Topic: name}
+		for _, n := range numbers {
+			p := kmsg.NewListOffsetsRequestTopicPartition()
+			p.Partition, p.Timestamp = n, latestTimestamp
+			t.Partitions = append(t.Partitions, p)
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := promptly(ctx, func(ctx context.Context) (*kmsg.ListOffsetsResponse, error) {
+		return req.RequestWith(ctx, c.promptBroker(id))
+	})
+	if err != nil {
+		b.err = errors.Join(b.err, fmt.Errorf("log end offsets of broker %d: %w", id, err))
+		return
+	}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			if p.ErrorCode == 0 { // the broker may not have created its replica yet
+				b.ends[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
+			}
+		}
+	}
+}
+
+func (c *Client) throttleOf(ctx context.Context, id int32) (Throttle, error) {
+	ctx, cancel := context.WithTimeout(ctx, promptTimeout)
+	defer cancel()
+	t := Throttle{id, Unknown, Unknown, Unknown}
+	rates := map[string]*int64{"leader.replication.throttled.rate": &t.Leader, "follower.replication.throttled.rate": &t.Follower, DirThrottleKey: &t.LogDirs}
+	r := ConfigResource{BrokerConfigs, strconv.Itoa(int(id))}
+	described, err := describeConfigs(ctx, c.promptBroker(id), []ConfigResource{r}, slices.Sorted(maps.Keys(rates)))
+	for _, config := range described[r] {
+		if rate := rates[config.Name]; rate != nil && config.Value != nil {
+			if n, err := strconv.ParseInt(*config.Value, 10, 64); err == nil && n < 1<<63-1 { // the default is the largest value
+				*rate = n
+			}
+		}
+	}
+	if err != nil {
+		err = fmt.Errorf("throttles: %w", err)
+	}
+	return t, err
+}
+
+// dirMoves returns the moves between the log directories of one broker.
+func (l *dirListing) dirMoves() (list []RunningDirMove) {
+	index := map[topic.Partition]int{}
+	for _, r := range l.replicas {
+		if r.Future {
+			index[r.Partition] = len(list)
+			list = append(list, RunningDirMove{DirMove{Partition: r.Partition, To: r.Path, Size: Unknown}, r.Broker, r.Size, r.Lag})
+		}
+	}
+	for _, r := range l.replicas {
+		if i, moving := index[r.Partition]; moving && !r.Future {
+			list[i].From, list[i].Size = r.Path, r.Size
+		}
+	}
+	return list
+}

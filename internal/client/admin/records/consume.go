@@ -1,0 +1,343 @@
+package records
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+const (
+	// fetchWaitMax is fetch.max.wait.ms. It is short so that a broker's silence is noticeable, and because a long fetch
+	// for the partitions that the client discovered first would delay the others.
+	fetchWaitMax = 500 * time.Millisecond
+
+	// fetchSizeMax is fetch.max.bytes. The consumer holds about two responses of each broker.
+	fetchSizeMax = 4 << 20
+
+	// unknownTopicMax is how long fetches may fail because a topic is unknown, before the topic counts as deleted.
+	unknownTopicMax = 3 * time.Second
+)
+
+// ConsumeOptions select the records to read.
+type ConsumeOptions struct {
+	Brokers   admin.Brokers
+	Topics    []string       // with Pattern, only used in messages
+	Pattern   *regexp.Regexp // optional; selects the topics, including ones that are created later
+	Partition int32          // -1 for all partitions
+	From      admin.Position
+	To        *admin.Position // stop before this position, and at the latest at the current end; nil to wait for new records
+	Count     int64           // stop after this many records; 0 for no limit
+	Tail      int64           // start with only the last records between From and To, or the current end; 0 for all
+	Grep      *regexp.Regexp  // optional; only records whose key, value or header (as name=value) matches are delivered
+
+	// Filter, if set, must also accept a record. A record for which it fails is not delivered, and is passed once to
+	// OnFilterError if that is set.
+	Filter        func(*kgo.Record) (bool, error)
+	OnFilterError func(*kgo.Record, error)
+
+	// Group is a consumer group to join. The consumer commits the offsets of the records that it has processed. A group
+	// cannot be combined with Partition, To and Tail.
+	Group         string
+	ReadCommitted bool
+
+	Timeout     time.Duration // limits connecting, and the wait for records that exist; 0 for no limit
+	IdleTimeout time.Duration // without To, stop when no record has arrived for this long; 0 for no limit
+
+	OnCorrupt func(CorruptRange) // optional; called for each range that is skipped
+	Notify    func(string)       // optional; called on any goroutine with a line about a wait
+}
+
+// Consume passes the records of each fetch to deliver, until it reaches a limit in the options or ctx ends. Neither is an
+// error. It commits offsets only after deliver has returned nil. Consume skips offsets that the broker reports as corrupt,
+// and then returns ErrCorrupt at the end. deliver may keep the records, but not the slice.
+func Consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) error) error {
+	if o.Group != "" && o.From.IsLocalStart() {
+		return errors.New("a group cannot start at earliest-local by itself: set its offsets first with gregor groups reset --to earliest-local")
+	}
+	corrupt, report := false, o.OnCorrupt
+	o.OnCorrupt = func(r CorruptRange) {
+		if corrupt = true; report != nil {
+			report(r)
+		}
+	}
+	err := consume(ctx, o, deliver)
+	if ctx.Err() != nil && errors.Is(err, context.Cause(ctx)) {
+		err = nil
+	}
+	if err == nil && corrupt {
+		err = ErrCorrupt
+	}
+	return err
+}
+
+func consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) error) error {
+	c, err := newConsumer(ctx, o, deliver)
+	if err != nil {
+		return err
+	}
+	defer c.close()
+	found, err := await(ctx, c.session, "the offsets of "+o.subject(), c.locate)
+	switch {
+	case err != nil:
+		return err
+	case len(found) == 0 && o.Pattern != nil && o.To != nil:
+		return fmt.Errorf("no topic matches %s; a pattern must match the whole name, as orders.* does", strings.Join(o.Topics, ", "))
+	case len(found) == 0 && o.Pattern != nil:
+		c.say("no topic matches %s yet; a pattern must match the whole name, as orders.* does", strings.Join(o.Topics, ", "))
+	}
+	if o.Tail > 0 {
+		if err := tail(ctx, o, found, deliver); err != nil || o.To != nil {
+			return err
+		}
+		for p, s := range found {
+			found[p] = span{s.end, s.end}
+		}
+		c.told = true
+	}
+	return c.run(ctx, found)
+}
+
+// A consumer reads a set of partitions once, with its own client.
+type consumer struct {
+	*session
+	o       ConsumeOptions
+	deliver func([]*kgo.Record) error
+	client  *kgo.Client
+	next    map[topic.Partition]int64 // the offset after the last record consumed
+	ends    map[topic.Partition]int64 // of the unfinished partitions; empty without To
+	count   int64                     // records delivered
+	data    []*kgo.Record             // reused by accept
+	last    []*kgo.Record             // reused by accept
+	waits
+}
+
+// newConsumer connects. The caller must close the consumer.
+func newConsumer(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) error) (c *consumer, err error) {
+	c = &consumer{session: newSession(ctx, o.Brokers, o.Timeout, o.Notify), o: o, deliver: deliver,
+		next: map[topic.Partition]int64{}, ends: map[topic.Partition]int64{}}
+	// CORRUPT_MESSAGE is retriable, so the client would retry a corrupt offset forever unless it returns such errors.
+	opts := []kgo.Opt{kgo.KeepControlRecords(), kgo.KeepRetryableFetchErrors(), kgo.FetchMaxWait(fetchWaitMax), kgo.FetchMaxBytes(fetchSizeMax)}
+	if o.ReadCommitted {
+		opts = append(opts, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	}
+	if o.Group != "" {
+		opts = append(opts, kgo.ConsumerGroup(o.Group), kgo.DisableAutoCommit(), kgo.ConsumeResetOffset(o.From.ResetOffset()),
+			kgo.MetadataMaxAge(discoveryInterval))
+		if o.Pattern != nil {
+			opts = append(opts, kgo.ConsumeRegex(), kgo.ConsumeTopics(o.Pattern.String()))
+		} else {
+			opts = append(opts, kgo.ConsumeTopics(o.Topics...))
+		}
+	}
+	if c.client, err = c.open(ctx, opts...); err != nil {
+		c.session.close()
+		return nil, err
+	}
+	return c, nil
+}
+
+// close leaves the group, so that the other members need not wait for the session timeout.
+func (c *consumer) close() {
+	if c.o.Group != "" {
+		leaving, cancel := context.WithTimeout(c.life, farewellMax)
+		defer cancel()
+		_ = c.client.LeaveGroupContext(leaving)
+	}
+	c.session.close()
+}
+
+// locate returns the offsets to read. A group resolves its offsets itself, so only the topics are checked.
+func (c *consumer) locate(ctx context.Context) (spans, error) {
+	if c.o.Group == "" {
+		return c.o.locate(ctx, c.client)
+	}
+	list, err := c.o.partitions(ctx, c.admin())
+	found := spans{}
+	for _, p := range list {
+		found[p] = span{}
+	}
+	return found, err
+}
+
+// assign starts to fetch partitions.
+func (c *consumer) assign(found spans) {
+	starts := map[string]map[int32]kgo.Offset{}
+	for p, s := range found {
+		if c.o.To != nil {
+			if s.start >= s.end {
+				continue
+			}
+			c.ends[p] = s.end
+		}
+		if starts[p.Topic] == nil {
+			starts[p.Topic] = map[int32]kgo.Offset{}
+		}
+		starts[p.Topic][p.Partition], c.next[p] = kgo.NewOffset().At(s.start), s.start
+	}
+	c.client.AddConsumePartitions(starts)
+}
+
+func (c *consumer) run(ctx context.Context, found spans) error {
+	if c.o.Group == "" {
+		c.assign(found)
+	}
+	c.idleSince, c.discovered = time.Now(), time.Now()
+	for !c.finished() {
+		polling, cancel := context.WithTimeout(ctx, tick)
+		fetches := c.client.PollFetches(polling)
+		if cancel(); ctx.Err() != nil {
+			return nil
+		}
+		if !fetches.Empty() {
+			if err := c.process(ctx, fetches); err != nil || c.finished() {
+				return err
+			}
+			c.idleSince, c.failingSince = time.Now(), time.Time{} // the time that deliver took is not a wait
+		}
+		if err := c.handleErrors(ctx, fetches.Errors()); err != nil {
+			return err
+		}
+		if stop, err := c.checkWait(ctx); stop {
+			return err
+		}
+	}
+	return nil
+}
+
+// process delivers the records and commits their offsets.
+func (c *consumer) process(ctx context.Context, fetches kgo.Fetches) error {
+	c.accept(fetches)
+	defer clear(c.data)
+	if len(c.data) > 0 {
+		c.told = true
+		if err := c.deliver(c.data); err != nil {
+			return err
+		}
+	}
+	if c.o.Group == "" {
+		return nil
+	}
+	return c.commit(ctx)
+}
+
+// commit commits the offsets that accept has passed. After an interrupt it still has farewellMax to do so. If the group
+// is rebalancing and there is more to read, the next commit or the new owner of the partition makes up for a failure.
+func (c *consumer) commit(ctx context.Context) error {
+	committing, cancel := context.WithCancel(c.life)
+	defer cancel()
+	defer context.AfterFunc(ctx, func() { sleep(committing, farewellMax); cancel() })()
+	last := c.last
+	c.last = nil
+	_, err := await(committing, c.session, "group "+c.o.Group+" to commit the offsets", func(ctx context.Context) (struct{}, error) {
+		return struct{}{}, c.client.CommitRecords(ctx, last...)
+	})
+	rebalancing := errors.Is(err, kerr.RebalanceInProgress) || errors.Is(err, kerr.IllegalGeneration) || errors.Is(err, kerr.UnknownMemberID)
+	switch {
+	case err == nil:
+		return nil
+	case rebalancing && !c.finished():
+		c.say("group %s is rebalancing, so the last records may be read again", c.o.Group)
+		return nil
+	case errors.Is(err, context.Canceled):
+		err = errExpired
+	}
+	return fmt.Errorf("group %s did not commit the offsets of the last records, and will read them again: %w", c.o.Group, err)
+}
+
+// handleErrors skips corrupt ranges and backs off after retriable errors. It returns any other error.
+func (c *consumer) handleErrors(ctx context.Context, list []kgo.FetchError) error {
+	retry := false
+	for _, e := range list {
+		p, err := topic.Partition{Topic: e.Topic, Partition: e.Partition}, e.Err
+		if _, unfinished := c.ends[p]; errors.Is(err, context.DeadlineExceeded) || c.o.To != nil && !unfinished && p.Partition >= 0 {
+			continue
+		}
+		if errors.Is(err, kerr.CorruptMessage) {
+			err, c.idleSince = c.skipCorrupt(ctx, p), time.Now()
+		}
+		session, _ := errors.AsType[*kgo.ErrGroupSession](err)
+		switch {
+		case err == nil || ctx.Err() != nil:
+		case session != nil && !permanent(session.Err): // the client joins again
+			c.failing(fmt.Errorf("group %s: %w", c.o.Group, session.Err))
+		case session != nil:
+			return fmt.Errorf("cannot join group %s: %w", c.o.Group, session.Err)
+		case errors.As(err, new(*kgo.ErrDataLoss)):
+			c.say("%v", err)
+		case !kerr.IsRetriable(err):
+			return fmt.Errorf("%s: %w", describe(p), err)
+		case c.failing(fmt.Errorf("%s: %w", describe(p), err)) < unknownTopicMax || !unknownTopic(err):
+			retry = true
+		case c.o.Pattern != nil && c.o.To == nil:
+			c.forget(p.Topic)
+		default:
+			return explained{fmt.Sprintf("topic %s has been deleted", p.Topic), err}
+		}
+	}
+	if retry {
+		sleep(ctx, tick)
+	}
+	return nil
+}
+
+// permanent reports whether joining a group again would fail in the same way.
+func permanent(err error) bool {
+	code, ok := errors.AsType[*kerr.Error](err)
+	return ok && !code.Retriable && code != kerr.UnknownMemberID && code != kerr.IllegalGeneration && code != kerr.RebalanceInProgress
+}
+
+func describe(p topic.Partition) string {
+	if p.Partition < 0 {
+		return "topic " + p.Topic
+	}
+	return fmt.Sprintf("topic %s partition %d", p.Topic, p.Partition)
+}
+
+func (c *consumer) countReached() bool { return c.o.Count > 0 && c.count >= c.o.Count }
+
+func (c *consumer) finished() bool { return c.countReached() || c.o.To != nil && len(c.ends) == 0 }
+
+// accept advances past the fetched records that are within the limits. It sets c.data to the records to deliver, and
+// c.last to the last record that it passed in each partition.
+func (c *consumer) accept(fetches kgo.Fetches) {
+	c.data, c.last = c.data[:0], c.last[:0]
+	fetches.EachPartition(func(fetched kgo.FetchTopicPartition) {
+		p := topic.Partition{Topic: fetched.Topic, Partition: fetched.Partition}
+		end := c.ends[p] // 0 if the partition is finished
+		var last *kgo.Record
+		for _, r := range fetched.Records {
+			if c.countReached() {
+				break
+			}
+			if last = r; c.o.To != nil && r.Offset >= end {
+				break
+			}
+			if !r.Attrs.IsControl() && c.o.matches(r) {
+				c.data = append(c.data, r)
+				c.count++
+			}
+		}
+		if last != nil {
+			c.last = append(c.last, last)
+			c.advance(p, last.Offset+1)
+		}
+	})
+}
+
+// advance records the next offset of a partition, and stops fetching the partition at its end.
+func (c *consumer) advance(p topic.Partition, next int64) {
+	c.next[p] = next
+	if end, ok := c.ends[p]; ok && next >= end {
+		delete(c.ends, p)
+		c.client.PauseFetchPartitions(map[string][]int32{p.Topic: {p.Partition}})
+	}
+}

@@ -1,0 +1,272 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/human"
+)
+
+const (
+	// batchSizeDefault is the size of a batch unless the topic's max.message.bytes is lower.
+	batchSizeDefault = 1_000_000
+
+	// batchSizeMin is the smallest limit that the client library accepts.
+	batchSizeMin = 512
+
+	// bufferedBytesMax limits the data that waits for acknowledgement, and with it the producer's memory.
+	bufferedBytesMax = 8 << 20
+)
+
+// ProduceOptions say where and how records are sent.
+type ProduceOptions struct {
+	Brokers       admin.Brokers
+	Topic         string
+	Partition     int32  // -1 to partition by key, as Kafka's clients do
+	KeepPartition bool   // send each record to the partition that it names
+	Compression   string // none, gzip, snappy, lz4 or zstd
+	Acks          string // all, 1 or 0
+	Idempotent    bool
+	BatchSize     int // 0 to follow the topic's max.message.bytes; a larger record is sent in a batch of its own
+	Rate          Rate
+	Timeout       time.Duration     // limits connecting, and the wait for each acknowledgement; 0 for no limit
+	OnAck         func(*kgo.Record) // optional; called on another goroutine for each acknowledged record, which it must not keep
+	Notify        func(string)      // optional; called on any goroutine with a line about a wait or a side effect
+}
+
+// Produced is the result of Produce. With acks=0, a record counts as acknowledged when it has been sent.
+type Produced struct {
+	Topic          string `json:"topic"`
+	Records        int64  `json:"records"` // acknowledged
+	Bytes          int64  `json:"bytes"`   // in the keys, values and headers of the acknowledged records
+	Rejected       int64  `json:"rejected"`
+	Unacknowledged int64  `json:"unacknowledged"` // may or may not have been written
+	TopicCreated   bool   `json:"topicCreated"`
+}
+
+// Produce sends the records and waits for their acknowledgements. It stops at the first error that the sequence yields.
+// It continues after the broker rejects a record, and reports the number of rejections and the first cause at the end.
+// The result is nil if no broker was reached.
+//
+// Produce returns when ctx ends or the timeout passes even if the sequence is blocked, for example on a terminal. The
+// goroutine that reads the sequence then ends when the sequence next yields or returns.
+func Produce(ctx context.Context, o ProduceOptions, records iter.Seq2[*kgo.Record, error]) (*Produced, error) {
+	opts, err := o.clientOptions()
+	if err != nil {
+		return nil, err
+	}
+	s := &sender{o: o, opts: opts, session: newSession(ctx, o.Brokers, o.Timeout, o.Notify), pacer: pacer{rate: o.Rate}}
+	defer s.close()
+	s.ledger.onAck = o.OnAck
+	// The limit is read when the client first sees a partition, which is after sendAll has set it.
+	batchLimit := kgo.ProducerBatchMaxBytesFn(func(string) int32 { return int32(max(s.batchSize, batchSizeMin)) })
+	if s.client, err = s.open(ctx, append(opts, batchLimit, kgo.MaxBufferedBytes(max(bufferedBytesMax, 2*o.BatchSize)))...); err != nil {
+		return nil, err
+	}
+	sending, stop := context.WithCancel(ctx)
+	defer stop()
+	finished := make(chan error, 1)
+	go func() {
+		err := s.sendAll(sending, records)
+		flushErr := s.client.Flush(sending) // also after an error, to deliver the records before a malformed line
+		finished <- cmp.Or(err, flushErr)
+	}()
+	err = s.supervise(ctx, finished)
+	result, rejection := s.ledger.close()
+	result.Topic = o.Topic
+	if rejection != nil {
+		rejection = fmt.Errorf("topic %s did not accept %s: %w", o.Topic, human.Count(result.Rejected, "record"), rejection)
+	}
+	if result.Unacknowledged > 0 {
+		if errors.Is(err, context.Canceled) {
+			err = errors.New("interrupted")
+		}
+		err = fmt.Errorf("%w\n%s may not have been written", err, human.Count(result.Unacknowledged, "record"))
+	}
+	return &result, errors.Join(err, rejection)
+}
+
+type sender struct {
+	*session
+	o      ProduceOptions
+	opts   []kgo.Opt
+	client *kgo.Client
+	ledger ledger
+
+	// The following fields belong to the goroutine of sendAll.
+	destination
+	batchSize int
+	pacer     pacer
+	large     *kgo.Client // sends the records that do not fit into a batch; opened on first use
+}
+
+// supervise waits for the result of sending. It tells the user about late acknowledgements, and enforces the timeout.
+func (s *sender) supervise(ctx context.Context, finished <-chan error) error {
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	var late, rejected bool // each has been reported
+	for {
+		select {
+		case err := <-finished:
+			if ctx.Err() == nil {
+				return err
+			}
+		case <-ctx.Done():
+		case <-ticker.C:
+		}
+		if ctx.Err() != nil {
+			flushing, cancel := context.WithTimeout(s.life, farewellMax)
+			defer cancel()
+			_ = s.client.Flush(flushing) // the ledger counts what remains
+			return ctx.Err()
+		}
+		waited, rejectedFor, rejection := s.ledger.advance()
+		what := "acknowledgements from topic " + s.o.Topic
+		switch {
+		case s.timeout > 0 && waited >= s.timeout:
+			return timeoutError{s.timeout, what}
+		case waited >= noticeDelay && !late:
+			s.say("waiting for %s", what)
+		case rejection != nil && rejectedFor >= noticeDelay && !rejected: // the input may never end
+			s.say("topic %s did not accept a record, continuing: %v", s.o.Topic, rejection)
+			rejected = true
+		}
+		late = waited >= noticeDelay
+	}
+}
+
+// sendAll passes each record to the client. Empty input creates no topic.
+func (s *sender) sendAll(ctx context.Context, records iter.Seq2[*kgo.Record, error]) error {
+	for r, err := range records {
+		if err = cmp.Or(ctx.Err(), err); err != nil {
+			return err
+		}
+		if s.partitions == 0 {
+			if err := s.prepare(ctx); err != nil {
+				return err
+			}
+		}
+		if err := s.address(r); err != nil {
+			return err
+		}
+		if s.pacer.wait(ctx, r); ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if batchOverhead(r)+size(r) <= s.batchSize {
+			s.client.Produce(s.life, r, s.ledger.add())
+		} else if err := s.sendLarge(ctx, r); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// batchOverhead returns an upper limit of the size of a batch with only r, not counting the data in r.
+func batchOverhead(r *kgo.Record) int { return 100 + 10*len(r.Headers) }
+
+// prepare looks up the topic and chooses the batch size.
+func (s *sender) prepare(ctx context.Context) (err error) {
+	s.destination, err = await(ctx, s.session, "the partitions of topic "+s.o.Topic, func(ctx context.Context) (destination, error) {
+		return findDestination(ctx, s.client, s.o.Topic)
+	})
+	if err != nil {
+		return err
+	}
+	if s.created {
+		s.ledger.topicCreated()
+		s.say("created topic %s with %s, because it did not exist", s.o.Topic, human.Count(s.partitions, "partition"))
+	}
+	s.batchSize = cmp.Or(s.o.BatchSize, min(batchSizeDefault, cmp.Or(s.sizeMax, batchSizeDefault)))
+	if s.batchSize < batchSizeMin {
+		s.batchSize = 0 // every record is sent alone
+	}
+	return nil
+}
+
+// address sets the topic and the partition of a record.
+func (s *sender) address(r *kgo.Record) error {
+	r.Topic = s.o.Topic
+	if s.o.Partition >= 0 {
+		r.Partition = s.o.Partition
+	}
+	if s.o.manual() && int(r.Partition) >= s.partitions {
+		return noPartitionError(r.Topic, r.Partition, s.partitions)
+	}
+	return nil
+}
+
+// sendLarge sends a record in a batch of its own, so that only the broker limits its size. The client library has one
+// limit for records and batches, so this takes a second client. Waiting before and after keeps the order of records.
+func (s *sender) sendLarge(ctx context.Context, r *kgo.Record) (err error) {
+	if err := s.client.Flush(ctx); err != nil {
+		return err
+	}
+	if s.large == nil {
+		if s.large, err = s.open(ctx, append(s.opts, kgo.ProducerBatchMaxBytes(frameSizeMax))...); err != nil {
+			return err
+		}
+	}
+	done := s.ledger.add()
+	s.large.Produce(s.life, r, func(r *kgo.Record, err error) { done(r, s.explainSize(r, err)) })
+	return s.large.Flush(ctx)
+}
+
+func (o ProduceOptions) manual() bool { return o.Partition >= 0 || o.KeepPartition }
+
+// Validate checks the options without contacting a broker.
+func (o ProduceOptions) Validate() error {
+	_, err := o.clientOptions()
+	return err
+}
+
+func (o ProduceOptions) clientOptions() ([]kgo.Opt, error) {
+	if o.BatchSize < 0 || o.BatchSize > recordSizeMax {
+		return nil, fmt.Errorf("batch size %d: want 0 to %d bytes", o.BatchSize, recordSizeMax)
+	}
+	codec, err := compressionCodec(o.Compression)
+	if err != nil {
+		return nil, err
+	}
+	opts := []kgo.Opt{kgo.ProducerBatchCompression(codec)}
+	switch o.Acks {
+	case "all", "-1":
+		opts = append(opts, kgo.RequiredAcks(kgo.AllISRAcks()))
+	case "1":
+		opts = append(opts, kgo.RequiredAcks(kgo.LeaderAck()))
+	case "0":
+		opts = append(opts, kgo.RequiredAcks(kgo.NoAck()))
+	default:
+		return nil, fmt.Errorf("acks %q: want all, 1 or 0", o.Acks)
+	}
+	if !o.Idempotent || o.Acks == "0" || o.Acks == "1" {
+		opts = append(opts, kgo.DisableIdempotentWrite())
+	}
+	if o.manual() {
+		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	return slices.Clip(opts), nil
+}
+
+func compressionCodec(name string) (kgo.CompressionCodec, error) {
+	switch name {
+	case "none", "":
+		return kgo.NoCompression(), nil
+	case "gzip":
+		return kgo.GzipCompression(), nil
+	case "snappy":
+		return kgo.SnappyCompression(), nil
+	case "lz4":
+		return kgo.Lz4Compression(), nil
+	case "zstd":
+		return kgo.ZstdCompression(), nil
+	}
+	return kgo.NoCompression(), fmt.Errorf("compression %q: want none, gzip, snappy, lz4 or zstd", name)
+}

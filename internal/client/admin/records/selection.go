@@ -1,0 +1,181 @@
+package records
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// A span is the offsets [start, end) of a partition.
+type span struct{ start, end int64 }
+
+// spans holds the offsets to read in each partition.
+type spans map[topic.Partition]span
+
+// ParsePatterns returns an expression that matches a topic name if any pattern matches all of it, as in Kafka.
+func ParsePatterns(patterns []string) (*regexp.Regexp, error) {
+	for _, pattern := range patterns {
+		if _, err := regexp.Compile(pattern); err != nil {
+			return nil, err
+		}
+	}
+	return regexp.Compile("^(?:(?:" + strings.Join(patterns, ")|(?:") + "))$")
+}
+
+// subject names the topics in a message.
+func (o ConsumeOptions) subject() string {
+	switch {
+	case o.Pattern != nil:
+		return "the topics that match " + strings.Join(o.Topics, ", ")
+	case len(o.Topics) == 1:
+		return "topic " + o.Topics[0]
+	}
+	return "topics " + strings.Join(o.Topics, ", ")
+}
+
+// partitions returns the selected partitions. A pattern never matches an internal topic.
+func (o ConsumeOptions) partitions(ctx context.Context, adm *kadm.Client) (list []topic.Partition, _ error) {
+	names := o.Topics
+	if o.Pattern != nil {
+		names = nil
+	}
+	m, err := adm.Metadata(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range m.Topics.Sorted() {
+		switch {
+		case o.Pattern != nil && (t.IsInternal || !o.Pattern.MatchString(t.Topic) || t.Err != nil):
+			continue
+		case errors.Is(t.Err, kerr.UnknownTopicOrPartition):
+			return nil, unknownTopicError(ctx, adm, t.Topic)
+		case t.Err != nil:
+			return nil, fmt.Errorf("topic %s: %w", t.Topic, t.Err)
+		case o.Pattern == nil && int(o.Partition) >= len(t.Partitions):
+			return nil, noPartitionError(t.Topic, o.Partition, len(t.Partitions))
+		}
+		for p := range t.Partitions {
+			if o.Partition < 0 || p == o.Partition {
+				list = append(list, topic.Partition{Topic: t.Topic, Partition: p})
+			}
+		}
+	}
+	return list, nil
+}
+
+func unknownTopicError(ctx context.Context, adm *kadm.Client, name string) error {
+	text := "topic " + name + " does not exist"
+	all, _ := adm.ListTopics(ctx) // a failure only costs the suggestion
+	if nearest, ok := human.Nearest(name, all.Names()); ok {
+		text += "; did you mean " + nearest + "?"
+	}
+	return explained{text, kerr.UnknownTopicOrPartition}
+}
+
+// locate returns the offsets from o.From to o.To, or to the current end, in each selected partition. It waits for
+// partitions that have no leader.
+func (o ConsumeOptions) locate(ctx context.Context, client *kgo.Client) (spans, error) {
+	adm := kadm.NewClient(client)
+	for {
+		list, err := o.partitions(ctx, adm)
+		var found spans
+		if err == nil {
+			found, err = o.offsets(ctx, adm, list)
+		}
+		if !kerr.IsRetriable(err) || unknownTopic(err) {
+			return found, err
+		}
+		if sleep(ctx, tick); ctx.Err() != nil {
+			return nil, err
+		}
+	}
+}
+
+// offsets resolves o.From and o.To in the given partitions. A failure in another partition of their topics is no error. It
+// requests end offsets only if they are needed, because a new leader can serve records before it has one. A span without an
+// end offset is unlimited.
+func (o ConsumeOptions) offsets(ctx context.Context, adm *kadm.Client, list []topic.Partition) (spans, error) {
+	found := spans{}
+	if len(list) == 0 {
+		return found, nil
+	}
+	var names []string
+	for _, p := range list {
+		names = append(names, p.Topic)
+	}
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	listEnds, to := adm.ListEndOffsets, *cmp.Or(o.To, new(admin.End()))
+	if o.ReadCommitted {
+		listEnds = adm.ListCommittedOffsets
+	}
+	earliest := listed(adm.ListStartOffsets(ctx, names...))
+	ends := sync.OnceValues(func() (kadm.ListedOffsets, error) { return listEnds(ctx, names...) })
+	fromTime, toTime := listed(admin.ListTimeOffsets(ctx, adm, o.From, names...)), listed(admin.ListTimeOffsets(ctx, adm, to, names...))
+	for _, p := range list {
+		var err error
+		first, at, last := earliest(p, &err), fromTime(p, &err), int64(math.MaxInt64)
+		if o.To != nil || o.Tail > 0 || o.From.NeedsEnd(first, at) {
+			last = listed(ends())(p, &err)
+		}
+		found[p] = span{o.From.Resolve(first, last, at), min(last, to.Resolve(first, last, toTime(p, &err)))}
+		if err != nil {
+			return nil, fmt.Errorf("topic %s partition %d: %w", p.Topic, p.Partition, err)
+		}
+	}
+	return found, nil
+}
+
+// listed returns a function that looks up a partition in the result of ListOffsets, and stores any failure in *err. No
+// offsets and no error mean that no request was needed.
+func listed(offsets kadm.ListedOffsets, requestErr error) func(p topic.Partition, err *error) int64 {
+	return func(p topic.Partition, err *error) int64 {
+		o, ok := offsets.Lookup(p.Topic, p.Partition)
+		switch {
+		case ok:
+			*err = cmp.Or(*err, o.Err)
+		case errors.As(requestErr, new(*kadm.ShardErrors)), requestErr == nil && offsets != nil:
+			*err = cmp.Or[error](*err, kerr.LeaderNotAvailable) // the leader has not responded, and may be replaced
+		default:
+			*err = cmp.Or(*err, requestErr)
+		}
+		return o.Offset
+	}
+}
+
+func unknownTopic(err error) bool {
+	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
+}
+
+// matches reports whether a record passes Grep and Filter.
+func (o *ConsumeOptions) matches(r *kgo.Record) bool {
+	if found := o.matchesGrep(r); !found || o.Filter == nil {
+		return found
+	}
+	matched, err := o.Filter(r)
+	if err != nil && o.OnFilterError != nil {
+		o.OnFilterError(r, err)
+	}
+	return matched && err == nil
+}
+
+// matchesGrep reports whether Grep, if set, matches the key, the value or a header.
+func (o *ConsumeOptions) matchesGrep(r *kgo.Record) bool {
+	match := func(data []byte) bool { return data != nil && o.Grep.Match(data) }
+	return o.Grep == nil || match(r.Value) || match(r.Key) || slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool {
+		return o.Grep.Match(append([]byte(h.Key+"="), h.Value...))
+	})
+}

@@ -1,0 +1,120 @@
+package render
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// Groups returns a table with one row per group.
+func Groups(list []admin.Group) string {
+	return table("GROUP,TYPE,STATE,COORDINATOR", list, func(g admin.Group) []any { return []any{g.Group, g.Type, g.State, g.Coordinator} })
+}
+
+// Group returns a summary line, the configs that are set, a table of partitions with its totals, the members and the topology.
+func Group(g *admin.Group) string {
+	text := fmt.Sprintf("group %s: %s, %s, coordinator %d, assignor %s\n", g.Group, g.Type, g.State, g.Coordinator, human.Printable(cmp.Or(g.Assignor, "-")))
+	text += lines(slices.Sorted(maps.Keys(g.Configs)), func(key string) string { return "  " + human.Printable(key+"="+g.Configs[key]) })
+	return text + "\n" + groupPartitions(g) + groupWarnings(g) + groupMembers(g) + topology(g.Topology)
+}
+
+func groupWarnings(g *admin.Group) string {
+	list := g.RepairWarnings()
+	if pastEnd := g.PastEndWarning(); pastEnd != "" {
+		list = append(list, pastEnd)
+	}
+	return lines(list, func(warning string) string { return "warning: " + human.Printable(warning) })
+}
+
+func groupPartitions(g *admin.Group) string {
+	if g.Type == admin.ShareGroup {
+		return table("TOPIC,PARTITION,START,END,LAG,SECONDS,MEMBERS", g.Partitions, func(p *admin.GroupPartition) []any {
+			return []any{p.Topic, p.Partition, p.Committed, p.End, p.Lag, p.LagSeconds, len(p.Members)}
+		}) + groupTotals(g.Totals, "start offset")
+	}
+	return table("TOPIC,PARTITION,COMMITTED,END,LAG,SECONDS,MEMBER", g.Partitions, func(p *admin.GroupPartition) []any {
+		return []any{p.Topic, p.Partition, p.Committed, p.End, p.Lag, p.LagSeconds, p.Member}
+	}) + groupTotals(g.Totals, "committed offset")
+}
+
+func groupMembers(g *admin.Group) string {
+	switch {
+	case len(g.Members) == 0:
+		return ""
+	case g.Type == admin.StreamsGroup:
+		return "\n" + streamsMembers(g.Members)
+	}
+	return "\n" + table("MEMBER,INSTANCE,CLIENT,HOST,ASSIGNED", g.Members, func(m admin.GroupMember) []any {
+		return []any{m.ID, *cmp.Or(m.Instance, new("")), m.ClientID, strings.TrimPrefix(m.Host, "/"), partitionsByTopic(m.Assigned, ":")}
+	})
+}
+
+// groupTotals returns the total lag, and one line for each kind of partition that the total leaves out.
+func groupTotals(t *admin.GroupTotals, offsetName string) string {
+	if t == nil {
+		return ""
+	}
+	text := fmt.Sprintf("\ntotal lag %d in %s", t.Lag, human.Count(t.Partitions, "partition"))
+	if t.Lag > 0 && t.LagSeconds >= 0 {
+		text += ", at most " + human.Count(t.LagSeconds, "second")
+	}
+	if text += "\n"; t.Uncommitted > 0 {
+		text += fmt.Sprintf("not counted: %s in %s without a %s\n", human.Count(t.UncommittedOffsets, "offset"), human.Count(t.Uncommitted, "partition"), offsetName)
+	}
+	if t.PastEnd > 0 {
+		text += fmt.Sprintf("not counted: %s whose %s is past the log end\n", human.Count(t.PastEnd, "partition"), offsetName)
+	}
+	if t.Unavailable > 0 {
+		text += fmt.Sprintf("not counted: %s whose end offset is unavailable\n", human.Count(t.Unavailable, "partition"))
+	}
+	return text
+}
+
+// partitionsByTopic returns a text such as "a:[0 1] b:[2]", with the given separator in place of the colons.
+func partitionsByTopic(partitions map[string][]int32, separator string) string {
+	var parts []string
+	for _, name := range slices.Sorted(maps.Keys(partitions)) {
+		parts = append(parts, fmt.Sprintf("%s%s%v", name, separator, partitions[name]))
+	}
+	return strings.Join(parts, " ")
+}
+
+// ShareStart returns what a new member of a share group should know about the records that it will not get, or "".
+func ShareStart(s admin.ShareStart, group string, topics []string) string {
+	reset := func(to string) string {
+		return fmt.Sprintf("stop its members and run: gregor groups reset --to %s --execute -- %s %s\n", to, shellQuote(group), strings.Join(topics, " "))
+	}
+	switch name := human.Printable(group); {
+	case s.Skipped > 0:
+		return fmt.Sprintf("share group %s starts at the end (share.auto.offset.reset=latest), and skips up to %s\n", name, human.Count(s.Skipped, "existing record")) +
+			"--from-beginning prevents that for a new group; for this one, " + reset("beginning")
+	case s.Resumed > 0:
+		return fmt.Sprintf("share group %s resumes at its start offsets in %s; --from and --from-beginning apply only where it has none\n", name, human.Count(s.Resumed, "partition")) +
+			"to move them, " + reset("POSITION")
+	}
+	return ""
+}
+
+// OffsetChanges returns a table of old and new offsets.
+func OffsetChanges(list []admin.OffsetChange) string {
+	return table("TOPIC,PARTITION,FROM,TO", list, func(c admin.OffsetChange) []any { return []any{c.Topic, c.Partition, c.From, c.To} })
+}
+
+// DeletedGroups returns one line per group.
+func DeletedGroups(ids []string) string {
+	return lines(ids, func(id string) string { return "deleted group " + id })
+}
+
+// DeletedOffsets returns one line per partition.
+func DeletedOffsets(list []topic.Partition) string {
+	if len(list) == 0 {
+		return "the group has no committed offsets for these partitions\n"
+	}
+	return lines(list, func(p topic.Partition) string { return "deleted the offset of " + p.String() })
+}

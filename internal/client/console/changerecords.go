@@ -1,0 +1,286 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/search"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// Limits on what a preview shows of a record.
+const (
+	previewBytes   = 3000 // of a key or value
+	previewHeaders = 20
+)
+
+func produceEncodings() []changeOption { return changeOptions("text", "Text", "base64", "Base64") }
+
+func produceValueEncodings() []changeOption {
+	return append(produceEncodings(), changeOptions("null", "Null (tombstone)")...)
+}
+
+func produceForm(r *request, _ changeInput) (*changeForm, error) {
+	t, err := targetTopic(r, "topic")
+	if err != nil {
+		return nil, err
+	}
+	return new(changeForm).
+		row(&changeField{Name: "key", Label: "Key", Hint: "Empty text is a null key."},
+			&changeField{Name: "partition", Label: "Partition", Numeric: true, Placeholder: "By key", Hint: fmt.Sprintf("0 to %d", t.Partitions-1)}).
+		row(&changeField{Name: "value", Label: "Value", Lines: 7, Hint: "Text is sent as UTF-8, with LF as the line end. Use base64 for other bytes."}).
+		row(&changeField{Name: "headers", Label: "Headers", Lines: 3, Hint: "One name=value per line. A name alone has a null value."}).
+		row(&changeField{Name: "key-encoding", Label: "Key encoding", Options: produceEncodings()},
+			&changeField{Name: "value-encoding", Label: "Value encoding", Options: produceValueEncodings()},
+			&changeField{Name: "headers-encoding", Label: "Header value encoding", Options: produceEncodings()}), nil
+}
+
+// produceBytes decodes the text of a field. The result is nil only for the encoding null.
+func produceBytes(field, encoding, text string) ([]byte, error) {
+	switch {
+	case encoding == "null" && text != "":
+		return nil, fieldErrorf(field, "a null value has no text: clear the field, or choose another encoding")
+	case encoding == "null":
+		return nil, nil
+	case encoding == "text":
+		return append([]byte{}, text...), nil
+	}
+	data, err := base64.RawStdEncoding.AppendDecode([]byte{}, []byte(strings.TrimRight(strings.Join(strings.Fields(text), ""), "=")))
+	return data, blameField(field, err)
+}
+
+// enteredRecord returns the record of the form, and whether all of it was entered as text.
+func enteredRecord(in changeInput) (record kgo.Record, text bool, err error) {
+	keys, badKeys := in.choice("key-encoding", produceEncodings())
+	values, badValues := in.choice("value-encoding", produceValueEncodings())
+	headers, badHeaders := in.choice("headers-encoding", produceEncodings())
+	lines, badLines := in.lines("headers")
+	if err := cmp.Or(badKeys, badValues, badHeaders, badLines); err != nil {
+		return record, false, err
+	}
+	if keys != "text" || in.exact("key") != "" {
+		if record.Key, err = produceBytes("key", keys, in.exact("key")); err != nil {
+			return record, false, err
+		}
+	}
+	if record.Value, err = produceBytes("value", values, in.exact("value")); err != nil {
+		return record, false, err
+	}
+	for i, line := range lines {
+		name, value, hasValue := strings.Cut(line, "=")
+		header := kgo.RecordHeader{Key: name}
+		if hasValue {
+			if header.Value, err = produceBytes("headers", headers, value); err != nil {
+				return record, false, fieldErrorf("headers", "header %d: %v", i+1, err)
+			}
+		}
+		record.Headers = append(record.Headers, header)
+	}
+	return record, keys == "text" && values != "base64" && headers == "text", nil
+}
+
+func planProduce(r *request, in changeInput, earlier any) (*changePlan, error) {
+	t, err := targetTopic(r, "topic")
+	if err != nil {
+		return nil, err
+	}
+	record, text, badRecord := enteredRecord(in)
+	partition, badPartition := in.number("partition", 0, int64(t.Partitions-1), -1)
+	if err := cmp.Or(badRecord, badPartition); err != nil {
+		return nil, err
+	}
+	record.Partition = int32(partition)
+	plan, err := planRecord(r, t, &record, earlier)
+	if err == nil && text {
+		plan.Command = produceCommand(&record)
+	}
+	return plan, err
+}
+
+// produceCommand returns the command that produces a record of text, or "" if there is none.
+func produceCommand(record *kgo.Record) string {
+	flags := []string{"--partition", strconv.Itoa(int(record.Partition))}
+	if record.Key != nil {
+		flags = append(flags, "--key", string(record.Key))
+	}
+	for _, h := range record.Headers {
+		if h.Value == nil || h.Key == "" {
+			return ""
+		}
+		flags = append(flags, "--header", h.Key+"="+string(h.Value))
+	}
+	if record.Value == nil && record.Key != nil {
+		return changeCommand("gregor produce", []string{record.Topic}, append(flags, "--tombstone")...)
+	}
+	if len(record.Value) == 0 || len(record.Value) > previewBytes {
+		return ""
+	}
+	return changeCommand("printf %s "+shellWord(string(record.Value))+" | gregor produce", []string{record.Topic}, append(flags, "--whole")...)
+}
+
+// planRecord plans to write a record to a topic. It sets the record's topic, and its partition if that is negative.
+func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier any) (*changePlan, error) {
+	if topic.IsBrokerState(t.Name) {
+		return nil, fmt.Errorf("clients cannot write to the internal topic %s", t.Name)
+	}
+	record.Topic = t.Name
+	if pinned, ok := earlier.(int32); ok { // the choice for a null key is random
+		record.Partition = pinned
+	} else if record.Partition < 0 {
+		record.Partition = admin.PartitionForKey(record.Key, t.Partitions)
+	}
+	p := topic.Partition{Topic: t.Name, Partition: record.Partition}
+	summary := fmt.Sprintf("key %s, value %s, %s", previewSize(record.Key), previewSize(record.Value), plural(int64(len(record.Headers)), "header"))
+	plan := &changePlan{
+		Resource: "topic " + t.Name, Changes: []admin.Change{{Resource: "record in " + p.String(), New: &summary}},
+		Facts:    []changeFact{previewData("Key", record.Key, previewBytes), previewData("Value", record.Value, previewBytes)},
+		identity: []any{t.ID, t.Partitions, recordSum(record)}, pinned: record.Partition,
+		apply: func(ctx context.Context) (changeResult, error) {
+			offset, err := r.client.ProduceOne(ctx, *record)
+			if errors.Is(err, kerr.InvalidRecord) && record.Key == nil { // the client library drops the broker's message
+				err = fieldErrorf("key", "%w\na compacted topic accepts only records with a key", err)
+			}
+			return changeResult{
+				fmt.Sprintf("Wrote the record to %v at offset %d.", p, offset),
+				urlOf("record", "topic", p.Topic, "partition", p.Partition, "offset", offset), "Open the record",
+			}, err
+		},
+	}
+	for _, h := range record.Headers[:min(len(record.Headers), previewHeaders)] {
+		plan.Facts = append(plan.Facts, previewData("Header "+shorten(100, h.Key), h.Value, previewBytes/10))
+	}
+	if n := len(record.Headers) - previewHeaders; n > 0 {
+		plan.Facts = append(plan.Facts, changeFact{Name: "Headers", Value: fmt.Sprintf("and %d more", n)})
+	}
+	if record.Value == nil {
+		plan.Warnings = []string{"In a compacted topic, a null value deletes the earlier records with this key."}
+	}
+	return plan, nil
+}
+
+// recordSum returns a checksum of the key, the value and the headers.
+func recordSum(record *kgo.Record) []byte {
+	h := sha256.New()
+	add := func(data []byte) {
+		fmt.Fprintln(h, len(data), data == nil)
+		h.Write(data)
+	}
+	add(record.Key)
+	add(record.Value)
+	for _, header := range record.Headers {
+		add([]byte(header.Key))
+		add(header.Value)
+	}
+	return h.Sum(nil)
+}
+
+func previewSize(data []byte) string {
+	if data == nil {
+		return "null"
+	}
+	return "of " + plural(int64(len(data)), "byte")
+}
+
+// previewData shows the start of some bytes, as text if that needs no escapes.
+func previewData(name string, data []byte, limit int) changeFact {
+	switch {
+	case data == nil:
+		return changeFact{Name: name, Value: "null"}
+	case len(data) == 0:
+		return changeFact{Name: name, Value: "empty"}
+	}
+	text := shorten(limit, string(data[:min(len(data), limit+1)]))
+	if human.PrintableLines(text) != text {
+		name, text = name+" (base64)", shorten(limit, base64.StdEncoding.EncodeToString(data[:min(len(data), limit)]))
+	}
+	return changeFact{Name: name, Value: text, Code: true}
+}
+
+func replayTimestamps() []changeOption {
+	return changeOptions("now", "Now", "original", "Same as the original")
+}
+
+// replaySource returns the place of the record that the URL names.
+func replaySource(r *request) (p topic.Partition, offset int64, err error) {
+	if p.Topic, err = changeTarget(r, "topic"); err != nil {
+		return p, 0, err
+	}
+	partition, badPartition := r.integer("partition", 0, math.MaxInt32)
+	offset, badOffset := r.integer("offset", 0, math.MaxInt64)
+	p.Partition = int32(partition)
+	if r.http.PostForm.Has("partition") || r.http.PostForm.Has("offset") { // a confirmation would not repeat them
+		err = errorf(http.StatusBadRequest, "the partition and the offset of the record must be in the URL")
+	}
+	return p, offset, cmp.Or(err, badPartition, badOffset)
+}
+
+func replayForm(r *request, _ changeInput) (*changeForm, error) {
+	p, offset, err := replaySource(r)
+	if err != nil {
+		return nil, err
+	}
+	if _, err := r.client.OutlineTopic(r.ctx, p.Topic); err != nil {
+		return nil, err
+	}
+	form := &changeForm{Intro: fmt.Sprintf("Writes a new record with the key, value and headers of %v@%d, byte for byte.", p, offset)}
+	return form.row(&changeField{Name: "to-topic", Label: "Topic", Value: p.Topic, Required: true}).
+		row(&changeField{Name: "to-partition", Label: "Partition", Numeric: true, Placeholder: "Automatic",
+			Hint: "By default the same partition, or by key in another topic."},
+			&changeField{Name: "timestamp", Label: "Timestamp", Options: replayTimestamps(), Hint: "Retention by time counts from it."}), nil
+}
+
+func planReplay(r *request, in changeInput, earlier any) (*changePlan, error) {
+	p, offset, err := replaySource(r)
+	if err != nil {
+		return nil, err
+	}
+	name := cmp.Or(in.text("to-topic"), p.Topic)
+	if err := topic.ValidateName(name); err != nil {
+		return nil, blameField("to-topic", err)
+	}
+	t, err := r.client.OutlineTopic(r.ctx, name)
+	if err != nil {
+		return nil, blameField("to-topic", err)
+	}
+	byDefault := int64(-1)
+	if name == p.Topic {
+		byDefault = int64(p.Partition)
+	}
+	partition, badPartition := in.number("to-partition", 0, int64(t.Partitions-1), byDefault)
+	timestamp, badTimestamp := in.choice("timestamp", replayTimestamps())
+	if err := cmp.Or(badPartition, badTimestamp); err != nil {
+		return nil, err
+	}
+	original, err := search.Get(r.ctx, r.brokers, p, offset)
+	if errors.Is(err, search.ErrNoRecord) {
+		return nil, &statusError{err, http.StatusNotFound}
+	} else if err != nil {
+		return nil, err
+	}
+	if original.Attrs.IsControl() {
+		return nil, fmt.Errorf("%v@%d is a transaction marker, which clients cannot write", p, offset)
+	}
+	record, when := kgo.Record{Key: original.Key, Value: original.Value, Headers: original.Headers, Partition: int32(partition)}, "now"
+	if timestamp == "original" {
+		record.Timestamp, when = original.Timestamp, original.Timestamp.UTC().Format("2006-01-02 15:04:05.000 UTC")
+	}
+	plan, err := planRecord(r, t, &record, earlier)
+	if err != nil {
+		return nil, blameField("to-topic", err)
+	}
+	plan.Changes[0].New = new(fmt.Sprintf("copy of %v@%d: %s, timestamp %s", p, offset, *plan.Changes[0].New, when))
+	return plan, nil
+}

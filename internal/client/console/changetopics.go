@@ -1,0 +1,280 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// hiddenConfig replaces the value of a sensitive config.
+const hiddenConfig = "(hidden)"
+
+// targetTopic returns the topic that a parameter of the URL names.
+func targetTopic(r *request, parameter string) (admin.TopicOutline, error) {
+	name, err := changeTarget(r, parameter)
+	if err != nil {
+		return admin.TopicOutline{}, err
+	}
+	return r.client.OutlineTopic(r.ctx, name)
+}
+
+// configLines returns the lines of the field configs, without white space around keys and values.
+func configLines(in changeInput) ([]string, error) {
+	lines, err := in.lines("configs")
+	for i, line := range lines {
+		key, value, ok := strings.Cut(line, "=")
+		if !ok || len(line) > changeNameBytes {
+			return nil, fieldErrorf("configs", "config %.100q: want key=value, in at most %d bytes", line, changeNameBytes)
+		}
+		lines[i] = strings.TrimSpace(key) + "=" + strings.TrimSpace(value)
+	}
+	return lines, err
+}
+
+func topicResult(message, name string) changeResult {
+	return changeResult{fmt.Sprintf(message, name), urlOf("topic", "name", name), "Open the topic"}
+}
+
+func createTopicForm(*request, changeInput) (*changeForm, error) {
+	return new(changeForm).
+		row(&changeField{Name: "name", Label: "Name", Required: true, Hint: "Letters, digits, periods, underscores and hyphens."}).
+		row(&changeField{Name: "partitions", Label: "Partitions", Numeric: true, Placeholder: "Broker's default"},
+			&changeField{Name: "replicas", Label: "Replication factor", Numeric: true, Placeholder: "Broker's default"}).
+		row(&changeField{Name: "configs", Label: "Configs", Lines: 4, Hint: "One key=value per line, such as retention.ms=86400000."}), nil
+}
+
+func planCreateTopic(r *request, in changeInput, _ any) (*changePlan, error) {
+	name := in.text("name")
+	partitions, badPartitions := in.number("partitions", 1, math.MaxInt32, -1)
+	replicas, badReplicas := in.number("replicas", 1, math.MaxInt16, -1)
+	lines, badLines := configLines(in)
+	edits, badEdits := admin.ParseConfigEdits(lines, nil)
+	if err := cmp.Or(blameField("name", topic.ValidateName(name)), badPartitions, badReplicas, badLines, blameField("configs", badEdits)); err != nil {
+		return nil, err
+	}
+	o := admin.CreateOptions{Partitions: int32(partitions), ReplicationFactor: int16(replicas), Configs: map[string]string{}}
+	for i, e := range edits {
+		if !strings.HasPrefix(lines[i], e.Key+"=") {
+			return nil, fieldErrorf("configs", "config %.100q: a new topic accepts only key=value", lines[i])
+		}
+		o.Configs[e.Key] = e.Value
+	}
+	validated, err := r.client.PlanCreateTopic(r.ctx, o, name)
+	if err != nil {
+		err = blameField("name", err, kerr.TopicAlreadyExists, kerr.InvalidTopicException)
+		err = blameField("partitions", err, kerr.InvalidPartitions)
+		err = blameField("replicas", err, kerr.InvalidReplicationFactor)
+		return nil, blameField("configs", err, kerr.InvalidConfig)
+	}
+	o = validated.Options
+	plan := &changePlan{Resource: "topic " + name, Changes: []admin.Change{{Resource: "topic", New: &name}}}
+	var flags []string
+	for _, count := range []struct {
+		name, flag string
+		value      int
+	}{{"partitions", "--partitions", int(o.Partitions)}, {"replication factor", "--replication-factor", int(o.ReplicationFactor)}} {
+		text := "the broker's default"
+		if count.value > 0 {
+			text = strconv.Itoa(count.value)
+			flags = append(flags, count.flag, text)
+		}
+		plan.Changes = append(plan.Changes, admin.Change{Resource: count.name, New: &text})
+	}
+	sensitive := false
+	for i, e := range edits {
+		if flags = append(flags, "--config", lines[i]); validated.Sensitive[e.Key] {
+			e.Value, sensitive = hiddenConfig, true
+		}
+		plan.Changes = append(plan.Changes, admin.Change{Resource: e.Key, New: &e.Value})
+	}
+	if !sensitive {
+		plan.Command = changeCommand("gregor topics create", []string{name}, flags...)
+	}
+	plan.apply = func(ctx context.Context) (changeResult, error) {
+		_, err := r.client.CreateTopics(ctx, o, name) // waits until all brokers know the topic
+		r.client.ForgetTopic(name)
+		return topicResult("Created topic %s.", name), err
+	}
+	return plan, nil
+}
+
+func alterTopicForm(r *request, _ changeInput) (*changeForm, error) {
+	t, err := targetTopic(r, "name")
+	if err != nil {
+		return nil, err
+	}
+	described, err := r.client.DescribeConfigs(r.ctx, admin.ConfigResource{Kind: admin.TopicConfigs, Name: t.Name}, false)
+	if admin.Denied(err) { // adding partitions does not need that permission
+		described = &admin.Configs{}
+	} else if err != nil {
+		return nil, err
+	}
+	form := &changeForm{
+		Aside: fmt.Sprintf("The replication factor is %d. Changing it can copy much data, so use the command, which limits the traffic and "+
+			"shows the progress:", t.ReplicationFactor),
+		AsideCommand: changeCommand("gregor topics alter", []string{t.Name}, "--replicas", "N", "--throttle", "50MB"),
+	}
+	form.row(&changeField{Name: "partitions", Label: "Partitions", Numeric: true, Placeholder: strconv.Itoa(t.Partitions),
+		Hint: fmt.Sprintf("The topic has %s. The number can only grow.", plural(int64(t.Partitions), "partition"))})
+	form.row(&changeField{Name: "configs", Label: "Configs to set", Lines: 4, Hint: "One key=value per line. Other configs keep their values."})
+	reset := &changeField{Name: "reset", Label: "Configs to reset to their defaults", Multiple: true}
+	for _, c := range described.Configs {
+		if c.Origin == admin.ConfigOrigin(admin.TopicConfigs) {
+			reset.Options = append(reset.Options, changeOption{Value: c.Key, Label: c.Key + "=" + shorten(100, *cmp.Or(c.Value, new(hiddenConfig)))})
+		}
+	}
+	if reset.Options != nil {
+		form.row(reset)
+	}
+	return form, nil
+}
+
+func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
+	t, err := targetTopic(r, "name")
+	if err != nil {
+		return nil, err
+	}
+	partitions, badPartitions := in.number("partitions", int64(t.Partitions), math.MaxInt32, 0)
+	lines, badLines := configLines(in)
+	if err := cmp.Or(badPartitions, badLines); err != nil {
+		return nil, err
+	}
+	if len(in["reset"]) > changeLinesMax || slices.ContainsFunc(in["reset"], func(key string) bool { return len(key) > changeNameBytes }) {
+		return nil, fieldErrorf("reset", "too many or too long keys to reset")
+	}
+	var o admin.AlterOptions
+	if o.Configs, err = admin.ParseConfigEdits(lines, in["reset"]); err != nil {
+		return nil, blameField("configs", err)
+	}
+	if int(partitions) > t.Partitions {
+		o.Partitions = int(partitions)
+	}
+	validated, err := r.client.PlanAlterTopics(r.ctx, o, t.Name)
+	if err != nil {
+		return nil, blameField("configs", blameField("partitions", err, kerr.InvalidPartitions), kerr.InvalidConfig)
+	}
+	plan := &changePlan{Resource: "topic " + t.Name, Warnings: validated.Warnings, identity: t.ID}
+	var flags []string
+	if c := validated.Topics[0].Partitions; c != nil {
+		plan.Changes = append(plan.Changes, admin.Change{Resource: "partitions", Old: new(strconv.Itoa(c.Old)), New: new(strconv.Itoa(c.New))})
+		plan.Warnings = append(plan.Warnings, "Partitions cannot be removed later, and producers will send many keys to other partitions than before.")
+		flags = append(flags, "--partitions", strconv.Itoa(c.New))
+	}
+	changed, sensitive := o.Partitions > 0, false
+	for i, c := range validated.Topics[0].Configs { // in the order of the edits
+		changed, sensitive = changed || c.Changed, sensitive || c.Sensitive
+		plan.Changes = append(plan.Changes, admin.Change{Resource: c.Key, Old: previewConfig(c.Old, c.Sensitive), New: previewConfig(c.New, c.Sensitive)})
+		if i < len(lines) {
+			flags = append(flags, "--config", lines[i])
+		} else {
+			flags = append(flags, "--delete-config", c.Key)
+		}
+	}
+	if !changed {
+		return nil, errors.New("there is nothing to change: enter more partitions or a new value for a config")
+	}
+	if !sensitive {
+		plan.Command = changeCommand("gregor topics alter", []string{t.Name}, flags...)
+	}
+	plan.apply = func(ctx context.Context) (changeResult, error) {
+		done, err := r.client.AlterTopics(ctx, validated, admin.ReassignOptions{})
+		r.client.ForgetTopic(t.Name)
+		if err != nil && done != nil {
+			err = fmt.Errorf("the partitions were added, but the configs were not changed: %w", err)
+		}
+		result := topicResult("Altered topic %s.", t.Name)
+		if o.Partitions == 0 {
+			result.URL, result.Label = urlOf("topic-configs", "name", t.Name), "Open the configs"
+		}
+		return result, err
+	}
+	return plan, nil
+}
+
+// previewConfig returns the value of a topic's config, with its origin unless the topic sets it.
+func previewConfig(v admin.ConfigValue, sensitive bool) *string {
+	text := *cmp.Or(v.Value, new("no value"))
+	if sensitive {
+		text = hiddenConfig
+	}
+	if v.Origin != admin.ConfigOrigin(admin.TopicConfigs) {
+		text += " (" + string(v.Origin) + ")"
+	}
+	return &text
+}
+
+func deleteTopicForm(r *request, _ changeInput) (*changeForm, error) {
+	t, err := targetTopic(r, "name")
+	if err != nil {
+		return nil, err
+	}
+	if r.query.Has("confirm") {
+		return nil, errorf(http.StatusBadRequest, "the name of the topic must be typed, and cannot be given in the URL")
+	}
+	form := &changeForm{Intro: "Deleting a topic deletes its records and the groups' offsets for it. This cannot be undone."}
+	return form.row(&changeField{Name: "confirm", Label: "Name of the topic", Required: true, Hint: "Type " + t.Name + " to continue."}), nil
+}
+
+func planDeleteTopic(r *request, in changeInput, earlier any) (*changePlan, error) {
+	t, err := targetTopic(r, "name")
+	if err != nil {
+		return nil, err
+	}
+	if in.text("confirm") != t.Name || r.query.Has("confirm") {
+		return nil, fieldErrorf("confirm", "this is not the name of the topic")
+	}
+	old := fmt.Sprintf("%s, replication factor %d", plural(int64(t.Partitions), "partition"), t.ReplicationFactor)
+	plan := &changePlan{
+		Resource: "topic " + t.Name, Changes: []admin.Change{{Resource: "topic " + t.Name, Old: &old}},
+		Command: changeCommand("gregor topics delete", []string{t.Name}), identity: t.ID, pinned: true,
+		apply: func(ctx context.Context) (changeResult, error) {
+			err := r.client.DeleteOutlinedTopic(ctx, t)
+			r.client.ForgetTopic(t.Name)
+			return changeResult{"Deleted topic " + t.Name + ".", "topics", "Open the topics"}, err
+		},
+	}
+	if earlier != nil {
+		return plan, nil
+	}
+	// The records and the groups of a busy topic change all the time, so they are facts and not old values.
+	contents, err := r.client.PreviewDeleteTopics(r.ctx, t.Name)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range contents {
+		plan.Facts = append(plan.Facts, changeFact{Name: "Contents", Value: *c.Old})
+	}
+	groups, incomplete, err := r.client.SummarizeGroups(r.ctx, admin.LagOptions{Topic: t.Name})
+	plan.Facts = append(plan.Facts, changeFact{Name: "Groups that read it", Value: previewGroups(groups)})
+	if err := cmp.Or(err, incomplete); err != nil {
+		plan.Warnings = append(plan.Warnings, "The list of groups may be incomplete: "+err.Error())
+	}
+	if topic.IsBrokerState(t.Name) {
+		plan.Warnings = append(plan.Warnings, "The brokers store their own state in this topic.")
+	}
+	plan.Warnings = append(plan.Warnings, "The records cannot be restored.")
+	return plan, nil
+}
+
+func previewGroups(groups []admin.GroupSummary) string {
+	const shown = 50
+	var lines []string
+	for _, g := range groups[:min(len(groups), shown)] {
+		lines = append(lines, fmt.Sprintf("%s (%s)", shorten(200, g.Group.Group), cmp.Or(g.State, "state unknown")))
+	}
+	if len(groups) > shown {
+		lines = append(lines, fmt.Sprintf("and %d more", len(groups)-shown))
+	}
+	return cmp.Or(strings.Join(lines, "\n"), "None that you may describe")
+}

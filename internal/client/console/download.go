@@ -1,0 +1,151 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/search"
+)
+
+const (
+	downloadTimeMax = time.Hour
+	downloadRows    = 20_000    // in one step of the search
+	downloadChunk   = 256 << 10 // bytes in one write
+)
+
+// A downloadFormat says how to write a file of records.
+type downloadFormat struct {
+	extension, contentType, header string
+
+	record     func(*messageForm, context.Context, []byte, *kgo.Record) []byte
+	incomplete func(reason string) []byte // the last line of a file that lacks records
+}
+
+func downloadFormatOf(name string) (downloadFormat, error) {
+	switch name {
+	case "", "jsonl", formatJSON:
+		return downloadFormat{".jsonl", "application/jsonl", "", (*messageForm).appendJSON, func(reason string) []byte {
+			text, _ := json.Marshal(reason) // a string always has a JSON form
+			return fmt.Appendf(nil, "{\"incomplete\":true,\"error\":%s}\n", text)
+		}}, nil
+	case "csv":
+		return downloadFormat{".csv", "text/csv; charset=utf-8; header=present", csvColumns, (*messageForm).appendCSV, func(reason string) []byte {
+			return append(appendCSVCell(nil, "INCOMPLETE DOWNLOAD: "+reason), "\r\n"...) // strict parsers reject the short row
+		}}, nil
+	}
+	return downloadFormat{}, errorf(http.StatusBadRequest, "invalid format %q: want jsonl or csv", name)
+}
+
+// downloadMessages streams all records of a search.
+//
+// A file that lacks records ends with a line that says why. Its name also says so, if that is known when the download
+// starts. If the search cannot reach the end of its range, the connection is aborted after that line, so that browsers
+// and curl report a failure.
+func downloadMessages(r *request) (*page, error) {
+	f, err := r.validMessageForm()
+	if err != nil {
+		return nil, err
+	}
+	format, err := downloadFormatOf(r.format)
+	if err != nil {
+		return nil, err
+	}
+	release, err := r.startRead(readDownload)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	d := &download{searchState: searchState{r: r, query: f.query}, form: f, format: format}
+	records, err := d.step(searchMoment)
+	if err != nil {
+		return nil, err
+	}
+	if d.missed() != "" || d.Stuck() {
+		format.extension = "-INCOMPLETE" + format.extension
+	}
+	r.attach(f.Topic, format.extension)
+	r.w.Header().Set("Content-Type", format.contentType)
+	r.w.Header().Set("X-Accel-Buffering", "no") // for nginx
+	if r.http.Method == http.MethodHead {
+		return nil, nil
+	}
+	if err := d.copy(records); err != nil {
+		_ = r.send(format.incomplete(strings.TrimSuffix(fmt.Sprintf("stopped after %s: %v; %s", plural(d.written, "record"), r.interruption(err), d.missed()), "; ")))
+		panic(http.ErrAbortHandler)
+	}
+	if reason := d.missed(); reason != "" {
+		_ = r.send(format.incomplete(reason)) // fails only if the client has disconnected
+	}
+	return nil, nil
+}
+
+// A download is a search that is written to a file.
+type download struct {
+	searchState
+	form    *messageForm
+	format  downloadFormat
+	written int64 // records
+
+	firstGap, firstFailure string
+}
+
+// step returns the next records.
+func (d *download) step(limit time.Duration) ([]*kgo.Record, error) {
+	result, err := d.run(downloadRows, search.Budget{Time: limit}, nil)
+	if err != nil {
+		return nil, err
+	}
+	problems := problemsOf(result.Progress, false)
+	if d.firstGap == "" && len(problems.Gaps) > 0 {
+		d.firstGap = problems.Gaps[0].String()
+	}
+	d.firstFailure = cmp.Or(d.firstFailure, problems.Failure)
+	return result.Records, nil
+}
+
+// copy sends the records of the first step, and those of all further ones. It returns nil at the end of the range.
+func (d *download) copy(records []*kgo.Record) (err error) {
+	buffer := []byte(d.format.header)
+	for start := time.Now(); err == nil; records, err = d.step(4 * searchMoment) {
+		for _, record := range records {
+			if buffer = d.format.record(d.form, d.r.ctx, buffer, record); len(buffer) >= downloadChunk {
+				if err := d.r.send(buffer); err != nil {
+					return err
+				}
+				buffer = buffer[:0]
+			}
+		}
+		if err := d.r.send(buffer); err != nil {
+			return err
+		}
+		buffer, d.written = buffer[:0], d.written+int64(len(records))
+		switch {
+		case d.Finished:
+			return nil
+		case d.Stuck():
+			return fmt.Errorf("%v", d.Unavailable.Gaps[0])
+		case time.Since(start) >= downloadTimeMax:
+			return fmt.Errorf("a download may take at most %d minutes: choose a smaller range, or use gregor consume", downloadTimeMax/time.Minute)
+		}
+	}
+	return err
+}
+
+// missed describes what the search has passed without reading or evaluating it, or returns "".
+func (d *download) missed() string {
+	var reasons []string
+	if d.Skipped > 0 {
+		reasons = append(reasons, fmt.Sprintf("%s could not be read (first: %s)", plural(d.Skipped, "offset"), d.firstGap))
+	}
+	if d.Failed > 0 {
+		reasons = append(reasons, fmt.Sprintf("the expression failed for %s (first: %s)", plural(d.Failed, "record"), shorten(1000, d.firstFailure)))
+	}
+	return strings.Join(reasons, "; ")
+}

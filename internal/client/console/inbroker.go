@@ -1,0 +1,31 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/web"
+)
+
+// InBroker returns the console that a broker's gregor.console.* keys describe. It reads the schema files now, so that a
+// bad one fails the startup.
+func InBroker(node web.ConsoleNode) (web.Console, error) {
+	c := node.Config()
+	o := Options{Node: node, Logger: node.Logger(), Changes: c.Bool("gregor.console.changes.enable")}
+	hosts := c.List("gregor.console.allowed.hosts")
+	for _, name := range hosts {
+		if err := CheckAllowedHost(name); err != nil {
+			return nil, fmt.Errorf("gregor.console.allowed.hosts: %w", err)
+		}
+	}
+	o.AllowedHosts = slices.Concat(hosts, node.Hosts())
+	sources := decode.Sources{Files: c.List("gregor.console.schema.files"), RegistryURL: c.String("gregor.console.schema.registry.url")}
+	if len(sources.Files) > 0 || sources.RegistryURL != "" {
+		var err error
+		if o.Schemas, err = decode.Open(sources); err != nil {
+			return nil, fmt.Errorf("gregor.console.schema.files or gregor.console.schema.registry.url: %w", err)
+		}
+	}
+	return New(o), nil
+}

@@ -1,0 +1,65 @@
+package console
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin/records"
+	"github.com/gregor-kafka/gregor/internal/client/decode"
+)
+
+const csvColumns = "topic,partition,offset,timestamp,key,keyFormat,value,valueFormat,headers\r\n"
+
+// appendCSV appends a record as one row of csvColumns. Data that is not decoded is hexadecimal.
+func (f *messageForm) appendCSV(ctx context.Context, dst []byte, r *kgo.Record) []byte {
+	dst = fmt.Appendf(appendCSVCell(dst, r.Topic), ",%d,%d,", r.Partition, r.Offset)
+	if r.Timestamp.UnixMilli() >= 0 {
+		dst = r.Timestamp.UTC().AppendFormat(dst, "2006-01-02T15:04:05.000Z")
+	}
+	key, value := f.decode(ctx, r)
+	for _, v := range []decode.Value{key, value} {
+		dst = appendCSVCell(append(dst, ','), strings.TrimSpace(string(v.JSON))+v.Text+hex.EncodeToString(v.Bytes))
+		dst = append(append(dst, ','), v.Format...)
+	}
+	var line struct{ Headers json.RawMessage }
+	if len(r.Headers) > 0 {
+		_ = json.Unmarshal(records.AppendJSON(nil, &kgo.Record{Headers: r.Headers}), &line) // AppendJSON writes valid JSON
+	}
+	return append(appendCSVCell(append(dst, ','), string(line.Headers)), "\r\n"...)
+}
+
+// appendCSVCell appends a quoted cell. An apostrophe precedes text that a spreadsheet would run as a formula.
+func appendCSVCell(dst []byte, text string) []byte {
+	if text == "" {
+		return dst
+	}
+	dst = append(dst, '"')
+	if looksLikeFormula(text) {
+		dst = append(dst, '\'')
+	}
+	return append(append(dst, strings.ReplaceAll(text, `"`, `""`)...), '"')
+}
+
+// looksLikeFormula reports whether the first visible character starts a formula, also in its full-width form, or
+// whether a tab or a carriage return precedes that character. A negative number is not a formula.
+func looksLikeFormula(text string) bool {
+	first, _ := utf8.DecodeRuneInString(strings.TrimLeftFunc(text, func(c rune) bool {
+		return c != '\t' && c != '\r' && (unicode.IsSpace(c) || unicode.In(c, unicode.Cc, unicode.Cf))
+	}))
+	return strings.ContainsRune("=+-@\t\r＝＋－＠", first) && !isSignedNumber(text)
+}
+
+// isSignedNumber reports whether text is a sign that is followed by a decimal number, and by nothing else.
+func isSignedNumber(text string) bool {
+	if len(text) < 2 || text[0] != '-' && text[0] != '+' || text[1] < '0' || text[1] > '9' {
+		return false
+	}
+	return strings.Trim(text[1:], "0123456789") == "" || json.Valid([]byte(text[1:]))
+}

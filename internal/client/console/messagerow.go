@@ -1,0 +1,115 @@
+package console
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/client/search"
+)
+
+// recordLimits say how much of a record a page shows. They keep a page small, whatever the records hold.
+type recordLimits struct {
+	key, value  valueLimits
+	headers     int
+	headerBytes int // of each name and each value
+}
+
+var (
+	rowLimits       = recordLimits{valueLimits{400, 40, 64}, valueLimits{2000, 240, 192}, 8, 100}
+	permalinkLimits = recordLimits{valueLimits{16 << 10, 1000, 4 << 10}, valueLimits{128 << 10, 12000, 16 << 10}, 200, 1000}
+)
+
+// A shownRecord is a record, prepared for a template. It does not refer to the record's memory.
+type shownRecord struct {
+	Partition                int32
+	Offset                   int64
+	Time                     string // in UTC, with milliseconds
+	URL                      string
+	Size                     int // of the key, the value and the headers
+	KeyPreview, ValuePreview string
+	Key, Value               shownValue
+	Headers                  []shownHeader
+	MoreHeaders              int
+}
+
+type shownHeader struct {
+	Name, Value string
+	Kind        string // "null", "empty" or "bytes"; "" for text
+}
+
+// decode decodes the key and the value in the form's formats.
+func (f *messageForm) decode(ctx context.Context, r *kgo.Record) (key, value decode.Value) {
+	return f.decoder.Key(ctx, r.Topic, r.Key), f.decoder.Value(ctx, r.Topic, r.Key, r.Value)
+}
+
+func (f *messageForm) show(ctx context.Context, r *kgo.Record, limits recordLimits) *shownRecord {
+	key, value := f.decode(ctx, r)
+	s := &shownRecord{
+		Partition: r.Partition, Offset: r.Offset, Time: unknown, URL: f.recordURL(r.Partition, r.Offset), Size: len(r.Key) + len(r.Value),
+		KeyPreview: previewValue(key, 60), ValuePreview: previewValue(value, 200),
+		Key: showValue(key, r.Key, limits.key), Value: showValue(value, r.Value, limits.value),
+		MoreHeaders: max(0, len(r.Headers)-limits.headers),
+	}
+	if r.Timestamp.UnixMilli() != -1 { // Kafka's value for no timestamp
+		s.Time = r.Timestamp.UTC().Format("2006-01-02 15:04:05.000")
+	}
+	for i, h := range r.Headers {
+		s.Size += len(h.Key) + len(h.Value)
+		if i < limits.headers {
+			s.Headers = append(s.Headers, showHeader(h, limits.headerBytes))
+		}
+	}
+	return s
+}
+
+func (f *messageForm) showRows(ctx context.Context, list []*kgo.Record) (rows []*shownRecord) {
+	for _, r := range list {
+		rows = append(rows, f.show(ctx, r, rowLimits))
+	}
+	return rows
+}
+
+func showHeader(h kgo.RecordHeader, limit int) shownHeader {
+	s := shownHeader{Name: previewValue(decode.Value{Text: h.Key}, limit)}
+	switch {
+	case h.Value == nil:
+		s.Kind = "null"
+	case len(h.Value) == 0:
+		s.Kind = "empty"
+	case !utf8.Valid(h.Value) || bytes.IndexByte(h.Value, 0) >= 0:
+		s.Kind, s.Value = "bytes", previewValue(decode.Value{Bytes: h.Value}, limit)
+	default:
+		s.Value = previewValue(decode.Value{Text: string(h.Value[:min(len(h.Value), limit+1)])}, limit)
+	}
+	return s
+}
+
+// appendJSON appends a record as the line that `gregor consume --decode -o json` prints.
+func (f *messageForm) appendJSON(ctx context.Context, dst []byte, r *kgo.Record) []byte {
+	key, value := f.decode(ctx, r)
+	return search.AppendJSON(dst, r, key, value)
+}
+
+// writeRecords responds with a JSON object that has the fields of status, and "records" with one record on each line.
+// It does not leave the records to respond, whose indentation would change embedded JSON and multiply its size.
+func (r *request) writeRecords(f *messageForm, status any, list []*kgo.Record) error {
+	var b bytes.Buffer
+	if err := render.WriteJSON(&b, status); err != nil {
+		return err
+	}
+	body := append(bytes.TrimSuffix(b.Bytes(), []byte("\n}\n")), ",\n  \"records\": ["...)
+	for i, record := range list {
+		if i > 0 {
+			body = append(body, ',')
+		}
+		body = bytes.TrimSuffix(f.appendJSON(r.ctx, append(body, "\n    "...), record), []byte("\n"))
+	}
+	r.write(http.StatusOK, "application/json", append(body, "\n  ]\n}\n"...))
+	return nil
+}

@@ -1,0 +1,182 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/search"
+)
+
+const (
+	// A tail shows this many records per second, after a burst. It counts the others, and says that it has dropped them.
+	tailRate  = 20
+	tailBurst = 200
+
+	tailRows     = 300                    // that the browser keeps
+	tailInterval = 150 * time.Millisecond // the shortest time between two events
+	tailPollTime = 5 * time.Second        // how long the JSON form waits for a record
+)
+
+// A tailView is what the page of a live tail shows before its first event.
+type tailView struct {
+	Form   *messageForm
+	State  *tailState
+	Events string
+}
+
+// A tailState is the argument of the template "state". The counts include the tail's earlier streams.
+type tailState struct {
+	Matched, Dropped, Failed int64
+	Lag                      int64 // in offsets
+	Unavailable              searchProblems
+}
+
+func (s *tailState) counts() []*int64 { return []*int64{&s.Matched, &s.Dropped, &s.Failed} }
+
+// Kept returns tailRows once the browser has removed older rows, and 0 before.
+func (s tailState) Kept() int {
+	if s.Matched-s.Dropped > tailRows {
+		return tailRows
+	}
+	return 0
+}
+
+// A tailUpdate is the argument of the template "update": what has happened since the previous event.
+type tailUpdate struct {
+	Rows     []*shownRecord
+	Dropped  int64
+	Browse   string // the URL of a page that starts at the first dropped record
+	Problems searchProblems
+}
+
+// Rate returns tailRate.
+func (tailUpdate) Rate() int { return tailRate }
+
+// tailPage shows the records that arrive after the page has been rendered.
+func tailPage(r *request) (*page, error) {
+	f, err := r.messageForm()
+	if err != nil {
+		return nil, err
+	}
+	v := &tailView{Form: f}
+	p := &page{template: "tail", Title: f.Topic, Parents: topicParents(f.Topic)[:1], Tabs: topicTabs(f.Topic, "tail"), View: v}
+	if f.err != nil {
+		return r.rejectForm(p, f)
+	}
+	release, err := r.startRead(readTail)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	switch r.format {
+	case formatEvents:
+		return nil, r.streamTail(f)
+	case formatJSON:
+		return nil, r.pollTail(f)
+	}
+	_, start, err := r.tailUntil(f.query, pageTimeout, func([]*kgo.Record, search.Progress) bool { return true })
+	if err != nil {
+		return nil, err
+	}
+	// Finding the end requires only the permission to describe the topic. A fetch shows whether the user may read it.
+	if _, err := search.Run(r.ctx, r.brokers, search.Query{Topic: f.Topic, Partitions: f.query.Partitions, Limit: 1}, nil); err != nil {
+		return nil, searchError(err)
+	}
+	v.State = new(tailState)
+	p.Data, v.Events = start, r.urlWith("format", formatEvents, "resume", joinCursor(start.Cursor, v.State.counts()...))
+	return p, nil
+}
+
+// tailUntil runs a tail until a delivery is enough or the time has passed, and returns the last delivery.
+func (r *request) tailUntil(q search.Query, limit time.Duration, enough func([]*kgo.Record, search.Progress) bool) (list []*kgo.Record, last search.Progress, _ error) {
+	ctx, cancel := context.WithTimeout(r.ctx, limit)
+	defer cancel()
+	errEnough := errors.New("enough")
+	err := search.Tail(ctx, r.brokers, q, func(records []*kgo.Record, p search.Progress) error {
+		if list, last = records, p; enough(records, p) {
+			return errEnough
+		}
+		return nil
+	})
+	switch {
+	case err != nil && !errors.Is(err, errEnough):
+		return nil, last, searchError(err)
+	case last.Cursor == "":
+		return nil, last, ctx.Err()
+	}
+	return list, last, nil
+}
+
+// pollTail is the JSON form of a tail. It waits a few seconds for the records after the parameter cursor, and drops none.
+func (r *request) pollTail(f *messageForm) error {
+	q := f.query
+	q.Cursor = r.param("cursor")
+	list, p, err := r.tailUntil(q, tailPollTime, func(list []*kgo.Record, p search.Progress) bool {
+		skipped, _ := splitGaps(p.Gaps)
+		return len(list) > 0 || len(skipped.Gaps) > 0
+	})
+	if err != nil {
+		return err
+	}
+	return r.writeRecords(f, struct {
+		Cursor       string       `json:"cursor"`
+		Failed       int64        `json:"failed"`
+		FirstFailure string       `json:"firstFailure,omitempty"`
+		Gaps         []search.Gap `json:"gaps"`
+	}{p.Cursor, p.Failed, p.FirstFailure, append([]search.Gap{}, p.Gaps...)}, list)
+}
+
+// streamTail sends records until the browser disconnects. Of a delivery that exceeds the rate, it keeps the newest records.
+func (r *request) streamTail(f *messageForm) (err error) {
+	q, before := f.query, tailState{}
+	if q.Cursor, err = splitCursor(r.resumePoint(), before.counts()...); err != nil {
+		return err
+	}
+	return r.stream(func(s *eventStream) error {
+		var (
+			state  = before
+			update tailUpdate
+			gaps   []search.Gap
+			rate   leakyBucket
+			sent   time.Time
+		)
+		err := search.Tail(r.ctx, r.brokers, q, func(list []*kgo.Record, p search.Progress) error {
+			dropped := len(list) - rate.admit(len(list), tailRate, tailBurst)
+			if dropped > 0 && update.Dropped == 0 {
+				update.Browse = f.browseFrom(list[0])
+			}
+			update.Rows, update.Dropped = append(update.Rows, f.showRows(r.ctx, list[dropped:])...), update.Dropped+int64(dropped)
+			gaps = append(gaps, p.Gaps...)
+			if wait := time.Since(sent); wait < tailInterval || update.Dropped > 0 && wait < time.Second { // at most one notice per second
+				return nil // Tail calls again within a second
+			}
+			slices.Reverse(update.Rows)
+			update.Problems = problemsOf(search.Progress{Gaps: gaps, FirstFailure: p.FirstFailure}, state.Failed > 0)
+			state = tailState{Matched: before.Matched + p.Matched, Dropped: state.Dropped + update.Dropped, Failed: before.Failed + p.Failed, Lag: p.OffsetsTotal - p.OffsetsDone}
+			_, state.Unavailable = splitGaps(p.Gaps)
+			err := s.advance(joinCursor(p.Cursor, state.counts()...), "tail",
+				pendingPatch{patch{Target: "records", Mode: "prepend", Keep: tailRows}, "update", update},
+				pendingPatch{patch{Target: "problems", Mode: "prepend", Keep: 2 * maxShownGaps}, "message-problems", update.Problems},
+				pendingPatch{patch{Target: "state"}, "state", state})
+			update, gaps, sent = tailUpdate{}, nil, time.Now()
+			return err
+		})
+		return cmp.Or(err, r.ctx.Err())
+	})
+}
+
+// browseFrom returns the URL of the page of messages that starts at a record's time, or at its offset if the form
+// selects one partition.
+func (f messageForm) browseFrom(r *kgo.Record) string {
+	f.From, f.To, f.Order = "@"+strconv.FormatInt(max(r.Timestamp.UnixMilli(), 0), 10), "", "oldest"
+	if len(f.query.Partitions) == 1 {
+		f.From = strconv.FormatInt(r.Offset, 10)
+	}
+	return f.url("messages")
+}

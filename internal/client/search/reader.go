@@ -1,0 +1,280 @@
+package search
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+)
+
+const (
+	// requestTimeout limits each request. The partitions of a leader that exceeds it are unavailable.
+	requestTimeout = 10 * time.Second
+
+	// A partition is unavailable after attemptsMax consecutive failures. The backoff starts at firstBackoff and doubles,
+	// so that takes about 3 seconds.
+	attemptsMax  = 7
+	firstBackoff = 50 * time.Millisecond
+
+	// endless is the end offset of a tail's partitions.
+	endless = math.MaxInt64
+)
+
+var (
+	errNoLeader   = errors.New("the partition has no leader")
+	errNoResponse = errors.New("the broker left the partition out of its response, for example because of a quota")
+)
+
+// A reader holds the connections and the partitions of one search or tail. Its methods record the failures of single
+// partitions in those partitions, and return only the errors that end the search.
+type reader struct {
+	q       Query
+	follow  bool // whether this is a tail
+	client  *kgo.Client
+	topicID [16]byte
+	count   int32        // of the topic's partitions
+	parts   []*partition // in ascending order
+	healthy int32        // the last leader that has responded, or -1
+	stale   bool         // whether a leader may have changed
+	total   int64        // see Progress.OffsetsTotal
+	skipped int64        // by earlier calls
+	bytes   int64        // see Progress.Bytes
+	scratch kgo.Record   // the record that the filter sees
+}
+
+// open connects and selects the partitions. The caller must close the reader.
+func open(ctx context.Context, brokers admin.Brokers, q Query, follow bool) (_ *reader, err error) {
+	if err := q.prepare(); err != nil {
+		return nil, err
+	}
+	r := &reader{q: q, follow: follow, healthy: -1}
+	var resumed *cursor
+	if q.Cursor != "" {
+		if resumed, err = parseCursor(q.Cursor, r.identity()); err != nil {
+			return nil, err
+		}
+		r.topicID, r.total, r.skipped = resumed.topicID, resumed.total, resumed.skipped
+	}
+	if r.client, err = brokers.Open(ctx); err != nil {
+		return nil, err
+	}
+	t, err := r.metadata(ctx)
+	if err == nil {
+		err = r.selectPartitions(resumed)
+	}
+	if err != nil {
+		r.close()
+		return nil, err
+	}
+	r.setLeaders(t)
+	return r, nil
+}
+
+func (r *reader) close() { r.client.Close() }
+
+// identity returns the parts of the query that a cursor depends on.
+func (r *reader) identity() string {
+	return fmt.Sprintf("%s %t %t %t %s", r.q.Topic, r.follow, r.q.Oldest, r.q.ReadCommitted, r.q.Filter)
+}
+
+func (r *reader) selectPartitions(resumed *cursor) error {
+	var positions []position
+	switch {
+	case resumed != nil:
+		positions = resumed.positions
+	case len(r.q.Partitions) > 0:
+		for _, id := range slices.Compact(slices.Sorted(slices.Values(r.q.Partitions))) {
+			positions = append(positions, position{id: id, rank: firstRank})
+		}
+	default:
+		for id := range r.count {
+			positions = append(positions, position{id: id, rank: firstRank})
+		}
+	}
+	for _, p := range positions {
+		if p.id < 0 || p.id >= r.count {
+			return noPartitionError{r.q.Topic, p.id, r.count}
+		}
+		r.add(p)
+	}
+	return nil
+}
+
+func (r *reader) add(p position) {
+	r.parts = append(r.parts, &partition{position: p, leader: -1, size: fetchSizeMin, width: int64(r.q.Limit)})
+}
+
+// A noPartitionError matches both ErrInvalidQuery and admin.NotFound.
+type noPartitionError struct {
+	topic     string
+	id, count int32
+}
+
+func (e noPartitionError) Error() string {
+	return fmt.Sprintf("topic %s has no partition %d: want 0 to %d", e.topic, e.id, e.count-1)
+}
+
+func (e noPartitionError) Unwrap() []error {
+	return []error{ErrInvalidQuery, kerr.UnknownTopicOrPartition}
+}
+
+// cursor returns the text that continues at the current positions, or "" if all partitions are finished.
+func (r *reader) cursor(skipped int64) string {
+	c := cursor{topicID: r.topicID, total: r.total, skipped: skipped}
+	for _, p := range r.parts {
+		if !p.finished() {
+			c.positions = append(c.positions, p.position)
+		}
+	}
+	if len(c.positions) == 0 {
+		return ""
+	}
+	return c.encode(r.identity())
+}
+
+// metadata describes the topic, and checks that it is still the same one. It never creates the topic.
+func (r *reader) metadata(ctx context.Context) (*kmsg.MetadataResponseTopic, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	request := kmsg.NewPtrMetadataRequest()
+	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &r.q.Topic}}, false
+	var broker kmsg.Requestor = r.client
+	if r.healthy >= 0 { // the client might choose the broker that has just failed
+		broker = r.client.Broker(int(r.healthy))
+	}
+	response, err := request.RequestWith(ctx, broker)
+	if err != nil {
+		r.healthy = -1
+	}
+	if err == nil && len(response.Topics) != 1 {
+		err = errors.New("the metadata response does not match the request")
+	}
+	if err == nil {
+		err = kerr.ErrorForCode(response.Topics[0].ErrorCode)
+	}
+	if err != nil {
+		return nil, r.topicError(err)
+	}
+	t := &response.Topics[0]
+	if none := [16]byte{}; r.topicID != none && t.TopicID != none && r.topicID != t.TopicID {
+		return nil, ErrRecreated
+	}
+	r.topicID, r.count = t.TopicID, max(r.count, int32(len(t.Partitions)))
+	return t, nil
+}
+
+func (r *reader) topicError(err error) error {
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		err = &admin.BrokerError{Code: kerr.UnknownTopicOrPartition, Message: "the topic does not exist"}
+	}
+	return fmt.Errorf("topic %s: %w", r.q.Topic, err)
+}
+
+func (r *reader) setLeaders(t *kmsg.MetadataResponseTopic) {
+	for _, described := range t.Partitions {
+		if p := r.partition(described.Partition); p != nil {
+			p.leader = described.Leader
+		}
+	}
+}
+
+// partition returns a selected partition, or nil.
+func (r *reader) partition(id int32) *partition {
+	if i, ok := slices.BinarySearchFunc(r.parts, id, func(p *partition, id int32) int { return int(p.id) - int(id) }); ok {
+		return r.parts[i]
+	}
+	return nil
+}
+
+// refresh looks up the leaders if they may have changed. If no broker responds, the old leaders remain.
+func (r *reader) refresh(ctx context.Context) error {
+	if !r.stale {
+		return nil
+	}
+	r.stale = false
+	t, err := r.metadata(ctx)
+	if err == nil {
+		r.setLeaders(t)
+	} else if admin.Denied(err) || admin.NotFound(err) || errors.Is(err, ErrRecreated) {
+		return err
+	}
+	return nil
+}
+
+// request sends a request to the leader of p. If that fails, it records the failure in all partitions of that leader
+// and returns nil.
+func (r *reader) request(ctx context.Context, p *partition, request kmsg.Request) kmsg.Response {
+	err, slow := errNoLeader, false
+	if p.leader >= 0 {
+		waiting, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		response, failure := r.client.Broker(int(p.leader)).Request(waiting, request)
+		if failure == nil {
+			r.healthy = p.leader
+			return response
+		}
+		if r.healthy == p.leader {
+			r.healthy = -1
+		}
+		if err, slow = fmt.Errorf("broker %d: %w", p.leader, failure), waiting.Err() != nil; slow {
+			err = fmt.Errorf("broker %d did not respond within %v", p.leader, requestTimeout)
+		}
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	stale := r.stale || !slow || r.follow // a search does not return to an unavailable partition
+	for _, other := range r.parts {
+		if other.leader == p.leader && !other.finished() {
+			if slow {
+				other.attempts = attemptsMax
+			}
+			r.retry(other, err)
+		}
+	}
+	r.stale = stale
+	return nil
+}
+
+// retry records a failure of a partition and schedules the next attempt.
+func (r *reader) retry(p *partition, err error) {
+	p.err, p.retryAt, r.stale = err, time.Now().Add(firstBackoff<<min(p.attempts, attemptsMax)), true
+	p.attempts++
+}
+
+// failed handles an error code for a partition. It returns an error if the user may not read the topic.
+func (r *reader) failed(p *partition, err error) error {
+	if admin.Denied(err) {
+		return r.topicError(err)
+	}
+	r.retry(p, err)
+	return nil
+}
+
+func (r *reader) isolation() int8 {
+	if r.q.ReadCommitted {
+		return 1
+	}
+	return 0
+}
+
+// sleep waits for d or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) {
+	if d <= 0 {
+		return
+	}
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,200 @@
+// Package diskhealth detects disks that cannot accept writes although they have not failed: an operation hangs, or
+// fails for lack of space. It observes the operations of a vfs.FS, and writes a probe file to detect recovery.
+//
+// Only an operation that clients wait for makes a disk stalled. A long background operation makes it slow.
+//
+// The package takes no lock that a file operation holds, so the state of a hung disk can always be read.
+package diskhealth
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/storage/dirmap"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// Interval is how often Monitor.Check must be called.
+const Interval = 250 * time.Millisecond
+
+// ProbeFile is written to an unhealthy directory, synced and removed, to find out whether the disk has recovered.
+const ProbeFile = "gregor-disk-probe"
+
+const (
+	probeInterval = time.Second
+	// A probe is as large as the last write that found no space, within these limits.
+	probeBytesMin, probeBytesMax = 4 << 10, 1 << 20
+)
+
+// A State describes what is wrong with a disk. The zero value is a healthy disk.
+type State struct {
+	Stalled bool   // clients have waited for an operation for the timeout
+	NoSpace bool   // an operation failed with ENOSPC or EDQUOT
+	Slow    string // unless Stalled, the path of a background operation that has exceeded the timeout
+}
+
+// A Monitor watches the disks of some directories.
+type Monitor struct {
+	// Awaited may be replaced before the first Check. By default, clients wait for every operation.
+	Awaited Awaited
+
+	fs      vfs.FS
+	timeout time.Duration
+	disks   dirmap.Map[*disk]
+	probes  sync.WaitGroup
+}
+
+// A disk is one watched directory.
+//
+// Operations do not read the clock. One that clients always wait for counts itself in the current of two generations, and
+// Check switches to the other generation whenever that one is empty.
+// A generation that does not become empty contains a hung operation.
+type disk struct {
+	path string
+
+	generation atomic.Uint32
+	inFlight   [2]atomic.Int32
+	background backgroundCalls
+
+	symptoms    atomic.Int64 // counts overdue operations and those that found no space
+	noSpace     atomic.Bool
+	failedBytes atomic.Int64 // size of the last write that found no space
+
+	probing  atomic.Bool
+	probedOK atomic.Int64 // the value of symptoms before the last successful probe
+
+	// The remaining fields belong to Check.
+	stalled    bool
+	waited     time.Duration // for the previous generation to become empty
+	sinceProbe time.Duration
+}
+
+// New returns a Monitor for directories of fsys. A timeout of 0 disables the detection of stalls.
+func New(fsys vfs.FS, dirs []string, timeout time.Duration) *Monitor {
+	m := &Monitor{fs: fsys, timeout: timeout, Awaited: func(string) (int64, bool) { return 0, true }}
+	m.disks = dirmap.New(dirs, func(path string) *disk { return &disk{path: path} })
+	return m
+}
+
+// diskOf returns the innermost watched directory that contains a path, or nil.
+func (m *Monitor) diskOf(path string) *disk {
+	d, _ := m.disks.Find(path)
+	return d
+}
+
+// Check returns the state of a watched directory, and starts a probe if one is due. A single goroutine must call it for
+// each directory once per Interval. It measures time by counting calls, so that a suspended process does not mistake
+// the lost time for a stalled disk.
+func (m *Monitor) Check(dir string) State {
+	d := m.diskOf(filepath.Clean(dir))
+	slow, blocking := d.background.check(m.timeout, m.Awaited)
+	if d.overdue(m.timeout) || blocking {
+		d.stalled = true
+		d.symptoms.Add(1)
+		return State{Stalled: true, NoSpace: d.noSpace.Load()}
+	}
+	symptoms := d.symptoms.Load()
+	if d.probedOK.Load() == symptoms {
+		d.stalled, d.sinceProbe = false, 0
+		d.noSpace.Store(false)
+		return State{Slow: slow}
+	}
+	if d.sinceProbe += Interval; d.sinceProbe >= probeInterval && d.probing.CompareAndSwap(false, true) {
+		d.sinceProbe = 0
+		m.probes.Go(func() {
+			defer d.probing.Store(false)
+			if m.probe(d) == nil {
+				d.probedOK.Store(symptoms)
+			}
+		})
+	}
+	if d.stalled {
+		return State{Stalled: true, NoSpace: d.noSpace.Load()}
+	}
+	return State{NoSpace: true, Slow: slow}
+}
+
+// overdue reports whether an operation has been running for the timeout or longer.
+func (d *disk) overdue(timeout time.Duration) bool {
+	current := d.generation.Load()
+	if d.inFlight[1-current].Load() == 0 {
+		d.generation.Store(1 - current)
+		d.waited = 0
+		return false
+	}
+	d.waited += Interval
+	return exceeds(d.waited, timeout)
+}
+
+func exceeds(waited, timeout time.Duration) bool { return timeout > 0 && waited >= timeout }
+
+// probe writes and syncs a file. A probe that exceeds the timeout is a symptom.
+func (m *Monitor) probe(d *disk) error {
+	defer d.begin().end(nil)
+	fsys, path := m.FS(), filepath.Join(d.path, ProbeFile)
+	size := min(max(d.failedBytes.Load(), probeBytesMin), probeBytesMax)
+	f, err := fsys.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
+	if err != nil {
+		return err
+	}
+	if _, err = f.WriteAt(make([]byte, size), 0); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close(), fsys.Remove(path))
+}
+
+// Wait waits for running probes. Check must not be called afterwards.
+func (m *Monitor) Wait() { m.probes.Wait() }
+
+// An operation is a file system call in progress. Its disk is nil outside the watched directories.
+type operation struct {
+	disk       *disk
+	generation uint32
+	background int // the index in disk.background, or -1
+}
+
+// begin starts an operation that clients wait for.
+func (d *disk) begin() operation {
+	if d == nil {
+		return operation{}
+	}
+	generation := d.generation.Load()
+	d.inFlight[generation].Add(1)
+	return operation{d, generation, -1}
+}
+
+// beginBackground starts an operation for which Monitor.Awaited decides whether clients wait.
+func (d *disk) beginBackground(path string) operation {
+	if d == nil {
+		return operation{}
+	}
+	return operation{disk: d, background: d.background.add(path)}
+}
+
+func (d *disk) beginEither(awaited bool, path string) operation {
+	if awaited {
+		return d.begin()
+	}
+	return d.beginBackground(path)
+}
+
+// end records the result of the operation and returns it.
+func (o operation) end(err error) error {
+	if o.disk == nil {
+		return err
+	}
+	if o.background < 0 {
+		o.disk.inFlight[o.generation].Add(-1)
+	} else {
+		o.disk.background.remove(o.background)
+	}
+	if err != nil && vfs.IsFull(err) {
+		o.disk.noSpace.Store(true)
+		o.disk.symptoms.Add(1)
+	}
+	return err
+}
