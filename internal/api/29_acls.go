@@ -10,7 +10,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -45,7 +44,7 @@ func (s *Server) describeACLs(_ context.Context, _ *Request, req *kmsg.DescribeA
 			list = append(list, b)
 		}
 	}
-	listsort.SortFunc(list, acl.Binding.Compare)
+	slices.SortFunc(list, acl.Binding.Compare)
 	for i, b := range list {
 		m := matchingACL(b)
 		if i == 0 || list[i-1].Pattern != b.Pattern {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/controller"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -48,7 +47,7 @@ func (s *Server) cordonRegistered(value string) bool {
 	if s.Logs == nil || self == nil || !metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		return true // there is nothing to wait for
 	}
-	sorted := func(dirs []uuid.UUID) []uuid.UUID { return listsort.SortedFunc(slices.Values(dirs), uuid.Compare) }
+	sorted := func(dirs []uuid.UUID) []uuid.UUID { return slices.SortedFunc(slices.Values(dirs), uuid.Compare) }
 	return img.Configs(s.ownResource())[controller.CordonedKey] == value && slices.Equal(sorted(self.CordonedLogDirs), sorted(s.Logs.CordonedIDs()))
 }
 

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -58,7 +57,7 @@ func describedDir(d *logdir.Dir, wanted func(topic.Partition) bool) kmsg.Describ
 		logs = append(logs, f.Log)
 	}
 	logs = slices.DeleteFunc(logs, func(l *commitlog.Log) bool { return !wanted(l.Partition()) })
-	listsort.SortFunc(logs, func(a, b *commitlog.Log) int { return a.Partition().Compare(b.Partition()) })
+	slices.SortFunc(logs, func(a, b *commitlog.Log) int { return a.Partition().Compare(b.Partition()) })
 	for _, l := range logs {
 		id := l.Partition()
 		if n := len(result.Topics); n == 0 || result.Topics[n-1].Topic != id.Topic {

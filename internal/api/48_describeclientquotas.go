@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quota"
 )
@@ -41,7 +40,7 @@ func (s *Server) describeClientQuotas(_ context.Context, _ *Request, req *kmsg.D
 		}
 	}
 	// Kafka's tools print the entries in an order that depends on this one, so it must not change between requests.
-	listsort.SortFunc(resp.Entries, func(a, b kmsg.DescribeClientQuotasResponseEntry) int {
+	slices.SortFunc(resp.Entries, func(a, b kmsg.DescribeClientQuotasResponseEntry) int {
 		return slices.CompareFunc(a.Entity, b.Entity, compareQuotaEntities)
 	})
 	return resp, nil
@@ -103,7 +102,7 @@ func describedQuota(q *metadata.ClientQuota) kmsg.DescribeClientQuotasResponseEn
 		entity.Type, entity.Name = e.EntityType, e.EntityName
 		entry.Entity = append(entry.Entity, entity)
 	}
-	for _, key := range listsort.SortedFunc(maps.Keys(q.Limits), cmp.Compare[string]) {
+	for _, key := range slices.SortedFunc(maps.Keys(q.Limits), cmp.Compare[string]) {
 		value := kmsg.NewDescribeClientQuotasResponseEntryValue()
 		value.Key, value.Value = key, q.Limits[key]
 		entry.Values = append(entry.Values, value)

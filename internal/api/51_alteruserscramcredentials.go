@@ -9,7 +9,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
@@ -24,7 +23,7 @@ func (s *Server) alterUserSCRAM(ctx context.Context, r *Request, req *kmsg.Alter
 		users, err = s.Controller.AlterUsers(ctx, changes)
 	}
 	if err != nil {
-		listsort.SortFunc(changes, func(a, b controller.UserChange) int { return strings.Compare(a.Name, b.Name) })
+		slices.SortFunc(changes, func(a, b controller.UserChange) int { return strings.Compare(a.Name, b.Name) })
 		for _, c := range slices.CompactFunc(changes, func(a, b controller.UserChange) bool { return a.Name == b.Name }) {
 			users = append(users, controller.ChangedUser{UserChange: c, Err: err})
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -62,6 +61,6 @@ func resourceNames(img *metadata.Image, kind int8) []string {
 			names = append(names, r.Name)
 		}
 	}
-	listsort.SortFunc(names, cmp.Compare[string])
+	slices.SortFunc(names, cmp.Compare[string])
 	return names
 }

@@ -13,7 +13,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
 	"github.com/gregor-kafka/gregor/internal/errcode"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -156,7 +155,7 @@ func (s *Server) readShareOffsets(ctx context.Context, id string, topics []group
 // fillShareLag stores the lag of partitions that have the same leader. If the leader does not return a high watermark,
 // the partition gets an error, as in Kafka.
 func (s *Server) fillShareLag(ctx context.Context, img *metadata.Image, leader int32, queries []lagQuery) {
-	listsort.SortFunc(queries, func(a, b lagQuery) int {
+	slices.SortFunc(queries, func(a, b lagQuery) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	ends := make([]rpc.EndOffset, len(queries))

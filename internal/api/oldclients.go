@@ -2,12 +2,11 @@ package api
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // oldClientsMax limits the number of OldClient entries. Further requests are counted under the client ID "(others)".
@@ -47,7 +46,7 @@ func (s *Server) OldClients() []OldClientCount {
 	for _, n := range c.seen {
 		list = append(list, *n)
 	}
-	listsort.SortFunc(list, func(a, b OldClientCount) int {
+	slices.SortFunc(list, func(a, b OldClientCount) int {
 		return cmp.Or(cmp.Compare(a.ClientID, b.ClientID), cmp.Compare(a.API, b.API), cmp.Compare(a.Version, b.Version),
 			cmp.Compare(a.Software, b.Software), cmp.Compare(a.SoftwareVersion, b.SoftwareVersion))
 	})

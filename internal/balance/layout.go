@@ -3,8 +3,6 @@ package balance
 import (
 	"cmp"
 	"slices"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A layout is the placement of all replicas while a plan is made. It refers to brokers and partitions by their indexes.
@@ -34,7 +32,7 @@ func newLayout(c *Cluster) *layout {
 			}
 		}
 	}
-	listsort.SortFunc(l.brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(l.brokers, func(a, b Broker) int { return cmp.Compare(a.ID, b.ID) })
 	racks, topics := map[string]int{"": 0}, map[string]int32{}
 	for i, b := range l.brokers {
 		if _, seen := racks[b.Rack]; !seen {

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -22,7 +21,7 @@ func (b *Broker) serveControllers(ctx context.Context, c *config.Broker) (err er
 		return err
 	}
 	names := c.ControllerListeners()
-	listsort.SortFunc(m.sockets, func(x, y listener) int { return slices.Index(names, x.name) - slices.Index(names, y.name) })
+	slices.SortFunc(m.sockets, func(x, y listener) int { return slices.Index(names, x.name) - slices.Index(names, y.name) })
 	m.address = b.ControllerAddr()
 	b.onStop("controller listeners", func(context.Context) error {
 		closeAll(m.sockets)

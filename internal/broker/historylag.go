@@ -10,7 +10,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension/history"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -104,7 +103,7 @@ func (b *Broker) remoteEnds(ctx context.Context, ends map[string][]int64, remote
 	var requests sync.WaitGroup
 	for leader, queries := range remote {
 		requests.Go(func() {
-			listsort.SortFunc(queries, func(a, b rpc.EndOffset) int {
+			slices.SortFunc(queries, func(a, b rpc.EndOffset) int {
 				return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 			})
 			results, _ := b.api.EndOffsets.Get(ctx, leader, queries) // a failure makes the lag partial

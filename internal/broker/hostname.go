@@ -7,8 +7,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // canonicalNameTimeout limits how long startup waits for DNS to name this machine.
@@ -76,7 +74,7 @@ func lookupAddresses(ctx context.Context, r nameResolver, host string) ([]netip.
 	for i := range addrs {
 		addrs[i] = addrs[i].Unmap()
 	}
-	listsort.SortStableFunc(addrs, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
+	slices.SortStableFunc(addrs, func(a, b netip.Addr) int { return a.BitLen() - b.BitLen() })
 	return addrs, err
 }
 

@@ -3,8 +3,8 @@ package controller
 import (
 	"context"
 	"maps"
+	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -87,9 +87,9 @@ func deleteACLs(img *metadata.Image, filters []acl.Filter) (records []metadata.R
 		}
 	}
 	for _, list := range selected {
-		listsort.SortFunc(list, acl.Binding.Compare)
+		slices.SortFunc(list, acl.Binding.Compare)
 	}
-	for _, id := range listsort.SortedFunc(maps.Keys(ids), uuid.Compare) {
+	for _, id := range slices.SortedFunc(maps.Keys(ids), uuid.Compare) {
 		records = append(records, &metadata.RemoveAccessControlEntryRecord{ID: id})
 	}
 	return records, selected, nil

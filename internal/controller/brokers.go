@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -118,9 +117,9 @@ func registrationRecord(r Registration, epoch int64, old *metadata.Broker) *meta
 	return &metadata.RegisterBrokerRecord{
 		CordonedLogDirs: cordoned,
 		BrokerID:        r.ID, IncarnationID: r.IncarnationID, BrokerEpoch: epoch, Fenced: true, Rack: r.Rack,
-		EndPoints: listsort.SortedFunc(slices.Values(r.Endpoints), func(a, b metadata.BrokerEndpoint) int { return strings.Compare(a.Name, b.Name) }),
-		Features:  listsort.SortedFunc(slices.Values(r.Features), func(a, b metadata.BrokerFeature) int { return strings.Compare(a.Name, b.Name) }),
-		LogDirs:   listsort.SortedFunc(slices.Values(r.LogDirs), uuid.Compare),
+		EndPoints: slices.SortedFunc(slices.Values(r.Endpoints), func(a, b metadata.BrokerEndpoint) int { return strings.Compare(a.Name, b.Name) }),
+		Features:  slices.SortedFunc(slices.Values(r.Features), func(a, b metadata.BrokerFeature) int { return strings.Compare(a.Name, b.Name) }),
+		LogDirs:   slices.SortedFunc(slices.Values(r.LogDirs), uuid.Compare),
 	}
 }
 

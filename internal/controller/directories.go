@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -134,7 +133,7 @@ func cordonDirectories(img *metadata.Image, broker int32, brokerEpoch int64, dir
 		return nil, err
 	}
 	cordoned := append([]uuid.UUID{}, dirs...) // nil would mean no change
-	listsort.SortFunc(cordoned, uuid.Compare)
+	slices.SortFunc(cordoned, uuid.Compare)
 	if slices.Equal(cordoned, b.CordonedLogDirs) || !metadata.SupportsCordonedDirs(img.Feature(metadata.MetadataVersion)) {
 		return nil, nil
 	}

@@ -8,7 +8,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/balance"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -122,7 +121,7 @@ func (p *repairPlanner) add(moves []balance.Move) {
 		}
 		return 2*len(p.partitions[m.Index].ISR) + 1
 	}
-	listsort.SortStableFunc(moves, func(a, b balance.Move) int { return rank(a) - rank(b) })
+	slices.SortStableFunc(moves, func(a, b balance.Move) int { return rank(a) - rank(b) })
 	for _, m := range moves {
 		before, id := &p.cluster.Partitions[m.Index], p.partitions[m.Index].id
 		if from, to := exclude(before.Replicas, m.To), exclude(m.To, before.Replicas); len(from) == 1 {

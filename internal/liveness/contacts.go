@@ -5,10 +5,9 @@ import (
 	"context"
 	"encoding/binary"
 	"math"
+	"slices"
 	"sync"
 	"time"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // contactsMax limits the brokers that one broker keeps track of and reports.
@@ -113,7 +112,7 @@ func (c *Contacts) Recent() (list []Contact) {
 			delete(c.last, broker)
 		}
 	}
-	listsort.SortFunc(list, func(a, b Contact) int { return cmp.Compare(a.Broker, b.Broker) })
+	slices.SortFunc(list, func(a, b Contact) int { return cmp.Compare(a.Broker, b.Broker) })
 	return list
 }
 

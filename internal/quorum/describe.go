@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -104,7 +103,7 @@ func (p *progress) listObservers(now time.Time) []ReplicaState {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.expireLocked(now)
-	return listsort.SortedFunc(maps.Values(p.observers), func(a, b ReplicaState) int {
+	return slices.SortedFunc(maps.Values(p.observers), func(a, b ReplicaState) int {
 		return cmp.Or(cmp.Compare(a.NodeID, b.NodeID), compareDirectories(a.Identity, b.Identity))
 	})
 }

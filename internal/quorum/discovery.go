@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/neterr"
 )
 
@@ -174,7 +173,7 @@ func (f *Bootstrap) Discover(ctx context.Context, addresses []string) ([]Voter, 
 			return nil, nil
 		case r.misrouted != nil && time.Since(routed) < staleAddressMax:
 		case len(met) == len(addresses) && slices.ContainsFunc(met, func(v Voter) bool { return v.ID == f.NodeID }):
-			listsort.SortStableFunc(met, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
+			slices.SortStableFunc(met, func(a, b Voter) int { return cmp.Compare(a.ID, b.ID) })
 			return slices.CompactFunc(met, func(a, b Voter) bool { return a.ID == b.ID }), nil
 		}
 		if err := waiting.next(ctx, append(r.unreachable, r.misrouted...)); err != nil {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // The most ranges that an Explanation lists for one partition.
@@ -35,7 +33,7 @@ func (m *Manager) Explain(groupID string) *Explanation {
 			e.Partitions = append(e.Partitions, pe)
 		}
 	}
-	listsort.SortFunc(e.Partitions, func(a, b PartitionExplanation) int {
+	slices.SortFunc(e.Partitions, func(a, b PartitionExplanation) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	return e
@@ -68,7 +66,7 @@ func (p *partition) explain(s *Settings, origin time.Time) (e PartitionExplanati
 			repeated = append(repeated, sp)
 		}
 	}
-	listsort.SortStableFunc(repeated, func(a, b *span) int { return cmp.Compare(b.count, a.count) })
+	slices.SortStableFunc(repeated, func(a, b *span) int { return cmp.Compare(b.count, a.count) })
 	for _, sp := range repeated[:min(len(repeated), redeliveredShown)] {
 		e.Redelivered = append(e.Redelivered, sp.explain(origin))
 	}

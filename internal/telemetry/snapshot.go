@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -36,7 +35,7 @@ func (r *Receiver) Snapshot() Snapshot {
 		}
 	}
 	r.mu.Unlock()
-	listsort.SortFunc(s.Clients, func(a, b ClientSeries) int { return uuid.Compare(a.Instance, b.Instance) })
+	slices.SortFunc(s.Clients, func(a, b ClientSeries) int { return uuid.Compare(a.Instance, b.Instance) })
 	return s
 }
 

@@ -5,7 +5,6 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -63,7 +62,7 @@ func epochsBefore(known checkpoint.EpochEntry, segments []remote.Segment) (list 
 			all = append(all, seg.Epochs...)
 		}
 	}
-	listsort.SortFunc(all, func(a, b checkpoint.EpochEntry) int { // highest epoch first, and in it the lowest offset
+	slices.SortFunc(all, func(a, b checkpoint.EpochEntry) int { // highest epoch first, and in it the lowest offset
 		return cmp.Or(cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(a.StartOffset, b.StartOffset))
 	})
 	for _, e := range all {

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/share"
 )
@@ -82,7 +81,7 @@ func mergeViews(id string, views []rpc.BrokerView) (*ClusterGroupReport, error) 
 		}
 		shares.add(v.Broker, v.Shares, r.Now)
 	}
-	listsort.SortFunc(shares.Partitions, func(a, b SharePartition) int {
+	slices.SortFunc(shares.Partitions, func(a, b SharePartition) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	switch {

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -91,7 +90,7 @@ func Exporter(v *ClusterView) Collector {
 		}
 		img := v.Metadata()
 		brokers := slices.DeleteFunc(img.Brokers(), func(b *metadata.Broker) bool { return b.Fenced })
-		topics := listsort.SortedFunc(img.Topics(), func(a, b *metadata.Topic) int { return cmp.Compare(a.Name, b.Name) })
+		topics := slices.SortedFunc(img.Topics(), func(a, b *metadata.Topic) int { return cmp.Compare(a.Name, b.Name) })
 		reporter := len(brokers) > 0 && brokers[0].ID == v.NodeID
 		if reporter {
 			writeInventory(w, brokers, topics)

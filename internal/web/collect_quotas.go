@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/quota"
 )
@@ -50,7 +49,7 @@ func Quotas(m *quota.Manager) Collector {
 // after truncation, only the first is kept.
 func readQuotas(m *quota.Manager, k quota.Kind) (list []quotaReading) {
 	all, seen := m.Read(k), map[[4]string]bool{}
-	listsort.SortFunc(all, func(a, b quota.Reading) int {
+	slices.SortFunc(all, func(a, b quota.Reading) int {
 		return cmp.Or(cmp.Compare(b.Rate/b.Limit, a.Rate/a.Limit), cmp.Compare(b.Throttled, a.Throttled))
 	})
 	for _, r := range all[:min(len(all), quotaReadingsMax)] {

@@ -7,7 +7,6 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -103,7 +102,7 @@ func stateOf(p *replica.Partition) replicaState {
 func Replicas(m *replica.Manager, sessions *replica.Sessions, limits SeriesLimits) Collector {
 	var previous atomic.Int64 // the number of partitions in the previous scrape
 	return func(w *metrics.Writer) {
-		topics := listsort.SortedFunc(m.Topics(), func(a, b *replica.Topic) int { return cmp.Compare(a.Name, b.Name) })
+		topics := slices.SortedFunc(m.Topics(), func(a, b *replica.Topic) int { return cmp.Compare(a.Name, b.Name) })
 		states := make([]replicaState, 0, previous.Load())
 		for _, t := range topics {
 			for p := range t.Partitions {

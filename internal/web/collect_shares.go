@@ -7,7 +7,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/share"
 )
@@ -61,7 +60,7 @@ func Shares(m *share.Manager, limits SeriesLimits) Collector {
 		}
 
 		list := slices.DeleteFunc(u.Partitions, func(p share.PartitionUsage) bool { return len(p.Group) > 255 || !utf8.ValidString(p.Group) })
-		listsort.SortFunc(list, func(a, b share.PartitionUsage) int {
+		slices.SortFunc(list, func(a, b share.PartitionUsage) int {
 			return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Partition.Topic, b.Partition.Topic), cmp.Compare(a.Partition.Partition, b.Partition.Partition))
 		})
 		_, limit := limits()

@@ -11,7 +11,6 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
@@ -92,7 +91,7 @@ func (r *lagReader) take() *lagSnapshot {
 	defer cancel()
 	s := &lagSnapshot{stats: r.groups.Stats(ctx), current: r.view.Current(), unknown: map[int32]int{}}
 	s.groups = slices.DeleteFunc(s.stats.Details, func(d group.Detail) bool { return len(d.Group) > groupIDMax || !utf8.ValidString(d.Group) })
-	listsort.SortFunc(s.groups, func(a, b group.Detail) int { return cmp.Compare(a.Group, b.Group) })
+	slices.SortFunc(s.groups, func(a, b group.Detail) int { return cmp.Compare(a.Group, b.Group) })
 	shares, cancelShares := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancelShares()
 	r.groups.AddShareOffsets(shares, s.groups)
@@ -114,7 +113,7 @@ func (r *lagReader) take() *lagSnapshot {
 func (s *lagSnapshot) listTopics(img *metadata.Image) map[string]*topicEnds {
 	topics := map[string]*topicEnds{}
 	for _, d := range s.groups {
-		listsort.SortFunc(d.Topics, func(a, b group.CommittedTopic) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortFunc(d.Topics, func(a, b group.CommittedTopic) int { return cmp.Compare(a.Name, b.Name) })
 		for _, c := range d.Topics {
 			t := topics[c.Name]
 			if t == nil {
@@ -127,7 +126,7 @@ func (s *lagSnapshot) listTopics(img *metadata.Image) map[string]*topicEnds {
 				topics[c.Name] = t
 			}
 			list := slices.DeleteFunc(c.Offsets, func(o group.Committed) bool { return o.Partition < 0 || int(o.Partition) >= len(t.ends) })
-			listsort.SortFunc(list, func(a, b group.Committed) int { return int(a.Partition - b.Partition) })
+			slices.SortFunc(list, func(a, b group.Committed) int { return int(a.Partition - b.Partition) })
 			for _, o := range list {
 				t.wanted[o.Partition] = true
 			}

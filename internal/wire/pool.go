@@ -6,8 +6,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // Only requests and responses of up to ordinaryMax may use the last quarter of a pool, and only those of up to smallMax
@@ -222,7 +220,7 @@ func (p *pool) victims(now int64) (list []victim) {
 			slow, total = append(slow, victim{s.conn, s.held}), total+s.held
 		}
 	}
-	listsort.SortStableFunc(slow, func(a, b victim) int { return cmp.Compare(b.held, a.held) })
+	slices.SortStableFunc(slow, func(a, b victim) int { return cmp.Compare(b.held, a.held) })
 	for ; total > p.spareLimit(); slow = slow[1:] {
 		list, total = append(list, slow[0]), total-slow[0].held
 	}

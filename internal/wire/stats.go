@@ -3,9 +3,9 @@ package wire
 import (
 	"cmp"
 	"maps"
+	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/quota"
 )
 
@@ -68,11 +68,11 @@ func (s *Server) Stats() Stats {
 		stats.Listeners = append(stats.Listeners, ListenerStats{name, l.open, l.accepted, l.rejected, l.blocked})
 	}
 	s.mu.Unlock()
-	for _, kind := range listsort.SortedFunc(maps.Keys(kinds), compareSoftware) {
+	for _, kind := range slices.SortedFunc(maps.Keys(kinds), compareSoftware) {
 		kind.Connections = kinds[kind]
 		stats.Software = append(stats.Software, kind)
 	}
-	listsort.SortFunc(stats.Listeners, func(a, b ListenerStats) int { return cmp.Compare(a.Name, b.Name) })
+	slices.SortFunc(stats.Listeners, func(a, b ListenerStats) int { return cmp.Compare(a.Name, b.Name) })
 	return stats
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
@@ -97,7 +96,7 @@ func (c *Client) allBindings(ctx context.Context) (list []acl.Binding, _ error) 
 			})
 		}
 	}
-	listsort.SortFunc(list, acl.Binding.Compare)
+	slices.SortFunc(list, acl.Binding.Compare)
 	return list, responseError(resp.ErrorCode, resp.ErrorMessage)
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -89,7 +88,7 @@ func (c *Client) PreviewDeleteOffsets(ctx context.Context, id string, topics ...
 		return nil, err
 	}
 	offsets, err := c.groupOffsets(ctx, g)
-	for _, p := range listsort.SortedFunc(maps.Keys(offsets), topic.Partition.Compare) {
+	for _, p := range slices.SortedFunc(maps.Keys(offsets), topic.Partition.Compare) {
 		if in.Lookup(p.Topic, p.Partition) {
 			list = append(list, deletion("offset of "+p.String(), fmt.Sprint(offsets[p].offset)))
 		}

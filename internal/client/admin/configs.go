@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A ConfigValue is the value of a config, together with the place that sets it.
@@ -195,7 +194,7 @@ func (c *Client) ListConfigs(ctx context.Context, kinds ...ConfigKind) (list []C
 					own.Configs = append(own.Configs, configOf(r.Kind, entry))
 				}
 			}
-			if listsort.SortFunc(own.Configs, func(a, b Config) int { return strings.Compare(a.Key, b.Key) }); len(own.Configs) > 0 {
+			if slices.SortFunc(own.Configs, func(a, b Config) int { return strings.Compare(a.Key, b.Key) }); len(own.Configs) > 0 {
 				list = append(list, own)
 			}
 		}

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -81,7 +80,7 @@ func planDirMoves(l dirListing, o DirMoveOptions) (*DirMovePlan, error) {
 		}
 	}
 	plan := &DirMovePlan{Broker: o.Broker, Moves: []DirMove{}}
-	listsort.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
+	slices.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
 	for _, r := range l.replicas { // largest first, which balances best
 		if r.Future || from != "" && r.Path != from || r.Path == to && futures[r.Partition] == "" {
 			continue
@@ -96,7 +95,7 @@ func planDirMoves(l dirListing, o DirMoveOptions) (*DirMovePlan, error) {
 		case running >= 0: // keeps what has been copied
 			move.To = targets[running].Path
 		default:
-			listsort.SortStableFunc(targets, func(a, b LogDir) int { return cmp.Compare(b.Free, a.Free) })
+			slices.SortStableFunc(targets, func(a, b LogDir) int { return cmp.Compare(b.Free, a.Free) })
 			if targets[0].Total != Unknown && targets[0].Free < r.Size {
 				return nil, fmt.Errorf("%s on broker %d has too little free space for %v and the other replicas that move", targets[0].Path, o.Broker, r.Partition)
 			}
@@ -105,7 +104,7 @@ func planDirMoves(l dirListing, o DirMoveOptions) (*DirMovePlan, error) {
 		}
 		plan.Moves = append(plan.Moves, move)
 	}
-	listsort.SortFunc(plan.Moves, func(a, b DirMove) int { return a.Partition.Compare(b.Partition) })
+	slices.SortFunc(plan.Moves, func(a, b DirMove) int { return a.Partition.Compare(b.Partition) })
 	return plan, nil
 }
 

@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/history"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // largestReplicas is the number of replicas that a Disk names.
@@ -55,7 +54,7 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 
 // disksOf combines the listing of one broker with its history, which may be nil.
 func disksOf(l dirListing, past *history.Source) []Disk {
-	listsort.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
+	slices.SortFunc(l.replicas, func(a, b Replica) int { return cmp.Or(cmp.Compare(b.Size, a.Size), a.Partition.Compare(b.Partition)) })
 	disks := make([]Disk, len(l.dirs))
 	for i, dir := range l.dirs {
 		d := &disks[i]

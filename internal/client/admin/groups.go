@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -118,7 +117,7 @@ func (c *Client) ListGroups(ctx context.Context) (list []Group, _ error) {
 			errs = append(errs, fmt.Errorf("cannot list the groups of broker %d: %w", shard.Meta.NodeID, shard.Err))
 		}
 	}
-	listsort.SortFunc(list, func(a, b Group) int { return strings.Compare(a.Group, b.Group) })
+	slices.SortFunc(list, func(a, b Group) int { return strings.Compare(a.Group, b.Group) })
 	return list, errors.Join(errs...)
 }
 
@@ -274,7 +273,7 @@ func groupPartitions(g *Group, offsets map[topic.Partition]progress, names []str
 			}
 		}
 	}
-	listsort.SortFunc(keys, topic.Partition.Compare)
+	slices.SortFunc(keys, topic.Partition.Compare)
 	for _, key := range slices.Compact(keys) {
 		list = append(list, g.partition(key, offsets, owners))
 	}

@@ -12,7 +12,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 const (
@@ -92,6 +91,6 @@ func (c *Client) shareRepairs(ctx context.Context, id string) []extension.ShareR
 	}
 	requests.Wait()
 	all := slices.Concat(lists...)
-	listsort.SortStableFunc(all, func(a, b extension.ShareRepair) int { return b.Time.Compare(a.Time) })
+	slices.SortStableFunc(all, func(a, b extension.ShareRepair) int { return b.Time.Compare(a.Time) })
 	return all
 }

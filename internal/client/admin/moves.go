@@ -15,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -160,8 +159,8 @@ func (m *Moves) collect(ids []int32, found []brokerMoves, running map[topic.Part
 			ends[replicaID{p, ids[i]}] = end
 		}
 	}
-	listsort.SortStableFunc(m.DirMoves, func(a, b RunningDirMove) int { return a.Partition.Compare(b.Partition) })
-	for _, p := range listsort.SortedFunc(maps.Keys(running), topic.Partition.Compare) {
+	slices.SortStableFunc(m.DirMoves, func(a, b RunningDirMove) int { return a.Partition.Compare(b.Partition) })
+	for _, p := range slices.SortedFunc(maps.Keys(running), topic.Partition.Compare) {
 		r := running[p]
 		of := func(values map[replicaID]int64, broker int32) int64 {
 			if v, ok := values[replicaID{p, broker}]; ok {

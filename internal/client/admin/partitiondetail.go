@@ -16,7 +16,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/logview"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -161,7 +160,7 @@ func (c *Client) loadGroupPositions(ctx context.Context, d *PartitionDetail, id 
 			}
 		}
 	}
-	listsort.SortStableFunc(d.Groups, func(a, b GroupPosition) int { return cmp.Compare(a.Committed, b.Committed) })
+	slices.SortStableFunc(d.Groups, func(a, b GroupPosition) int { return cmp.Compare(a.Committed, b.Committed) })
 	return cmp.Or(err, incomplete)
 }
 
@@ -232,7 +231,7 @@ func (c *Client) askLeader(ctx context.Context, leader int32, id topic.Partition
 
 // nameTransactions sorts producers, and sets the transactional IDs of the open transactions that the user may describe.
 func (c *Client) nameTransactions(ctx context.Context, producers []PartitionProducer) {
-	listsort.SortFunc(producers, func(a, b PartitionProducer) int { // as unsigned, -1 is the highest
+	slices.SortFunc(producers, func(a, b PartitionProducer) int { // as unsigned, -1 is the highest
 		return cmp.Or(cmp.Compare(uint64(a.TransactionStart), uint64(b.TransactionStart)), cmp.Compare(a.ProducerID, b.ProducerID))
 	})
 	req, open := kmsg.NewPtrListTransactionsRequest(), map[int64]*PartitionProducer{}

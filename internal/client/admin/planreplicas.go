@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // planReplicas gives every partition of the named topics, which must be sorted, the same number of replicas. It only adds or
@@ -99,7 +98,7 @@ func (p *planner) betterChoice(m *Move, d kadm.PartitionDetail, ofTopic map[int3
 			allowed := grows && i >= len(m.From) || !grows && dispensable(d, from) == dispensable(d, to)
 			if allowed && ofTopic[from]-ofTopic[to] > 1 && !slices.Contains(m.To, to) && p.sameRack(m, i, to) <= p.sameRack(m, i, from) {
 				if m.To[i] = to; !grows {
-					listsort.SortFunc(m.To, func(a, b int32) int { return slices.Index(m.From, a) - slices.Index(m.From, b) })
+					slices.SortFunc(m.To, func(a, b int32) int { return slices.Index(m.From, a) - slices.Index(m.From, b) })
 				}
 				return from, to, true
 			}

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/logview"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -58,7 +58,7 @@ func (c *Client) DescribeProducers(ctx context.Context, selected ...Selection) (
 			}
 		}
 	}
-	listsort.SortFunc(list, func(a, b Producer) int {
+	slices.SortFunc(list, func(a, b Producer) int {
 		return cmp.Or(a.Partition.Compare(b.Partition), cmp.Compare(a.ProducerID, b.ProducerID))
 	})
 	return list, failures

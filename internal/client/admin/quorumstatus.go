@@ -4,11 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -65,7 +65,7 @@ func quorumOf(p quorumPartition) *Quorum {
 			}
 			q.Members = append(q.Members, m)
 		}
-		listsort.SortFunc(q.Members[first:], func(a, b QuorumMember) int { return cmp.Compare(a.ID, b.ID) })
+		slices.SortFunc(q.Members[first:], func(a, b QuorumMember) int { return cmp.Compare(a.ID, b.ID) })
 	}
 	return q
 }

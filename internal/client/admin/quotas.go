@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // DefaultEntity is how commands spell the default user, client ID or IP address.
@@ -126,7 +125,7 @@ func (c *Client) describeQuotas(ctx context.Context, filter QuotaEntity, strict 
 			list = append(list, Quota{entity, QuotaValue{v.Key, v.Value}})
 		}
 	}
-	listsort.SortFunc(list, func(a, b Quota) int {
+	slices.SortFunc(list, func(a, b Quota) int {
 		return cmp.Or(slices.Compare(a.Names(), b.Names()), strings.Compare(a.Key, b.Key))
 	})
 	return list, responseError(resp.ErrorCode, resp.ErrorMessage)

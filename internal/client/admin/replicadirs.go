@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -69,7 +68,7 @@ func (c *Client) listDirs(ctx context.Context, brokers []int32, partitions []top
 			l.add(brokers[i], resp)
 		}
 	}
-	listsort.SortFunc(l.dirs, func(a, b LogDir) int { return cmp.Or(cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Path, b.Path)) })
+	slices.SortFunc(l.dirs, func(a, b LogDir) int { return cmp.Or(cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Path, b.Path)) })
 	return l, errors.Join(failures...)
 }
 
@@ -153,7 +152,7 @@ func (c *Client) DescribeReplicas(ctx context.Context, brokers []int32, selected
 		partitions = s.partitionIDs()
 	}
 	l, err := c.listDirs(ctx, brokers, partitions)
-	listsort.SortFunc(l.replicas, func(a, b Replica) int {
+	slices.SortFunc(l.replicas, func(a, b Replica) int {
 		return cmp.Or(a.Partition.Compare(b.Partition), cmp.Compare(a.Broker, b.Broker), cmp.Compare(a.Path, b.Path))
 	})
 	return l.replicas, err

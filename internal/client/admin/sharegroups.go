@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -36,7 +35,7 @@ func (c *Client) shareGroup(ctx context.Context, id string) (*Group, error) {
 		}
 		g.Members = append(g.Members, GroupMember{ID: m.MemberID, ClientID: m.ClientID, Host: m.ClientHost, Assigned: assigned, Subscribed: m.SubscribedTopicNames})
 	}
-	listsort.SortFunc(g.Members, func(a, b GroupMember) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(g.Members, func(a, b GroupMember) int { return strings.Compare(a.ID, b.ID) })
 	return g, nil
 }
 
@@ -127,7 +126,7 @@ func (c *Client) deleteShareOffsets(ctx context.Context, g *Group, in kadm.Topic
 			deleted = append(deleted, p)
 		}
 	}
-	listsort.SortFunc(deleted, topic.Partition.Compare)
+	slices.SortFunc(deleted, topic.Partition.Compare)
 	for i, p := range deleted {
 		if i == 0 || deleted[i-1].Topic != p.Topic {
 			req.Topics = append(req.Topics, kmsg.DeleteShareGroupOffsetsRequestTopic{Topic: p.Topic})

@@ -10,8 +10,6 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A Topology is the structure of a Kafka Streams application, as its group knows it.
@@ -73,7 +71,7 @@ func (c *Client) streamsGroup(ctx context.Context, id string) (*Group, error) {
 	for _, m := range d.Members {
 		g.Members = append(g.Members, streamsMember(m, g.Topology))
 	}
-	listsort.SortFunc(g.Members, func(a, b GroupMember) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(g.Members, func(a, b GroupMember) int { return strings.Compare(a.ID, b.ID) })
 	return g, nil
 }
 
@@ -95,7 +93,7 @@ func (c *Client) topologyOf(ctx context.Context, d *kmsg.StreamsGroupDescribeRes
 			Changelogs: names(s.StateChangelogTopics, "changelog"),
 		})
 	}
-	listsort.SortFunc(t.Subtopologies, func(a, b Subtopology) int { return cmp.Or(cmp.Compare(len(a.ID), len(b.ID)), cmp.Compare(a.ID, b.ID)) })
+	slices.SortFunc(t.Subtopologies, func(a, b Subtopology) int { return cmp.Or(cmp.Compare(len(a.ID), len(b.ID)), cmp.Compare(a.ID, b.ID)) })
 	all := slices.Sorted(maps.Keys(roles))
 	existing, err := c.existingPartitions(ctx, all)
 	for _, name := range all {

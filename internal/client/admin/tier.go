@@ -11,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -108,6 +107,6 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 		}
 		status.Partitions = append(status.Partitions, p)
 	}
-	listsort.SortStableFunc(status.Partitions, func(a, b TieredPartition) int { return cmp.Compare(min(len(b.Problem), 1), min(len(a.Problem), 1)) })
+	slices.SortStableFunc(status.Partitions, func(a, b TieredPartition) int { return cmp.Compare(min(len(b.Problem), 1), min(len(a.Problem), 1)) })
 	return status, nil
 }

@@ -15,7 +15,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -101,7 +100,7 @@ func (r *tierRebuilder) attach(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	listsort.SortFunc(all.Partitions, func(a, b extension.RebuiltPartition) int {
+	slices.SortFunc(all.Partitions, func(a, b extension.RebuiltPartition) int {
 		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	r.result.Partitions = append(r.result.Partitions, all.Partitions...)

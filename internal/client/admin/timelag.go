@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -102,7 +101,7 @@ type unreadQueue []*unreadRecord
 // findUnread fetches from one leader until all searches have finished or a limit is reached. A request can name a
 // partition only once, so each request continues the first search of each partition.
 func findUnread(ctx context.Context, leader kmsg.Requestor, searches []*unreadRecord) (failure error) {
-	listsort.SortFunc(searches, func(a, b *unreadRecord) int {
+	slices.SortFunc(searches, func(a, b *unreadRecord) int {
 		return cmp.Or(a.key.Compare(b.key.Partition), cmp.Compare(a.next, b.next))
 	})
 	var queues []unreadQueue

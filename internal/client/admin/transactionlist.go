@@ -9,8 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // describedIDsMax limits the transactional IDs in one DescribeTransactions request.
@@ -38,7 +36,7 @@ func (c *Client) listTransactions(ctx context.Context) (list []kadm.DescribedTra
 			}
 		}
 	}
-	listsort.SortFunc(list, func(a, b kadm.DescribedTransaction) int { return strings.Compare(a.TxnID, b.TxnID) })
+	slices.SortFunc(list, func(a, b kadm.DescribedTransaction) int { return strings.Compare(a.TxnID, b.TxnID) })
 	// Two brokers list an ID if its coordinator moves between their responses.
 	return slices.CompactFunc(list, func(a, b kadm.DescribedTransaction) bool { return a.TxnID == b.TxnID }), nil
 }

@@ -3,13 +3,13 @@ package console
 import (
 	"cmp"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A topicConfig is a row in the list of a topic's configs.
@@ -80,7 +80,7 @@ func topicConfigsPage(r *request) (*page, error) {
 	for i, c := range configs.Configs {
 		rows[i].Config = c
 	}
-	listsort.SortStableFunc(rows, func(a, b row) int { return a.rank() - b.rank() })
+	slices.SortStableFunc(rows, func(a, b row) int { return a.rank() - b.rank() })
 	key := func(c *row) string { return c.Key }
 	l, err := listing[row]{noun: "configs", text: key, columns: []column[row]{
 		textColumn("key", "Key", key),

@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // transactionCommandsMax limits the commands that the page shows for hanging transactions.
@@ -45,7 +45,7 @@ func surveyTransactions(ctx context.Context, s *session, _ transactionSurvey) (t
 			next.rows[i].age = max(time.Since(t.Started), 1)
 		}
 	}
-	listsort.SortStableFunc(next.rows, func(a, b transactionRow) int { return cmp.Compare(b.age, a.age) })
+	slices.SortStableFunc(next.rows, func(a, b transactionRow) int { return cmp.Compare(b.age, a.age) })
 	for _, hanging := range []bool{true, false} {
 		for _, o := range found.Open {
 			if o.Hanging == hanging {

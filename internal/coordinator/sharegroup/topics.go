@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/consumer"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -67,7 +66,7 @@ func (g *Group) uninitialized(img *metadata.Image) (list []Partitions) {
 			list = append(list, Partitions{t, without(AllOf(t).Indexes, have)})
 		}
 	}
-	listsort.SortFunc(list, func(a, b Partitions) int { return uuid.Compare(a.Topic.ID, b.Topic.ID) })
+	slices.SortFunc(list, func(a, b Partitions) int { return uuid.Compare(a.Topic.ID, b.Topic.ID) })
 	return list
 }
 
@@ -111,7 +110,7 @@ func (c *Change) editTopics(list []Partitions, edit func(t *Topic, indexes []int
 
 // sortedTopics returns the topics that have any state, sorted by ID.
 func sortedTopics(byID map[uuid.UUID]Topic) []Topic {
-	list := listsort.SortedFunc(maps.Values(byID), func(a, b Topic) int { return uuid.Compare(a.ID, b.ID) })
+	list := slices.SortedFunc(maps.Values(byID), func(a, b Topic) int { return uuid.Compare(a.ID, b.ID) })
 	return slices.DeleteFunc(list, func(t Topic) bool { return len(t.Initializing)+len(t.Initialized) == 0 && !t.Deleting })
 }
 

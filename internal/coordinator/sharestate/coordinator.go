@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -200,6 +199,6 @@ func (c *Coordinator) Stats(ctx context.Context) (list []ShardStats) {
 		case <-ctx.Done():
 		}
 	}
-	listsort.SortFunc(list, func(a, b ShardStats) int { return int(a.Partition - b.Partition) })
+	slices.SortFunc(list, func(a, b ShardStats) int { return int(a.Partition - b.Partition) })
 	return list
 }

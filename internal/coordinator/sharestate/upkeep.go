@@ -3,11 +3,11 @@ package sharestate
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -74,7 +74,7 @@ func (s *shard) keysOf(selected func(topicID uuid.UUID) bool) (keys []Key) {
 			keys = append(keys, k)
 		}
 	}
-	listsort.SortFunc(keys, func(a, b Key) int {
+	slices.SortFunc(keys, func(a, b Key) int {
 		return cmp.Or(strings.Compare(a.Group, b.Group), uuid.Compare(a.TopicID, b.TopicID), cmp.Compare(a.Partition, b.Partition))
 	})
 	return keys

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
 
@@ -91,7 +90,7 @@ func (g *Group) Static(instanceID *string) *Member {
 
 // Members returns all members, sorted by ID.
 func (g *Group) Members() []*Member {
-	return listsort.SortedFunc(maps.Values(g.members), func(a, b *Member) int { return strings.Compare(a.ID, b.ID) })
+	return slices.SortedFunc(maps.Values(g.members), func(a, b *Member) int { return strings.Compare(a.ID, b.ID) })
 }
 
 // Ready reports whether all topics of the topology existed, with the right partition counts, in the group's epoch.
@@ -166,7 +165,7 @@ func (t *Topology) Describe(img *metadata.Image, ready bool) []Subtopology {
 		for _, t := range topics {
 			list = append(list, c.sized(t))
 		}
-		listsort.SortStableFunc(list, func(a, b InternalTopic) int { return cmp.Compare(a.Name, b.Name) })
+		slices.SortStableFunc(list, func(a, b InternalTopic) int { return cmp.Compare(a.Name, b.Name) })
 		return list
 	}
 	var list []Subtopology

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // maxOffsets limits the task offsets that a group keeps in memory. They only make assignments stickier, so a report
@@ -63,14 +61,14 @@ func (h *Heartbeat) Validate() error {
 		return invalidRequest("only a joining member may set a topology")
 	}
 	h.Owned = h.Owned.Sorted()
-	listsort.SortFunc(h.Tags, compareKeys)
+	slices.SortFunc(h.Tags, compareKeys)
 	for i := 1; i < len(h.Tags); i++ {
 		if h.Tags[i].Key == h.Tags[i-1].Key {
 			return invalidRequest("the client tag %.100q is set twice", h.Tags[i].Key)
 		}
 	}
 	for _, offsets := range [][]TaskOffset{h.Offsets, h.EndOffsets} {
-		listsort.SortFunc(offsets, func(a, b TaskOffset) int { return a.compare(b.Task) })
+		slices.SortFunc(offsets, func(a, b TaskOffset) int { return a.compare(b.Task) })
 		for i := 1; i < len(offsets); i++ {
 			if o := offsets[i]; o.Task == offsets[i-1].Task {
 				return invalidRequest("task %d of subtopology %.100q has two offsets", o.Partition, o.Subtopology)
@@ -187,7 +185,7 @@ func (g *Group) withEndpoints() []*Member {
 			list = append(list, m)
 		}
 	}
-	listsort.SortFunc(list, func(a, b *Member) int { return strings.Compare(a.ID, b.ID) })
+	slices.SortFunc(list, func(a, b *Member) int { return strings.Compare(a.ID, b.ID) })
 	return list
 }
 

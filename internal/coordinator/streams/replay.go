@@ -3,12 +3,12 @@ package streams
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // Replay applies one record of the group, and reports whether the group still exists. If it returns an error, the group
@@ -61,7 +61,7 @@ func (g *Group) read(k keyType, name string, b *kbin.Reader) (apply func()) {
 		readTagged(b,
 			func(b *kbin.Reader) { r.validated = b.Int32() }, func(b *kbin.Reader) { r.configs = coordinator.ReadArray(b, readKeyValue) },
 			func(b *kbin.Reader) { r.storedDescription = b.Int32() }, func(b *kbin.Reader) { r.failedDescription = b.Int32() })
-		listsort.SortFunc(r.configs, compareKeys)
+		slices.SortFunc(r.configs, compareKeys)
 		return func() { g.epochRecord = r }
 	case keyTargetEpoch:
 		epoch, timeMs := b.Int32(), int64(0)
@@ -119,7 +119,7 @@ func readMetadata(b *kbin.Reader) *Metadata {
 		m.Endpoint = ended(b, &Endpoint{b.CompactString(), b.Uint16()})
 	}
 	m.Tags = coordinator.ReadArray(b, readKeyValue)
-	listsort.SortFunc(m.Tags, compareKeys)
+	slices.SortFunc(m.Tags, compareKeys)
 	return m
 }
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -49,7 +48,7 @@ func (r *Report) Trim() {
 	if len(r.Replicas) <= replicasMax {
 		return
 	}
-	listsort.SortFunc(r.Replicas, func(a, b Replica) int { return cmp.Compare(b.Size, a.Size) })
+	slices.SortFunc(r.Replicas, func(a, b Replica) int { return cmp.Compare(b.Size, a.Size) })
 	var sum int64
 	for _, small := range r.Replicas[replicasMax:] {
 		sum += small.Size

@@ -11,7 +11,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -225,7 +224,7 @@ func (c *checkRun) count(n int64) {
 // run checks the partitions of one argument. It starts with the largest, so that the workers finish at about the same
 // time.
 func (c *checkRun) run(ctx context.Context, d *dirCheck) error {
-	queue := listsort.SortedStableFunc(slices.Values(d.partitions), func(a, b *partition) int {
+	queue := slices.SortedStableFunc(slices.Values(d.partitions), func(a, b *partition) int {
 		return int(max(-1, min(1, c.total[b.dir]-c.total[a.dir])))
 	})
 	work := make(chan *partition)

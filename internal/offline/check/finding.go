@@ -3,10 +3,9 @@ package check
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A Severity classifies a finding. Its values appear in the text and JSON output.
@@ -82,7 +81,7 @@ func (c *collector) take(dir string) []Finding {
 		}
 		c.findings = append(c.findings, Finding{dir, -1, -1, severity, fmt.Sprintf("%d more findings are not shown", c.dropped)})
 	}
-	listsort.SortStableFunc(c.findings, func(a, b Finding) int {
+	slices.SortStableFunc(c.findings, func(a, b Finding) int {
 		return cmp.Or(strings.Compare(a.File, b.File), cmp.Compare(a.Position, b.Position))
 	})
 	return c.findings

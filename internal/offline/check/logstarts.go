@@ -4,8 +4,8 @@ import (
 	"errors"
 	"maps"
 	"path/filepath"
+	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -45,7 +45,7 @@ func (s *logDir) correctLogStarts(c *checkRun, found *collector) error {
 	}
 	path := filepath.Join(s.dir, checkpoint.LogStartOffsets)
 	listed, readable := s.offsets[checkpoint.LogStartOffsets]
-	for _, p := range listsort.SortedFunc(maps.Keys(starts), topic.Partition.Compare) {
+	for _, p := range slices.SortedFunc(maps.Keys(starts), topic.Partition.Compare) {
 		if readable && starts[p] != listed[p] && (s.clean || starts[p] < listed[p]) { // the checkpoint of a running broker lags
 			found.damage(path, -1, -1, "log start offset of %v is %d, but %d according to %s; gregor corrects it at startup, but Kafka does not",
 				p, listed[p], starts[p], checkpoint.LogStarts)

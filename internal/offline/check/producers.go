@@ -4,8 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -61,7 +61,7 @@ func (p *partition) loadProducers() error {
 		p.validateSnapshot(f)
 		p.producers.snapshots = append(p.producers.snapshots, f)
 	}
-	listsort.SortFunc(p.producers.snapshots, func(a, b producerSnapshotFile) int { return int(max(-1, min(1, a.offset-b.offset))) })
+	slices.SortFunc(p.producers.snapshots, func(a, b producerSnapshotFile) int { return int(max(-1, min(1, a.offset-b.offset))) })
 	return nil
 }
 

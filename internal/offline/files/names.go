@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -136,7 +135,7 @@ func IsPartitionDir(path string, entries []fs.DirEntry) bool {
 
 // Sorted returns the entries with files first, followed by partitions in the order of topic and number.
 func Sorted(entries []fs.DirEntry) []fs.DirEntry {
-	return listsort.SortedStableFunc(slices.Values(entries), func(a, b fs.DirEntry) int {
+	return slices.SortedStableFunc(slices.Values(entries), func(a, b fs.DirEntry) int {
 		if a.IsDir() != b.IsDir() {
 			if a.IsDir() {
 				return 1

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
@@ -174,7 +173,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 
 // planGroups keeps the offsets of the restored partitions, and moves them into the restored logs.
 func (p *plan) planGroups() {
-	for _, g := range listsort.SortedFunc(slices.Values(p.old.Groups), func(a, b backup.Group) int { return cmp.Compare(a.ID, b.ID) }) {
+	for _, g := range slices.SortedFunc(slices.Values(p.old.Groups), func(a, b backup.Group) int { return cmp.Compare(a.ID, b.ID) }) {
 		if p.topics[topic.ConsumerOffsets] == nil || g.Share && p.topics[topic.ShareGroupState] == nil {
 			p.warnf("group %s was skipped, because the backup of the metadata is older than its coordinator's topic", g.ID)
 			continue

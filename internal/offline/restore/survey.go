@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/discarded"
@@ -108,7 +107,7 @@ func newSurvey(ctx context.Context, o *Options) (*survey, error) {
 	}
 	for _, t := range s.topics {
 		for _, uploads := range t.partitions {
-			listsort.SortFunc(uploads, func(a, b *upload) int { return cmp.Or(cmp.Compare(a.Start, b.Start), uuid.Compare(a.ID, b.ID)) })
+			slices.SortFunc(uploads, func(a, b *upload) int { return cmp.Or(cmp.Compare(a.Start, b.Start), uuid.Compare(a.ID, b.ID)) })
 		}
 	}
 	return s, err

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -79,7 +78,7 @@ func (p *plan) chooseTopics() error {
 		p.topics[t.name] = t
 	}
 	byLastUpload := func(a, b *foundTopic) int { return cmp.Or(a.last.Compare(b.last), uuid.Compare(a.id, b.id)) }
-	for _, found := range listsort.SortedFunc(maps.Values(p.survey.topics), byLastUpload) {
+	for _, found := range slices.SortedFunc(maps.Values(p.survey.topics), byLastUpload) {
 		if !excluded(found.name, found.id) && !found.last.IsZero() {
 			p.addFound(found)
 		}
@@ -170,5 +169,5 @@ func (p *plan) place() {
 }
 
 func (p *plan) sortedTopics() []*plannedTopic {
-	return listsort.SortedFunc(maps.Values(p.topics), func(a, b *plannedTopic) int { return strings.Compare(a.name, b.name) })
+	return slices.SortedFunc(maps.Values(p.topics), func(a, b *plannedTopic) int { return strings.Compare(a.name, b.name) })
 }

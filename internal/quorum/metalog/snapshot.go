@@ -9,12 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -201,7 +201,7 @@ func (s *Snapshots) checkpoints() ([]snapshotID, error) {
 			ids = append(ids, id)
 		}
 	}
-	listsort.SortFunc(ids, func(a, b snapshotID) int { return cmp.Compare(b.endOffset, a.endOffset) })
+	slices.SortFunc(ids, func(a, b snapshotID) int { return cmp.Compare(b.endOffset, a.endOffset) })
 	return ids, nil
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -45,7 +44,7 @@ func idsIn(r *metadata.VotersRecord) []int32 {
 // sameVoters reports whether two configurations have the same voters.
 func sameVoters(a, b raft.Configuration) bool {
 	less := func(a, b raft.Server) int { return slices.Compare([]byte(a.ID), []byte(b.ID)) }
-	return slices.Equal(listsort.SortedFunc(slices.Values(a.Servers), less), listsort.SortedFunc(slices.Values(b.Servers), less))
+	return slices.Equal(slices.SortedFunc(slices.Values(a.Servers), less), slices.SortedFunc(slices.Values(b.Servers), less))
 }
 
 // recordOf converts a raft configuration to a VotersRecord. The details of each voter come from joining, or else from

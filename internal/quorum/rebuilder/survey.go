@@ -11,7 +11,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 )
@@ -80,9 +79,9 @@ func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
 		}
 	}
 	s.missing = slices.DeleteFunc(s.missing, func(m rebuild.Missing) bool { return s.report(m.ID) != nil })
-	listsort.SortStableFunc(s.missing, func(a, b rebuild.Missing) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortStableFunc(s.missing, func(a, b rebuild.Missing) int { return cmp.Compare(a.ID, b.ID) })
 	s.missing = slices.CompactFunc(s.missing, func(a, b rebuild.Missing) bool { return a.ID == b.ID && a.ID >= 0 })
-	listsort.SortFunc(s.reports, func(a, b *Report) int { return cmp.Compare(a.ID, b.ID) })
+	slices.SortFunc(s.reports, func(a, b *Report) int { return cmp.Compare(a.ID, b.ID) })
 	return s, ctx.Err()
 }
 
@@ -155,7 +154,7 @@ func (s *survey) mayElect() bool {
 // heads returns the logs whose committed batches no newer log has, newest first.
 func (s *survey) heads() (heads []*Report) {
 	sorted := slices.Clone(s.reports)
-	listsort.SortStableFunc(sorted, func(a, b *Report) int {
+	slices.SortStableFunc(sorted, func(a, b *Report) int {
 		return cmp.Or(cmp.Compare(b.Epoch, a.Epoch), cmp.Compare(b.EndOffset, a.EndOffset))
 	})
 	for _, r := range sorted {

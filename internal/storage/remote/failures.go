@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -75,7 +75,7 @@ func (s *Storage) Failures() (list []Failure) {
 		}
 	}
 	c.mu.Unlock()
-	listsort.SortFunc(list, func(a, b Failure) int {
+	slices.SortFunc(list, func(a, b Failure) int {
 		return cmp.Or(a.tried.Compare(b.tried), cmp.Compare(a.Segment.Start, b.Segment.Start),
 			uuid.Compare(a.Segment.ID, b.Segment.ID), cmp.Compare(a.item, b.item))
 	})

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -91,7 +90,7 @@ func Find(ctx context.Context, objects *remote.Storage) ([]*Backup, error) {
 			return nil, fmt.Errorf("cannot read the backup %s: %w", s.prefix, err)
 		}
 	}
-	listsort.SortStableFunc(list, func(a, b *Backup) int { return a.Time.Compare(b.Time) })
+	slices.SortStableFunc(list, func(a, b *Backup) int { return a.Time.Compare(b.Time) })
 	return list, nil
 }
 

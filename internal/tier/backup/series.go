@@ -16,7 +16,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 )
 
@@ -137,7 +136,7 @@ func (s *series) list(ctx context.Context) error {
 			s.versions = append(s.versions, v)
 		}
 	}
-	listsort.SortFunc(s.versions, compareVersions)
+	slices.SortFunc(s.versions, compareVersions)
 	return nil
 }
 

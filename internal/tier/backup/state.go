@@ -9,7 +9,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
@@ -87,7 +86,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 		}
 		m.Records = append(m.Records, metadata.Append(nil, r, metadata.LevelCurrent))
 	}
-	listsort.SortFunc(m.Omitted, strings.Compare)
+	slices.SortFunc(m.Omitted, strings.Compare)
 	m.Omitted = slices.Compact(m.Omitted)
 	return m
 }

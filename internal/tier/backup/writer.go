@@ -15,7 +15,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -298,7 +297,7 @@ func (w *Writer) writePositions(ctx context.Context, full bool, now time.Time) e
 	if !full && tieredStart(w.o.Positions) == w.tieredStart {
 		return nil
 	}
-	list := listsort.SortedFunc(w.o.Positions, func(a, b Position) int {
+	list := slices.SortedFunc(w.o.Positions, func(a, b Position) int {
 		return cmp.Or(uuid.Compare(uuid.UUID(a.TopicID), uuid.UUID(b.TopicID)), cmp.Compare(a.Partition, b.Partition))
 	})
 	if err := w.logs.next(ctx, 0, list, now); err != nil {

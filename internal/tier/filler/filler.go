@@ -8,7 +8,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -35,7 +34,7 @@ type Boundary struct {
 // last, and transactions that are known to end there get no marker.
 func (b Boundary) Markers(first, last, timestamp int64) (markers []Marker) {
 	producers := slices.Clone(b.Producers)
-	listsort.SortFunc(producers, func(x, y producer.Info) int { return cmp.Compare(x.TxnStartOffset, y.TxnStartOffset) })
+	slices.SortFunc(producers, func(x, y producer.Info) int { return cmp.Compare(x.TxnStartOffset, y.TxnStartOffset) })
 	for _, info := range producers {
 		if info.TxnStartOffset < 0 || info.TxnStartOffset >= first {
 			continue

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -147,7 +146,7 @@ func (r *Reader) current(c *corruptions) []Corruption {
 	c.mu.Lock()
 	list := slices.Clone(c.list)
 	c.mu.Unlock()
-	listsort.SortFunc(list, func(a, b Corruption) int {
+	slices.SortFunc(list, func(a, b Corruption) int {
 		return cmp.Or(cmp.Compare(a.Object, b.Object), cmp.Compare(a.Position, b.Position))
 	})
 	return list

@@ -5,8 +5,8 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -132,7 +132,7 @@ func (a *attempt) findMax() (best match, err error) {
 	for s, ok := a.spanFrom(a.offsets.LogStart, best.Timestamp); ok; s, ok = a.spanFrom(s.to, best.Timestamp) {
 		candidates = append(candidates, candidate{s.from, s.MaxTimestamp})
 	}
-	listsort.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.timestamp, a.timestamp) })
+	slices.SortStableFunc(candidates, func(a, b candidate) int { return cmp.Compare(b.timestamp, a.timestamp) })
 	beats := func(timestamp, offset int64) bool {
 		return !best.ok || timestamp > best.Timestamp || timestamp == best.Timestamp && offset < best.Offset
 	}

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 )
 
@@ -42,7 +41,7 @@ func (r *Reader) recheck() {
 
 func (r *Reader) recheckList(c *corruptions) (left bool) {
 	list := r.current(c)
-	listsort.SortStableFunc(list, func(a, b Corruption) int { return a.rechecked.Compare(b.rechecked) })
+	slices.SortStableFunc(list, func(a, b Corruption) int { return a.rechecked.Compare(b.rechecked) })
 	return retryEach(r.ctx, list, func(ctx context.Context, k *Corruption) error { return r.recheckCorruption(ctx, c, k) })
 }
 

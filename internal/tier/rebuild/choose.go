@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
@@ -104,7 +103,7 @@ func (x extent) skipDeadEnds(list []*candidate) {
 	contested := slices.DeleteFunc(slices.Clone(list), func(c *candidate) bool {
 		return c.trusted || len(c.rivals) == 0 || c.last+1 >= x.localStart
 	})
-	listsort.SortFunc(contested, func(a, b *candidate) int { return cmp.Compare(b.last, a.last) })
+	slices.SortFunc(contested, func(a, b *candidate) int { return cmp.Compare(b.last, a.last) })
 	for _, c := range contested {
 		continues := func(next *candidate) bool { return next.skipped == "" && next.Start <= c.last+1 && next.last > c.last }
 		agrees := func(next *candidate) bool { return continues(next) && !slices.Contains(c.rivals, next) }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/discarded"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -52,7 +51,7 @@ func (p *partition) survey(ctx context.Context) ([]*candidate, error) {
 			list = append(list, c)
 		}
 	}
-	listsort.SortFunc(list, func(a, b *candidate) int { return cmp.Or(cmp.Compare(a.Start, b.Start), uuid.Compare(a.ID, b.ID)) })
+	slices.SortFunc(list, func(a, b *candidate) int { return cmp.Or(cmp.Compare(a.Start, b.Start), uuid.Compare(a.ID, b.ID)) })
 	return list, nil
 }
 

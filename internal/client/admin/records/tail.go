@@ -11,7 +11,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -103,7 +102,7 @@ func findTail(ctx context.Context, o ConsumeOptions, in spans) ([]mark, error) {
 		}
 		all = append(all, list...)
 	}
-	listsort.SortFunc(all, func(a, b mark) int {
+	slices.SortFunc(all, func(a, b mark) int {
 		return cmp.Or(cmp.Compare(a.time, b.time), a.partition.Compare(b.partition), cmp.Compare(a.offset, b.offset))
 	})
 	return last(all), nil

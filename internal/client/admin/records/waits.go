@@ -12,7 +12,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -144,7 +143,7 @@ func (c *consumer) checkBounded(ctx context.Context) error {
 func (c *consumer) remaining() string {
 	const namesMax = 3
 	var names []string
-	for _, p := range listsort.SortedFunc(maps.Keys(c.ends), topic.Partition.Compare)[:min(len(c.ends), namesMax)] {
+	for _, p := range slices.SortedFunc(maps.Keys(c.ends), topic.Partition.Compare)[:min(len(c.ends), namesMax)] {
 		names = append(names, fmt.Sprintf("%v from offset %d", p, c.next[p]))
 	}
 	if more := len(c.ends) - namesMax; more > 0 {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A resource is a resource pattern, or a filter for patterns.
@@ -47,11 +46,11 @@ func (e entry) compare(f entry) int {
 // bindings has the entries of each resource, in any order and possibly repeated.
 type bindings map[resource][]entry
 
-func (b bindings) resources() []resource { return listsort.SortedFunc(maps.Keys(b), resource.compare) }
+func (b bindings) resources() []resource { return slices.SortedFunc(maps.Keys(b), resource.compare) }
 
 // entries returns the distinct entries of a resource, sorted.
 func (b bindings) entries(r resource) []entry {
-	return slices.Compact(listsort.SortedFunc(slices.Values(b[r]), entry.compare))
+	return slices.Compact(slices.SortedFunc(slices.Values(b[r]), entry.compare))
 }
 
 // lines formats entries as Kafka does in all its messages.

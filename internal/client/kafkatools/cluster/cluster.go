@@ -14,7 +14,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/apiversions"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/argparse"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A command holds the options that all commands have, and the function that runs it.
@@ -148,7 +147,7 @@ func (s *session) printVersions(ctx context.Context) error {
 	if err != nil {
 		return tool.Execution(err)
 	}
-	nodes := listsort.SortedFunc(slices.Values(cluster.Brokers), func(a, b node) int { return cmp.Compare(a.NodeID, b.NodeID) })
+	nodes := slices.SortedFunc(slices.Values(cluster.Brokers), func(a, b node) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	texts := make([]string, len(nodes))
 	var requests sync.WaitGroup
 	for i, n := range nodes {

@@ -13,7 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // resourceOf returns the protocol's type of an entity whose settings DescribeConfigs returns, and the source of the
@@ -274,7 +273,7 @@ func (c *command) printHeading(name string) {
 
 func (c *command) printSettings(r kmsg.DescribeConfigsResponseResource) {
 	_, own := resourceOf(c.types[0], r.ResourceName)
-	listsort.SortFunc(r.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
+	slices.SortFunc(r.Configs, func(a, b kmsg.DescribeConfigsResponseResourceConfig) int { return strings.Compare(a.Name, b.Name) })
 	for _, e := range r.Configs {
 		if e.Source != own && !c.all.Has() {
 			continue

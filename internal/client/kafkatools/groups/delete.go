@@ -14,7 +14,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // deleteGroups deletes the groups that have no entry in failures, and adds the new failures to it.
@@ -149,7 +148,7 @@ func (c *command) deleteCommits(ctx context.Context, partitions []tool.Partition
 	}
 	c.printDeletionSummary(first)
 
-	ordered := listsort.SortedFunc(maps.Keys(results), func(a, b tool.Partition) int {
+	ordered := slices.SortedFunc(maps.Keys(results), func(a, b tool.Partition) int {
 		return cmp.Or(strings.Compare(fmt.Sprint(a.Topic, a.Number), fmt.Sprint(b.Topic, b.Number)), a.Compare(b))
 	})
 	c.printTable([]column{{title: "TOPIC", width: 15, grows: true}, {title: "PARTITION", width: 10}, {title: "STATUS", width: 15}},

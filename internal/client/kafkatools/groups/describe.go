@@ -10,7 +10,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 func (c *command) describeGroups(ctx context.Context, names []string) error {
@@ -95,7 +94,7 @@ func (c *command) printMembers(g *group) {
 // formatAssignment returns text such as a:0,1;b:0.
 func formatAssignment(partitions []tool.Partition) string {
 	numbers := map[string][]int32{}
-	for _, p := range listsort.SortedFunc(slices.Values(partitions), tool.Partition.Compare) {
+	for _, p := range slices.SortedFunc(slices.Values(partitions), tool.Partition.Compare) {
 		numbers[p.Topic] = append(numbers[p.Topic], p.Number)
 	}
 	topics := each(topicsOf(partitions), func(topic string) string { return topic + ":" + tool.Join(numbers[topic], ",") })
@@ -107,7 +106,7 @@ func formatAssignment(partitions []tool.Partition) string {
 // have a committed offset but no member.
 func owners(g *group, commits map[tool.Partition]commit) []member {
 	members, unowned := slices.Clone(g.members), maps.Clone(commits)
-	listsort.SortStableFunc(members, func(a, b member) int { return len(b.assigned) - len(a.assigned) })
+	slices.SortStableFunc(members, func(a, b member) int { return len(b.assigned) - len(a.assigned) })
 	for _, m := range members {
 		for _, p := range m.assigned {
 			delete(unowned, p)
@@ -149,7 +148,7 @@ func (c *command) printOffsets(ctx context.Context, groups []*group) error {
 	for _, g := range groups {
 		var rows [][]string
 		for _, m := range owners(g, commits[g.name]) {
-			for _, p := range listsort.SortedFunc(slices.Values(m.assigned), tool.Partition.Compare) {
+			for _, p := range slices.SortedFunc(slices.Values(m.assigned), tool.Partition.Compare) {
 				rows = append(rows, slices.Concat([]string{g.name, p.Topic, fmt.Sprint(p.Number)}, lag(p, commits[g.name], ends), []string{m.id, m.host, m.client}))
 			}
 		}

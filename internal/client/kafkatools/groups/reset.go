@@ -19,7 +19,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A plan has the new offsets of one group.
@@ -30,7 +29,7 @@ func (p plan) partitions() []tool.Partition { return partitionsIn(p) }
 
 // partitionsIn returns the keys of a map in the order of Java's HashMap.
 func partitionsIn[V any](m map[tool.Partition]V) []tool.Partition {
-	return tool.HashOrder(listsort.SortedFunc(maps.Keys(m), tool.Partition.Compare), tool.Partition.Hash)
+	return tool.HashOrder(slices.SortedFunc(maps.Keys(m), tool.Partition.Compare), tool.Partition.Hash)
 }
 
 func (c *command) resetOffsets(ctx context.Context, names []string) error {
@@ -114,7 +113,7 @@ func (c *command) scope(ctx context.Context, commits map[tool.Partition]commit) 
 	if err != nil {
 		return nil, err
 	}
-	partitions = distinct(append(partitions, listsort.SortedFunc(maps.Keys(leaders), tool.Partition.Compare)...))
+	partitions = distinct(append(partitions, slices.SortedFunc(maps.Keys(leaders), tool.Partition.Compare)...))
 	return partitions, c.checkOnline(ctx, partitions)
 }
 

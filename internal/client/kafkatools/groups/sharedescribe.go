@@ -11,7 +11,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/human"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // describeShare returns the description of a located share group. A failure is stored in it.
@@ -35,7 +34,7 @@ func (c *command) describeShare(ctx context.Context, g group) *group {
 		}
 		g.members = append(g.members, described)
 	}
-	listsort.SortFunc(g.members, func(a, b member) int { return strings.Compare(a.id, b.id) })
+	slices.SortFunc(g.members, func(a, b member) int { return strings.Compare(a.id, b.id) })
 	return &g
 }
 
@@ -139,7 +138,7 @@ func (c *command) printShareOffsets(ctx context.Context, g *group) error {
 	c.printTable([]column{
 		{title: "GROUP", width: 15, grows: true}, {title: "TOPIC", width: 15, grows: true}, {title: "PARTITION", width: 10},
 		{title: "LEADER-EPOCH", width: 13, hidden: !c.verbose.Has()}, {title: "START-OFFSET", width: 13}, {title: "LAG"},
-	}, each(listsort.SortedFunc(maps.Keys(starts), tool.Partition.Compare), func(p tool.Partition) []string {
+	}, each(slices.SortedFunc(maps.Keys(starts), tool.Partition.Compare), func(p tool.Partition) []string {
 		at := starts[p]
 		return []string{g.name, p.Topic, fmt.Sprint(p.Number), cell(at.epoch >= 0, at.epoch), cell(at.offset >= 0, at.offset), cell(at.lag >= 0, at.lag)}
 	}))

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // A UsageError is a wrong combination of options. Kafka prints its text and then the help; see Parser.Usage.
@@ -86,7 +85,7 @@ func (p *Parser) HelpText() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%-*sDescription\n%-*s-----------\n", left, "Option", left, "------")
 	byName := func(a, b *Option) int { return cmp.Compare(a.names[0], b.names[0]) }
-	for _, o := range listsort.SortedFunc(slices.Values(p.options), byName) {
+	for _, o := range slices.SortedFunc(slices.Values(p.options), byName) {
 		if o.hidden {
 			continue
 		}

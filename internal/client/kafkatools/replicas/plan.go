@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // anyDir in log_dirs leaves the choice of the directory to the broker.
@@ -23,11 +22,11 @@ type replica struct {
 func (r replica) String() string { return fmt.Sprintf("%s-%d", r.Partition, r.broker) }
 
 func sortedReplicas[V any](m map[replica]V) []replica {
-	return listsort.SortedFunc(maps.Keys(m), func(a, b replica) int { return cmp.Or(cmp.Compare(a.broker, b.broker), a.Compare(b.Partition)) })
+	return slices.SortedFunc(maps.Keys(m), func(a, b replica) int { return cmp.Or(cmp.Compare(a.broker, b.broker), a.Compare(b.Partition)) })
 }
 
 func sortedPartitions[V any](m map[tool.Partition]V) []tool.Partition {
-	return listsort.SortedFunc(maps.Keys(m), tool.Partition.Compare)
+	return slices.SortedFunc(maps.Keys(m), tool.Partition.Compare)
 }
 
 // An assignment lists the brokers of partitions. The first is the preferred leader.

@@ -9,7 +9,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/release"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/controller"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/security"
@@ -90,7 +89,7 @@ func kraftVersion(levels map[string]int16, dynamic bool) (int16, error) {
 
 // featureRecords returns the records that enable the features of a metadata.version. levels overrides the defaults.
 func featureRecords(version int16, levels map[string]int16) ([]metadata.Record, error) {
-	features := listsort.SortedFunc(slices.Values(release.Features()), func(a, b release.Feature) int { return strings.Compare(a.Name, b.Name) })
+	features := slices.SortedFunc(slices.Values(release.Features()), func(a, b release.Feature) int { return strings.Compare(a.Name, b.Name) })
 	var names []string
 	for _, f := range features {
 		names = append(names, f.Name)

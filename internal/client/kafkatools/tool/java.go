@@ -12,8 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"unicode/utf16"
-
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // List formats items as a Java collection: [a, b].
@@ -144,7 +142,7 @@ func HashOrderSized[K any](keys []K, hash func(K) int32, capacity int) []K {
 		h := uint32(hash(key))
 		slots[i] = slot{int((h ^ h>>16) & uint32(buckets-1)), i}
 	}
-	listsort.SortFunc(slots, func(a, b slot) int { return cmp.Or(a.bucket-b.bucket, a.index-b.index) })
+	slices.SortFunc(slots, func(a, b slot) int { return cmp.Or(a.bucket-b.bucket, a.index-b.index) })
 	ordered := make([]K, len(keys))
 	for i, s := range slots {
 		ordered[i] = keys[s.index]

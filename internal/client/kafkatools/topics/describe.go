@@ -15,7 +15,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 type description struct {
@@ -91,7 +90,7 @@ func (c *command) descriptions(ctx context.Context) (topics []*description, err 
 		live[b.NodeID] = true
 	}
 	for _, t := range topics {
-		listsort.SortFunc(t.partitions, func(a, b partition) int { return cmp.Compare(a.index, b.index) })
+		slices.SortFunc(t.partitions, func(a, b partition) int { return cmp.Compare(a.index, b.index) })
 		for i := range t.partitions {
 			if p := &t.partitions[i]; !live[p.leader] {
 				p.leader = -1

@@ -13,7 +13,6 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/argparse"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
-	"github.com/gregor-kafka/gregor/internal/human/listsort"
 )
 
 // partitionsPerRequest limits the size of DescribeProducers responses.
@@ -92,7 +91,7 @@ func (s session) openSince(ctx context.Context, partitions []tool.Partition, bro
 		}
 		open = append(open, slices.DeleteFunc(producers, func(p producer) bool { return p.CurrentTxnStartOffset < 0 || p.LastTimestamp >= since })...)
 	}
-	listsort.SortFunc(open, func(a, b producer) int {
+	slices.SortFunc(open, func(a, b producer) int {
 		return cmp.Or(cmp.Compare(a.ProducerID, b.ProducerID), a.partition.Compare(b.partition))
 	})
 	return open, nil
