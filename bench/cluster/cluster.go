@@ -97,8 +97,11 @@ func (c *cluster) run() {
 	for id, began := int32(1), time.Now(); id <= c.size; {
 		if _, err := c.clients[id].Request(context.Background(), &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}, 9); err == nil {
 			id++
-		} else if time.Sleep(time.Millisecond); time.Since(began) > 5*time.Minute {
-			c.must(err)
+		} else {
+			time.Sleep(time.Millisecond)
+			if time.Since(began) > 5*time.Minute {
+				c.must(err)
+			}
 		}
 	}
 }

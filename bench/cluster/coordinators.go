@@ -156,7 +156,8 @@ func rebalance(c *cluster) {
 			for pause := time.Duration(0); served.Load() < size; time.Sleep(pause) {
 				sent := time.Now()
 				pause = m.beat(c, client)
-				if slowest[i] = max(slowest[i], time.Since(sent)); m.owned == 1 && took[i] == 0 {
+				slowest[i] = max(slowest[i], time.Since(sent))
+				if m.owned == 1 && took[i] == 0 {
 					took[i] = time.Since(began)
 					served.Add(1)
 				}
@@ -206,7 +207,8 @@ func (c *cluster) repeat(id string, first, end int32, lasts time.Duration) (time
 		for p := first; p < end; p++ {
 			client.Produce(ctx, &kgo.Record{Topic: "t", Partition: p, Value: make([]byte, 100)}, func(_ *kgo.Record, err error) { c.must(err) })
 		}
-		if c.must(client.Flush(ctx)); id != "" {
+		c.must(client.Flush(ctx))
+		if id != "" {
 			c.must(client.EndTransaction(ctx, kgo.TryCommit))
 		}
 		if began.Sub(start) > lasts/2 {

@@ -23,7 +23,8 @@ var durableTime = flag.Duration("durable.time", 20*time.Second, "length of each 
 // acks=all, either one request at a time or with five in flight, which is the default of Kafka's producer.
 func durable(c *cluster) {
 	var disk unix.Statfs_t
-	if c.must(unix.Statfs(c.dir, &disk)); disk.Type == unix.TMPFS_MAGIC {
+	c.must(unix.Statfs(c.dir, &disk))
+	if disk.Type == unix.TMPFS_MAGIC {
 		c.must(fmt.Errorf("-what durable needs a disk, but -dir %s is in memory", *dir))
 	}
 	for _, partitions := range []int32{1, 12, 64} {

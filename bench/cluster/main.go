@@ -85,7 +85,8 @@ func main() {
 		servers = append(servers, server{name: "floor", command: []string{path}, floor: true})
 		return nil
 	})
-	if flag.Parse(); *stormed != "" {
+	flag.Parse()
+	if *stormed != "" {
 		storm(*stormed)
 		return
 	}
@@ -176,7 +177,8 @@ func measure(name string, c *cluster) {
 		return
 	}
 	run := ofThreeNodes[name]
-	if c.size = 3; run == nil {
+	c.size = 3
+	if run == nil {
 		c.size, run = 1, ofOneNode[name]
 	}
 	if name == "outage" {

@@ -64,7 +64,8 @@ func smallRequests(c *cluster) {
 	c.report("CPU time per Produce of 100 bytes", "µs", warmMedian(costs)/1000)
 	var latencies []time.Duration
 	for batch := batchOf(100); len(latencies) < samples; {
-		if began := time.Now(); len(c.produce(c.clients[1], "small", []int32{0}, batch, -1)) == 0 {
+		began := time.Now()
+		if len(c.produce(c.clients[1], "small", []int32{0}, batch, -1)) == 0 {
 			latencies = append(latencies, time.Since(began))
 		}
 	}

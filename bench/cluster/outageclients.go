@@ -128,7 +128,8 @@ func runProgram(file string, interpreter ...string) library {
 				log.Printf("%s: %s", name, lines.Text())
 			}
 		}
-		if err := cmd.Wait(); ctx.Err() == nil {
+		err = cmd.Wait()
+		if ctx.Err() == nil {
 			return fmt.Errorf("the %s client exited (%v); java needs Kafka's jars in CLASSPATH, and librdkafka the Python package confluent-kafka", name, err)
 		}
 		return nil

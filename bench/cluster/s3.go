@@ -93,7 +93,8 @@ func (c *cluster) downloadLogs() float64 {
 			buffer := make([]byte, rangeBytes)
 			for req := range requests {
 				resp, err := client.Do(req)
-				if c.must(err); resp.StatusCode/100 != 2 {
+				c.must(err)
+				if resp.StatusCode/100 != 2 {
 					c.must(fmt.Errorf("GET %s: %s", req.URL, resp.Status))
 				}
 				_, err = io.ReadFull(resp.Body, buffer[:resp.ContentLength])

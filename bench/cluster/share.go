@@ -121,7 +121,8 @@ func shareLatency(c *cluster) {
 	var latencies []time.Duration
 	for round := range int64(*rounds) {
 		c.endTurn()
-		if times := g.timeDeliveries(round*count, count); round >= int64(*rounds/2) {
+		times := g.timeDeliveries(round*count, count)
+		if round >= int64(*rounds/2) {
 			latencies = append(latencies, times...)
 		}
 	}

@@ -146,7 +146,8 @@ func tierLatency(c *cluster) {
 	for round := range *tierRounds {
 		c.endTurn()
 		for _, p := range phases {
-			if latencies := p.run(c); round >= *tierRounds/3 {
+			latencies := p.run(c)
+			if round >= *tierRounds/3 {
 				p.latencies = append(p.latencies, latencies...)
 			}
 		}
@@ -197,7 +198,8 @@ func (p *latencyPhase) run(c *cluster) (latencies []time.Duration) {
 		every(84*time.Millisecond, func() { c.getObject("busy", part) })
 	}
 	every(500*time.Microsecond, func() {
-		if began := time.Now(); len(c.produce(c.clients[1], "small", []int32{0}, small, -1)) == 0 {
+		began := time.Now()
+		if len(c.produce(c.clients[1], "small", []int32{0}, small, -1)) == 0 {
 			latencies = append(latencies, time.Since(began))
 		}
 	})

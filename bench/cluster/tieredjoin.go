@@ -62,7 +62,8 @@ func (c *cluster) inflateTier(size int64) (total int64) {
 		c.must(err)
 		for _, name := range files {
 			renamed := strings.Replace(name, old.ID.String(), s.ID.String(), 1)
-			if c.must(os.Rename(name, renamed)); filepath.Ext(name) == ".log" {
+			c.must(os.Rename(name, renamed))
+			if filepath.Ext(name) == ".log" {
 				c.must(os.Truncate(renamed, size))
 				total += size
 			}

@@ -63,7 +63,8 @@ func (n *node) request(c *conn, key kmsg.Key, d *wire.Decoder) {
 		return
 	}
 	resp := n.administer(key, version, d.Take(d.Len()))
-	if resp.SetVersion(version); resp.IsFlexible() {
+	resp.SetVersion(version)
+	if resp.IsFlexible() {
 		c.out = append(c.out, 0)
 	}
 	c.out = resp.AppendTo(c.out)
@@ -113,7 +114,8 @@ func (p *partition) append(batch []byte) {
 // forward sends a follower the batch at the given position of p's file.
 func (c *conn) forward(p *partition, batch []byte, position int64) {
 	c.sent++
-	if c.begin(keyAppend, p, len(batch)); len(batch) < sendfileMin {
+	c.begin(keyAppend, p, len(batch))
+	if len(batch) < sendfileMin {
 		c.out = append(c.out, batch...)
 		send(c.fd, c.out, 0)
 		return

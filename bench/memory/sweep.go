@@ -203,7 +203,8 @@ func (s *sweep) exchange(ctx context.Context, j job) error {
 		j.frame = j.frame[:len(j.frame)-1]
 	}
 	n, err := c.Write(j.frame)
-	if s.bytes.Add(int64(n)); err != nil {
+	s.bytes.Add(int64(n))
+	if err != nil {
 		return err
 	}
 	if j.behavior != readsResponse {

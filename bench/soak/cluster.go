@@ -116,7 +116,8 @@ func (c *cluster) stop() {
 		}
 	}
 	for _, n := range c.nodes {
-		if n.client.Close(); n.process != nil {
+		n.client.Close()
+		if n.process != nil {
 			n.process.Wait()
 		}
 	}

@@ -83,7 +83,8 @@ func (d *disk) serve(listener uintptr) {
 
 func (d *disk) delay(listener uintptr, n notification) {
 	if d.slow.Load() {
-		if time.Sleep(*diskDelay); slices.Contains(syncCalls, n.call) {
+		time.Sleep(*diskDelay)
+		if slices.Contains(syncCalls, n.call) {
 			d.syncs.Add(1)
 		} else {
 			d.writes.Add(1)

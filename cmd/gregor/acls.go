@@ -55,7 +55,8 @@ func (o *aclFlags) bindings(c *call) ([]acl.Binding, error) {
 		return nil, usageError{err}
 	}
 	for i := range list {
-		if list[i].Host, list[i].Permission = o.host, acl.Allow; o.deny {
+		list[i].Host, list[i].Permission = o.host, acl.Allow
+		if o.deny {
 			list[i].Permission = acl.Deny
 		}
 	}
@@ -68,7 +69,8 @@ func forEach[T any](bindings func(*call) ([]acl.Binding, error), do func(*call, 
 		list, failures := bindings(c)
 		for _, b := range list {
 			result, err := do(c, b)
-			if failures = errors.Join(failures, err); err == nil {
+			failures = errors.Join(failures, err)
+			if err == nil {
 				results = append(results, result)
 			}
 		}

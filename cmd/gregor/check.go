@@ -54,7 +54,8 @@ or a stale index, which the broker will truncate or rebuild at its next startup.
 			o.Progress = func(p check.Progress) { showProgress(out, p) }
 		}
 		report, err := check.Dirs(ctx, dirs, o)
-		if err = deadline.finish(err); o.Progress != nil {
+		err = deadline.finish(err)
+		if o.Progress != nil {
 			fmt.Fprint(cmd.ErrOrStderr(), render.ClearLine)
 		}
 		if err == nil || report.Partitions+len(report.Findings) > 0 {

@@ -93,7 +93,8 @@ func loadConfig(cmd *cobra.Command, in config.Input, args, environment []string)
 		}
 	}
 	if len(args) > 0 {
-		switch in.Source = args[0]; in.Source {
+		in.Source = args[0]
+		switch in.Source {
 		case "":
 			return nil, usageError{errors.New("the file name is empty")}
 		case "-":

@@ -38,7 +38,8 @@ func startCommand(t *testing.T, args ...string) (next func(pattern string) strin
 		}
 	}()
 	t.Cleanup(func() {
-		if cancel(); <-code != 0 {
+		cancel()
+		if <-code != 0 {
 			t.Errorf("gregor %s failed", args[0])
 		}
 	})
@@ -81,7 +82,8 @@ func (u *consoleUser) open(address string, form url.Values, status int, path str
 		u.t.Fatal(err)
 	}
 	defer r.Body.Close()
-	if body, _ := io.ReadAll(r.Body); r.StatusCode != status || r.Request.URL.Path != path {
+	body, _ := io.ReadAll(r.Body)
+	if r.StatusCode != status || r.Request.URL.Path != path {
 		u.t.Fatalf("%s: got %d from %s, want %d from %s\n%s", address, r.StatusCode, r.Request.URL, status, path, body)
 	}
 	return r.Request.URL.String()

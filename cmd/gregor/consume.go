@@ -124,7 +124,8 @@ func completeWords(cmd *cobra.Command, flag string, words ...string) {
 }
 
 func (f *consumeFlags) selectTopics(o *records.ConsumeOptions, args []string) (err error) {
-	if o.Topics = slices.Compact(slices.Sorted(slices.Values(args))); f.regex {
+	o.Topics = slices.Compact(slices.Sorted(slices.Values(args)))
+	if f.regex {
 		if o.Pattern, err = records.ParsePatterns(args); err != nil {
 			return fmt.Errorf("--regex: %w", err)
 		}
@@ -155,7 +156,8 @@ func (f *consumeFlags) selectRecords(cmd *cobra.Command, o *records.ConsumeOptio
 	case changed("group") && o.Group == "":
 		return errors.New("--group is empty: give a name, or leave the flag out")
 	}
-	if o.Timeout = f.timeout.limit; f.timeout.given {
+	o.Timeout = f.timeout.limit
+	if f.timeout.given {
 		o.Brokers.Timeout = o.Timeout
 	}
 	if changed("timeout") { // unlike the flag, GREGOR_TIMEOUT must not end a stream

@@ -76,7 +76,8 @@ func (f *decodingFlags) open(cmd *cobra.Command, o *records.ConsumeOptions) erro
 	if f.decoder, err = catalog.Decoder(f.keyFormat, f.valueFormat); err != nil {
 		return fmt.Errorf("--key-format or --value-format: %w", err)
 	}
-	if f.ctx = context.WithoutCancel(cmd.Context()); f.expression == "" {
+	f.ctx = context.WithoutCancel(cmd.Context())
+	if f.expression == "" {
 		return nil
 	}
 	selected, err := filter.New("", f.expression, f.decoder)
@@ -90,7 +91,8 @@ func (f *decodingFlags) open(cmd *cobra.Command, o *records.ConsumeOptions) erro
 
 // count adds a record to a counter of failures, and reports the first one.
 func (f *decodingFlags) count(failures *int64, r *kgo.Record, reason string) {
-	if *failures++; *failures == 1 {
+	*failures++
+	if *failures == 1 {
 		f.notify(fmt.Sprintf("%s-%d offset %d: %s", r.Topic, r.Partition, r.Offset, human.Printable(reason)))
 	}
 }

@@ -105,7 +105,8 @@ func TestMisuseExitsWithTwo(t *testing.T) {
 			f("needs a command", path...)
 			f(`unknown command "nonsense"`, append(path, "nonsense", "--flag", "x")...)
 		}
-		if misspelled := nameOf(cmd) + "q"; cmd.IsAvailableCommand() {
+		misspelled := nameOf(cmd) + "q"
+		if cmd.IsAvailableCommand() {
 			f(`did you mean "`+cmd.CommandPath()+`"?`, strings.Fields(misspelled)...)
 		}
 	}

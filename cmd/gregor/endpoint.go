@@ -65,7 +65,8 @@ type nodeAction func(*call, *web.Client) error
 // nodeCommand makes cmd connect to a broker through --data or, if overHTTP is set, through --http, and then run do.
 func nodeCommand(cmd *cobra.Command, overHTTP bool, do nodeAction) *adminEndpoint {
 	e, flags := new(adminEndpoint), "--data"
-	if e.addDataFlag(cmd, gregor.DefaultDataDir); overHTTP {
+	e.addDataFlag(cmd, gregor.DefaultDataDir)
+	if overHTTP {
 		e.addHTTPFlag(cmd)
 		addCommandConfigFlag(cmd, new(string))
 		flags = "--http or --data"

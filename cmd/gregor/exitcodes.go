@@ -149,7 +149,8 @@ func exitCodesOf(cmd *cobra.Command) string {
 func addExitCodesToHelp(root *cobra.Command) {
 	help := root.HelpFunc()
 	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
-		if help(cmd, args); !cmd.HasSubCommands() {
+		help(cmd, args)
+		if !cmd.HasSubCommands() {
 			fmt.Fprintf(cmd.OutOrStdout(), "\nExit codes:\n  %s\n", exitCodesOf(cmd))
 		}
 	})

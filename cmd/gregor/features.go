@@ -82,7 +82,8 @@ func addFeatureChange(f *adminFamily, o admin.FeatureOptions, cmd *cobra.Command
 		help += ", or latest"
 	}
 	cmd.Flags().Func("release-version", help, func(text string) (err error) {
-		if o.Release = admin.HighestLevel; !strings.EqualFold(text, "latest") || o.Downgrade {
+		o.Release = admin.HighestLevel
+		if !strings.EqualFold(text, "latest") || o.Downgrade {
 			o.Release, err = admin.ParseRelease(text)
 		}
 		return err

@@ -110,10 +110,12 @@ func repeated(once probe) probe {
 		for {
 			within, cancel := context.WithTimeout(ctx, probeTimeout)
 			h, err := once(within, check)
-			if cancel(); ctx.Err() != nil && last.State != "" && !h.Healthy {
+			cancel()
+			if ctx.Err() != nil && last.State != "" && !h.Healthy {
 				return last, nil
 			}
-			if last = h; err != nil || h.Healthy || backoff.Sleep(ctx, probeInterval) != nil {
+			last = h
+			if err != nil || h.Healthy || backoff.Sleep(ctx, probeInterval) != nil {
 				return h, err
 			}
 		}
@@ -132,7 +134,8 @@ func nodeHealthText(h admin.NodeHealth) string {
 	if !h.Healthy {
 		b.WriteString("not ")
 	}
-	if b.WriteString(checkWords(h.Check)); h.State != admin.NodeRunning {
+	b.WriteString(checkWords(h.Check))
+	if h.State != admin.NodeRunning {
 		fmt.Fprintf(&b, " (%s)", h.State)
 	}
 	b.WriteString("\n")

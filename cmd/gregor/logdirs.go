@@ -44,7 +44,8 @@ space over the other directories that are not cordoned. To cancel a move, move t
 			if err := nodeIDs(&node)(cmd, args[:1]); err != nil {
 				return err
 			}
-			if o.Broker = node[0]; o.From == "" && (o.To == "" || len(o.Partitions) == 0) {
+			o.Broker = node[0]
+			if o.From == "" && (o.To == "" || len(o.Partitions) == 0) {
 				return errors.New("nothing to move: name partitions and give --to, or give --from")
 			}
 			return nil

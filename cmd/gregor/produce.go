@@ -57,7 +57,8 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 	limit := addTimeoutFlag(cmd, deliveryTimeout)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Topic, o.KeepPartition, flags.files = args[0], flags.parser.KeepPartition, append(flags.files, args[1:]...)
-		if o.Timeout = limit.limit; limit.given {
+		o.Timeout = limit.limit
+		if limit.given {
 			o.Brokers.Timeout = o.Timeout
 		}
 		if err := errors.Join(checkProduceOptions(cmd, o), flags.prepare(cmd)); err != nil {

@@ -39,7 +39,8 @@ func (s *streamStatus) Write(text []byte) (int, error) {
 }
 
 func (s *streamStatus) notice(text string) {
-	if text = human.PrintableLines(text); s.progress {
+	text = human.PrintableLines(text)
+	if s.progress {
 		text = render.ClearLine + text
 	}
 	fmt.Fprintln(s, text)

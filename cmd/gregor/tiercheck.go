@@ -58,7 +58,8 @@ or lost. The severity "note" marks objects of an unfinished upload or deletion, 
 			o.Progress = func(p check.Progress) { showProgress(out, p) }
 		}
 		report, err := check.Bucket(ctx, storage, args, o)
-		if err = deadline.finish(err); o.Progress != nil {
+		err = deadline.finish(err)
+		if o.Progress != nil {
 			fmt.Fprint(cmd.ErrOrStderr(), render.ClearLine)
 		}
 		if err == nil || report.Segments+len(report.Findings) > 0 {

@@ -84,7 +84,8 @@ run it again; it does not copy a segment twice. See docs/tier-recovery.md.`,
 			}
 		}
 		report, err := r.run(ctx, source, target)
-		if err = deadline.finish(err); out != nil {
+		err = deadline.finish(err)
+		if out != nil {
 			fmt.Fprint(out, render.ClearLine)
 		}
 		if err != nil {

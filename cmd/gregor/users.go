@@ -137,7 +137,8 @@ func promptTwice(in *os.File) (string, error) {
 	for _, prompt := range []string{"Password: ", "Repeat password: "} {
 		fmt.Fprint(os.Stderr, prompt)
 		line, err := term.ReadPassword(int(in.Fd()))
-		if fmt.Fprintln(os.Stderr); err != nil {
+		fmt.Fprintln(os.Stderr)
+		if err != nil {
 			return "", err
 		}
 		typed = append(typed, string(line))

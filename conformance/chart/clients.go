@@ -87,7 +87,8 @@ func (c *cluster) startVerifier() *verifier {
 		for ; ctx.Err() == nil; n++ {
 			r := &kgo.Record{Topic: topic, Partition: int32(n % partitions), Value: []byte(strconv.Itoa(n))}
 			v.client.Produce(context.Background(), r, func(_ *kgo.Record, err error) {
-				if v.acknowledged.Add(1); err != nil {
+				v.acknowledged.Add(1)
+				if err != nil {
 					v.failed.CompareAndSwap(nil, &err)
 				}
 			})

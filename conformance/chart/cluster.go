@@ -58,7 +58,8 @@ func runCluster(chart chart, image *sandbox.Image, scenario func(*cluster)) {
 				fmt.Fprint(os.Stderr, log)
 			}
 		}
-		if err := os.RemoveAll(c.dir); r == nil {
+		err := os.RemoveAll(c.dir)
+		if r == nil {
 			try(err)
 			return
 		}
@@ -108,7 +109,8 @@ func (c *cluster) rollOut() {
 			c.deletePod(ordinal)
 			c.createPod(ordinal)
 		}
-		if c.pods[ordinal].awaitReady(); outdated {
+		c.pods[ordinal].awaitReady()
+		if outdated {
 			must(c.pods[ordinal].get("http", "/health/in-sync"))
 		}
 	}
@@ -126,7 +128,8 @@ func (c *cluster) createPod(ordinal int) {
 	c.mu.Lock()
 	c.pods[ordinal], c.started = p, append(c.started, p)
 	c.mu.Unlock()
-	if domainName := c.domainName(ordinal); !c.holdDNS {
+	if !c.holdDNS {
+		domainName := c.domainName(ordinal)
 		time.AfterFunc(dnsDelay, func() { c.network.SetName(domainName, netip.MustParseAddr(p.IP)) })
 	}
 }

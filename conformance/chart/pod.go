@@ -66,7 +66,8 @@ func (c *cluster) prepareVolumes(podName string) map[string]string {
 	template, sources := c.manifests.pod().Spec, map[string]string{}
 	group := template.Security.FSGroup
 	for _, v := range template.Volumes {
-		switch sources[v.Name] = ""; {
+		sources[v.Name] = ""
+		switch {
 		case v.ConfigMap != nil:
 			sources[v.Name] = c.project(c.manifests.find("ConfigMap", v.ConfigMap.Name).Data, 0o644, group)
 		case v.Secret != nil:

@@ -212,7 +212,8 @@ func failedPods(c *cluster) {
 	c.killPod(1)
 	await("the loss of the quorum", func() error {
 		p := c.pods[0]
-		if try(p.probe(p.container().Liveness)); p.probe(p.container().Readiness) == nil {
+		try(p.probe(p.container().Liveness))
+		if p.probe(p.container().Readiness) == nil {
 			return errors.New("pod 0 is ready")
 		}
 		return nil

@@ -138,7 +138,8 @@ func (c *saramaCounter) ConsumeClaim(s sarama.ConsumerGroupSession, claim sarama
 				return nil
 			}
 			s.MarkMessage(m, "")
-			if c.n++; c.n == recordCount {
+			c.n++
+			if c.n == recordCount {
 				s.Commit()
 				c.done()
 			}

@@ -312,7 +312,8 @@ func (e *engine) streamLogs(w http.ResponseWriter, r *http.Request) {
 				sent[i] = len(text)
 			}
 		}
-		if _ = http.NewResponseController(w).Flush(); last {
+		_ = http.NewResponseController(w).Flush()
+		if last {
 			return
 		}
 		select {

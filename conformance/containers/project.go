@@ -76,7 +76,8 @@ func (p *project) start(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if p.containers[name] = c; s.Module != nil {
+	p.containers[name] = c
+	if s.Module != nil {
 		return s.Module.start(ctx, c)
 	}
 	return nil

@@ -202,7 +202,8 @@ func (g *groupScenario) joined(a *actor) string {
 		return "; no response to " + a.name
 	}
 	resp := (<-a.joining).(*kmsg.JoinGroupResponse)
-	switch a.joining = nil; {
+	a.joining = nil
+	switch {
 	case resp.ErrorCode == 0:
 		a.id = resp.MemberID
 		a.enter(resp.Generation)

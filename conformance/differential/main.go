@@ -61,7 +61,8 @@ var verbose = flag.Bool("v", false, "also print the steps that match")
 func main() {
 	first, seeds := flag.Uint64("first", 1, "the first seed"), flag.Uint64("seeds", 100, "how many seeds")
 	only := flag.String("only", "", "the names of the parts to run, separated by commas")
-	if flag.Parse(); flag.NArg() != 2 {
+	flag.Parse()
+	if flag.NArg() != 2 {
 		log.Fatal("expected two arguments: the addresses of Kafka and gregor")
 	}
 	chosen := parts

@@ -17,7 +17,8 @@ func (s *target) render(message any, omit ...string) string {
 
 func (s *target) renderValue(v reflect.Value, omit []string) string {
 	var parts []string
-	switch v = reflect.Indirect(v); v.Kind() {
+	v = reflect.Indirect(v)
+	switch v.Kind() {
 	case reflect.Struct:
 		for f, field := range v.Fields() {
 			switch {

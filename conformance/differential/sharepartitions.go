@@ -180,7 +180,8 @@ func joinRanges(ranges []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord) (j
 
 // advance moves the session past a request that was accepted with the given epoch.
 func (c *session) advance(epoch int32) {
-	if c.epoch = epoch + 1; epoch == -1 {
+	c.epoch = epoch + 1
+	if epoch == -1 {
 		c.held = nil
 		time.Sleep(c.patience) // Kafka releases the records after it responds
 	}

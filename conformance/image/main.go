@@ -118,7 +118,8 @@ func (s *suite) check(name string, f func(*trial)) {
 		log.Printf("%s: %v", name, t.err)
 	}
 	for _, c := range t.containers {
-		if c.Close(); t.err != nil {
+		c.Close()
+		if t.err != nil {
 			log.Printf("output of %s:\n%s", c.Hostname, c.Output())
 		}
 	}

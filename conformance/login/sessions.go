@@ -58,7 +58,8 @@ func relay(client, broker net.Conn) {
 			fmt.Println(r.client, "cut")
 			return
 		case r.key == kmsg.SASLAuthenticate:
-			if began = r.at; used && !kept {
+			began = r.at
+			if used && !kept {
 				kept = true
 				fmt.Println(r.client, "used")
 			}

@@ -48,7 +48,8 @@ func main() {
 		both.grant(principals()[name])
 		for key := range kmsg.Key(kmsg.MaxKey + 1) {
 			for _, d := range both.row(key) {
-				if cells[key]++; d != "" {
+				cells[key]++
+				if d != "" {
 					wrong[key]++
 					log.Printf("%s by %s, %s", key.Name(), name, d)
 				}
@@ -323,7 +324,8 @@ func (both sides) randomly() {
 		}
 		for _, q := range requests {
 			want, got := apitest.Outline(call(both[0].user, q.GetVersion(), q)), apitest.Outline(call(both[1].user, q.GetVersion(), q))
-			if sent++; got != want {
+			sent++
+			if got != want {
 				wrong++
 				log.Printf("%T under %v\n kafka:  %s\n gregor: %s", q, list, want, got)
 			}

@@ -92,7 +92,8 @@ func (s server) firstThrottle(key string, limit float64, req kmsg.Request) (thro
 		throttle = throttleOf(call(c, req))
 		return throttle > 0
 	})
-	if call(c, kmsg.NewPtrListGroupsRequest()); time.Since(sent) < throttle-5*time.Millisecond { // Kafka's clock has millisecond resolution
+	call(c, kmsg.NewPtrListGroupsRequest())
+	if time.Since(sent) < throttle-5*time.Millisecond { // Kafka's clock has millisecond resolution
 		log.Printf("%s, %s: got a response after %v, within a throttle time of %v", s, key, time.Since(sent), throttle)
 		return 0
 	}
@@ -140,7 +141,8 @@ func compareRejections() {
 		{entity: "user", key: "consumer_byte_rate", limit: 1.5}, {entity: "user", key: "consumer_byte_rate", limit: 1e19}, {entity: "user", key: "unknown"},
 	} {
 		g, k := both(func(s server) string { return s.alter(l.entity, l.key, l.limit) })
-		if report(g == k, "alter %q %s=%v: %q", l.entity, l.key, l.limit, g); g != k {
+		report(g == k, "alter %q %s=%v: %q", l.entity, l.key, l.limit, g)
+		if g != k {
 			log.Printf("Kafka returned %q", k)
 		}
 	}

@@ -192,7 +192,8 @@ func (c *Container) Close() {
 			<-c.done
 		}
 		if c.Network != nil {
-			if c.Network.disconnect(c); c.spec.Network == nil {
+			c.Network.disconnect(c)
+			if c.spec.Network == nil {
 				c.Network.Close()
 			}
 		}

@@ -141,7 +141,8 @@ func (n *Network) dial(ctx context.Context, from namespace, network, address str
 	if err != nil {
 		return nil, err
 	}
-	if found := n.Lookup(host); host == "localhost" || host == "" {
+	found := n.Lookup(host)
+	if host == "localhost" || host == "" {
 		host = "127.0.0.1"
 	} else if found != nil {
 		host = found[0].String()

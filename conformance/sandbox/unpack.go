@@ -130,7 +130,8 @@ func (im *Image) copyTree(from, to string) error {
 			continue
 		}
 		var err error
-		if name := filepath.Join(to, rest); e.Typeflag == tar.TypeReg && e.data == nil {
+		name := filepath.Join(to, rest)
+		if e.Typeflag == tar.TypeReg && e.data == nil {
 			err = os.Link(filepath.Join(im.RootFS(), e.Name), name)
 		} else {
 			err = e.create(name)

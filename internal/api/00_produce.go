@@ -209,7 +209,8 @@ func (p *produceWork) run(d *wire.Decoder, w *wire.Response) {
 			w.Buf = append(w.Buf, 0)
 		}
 	}
-	if ms := p.throttle(); p.version >= 1 {
+	ms := p.throttle()
+	if p.version >= 1 {
 		w.Buf = binary.BigEndian.AppendUint32(w.Buf, uint32(ms))
 	}
 	if p.flexible {

@@ -53,7 +53,8 @@ func TestFirstAppendsRunConcurrently(t *testing.T) {
 			return nil
 		}
 		mu.Lock()
-		if waiting++; waiting == 10 {
+		waiting++
+		if waiting == 10 {
 			close(together)
 		}
 		mu.Unlock()

@@ -251,7 +251,8 @@ func (o *oldRecords) WriteTo(w io.Writer) (int64, error) {
 			}
 		}
 		n, more, err := o.writePiece(w, &held, left)
-		if left -= n; err != nil {
+		left -= n
+		if err != nil {
 			return int64(o.size - left), err
 		}
 		if !more {

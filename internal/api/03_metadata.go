@@ -83,7 +83,8 @@ func (m *metadataBuilder) respond(w *wire.Response, resp *kmsg.MetadataResponse,
 	a.stats.countError(resp.ErrorCode)
 	failed.countIn(a.stats)
 	resp.SetVersion(m.version)
-	if s.throttle(m.r, resp); m.version >= 3 {
+	s.throttle(m.r, resp)
+	if m.version >= 3 {
 		binary.BigEndian.PutUint32(w.Buf[start:], uint32(resp.ThrottleMillis))
 	}
 	return nil
@@ -160,7 +161,8 @@ func (m *metadataBuilder) createMissing(ctx context.Context, requested []kmsg.Me
 	}
 	if len(names) > 0 {
 		m.r.Account.Waiting(true)
-		if partitions := s.autoCreate(ctx, names); m.r.Account != nil {
+		partitions := s.autoCreate(ctx, names)
+		if m.r.Account != nil {
 			m.r.Account.Mutated(partitions, false)
 		}
 		m.r.Account.Waiting(false)
@@ -205,7 +207,8 @@ func (m *metadataBuilder) namedTopics(ctx context.Context, req *kmsg.MetadataReq
 	if err := m.r.Reserve(existingBytes * int64(min(partitions, m.img.NumPartitions()))); err != nil {
 		return nil, err
 	}
-	if m.img = m.server.Metadata(); m.version < 4 || req.AllowAutoTopicCreation { // Reserve may have waited
+	m.img = m.server.Metadata()
+	if m.version < 4 || req.AllowAutoTopicCreation { // Reserve may have waited
 		m.createMissing(ctx, req.Topics)
 	}
 	return m.topicsOf(req.Topics), nil

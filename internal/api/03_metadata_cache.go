@@ -163,7 +163,8 @@ func (m *metadataBuilder) appendVisible(b []byte, v *visibleTopics, failed *part
 	}
 	for t := range v.all {
 		failed.addAll(t.failed)
-		if b = append(b, v.listing.encoded[t.start:t.end]...); m.withOperations {
+		b = append(b, v.listing.encoded[t.start:t.end]...)
+		if m.withOperations {
 			m.setOperations(b, m.operations(t.topic.Name))
 		}
 	}

@@ -32,7 +32,8 @@ func metadataBytes(t *testing.T, s *Server, user, listener string, version int16
 		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
 	}
 	r, w, resp := requestBy(user, req), new(wire.Response), &kmsg.MetadataResponse{Version: version}
-	if r.Listener = listener; s.Handle(t.Context(), r, w) != nil || resp.ReadFrom(w.Buf) != nil || !bytes.Equal(resp.AppendTo(nil), w.Buf) {
+	r.Listener = listener
+	if s.Handle(t.Context(), r, w) != nil || resp.ReadFrom(w.Buf) != nil || !bytes.Equal(resp.AppendTo(nil), w.Buf) {
 		t.Fatalf("version %d: kmsg does not reproduce the response %x", version, w.Buf)
 	}
 	return w.Buf

@@ -149,7 +149,8 @@ func (s *session) versions(ctx context.Context, r *Request) (wire.Step, error) {
 		return wire.Step{}, err
 	}
 	d := wire.NewDecoder(w.At(body))
-	if s.tries++; d.Int16() == 0 || s.tries == versionsTriesMax {
+	s.tries++
+	if d.Int16() == 0 || s.tries == versionsTriesMax {
 		s.phase = wantsHandshake
 	}
 	return wire.Step{Response: w.Buf}, nil
@@ -165,7 +166,8 @@ func (s *session) handshake(r *Request) (wire.Step, error) {
 		resp.ErrorCode = kerr.UnsupportedSaslMechanism.Code
 		return wire.Step{Response: frameOf(r, resp)}, fmt.Errorf("unsupported SASL mechanism %.40q", req.Mechanism)
 	}
-	if s.requestedMechanism, s.phase = req.Mechanism, wantsAuthenticate; r.Version == 0 {
+	s.requestedMechanism, s.phase = req.Mechanism, wantsAuthenticate
+	if r.Version == 0 {
 		s.phase = wantsToken
 	}
 	return wire.Step{Response: frameOf(r, resp)}, nil
@@ -248,7 +250,8 @@ func rejectDuringAuthentication(r *Request) (wire.Step, error) {
 	if req == nil || r.Version > req.MaxVersion() || len(r.Body) > unauthenticatedBodyMax {
 		return wire.Step{}, err
 	}
-	if req.SetVersion(r.Version); req.ReadFrom(r.Body) != nil {
+	req.SetVersion(r.Version)
+	if req.ReadFrom(r.Body) != nil {
 		return wire.Step{}, err
 	}
 	check := &aclCheck{topLevel: findErrorFields(structOf(req.ResponseKind()).Type())} // for an API that is not served

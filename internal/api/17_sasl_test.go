@@ -58,7 +58,8 @@ func FuzzSession(f *testing.F) {
 		now, passwordSent := time.Unix(1e9, 0), time.Time{}
 		s := (&Authenticator{SASL: sesame{}, Versions: sesame{}, FrameMax: 8 << 10, Now: func() time.Time { return now }}).NewSession(Request{})
 		for frame := range bytes.SplitSeq(frames, between) {
-			if now = now.Add(700 * time.Millisecond); bytes.Contains(frame, []byte("sesame")) {
+			now = now.Add(700 * time.Millisecond)
+			if bytes.Contains(frame, []byte("sesame")) {
 				passwordSent = now
 			}
 			step, err := s.Step(t.Context(), frame)

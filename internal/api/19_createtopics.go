@@ -71,7 +71,8 @@ func (s *Server) createdTopic(r *Request, c *controller.CreatedTopic) kmsg.Creat
 	if c.Err != nil {
 		return t
 	}
-	if t.TopicID = c.ID; !s.authorizeSilently(r, acl.DescribeConfigs, acl.Topic, c.Name) {
+	t.TopicID = c.ID
+	if !s.authorizeSilently(r, acl.DescribeConfigs, acl.Topic, c.Name) {
 		t.ConfigErrorCode = kerr.TopicAuthorizationFailed.Code
 		return t
 	}

@@ -102,7 +102,8 @@ func (s *Server) mayDelete(r *Request, d *controller.DeletedTopic) bool {
 	if d.Err = s.requireTopic(r, acl.Describe, d.Name, d.ID); d.Err != nil {
 		return false
 	}
-	if d.Err = kerr.ErrorForCode(missing); t != nil {
+	d.Err = kerr.ErrorForCode(missing)
+	if t != nil {
 		d.Name, d.Err = t.Name, s.require(r, acl.Delete, acl.Topic, t.Name)
 	}
 	return d.Err == nil

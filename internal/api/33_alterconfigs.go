@@ -71,7 +71,8 @@ func (s *Server) alter(ctx context.Context, r *Request, requested []alteration, 
 	}
 	results, err := s.Controller.AlterConfigs(ctx, allowed, validateOnly)
 	for n, i := range at {
-		if requested[i].err = err; err == nil { // err is the error of the whole request
+		requested[i].err = err
+		if err == nil { // err is the error of the whole request
 			requested[i].err = results[n]
 		}
 		if a := &requested[i]; a.err == nil && !validateOnly && a.Resource.Type == metadata.ResourceBroker {

@@ -71,7 +71,8 @@ func (s *Server) alterLocalConfigs(r *Request) (local localConfigChanges) {
 		return local
 	}
 	local.rest = kmsg.RequestForKey(r.Key)
-	if local.rest.SetVersion(r.Version); s.decode(local.rest, r.Body) != nil {
+	local.rest.SetVersion(r.Version)
+	if s.decode(local.rest, r.Body) != nil {
 		return local
 	}
 	var changes []alteration
@@ -85,7 +86,8 @@ func (s *Server) alterLocalConfigs(r *Request) (local localConfigChanges) {
 	next := 0
 	local.results = s.apis[r.Key].check.removeItems(local.rest, func(reflect.Value) (remove bool, err error) {
 		a := &changes[next]
-		if next++; a.Resource.Type == metadata.ResourceBrokerLogger {
+		next++
+		if a.Resource.Type == metadata.ResourceBrokerLogger {
 			return true, s.alterLoggers(r, a, validateOnly)
 		}
 		if a.Resource.Type != metadata.ResourceBroker || a.Resource.Name == "" {

@@ -41,7 +41,8 @@ func (s *Server) createToken(ctx context.Context, r *Request, req *kmsg.CreateDe
 	resp.PrincipalType, resp.PrincipalName = owner.Split()
 	resp.TokenRequesterPrincipalType, resp.TokenRequesterPrincipalName = r.Caller.Principal.Split()
 	t, err := s.issueToken(ctx, r, owner, req)
-	if resp.ErrorCode = errcode.Of(err); err == nil {
+	resp.ErrorCode = errcode.Of(err)
+	if err == nil {
 		resp.TokenID, resp.HMAC = t.TokenID, s.tokenHMAC(t)
 		resp.IssueTimestamp, resp.ExpiryTimestamp, resp.MaxTimestamp = t.IssueTimestamp, t.ExpirationTimestamp, t.MaxTimestamp
 		s.logToken(r, "delegation token created", t)

@@ -123,7 +123,8 @@ func FuzzUsersAndTokens(f *testing.F) {
 	f.Add(uint8(2), uint8(3), (&kmsg.CreateDelegationTokenRequest{Version: 3, OwnerPrincipalName: new("b")}).AppendTo(nil))
 	f.Fuzz(func(t *testing.T, which, version uint8, body []byte) {
 		req := keys[int(which)%len(keys)].Request()
-		if req.SetVersion(min(int16(version), req.MaxVersion())); req.ReadFrom(body) != nil {
+		req.SetVersion(min(int16(version), req.MaxVersion()))
+		if req.ReadFrom(body) != nil {
 			return
 		}
 		s := cluster(t, withTokens)

@@ -94,7 +94,8 @@ func TestElectLeaders(t *testing.T) {
 		t.Errorf("type 7: error %d, want %v", got.ErrorCode, kerr.InvalidRequest)
 	}
 	req.ElectionType = int8(controller.ElectPreferred)
-	if roundTrip[kmsg.ElectLeadersResponse](t, s, 2, req); s.Metadata().Topic("t").Partitions[4].Leader != 1 {
+	roundTrip[kmsg.ElectLeadersResponse](t, s, 2, req)
+	if s.Metadata().Topic("t").Partitions[4].Leader != 1 {
 		t.Errorf("partition 4: %+v", s.Metadata().Topic("t").Partitions[4])
 	}
 }

@@ -15,7 +15,8 @@ import (
 func (s *Server) alterPartition(ctx context.Context, r *Request, req *kmsg.AlterPartitionRequest) (*kmsg.AlterPartitionResponse, error) {
 	states, err := s.Partitions.AlterPartition(ctx, req.BrokerID, req.BrokerEpoch, isrChangesOf(req, r.Version))
 	resp := kmsg.NewPtrAlterPartitionResponse()
-	if resp.ErrorCode = errcode.Of(err); err != nil {
+	resp.ErrorCode = errcode.Of(err)
+	if err != nil {
 		return resp, nil
 	}
 	for _, t := range req.Topics {

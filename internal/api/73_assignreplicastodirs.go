@@ -25,7 +25,8 @@ func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg
 		return resp, nil
 	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))
-	if resp.ErrorCode = errcode.Of(err); err != nil {
+	resp.ErrorCode = errcode.Of(err)
+	if err != nil {
 		return resp, nil
 	}
 	for _, d := range req.Directories {

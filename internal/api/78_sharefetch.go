@@ -45,13 +45,16 @@ func (s *Server) shareFetch(ctx context.Context, r *Request, w *wire.Response) e
 			return err
 		}
 	}
-	if f := &q.fetch; q.epoch == share.FinalEpoch {
+	f := &q.fetch
+	if q.epoch == share.FinalEpoch {
 		session.Close()
 	} else {
-		if f.MaxBytes = min(f.MaxBytes, s.fetchMaxBytes); r.Account != nil {
+		f.MaxBytes = min(f.MaxBytes, s.fetchMaxBytes)
+		if r.Account != nil {
 			f.MaxBytes = min(f.MaxBytes, max(1, r.Account.FetchMax()))
 		}
-		if f.MinBytes, f.Caller = min(f.MinBytes, f.MaxBytes), q; len(q.acks) > 0 {
+		f.MinBytes, f.Caller = min(f.MinBytes, f.MaxBytes), q
+		if len(q.acks) > 0 {
 			f.MaxWait -= r.Received.Elapsed()
 		}
 		if err := session.Fetch(ctx, f); err != nil {
@@ -164,7 +167,8 @@ func (q *shareWork) writeFetch(session *share.Session) {
 	for i := range q.fetch.Parts {
 		p := &q.fetch.Parts[i]
 		if source := p.Source(); source != nil {
-			if source.Stats().Add(replica.ShareFetchRequests, 1); p.Err != nil {
+			source.Stats().Add(replica.ShareFetchRequests, 1)
+			if p.Err != nil {
 				source.Stats().Add(replica.FailedShareFetchRequests, 1)
 			}
 		}

@@ -14,7 +14,8 @@ func (s *Server) shareAcknowledge(ctx context.Context, r *Request, w *wire.Respo
 	q := newShareWork(s, r, w)
 	defer q.release()
 	d := wire.NewDecoder(r.Body)
-	if q.readHead(&d); r.Version >= 2 {
+	q.readHead(&d)
+	if r.Version >= 2 {
 		q.renew = d.Int8() != 0
 	}
 	if err := q.readTopics(&d); err != nil {
@@ -73,7 +74,8 @@ func (q *shareWork) acknowledge(ctx context.Context, session *share.Session) err
 	for i := range q.acknowledged {
 		a := &q.acknowledged[i]
 		if t := q.s.Replicas.TopicByID(a.TopicID); t != nil && len(a.Acks) > 0 {
-			if t.Stats.Add(replica.ShareAcknowledgeRequests, 1); a.Err != nil {
+			t.Stats.Add(replica.ShareAcknowledgeRequests, 1)
+			if a.Err != nil {
 				t.Stats.Add(replica.FailedShareAcknowledgeRequests, 1)
 			}
 		}

@@ -31,7 +31,8 @@ func (s *Server) streamsGroupHeartbeat(ctx context.Context, r *Request, req *kms
 		return streamsHeartbeatError(result.Err), nil
 	}
 	resp := newStreamsHeartbeatResponse()
-	if resp.MemberID, resp.MemberEpoch = req.MemberID, req.MemberEpoch; result.Member == nil { // it has left
+	resp.MemberID, resp.MemberEpoch = req.MemberID, req.MemberEpoch
+	if result.Member == nil { // it has left
 		return resp, nil
 	}
 	resp.MemberEpoch, resp.TopologyDescriptionRequired = result.Member.Epoch, result.NeedDescription

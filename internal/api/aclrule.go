@@ -117,7 +117,8 @@ func (p permission) resolve(t reflect.Type) (resourceCheck, error) {
 	case acl.Topic:
 		name, c.topicID = "Topic", findField(t, "TopicID", reflect.TypeFor[[16]byte]())
 	case acl.Group:
-		if name = "Group"; findField(t, "GroupID", str).present() { // in the APIs of share groups
+		name = "Group"
+		if findField(t, "GroupID", str).present() { // in the APIs of share groups
 			name = "GroupID"
 		}
 	case acl.TransactionalID:

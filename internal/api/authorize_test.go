@@ -149,7 +149,8 @@ func FuzzACLs(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, which uint8, body []byte) {
 		req := keys[which%3].Request()
-		if req.SetVersion(int16(which % 4)); req.ReadFrom(body) != nil {
+		req.SetVersion(int16(which % 4))
+		if req.ReadFrom(body) != nil {
 			return
 		}
 		d := cluster(t).Deps

@@ -104,7 +104,8 @@ func (h *sendShare) write(w io.Writer, b []byte) (int, error) {
 	budget, since := h.budget, h.since
 	defer time.AfterFunc(sendingCheckInterval, func() {
 		backoff.Retry(writing, backoff.Fixed(sendingCheckInterval), func() bool { return tooLong(time.Since(since), budget.Contended()) })
-		if finish(errSlowClient); context.Cause(writing) == errSlowClient {
+		finish(errSlowClient)
+		if context.Cause(writing) == errSlowClient {
 			socket.Close()
 		}
 	}).Stop()

@@ -191,7 +191,8 @@ func TestForwardFindsNoController(t *testing.T) {
 		began = time.Now()
 		decides, deletion := &deletingController{}, kmsg.NewPtrDeleteTopicsRequest()
 		d.Controller, deletion.Topics = decides, []kmsg.DeleteTopicsRequestTopic{{Topic: kmsg.StringPtr("orders")}}
-		if roundTrip[kmsg.DeleteTopicsResponse](t, New(d), 6, deletion); decides.deleted != 1 || time.Since(began) > 2*time.Second {
+		roundTrip[kmsg.DeleteTopicsResponse](t, New(d), 6, deletion)
+		if decides.deleted != 1 || time.Since(began) > 2*time.Second {
 			t.Errorf("after %v the local controller has deleted %d topics", time.Since(began), decides.deleted)
 		}
 	})

@@ -42,7 +42,8 @@ func (s *Server) admitLargeMember(ctx context.Context, size int64) error {
 	}
 	defer m.turn.Release(1)
 	total := func() int64 { return 2*(m.waiting.Load()+size) + m.kept.Load() } // a waiting request exists in two copies
-	if before := m.kept.Load(); total() > most {
+	before := m.kept.Load()
+	if total() > most {
 		m.kept.Add(s.Groups.LargeMemberBytes(ctx, largeMemberMin) - before)
 	}
 	if total := total(); total > most {

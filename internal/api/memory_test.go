@@ -157,7 +157,8 @@ func TestIsReplication(t *testing.T) {
 			req.Version, req.ReplicaID, req.ReplicaState.ID = version, id, id
 			r := &Request{Key: req.Key(), Version: version, Body: req.AppendTo(nil)}
 			f := &fetchWork{s: s, version: version, flexible: true, output: fetchOutput{r: r}}
-			if f.follower.ID = -1; version < 15 { // the state that read has reached when it first reserves memory
+			f.follower.ID = -1
+			if version < 15 { // the state that read has reached when it first reserves memory
 				f.follower.ID = id
 			}
 			if got := f.isReplication(); got != want {

@@ -88,7 +88,8 @@ func TestNotController(t *testing.T) {
 	calls := 0
 	f := func(name string, got int16) {
 		t.Helper()
-		if calls++; got != kerr.NotController.Code || control.calls != calls {
+		calls++
+		if got != kerr.NotController.Code || control.calls != calls {
 			t.Errorf("%s: error %d, want %d; the controller was called %d times", name, got, kerr.NotController.Code, control.calls)
 		}
 	}

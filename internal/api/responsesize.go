@@ -60,7 +60,8 @@ func newStructSizer(t reflect.Type) (s sizer) {
 	var sizes []func(reflect.Value) int
 	for i := range t.NumField() {
 		f := newSizer(t.Field(i).Type)
-		if s.fixed += f.fixed; f.variable != nil {
+		s.fixed += f.fixed
+		if f.variable != nil {
 			indexes, sizes = append(indexes, i), append(sizes, f.variable)
 		}
 	}

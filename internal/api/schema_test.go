@@ -62,7 +62,8 @@ func TestSchemaReadsWhatKmsgWrites(t *testing.T) {
 			fillRandomly(reflect.ValueOf(req).Elem(), rng)
 			req.SetVersion(version)
 			d := wire.NewDecoder(req.AppendTo(nil))
-			if l.entriesCost(&d, req.IsFlexible(), 0); d.Bad() || d.Len() > 0 {
+			l.entriesCost(&d, req.IsFlexible(), 0)
+			if d.Bad() || d.Len() > 0 {
 				t.Fatalf("%s version %d: bad: %v, %d bytes are left", kmsg.NameForKey(key), version, d.Bad(), d.Len())
 			}
 		}

@@ -234,7 +234,8 @@ func (s *Server) Handle(ctx context.Context, r *Request, w *wire.Response) error
 		return fmt.Errorf("%w %d of %s", errUnsupportedVersion, r.Version, kmsg.NameForKey(r.Key))
 	}
 	a.stats.versions[r.Version].Add(1)
-	if r.Worked, r.Cost = 0, 0; !s.forControllers { // controller listeners apply quotas only to requests in envelopes
+	r.Worked, r.Cost = 0, 0
+	if !s.forControllers { // controller listeners apply quotas only to requests in envelopes
 		r.Account = s.Quotas.Begin(r.Account, r.Caller.Principal, r.ClientID, r.Received)
 	}
 	if err := s.dispatch(ctx, a, r, w); err != nil {

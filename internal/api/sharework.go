@@ -105,7 +105,8 @@ func (q *shareWork) readTopics(d *wire.Decoder) error {
 			q.ids = append(q.ids, id)
 			q.acknowledged = append(q.acknowledged, share.Acknowledgement{ID: id, Acks: slices.Clip(q.acks[len(q.acks)-n:])})
 		}
-		if d.SkipTags(); d.Bad() {
+		d.SkipTags()
+		if d.Bad() {
 			return errMalformed
 		}
 	}
@@ -113,7 +114,8 @@ func (q *shareWork) readTopics(d *wire.Decoder) error {
 }
 
 func (q *shareWork) readEnd(d *wire.Decoder) error {
-	if d.SkipTags(); d.Bad() || d.Len() > 0 || max(len(q.group), len(q.member)) > math.MaxInt16 {
+	d.SkipTags()
+	if d.Bad() || d.Len() > 0 || max(len(q.group), len(q.member)) > math.MaxInt16 {
 		return errMalformed
 	}
 	return nil
@@ -149,7 +151,8 @@ func (q *shareWork) Admit(id share.ID) error {
 
 // Flush sends the earlier responses of the connection before the request waits.
 func (q *shareWork) Flush() error {
-	if q.r.Account.Waiting(true); q.flushed {
+	q.r.Account.Waiting(true)
+	if q.flushed {
 		return nil
 	}
 	q.flushed = true
@@ -186,7 +189,8 @@ func (q *shareWork) mergeDuplicates() {
 // addAcknowledged adds the results of the acknowledgements to q.results, and sorts these by topic and partition.
 func (q *shareWork) addAcknowledged() {
 	byID := func(a, b shareResult) int { return compareShareIDs(a.ID, b.ID) }
-	if slices.SortFunc(q.results, byID); !q.applied {
+	slices.SortFunc(q.results, byID)
+	if !q.applied {
 		return
 	}
 	fetched := len(q.results)
@@ -217,7 +221,8 @@ func (q *shareWork) writeError(err error) {
 
 func (q *shareWork) writeHead(throttleMs int32, err error, lockDuration time.Duration) {
 	q.w.Buf = binary.BigEndian.AppendUint32(q.w.Buf, uint32(throttleMs))
-	if q.writeCode(err); q.r.Key == int16(kmsg.ShareFetch) || q.r.Version >= 2 {
+	q.writeCode(err)
+	if q.r.Key == int16(kmsg.ShareFetch) || q.r.Version >= 2 {
 		q.w.Buf = binary.BigEndian.AppendUint32(q.w.Buf, uint32(lockDuration.Milliseconds()))
 	}
 }

@@ -31,7 +31,8 @@ func TestTelemetryWithSubscription(t *testing.T) {
 	if !slices.Equal(first.RequestedMetrics, []string{"*"}) || first.PushIntervalMillis != 200_000 || first.TelemetryMaxBytes != 1<<20 {
 		t.Errorf("got %+v", first)
 	}
-	if get.ClientInstanceID = first.ClientInstanceID; subscribe().ErrorCode != kerr.ThrottlingQuotaExceeded.Code {
+	get.ClientInstanceID = first.ClientInstanceID
+	if subscribe().ErrorCode != kerr.ThrottlingQuotaExceeded.Code {
 		t.Error("a second request within the interval was served")
 	}
 	get.ClientInstanceID = [16]byte{}

@@ -43,7 +43,8 @@ func (s *Server) throttle(r *Request, resp kmsg.Response) {
 // throttleForwarded is like throttle for the encoded response to a forwarded request.
 func (s *Server) throttleForwarded(r *Request, body []byte) []byte {
 	resp := kmsg.ResponseForKey(r.Key)
-	if resp.SetVersion(r.Version); r.Account == nil || resp.ReadFrom(body) != nil {
+	resp.SetVersion(r.Version)
+	if r.Account == nil || resp.ReadFrom(body) != nil {
 		return body
 	}
 	s.throttle(r, resp)

@@ -20,7 +20,8 @@ func TestVerificationSettingIsDynamic(t *testing.T) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 		parsed := n.verificationSetting.Load()
-		if n.verificationEnabled(); n.verificationSetting.Load() != parsed {
+		n.verificationEnabled()
+		if n.verificationSetting.Load() != parsed {
 			t.Error("the setting was parsed again although the configuration has not changed")
 		}
 	}

@@ -150,7 +150,8 @@ func TestRebalanceGrownCluster(t *testing.T) {
 		after, copied := apply(t, c, Rebalance(c), true)
 		l, mean, needed := loadsOf(after), int64(0), int64(0)
 		for id, n := range l.bytes {
-			if mean += n / int64(len(l.bytes)); id >= shape[0] {
+			mean += n / int64(len(l.bytes))
+			if id >= shape[0] {
 				needed += n
 			}
 		}
@@ -240,7 +241,8 @@ func TestReplace(t *testing.T) {
 			for _, b := range c.Brokers[1:] { // no broker without a limit would have been a better choice
 				if affected && !b.Closed && b.Room == nil && !slices.Contains(p.Replicas, b.ID) {
 					other := slices.Clone(p.Replicas)
-					if other[slices.Index(other, 0)] = b.ID; slices.Contains(stuck, i) || rackCount(c, other) > rackCount(c, now) {
+					other[slices.Index(other, 0)] = b.ID
+					if slices.Contains(stuck, i) || rackCount(c, other) > rackCount(c, now) {
 						t.Fatalf("%v has %v instead of %v", p.Replicas, now, other)
 					}
 				}

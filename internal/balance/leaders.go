@@ -48,7 +48,8 @@ func (d *load) passAlong() (changed bool) {
 		for len(list) > 0 && d.now[list[len(list)-1]][0] != from {
 			list = list[:len(list)-1]
 		}
-		if shared[from][to] = list; len(list) == 0 {
+		shared[from][to] = list
+		if len(list) == 0 {
 			return -1
 		}
 		return list[len(list)-1]
@@ -71,7 +72,8 @@ func (d *load) passFrom(start int, link func(from, to int) int) bool {
 			if previous[to] >= 0 || link(queue[0], to) < 0 {
 				continue
 			}
-			if previous[to], queue = queue[0], append(queue, to); d.count[start]-d.count[to] > 1 {
+			previous[to], queue = queue[0], append(queue, to)
+			if d.count[start]-d.count[to] > 1 {
 				for ; to != start; to = previous[to] {
 					d.move(link(previous[to], to), previous[to], to)
 				}

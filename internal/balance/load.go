@@ -78,7 +78,8 @@ func (d *load) tolerance() int64 { return max(d.meanBytes()/toleranceDivisor, ne
 func (d *load) uneven() bool {
 	most, least := int64(0), int64(math.MaxInt64)
 	for b, n := range d.bytes {
-		if most = max(most, n); !d.closed(b) {
+		most = max(most, n)
+		if !d.closed(b) {
 			least = min(least, n)
 		}
 	}
@@ -135,7 +136,8 @@ func (d *load) level(measure []int64, slack int64, step func(from, to int, s *se
 			d.refresh()
 		}
 		from := order[top]
-		if finished[from] = true; searches[from] == nil {
+		finished[from] = true
+		if searches[from] == nil {
 			searches[from] = make([]search, n)
 		}
 		for _, to := range order[:top] {
@@ -212,7 +214,8 @@ func (d *load) exchange(from, to int, s *search) bool {
 	if p < 0 {
 		return false
 	}
-	if d.move(p, from, to); back >= 0 {
+	d.move(p, from, to)
+	if back >= 0 {
 		d.move(back, to, from)
 	}
 	return true

@@ -86,7 +86,8 @@ func (b *Broker) hasACLs() bool {
 
 // followACLsAndQuotas keeps the authorizer and the quotas up to date. They see a change before the other components do.
 func (b *Broker) followACLsAndQuotas(c *config.Broker) {
-	if b.makeQuotas(c); b.authorizer != nil {
+	b.makeQuotas(c)
+	if b.authorizer != nil {
 		b.web.Collect(web.Authorizer(b.authorizer))
 	}
 	b.quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) {

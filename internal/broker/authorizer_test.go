@@ -113,7 +113,8 @@ func (f *securedCluster) changeACLs(list []acl.Binding, b *Broker, rng *rand.Ran
 		Principal: aclUsers[rng.IntN(len(aclUsers))], Host: "*", Operation: acl.All + acl.Operation(rng.IntN(3)), Permission: min(acl.Allow, acl.Deny+acl.Permission(rng.IntN(4))),
 	}
 	_, err := b.controller.CreateACLs(f.Context(), []acl.Binding{x})
-	if f.Must(err); slices.Contains(list, x) {
+	f.Must(err)
+	if slices.Contains(list, x) {
 		return list
 	}
 	return append(list, x)

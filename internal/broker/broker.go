@@ -172,7 +172,8 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	}
 	for _, step := range steps {
 		if err := step(ctx, o.Config); err != nil {
-			if b.fail(err); errors.Is(err, context.Canceled) || errors.Is(b.failure, ErrRestart) {
+			b.fail(err)
+			if errors.Is(err, context.Canceled) || errors.Is(b.failure, ErrRestart) {
 				err = b.failure // report the failure that canceled the startup
 			}
 			stopping, cancel := context.WithTimeout(context.WithoutCancel(ctx), stopTimeout)
@@ -190,7 +191,8 @@ func (b *Broker) Close(ctx context.Context) error {
 	began, running := time.Now(), len(b.started) > 0
 	b.setState(web.ShuttingDown)
 	err := b.stop(ctx)
-	if b.fail(nil); running {
+	b.fail(nil)
+	if running {
 		failure := b.failure
 		if errors.Is(failure, ErrRestart) {
 			b.logger.Warn("shutting down for a restart", "reason", failure)

@@ -53,7 +53,8 @@ func Check(c *config.Broker, report *config.Report) {
 func checkStandalone(c *config.Broker, voters []config.Voter) error {
 	e := configInputs(c)
 	e.Mode, e.Image, e.Metadata.Empty = mode.Standalone, metadata.NewImage(""), true
-	if e.Logs.NodeID = int32(c.Int("node.id")); !c.IsSet("node.id") && len(voters) > 0 {
+	e.Logs.NodeID = int32(c.Int("node.id"))
+	if !c.IsSet("node.id") && len(voters) > 0 {
 		e.Logs.NodeID = voters[0].ID // the log directories supply the ID, and it may be the right one
 	}
 	result := ownership.Check(e, permissions(c))

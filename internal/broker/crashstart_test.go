@@ -35,7 +35,8 @@ func crashAfter(fsys *vfs.Mem, rng *rand.Rand, n int) (left func() *vfs.Mem) {
 		mu.Lock()
 		defer mu.Unlock()
 		if op.Kind.Changes() && crashed == nil {
-			if n--; n < 0 {
+			n--
+			if n < 0 {
 				crashed = fsys.CrashClone(rng)
 			}
 		}

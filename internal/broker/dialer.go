@@ -61,7 +61,8 @@ func (b *Broker) secureDialer(ctx context.Context, c *config.Broker, d *dialer, 
 	if err == nil && b.channels.find(listener) == nil {
 		err = b.addChannel(ctx, c, config.Listener{Name: listener, Protocol: protocol}, false)
 	}
-	if d.channel = b.channels.find(listener); err != nil || !protocol.SASL() {
+	d.channel = b.channels.find(listener)
+	if err != nil || !protocol.SASL() {
 		return err
 	}
 	d.mechanism, d.env, d.channel.dialer = mechanism, b.saslEnv(d.channel), d

@@ -113,7 +113,8 @@ func wantOwnLimits(t *testing.T, a, b *memEnv) {
 		t.Fatal(err)
 	}
 	defer waiting.Close()
-	if synctest.Wait(); a.server.Load().Connections() > 3 {
+	synctest.Wait()
+	if a.server.Load().Connections() > 3 {
 		t.Error("a connection beyond max.connections is served")
 	}
 	if err := b.client(t).Ping(t.Context()); err != nil {

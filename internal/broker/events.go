@@ -117,7 +117,8 @@ func (l *roleLog) run(ctx context.Context) {
 			return
 		case <-l.changed:
 		}
-		if l.flush(); backoff.Sleep(ctx, roleLogInterval) != nil {
+		l.flush()
+		if backoff.Sleep(ctx, roleLogInterval) != nil {
 			return
 		}
 	}

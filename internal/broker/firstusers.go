@@ -117,7 +117,8 @@ func (b *Broker) watchUsersOf(ch *channel) {
 	var mechanisms []scram.Mechanism
 	for _, name := range ch.sasl.Mechanisms() {
 		m, isSCRAM := scram.ParseMechanism(name)
-		if mechanisms = append(mechanisms, m); !isSCRAM {
+		mechanisms = append(mechanisms, m)
+		if !isSCRAM {
 			return
 		}
 	}

@@ -89,7 +89,8 @@ func (b *Broker) localEnds(groups []group.Detail) (ends map[string][]int64, remo
 				if local, hosted := b.replicas.LocalHighWatermark(t.ID, o.Partition); hosted && slices.Contains(p.ISR, self) {
 					end = local
 				}
-				if list[o.Partition] = end; end < 0 && p.Leader != metadata.NoLeader && p.Leader != self {
+				list[o.Partition] = end
+				if end < 0 && p.Leader != metadata.NoLeader && p.Leader != self {
 					remote[p.Leader] = append(remote[p.Leader], rpc.EndOffset{Topic: t.Name, Partition: o.Partition, LeaderEpoch: p.LeaderEpoch})
 				}
 			}

@@ -109,7 +109,8 @@ func (b *Broker) awaitKafkaStopped(ctx context.Context) error {
 		if err := backoff.Sleep(ctx, kafkaPollInterval); err != nil {
 			return fmt.Errorf("the voters at %s run Apache Kafka, and the log directories are unchanged; %s: %w", strings.Join(found, ", "), kafkaVotersRemedy, err)
 		}
-		if still := b.findKafkaVoters(ctx, addresses, kafkaSilenceMax); ctx.Err() == nil {
+		still := b.findKafkaVoters(ctx, addresses, kafkaSilenceMax)
+		if ctx.Err() == nil {
 			found = still
 		}
 	}

@@ -58,7 +58,8 @@ func (w quotaEnv) set(kind string, name *string, key string, value float64) {
 		Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: kind, Name: name}},
 		Ops:    []kmsg.AlterClientQuotasRequestEntryOp{{Key: key, Value: value, Remove: value == 0}},
 	}}})
-	if synctest.Wait(); resp.Entries[0].ErrorCode != 0 {
+	synctest.Wait()
+	if resp.Entries[0].ErrorCode != 0 {
 		w.t.Fatal(*resp.Entries[0].ErrorMessage)
 	}
 }
@@ -132,7 +133,8 @@ func TestMutedConnection(t *testing.T) {
 			c.wantPing("served 0s")
 			w.set("client-id", new("test"), "producer_byte_rate", rate)
 			frame := c.frame(9, req)
-			if c.write(frame); acks != 0 {
+			c.write(frame)
+			if acks != 0 {
 				resp, err := c.read(c.correlation, req)
 				if ms := int32(1000 * (float64(len(frame)-4)/rate - 10)); err != nil || resp.(*kmsg.ProduceResponse).ThrottleMillis != ms || time.Since(began) > 0 {
 					t.Errorf("got %+v, %v after %v, want a throttle time of %d ms at once", resp, err, time.Since(began), ms)
@@ -246,7 +248,8 @@ func TestMaxConnections(t *testing.T) {
 	withQuotas(t, func(t *testing.T, w quotaEnv) { // with one connection to the protected listener
 		wantOpen := func(want int) {
 			t.Helper()
-			if synctest.Wait(); w.server.Load().Connections() != want {
+			synctest.Wait()
+			if w.server.Load().Connections() != want {
 				t.Errorf("got %d connections, want %d", w.server.Load().Connections(), want)
 			}
 		}

@@ -47,7 +47,8 @@ func redial(ctx context.Context, network Network, address string) net.Conn {
 		if err != nil {
 			<-attempt.Done()
 		}
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			return nc
 		}
 	}

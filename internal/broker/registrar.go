@@ -90,7 +90,8 @@ func (k *controllerRegistrar) step(ctx context.Context) error {
 	leader, own := k.quorum.Leader(), k.quorum.OwnVoterInfo()
 	listed, _ := k.quorum.VoterInfo(own.NodeID)
 	settled := k.votes && k.quorum.IsActiveVoter() && leader.Address != "" && (listed.Equal(own) || k.quorum.KRaftVersion() == 0)
-	if leader = k.target(leader, own.NodeID); !settled {
+	leader = k.target(leader, own.NodeID)
+	if !settled {
 		if err := k.announce(ctx, leader, own); err != nil {
 			return err
 		}
@@ -127,7 +128,8 @@ func (k *controllerRegistrar) target(leader quorum.LeaderAndEpoch, self int32) q
 // announce sends this controller's endpoints to the leader, and requests to become a voter if it should be one.
 func (k *controllerRegistrar) announce(ctx context.Context, leader quorum.LeaderAndEpoch, own quorum.VoterInfo) error {
 	hint, votes, err := k.source.UpdateVoter(ctx, leader, own)
-	if k.hint = hint; errors.Is(err, quorum.ErrOtherCluster) {
+	k.hint = hint
+	if errors.Is(err, quorum.ErrOtherCluster) {
 		if !k.known && hint.Address != "" { // the other cluster has a leader, so this node is the misconfigured one
 			k.fail(fmt.Errorf("%s: %w: this node's log directories belong to cluster %s", leader.Address, err, k.source.ClusterID))
 		}
@@ -137,7 +139,8 @@ func (k *controllerRegistrar) announce(ctx context.Context, leader quorum.Leader
 		return err
 	}
 	k.quorum.SetLeaderHint(hint)
-	if k.known, k.votes = true, votes; votes {
+	k.known, k.votes = true, votes
+	if votes {
 		k.wantsVote.Store(false)
 	}
 	if !k.wantsVote.Load() {

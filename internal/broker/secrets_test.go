@@ -60,7 +60,8 @@ func (s *leakCheck) wantAuthentication(m sasl.Mechanism, works bool) {
 	s.Helper()
 	time.Sleep(2 * time.Second) // failures are logged at most once a second
 	_, err := peer.Authenticate(s.Context(), s.dial(s.clientTLS("c")).c, "", m)
-	if fmt.Fprintln(s, err); works != (err == nil) {
+	fmt.Fprintln(s, err)
+	if works != (err == nil) {
 		s.Errorf("%s: got %v", m.Name(), err)
 	}
 }

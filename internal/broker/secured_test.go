@@ -187,7 +187,8 @@ func (f *securedCluster) alter(client *kgo.Client, node int32, pairs ...string) 
 		changes = append(changes, kadm.AlterConfig{Name: "listener.name.l." + pairs[i], Value: &pairs[i+1]})
 	}
 	r, err := kadm.NewClient(client).AlterBrokerConfigs(f.Context(), changes, node)
-	if f.Must(err); r[0].Err != nil {
+	f.Must(err)
+	if r[0].Err != nil {
 		return fmt.Errorf("%w: %s", r[0].Err, r[0].ErrMessage)
 	}
 	return nil

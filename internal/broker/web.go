@@ -26,7 +26,8 @@ func (b *Broker) secureWeb(ctx context.Context, c *config.Broker) error {
 		return err
 	}
 	l, encrypted := config.Listener{Name: webChannel}, c.Bool("gregor.http.tls")
-	if l.Host, _, _ = net.SplitHostPort(address); encrypted {
+	l.Host, _, _ = net.SplitHostPort(address)
+	if encrypted {
 		l.Protocol = security.SSL
 	}
 	warn := func(what, remedy string) { b.logger.Warn(what, "listener", "gregor.http.listener", "remedy", remedy) }

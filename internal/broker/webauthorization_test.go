@@ -38,7 +38,8 @@ func TestCleanOverHTTP(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer response.Body.Close()
-		if body, _ := io.ReadAll(response.Body); response.StatusCode != want {
+		body, _ := io.ReadAll(response.Body)
+		if response.StatusCode != want {
 			t.Errorf("%s %v: got %d %s, want %d", path, headers, response.StatusCode, body, want)
 		}
 	}

@@ -16,7 +16,8 @@ func TestOf(t *testing.T) {
 	}
 	f := func(name string, got, want Info) {
 		t.Helper()
-		if got.GoVersion, got.Platform = "", ""; got != want {
+		got.GoVersion, got.Platform = "", ""
+		if got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
 	}

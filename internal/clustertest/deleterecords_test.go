@@ -62,7 +62,8 @@ func TestDeleteRecordsOfManyPartitions(t *testing.T) {
 		p.fill(t)
 		time.Sleep(2100 * time.Millisecond)
 		began := time.Now()
-		if p.purge(t); time.Since(began) > 100*time.Millisecond {
+		p.purge(t)
+		if time.Since(began) > 100*time.Millisecond {
 			t.Errorf("DeleteRecords took %v", time.Since(began))
 		}
 	})

@@ -30,7 +30,8 @@ func (c *testCluster) killNow(ids ...int) {
 func (c *testCluster) wantFencedAfter(node, broker int, fenced bool, least, most time.Duration) {
 	c.Helper()
 	began := time.Now()
-	if c.awaitFenced(int32(node), int32(broker), fenced, most); time.Since(began) < least {
+	c.awaitFenced(int32(node), int32(broker), fenced, most)
+	if time.Since(began) < least {
 		c.Fatalf("broker %d has fenced=%t after %v, want at least %v", broker, fenced, time.Since(began), least)
 	}
 }

@@ -150,7 +150,8 @@ func TestStalledDiskGivesUpLeadership(t *testing.T) {
 	start := func(t *testing.T, controller bool) (c *testCluster, faulty, healthy int32) {
 		c = startCluster(t, 3, withHTTP, "log.flush.interval.messages=1",
 			fmt.Sprint("gregor.disk.stall.timeout.ms=", timeout.Milliseconds()))
-		if faulty = c.activeController(1); !controller {
+		faulty = c.activeController(1)
+		if !controller {
 			faulty = faulty%3 + 1
 		}
 		healthy = faulty%3 + 1

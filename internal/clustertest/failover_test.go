@@ -74,7 +74,8 @@ func TestFollowersSwitchLeaderImmediately(t *testing.T) {
 			c.Must(errors.Join(c.reassign(1, "t", order), c.electPreferred(1, "t")))
 			time.Sleep(250 * time.Millisecond) // raft tells the other voters of a commit within 100 ms
 			began := time.Now()
-			if c.produce("t", "x"); time.Since(began) > 50*time.Millisecond {
+			c.produce("t", "x")
+			if time.Since(began) > 50*time.Millisecond {
 				t.Errorf("led by %d: acknowledged after %v", order[0], time.Since(began))
 			}
 		}
@@ -110,7 +111,8 @@ func TestCleanShutdownKeepsEligibility(t *testing.T) {
 				last.Stop()
 				want := int32(4)
 				if removed {
-					if want = -1; vfs.RemoveAll(first.Disk, "/data/t-0") != nil {
+					want = -1
+					if vfs.RemoveAll(first.Disk, "/data/t-0") != nil {
 						t.Fatal("cannot remove the log")
 					}
 				}

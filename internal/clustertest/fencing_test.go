@@ -192,7 +192,8 @@ func TestServiceFollowsFencing(t *testing.T) {
 		ended := send[*kmsg.EndTxnResponse](c, 2, 5, &kmsg.EndTxnRequest{TransactionalID: "x", ProducerID: x.ID, ProducerEpoch: x.Epoch, Commit: true})
 		c.wantCode("EndTxn", ended.soonAfter(fenced).ErrorCode, nil)
 
-		if c.Network.Heal(); killed {
+		c.Network.Heal()
+		if killed {
 			c.Start(4)
 		}
 		c.awaitBrokers(4, 1)
@@ -307,7 +308,8 @@ func TestIsolatedBroker(t *testing.T) {
 				c.want("batches that the isolated broker serves", len(c.batches(4, t0)), 1)
 				sent := time.Now()
 				late := send[*kmsg.ProduceResponse](c, 4, 12, c.produceRequest(nil, "t"))
-				if late.done.Wait(); late.err == nil || late.at.Sub(sent) > time.Second {
+				late.done.Wait()
+				if late.err == nil || late.at.Sub(sent) > time.Second {
 					t.Errorf("after %v, the connection of a later request has the error %v", late.at.Sub(sent), late.err)
 				}
 			})
@@ -349,7 +351,8 @@ func TestIsolatedActiveController(t *testing.T) {
 		c.cutFromNodes(int(active))
 		cut := time.Now()
 		waiting := send[*kmsg.ProduceResponse](c, int(active), 12, c.produceRequest(nil, "t"))
-		if waiting.done.Wait(); waiting.err == nil || waiting.at.Sub(cut) > 8*time.Second {
+		waiting.done.Wait()
+		if waiting.err == nil || waiting.at.Sub(cut) > 8*time.Second {
 			t.Errorf("after %v, the connection of a waiting request has the error %v", waiting.at.Sub(cut), waiting.err)
 		}
 	})

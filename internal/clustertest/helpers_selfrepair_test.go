@@ -72,11 +72,13 @@ func withRepair(t *testing.T, voters, n int, settings string, test func(*repairC
 			common += " " + threeVoters
 		}
 		all := common + " gregor.self.repair.enable=true gregor.self.repair.absence.ms=10000 " + settings
-		if c.brokers = strings.Fields(all + brokerOnly); strings.Contains(settings, controllerOnly) {
+		c.brokers = strings.Fields(all + brokerOnly)
+		if strings.Contains(settings, controllerOnly) {
 			c.brokers, c.seen = strings.Fields(common+brokerOnly), voters+1
 		}
 		for id := 1; id <= n; id++ {
-			if c.Configure(c.brokers, id); id <= voters {
+			c.Configure(c.brokers, id)
+			if id <= voters {
 				c.Configure(strings.Fields(all), id)
 			}
 		}

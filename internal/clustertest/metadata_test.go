@@ -125,7 +125,8 @@ func TestMetadataDiskHangs(t *testing.T) {
 				c.awaitTopic("led", int(faulty))
 				release := c.Node(int(faulty)).HangDisk(cluster.SyncOf("__cluster_metadata"))
 				began := time.Now()
-				if c.createFlushed("t", healthy); time.Since(began) > 4*time.Second {
+				c.createFlushed("t", healthy)
+				if time.Since(began) > 4*time.Second {
 					t.Errorf("creating a topic took %v", time.Since(began))
 				}
 				c.awaitLeader(int(healthy), "led", healthy, 8*time.Second)

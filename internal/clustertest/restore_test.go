@@ -78,7 +78,8 @@ func (c *testCluster) readCommitted(opts ...kgo.Opt) (records []*kgo.Record) {
 	defer cancel()
 	for len(records) == 0 || string(records[len(records)-1].Value) != "end" {
 		fetches := client.PollFetches(ctx)
-		if records = append(records, fetches.Records()...); fetches.Err() != nil {
+		records = append(records, fetches.Records()...)
+		if fetches.Err() != nil {
 			c.Fatalf("after %q: %v", valuesOf(records), fetches.Err())
 		}
 	}
@@ -99,7 +100,8 @@ func filesUnder(tb testing.TB, fsys vfs.FS, dir string) (names []string) {
 		tb.Fatal(err)
 	}
 	for _, e := range entries {
-		if path := filepath.Join(dir, e.Name()); e.IsDir() {
+		path := filepath.Join(dir, e.Name())
+		if e.IsDir() {
 			names = append(names, filesUnder(tb, fsys, path)...)
 		} else {
 			names = append(names, path)

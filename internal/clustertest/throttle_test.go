@@ -55,7 +55,8 @@ func TestThrottleLifted(t *testing.T) {
 			var err error
 			alter := func(what string, op kadm.IncrementalOp, value string) {
 				var failed error
-				if change := []kadm.AlterConfig{{Op: op, Name: key + what, Value: &value}}; what == "rate" {
+				change := []kadm.AlterConfig{{Op: op, Name: key + what, Value: &value}}
+				if what == "rate" {
 					_, failed = admin.AlterBrokerConfigs(t.Context(), change, 1, 2)
 				} else {
 					_, failed = admin.AlterTopicConfigs(t.Context(), change, "t")
@@ -72,7 +73,8 @@ func TestThrottleLifted(t *testing.T) {
 			if isr := c.partition(1, "t").ISR; len(isr) != 1 {
 				t.Fatalf("%s: the ISR is %v under the throttle", side, isr)
 			}
-			if alter(what, op, "1000000"); err != nil {
+			alter(what, op, "1000000")
+			if err != nil {
 				t.Fatal(err)
 			}
 			c.awaitReassigned(1, 2*time.Second)

@@ -67,7 +67,8 @@ func (c *compacting) table(node int32) (table map[string]string, tombstones int)
 		c.Must(kerr.ErrorForCode(p.ErrorCode))
 		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: *at, IsolationLevel: kgo.ReadCommitted()}, p, nil, nil)
 		for _, r := range got.Records {
-			if table[string(r.Key)] = string(r.Value); r.Value == nil {
+			table[string(r.Key)] = string(r.Value)
+			if r.Value == nil {
 				delete(table, string(r.Key))
 				tombstones++
 			}

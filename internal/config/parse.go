@@ -110,7 +110,8 @@ func (r *Report) check(s *setting) (canon string, ok bool) {
 	}
 	canon, err := k.canonical(s.value)
 	if wrong, ok := errors.AsType[*ValueError](err); ok {
-		if wrong.Key = s.name; s.provided {
+		wrong.Key = s.name
+		if s.provided {
 			wrong.Value = providedValue
 		}
 		s.invalid = true

@@ -128,7 +128,8 @@ func (a allowedPaths) property(path, key string) (readings, error) {
 		return readings{}, err
 	}
 	var file Report
-	if file.readFile(data, path); file.Err() != nil {
+	file.readFile(data, path)
+	if file.Err() != nil {
 		return readings{}, file.Err() // a syntax error quotes no value
 	}
 	if s := lastOfEach(file.settings).find(key); s != nil {

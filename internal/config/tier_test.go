@@ -127,7 +127,8 @@ func TestUnusableTier(t *testing.T) {
 			b, r := loadTierKeys(t, c[0], formatted)
 			got := fmt.Sprint(r.Err())
 			if formatted && !strings.HasPrefix(c[0], TierKey) {
-				if got = fmt.Sprint(r.Summary(SeverityWarning)); r.Err() != nil || b.TierError() == nil {
+				got = fmt.Sprint(r.Summary(SeverityWarning))
+				if r.Err() != nil || b.TierError() == nil {
 					t.Errorf("%s: got %v and %v on a node with data", c[0], r.Err(), b.TierError())
 				}
 			}

@@ -145,8 +145,10 @@ func (p *tierReader) encryption(t *Tier, base string) {
 			PrivateKeyFile: p.required(pair+".private.key.file", "a PEM file with an RSA private key"),
 		})
 	}
-	if id := p.text(base + "key.pair.id"); p.boolean(base+"enabled", false) {
-		if t.EncryptionKeyID = id; !slices.Contains(ids, id) {
+	id := p.text(base + "key.pair.id")
+	if p.boolean(base+"enabled", false) {
+		t.EncryptionKeyID = id
+		if !slices.Contains(ids, id) {
 			p.reject(base+"key.pair.id", "one of the IDs in "+base+"key.pairs")
 		}
 	}
@@ -161,10 +163,13 @@ func (p *tierReader) s3(s *S3, base string) {
 	}
 	if s.Endpoint != "" {
 		p.conflict(endpoint)
-	} else if s.Keys.Endpoint = endpoint; p.text(endpoint) != "" {
-		var ok bool
-		if s.Endpoint, ok = ParseEndpointURL(p.text(endpoint)); !ok {
-			p.fail(endpoint, fmt.Errorf("%s: want %s", endpoint, wantEndpoint)) // the value may hold credentials
+	} else {
+		s.Keys.Endpoint = endpoint
+		if p.text(endpoint) != "" {
+			var ok bool
+			if s.Endpoint, ok = ParseEndpointURL(p.text(endpoint)); !ok {
+				p.fail(endpoint, fmt.Errorf("%s: want %s", endpoint, wantEndpoint)) // the value may hold credentials
+			}
 		}
 	}
 	if s.PathStyle != nil {
@@ -173,7 +178,8 @@ func (p *tierReader) s3(s *S3, base string) {
 		s.PathStyle = new(p.boolean(pathStyle, false))
 	}
 	s.Keys.StorageClass = base + "s3.storage.class"
-	switch s.StorageClass = p.text(s.Keys.StorageClass); {
+	s.StorageClass = p.text(s.Keys.StorageClass)
+	switch {
 	case s.StorageClass == "GLACIER", s.StorageClass == "DEEP_ARCHIVE", !isWord(s.StorageClass, "_"):
 		p.reject(s.Keys.StorageClass, "a storage class whose objects can be read at once, such as STANDARD, STANDARD_IA or GLACIER_IR")
 	}

@@ -188,7 +188,8 @@ func (c *Controller) run() {
 	for {
 		select {
 		case event := <-c.events:
-			if event(); c.unfenced {
+			event()
+			if c.unfenced {
 				c.unfenced = false
 				c.upkeep()
 			}

@@ -37,7 +37,8 @@ func assignDirectories(img *metadata.Image, broker int32, brokerEpoch int64, lis
 		if err == nil && changed[p] {
 			err = reject(InvalidRequest, "the request names %s-%d twice", t.Name, a.Partition)
 		}
-		if results[i] = err; err != nil {
+		results[i] = err
+		if err != nil {
 			continue
 		}
 		c := w.changes.assign(t, p, broker, a.Directory)

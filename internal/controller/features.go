@@ -42,13 +42,15 @@ func updateFeatures(img *metadata.Image, updates []FeatureUpdate, voters Voters,
 		if named[u.Name] {
 			return nil, reject(InvalidRequest, "the request names %s twice", u.Name)
 		}
-		if named[u.Name] = true; u.Level == levels[u.Name] {
+		named[u.Name] = true
+		if u.Level == levels[u.Name] {
 			continue
 		}
 		if why := cmp.Or(checkDirection(u, levels[u.Name]), findUnsupported(img, u, voters.IDs)); why != "" {
 			return nil, reject(InvalidUpdateVersion, "cannot change %s from %d to %d: %s", u.Name, levels[u.Name], u.Level, why)
 		}
-		switch levels[u.Name] = u.Level; {
+		levels[u.Name] = u.Level
+		switch {
 		case u.Name == metadata.ELRVersion && u.Level > 0:
 			records = append(records, enableELR(img, rules)...)
 		case u.Name != metadata.KRaftVersion:

@@ -193,7 +193,8 @@ func TestClusterMinISRIsRestored(t *testing.T) {
 	f := newFleet(t)
 	want := func(value string) {
 		t.Helper()
-		if f.settle(); f.img.Configs(clusterDefaults)[minISRKey] != value {
+		f.settle()
+		if f.img.Configs(clusterDefaults)[minISRKey] != value {
 			t.Errorf("the cluster has %v, want %s=%s", f.img.Configs(clusterDefaults), minISRKey, value)
 		}
 	}

@@ -113,7 +113,8 @@ func (c *partitionChange) outcome() *metadata.Partition {
 	after := &metadata.Partition{Replicas: c.replicas, AddingReplicas: c.adding, RemovingReplicas: c.removing, ISR: c.isr, RecoveryState: c.recovery}
 	after.ELR = c.eligible(after.ISR)
 	leader, unclean := c.elect(after)
-	switch after.Leader = leader; {
+	after.Leader = leader
+	switch {
 	case unclean:
 		after.ISR, after.ELR, after.RecoveryState = []int32{leader}, nil, metadata.Recovering
 	case slices.Contains(after.ELR, leader):

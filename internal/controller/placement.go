@@ -138,7 +138,8 @@ func (p *placer) extend(replicas []int32, factor int) []int32 {
 	s := stripe{used: make([]bool, len(p.candidates)), inRack: make([]int, p.racks)}
 	for at, t := range p.candidates {
 		has := slices.Contains(replicas, t.id)
-		if s.used[at] = has || at >= p.active; has {
+		s.used[at] = has || at >= p.active
+		if has {
 			s.inRack[t.rack]++
 		}
 	}

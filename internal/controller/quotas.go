@@ -42,7 +42,8 @@ func alterClientQuotas(img *metadata.Image, list []QuotaChange) (records []metad
 	errs = make([]error, len(list))
 	for i, c := range list {
 		key := metadata.QuotaKeyOf(c.Entity)
-		if errs[i] = c.check(); count[key] > 1 {
+		errs[i] = c.check()
+		if count[key] > 1 {
 			errs[i] = reject(InvalidRequest, "Ignoring duplicate entity %.200s", quota.EntityOf(c.Entity))
 		}
 		if errs[i] == nil {

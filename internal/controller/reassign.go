@@ -33,7 +33,8 @@ func alterReassignments(img *metadata.Image, list []Reassignment, mayResize bool
 		if err == nil && changed[a.Partition] {
 			err = reject(InvalidRequest, "the request names %s twice", a.Partition)
 		}
-		if results[i] = err; err != nil {
+		results[i] = err
+		if err != nil {
 			continue
 		}
 		changed[a.Partition] = true

@@ -119,7 +119,8 @@ func (r *Repairer) step(ctx context.Context, img *metadata.Image, epoch int32, s
 		return advanceRepair(img, g, v, next, current)
 	})
 	if result == nil || err != nil {
-		if r.next = nil; err != nil && KindOf(err) != NotController && ctx.Err() == nil {
+		r.next = nil
+		if err != nil && KindOf(err) != NotController && ctx.Err() == nil {
 			r.logBlocked([]string{err.Error()})
 		}
 		return false
@@ -140,7 +141,8 @@ type repairResult struct {
 func advanceRepair(img *metadata.Image, g decisionContext, v *repairView, next *schedule, current bool) ([]metadata.Record, *repairResult, error) {
 	e := newRepairEdit(img, &g.Rules)
 	result := &repairResult{repairEdit: e, previous: e.state.Plan}
-	if e.collect(); !v.Enabled {
+	e.collect()
+	if !v.Enabled {
 		e.stop("self-repair was turned off")
 	} else if e.cancelled == nil {
 		e.updateBrokers(v, next.filled)
@@ -150,7 +152,8 @@ func advanceRepair(img *metadata.Image, g decisionContext, v *repairView, next *
 		if mayStart && (replaced || complete) {
 			e.state.Plan = nil
 		}
-		if e.supervise(v.stalled); mayStart {
+		e.supervise(v.stalled)
+		if mayStart {
 			result.used = e.follow(next, v.MaxMoves, g.now.UnixMilli())
 		}
 	}
@@ -177,7 +180,8 @@ func (r *Repairer) record(v *repairView, result *repairResult, now time.Time) {
 	r.logBlocked(slices.Concat(v.blocked, next.blocked))
 	r.progress.Store(newRepairProgress(v, next, plan))
 	for _, m := range result.ended {
-		if r.watch.moved(&m, now); m.givenUp != "" {
+		r.watch.moved(&m, now)
+		if m.givenUp != "" {
 			r.next = nil
 		}
 	}
@@ -219,7 +223,8 @@ func (r *Repairer) reportsOf(img *metadata.Image) map[int32]*diskReport {
 // ended or Resume is called. Cancel returns that cause, or none if no plan was running.
 func (r *Repairer) Cancel(ctx context.Context) ([]selfrepair.Cause, error) {
 	e, err := r.edit(ctx, func(e *repairEdit) {
-		if e.collect(); e.cancelled == nil {
+		e.collect()
+		if e.cancelled == nil {
 			e.cancel()
 		}
 	})

@@ -65,7 +65,8 @@ func TestRepairTargets(t *testing.T) {
 func TestRepairClockIgnoresSuspension(t *testing.T) {
 	now := time.Unix(0, 0)
 	w := newRepairWatch(0, now)
-	if w.observe(metadata.NewImage(""), RepairSettings{}, nil, now.Add(time.Hour)); w.clock != clockStepMax {
+	w.observe(metadata.NewImage(""), RepairSettings{}, nil, now.Add(time.Hour))
+	if w.clock != clockStepMax {
 		t.Errorf("%v were counted, want %v", w.clock, clockStepMax)
 	}
 }

@@ -46,7 +46,8 @@ func (v *repairView) premises() string {
 func (v *repairView) schedule(rules *Rules) *schedule {
 	s := new(schedule)
 	for _, cause := range v.causes() {
-		if s.Cause = cause; len(cause.Brokers) > 0 && !v.paused {
+		s.Cause = cause
+		if len(cause.Brokers) > 0 && !v.paused {
 			p := &repairPlanner{repairView: v, schedule: s, rules: rules.Topics(v.img)}
 			switch cause.Reason {
 			case selfrepair.AbsentBroker:
@@ -220,7 +221,8 @@ func (p *repairPlanner) fill() {
 	if !p.cluster.HasRoom() { // then no plan for a filling disk can undo these moves
 		p.loadBrokers(p.DiskPercent-diskMargin, true)
 	}
-	if p.add(balance.Fill(&p.cluster, arrived)); len(p.schedule.moves) == 0 && !later {
+	p.add(balance.Fill(&p.cluster, arrived))
+	if len(p.schedule.moves) == 0 && !later {
 		p.schedule.filled = include(arrived, p.targets)
 	}
 }

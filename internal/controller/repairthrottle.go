@@ -76,7 +76,8 @@ func (e *repairEdit) throttledRates(t repairThrottle) (records []metadata.Record
 		switch {
 		case isSet && (!wasSet || value != strconv.FormatInt(own, 10)): // an operator's
 		case slices.Contains(targets, id):
-			if rates[id] = t.rate; !isSet || own != t.rate {
+			rates[id] = t.rate
+			if !isSet || own != t.rate {
 				records = append(records, setConfig(broker, ThrottledRateKey, strconv.FormatInt(t.rate, 10)))
 			}
 		case !isSet:

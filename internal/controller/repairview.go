@@ -232,7 +232,8 @@ func (w *repairWatch) observeBroker(v *repairView, b *metadata.Broker, now time.
 		v.targets = append(v.targets, b.ID)
 	}
 	if isFull(v.disks(b.ID, nil), v.DiskPercent) {
-		if v.full = append(v.full, b.ID); w.lasted(condition{what: "full", broker: b.ID}) >= v.patience() {
+		v.full = append(v.full, b.ID)
+		if w.lasted(condition{what: "full", broker: b.ID}) >= v.patience() {
 			v.filling = append(v.filling, b.ID)
 		}
 	}

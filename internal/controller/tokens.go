@@ -150,7 +150,8 @@ func (x *tokenIndex) updateLocked(img *metadata.Image, key security.Secret) {
 	}
 	count := 0
 	for t := range img.DelegationTokens() {
-		if count++; !x.known[t.TokenID] {
+		count++
+		if !x.known[t.TokenID] {
 			x.ids[sha256.Sum256(scram.TokenHMAC(key, t.TokenID))], x.known[t.TokenID] = t.TokenID, true
 		}
 	}

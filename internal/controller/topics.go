@@ -113,7 +113,8 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g decisi
 		if err == nil {
 			err = g.mutations.use(len(added))
 		}
-		if results[i] = err; err != nil {
+		results[i] = err
+		if err != nil {
 			continue
 		}
 		if records = append(records, added...); len(records) > recordsMax {

@@ -142,7 +142,8 @@ func TestUnknownHMACIsCheap(t *testing.T) {
 	if got := testing.AllocsPerRun(10, func() { guess(tokens[0]) }); got > 2000 {
 		t.Errorf("got %v allocations among 2000 tokens", got)
 	}
-	if guess(removals...); len(c.tokens.ids)+len(c.tokens.known) > 0 {
+	guess(removals...)
+	if len(c.tokens.ids)+len(c.tokens.known) > 0 {
 		t.Errorf("%d tokens are remembered", len(c.tokens.ids))
 	}
 }

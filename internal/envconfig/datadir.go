@@ -106,7 +106,8 @@ func (t *translation) checkVolumes(mounted mounts) {
 	onVolumes := true
 	for _, dir := range dirs {
 		m := mounted.of(dir)
-		if onVolumes = onVolumes && m.isVolume(); m.readOnly {
+		onVolumes = onVolumes && m.isVolume()
+		if m.readOnly {
 			t.fail(source, "the data directory %s is on a read-only file system; mount a writable volume there, or mount one at %s and leave %s unset", dir, imageDataDir, t.variableOf("log.dirs"))
 		}
 	}
@@ -115,7 +116,8 @@ func (t *translation) checkVolumes(mounted mounts) {
 		if slices.ContainsFunc(dirs, func(dir string) bool { return within(place, dir) }) {
 			continue
 		}
-		if m := mounted.of(place); t.holdsData(place) {
+		m := mounted.of(place)
+		if t.holdsData(place) {
 			t.warn(source, "%s holds data that this node does not serve, because its data directory is %s", place, all)
 		} else if m.isVolume() && !onVolumes {
 			t.warn(source, "the volume at %s is not used, and the data in %s is lost when the container is removed; set %s=%s", m.point, all, t.variableOf("log.dirs"), place)

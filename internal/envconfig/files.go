@@ -62,7 +62,8 @@ func (t *translation) mountedDir() string {
 
 // readConfigFile reads the file of the command line, or else a mounted server.properties.
 func (t *translation) readConfigFile(in config.Input) (data []byte, err error) {
-	switch t.fileName = in.Source; {
+	t.fileName = in.Source
+	switch {
 	case in.Text != nil:
 		data, err = textfile.ReadBytes(in.Text)
 	case in.Source != "":
@@ -106,7 +107,8 @@ func (t *translation) readFileVariables() {
 			continue
 		}
 		file := t.variables[name]
-		if delete(t.variables, name); file == "" {
+		delete(t.variables, name)
+		if file == "" {
 			continue
 		}
 		value, err := t.readSecret(file)

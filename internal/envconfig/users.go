@@ -144,7 +144,8 @@ func (t *translation) setJAAS(listener string, self *user, users []user, hasFile
 		}
 		var sources []string
 		for _, u := range accepted {
-			if sources = append(sources, u.source); !isSCRAM {
+			sources = append(sources, u.source)
+			if !isSCRAM {
 				entry += " " + quote("user_"+u.name) + "=" + quote(u.password)
 			}
 		}

@@ -116,7 +116,8 @@ func whyIgnored(name string) (config.Severity, string) {
 	case "KAFKA_CREATE_TOPICS", "KAFKA_CREATE_TOPICS_SEPARATOR":
 		return config.SeverityWarning, "gregor creates no topics at startup; run kafka-topics --create, or rely on KAFKA_AUTO_CREATE_TOPICS_ENABLE"
 	}
-	switch name = strings.TrimPrefix(strings.TrimPrefix(name, "KAFKA_"), "CFG_"); {
+	name = strings.TrimPrefix(strings.TrimPrefix(name, "KAFKA_"), "CFG_")
+	switch {
 	case strings.HasPrefix(name, "CONFLUENT_SUPPORT_"):
 		return config.SeverityInfo, "gregor sends no support metrics"
 	case strings.HasPrefix(name, "CONFLUENT_"):

@@ -33,7 +33,8 @@ func (s *snapshot) facts(ctx context.Context, offset int64) (*logview.Facts, err
 	}
 	examiner := compaction.New(compaction.Options{BufferBytes: searchBuffer, Now: s.o.Now, Random: s.o.Random})
 	found, err := examiner.Examine(ctx, s.log, offset, compaction.Budget{Bytes: searchBytesMax, Time: searchTimeMax})
-	if s.findCorruption(f); f.Quarantined != nil { // after the read, which may have found it
+	s.findCorruption(f)
+	if f.Quarantined != nil { // after the read, which may have found it
 		return f, nil
 	}
 	if err != nil {
@@ -106,7 +107,8 @@ func (s *snapshot) predictCleanings(f *logview.Facts) (err error) {
 func (s *snapshot) cleaning(offset int64, notBefore time.Time) (*logview.Cleaning, error) {
 	f, err := s.o.Cleaner.Forecast(s.id, offset, notBefore, s.now)
 	c := &logview.Cleaning{Offset: offset, Limit: string(f.Limit), Cleanable: f.Cleanable.UTC(), Overdue: f.Overdue}
-	if c.Earliest = f.Earliest.UTC(); !f.Latest.IsZero() {
+	c.Earliest = f.Earliest.UTC()
+	if !f.Latest.IsZero() {
 		c.Latest = f.Latest.UTC().Add(s.checkEvery)
 	}
 	return c, err

@@ -50,11 +50,13 @@ func (s *snapshot) locate(offset int64) *place {
 	p, from := &place{local: s.local.Find(offset)}, s.dueWithoutTime()
 	var end int64
 	visit := func(segment logview.Segment) {
-		if end = segment.End; segment.Base > offset {
+		end = segment.End
+		if segment.Base > offset {
 			p.bytesAfter += segment.Bytes
 			return
 		}
-		if p.segment = segment; segment.End > from && !segment.Newest.Before(p.holder.Newest) {
+		p.segment = segment
+		if segment.End > from && !segment.Newest.Before(p.holder.Newest) {
 			p.holder = segment
 		}
 	}
@@ -93,7 +95,8 @@ func (s *snapshot) removal(p *place) logview.Removal {
 		s.tieredRemoval(&r, p)
 	}
 	if !r.Due.IsZero() && p.segment.End > s.view.HighWatermark {
-		if r.WaitsFor = logview.ForHighWatermark; !r.Due.After(s.now) {
+		r.WaitsFor = logview.ForHighWatermark
+		if !r.Due.After(s.now) {
 			r.Window = logview.Window{Earliest: r.Due}
 		}
 	}
@@ -143,7 +146,8 @@ func (s *snapshot) localRemoval(i int) *logview.Removal {
 
 // localWindow returns the time of the first check of the local segments that does not precede due.
 func (s *snapshot) localWindow(due time.Time) logview.Window {
-	switch due = due.UTC(); {
+	due = due.UTC()
+	switch {
 	case s.checkEvery == 0:
 		return logview.Window{}
 	case s.nextCheck.After(s.now) && !due.After(s.nextCheck):

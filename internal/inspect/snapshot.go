@@ -70,7 +70,8 @@ func (s *snapshot) describeRoll() error {
 	if err != nil {
 		return err
 	}
-	if s.view.Roll.BytesLeft = bytesLeft; afterMs < s.now.AddDate(200, 0, 0).UnixMilli() {
+	s.view.Roll.BytesLeft = bytesLeft
+	if afterMs < s.now.AddDate(200, 0, 0).UnixMilli() {
 		s.view.Roll.After = logview.TimeOf(afterMs)
 	}
 	return nil

@@ -149,7 +149,8 @@ func TestReadyRegularFile(t *testing.T) {
 	check(t, f.Write(Readiness{}))
 	check(t, os.WriteFile(name+"2", nil, 0o600))
 	check(t, os.Rename(name+"2", name))
-	if check(t, f.Close()); !exists(name) {
+	check(t, f.Close())
+	if !exists(name) {
 		t.Error("Close removed the file of another process")
 	}
 
@@ -183,7 +184,8 @@ func TestReadyPipes(t *testing.T) {
 
 	f = must(OpenReadyFile(fifo, nil, nil)) // there never is a reader
 	check(t, f.Write(Readiness{}))
-	if check(t, f.Close()); !exists(fifo) {
+	check(t, f.Close())
+	if !exists(fifo) {
 		t.Error("the FIFO was removed")
 	}
 
@@ -200,7 +202,8 @@ func TestTempDirRemovesOnlyAbandonedDirectories(t *testing.T) {
 	live := must(NewTempDir(parent))
 	abandoned, starting, unrelated := filepath.Join(parent, tempPrefix+"1"), filepath.Join(parent, tempPrefix+"2"), filepath.Join(parent, tempPrefix+"notes")
 	for _, dir := range []string{abandoned, starting, unrelated} {
-		if check(t, os.Mkdir(dir, 0o700)); dir != unrelated {
+		check(t, os.Mkdir(dir, 0o700))
+		if dir != unrelated {
 			check(t, os.WriteFile(filepath.Join(dir, tempLock), nil, 0o600))
 		}
 	}
@@ -211,7 +214,8 @@ func TestTempDirRemovesOnlyAbandonedDirectories(t *testing.T) {
 	if exists(abandoned) || !exists(starting) || !exists(unrelated) || !exists(live.Path) {
 		t.Errorf("left: %v", must(os.ReadDir(parent)))
 	}
-	if check(t, live.Remove()); len(must(os.ReadDir(parent))) != 2 {
+	check(t, live.Remove())
+	if len(must(os.ReadDir(parent))) != 2 {
 		t.Errorf("left: %v", must(os.ReadDir(parent)))
 	}
 }

@@ -130,7 +130,8 @@ func (s *readyStream) Write(r Readiness) error {
 
 func (s *readyStream) Close() error {
 	f := s.file
-	if s.file = nil; f == nil {
+	s.file = nil
+	if f == nil {
 		return nil
 	}
 	return f.Close()

@@ -226,14 +226,16 @@ func (t *target) watch(connection context.Context, closed func()) {
 		t.stopProbe()
 		return
 	}
-	if t.stopWatching(); connection != nil {
+	t.stopWatching()
+	if connection != nil {
 		t.connection, t.unwatch = connection, context.AfterFunc(connection, closed)
 	}
 }
 
 // stopWatching ends the probe and forgets the connection.
 func (t *target) stopWatching() {
-	if t.stopProbe(); t.connection != nil {
+	t.stopProbe()
+	if t.connection != nil {
 		t.unwatch()
 		t.connection = nil
 	}

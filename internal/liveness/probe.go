@@ -54,7 +54,8 @@ func (p *prober) addresses(b *metadata.Broker) (all []string) {
 func (p *prober) probe(ctx context.Context, address string, hold time.Duration) probeResult {
 	dialing, cancel := context.WithTimeout(ctx, dialTimeout)
 	nc, err := p.dial(dialing, address)
-	switch cancel(); {
+	cancel()
+	switch {
 	case neterr.Refused(err):
 		return probeRefused
 	case neterr.Reset(err):
@@ -101,7 +102,8 @@ func (p *prober) awaitEnd(ctx context.Context, address string) (since time.Time,
 		case result == probeRefused, result == probeClosed && closed && soon:
 			return since, true
 		case result == probeClosed:
-			if closed = true; !soon {
+			closed = true
+			if !soon {
 				since = time.Now()
 			}
 		case backoff.Sleep(ctx, HeartbeatInterval) != nil:

@@ -142,7 +142,8 @@ func (ls *Levels) Set(logger string, level *slog.Level) {
 		if old != nil {
 			maps.Copy(byLogger, old.byLogger)
 		}
-		if delete(byLogger, logger); level != nil {
+		delete(byLogger, logger)
+		if level != nil {
 			byLogger[logger] = *level
 		}
 		var next *overrides

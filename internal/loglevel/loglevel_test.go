@@ -31,7 +31,8 @@ func TestLevels(t *testing.T) {
 
 func TestDiscardingHandlerStaysOff(t *testing.T) {
 	l := Wrap(slog.New(slog.DiscardHandler))
-	if Of(l).Set(Root, new(slog.LevelDebug)); l.Enabled(t.Context(), slog.LevelInfo) {
+	Of(l).Set(Root, new(slog.LevelDebug))
+	if l.Enabled(t.Context(), slog.LevelInfo) {
 		t.Error("records are built for a handler that discards them")
 	}
 }

@@ -197,7 +197,8 @@ func (e *edit) takePending(t *Topic) {
 			return
 		}
 		t.Partitions = append(t.Partitions, p)
-		if delete(waiting, n); len(waiting) == 0 {
+		delete(waiting, n)
+		if len(waiting) == 0 {
 			delete(e.pending, t)
 		}
 	}

@@ -63,7 +63,8 @@ func (e *edit) count(p *Partition, sign int) {
 		if n < len(p.Directories) && p.Directories[n] == uuid.Lost {
 			c.Lost += sign
 		}
-		if counts[id] = c; c.Replicas == 0 {
+		counts[id] = c
+		if c.Replicas == 0 {
 			delete(counts, id)
 		}
 	}

@@ -73,7 +73,8 @@ func TestDerivedStateMatchesTopics(t *testing.T) {
 			for topic := range img.Topics() {
 				want = append(want, topic.Name)
 			}
-			if slices.Sort(want); rapid.IntRange(0, 2).Draw(rt, "list") == 0 && !slices.Equal(img.TopicNames(), want) {
+			slices.Sort(want)
+			if rapid.IntRange(0, 2).Draw(rt, "list") == 0 && !slices.Equal(img.TopicNames(), want) {
 				rt.Fatalf("names %v, want %v", img.TopicNames(), want)
 			}
 		}

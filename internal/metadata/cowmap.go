@@ -114,7 +114,8 @@ func editKeys[K comparable, V any](m cowMap[K, *V]) keyedEdit[K, V] {
 
 // set stores a value, or removes the key if v is nil.
 func (e *keyedEdit[K, V]) set(k K, v *V) {
-	if e.touched = append(e.touched, k); v == nil {
+	e.touched = append(e.touched, k)
+	if v == nil {
 		e.remove(k)
 	} else {
 		e.put(k, v)

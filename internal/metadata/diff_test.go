@@ -37,12 +37,14 @@ func (f *follower) follow(d *Delta) {
 		}
 	}
 	for _, r := range d.Configs {
-		if delete(f.Configs, r); d.After.Configs(r) != nil {
+		delete(f.Configs, r)
+		if d.After.Configs(r) != nil {
 			f.Configs[r] = d.After.Configs(r)
 		}
 	}
 	for _, id := range d.Brokers {
-		if delete(f.Brokers, id); d.After.Broker(id) != nil {
+		delete(f.Brokers, id)
+		if d.After.Broker(id) != nil {
 			f.Brokers[id] = d.After.Broker(id)
 		}
 	}
@@ -209,7 +211,8 @@ func TestDiff(t *testing.T) {
 				}
 			}
 			follows.follow(delta)
-			if img = next; g.draw(6) == 0 {
+			img = next
+			if g.draw(6) == 0 {
 				before = img
 			}
 		}

@@ -82,7 +82,8 @@ func (o *topicOrder) merged() []string {
 	names, rest := make([]string, 0, len(o.earlier)+len(created)), o.earlier
 	for _, name := range slices.Compact(created) {
 		n, found := slices.BinarySearch(rest, name)
-		if names, rest = append(names, rest[:n]...), rest[n:]; !found {
+		names, rest = append(names, rest[:n]...), rest[n:]
+		if !found {
 			names = append(names, name)
 		}
 	}

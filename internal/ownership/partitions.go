@@ -197,11 +197,13 @@ func (p *partitions) count(e *Inputs) (c count) {
 			c.all++
 			switch got := p.byMetadata(at); {
 			case got.Action == logdir.RenameToStray && !p.removed[at.TopicID] && !p.caughtUp:
-				if c.stray++; c.stray == 1 {
+				c.stray++
+				if c.stray == 1 {
 					c.firstStray = at.Path + ": " + got.Reason
 				}
 			case got.Action == logdir.Skip && !at.Accepted && !errors.Is(at.IDErr, fs.ErrNotExist):
-				if c.unknown++; c.unknown == 1 {
+				c.unknown++
+				if c.unknown == 1 {
 					c.firstUnknown = at.Path + ": " + got.Reason
 				}
 			}

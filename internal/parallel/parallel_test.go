@@ -25,7 +25,8 @@ func TestLimits(t *testing.T) {
 					done[i].Add(1)
 				})
 			})
-			if synctest.Wait(); started.Load() != want {
+			synctest.Wait()
+			if started.Load() != want {
 				t.Errorf("got %d concurrent items, want %d", started.Load(), want)
 			}
 		}

@@ -142,7 +142,8 @@ func TestMalformedResponses(t *testing.T) {
 		t.Helper()
 		calls := 0
 		b := responding(t, func(version int16, correlation int32) []byte {
-			if calls++; calls == 1 {
+			calls++
+			if calls == 1 {
 				return bad(version, correlation)
 			}
 			return good(version, correlation)

@@ -78,7 +78,8 @@ func (c *directConn) Read(p []byte) (int, error) {
 	switch {
 	case polled != nil:
 		n, err = polled.Read(p)
-		if c.quickReads++; time.Since(began) > directWaitMax {
+		c.quickReads++
+		if time.Since(began) > directWaitMax {
 			c.quickReads = 0
 		}
 	case err == nil && n == 0 && len(p) > 0:
@@ -110,7 +111,8 @@ func (c *directConn) tryDirect(now time.Time, call func() (int, error)) (n int, 
 	defer c.mu.Unlock()
 	if c.polled == nil && (c.deadline.IsZero() || now.Before(c.deadline)) {
 		n, err = call()
-		if n = max(n, 0); err != unix.EAGAIN && err != unix.EINTR {
+		n = max(n, 0)
+		if err != unix.EAGAIN && err != unix.EINTR {
 			return n, nil, err
 		}
 	}
@@ -127,7 +129,8 @@ func (c *directConn) chooseMode(now time.Time) {
 	c.mu.Lock()
 	direct := spare && c.detachLocked() == nil
 	c.mu.Unlock()
-	if c.checkAt = now.Add(yieldInterval); !direct {
+	c.checkAt = now.Add(yieldInterval)
+	if !direct {
 		suspendDirectReads(c)
 	}
 }
@@ -190,7 +193,8 @@ func (c *directConn) Close() error {
 func (c *directConn) SetDeadline(t time.Time) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.deadline = t; c.polled == nil {
+	c.deadline = t
+	if c.polled == nil {
 		return nil
 	}
 	return c.polled.SetDeadline(t)

@@ -55,7 +55,8 @@ func (c *Client) login(ctx context.Context, address string, mechanism sasl.Mecha
 		if result.ErrorCode != 0 {
 			return 0, fmt.Errorf("the remote node rejected the authentication: %q", *cmp.Or(result.ErrorMessage, new("no reason given")))
 		}
-		if lifetime, token = time.Duration(result.SessionLifetimeMillis)*time.Millisecond, nil; !done {
+		lifetime, token = time.Duration(result.SessionLifetimeMillis)*time.Millisecond, nil
+		if !done {
 			done, token, err = exchange.Challenge(result.SASLAuthBytes)
 		}
 	}

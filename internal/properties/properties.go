@@ -61,7 +61,8 @@ func ParseText(text string) iter.Seq2[Entry, error] {
 	return func(yield func(Entry, error) bool) {
 		for number, line := range logicalLines(text) {
 			e, err := parseLine(line)
-			if e.Line = number; err != nil {
+			e.Line = number
+			if err != nil {
 				err = &SyntaxError{number, err.Error()}
 			}
 			if !yield(e, err) {

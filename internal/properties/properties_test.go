@@ -62,7 +62,8 @@ func TestParseTextContinuesAfterAnError(t *testing.T) {
 	var got []Entry
 	var failed []int
 	for e, err := range ParseText("a=\\u12\nb=\\é😀\\u00e9\\t\n") {
-		if got = append(got, e); err != nil {
+		got = append(got, e)
+		if err != nil {
 			failed = append(failed, e.Line)
 		}
 	}

@@ -153,7 +153,8 @@ func TestReachSignalsFromTheExpectedOffset(t *testing.T) {
 	o := New()
 	f := func(expected int64, wake func(), want Reason) {
 		t.Helper()
-		if o.Start(1); expected > 0 {
+		o.Start(1)
+		if expected > 0 {
 			o.ExpectOffset(expected)
 		}
 		o.Watch(&l)

@@ -191,7 +191,8 @@ func checkIndexes(t *testing.T, a, b *Quorum) {
 		if l == 0 {
 			return // the snapshot covers the whole log
 		}
-		if first = max(first, f); last == 0 || l < last {
+		first = max(first, f)
+		if last == 0 || l < last {
 			last = l
 		}
 	}

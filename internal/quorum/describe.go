@@ -71,7 +71,8 @@ func (p *progress) observerAt(replica Identity, end, leaderEnd int64, now time.T
 	defer p.mu.Unlock()
 	s, known := p.observers[replica]
 	if !known {
-		if p.expireLocked(now); len(p.observers) >= observersMax {
+		p.expireLocked(now)
+		if len(p.observers) >= observersMax {
 			return
 		}
 	}

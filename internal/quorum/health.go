@@ -66,7 +66,8 @@ func (w *watchedFS) begin(name, path string, bytes int64) *diskOp {
 func (w *watchedFS) end(op *diskOp) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if delete(w.pending, op); op.name == "sync" {
+	delete(w.pending, op)
+	if op.name == "sync" {
 		w.lastSync.Store(int64(min(time.Since(op.began), w.deadline)))
 	}
 }

@@ -71,7 +71,8 @@ func (l *raftLogger) log(level slog.Level, message string, args []any) {
 	key, attrs := message, []slog.Attr{slog.String("from", "raft")}
 	for ; len(args) >= 2; args = args[2:] {
 		name, value := fmt.Sprint(args[0]), fmt.Sprint(args[1])
-		if attrs = append(attrs, slog.String(name, value)); name == "peer" || name == "target" || name == "server-id" {
+		attrs = append(attrs, slog.String(name, value))
+		if name == "peer" || name == "target" || name == "server-id" {
 			key += " " + value
 		}
 	}

@@ -239,7 +239,8 @@ func (q *Quorum) mayStand() error {
 	if err := cmp.Or(q.checkOwnDirectory(), q.unwritable(), q.heldBack()); err != nil {
 		return err
 	}
-	if p := q.opts.peers; q.log.NextOffset() == 0 && q.log.Voters() == nil {
+	p := q.opts.peers
+	if q.log.NextOffset() == 0 && q.log.Voters() == nil {
 		f := Bootstrap{Dial: p.Dial, RequestTimeout: min(p.ElectionTimeout, p.RequestTimeout) / 2}
 		if f.discoverOnce(q.link.life, q.Addresses()).hasMetadata {
 			return errAbstains

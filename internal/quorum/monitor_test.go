@@ -56,7 +56,8 @@ var threeVoters = []int32{1, 2, 3}
 func (c *linkedCluster) within(limit time.Duration, what string, condition func() bool) {
 	c.t.Helper()
 	began := time.Now()
-	if c.await(what, condition); time.Since(began) > limit {
+	c.await(what, condition)
+	if time.Since(began) > limit {
 		c.t.Errorf("%s: after %v, want at most %v", what, time.Since(began), limit)
 	}
 }

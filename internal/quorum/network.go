@@ -134,7 +134,8 @@ func (q *Quorum) appendInParts(send func(*raft.AppendEntriesRequest, *raft.Appen
 			return err
 		}
 		part.PrevLogEntry, part.PrevLogTerm = last, lastTerm
-		if count = len(part.Entries); time.Since(began) < p.pace() {
+		count = len(part.Entries)
+		if time.Since(began) < p.pace() {
 			count *= 2
 		}
 	}

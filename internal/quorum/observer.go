@@ -61,7 +61,8 @@ func (q *Quorum) observe() {
 func (o *observer) run(ctx context.Context) {
 	o.q.writeCompanions()
 	for ctx.Err() == nil {
-		if o.advance(ctx); o.q.store.Err() != nil {
+		o.advance(ctx)
+		if o.q.store.Err() != nil {
 			o.q.reportFailure()
 			return
 		}
@@ -254,7 +255,8 @@ func (o *observer) download(ctx context.Context, r SnapshotRequest) (b []byte, e
 			return nil, err
 		}
 		b = append(b, a.Bytes...)
-		switch r.Position = int64(len(b)); {
+		r.Position = int64(len(b))
+		switch {
 		case len(a.Bytes) == 0 || r.Position > a.Size || a.Size > metalog.CheckpointSizeMax:
 			return nil, fmt.Errorf("invalid chunk of %d bytes that ends at byte %d of %d", len(a.Bytes), r.Position, a.Size)
 		case r.Position == a.Size:
@@ -266,7 +268,8 @@ func (o *observer) download(ctx context.Context, r SnapshotRequest) (b []byte, e
 // snapshot writes a snapshot of the applied batches and removes them from the log, as raft does for a voter.
 func (o *observer) snapshot() error {
 	q := o.q
-	if q.machine.flush(); q.machine.transactionOpen() || o.applied == q.snapshots.Newest().End {
+	q.machine.flush()
+	if q.machine.transactionOpen() || o.applied == q.snapshots.Newest().End {
 		return raft.ErrNothingNewToSnapshot
 	}
 	index := q.log.IndexAt(o.applied.Offset) - 1

@@ -74,7 +74,8 @@ func TestPipelinedProposals(t *testing.T) {
 			t.Errorf("a wait that timed out: %v", err)
 		}
 		empty := mustSubmit(t, q) // no records, so it only waits for the earlier proposals
-		if synctest.Wait(); len(seen) != 1 {
+		synctest.Wait()
+		if len(seen) != 1 {
 			t.Errorf("published before the sync: %v", seen)
 		}
 		close(disk.syncs)

@@ -231,7 +231,8 @@ func (q *Quorum) Close() (err error) {
 	q.changing <- struct{}{} // never released
 	q.closeProposals()
 	q.completing.Wait() // before raft stops, because it must commit the proposals in flight
-	if q.handOver(); q.raft != nil {
+	q.handOver()
+	if q.raft != nil {
 		err = q.raft.Shutdown().Error()
 	}
 	if q.observer != nil {

@@ -351,7 +351,8 @@ func TestOpenErrors(t *testing.T) {
 		fsys.SetHook(func(vfs.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if n++; n > fail {
+			n++
+			if n > fail {
 				return broken
 			}
 			return nil

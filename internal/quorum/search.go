@@ -50,7 +50,8 @@ func (s *search) start() {
 
 // end cancels the requests, and returns the leader that was found, or nil.
 func (s *search) end(q *Quorum) *LeaderAndEpoch {
-	if s.cancel(); s.timer != nil && s.timer.Stop() {
+	s.cancel()
+	if s.timer != nil && s.timer.Stop() {
 		q.done.Done()
 	}
 	return s.found.Load()

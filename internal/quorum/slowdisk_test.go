@@ -64,7 +64,8 @@ func TestFailedElectionAfterSlowSync(t *testing.T) {
 		other.start(c.cluster)
 
 		began := time.Now()
-		if c.leader(); time.Since(began) > 8*time.Second {
+		c.leader()
+		if time.Since(began) > 8*time.Second {
 			t.Errorf("the next election took %v of virtual time:\n%s", time.Since(began), c.log.String())
 		}
 	})

@@ -194,7 +194,8 @@ func (w *leaderWatch) confirm(death loss) {
 // replace runs a campaign, unless the leader has sent another request. It returns when the campaign has ended.
 func (w *leaderWatch) replace(l loss) {
 	c := &campaign{w: w, loss: l}
-	if c.run(); c.stood.Load() != nil || w.t.q.raft.CurrentTerm() > uint64(l.last.Epoch) {
+	c.run()
+	if c.stood.Load() != nil || w.t.q.raft.CurrentTerm() > uint64(l.last.Epoch) {
 		w.losses = append(w.losses, time.Now())
 	}
 }

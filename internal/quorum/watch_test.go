@@ -74,7 +74,8 @@ func (c *fastCluster) wantSuccessor(limit time.Duration, cause string) {
 
 func (c *fastCluster) wantSameLeader() {
 	c.t.Helper()
-	if c.leader(); c.first.q.Leader() != c.before {
+	c.leader()
+	if c.first.q.Leader() != c.before {
 		c.t.Errorf("the leader changed from %v to %v:\n%s", c.before, c.first.q.Leader(), c.log.String())
 	}
 }

@@ -62,7 +62,8 @@ func (m *Manager) open(a *Account) {
 	a.generation, a.fetchMax = m.generation.Load(), math.MaxInt32
 	for k := range Connection {
 		s, limit, fallback := m.findLocked(k, &entities[0], entities[:], a.since)
-		if a.sensors[k], a.limits[k] = s, limit; fallback {
+		a.sensors[k], a.limits[k] = s, limit
+		if fallback {
 			a.generation = 0
 		}
 		if k == Fetch && s != nil {

@@ -69,7 +69,8 @@ func (m *Manager) set(e Entity, limits map[string]float64) {
 	ofClients := false
 	for k := range kinds {
 		t := &m.mu.tables[k]
-		if delete(t.limits, e); limits[k.String()] > 0 {
+		delete(t.limits, e)
+		if limits[k.String()] > 0 {
 			t.limits[e] = min(limits[k.String()]*k.unit(), math.MaxInt64)
 		}
 		if len(t.limits) == 0 {
@@ -181,7 +182,8 @@ func (m *Manager) Read(k Kind) (list []Reading) {
 	now := clock()
 	for e, s := range m.mu.tables[k].sensors {
 		s.mu.Lock()
-		if r := &s.mu.rate; now-s.mu.now < sensorIdleMax {
+		r := &s.mu.rate
+		if now-s.mu.now < sensorIdleMax {
 			r.expire(s.windows, now)
 			rate := float64(r.sum) / r.span(s.windows, now).Seconds()
 			list = append(list, Reading{e, rate / k.unit(), s.mu.limit / k.unit(), s.tokensLocked(now), s.mu.throttled})

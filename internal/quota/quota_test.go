@@ -77,7 +77,8 @@ func TestRequestTime(t *testing.T) {
 			t.Helper()
 			a = m.begin(a, "u", work.String())
 			for _, waiting := range []bool{true, false, true} {
-				if a.Waiting(waiting); waiting {
+				a.Waiting(waiting)
+				if waiting {
 					time.Sleep(time.Minute)
 				} else {
 					time.Sleep(work - networkTime)

@@ -59,7 +59,8 @@ func (s *sensor) try(value int64, now, longest time.Duration) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	throttle := min(s.addLocked(value, now), longest)
-	if s.mu.throttled += throttle; throttle > 0 {
+	s.mu.throttled += throttle
+	if throttle > 0 {
 		s.addLocked(-value, now)
 	}
 	return throttle

@@ -15,7 +15,8 @@ type clientSession struct {
 
 // next makes requested the session's full set of partitions, and fills q with the differences from the leader's copy.
 func (s *clientSession) next(requested []RequestedPartition, q *LeaderFetch) {
-	if s.amend(requested, q); len(s.known) > len(requested) {
+	s.amend(requested, q)
+	if len(s.known) > len(requested) {
 		s.forget(requested, q)
 	}
 	slices.SortFunc(q.Forgotten, PartitionID.compare)

@@ -179,7 +179,8 @@ func (m *Manager) brokersChanged(d *metadata.Delta) {
 		if before == nil || after != nil && before.Epoch == after.Epoch && before.Fenced == after.Fenced && before.Active() == after.Active() {
 			continue
 		}
-		if changed = append(changed, id); after.Active() {
+		changed = append(changed, id)
+		if after.Active() {
 			m.unfencings.Add(1)
 		}
 	}

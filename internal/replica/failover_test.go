@@ -12,7 +12,8 @@ import (
 )
 
 func (b *testManager) setFenced(id int32, fenced bool) {
-	if epoch := b.img.Broker(id).Epoch; fenced {
+	epoch := b.img.Broker(id).Epoch
+	if fenced {
 		b.apply(&metadata.FenceBrokerRecord{ID: id, Epoch: epoch})
 	} else {
 		b.apply(&metadata.UnfenceBrokerRecord{ID: id, Epoch: epoch})

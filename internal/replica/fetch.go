@@ -131,7 +131,8 @@ func (m *Manager) Fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 
 func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPartition) error {
 	for _, f := range parts {
-		if m.resolve(req, f); req.Gate == nil {
+		m.resolve(req, f)
+		if req.Gate == nil {
 			continue
 		}
 		if err := req.Gate.Admit(f); err != nil {

@@ -74,7 +74,8 @@ func (s *isrSender) take(again []isrItem) []isrItem {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	list := again
-	if list = append(list, s.mu.queue...); s.mu.closed {
+	list = append(list, s.mu.queue...)
+	if s.mu.closed {
 		list = nil
 	}
 	s.mu.queue, s.mu.busy = nil, len(list) > 0

@@ -311,7 +311,8 @@ func (m *Manager) partitionsAfter(c topicChange) (list, changed, gone []*Partiti
 		p := list[i]
 		switch {
 		case !slices.Contains(change.New.Replicas, m.o.NodeID):
-			if list[i] = nil; p != nil {
+			list[i] = nil
+			if p != nil {
 				gone = append(gone, p)
 			}
 			continue

@@ -148,7 +148,8 @@ func (p *Partition) prepareLog(log *commitlog.Log, v *View) error {
 	if err != nil {
 		return err
 	}
-	if p.beingAdded = adding; plan.awaitRepair {
+	p.beingAdded = adding
+	if plan.awaitRepair {
 		return errAwaitsRepair
 	}
 	return nil

@@ -15,7 +15,8 @@ func TestPlanRejoin(t *testing.T) {
 		if (got.reason == "") != (got.action == keepLog) {
 			t.Errorf("%s: got reason %q for action %d", name, got.reason, got.action)
 		}
-		if got.reason = ""; got != want {
+		got.reason = ""
+		if got != want {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
 	}

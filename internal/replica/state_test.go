@@ -151,7 +151,8 @@ func TestSkippedLeaderEpoch(t *testing.T) {
 			t.Fatal(err)
 		}
 		c.change(func(p *metadata.Partition) { p.LeaderEpoch, p.ISR = p.LeaderEpoch+epochs, []int32{1, 2} })
-		if n.learn(); n.log.hw != wantHW {
+		n.learn()
+		if n.log.hw != wantHW {
 			t.Errorf("%d epochs later the high watermark is %d, want %d", epochs, n.log.hw, wantHW)
 		}
 	}

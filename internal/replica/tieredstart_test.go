@@ -72,7 +72,8 @@ func (f *followerTier) upload(t *testing.T, localStart int64) {
 	log := f.nodes[1].log(0)
 	for end := log.TieredEnd(); ; {
 		u, err := log.NextUpload(end+1, time.Now())
-		if wantError(t, err, nil); u == nil {
+		wantError(t, err, nil)
+		if u == nil {
 			log.SetTieredEnd(localStart - 1)
 			_, err = log.DeleteOldSegments(time.Now())
 			wantError(t, err, nil)

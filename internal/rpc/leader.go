@@ -34,7 +34,8 @@ func (l *Leader) Close() { l.client.Close() }
 
 // Fetch implements replica.Leader.
 func (l *Leader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
-	if l.fetch.q = q; q.AfterSync {
+	l.fetch.q = q
+	if q.AfterSync {
 		l.client.ExpectBlockingCalls()
 	}
 	if q.KeepRecords {

@@ -48,7 +48,8 @@ func (*fetchRequest) ReadFrom([]byte) error { return kerr.UnsupportedVersion }
 // ResponseKind implements kmsg.Request. It invalidates the previous response.
 func (r *fetchRequest) ResponseKind() kmsg.Response {
 	list := r.response.result.Partitions
-	if clear(list); cap(list) > partitionsKeptMax {
+	clear(list)
+	if cap(list) > partitionsKeptMax {
 		list = nil
 	}
 	r.response = fetchResponse{version: r.version, result: replica.LeaderResponse{Partitions: list[:0]}}

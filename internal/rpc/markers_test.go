@@ -116,7 +116,8 @@ func TestMarkerSenderRetries(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
 		leaders.errs[0] = []error{kerr.RequestTimedOut}
-		if sender.Send(ctx, coordinator.Marker{}, partitions[:1]); len(leaders.attempts[0]) != 2 {
+		sender.Send(ctx, coordinator.Marker{}, partitions[:1])
+		if len(leaders.attempts[0]) != 2 {
 			t.Errorf("got attempts %v after cancellation, want one more", leaders.attempts[0])
 		}
 	})

@@ -135,7 +135,8 @@ func failQueries(queries []catalog.Query, leader int32, err error) map[int32]*ca
 
 // Fetch implements catalog.Log.
 func (l *RemoteLogMetadata) Fetch(ctx context.Context, topicID uuid.UUID, leader int32, queries []catalog.Query, wait time.Duration) {
-	if wait = min(wait, l.Timeout); leader == l.NodeID {
+	wait = min(wait, l.Timeout)
+	if leader == l.NodeID {
 		l.fetchLocal(ctx, topicID, queries, wait)
 		return
 	}

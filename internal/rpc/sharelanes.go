@@ -113,7 +113,8 @@ func (s *ShareStates) takeLocked(key shareLaneKey, lane *shareLane) (requests []
 		return true
 	})
 	if len(requests) == 0 {
-		if lane.inFlight--; lane.inFlight == 0 {
+		lane.inFlight--
+		if lane.inFlight == 0 {
 			delete(s.mu.lanes, key)
 		}
 	}

@@ -134,7 +134,8 @@ func (s *ShareStates) do(ctx context.Context, r sharestate.Request) (sharestate.
 		if s.life.Err() != nil || errors.Is(err, coordinator.ErrClosed) || !time.Now().Before(deadline) {
 			return state, fmt.Errorf("%w: %v", sharestate.ErrCoordinatorNotAvailable, err)
 		}
-		if changed := s.o.Changed(); s.o.Metadata() == img {
+		changed := s.o.Changed()
+		if s.o.Metadata() == img {
 			awaitRetry(ctx, changed, delays.Next())
 		}
 	}

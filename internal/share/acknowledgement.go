@@ -95,7 +95,8 @@ func (w *window) acknowledge(acks []Ack, member string, p policy, mayRenew bool,
 		}
 	}
 	for i, r := range ranges {
-		if t.byType[types[i]] += r.len(); types[i] == Release {
+		t.byType[types[i]] += r.len()
+		if types[i] == Release {
 			t.exhausted += w.countExhausted(r, p.limit)
 		}
 	}

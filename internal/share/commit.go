@@ -135,7 +135,8 @@ func (p *partition) flush(ctx context.Context) {
 
 	p.mu.Lock()
 	p.writing = false
-	if p.window.endWrite(number, state.StartOffset, err == nil); err != nil {
+	p.window.endWrite(number, state.StartOffset, err == nil)
+	if err != nil {
 		p.expireAt(p.window.nextExpiry())
 	}
 	p.sendLetters()
@@ -171,7 +172,8 @@ func (p *partition) sendLetters() {
 		}
 		p.mu.Lock()
 		defer p.mu.Unlock()
-		if p.sending = false; p.ctx.Err() == nil { // otherwise the next leader finds the records and resumes
+		p.sending = false
+		if p.ctx.Err() == nil { // otherwise the next leader finds the records and resumes
 			p.window.skip(ranges)
 			p.writeSoon()
 			p.publish()

@@ -148,7 +148,8 @@ func (s *Session) resolve(ctx context.Context, f *Fetch) {
 	var verifyUntil time.Time
 	for i := range entries {
 		e, p := entries[(turn%len(entries)+i)%len(entries)], &f.Parts[i]
-		if p.ID, p.entry = e.id, e; f.Caller != nil {
+		p.ID, p.entry = e.id, e
+		if f.Caller != nil {
 			p.Err = f.Caller.Admit(e.id)
 		}
 		if p.Err != nil {
@@ -210,7 +211,8 @@ func (f *Fetch) hasMinBytes() bool {
 		}
 		read, err := log.TryRead(next, missing, isolation(p.settings.Load()), segment.CutFirst)
 		missing -= read.Slice.Size()
-		if read.Slice.Release(); missing <= 0 || err != nil { // acquire handles the error
+		read.Slice.Release()
+		if missing <= 0 || err != nil { // acquire handles the error
 			return true
 		}
 	}
@@ -235,7 +237,8 @@ func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member)
 
 	offsets := log.Offsets()
 	limit, exhausted := offsets.Limit(isolation(settings)), false
-	if s.skip(offsets.LogStart - 1); len(s.offers) > 0 && s.offers[0].First < limit {
+	s.skip(offsets.LogStart - 1)
+	if len(s.offers) > 0 && s.offers[0].First < limit {
 		maxBytes := f.MaxBytes - f.bytes
 		if settings.ReadCommitted {
 			maxBytes = min(maxBytes, committedReadMax)
@@ -245,9 +248,11 @@ func (p *partition) acquire(log *commitlog.Log, f *Fetch, part *Part, m *Member)
 		}
 		q := reader.Query{Offset: s.offers[0].First, MaxBytes: maxBytes, Isolation: isolation(settings), First: f.bytes == 0}
 		var read commitlog.ReadResult
-		switch read, err = p.source.Read(log, q); {
+		read, err = p.source.Read(log, q)
+		switch {
 		case err == reader.ErrPending:
-			if err = nil; len(s.skipped) == 0 {
+			err = nil
+			if len(s.skipped) == 0 {
 				return nil // waking the next fetch would only make the fetches wake each other until the download ends
 			}
 		case err == commitlog.ErrOffsetOutOfRange && s.offers[0].First < read.Offsets.LogStart:

@@ -124,7 +124,8 @@ func (s *testStore) Write(ctx context.Context, _ sharestate.Key, change sharesta
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.writes++; s.err != nil {
+	s.writes++
+	if s.err != nil {
 		return s.err
 	}
 	if change.StateEpoch < s.epoch {

@@ -84,7 +84,8 @@ func (m *model) step() {
 func (m *model) setFailing(failing bool) {
 	m.failing, m.unstored = failing, m.unstored || failing
 	m.store.with(func() {
-		if m.store.err = nil; failing {
+		m.store.err = nil
+		if failing {
 			m.store.err = sharestate.ErrCoordinatorNotAvailable
 		}
 	})
@@ -113,7 +114,8 @@ func (m *model) unlock(match func(*modelRecord) bool) {
 }
 
 func (m *model) release(r *modelRecord) {
-	if r.state = available; int(r.count) >= m.settings.Load().DeliveryCountLimit {
+	r.state = available
+	if int(r.count) >= m.settings.Load().DeliveryCountLimit {
 		r.state = archived
 	}
 }
@@ -145,7 +147,8 @@ func (m *model) fetch(c *consumer) (n int) {
 				m.t.Fatalf("acquired %s, but the next record is %d and offset %d is %+v", format(ranges), want, o, m.records[o])
 			}
 			m.records[o] = modelRecord{state: acquired, count: r.DeliveryCount, holder: c.member.ID, expires: time.Now().Add(lockDuration)}
-			if n++; o >= before.end {
+			n++
+			if o >= before.end {
 				fresh++
 			}
 			lastDelivery = lastDelivery || s.DeliveryCountLimit > 2 && int(r.DeliveryCount) == s.DeliveryCountLimit
@@ -178,7 +181,8 @@ func (m *model) randomAcks(c *consumer) (acks []Ack) {
 		}
 		a, each := ack(int64(o), int64(o), kind()), m.rng.IntN(2) == 0
 		for ; holds(o+1) && m.rng.IntN(4) > 0; o++ {
-			if a.Last++; each {
+			a.Last++
+			if each {
 				a.Types = append(a.Types, kind())
 			}
 		}
@@ -221,7 +225,8 @@ func (m *model) acknowledge(c *consumer, acks []Ack) {
 func (m *model) stored(o int) (r modelRecord) {
 	m.store.with(func() {
 		b := m.store.records[int64(o)]
-		if r.state, r.count = b.State, b.DeliveryCount; int64(o) < m.store.start || isTerminal(b.State) {
+		r.state, r.count = b.State, b.DeliveryCount
+		if int64(o) < m.store.start || isTerminal(b.State) {
 			r.state = archived
 		}
 	})

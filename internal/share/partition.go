@@ -230,7 +230,8 @@ func (p *partition) isUsable() bool {
 func (p *partition) retire() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.retired.Store(true); !p.loaded {
+	p.retired.Store(true)
+	if !p.loaded {
 		p.close(errUnloaded)
 	}
 	p.closeIfDrained()
@@ -296,7 +297,8 @@ func (p *partition) configure(s *Settings) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.settings.Store(s); p.loaded {
+	p.settings.Store(s)
+	if p.loaded {
 		p.publish()
 	}
 }
@@ -311,7 +313,8 @@ func (p *partition) expireAt(at time.Duration) {
 	if at >= p.timerAt || p.ctx.Err() != nil {
 		return
 	}
-	if p.timerAt = at; p.timer == nil {
+	p.timerAt = at
+	if p.timer == nil {
 		p.timer = time.AfterFunc(at-p.m.now(), p.expire)
 	} else {
 		p.timer.Reset(at - p.m.now())

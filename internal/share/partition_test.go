@@ -124,7 +124,8 @@ func TestSlowWrites(t *testing.T) {
 		for range 9 {
 			h.must(<-results)
 		}
-		if h.wantStart(9); h.store.writes != 2 {
+		h.wantStart(9)
+		if h.store.writes != 2 {
 			t.Errorf("got %d writes, want 2", h.store.writes)
 		}
 	})
@@ -189,7 +190,8 @@ func TestIsolationLevels(t *testing.T) {
 			h.produce(2)
 			data(1, 4)
 			c := h.join("a")
-			if c.gets(want); committed {
+			c.gets(want)
+			if committed {
 				c.acks(nil, ack(2, 3, Accept), ack(6, 9, Gap, Gap, Accept, Accept))
 				h.wantStart(10)
 				end(1, record.ControlCommit)
@@ -343,7 +345,8 @@ func TestWaitingFetches(t *testing.T) {
 				t.Errorf("fetch %d got %q, want %q", i, got, want)
 			}
 		}
-		if sleep(lockDuration); len(large) > 0 {
+		sleep(lockDuration)
+		if len(large) > 0 {
 			t.Error("a fetch returned before it had MinBytes")
 		}
 		if got := <-large; got != "0-2#2" {

@@ -57,13 +57,15 @@ func (s *selection) take(last int64) (taken bool) {
 		first, upTo := s.offers[0].First, last
 		isNew := first >= s.end
 		if s.exact {
-			if upTo = first + min(last-first, s.records-1); isNew {
+			upTo = first + min(last-first, s.records-1)
+			if isNew {
 				upTo = first + min(upTo-first, s.room-1)
 			}
 		}
 		r := s.cut(upTo)
 		r.DeliveryCount = min(r.DeliveryCount, math.MaxInt16-1) + 1
-		if s.records -= r.len(); isNew {
+		s.records -= r.len()
+		if isNew {
 			s.room -= r.len()
 		}
 		n := len(s.acquired) - 1

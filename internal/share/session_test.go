@@ -95,7 +95,8 @@ func TestPartitionErrors(t *testing.T) {
 			h.must(s.Fetch(h.t.Context(), &f))
 			for i := range f.Parts {
 				if p := &f.Parts[i]; p.Report() {
-					if reported++; errors.Is(p.Err, replica.ErrUnknownTopicID) == (p.ID == testID) {
+					reported++
+					if errors.Is(p.Err, replica.ErrUnknownTopicID) == (p.ID == testID) {
 						t.Errorf("%v: got %v", p.ID, p.Err)
 					}
 				}

@@ -34,7 +34,8 @@ func (s *Stats) count(t *ackTally) {
 
 func (s *Stats) countAcquired(ranges []Range) {
 	for _, r := range ranges {
-		if s.Acquired.Add(r.len()); r.DeliveryCount > 1 {
+		s.Acquired.Add(r.len())
+		if r.DeliveryCount > 1 {
 			s.Redelivered.Add(r.len())
 		}
 	}

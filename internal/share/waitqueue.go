@@ -27,7 +27,8 @@ type waiter struct {
 func (q *waitQueue) add(w *waiter) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if w.prev = q.tail; q.tail == nil {
+	w.prev = q.tail
+	if q.tail == nil {
 		q.head = w
 	} else {
 		q.tail.next = w

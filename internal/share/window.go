@@ -310,7 +310,8 @@ func (w *window) unlock(p policy, match func(*delivery) bool) (released, exhaust
 		}
 		s.enter(p.released(s.count))
 		s.write = w.write
-		if released += s.len(); s.state != available {
+		released += s.len()
+		if s.state != available {
 			exhausted += s.len()
 		}
 	})
@@ -369,7 +370,8 @@ func (w *window) endWrite(number uint64, start int64, stored bool) {
 		switch {
 		case s.write > number:
 		case stored:
-			if s.write = 0; s.changing {
+			s.write = 0
+			if s.changing {
 				s.enter(s.target)
 			}
 			if isTerminal(s.state) {

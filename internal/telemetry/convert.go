@@ -94,7 +94,8 @@ func convert(payload []byte, s *Subscription, limits *Limits) ([]series, [reason
 func (c *converter) addMetric(m otlpMetric, shared map[string]string, sharedFit bool) {
 	var name string
 	for point := range c.each(m.data, seriesPoints) {
-		switch c.points++; {
+		c.points++
+		switch {
 		case c.points > pointsPerSeries*c.limits.ClientSeries:
 			c.dropped[droppedClientSeries]++
 		case len(m.name) == 0 || len(m.name) > nameBytesMax:
@@ -149,7 +150,8 @@ func (c *converter) addLabels(labels map[string]string, attributes iter.Seq[[]by
 		if labels == nil {
 			labels = map[string]string{}
 		}
-		if labels[labelName(key)] = labelValue(text, c.limits.LabelBytes); len(labels) > c.limits.Labels {
+		labels[labelName(key)] = labelValue(text, c.limits.LabelBytes)
+		if len(labels) > c.limits.Labels {
 			return nil, false
 		}
 	}

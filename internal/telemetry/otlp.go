@@ -37,7 +37,8 @@ func (d *decoder) fields(b []byte) iter.Seq[field] {
 			var tag int
 			size := -1
 			if f.number, f.typ, tag = protowire.ConsumeTag(b); tag >= 0 {
-				switch b = b[tag:]; f.typ {
+				b = b[tag:]
+				switch f.typ {
 				case protowire.VarintType:
 					f.scalar, size = protowire.ConsumeVarint(b)
 				case protowire.Fixed64Type:
@@ -52,7 +53,8 @@ func (d *decoder) fields(b []byte) iter.Seq[field] {
 				d.err = errMalformed
 				return
 			}
-			if b = b[size:]; !yield(f) {
+			b = b[size:]
+			if !yield(f) {
 				return
 			}
 		}

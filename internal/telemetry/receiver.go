@@ -167,7 +167,8 @@ func (r *Receiver) admit(c *Client, s *Subscription, p *Push) (*instance, error)
 	if in == nil {
 		return nil, err
 	}
-	if in.mustSubscribe = err != nil; err != nil || !r.mu.hasRoomFor(in) {
+	in.mustSubscribe = err != nil
+	if err != nil || !r.mu.hasRoomFor(in) {
 		return nil, err
 	}
 	return in, nil

@@ -83,7 +83,8 @@ func TestLimits(t *testing.T) {
 	for i := range idleInstancesMax + 10 {
 		f.Subscribe(Client{Instance: uuid.UUID{9, byte(i), byte(i >> 8)}})
 	}
-	if f.expect("x 1", "y 1"); len(f.mu.instances) != idleInstancesMax+1 {
+	f.expect("x 1", "y 1")
+	if len(f.mu.instances) != idleInstancesMax+1 {
 		t.Errorf("%d instances", len(f.mu.instances))
 	}
 }
@@ -105,7 +106,8 @@ func TestExpiry(t *testing.T) {
 	}
 	f.expect("last 1")
 	f.clock = f.clock.Add(1)
-	if f.expect(); len(f.mu.instances)+len(f.mu.names)+f.mu.clients != 0 {
+	f.expect()
+	if len(f.mu.instances)+len(f.mu.names)+f.mu.clients != 0 {
 		t.Errorf("left: %+v", f.mu.store)
 	}
 }
@@ -119,7 +121,8 @@ func TestOnlySubscribedMetricsAreKept(t *testing.T) {
 	f.expectDropped([reasonCount]int64{droppedUnsubscribed: 1})
 	f.subscribe()
 	f.push(1, gauge("a.x", 1))
-	if f.expect(); len(f.mu.instances) != 0 {
+	f.expect()
+	if len(f.mu.instances) != 0 {
 		t.Error("an instance is kept without a subscription")
 	}
 }

@@ -148,7 +148,8 @@ func (st *store) clear(in *instance) {
 	for i := range in.series {
 		s := &in.series[i]
 		st.size -= s.size()
-		if st.names[s.name]--; st.names[s.name] == 0 {
+		st.names[s.name]--
+		if st.names[s.name] == 0 {
 			delete(st.names, s.name)
 		}
 	}
@@ -225,7 +226,8 @@ func (s series) after(old *series) series {
 	if !s.deltas || !slices.Equal(s.bounds, old.bounds) {
 		return s
 	}
-	if s.number += old.number; s.kind == metrics.KindHistogram {
+	s.number += old.number
+	if s.kind == metrics.KindHistogram {
 		s.counts = slices.Clone(s.counts)
 		for i := range s.counts {
 			s.counts[i] += old.counts[i]

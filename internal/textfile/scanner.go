@@ -88,7 +88,8 @@ func (s *Scanner) fail(err error) bool {
 // split is the bufio.SplitFunc for LF, CRLF and CR.
 func (s *Scanner) split(data []byte, atEOF bool) (advance int, line []byte, err error) {
 	if s.afterCR && len(data) > 0 {
-		if s.afterCR = false; data[0] == '\n' {
+		s.afterCR = false
+		if data[0] == '\n' {
 			advance, data = 1, data[1:]
 		}
 	}

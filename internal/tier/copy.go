@@ -78,13 +78,15 @@ func (m *Manager) copyNext(p *partition) error {
 		m.report(p, t, copying, err)
 		return err
 	}
-	if t.record(copying, nil, m.o.Now()); u == nil {
+	t.record(copying, nil, m.o.Now())
+	if u == nil {
 		return nil
 	}
 	if now, err := m.trackTieredEnd(p, log); err != nil || now <= end && log.Offsets().LogStart <= u.Segment.End {
 		return errWaiting // without a backoff, the same segment would be uploaded in a loop
 	}
-	if m.copies.wake(p); log.UploadLag().Segments == 0 {
+	m.copies.wake(p)
+	if log.UploadLag().Segments == 0 {
 		m.surveys.wake(p) // for retention.bytes
 	}
 	return nil
@@ -93,7 +95,8 @@ func (m *Manager) copyNext(p *partition) error {
 // recordBacklog records whether a segment is due for upload, and the size of all that are not uploaded.
 func (t *tenure) recordBacklog(due bool, bytes int64) {
 	t.set(func(s *progress) {
-		if s.backlog = bytes; !due {
+		s.backlog = bytes
+		if !due {
 			s.behindSince = time.Time{}
 		} else if s.behindSince.IsZero() {
 			s.behindSince, s.firstBacklog = time.Now(), bytes

@@ -51,7 +51,8 @@ type ForecastSegment struct {
 func (f *Forecast) Walk(visit func(ForecastSegment)) (logStart, bySize int64) {
 	var bytes, end int64
 	f.rules.eachLive(f.segments, func(seg *remote.Segment, first, last, weight int64) bool {
-		if bytes += weight; last >= end {
+		bytes += weight
+		if last >= end {
 			visit(ForecastSegment{Base: max(first, end), End: last + 1, Size: weight, Largest: newest(seg)})
 			end = last + 1
 		}

@@ -165,7 +165,8 @@ const concurrentLoads = 32
 func (m *Manager) Reconfigure(s Settings) {
 	m.configuring.Lock()
 	defer m.configuring.Unlock()
-	if m.settings.Store(&s); m.started {
+	m.settings.Store(&s)
+	if m.started {
 		m.applySettingsLocked()
 	}
 }

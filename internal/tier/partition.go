@@ -169,7 +169,8 @@ func (m *Manager) load(p *partition) error {
 	} else if waived || m.servesWithoutCatalog(p, t, err) {
 		err = errors.Join(err, p.replica.Resume(t.epoch, nil))
 	}
-	if t.record(loading, err, m.o.Now()); err == nil {
+	t.record(loading, err, m.o.Now())
+	if err == nil {
 		t.loaded.Store(true)
 		m.surveys.wake(p)
 	}
@@ -197,7 +198,8 @@ func (m *Manager) trackTieredEnd(p *partition, log *commitlog.Log) (int64, error
 		if max(c.end, o.LocalStart()) <= end {
 			m.confirmations.wake(p)
 		}
-		if log.SetTieredEnd(end); slices.Equal(epochs, log.Epochs()) { // otherwise a follower may have truncated its log
+		log.SetTieredEnd(end)
+		if slices.Equal(epochs, log.Epochs()) { // otherwise a follower may have truncated its log
 			return end, nil
 		}
 	}

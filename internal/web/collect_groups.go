@@ -83,7 +83,8 @@ func limitOffsets(topics []groupTopic, limit int) (s shownOffsets) {
 	s.topics = make([]groupTopic, 0, len(topics))
 	room, partitions := limit, 0
 	for _, t := range topics {
-		if partitions += len(t.topic.ends); len(t.offsets) > room {
+		partitions += len(t.topic.ends)
+		if len(t.offsets) > room {
 			s.omitted += len(t.offsets)
 			continue
 		}

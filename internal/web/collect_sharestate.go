@@ -27,7 +27,8 @@ func ShareCoordinator(c *sharestate.Coordinator) Collector {
 		shards, keys := c.Stats(ctx), 0
 		w.Begin(shareStatePruned)
 		for _, s := range shards {
-			if keys += s.SharePartitions; s.PrunedOffset > 0 {
+			keys += s.SharePartitions
+			if s.PrunedOffset > 0 {
 				w.Int(s.PrunedOffset, strconv.Itoa(int(s.Partition)))
 			}
 		}

@@ -96,7 +96,8 @@ func (r *lagReader) take() *lagSnapshot {
 	defer cancelShares()
 	r.groups.AddShareOffsets(shares, s.groups)
 	topics := s.listTopics(r.view.Metadata())
-	if remote := r.readLocal(topics); s.current {
+	remote := r.readLocal(topics)
+	if s.current {
 		r.readRemote(topics, remote)
 	}
 	for _, t := range topics {

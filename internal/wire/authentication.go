@@ -109,7 +109,8 @@ func (c *Conn) authenticate(t *transport) error {
 			return err
 		}
 		step, err := c.step(frame)
-		if flushErr := c.flush(); err == nil { // flush now, while the authentication timeout applies
+		flushErr := c.flush()
+		if err == nil { // flush now, while the authentication timeout applies
 			err = flushErr
 		}
 		if err == nil && step.Caller != nil && step.NoReauth {
@@ -240,7 +241,8 @@ func (c *Conn) recordAuthFailure(err error) {
 	if c.failed || isDisconnect(err) {
 		return
 	}
-	if c.failed = true; c.pending != nil {
+	c.failed = true
+	if c.pending != nil {
 		c.security.Auths.Failed.Add(1)
 	} else {
 		c.security.Reauths.Failed.Add(1)

@@ -97,7 +97,8 @@ func (c *Conn) serve() {
 	if c.reauth.missed.Load() {
 		err = c.endSession(errAuthTimeout)
 	}
-	if flushErr := c.flush(); err == nil {
+	flushErr := c.flush()
+	if err == nil {
 		err = flushErr
 	}
 	if c.queue != nil {
@@ -197,7 +198,8 @@ func (c *Conn) handle(frame []byte) error {
 	r.Body = nil
 	c.endFrame() // release it now, so that a client that does not read the response does not also hold the request's memory
 	queued := c.queued.Load() > 0
-	if c.unpipelined++; queued || c.in.pipelined() || long {
+	c.unpipelined++
+	if queued || c.in.pipelined() || long {
 		c.unpipelined = 0
 	}
 	if err != nil || c.out.dropped {

@@ -129,7 +129,8 @@ func TestTake(t *testing.T) {
 	wantRead(t, []byte("abc"), take(-1), "", -1)
 	d := NewDecoder([]byte("abc"))
 	head := d.Take(1)
-	if _ = append(head, 'x'); string(d.Take(2)) != "bc" {
+	_ = append(head, 'x')
+	if string(d.Take(2)) != "bc" {
 		t.Error("appending to a returned slice overwrote the following bytes")
 	}
 }

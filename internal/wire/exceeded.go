@@ -74,7 +74,8 @@ type shortage struct {
 
 // observe logs a warning if requests have been waiting for long. The reaper calls it once a second.
 func (s *shortage) observe(log *slog.Logger, now int64, stats PoolStats) {
-	if s.seconds++; stats.Waiting == 0 {
+	s.seconds++
+	if stats.Waiting == 0 {
 		s.seconds = 0
 	}
 	if s.seconds >= shortageSeconds && now >= s.warnAt {

@@ -63,7 +63,8 @@ var flexibleSince = func() (since [kmsg.MaxKey + 1]int16) {
 			continue
 		}
 		for v := r.MaxVersion(); v >= 0; v-- {
-			if r.SetVersion(v); !r.IsFlexible() {
+			r.SetVersion(v)
+			if !r.IsFlexible() {
 				break
 			}
 			since[key] = v
@@ -86,7 +87,8 @@ func parseHeader(frame []byte, r *Request) (clientID []byte, err error) {
 	clientID = d.String(false)
 	if flexible(r.Key, r.Version) {
 		tagged := d
-		if d.SkipTags(); d.bad && r.Key == apiVersionsKey {
+		d.SkipTags()
+		if d.bad && r.Key == apiVersionsKey {
 			d = tagged
 		}
 	}

@@ -112,7 +112,8 @@ func (s *Server) closeIdlestLocked(among func(*Conn) bool) bool {
 	var idlest *Conn
 	looked := 0
 	for c := range s.mu.conns { // map order, so this is a random sample
-		if looked++; looked > displaceScanMax {
+		looked++
+		if looked > displaceScanMax {
 			break
 		}
 		if among(c) && (idlest == nil || c.idlerThan(idlest)) {

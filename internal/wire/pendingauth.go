@@ -150,10 +150,12 @@ func (v *pendingConn) endLocked(evicted error) {
 		delete(l.heavy, own)
 	}
 	l.all.conns.Remove(v.inAll)
-	if own.conns.Remove(v.inAddr); own.conns.Len() == 0 {
+	own.conns.Remove(v.inAddr)
+	if own.conns.Len() == 0 {
 		delete(l.byAddr, v.origin)
 	}
-	if v.inAll, v.inAddr, v.evicted = nil, nil, evicted; evicted != nil {
+	v.inAll, v.inAddr, v.evicted = nil, nil, evicted
+	if evicted != nil {
 		v.conn.cancel()
 		v.conn.nc.SetDeadline(time.Unix(1, 0)) // Close would block until the connection's goroutine stops reading
 	}
@@ -175,7 +177,8 @@ func (f *failures) due(addr netip.Addr, tick int64) int64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	last, known := f.byAddr[addr]
-	if last.count++; known && last.tick == tick {
+	last.count++
+	if known && last.tick == tick {
 		f.byAddr[addr] = last
 		return 0
 	}

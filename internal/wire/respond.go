@@ -10,7 +10,8 @@ func (c *Conn) enqueue() error {
 	}
 	w := c.out
 	c.out = Response{flush: w.flush, share: w.share}
-	if w.flush = nil; w.share.holds() {
+	w.flush = nil
+	if w.share.holds() {
 		c.out.share = &share{pool: &c.server.responses, conn: c}
 	} else {
 		w.share = nil

@@ -73,7 +73,8 @@ func (c *Conn) cork(on bool) {
 	if !c.direct() {
 		return
 	}
-	if c.wr.corked = 0; on {
+	c.wr.corked = 0
+	if on {
 		c.wr.corked = 1
 	}
 	_ = c.raw.Control(c.wr.cork)

@@ -20,7 +20,8 @@ func TestSendfileFallback(t *testing.T) {
 		wr.sendfile = func(fd uintptr) bool {
 			wr.left -= size - part
 			done := sendfile(fd)
-			if wr.left += size - part; done {
+			wr.left += size - part
+			if done {
 				wr.err = errno
 			}
 			return done

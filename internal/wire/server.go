@@ -262,7 +262,8 @@ func (s *Server) remove(c *Conn) {
 	if c.displaced {
 		s.mu.displaced--
 	}
-	if s.mu.perIP[c.addr]--; s.mu.perIP[c.addr] == 0 {
+	s.mu.perIP[c.addr]--
+	if s.mu.perIP[c.addr] == 0 {
 		delete(s.mu.perIP, c.addr)
 	}
 }

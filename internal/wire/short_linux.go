@@ -63,7 +63,8 @@ func (w *shortWriter) writeAll(c *Conn, b []byte) error {
 	}
 	w.b, w.errno = b, 0
 	err := c.raw.Write(w.write)
-	if w.b = nil; err == nil && w.errno != 0 {
+	w.b = nil
+	if err == nil && w.errno != 0 {
 		return os.NewSyscallError("sendto", w.errno)
 	}
 	return err

@@ -39,7 +39,8 @@ func (c *Conn) handshake(t *transport) error {
 	t.turns = c.server.handshakes
 	err := stream.Handshake()
 	t.endTurn()
-	if t.turns = nil; err != nil {
+	t.turns = nil
+	if err != nil {
 		return err
 	}
 	c.stream, c.tls = stream, t
@@ -82,7 +83,8 @@ func (t *transport) Read(p []byte) (int, error) {
 	n, err := t.Conn.Read(p)
 	t.drained = n < len(p)
 	if t.pending != nil && err == nil {
-		if t.pending.add(n); t.turns != nil {
+		t.pending.add(n)
+		if t.turns != nil {
 			err = t.takeTurn()
 		}
 	}
@@ -154,7 +156,8 @@ func (t *transport) SetWriteDeadline(at time.Time) error {
 
 // readTLS is read for a TLS connection. It holds no buffer while it waits for the first bytes of a request.
 func (c *Conn) readTLS(want int) (n int, err error) {
-	if c.in.releaseIfEmpty(); c.in.buf != nil {
+	c.in.releaseIfEmpty()
+	if c.in.buf != nil {
 		return c.readStream(c.in.room(want))
 	}
 	n, err = c.readStream(c.tls.first[:])

@@ -89,7 +89,8 @@ func (p *Producer) produce(ctx context.Context, partition int32) {
 		client := clients[p.leaders[partition].node]
 		p.leaders[partition].abandon = cancel
 		p.mu.Unlock()
-		if began := time.Now(); client != nil && p.send(attempt, client, partition) {
+		began := time.Now()
+		if client != nil && p.send(attempt, client, partition) {
 			p.Acknowledged(partition, time.Since(began))
 		}
 		cancel()

@@ -155,7 +155,8 @@ func Outline(resp kmsg.Response) string { return outline(reflect.ValueOf(resp).E
 func outline(v reflect.Value) string {
 	var parts []string
 	for f, field := range v.Fields() {
-		switch field = reflect.Indirect(field); {
+		field = reflect.Indirect(field)
+		switch {
 		case !field.IsValid() || field.IsZero():
 		case strings.HasSuffix(f.Name, "ErrorCode"), strings.HasSuffix(f.Name, "AuthorizedOperations") && field.Int() > 0,
 			slices.Contains([]string{"Topic", "Group", "TransactionalID", "ResourceName", "User"}, f.Name):

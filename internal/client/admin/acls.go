@@ -75,7 +75,8 @@ func (c *Client) AsWritten(ctx context.Context, user string, bindings []acl.Bind
 	all, _ := c.allBindings(ctx) // without the permission to list ACLs, the normal spelling applies
 	bindings = slices.Clone(bindings)
 	for i, b := range bindings {
-		if b.Principal = security.Principal(user); slices.Contains(all, b) {
+		b.Principal = security.Principal(user)
+		if slices.Contains(all, b) {
 			bindings[i] = b
 		}
 	}

@@ -119,7 +119,8 @@ func (e ConfigEdit) effect(kind ConfigKind, old Config) ConfigChange {
 	wasSet := old.Origin == own && old.From == ""
 	switch e.Op {
 	case kmsg.IncrementalAlterConfigOpDelete:
-		if change.New, change.Changed = old.ConfigValue, wasSet; wasSet {
+		change.New, change.Changed = old.ConfigValue, wasSet
+		if wasSet {
 			change.New = old.inherited
 		}
 		return change

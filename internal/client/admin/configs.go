@@ -184,7 +184,8 @@ func (c *Client) ListConfigs(ctx context.Context, kinds ...ConfigKind) (list []C
 	var failures error
 	for chunk := range slices.Chunk(resources, resourcesPerRequest) { // keeps only the overrides of many topics in memory
 		described, err := describeConfigs(ctx, c.kafka, chunk, nil)
-		if failures = errors.Join(failures, err); ctx.Err() != nil {
+		failures = errors.Join(failures, err)
+		if ctx.Err() != nil {
 			break
 		}
 		for _, r := range chunk {
@@ -194,7 +195,8 @@ func (c *Client) ListConfigs(ctx context.Context, kinds ...ConfigKind) (list []C
 					own.Configs = append(own.Configs, configOf(r.Kind, entry))
 				}
 			}
-			if slices.SortFunc(own.Configs, func(a, b Config) int { return strings.Compare(a.Key, b.Key) }); len(own.Configs) > 0 {
+			slices.SortFunc(own.Configs, func(a, b Config) int { return strings.Compare(a.Key, b.Key) })
+			if len(own.Configs) > 0 {
 				list = append(list, own)
 			}
 		}

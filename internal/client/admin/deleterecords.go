@@ -148,7 +148,8 @@ func (c *Client) DeleteRecords(ctx context.Context, plan *DeletionPlan) error {
 			if internal := config.InternalTopicNamed(t.Topic); internal != nil && errors.Is(failure, kerr.InvalidTopicException) {
 				failure = withMessage(failure, internal.Rejection("its records are still needed").Error())
 			}
-			if deleted[id] = failure == nil; failure != nil {
+			deleted[id] = failure == nil
+			if failure != nil {
 				err = errors.Join(err, fmt.Errorf("%v: %w", id, failure))
 			}
 		}

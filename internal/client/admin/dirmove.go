@@ -115,7 +115,8 @@ func (l *dirListing) findDir(broker int32, wanted string) (string, error) {
 	}
 	var paths []string
 	for _, d := range l.dirs {
-		if paths = append(paths, d.Path); path.Clean(d.Path) != path.Clean(wanted) {
+		paths = append(paths, d.Path)
+		if path.Clean(d.Path) != path.Clean(wanted) {
 			continue
 		}
 		if !d.Online {

@@ -172,7 +172,8 @@ func planFeatures(features map[string]Feature, o FeatureOptions) (_ *FeaturePlan
 	}
 	if o.Release != 0 {
 		for name, level := range releaseLevels(o.Release) {
-			if f, ok := features[name]; name == metadataFeature {
+			f, ok := features[name]
+			if name == metadataFeature {
 				levels[name] = level
 			} else if ok && o.Downgrade {
 				levels[name] = min(level, f.Level)

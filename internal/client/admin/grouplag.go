@@ -109,7 +109,8 @@ func offlineCoordinators(leaders leaderTable, name, stored string) error {
 func groupFailures(list []GroupSummary) (first error) {
 	others := 0
 	for i := range list {
-		if g := &list[i]; first == nil {
+		g := &list[i]
+		if first == nil {
 			first = groupError(g.Group.Group, g.failure)
 		} else if g.failure != nil {
 			others++
@@ -283,7 +284,8 @@ func (b groupBatch) loadOffsets(ctx context.Context, c *Client) (err error) {
 	}
 	for _, shard := range c.kafka.RequestSharded(ctx, req) {
 		resp, _ := shard.Resp.(*kmsg.OffsetFetchResponse)
-		if err = cmp.Or(err, shard.Err); resp == nil {
+		err = cmp.Or(err, shard.Err)
+		if resp == nil {
 			continue
 		}
 		for _, result := range resp.Groups {

@@ -331,7 +331,8 @@ func (c *Client) loadLag(ctx context.Context, leaders leaderTable, list []*Group
 	for _, p := range list {
 		p.setRange(starts.at(p.Topic, p.Partition), ends.at(p.Topic, p.Partition))
 	}
-	if err = cmp.Or(err, startErr); o.Seconds {
+	err = cmp.Or(err, startErr)
+	if o.Seconds {
 		err = errors.Join(err, c.loadTimeLag(ctx, leaders, list, o.Times))
 	}
 	return err

@@ -84,7 +84,8 @@ func (c *Client) offsetsFromLeaders(ctx context.Context, leaders leaderTable, ti
 			req := requests[p.Leader]
 			if req == nil {
 				req = kmsg.NewPtrListOffsetsRequest()
-				if requests[p.Leader] = req; committed {
+				requests[p.Leader] = req
+				if committed {
 					req.IsolationLevel = 1
 				}
 			}

@@ -92,7 +92,8 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 				b.err = fmt.Errorf("broker %d does not respond: %w", id, b.err)
 			}
 			responded <- i
-			if <-listed; !b.silent {
+			<-listed
+			if !b.silent {
 				c.movesOn(ctx, id, running, b)
 			}
 		})
@@ -106,7 +107,8 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 	}
 	close(listed)
 	throttled, incomplete := throttledReplicas(ctx, source, running)
-	if requests.Wait(); Denied(err) {
+	requests.Wait()
+	if Denied(err) {
 		return nil, nil, err
 	} else if err != nil {
 		incomplete = errors.Join(fmt.Errorf("no active controller responds, so reassignments or self-repair are unknown: %w", err), incomplete)

@@ -98,7 +98,8 @@ func (p nodeProbe) run(ctx context.Context) (NodeHealth, error) {
 	}
 	isBroker := slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Metadata.Int16() })
 	req := kmsg.NewPtrDescribeClusterRequest()
-	if req.UnknownTags.Set(extension.HealthTag, []byte(p.check)); !isBroker {
+	req.UnknownTags.Set(extension.HealthTag, []byte(p.check))
+	if !isBroker {
 		req.EndpointType = 2 // controllers (KIP-919)
 	}
 	resp, err := req.RequestWith(ctx, p.node)

@@ -109,7 +109,8 @@ func splitRows(text []byte, delimiter rune) (rows []csvRow, _ error) {
 		for len(cells) > 0 && cells[len(cells)-1] == "" {
 			cells = cells[:len(cells)-1]
 		}
-		if line, _ := r.FieldPos(0); len(cells) > 0 && !strings.HasPrefix(cells[0], "sep=") { // Excel's hint at the delimiter
+		line, _ := r.FieldPos(0)
+		if len(cells) > 0 && !strings.HasPrefix(cells[0], "sep=") { // Excel's hint at the delimiter
 			rows = append(rows, csvRow{line, cells})
 		}
 	}

@@ -65,7 +65,8 @@ func (c *Client) SurveyTransactions(ctx context.Context) (s TransactionSurvey, i
 	for i := range s.Open {
 		o := &s.Open[i]
 		x := cmp.Or(byProducer[o.ProducerID], &Transaction{})
-		if o.TransactionalID = x.ID; !slices.Contains(x.Partitions[o.Partition.Topic], o.Partition.Partition) {
+		o.TransactionalID = x.ID
+		if !slices.Contains(x.Partitions[o.Partition.Topic], o.Partition.Partition) {
 			untracked.Add(o.Partition.Topic, o.Partition.Partition)
 		}
 	}
@@ -101,7 +102,8 @@ func (c *Client) blockingTransactions(ctx context.Context, leaders leaderTable) 
 	defer cancel()
 	producers, err := c.DescribeProducers(ctx, blocked...)
 	for _, p := range producers {
-		if end := ends.at(p.Partition.Topic, p.Partition.Partition); p.TransactionStart >= 0 {
+		end := ends.at(p.Partition.Topic, p.Partition.Partition)
+		if p.TransactionStart >= 0 {
 			list = append(list, OpenTransaction{Partition: p.Partition, FirstOffset: p.TransactionStart, HighWatermark: end,
 				ProducerID: p.ProducerID, ProducerEpoch: int16(p.ProducerEpoch), LastWrite: p.LastWrite, Blocked: max(end-p.TransactionStart, 0)})
 		}

@@ -190,7 +190,8 @@ func (c *Client) offsetsAt(ctx context.Context, partitions []kadm.PartitionDetai
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if id := (topic.Partition{Topic: t.Topic, Partition: p.Partition}); p.ErrorCode == 0 {
+			id := (topic.Partition{Topic: t.Topic, Partition: p.Partition})
+			if p.ErrorCode == 0 {
 				offsets[id] = p.Offset
 			} else if err == nil {
 				err = fmt.Errorf("%v: %w", id, kerr.ErrorForCode(p.ErrorCode))

@@ -97,7 +97,8 @@ func (p *planner) betterChoice(m *Move, d kadm.PartitionDetail, ofTopic map[int3
 		for _, to := range candidates {
 			allowed := grows && i >= len(m.From) || !grows && dispensable(d, from) == dispensable(d, to)
 			if allowed && ofTopic[from]-ofTopic[to] > 1 && !slices.Contains(m.To, to) && p.sameRack(m, i, to) <= p.sameRack(m, i, from) {
-				if m.To[i] = to; !grows {
+				m.To[i] = to
+				if !grows {
 					slices.SortFunc(m.To, func(a, b int32) int { return slices.Index(m.From, a) - slices.Index(m.From, b) })
 				}
 				return from, to, true

@@ -67,7 +67,8 @@ func (c *Client) slowestRoundTrip(ctx context.Context, ids []int32) float64 {
 		for range 2 { // the first request may have to connect
 			start := time.Now()
 			_, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, broker)
-			if times[i] = history.Round(time.Since(start).Seconds() * 1000); err != nil {
+			times[i] = history.Round(time.Since(start).Seconds() * 1000)
+			if err != nil {
 				return
 			}
 		}

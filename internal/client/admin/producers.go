@@ -44,7 +44,8 @@ func (c *Client) DescribeProducers(ctx context.Context, selected ...Selection) (
 		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: name, Partitions: numbers})
 	}
 	resp, err := req.RequestWith(ctx, c.kafka)
-	if failures = errors.Join(failures, err); resp == nil {
+	failures = errors.Join(failures, err)
+	if resp == nil {
 		return nil, failures
 	}
 	for _, t := range resp.Topics {

@@ -57,7 +57,8 @@ func quorumOf(p quorumPartition) *Quorum {
 		first := len(q.Members)
 		for _, r := range list {
 			m := QuorumMember{ID: r.ReplicaID, Voter: i == 0, LogEnd: Unknown, Lag: Unknown, LagMs: Unknown}
-			if m.Lagging = now-r.LastCaughtUpTimestamp > voterLagMax.Milliseconds(); r.LogEndOffset >= 0 {
+			m.Lagging = now-r.LastCaughtUpTimestamp > voterLagMax.Milliseconds()
+			if r.LogEndOffset >= 0 {
 				m.LogEnd, m.Lag = r.LogEndOffset, max(end-r.LogEndOffset, 0)
 			}
 			if r.LastCaughtUpTimestamp > 0 {

@@ -138,7 +138,8 @@ func (s *clusterState) brokerChanges(moves []Move) (list []BrokerChange) {
 	add := func(replicas []int32, n int, size int64) {
 		for i, id := range replicas {
 			load := &changes[id].After
-			if load.Replicas, load.Bytes = load.Replicas+n, load.Bytes+int64(n)*size; i == 0 {
+			load.Replicas, load.Bytes = load.Replicas+n, load.Bytes+int64(n)*size
+			if i == 0 {
 				load.Leaders += n
 			}
 		}

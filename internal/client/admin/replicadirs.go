@@ -59,7 +59,8 @@ func (c *Client) listDirs(ctx context.Context, brokers []int32, partitions []top
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
-		if responses[i] = resp; err != nil {
+		responses[i] = resp
+		if err != nil {
 			responses[i], failures[i] = nil, fmt.Errorf("log directories of broker %d: %w", brokers[i], err)
 		}
 	})

@@ -157,7 +157,8 @@ func (c *Client) ResetOffsets(ctx context.Context, plan *ResetPlan) error {
 		return err
 	}
 	req := kmsg.NewPtrOffsetCommitRequest()
-	if req.Group = plan.Group; plan.hasMembers {
+	req.Group = plan.Group
+	if plan.hasMembers {
 		req.MemberID = topic.ResetMember
 	}
 	for i, change := range plan.Changes {

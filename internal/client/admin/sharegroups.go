@@ -156,7 +156,8 @@ func (c *Client) asShareGroup(ctx context.Context, id string) (g *Group, exists 
 	if err := c.requireShareGroups(ctx); err != nil {
 		return nil, false, err
 	}
-	switch g, err = c.group(ctx, id); {
+	g, err = c.group(ctx, id)
+	switch {
 	case errors.Is(err, ErrNoGroup):
 		return &Group{Group: id, Type: ShareGroup}, false, nil
 	case err == nil && g.Type != ShareGroup:

@@ -85,7 +85,8 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 		}
 	})
 	status.Problems = append(status.Problems, c.storageProblems(ctx, s.brokers)...)
-	if requests.Wait(); ctx.Err() != nil {
+	requests.Wait()
+	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	for _, detail := range s.partitions {

@@ -121,7 +121,8 @@ func addPartitions(ctx context.Context, send func(context.Context, int, ...strin
 			return done, errors.Join(failures, err)
 		}
 		for _, r := range responses.Sorted() {
-			if done[r.Topic] = r.Err == nil; r.Err != nil {
+			done[r.Topic] = r.Err == nil
+			if r.Err != nil {
 				failures = errors.Join(failures, topicError(r.Topic, r.Err, r.ErrMessage))
 			}
 		}
@@ -217,7 +218,8 @@ func (c *Client) AlterTopics(ctx context.Context, plan *AlterPlan, o ReassignOpt
 		accepted, err = c.sendConfigs(ctx, plan.configs, false)
 		var last *ConfigPlan
 		for _, p := range accepted {
-			if configured[p.Resource.Name] = true; p.Changed() > 0 {
+			configured[p.Resource.Name] = true
+			if p.Changed() > 0 {
 				last = p
 			}
 		}

@@ -86,7 +86,8 @@ func (c *Client) MeasureTopics(ctx context.Context) (list []TopicMeasurement, si
 		m.TopicSummary, m.LargestPartition = summarize(t, replicas[*t.Topic])
 		m.ID = uuid.UUID(t.TopicID).String()
 		for _, end := range ends[m.Name] {
-			if m.EndOffsets += end; end < 0 {
+			m.EndOffsets += end
+			if end < 0 {
 				m.EndOffsets = Unknown
 				break
 			}
@@ -105,7 +106,8 @@ func (c *Client) topicsWithReplicas(ctx context.Context) (_ []kmsg.MetadataRespo
 	var sizing sync.WaitGroup
 	sizing.Go(func() { l, sizesErr = c.listDirs(ctx, online, nil) })
 	m, err := topicMetadata(ctx, c.kafka)
-	if sizing.Wait(); err != nil || ctx.Err() != nil {
+	sizing.Wait()
+	if err != nil || ctx.Err() != nil {
 		return nil, nil, nil, cmp.Or(err, ctx.Err())
 	}
 	replicas = make(map[string][]*Replica, len(m.Topics))

@@ -37,7 +37,8 @@ func (c *Client) PlanUnregisterBroker(ctx context.Context, id int32, force bool)
 		registered = append(registered, b.NodeID)
 	}
 	// Versions before 2 omit fenced brokers. A broker that lacks the client's listener is omitted too, hence force.
-	if slices.Sort(registered); resp.Version >= 2 && !slices.Contains(registered, id) && !force {
+	slices.Sort(registered)
+	if resp.Version >= 2 && !slices.Contains(registered, id) && !force {
 		return nil, fmt.Errorf("broker %d is not registered: want one of %v", id, registered)
 	}
 	s, err := c.loadMetadata(ctx)

@@ -65,7 +65,8 @@ func brokerPage(r *request) (*page, error) {
 	case admin.Denied(b.Err):
 		v.NoHistory = "Charts and log directories need the permission Describe on the cluster."
 	default:
-		if v.NoHistory = "This broker has no charts: " + admin.ErrNoHistory.Error() + "."; b.History != nil {
+		v.NoHistory = "This broker has no charts: " + admin.ErrNoHistory.Error() + "."
+		if b.History != nil {
 			data.History = brokerTraffic(b.History)
 			v.Traffic = new(data.History.view("groups that it coordinates"))
 		}

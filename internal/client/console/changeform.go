@@ -184,7 +184,8 @@ func (f *changeForm) fill(in changeInput, rejection error) {
 			field.Options[i].Selected = slices.ContainsFunc(in[field.Name], func(value string) bool { return strings.EqualFold(value, o.Value) })
 		}
 		value := cmp.Or(in.exact(field.Name), field.Value)
-		if field.Value = human.Printable(value); field.Lines > 0 {
+		field.Value = human.Printable(value)
+		if field.Lines > 0 {
 			field.Value = human.PrintableLines(value)
 		}
 		if field.Value != value {

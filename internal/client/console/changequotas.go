@@ -28,7 +28,8 @@ func enteredQuotaEntity(in changeInput) (entity admin.QuotaEntity, args []string
 			args = append(args, kind+":"+name)
 		}
 	}
-	switch entity, _ = admin.CutQuotaEntity(args); {
+	entity, _ = admin.CutQuotaEntity(args)
+	switch {
 	case len(entity) == 0:
 		return nil, nil, fieldErrorf("user", "enter a user, a client ID or both, or an IP address")
 	case len(entity) > 1 && in.exact("ip") != "":

@@ -93,7 +93,8 @@ func planCreateTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 	}
 	sensitive := false
 	for i, e := range edits {
-		if flags = append(flags, "--config", lines[i]); validated.Sensitive[e.Key] {
+		flags = append(flags, "--config", lines[i])
+		if validated.Sensitive[e.Key] {
 			e.Value, sensitive = hiddenConfig, true
 		}
 		plan.Changes = append(plan.Changes, admin.Change{Resource: e.Key, New: &e.Value})

@@ -133,7 +133,8 @@ func (s chartSpec) draw(points []chartPoint, now time.Time) chart {
 		for _, p := range points {
 			peaks[i] = max(peaks[i], p.values[i])
 		}
-		if peak = max(peak, peaks[i]); peaks[i] >= 0 {
+		peak = max(peak, peaks[i])
+		if peaks[i] >= 0 {
 			c.Empty = ""
 		}
 	}
@@ -233,7 +234,8 @@ func chartPaths(points []chartPoint, line int, x func(time.Time) int, y func(flo
 		area.WriteString(segment)
 		last, fromX, fromY = path, toX, toY
 	}
-	if closeArea(); line > 0 {
+	closeArea()
+	if line > 0 {
 		area.Reset()
 	}
 	return chartLine{Solid: solid.String(), Dashed: dashed.String(), Area: area.String()}

@@ -35,7 +35,8 @@ type clusterTwin struct {
 
 func (f *fixture) clusterTwin() (twin clusterTwin, now history.Point) {
 	f.Helper()
-	if f.json("./", &twin); len(twin.History.Points) > 0 {
+	f.json("./", &twin)
+	if len(twin.History.Points) > 0 {
 		now = twin.History.Points[len(twin.History.Points)-1]
 	}
 	return twin, now
@@ -131,7 +132,8 @@ func TestClusterHistory(t *testing.T) {
 		f.page("broker?id=2&q=cleaner.threads").shows("log.cleaner.threads 1 default")
 
 		described, err := f.admin.DescribeCluster(f.Context())
-		if f.must(err); !reflect.DeepEqual(&twin.Cluster, described) {
+		f.must(err)
+		if !reflect.DeepEqual(&twin.Cluster, described) {
 			f.Errorf("the JSON form has %+v, and gregor cluster describe %+v", twin.Cluster, described)
 		}
 
@@ -380,7 +382,8 @@ func TestClusterPageSize(t *testing.T) {
 			z.Write(part)
 			z.Close()
 		}
-		if f.Logf("%d bytes", compressed.Len()); compressed.Len() > 80<<10 {
+		f.Logf("%d bytes", compressed.Len())
+		if compressed.Len() > 80<<10 {
 			f.Error("the first page and its assets exceed 80 KiB")
 		}
 	})

@@ -61,7 +61,8 @@ func diskFigures(d admin.Disk) diskView {
 	switch f.Trend {
 	case history.Growing:
 		v.Growth, v.Basis = "+"+human.Bytes(int64(f.Growth*3600))+"/h", "Forecast from the peaks of the last "+basis+"."
-		if v.FullIn = "over a year"; f.FullInSeconds != history.Unknown {
+		v.FullIn = "over a year"
+		if f.FullInSeconds != history.Unknown {
 			v.FullIn, v.Urgent = "about "+diskTime(max(f.FullInSeconds, 60)), f.FullInSeconds < int64(diskWarningTime.Seconds())
 		}
 	case history.Steady:

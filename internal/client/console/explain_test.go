@@ -105,10 +105,12 @@ func (f *lifetime) within(w logview.Window, width time.Duration, exists func() b
 	if w.Earliest.IsZero() || w.Latest.IsZero() || w.Latest.Sub(w.Earliest) > width {
 		f.Fatalf("the window is %+v, want one of at most %v", w, width)
 	}
-	if time.Sleep(time.Until(w.Earliest.Add(-lifetimeMargin))); !exists() {
+	time.Sleep(time.Until(w.Earliest.Add(-lifetimeMargin)))
+	if !exists() {
 		f.Fatalf("gone at %v, before the window %+v", time.Now().UTC(), w)
 	}
-	if time.Sleep(time.Until(w.Latest.Add(lifetimeMargin))); exists() {
+	time.Sleep(time.Until(w.Latest.Add(lifetimeMargin)))
+	if exists() {
 		f.Fatalf("still there at %v, after the window %+v", time.Now().UTC(), w)
 	}
 }
@@ -133,7 +135,8 @@ func (f *lifetime) stays(offset int64, codes ...string) *logview.Explanation {
 	if e.State != logview.Present || !e.Latest.IsZero() {
 		f.Fatalf("offset %d is %s, and goes by %v: %+v", offset, e.State, e.Latest, e.Reasons)
 	}
-	if time.Sleep(45 * time.Second); !f.has(offset) {
+	time.Sleep(45 * time.Second)
+	if !f.has(offset) {
 		f.Fatalf("offset %d is gone, although: %s", offset, e.Summary)
 	}
 	return e
@@ -184,7 +187,8 @@ func TestExplainPredictsRemoval(t *testing.T) {
 			time.Sleep(time.Until(f.detail().Log.Roll.After))
 			f.put("-b")
 			time.Sleep(time.Millisecond)
-			if f.put("-c"); f.detail().Log.Segments[0].End != 2 {
+			f.put("-c")
+			if f.detail().Log.Segments[0].End != 2 {
 				f.Errorf("the log did not roll at the predicted time: %+v", f.detail().Log.Segments)
 			}
 			f.goes(2, logview.ByTime, check, "active-segment")

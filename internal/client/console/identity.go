@@ -55,7 +55,8 @@ func methodsOf(listeners []web.ClientListener) (methods []method) {
 			case "PLAIN":
 				add(byPassword)
 			case "SCRAM-SHA-256", "SCRAM-SHA-512":
-				if add(byPassword); l.DelegationTokens {
+				add(byPassword)
+				if l.DelegationTokens {
 					add(byDelegationToken)
 				}
 			case "OAUTHBEARER":
@@ -79,7 +80,8 @@ func (m method) identity(node web.ConsoleNode, user, secret string) (identity, e
 	}
 	who := identityOn(m.listener, security.User(user))
 	who.brokers.Credentials = &admin.Credentials{Mechanism: m.mechanism, User: user, Secret: security.Hide(secret), DelegationToken: m.Kind == byDelegationToken}
-	switch who.user = user; m.Kind {
+	who.user = user
+	switch m.Kind {
 	case byDelegationToken:
 		who.principal = node.TokenOwner(user)
 		_, who.user = who.principal.Split()

@@ -267,7 +267,8 @@ func TestConsoleGainsNothingFromTheBrokersAddress(t *testing.T) {
 			f.Helper()
 			f.signIn("alice")
 			f.addACL(b)
-			if r := f.get("topics"); allowed {
+			r := f.get("topics")
+			if allowed {
 				r.hasStatus(http.StatusOK)
 			} else {
 				r.hasStatus(http.StatusForbidden).shows("an ACL names a host")
@@ -290,7 +291,8 @@ func TestConsoleGainsNothingFromTheBrokersAddress(t *testing.T) {
 		f.signIn("alice")
 		start := time.Now()
 		time.AfterFunc(time.Second, func() { f.admin.AddACL(f.Context(), topicACL(acl.Deny, "alice", f.browser, "t")) })
-		if f.events("topics", time.Hour); time.Since(start) > checkInterval {
+		f.events("topics", time.Hour)
+		if time.Since(start) > checkInterval {
 			f.Errorf("the stream ended after %v", time.Since(start))
 		}
 
@@ -372,7 +374,8 @@ func TestUnopenedConsoleDoesNothing(t *testing.T) {
 			f.Error("the test does not see the goroutine of a session")
 		}
 		f.post("sign-out", nil)
-		if time.Sleep(time.Second); running() != 0 {
+		time.Sleep(time.Second)
+		if running() != 0 {
 			f.Errorf("%d goroutines after sign-out", running())
 		}
 	})

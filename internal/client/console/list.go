@@ -89,7 +89,8 @@ func (s listing[T]) apply(r *request, rows []T) (*list[T], error) {
 		if selected.has != nil && !selected.has(&rows[i]) {
 			continue
 		}
-		if l.Total++; query == "" || s.text == nil || strings.Contains(strings.ToLower(s.text(&rows[i])), query) {
+		l.Total++
+		if query == "" || s.text == nil || strings.Contains(strings.ToLower(s.text(&rows[i])), query) {
 			l.Rows = append(l.Rows, &rows[i])
 		}
 	}
@@ -113,7 +114,8 @@ func (s listing[T]) subset(r *request, l *list[T]) (selected subset[T], _ error)
 	key := cmp.Or(r.param(s.prefix+"show"), s.subsets[0].key)
 	var keys []string
 	for _, u := range s.subsets {
-		if keys = append(keys, u.key); u.key == key {
+		keys = append(keys, u.key)
+		if u.key == key {
 			selected = u
 		}
 		l.Subsets = append(l.Subsets, link{Label: u.label, URL: r.urlWith(s.prefix+"show", u.key, s.prefix+"page", ""), Current: u.key == key})

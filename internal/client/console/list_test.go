@@ -29,7 +29,8 @@ func TestList(t *testing.T) {
 
 		for target, want := range map[string]int{"users": 105, "users?page=2": 5, "users?page=3": 0, "users?q=10": 6} {
 			var rows []admin.Credential
-			if f.json(target, &rows); len(rows) != want {
+			f.json(target, &rows)
+			if len(rows) != want {
 				f.Errorf("%s has %d rows as JSON, want %d", target, len(rows), want)
 			}
 		}

@@ -133,7 +133,8 @@ func (r *request) streamSearch(f *messageForm, limit int64) error {
 				return err
 			}
 			room, budget.Bytes, budget.Time = room-int64(len(result.Records)), budget.Bytes-result.Bytes, budget.Time-time.Since(start)
-			if point = joinCursor(state.Cursor(), &room); room <= 0 || state.Finished || state.Stuck() || budget.Bytes <= 0 || budget.Time <= 0 {
+			point = joinCursor(state.Cursor(), &room)
+			if room <= 0 || state.Finished || state.Stuck() || budget.Bytes <= 0 || budget.Time <= 0 {
 				point = searchOver
 			}
 			err = s.advance(point, "messages",

@@ -197,7 +197,8 @@ func TestMessagesIncomplete(t *testing.T) {
 		first := f.page("messages?"+failing).shows("Not complete", "1 record not evaluated", "partition 0 offset 40", "Continue")
 		f.page(messageLink(first.body, nextMessagesLink)).shows("Not complete 60 matches in 121 records", "1 record not evaluated").hides("Continue")
 		var report searchReport
-		if f.json("messages?limit=100&"+failing, &report); report.Complete || report.Stopped != "failures" || report.Failed != 1 || report.Cursor != "" {
+		f.json("messages?limit=100&"+failing, &report)
+		if report.Complete || report.Stopped != "failures" || report.Failed != 1 || report.Cursor != "" {
 			f.Errorf("got %+v", report)
 		}
 

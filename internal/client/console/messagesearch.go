@@ -41,7 +41,8 @@ func (s *searchState) counts() []*int64 {
 func (s *searchState) run(limit int, budget search.Budget, progress func(*searchState)) (*search.Result, error) {
 	s.query.Limit, s.query.Budget = limit, budget
 	result, err := search.Run(s.r.ctx, s.r.brokers, s.query, func(p search.Progress) {
-		if now := *s; progress != nil {
+		now := *s
+		if progress != nil {
 			now.add(p)
 			progress(&now)
 		}

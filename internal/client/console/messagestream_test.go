@@ -145,7 +145,8 @@ func TestTail(t *testing.T) {
 		}
 		f.json("tail?topic=orders", &poll)
 		f.produceOrders(330, 331)
-		if f.json("tail?topic=orders&cursor="+poll.Cursor, &poll); len(poll.Records) != 1 || poll.Records[0].Key != "order-0330" {
+		f.json("tail?topic=orders&cursor="+poll.Cursor, &poll)
+		if len(poll.Records) != 1 || poll.Records[0].Key != "order-0330" {
 			f.Errorf("the JSON form has %v", poll.Records)
 		}
 		f.get("tail?topic=missing").hasStatus(http.StatusNotFound)

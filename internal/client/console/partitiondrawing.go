@@ -218,8 +218,10 @@ func (g *logDrawing) segmentLane(l *logview.Log, label string, count int, bytes 
 		}
 		g.explainClass(class, text)
 		marks := g.block(s.Base, s.End, class, logview.Offsets(s.Base, s.End)+", "+human.Bytes(s.Bytes))
-		if count := plural(int64(s.Count), "segment"); s.Count > 1 {
-			if marks[0].Title += " in " + count; marks[0].Width >= 2*logTextWidthMin {
+		count := plural(int64(s.Count), "segment")
+		if s.Count > 1 {
+			marks[0].Title += " in " + count
+			if marks[0].Width >= 2*logTextWidthMin {
 				marks[0].Text = count
 			}
 		}
@@ -255,10 +257,12 @@ func (g *logDrawing) addOffsets(d *admin.PartitionDetail) {
 			return
 		}
 		lane := logLane{Label: label, Value: strconv.FormatInt(offset, 10), Points: g.point(offset, class)}
-		if lane.Blocks = g.block(g.From, offset, "done "+class, ""); next > offset {
+		lane.Blocks = g.block(g.From, offset, "done "+class, "")
+		if next > offset {
 			lane.Note, lane.Blocks = groupDigits(next-offset)+" "+note, append(lane.Blocks, g.block(offset, next, "rest "+class, "")...)
 		}
-		if band.Lanes = append(band.Lanes, lane); offset > g.From && offset < g.To {
+		band.Lanes = append(band.Lanes, lane)
+		if offset > g.From && offset < g.To {
 			g.Guides = append(g.Guides, lane.Points...)
 		}
 	}
@@ -315,7 +319,8 @@ func (g *logDrawing) addGroups(d *admin.PartitionDetail) {
 		}
 		band.Lanes = append(band.Lanes, lane)
 	}
-	if g.MoreGroups = len(d.Groups) - len(band.Lanes); len(band.Lanes) > 0 {
+	g.MoreGroups = len(d.Groups) - len(band.Lanes)
+	if len(band.Lanes) > 0 {
 		g.Bands = append(g.Bands, band)
 	}
 }

@@ -105,7 +105,8 @@ func (r *request) urlWith(pairs ...string) string {
 	query := maps.Clone(r.query)
 	query.Del("format")
 	for i := 0; i+1 < len(pairs); i += 2 {
-		if query.Del(pairs[i]); pairs[i+1] != "" {
+		query.Del(pairs[i])
+		if pairs[i+1] != "" {
 			query.Set(pairs[i], pairs[i+1])
 		}
 	}

@@ -75,7 +75,8 @@ func routeProbes() map[string][]routeProbe {
 }
 
 func (p routeProbe) target(path, format string) string {
-	if path += "?" + p.query; format == "html" {
+	path += "?" + p.query
+	if format == "html" {
 		return path
 	}
 	return withFormat(path, format)
@@ -294,7 +295,8 @@ func TestEveryRouteObeysACLs(t *testing.T) {
 			}
 			formats := strings.Fields(p.formats)
 			if p.formats == "" {
-				if formats = allFormats[:2]; r.live {
+				formats = allFormats[:2]
+				if r.live {
 					formats = allFormats[:3]
 				}
 			}
@@ -349,7 +351,8 @@ func TestEveryChangeObeysACLs(t *testing.T) {
 				f.Errorf("%s has changed the cluster without a permitted confirmation", r.path)
 			}
 			f.cookie = cookies["admin"]
-			if f.confirmChange(target, digest).hasStatus(http.StatusOK); f.clusterState() == before {
+			f.confirmChange(target, digest).hasStatus(http.StatusOK)
+			if f.clusterState() == before {
 				f.Errorf("%s has not changed what the test compares", r.path)
 			}
 		})

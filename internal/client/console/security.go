@@ -22,7 +22,8 @@ func aclsPage(r *request) (*page, error) {
 	acls, err := r.client.ListACLs(r.ctx)
 	p := &page{template: "acls", Title: "ACLs"}
 	if admin.NoAuthorizer(err) {
-		if p.Data = acls; r.format == formatJSON {
+		p.Data = acls
+		if r.format == formatJSON {
 			p.note("The cluster has no authorizer", err)
 		}
 		return p, nil

@@ -66,7 +66,8 @@ func (s *session) use(from web.Browser) (release func()) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.mu.used = time.Now()
-		if s.mu.requests[from]--; s.mu.requests[from] == 0 {
+		s.mu.requests[from]--
+		if s.mu.requests[from] == 0 {
 			delete(s.mu.requests, from)
 		}
 	}

@@ -134,7 +134,8 @@ func (c *snapshotCache[T]) load(ctx context.Context, s *session, run *snapshotLo
 
 	c.Lock()
 	defer c.Unlock()
-	if c.running, c.failure = nil, run.err; run.err == nil {
+	c.running, c.failure = nil, run.err
+	if run.err == nil {
 		c.latest = next
 	}
 	close(run.done)

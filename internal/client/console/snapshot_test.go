@@ -14,7 +14,8 @@ func TestSnapshot(t *testing.T) {
 		user := f.console.sessions.find(f.cookie.Value)
 		var failing atomic.Bool
 		count := func(_ context.Context, _ *session, previous int) (int, error) {
-			if time.Sleep(time.Second); failing.Load() {
+			time.Sleep(time.Second)
+			if failing.Load() {
 				return 0, errors.New("broken")
 			}
 			return previous + 1, nil

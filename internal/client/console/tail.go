@@ -99,7 +99,8 @@ func (r *request) tailUntil(q search.Query, limit time.Duration, enough func([]*
 	defer cancel()
 	errEnough := errors.New("enough")
 	err := search.Tail(ctx, r.brokers, q, func(records []*kgo.Record, p search.Progress) error {
-		if list, last = records, p; enough(records, p) {
+		list, last = records, p
+		if enough(records, p) {
 			return errEnough
 		}
 		return nil

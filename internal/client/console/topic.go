@@ -75,7 +75,8 @@ func topicPage(r *request) (*page, error) {
 	for i, partition := range d.Partitions {
 		rows[i].Partition = partition
 		d.Size, d.Offsets, ends = topicSum(d.Size, partition.Size), topicSum(d.Offsets, rows[i].Offsets()), topicSum(ends, partition.End)
-		if v.LargestSize = max(v.LargestSize, partition.Size); partition.Status != admin.StatusOK {
+		v.LargestSize = max(v.LargestSize, partition.Size)
+		if partition.Status != admin.StatusOK {
 			v.Unhealthy++
 		}
 	}

@@ -101,7 +101,8 @@ func listBench(b *testing.B, brokers admin.Brokers, path, total string, sorts, f
 		r.AddCookie(cookie)
 		r.Header.Set("Accept-Encoding", encoding)
 		began := time.Now()
-		if c.ServeHTTP(w, r); w.Code != http.StatusOK {
+		c.ServeHTTP(w, r)
+		if w.Code != http.StatusOK {
 			b.Fatalf("%s: status %d\n%s", target, w.Code, w.Body)
 		}
 		return w, time.Since(began)
@@ -119,7 +120,8 @@ func listBench(b *testing.B, brokers admin.Brokers, path, total string, sorts, f
 		w, took := get(urlOf(path, "sort", pick("", "-")+pick(sorts...), "q", pick("", pick(filters...)), "page", 1+random.IntN(100)), "gzip")
 		times = append(times, took)
 		previous := age
-		if fmt.Sscan(w.Header().Get("Age"), &age); age < previous {
+		fmt.Sscan(w.Header().Get("Age"), &age)
+		if age < previous {
 			refreshes++
 		}
 	}

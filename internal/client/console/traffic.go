@@ -43,7 +43,8 @@ func clusterTraffic(r *request, o *admin.Overview) *traffic {
 		case b.Err != nil:
 			reason = fmt.Sprintf("broker %d runs Apache Kafka or an earlier gregor release, and keeps no history", n.ID)
 		default:
-			if sources = append(sources, b.History); b.History.Start().Before(t.Since) {
+			sources = append(sources, b.History)
+			if b.History.Start().Before(t.Since) {
 				t.Since = b.History.Start()
 			}
 		}

@@ -41,7 +41,8 @@ func surveyTransactions(ctx context.Context, s *session, _ transactionSurvey) (t
 	found, incomplete, err := s.client.SurveyTransactions(ctx)
 	next := transactionSurvey{rows: make([]transactionRow, len(found.Transactions)), incomplete: incomplete}
 	for i, t := range found.Transactions {
-		if next.rows[i].Transaction = t; !t.Started.IsZero() {
+		next.rows[i].Transaction = t
+		if !t.Started.IsZero() {
 			next.rows[i].age = max(time.Since(t.Started), 1)
 		}
 	}
@@ -87,7 +88,8 @@ func transactionsPage(r *request) (*page, error) {
 			v.Blocked++
 		}
 		if o.Hanging {
-			if v.Hanging++; v.Hanging <= transactionCommandsMax {
+			v.Hanging++
+			if v.Hanging <= transactionCommandsMax {
 				v.Commands = append(v.Commands, transactionAbortCommand(o))
 			}
 		}
@@ -98,7 +100,8 @@ func transactionsPage(r *request) (*page, error) {
 	if v.Open, err = transactionOpenListing().apply(r, s.value.open); err != nil {
 		return nil, err
 	}
-	if p.Data, p.View = v.IDs.Rows, v; r.param("list") == "partitions" {
+	p.Data, p.View = v.IDs.Rows, v
+	if r.param("list") == "partitions" {
 		p.Data = v.Open.Rows
 	}
 	return p, nil

@@ -75,7 +75,8 @@ func (r *avroReader) value(t *avroType) {
 	case "null":
 		r.raw("null")
 	case "boolean":
-		if v := r.take(1); r.err == nil {
+		v := r.take(1)
+		if r.err == nil {
 			if v[0] > 1 {
 				r.fail(fmt.Errorf("invalid boolean %d", v[0]))
 			}
@@ -88,11 +89,13 @@ func (r *avroReader) value(t *avroType) {
 		}
 		r.int(v)
 	case "float":
-		if v := r.take(4); r.err == nil {
+		v := r.take(4)
+		if r.err == nil {
 			r.float(float64(math.Float32frombits(binary.LittleEndian.Uint32(v))), 32)
 		}
 	case "double":
-		if v := r.take(8); r.err == nil {
+		v := r.take(8)
+		if r.err == nil {
 			r.float(math.Float64frombits(binary.LittleEndian.Uint64(v)), 64)
 		}
 	case "string":

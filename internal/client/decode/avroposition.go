@@ -68,7 +68,8 @@ func jsonObjects(text []byte) iter.Seq2[int, []byte] {
 				starts = append(starts, end-1)
 			case json.Delim('}'):
 				start := starts[len(starts)-1]
-				if starts = starts[:len(starts)-1]; !yield(start, text[start:end]) {
+				starts = starts[:len(starts)-1]
+				if !yield(start, text[start:end]) {
 					return
 				}
 			}

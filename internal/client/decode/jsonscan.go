@@ -56,7 +56,8 @@ func (s *jsonScanner) value() bool {
 
 // container consumes the object or array that ends with end.
 func (s *jsonScanner) container(end byte) bool {
-	if s.depth++; s.depth > MaxDepth {
+	s.depth++
+	if s.depth > MaxDepth {
 		return false
 	}
 	s.pos++
@@ -109,7 +110,8 @@ func (s *jsonScanner) escape() bool {
 		return true
 	case 'u':
 		for range 4 {
-			if s.pos++; s.pos == len(s.data) || !isHexDigit(s.data[s.pos]) {
+			s.pos++
+			if s.pos == len(s.data) || !isHexDigit(s.data[s.pos]) {
 				return false
 			}
 		}

@@ -55,7 +55,8 @@ func (w *jsonWriter) fits(size int) bool {
 
 // open starts an object or an array.
 func (w *jsonWriter) open(bracket byte) {
-	if w.depth++; w.depth > MaxDepth {
+	w.depth++
+	if w.depth > MaxDepth {
 		w.fail(errTooDeep)
 	}
 	w.out = append(w.out, bracket)

@@ -163,7 +163,8 @@ func (s *protoSource) resolveTypes(imports *protoregistry.Files, missing []strin
 		}
 		if field.GetTypeName() != "" && err == nil {
 			var kind descriptorpb.FieldDescriptorProto_Type
-			if kind, err = resolve(field.TypeName, name.Parent()); field.Type == nil {
+			kind, err = resolve(field.TypeName, name.Parent())
+			if field.Type == nil {
 				field.Type = &kind
 			}
 		}

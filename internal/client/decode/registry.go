@@ -97,7 +97,8 @@ func (r *registry) schema(ctx context.Context, id int32) (registrySchema, error)
 func (r *registry) lookup(id int32) (lookup *schemaLookup, finished bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	switch lookup = r.lookups[id]; {
+	lookup = r.lookups[id]
+	switch {
 	case lookup == nil:
 	case lookup.element == nil:
 		return lookup, false, nil

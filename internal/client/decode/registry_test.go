@@ -84,7 +84,8 @@ func TestRegistry(t *testing.T) {
 			{[]byte("{}"), "json ", "{}"},
 		} {
 			v := decodeAs(t, c, "auto", r.data)
-			if wantJSON(t, v, r.want); v.Format+" "+v.Schema != r.schema {
+			wantJSON(t, v, r.want)
+			if v.Format+" "+v.Schema != r.schema {
 				t.Errorf("got %s %s, want %s", v.Format, v.Schema, r.schema)
 			}
 		}
@@ -134,7 +135,8 @@ func TestMisbehavingRegistry(t *testing.T) {
 	wantSafeFailure := func(c *Catalog, id int, want string) {
 		t.Helper()
 		v := decodeAs(t, c, "auto", framed(id))
-		if wantFailure(t, v, want); strings.Contains(v.Error, "s3cret") || strings.Contains(v.Error, "alice") {
+		wantFailure(t, v, want)
+		if strings.Contains(v.Error, "s3cret") || strings.Contains(v.Error, "alice") {
 			t.Errorf("credentials in %q", v.Error)
 		}
 	}

@@ -46,7 +46,8 @@ func (c *registryClient) addReferences(ctx context.Context, b *registryBundle) e
 		if seen[ref] {
 			continue
 		}
-		if seen[ref] = true; len(seen) > registryReferencesMax {
+		seen[ref] = true
+		if len(seen) > registryReferencesMax {
 			return fmt.Errorf("the schema has more than %d references", registryReferencesMax)
 		}
 		// Records outlive their schemas, so a soft-deleted version is still needed.
@@ -174,7 +175,8 @@ func messageAt(messages protoreflect.MessageDescriptors, generated map[protorefl
 	skip := index
 	for i := range messages.Len() {
 		if m := messages.Get(i); !generated[m.FullName()] {
-			if skip--; skip < 0 {
+			skip--
+			if skip < 0 {
 				return m
 			}
 		}

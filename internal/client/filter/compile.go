@@ -100,7 +100,8 @@ func constant(v value) node { return func(*evaluation) value { return v } }
 func (c *compiler) node(n ast.Node) node {
 	c.depth++
 	defer func() { c.depth-- }()
-	switch c.nodes++; {
+	c.nodes++
+	switch {
 	case c.depth > depthMax:
 		return c.failf(n, "the expression is nested more than %d levels deep", depthMax)
 	case c.nodes > nodesMax:
@@ -176,7 +177,8 @@ func (c *compiler) number(n ast.Node) node {
 		}
 		v.data = integer.Append(nil, 10)
 	}
-	if v = e.parsed(v); e.err != nil {
+	v = e.parsed(v)
+	if e.err != nil {
 		return c.failf(n, "%v", e.err)
 	}
 	return constant(v)

@@ -259,7 +259,8 @@ func (c *compiler) loop(l *loop, list, predicate ast.Node) node {
 			state, more = l.step(e, state, element, body(e))
 			return more
 		})
-		if e.stack = e.stack[:slot]; l.finish != nil {
+		e.stack = e.stack[:slot]
+		if l.finish != nil {
 			return l.finish(state)
 		}
 		return state

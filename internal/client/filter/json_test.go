@@ -83,7 +83,8 @@ func drawJSON(t *rapid.T, depth int) string {
 	}
 	children := make([]string, rapid.IntRange(0, 4).Draw(t, ""))
 	for i := range children {
-		if children[i] = drawJSON(t, depth-1); kind == 3 {
+		children[i] = drawJSON(t, depth-1)
+		if kind == 3 {
 			children[i] = space() + str() + space() + ":" + children[i]
 		}
 	}

@@ -47,11 +47,13 @@ func isNumber(data []byte) bool {
 		}
 		return i > start
 	}
-	if skip('-', '-'); !skip('0', '0') && !digits() || skip('.', '.') && !digits() {
+	skip('-', '-')
+	if !skip('0', '0') && !digits() || skip('.', '.') && !digits() {
 		return false
 	}
 	if skip('e', 'E') {
-		if skip('+', '-'); !digits() {
+		skip('+', '-')
+		if !digits() {
 			return false
 		}
 	}
@@ -116,7 +118,8 @@ func (e *evaluation) compareNumbers(a, b value) int {
 
 // calculate applies an arithmetic operator. The result is exact, and never overflows.
 func (e *evaluation) calculate(operator string, a, b value) value {
-	if a, b = e.numberOf(a), e.numberOf(b); e.err != nil {
+	a, b = e.numberOf(a), e.numberOf(b)
+	if e.err != nil {
 		return value{}
 	}
 	if (operator == "/" || operator == "%") && b.exact == nil && b.integer == 0 {

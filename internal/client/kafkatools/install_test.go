@@ -74,7 +74,8 @@ func TestInstallation(t *testing.T) {
 				t.Errorf("replaces %v", got)
 			}
 			out, err := exec.Command(foreign, "--list").Output()
-			if must(t, err); !strings.HasSuffix(strings.Replace(string(out), ".sh", "", 1), "kafka-topics --list\n") {
+			must(t, err)
+			if !strings.HasSuffix(strings.Replace(string(out), ".sh", "", 1), "kafka-topics --list\n") {
 				t.Errorf("the tool was run as %s", out)
 			}
 			if entries, _ := os.ReadDir(dir); len(entries) != all {
@@ -103,11 +104,13 @@ func TestInstallationForWindows(t *testing.T) {
 	must(t, err)
 	must(t, in.Apply())
 	script, err := os.ReadFile(filepath.Join(in.Directory, "kafka-topics.bat"))
-	if must(t, err); !strings.HasSuffix(string(script), "@\""+filepath.VolumeName(in.Binary)+filepath.FromSlash("/100%%/gregor.exe")+"\" kafka-topics %*\r\n") {
+	must(t, err)
+	if !strings.HasSuffix(string(script), "@\""+filepath.VolumeName(in.Binary)+filepath.FromSlash("/100%%/gregor.exe")+"\" kafka-topics %*\r\n") {
 		t.Errorf("got %q", script)
 	}
 	in, err = PlanInstallation("/Users/Jürgen/bin", "/Users/Jürgen/bin/gregor.exe", "windows")
-	if must(t, err); in.batchPath() != "%~dp0gregor.exe" {
+	must(t, err)
+	if in.batchPath() != "%~dp0gregor.exe" {
 		t.Errorf("a path that cmd.exe would garble: got %q", in.batchPath())
 	}
 }

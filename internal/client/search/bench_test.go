@@ -64,7 +64,8 @@ func BenchmarkSubstring(b *testing.B) {
 	search := func(q Query, total *time.Duration) {
 		start := time.Now()
 		result, err := Run(b.Context(), n.brokers, q, nil)
-		if *total += time.Since(start); err != nil || !result.Complete || result.Scanned != benchRecords {
+		*total += time.Since(start)
+		if err != nil || !result.Complete || result.Scanned != benchRecords {
 			b.Fatal(result, err)
 		}
 	}

@@ -62,7 +62,8 @@ func (c *cursor) encode(query string) string {
 		for i, previous := 0, int64(0); i < len(rows); i++ {
 			difference := rows[i][column] - previous
 			data, previous = binary.AppendVarint(data, difference), rows[i][column]
-			if first := i; difference == 0 {
+			first := i
+			if difference == 0 {
 				for i+1 < len(rows) && rows[i+1][column] == previous {
 					i++
 				}
@@ -108,7 +109,8 @@ func parseCursor(text, query string) (*cursor, error) {
 	for column := range columns {
 		for i, value := 0, int64(0); i < len(rows) && !r.bad; {
 			difference, repeats := r.varint(), 0
-			if value += difference; difference == 0 {
+			value += difference
+			if difference == 0 {
 				repeats = int(r.uvarint(uint64(len(rows) - i - 1)))
 			}
 			for last := i + repeats; i <= last; i++ {

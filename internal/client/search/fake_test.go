@@ -54,7 +54,8 @@ func (b *fakeBroker) serve(conn net.Conn) {
 		request.SetVersion(int16(binary.BigEndian.Uint16(data[2:])))
 		body, out := data[10+binary.BigEndian.Uint16(data[8:]):], append(make([]byte, 4), data[4:8]...)
 		if request.IsFlexible() { // the headers have no tagged fields
-			if body = body[1:]; request.Key() != kmsg.ApiVersions.Int16() {
+			body = body[1:]
+			if request.Key() != kmsg.ApiVersions.Int16() {
 				out = append(out, 0)
 			}
 		}
@@ -98,7 +99,8 @@ func (b *fakeBroker) respond(request kmsg.Request, response kmsg.Response) {
 		response.Topics = append(response.Topics, listed)
 	case *kmsg.FetchResponse:
 		response.Topics = append(response.Topics, b.fetch(request.(*kmsg.FetchRequest)))
-		if b.fetches++; b.change != nil {
+		b.fetches++
+		if b.change != nil {
 			b.change(response)
 		}
 	}
@@ -108,7 +110,8 @@ func (b *fakeBroker) fetch(request *kmsg.FetchRequest) kmsg.FetchResponseTopic {
 	result, total := kmsg.FetchResponseTopic{Topic: "t"}, 0
 	for _, p := range request.Topics[0].Partitions {
 		log, f := b.logs[p.Partition], kmsg.NewFetchResponseTopicPartition()
-		switch f.Partition = p.Partition; {
+		f.Partition = p.Partition
+		switch {
 		case p.FetchOffset < log.start || p.FetchOffset > log.end:
 			f.ErrorCode = kerr.OffsetOutOfRange.Code
 		case p.FetchOffset >= log.corrupt.start && p.FetchOffset < log.corrupt.end:

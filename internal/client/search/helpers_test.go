@@ -119,7 +119,8 @@ func (f *fixture) all(q Query, between func(*Result)) (sum *Result, pages int) {
 	f.Helper()
 	for sum = new(Result); ; {
 		page := f.run(q)
-		if pages++; between != nil {
+		pages++
+		if between != nil {
 			between(page)
 		}
 		if page.Cursor != "" && page.Cursor == q.Cursor {

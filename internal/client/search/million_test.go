@@ -34,7 +34,8 @@ func (f *fixture) fill(rounds, perRound int) {
 		records, text, now := make([]kgo.Record, count), make([]byte, 0, 16*count), time.Now()
 		for i := range records {
 			key := next
-			if next++; repeated || rng.IntN(25) == 0 {
+			next++
+			if repeated || rng.IntN(25) == 0 {
 				key = rng.IntN(10)
 			}
 			start := len(text)
@@ -148,7 +149,8 @@ func TestMillionRecordsEqualPlainScan(t *testing.T) {
 			{2, "time", Query{Limit: 20_000, Oldest: true, ReadCommitted: true, Budget: Budget{Bytes: 1}}},
 		} {
 			q, selected, source := test.Query, filters[test.filter], uncommitted
-			if q.Filter = f.filter(selected.substring, selected.expression); q.ReadCommitted {
+			q.Filter = f.filter(selected.substring, selected.expression)
+			if q.ReadCommitted {
 				source = committed
 			}
 			source = slices.Clone(source)

@@ -205,7 +205,8 @@ func (g *page) result(stopped string) *Result {
 		result.Unstable += p.unstable
 		result.FirstFailure = cmp.Or(result.FirstFailure, p.failureText())
 	}
-	switch result.Cursor = g.cursor(result.Skipped); {
+	result.Cursor = g.cursor(result.Skipped)
+	switch {
 	case readable:
 	case result.Cursor != "":
 		result.Stopped = StoppedUnavailable

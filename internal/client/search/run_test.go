@@ -101,13 +101,15 @@ func TestTransactions(t *testing.T) {
 		f.producer = f.client(kgo.TransactionalID("x"))
 		for _, value := range []string{"aborted", "committed", "open"} {
 			f.must(f.producer.BeginTransaction())
-			if f.produce(0, 0, value); value != "open" {
+			f.produce(0, 0, value)
+			if value != "open" {
 				f.must(f.producer.EndTransaction(f.Context(), value == "committed"))
 			}
 		}
 		f.want(f.run(Query{}), "open committed aborted plain", "")
 		result := f.run(Query{ReadCommitted: true})
-		if f.want(result, "committed plain", ""); result.Unstable != 1 {
+		f.want(result, "committed plain", "")
+		if result.Unstable != 1 {
 			f.Errorf("%d unstable offsets", result.Unstable)
 		}
 		f.wantGet(0, ErrNoRecord, "the log starts at offset 1")

@@ -59,7 +59,8 @@ func (r *reader) scan(ctx context.Context, p *partition, f *kmsg.FetchResponseTo
 			break
 		}
 	}
-	if w.fetched += size; size > 0 {
+	w.fetched += size
+	if size > 0 {
 		p.offsetSize, p.batchSize = float64(size)/float64(max(seen.length(), 1)), min(largest, fetchSizeMax)
 	}
 	if w.at > from {
@@ -100,14 +101,16 @@ func (r *reader) scanBatch(ctx context.Context, p *partition, batch record.Batch
 			rank = ^rank
 		}
 		w.at, w.rank = next.Offset+1, max(w.rank, rank)
-		if w.scanned++; err != nil {
+		w.scanned++
+		if err != nil {
 			w.failed++
 			p.recordFailure(next.Offset, err, forward)
 		}
 		switch n := len(w.matches); {
 		case matched && err == nil:
 			m := match{from: p, rank: w.rank, before: before}
-			if m.record, m.size = detach(s); !forward {
+			m.record, m.size = detach(s)
+			if !forward {
 				m.rank, m.before = rank, w.counts
 			}
 			if !w.add(m, forward, r.q.Limit) {

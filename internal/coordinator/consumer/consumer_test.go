@@ -47,7 +47,8 @@ func TestUniform(t *testing.T) {
 		img, names := imageOf(rapid.SliceOfN(rapid.IntRange(1, 12), 4, 4).Draw(t, "sizes")...), []string{"t0", "t1", "t2", "t3", "none"}
 		homogeneous, members := rapid.Bool().Draw(t, "alike"), []*Member{}
 		for range 8 {
-			if members = append(members, subscriber(names...)); !homogeneous {
+			members = append(members, subscriber(names...))
+			if !homogeneous {
 				members[len(members)-1] = subscriber(rapid.SliceOf(rapid.SampledFrom(names)).Draw(t, "topics")...)
 			}
 			if len(members) > 2 && rapid.Bool().Draw(t, "two leave") {

@@ -104,7 +104,8 @@ func (s *Shard) Delete(step *coordinator.Step, ids []string, reply func(errs []e
 	for i, id := range ids {
 		done := func(_ *coordinator.Step, err error) {
 			errs[i] = err
-			if open--; open == 0 {
+			open--
+			if open == 0 {
 				reply(errs)
 			}
 		}

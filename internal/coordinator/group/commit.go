@@ -99,7 +99,8 @@ func (s *Shard) store(r *CommitRequest, values []*offset, first int64) {
 		}
 		v.position = first
 		first++
-		if c := &r.Offsets[i]; r.Transaction != nil {
+		c := &r.Offsets[i]
+		if r.Transaction != nil {
 			s.putPending(r.Transaction.Producer.ID, g, c.Topic, c.Partition, v)
 		} else {
 			s.putOffset(g, c.Topic, c.Partition, v)

@@ -161,7 +161,8 @@ func (c *consumerModel) leave(t *rapid.T, r *modelClient) {
 	if r.waiting {
 		return
 	}
-	if r.Epoch, r.classic = consumer.EpochLeave, false; r.InstanceID != nil {
+	r.Epoch, r.classic = consumer.EpochLeave, false
+	if r.InstanceID != nil {
 		r.Epoch = consumer.EpochStaticLeave
 	}
 	c.send(r, true)
@@ -175,7 +176,8 @@ func (c *consumerModel) send(r *modelClient, lost bool) {
 	r.waiting = true
 	req, onResponse := r.HeartbeatRequest, func(resp HeartbeatResponse) {
 		_, failed := errors.AsType[*AppendError](resp.Err)
-		switch r.waiting = false; {
+		r.waiting = false
+		switch {
 		case lost || failed || resp.Err == ErrRebalanceInProgress:
 		case resp.Err != nil:
 			r.Epoch, r.Owned = 0, consumer.Assignment{}

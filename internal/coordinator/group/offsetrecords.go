@@ -25,7 +25,8 @@ func (o *offset) decode(value []byte) error {
 	b := kbin.Reader{Src: value}
 	version := b.Int16()
 	flexible := version >= 4
-	if o.offset = b.Int64(); version >= 3 {
+	o.offset = b.Int64()
+	if version >= 3 {
 		o.leaderEpoch = b.Int32()
 	}
 	if flexible {
@@ -33,7 +34,8 @@ func (o *offset) decode(value []byte) error {
 	} else {
 		o.metadata = b.String()
 	}
-	if o.committedMs = b.Int64(); version == offsetVersionExpiry {
+	o.committedMs = b.Int64()
+	if version == offsetVersionExpiry {
 		o.expiresMs = b.Int64()
 	}
 	if !flexible {

@@ -171,7 +171,8 @@ func (f *shareFixture) wantBeat(member string, epoch int32, want string) {
 	if resp.Assignment != nil {
 		got += fmt.Sprint(" ", resp.Assignment.Indexes())
 	}
-	if f.wantErr(resp.Err, nil); got != want {
+	f.wantErr(resp.Err, nil)
+	if got != want {
 		f.Fatalf("member %s got %s, want %s", member, got, want)
 	}
 }

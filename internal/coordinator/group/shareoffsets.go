@@ -96,11 +96,13 @@ func (c *Coordinator) AddShareOffsets(ctx context.Context, details []Detail) {
 		for _, t := range details[i].Shares {
 			found, failed := CommittedTopic{Name: t.Topic}, false
 			for j, o := range offsets[:len(t.Partitions)] {
-				if failed = failed || o.Err != nil; o.Start >= 0 {
+				failed = failed || o.Err != nil
+				if o.Start >= 0 {
 					found.Offsets = append(found.Offsets, Committed{Partition: t.Partitions[j], Complete: max(o.Complete, 0), Offset: o.Start})
 				}
 			}
-			if offsets = offsets[len(t.Partitions):]; !failed && len(found.Offsets) > 0 {
+			offsets = offsets[len(t.Partitions):]
+			if !failed && len(found.Offsets) > 0 {
 				details[i].Topics = append(details[i].Topics, found)
 			}
 		}

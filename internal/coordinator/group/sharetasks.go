@@ -217,7 +217,8 @@ func (c *Coordinator) runShareOperation(ctx context.Context, id string, op share
 // beginShareOperation writes the intention of an operation, and replies with its task. It must run exclusively.
 func (s *Shard) beginShareOperation(step *coordinator.Step, g *group, op shareOperation, cancel context.CancelFunc, reply func(*shareTask, error)) {
 	change := s.beginShareChange(g)
-	if op.begin(change); len(change.Records) == 0 {
+	op.begin(change)
+	if len(change.Records) == 0 {
 		s.undo(change.applied())
 		reply(nil, nil)
 		return

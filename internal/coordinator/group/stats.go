@@ -123,7 +123,8 @@ func (g *group) detail(img *metadata.Image, shares []TopicPartitions) Detail {
 	for name, partitions := range g.offsets {
 		list, valid := make([]Committed, len(partitions)), ofTopic(img, name, uuid.Zero)
 		for i, o := range partitions {
-			if list[i].Partition, list[i].Offset = o.partition, o.offset; !valid(o) {
+			list[i].Partition, list[i].Offset = o.partition, o.offset
+			if !valid(o) {
 				list[i].Offset = -1
 			}
 		}

@@ -134,7 +134,8 @@ func (sg *streamsGroup) activate(s *Shard, step *coordinator.Step, g *group) {
 
 // scheduleStreamsTimeouts restarts a member's session timer, and starts its rebalance timer if it must revoke tasks.
 func (s *Shard) scheduleStreamsTimeouts(step *coordinator.Step, g *group, m *streams.Member, session time.Duration) {
-	if rebalance := (timerKey{timerMemberRebalance, g.id, m.ID}); len(m.Revoking) > 0 {
+	rebalance := (timerKey{timerMemberRebalance, g.id, m.ID})
+	if len(m.Revoking) > 0 {
 		s.timers.SetIfAbsent(rebalance, step.Now.Add(m.RebalanceTimeout))
 	} else {
 		s.timers.Cancel(rebalance)

@@ -12,7 +12,8 @@ func (x topicIndex) add(topic string, g *group) {
 }
 
 func (x topicIndex) remove(topic string, g *group) {
-	if delete(x[topic], g); len(x[topic]) == 0 {
+	delete(x[topic], g)
+	if len(x[topic]) == 0 {
 		delete(x, topic)
 	}
 }
@@ -20,7 +21,8 @@ func (x topicIndex) remove(topic string, g *group) {
 // putOffset stores a committed offset.
 func (s *Shard) putOffset(g *group, topic string, partition int32, v *offset) {
 	topics := len(g.offsets)
-	if g.offsets.put(topic, partition, v); len(g.offsets) > topics {
+	g.offsets.put(topic, partition, v)
+	if len(g.offsets) > topics {
 		s.byTopic.add(topic, g)
 	}
 }
@@ -35,7 +37,8 @@ func (s *Shard) mergeOffsets(g *group, pending offsets) {
 
 // removeOffset applies a tombstone, which deletes the committed and the pending offsets of a partition.
 func (s *Shard) removeOffset(g *group, topic string, partition int32) {
-	if g.offsets.remove(topic, partition); g.offsets[topic] == nil {
+	g.offsets.remove(topic, partition)
+	if g.offsets[topic] == nil {
 		s.byTopic.remove(topic, g)
 	}
 	s.removePending(g, topic, partition)

@@ -17,7 +17,8 @@ func (h *harness) checkTopicIndex(t testingT) {
 	t.Helper()
 	indexed, want := 0, 0
 	for topic, groups := range h.shard.byTopic {
-		if indexed += len(groups); len(groups) == 0 {
+		indexed += len(groups)
+		if len(groups) == 0 {
 			t.Errorf("topic %q is indexed without groups", topic)
 		}
 	}

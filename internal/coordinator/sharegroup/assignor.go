@@ -67,12 +67,14 @@ func spread(partitions consumer.Assignment, previous []consumer.Assignment) []co
 	}
 	var needy []int // members below the quota, in the order in which they get their next partition
 	for member := range targets {
-		if keep(member, quota); len(targets[member]) < quota {
+		keep(member, quota)
+		if len(targets[member]) < quota {
 			needy = append(needy, member)
 		}
 	}
 	for member := 0; member < len(targets) && extra > 0; member++ {
-		if keep(member, quota+1); len(targets[member]) > quota {
+		keep(member, quota+1)
+		if len(targets[member]) > quota {
 			extra--
 		}
 	}
@@ -82,7 +84,8 @@ func spread(partitions consumer.Assignment, previous []consumer.Assignment) []co
 	for _, p := range partitions {
 		for open[p.Partition] > 0 && len(needy) > 0 {
 			member := needy[0]
-			if give(member, p); len(targets[member]) < quota {
+			give(member, p)
+			if len(targets[member]) < quota {
 				needy = append(needy, member)
 			}
 			needy = needy[1:]

@@ -96,7 +96,8 @@ func (g *Group) targetCovers(partitions consumer.Assignment) bool {
 
 // bump increments the group epoch, unless the change has already done so.
 func (c *Change) bump(reason string) {
-	if g := c.g; c.Reason == "" {
+	g := c.g
+	if c.Reason == "" {
 		c.Reason, g.Epoch, g.hash, g.checkedAt = reason, g.Epoch+1, g.hashTopics(c.img), unchecked
 		c.write(keyEpoch.of(g.id), g.epochValue())
 	}
@@ -133,7 +134,8 @@ func (c *Change) Reconcile(id string) *Member {
 	m := c.g.members[id]
 	if due := m.due(c.img); m.Epoch != c.g.TargetEpoch || !due.SamePartitions(m.Assigned) {
 		next := *m
-		if next.Assigned = due; m.Epoch != c.g.TargetEpoch {
+		next.Assigned = due
+		if m.Epoch != c.g.TargetEpoch {
 			next.Epoch, next.PreviousEpoch = c.g.TargetEpoch, m.Epoch
 		}
 		c.set(next, keyCurrent)

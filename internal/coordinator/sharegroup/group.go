@@ -120,7 +120,8 @@ func (g *Group) put(id string, m *Member) {
 		g.subscribed[name]++
 	}
 	for _, name := range before {
-		if g.subscribed[name]--; g.subscribed[name] == 0 {
+		g.subscribed[name]--
+		if g.subscribed[name] == 0 {
 			delete(g.subscribed, name)
 		}
 	}

@@ -151,7 +151,8 @@ func (g *Group) Replay(r coordinator.Record) (exists bool, err error) {
 	if !b.Ok() {
 		return true, fmt.Errorf("invalid record value of type %d: %w", k, b.Complete())
 	}
-	if g.header = h; k.hasMember() {
+	g.header = h
+	if k.hasMember() {
 		g.put(m.ID, &m)
 	}
 	return true, nil

@@ -157,7 +157,8 @@ func TestModel(t *testing.T) {
 	g, loaded, img := NewGroup("g"), NewGroup("g"), imageOf(0, sizes)
 	change := func(mayFail bool, f func(*Change)) {
 		c := g.Change(img)
-		if f(c); mayFail && rng.IntN(4) == 0 {
+		f(c)
+		if mayFail && rng.IntN(4) == 0 {
 			c.Undo()
 			c.Records = nil
 		}

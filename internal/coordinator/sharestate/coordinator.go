@@ -111,7 +111,8 @@ func (c *Coordinator) DoAll(ctx context.Context, requests []Request) []Result {
 		if partition, results[i].Err = c.route(&requests[i]); results[i].Err != nil {
 			continue
 		}
-		if byShard[partition] = append(byShard[partition], i); requests[i].Op == Write {
+		byShard[partition] = append(byShard[partition], i)
+		if requests[i].Op == Write {
 			writes++
 		}
 	}
@@ -122,12 +123,14 @@ func (c *Coordinator) DoAll(ctx context.Context, requests []Request) []Result {
 		run := func() {
 			list, err := c.doInShard(ctx, partition, requests, indexes)
 			for n, i := range indexes {
-				if results[i].Err = err; err == nil {
+				results[i].Err = err
+				if err == nil {
 					results[i] = list[n]
 				}
 			}
 		}
-		if left--; left > 0 {
+		left--
+		if left > 0 {
 			wg.Go(run)
 		} else {
 			run()

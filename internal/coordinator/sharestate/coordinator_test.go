@@ -107,7 +107,8 @@ func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []
 	defer h.mu.Unlock()
 	b := record.Batch(batch)
 	b.SetBaseOffset(h.end)
-	if h.end = b.NextOffset(); !h.discard {
+	h.end = b.NextOffset()
+	if !h.discard {
 		h.batches = append(h.batches, b)
 	}
 	return b.BaseOffset(), nil
@@ -319,7 +320,8 @@ func TestStateIsTheCommittedWrites(t *testing.T) {
 					h.want(errors.Is(err, ErrInvalidRequest), true)
 					continue
 				}
-				if m.Batches = combineByOffset(m.Batches, m.StartOffset); err != nil || !reflect.DeepEqual(got, *m) {
+				m.Batches = combineByOffset(m.Batches, m.StartOffset)
+				if err != nil || !reflect.DeepEqual(got, *m) {
 					t.Fatalf("%v: got %+v, %v; want %+v", k, got, err, *m)
 				}
 			}

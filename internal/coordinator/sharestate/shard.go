@@ -169,7 +169,8 @@ func (s *shard) decide(step *coordinator.Step, r *Request, e *entry) (result Sta
 		change.LeaderEpoch = e.LeaderEpoch // as in Kafka, only a read stores a leader epoch
 		w, err = s.update(step, r.Key, e, change)
 	case Summarize:
-		if result = (State{StartOffset: -1, DeliveryCompleteCount: -1}); e != nil {
+		result = (State{StartOffset: -1, DeliveryCompleteCount: -1})
+		if e != nil {
 			result = e.State
 			result.Batches, result.LogEpoch = nil, LogEpoch{}
 		}
@@ -222,7 +223,8 @@ func (s *shard) snapshot(k Key, e *entry, v value) (coordinator.Write, error) {
 	return coordinator.Write{
 		Records: records,
 		Undo: func() {
-			if e.revocable = before; isNew {
+			e.revocable = before
+			if isNew {
 				delete(s.entries, k)
 			}
 		},
@@ -257,7 +259,8 @@ func (s *shard) write(step *coordinator.Step, w coordinator.Write, done func(err
 	committed, hasRecord := w.Done, w.Records != nil
 	w.Done = func(step *coordinator.Step, offset int64, err error) {
 		if err == nil && hasRecord {
-			if s.lastOffset = offset; committed != nil {
+			s.lastOffset = offset
+			if committed != nil {
 				committed(step, offset, nil)
 			}
 		}

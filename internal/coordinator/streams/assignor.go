@@ -219,7 +219,8 @@ func (a *assignor) filler() func(s *slot, copies int) {
 	return func(s *slot, copies int) {
 		for visited = visited[:0]; len(s.holders) < copies; {
 			p := idle.pop()
-			if visited = append(visited, p); !s.runsOn(p) {
+			visited = append(visited, p)
+			if !s.runsOn(p) {
 				w := p.workers.pop()
 				a.give(s, w)
 				p.workers.push(w)

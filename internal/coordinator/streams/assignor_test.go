@@ -63,7 +63,8 @@ func TestAssignor(t *testing.T) {
 				}
 				for _, task := range targets[i] {
 					copies[task.Task]++
-					if local[localTask{m.ProcessID, task.Task}]++; local[localTask{m.ProcessID, task.Task}] > 1 {
+					local[localTask{m.ProcessID, task.Task}]++
+					if local[localTask{m.ProcessID, task.Task}] > 1 {
 						t.Fatalf("process %s has %v twice", m.ProcessID, task.Task)
 					}
 				}

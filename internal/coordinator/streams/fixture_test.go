@@ -72,7 +72,8 @@ func (f *fixture) change(apply func(*Change) error) error {
 	before, c := dump(f.Group), f.Change(f.in)
 	err := apply(c)
 	c.Undo()
-	if f.want("state after Undo", dump(f.Group), before); err != nil {
+	f.want("state after Undo", dump(f.Group), before)
+	if err != nil {
 		return err
 	}
 	c = f.Change(f.in)

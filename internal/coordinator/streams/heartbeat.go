@@ -171,7 +171,8 @@ func (c *Change) Heartbeat(before *Member, h *Heartbeat) (Result, error) {
 	if endpointsChanged && !creates {
 		g.endpointEpoch++
 	}
-	if r.EndpointEpoch = g.endpointEpoch; endpointsChanged || h.EndpointEpoch != g.endpointEpoch {
+	r.EndpointEpoch = g.endpointEpoch
+	if endpointsChanged || h.EndpointEpoch != g.endpointEpoch {
 		r.Endpoints = g.withEndpoints()
 	}
 	return r, nil

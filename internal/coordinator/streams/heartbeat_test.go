@@ -202,7 +202,8 @@ func TestKafkaRecords(t *testing.T) {
 		default:
 			got = g.Member(member).value(k)
 		}
-		if seen[k] = true; !slices.Equal(got, r.Value) {
+		seen[k] = true
+		if !slices.Equal(got, r.Value) {
 			t.Errorf("type %d:\n got %x\nwant %x", k, got, r.Value)
 		}
 	}

@@ -23,7 +23,8 @@ type model struct {
 }
 
 func (m *model) receive(c *client, r Result) {
-	if c.epoch = r.Member.Epoch; r.SendTasks {
+	c.epoch = r.Member.Epoch
+	if r.SendTasks {
 		c.assigned = r.Member.Assigned
 	}
 	c.running = slices.Concat(Tasks{}, c.running, c.assigned).Sorted()
@@ -64,7 +65,8 @@ func (m *model) checkExclusive() {
 			if other := local[key]; other != "" && other != id || t.Role == Active && active[t.Task] != "" {
 				m.t.Fatalf("%s and %s%s both run %v", id, other, active[t.Task], t.Task)
 			}
-			if local[key] = id; t.Role == Active {
+			local[key] = id
+			if t.Role == Active {
 				active[t.Task] = id
 			}
 		}

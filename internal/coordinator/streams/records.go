@@ -65,7 +65,8 @@ func (m *Member) value(k keyType) []byte {
 	b := kbin.AppendCompactNullableString(kbin.AppendCompactNullableString(coordinator.NewValue(), m.InstanceID), m.Rack)
 	b = kbin.AppendCompactString(kbin.AppendCompactString(b, m.ClientID), m.ClientHost)
 	b = kbin.AppendInt32(kbin.AppendInt32(b, int32(m.RebalanceTimeout.Milliseconds())), m.TopologyEpoch)
-	if b = kbin.AppendCompactString(b, m.ProcessID); m.Endpoint == nil {
+	b = kbin.AppendCompactString(b, m.ProcessID)
+	if m.Endpoint == nil {
 		b = kbin.AppendInt8(b, -1)
 	} else {
 		b = coordinator.EndStruct(kbin.AppendUint16(kbin.AppendCompactString(append(b, 1), m.Endpoint.Host), m.Endpoint.Port))

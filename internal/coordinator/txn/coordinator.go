@@ -109,7 +109,8 @@ func (c *Coordinator) Add(ctx context.Context, r *AddRequest) []error {
 	})
 	errs := make([]error, len(r.Partitions))
 	for i, p := range r.Partitions {
-		if errs[i] = err; err == nil && !x.Has(p) {
+		errs[i] = err
+		if err == nil && !x.Has(p) {
 			errs[i] = ErrNotAdded
 		}
 	}

@@ -49,7 +49,8 @@ func (c *client) call(request func() any) any {
 		if lost != nil && got != lost {
 			c.t.Fatalf("seed %d: a request returned %v and its retry %v", c.seed, lost, got)
 		}
-		if lost = got; c.rng.IntN(3) > 0 {
+		lost = got
+		if c.rng.IntN(3) > 0 {
 			return got
 		}
 	}

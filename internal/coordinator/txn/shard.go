@@ -182,7 +182,8 @@ func (s *shard) writeMarkers(step *coordinator.Step, e *entry) {
 			}
 		}
 	}, func(step *coordinator.Step) {
-		if took := step.Now.Sub(time.UnixMilli(e.StartMs)); m.Commit {
+		took := step.Now.Sub(time.UnixMilli(e.StartMs))
+		if m.Commit {
 			s.times.Committed.Observe(took)
 		} else if len(partitions) > 0 {
 			s.times.Aborted.Observe(took)

@@ -187,7 +187,8 @@ func (x Transaction) ended(r *EndRequest, newID, nowMs int64) (Transaction, erro
 		return x, nil
 	}
 	if x.Producer.Epoch >= maxProducerEpoch {
-		if x.nextID = newID; newID < 0 {
+		x.nextID = newID
+		if newID < 0 {
 			return x, errNeedsID
 		}
 	}

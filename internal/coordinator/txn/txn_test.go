@@ -75,7 +75,8 @@ func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []
 	defer h.mu.Unlock()
 	if len(h.appendErrs) > 0 {
 		err := h.appendErrs[0]
-		if h.appendErrs = h.appendErrs[1:]; err != nil {
+		h.appendErrs = h.appendErrs[1:]
+		if err != nil {
 			return -1, err
 		}
 	}
@@ -296,7 +297,8 @@ func TestModel(t *testing.T) {
 			rng, version, leaderEpoch := rand.New(rand.NewPCG(seed, 1)), int16(seed%2*2), int32(0)
 			retryUntilDone := func(request func() any) any {
 				for range 300 {
-					if synctest.Wait(); rng.IntN(8) == 0 {
+					synctest.Wait()
+					if rng.IntN(8) == 0 {
 						leaderEpoch++
 						h.Lead(0, leaderEpoch)
 					}

@@ -50,7 +50,8 @@ func (d *Disks) Observe(now time.Time, path string, total, free int64) {
 	s := d.mu.byPath[path]
 	// The size of a ZFS or Btrfs volume varies slightly with its contents.
 	if s == nil || max(total-s.total, s.total-total) > total/20 || now.Sub(s.start) > 2*diskPointsMax*diskStepMax {
-		if s = (&diskSeries{start: now, step: diskStepMin}); d.mu.byPath == nil {
+		s = (&diskSeries{start: now, step: diskStepMin})
+		if d.mu.byPath == nil {
 			d.mu.byPath = map[string]*diskSeries{}
 		}
 		d.mu.byPath[path] = s

@@ -98,7 +98,8 @@ func growth(levels []level, least float64) (rate float64, last level) {
 		}
 		last = peak
 	}
-	if slices.Sort(rates); rates[0] <= 0 || first.free-last.free <= least {
+	slices.Sort(rates)
+	if rates[0] <= 0 || first.free-last.free <= least {
 		return 0, last
 	}
 	return rates[len(rates)/2], last

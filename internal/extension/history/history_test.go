@@ -19,7 +19,8 @@ func steady(now time.Time, uptime time.Duration, rate int64, latency time.Durati
 	var c Counters
 	for t := time.Second; t <= uptime; t += time.Second {
 		h.Observe(latency)
-		if c.BytesIn, c.Produce = c.BytesIn+rate, h.Buckets(); t%Interval == 0 {
+		c.BytesIn, c.Produce = c.BytesIn+rate, h.Buckets()
+		if t%Interval == 0 {
 			r.Record(now.Add(t-uptime), c)
 		}
 	}

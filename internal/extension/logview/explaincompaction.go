@@ -131,7 +131,8 @@ func (x *explainer) cleaning(next *Cleaning) Window {
 		x.keeps = "compaction waits for the high watermark"
 		x.add("waits-for-high-watermark", "Compaction stops before the segment with the high watermark, %d.", l.HighWatermark)
 	case LimitMinLag:
-		if x.keeps = "min.compaction.lag.ms protects it"; next.Cleanable.IsZero() {
+		x.keeps = "min.compaction.lag.ms protects it"
+		if next.Cleanable.IsZero() {
 			x.add("min-lag", "min.compaction.lag.ms keeps compaction from offset %d for more than 200 years.", next.Offset)
 		} else {
 			x.add("min-lag", "min.compaction.lag.ms keeps compaction from offset %d until %s.", next.Offset, formatTime(next.Cleanable))

@@ -19,7 +19,8 @@ func TestSummaryIsLimited(t *testing.T) {
 			if s.Base != end || s.End-s.Base != int64(10*s.Count) || s.Bytes != int64(3*s.Count) || s.Newest.UnixMilli() != s.End/10 {
 				t.Fatalf("%d segments: got %+v after offset %d", n, s, end)
 			}
-			if end, count = s.End, count+s.Count; !s.Local {
+			end, count = s.End, count+s.Count
+			if !s.Local {
 				remote += s.Count
 			}
 		}

@@ -12,7 +12,8 @@ func TestReport(t *testing.T) {
 	for n := range int32(replicasMax + 3) {
 		r.Replicas = append(r.Replicas, Replica{uuid.UUID{2}, n, int64(n) * 10})
 	}
-	if r.Trim(); len(r.Replicas) != replicasMax || r.Replicas[replicasMax-1].Size != 30 || r.Other != 10 {
+	r.Trim()
+	if len(r.Replicas) != replicasMax || r.Replicas[replicasMax-1].Size != 30 || r.Other != 10 {
 		t.Fatalf("trimmed to %d replicas and an average of %d for the others, want the largest ones and 10", len(r.Replicas), r.Other)
 	}
 	encoded := r.Encode()

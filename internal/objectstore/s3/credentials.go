@@ -65,7 +65,8 @@ func (p *provider) RetrieveWithCredContext(*credentials.CredContext) (credential
 	} else if err != nil {
 		return credentials.Value{}, err
 	}
-	if p.renewal = now.Add(rereadInterval); !next.Expiration.IsZero() {
+	p.renewal = now.Add(rereadInterval)
+	if !next.Expiration.IsZero() {
 		p.renewal = now.Add(next.Expiration.Sub(now) / 5 * 4)
 	}
 	p.current.Store(&next)

@@ -106,7 +106,8 @@ func (d *download) request(c *client) error {
 	if start > d.position {
 		return fmt.Errorf("the response starts at position %d instead of %d", start, d.position)
 	}
-	if d.endsObject = size < 0 && header.Get("Content-Range") == ""; size >= 0 && (d.end < 0 || d.end > size) {
+	d.endsObject = size < 0 && header.Get("Content-Range") == ""
+	if size >= 0 && (d.end < 0 || d.end > size) {
 		d.end = max(size, d.position)
 	}
 	if d.position != d.end { // a store that ignores Range sends the whole object
@@ -167,7 +168,8 @@ func (d *download) Read(p []byte) (n int, _ error) {
 
 // resume replaces a broken response. One that has made progress restores the retries.
 func (d *download) resume(cause error) error {
-	if d.closeBody(); d.received >= progressBytes {
+	d.closeBody()
+	if d.received >= progressBytes {
 		d.retrier = d.store.newRetrier("get", d.key)
 	}
 	if err := d.retrier.next(d.ctx, d.store.client.Load(), fmt.Errorf("the response broke at position %d: %w", d.position, cause)); err != nil {

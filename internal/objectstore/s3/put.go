@@ -99,7 +99,8 @@ func (r *source) Read(p []byte) (int, error) {
 	}
 	p = p[:min(int64(len(p)), r.data.Size()-r.position)]
 	n, err := r.data.ReadAt(p, r.position)
-	if r.position += int64(n); n < len(p) {
+	r.position += int64(n)
+	if n < len(p) {
 		r.err = fmt.Errorf("read the source: %w", err)
 	}
 	return n, r.err
@@ -152,7 +153,8 @@ func (s *Store) sendParts(ctx context.Context, key, id string, body io.ReaderAt,
 				err := s.send(ctx, key, data, func(ctx context.Context, c *client, r io.Reader, sums checksums) error {
 					o := minio.PutObjectPartOptions{Md5Base64: sums.md5, Sha256Hex: sums.sha256, DisableContentSha256: true}
 					part, err := c.PutObjectPart(ctx, s.config.Bucket, key, id, int(i+1), r, data.Size(), o)
-					if parts[i] = (minio.CompletePart{PartNumber: int(i + 1), ETag: part.ETag}); err == nil && part.ETag == "" {
+					parts[i] = (minio.CompletePart{PartNumber: int(i + 1), ETag: part.ETag})
+					if err == nil && part.ETag == "" {
 						return errNoETag
 					}
 					return err

@@ -156,7 +156,8 @@ func (s *Store) describe(what string, err error) *Error {
 	detail := err.Error()
 	if response, ok := errors.AsType[minio.ErrorResponse](err); ok {
 		e.classify(response, s.client.Load().region)
-		if detail = e.Code + ": " + detail; e.Setting == Region && response.Region != "" {
+		detail = e.Code + ": " + detail
+		if e.Setting == Region && response.Region != "" {
 			detail += " (the bucket is in " + response.Region + ")"
 		}
 	} else if permanent, ok := errors.AsType[permanentError](err); ok {

@@ -128,7 +128,8 @@ func (s *Store) List(ctx context.Context, prefix string, each func(objectstore.O
 				return err
 			}
 		}
-		if token = page.NextContinuationToken; !page.IsTruncated {
+		token = page.NextContinuationToken
+		if !page.IsTruncated {
 			return nil
 		}
 	}

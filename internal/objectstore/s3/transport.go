@@ -72,7 +72,8 @@ func (t *transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Body = &requestBody{r.Body, w}
 	}
 	response, err := t.http.RoundTrip(r)
-	if w.responded(); err != nil {
+	w.responded()
+	if err != nil {
 		err = w.explain(err)
 		cancel(nil)
 		return nil, err

@@ -46,7 +46,8 @@ func TestContract(t *testing.T, s objectstore.Store) {
 			got = append(got, o.Key)
 			return nil
 		}))
-		if slices.Sort(got); !slices.Equal(got, want) {
+		slices.Sort(got)
+		if !slices.Equal(got, want) {
 			t.Errorf("list %q: got %q, want %q", prefix, got, want)
 		}
 	}

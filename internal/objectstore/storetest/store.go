@@ -83,7 +83,8 @@ func New() *Store { return &Store{objects: map[string]object{}, gets: map[string
 func (s *Store) SetHook(hook func(Request) Fault) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.hook = hook; s.changed != nil {
+	s.hook = hook
+	if s.changed != nil {
 		close(s.changed)
 		s.changed = nil
 	}
@@ -118,7 +119,8 @@ func (s *Store) Throttle(perSecond int) {
 		if now := time.Now().Unix(); now != second {
 			second, n = now, 0
 		}
-		if n++; n > perSecond {
+		n++
+		if n > perSecond {
 			return Fault{Err: ErrThrottled}
 		}
 		return Fault{}
@@ -236,7 +238,8 @@ func (s *Store) Delete(ctx context.Context, keys ...string) error {
 		if err != nil {
 			return err
 		}
-		if s.Remove(key); late != nil {
+		s.Remove(key)
+		if late != nil {
 			return late
 		}
 	}

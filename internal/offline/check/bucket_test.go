@@ -86,7 +86,8 @@ func TestBucketCorruption(t *testing.T) {
 			t.Helper()
 			was, _ := store.Bytes(stem + suffix)
 			defer store.Set(stem+suffix, was)
-			if store.Remove(stem + suffix); change != nil {
+			store.Remove(stem + suffix)
+			if change != nil {
 				store.Set(stem+suffix, change(slices.Clone(was)))
 			}
 			r, err := checkBucket(t, store, remote.Options{})
@@ -166,7 +167,8 @@ func TestTieredLogDirectory(t *testing.T) {
 		t.Errorf("offsets in the tier are reported: %v", found)
 	}
 	for _, e := range orPanic(fsys.ReadDir("/g/data")) {
-		if log := "/g/data/" + e.Name() + "/00000000000000000000.log"; strings.HasPrefix(e.Name(), topic.RemoteLogMetadata) {
+		log := "/g/data/" + e.Name() + "/00000000000000000000.log"
+		if strings.HasPrefix(e.Name(), topic.RemoteLogMetadata) {
 			offlinetest.MustWrite(t, fsys, log, nil)
 		}
 	}

@@ -110,7 +110,8 @@ func (w *epochWalk) batch(s *segmentCheck, position int64, b record.Batch) {
 	now := epochMismatch{s.path, position, first, epoch, want}
 	switch {
 	case len(w.entries) > 0 && w.next == len(w.entries) && epoch > want && s.epochsMayLag(first):
-		if w.unlisted++; w.unlisted == 1 {
+		w.unlisted++
+		if w.unlisted == 1 {
 			w.firstUnlisted = now
 		}
 		return
@@ -237,7 +238,8 @@ func (p *partition) checkEpochs() error {
 		return p.checkBlankEpochs()
 	}
 	exists := p.kinds[checkpoint.LeaderEpochs] == files.EpochCheckpoint
-	if e := w.firstUnlisted; w.unlisted > 0 {
+	if w.unlisted > 0 {
+		e := w.firstUnlisted
 		p.note(e.path, e.position, e.offset, "leader epoch %d is not in %s after an unclean shutdown; the next startup adds it", e.got, checkpoint.LeaderEpochs)
 	}
 	switch odd := len(w.mismatches) + w.more; {

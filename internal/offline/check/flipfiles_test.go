@@ -65,8 +65,11 @@ func TestCheckNamesAFlippedBitInAnyFile(t *testing.T) {
 			at, bit := rng.IntN(len(v.data)), rng.IntN(8)
 			if flipFile(t, mem, v, at, bit) {
 				named++
-			} else if quiet++; !v.silent(t, mem, at, bit) {
-				t.Errorf("clean %t: bit %d of byte %d of %d of %s: not found", clean, bit, at, len(v.data), v.path)
+			} else {
+				quiet++
+				if !v.silent(t, mem, at, bit) {
+					t.Errorf("clean %t: bit %d of byte %d of %d of %s: not found", clean, bit, at, len(v.data), v.path)
+				}
 			}
 		}
 		t.Logf("clean %t: %d named, %d not", clean, named, quiet)
@@ -93,7 +96,8 @@ func (v victim) silent(t *testing.T, mem *vfs.Mem, at, bit int) bool {
 	case files.LogFile: // see TestCheckNamesAFlippedBit for the exceptions
 		list := spansOf(t, mem, v.path, v.base)
 		for i, sp := range list {
-			if in := int64(at) - sp[0]; sp[0] <= int64(at) && int64(at) < sp[1] {
+			in := int64(at) - sp[0]
+			if sp[0] <= int64(at) && int64(at) < sp[1] {
 				l := &target{v.path, v.data, list}
 				return in < 8 && hasRoom(l) || in >= 12 && in < 16 && beforeOldFormat(l, i)
 			}

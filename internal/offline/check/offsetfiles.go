@@ -102,7 +102,8 @@ func (s *logDir) reportMoved(found *collector, partitions map[topic.Partition]st
 		count := 0
 		for p := range s.offsets[name] {
 			if dir, ok := partitions[p]; ok && filepath.Dir(dir) != s.dir {
-				if count++; count == 1 || p.Compare(first) < 0 {
+				count++
+				if count == 1 || p.Compare(first) < 0 {
 					first = p
 				}
 			}

@@ -109,7 +109,8 @@ func (s *segmentCheck) growing(sp files.Span) bool {
 	if sp.End < s.size || !s.grown() {
 		return false
 	}
-	if s.growths++; s.growths > growthMax {
+	s.growths++
+	if s.growths > growthMax {
 		return true // stop here
 	}
 	if err := s.scan.Reread(sp.Position); err != nil {

@@ -92,7 +92,8 @@ func (p *partition) checkRemoteRange(view *catalog.View, holder topic.Partition,
 			return
 		}
 		const message = "offsets %d-%d are below the first local segment, but %v lists no remote segment for them"
-		if path := p.path(localStart, segment.LogFile); p.clean && inSync && (next > start || onlyReplica) {
+		path := p.path(localStart, segment.LogFile)
+		if p.clean && inSync && (next > start || onlyReplica) {
 			p.damage(path, -1, next, message+"; a segment file or remote log metadata is lost", next, end-1, holder)
 		} else {
 			p.note(path, -1, next, message+"; this broker's copy of that metadata or of the log start offset may be behind", next, end-1, holder)

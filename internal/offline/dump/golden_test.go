@@ -149,7 +149,8 @@ func filesOf(t *testing.T, fsys vfs.FS, dirs []string) (list []string) {
 			t.Fatal(err)
 		}
 		for _, e := range entries {
-			if path := filepath.Join(dir, e.Name()); e.IsDir() {
+			path := filepath.Join(dir, e.Name())
+			if e.IsDir() {
 				list = append(list, filesOf(t, fsys, []string{path})...)
 			} else {
 				list = append(list, path)

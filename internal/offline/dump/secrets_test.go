@@ -29,7 +29,8 @@ func TestSecrets(t *testing.T) {
 		t.Helper()
 		for _, o := range forms {
 			without := shown(path, value, o)
-			if o.Secrets = true; without != want || !shown(path, value, o) {
+			o.Secrets = true
+			if without != want || !shown(path, value, o) {
 				t.Errorf("%s, %q, %+v: shown without Secrets: %t", path, value, o, without)
 			}
 		}

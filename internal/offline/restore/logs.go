@@ -57,7 +57,8 @@ func (p *plan) planLogs(ctx context.Context) error {
 		case !isInternal(log.id.Topic):
 			log.lacks(old.LogStart, old.HighWatermark-1, notTiered)
 		}
-		if log.leaderEpoch += epochMargin; errors.Is(err, errUnusable) {
+		log.leaderEpoch += epochMargin
+		if errors.Is(err, errUnusable) {
 			unusable.Store(true)
 			return nil
 		}

@@ -158,7 +158,8 @@ func (p *plan) place() {
 			for i := range min(max(len(old), 1), len(p.brokers)) {
 				partition.replicas = append(partition.replicas, p.brokers[(turn+i)%len(p.brokers)])
 			}
-			if turn++; len(partition.replicas) < len(old) && old[0] >= 0 {
+			turn++
+			if len(partition.replicas) < len(old) && old[0] >= 0 {
 				reduced++
 			}
 		}

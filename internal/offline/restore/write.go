@@ -95,7 +95,8 @@ func (p *plan) addSegments(records contents, log *plannedPartition) {
 	add := func(s remote.Segment, finished bool) {
 		s.Custom, s.State = nil, remote.CopyStarted
 		records.add(topic.RemoteLogMetadata, index, coordinator.Record{Value: catalog.AppendSegment(nil, &s)})
-		if s.State = remote.CopyFinished; finished {
+		s.State = remote.CopyFinished
+		if finished {
 			records.add(topic.RemoteLogMetadata, index, coordinator.Record{Value: catalog.AppendUpdate(nil, &s)})
 		}
 	}

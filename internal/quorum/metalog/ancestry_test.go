@@ -102,7 +102,8 @@ func TestReplaceAfterCrash(t *testing.T) {
 	for point, done := uint64(0), false; !done; point++ {
 		fsys, ops := original.CrashClone(nil), uint64(0)
 		fsys.SetHook(func(vfs.Op) error {
-			if ops++; ops > point {
+			ops++
+			if ops > point {
 				return errors.New("crashed")
 			}
 			return nil

@@ -145,7 +145,8 @@ func (s *Store) recordedStates() (list []RecordedState) {
 	if !led && kraft.voters == nil {
 		list = append(list, s.formattedStates()...)
 	}
-	if c := s.State.recordedState(); s.State.found.LeaderEpoch > l.leader.epoch || !led {
+	c := s.State.recordedState()
+	if s.State.found.LeaderEpoch > l.leader.epoch || !led {
 		list = append(list, c)
 	}
 	return list

@@ -141,17 +141,20 @@ func (x *Index) change(b Binding, add, own bool) {
 		x.last++
 		n.principalID = x.last
 	}
-	if start, end := list.from(n.principalID), list.from(n.principalID+1); add {
+	start, end := list.from(n.principalID), list.from(n.principalID+1)
+	if add {
 		list = slices.Insert(list, end, compile(b, n.principalID))
 		n.count++
 	} else if i := slices.IndexFunc(list[start:end], func(r rule) bool { return *r.Binding == b }); i >= 0 {
 		list = slices.Delete(list, start+i, start+i+1)
 		n.count--
 	}
-	if x.principals[b.Principal] = n; n.count == 0 {
+	x.principals[b.Principal] = n
+	if n.count == 0 {
 		delete(x.principals, b.Principal)
 	}
-	if byName[b.Name] = list; len(list) == 0 {
+	byName[b.Name] = list
+	if len(list) == 0 {
 		delete(byName, b.Name)
 	}
 }
@@ -214,7 +217,8 @@ func (x *Index) allowsSome(c *security.Caller, op Operation, t ResourceType) boo
 	for suffix, byName := range map[string]map[string]rules{"": x.types[t].literal, "\x00": x.types[t].prefixed} { // the suffix makes a name that no narrower ACL denies
 		for name, r := range byName {
 			var own Finding
-			if own.consult(r, id, c, op); own.By != nil && !x.Find(c, Action{op, t, name + suffix}).Denied {
+			own.consult(r, id, c, op)
+			if own.By != nil && !x.Find(c, Action{op, t, name + suffix}).Denied {
 				return true
 			}
 		}

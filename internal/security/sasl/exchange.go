@@ -58,7 +58,8 @@ func (e *exchange) Step(ctx context.Context, token []byte, now time.Time) ([]byt
 		return nil, nil, &Failure{Reason: "the authentication exchange has already ended"}
 	}
 	o := e.next(ctx, string(token), now)
-	if e.next = o.next; o.failure != nil && o.next == nil {
+	e.next = o.next
+	if o.failure != nil && o.next == nil {
 		return nil, nil, o.failure
 	}
 	e.rejection = o.failure

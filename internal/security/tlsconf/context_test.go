@@ -30,7 +30,8 @@ func listener(lines ...string) config.Channel {
 }
 
 func load(o Options, lines ...string) (*Context, error) {
-	if o.Config = listener(lines...); o.ReadFile == nil {
+	o.Config = listener(lines...)
+	if o.ReadFile == nil {
 		o.ReadFile = os.ReadFile
 	}
 	return Load(o)
@@ -248,7 +249,8 @@ func TestKeyDirectory(t *testing.T) {
 	issue()
 	s := mustServer(store)
 	contains(t, connect(mustClient(trust(ca)).Client("b"), s), "User:ANONYMOUS")
-	if issue(); must(s.Reload(listener(store))) == s {
+	issue()
+	if must(s.Reload(listener(store))) == s {
 		t.Error("the renewed certificate was not loaded")
 	}
 	must(0, os.Remove(filepath.Join(dir, "tls.crt")))

@@ -28,7 +28,8 @@ func TestKeystoreForms(t *testing.T) {
 	f := func(file, want string, lines ...string) {
 		t.Helper()
 		s, err := load(Options{}, slices.Insert(lines, 0, form("keystore", file))...)
-		if contains(t, err, want); err == nil {
+		contains(t, err, want)
+		if err == nil {
 			contains(t, connect(client, s), "User:")
 		}
 	}

@@ -145,7 +145,8 @@ func (c *Context) setClientAuth() {
 	if slices.ContainsFunc(c.trusted, func(ca *x509.Certificate) bool { return rsaKey(ca) != nil }) {
 		required, requested, c.server.VerifyConnection = tls.RequireAnyClientCert, tls.RequestClientCert, c.verifyClient
 	}
-	if c.server.ClientAuth = required; mode == "requested" {
+	c.server.ClientAuth = required
+	if mode == "requested" {
 		c.server.ClientAuth = requested
 	}
 	if !c.trust.isSet() {

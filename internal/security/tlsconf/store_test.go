@@ -22,7 +22,8 @@ func TestKeystores(t *testing.T) {
 	f := func(file, want string, lines ...string) {
 		t.Helper()
 		s, err := load(Options{}, append(lines, "ssl.keystore.location=testdata/"+file)...)
-		if contains(t, err, want); err == nil {
+		contains(t, err, want)
+		if err == nil {
 			contains(t, connect(client, s), "User:") // succeeds only if the intermediate CA is sent
 		}
 		if text := fmt.Sprintf("%v %+v", err, s); strings.Contains(text, "secret") || strings.Contains(text, "BEGIN") {

@@ -19,8 +19,10 @@ type cursor struct {
 func (c *cursor) done() bool { return len(c.letters) == 0 }
 
 func (c *cursor) advance() {
-	if c.offset++; c.offset > c.letters[0].Last {
-		if c.letters = c.letters[1:]; !c.done() {
+	c.offset++
+	if c.offset > c.letters[0].Last {
+		c.letters = c.letters[1:]
+		if !c.done() {
 			c.offset = c.letters[0].First
 		}
 	}
@@ -131,7 +133,8 @@ func (b *batch) addCopies(source record.Batch) {
 		r.Open(source)
 		defer r.Close()
 		for b.wantsMore() && b.rest.offset <= source.LastOffset() && r.Next() {
-			if b.addMissing(r.Offset); b.wantsMore() && b.rest.offset == r.Offset {
+			b.addMissing(r.Offset)
+			if b.wantsMore() && b.rest.offset == r.Offset {
 				b.add(&r)
 			}
 		}

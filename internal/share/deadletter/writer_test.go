@@ -173,7 +173,8 @@ func TestHeadersAndAutoCreation(t *testing.T) {
 		if !f.Enabled("g") || f.Enabled("other") {
 			t.Error("want dead letters only for group g")
 		}
-		if f.apply(&metadata.FeatureLevelRecord{Name: metadata.ShareVersion, FeatureLevel: 1}); f.Enabled("g") {
+		f.apply(&metadata.FeatureLevelRecord{Name: metadata.ShareVersion, FeatureLevel: 1})
+		if f.Enabled("g") {
 			t.Error("want no dead letters at share.version 1")
 		}
 	})
@@ -237,7 +238,8 @@ func TestBatchesFitTheTopic(t *testing.T) {
 			return nil
 		}
 		f.wantWritten(f.write(0, 3), "0a | 1b | 2 3d |")
-		if limit = 10; !errors.Is(f.write(0, 3), ErrTooLarge) {
+		limit = 10
+		if !errors.Is(f.write(0, 3), ErrTooLarge) {
 			t.Error("want an error if not even the headers fit")
 		}
 	})

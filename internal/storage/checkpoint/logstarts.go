@@ -63,7 +63,8 @@ func ReadLogStarts(fsys vfs.FS, path string) (t LogStartTable, err error) {
 	count, lines := 0, 0
 	for line := range bytes.Lines(data) {
 		var corrupt error
-		if lines++; lines == 1 {
+		lines++
+		if lines == 1 {
 			corrupt = scanChecksummed(line, logStartsHeader, &count)
 		} else {
 			corrupt = t.add(line)

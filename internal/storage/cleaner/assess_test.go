@@ -66,7 +66,8 @@ func parseLayout(t *testing.T, text string, end int64) *logLayout {
 		}
 		s.segments = append(s.segments, seg)
 	}
-	if s.end = end; end < 0 {
+	s.end = end
+	if end < 0 {
 		s.end = s.active().base
 		if s.active().bytes > 0 {
 			s.end += 10

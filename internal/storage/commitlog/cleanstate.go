@@ -225,7 +225,8 @@ func (l *Log) loadClean(o *Options) (ok bool, err error) {
 		}
 	}
 	localStart := max(o.LogStartOffset, r.Segments[0].BaseOffset())
-	if r.LogStart = localStart; o.Config.Tiered {
+	r.LogStart = localStart
+	if o.Config.Tiered {
 		r.LogStart = recovery.TieredLogStart(o.LogStartOffset, o.LogStartKnown, s.epochs, localStart)
 	}
 	end := s.end

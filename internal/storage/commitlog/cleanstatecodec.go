@@ -128,7 +128,8 @@ func (d *stateDecoder) take(n int) []byte {
 }
 
 func (d *stateDecoder) byte() byte {
-	if b := d.take(1); !d.bad {
+	b := d.take(1)
+	if !d.bad {
 		return b[0]
 	}
 	return 0

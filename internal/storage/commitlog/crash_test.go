@@ -173,7 +173,8 @@ func (w *crashWorld) crashIn(countdown int) {
 		if !op.Kind.Changes() {
 			return nil
 		}
-		if countdown--; countdown > 0 {
+		countdown--
+		if countdown > 0 {
 			return nil
 		}
 		w.trace("CRASH at %v", op)

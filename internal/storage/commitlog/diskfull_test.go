@@ -43,7 +43,8 @@ func TestDiskFullAtEveryStep(t *testing.T) {
 			if !needsRoom(op) {
 				return nil
 			}
-			if left--; left >= 0 {
+			left--
+			if left >= 0 {
 				return nil
 			}
 			failed = true

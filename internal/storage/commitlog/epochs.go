@@ -95,7 +95,8 @@ func (l *Log) syncEpochs() error {
 // syncEpochsSoon is syncEpochs without temporary errors such as a full disk. The batches also hold the epochs, which is
 // enough until the next attempt.
 func (l *Log) syncEpochsSoon() error {
-	if err := l.syncEpochs(); l.Failed() != nil {
+	err := l.syncEpochs()
+	if l.Failed() != nil {
 		return err
 	}
 	return nil

@@ -119,7 +119,8 @@ func shortageAt(t *testing.T, name string, n int, shortage error, meets func(vfs
 		if !meets(op) {
 			return nil
 		}
-		if left--; left >= 0 {
+		left--
+		if left >= 0 {
 			return nil
 		}
 		met = true

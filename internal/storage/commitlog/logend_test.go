@@ -293,7 +293,8 @@ func TestNoCleanStateWithLosses(t *testing.T) {
 			must(t, vfs.WriteFileAtomic(mem, dir+name, []byte("0\n0\n")))
 		}
 		s, err := l.CleanState()
-		if must(t, err); (s != nil) != (name == "") {
+		must(t, err)
+		if (s != nil) != (name == "") {
 			t.Errorf("with %q: %v", name, s)
 		}
 	}

@@ -81,8 +81,11 @@ func unreadable(t *testing.T, l *Log) (n int) {
 		read, err := l.Read(at, 1, ReadLogEnd, segment.WholeFirst)
 		if err == nil {
 			read.Slice.Release()
-		} else if n++; !errors.Is(err, segment.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
-			t.Errorf("offset %d: %v", at, err)
+		} else {
+			n++
+			if !errors.Is(err, segment.ErrCorrupt) || errors.Is(err, fs.ErrNotExist) {
+				t.Errorf("offset %d: %v", at, err)
+			}
 		}
 	}
 	return n

@@ -17,7 +17,8 @@ func benchmarkOpen(b *testing.B, clean bool) {
 	}
 	end := l.Offsets().End
 	must(b, l.Close())
-	if o.Clean = clean; clean {
+	o.Clean = clean
+	if clean {
 		o.RecoveryPoint = end
 	} else {
 		b.SetBytes(l.Size())

@@ -186,7 +186,8 @@ func TestReplaceSegmentsFails(t *testing.T) {
 		n, done := at, false
 		fsys.SetHook(func(op vfs.Op) error {
 			if op.Kind == vfs.OpRename || op.Kind == vfs.OpSyncDir {
-				if n--; n == -1 {
+				n--
+				if n == -1 {
 					return &fs.PathError{Op: op.Kind.String(), Path: op.Name, Err: syscall.ENOSPC}
 				}
 			}

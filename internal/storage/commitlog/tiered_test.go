@@ -86,7 +86,8 @@ func TestRemoteOffsets(t *testing.T) {
 	must(t, l.IncrementLogStart(5))
 	for offset, want := range map[int64]error{4: ErrOffsetOutOfRange, 5: ErrOffsetRemote, 19: ErrOffsetRemote, 20: nil} {
 		r, err := l.Read(offset, 1, ReadCommitted, segment.WholeFirst)
-		if r.Slice.Release(); err != want || r.Offsets == nil {
+		r.Slice.Release()
+		if err != want || r.Offsets == nil {
 			t.Errorf("read at %d: got %v, want %v", offset, err, want)
 		}
 	}
@@ -102,7 +103,8 @@ func TestRemoteOffsets(t *testing.T) {
 		tieredEnd int64
 		want      string
 	}{{24, "[5/0 20/1 24/1 25/1]"}, {39, "[5/0 20/1 39/3 40/3]"}, {-1, "[5/0 20/1 -1/-1 -1/-1]"}} {
-		if l.SetTieredEnd(c.tieredEnd); all() != c.want {
+		l.SetTieredEnd(c.tieredEnd)
+		if all() != c.want {
 			t.Errorf("tiered end %d: got %s, want %s", c.tieredEnd, all(), c.want)
 		}
 	}
@@ -155,7 +157,8 @@ func TestTotalRetentionExpiresWhatIsNotUploaded(t *testing.T) {
 	reconfigure(l, func(c *Config) { c.RetentionMs = 1000 })
 	must(t, l.IncrementLogStart(20)) // remote retention
 	retainAt(t, l, testTime.Add(time.Hour))
-	if wantStarts(t, l, 41, 41); l.Size() != 0 {
+	wantStarts(t, l, 41, 41)
+	if l.Size() != 0 {
 		t.Errorf("%d bytes are left", l.Size())
 	}
 }
@@ -174,7 +177,8 @@ func TestIdleTieredLogBecomesRemote(t *testing.T) {
 	}
 	l.SetTieredEnd(mustUpload(t, l, 0).Segment.End)
 	retainAt(t, l, testTime)
-	if wantStarts(t, l, 0, 3); l.UploadLag() != (UploadLag{}) {
+	wantStarts(t, l, 0, 3)
+	if l.UploadLag() != (UploadLag{}) {
 		t.Errorf("lag %+v", l.UploadLag())
 	}
 	mustAppend(t, l, spec{}.build(t))
@@ -326,7 +330,8 @@ func TestTieredLogKeepsItsStart(t *testing.T) {
 			change(&o)
 			l := openLog(t, o)
 			wantStarts(t, l, 5, 20)
-			if wantEpochs(t, l.verifiedEpochs(), 0, 5, 1, 10, 3, 30); len(l.Quarantine()) > 0 || l.LacksRemoteEpochs() {
+			wantEpochs(t, l.verifiedEpochs(), 0, 5, 1, 10, 3, 30)
+			if len(l.Quarantine()) > 0 || l.LacksRemoteEpochs() {
 				t.Errorf("quarantine %v", l.Quarantine())
 			}
 		})
@@ -336,7 +341,8 @@ func TestTieredLogKeepsItsStart(t *testing.T) {
 		o.LogStartOffset, o.RecoveryPoint = 5, 40
 		must(t, o.FS.Remove(o.Dir+"/"+checkpoint.LeaderEpochs))
 		l := openLog(t, o)
-		if wantStarts(t, l, 5, 20); !l.LacksRemoteEpochs() {
+		wantStarts(t, l, 5, 20)
+		if !l.LacksRemoteEpochs() {
 			t.Errorf("epochs %v", l.Epochs())
 		}
 		must(t, l.AddRemoteEpochs([]checkpoint.EpochEntry{{Epoch: 0, StartOffset: 0}, {Epoch: 1, StartOffset: 10}, {Epoch: 2, StartOffset: 15}}))
@@ -352,11 +358,13 @@ func TestTieredLogKeepsItsStart(t *testing.T) {
 func TestTruncateTieredLog(t *testing.T) {
 	l := withRemote(t, vfs.NewMem())
 	must(t, l.TruncateTo(22))
-	if wantStarts(t, l, 0, 20); l.TieredEnd() != 21 {
+	wantStarts(t, l, 0, 20)
+	if l.TieredEnd() != 21 {
 		t.Errorf("tiered end %d", l.TieredEnd())
 	}
 	must(t, l.TruncateTo(15))
-	if wantStarts(t, l, 0, 0); l.TieredEnd() != -1 || l.Offsets().End != 0 {
+	wantStarts(t, l, 0, 0)
+	if l.TieredEnd() != -1 || l.Offsets().End != 0 {
 		t.Errorf("tiered end %d, log end %d", l.TieredEnd(), l.Offsets().End)
 	}
 }

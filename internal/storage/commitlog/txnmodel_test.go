@@ -72,7 +72,8 @@ func (h *txnHistory) roll() {
 // kill restarts the log without a shutdown. The checkpoint has the current recovery point or an older one.
 func (h *txnHistory) kill(checkpointed bool) {
 	h.trace("kill", checkpointed)
-	if h.o.Clean, h.o.CleanState = false, nil; checkpointed {
+	h.o.Clean, h.o.CleanState = false, nil
+	if checkpointed {
 		h.o.RecoveryPoint = h.l.RecoveryPoint()
 	}
 	h.l.Abandon()
@@ -134,7 +135,8 @@ func (h *txnHistory) corrupt(offset int64, clean bool) RepairSource {
 	if offset%2 == 0 { // the summary of the segment still applies
 		must(h.t, h.o.FS.SetModTime(path, info.ModTime()))
 	}
-	if h.o.Clean, h.o.CleanState, h.o.HighWatermark = clean, nil, o.End; clean {
+	h.o.Clean, h.o.CleanState, h.o.HighWatermark = clean, nil, o.End
+	if clean {
 		h.o.RecoveryPoint = o.End
 	}
 	h.open()
@@ -145,7 +147,8 @@ func (h *txnHistory) corrupt(offset int64, clean bool) RepairSource {
 // repair repairs all corrupt ranges. If met is true, a reader comes across them first.
 func (h *txnHistory) repair(source RepairSource, met bool) {
 	h.trace("repair", "met", met)
-	if h.l.SetHighWatermark(h.l.Offsets().End); met {
+	h.l.SetHighWatermark(h.l.Offsets().End)
+	if met {
 		committedReader(h.t, h.l)
 	}
 	must(h.t, h.l.Scrub(nil))
@@ -236,7 +239,8 @@ func TestCommitIsRepairedBeforeAnAbort(t *testing.T) {
 		h.roll()
 		h.end(1, true)
 		h.end(2, false)
-		if h.repair(h.corrupt(2, false), false); killed {
+		h.repair(h.corrupt(2, false), false)
+		if killed {
 			h.kill(false)
 		}
 		h.read(0)

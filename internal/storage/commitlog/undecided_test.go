@@ -83,7 +83,8 @@ func TestUndecidedTransaction(t *testing.T) {
 				mem := vfs.NewMem()
 				options := transactions(t, mem)
 				wipe(t, mem, marker)
-				if options.Clean = clean; !clean {
+				options.Clean = clean
+				if !clean {
 					options.RecoveryPoint = 0
 				}
 				l := openLog(t, options)
@@ -170,7 +171,8 @@ func TestMarkerFlip(t *testing.T) {
 					bad := slices.Clone(good)
 					bad[bit/8] ^= 1 << (bit % 8)
 					must(t, putFile(mem, dir+name, bad))
-					if o.Clean = clean; !clean {
+					o.Clean = clean
+					if !clean {
 						o.RecoveryPoint = 0
 					}
 					l := openLog(t, o)
@@ -280,7 +282,8 @@ func TestSnapshotShowsOpenTxn(t *testing.T) {
 			l := openLog(t, o)
 			mustMark(t, l, marker(1, 0, abort, 0)) // 6
 			must(t, l.Close())
-			if o.Clean, o.RecoveryPoint = clean, 7; !clean {
+			o.Clean, o.RecoveryPoint = clean, 7
+			if !clean {
 				o.RecoveryPoint = 0
 			}
 			for range 2 {
@@ -392,7 +395,8 @@ func TestTxnEndsAfterCorruption(t *testing.T) {
 		mustAppend(t, l, spec{tag: "b"}.build(t)) // 4
 		must(t, l.Close())
 		wipe(t, mem, 1)
-		if o.Clean = clean; clean {
+		o.Clean = clean
+		if clean {
 			o.RecoveryPoint = 5
 		}
 		for range 2 {

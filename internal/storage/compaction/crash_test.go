@@ -51,7 +51,8 @@ func TestCleanCrash(t *testing.T) {
 				if op.Kind.Changes() {
 					ops++
 					c.sure = c.sure || strings.HasSuffix(op.Name, segment.CleanedSuffix)
-					if c.recoveryPoint = 0; ops%2 == 0 { // alternate between the oldest and the newest possible checkpoint
+					c.recoveryPoint = 0
+					if ops%2 == 0 { // alternate between the oldest and the newest possible checkpoint
 						c.recoveryPoint = g.log.RecoveryPoint()
 					}
 					if err := c.check(g.fs.CrashClone(rand.New(rand.NewPCG(seed, uint64(ops))))); err != nil {
@@ -125,7 +126,8 @@ func TestCleanDiskFull(t *testing.T) {
 		n := at
 		g.fs.SetHook(func(op vfs.Op) error {
 			if full(op) && strings.Contains(op.Name, segment.CleanedSuffix) {
-				if n--; n < 0 {
+				n--
+				if n < 0 {
 					return &vfs.ShortWrite{N: int(op.Size) / 2, Err: syscall.ENOSPC}
 				}
 			}

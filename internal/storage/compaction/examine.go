@@ -172,13 +172,15 @@ func (x *examination) search(budget Budget) error {
 				}
 				return x.SupersededBy < 0
 			})
-			if next = b.NextOffset(); x.SupersededBy >= 0 {
+			next = b.NextOffset()
+			if x.SupersededBy >= 0 {
 				return true, nil
 			}
 		}
 		return x.result.MapBytesRead >= budget.Bytes || time.Now().After(deadline), x.ctx.Err()
 	})
-	if x.Searched = true; stopped && x.SupersededBy < 0 && next < x.view.End {
+	x.Searched = true
+	if stopped && x.SupersededBy < 0 && next < x.view.End {
 		x.GaveUpAt = next
 	}
 	return err

@@ -127,7 +127,8 @@ func (h *history) crash() {
 	end := h.log.Offsets().End
 	h.fs.SetHook(func(op vfs.Op) error {
 		if op.Kind.Changes() {
-			if at--; at < 0 && left == nil {
+			at--
+			if at < 0 && left == nil {
 				left = h.fs.CrashClone(rng)
 			}
 		}

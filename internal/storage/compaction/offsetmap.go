@@ -142,7 +142,8 @@ func (m *offsetMap) find(d digest) (i int, found bool) {
 		if s.digest == (digest{}) {
 			return i, false
 		}
-		if i++; i == len(slots) {
+		i++
+		if i == len(slots) {
 			i = 0
 		}
 	}

@@ -33,7 +33,8 @@ func (d *recordingCleaner) Pause(p topic.Partition) {
 func (d *recordingCleaner) Resume(p topic.Partition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.paused[p]--; d.paused[p] < 0 {
+	d.paused[p]--
+	if d.paused[p] < 0 {
 		d.record("%v was not paused", p)
 	}
 }

@@ -171,7 +171,8 @@ func (w *world) arm(left int) {
 		if !op.Kind.Changes() {
 			return nil
 		}
-		if w.crash.left--; w.crash.left > 0 {
+		w.crash.left--
+		if w.crash.left > 0 {
 			return nil
 		}
 		w.crashedAt = op.String()
@@ -469,7 +470,8 @@ func TestCrashBelowLogStart(t *testing.T) {
 			ops := 0
 			var second *vfs.Mem
 			fsys.SetHook(func(op vfs.Op) error {
-				if ops++; ops == point {
+				ops++
+				if ops == point {
 					second = fsys.CrashClone(rand.New(rand.NewPCG(seed, uint64(point))))
 				}
 				return nil

@@ -82,7 +82,8 @@ func TestMoveCorruptCrash(t *testing.T) {
 		fsys.SetHook(func(op vfs.Op) error {
 			mu.Lock()
 			defer mu.Unlock()
-			if ops++; ops == point {
+			ops++
+			if ops == point {
 				at, crashed = op, fsys.CrashClone(rand.New(rand.NewPCG(uint64(point), 9)))
 			}
 			return nil

@@ -233,7 +233,8 @@ func TestPartitionLocks(t *testing.T) {
 			for range 100 {
 				a, b := rng.IntN(4), rng.IntN(4)
 				release := c.lock(numbered(a), numbered(b))
-				if holders[a]++; a != b {
+				holders[a]++
+				if a != b {
 					holders[b]++
 				}
 				if holders[a] != 1 || holders[b] != 1 {

@@ -55,7 +55,8 @@ func TestIdleLogOpensNothing(t *testing.T) {
 		}
 	}
 	m = mustLoad(t, c)
-	if m.retain(time.UnixMilli(recordTime).Add(8 * 24 * time.Hour)); m.Log(orders0).Offsets().LogStart != 5 {
+	m.retain(time.UnixMilli(recordTime).Add(8 * 24 * time.Hour))
+	if m.Log(orders0).Offsets().LogStart != 5 {
 		t.Errorf("retention did not delete the expired records: %+v", m.Log(orders0).Offsets())
 	}
 }
@@ -70,7 +71,8 @@ type memFileSystem struct {
 func (f memFileSystem) holds(dir string) bool { return path.Base(dir) != f.foreign }
 
 func (f memFileSystem) sync() error {
-	if f.fsys.SetHook(nil); f.err != nil {
+	f.fsys.SetHook(nil)
+	if f.err != nil {
 		return f.err
 	}
 	dirs, err := f.fsys.ReadDir("/a")
@@ -92,7 +94,8 @@ func TestShutdownSharesOneSync(t *testing.T) {
 		m := mustLoad(t, testConfig(fsys, "/a"))
 		m.dirs[0].fileSystem = memFileSystem{fsys, "orders-1", syncErr}
 		for n := range sharedSyncLogs {
-			if l := mustCreate(t, m, ordersPartition(n)); n < 2 {
+			l := mustCreate(t, m, ordersPartition(n))
+			if n < 2 {
 				mustAppend(t, l, 3)
 			}
 		}

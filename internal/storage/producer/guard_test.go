@@ -54,7 +54,8 @@ func TestVerificationGuard(t *testing.T) {
 	mark(1, 2, nil) // sent again
 	write(1, 0, g, nil)
 	mark(1, 2, ErrInvalidProducerEpoch) // late
-	if s.Expire(0); len(s.guards) > 0 {
+	s.Expire(0)
+	if len(s.guards) > 0 {
 		t.Error("guards do not expire")
 	}
 }

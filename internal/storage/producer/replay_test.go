@@ -18,7 +18,8 @@ func TestReplayUpToCorruption(t *testing.T) {
 		spec{}.build(t), spec{}.build(t), spec{}.build(t),
 	} {
 		b := record.Batch(set)
-		if b.SetBaseOffset(int64(offset)); b.IsControl() {
+		b.SetBaseOffset(int64(offset))
+		if b.IsControl() {
 			clear(b)
 		}
 		file = append(file, b...)

@@ -13,7 +13,8 @@ func TestRestoreUnsynced(t *testing.T) {
 		t.Errorf("taken %v, left %v", taken, s.unsynced)
 	}
 	s.RestoreUnsynced([]int64{2, 3, 9})
-	if slices.Sort(s.unsynced); !slices.Equal(s.unsynced, []int64{2, 3}) {
+	slices.Sort(s.unsynced)
+	if !slices.Equal(s.unsynced, []int64{2, 3}) {
 		t.Errorf("given back: %v", s.unsynced)
 	}
 }

@@ -186,7 +186,8 @@ func (s *State) Check(b record.Batch, origin record.Origin, transactionVersion i
 func (p *entry) checkSequence(b record.Batch) error {
 	last, first := p.lastSequence(), b.BaseSequence()
 	if b.ProducerEpoch() != p.epoch {
-		if last = -1; first == 0 || p.epoch == -1 {
+		last = -1
+		if first == 0 || p.epoch == -1 {
 			return nil
 		}
 	} else if p.epoch == -1 || int64(first) == int64(last)+1 || first == 0 && last == math.MaxInt32 {

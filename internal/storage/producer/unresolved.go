@@ -185,7 +185,8 @@ func (s *State) pending(producerID int64) iter.Seq[*UnresolvedTxn] {
 // applyDataToUnresolved updates the pending transactions of p with its next data batch.
 func (s *State) applyDataToUnresolved(p *entry, b record.Batch) {
 	for d := range s.pending(p.id) {
-		switch d.Outcome = d.afterData(b.ProducerEpoch(), b.IsTransactional(), b.BaseSequence()); d.Outcome {
+		d.Outcome = d.afterData(b.ProducerEpoch(), b.IsTransactional(), b.BaseSequence())
+		switch d.Outcome {
 		case Ongoing:
 			s.reopen(p, d)
 		case Pending:
@@ -225,7 +226,8 @@ func (s *State) IsOpenAt(producerID, first int64) bool {
 
 // reopen makes d the open transaction of p again.
 func (s *State) reopen(p *entry, d *UnresolvedTxn) {
-	if d.Outcome = Ongoing; p.txn.Offset >= 0 {
+	d.Outcome = Ongoing
+	if p.txn.Offset >= 0 {
 		i := slices.Index(s.open, p)
 		s.open = slices.Delete(s.open, i, i+1)
 	}

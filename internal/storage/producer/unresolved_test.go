@@ -90,7 +90,8 @@ func TestRecordedIsNotTheNextTxn(t *testing.T) {
 		s.put(p)
 		s.insertOpen(p)
 		s.recorded = []checkpoint.LostTransaction{{ProducerID: 1, FirstOffset: 129, EndOffset: 153}}
-		if s.EndRecorded(157); s.IsOpen(1, first) != wantOpen {
+		s.EndRecorded(157)
+		if s.IsOpen(1, first) != wantOpen {
 			t.Errorf("transaction that begins at %d: open %v, want %v", first, !wantOpen, wantOpen)
 		}
 	}

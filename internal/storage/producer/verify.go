@@ -80,7 +80,8 @@ func lastBatches(s *segment.Segment, from, end int64) (map[int64]record.Batch, e
 		if err != nil || b.Verify() != nil || next >= 0 && b.BaseOffset() != next { // the base offset has no checksum
 			return nil, nil
 		}
-		if next = b.NextOffset(); b.LastOffset() < end && b.ProducerID() >= 0 {
+		next = b.NextOffset()
+		if b.LastOffset() < end && b.ProducerID() >= 0 {
 			found[b.ProducerID()] = slices.Clone(b[:record.HeaderSize])
 		}
 	}

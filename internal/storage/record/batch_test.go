@@ -60,7 +60,8 @@ func TestBatches(t *testing.T) {
 		got := 0
 		var err error
 		for _, e := range Batches(set) {
-			if err = e; e == nil {
+			err = e
+			if e == nil {
 				got++
 			}
 		}

@@ -270,13 +270,15 @@ func TestVerificationOfAnySize(t *testing.T) {
 				t.Helper()
 				var v Verification
 				for at := min(HeaderSize, len(b)); ; at = min(at+7000, len(b)) {
-					if v.More(b[:at]); at == len(b) {
+					v.More(b[:at])
+					if at == len(b) {
 						break
 					}
 				}
 				crc, structure := v.CRC(b), v.Records(b, 0)
 				var once Verification
-				if once.More(b); fmt.Sprint(once.Records(b, 0), once.CRC(b)) != fmt.Sprint(structure, crc) {
+				once.More(b)
+				if fmt.Sprint(once.Records(b, 0), once.CRC(b)) != fmt.Sprint(structure, crc) {
 					t.Errorf("%d records, %v, %s: at once %v, in pieces %v", n, codec, name, once.Records(b, 0), structure)
 				}
 				if (crc == nil) != good || good && structure != nil {

@@ -168,7 +168,8 @@ func FuzzScan(f *testing.F) {
 		var want []Record
 		var wantErr error
 		for r, err := range b.RecordsMax(1 << 20) {
-			if wantErr = err; err == nil {
+			wantErr = err
+			if err == nil {
 				want = append(want, r.Clone())
 			}
 		}

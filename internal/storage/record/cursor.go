@@ -37,7 +37,8 @@ func (c *cursor) open(b Batch, o *readOptions) {
 		}
 		c.s = openStream(payload{c.records, codec, 2}, o)
 		c.s.fill(1)
-		if c.records = c.s.buf; c.s.failure() != nil {
+		c.records = c.s.buf
+		if c.s.failure() != nil {
 			c.stop(nil)
 		}
 	}

@@ -137,7 +137,8 @@ func (s *stream) closeDecoders() {
 
 // rewind returns to the start. It decompresses again only if the start has left the buffer.
 func (s *stream) rewind() {
-	if s.pos = 0; s.base == 0 {
+	s.pos = 0
+	if s.base == 0 {
 		return
 	}
 	s.endSnappyStream()

@@ -55,7 +55,8 @@ func (d *DownConverter) Append(dst []byte, b Batch, limit int) ([]byte, error) {
 // appendMessages appends one message for each record of an uncompressed v2 batch.
 func (d *DownConverter) appendMessages(dst []byte, b Batch, limit int) ([]byte, error) {
 	var c cursor
-	if c.open(b, nil); c.err != nil {
+	c.open(b, nil)
+	if c.err != nil {
 		return dst, c.err
 	}
 	set := SetBuilder{opts: d.options(b)}

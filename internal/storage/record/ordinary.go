@@ -58,7 +58,8 @@ func plainValue(r []byte, i int) (lengthMask uint16) {
 		return 0
 	}
 	length, rest := int(r[i]), len(r)-i-2
-	if lengthMask = 0xff; length >= 0x80 {
+	lengthMask = 0xff
+	if length >= 0x80 {
 		length, rest, lengthMask = length+int(r[i+1])<<7-0x80, rest-1, 0xffff
 	}
 	if length != rest<<1 || length >= 1<<14 {

@@ -141,7 +141,8 @@ func BenchmarkFastValidation(b *testing.B) {
 				for b.Loop() {
 					v := validation{o: ValidateOptions{AfterMaxMs: math.MaxInt64}}
 					var c cursor
-					if c.open(set, nil); check(&v, set, &c) != nil {
+					c.open(set, nil)
+					if check(&v, set, &c) != nil {
 						b.Fatal("invalid batch")
 					}
 				}

@@ -92,7 +92,8 @@ func (p *packer) wrote() {
 		// Buffers double, because growing by a quarter as append does would leave four times their size as garbage.
 		target := max(min(2*int64(size), int64(p.limit)+packerPiece), int64(size))
 		p.lease.reserve(int(target) - p.reserved)
-		if p.reserved = int(target); p.codec == None && size >= packerPiece {
+		p.reserved = int(target)
+		if p.codec == None && size >= packerPiece {
 			p.buf = slices.Grow(p.buf, p.reserved-size)
 		}
 	}
@@ -142,7 +143,8 @@ func (p *packer) finish() ([]byte, error) {
 	case !p.streaming:
 		p.out = compress(slices.Grow(p.out, len(p.buf)/2), p.buf, p.codec, p.level, p.magic)
 	default:
-		if p.compress(p.buf); p.writer != nil {
+		p.compress(p.buf)
+		if p.writer != nil {
 			_ = p.writer.Close() // packerOutput cannot fail
 		} else if p.codec == LZ4 {
 			p.out = append(p.out, lz4EndMark...)

@@ -116,7 +116,8 @@ func (r *Reader) nextMessage() bool {
 	if r.messagesLeft == 0 || r.err != nil {
 		return false
 	}
-	if r.messagesLeft--; r.wrapped.s != nil {
+	r.messagesLeft--
+	if r.wrapped.s != nil {
 		r.err = r.wrapped.next(r)
 	} else {
 		r.Offset, r.Timestamp = r.b.BaseOffset(), r.b.MaxTimestamp()
@@ -168,7 +169,8 @@ func (r *Reader) Int64Header(name string) (value int64, ok bool) {
 	keep := func(piece []byte) { start = append(start, piece[:min(len(piece), len(name)+9-len(start))]...) }
 	for range count {
 		start = start[:0]
-		if k.field(keep); string(start) != name {
+		k.field(keep)
+		if string(start) != name {
 			k.field(nil)
 			continue
 		}

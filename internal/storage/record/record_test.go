@@ -67,7 +67,8 @@ func TestRecordsStopsEarly(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got++; got == 2 {
+			got++
+			if got == 2 {
 				break
 			}
 		}

@@ -130,7 +130,8 @@ func snappyElement(p []byte) (length, offset int64, n int) {
 	length = tag>>2 + 1
 	switch tag & 3 {
 	case 0:
-		if n = 1; length > 60 {
+		n = 1
+		if length > 60 {
 			n += int(length - 60)
 			length = argument&int64(lowBytes(n-1)) + 1
 		}
@@ -187,7 +188,8 @@ func newSnappyStream(block []byte, pageBits int) (*snappyStream, error) {
 		if n == 0 || length > int64(size)-at || offset > at {
 			return nil, snappy.ErrCorrupt
 		}
-		if p = p[n:]; offset == 0 {
+		p = p[n:]
+		if offset == 0 {
 			p = p[length:]
 		} else { // a copy has at most 64 bytes, so it reads at most two pages
 			last := at + length - 1

@@ -26,7 +26,8 @@ func (s *scratch) decompress(src []byte, codec Codec, magic int8, limit int) err
 	st := openStream(payload{src, codec, magic}, &readOptions{maxTotal: limit})
 	defer st.close()
 	s.buf = s.buf[:0]
-	if st.read(math.MaxInt64, func(piece []byte) { s.buf = append(s.buf, piece...) }); st.err != io.EOF {
+	st.read(math.MaxInt64, func(piece []byte) { s.buf = append(s.buf, piece...) })
+	if st.err != io.EOF {
 		return st.err
 	}
 	return nil
@@ -213,7 +214,8 @@ func TestLargeMessages(t *testing.T) {
 			}
 			count := 0
 			for m, err := range Batch(set).Messages() {
-				if count++; err != nil || m.Verify() != nil {
+				count++
+				if err != nil || m.Verify() != nil {
 					t.Fatalf("%s: message %d is invalid: %v", name, count, err)
 				}
 			}

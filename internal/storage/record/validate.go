@@ -230,7 +230,8 @@ func (v *validation) checkInPlace(b Batch) error {
 	o := v.o.reading(nil)
 	c.open(b, &o)
 	err := v.checkRecords(b, &c)
-	if c.close(); err != nil {
+	c.close()
+	if err != nil {
 		return err
 	}
 	if v.o.TimestampType == LogAppendTime {

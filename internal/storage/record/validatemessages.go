@@ -72,7 +72,8 @@ func (v *validation) checkWrapper(b Batch) (inPlace bool, err error) {
 	var w wrapped
 	o := v.o.reading(nil)
 	err = w.open(b, &o)
-	if w.s.close(); err != nil || !w.sequential {
+	w.s.close()
+	if err != nil || !w.sequential {
 		return false, err
 	}
 	if err := v.walk(b, nil); err != nil {

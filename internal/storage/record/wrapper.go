@@ -35,7 +35,8 @@ func (w *wrapped) open(b Batch, o *readOptions) error {
 	if err != nil {
 		return err
 	}
-	if w.s.rewind(); b.Magic() == 0 {
+	w.s.rewind()
+	if b.Magic() == 0 {
 		return nil
 	}
 	return w.setShift(b.BaseOffset(), lastInner)
@@ -50,7 +51,8 @@ func (w *wrapped) scan() (last int64, err error) {
 		}
 		last = head.BaseOffset()
 		w.sequential = w.sequential && last == int64(w.count)
-		if at := w.s.position(); !w.s.read(int64(size), nil) {
+		at := w.s.position()
+		if !w.s.read(int64(size), nil) {
 			return 0, w.errFrame(at, ErrShort)
 		}
 	}
@@ -83,7 +85,8 @@ func (w *wrapped) peek() (head Batch, size int, err error) {
 	s := w.s
 	s.fill(minMessage1)
 	head, err = First(s.unread())
-	if size = len(head); err == ErrShort && len(s.unread()) >= minMessage1 {
+	size = len(head)
+	if err == ErrShort && len(s.unread()) >= minMessage1 {
 		size = LogOverhead + int(binary.BigEndian.Uint32(s.unread()[posLength:]))
 		if size > heldRecordMax {
 			head, err = s.unread(), nil
@@ -160,7 +163,8 @@ func (w *wrapped) skim(head Batch, size int, r *Reader) error {
 			return false
 		}
 		length := int64(int32(binary.BigEndian.Uint32(s.unread())))
-		if s.mustRead(4, sum); length > end-s.position() {
+		s.mustRead(4, sum)
+		if length > end-s.position() {
 			return false
 		}
 		*f = Field{size: int(max(length, -1)), s: s, at: s.position()}
@@ -168,7 +172,8 @@ func (w *wrapped) skim(head Batch, size int, r *Reader) error {
 		return true
 	}
 	fits := field(&r.Key) && field(&r.Value)
-	if s.mustRead(end-s.position(), sum); crc != want {
+	s.mustRead(end-s.position(), sum)
+	if crc != want {
 		return &CorruptError{Offset: offset, Reason: fmt.Sprintf("crc %08x, want %08x", crc, want)}
 	}
 	if !fits {

@@ -149,7 +149,8 @@ func (s *stream) decodeZstd() (err error) {
 	if s.zstd != nil {
 		var n int
 		n, err = s.zstd.read(s.room(zstdBlockMax))
-		if s.extend(n); err == io.EOF {
+		s.extend(n)
+		if err == io.EOF {
 			s.endZstdStream()
 			err = nil
 		}
@@ -165,7 +166,8 @@ func (s *stream) decodeZstd() (err error) {
 // decodeZstdFrame decodes the next frame, or starts a zstdStream if the frame may be large.
 func (s *stream) decodeZstdFrame() error {
 	f, rest, err := cutZstdFrame(s.rest)
-	if s.rest = rest; err != nil || f.Skippable {
+	s.rest = rest
+	if err != nil || f.Skippable {
 		return err
 	}
 	if f.maxSize > wholeBlockMax {
@@ -215,7 +217,8 @@ func (z *zstdStream) open(window int) error {
 	z.closeDecoder()
 	z.lease.unreserve(z.reserved)
 	var src io.Reader = bytes.NewReader(z.frame.data)
-	if z.window = min(window, int(z.frame.WindowSize)); z.isReduced() {
+	z.window = min(window, int(z.frame.WindowSize))
+	if z.isReduced() {
 		src = io.MultiReader(bytes.NewReader(z.frame.headerWithWindow(window)), bytes.NewReader(z.frame.data[z.frame.HeaderSize:]))
 	}
 	switch coders := zstdNow.Load(); {

@@ -199,7 +199,8 @@ func (p *Plan) planLosses(f *Findings, x extent, lost losses) (bases []int64) {
 		bases = append(bases, x.front)
 	}
 	for _, s := range f.segments[:x.kept] {
-		if bases = append(bases, s.base); s.verified != nil && x.newActive {
+		bases = append(bases, s.base)
+		if s.verified != nil && x.newActive {
 			p.add(SyncSegment, s.base, "a later recovery may start after it")
 		}
 	}

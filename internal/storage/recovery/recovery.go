@@ -74,7 +74,8 @@ func Run(o *Options) (*Result, error) {
 		if err != nil {
 			return nil, err
 		}
-		if retired = append(retired, r.Retired...); !p.Rescan {
+		retired = append(retired, r.Retired...)
+		if !p.Rescan {
 			r.Retired = retired
 			return r, nil
 		}

@@ -96,7 +96,8 @@ func TestPlans(t *testing.T) {
 			l.mem.SetHook(nil)
 			var steps []string
 			for _, a := range p.Actions {
-				if steps = append(steps, fmt.Sprint(a.Kind, " ", a.Offset)); a.Reason == "" {
+				steps = append(steps, fmt.Sprint(a.Kind, " ", a.Offset))
+				if a.Reason == "" {
 					t.Errorf("%s has no reason", a.Kind)
 				}
 			}

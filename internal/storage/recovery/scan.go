@@ -113,7 +113,8 @@ func Scan(o *Options, previous *Findings) (*Findings, error) {
 		if err = s.run(); err == nil && !s.retry {
 			return s.Findings, nil
 		}
-		if s.abandon(); err != nil {
+		s.abandon()
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -28,7 +28,8 @@ func (s *scanner) scanAfterCleanShutdown() (x extent, err error) {
 	}
 	if old {
 		// An empty snapshot saves later replays from reading the whole log.
-		if s.producers = producer.NewState(last.base); last.base > logStart {
+		s.producers = producer.NewState(last.base)
+		if last.base > logStart {
 			s.rebuildSnapshot(nil)
 		}
 		s.producers.End = x.end
@@ -111,7 +112,8 @@ func (s *scanner) findCleanEnd(last *segment.Segment) (end int64, intact bool, e
 		return 0, false, err
 	}
 	indexed, err := last.IndexedEnd(max(end, last.BaseOffset()), math.MaxInt64)
-	if s.end.offsets[fromIndex] = indexed; err != nil || whole && !known && indexed == 0 {
+	s.end.offsets[fromIndex] = indexed
+	if err != nil || whole && !known && indexed == 0 {
 		return end, last.Size() > 0, err
 	}
 	if end, intact, err = last.VerifyEnd(math.MaxInt64); err != nil {
@@ -121,7 +123,8 @@ func (s *scanner) findCleanEnd(last *segment.Segment) (end int64, intact bool, e
 		position, offset, err := last.LastIndexed()
 		return end, last.Size() > 0 && position < last.Size() && offset < end, err
 	}
-	if s.corruptTail = true; known { // the base offset of the last batch may be corrupt, and far too high
+	s.corruptTail = true
+	if known { // the base offset of the last batch may be corrupt, and far too high
 		end, _, err = last.VerifyEnd(max(expected, indexed, last.BaseOffset()+1))
 	}
 	return end, false, err

@@ -75,7 +75,8 @@ func (c *crashScan) begin(first int) (err error) {
 	c.unverified.Offsets = slices.DeleteFunc(c.unverified.Offsets, func(offset int64) bool {
 		return offset < base || offset == base && c.trusted.Latest() != base
 	})
-	if c.found = base; err == nil && first > 0 {
+	c.found = base
+	if err == nil && first > 0 {
 		c.found, err = before[first-1].NextOffset()
 	}
 	return err

@@ -191,7 +191,8 @@ func (s *segmentScan) keepTail(first int64) (end int64, keep bool, err error) {
 // finish processes what follows the last valid batch: a quarantined tail, and batches that only the old indexes know.
 func (s *segmentScan) finish(nextBase int64) error {
 	for _, d := range s.seg.CorruptRanges() {
-		if s.found = max(s.found, d.End); d.Position >= s.next {
+		s.found = max(s.found, d.End)
+		if d.Position >= s.next {
 			if err := s.applyCorruptRange(s.seg, d); err != nil {
 				return err
 			}

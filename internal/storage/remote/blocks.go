@@ -155,7 +155,8 @@ func decodeSizes(b []byte, count int) ([]int64, error) {
 		return nil, fmt.Errorf("it does not have %d entries", count)
 	}
 	var sizes []int64
-	if b = b[4:]; count > 1 {
+	b = b[4:]
+	if count > 1 {
 		if len(b) < 5 || b[4] < 1 || b[4] > 4 || len(b) != 5+(count-1)*int(b[4])+4 {
 			return nil, errors.New("its length does not match its entries")
 		}

@@ -158,7 +158,8 @@ func TestReadAhead(t *testing.T) {
 		single := open(t, store, Options{})
 		must(single.Chunks(t.Context(), nil, &segments[0], 0, fetch))
 		single.ReadAhead(&segments[0], 0, fetch, slices.Values(segments[1:]))
-		if synctest.Wait(); single.Stats().Requests != 2 {
+		synctest.Wait()
+		if single.Stats().Requests != 2 {
 			t.Errorf("one fetch caused %d requests", single.Stats().Requests)
 		}
 
@@ -206,7 +207,8 @@ func TestReadAheadKeepsUpWithParallelRequests(t *testing.T) {
 			start, before := time.Now(), s.Stats().DownloadedBytes
 			consume(t, s, blankSegments(partition, count, size), 1<<20, func() {})
 			ratio := (count * size / requestSize / parallel * latency).Seconds() / time.Since(start).Seconds()
-			if t.Logf("%.2fx", ratio); ratio < 0.8 || s.Stats().DownloadedBytes-before != count*size {
+			t.Logf("%.2fx", ratio)
+			if ratio < 0.8 || s.Stats().DownloadedBytes-before != count*size {
 				t.Errorf("consumer %d: %.2f times the speed of %d parallel requests; %+v", partition, ratio, parallel, s.Stats())
 			}
 		}
@@ -226,7 +228,8 @@ func TestConcurrentReadersShareTheReadAhead(t *testing.T) {
 			})
 			time.Sleep(300 * time.Millisecond)
 		}
-		if reading.Wait(); s.Stats().DownloadedBytes > readers*count*size+DefaultCacheSize/3 {
+		reading.Wait()
+		if s.Stats().DownloadedBytes > readers*count*size+DefaultCacheSize/3 {
 			t.Errorf("downloaded %d bytes of %d", s.Stats().DownloadedBytes, int64(readers*count*size))
 		}
 	})

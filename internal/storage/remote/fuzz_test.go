@@ -90,7 +90,8 @@ func FuzzIndex(f *testing.F) {
 		for kind := range IndexKind(indexKinds) {
 			if index, err := checkIndex(seg, kind, b); err == nil && kind == OffsetIndex {
 				e := corrupt(seg, "", 200, nil)
-				if e.narrow(seg, index, 300); e.Start < seg.Start || e.Start > e.End || e.End > seg.End {
+				e.narrow(seg, index, 300)
+				if e.Start < seg.Start || e.Start > e.End || e.End > seg.End {
 					t.Fatalf("offsets %d to %d", e.Start, e.End)
 				}
 			}

@@ -132,7 +132,8 @@ func TestLocalLayoutWithoutTxnIndex(t *testing.T) {
 		must(0, err)
 		had := fsys.Remove("/g/remote/"+s.IndexObject(&seg, TxnIndex)) == nil
 		seg.TxnIndexEmpty = false // as Kafka 3.9 records it
-		if _, err := s.Index(t.Context(), &seg, TxnIndex); had {
+		_, err = s.Index(t.Context(), &seg, TxnIndex)
+		if had {
 			wantCorrupt(t, err, s.IndexObject(&seg, TxnIndex))
 			lost++
 		} else if err != nil {

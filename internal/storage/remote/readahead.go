@@ -49,7 +49,8 @@ func (s *Storage) ReadAhead(seg *Segment, from, to int64, following iter.Seq[Seg
 	for next := range following {
 		ok := s.readAhead(&next, 0, distance, step)
 		distance -= next.Size
-		if n++; !ok || distance <= 0 || n == aheadSegments {
+		n++
+		if !ok || distance <= 0 || n == aheadSegments {
 			return
 		}
 	}

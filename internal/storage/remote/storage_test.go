@@ -147,7 +147,8 @@ func TestKeys(t *testing.T) {
 	store := storetest.New()
 	seg, _ := upload(t, open(t, store, variant("encrypted", keys, 0)), 0, 500)
 	_, err := readAll(t, open(t, store, Options{}), seg)
-	if logtest.WantError(t, err, ErrNoKey, `"test"`, seg.ID.String()); errors.Is(err, record.ErrCorrupt) {
+	logtest.WantError(t, err, ErrNoKey, `"test"`, seg.ID.String())
+	if errors.Is(err, record.ErrCorrupt) {
 		t.Error("a missing key is reported as corruption")
 	}
 	if _, err := ParseKeyPair(nil, []byte("secret")); err == nil || strings.Contains(err.Error(), "secret") {

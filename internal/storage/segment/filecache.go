@@ -112,7 +112,8 @@ func (f *openFile) retain() bool {
 func (f *openFile) release() {
 	switch n := f.refs.Add(-1); {
 	case n == 0:
-		if f.Close(); f.cache != nil {
+		f.Close()
+		if f.cache != nil {
 			f.cache.open.Add(-1)
 		}
 	case n < 0:

@@ -24,7 +24,8 @@ func TestMemorySlice(t *testing.T) {
 			if _, ok := sl.Fd(); ok || !SliceInMemory(sl) {
 				t.Error("the slice claims to have a file")
 			}
-			if sl.Release(); released != 1 {
+			sl.Release()
+			if released != 1 {
 				t.Errorf("released %d times", released)
 			}
 		}

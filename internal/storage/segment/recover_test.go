@@ -42,8 +42,11 @@ func TestCorruptLog(t *testing.T) {
 	want := Damage{Position: 10 * size, Size: size, First: 20, End: 22}
 	if d := s.CorruptRanges(); cut != 0 || err != nil || len(d) != 1 || d[0].Err == nil {
 		t.Fatalf("Recover: truncated %d, %v, corrupt ranges %v, want %v", cut, err, d, want)
-	} else if d[0].Err = nil; d[0] != want {
-		t.Errorf("Recover: corrupt ranges %v, want %v", d[0], want)
+	} else {
+		d[0].Err = nil
+		if d[0] != want {
+			t.Errorf("Recover: corrupt ranges %v, want %v", d[0], want)
+		}
 	}
 	must(t, s.Check())
 }

@@ -124,7 +124,8 @@ func (s *Segment) maxShown() (maxTimestamp, error) {
 		return m, err
 	}
 	_, seen.position, err = s.eachValid(f, seen.position, seen.last, func(fr frame) {
-		if seen.last = fr.last; fr.maxTimestamp > seen.max.timestamp {
+		seen.last = fr.last
+		if fr.maxTimestamp > seen.max.timestamp {
 			seen.max = maxTimestamp{timestamp: fr.maxTimestamp, offset: fr.last}
 		}
 	})

@@ -190,7 +190,8 @@ func TestTimeIndexOfMessagesWithoutTimestamps(t *testing.T) {
 				t.Errorf("%s: time 0 is at %d, %v, want 1", name, got.Offset, err)
 			}
 		}
-		if last := index[len(index)-1]; !s.idx.Load().built { // retention still uses the index
+		last := index[len(index)-1]
+		if !s.idx.Load().built { // retention still uses the index
 			if ts, _, err := s.MaxTimestamp(); ts != last.timestamp || err != nil {
 				t.Errorf("%s: largest timestamp %d, %v, want %d", name, ts, err, last.timestamp)
 			}
@@ -268,7 +269,8 @@ func TestTimeIndexIsRebuiltAfterFailedOpen(t *testing.T) {
 			reads++
 		}
 		if op.Kind == vfs.OpOpen && op.Name == filepath.ToSlash(s.Path(LogFile)) {
-			if opens++; opens == 1 {
+			opens++
+			if opens == 1 {
 				return syscall.EMFILE
 			}
 		}

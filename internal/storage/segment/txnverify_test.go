@@ -235,7 +235,8 @@ func TestRecoverKeepsTxns(t *testing.T) {
 		l.reopen(0)
 		n := 0
 		_, err := l.s.Recover(func(at Located) error {
-			if n++; n == 1 {
+			n++
+			if n == 1 {
 				for _, a := range made {
 					must(t, l.s.AppendAborted(a))
 				}

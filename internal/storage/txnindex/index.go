@@ -263,7 +263,8 @@ func (x *Index) endScan(log access, sc *scanner, i int, publish update, scanErr 
 	log.Lock()
 	defer log.Unlock()
 	close(x.scanning[sc.segments[i]])
-	if delete(x.scanning, sc.segments[i]); len(x.scanning) == 0 {
+	delete(x.scanning, sc.segments[i])
+	if len(x.scanning) == 0 {
 		x.scanning = nil
 	}
 	return x.publishScan(log.View(), sc, i, publish, scanErr)

@@ -30,7 +30,8 @@ func TestLastMarker(t *testing.T) {
 	} {
 		s, err := segment.Create(fsys, ".", offset, segment.Config{}, time.Time{})
 		for _, b := range batches {
-			if b.SetBaseOffset(offset); err == nil {
+			b.SetBaseOffset(offset)
+			if err == nil {
 				err = s.Append(b)
 			}
 			offset++

@@ -281,7 +281,8 @@ func (x *Index) CopyFrom(v View, recorded Recorded, original []*segment.Segment)
 		if err == nil && !slices.Equal(list, had) {
 			err = s.ReplaceAborted(list)
 		}
-		if x.invalidate(s); err != nil {
+		x.invalidate(s)
+		if err != nil {
 			return err
 		}
 	}

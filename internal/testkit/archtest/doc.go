@@ -5,6 +5,7 @@
 //   - locks_test.go: no network call, metadata commit or unlisted sync happens under a mutex
 //   - variables_test.go: brokers in one process share no mutable global state
 //   - env_test.go, randomness_test.go: a broker gets files, connections and randomness only from its Env
+//   - headers_test.go: no statement is hidden in the header of an if or switch statement
 //   - bubbles_test.go: tests start testing/synctest bubbles only through package bubble
 //   - knownbugs_test.go: the tests that the manual names exist
 //   - markdown_test.go, manual_test.go: the manual has valid links and complete tables, and cites no commits

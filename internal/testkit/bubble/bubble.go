@@ -40,7 +40,8 @@ type bubbles struct {
 func (b *bubbles) enter() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.mu.count++; b.mu.count == 1 {
+	b.mu.count++
+	if b.mu.count == 1 {
 		b.mu.processors = runtime.GOMAXPROCS(1)
 	}
 }
@@ -48,7 +49,8 @@ func (b *bubbles) enter() {
 func (b *bubbles) leave() {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.mu.count--; b.mu.count == 0 {
+	b.mu.count--
+	if b.mu.count == 0 {
 		runtime.GOMAXPROCS(b.mu.processors)
 	}
 }

@@ -41,7 +41,8 @@ func request[A kmsg.Response](c *client, version int16, req kmsg.Request) (none 
 	if _, err := io.ReadFull(c.c, b); err != nil {
 		return none, err
 	}
-	if b = b[4:]; req.IsFlexible() {
+	b = b[4:]
+	if req.IsFlexible() {
 		b = b[1:]
 	}
 	resp := req.ResponseKind()

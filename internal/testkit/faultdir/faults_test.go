@@ -64,7 +64,8 @@ func fixtures(t *testing.T) (list []*Fixture) {
 			}
 		})
 	}
-	if preparing.Wait(); t.Failed() {
+	preparing.Wait()
+	if t.Failed() {
 		t.FailNow()
 	}
 	return list

@@ -276,7 +276,8 @@ func (c *cursor) take(p *kmsg.FetchResponseTopicPartition, isolation int8) {
 	if p.ErrorCode != 0 {
 		c.addError("%s, isolation %d", codeName(p.ErrorCode), isolation)
 		c.at++
-		if c.errors++; c.errors == errorsMax { // a long gap, but records may follow near the end
+		c.errors++
+		if c.errors == errorsMax { // a long gap, but records may follow near the end
 			c.at = max(c.at, c.end-errorsMax)
 		}
 		return
@@ -474,7 +475,8 @@ func (r *reader) tryGroups() (loading bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if loading = list.ErrorCode == kerr.CoordinatorLoadInProgress.Code; list.ErrorCode != 0 {
+	loading = list.ErrorCode == kerr.CoordinatorLoadInProgress.Code
+	if list.ErrorCode != 0 {
 		r.result.Groups["ListGroups: "+codeName(list.ErrorCode)] = nil
 	}
 	req := kmsg.NewPtrOffsetFetchRequest()
@@ -493,7 +495,8 @@ func (r *reader) tryGroups() (loading bool, err error) {
 	}
 	for _, g := range resp.Groups {
 		offsets := r.result.Groups[g.Group]
-		if loading = loading || g.ErrorCode == kerr.CoordinatorLoadInProgress.Code; g.ErrorCode != 0 {
+		loading = loading || g.ErrorCode == kerr.CoordinatorLoadInProgress.Code
+		if g.ErrorCode != 0 {
 			offsets[topic.Partition{Topic: codeName(g.ErrorCode)}] = ""
 		}
 		for _, t := range g.Topics {

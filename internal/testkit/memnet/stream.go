@@ -163,7 +163,8 @@ func (s *stream) advanceLocked() (signal []func()) {
 			}
 			break
 		}
-		if s.flight[0] = (packet{}); len(s.flight) == 1 {
+		s.flight[0] = (packet{})
+		if len(s.flight) == 1 {
 			s.flight = s.flight[:0] // keeps the capacity
 		} else {
 			s.flight = s.flight[1:]

@@ -107,7 +107,8 @@ func CrashHook(fsys *vfs.Mem, rng *rand.Rand, n int) (after func() *vfs.Mem) {
 	fsys.SetHook(func(vfs.Op) error {
 		mu.Lock()
 		defer mu.Unlock()
-		if n--; n < 0 && clone == nil {
+		n--
+		if n < 0 && clone == nil {
 			clone = fsys.CrashClone(rng)
 		}
 		if clone != nil {

@@ -219,7 +219,8 @@ func (c bucketClient) Delete(ctx context.Context, keys ...string) error {
 			return net.ErrClosed
 		}
 		err := c.bucket.Delete(ctx, key)
-		if c.bucket.track(key); err != nil {
+		c.bucket.track(key)
+		if err != nil {
 			return err
 		}
 	}

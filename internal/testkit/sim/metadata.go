@@ -67,7 +67,8 @@ func (w *metadataWatch) fencedSince(id int32, t time.Time) (time.Time, bool) {
 func (w *metadataWatch) setCheck(check func(*metadata.Image)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.check = check; check != nil {
+	w.check = check
+	if check != nil {
 		check(w.newest)
 	}
 }

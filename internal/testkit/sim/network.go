@@ -15,7 +15,8 @@ func (b *injection) cut(from, to string) bool {
 	link.Cut()
 	b.cuts[link]++
 	b.after(b.duration, func() {
-		if b.cuts[link]--; b.cuts[link] == 0 {
+		b.cuts[link]--
+		if b.cuts[link] == 0 {
 			link.Heal()
 		}
 	})

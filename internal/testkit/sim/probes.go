@@ -104,7 +104,8 @@ func (all *probes) request(p *probe, nodes []*peer.Client) time.Duration {
 		_, changed := all.s.metadata.image()
 		err := all.attempt(p, nodes)
 		all.mu.Lock()
-		if p.err = err; err == nil {
+		p.err = err
+		if err == nil {
 			p.served = began
 		}
 		all.mu.Unlock()

@@ -125,7 +125,8 @@ func (c *shareChecker) sending(x *shareExchange) {
 		if a.kind == ackAccept {
 			r.maybeAccepted++
 		}
-		if h := r.holds[x.session]; a.kind != ackRenew {
+		h := r.holds[x.session]
+		if a.kind != ackRenew {
 			h.ended = true
 			r.holds[x.session] = h
 		}
@@ -179,7 +180,8 @@ func (c *shareChecker) finishLocked(at position, epoch int32, sent time.Time) {
 	if r.finishedAt.IsZero() {
 		r.finishedAt, r.finishedEpoch = time.Now(), epoch
 	}
-	if c.confirmed++; sent.After(c.served) {
+	c.confirmed++
+	if sent.After(c.served) {
 		c.served = sent
 	}
 }

@@ -161,7 +161,8 @@ func (sc *shareConsumer) decide(mayRenew bool) (acks []acknowledgement) {
 	kind, mixed := pick(sc.rng, types), sc.rng.IntN(3) == 0
 	sc.held = slices.DeleteFunc(sc.held, func(r heldRecord) bool {
 		if mixed {
-			if kind = pick(sc.rng, types); sc.rng.IntN(8) == 0 {
+			kind = pick(sc.rng, types)
+			if sc.rng.IntN(8) == 0 {
 				return false
 			}
 		}

@@ -64,7 +64,8 @@ func testSeeds(t *testing.T, o Options) {
 			to = &lines
 		}
 		r := runSeed(t, seed, o, to)
-		if sum.add(r); r.Violation != "" {
+		sum.add(r)
+		if r.Violation != "" {
 			t.Errorf("seed %d: %v\n%s", seed, r.Violation, &lines)
 		}
 	}
@@ -103,7 +104,8 @@ func newTotals() *totals {
 }
 
 func (s *totals) add(r Result) {
-	if s.finished++; r.Violation != "" {
+	s.finished++
+	if r.Violation != "" {
 		s.failed++
 	}
 	s.Acknowledged += r.Acknowledged

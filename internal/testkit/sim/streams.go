@@ -68,7 +68,8 @@ func (c *client) keepMembership(ctx context.Context, m *membership) {
 		resp, _ := response.(*kmsg.StreamsGroupHeartbeatResponse)
 		if err != nil || kerr.IsRetriable(kerr.ErrorForCode(resp.ErrorCode)) {
 			abandoned := err != nil && time.Since(sent) > 0
-			if c.nextNode(); abandoned {
+			c.nextNode()
+			if abandoned {
 				return
 			}
 			continue
@@ -76,7 +77,8 @@ func (c *client) keepMembership(ctx context.Context, m *membership) {
 		if resp.ErrorCode != 0 || resp.MemberEpoch < 0 {
 			return
 		}
-		if beat.MemberEpoch, beat.Topology = resp.MemberEpoch, nil; resp.ActiveTasks != nil {
+		beat.MemberEpoch, beat.Topology = resp.MemberEpoch, nil
+		if resp.ActiveTasks != nil {
 			beat.ActiveTasks = resp.ActiveTasks
 		}
 		c.checker.tasks.assigned(m, resp.MemberEpoch, activePartitions(beat.ActiveTasks), sent)

@@ -71,7 +71,8 @@ func TestSweep(t *testing.T) {
 	}()
 	sum, printed := newTotals(), time.Now()
 	for r := range results {
-		if sum.add(r); r.Violation != "" {
+		sum.add(r)
+		if r.Violation != "" {
 			t.Error(r.Violation)
 		}
 		if time.Since(printed) > progressEvery {
@@ -97,7 +98,8 @@ func work(t *testing.T) {
 			panic("the seed hangs")
 		})
 		result, err := json.Marshal(runSeed(t, seed, flagOptions(), os.Stderr))
-		if watchdog.Stop(); err != nil {
+		watchdog.Stop()
+		if err != nil {
 			t.Fatal(err)
 		}
 		fmt.Printf("%s%s\n", resultPrefix, result)

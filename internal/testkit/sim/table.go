@@ -48,7 +48,8 @@ func (s *simulation) compareTables() {
 			c := s.clientOf(id)
 			table := map[string]string{}
 			for _, r := range c.readPartition(s.ctx, tableTopic, 0, 12, true) {
-				if table[string(r.Key)] = string(r.Value); r.Value == nil {
+				table[string(r.Key)] = string(r.Value)
+				if r.Value == nil {
 					delete(table, string(r.Key))
 				}
 			}

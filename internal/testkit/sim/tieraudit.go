@@ -106,7 +106,8 @@ func (s *simulation) auditRecords(p int32, all []liveReplica) error {
 	for i, r := range all {
 		c := s.clientOf(r.node)
 		set, err := c.readBatches(s.ctx, topicName, p, r.log.Offsets().LogStart)
-		if c.nodes[0].Close(); i == 0 {
+		c.nodes[0].Close()
+		if i == 0 {
 			first = set
 		}
 		if err != nil || !bytes.HasSuffix(set, first) && !bytes.HasSuffix(first, set) {
@@ -124,7 +125,8 @@ func (s *simulation) auditTransactions(p int32, all []liveReplica) error {
 	for i, r := range all {
 		c := s.clientOf(r.node)
 		committed := offsetsOf(c.readPartition(s.ctx, txnTopic, p, 12, true))
-		if c.nodes[0].Close(); i == 0 {
+		c.nodes[0].Close()
+		if i == 0 {
 			first = committed
 		}
 		if !slices.Equal(first, committed) {

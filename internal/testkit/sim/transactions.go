@@ -147,7 +147,8 @@ func (c *client) readPartition(ctx context.Context, name string, p int32, versio
 		}
 		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: *at, IsolationLevel: isolation}, &resp.Topics[0].Partitions[0], nil, nil)
 		records = append(records, got.Records...)
-		if *at = next; next >= got.HighWatermark {
+		*at = next
+		if next >= got.HighWatermark {
 			return records
 		}
 	}

@@ -126,7 +126,8 @@ func (w *Writer) Run(ctx context.Context) {
 		full := !time.Now().Before(due)
 		within, cancel := context.WithTimeout(ctx, roundTimeout)
 		complete, err := w.Write(within, full)
-		if cancel(); ctx.Err() != nil {
+		cancel()
+		if ctx.Err() != nil {
 			return
 		}
 		switch failing := w.Failure() != nil; {

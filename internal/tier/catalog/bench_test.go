@@ -50,7 +50,8 @@ func BenchmarkStartup(b *testing.B) {
 						for i := range partitions {
 							total += viewOf(b, c.Catalog, orders(i)).Len()
 						}
-						if b.StopTimer(); total != segments {
+						b.StopTimer()
+						if total != segments {
 							b.Fatalf("%d segments", total)
 						}
 						b.ReportMetric((heapBytes()-before)/segments, "B/segment")

@@ -40,7 +40,8 @@ func newEntry(s *remote.Segment) *entry {
 }
 
 func (e *entry) setRare(epochs []checkpoint.EpochEntry, custom []byte) {
-	if e.rare = nil; epochs != nil || custom != nil {
+	e.rare = nil
+	if epochs != nil || custom != nil {
 		e.rare = &rareFields{epochs, bytes.Clone(custom)}
 	}
 }

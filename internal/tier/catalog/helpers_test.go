@@ -118,7 +118,8 @@ func (l *fakeLog) Append(_ context.Context, _ uuid.UUID, _, partition int32, bat
 	b.SetLeaderEpoch(l.topic.Leaders[partition].Epoch)
 	p.batches, p.end = append(p.batches, b), b.NextOffset()
 	close(l.appended)
-	if l.appended = make(chan struct{}); len(l.appendErrs) > 0 {
+	l.appended = make(chan struct{})
+	if len(l.appendErrs) > 0 {
 		err, l.appendErrs = l.appendErrs[0], l.appendErrs[1:]
 	}
 	return b.BaseOffset(), err
@@ -139,7 +140,8 @@ func (l *fakeLog) each(queries []Query, f func(*Query, *fakePartition)) {
 	defer l.mu.Unlock()
 	for i := range queries {
 		q := &queries[i]
-		if q.Err = errNoLeader; len(l.topic.Leaders) > 0 && l.topic.Leaders[q.Partition].Epoch == q.LeaderEpoch {
+		q.Err = errNoLeader
+		if len(l.topic.Leaders) > 0 && l.topic.Leaders[q.Partition].Epoch == q.LeaderEpoch {
 			q.Err = nil
 			f(q, &l.partitions[q.Partition])
 		}

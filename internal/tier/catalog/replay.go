@@ -117,10 +117,12 @@ func (c *Catalog) follow(ctx context.Context, t Topic) {
 		}
 	}
 	c.assign(ctx, r, Topic{}, tailers)
-	if close(r.ended); ctx.Err() == nil {
+	close(r.ended)
+	if ctx.Err() == nil {
 		c.setReplay(nil)
 	}
-	if saving.Wait(); ctx.Err() != nil {
+	saving.Wait()
+	if ctx.Err() != nil {
 		c.saveAtShutdown(r)
 	}
 }
@@ -201,7 +203,8 @@ func (c *Catalog) Problems() (list []string) {
 	first, count := "", 0
 	for _, s := range r.shards {
 		if err := s.failure.lasting(); err != nil {
-			if count++; count == 1 {
+			count++
+			if count == 1 {
 				first = fmt.Sprintf("%s-%d: %v", topic.RemoteLogMetadata, s.index, err)
 			}
 		}

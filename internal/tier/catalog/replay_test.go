@@ -26,7 +26,8 @@ func wantSegments(t *testing.T, c *running, want ...remote.Segment) {
 
 func wantLogged(t *testing.T, c *running, text string) {
 	t.Helper()
-	if c.stop(); !strings.Contains(c.logged.String(), text) {
+	c.stop()
+	if !strings.Contains(c.logged.String(), text) {
 		t.Errorf("the log lacks %q:\n%s", text, &c.logged)
 	}
 }
@@ -59,7 +60,8 @@ func TestAwaitSeesThePredecessorsRecords(t *testing.T) {
 		}
 		l.change(func() { l.fetchErr = nil; l.elect(7) })
 		wantSegments(t, b, s)
-		if synctest.Wait(); b.Problems() != nil || seen.Load() != 1 {
+		synctest.Wait()
+		if b.Problems() != nil || seen.Load() != 1 {
 			t.Errorf("problems %q; the watcher saw %d segments", b.Problems(), seen.Load())
 		}
 
@@ -85,7 +87,8 @@ func TestMalformedRecordsAreSkipped(t *testing.T) {
 		l.put(t, 1-home, AppendSegment(nil, &misplaced))
 		l.put(t, home, nil, []byte("text"), []byte{1, 9, 0}, AppendSegment(nil, &good))
 		wantSegments(t, c, good)
-		if synctest.Wait(); c.Skipped() != 4 {
+		synctest.Wait()
+		if c.Skipped() != 4 {
 			t.Errorf("skipped %d records, want 4", c.Skipped())
 		}
 		wantLogged(t, c, `offset=2 err="unknown record: frame version 1, type 9`)
@@ -115,7 +118,8 @@ func TestSnapshot(t *testing.T) {
 				c = run(t, l, 2, mem)
 				wantSegments(t, c, want...)
 				after := viewOf(t, c.Catalog, kept.Partition)
-				if wantLogged(t, c, logged); name != "unchanged" {
+				wantLogged(t, c, logged)
+				if name != "unchanged" {
 					return
 				}
 				if highest, _ := after.Highest(0); l.fetched != 1 || highest != 4 || !reflect.DeepEqual(slices.Collect(before.All()), slices.Collect(after.All())) {

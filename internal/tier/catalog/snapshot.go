@@ -50,7 +50,8 @@ func (c *Catalog) saveOften(r *replay) {
 		if !r.sleep(saveDelay) {
 			return
 		}
-		if c.save(r); !r.sleep(saveInterval) {
+		c.save(r)
+		if !r.sleep(saveInterval) {
 			return
 		}
 	}
@@ -172,7 +173,8 @@ func (r *reader) entry() *entry {
 		size: r.int32(), brokerID: r.int32(), epoch: r.int32(), state: remote.State(r.fixed(1)[0]),
 	}
 	flags := r.fixed(1)[0]
-	if e.txnIndexEmpty = flags&flagTxnIndexEmpty != 0; flags&flagRare != 0 {
+	e.txnIndexEmpty = flags&flagTxnIndexEmpty != 0
+	if flags&flagRare != 0 {
 		custom := r.bytes()
 		var epochs []checkpoint.EpochEntry
 		for n := r.uvarint(); n > 0 && r.err == nil; n-- {

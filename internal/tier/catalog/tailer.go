@@ -216,7 +216,8 @@ func (t *tailer) applyBatch(s *shard, b record.Batch) {
 			if err == nil {
 				continue
 			}
-			if s.at.skipped++; s.at.skipped <= skippedLogMax {
+			s.at.skipped++
+			if s.at.skipped <= skippedLogMax {
 				t.c.o.Logger.Error("skipped an unknown or malformed record of the remote log metadata; a Kafka broker stops reading the topic at such a record",
 					"partition", s.name(), "offset", offset, "err", err)
 			}
@@ -262,7 +263,8 @@ func (t *tailer) publish(k *cursor) {
 	_, ready := k.progress()
 	if !ready && !k.verifying && k.at.next >= k.end {
 		k.setReady()
-		if ready = true; t.r.readied.Add(1) == int64(len(t.r.shards)) && t.r.unverified {
+		ready = true
+		if t.r.readied.Add(1) == int64(len(t.r.shards)) && t.r.unverified {
 			views, _ = t.c.Partitions()
 		} else {
 			views, _, _ = k.published()

@@ -125,7 +125,8 @@ func TestViewsAgainstScan(t *testing.T) {
 			}
 			for range 1 + round/6 {
 				j := random.IntN(len(all))
-				if must(t, c.Update(t.Context(), &all[j], all[j].State+1)); all[j].State == remote.DeleteFinished {
+				must(t, c.Update(t.Context(), &all[j], all[j].State+1))
+				if all[j].State == remote.DeleteFinished {
 					all = slices.Delete(all, j, j+1)
 				}
 			}

@@ -46,7 +46,8 @@ type abortSearch struct {
 // add takes the next transaction in the order of the markers.
 func (s *abortSearch) add(t segment.AbortedTxn) {
 	if t.FirstOffset < s.upper {
-		if s.list = append(s.list, t); t.LastOffset >= s.upper {
+		s.list = append(s.list, t)
+		if t.LastOffset >= s.upper {
 			delete(s.open, t.ProducerID)
 		}
 	}

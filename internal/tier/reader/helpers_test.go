@@ -129,7 +129,8 @@ func (f *fixture) upload(log *commitlog.Log) (list []remote.Segment) {
 	f.Helper()
 	for {
 		u, err := log.NextUpload(log.TieredEnd()+1, time.Now())
-		if f.must(err); u == nil {
+		f.must(err)
+		if u == nil {
 			return list
 		}
 		f.ids++
@@ -156,7 +157,8 @@ func (f *fixture) tier(script string) []remote.Segment {
 func (f *fixture) deleteLocal() {
 	f.Helper()
 	_, err := f.log.DeleteOldSegments(time.Now())
-	if f.must(err); f.log.Offsets().LocalStart() != f.log.TieredEnd()+1 {
+	f.must(err)
+	if f.log.Offsets().LocalStart() != f.log.TieredEnd()+1 {
 		f.Fatalf("the local log starts at %d, and the tiered end is %d", f.log.Offsets().LocalStart(), f.log.TieredEnd())
 	}
 }
@@ -197,7 +199,8 @@ func (f *fixture) consume(offset int64, maxBytes int, isolation commitlog.Isolat
 				hidden = hidden || t.ProducerID == b.ProducerID() && t.FirstOffset <= b.BaseOffset() && b.BaseOffset() < t.LastOffset
 			}
 			for r, err := range b.Records() {
-				if f.must(err); !hidden {
+				f.must(err)
+				if !hidden {
 					values = append(values, string(r.Value))
 				}
 			}

@@ -34,7 +34,8 @@ func TestPagedIndexes(t *testing.T) {
 				f.wantLookup(10*(i+1)-1, 4*i)
 			}
 			got, err := f.consume(4*3000, 1<<20, committed)
-			if f.must(err); strings.Contains(got, "t7") || strings.Count(got, "@") != rounds-3000 || len(f.Corruptions()) > 0 {
+			f.must(err)
+			if strings.Contains(got, "t7") || strings.Count(got, "@") != rounds-3000 || len(f.Corruptions()) > 0 {
 				f.Errorf("got %d aborted and %d other records, and %v", strings.Count(got, "t7"), strings.Count(got, "@"), f.Corruptions())
 			}
 		})

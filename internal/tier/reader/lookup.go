@@ -188,7 +188,8 @@ func (a *attempt) eachRecord(s span, atLeast int64, visit func(segment.Timestamp
 	defer c.release()
 	b, err := c.first()
 	for ; err == nil && b.last < s.to; b, err = c.next(s.Size) {
-		if c.dropBefore(b.Position); b.maxTimestamp < atLeast {
+		c.dropBefore(b.Position)
+		if b.maxTimestamp < atLeast {
 			continue
 		}
 		whole, _ := c.bytes(b.Position, b.Size) // the window has it

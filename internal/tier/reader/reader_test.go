@@ -74,7 +74,8 @@ func TestCorruptionIsReportedUntilRepaired(t *testing.T) {
 		}
 		f.store.Set(object, good)
 		f.fetch(whole(1)) // may find the corrupt bytes in the cache
-		if f.want(0, uncommitted, "A B C D"); len(f.Corruptions()) != 0 {
+		f.want(0, uncommitted, "A B C D")
+		if len(f.Corruptions()) != 0 {
 			f.Errorf("still listed: %v", f.Corruptions())
 		}
 	})
@@ -89,7 +90,8 @@ func TestMissingObject(t *testing.T) {
 		if got != "A" || !errors.Is(err, segment.ErrCorrupt) || len(f.Corruptions()) != 1 {
 			f.Errorf("got %q, %v, and %v", got, err, f.Corruptions())
 		}
-		if f.must(f.catalog.Update(f.Context(), &s, remote.DeleteStarted)); len(f.Corruptions()) != 0 {
+		f.must(f.catalog.Update(f.Context(), &s, remote.DeleteStarted))
+		if len(f.Corruptions()) != 0 {
 			f.Errorf("a deleted segment is still listed: %v", f.Corruptions())
 		}
 	})
@@ -234,7 +236,8 @@ func TestAiven404(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		read, err := f.Read(f.source, whole(0))
-		if read.Slice.Release(); err != nil || read.Slice.Size() == 0 || f.store.Gets(".log") != 1 || f.Tasks() != 0 {
+		read.Slice.Release()
+		if err != nil || read.Slice.Size() == 0 || f.store.Gets(".log") != 1 || f.Tasks() != 0 {
 			f.Errorf("got %d bytes, %v, after %d downloads", read.Slice.Size(), err, f.store.Gets(".log"))
 		}
 	})
@@ -248,7 +251,8 @@ func TestKAFKA19462(t *testing.T) {
 		<-f.woken
 		for range 2 {
 			read, err := f.Read(f.source, Query{0, 10, uncommitted, segment.CutFirst})
-			if read.Slice.Release(); err != nil || read.Slice.Size() > 10 || !read.Slice.FirstBatchIncomplete() {
+			read.Slice.Release()
+			if err != nil || read.Slice.Size() > 10 || !read.Slice.FirstBatchIncomplete() {
 				f.Errorf("got %d bytes, %v", read.Slice.Size(), err)
 			}
 		}
@@ -262,7 +266,8 @@ func TestKAFKA19599(t *testing.T) {
 		f.Reader = New(f.storage, catalog.New(catalog.Options{Now: time.Now}), testSettings(), slog.New(slog.DiscardHandler))
 		defer f.Close()
 		began := time.Now()
-		if f.want(1, uncommitted, "B"); time.Since(began) != 0 {
+		f.want(1, uncommitted, "B")
+		if time.Since(began) != 0 {
 			f.Error("the local read has waited")
 		}
 		if _, _, err := f.fetch(whole(0)); !errors.Is(err, catalog.ErrNotReady) || time.Since(began) != 250*time.Millisecond {
@@ -321,7 +326,8 @@ func TestReadLimit(t *testing.T) {
 		f.Configure(settings)
 		f.store.Slow(time.Second)
 		f.Read(f.source, whole(0))
-		if f.Read(f.source, whole(1)); f.Tasks() != 1 {
+		f.Read(f.source, whole(1))
+		if f.Tasks() != 1 {
 			f.Errorf("%d reads are running", f.Tasks())
 		}
 		f.want(1, uncommitted, "B C")

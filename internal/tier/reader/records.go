@@ -90,7 +90,8 @@ func (a *attempt) readSpan(s span, maxBytes int, limit int64, txns *transactions
 	}
 	last := first
 	for b := first; err == nil && b.last < limit; b, err = c.next(first.Position + int64(maxBytes)) {
-		if last = b; txns.wanted && b.transactional {
+		last = b
+		if txns.wanted && b.transactional {
 			whole := record.Batch(nil)
 			if b.control {
 				whole, _ = c.bytes(b.Position, b.Size) // the window has it

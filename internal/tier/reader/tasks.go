@@ -106,7 +106,8 @@ func (r *Reader) download(s Source, q Query) (found records, err error) {
 		if _, err = r.catalog.Await(ctx, s.Partition); err != nil {
 			<-ctx.Done() // a prompt error would make clients spin
 		}
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return found, catalog.ErrNotReady
 		}
 	}

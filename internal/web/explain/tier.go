@@ -39,7 +39,8 @@ func tierText(line func(name, format string, args ...any), t *tier.PartitionStat
 	if t.LagMs > 0 {
 		lag = append(lag, "the oldest record that is not uploaded was written "+human.Ago(time.Duration(t.LagMs)*time.Millisecond))
 	}
-	if line("upload", "%s", human.Printable(t.Upload)); lag != nil {
+	line("upload", "%s", human.Printable(t.Upload))
+	if lag != nil {
 		line("lag", "%s", strings.Join(lag, "; "))
 	}
 	if t.Retention != "" {

@@ -108,7 +108,8 @@ func List(dir string) (list []Profile, _ error) {
 	for _, entry := range entries {
 		if name, ok := strings.CutSuffix(entry.Name(), extension); ok {
 			p, invalid := load(dir, name)
-			if err = errors.Join(err, invalid); p != nil {
+			err = errors.Join(err, invalid)
+			if p != nil {
 				p.Current = name == inUse
 				list = append(list, *p)
 			}

@@ -65,7 +65,8 @@ func Consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) 
 	}
 	corrupt, report := false, o.OnCorrupt
 	o.OnCorrupt = func(r CorruptRange) {
-		if corrupt = true; report != nil {
+		corrupt = true
+		if report != nil {
 			report(r)
 		}
 	}
@@ -194,7 +195,8 @@ func (c *consumer) run(ctx context.Context, found spans) error {
 	for !c.finished() {
 		polling, cancel := context.WithTimeout(ctx, tick)
 		fetches := c.client.PollFetches(polling)
-		if cancel(); ctx.Err() != nil {
+		cancel()
+		if ctx.Err() != nil {
 			return nil
 		}
 		if !fetches.Empty() {
@@ -318,7 +320,8 @@ func (c *consumer) accept(fetches kgo.Fetches) {
 			if c.countReached() {
 				break
 			}
-			if last = r; c.o.To != nil && r.Offset >= end {
+			last = r
+			if c.o.To != nil && r.Offset >= end {
 				break
 			}
 			if !r.Attrs.IsControl() && c.o.matches(r) {

@@ -77,7 +77,8 @@ func appendCompact(dst, data []byte) []byte {
 		switch c := data[i]; {
 		case c >= 0x7f:
 			r, size := utf8.DecodeRune(data[i:])
-			if i += size - 1; human.Unsafe(r) {
+			i += size - 1
+			if human.Unsafe(r) {
 				dst = appendEscape(dst, r)
 			} else {
 				dst = utf8.AppendRune(dst, r)

@@ -41,7 +41,8 @@ func ParseFormat(pattern string) (*Format, error) {
 			f.parts = append(f.parts, formatPart{c, true})
 			continue
 		}
-		if i++; i == len(pattern) {
+		i++
+		if i == len(pattern) {
 			return nil, fmt.Errorf("format %q ends with an incomplete %q sequence", pattern, c)
 		}
 		switch next := pattern[i]; {

@@ -40,7 +40,8 @@ func TestFormatEscapesOnlyOnRequest(t *testing.T) {
 		t.Fatal(err)
 	}
 	for escape, want := range map[bool]string{false: "\x1b[2J é\r\n\xff \a=\u009b\x00", true: `\x1b[2J é\r` + "\n" + `\xff \x07=\u009b` + "\x00"} {
-		if format.Escape = escape; string(format.Append(nil, r)) != want {
+		format.Escape = escape
+		if string(format.Append(nil, r)) != want {
 			t.Errorf("escape %v: got %q, want %q", escape, format.Append(nil, r), want)
 		}
 	}

@@ -106,7 +106,8 @@ func (p *Parser) read(in io.Reader, path string, yield func(*kgo.Record, error) 
 		if shared != nil {
 			shared.attach(r)
 		}
-		if r.Headers = append(r.Headers, p.Headers...); !yield(r, nil) {
+		r.Headers = append(r.Headers, p.Headers...)
+		if !yield(r, nil) {
 			return false
 		}
 	}
@@ -149,7 +150,8 @@ func (p *Parser) split(in io.Reader, isFile bool) (partReader, *splitter) {
 	case isFile && p.Delimiter == "":
 		return textLines(in), nil
 	}
-	if growPipe(in); p.Delimiter == "" {
+	growPipe(in)
+	if p.Delimiter == "" {
 		in = textfile.NewReader(in)
 	}
 	s, number := newSplitter(in, cmp.Or(p.Delimiter, "\n")), 0

@@ -47,7 +47,8 @@ func (l *ledger) settle(i *interval, r *kgo.Record, err error) {
 	i.pending--
 	l.result.Unacknowledged--
 	if err != nil {
-		if l.result.Rejected++; l.rejection == nil {
+		l.result.Rejected++
+		if l.rejection == nil {
 			l.rejection, l.rejectedAt = err, time.Now()
 		}
 		return

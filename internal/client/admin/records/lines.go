@@ -72,7 +72,8 @@ func (s *splitter) grow() {
 		c = &chunk{Context: context.Background(), data: make([]byte, size), free: s.free}
 	}
 	c.refs.Store(1)
-	if s.pending = append(c.data[:0], s.pending...); s.current != nil {
+	s.pending = append(c.data[:0], s.pending...)
+	if s.current != nil {
 		s.current.release()
 	}
 	s.current = c

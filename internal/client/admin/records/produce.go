@@ -157,7 +157,8 @@ func (s *sender) sendAll(ctx context.Context, records iter.Seq2[*kgo.Record, err
 		if err := s.address(r); err != nil {
 			return err
 		}
-		if s.pacer.wait(ctx, r); ctx.Err() != nil {
+		s.pacer.wait(ctx, r)
+		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if batchOverhead(r)+size(r) <= s.batchSize {

@@ -59,7 +59,8 @@ func (f *fixture) mustProduce(partition int32, words string) {
 func (f *fixture) wantConsumed(o records.ConsumeOptions, from, want string, wantErr error) {
 	f.Helper()
 	var err error
-	if o.Brokers = f.brokers; o.Topics == nil {
+	o.Brokers = f.brokers
+	if o.Topics == nil {
 		o.Topics = []string{"t"}
 	}
 	o.From, err = admin.ParsePosition(from, time.Now())
@@ -73,7 +74,8 @@ func (f *fixture) wantConsumed(o records.ConsumeOptions, from, want string, want
 		}
 		return nil
 	})
-	if slices.Sort(values); strings.Join(values, " ") != want || !errors.Is(err, wantErr) {
+	slices.Sort(values)
+	if strings.Join(values, " ") != want || !errors.Is(err, wantErr) {
 		f.Errorf("from %s: got %q and %v, want %q and %v", from, values, err, want, wantErr)
 	}
 	if limited := o.To != nil || o.Count > 0; limited == (ctx.Err() != nil) {

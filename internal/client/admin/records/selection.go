@@ -99,7 +99,8 @@ func (o ConsumeOptions) locate(ctx context.Context, client *kgo.Client) (spans, 
 		if !kerr.IsRetriable(err) || unknownTopic(err) {
 			return found, err
 		}
-		if sleep(ctx, tick); ctx.Err() != nil {
+		sleep(ctx, tick)
+		if ctx.Err() != nil {
 			return nil, err
 		}
 	}

@@ -129,7 +129,8 @@ func (s *session) observe(broker kgo.BrokerMetadata, err error) {
 	if !changed {
 		return
 	}
-	if address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port))); err != nil {
+	address := net.JoinHostPort(broker.Host, strconv.Itoa(int(broker.Port)))
+	if err != nil {
 		s.say("cannot reach broker %d at %s, retrying: %v", broker.NodeID, address, err)
 	} else {
 		s.say("broker %d at %s responds again", broker.NodeID, address)

@@ -232,7 +232,8 @@ func (m *shareMember) report(source string, err error) time.Duration {
 		}
 		m.shared.unreadable, t.told = err, true
 	}
-	if m.shared.stale = true; time.Since(t.since) >= noticeDelay && !t.told && !unknownTopic(err) {
+	m.shared.stale = true
+	if time.Since(t.since) >= noticeDelay && !t.told && !unknownTopic(err) {
 		m.say("retrying: %s: %v", source, err)
 		t.told = true
 	}

@@ -65,7 +65,8 @@ func (f *shareFetcher) run(ctx context.Context) {
 		if fatal(err) {
 			f.m.stop(err)
 		}
-		if f.m.report(f.name, err); err != nil || len(partitions) == 0 {
+		f.m.report(f.name, err)
+		if err != nil || len(partitions) == 0 {
 			sleep(ctx, tick)
 		}
 	}
@@ -145,7 +146,8 @@ func without(list, others []sharePartition) []sharePartition {
 
 // advance moves to the session's next epoch, or abandons the session after a request has failed as a whole.
 func (f *shareFetcher) advance(err error) {
-	if f.epoch = f.epoch%math.MaxInt32 + 1; err != nil {
+	f.epoch = f.epoch%math.MaxInt32 + 1
+	if err != nil {
 		f.epoch = 0
 	}
 }
@@ -224,7 +226,8 @@ func (f *shareFetcher) process(ctx context.Context, resp *kmsg.ShareFetchRespons
 		acked := n
 		n = delivered.Load()
 		acks := append(withAck(records[acked:n], m.o.Ack), others...)
-		if others = nil; !blocked {
+		others = nil
+		if !blocked {
 			acks = append(acks, records[n:]...)
 		}
 		if failure := f.acknowledge(acks); failure != nil && n > acked {
@@ -301,7 +304,8 @@ func (f *shareFetcher) acknowledge(list []acquisition) error {
 	if err == nil {
 		err = codeError(resp.ErrorCode, resp.ErrorMessage)
 	}
-	if f.advance(err); err != nil {
+	f.advance(err)
+	if err != nil {
 		return err
 	}
 	for _, t := range resp.Topics {

@@ -55,7 +55,8 @@ func (m *shareMember) maintain(ctx context.Context) (time.Duration, error) {
 		if ctx.Err() != nil {
 			return 0, nil
 		}
-		if m.report("share group "+m.o.Group, err); err != nil {
+		m.report("share group "+m.o.Group, err)
+		if err != nil {
 			m.coordinator, m.heartbeatAt = nil, time.Now().Add(tick)
 		}
 	}

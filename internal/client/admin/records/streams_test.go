@@ -232,7 +232,8 @@ func TestProduceSizes(t *testing.T) {
 		large := strings.Repeat("x", 5000)
 		result, err = run("a\n" + large + "\nb")
 		f.wantMatch("result", *result, "^{t 2 4 1 0 false}$")
-		if f.wantMatch("error", err, "did not accept 1 record: .* 5001 bytes exceeds the topic's max.message.bytes=1000"); !errors.Is(err, kerr.MessageTooLarge) {
+		f.wantMatch("error", err, "did not accept 1 record: .* 5001 bytes exceeds the topic's max.message.bytes=1000")
+		if !errors.Is(err, kerr.MessageTooLarge) {
 			f.Errorf("got %v, want %v", err, kerr.MessageTooLarge)
 		}
 

@@ -187,7 +187,8 @@ func (c *consumer) discover(ctx context.Context) {
 		}
 		return o.offsets(ctx, c.admin(), slices.DeleteFunc(list, func(p topic.Partition) bool { _, ok := known[p]; return ok }))
 	})
-	if c.discovered = time.Now(); err == nil && len(found) > 0 {
+	c.discovered = time.Now()
+	if err == nil && len(found) > 0 {
 		c.assign(found)
 	}
 }
@@ -196,7 +197,8 @@ func (c *consumer) discover(ctx context.Context) {
 func (c *consumer) forget(name string) {
 	before := len(c.next)
 	maps.DeleteFunc(c.next, func(p topic.Partition, _ int64) bool { return p.Topic == name })
-	if c.client.PurgeTopicsFromConsuming(name); len(c.next) < before {
+	c.client.PurgeTopicsFromConsuming(name)
+	if len(c.next) < before {
 		c.say("topic %s has been deleted", name)
 	}
 	c.failingSince = time.Time{}

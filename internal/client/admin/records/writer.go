@@ -29,7 +29,8 @@ func (w *Writer) Write(records []*kgo.Record) error {
 			continue
 		}
 		_, err := w.out.Write(w.buffer)
-		if w.buffer = w.buffer[:0]; err != nil {
+		w.buffer = w.buffer[:0]
+		if err != nil {
 			return err
 		}
 	}

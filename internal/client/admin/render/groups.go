@@ -64,7 +64,8 @@ func groupTotals(t *admin.GroupTotals, offsetName string) string {
 	if t.Lag > 0 && t.LagSeconds >= 0 {
 		text += ", at most " + human.Count(t.LagSeconds, "second")
 	}
-	if text += "\n"; t.Uncommitted > 0 {
+	text += "\n"
+	if t.Uncommitted > 0 {
 		text += fmt.Sprintf("not counted: %s in %s without a %s\n", human.Count(t.UncommittedOffsets, "offset"), human.Count(t.Uncommitted, "partition"), offsetName)
 	}
 	if t.PastEnd > 0 {

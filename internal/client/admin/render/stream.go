@@ -38,7 +38,8 @@ func (s *Stream) Write(p []byte) (int, error) {
 }
 
 func (s *Stream) item(line []byte) (err error) {
-	switch s.items++; s.format {
+	s.items++
+	switch s.format {
 	case Text:
 		_, err = s.w.WriteString(human.PrintableLines(string(line)))
 	case JSONLines:

@@ -57,7 +57,8 @@ func align(rows [][]string) string {
 	var b strings.Builder
 	for _, cells := range rows {
 		for i, text := range cells {
-			if b.WriteString(text); i < len(cells)-1 {
+			b.WriteString(text)
+			if i < len(cells)-1 {
 				b.WriteString(strings.Repeat(" ", widths[i]+gap-utf8.RuneCountInString(text)))
 			}
 		}

@@ -133,7 +133,8 @@ func Topics(list []admin.Topic) string {
 		for key, value := range t.Configs {
 			configs = append(configs, key+"="+value)
 		}
-		if slices.Sort(configs); len(configs) > 0 {
+		slices.Sort(configs)
+		if len(configs) > 0 {
 			b.WriteString(", " + strings.Join(configs, " "))
 		}
 		b.WriteString("\n" + indent(table("PARTITION,LEADER,EPOCH,REPLICAS,ISR,START,END,SIZE,STATUS", t.Partitions, func(p admin.Partition) []any {

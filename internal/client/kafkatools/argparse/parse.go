@@ -100,7 +100,8 @@ func (s *scanner) expand(p *Parser) *Error {
 	for s.root.ReadArgs != nil && len(s.args) > 0 && len(s.args[0]) > 1 && s.args[0][0] == '@' {
 		file := s.take()[1:]
 		lines, err := s.root.ReadArgs(file)
-		if s.files++; err != nil || s.files > filesMax {
+		s.files++
+		if err != nil || s.files > filesMax {
 			return p.Errorf("Could not read arguments from file '%s'", file)
 		}
 		s.args = slices.Concat(lines, s.args)

@@ -58,7 +58,8 @@ func (p *Parser) syntax(onlyRequired bool) (words []string) {
 	for _, g := range p.groups {
 		before, last := "(", ")"
 		if !g.required {
-			if before, last = "[", "]"; onlyRequired {
+			before, last = "[", "]"
+			if onlyRequired {
 				continue
 			}
 		}

@@ -118,12 +118,14 @@ func (s *session) printEndpoints(ctx context.Context) error {
 	}
 	hostWidth, rackWidth := 0, 0
 	for _, n := range cluster.Brokers {
-		if hostWidth = max(hostWidth, len(n.Host)); n.Rack != nil {
+		hostWidth = max(hostWidth, len(n.Host))
+		if n.Rack != nil {
 			rackWidth = max(rackWidth, len(*n.Rack))
 		}
 	}
 	row := func(id any, host string, port any, rack, state, kind string) {
-		if state = fmt.Sprintf("%-10s ", state); s.client.UsesControllers() {
+		state = fmt.Sprintf("%-10s ", state)
+		if s.client.UsesControllers() {
 			state = ""
 		}
 		s.env.Printf("%-10v %-*s %-10v %-*s %s%-15s\n", id, cmp.Or(hostWidth, 100), host, port, cmp.Or(rackWidth, 10), rack, state, kind)

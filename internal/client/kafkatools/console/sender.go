@@ -130,7 +130,8 @@ func (s *sender) send(ctx context.Context, records []*kgo.Record) error {
 	for len(records) > 0 {
 		n := 1
 		if large := slices.IndexFunc(records, func(r *kgo.Record) bool { return s.sync || s.isLarge(r) }); large != 0 {
-			if n = large; large < 0 {
+			n = large
+			if large < 0 {
 				n = len(records)
 			}
 		}

@@ -74,9 +74,11 @@ func (s *session) consume(ctx context.Context) error {
 	deadline := time.Now().Add(s.idleTimeout)
 	starting, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	if err := s.start(starting); starting.Err() != nil {
+	err := s.start(starting)
+	if starting.Err() != nil {
 		return idle
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	out := bufio.NewWriterSize(s.env.Stdout, 64<<10)

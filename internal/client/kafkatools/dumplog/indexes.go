@@ -130,7 +130,8 @@ func (d *dumper) timeIndex(ctx context.Context, path string) error {
 				d.found(timestampOrder, e.Timestamp, previous)
 			}
 		}
-		if previous = e.Timestamp; !d.VerifyIndexOnly {
+		previous = e.Timestamp
+		if !d.VerifyIndexOnly {
 			d.printf("timestamp: %d offset: %d\n", e.Timestamp, e.Offset)
 		}
 	}
@@ -145,7 +146,8 @@ func (s *segment) find(position, offset int64) (last, timestamp int64, _ error) 
 		if b == nil {
 			return -1, -1, err
 		}
-		if position += int64(len(b)); b.LastOffset() < offset {
+		position += int64(len(b))
+		if b.LastOffset() < offset {
 			continue
 		}
 		timestamp = -1

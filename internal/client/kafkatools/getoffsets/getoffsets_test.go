@@ -23,7 +23,8 @@ func TestOffsets(t *testing.T) {
 			return &kgo.Record{Topic: "a", Partition: 2, Timestamp: time.UnixMilli(millis)}
 		}
 		err = producer.ProduceSync(f.Context(), at(10), at(30), at(20)).FirstErr()
-		if producer.Close(); err != nil {
+		producer.Close()
+		if err != nil {
 			f.Fatal(err)
 		}
 		f.Prints(Main, "@", "a:0:0\na:1:0\na:2:3\nb:0:0\nb:1:0\n")

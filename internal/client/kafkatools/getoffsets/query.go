@@ -42,7 +42,8 @@ func (q *query) run(ctx context.Context, env *tool.Env) error {
 	if err != nil {
 		return tool.Execution(err)
 	}
-	if q.selectPartitions(metadata); len(q.results) == 0 {
+	q.selectPartitions(metadata)
+	if len(q.results) == 0 {
 		return tool.Throw(terseException, "Could not match any topic-partitions with the specified filters")
 	}
 	q.listAll(ctx, metadata)

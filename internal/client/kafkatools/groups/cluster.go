@@ -71,7 +71,8 @@ func toCoordinator[R kmsg.Response](ctx context.Context, c *command, name string
 		if stale {
 			at = *c.locate(ctx, []string{at.name})[at.name]
 		}
-		if stale = true; at.err != nil {
+		stale = true
+		if at.err != nil {
 			return resp, at.err
 		}
 		untyped, err := c.client.Call(name).To(at.coordinator.NodeID).Once().Request(ctx, req)

@@ -107,7 +107,8 @@ func (c *command) deleteChunk(ctx context.Context, names []string, groups map[st
 		var rest []string
 		for _, name := range names {
 			code, done := codes[name]
-			if groups[name].err = cmp.Or(err, tool.ErrorForCode(code, nil)); err == nil && !done {
+			groups[name].err = cmp.Or(err, tool.ErrorForCode(code, nil))
+			if err == nil && !done {
 				rest = append(rest, name)
 			}
 		}

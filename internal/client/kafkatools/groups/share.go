@@ -137,7 +137,8 @@ func (c *command) resetShareOffsets(ctx context.Context, name string) error {
 	if len(offsets) > 0 {
 		plans[name] = offsets
 	}
-	if names := slices.Collect(maps.Keys(plans)); c.export.Has() {
+	names := slices.Collect(maps.Keys(plans))
+	if c.export.Has() {
 		c.env.Println(formatPlans(names, plans, false))
 	} else {
 		c.printPlans(names, plans)

@@ -22,7 +22,8 @@ func (c *command) describeShare(ctx context.Context, g group) *group {
 			}
 			return r.Groups[0].ErrorCode, r.Groups[0].ErrorMessage
 		})
-	if g.err = err; err != nil {
+	g.err = err
+	if err != nil {
 		return &g
 	}
 	d := resp.Groups[0]
@@ -114,7 +115,8 @@ func (c *command) printShareState(g *group) {
 }
 
 func (c *command) printShareMembers(g *group) {
-	if c.announceShare(g); len(g.members) == 0 {
+	c.announceShare(g)
+	if len(g.members) == 0 {
 		return
 	}
 	c.printTable([]column{

@@ -19,7 +19,8 @@ func (c *command) describeAllStreams(ctx context.Context, names []string) map[st
 	var timeout error // so that an unavailable cluster does not cost one timeout for each group
 	for _, name := range located(names, groups) {
 		g := groups[name]
-		if g.err = timeout; timeout == nil {
+		g.err = timeout
+		if timeout == nil {
 			g.err = c.describeStreams(ctx, g)
 		}
 		if g.err != nil && tool.AsException(g.err).Code == kerr.RequestTimedOut.Code {

@@ -59,7 +59,8 @@ func (s session) printRollback(ctx context.Context, pl *plan) (assignment, error
 	}
 	current, missing := assignment{}, []tool.Partition(nil)
 	for _, p := range tool.HashOrder(pl.listed, tool.Partition.Hash) {
-		if current[p] = all[p]; all[p] == nil {
+		current[p] = all[p]
+		if all[p] == nil {
 			missing = append(missing, p)
 		}
 	}

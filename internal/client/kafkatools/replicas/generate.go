@@ -38,7 +38,8 @@ func (s session) generate(ctx context.Context, o *reassignOptions) error {
 	racks, withRack := map[int32]string{}, 0
 	for _, b := range cluster.Brokers {
 		if slices.Contains(ids, b.NodeID) {
-			if racks[b.NodeID] = ""; b.Rack != nil && !o.ignoreRacks.Has() {
+			racks[b.NodeID] = ""
+			if b.Rack != nil && !o.ignoreRacks.Has() {
 				racks[b.NodeID], withRack = *b.Rack, withRack+1
 			}
 		}

@@ -123,7 +123,8 @@ func (d *document) versioned(field string) []object {
 func duplicates[T comparable](items []T, hash func(T) int32) (repeated []T) {
 	counts := map[T]int{}
 	for _, item := range items {
-		if counts[item]++; counts[item] == 2 {
+		counts[item]++
+		if counts[item] == 2 {
 			repeated = append(repeated, item)
 		}
 	}

@@ -181,7 +181,8 @@ func (s session) logDirs(ctx context.Context, call string, wanted map[int32][]to
 	}
 	dirs := map[int32][]kmsg.DescribeLogDirsResponseDir{}
 	for i, resp := range responses {
-		if dirs[ids[i]] = resp.Dirs; len(resp.Dirs) == 0 { // before version 3, that is the only sign of a missing right
+		dirs[ids[i]] = resp.Dirs
+		if len(resp.Dirs) == 0 { // before version 3, that is the only sign of a missing right
 			return nil, tool.Execution(tool.ErrorForCode(cmp.Or(resp.ErrorCode, kerr.ClusterAuthorizationFailed.Code), nil))
 		}
 	}

@@ -81,7 +81,8 @@ func parseVoter(text, listener string) (v metalog.VoterInfo, err error) {
 		return &tool.Exception{Class: tool.IllegalArgumentException, Message: "Failed to parse " + part + " in dynamic voter string.", Cause: cause}
 	}
 	id, address, ok := strings.Cut(text, "@")
-	switch v.NodeID, err = tool.ParseInt(id); {
+	v.NodeID, err = tool.ParseInt(id)
+	switch {
 	case !ok:
 		return v, tool.IllegalArgument("No @ found in dynamic voter string.")
 	case id == "":

@@ -30,7 +30,8 @@ func (c *command) createTopic(ctx context.Context) error {
 		fmt.Fprintln(c.out, "WARNING: Due to limitations in metric names, topics with a period ('.') or underscore ('_') could collide. "+
 			"To avoid issues it is best to use either, but not both.")
 	}
-	if n := c.replicationFactor.Int(); c.replicationFactor.Has() {
+	n := c.replicationFactor.Int()
+	if c.replicationFactor.Has() {
 		if n < 1 || n > math.MaxInt16 {
 			return tool.IllegalArgument("The replication factor must be between 1 and 32767 inclusive")
 		}

@@ -27,7 +27,8 @@ func TestOpenTransaction(t *testing.T) {
 		if err = producer.BeginTransaction(); err == nil {
 			err = producer.ProduceSync(f.Context(), &kgo.Record{Topic: "a"}).FirstErr()
 		}
-		if producer.Close(); err != nil {
+		producer.Close()
+		if err != nil {
 			f.Fatal(err)
 		}
 		matches("@ list", `\nt +\t1 +\t\d+ +\tOngoing`)

@@ -40,7 +40,8 @@ func splitOptions(text string) (options []string) {
 	for text = strings.TrimLeft(text, space); text != ""; text = strings.TrimLeft(text, space) {
 		size := strings.IndexAny(text+" ", space)
 		option, rest := text[:size], text[size:]
-		if i := strings.IndexByte(option, '=') + 1; isQuote(option[0]) {
+		i := strings.IndexByte(option, '=') + 1
+		if isQuote(option[0]) {
 			if inside, after, closed := strings.Cut(text[1:], text[:1]); closed {
 				text = inside + " " + after
 				continue

@@ -100,7 +100,8 @@ func (r rule) apply(components []string, realm, ownRealm string) (user string, f
 	if r.count != len(components) || !r.match.MatchString(user) {
 		return "", false
 	}
-	switch user = r.replace(user); r.letterCase {
+	user = r.replace(user)
+	switch r.letterCase {
 	case "L":
 		user = strings.ToLower(user)
 	case "U":

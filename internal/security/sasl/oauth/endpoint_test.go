@@ -112,7 +112,8 @@ func TestEndpointTLS(t *testing.T) {
 		o := options(entry, JWKSKey+"="+server.URL, "sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms=1", "sasl.oauthbearer.jwks.endpoint.retry.backoff.ms=1")
 		o.Dial = new(net.Dialer).DialContext
 		v, err := NewValidator(t.Context(), o)
-		if wantPart(t, err, want); err == nil {
+		wantPart(t, err, want)
+		if err == nil {
 			v.Close()
 		}
 	}

@@ -40,7 +40,8 @@ func TestSkippedKeysAreLoggedOnce(t *testing.T) {
 		wantPart(t, validate(t.Context(), v, tokenOf("c")), "it is not a signing key")
 		time.Sleep(2 * time.Hour)
 		v.Close()
-		if wantPart(t, log, "kid=b"); strings.Count(log.String(), "\n") != 1 {
+		wantPart(t, log, "kid=b")
+		if strings.Count(log.String(), "\n") != 1 {
 			t.Errorf("want one warning, got %s", log)
 		}
 	})

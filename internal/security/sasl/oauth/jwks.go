@@ -108,7 +108,8 @@ func (s *keySet) store(body []byte, err error) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.failing = err != nil; err != nil {
+	s.mu.failing = err != nil
+	if err != nil {
 		return err
 	}
 	for _, key := range skipped[:min(len(skipped), warningCountMax)] {

@@ -62,7 +62,8 @@ func (o Options) unsecuredClaims(login jaas.Entry) (c claims, err error) {
 				return nil, o.optionError(key, "a number")
 			}
 		case "unsecuredLoginListClaim": // the first character is the delimiter
-			if c[name] = []string{}; len(value) > 1 {
+			c[name] = []string{}
+			if len(value) > 1 {
 				c[name] = strings.Split(value[1:], value[:1])
 			}
 		}

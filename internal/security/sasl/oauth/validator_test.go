@@ -175,7 +175,8 @@ func TestRefresh(t *testing.T) {
 		ctx, cancel = context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		wantPart(t, validate(ctx, v, tokenOf("d")), "no key")
-		if v.Close(); time.Since(start) != 2*time.Second {
+		v.Close()
+		if time.Since(start) != 2*time.Second {
 			t.Errorf("an authentication and Close waited %v for a provider that hangs", time.Since(start))
 		}
 	})

@@ -40,7 +40,8 @@ type berReader struct{ valuesLeft int }
 // read removes one value from the start of data.
 func (r *berReader) read(data *[]byte, depth int) (v value, _ error) {
 	rest := *data
-	if r.valuesLeft--; len(rest) < 2 || depth > depthMax || r.valuesLeft < 0 {
+	r.valuesLeft--
+	if len(rest) < 2 || depth > depthMax || r.valuesLeft < 0 {
 		return v, errMalformed
 	}
 	constructed, indefinite, size := rest[0]&constructedBit != 0, rest[1] == 0x80, int(rest[1])

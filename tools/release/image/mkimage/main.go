@@ -26,7 +26,8 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: mkimage [flags] BINARY OUTPUT")
 		flag.PrintDefaults()
 	}
-	if flag.Parse(); flag.NArg() != 2 {
+	flag.Parse()
+	if flag.NArg() != 2 {
 		flag.Usage()
 		os.Exit(2)
 	}
@@ -38,7 +39,8 @@ func main() {
 	} else {
 		err = image.Write(ctx, o, flag.Arg(1))
 	}
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "mkimage:", err)
 		os.Exit(1)
 	}
