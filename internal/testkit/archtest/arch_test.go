@@ -15,7 +15,7 @@ var order = [][]string{
 	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/testkit/machine"},
-	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/client/durability", "internal/extension/selfrepair"},
+	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
@@ -23,7 +23,6 @@ var order = [][]string{
 	{"internal/objectstore/connect"},
 	{"internal/security/tlsconf"},
 	{"internal/security/sasl"},
-	{"internal/client/admin"},
 	{"internal/storage/segment", "internal/testkit/logtest"}, // only tests import logtest
 	{"internal/storage/discard", "internal/storage/epoch", "internal/storage/producer"},
 	{"internal/storage/txnindex"},
@@ -36,9 +35,6 @@ var order = [][]string{
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
-	{"internal/client/decode"},
-	{"internal/client/filter"},
-	{"internal/client/search"},
 	{"internal/ownership", "internal/quorum/rebuilder", "internal/liveness"},
 	{"internal/controller"},
 	{"internal/tier"},
@@ -54,11 +50,18 @@ var order = [][]string{
 	{"internal/api"},
 	{"internal/web"},
 	{"internal/broker"},
-	{"internal/testkit/faultdir", "internal/testkit/sim"}, // only tests run them
 	{"record"},          // public, on top of internal/storage/record
 	{"segment"},         // public, on top of internal/storage/segment
 	{".", "gregortest"}, // "." is the package gregor itself
+
+	// The clients are above the broker and the public API, which therefore cannot import them.
+	{"internal/client/durability"},
+	{"internal/client/admin"},
+	{"internal/client/decode"},
+	{"internal/client/filter"},
+	{"internal/client/search"},
 	{"internal/client/console"},
+	{"internal/testkit/faultdir", "internal/testkit/sim"}, // only tests run them
 	{"internal/launch"},
 	{"internal/client/kafkatools"},
 	{"cmd", "conformance", "bench", "examples", "internal/clustertest", "internal/testkit/tooltest"},
@@ -76,9 +79,6 @@ var onlyImports = map[string][]string{
 
 // neverImports lists imports that the order allows but that are forbidden.
 var neverImports = map[string][]string{
-	// Programs that embed a broker must not have to link the libraries of the console.
-	"internal/broker": {"internal/client/decode", "internal/client/filter", "internal/client/search"},
-
 	"internal/api": {"internal/peer"}, // api serves inbound requests; outbound requests belong in rpc
 }
 
@@ -154,6 +154,7 @@ func TestCheck(t *testing.T) {
 	f("internal/storage/logdir", module+"/internal/storage/cleaner", "internal/storage/cleaner is not below internal/storage/logdir")
 	f("internal/api", module+"/internal/peer", "internal/api must not import internal/peer")
 	f("internal/rpc", module+"/internal/api", "internal/api is not below internal/rpc")
+	f("internal/replica", module+"/internal/client/admin", "internal/client/admin is not below internal/replica")
 	f("internal/util", "fmt", "internal/util is missing from the order in arch_test.go")
 	f("internal/storage/segment", module+"/internal/util", "internal/util is missing from the order in arch_test.go")
 	f("internal/broker", module, ". is not below internal/broker")

@@ -1,6 +1,7 @@
 // Package archtest has the tests that enforce gregor's architecture. It has no code of its own.
 //
 //   - arch_test.go: the order of the packages, and which of them may import which library
+//   - linking_test.go: the public packages link no client code and no unlisted module
 //   - api_test.go, released_test.go: the public API matches api.txt, and keeps everything that was released
 //   - locks_test.go: no network call, metadata commit or unlisted sync happens under a mutex
 //   - variables_test.go: brokers in one process share no mutable global state
