@@ -2,10 +2,8 @@ package main
 
 import (
 	"cmp"
-	"encoding/csv"
 	"errors"
 	"os"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -15,7 +13,7 @@ import (
 
 // addBrokerFlags gives a command --broker, --command-config and --profile, and sets *brokers before the command runs.
 func addBrokerFlags(cmd *cobra.Command, brokers *admin.Brokers) {
-	cmd.Flags().VarP(new(addressList), "broker", "b",
+	cmd.Flags().StringSliceP("broker", "b", nil,
 		"bootstrap servers, as a comma-separated list of `host:port` (environment: GREGOR_BROKER)")
 	cmd.Flag("broker").DefValue = cmp.Or(os.Getenv("GREGOR_BROKER"), defaultListen) // for the help; brokersOf decides
 	addFlagAliases(cmd, "broker", "bootstrap-server", "bootstrap-servers", "brokers", "broker-list")
@@ -26,23 +24,6 @@ func addBrokerFlags(cmd *cobra.Command, brokers *admin.Brokers) {
 		brokers.Addresses, brokers.ConfigFile = b.Addresses, b.ConfigFile
 		return err
 	})
-}
-
-// An addressList is a pflag.Value that works like a string slice. pflag's own allocates 4 KiB to format its default, which
-// every process, including a broker, would pay for each of the commands that have --broker.
-type addressList []string
-
-func (l *addressList) Type() string { return "stringSlice" }
-
-func (l *addressList) String() string { return "[" + strings.Join(*l, ",") + "]" }
-
-func (l *addressList) Set(text string) error {
-	if text == "" {
-		return nil
-	}
-	addresses, err := csv.NewReader(strings.NewReader(text)).Read()
-	*l = append(*l, addresses...)
-	return err
 }
 
 func addCommandConfigFlag(cmd *cobra.Command, file *string) {

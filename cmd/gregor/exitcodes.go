@@ -154,8 +154,7 @@ func addExitCodesToHelp(root *cobra.Command) {
 			fmt.Fprintf(cmd.OutOrStdout(), "\nExit codes:\n  %s\n", exitCodesOf(cmd))
 		}
 	})
-	// A command with subcommands runs only to report misuse, so its usage must not offer to run it. A usage template
-	// would be simpler, but text/template makes the linker keep every exported method, which adds megabytes.
+	// A command with subcommands runs only to report misuse, so its usage must not offer to run it.
 	usage := root.UsageFunc()
 	root.SetUsageFunc(func(cmd *cobra.Command) error {
 		if cmd.HasAvailableSubCommands() {

@@ -64,12 +64,6 @@ func (e encoding) startsWithLatin1(data []byte) bool {
 	return size > 0 && (c >= ' ' && c < 0x100 || c == '\t' || c == '\n' || c == '\r')
 }
 
-// IsWide reports whether data starts like text in UTF-16 or UTF-32.
-func IsWide(data []byte) bool {
-	e, _ := detect(data, true)
-	return e.unit != 0
-}
-
 // NewReader returns a reader for input that may be binary. It removes a leading byte order mark, and converts UTF-16
 // and UTF-32 to UTF-8 if a character below U+0100 follows the mark. Nothing else changes, including line ends and bytes
 // that are not UTF-8. It waits for more input only while the bytes so far are an incomplete mark or character.

@@ -10,10 +10,7 @@ import (
 // families lists every metric family that the collectors of this package write. docs/metrics.md is generated from it.
 var families []*metrics.Family
 
-// family creates and registers a metric family. Inlined for each family, it would add 55 KB of code to the package's
-// initializer.
-//
-//go:noinline
+// family creates and registers a metric family.
 func family(kind metrics.Kind, name, help string, labels []string) *metrics.Family {
 	f := &metrics.Family{Name: name, Kind: kind, Help: help, Labels: labels}
 	families = append(families, f)

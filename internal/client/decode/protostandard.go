@@ -2,18 +2,17 @@ package decode
 
 import (
 	"strings"
-	"sync"
 
-	"google.golang.org/protobuf/reflect/protodesc"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 
-	// These packages register the files of the well-known types, except for structFile.
+	// These packages register the files of the well-known types.
 	_ "google.golang.org/protobuf/types/known/anypb"
 	_ "google.golang.org/protobuf/types/known/apipb"
 	_ "google.golang.org/protobuf/types/known/durationpb"
 	_ "google.golang.org/protobuf/types/known/emptypb"
 	_ "google.golang.org/protobuf/types/known/fieldmaskpb"
+	_ "google.golang.org/protobuf/types/known/structpb"
 	_ "google.golang.org/protobuf/types/known/timestamppb"
 	_ "google.golang.org/protobuf/types/known/wrapperspb"
 )
@@ -22,9 +21,6 @@ import (
 func wellKnownFile(path string) protoreflect.FileDescriptor {
 	if !strings.HasPrefix(path, "google/protobuf/") {
 		return nil
-	}
-	if path == structPath {
-		return structFile()
 	}
 	file, _ := protoregistry.GlobalFiles.FindFileByPath(path)
 	return file
@@ -35,39 +31,11 @@ func wellKnownMessage(name protoreflect.FullName) protoreflect.MessageDescriptor
 	if name.Parent() != "google.protobuf" {
 		return nil
 	}
-	if d := structFile().Messages().ByName(name.Name()); d != nil {
-		return d
-	}
 	if t, err := protoregistry.GlobalTypes.FindMessageByName(name); err == nil {
 		return t.Descriptor()
 	}
 	return nil
 }
-
-const structPath = "google/protobuf/struct.proto"
-
-// structFile returns the file of the types for JSON values. It is compiled on first use, because package structpb would
-// add Protobuf's JSON encoder and decoder to the binary.
-var structFile = sync.OnceValue(func() protoreflect.FileDescriptor {
-	s, err := parseProtoSource(structPath, []byte(`syntax = "proto3"; package google.protobuf;
-		enum NullValue { NULL_VALUE = 0; }
-		message Struct { map<string, Value> fields = 1; }
-		message Value {
-			oneof kind {
-				NullValue null_value = 1; double number_value = 2; string string_value = 3; bool bool_value = 4;
-				Struct struct_value = 5; ListValue list_value = 6;
-			}
-		}
-		message ListValue { repeated Value values = 1; }`))
-	if err != nil {
-		panic(err) // the source is a constant
-	}
-	file, err := protodesc.NewFile(s.file, nil)
-	if err != nil {
-		panic(err)
-	}
-	return file
-})
 
 // standardDeclarations returns the types of a file that Confluent's registry accepts as an import without a reference,
 // or "" for other files.

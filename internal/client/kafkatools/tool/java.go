@@ -3,7 +3,6 @@ package tool
 import (
 	"cmp"
 	"encoding/base64"
-	"encoding/binary"
 	"fmt"
 	"maps"
 	"math"
@@ -118,12 +117,6 @@ func IntHash(n int32) int32 { return n }
 
 // PartitionHash is TopicPartition.hashCode.
 func PartitionHash(topic string, partition int32) int32 { return 31*(31+partition) + StringHash(topic) }
-
-// UUIDHash is Uuid.hashCode.
-func UUIDHash(id [16]byte) int32 {
-	x := binary.BigEndian.Uint64(id[:]) ^ binary.BigEndian.Uint64(id[8:])
-	return int32(x>>32) ^ int32(x)
-}
 
 // HashOrder returns distinct keys in the order in which a HashMap or HashSet iterates over them, after they were
 // inserted one by one in the given order. Collectors.toSet, toMap and groupingBy fill their results that way.
