@@ -97,11 +97,15 @@ func TestOldFetchSecondRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := n.Logs.Log(partition.ID())
-	firstRead := log.Offsets()
+	first := replica.FetchPartition{Name: []byte("t"), Offset: 2, LeaderEpoch: replica.NoEpoch, LastFetchedEpoch: -1}
+	err = n.Replicas.Fetch(t.Context(), &replica.FetchRequest{}, []*replica.FetchPartition{&first})
+	if err != nil || first.Result.Err != nil {
+		t.Fatal(err, first.Result.Err)
+	}
 	f := func(name string, offset int64, maxBytes int, wantRecords bool, wantErr error) {
 		t.Helper()
-		var p replica.FetchPartition
-		p.Offset, p.MaxBytes, p.Result.Read.Offsets = offset, maxBytes, firstRead
+		p := first
+		p.Offset, p.MaxBytes = offset, maxBytes
 		got := new(fetchWork).readBatch(log, &p)
 		defer p.Result.Read.Slice.Release()
 		if got != wantRecords || !errors.Is(p.Result.Err, wantErr) {
