@@ -21,7 +21,7 @@ func TestPlantedInHealth(t *testing.T) {
 	find("TestFullDiskGivesUp", "new partitions are placed on a full disk",
 		change("controller/withdrawal.go", "if known.impaired() {", "if known.impaired() && false {"))
 	find("TestStalledDisk", "a stall is not detected",
-		change("diskhealth/monitor.go", "return timeout > 0 && ", "return false && "))
+		change("storage/diskhealth/monitor.go", "return timeout > 0 && ", "return false && "))
 	find("TestStalledDisk", "the controller waits for a stalled disk",
 		change("broker/applier.go", "if !b.mode.Clustered() {", "if true {"))
 	find("TestStalledDisk", "a broker without metadata keeps new partitions",
