@@ -1,13 +1,22 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
+	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/web/explain"
 )
@@ -75,4 +84,129 @@ func explainGroup(c *call, node *web.Client) error {
 		return err
 	}
 	return write(c, (*web.ClusterGroupReport).Text, r)
+}
+
+// localGroupTimeout limits the check for a group whose ID looks like a record's address.
+const localGroupTimeout = 5 * time.Second
+
+// addClusterForms makes the explain command accept --broker and TOPIC-NUMBER@OFFSET, which use the Kafka protocol.
+func addClusterForms(cmd *cobra.Command) {
+	var donor cobra.Command // cmd already has --command-config
+	addBrokerFlags(&donor, new(admin.Brokers))
+	cmd.Flags().AddFlag(donor.Flag("broker"))
+	cmd.Flags().AddFlag(donor.Flag("profile"))
+	cmd.Flags().SetNormalizeFunc(donor.Flags().GetNormalizeFunc())
+
+	onNode := cmd.RunE
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		changed := cmd.Flags().Changed
+		isGroup, _ := cmd.Flags().GetBool("group")
+		forCluster, forNode := changed("broker") || changed("profile"), changed("data") || changed("http")
+		p, offset, isRecord := parseRecordAddress(args[0])
+		switch {
+		case forCluster && forNode:
+			return usagef("--broker and --profile cannot be combined with --http or --data")
+		case forCluster && isGroup:
+			return overKafka(cmd, args, explainGroupInCluster)
+		case forCluster && !isRecord:
+			return overKafka(cmd, args, explainInCluster)
+		case !isRecord || isGroup:
+			return onNode(cmd, args)
+		case forNode:
+			if err := onNode(cmd, args); err != nil {
+				return fmt.Errorf("%w; to explain a record, use --broker instead of --http or --data", err)
+			}
+			return nil
+		case !forCluster && isLocalGroup(cmd.Context(), args[0]):
+			return onNode(cmd, args)
+		}
+		return overKafka(cmd, args, func(c *call) error {
+			e, err := c.client.ExplainRecord(c.ctx, p, offset)
+			if err != nil {
+				return err
+			}
+			return write(c, render.Explanation, e)
+		})
+	}
+}
+
+// parseRecordAddress parses TOPIC-NUMBER@OFFSET.
+func parseRecordAddress(text string) (_ topic.Partition, offset int64, ok bool) {
+	name, number, _ := strings.Cut(text, "@")
+	p, err := topic.ParsePartition(name)
+	n, offsetErr := strconv.ParseUint(number, 10, 63)
+	return p, int64(n), err == nil && offsetErr == nil
+}
+
+// isLocalGroup reports whether the broker in the default data directory knows a group.
+func isLocalGroup(ctx context.Context, id string) bool {
+	ctx, cancel := context.WithTimeout(ctx, localGroupTimeout)
+	defer cancel()
+	node := web.NewSocketClient(gregor.DefaultDataDir)
+	defer node.Close()
+	_, err := node.ExplainClusterGroup(ctx, id)
+	return err == nil
+}
+
+// overKafka connects to the cluster and runs do.
+func overKafka(cmd *cobra.Command, args []string, do action) error {
+	brokers, err := brokersOf(cmd)
+	if err != nil {
+		return usagef("%w", err)
+	}
+	limit := cmd.Flag("timeout").Value.(*timeout)
+	ctx, deadline := limit.start(cmd, "a response from "+strings.Join(brokers.Addresses, ", "))
+	if limit.given {
+		brokers.Timeout = limit.limit
+	}
+	client, err := admin.Connect(ctx, brokers)
+	if err != nil {
+		return deadline.finish(err)
+	}
+	defer client.Close()
+	c := &call{ctx: ctx, client: client, args: args, out: cmd.OutOrStdout(), approval: approval{cmd, deadline}}
+	c.format = *cmd.Flag("output").Value.(*render.Format)
+	return deadline.finish(do(c))
+}
+
+// explainInCluster explains a topic, a partition or else a group, over the Kafka protocol.
+func explainInCluster(c *call) error {
+	leaders, unknown, err := c.client.FindLeaders(c.ctx, c.args[0])
+	switch {
+	case err == nil:
+		return explainLeaders(c, leaders)
+	case !unknown:
+		return err
+	}
+	if groupErr := explainGroupInCluster(c); groupErr != nil {
+		return fmt.Errorf("%w, and %w", err, groupErr)
+	}
+	return nil
+}
+
+func explainGroupInCluster(c *call) error {
+	r := new(web.ClusterGroupReport)
+	if err := c.client.ExplainGroup(c.ctx, c.args[0], r); err != nil {
+		return err
+	}
+	return write(c, (*web.ClusterGroupReport).Text, r)
+}
+
+// explainLeaders prints what the leaders report, and returns an error for the partitions that are missing from that.
+func explainLeaders(c *call, leaders *admin.Leaders) (err error) {
+	all := &explain.ClusterReport{Topic: leaders.Topic}
+	for _, id := range slices.Sorted(maps.Keys(leaders.Partitions)) {
+		var r explain.Report
+		if id < 0 {
+			err = fmt.Errorf("partitions %v have no leader; to explain one of their replicas, use --http or --data", leaders.Partitions[id])
+		} else if failure := c.client.ExplainTopic(c.ctx, id, leaders.Topic, &r); failure != nil {
+			err = errors.Join(err, fmt.Errorf("broker %d: %w", id, failure))
+		} else {
+			err = errors.Join(err, all.Add(id, leaders.Partitions[id], &r))
+		}
+	}
+	if len(all.Partitions) == 0 {
+		return err
+	}
+	return errors.Join(err, write(c, func(r *explain.ClusterReport) string { return r.Text(time.Now()) }, all))
 }

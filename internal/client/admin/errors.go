@@ -88,3 +88,6 @@ func topicError(name string, err error, message string) error {
 func userError(name string, err error, message string) error {
 	return fmt.Errorf("user %q: %w", name, withMessage(err, message))
 }
+
+// NoAuthorizer reports whether an error means that the cluster has no authorizer, and therefore no ACLs.
+func NoAuthorizer(err error) bool { return errors.Is(err, kerr.SecurityDisabled) }

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 // Health is the result of a health check.
@@ -147,4 +150,42 @@ func (s *clusterState) partitionProblem(kind ProblemKind, label string, affected
 		names = append(names[:partitionsNamedMax], fmt.Sprintf("and %d more", more))
 	}
 	return []Problem{problemf(kind, "%s: %s", label, strings.Join(names, ", "))}
+}
+
+// nodeProblems returns what stopped nodes and dedicated controllers have reported to the active controller.
+func (s *clusterState) nodeProblems() (list []Problem) {
+	var reported []extension.NodeProblem
+	var err error
+	s.quorum.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == extension.NodeProblemsTag {
+			err = json.Unmarshal(value, &reported)
+		}
+	})
+	if err != nil {
+		return []Problem{problemf(StoppedNode, "cannot decode the problems that nodes have reported (%v): check the log of each node", err)}
+	}
+	for _, p := range reported {
+		kind := storageProblemKind(p.Text)
+		if strings.HasPrefix(p.Text, extension.StoppedProblem) {
+			kind = StoppedNode
+		}
+		list = append(list, problemf(kind, "node %d at %s: %s", p.Node, p.Address, p.Text))
+	}
+	return list
+}
+
+// elrWarnings returns a warning if a cluster with replicated partitions supports eligible leader replicas (ELR) but has
+// not enabled them. That is the case in a cluster that has grown from a single node.
+func (c *Client) elrWarnings(ctx context.Context, s *clusterState) []string {
+	if !slices.ContainsFunc(s.partitions, func(p kadm.PartitionDetail) bool { return len(p.Replicas) > 1 }) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	defer cancel()
+	features, _ := describeFeatures(ctx, c.kafka)
+	if elr := features[elrFeature]; elr.MaxLevel == 0 || elr.Level > 0 {
+		return nil
+	}
+	return []string{"eligible leader replicas are disabled, so acknowledged records are lost if the last in-sync replica loses power or its disk: " +
+		"run `gregor configs set cluster min.insync.replicas=2`, then `gregor features upgrade " + elrFeature + "`"}
 }

@@ -170,3 +170,14 @@ func (p Position) Before(q Position) bool {
 	}
 	return p.offset < q.offset || p.time.Before(q.time)
 }
+
+// Instant returns the time of a position, and false if the position is not a time.
+func (p Position) Instant() (time.Time, bool) { return p.time, p.kind == atTime }
+
+// OffsetPosition returns the position of a fixed offset.
+func OffsetPosition(offset int64) Position { return Position{kind: atOffset, offset: offset} }
+
+// Timestamp returns the timestamp with which ListOffsets finds p, and false if Resolve needs no such request.
+func (p Position) Timestamp() (int64, bool) {
+	return p.millis(), p.kind == atTime || p.kind == atLocalStart
+}
