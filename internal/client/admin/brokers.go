@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 func brokersOf(m *kmsg.MetadataResponse) map[int32]kgo.BrokerMetadata {
@@ -63,7 +65,7 @@ func (c *Client) awaitPropagation(ctx context.Context, visible func(context.Cont
 	ids, _ := c.onlineBrokers(ctx)
 	c.eachBroker(ids, func(_ int, broker kmsg.Requestor) {
 		for delay := propagationPollInterval; ; delay *= 2 {
-			if ok, err := visible(ctx, broker); ok || err != nil || sleep(ctx, delay) != nil {
+			if ok, err := visible(ctx, broker); ok || err != nil || backoff.Sleep(ctx, delay) != nil {
 				return
 			}
 		}
@@ -83,14 +85,4 @@ func (c *Client) awaitMetadata(ctx context.Context, names []string, visible func
 		hidden := slices.ContainsFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool { return t.ErrorCode == kerr.TopicAuthorizationFailed.Code })
 		return hidden || visible(stateOf(m)), nil
 	})
-}
-
-// sleep waits for d, or returns the error of ctx if that ends first.
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 const (
@@ -56,7 +58,7 @@ func awaitCoordinator(ctx context.Context, attempt func() error) error {
 			cause = some.Errs[0].Err
 		}
 		moving := isAny(cause, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
-		if !moving || time.Since(began) > coordinatorTimeout || sleep(ctx, coordinatorBackoff) != nil {
+		if !moving || time.Since(began) > coordinatorTimeout || backoff.Sleep(ctx, coordinatorBackoff) != nil {
 			return err
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -225,7 +226,7 @@ func (c *Client) dirMoveProgress(ctx context.Context, plan *DirMovePlan) (Reassi
 			progress, err = plan.progress(l.replicas)
 		}
 		// A response is not a snapshot, so it can miss a log that replaces another at that moment.
-		if err == nil || attempt == 3 || sleep(ctx, 500*time.Millisecond) != nil {
+		if err == nil || attempt == 3 || backoff.Sleep(ctx, 500*time.Millisecond) != nil {
 			return progress, cmp.Or(ctx.Err(), err)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 // A Feature is a versioned feature of the cluster (KIP-584).
@@ -153,7 +155,7 @@ func (c *Client) validateFeatures(ctx context.Context, plan *FeaturePlan) error 
 	for began := time.Now(); ; {
 		err := c.sendFeatures(ctx, plan, true)
 		unregistered := errors.Is(err, kerr.InvalidUpdateVersion) && strings.Contains(err.Error(), "has not registered")
-		if !unregistered || time.Since(began) > controllerTimeout || sleep(ctx, 100*time.Millisecond) != nil {
+		if !unregistered || time.Since(began) > controllerTimeout || backoff.Sleep(ctx, 100*time.Millisecond) != nil {
 			return err
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 const (
@@ -131,7 +133,7 @@ func listLeaderOffsets(ctx context.Context, leader kmsg.Requestor, req *kmsg.Lis
 				}
 			}
 		}
-		if !kerr.IsRetriable(err) || attempt == surveyAttempts || sleep(ctx, surveyBackoff) != nil {
+		if !kerr.IsRetriable(err) || attempt == surveyAttempts || backoff.Sleep(ctx, surveyBackoff) != nil {
 			return resp, err
 		}
 	}

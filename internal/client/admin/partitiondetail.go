@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/logview"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -299,7 +300,7 @@ func (c *Client) listOffset(ctx context.Context, broker int32, id topic.Partitio
 func (c *Client) ExplainRecord(ctx context.Context, id topic.Partition, offset int64) (*logview.Explanation, error) {
 	for attempt := 1; ; attempt++ {
 		e, err := c.explainRecord(ctx, id, offset)
-		if !errors.Is(err, kerr.NotLeaderForPartition) || attempt == surveyAttempts || sleep(ctx, surveyBackoff) != nil {
+		if !errors.Is(err, kerr.NotLeaderForPartition) || attempt == surveyAttempts || backoff.Sleep(ctx, surveyBackoff) != nil {
 			return e, err
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -238,7 +239,7 @@ func poll(ctx context.Context, o ReassignOptions, check func(reported bool) (Rea
 			progress.Elapsed, next = time.Since(began), time.Now().Add(cmp.Or(o.ProgressInterval, reassignProgressInterval))
 			o.Progress(progress)
 		}
-		if err := sleep(ctx, reassignPollInterval); err != nil {
+		if err := backoff.Sleep(ctx, reassignPollInterval); err != nil {
 			return err
 		}
 	}

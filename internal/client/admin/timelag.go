@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -138,7 +139,7 @@ func findUnread(ctx context.Context, leader kmsg.Requestor, searches []*unreadRe
 		}
 		queues = slices.DeleteFunc(queues, func(q unreadQueue) bool { return len(q) == 0 })
 		if len(queues) > 0 && budget == before { // for example, while the leader downloads a remote segment
-			if err := sleep(ctx, surveyBackoff); err != nil {
+			if err := backoff.Sleep(ctx, surveyBackoff); err != nil {
 				return cmp.Or(failure, fmt.Errorf("%v returned no records: %w", queues[0][0].key.Partition, err))
 			}
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 )
 
@@ -94,7 +95,7 @@ func (g *page) step(ctx context.Context, queue []*partition) error {
 			g.lost += time.Since(start)
 		}
 	}(time.Now())
-	sleep(ctx, time.Until(first.retryAt))
+	_ = backoff.Sleep(ctx, time.Until(first.retryAt))
 	if err := g.refresh(ctx); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 )
 
@@ -82,7 +83,7 @@ func (t *tail) run(ctx context.Context) error {
 			}
 		}
 		if t.done == before || t.lag() == 0 {
-			sleep(ctx, pollInterval)
+			_ = backoff.Sleep(ctx, pollInterval)
 		}
 	}
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -236,7 +237,7 @@ func (c *consumer) process(ctx context.Context, fetches kgo.Fetches) error {
 func (c *consumer) commit(ctx context.Context) error {
 	committing, cancel := context.WithCancel(c.life)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { sleep(committing, farewellMax); cancel() })()
+	defer context.AfterFunc(ctx, func() { _ = backoff.Sleep(committing, farewellMax); cancel() })()
 	last := c.last
 	c.last = nil
 	_, err := await(committing, c.session, "group "+c.o.Group+" to commit the offsets", func(ctx context.Context) (struct{}, error) {
@@ -286,7 +287,7 @@ func (c *consumer) handleErrors(ctx context.Context, list []kgo.FetchError) erro
 		}
 	}
 	if retry {
-		sleep(ctx, tick)
+		_ = backoff.Sleep(ctx, tick)
 	}
 	return nil
 }

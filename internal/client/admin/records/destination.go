@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
 
@@ -28,7 +29,7 @@ type destination struct {
 // findDestination describes a topic. If the topic does not exist, it lets the broker create it.
 func findDestination(ctx context.Context, client *kgo.Client, name string) (d destination, err error) {
 	var requested time.Time
-	for backoff := time.Duration(0); ; backoff = min(2*backoff+10*time.Millisecond, tick) {
+	for delay := time.Duration(0); ; delay = min(2*delay+10*time.Millisecond, tick) {
 		d.partitions, err = partitionCount(ctx, client, name, d.created)
 		switch unknown := errors.Is(err, kerr.UnknownTopicOrPartition); {
 		case err == nil:
@@ -42,7 +43,7 @@ func findDestination(ctx context.Context, client *kgo.Client, name string) (d de
 		case !kerr.IsRetriable(err):
 			return d, fmt.Errorf("topic %s: %w", name, err)
 		}
-		sleep(ctx, backoff)
+		_ = backoff.Sleep(ctx, delay)
 	}
 }
 

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 // A Rate limits how fast records are sent. The zero value is no limit.
@@ -49,7 +51,7 @@ func (p *pacer) wait(ctx context.Context, r *kgo.Record) {
 	if now.Sub(p.due) > catchUpMax {
 		p.due = now
 	}
-	sleep(ctx, p.due.Sub(now))
+	_ = backoff.Sleep(ctx, p.due.Sub(now))
 	cost := 1.0
 	if p.rate.Bytes {
 		cost = float64(size(r))
@@ -64,14 +66,4 @@ func size(r *kgo.Record) int {
 		n += len(h.Key) + len(h.Value)
 	}
 	return n
-}
-
-// sleep waits for d, or until ctx ends.
-func sleep(ctx context.Context, d time.Duration) {
-	if d > 0 {
-		select {
-		case <-ctx.Done():
-		case <-time.After(d):
-		}
-	}
 }

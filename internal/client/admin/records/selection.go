@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -99,7 +100,7 @@ func (o ConsumeOptions) locate(ctx context.Context, client *kgo.Client) (spans, 
 		if !kerr.IsRetriable(err) || unknownTopic(err) {
 			return found, err
 		}
-		sleep(ctx, tick)
+		_ = backoff.Sleep(ctx, tick)
 		if ctx.Err() != nil {
 			return nil, err
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
@@ -151,7 +152,7 @@ func (m *shareMember) run(parent context.Context) error {
 		if err != nil {
 			stop(err)
 		}
-		sleep(ctx, min(next, tick))
+		_ = backoff.Sleep(ctx, min(next, tick))
 	}
 	defer time.AfterFunc(farewellMax, cancel).Stop()
 	m.fetchers.Wait()

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
 )
 
 const (
@@ -67,7 +69,7 @@ func (f *shareFetcher) run(ctx context.Context) {
 		}
 		f.m.report(f.name, err)
 		if err != nil || len(partitions) == 0 {
-			sleep(ctx, tick)
+			_ = backoff.Sleep(ctx, tick)
 		}
 	}
 }

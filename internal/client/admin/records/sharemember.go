@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -123,7 +124,7 @@ func (m *shareMember) heartbeat(ctx context.Context) error {
 	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: m.o.Group, MemberID: m.id, MemberEpoch: m.epoch, SubscribedTopicNames: m.o.Topics}
 	lingering, cancel := context.WithCancel(m.life)
 	defer cancel()
-	defer context.AfterFunc(ctx, func() { sleep(lingering, tick); cancel() })()
+	defer context.AfterFunc(ctx, func() { _ = backoff.Sleep(lingering, tick); cancel() })()
 	resp, err := send[*kmsg.ShareGroupHeartbeatResponse](lingering, checkMax, m.coordinator, req)
 	if err == nil {
 		err = codeError(resp.ErrorCode, resp.ErrorMessage)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 )
 
@@ -33,7 +34,7 @@ func (m *shareMember) findStart(ctx context.Context) (start admin.ShareStart, er
 			m.say("retrying: share group %s: %v", m.o.Group, err)
 			told = true
 		}
-		sleep(ctx, tick)
+		_ = backoff.Sleep(ctx, tick)
 	}
 	return start, ctx.Err()
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/term"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
@@ -156,7 +157,7 @@ func awaitTopic(ctx context.Context, c *tool.Client, log *logger, topic string, 
 		case tries >= 5: // a topic that is being created needs a few tries
 			log.warn("Waiting for topic "+topic, err)
 		}
-		if err := sleep(ctx, min(10*time.Millisecond<<min(tries, 6), 500*time.Millisecond)); err != nil {
+		if err := backoff.Sleep(ctx, min(10*time.Millisecond<<min(tries, 6), 500*time.Millisecond)); err != nil {
 			return 0, err
 		}
 	}
@@ -178,7 +179,7 @@ func awaitResponse(ctx context.Context, c *tool.Client, log *logger, req *kmsg.M
 		case !errors.Is(err, kerr.RequestTimedOut):
 			return resp, err
 		}
-		_ = sleep(ctx, 100*time.Millisecond) // the next attempt checks ctx
+		_ = backoff.Sleep(ctx, 100*time.Millisecond) // the next attempt checks ctx
 	}
 }
 
@@ -193,20 +194,11 @@ func topicError(topic string, err error) error {
 	return err
 }
 
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
-}
-
 // outlive returns a context that ends shutdownTimeout after ctx does.
 func outlive(ctx context.Context) (context.Context, context.CancelFunc) {
 	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stop := context.AfterFunc(ctx, func() {
-		_ = sleep(later, shutdownTimeout) // fails if the work is done
+		_ = backoff.Sleep(later, shutdownTimeout) // fails if the work is done
 		cancel()
 	})
 	return later, func() {

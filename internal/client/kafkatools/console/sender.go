@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
 
@@ -225,7 +226,7 @@ func (s *sender) deliver(ctx context.Context, records []*kgo.Record, failures []
 		}
 		if ctx.Err() == nil {
 			s.log.warn("Waiting for topic "+s.topic, failures[i])
-			_ = sleep(ctx, 100*time.Millisecond) // the loop checks ctx
+			_ = backoff.Sleep(ctx, 100*time.Millisecond) // the loop checks ctx
 		}
 	}
 	s.timedOut = true

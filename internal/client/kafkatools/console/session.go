@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
 
@@ -135,7 +136,7 @@ func (s *session) start(ctx context.Context) error {
 			return s.seek(ctx, tool.Partition{Topic: s.topic, Number: *s.partition})
 		}
 		s.log.warn("Waiting for partition "+tool.Partition{Topic: s.topic, Number: *s.partition}.String(), kerr.UnknownTopicOrPartition)
-		if err := sleep(ctx, 500*time.Millisecond); err != nil {
+		if err := backoff.Sleep(ctx, 500*time.Millisecond); err != nil {
 			return err
 		}
 	}
@@ -227,7 +228,7 @@ func (s *session) checkErrors(ctx context.Context, fetches kgo.Fetches) error {
 		}
 	}
 	if retry && fetches.NumRecords() == 0 {
-		_ = sleep(ctx, 100*time.Millisecond) // the caller checks its deadline
+		_ = backoff.Sleep(ctx, 100*time.Millisecond) // the caller checks its deadline
 	}
 	return nil
 }
