@@ -67,12 +67,12 @@ func (c *Client) planDeletion(ctx context.Context, selected []Selection, positio
 	if err := c.checkDeletable(ctx, s.topicNames()); err != nil {
 		return nil, err
 	}
-	starts, err := c.offsetsAt(ctx, s.partitions, earliestTimestamp)
+	starts, err := c.offsetsAt(ctx, s.partitions, EarliestTimestamp)
 	if err != nil {
 		return nil, err
 	}
 	// The end is read before the time, because a partition without a record after that time is deleted up to the end.
-	ends, err := c.offsetsAt(ctx, s.partitions, latestTimestamp)
+	ends, err := c.offsetsAt(ctx, s.partitions, LatestTimestamp)
 	var times map[topic.Partition]int64
 	if err == nil && (common.kind == atTime || common.kind == atLocalStart) {
 		times, err = c.offsetsAt(ctx, s.partitions, common.millis())

@@ -325,8 +325,8 @@ func (c *Client) loadLag(ctx context.Context, leaders leaderTable, list []*Group
 	var starts offsetTable
 	var startErr error
 	var requests sync.WaitGroup
-	requests.Go(func() { starts, startErr = c.offsetsFromLeaders(ctx, leaders, earliestTimestamp, false) })
-	ends, err := c.offsetsFromLeaders(ctx, leaders, latestTimestamp, false)
+	requests.Go(func() { starts, startErr = c.offsetsFromLeaders(ctx, leaders, EarliestTimestamp, false) })
+	ends, err := c.offsetsFromLeaders(ctx, leaders, LatestTimestamp, false)
 	requests.Wait()
 	for _, p := range list {
 		p.setRange(starts.at(p.Topic, p.Partition), ends.at(p.Topic, p.Partition))

@@ -1,7 +1,6 @@
 package admin
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,10 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (
@@ -76,65 +74,28 @@ func (t offsetTable) at(name string, partition int32) int64 {
 func (c *Client) offsetsFromLeaders(ctx context.Context, leaders leaderTable, timestamp int64, committed bool) (offsetTable, error) {
 	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
 	defer cancel()
-	offsets, requests := make(offsetTable, len(leaders)), map[int32]*kmsg.ListOffsetsRequest{}
+	offsets, led := make(offsetTable, len(leaders)), map[int32][]topic.Partition{}
 	for name, t := range leaders {
 		offsets[name] = slices.Repeat([]int64{Unknown}, len(t.Partitions))
 		for _, p := range t.Partitions {
-			if p.Leader < 0 {
-				continue
+			if p.Leader >= 0 {
+				led[p.Leader] = append(led[p.Leader], topic.Partition{Topic: name, Partition: p.Partition})
 			}
-			req := requests[p.Leader]
-			if req == nil {
-				req = kmsg.NewPtrListOffsetsRequest()
-				requests[p.Leader] = req
-				if committed {
-					req.IsolationLevel = 1
-				}
-			}
-			if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != name {
-				req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: name})
-			}
-			wanted, last := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-			wanted.Partition, wanted.Timestamp = p.Partition, timestamp
-			last.Partitions = append(last.Partitions, wanted)
 		}
 	}
-	ids := slices.Sorted(maps.Keys(requests))
-	responses, failures := make([]*kmsg.ListOffsetsResponse, len(ids)), make([]error, len(ids))
+	ids, q := slices.Sorted(maps.Keys(led)), OffsetQuery{Timestamp: timestamp, ReadCommitted: committed}
+	responses, failures := make([]map[topic.Partition]int64, len(ids)), make([]error, len(ids))
 	c.eachBroker(ids, func(i int, broker kmsg.Requestor) {
-		if responses[i], failures[i] = listLeaderOffsets(ctx, broker, requests[ids[i]]); failures[i] != nil {
+		if responses[i], failures[i] = listOffsetsWithRetries(ctx, broker, q, led[ids[i]]...); failures[i] != nil {
 			failures[i] = fmt.Errorf("offsets from broker %d: %w", ids[i], failures[i])
 		}
 	})
-	for _, resp := range responses {
-		for _, t := range cmp.Or(resp, new(kmsg.ListOffsetsResponse)).Topics {
-			for _, p := range t.Partitions {
-				if p.ErrorCode == 0 && offsets.has(t.Topic, p.Partition) {
-					offsets[t.Topic][p.Partition] = p.Offset
-				}
+	for _, listed := range responses {
+		for p, offset := range listed {
+			if offsets.has(p.Topic, p.Partition) {
+				offsets[p.Topic][p.Partition] = offset
 			}
 		}
 	}
 	return offsets, errors.Join(failures...)
-}
-
-// listLeaderOffsets returns the leader's last response, together with the first error in it.
-func listLeaderOffsets(ctx context.Context, leader kmsg.Requestor, req *kmsg.ListOffsetsRequest) (resp *kmsg.ListOffsetsResponse, _ error) {
-	for attempt := 1; ; attempt++ {
-		next, err := req.RequestWith(ctx, leader)
-		if err != nil {
-			return resp, err
-		}
-		resp = next
-		for _, t := range resp.Topics {
-			for _, p := range t.Partitions {
-				if p.ErrorCode != 0 && err == nil {
-					err = fmt.Errorf("%s-%d: %w", t.Topic, p.Partition, kerr.ErrorForCode(p.ErrorCode))
-				}
-			}
-		}
-		if !kerr.IsRetriable(err) || attempt == surveyAttempts || backoff.Sleep(ctx, surveyBackoff) != nil {
-			return resp, err
-		}
-	}
 }

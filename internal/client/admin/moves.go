@@ -18,9 +18,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// debuggingReplica is the replica ID with which ListOffsets returns the log end offset of a follower too.
-const debuggingReplica = -2
-
 // Moves is the result of DescribeMoves.
 type Moves struct {
 	Reassignments []RunningMove      `json:"reassignments"` // sorted by partition
@@ -241,30 +238,14 @@ func (c *Client) movesOn(ctx context.Context, id int32, running map[topic.Partit
 	if hosted == nil {
 		return
 	}
-	req := &kmsg.ListOffsetsRequest{ReplicaID: debuggingReplica}
-	for name, numbers := range byTopic(hosted) {
-		t := kmsg.ListOffsetsRequestTopic{Topic: name}
-		for _, n := range numbers {
-			p := kmsg.NewListOffsetsRequestTopicPartition()
-			p.Partition, p.Timestamp = n, latestTimestamp
-			t.Partitions = append(t.Partitions, p)
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := promptly(ctx, func(ctx context.Context) (*kmsg.ListOffsetsResponse, error) {
-		return req.RequestWith(ctx, c.promptBroker(id))
+	listed, err := promptly(ctx, func(ctx context.Context) (ListedOffsets, error) {
+		return ListOffsets(ctx, c.promptBroker(id).Request, logEndQuery(), hosted...)
 	})
 	if err != nil {
 		b.err = errors.Join(b.err, fmt.Errorf("log end offsets of broker %d: %w", id, err))
 		return
 	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.ErrorCode == 0 { // the broker may not have created its replica yet
-				b.ends[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = p.Offset
-			}
-		}
-	}
+	b.ends = listed.Offsets // a partition's error is not reported, because the broker may not have created its replica yet
 }
 
 func (c *Client) throttleOf(ctx context.Context, id int32) (Throttle, error) {

@@ -81,8 +81,8 @@ func (c *Client) SurveyTransactions(ctx context.Context) (s TransactionSurvey, i
 // blockingTransactions returns the open transactions of the partitions whose last stable offset is below their high
 // watermark. Comparing the offsets first is much cheaper than describing the producers of all partitions.
 func (c *Client) blockingTransactions(ctx context.Context, leaders leaderTable) (list []OpenTransaction, _ error) {
-	stable, stableErr := c.offsetsFromLeaders(ctx, leaders, latestTimestamp, true)
-	ends, endErr := c.offsetsFromLeaders(ctx, leaders, latestTimestamp, false)
+	stable, stableErr := c.offsetsFromLeaders(ctx, leaders, LatestTimestamp, true)
+	ends, endErr := c.offsetsFromLeaders(ctx, leaders, LatestTimestamp, false)
 	var blocked []Selection
 	for name, offsets := range stable {
 		s := Selection{Topic: name}

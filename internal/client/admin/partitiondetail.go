@@ -23,9 +23,6 @@ import (
 // replicaTimeout limits the wait for a broker that is not the partition's leader.
 const replicaTimeout = 2 * time.Second
 
-// debugReplicaID makes any replica respond to ListOffsets, with the offsets of its own log.
-const debugReplicaID = -2
-
 // ErrNeedsGregor means that a partition's leader does not describe its log.
 var ErrNeedsGregor = errors.New("the leader runs Apache Kafka or an earlier release of gregor, and does not describe its log")
 
@@ -267,14 +264,14 @@ func (c *Client) loadListedOffsets(ctx context.Context, d *PartitionDetail, id t
 	var requests sync.WaitGroup
 	for i := range d.Replicas {
 		if r := &d.Replicas[i]; !r.Offline && !r.Leader {
-			requests.Go(func() { r.End, _ = c.listOffset(followers, r.Broker, id, debugReplicaID, latestTimestamp, 0) })
+			requests.Go(func() { r.End, _ = c.listOffset(followers, r.Broker, id, logEndQuery()) })
 		}
 	}
 	if d.Leader >= 0 { // in this order, no offset is above the next one
-		d.LogStart, _ = c.listOffset(ctx, d.Leader, id, -1, earliestTimestamp, 0)
-		d.LastStable, _ = c.listOffset(ctx, d.Leader, id, -1, latestTimestamp, 1)
-		d.HighWatermark, _ = c.listOffset(ctx, d.Leader, id, -1, latestTimestamp, 0)
-		d.End, _ = c.listOffset(ctx, d.Leader, id, debugReplicaID, latestTimestamp, 0)
+		d.LogStart, _ = c.listOffset(ctx, d.Leader, id, OffsetQuery{Timestamp: EarliestTimestamp})
+		d.LastStable, _ = c.listOffset(ctx, d.Leader, id, OffsetQuery{Timestamp: LatestTimestamp, ReadCommitted: true})
+		d.HighWatermark, _ = c.listOffset(ctx, d.Leader, id, OffsetQuery{Timestamp: LatestTimestamp})
+		d.End, _ = c.listOffset(ctx, d.Leader, id, logEndQuery())
 	}
 	requests.Wait()
 	if i := slices.IndexFunc(d.Replicas, func(r ReplicaPosition) bool { return r.Leader }); i >= 0 {
@@ -283,15 +280,9 @@ func (c *Client) loadListedOffsets(ctx context.Context, d *PartitionDetail, id t
 }
 
 // listOffset returns one broker's offset for a timestamp, or Unknown and an error.
-func (c *Client) listOffset(ctx context.Context, broker int32, id topic.Partition, replicaID int32, timestamp int64, isolation int8) (int64, error) {
-	req, wanted := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
-	req.ReplicaID, req.IsolationLevel, wanted.Partition, wanted.Timestamp = replicaID, isolation, id.Partition, timestamp
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: id.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{wanted}}}
-	resp, err := listLeaderOffsets(ctx, c.kafka.Broker(int(broker)), req)
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return Unknown, cmp.Or(err, errNoResult)
-	}
-	return resp.Topics[0].Partitions[0].Offset, nil
+func (c *Client) listOffset(ctx context.Context, broker int32, id topic.Partition, q OffsetQuery) (int64, error) {
+	offsets, err := listOffsetsWithRetries(ctx, c.kafka.Broker(int(broker)), q, id)
+	return valueOrUnknown(offsets, id), err
 }
 
 // ExplainRecord says why the record at an offset is still there, and when it will be removed. It needs the permissions Read
@@ -319,8 +310,8 @@ func (c *Client) explainRecord(ctx context.Context, id topic.Partition, offset i
 	if !errors.Is(err, ErrNeedsGregor) {
 		return view.Explanation, err
 	}
-	start, startErr := c.listOffset(ctx, leader, id, -1, earliestTimestamp, 0)
-	end, endErr := c.listOffset(ctx, leader, id, debugReplicaID, latestTimestamp, 0)
+	start, startErr := c.listOffset(ctx, leader, id, OffsetQuery{Timestamp: EarliestTimestamp})
+	end, endErr := c.listOffset(ctx, leader, id, logEndQuery())
 	if err := cmp.Or(startErr, endErr); err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -162,43 +163,15 @@ func (s *clusterState) withLeader() (online []kadm.PartitionDetail, err error) {
 	return online, err
 }
 
-// The timestamps with which ListOffsets requests the log start offset and the high watermark.
-const (
-	earliestTimestamp = -2
-	latestTimestamp   = -1
-)
-
 // offsetsAt requests the offset at a timestamp from the leaders of the partitions, with one request per leader. It returns
 // the offsets that it got, together with the first failure.
 func (c *Client) offsetsAt(ctx context.Context, partitions []kadm.PartitionDetail, timestamp int64) (map[topic.Partition]int64, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	for _, p := range partitions {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic})
-		}
-		requested, t := kmsg.NewListOffsetsRequestTopicPartition(), &req.Topics[len(req.Topics)-1]
-		requested.Partition, requested.Timestamp = p.Partition, timestamp
-		t.Partitions = append(t.Partitions, requested)
+	ids := make([]topic.Partition, len(partitions))
+	for i, p := range partitions {
+		ids[i] = partitionID(p)
 	}
-	offsets := make(map[topic.Partition]int64, len(partitions))
-	if len(partitions) == 0 {
-		return offsets, nil
-	}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	if resp == nil {
-		return offsets, err
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			id := (topic.Partition{Topic: t.Topic, Partition: p.Partition})
-			if p.ErrorCode == 0 {
-				offsets[id] = p.Offset
-			} else if err == nil {
-				err = fmt.Errorf("%v: %w", id, kerr.ErrorForCode(p.ErrorCode))
-			}
-		}
-	}
-	return offsets, err
+	listed, err := ListOffsets(ctx, c.kafka.Request, OffsetQuery{Timestamp: timestamp}, ids...)
+	return listed.Offsets, cmp.Or(err, listed.firstError())
 }
 
 // valueOrUnknown returns the offset or size of a partition, or Unknown if it is missing.

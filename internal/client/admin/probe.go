@@ -40,7 +40,7 @@ func (t *TrafficProbe) Measure(ctx context.Context, c *Client) history.Point {
 	defer cancel()
 	online, _ := s.withLeader()
 	t.at = time.Now()
-	t.ends, err = c.offsetsAt(limited, online, latestTimestamp)
+	t.ends, err = c.offsetsAt(limited, online, LatestTimestamp)
 	if before != nil && t.at.After(since) && (err == nil || len(t.ends) > 0) {
 		var records int64
 		for id, end := range t.ends {

@@ -14,12 +14,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// The timestamps with which ListOffsets requests the local log start offset and the last offset in the tier.
-const (
-	earliestLocalTimestamp = -4
-	latestTieredTimestamp  = -5
-)
-
 // TierStatus is the progress of tiered storage in a cluster.
 type TierStatus struct {
 	Problems   []Problem         `json:"problems"`   // of the brokers' storage, which includes the tier
@@ -71,7 +65,7 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 	online, _ := s.withLeader() // the others are reported below
 
 	status := &TierStatus{Problems: []Problem{}, Partitions: []TieredPartition{}}
-	timestamps := []int64{earliestTimestamp, earliestLocalTimestamp, latestTieredTimestamp, latestTimestamp}
+	timestamps := []int64{EarliestTimestamp, EarliestLocalTimestamp, latestTieredTimestamp, LatestTimestamp}
 	offsets, errs := make([]map[topic.Partition]int64, len(timestamps)), make([]error, len(timestamps))
 	var requests sync.WaitGroup
 	for i, timestamp := range timestamps {

@@ -79,7 +79,7 @@ func (c *Client) MeasureTopics(ctx context.Context) (list []TopicMeasurement, si
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	ends, offsetsErr := c.offsetsFromLeaders(ctx, leaderTableOf(topics), latestTimestamp, false)
+	ends, offsetsErr := c.offsetsFromLeaders(ctx, leaderTableOf(topics), LatestTimestamp, false)
 	list = make([]TopicMeasurement, len(topics))
 	for i := range topics {
 		t, m := &topics[i], &list[i]

@@ -196,8 +196,8 @@ func (c *Client) logRanges(ctx context.Context, s *clusterState) (starts, ends, 
 	defer cancel()
 	online, _ := s.withLeader()
 	var requests sync.WaitGroup
-	requests.Go(func() { starts, _ = c.offsetsAt(ctx, online, earliestTimestamp) })
-	requests.Go(func() { ends, _ = c.offsetsAt(ctx, online, latestTimestamp) })
+	requests.Go(func() { starts, _ = c.offsetsAt(ctx, online, EarliestTimestamp) })
+	requests.Go(func() { ends, _ = c.offsetsAt(ctx, online, LatestTimestamp) })
 	l, _ := c.listDirs(ctx, s.brokerIDs(), s.partitionIDs())
 	requests.Wait()
 	return starts, ends, l.partitionSizes()

@@ -88,19 +88,13 @@ func (c *Client) checkLeader(ctx context.Context, s *clusterState, broker int32)
 // rejectedPartitions requests the end offsets of the partitions that a broker leads, and returns those that it does not
 // serve. It uses a spare connection, because a request that waits for a disk would block later ones.
 func (c *Client) rejectedPartitions(ctx context.Context, s *clusterState, broker int32) (map[topic.Partition]bool, error) {
-	req := kmsg.NewPtrListOffsetsRequest()
+	var led []topic.Partition
 	for _, p := range s.partitions {
-		if p.Leader != broker {
-			continue
+		if p.Leader == broker {
+			led = append(led, partitionID(p))
 		}
-		if len(req.Topics) == 0 || req.Topics[len(req.Topics)-1].Topic != p.Topic {
-			req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.Topic})
-		}
-		t, wanted := &req.Topics[len(req.Topics)-1], kmsg.NewListOffsetsRequestTopicPartition()
-		wanted.Partition, wanted.Timestamp = p.Partition, -1 // the latest offset
-		t.Partitions = append(t.Partitions, wanted)
 	}
-	if len(req.Topics) == 0 {
+	if len(led) == 0 {
 		return nil, nil
 	}
 	spare, release, err := c.spareConnection(s.brokers[broker])
@@ -108,18 +102,13 @@ func (c *Client) rejectedPartitions(ctx context.Context, s *clusterState, broker
 		return nil, err
 	}
 	defer release()
-	resp, err := req.RequestWith(ctx, spare)
+	listed, err := ListOffsets(ctx, spare.Request, OffsetQuery{Timestamp: LatestTimestamp}, led...)
 	if err != nil {
 		return nil, err
 	}
 	rejected := map[topic.Partition]bool{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			switch p.ErrorCode {
-			case kerr.NotLeaderForPartition.Code, kerr.UnknownTopicOrPartition.Code, kerr.KafkaStorageError.Code:
-				rejected[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = true
-			}
-		}
+	for p, failure := range listed.Errors {
+		rejected[p] = isAny(failure, kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition, kerr.KafkaStorageError)
 	}
 	return rejected, nil
 }

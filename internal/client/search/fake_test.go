@@ -93,7 +93,7 @@ func (b *fakeBroker) respond(request kmsg.Request, response kmsg.Response) {
 		listed := kmsg.ListOffsetsResponseTopic{Topic: "t"}
 		for _, p := range request.(*kmsg.ListOffsetsRequest).Topics[0].Partitions {
 			log := b.logs[p.Partition]
-			offset := map[int64]int64{earliest: log.start, latest: log.end, earliestLocal: max(log.start, log.localStart)}[p.Timestamp]
+			offset := map[int64]int64{admin.EarliestTimestamp: log.start, admin.LatestTimestamp: log.end, admin.EarliestLocalTimestamp: max(log.start, log.localStart)}[p.Timestamp]
 			listed.Partitions = append(listed.Partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: offset})
 		}
 		response.Topics = append(response.Topics, listed)

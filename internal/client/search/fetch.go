@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
@@ -112,7 +113,7 @@ func (r *reader) accept(ctx context.Context, p *partition, f *kmsg.FetchResponse
 
 // skipDeleted handles OFFSET_OUT_OF_RANGE. Kafka's response does not say which end of the log was exceeded.
 func (r *reader) skipDeleted(ctx context.Context, p *partition) error {
-	starts, err := r.listOffsets(ctx, []*partition{p}, earliest, 0)
+	starts, err := r.listOffsets(ctx, []*partition{p}, admin.EarliestTimestamp, 0)
 	start, ok := starts[p]
 	switch {
 	case !ok:
@@ -121,7 +122,7 @@ func (r *reader) skipDeleted(ctx context.Context, p *partition) error {
 		p.window.skip(p, start, GapDeleted, "")
 	case r.follow && p.unavailable(): // the log was truncated, and new records reuse the offsets
 		var ends map[*partition]int64
-		if ends, err = r.listOffsets(ctx, []*partition{p}, latest, r.isolation()); len(ends) > 0 {
+		if ends, err = r.listOffsets(ctx, []*partition{p}, admin.LatestTimestamp, r.isolation()); len(ends) > 0 {
 			p.unread.start, p.window, p.attempts = min(p.unread.start, ends[p]), nil, 0
 		}
 	default:
@@ -135,7 +136,7 @@ func (r *reader) skipDeleted(ctx context.Context, p *partition) error {
 // second empty response, because a segment may have been downloaded or replaced since the first. The second fetch
 // has no minimum size, so that a broker which is still scanning the segment returns an error instead of no data.
 func (r *reader) skipEmpty(ctx context.Context, p *partition) error {
-	starts, err := r.listOffsets(ctx, []*partition{p}, earliestLocal, 0)
+	starts, err := r.listOffsets(ctx, []*partition{p}, admin.EarliestLocalTimestamp, 0)
 	w := p.window
 	switch start, ok := starts[p]; {
 	case !ok:
@@ -158,7 +159,7 @@ func (r *reader) skipCorrupt(ctx context.Context, p *partition, detail string) {
 	w := p.window
 	end := w.end
 	if r.follow {
-		ends, _ := r.listOffsets(ctx, []*partition{p}, latest, r.isolation()) // the next fetch reports a denial
+		ends, _ := r.listOffsets(ctx, []*partition{p}, admin.LatestTimestamp, r.isolation()) // the next fetch reports a denial
 		end = ends[p]
 	}
 	probe := func(at int64) (int64, bool, error) {

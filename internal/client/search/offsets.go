@@ -2,19 +2,13 @@ package search
 
 import (
 	"context"
+	"errors"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-)
-
-// The timestamps with a special meaning in ListOffsets.
-const (
-	latest        = -1
-	earliest      = -2
-	earliestLocal = -4
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // listOffsets returns an offset for each partition of a group with one leader. It leaves out the partitions that fail.
@@ -22,36 +16,31 @@ func (r *reader) listOffsets(ctx context.Context, group []*partition, timestamp 
 	if len(group) == 0 {
 		return nil, nil
 	}
-	request := kmsg.NewPtrListOffsetsRequest()
-	request.IsolationLevel, request.Topics = isolation, []kmsg.ListOffsetsRequestTopic{{Topic: r.q.Topic}}
-	for _, p := range group {
-		q := kmsg.NewListOffsetsRequestTopicPartition()
-		q.Partition, q.Timestamp = p.id, timestamp
-		request.Topics[0].Partitions = append(request.Topics[0].Partitions, q)
+	ids := make([]topic.Partition, len(group))
+	for i, p := range group {
+		ids[i] = topic.Partition{Topic: r.q.Topic, Partition: p.id}
 	}
-	response, ok := r.request(ctx, group[0], request).(*kmsg.ListOffsetsResponse)
-	if !ok {
-		return nil, nil
-	}
-	listed := map[int32]kmsg.ListOffsetsResponseTopicPartition{}
-	for _, t := range response.Topics {
-		for _, p := range t.Partitions {
-			listed[p.Partition] = p
+	send := func(ctx context.Context, request kmsg.Request) (kmsg.Response, error) {
+		if response := r.request(ctx, group[0], request); response != nil {
+			return response, nil
 		}
+		return nil, errNoResponse
 	}
-	const earliestLocalSince = 8 // the version that added tiered storage
-	if timestamp == earliestLocal && response.Version < earliestLocalSince {
-		return r.listOffsets(ctx, group, earliest, isolation)
+	listed, err := admin.ListOffsets(ctx, send, admin.OffsetQuery{Timestamp: timestamp, ReadCommitted: isolation == 1}, ids...)
+	if err != nil {
+		return nil, nil // request has recorded the failure for the leader's partitions
+	}
+	if timestamp == admin.EarliestLocalTimestamp && !listed.KnowsTiers() {
+		return r.listOffsets(ctx, group, admin.EarliestTimestamp, isolation)
 	}
 	offsets := map[*partition]int64{}
-	for _, p := range group {
-		l, ok := listed[p.id]
-		err := kerr.ErrorForCode(l.ErrorCode)
-		if !ok {
+	for i, p := range group {
+		err := listed.Errors[ids[i]]
+		if errors.Is(err, admin.ErrNotListed) {
 			err = errNoResponse
 		}
 		if err == nil {
-			offsets[p] = l.Offset
+			offsets[p] = listed.Offsets[ids[i]]
 		} else if err := r.failed(p, err); err != nil {
 			return nil, err
 		}
@@ -75,10 +64,10 @@ func (r *reader) resolve(ctx context.Context, group []*partition) (err error) {
 		}
 		return nil
 	}
-	starts, ends := list(earliest, 0), list(latest, r.isolation())
+	starts, ends := list(admin.EarliestTimestamp, 0), list(admin.LatestTimestamp, r.isolation())
 	watermarks := ends
 	if r.q.ReadCommitted {
-		watermarks = list(latest, 0)
+		watermarks = list(admin.LatestTimestamp, 0)
 	}
 	from, to := listPosition(r.q.From), listPosition(r.q.To)
 	for _, p := range group {

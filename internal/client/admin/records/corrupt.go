@@ -224,17 +224,10 @@ var errPending = errors.New("the broker is still preparing the records")
 
 // isRemote reports whether the leader has an offset only in tiered storage.
 func (p *prober) isRemote(offset int64) bool {
-	const earliestLocal, since = -4, 8
-	q := kmsg.NewListOffsetsRequestTopicPartition()
-	q.Partition, q.Timestamp = p.partition, earliestLocal
-	request := kmsg.NewPtrListOffsetsRequest()
-	request.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.topic.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{q}}}
-	response, err := p.leader.RetriableRequest(p.ctx, request)
-	if err != nil || response.GetVersion() < since {
-		return false
-	}
-	topics := response.(*kmsg.ListOffsetsResponse).Topics
-	return len(topics) == 1 && len(topics[0].Partitions) == 1 && offset < topics[0].Partitions[0].Offset
+	id := topic.Partition{Topic: p.topic.Topic, Partition: p.partition}
+	listed, _ := admin.ListOffsets(p.ctx, p.leader.RetriableRequest, admin.OffsetQuery{Timestamp: admin.EarliestLocalTimestamp}, id)
+	localStart, ok := listed.Offsets[id]
+	return ok && listed.KnowsTiers() && offset < localStart
 }
 
 func (p *prober) probe(at int64) (int64, bool, error) {
