@@ -51,7 +51,7 @@ func checkHealth(c *call) error {
 const (
 	reassignmentTraffic  = "the reassignment traffic that each broker sends and fetches"
 	reassignmentsDone    = "all reassignments are complete"
-	reassignmentsRunning = "reassignments that have started keep running; run `gregor cluster finish` to wait for them and remove the throttle"
+	reassignmentsRunning = "reassignments that have started keep running; run `gregor cluster finish --keep-throttles` to wait for them"
 )
 
 func addReassignCommands(f *adminFamily) {
@@ -73,18 +73,34 @@ no replica to a cordoned broker, and respects free space. It shows what changes 
 		addExecuteFlags("apply the plan and wait until it completes, instead of only printing it", sub)
 		addThrottleFlag(sub, &o.throttle, reassignmentTraffic)
 	}
-	addChangeFlags(f.add(&cobra.Command{
+	var keepThrottles bool
+	preview := func(c *call) ([]admin.Change, error) {
+		if keepThrottles {
+			return []admin.Change{}, nil
+		}
+		return c.client.PreviewFinishReassignments(c.ctx)
+	}
+	finish := f.add(&cobra.Command{
 		Use: "finish", Short: "Wait for running reassignments, then remove all replication throttles", Args: cobra.NoArgs,
 		Long: `Wait for all running partition reassignments, elect the preferred leaders, and remove the replication
-throttles of all topics and brokers. Run it after a drain, a rebalance or a change of the replication
-factor was interrupted.`,
-		Example: "  gregor cluster finish",
-	}, destructive(render.Changes, func(c *call) ([]admin.Change, error) { return c.client.PreviewFinishReassignments(c.ctx) }, func(c *call) error {
-		if err := c.client.FinishReassignments(c.ctx, c.moving(0)); err != nil {
+throttles of all topics and brokers, including those that you have set yourself. Run it after a drain, a
+rebalance or a change of the replication factor was interrupted.
+
+If you have throttles of your own, pass --keep-throttles, and then run the commands that the interrupted
+command has printed.`,
+		Example: "  gregor cluster finish\n  gregor cluster finish --keep-throttles",
+	}, destructive(render.Changes, preview, func(c *call) error {
+		complete := c.client.FinishReassignments
+		if keepThrottles {
+			complete = c.client.AwaitReassignments
+		}
+		if err := complete(c.ctx, c.moving(0)); err != nil {
 			return err
 		}
 		return c.done(reassignmentsDone)
-	})))
+	}))
+	finish.Flags().BoolVar(&keepThrottles, "keep-throttles", false, "wait and elect the leaders, but remove no throttle")
+	addChangeFlags(finish)
 }
 
 type reassignFlags struct {
@@ -95,6 +111,9 @@ type reassignFlags struct {
 func (o *reassignFlags) apply(makePlan func(*call) (*admin.ReassignmentPlan, error)) action {
 	return func(c *call) error {
 		plan, err := makePlan(c)
+		if err == nil {
+			err = c.client.PlanReassignThrottle(c.ctx, plan, o.throttle)
+		}
 		if err != nil {
 			return err
 		}
@@ -108,7 +127,7 @@ func (o *reassignFlags) apply(makePlan func(*call) (*admin.ReassignmentPlan, err
 			return err
 		}
 		if err := c.client.Reassign(c.ctx, plan, c.moving(o.throttle)); err != nil {
-			c.stillRunning(reassignmentsRunning)
+			c.notice(reassignmentsRunning)
 			return err
 		}
 		return c.say(reassignmentsDone)

@@ -51,18 +51,23 @@ space over the other directories that are not cordoned. To cancel a move, move t
 			return nil
 		}),
 	}, plannedChange[*admin.DirMovePlan]{
-		plan: func(c *call) (*admin.DirMovePlan, error) { return c.client.PlanDirMoves(c.ctx, o) },
+		plan: func(c *call) (*admin.DirMovePlan, error) {
+			plan, err := c.client.PlanDirMoves(c.ctx, o)
+			if err == nil {
+				err = c.client.PlanDirThrottle(c.ctx, plan, throttle)
+			}
+			if err != nil {
+				return nil, err
+			}
+			return plan, nil
+		},
 		apply: func(c *call, plan *admin.DirMovePlan) error {
 			if len(plan.Moves) == 0 {
 				return nil
 			}
 			err := c.client.MoveReplicas(c.ctx, plan, c.moving(throttle))
 			if c.ctx.Err() != nil && err != nil {
-				notice := "moves that have started keep running; `gregor log-dirs describe` shows them"
-				if throttle > 0 {
-					notice += ", and `gregor configs delete broker:" + c.args[0] + " " + admin.DirThrottleKey + "` removes the throttle"
-				}
-				c.stillRunning(notice)
+				c.notice("moves that have started keep running; `gregor log-dirs describe` shows them")
 			}
 			return err
 		},

@@ -57,15 +57,16 @@ func addThrottleFlag(cmd *cobra.Command, rate *uint64, what string) {
 func (c *call) moving(throttle uint64) admin.ReassignOptions {
 	c.unlimited("the replicas to be copied")
 	o := admin.ReassignOptions{Throttle: throttle, Progress: func(p admin.ReassignProgress) { c.progress(render.ReassignProgress(p)) }}
+	o.Notice = c.notice
 	if isTerminal(c.cmd.ErrOrStderr()) {
 		o.ProgressInterval = time.Second
 	}
 	return o
 }
 
-// stillRunning tells the user that the cluster continues with the work that an interrupt, a timeout or an error has cut short.
-// It is not part of the error, because the error of an interrupt is not printed.
-func (c *call) stillRunning(notice string) {
+// notice prints a line on standard error. What keeps running after an interrupt, a timeout or an error is a notice and not
+// part of the error, because the error of an interrupt is not printed.
+func (c *call) notice(notice string) {
 	c.endProgress()
 	fmt.Fprintln(c.cmd.ErrOrStderr(), notice)
 }

@@ -171,6 +171,9 @@ func (o *alterFlags) alter(c *call) (err error) {
 		}
 	}
 	plan, err := c.client.PlanAlterTopics(c.ctx, o.AlterOptions, c.args...)
+	if err == nil {
+		err = c.client.PlanAlterThrottle(c.ctx, plan, o.throttle)
+	}
 	if err != nil {
 		return err
 	}
@@ -184,7 +187,7 @@ func (o *alterFlags) alter(c *call) (err error) {
 	return show(render.AlteredTopics, func(c *call) (*admin.AlterPlan, error) {
 		done, err := c.client.AlterTopics(c.ctx, plan, options)
 		if done == nil && o.Replicas > 0 {
-			c.stillRunning(reassignmentsRunning)
+			c.notice(reassignmentsRunning)
 		}
 		return done, err
 	})(c)

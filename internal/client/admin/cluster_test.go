@@ -134,7 +134,7 @@ func TestFinishInterruptedReassignment(t *testing.T) {
 		f.equal(len(f.describeTopic("t").Configs), 2) // the leader and the follower throttle
 		throttles, err := f.admin.PreviewFinishReassignments(f.Context())
 		f.must(err)
-		f.equal(len(throttles), 2+3*2) // and two rates on each broker
+		f.equal(len(throttles), 2+2*2) // and two rates on the source and on the target
 
 		f.must(f.admin.FinishReassignments(f.Context(), admin.ReassignOptions{}))
 		moved := f.describeTopic("t")

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -38,6 +37,8 @@ type DirMove struct {
 type DirMovePlan struct {
 	Broker int32     `json:"broker"`
 	Moves  []DirMove `json:"moves"` // sorted by partition
+
+	Throttles []ThrottleChange `json:"throttles,omitempty"` // set by PlanDirThrottle
 }
 
 // PlanDirMoves plans to move replicas between the log directories of one broker (KIP-113).
@@ -147,43 +148,39 @@ func (l *dirListing) checkHosted(o DirMoveOptions) error {
 	return nil
 }
 
-// DirThrottleKey is the broker config that limits the rate of moves between log directories.
-const DirThrottleKey = "replica.alter.log.dirs.io.max.bytes.per.second"
-
 // MoveReplicas starts the moves of a plan and waits for them. With a throttle, it sets DirThrottleKey on the broker, and
 // restores the previous value afterwards. If ctx ends, the moves keep running under the throttle.
-func (c *Client) MoveReplicas(ctx context.Context, plan *DirMovePlan, o ReassignOptions) (err error) {
-	if o.Throttle > 0 {
-		restore, failure := c.throttleDirMoves(ctx, plan.Broker, o.Throttle)
-		if failure != nil {
-			return fmt.Errorf("set the throttle: %w", failure)
+func (c *Client) MoveReplicas(ctx context.Context, plan *DirMovePlan, o ReassignOptions) error {
+	return c.withThrottle(ctx, c.dirMoveWork(plan, o.Throttle), o, func() error {
+		if err := c.startDirMoves(ctx, plan); err != nil {
+			return err
 		}
-		defer func() {
-			if ctx.Err() == nil {
-				err = errors.Join(err, c.AlterConfigs(ctx, restore))
-			}
-		}()
-	}
-	if err := c.startDirMoves(ctx, plan); err != nil {
-		return err
-	}
-	return poll(ctx, o, func(bool) (ReassignProgress, error) { return c.dirMoveProgress(ctx, plan) })
+		return poll(ctx, o, func(bool) (ReassignProgress, error) { return c.dirMoveProgress(ctx, plan) })
+	})
 }
 
-// throttleDirMoves sets the throttle, and returns the plan that undoes that.
-func (c *Client) throttleDirMoves(ctx context.Context, broker int32, rate uint64) (*ConfigPlan, error) {
-	r := ConfigResource{BrokerConfigs, strconv.Itoa(int(broker))}
-	set, err := c.PlanConfigs(ctx, r, []ConfigEdit{{Key: DirThrottleKey, Value: strconv.FormatUint(rate, 10)}}, true)
-	if err != nil {
-		return nil, err
+// PlanDirThrottle sets plan.Throttles to the configs that MoveReplicas would change for a rate.
+func (c *Client) PlanDirThrottle(ctx context.Context, plan *DirMovePlan, rate uint64) (err error) {
+	plan.Throttles, err = c.planThrottle(ctx, c.dirMoveWork(plan, rate))
+	return err
+}
+
+// dirMoveWork returns the config that limits the moves to a rate, or none for rate 0.
+func (c *Client) dirMoveWork(plan *DirMovePlan, rate uint64) (w throttledWork) {
+	if rate == 0 || len(plan.Moves) == 0 {
+		return w
 	}
-	change := set.Changes[0]
-	undo := ConfigEdit{Key: DirThrottleKey, Op: kmsg.IncrementalAlterConfigOpDelete}
-	if change.Old.Origin == ConfigOrigin(BrokerConfigs) && change.Old.Value != nil {
-		undo = ConfigEdit{Key: DirThrottleKey, Value: *change.Old.Value}
+	w.wanted = rateChanges(plan.Broker, rate, DirThrottleKey)
+	w.running = func(ctx context.Context) (own bool, busy map[int32]bool, _ error) {
+		l, err := c.listDirs(ctx, []int32{plan.Broker}, nil)
+		copying := map[topic.Partition]bool{}
+		for _, m := range l.dirMoves() {
+			copying[m.Partition] = true
+		}
+		own = slices.ContainsFunc(plan.Moves, func(m DirMove) bool { return copying[m.Partition] })
+		return own, map[int32]bool{plan.Broker: len(copying) > 0}, err
 	}
-	change.Old, change.New = change.New, change.Old
-	return &ConfigPlan{r, []ConfigChange{change}, []ConfigEdit{undo}}, c.AlterConfigs(ctx, set)
+	return w
 }
 
 func (c *Client) startDirMoves(ctx context.Context, plan *DirMovePlan) error {

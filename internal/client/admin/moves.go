@@ -211,7 +211,7 @@ func throttledReplicas(ctx context.Context, from kmsg.Requestor, running map[top
 			entries[p.Topic], resources = map[string]bool{}, append(resources, ConfigResource{TopicConfigs, p.Topic})
 		}
 	}
-	described, err := describeConfigs(ctx, from, resources, []string{"follower.replication.throttled.replicas"})
+	described, err := describeConfigs(ctx, from, resources, []string{followerReplicasKey})
 	for r, configs := range described {
 		for _, config := range configs {
 			for entry := range strings.SplitSeq(*cmp.Or(config.Value, new("")), ",") {
@@ -252,7 +252,7 @@ func (c *Client) throttleOf(ctx context.Context, id int32) (Throttle, error) {
 	ctx, cancel := context.WithTimeout(ctx, promptTimeout)
 	defer cancel()
 	t := Throttle{id, Unknown, Unknown, Unknown}
-	rates := map[string]*int64{"leader.replication.throttled.rate": &t.Leader, "follower.replication.throttled.rate": &t.Follower, DirThrottleKey: &t.LogDirs}
+	rates := map[string]*int64{leaderRateKey: &t.Leader, followerRateKey: &t.Follower, DirThrottleKey: &t.LogDirs}
 	r := ConfigResource{BrokerConfigs, strconv.Itoa(int(id))}
 	described, err := describeConfigs(ctx, c.promptBroker(id), []ConfigResource{r}, slices.Sorted(maps.Keys(rates)))
 	for _, config := range described[r] {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -22,11 +21,12 @@ import (
 
 // A ReassignmentPlan lists the moves that Reassign carries out.
 type ReassignmentPlan struct {
-	Moves    []Move         `json:"moves"`
-	Changes  []BrokerChange `json:"brokers,omitempty"`
-	Warnings []string       `json:"warnings,omitempty"`
+	Moves     []Move           `json:"moves"`
+	Changes   []BrokerChange   `json:"brokers,omitempty"`
+	Warnings  []string         `json:"warnings,omitempty"`
+	Throttles []ThrottleChange `json:"throttles,omitempty"` // set by PlanReassignThrottle
 
-	brokers []int32  // the online brokers, which Reassign throttles
+	brokers []int32  // the online brokers, of which Reassign throttles those that take part
 	topics  []string // if not nil, Reassign waits only for these topics, and elects no leaders in others
 }
 
@@ -56,7 +56,7 @@ func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, 
 		if repair := c.activeRepair(ctx); repair != nil && repair.Plan != nil {
 			return nil, fmt.Errorf("self-repair is %v: wait for it, or run `gregor cluster repair cancel`", repair.Plan.Cause)
 		}
-		return nil, fmt.Errorf("a reassignment of %s is already running: run `gregor cluster finish` to wait for it", human.Count(len(running), "partition"))
+		return nil, fmt.Errorf("a reassignment of %s is already running: run `gregor cluster finish --keep-throttles` to wait for it", human.Count(len(running), "partition"))
 	}
 	s, err := c.planningState(ctx)
 	if err != nil {
@@ -91,6 +91,7 @@ type ReassignOptions struct {
 	// stay unchanged.
 	Throttle uint64
 
+	Notice           func(line string)      // optional; says which throttles are set and restored
 	Progress         func(ReassignProgress) // optional
 	ProgressInterval time.Duration          // 0 for five seconds
 }
@@ -106,14 +107,19 @@ type ReassignProgress struct {
 // 10,000 records per operation.
 const resourcesPerRequest = 1000
 
-// Reassign starts the moves of a plan, waits for them, elects the preferred leaders and removes its throttle. If it
-// fails or ctx ends, the moves that it started keep running and FinishReassignments completes the work.
+// Reassign starts the moves of a plan, waits for them, elects the preferred leaders and restores the throttles that it has
+// changed. If it fails or ctx ends, the moves that it started keep running, and AwaitReassignments waits for them.
 func (c *Client) Reassign(ctx context.Context, plan *ReassignmentPlan, o ReassignOptions) error {
-	if o.Throttle > 0 {
-		if err := c.alterThrottles(ctx, throttleConfigs(plan.brokers, plan.Moves, o.Throttle)); err != nil {
-			return err
-		}
-	}
+	return c.withThrottle(ctx, c.reassignmentWork(plan.brokers, plan.Moves, o.Throttle), o, func() error { return c.reassign(ctx, plan, o) })
+}
+
+// PlanReassignThrottle sets plan.Throttles to the configs that Reassign would change for a rate.
+func (c *Client) PlanReassignThrottle(ctx context.Context, plan *ReassignmentPlan, rate uint64) (err error) {
+	plan.Throttles, err = c.planThrottle(ctx, c.reassignmentWork(plan.brokers, plan.Moves, rate))
+	return err
+}
+
+func (c *Client) reassign(ctx context.Context, plan *ReassignmentPlan, o ReassignOptions) error {
 	for chunk := range slices.Chunk(plan.Moves, resourcesPerRequest) {
 		var req kadm.AlterPartitionAssignmentsReq
 		for _, m := range chunk {
@@ -133,14 +139,7 @@ func (c *Client) Reassign(ctx context.Context, plan *ReassignmentPlan, o Reassig
 		return err
 	}
 	c.awaitMoves(ctx, plan.Moves)
-	if err := c.electAfterMoves(ctx, plan); err != nil || o.Throttle == 0 {
-		return err
-	}
-	brokers := plan.brokers
-	if others, err := c.reassignments(ctx, nil); err == nil && len(others) > 0 {
-		brokers = nil // their rates may limit the other reassignments too
-	}
-	return c.alterThrottles(ctx, throttleConfigs(brokers, plan.Moves, 0))
+	return c.electAfterMoves(ctx, plan)
 }
 
 // awaitMoves waits until the brokers list the new replicas of completed moves.
@@ -179,20 +178,40 @@ func (c *Client) electAfterMoves(ctx context.Context, plan *ReassignmentPlan) er
 	return nil
 }
 
-// FinishReassignments waits for all running reassignments, elects the preferred leaders, and removes the replication
-// throttles of all topics and brokers. It does not use o.Throttle.
-func (c *Client) FinishReassignments(ctx context.Context, o ReassignOptions) error {
+// AwaitReassignments waits for all running reassignments, and elects the preferred leaders. It does not use o.Throttle.
+func (c *Client) AwaitReassignments(ctx context.Context, o ReassignOptions) error {
 	if err := c.awaitReassignments(ctx, nil, o); err != nil {
 		return err
 	}
-	if _, err := c.adm().ElectLeaders(ctx, kadm.ElectPreferredReplica, nil); err != nil {
+	_, err := c.adm().ElectLeaders(ctx, kadm.ElectPreferredReplica, nil)
+	return err
+}
+
+// FinishReassignments calls AwaitReassignments, and then removes the replication throttles of all topics and online brokers,
+// including those that an operator has set.
+func (c *Client) FinishReassignments(ctx context.Context, o ReassignOptions) error {
+	if err := c.AwaitReassignments(ctx, o); err != nil {
 		return err
 	}
 	s, err := c.selectPartitions(ctx, nil)
 	if err != nil {
 		return err
 	}
-	return c.alterThrottles(ctx, throttleConfigs(s.brokerIDs(), newPlanner(s).all, 0))
+	var all []ThrottleChange
+	for _, id := range s.brokerIDs() {
+		all = append(all, rateChanges(id, 0, leaderRateKey, followerRateKey)...)
+	}
+	for _, r := range topicResources(s.topicNames()) {
+		all = append(all, ThrottleChange{Resource: r, Key: leaderReplicasKey}, ThrottleChange{Resource: r, Key: followerReplicasKey})
+	}
+	edits := map[ConfigResource][]ConfigEdit{}
+	for _, t := range all {
+		edits[t.Resource] = append(edits[t.Resource], ConfigEdit{Key: t.Key, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	if _, err := c.editThrottles(ctx, all, nil, edits); err != nil {
+		return fmt.Errorf("remove the throttles: %w", err)
+	}
+	return nil
 }
 
 // PreviewFinishReassignments returns the throttles that FinishReassignments would remove.
@@ -272,50 +291,51 @@ func (c *Client) bytesToCopy(ctx context.Context, running map[topic.Partition]re
 	return n
 }
 
-// throttleConfigs returns the config changes that limit the moves to a rate (KIP-73). For rate 0 they remove the limits.
-func throttleConfigs(brokers []int32, moves []Move, rate uint64) (list []kmsg.IncrementalAlterConfigsRequestResource) {
-	add := func(kind kmsg.ConfigResourceType, name, suffix, leader, follower string) {
-		configs := []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: "leader.replication.throttled." + suffix, Value: &leader}, {Name: "follower.replication.throttled." + suffix, Value: &follower},
-		}
-		for i := range configs {
-			if rate == 0 {
-				configs[i].Op, configs[i].Value = kmsg.IncrementalAlterConfigOpDelete, nil
-			}
-		}
-		list = append(list, kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name, Configs: configs})
+// reassignmentWork returns the configs that limit the moves to a rate, or none for rate 0. Only the online brokers that hold or
+// get a replica are throttled.
+func (c *Client) reassignmentWork(online []int32, moves []Move, rate uint64) (w throttledWork) {
+	if rate == 0 {
+		return w
 	}
-	for _, id := range brokers {
-		add(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), "rate", strconv.FormatUint(rate, 10), strconv.FormatUint(rate, 10))
-	}
-	leaders, followers := map[string][]string{}, map[string][]string{}
+	involved, lists := map[int32]bool{}, map[string]map[string][]string{} // the entries by topic and key
 	for _, m := range moves {
-		name := func(into map[string][]string, brokers []int32) {
+		if lists[m.Partition.Topic] == nil {
+			lists[m.Partition.Topic] = map[string][]string{}
+		}
+		entries := lists[m.Partition.Topic]
+		for key, brokers := range map[string][]int32{leaderReplicasKey: m.From, followerReplicasKey: m.Added()} {
 			for _, id := range brokers {
-				into[m.Partition.Topic] = append(into[m.Partition.Topic], fmt.Sprintf("%d:%d", m.Partition.Partition, id))
+				involved[id], entries[key] = true, append(entries[key], fmt.Sprintf("%d:%d", m.Partition.Partition, id))
 			}
 		}
-		name(leaders, m.From)
-		name(followers, m.Added())
 	}
-	for _, t := range slices.Sorted(maps.Keys(leaders)) {
-		add(kmsg.ConfigResourceTypeTopic, t, "replicas", strings.Join(leaders[t], ","), strings.Join(followers[t], ","))
+	for _, id := range online {
+		if involved[id] {
+			w.wanted = append(w.wanted, rateChanges(id, rate, leaderRateKey, followerRateKey)...)
+		}
 	}
-	return list
-}
-
-func (c *Client) alterThrottles(ctx context.Context, resources []kmsg.IncrementalAlterConfigsRequestResource) error {
-	var errs []error
-	for chunk := range slices.Chunk(resources, resourcesPerRequest) {
-		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: chunk}).RequestWith(ctx, c.kafka)
+	for _, r := range topicResources(slices.Sorted(maps.Keys(lists))) {
+		for _, key := range slices.Sorted(maps.Keys(lists[r.Name])) {
+			w.wanted = append(w.wanted, ThrottleChange{Resource: r, Key: key, Value: strings.Join(lists[r.Name][key], ",")})
+		}
+	}
+	w.running = func(ctx context.Context) (own bool, busy map[int32]bool, _ error) {
+		running, err := c.reassignments(ctx, nil)
 		if err != nil {
-			return err
+			return false, nil, err
 		}
-		for _, r := range resp.Resources {
-			if err := responseError(r.ErrorCode, r.ErrorMessage); err != nil {
-				errs = append(errs, fmt.Errorf("change the replication throttle of %s: %w", r.ResourceName, err))
+		own = slices.ContainsFunc(moves, func(m Move) bool { return running[m.Partition].Replicas != nil })
+		throttled, unknown := throttledReplicas(ctx, c.kafka, running)
+		busy = map[int32]bool{}
+		for p, r := range running {
+			listed := func(id int32) bool { return throttled[p.Topic][fmt.Sprintf("%d:%d", p.Partition, id)] }
+			if unknown != nil || throttled[p.Topic]["*"] || slices.ContainsFunc(r.AddingReplicas, listed) {
+				for _, id := range r.Replicas {
+					busy[id] = true
+				}
 			}
 		}
+		return own, busy, nil
 	}
-	return errors.Join(errs...)
+	return w
 }

@@ -34,9 +34,10 @@ type AlteredTopic struct {
 
 // An AlterPlan lists the changes that AlterTopics makes.
 type AlterPlan struct {
-	Topics   []AlteredTopic `json:"topics"` // sorted by name
-	Moves    []Move         `json:"moves,omitempty"`
-	Warnings []string       `json:"warnings,omitempty"`
+	Topics    []AlteredTopic   `json:"topics"` // sorted by name
+	Moves     []Move           `json:"moves,omitempty"`
+	Warnings  []string         `json:"warnings,omitempty"`
+	Throttles []ThrottleChange `json:"throttles,omitempty"` // set by PlanAlterThrottle
 
 	options AlterOptions
 	brokers []int32
@@ -155,7 +156,7 @@ func (c *Client) planReplicationFactor(ctx context.Context, plan *AlterPlan, nam
 			continue
 		}
 		if n := len(s.partitions[i].Replicas); moving && n != factor {
-			return fmt.Errorf("%v is already being reassigned to %s: run `gregor cluster finish` to wait for that", partitionID(p), human.Count(n, "replica"))
+			return fmt.Errorf("%v is already being reassigned to %s: run `gregor cluster finish --keep-throttles` to wait for that", partitionID(p), human.Count(n, "replica"))
 		}
 		if t := &plan.Topics[at]; t.Replicas == nil || t.Replicas.Old == factor {
 			t.Replicas = &CountChange{old, factor}
@@ -189,6 +190,12 @@ func (c *Client) minISRWarnings(ctx context.Context, plan *AlterPlan) (list []st
 	return list
 }
 
+// PlanAlterThrottle sets plan.Throttles to the configs that AlterTopics would change for a rate.
+func (c *Client) PlanAlterThrottle(ctx context.Context, plan *AlterPlan, rate uint64) (err error) {
+	plan.Throttles, err = c.planThrottle(ctx, c.reassignmentWork(plan.brokers, plan.Moves, rate))
+	return err
+}
+
 // AlterTopics applies a plan, and returns the changes that it made, or nil if it made none. It changes the replicas first and
 // waits for them, so that new partitions get the new replication factor and a higher min.insync.replicas stops no producer.
 // It stops after a step that fails for any topic.
@@ -198,8 +205,8 @@ func (c *Client) AlterTopics(ctx context.Context, plan *AlterPlan, o ReassignOpt
 		names = append(names, t.Topic)
 	}
 	if plan.options.Replicas > 0 {
-		if len(plan.Moves) == 0 {
-			o.Throttle = 0
+		if len(plan.Moves) == 0 && o.Throttle > 0 {
+			o.notice("throttle: no new move starts, so no config is changed or restored; `gregor configs list` shows those of an interrupted command")
 		}
 		if err := c.Reassign(ctx, &ReassignmentPlan{Moves: plan.Moves, brokers: plan.brokers, topics: names}, o); err != nil {
 			return nil, err

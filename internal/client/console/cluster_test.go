@@ -297,7 +297,7 @@ func TestReassignmentsPage(t *testing.T) {
 		f.json("reassignments", &m)
 		move := m.Reassignments[0]
 		a := move.Adding[0]
-		if move.LogEnd != 50 || a.Lag <= 0 || a.Lag >= 50 || a.Copied != move.Size*(50-a.Lag)/50 || len(m.Throttles) != 3 {
+		if move.LogEnd != 50 || a.Lag <= 0 || a.Lag >= 50 || a.Copied != move.Size*(50-a.Lag)/50 || len(m.Throttles) != 2 {
 			f.Errorf("got %+v", m)
 		}
 		f.must(<-done)

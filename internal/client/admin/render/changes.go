@@ -12,3 +12,8 @@ func Changes(list []admin.Change) string {
 		return []any{c.Resource, *cmp.Or(c.Old, new("(not set)")), *cmp.Or(c.New, new("(deleted)"))}
 	})
 }
+
+// throttles returns a line for each config that is changed while replicas move.
+func throttles(list []admin.ThrottleChange) string {
+	return lines(list, func(t admin.ThrottleChange) string { return "throttle: " + t.String() })
+}

@@ -40,7 +40,7 @@ func ReassignmentPlan(plan *admin.ReassignmentPlan) string {
 	if len(plan.Moves) == 0 {
 		return warnings(plan.Warnings) + "nothing to move\n"
 	}
-	text := moveTable(plan.Moves) + brokerChanges(plan.Changes) + warnings(plan.Warnings) + moveTotals(plan.Moves)
+	text := moveTable(plan.Moves) + brokerChanges(plan.Changes) + throttles(plan.Throttles) + warnings(plan.Warnings) + moveTotals(plan.Moves)
 	if slices.ContainsFunc(plan.Moves, func(m admin.Move) bool { return len(m.To) < len(m.From) }) {
 		text += "internal topics lose replicas because too few brokers remain; " +
 			"to let them grow again later, delete the cluster-wide config " + admin.ManualFactorsKey + "\n"

@@ -44,13 +44,13 @@ func DirMovePlan(plan *admin.DirMovePlan) string {
 		}
 	}
 	return indent(table("PARTITION,FROM,TO,SIZE", plan.Moves, func(m admin.DirMove) []any { return []any{m.Partition, m.From, m.To, sizeCell(m.Size)} })) +
-		fmt.Sprintf("%s on broker %d, %s to copy\n", subject(len(plan.Moves), "replica", "moves", "move"), plan.Broker, human.Bytes(size))
+		fmt.Sprintf("%s on broker %d, %s to copy\n", subject(len(plan.Moves), "replica", "moves", "move"), plan.Broker, human.Bytes(size)) + throttles(plan.Throttles)
 }
 
-// MovedReplicas returns the text of DirMovePlan, followed by a line that says that the moves are complete.
+// MovedReplicas returns the moves as DirMovePlan does, followed by a line that says that the moves are complete.
 func MovedReplicas(done *admin.DirMovePlan) string {
 	if len(done.Moves) == 0 {
 		return DirMovePlan(done)
 	}
-	return DirMovePlan(done) + "all moves are complete\n"
+	return DirMovePlan(&admin.DirMovePlan{Broker: done.Broker, Moves: done.Moves}) + "all moves are complete\n"
 }

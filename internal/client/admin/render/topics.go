@@ -74,7 +74,7 @@ func AlterPlan(plan *admin.AlterPlan) string {
 		return t.Topic + ":\n" + strings.TrimSuffix(indent(strings.Join(changes, "\n")), "\n")
 	})
 	if len(plan.Moves) > 0 {
-		text += moves(plan.Moves)
+		text += moves(plan.Moves) + throttles(plan.Throttles)
 	}
 	return text + warnings(plan.Warnings)
 }
