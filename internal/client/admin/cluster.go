@@ -23,12 +23,12 @@ type clusterState struct {
 	partitions      []kadm.PartitionDetail       // sorted by topic and partition
 	quorum          kmsg.DescribeQuorumResponseTopicPartition
 	quorumErr       error
-	unchecked       []int32        // offline brokers, if some topics are hidden from the user
-	storageProblems []Problem      // set only by stateWithStorage
-	elections       []Problem      // likewise
-	unavailable     []Problem      // likewise
-	cordoned        map[int32]bool // brokers that accept no new replicas; set only by planningState
-	storage         dirListing     // set only by plan
+	unchecked       []int32         // offline brokers, if some topics are hidden from the user
+	storageProblems []brokerProblem // set only by stateWithStorage
+	elections       []Problem       // likewise
+	unavailable     []Problem       // likewise
+	cordoned        map[int32]bool  // brokers that accept no new replicas; set only by planningState
+	storage         dirListing      // set only by plan
 }
 
 // controllerTimeout limits the wait for the active controller. A broker would keep looking for one for a minute.

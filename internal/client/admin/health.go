@@ -39,6 +39,19 @@ type Problem struct {
 	Message string      `json:"message"` // what is wrong and, where known, what to do
 }
 
+// A brokerProblem is a Problem of one broker.
+type brokerProblem struct {
+	Problem
+	broker int32
+}
+
+func problemsOf(list []brokerProblem) (problems []Problem) {
+	for _, p := range list {
+		problems = append(problems, p.Problem)
+	}
+	return problems
+}
+
 // A ProblemKind classifies a Problem.
 type ProblemKind string
 
@@ -89,7 +102,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 }
 
 func (s *clusterState) problems() []Problem {
-	return slices.Concat(s.quorumProblems(), s.nodeProblems(), s.storageProblems, s.offlineBrokers(), s.elections,
+	return slices.Concat(s.quorumProblems(), s.nodeProblems(), problemsOf(s.storageProblems), s.offlineBrokers(), s.elections,
 		s.partitionProblem(Offline, "offline partitions (no leader)", func(p kadm.PartitionDetail) bool { return p.Leader < 0 }),
 		s.unavailable,
 		s.partitionProblem(UnderReplicated, "under-replicated partitions", func(p kadm.PartitionDetail) bool {

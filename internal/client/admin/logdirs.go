@@ -20,11 +20,11 @@ import (
 const logDirsTimeout = 5 * time.Second
 
 // storageProblems requests the disk problems of all brokers concurrently.
-func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.BrokerMetadata) []Problem {
+func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.BrokerMetadata) []brokerProblem {
 	ctx, cancel := context.WithTimeout(ctx, logDirsTimeout)
 	defer cancel()
 	ids := slices.Sorted(maps.Keys(brokers))
-	found := make([][]Problem, len(ids))
+	found := make([][]brokerProblem, len(ids))
 	var requests sync.WaitGroup
 	for i, id := range ids {
 		requests.Go(func() {
@@ -32,20 +32,17 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no topics; nil would mean all
 			resp, err := req.RequestWith(ctx, c.kafka.Broker(int(id)))
 			if err != nil {
-				found[i] = []Problem{problemf(Unresponsive, "broker %d does not respond (%v): check its process, its network and its disks", id, err)}
+				found[i] = []brokerProblem{{problemf(Unresponsive, "broker %d does not respond (%v): check its process, its network and its disks", id, err), id}}
 				return
 			}
 			for _, problem := range problemsIn(resp) {
-				found[i] = append(found[i], problemf(storageProblemKind(problem), "%s%s", reportedBy(id), problem))
+				found[i] = append(found[i], brokerProblem{problemf(storageProblemKind(problem), "broker %d: %s", id, problem), id})
 			}
 		})
 	}
 	requests.Wait()
 	return slices.Concat(found...)
 }
-
-// reportedBy returns the prefix of the problems that a broker reports about itself.
-func reportedBy(broker int32) string { return fmt.Sprintf("broker %d: ", broker) }
 
 // problemsIn extracts the problems from a response. An Apache Kafka broker reports only offline log directories.
 func problemsIn(resp *kmsg.DescribeLogDirsResponse) (list []string) {

@@ -53,7 +53,7 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 	}
 	s, o := stateOf(m), &Overview{Brokers: map[int32]*BrokerContact{}}
 	ids := s.brokerIDs()
-	problems, disks := make([][]Problem, len(ids)), make([][]Disk, len(ids))
+	problems, disks := make([][]brokerProblem, len(ids)), make([][]Disk, len(ids))
 	var requests sync.WaitGroup
 	surveyed := make(chan int32, len(ids))
 	for i, id := range ids {
@@ -100,7 +100,7 @@ func (c *Client) surveyController(ctx context.Context, through kgo.BrokerMetadat
 }
 
 // surveyBroker fills in contact, and returns the problems and the disks of a broker.
-func (c *Client) surveyBroker(ctx context.Context, b kgo.BrokerMetadata, contact *BrokerContact) ([]Problem, []Disk) {
+func (c *Client) surveyBroker(ctx context.Context, b kgo.BrokerMetadata, contact *BrokerContact) ([]brokerProblem, []Disk) {
 	ctx, cancel := context.WithTimeout(ctx, promptTimeout) // a broker that hangs uses it up with the first request
 	defer cancel()
 	if contact.History, contact.Err = c.BrokerHistory(ctx, b.NodeID); Denied(contact.Err) {

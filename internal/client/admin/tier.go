@@ -78,7 +78,7 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 			unknown = "unknown: the leader's problems need Describe on the cluster"
 		}
 	})
-	status.Problems = append(status.Problems, c.storageProblems(ctx, s.brokers)...)
+	status.Problems = append(status.Problems, problemsOf(c.storageProblems(ctx, s.brokers))...)
 	requests.Wait()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,7 +23,7 @@ const leaderCheckTimeout = 2 * time.Second
 func (c *Client) unavailablePartitions(ctx context.Context, s *clusterState) []Problem {
 	var suspects, healthy []int32
 	for _, id := range s.brokerIDs() {
-		reported := func(p Problem) bool { return p.Kind == StorageFailure && strings.HasPrefix(p.Message, reportedBy(id)) }
+		reported := func(p brokerProblem) bool { return p.Kind == StorageFailure && p.broker == id }
 		if slices.ContainsFunc(s.storageProblems, reported) {
 			suspects = append(suspects, id)
 		} else {
