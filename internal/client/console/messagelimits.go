@@ -34,7 +34,7 @@ var (
 type readLimiter struct {
 	mu struct {
 		sync.Mutex
-		running [readKinds]int
+		running [readKinds]int // the reads that were acquired and not released; at most the quota
 		starts  leakyBucket
 	}
 }

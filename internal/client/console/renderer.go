@@ -16,7 +16,7 @@ var templateFiles embed.FS
 type renderer struct {
 	mu struct {
 		sync.Mutex
-		pages map[string]*template.Template
+		pages map[string]*template.Template // by file; an entry is never replaced, and is executed without the lock
 	}
 }
 

@@ -19,13 +19,14 @@ type session struct {
 
 	ctx     context.Context // ends with the session
 	cancel  context.CancelCauseFunc
-	running sync.WaitGroup
+	running sync.WaitGroup // grows only with mu held and before ctx ends; client is closed after it
 
+	// end holds mu while it cancels ctx, so that background starts nothing afterwards.
 	mu struct {
 		sync.Mutex
-		state    map[any]any
-		requests map[web.Browser]int // those in progress
-		used     time.Time
+		state    map[any]any         // maps a nil *T to the only *T; entries are never replaced
+		requests map[web.Browser]int // those in progress; no count is 0
+		used     time.Time           // when the last request ended, or else the session started
 	}
 }
 

@@ -35,12 +35,13 @@ func digestOf(secret string) digest { return sha256.Sum256([]byte(secret)) }
 type sessions struct {
 	logger          *slog.Logger
 	idleMax, ageMax time.Duration
-	watching        sync.WaitGroup
+	watching        sync.WaitGroup // grows only with mu held and mu.closed false, so that close can wait for it
 
+	// mu is taken before the lock of a session.
 	mu struct {
 		sync.Mutex
-		open   map[digest]*session
-		closed bool
+		open   map[digest]*session // by cookie; a session that has ended stays until its goroutine removes it
+		closed bool                // once true, no session is added
 	}
 }
 

@@ -25,7 +25,7 @@ const (
 // snapshotChanges counts the changes that a session has made to the cluster.
 type snapshotChanges struct {
 	sync.Mutex
-	count int
+	count int // guarded by the mutex; only grows
 }
 
 // forget makes the next request of each page load a new snapshot, so that the page shows a change at once.
@@ -56,11 +56,11 @@ type snapshotLoader[T any] func(ctx context.Context, s *session, previous T) (T,
 
 // A snapshotCache holds a session's only snapshot of type T, and runs at most one query at a time.
 type snapshotCache[T any] struct {
-	sync.Mutex
-	latest  *snapshot[T]
-	failure error         // of the last query
-	running *snapshotLoad // nil between queries
-	last    *snapshotLoad
+	sync.Mutex               // guards all fields; taken before the session's lock, and not held during a query
+	latest     *snapshot[T]  // of the last query that succeeded; nil before it, and once it has expired
+	failure    error         // of the last query
+	running    *snapshotLoad // nil between queries, and otherwise equal to last
+	last       *snapshotLoad // the newest run; the only one whose replaced is open, and which may free latest
 }
 
 // A snapshotLoad is one run of a query.

@@ -171,7 +171,7 @@ const topicSamplesMax = 32
 // topicSamples holds the sums of end offsets that a session's topic pages saw last.
 type topicSamples struct {
 	sync.Mutex
-	last map[string]topicSample
+	last map[string]topicSample // guarded by the mutex; at most topicSamplesMax entries
 }
 
 type topicSample struct {

@@ -40,11 +40,11 @@ type registrySchema struct {
 type registry struct {
 	fetch func(ctx context.Context, id int32) (registrySchema, error)
 
-	mu          sync.Mutex
-	lookups     map[int32]*schemaLookup
-	finished    list.List // of *schemaLookup, most recently used first
-	size        int       // of the finished lookups
-	failures    int       // since periodStart
+	mu          sync.Mutex              // guards the fields below; not held during fetch
+	lookups     map[int32]*schemaLookup // running and finished; a lookup is in finished exactly if its element is set
+	finished    list.List               // of *schemaLookup, most recently used first
+	size        int                     // of the finished lookups
+	failures    int                     // since periodStart
 	periodStart time.Time
 	outage      *schemaLookup // the last lookup that found the registry unavailable
 }
