@@ -63,3 +63,13 @@ func brokersOf(cmd *cobra.Command) (b admin.Brokers, err error) {
 	b.Addresses, err = admin.ParseAddresses(b.Addresses...)
 	return b, err
 }
+
+// clusterIsSelected reports whether the environment or the current profile names a cluster. A profile that cannot be read counts,
+// so that brokersOf reports it.
+func clusterIsSelected() bool {
+	if os.Getenv("GREGOR_BROKER") != "" {
+		return true
+	}
+	p, err := profile.Select(profileDir(), os.Getenv("GREGOR_PROFILE"))
+	return p != nil || err != nil
+}

@@ -26,10 +26,11 @@ func explainCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "explain TOPIC|GROUP|TOPIC-NUMBER@OFFSET",
 		Short: "Explain why a record is still there, why a topic is not being compacted, or why a group rebalances",
-		Long: `Explain the state of a topic or a group. With --broker or --profile, the command uses the Kafka protocol
-and shows each partition as its leader has it. A topic then needs the permissions Read and DescribeConfigs,
-and Describe on the cluster. A group needs Describe. To see the replicas of one broker instead, name its data
-directory with --data, or its HTTP listener with --http.
+		Long: `Explain the state of a topic or a group. If --broker, --profile, the environment or the current profile names
+a cluster, the command uses the Kafka protocol and shows each partition as its leader has it. A topic then needs
+the permissions Read and DescribeConfigs, and Describe on the cluster. A group needs Describe. To see the replicas
+of one broker instead, name its data directory with --data, or its HTTP listener with --http. If nothing names
+a cluster or a broker, the command uses the broker in ./gregor-data.
 
 For each partition of a compacted topic, it shows the clean and dirty ranges, what blocks compaction (an
 open transaction, the high watermark, min.compaction.lag.ms or the active segment), when compaction is
@@ -106,6 +107,13 @@ func addClusterForms(cmd *cobra.Command) {
 		switch {
 		case forCluster && forNode:
 			return usagef("--broker and --profile cannot be combined with --http or --data")
+		case forCluster || forNode:
+		case isRecord && isLocalGroup(cmd.Context(), args[0]):
+			return onNode(cmd, args)
+		default:
+			forCluster = clusterIsSelected()
+		}
+		switch {
 		case forCluster && isGroup:
 			return overKafka(cmd, args, explainGroupInCluster)
 		case forCluster && !isRecord:
@@ -117,8 +125,6 @@ func addClusterForms(cmd *cobra.Command) {
 				return fmt.Errorf("%w; to explain a record, use --broker instead of --http or --data", err)
 			}
 			return nil
-		case !forCluster && isLocalGroup(cmd.Context(), args[0]):
-			return onNode(cmd, args)
 		}
 		return overKafka(cmd, args, func(c *call) error {
 			e, err := c.client.ExplainRecord(c.ctx, p, offset)

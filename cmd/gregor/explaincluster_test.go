@@ -22,6 +22,21 @@ func TestExplainWithBroker(t *testing.T) {
 	wantOutput(t, explain+" orders-2", 1, `no topic or partition is named "orders-2".*does not exist`)
 	wantOutput(t, explain+" orders --data x", 2, "cannot be combined")
 
+	withoutFlags := func() {
+		t.Helper()
+		wantOutput(t, "explain orders", 0, `^broker \d\norders-0 `)
+		wantOutput(t, "explain billing --group", 0, "^group billing: ")
+		wantOutput(t, "explain orders --data "+t.TempDir(), 2, "") // the flag wins, and no broker runs there
+	}
+	withoutFlags()
+	t.Setenv("GREGOR_BROKER", "")
+	mustRun(t, "", "profiles add test --broker "+broker.Addr())
+	t.Setenv("GREGOR_PROFILE", "test")
+	withoutFlags()
+	t.Setenv("GREGOR_PROFILE", "")
+	mustRun(t, "", "profiles use test")
+	withoutFlags()
+
 	const allow = "acls add ANONYMOUS "
 	mustRun(t, "", allow+"DescribeConfigs group:billing")
 	wantOutput(t, explain+" billing", 2, "a group needs the permission Describe")
