@@ -20,7 +20,10 @@ import (
 
 // An adminEndpoint locates the HTTP API of one running node: the Unix socket in its data directory, or its
 // gregor.http.listener.
-type adminEndpoint struct{ data, http string }
+type adminEndpoint struct {
+	data, http          string
+	ignoresClusterFlags bool // see ignoreClusterFlags
+}
 
 func (e *adminEndpoint) addDataFlag(cmd *cobra.Command, byDefault string) {
 	cmd.Flags().StringVarP(&e.data, "data", "d", byDefault, "data `directory` of the running node: the first entry of its log.dirs")
@@ -43,7 +46,7 @@ func (e *adminEndpoint) client(cmd *cobra.Command) (*web.Client, error) {
 	switch flags := cmd.Flags(); {
 	case e.http == "" && (e.data == "" || flags.Changed("http")):
 		return nil, usagef("--data or --http is empty: give a value, or leave the flag out")
-	case e.http == "" && flags.Changed("command-config"):
+	case e.http == "" && flags.Changed("command-config") && !e.ignoresClusterFlags:
 		return nil, usagef("--command-config has no effect on a data directory: add --http, or leave it out")
 	case e.http == "":
 		return web.NewSocketClient(e.data), nil
@@ -97,6 +100,31 @@ func nodeCommand(cmd *cobra.Command, overHTTP bool, do nodeAction) *adminEndpoin
 		return err
 	}
 	return e
+}
+
+// ignoreClusterFlags makes a command of nodeCommand accept --broker and --command-config with a warning. Earlier versions gave
+// these flags to every subcommand of gregor topics, so scripts pass them.
+func (e *adminEndpoint) ignoreClusterFlags(cmd *cobra.Command) {
+	e.ignoresClusterFlags = true
+	flags := cmd.Flags()
+	flags.StringSliceP("broker", "b", nil, "deprecated; has no effect")
+	flags.Lookup("broker").Hidden = true
+	if flags.Lookup("command-config") == nil {
+		flags.String("command-config", "", "deprecated; has no effect")
+		flags.Lookup("command-config").Hidden = true
+	}
+	beforeRun(cmd, func() error {
+		warn := func(flag string) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "--%s is deprecated here and has no effect: %s works on %v\n", flag, cmd.CommandPath(), e)
+		}
+		if flags.Changed("broker") {
+			warn("broker")
+		}
+		if flags.Changed("command-config") && e.http == "" {
+			warn("command-config")
+		}
+		return nil
+	})
 }
 
 // checkDefaultNode prevents the mistake of using the default data directory while the other commands go to a cluster
