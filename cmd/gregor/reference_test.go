@@ -258,3 +258,22 @@ func flagTable(t *testing.T, usages string) (table string) {
 	}
 	return "\n| Flag | Description |\n|---|---|\n" + table
 }
+
+func TestFlagHelpStatesOneDefault(t *testing.T) {
+	ownDefault, addedDefault := regexp.MustCompile(`\(default|[;,] default\b`), regexp.MustCompile(`\(default [^\n]*\)\n$`)
+	for _, cmd := range allCommands(rootCommand()) {
+		cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
+			bare, alone := *f, pflag.NewFlagSet("", pflag.ContinueOnError)
+			bare.Usage = ""
+			alone.AddFlag(&bare)
+			added := addedDefault.FindString(alone.FlagUsages()) // by pflag
+			required := f.Annotations[cobra.BashCompOneRequiredFlag] != nil || strings.Contains(f.Usage, "(required)")
+			switch {
+			case added != "" && ownDefault.MatchString(f.Usage):
+				t.Errorf("%s --%s shows two defaults: %s %s", cmd.CommandPath(), f.Name, f.Usage, added)
+			case required && (added != "" || ownDefault.MatchString(f.Usage)):
+				t.Errorf("%s --%s is required, but shows a default: %s %s", cmd.CommandPath(), f.Name, f.Usage, added)
+			}
+		})
+	}
+}

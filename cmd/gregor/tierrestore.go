@@ -61,6 +61,7 @@ run it again; it does not copy a segment twice. See docs/tier-recovery.md.`,
 	f.StringVar(&r.before, "uploaded-before", "", "leave out the segments that were uploaded at this `time` (RFC 3339) or later")
 	f.BoolVar(&r.DryRun, "dry-run", false, "report what would be restored, and write nothing")
 	f.Int32SliceVar(&r.Brokers, "nodes", nil, "`IDs` of the new cluster's brokers (default: the nodes in the backup, or 1)")
+	f.Lookup("nodes").DefValue = "" // or the help would add "(default [])"
 	f.Int32SliceVar(&r.Controllers, "controllers", nil, "`IDs` of the new cluster's controllers that are not brokers")
 	f.StringVar(&r.Backup, "backup", "", "generation or cluster `ID` of the backup, if the bucket has those of several clusters")
 	f.StringVar(&r.ClusterID, "cluster-id", "", "`ID` of the new cluster (default: that of the backup, or a random ID)")
