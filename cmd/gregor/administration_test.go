@@ -87,6 +87,7 @@ func TestLogDirsCommand(t *testing.T) {
 	mustRun(t, "", "configs set broker:1 replica.alter.log.dirs.io.max.bytes.per.second=77000 cordoned.log.dirs+="+a)
 	expect(t, "log-dirs move 1 t --to "+a, 1, "is cordoned")
 	expect(t, "log-dirs move 1 --from "+a+" --dry-run", 0, "1 replica moves on broker 1, 69 B to copy\nnothing was changed")
+	expect(t, "log-dirs move 1 --from "+a+" --dry-run --throttle 1000", 0, "is 1000 during the moves, and 77000 afterwards\nnothing was changed")
 	expect(t, "log-dirs list", 0, `/a +cordoned +1 +69 B .*\n.*/b +online +1 +69 B `)
 	expect(t, "log-dirs move 1 --from "+a+" --throttle 1MB/s", 0, "all moves are complete\n$")
 	expect(t, "log-dirs describe t", 0, `\nt-0 +1 +.*/b +69 B +0 +current\nt-1 +1 +.*/b +69 B +0 +current\n$`)

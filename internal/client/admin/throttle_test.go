@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 )
@@ -179,5 +181,37 @@ func TestThrottleIsRestoredIfNoMoveStarts(t *testing.T) {
 		m.start(f.Context(), f, 100)
 		f.fails(m.wait(), nil, "INVALID_REPLICA_ASSIGNMENT")
 		f.equal(f.throttles(), before)
+	})
+}
+
+func TestThrottleIsRestoredAfterCancel(t *testing.T) {
+	withSlowCluster(t, 2, func(f *fixture) {
+		m := f.planSlowMove("t")
+		f.configs("set broker:%d %s=7000", m.to, followerRate)
+		before := f.throttles()
+		m.start(f.Context(), f, 100)
+		var cancel kadm.AlterPartitionAssignmentsReq
+		cancel.CancelAssign("t", 0)
+		f.must(errorOf(kadm.NewClient(f.kafka()).AlterPartitionAssignments(f.Context(), cancel)))
+		_ = m.wait() // only the configs matter here
+		f.equal(f.describeTopic("t").ReplicationFactor, 1)
+		f.equal(f.throttles(), before)
+	})
+}
+
+func TestThrottleOfBrokerThatGoesDown(t *testing.T) {
+	withSlowCluster(t, 3, func(f *fixture) {
+		f.createTopic("t", 1, 2)
+		f.produce("t", 30, 1000)
+		plan, err := f.admin.PlanAlterTopics(f.Context(), admin.AlterOptions{Replicas: 3}, "t")
+		f.must(err)
+		m, follower := &slowMove{plan: plan, to: plan.Moves[0].Added()[0]}, plan.Moves[0].From[1]
+		f.configs("set broker:%d %s=7000", m.to, followerRate)
+		f.configs("set broker:%d %s=8000", follower, followerRate)
+		m.start(f.Context(), f, 500)
+		f.cluster.Node(int(follower)).Kill()
+		f.fails(m.wait(), nil, fmt.Sprintf("restore the throttles: broker:%d", follower))
+		f.equal(f.throttles(), map[string]string{fmt.Sprintf("broker:%d %s", m.to, followerRate): "7000"})
+		m.said(f, fmt.Sprintf("gregor configs set broker:%d %s=8000", follower, followerRate))
 	})
 }
