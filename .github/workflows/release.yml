@@ -27,7 +27,13 @@ jobs:
           check-latest: true
           cache: false # a release must not contain anything that another run has compiled
       - name: Build
-        run: go -C tools/release run . -version "$GITHUB_REF_NAME"
+        # The runner's apt lists only Ubuntu's mirrors, so the mirror is that of Debian's image. The optional repository
+        # variable DEBIAN_SNAPSHOT names an archive for pinned versions that have left the mirror.
+        env:
+          SNAPSHOT: ${{ vars.DEBIAN_SNAPSHOT }}
+        run: |
+          mirror=$(docker run --rm golang:1.26-bookworm awk '$1 == "URIs:" {print $2; exit}' /etc/apt/sources.list.d/debian.sources)
+          go -C tools/release run . -version "$GITHUB_REF_NAME" -debian-mirror "$mirror" ${SNAPSHOT:+-debian-mirror "$SNAPSHOT"}
       - name: Check the version of the binary
         run: |
           name=gregor_${GITHUB_REF_NAME#v}_linux_amd64

@@ -44,7 +44,7 @@ func (s *suite) checkArchive() {
 		bundle := read("etc/ssl/certs/ca-certificates.crt")
 		t.require(x509.NewCertPool().AppendCertsFromPEM(bundle) && strings.Count(string(bundle), "\n-----BEGIN") > 100, "too few CA certificates")
 		for name, text := range map[string]string{
-			"doc/SOURCES": "/package/busybox/", "doc/bash-static/copyright": "GPL-3", "doc/busybox-static/copyright": "GPL-2",
+			"doc/SOURCES": "source package: busybox=1:", "doc/bash-static/copyright": "GPL-3", "doc/busybox-static/copyright": "GPL-2",
 			"common-licenses/GPL-2": "Version 2", "common-licenses/GPL-3": "Version 3", "doc/gregor/LICENSE": "Apache License",
 		} {
 			t.require(strings.Contains(string(read("usr/share/"+name)), text), "/usr/share/%s lacks %q", name, text)

@@ -35,7 +35,7 @@ func (r *release) writeImage(ctx context.Context, path string, binaries ...binar
 		}
 	}
 	o := image.Options{
-		Root: root, Binaries: map[string]string{}, CacheDir: r.options.imageCache,
+		Root: root, Binaries: map[string]string{}, CacheDir: r.options.imageCache, Mirrors: r.options.mirrors,
 		Version: r.source.version.bare(), Commit: r.source.commit, Time: r.source.time,
 	}
 	for _, b := range binaries {

@@ -11,6 +11,8 @@ import (
 	"strings"
 
 	"golang.org/x/mod/modfile"
+
+	"github.com/gregor-kafka/gregor/tools/release/image"
 )
 
 const modulePath = "github.com/gregor-kafka/gregor"
@@ -53,6 +55,7 @@ type options struct {
 	root       string
 	out        string
 	imageCache string
+	mirrors    image.Mirrors
 	version    version  // empty: from git
 	targets    []target // each has at least one of the kinds
 	kinds      []kind   // each exists for at least one of the targets
@@ -83,6 +86,7 @@ func parseOptions(args []string, help io.Writer) (o options, err error) {
 		return nil
 	})
 	flags.StringVar(&o.out, "out", defaultOutput, "replace the artifacts in this `directory`")
+	flags.Var(&o.mirrors, image.MirrorsFlag, image.MirrorsUsage)
 	flags.StringVar(&o.imageCache, "image-cache", "", "keep the image's Debian packages in this `directory` (default: in the user's cache)")
 	flags.StringVar(&o.root, "root", "", "build the clone in this `directory` (default: the clone that contains the current directory)")
 	if err := flags.Parse(args); err != nil {

@@ -119,6 +119,5 @@ func packageComponent(p image.Package) cdx.Component {
 	return cdx.Component{
 		BOMRef: p.PURL(), PackageURL: p.PURL(), Type: cdx.ComponentTypeApplication, Name: p.Name, Version: p.Version,
 		Hashes: sha256Hash(p.SHA256), Licenses: &cdx.Licenses{{Expression: p.License}},
-		ExternalReferences: &[]cdx.ExternalReference{{Type: cdx.ERTypeDistribution, URL: p.URL()}},
 	}
 }

@@ -26,7 +26,13 @@ const (
 )
 
 // debianFiles returns the files of the image that come from Debian's packages.
-func debianFiles(ctx context.Context, cacheDir, arch string) (tree, error) {
+func debianFiles(ctx context.Context, o Options, arch string) (tree, error) {
+	cacheDir, mirrors, root := o.CacheDir, o.Mirrors, os.DirFS("/")
+	if len(mirrors) == 0 {
+		mirrors = aptMirrors(root)
+	}
+	client := &http.Client{Transport: &http.Transport{Proxy: aptProxy(root)}}
+	defer client.CloseIdleConnections()
 	if cacheDir == "" {
 		dir, err := os.UserCacheDir()
 		if err != nil {
@@ -37,9 +43,10 @@ func debianFiles(ctx context.Context, cacheDir, arch string) (tree, error) {
 	t, all := tree{}, map[string][]byte{}
 	wanted := map[string]string{"usr/bin/bash": "usr/bin/bash-static", "usr/bin/busybox": "usr/bin/busybox"}
 	sources := "These files are unmodified copies from Debian packages. Their copyright files are in /usr/share/doc, and\n" +
-		"their licenses are in /usr/share/common-licenses. The complete source code is at these addresses.\n"
+		"their licenses are in /usr/share/common-licenses. The complete source code is in the source packages that are\n" +
+		"named below. \"apt-get source NAME=VERSION\" downloads one, and Debian's snapshot archive keeps superseded versions.\n"
 	for _, p := range Packages(arch) {
-		deb, err := fetch(ctx, cacheDir, p, mirror, snapshot)
+		deb, err := fetch(ctx, client, cacheDir, p, mirrors...)
 		if err != nil {
 			return nil, err
 		}
@@ -48,9 +55,9 @@ func debianFiles(ctx context.Context, cacheDir, arch string) (tree, error) {
 		}
 		copyright := "usr/share/doc/" + p.Name + "/copyright"
 		wanted[copyright] = copyright
-		sources += fmt.Sprintf("\n%s %s (%s)\n  %s\n", p.Name, p.Version, p.License, sourceURL(p.Source, p.SourceVersion))
+		sources += fmt.Sprintf("\n%s %s (%s)\n  source package: %s\n", p.Name, p.Version, p.License, sourceName(p.Source, p.SourceVersion))
 		if p.BuiltUsing != "" {
-			sources += "  statically linked with the GNU C Library: " + sourceURL("glibc", p.BuiltUsing) + "\n"
+			sources += "  statically linked with the GNU C Library: " + sourceName("glibc", p.BuiltUsing) + "\n"
 		}
 	}
 	for _, license := range []string{"GPL-2", "GPL-3", "LGPL-2.1", "MPL-2.0"} {
@@ -81,43 +88,47 @@ func debianFiles(ctx context.Context, cacheDir, arch string) (tree, error) {
 }
 
 // fetch returns a package from the cache, or from the first server that has it with the right checksum.
-func fetch(ctx context.Context, cacheDir string, p Package, servers ...string) ([]byte, error) {
+func fetch(ctx context.Context, client *http.Client, cacheDir string, p Package, servers ...string) ([]byte, error) {
 	cached := filepath.Join(cacheDir, p.fileName())
 	if data, err := os.ReadFile(cached); err == nil && digest(data).Hex == p.SHA256 {
 		return data, nil
 	}
 	var failures []error
+	if len(servers) == 0 {
+		failures = append(failures, errors.New("apt's sources list no mirror on this machine"))
+	}
 	for _, server := range servers {
-		data, err := download(ctx, server+p.poolPath(), p.SHA256)
+		data, err := download(ctx, client, server+p.poolPath(), p.SHA256)
 		if err == nil {
 			return data, writeFile(cached, func(w io.Writer) error { _, err := w.Write(data); return err })
 		}
 		failures = append(failures, err)
 	}
-	return nil, fmt.Errorf("cannot download %s; to build offline, put that file into %s:\n%w", p.fileName(), cacheDir, errors.Join(failures...))
+	return nil, fmt.Errorf("cannot download %s: pass -%s URL with a Debian mirror, or with a snapshot archive if the version "+
+		"is superseded; to build offline, put that file into %s:\n%w", p.fileName(), MirrorsFlag, cacheDir, errors.Join(failures...))
 }
 
-func download(ctx context.Context, url, sha256 string) ([]byte, error) {
+func download(ctx context.Context, client *http.Client, url, sha256 string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, downloadTimeout)
 	defer cancel()
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
 		return nil, err
 	}
-	response, err := http.DefaultClient.Do(request)
+	response, err := client.Do(request)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
 	if response.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", url, response.Status)
+		return nil, fmt.Errorf("%s: %s", request.URL.Redacted(), response.Status)
 	}
 	data, err := io.ReadAll(io.LimitReader(response.Body, maxPackageSize))
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", url, err)
+		return nil, fmt.Errorf("%s: %w", request.URL.Redacted(), err)
 	}
 	if got := digest(data).Hex; got != sha256 {
-		return nil, fmt.Errorf("%s: SHA-256 is %s, want %s", url, got, sha256)
+		return nil, fmt.Errorf("%s: SHA-256 is %s, want %s", request.URL.Redacted(), got, sha256)
 	}
 	return data, nil
 }

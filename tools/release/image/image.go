@@ -30,6 +30,7 @@ type Options struct {
 	Commit   string
 	Time     time.Time // of the image and of every file in it
 	CacheDir string    // for Debian's packages; the default is in the user's cache directory
+	Mirrors  Mirrors   // where those packages are downloaded from, in order; the default is apt's sources
 	Fast     bool      // compress less, for tests
 }
 

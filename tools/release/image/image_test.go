@@ -108,14 +108,14 @@ func TestFetch(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(cache, p.fileName()), []byte("corrupt"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	_, err := fetch(t.Context(), cache, p, missing, altered)
+	_, err := fetch(t.Context(), server.Client(), cache, p, missing, altered)
 	for _, want := range []string{cache, "404", "SHA-256"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want an error with %q", err, want)
 		}
 	}
 	for _, servers := range [][]string{{missing, altered, server.URL + "/snapshot/"}, nil} { // the second call uses the cache
-		if got, err := fetch(t.Context(), cache, p, servers...); err != nil || string(got) != contents {
+		if got, err := fetch(t.Context(), server.Client(), cache, p, servers...); err != nil || string(got) != contents {
 			t.Errorf("from %q: got %q, %v", servers, got, err)
 		}
 	}

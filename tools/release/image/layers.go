@@ -35,7 +35,7 @@ func buildLayers(ctx context.Context, o Options, arch string) ([]layer, error) {
 		return nil, err
 	}
 	own.addFile("usr/bin/gregor", 0o755, binary)
-	base, err := debianFiles(ctx, o.CacheDir, arch)
+	base, err := debianFiles(ctx, o, arch)
 	if err != nil {
 		return nil, err
 	}

@@ -16,7 +16,7 @@ type Package struct {
 }
 
 // Packages returns the packages of the image for a GOARCH. To update one, copy Version, Built-Using and SHA256 from
-// dists/trixie/main/binary-ARCH/Packages.xz of a Debian mirror, and set snapshotTime to the present.
+// dists/trixie/main/binary-ARCH/Packages.xz of a Debian mirror.
 func Packages(arch string) []Package {
 	const glibc = "2.41-12+deb13u4"
 	sums := map[string]struct{ bash, busybox string }{
@@ -32,16 +32,6 @@ func Packages(arch string) []Package {
 	}
 }
 
-const (
-	mirror = "http://deb.debian.org/debian/" // the checksums make TLS unnecessary, and HTTP works through caching proxies
-	// snapshotTime is a time at which the mirror had all packages. The mirror drops a version once it is superseded.
-	snapshotTime = "20261226T000000Z"
-	snapshot     = "https://snapshot.debian.org/archive/debian/" + snapshotTime + "/"
-)
-
-// URL returns the address of the package on Debian's mirror.
-func (p Package) URL() string { return mirror + p.poolPath() }
-
 // PURL returns the package URL that identifies the package in an SBOM.
 func (p Package) PURL() string {
 	return "pkg:deb/debian/" + p.Name + "@" + url.QueryEscape(p.Version) + "?arch=" + p.Arch + "&distro=debian-13"
@@ -56,6 +46,5 @@ func (p Package) poolPath() string {
 	return "pool/main/" + p.Source[:1] + "/" + p.Source + "/" + p.fileName()
 }
 
-func sourceURL(name, version string) string {
-	return "https://snapshot.debian.org/package/" + name + "/" + url.QueryEscape(version) + "/"
-}
+// sourceName identifies a source package, in the form that "apt-get source" takes.
+func sourceName(name, version string) string { return name + "=" + version }

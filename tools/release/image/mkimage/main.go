@@ -19,6 +19,7 @@ func main() {
 	flag.StringVar(&o.Root, "root", "../..", "the checkout")
 	flag.StringVar(&o.Version, "version", "dev", "the tag of the image")
 	flag.StringVar(&o.CacheDir, "cache", "", "`directory` for Debian's packages")
+	flag.Var(&o.Mirrors, image.MirrorsFlag, image.MirrorsUsage)
 	flag.BoolVar(&o.Fast, "fast", false, "compress less")
 	arch := flag.String("arch", runtime.GOARCH, "the GOARCH of the binary")
 	rootfs := flag.Bool("rootfs", false, "write the file system as a tar file, instead of an OCI archive")
