@@ -302,7 +302,7 @@ func (c *Client) restoreThrottle(ctx context.Context, changes []ThrottleChange, 
 		case t.isList():
 			o.notice(fmt.Sprintf("throttle: %v %s no longer lists %s", t.Resource, t.Key, t.Value))
 		default:
-			o.notice(fmt.Sprintf("throttle: %v %s is %s again", t.Resource, t.Key, *cmp.Or(t.Old, new("not set"))))
+			o.notice(fmt.Sprintf("throttle: %v %s is %s again", t.Resource, t.Key, *cmp.Or(t.Old, new("unset"))))
 		}
 	}
 	o.throttleRemains("some rates stay, because other moves use them; when those are complete, remove the rates with", shared)
