@@ -27,6 +27,8 @@ type settings struct {
 
 	// lastLogConfig saves parsing the same values for each of thousands of logs that are loaded or created together.
 	lastLogConfig atomic.Pointer[derivedLogConfig]
+	// lastAt saves validating the same dynamic values for each of the controller's decisions.
+	lastAt atomic.Pointer[derivedConfig]
 
 	rewind atomic.Pointer[ownership.Rewind] // nil without tiered storage; see findLostTiering
 
@@ -159,9 +161,28 @@ func (s *settings) listConfig(r metadata.ConfigResource, key string) (string, bo
 	return s.now().ListDefault(scope, key)
 }
 
+// at returns the configuration with the dynamic values of an image, which this node may not have applied yet.
+func (s *settings) at(img *metadata.Image) *config.Broker {
+	now, cluster, node := s.now(), img.Configs(clusterResource), img.Configs(s.nodeResource())
+	last := s.lastAt.Load()
+	if last == nil || last.base != now || !maps.Equal(last.cluster, cluster) || !maps.Equal(last.node, node) {
+		result, _ := now.With(cluster, node) // load logs the invalid values
+		last = &derivedConfig{now, cluster, node, result}
+		s.lastAt.Store(last)
+	}
+	return last.result
+}
+
+// A derivedConfig is a configuration with the inputs that it was derived from.
+type derivedConfig struct {
+	base          *config.Broker
+	cluster, node map[string]string
+	result        *config.Broker
+}
+
 // topicRules returns the topics' rules according to an image, which this node may not have applied yet.
 func (s *settings) topicRules(img *metadata.Image) func(string) controller.TopicRules {
-	c, _ := s.now().With(img.Configs(clusterResource), img.Configs(s.nodeResource()))
+	c := s.at(img)
 	return func(name string) controller.TopicRules {
 		t := c.TopicNamed(name, img.TopicConfigs(name))
 		return controller.TopicRules{MinISR: t.Int("min.insync.replicas"), Unclean: t.Bool("unclean.leader.election.enable")}
@@ -170,7 +191,7 @@ func (s *settings) topicRules(img *metadata.Image) func(string) controller.Topic
 
 // missingOverrides implements controller.Rules.MissingOverrides.
 func (s *settings) missingOverrides(img *metadata.Image) func(string) map[string]string {
-	c, _ := s.now().With(img.Configs(clusterResource), img.Configs(s.nodeResource()))
+	c := s.at(img)
 	return func(name string) map[string]string { return c.MissingOverrides(name, img.TopicConfigs(name)) }
 }
 
