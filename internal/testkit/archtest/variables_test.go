@@ -33,6 +33,7 @@ var shared = map[string]string{
 	"internal/storage/segment.blocks":        bufferPool,
 	"internal/storage/segment.chunks":        bufferPool,
 	"internal/storage/segment.scanBytes":     "counts the chunks in use for a metric of the process; no decision depends on it",
+	"internal/tier/backup.compressors":       bufferPool,
 	"vfs.direntBuffers":                      bufferPool,
 	"internal/testkit/bubble.running":        "for tests; GOMAXPROCS is process-wide",
 	"internal/testkit/golden.archives":       "for tests; the unpacked archives never change",

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -194,6 +195,12 @@ func (s *series) mayOvertake() bool {
 	return time.Since(s.head.aheadSince) >= overtakeAfter
 }
 
+// compressors holds gzip writers for reuse, because each has more than 1 MB of tables and most copies are small.
+var compressors = sync.Pool{New: func() any {
+	w, _ := gzip.NewWriterLevel(io.Discard, gzip.BestSpeed) // the level is valid
+	return w
+}}
+
 // write stores a copy and deletes the oldest ones. It does nothing if the newest copy has the same content, and returns
 // errSuperseded if that copy is later. The caller must have called refresh.
 func (s *series) write(ctx context.Context, at origin, content any, now time.Time) error {
@@ -210,8 +217,11 @@ func (s *series) write(ctx context.Context, at origin, content any, now time.Tim
 		return errSuperseded
 	}
 	var data bytes.Buffer
-	compressor, _ := gzip.NewWriterLevel(&data, gzip.BestSpeed) // the level is valid
-	if err := errors.Join(json.NewEncoder(compressor).Encode(envelope{formatVersion, now.UnixMilli(), text, &at}), compressor.Close()); err != nil {
+	compressor := compressors.Get().(*gzip.Writer)
+	compressor.Reset(&data)
+	err = errors.Join(json.NewEncoder(compressor).Encode(envelope{formatVersion, now.UnixMilli(), text, &at}), compressor.Close())
+	compressors.Put(compressor)
+	if err != nil {
 		return err
 	}
 	if err := s.objects.PutState(ctx, s.prefix+v.String(), data.Bytes()); err != nil {
