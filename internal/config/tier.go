@@ -2,6 +2,8 @@ package config
 
 import (
 	"maps"
+	"path/filepath"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/security"
@@ -135,4 +137,35 @@ func (b *Broker) WithoutTier(problem error) *Broker {
 	next.static, next.tier, next.tierErr = maps.Clone(b.static), nil, problem
 	next.static[tierEnableKey] = "false"
 	return &next
+}
+
+// Location identifies the keys of a tier, regardless of its endpoint and the working directory.
+func (t *Tier) Location() string {
+	if t.S3 != nil {
+		return "s3://" + t.S3.Bucket + "/" + t.Prefix
+	}
+	folder, err := filepath.Abs(t.Folder)
+	if err != nil {
+		folder = t.Folder
+	}
+	return "file://" + strings.TrimSuffix(filepath.ToSlash(folder), "/") + "/" + t.Prefix
+}
+
+// MovedTo returns a tier at another URL that has t's compression, encryption and other settings. An S3 URL without
+// parameters also keeps t's endpoint and credentials.
+func (t *Tier) MovedTo(url string) (*Tier, error) {
+	place, err := ParseTierURL(url)
+	if err != nil {
+		return nil, err
+	}
+	moved := *t
+	moved.URL, moved.Key, moved.Folder, moved.S3, moved.Prefix, moved.LocalLayout = place.URL, place.Key, place.Folder, place.S3, place.Prefix, false
+	if t.LocalLayout {
+		moved.ChunkSize = place.ChunkSize
+	}
+	if t.S3 != nil && place.S3 != nil && !strings.Contains(url, "?") {
+		moved.S3 = new(*t.S3)
+		moved.S3.Bucket = place.S3.Bucket
+	}
+	return &moved, nil
 }

@@ -251,3 +251,13 @@ func assign(t NewTopic, place *placer) ([][]int32, error) {
 	}
 	return assignments, nil
 }
+
+// checkRoom rejects new partitions whose metadata records would use the disk space that elections and deletions need.
+// count includes the records that the request has produced so far. Internal topics are exempt, because consumers need them.
+func (r *Rules) checkRoom(name string, count int) error {
+	if r.HasRoomForPartitions == nil || topic.IsBrokerState(name) || r.HasRoomForPartitions(count) {
+		return nil
+	}
+	return reject(PolicyViolation, "cannot create the partitions of topic %s: the disk of the active controller's metadata log is full; "+
+		"free space, enlarge the disk or delete a topic", name)
+}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
@@ -116,4 +117,10 @@ func readTag(r *kbin.Reader, want uint32) (field []byte) {
 		}
 	}
 	return field
+}
+
+// RestoredRecord returns the snapshot of a share partition in which all records from start on are available.
+func RestoredRecord(k Key, stateEpoch int32, start, nowMs int64) coordinator.Record {
+	v := value{State: State{StateEpoch: stateEpoch, StartOffset: start}, createdMs: nowMs, writtenMs: nowMs}
+	return coordinator.Record{Key: encodeKey(typeSnapshot, k), Value: encodeValue(typeSnapshot, &v)}
 }

@@ -225,3 +225,8 @@ func (x *Index) allowsSome(c *security.Caller, op Operation, t ResourceType) boo
 	}
 	return false
 }
+
+// MatchesHost reports whether the host of an ACL applies to a client's address.
+func MatchesHost(host string, addr netip.Addr) bool {
+	return host == Wildcard || blockOf(host).Contains(addr.WithZone(""))
+}

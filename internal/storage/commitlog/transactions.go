@@ -86,3 +86,6 @@ func (l *Log) DecideTxn(producerID, firstOffset int64, commit bool) error {
 	}
 	return l.txns.Decide(l.txnViewLocked(), list[i], commit)
 }
+
+// TxnMemory estimates the bytes that describe the log's transactions. It takes no lock.
+func (l *Log) TxnMemory() int64 { return l.txns.Memory(l.offsets.Load().segments) }

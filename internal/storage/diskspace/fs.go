@@ -121,3 +121,6 @@ func (f *countingFile) WriteAt(p []byte, off int64) (n int, err error) {
 
 // WholeBlocks returns the space that a file of the given size occupies.
 func WholeBlocks(size int64) int64 { return (size + blockSize - 1) &^ (blockSize - 1) }
+
+// ReadsFrom implements diskqueue.Wrapper.
+func (f *countingFile) ReadsFrom() vfs.File { return f.File }

@@ -177,3 +177,12 @@ func (m *Manager) countProducers() {
 
 // ProducerCount returns the sum over all logs of their number of producer IDs. It is updated once a minute.
 func (m *Manager) ProducerCount() int64 { return m.producerCount.Load() }
+
+// loadTimestamps reads the largest timestamp of each segment that lacks it. On a cold disk that can take many minutes, so
+// it is not part of the retention task.
+func (m *Manager) loadTimestamps(ctx context.Context) {
+	stop := func() bool { return m.halted.Load() || ctx.Err() != nil }
+	for _, l := range m.Logs() {
+		l.LoadTimestamps(stop)
+	}
+}

@@ -137,3 +137,12 @@ func (x *pagedIndex[E]) setPrefix(old *pagedIndex[E], r entryRun[E]) {
 	x.Store(v)
 	x.stored = min(old.stored, v.count())
 }
+
+// A table is a list of index entries that one goroutine appends to while others read. The entries that view returns
+// never change; truncation creates a new table.
+type table[E any] struct {
+	n       atomic.Int32
+	entries []E // the first n are published
+}
+
+func (t *table[E]) view() []E { return t.entries[:t.n.Load()] }

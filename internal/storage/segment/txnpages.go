@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sort"
+	"unsafe"
 
 	"github.com/gregor-kafka/gregor/internal/storage/crc32c"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -260,4 +261,13 @@ func (s *Segment) forgetTxnsLocked() {
 	s.txnsComplete.Store(false)
 	s.txnsVerified.Store(false)
 	s.txns.Store(nil)
+}
+
+// TxnMemory returns the size of the part of a segment's transaction index that is in memory. It takes no lock.
+func TxnMemory(s *Segment) int64 {
+	txns := s.txns.Load()
+	if txns == nil {
+		return 0
+	}
+	return int64(cap(txns.pages)*int(unsafe.Sizeof(TxnPage{})) + cap(txns.tail)*int(unsafe.Sizeof(AbortedTxn{})))
 }
