@@ -1,5 +1,6 @@
 // Package coordinator runs state machines whose durable state is the log of a partition: groups on __consumer_offsets,
-// and transactions on __transaction_state. It corresponds to Kafka's CoordinatorRuntime.
+// transactions on __transaction_state, and share partitions on __share_group_state. It corresponds to Kafka's
+// CoordinatorRuntime.
 //
 // # Shards
 //

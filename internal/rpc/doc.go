@@ -5,9 +5,13 @@
 //	                          MarkerSender         WriteTxnMarkers of the transaction coordinator
 //	                          EndOffsets           ListOffsets and OffsetForLeaderEpoch, for the consumer lag metrics
 //	                          DeadLetterProducer   Produce, for the dead letters of share groups
+//	                          RemoteLogMetadata    Produce, Fetch and ListOffsets on __remote_log_metadata
+//	to any broker             GroupExplainer       DescribeCluster, for that broker's view of a group
 //	to a txn coordinator      Peers                AddPartitionsToTxn, to verify a produce request
 //	to a share coordinator    ShareStates          the five APIs for the state of share partitions
 //	to the active controller  ClusterController    registration, heartbeats, ISR changes, directories, new topics
+//	                          SendLogReports       reports for best-log elections
+//	                          SendDiskReport       reports for self-repair
 //	                          ProducerIDAllocator  AllocateProducerIds
 //	                          Forwarder            client requests, wrapped in an Envelope
 //	to a given controller     MetadataSource       the metadata log and its snapshots, voter changes
@@ -18,6 +22,7 @@
 // # Rules
 //
 //   - Responses may come from any release of Kafka or gregor, so their lengths and contents are checked.
-//   - When the destination is this node, ClusterController, MarkerSender and ShareStates make a direct call instead.
+//   - When the destination is this node, ClusterController, MarkerSender, ShareStates and RemoteLogMetadata make a
+//     direct call instead.
 //   - A method makes one attempt unless its comment says that it retries.
 package rpc
