@@ -52,6 +52,9 @@ type Runtime[M StateMachine] struct {
 	idleWorkers atomic.Int32
 
 	// mu guards the set of shards. Lock order: Runtime.mu, then shard.mu.
+	//
+	// Invariant: a shard is stopped before it is replaced or removed, so each partition has at most one that is not
+	// stopped. Its replacement has a later epoch, or the same one after a reload. Once closed is set, shards is empty.
 	mu struct {
 		sync.RWMutex
 		shards map[int32]*shard[M] // by partition; a new leader epoch gets a new shard

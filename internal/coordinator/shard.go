@@ -38,6 +38,9 @@ type shard[M StateMachine] struct {
 	repairDeadline time.Time
 
 	// mu guards the queue, the phase and the timer. It is never held during a step or an append.
+	//
+	// Invariant: phase never returns to an earlier one, and running is false in phaseLoading. In phaseActive, running
+	// is true whenever the queue is not empty, so no event is left without a goroutine.
 	mu struct {
 		sync.Mutex
 		phase   phase

@@ -8,6 +8,8 @@ import (
 // A Budget limits the total bytes that concurrent tasks use. Each task acquires all of its bytes at once. When too few
 // are free, tasks wait in order of arrival. The zero value has no limit.
 type Budget struct {
+	// Invariant: if a task is waiting, used > 0 and the first waiter does not fit. used exceeds a nonzero size only
+	// while one larger task runs alone, or after SetSize has lowered the size.
 	mu struct {
 		sync.Mutex
 		size    int64 // 0: no limit

@@ -14,6 +14,8 @@ type List struct {
 	count atomic.Int32 // number of watches; lets Wake skip the lock when there are none
 
 	// mu guards the links of all watches in the list.
+	//
+	// Invariant: count is the length of the list whenever mu is free.
 	mu struct {
 		sync.Mutex
 		head *watch

@@ -10,7 +10,10 @@ import (
 type leadership struct {
 	epochStart int64 // the log end offset when the epoch began
 	sinceMs    int64 // when the epoch began
-	followers  []ReplicaState
+
+	// followers has one entry for each assigned replica except the leader, whether or not it is in the ISR. The entries
+	// change in place, under Partition.followers.
+	followers []ReplicaState
 }
 
 // A ReplicaState is what a leader has learned about a follower from its fetches. (Kafka class Replica.)

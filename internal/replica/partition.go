@@ -17,8 +17,10 @@ import (
 // A Partition is this broker's replica of a partition. It combines a PartitionState with a log. It is safe for
 // concurrent use.
 type Partition struct {
-	topic  *Topic
-	index  int32
+	topic *Topic
+	index int32
+	// tenure increases when this broker stops leading or resigns, and when the log continues after the end of the
+	// tier. It never decreases. See Tenure.
 	tenure atomic.Uint32
 	// leadsFrom is the first leader epoch in which this broker may lead. See Manager.Resign.
 	leadsFrom atomic.Int32

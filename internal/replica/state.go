@@ -11,13 +11,19 @@ import (
 // immutable except for the followers' positions. Methods that modify those say so, and Partition.followers guards them.
 // (Kafka classes PartitionState and Partition.)
 type PartitionState struct {
-	Leading        bool // this broker is the leader
-	Removed        bool // this broker no longer has a replica
-	Leader         int32
+	Leading bool // this broker is the leader
+	Removed bool // this broker no longer has a replica; implies !Leading
+	Leader  int32
+
+	// Invariant: neither epoch decreases from one state of a Partition to the next. Next and ApplyISRResponse ignore
+	// older ones.
 	LeaderEpoch    int32
 	PartitionEpoch int32
-	ISR            []int32    // as committed by the controller
-	Pending        *ISRChange // sent to the controller and not yet resolved, or nil
+
+	// Invariant: a pending change has the LeaderEpoch and PartitionEpoch of this state. No other change is proposed
+	// until it is resolved.
+	ISR     []int32    // as committed by the controller
+	Pending *ISRChange // sent to the controller and not yet resolved, or nil
 
 	assigned   *metadata.Partition // its ISR and epochs may be older than those above
 	leadership *leadership         // nil unless this broker is the leader and has followers

@@ -43,6 +43,8 @@ type partition struct {
 	fetching        sync.Mutex
 	offers, skipped []Range
 
+	// mu guards the fields below. window, stateEpoch and sentStart are valid once loaded is set. After that, stateEpoch
+	// is constant and sentStart never decreases.
 	mu         sync.Mutex
 	loaded     bool
 	window     window

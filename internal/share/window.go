@@ -79,6 +79,7 @@ func (d *delivery) enter(state sharestate.RecordState) {
 // A window holds the records in flight of one share partition. It does no I/O and takes the time as an argument. The
 // cost of an operation depends on the number of spans, never on the number of offsets. (Kafka class SharePartition.)
 type window struct {
+	// Invariant: start <= end, and neither decreases.
 	start, end int64  // the spans cover the offsets from start up to, but not including, end
 	spans      []span // in order; the first one is not terminal
 	scratch    []span

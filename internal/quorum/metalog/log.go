@@ -64,8 +64,11 @@ type Log struct {
 
 		snapshot uint64 // index of the newest snapshot
 
-		ancestry  Ancestry
-		committed OffsetAndEpoch // see Committed
+		ancestry Ancestry
+
+		// committed is a lower limit of the commit point; see Committed. Commit only raises it. It is replaced when the
+		// log is loaded or restarts at a snapshot.
+		committed OffsetAndEpoch
 
 		// anchored is set if the newest LeaderChange record, or without one the snapshot, states its raft index.
 		anchored bool

@@ -101,7 +101,7 @@ type Log struct {
 	// transaction index. Readers never scan a segment while they hold it.
 	mu struct {
 		sync.Mutex
-		closed          bool
+		closed          bool // never reset; implies that failure is set
 		needsIndexFiles bool // the active segment lacks them; see unlockRolled
 		recreated       bool // see Recreated
 		// truncations increases whenever syncs and views that started earlier become invalid.
@@ -120,7 +120,9 @@ type Log struct {
 
 	offsets offsets // changed under mu, read without it
 
-	uploaded atomic.Int64 // the offset after the tiered end; changed under mu
+	// uploaded is the offset after the tiered end, and is changed under mu. It is not monotonic: SetTieredEnd and a
+	// truncation may lower it, and it returns to 0 when tiering is switched off.
+	uploaded atomic.Int64
 
 	localLimit atomic.Pointer[func(wanted int64) int64] // see LimitLocalRetention
 

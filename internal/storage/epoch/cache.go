@@ -28,7 +28,8 @@ type Cache struct {
 	fs  vfs.FS
 	dir string // guarded by file
 
-	// entries is replaced by the writer, never modified.
+	// entries is replaced by the writer, never modified. The pointer is never nil. dirty is set after a change is
+	// stored, and Sync clears it before it loads the entries, so the next Sync writes a concurrent change.
 	entries  atomic.Pointer[[]checkpoint.EpochEntry]
 	dirty    atomic.Bool  // the entries are newer than the file
 	entered  atomic.Int32 // the current leader's epoch, or -1

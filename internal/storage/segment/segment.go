@@ -56,11 +56,15 @@ func (c *Config) maxTimeEntries() int   { return c.MaxIndexSize / timeEntrySize 
 // AppendAborted, TruncateTo, Recover, Seal, SetIndexLimits or Close. All other methods may run concurrently with the
 // writer and with each other.
 type Segment struct {
-	base    int64
-	cfg     Config // IndexIntervalBytes and MaxIndexSize belong to the writer
-	files   fileSet
-	log     cachedFile
-	size    atomic.Int64  // bytes of batches in .log; stored after they are written
+	base  int64
+	cfg   Config // IndexIntervalBytes and MaxIndexSize belong to the writer
+	files fileSet
+	log   cachedFile
+
+	// size is the number of bytes of batches in .log. An append raises it after the write, and a truncation lowers it
+	// before the file shrinks, so it does not exceed the file's size. Only truncation and recovery lower it.
+	size atomic.Int64
+
 	newest  atomic.Uint64 // the last appended batch: its relative offset, then its position, in 32 bits each; or 0
 	created atomic.Int64  // UnixNano
 	dirty   atomic.Bool   // .log has changed since its last sync
