@@ -80,6 +80,8 @@ func (s *session) openShare(ctx context.Context, target tool.Target, p *settings
 //
 // Every acquisition counts as a delivery, so a few runs with a small --max-messages would make the broker discard
 // records that were never printed. Unless share.acquire.mode is set, such a run acquires only as many as it needs.
+// Rarely, it acquires that many once more: franz-go may start the next fetch between handing out the records and
+// returning from the poll, and has no option that prevents it.
 func (s *session) acquireOptions(p *settings) []kgo.Opt {
 	records, wait := int64(p.integer("max.poll.records", 500, 1)), int64(500)
 	mode := p.word("share.acquire.mode", "batch_optimized")

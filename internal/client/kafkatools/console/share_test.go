@@ -2,6 +2,7 @@ package console
 
 import (
 	"context"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -11,6 +12,8 @@ import (
 )
 
 func TestShareConsumer(t *testing.T) {
+	// The delivery counts are exact only if franz-go's fetcher does not run while a poll returns; see acquireOptions.
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	tooltest.WithCluster(t, 1, "share.coordinator.state.topic.num.partitions=1", func(f *tooltest.Fixture) {
 		f.Stdin = "a\nb\nc\nd\n12345678\ne\n"
 		f.Succeeds(Producer, "@ --topic t")
