@@ -78,6 +78,7 @@ func forEachLogLoss(t *testing.T, start func(*testing.T, string) *testCluster, t
 			elr    bool
 		}{{2, true}, {1, true}, {2, false}} {
 			t.Run(fmt.Sprintf("%s %+v", name, v), func(t *testing.T) {
+				skipInShortUnless(t, name == "empty disk" || v.minISR == 2 && v.elr)
 				bubble.Test(t, func(t *testing.T) {
 					c := start(t, fmt.Sprint("min.insync.replicas=", v.minISR))
 					if !v.elr {

@@ -42,6 +42,7 @@ func TestCloneIsRejected(t *testing.T) {
 			"slow heartbeats":  {"gregor.fast.failover.enable=false", "advertised.listeners=PLAINTEXT://n1:9092"},
 		} {
 			t.Run(how+", "+when, func(t *testing.T) {
+				skipInShortUnless(t, how == "the same address" || when == "undisturbed")
 				bubble.Test(t, func(t *testing.T) {
 					c := withClone(t, settings[0], settings[1])
 					result := make(chan error, 1)

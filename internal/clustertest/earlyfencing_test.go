@@ -115,6 +115,7 @@ func TestEarlyFencingLeavesNoSingleCopy(t *testing.T) {
 	for name, replicas := range map[string][]int32{"follower": {1, 2}, "leader": {2, 1}} {
 		f := func(then string, test func(c *testCluster)) {
 			t.Run(name+" fails, "+then, func(t *testing.T) {
+				skipInShortUnless(t, name == "leader")
 				bubble.Test(t, func(t *testing.T) {
 					c := startDedicated(t, 3, "")
 					defer c.Network.Heal()

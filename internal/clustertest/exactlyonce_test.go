@@ -22,6 +22,7 @@ func TestExactlyOnce(t *testing.T) {
 	for seed := range 8 {
 		nodes, level := 1+seed%2*2, int16(seed&2)
 		t.Run(fmt.Sprintf("%d nodes, transaction version %d", nodes, level), func(t *testing.T) {
+			skipInShortUnless(t, seed < 4)
 			bubble.Test(t, func(t *testing.T) {
 				c := &copying{T: t, nodes: nodes, rng: rand.New(rand.NewPCG(uint64(seed), 0)), cluster: startCluster(t, nodes,
 					"transaction.state.log.num.partitions=2", "offsets.topic.num.partitions=2")}

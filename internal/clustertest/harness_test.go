@@ -126,3 +126,12 @@ func request[R kmsg.Response](c *testCluster, node, port int, version int16, req
 	c.Helper()
 	return c.Request(node, port, version, req).(R)
 }
+
+// skipInShortUnless chooses the rows of a slow table that -short runs. CI's race run uses -short, so those rows must
+// cover all concurrent code that the table reaches.
+func skipInShortUnless(t *testing.T, chosen bool) {
+	t.Helper()
+	if testing.Short() && !chosen {
+		t.Skip("-short runs other rows of this table")
+	}
+}

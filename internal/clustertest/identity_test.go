@@ -199,6 +199,9 @@ func TestBrokerOfAnotherHistory(t *testing.T) {
 
 // Two voters with new disks do not form a cluster after the survivor has stopped, even if they restart.
 func TestEmptyVotersRememberTheCluster(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for several startups to time out")
+	}
 	t.Parallel()
 	const file, reason = threeVoters + chartNode, "has seen an existing cluster"
 	f := func(finish func(*testCluster)) {

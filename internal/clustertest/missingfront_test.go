@@ -50,6 +50,7 @@ func TestMissingFrontIsRepaired(t *testing.T) {
 		"log starts inside of batch": {node: 4, deleted: 2, clean: true},
 	} {
 		t.Run(name, func(t *testing.T) {
+			skipInShortUnless(t, test.clean && test.deleted > 0)
 			withTwoBrokers(t, segmentPerSecond, func(c *testCluster) {
 				c.produceSegment("second", "third")
 				c.produceSegment("fourth")
@@ -102,6 +103,7 @@ func TestRetentionIsNoMissingFront(t *testing.T) {
 func TestRecoveryDoesNotSpreadDiscardedRetention(t *testing.T) {
 	for _, variant := range []string{"intact log leads", "shortened log leads", "retention stays"} {
 		t.Run(variant, func(t *testing.T) {
+			skipInShortUnless(t, variant == "shortened log leads")
 			runSupervised(t, func(c *testCluster) {
 				c.startSeparate(segmentPerSecond)
 				c.produceSegment("last copy")

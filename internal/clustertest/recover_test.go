@@ -212,6 +212,7 @@ func TestOperatorDropsNewerMetadata(t *testing.T) {
 func TestRestoredVotersStopTheOthers(t *testing.T) {
 	f := func(name, settings string, elections, changes int) {
 		t.Run(name, func(t *testing.T) {
+			skipInShortUnless(t, name == "snapshot" || name == "reused epoch")
 			runSupervised(t, func(c *testCluster) {
 				c.startSeparate(settings)
 				backups := []*vfs.Mem{c.Node(5).Disk.CrashClone(nil), c.Node(6).Disk.CrashClone(nil)}

@@ -129,6 +129,7 @@ func TestRewindSkipsProducerIDsForOtherBrokers(t *testing.T) {
 func TestRewindHoldsBackShorterRetention(t *testing.T) {
 	f := func(kind kmsg.ConfigResourceType, name, key string) {
 		t.Run(key, func(t *testing.T) {
+			skipInShortUnless(t, key == "retention.ms")
 			onClusterAndSingleNode(t, func(c *testCluster) {
 				wantHeld := func() {
 					c.Helper()

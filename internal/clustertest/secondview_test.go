@@ -66,6 +66,7 @@ func TestUnreachableFollowerKeepsItsBroker(t *testing.T) {
 	for name, action := range map[string]memnet.Action{"drop": memnet.Drop, "reject": memnet.Reject} {
 		for _, fast := range []bool{true, false} {
 			t.Run(fmt.Sprint(name, " ", fast), func(t *testing.T) {
+				skipInShortUnless(t, fast)
 				bubble.Test(t, func(t *testing.T) {
 					c, active, a, b := settled(t, fmt.Sprint("gregor.fast.failover.enable=", fast))
 					wantServing := func(topic string) {

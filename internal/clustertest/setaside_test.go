@@ -261,6 +261,7 @@ func TestReplicaAheadOfMetadataStaysStopped(t *testing.T) {
 func TestOutdatedRetentionDeletesNothing(t *testing.T) {
 	for _, policy := range []string{"delete", "compact,delete"} {
 		t.Run(policy, func(t *testing.T) {
+			skipInShortUnless(t, policy == "delete")
 			withTwoBrokers(t, uncleanElections+" log.retention.ms=600000", func(c *testCluster) {
 				c.rewindMetadata()
 				c.Start(1, 2, 3, 4, 5)

@@ -38,6 +38,9 @@ func TestCrashOfAllBrokersDuringStoreOutage(t *testing.T) {
 	for name, fault := range map[string]storetest.Fault{"down": {Err: storetest.ErrDown}, "hanging": {Hang: true}} {
 		for _, size := range []int{1, 3} {
 			for _, powerLoss := range []bool{false, true} {
+				if testing.Short() && !powerLoss {
+					continue
+				}
 				runOwning(t, size, fmt.Sprint(name, ",powerLoss=", powerLoss), func(c *owningCluster) {
 					c.begin("", "a")
 					c.Must(tryCreate(c.Context(), c.clientOf(1), tieredTopic("empty", []int32{1, 2, 3}[:size]...)))

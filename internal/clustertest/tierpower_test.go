@@ -14,6 +14,7 @@ func TestRemoteLogMetadataSurvivesPowerLoss(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(3) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			skipInShortUnless(t, seed == 0)
 			bubble.Test(t, func(t *testing.T) {
 				c := startCluster(t, 3, archiveSettings)
 				c.Must(tryCreate(c.Context(), c.clientOf(1), tieredTopic("first", 1)))
