@@ -61,6 +61,9 @@ func handleMeasured(ctx context.Context, s *Server, req kmsg.Request) (estimate,
 // No oversized request allocates more than the server's estimate, plus the cost of describing the broker's state once.
 // The factor allows for garbage, such as slices that were outgrown.
 func TestMemoryPerRequest(t *testing.T) {
+	if testing.Short() {
+		t.Skip("sends large requests")
+	}
 	if race.Enabled {
 		t.Skip("the race detector changes what is allocated")
 	}

@@ -209,7 +209,11 @@ func (h *history) lose() decision[any] {
 // The same requests, times and randomness produce identical records and responses, regardless of what else the process
 // has done.
 func TestPure(t *testing.T) {
-	const histories, steps = 10000, 12
+	const steps = 12
+	histories := uint64(10000)
+	if testing.Short() {
+		histories = 200
+	}
 	var wg sync.WaitGroup
 	for part := range uint64(runtime.GOMAXPROCS(0)) {
 		wg.Go(func() {

@@ -134,7 +134,11 @@ func (c *migratingCluster) startAndCrash(n *linkedNode) {
 // Voters that number the same batches differently elect a log with all committed batches, and converge. That holds for a
 // voter that starts late or crashes while it catches up, and for directories that return from Kafka with old anchors.
 func TestVotersWithDifferentNumberings(t *testing.T) {
-	for seed := range *migrations {
+	seeds := *migrations
+	if testing.Short() {
+		seeds = min(seeds, 4)
+	}
+	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
 				c := new(migratingCluster)

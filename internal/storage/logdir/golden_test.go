@@ -351,6 +351,9 @@ func contents(t testing.TB, fsys vfs.FS, dir string) map[string]string {
 // Every directory written by Kafka serves the records that Kafka's clients read from it, by offset and by time, after
 // both a clean and an unclean shutdown. gregor does not modify its .log files.
 func TestGolden(t *testing.T) {
+	if testing.Short() {
+		t.Skip("reads every golden directory")
+	}
 	for _, d := range golden.Dirs() {
 		f := func(name string, clean bool, lost ...string) {
 			t.Run(d.String()+"/"+name, func(t *testing.T) {

@@ -14,6 +14,9 @@ import (
 // An idle partition holds no descriptor, no memory mapping and less than 4 KiB of heap. This holds immediately after a
 // clean startup, and after recovery once the files have been idle for a while.
 func TestIdlePartitionsHoldNothing(t *testing.T) {
+	if testing.Short() {
+		t.Skip("creates many partitions")
+	}
 	const partitions = 800
 	c := testConfig(vfs.OS, t.TempDir())
 	c.Caches = segment.NewCaches()

@@ -60,6 +60,9 @@ func moveCorrupt(t *testing.T, fsys *vfs.Mem) {
 // A crash at any operation of the move of a corrupt partition loses no further records, and the next startup resumes
 // the move.
 func TestMoveCorruptCrash(t *testing.T) {
+	if testing.Short() {
+		t.Skip("tries many crash points")
+	}
 	image := newMoveImage(t).CrashClone(nil)
 	dir := "/a/orders-0/"
 	must(t, errors.Join(image.Remove(dir+"00000000000000000096.log"), image.SyncDir(dir)))
