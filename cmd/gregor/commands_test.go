@@ -64,7 +64,9 @@ func flagAliases(t *testing.T) (names []string) {
 // commandLines returns a line for each name that cmd and its descendants accept, including the hidden and deprecated ones.
 func commandLines(cmd *cobra.Command, aliases []string) []string {
 	lines := []string{cmd.CommandPath()}
-	add := func(format string, args ...any) { lines = append(lines, cmd.CommandPath()+": "+fmt.Sprintf(format, args...)) }
+	add := func(format string, args ...any) {
+		lines = append(lines, cmd.CommandPath()+": "+fmt.Sprintf(format, args...))
+	}
 	for _, alias := range cmd.Aliases {
 		add("alias %s", alias)
 	}
