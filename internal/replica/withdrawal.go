@@ -54,16 +54,26 @@ func (s *PartitionState) withdrawn(broker int32) bool {
 // requests are rejected, those that wait for a commit fail, and coordinators unload.
 func (m *Manager) Resign(id topic.Partition, topicID uuid.UUID, leaderEpoch int32) {
 	p, err := m.Partition(id)
-	if err != nil || p.TopicID() != topicID || p.leadsFrom.Load() > leaderEpoch {
+	if err != nil || p.TopicID() != topicID || !p.raiseLeadsFrom(leaderEpoch+1) {
 		return
 	}
-	p.leadsFrom.Store(leaderEpoch + 1)
 	if s := *p.State(); p.resigned(&s) {
 		s.Leading = false
 		p.tenure.Add(1)
 		m.o.OnChange(id, &s)
 		p.wakeAll()
 	}
+}
+
+// raiseLeadsFrom raises leadsFrom to epoch, and reports whether it was lower. It takes no lock, and concurrent calls
+// leave the highest of their epochs.
+func (p *Partition) raiseLeadsFrom(epoch int32) bool {
+	for from := p.leadsFrom.Load(); from < epoch; from = p.leadsFrom.Load() {
+		if p.leadsFrom.CompareAndSwap(from, epoch) {
+			return true
+		}
+	}
+	return false
 }
 
 // Resigned reports whether Resign has ended the leadership of a partition that this broker leads according to its metadata.

@@ -1,0 +1,30 @@
+package replica
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// A resignation from an older leader epoch does not undo a concurrent one from a newer epoch.
+func TestConcurrentResign(t *testing.T) {
+	const lastEpoch = 1_000_000
+	b, p, _ := led(t, testNode, 2, 3)
+	b.o.OnChange = func(topic.Partition, *PartitionState) {} // that of the testManager is not safe for concurrent use
+	var epochs atomic.Int32
+	var callers sync.WaitGroup
+	for range 4 {
+		callers.Go(func() {
+			for epoch := epochs.Add(1); epoch <= lastEpoch; epoch = epochs.Add(1) {
+				b.Resign(p.ID(), p.TopicID(), epoch)
+				if !p.resigned(&PartitionState{Leading: true, LeaderEpoch: epoch}) {
+					t.Errorf("the broker may lead in epoch %d after it has resigned from it", epoch)
+					return
+				}
+			}
+		})
+	}
+	callers.Wait()
+}
