@@ -18,7 +18,9 @@ import (
 // A stateMachine holds the Image and implements raft.FSM. raft calls it from one goroutine, which only queues the
 // committed batches. The publisher's goroutine applies them.
 type stateMachine struct {
-	now   func() time.Time
+	now func() time.Time
+	// image has only committed records, and none of an open transaction. After Read, only the publisher's goroutine
+	// replaces it. It does so before it calls the subscribers, so image can be newer than what they have seen.
 	image atomic.Pointer[metadata.Image]
 	publisher
 	changed broadcast // woken when a batch is committed or the leadership changes
@@ -35,6 +37,8 @@ type stateMachine struct {
 	replayed uint64
 
 	// mu guards the fields below. It is not held while subscribers are called.
+	//
+	// Invariant: broken is never reset, not even by a snapshot from the leader.
 	mu struct {
 		sync.Mutex
 		transactions metadata.Transactions

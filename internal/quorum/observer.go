@@ -30,13 +30,19 @@ const observerWait = 500 * time.Millisecond
 // An observer replicates the metadata log from the leader and applies the committed batches. It does not run raft and
 // has no vote. It corresponds to Kafka's KafkaRaftClient on a node that is not a voter (docs/decisions/0021).
 type observer struct {
-	q      *Quorum
+	q *Quorum
+	// leader is never nil, and its epoch never decreases. The observer's goroutine replaces it only after it has
+	// written the new leader to quorum-state.
 	leader atomic.Pointer[LeaderAndEpoch]
 	cancel context.CancelFunc
 
+	// highWatermark is the leader's, so it can exceed the end of this log. It is not stored, so it can also be below
+	// applied.
 	highWatermark atomic.Int64 // the highest high watermark received, or -1
 
 	// The following fields belong to the observer's goroutine.
+	//
+	// Invariant: applied.Offset never decreases, and is at most the log end offset.
 	address   string         // target of the next request
 	turn      int            // position in the round robin over Quorum.Addresses
 	applied   OffsetAndEpoch // all earlier batches are committed and queued for the publisher

@@ -47,6 +47,11 @@ type proposals struct {
 	committing chan struct{} // holds a token while raft commits a batch or the leadership is transferred
 
 	// mu is held only for the time it takes to queue a proposal.
+	//
+	// Invariant: last is nil exactly if no proposal is in flight, and then failure and tail.Image are nil too.
+	//
+	// Invariant: tail.version never decreases. Each proposal, failure and new epoch raises it, so at most one proposal
+	// is accepted for each version. Publishing a batch does not raise it.
 	mu struct {
 		sync.Mutex
 		closed  bool

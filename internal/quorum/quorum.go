@@ -59,6 +59,9 @@ type Quorum struct {
 	history    historyState
 	admission  admission
 
+	// Invariant: the epoch in announced never decreases. It can be ahead of state.Epoch, because it is recorded before
+	// raft processes the request. Each request stores a new pointer, so leaderWatch compares pointers to detect a later
+	// request.
 	leaderHint  atomic.Pointer[LeaderAndEpoch] // see SetLeaderHint
 	rejections  sync.Map                       // node id to the last reason for which that voter rejected a Hello
 	byIndex     sync.Map                       // raft address to whether that voter runs a release without positions
@@ -72,6 +75,7 @@ type Quorum struct {
 	leaderChanges broadcast // see LeaderChanged
 	greetings     broadcast // woken when another voter connects
 
+	// Installing a snapshot does not change lastApplied, so it can be below the index of the newest snapshot.
 	commits       chan struct{} // the committed offset has advanced
 	wake          chan struct{} // a snapshot is due
 	snapshotting  chan struct{} // holds a token while a snapshot is taken or installed

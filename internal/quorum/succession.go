@@ -30,6 +30,7 @@ func (q *Quorum) LeaderHeard() time.Time {
 
 // A succession holds the last two leaders that this node has known. Its methods may be called concurrently.
 type succession struct {
+	// Invariant: previous.epoch < current.epoch, unless both are 0. Neither decreases.
 	mu                sync.Mutex
 	current, previous tenure
 }

@@ -8,6 +8,7 @@ import (
 // A ballot records which voters have voted for this node in the newest election. The LeaderChange record lists them,
 // but raft only counts them.
 type ballot struct {
+	// Invariant: term never decreases, and voters has only votes from that term. It may list a voter twice.
 	mu struct {
 		sync.Mutex
 		term   uint64

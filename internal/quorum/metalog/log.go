@@ -51,6 +51,13 @@ type Log struct {
 	// snapshots from one goroutine.
 	mu struct {
 		sync.Mutex
+		// Invariant: until the log is closed, the entries cover the offsets [firstBase, nextOffset) without a gap, and
+		// their epochs never decrease. The segments may also hold batches before firstBase, which a snapshot covers.
+		//
+		// Invariant: committed.Offset <= nextOffset. A truncation below the committed offset fails the log instead.
+		//
+		// An index counts batches and an offset counts records, so neither can be computed from the other. An entry's
+		// index changes only while the log is loaded.
 		segments   []*logSegment // sorted by base offset; the last one is the active segment
 		entries    []entry       // entries with the indexes [firstIndex, firstIndex+len)
 		firstIndex uint64
@@ -128,6 +135,8 @@ type tornTail struct {
 type logSegment struct {
 	base int64
 	file vfs.File
+	// size is the end of the last valid batch. An append raises it only after the sync. It changes under Log.mu, and
+	// the goroutine that appends reads it without the lock.
 	size int64
 }
 

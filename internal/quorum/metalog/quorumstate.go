@@ -66,6 +66,11 @@ type QuorumState struct {
 	newest atomic.Int32 // data.LeaderEpoch, for readers that must not wait for the disk
 	vote   atomic.Int32 // see Vote
 
+	// mu guards data, and is held while the file is written. newest and vote change only with data, in setLocked.
+	//
+	// Invariant: data.LeaderEpoch never decreases. SetUint64 rejects a lower epoch, and the caller of RecordLeader must
+	// not pass one. data is also ahead of the file if the log had a later epoch at startup, or if writeEpochLocked has
+	// hidden a write error.
 	mu   sync.Mutex
 	data quorumStateData // the file's content, except for a new epoch of the only voter
 }

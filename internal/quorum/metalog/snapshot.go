@@ -48,6 +48,9 @@ type Snapshots struct {
 	fail      *failure
 
 	// mu guards newest. It is taken before Log.mu.
+	//
+	// After startup, a snapshot becomes the newest only when its file is durable. snapshotSink.Close rejects one that
+	// ends before the newest, but does not hold mu until it replaces it, so sinks must be closed one at a time.
 	mu struct {
 		sync.Mutex
 		newest snapshot
