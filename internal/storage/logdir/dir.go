@@ -47,6 +47,9 @@ type dir struct {
 	brokerEpoch  int64
 
 	// mu guards the state of the directory. It is never held across I/O.
+	//
+	// Invariant: err, listed and loaded are never reset, so a directory stays offline until the broker restarts. loaded
+	// implies listed.
 	mu struct {
 		sync.Mutex
 		err    error // the *DirError that took the directory offline, or nil

@@ -39,6 +39,9 @@ type mover struct {
 	// a log and its copy are truncated.
 	steps partitionLocks
 
+	// mu guards the two maps, but not the verifications themselves. A partition is in busy while one goroutine runs a
+	// round of its move. A verification is added before its future log is registered, and removed after the registry
+	// has dropped or promoted that log.
 	mu struct {
 		sync.Mutex
 		busy          map[topic.Partition]bool

@@ -13,6 +13,7 @@ import (
 // Lock order: partition locks in partition order, then dir.changing in the order of the directories, then dir.writing,
 // then registry.mu, dir.mu or the locks of a log.
 type partitionLocks struct {
+	// mu guards held, which has an entry exactly for the partitions that are locked. It is not held during a wait.
 	mu   sync.Mutex
 	held map[topic.Partition]chan struct{} // the holder closes the channel to unlock
 }

@@ -15,6 +15,9 @@ import (
 // A registry maps partitions to their open logs and directories.
 type registry struct {
 	// mu guards the maps and dir.logCount. It is never held across I/O.
+	//
+	// Invariant: a directory's logCount is the number of its entries in logs, futures and reserved. The entries of an
+	// offline directory stay until Manager.sweep. putIn and reserve take dir.mu while they hold mu.
 	mu        sync.RWMutex
 	logs      map[topic.Partition]entry
 	futures   map[topic.Partition]entry // future logs of moves in progress

@@ -9,6 +9,8 @@ import (
 // new log. Thousands of logs may be created at once, so a few workers share the tasks; they exit when the queue is
 // empty. Tasks that are dropped at shutdown are not lost, because closing a log does the same work.
 type taskQueue struct {
+	// Invariant: workers <= taskWorkers, and workers > 0 while the queue is not empty. After Halt, workers also counts
+	// goroutines that were never started.
 	sync.Mutex
 	queue   []func()
 	workers int
