@@ -9,6 +9,8 @@ import (
 // A clientSession is the follower's side of an incremental fetch session (KIP-227). The leader remembers the requested
 // partitions, so the follower sends only changes. It is pure. (Kafka class FetchSessionHandler.)
 type clientSession struct {
+	// id and epoch are those of the next request. If epoch is InitialEpoch, that is a full fetch, and id is the session
+	// that it closes, or 0.
 	id, epoch int32
 	known     map[PartitionID]RequestedPartition // the leader's copy, provided that every request has arrived
 }

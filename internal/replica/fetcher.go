@@ -57,6 +57,9 @@ type fetcher struct {
 	}
 
 	// Only the loop uses the fields below.
+	//
+	// The loop can move to another goroutine (see stepRunner.takeOver), but runs on one at a time. followed lags behind
+	// Partition.fetcher until the loop has applied mu.changes.
 	round     context.Context // of the fetches since the last call of cancelRound
 	followed  map[PartitionID]*followedPartition
 	session   clientSession

@@ -21,6 +21,9 @@ type fetchers struct {
 	stepBytes atomic.Int64 // see Manager.StepMemory
 
 	// mu guards the fields below, Partition.fetcher and Partition.followedIn. Lock order: mu, then fetcher.mu.
+	//
+	// Invariant: for each fetcher in running, partitions is above 0 and counts the Partitions that point to it. A
+	// fetcher that has left running is canceled but may still run steps, concurrently with a new one for its key.
 	mu struct {
 		sync.Mutex
 		running map[fetcherKey]*runningFetcher

@@ -23,6 +23,9 @@ type isrSender struct {
 	done   sync.WaitGroup
 
 	// mu guards the queue.
+	//
+	// Invariant: busy is set while the queue is not empty. At most one goroutine sends, so at most one AlterPartition
+	// request is in flight.
 	mu struct {
 		sync.Mutex
 		queue  []isrItem

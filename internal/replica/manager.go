@@ -80,6 +80,8 @@ type Options struct {
 // A Manager holds the partitions of this broker. All methods may be called concurrently,
 // except Apply.
 type Manager struct {
+	// Only Apply changes topics, image and applied. It stores image after it has removed the deleted topics and before
+	// it updates the other partitions, so the state of a partition can be older than image.
 	o              Options
 	topics         topics
 	image          atomic.Pointer[metadata.Image] // of the last Apply

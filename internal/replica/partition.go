@@ -22,7 +22,8 @@ type Partition struct {
 	// tenure increases when this broker stops leading or resigns, and when the log continues after the end of the
 	// tier. It never decreases. See Tenure.
 	tenure atomic.Uint32
-	// leadsFrom is the first leader epoch in which this broker may lead. See Manager.Resign.
+	// leadsFrom is the first leader epoch in which this broker may lead. It never decreases, and changes without a
+	// lock. See Manager.Resign.
 	leadsFrom atomic.Int32
 	// flushWanted is set after an append that no follower has to confirm, until the next sync starts.
 	flushWanted atomic.Bool

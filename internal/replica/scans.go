@@ -52,6 +52,7 @@ func positionOf(q reader.Query) readPosition { return readPosition{q.Offset, q.I
 type scanQueue struct {
 	closed atomic.Bool // stops the scans
 
+	// Invariant: workers <= scanWorkers, and workers > 0 while queued is not empty.
 	mu      sync.Mutex // also guards changes of Partition.scan; it is locked before fetchers.mu
 	queued  []*scan
 	workers int

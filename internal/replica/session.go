@@ -43,6 +43,9 @@ type Sessions struct {
 	o SessionOptions
 
 	// mu guards the fields below and the marked fields of every Session. It is held only briefly.
+	//
+	// Invariant: byID has at most Slots sessions. ofConsumers and ofFollowers are the sums of charged over its sessions
+	// of each kind. A session can be removed while it is busy, and is then no longer charged.
 	mu struct {
 		sync.Mutex
 		byID      map[int32]*Session
@@ -92,6 +95,10 @@ type Session struct {
 	ID     int32
 	useIDs bool // topics are identified by ID (Fetch version 13 and later)
 
+	// The request that has set busy owns these fields, without a lock.
+	//
+	// Invariant: count is the number of partitions in byID if useIDs is set, and otherwise in byName. Each of them is
+	// either idle or in the list from first to last.
 	byName map[string]*sessionTopic
 	byID   map[uuid.UUID]*sessionTopic
 	first  *FetchPartition // head of the active partitions, linked through FetchPartition.session
@@ -102,6 +109,8 @@ type Session struct {
 	lastFullRead time.Time
 
 	// Guarded by Sessions.mu.
+	//
+	// Invariant: epoch > 0. Each Acquire that succeeds raises it by one, and it wraps around to 1.
 	epoch      int32 // expected in the next request
 	busy       bool
 	privileged bool // the client is a follower

@@ -44,10 +44,14 @@ type stepPool struct {
 	workersMax int
 
 	// Only the fetcher's loop uses these fields.
+	//
+	// Invariant: bytes > 0 while dropped is not empty, so a later release ends the dropped steps. bytes may exceed
+	// bytesMax; see hasRoom.
 	bytesMax int
 	bytes    int           // of the records that steps have copied
 	dropped  []droppedStep // oldest first
 
+	// Invariant: workers <= workersMax, and workers > 0 while the queue is not empty.
 	mu struct {
 		sync.Mutex
 		queue   []*step

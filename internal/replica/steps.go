@@ -82,6 +82,8 @@ type stepRunner struct {
 
 	pools map[poolKey]*stepPool
 
+	// Invariant: busy is the number of followedPartitions whose pace.busy is set. That includes those that a change has
+	// since removed from fetcher.followed or replaced in it.
 	busy       int           // partitions
 	progressAt time.Duration // when a step last went to the background or ended there
 	batch      int           // counts the calls of runQueued
