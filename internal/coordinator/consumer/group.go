@@ -15,6 +15,8 @@ import (
 type Group struct {
 	id string
 	epochs
+	// members includes the changes that are not committed yet. A Change replaces a Member instead of modifying it,
+	// because Undo and the derived fields need the old value.
 	members  map[string]*Member
 	resolved map[string]*Resolved // by pattern
 
@@ -31,6 +33,9 @@ type Group struct {
 
 // epochs holds the state that belongs to the group as a whole and not to a member.
 type epochs struct {
+	// The target assignment is outdated while TargetEpoch < Epoch. A Change raises Epoch by one at a time, and sets
+	// TargetEpoch only to Epoch. Undo and AddClassicMembers can lower both. Replay takes each from its own record, so
+	// they can be in any order while a compacted log is loaded.
 	Epoch       int32
 	TargetEpoch int32
 	targetMs    int64 // when the target was computed; 0 allows the next computation immediately

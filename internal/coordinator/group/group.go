@@ -50,6 +50,8 @@ type classic struct {
 	state State
 	since int64 // Unix time in ms when the state was entered; -1 if unknown
 
+	// generation increases in memory when a join phase ends, before it is written. The next coordinator can therefore
+	// load a lower generation than the members know.
 	generation   int32
 	protocolType string // "" until the first join
 	protocol     string // selected for the current generation; "" if there is none

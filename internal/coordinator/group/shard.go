@@ -20,6 +20,8 @@ type Shard struct {
 	// shareGroups indexes the share groups whose creation is committed. It is nil until there is one.
 	shareGroups map[*group]*shareGroup
 	// transactions holds the offsets of open transactions, by producer ID.
+	//
+	// Invariant: it has no empty transaction, and every group ID in it is in groups and has at least one offset.
 	transactions map[int64]transaction
 	timers       coordinator.Timers[timerKey]
 

@@ -17,7 +17,9 @@ const uncombinedMax = 32
 type shard struct {
 	c         *Coordinator
 	partition int32
-	entries   map[Key]*entry
+	// entries includes the changes whose writes are in flight. lastOffset and entry.snapshotOffset reflect only
+	// committed records.
+	entries map[Key]*entry
 
 	lastOffset int64 // of the last committed record; -1 if there is none
 	replayed   int   // records that were loaded
@@ -29,6 +31,8 @@ type shard struct {
 // An entry is the state of one share partition.
 type entry struct {
 	revocable
+	// snapshotOffset is 0 until the first snapshot of a new entry is committed, which prevents pruning. If the log had
+	// no snapshot of the entry, it is the offset of the first update.
 	snapshotOffset int64  // of the latest committed snapshot
 	updateKey      []byte // encoded on first use
 }
@@ -36,6 +40,11 @@ type entry struct {
 // revocable is the part of an entry that changes before the write is committed. A copy of it undoes later changes,
 // because they only append to Batches or replace the slice.
 type revocable struct {
+	// Invariant: LeaderEpoch <= leaderEpochMax. Unless it is undone, no request lowers leaderEpochMax or StateEpoch,
+	// and only Initialize lowers StartOffset. leaderEpochMax is not stored: loading takes it from the records that are
+	// not pruned.
+	//
+	// Batches may overlap, and may have offsets below StartOffset, until they are combined.
 	value
 	combined       int   // length of Batches when they were last combined
 	updates        int   // since the latest snapshot

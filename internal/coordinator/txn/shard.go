@@ -10,14 +10,18 @@ import (
 
 // A shard is the state of one partition of __transaction_state. It implements coordinator.StateMachine.
 type shard struct {
-	o      *Options
-	times  *Times
+	o     *Options
+	times *Times
+	// Invariant: an entry in ids is Dead only while the first write of its ID is in flight. Each timer belongs to an
+	// entry in ids that has no write in flight.
 	ids    map[string]*entry
 	timers coordinator.Timers[string]
 }
 
 // An entry holds the committed state of a transactional ID and tracks the work in progress for it.
 type entry struct {
+	// Invariant: after loading, Transaction changes only when a write is committed. writing is set while the ID's only
+	// write is in flight, and the state that it proposes is not visible here.
 	Transaction
 	writing        bool
 	markersWritten bool          // the transaction is prepared, and all its markers have been written

@@ -42,6 +42,8 @@ func (p Producer) isExhausted() bool { return p.Epoch > maxProducerEpoch }
 // A Transaction is the state of a transactional ID (Kafka's TransactionMetadata). It is an immutable value: its methods
 // implement the state transitions and return the next state.
 type Transaction struct {
+	// Invariant: Partitions is empty unless State is Ongoing, PrepareCommit or PrepareAbort. A transition lowers
+	// Producer.Epoch only together with a new Producer.ID.
 	ID         string
 	Producer   Producer
 	State      State
