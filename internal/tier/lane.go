@@ -14,6 +14,8 @@ type lane struct {
 	job     func(*partition) error
 	backoff backoff.Backoff // the delays of a job that has not failed yet
 
+	// Invariant: until closed is set, a partition with a slot is in exactly one of three states: in queue, running, or
+	// waiting for slot.retry. workers exceeds limit only after setLimit has lowered it.
 	mu      sync.Mutex // guards the fields below
 	slots   map[*partition]*slot
 	queue   []*partition

@@ -41,6 +41,8 @@ type partition struct {
 
 // A tenure is the work of a leader in one leader epoch, or the work on a deleted topic.
 type tenure struct {
+	// Invariant: ctx is canceled when the tenure is removed from partition.tenure, and a tenure never returns there.
+	// loaded is never reset.
 	epoch  int32
 	began  time.Time
 	ctx    context.Context // ends with the tenure

@@ -20,6 +20,7 @@ func keyOf(p remote.Partition) partitionKey { return partitionKey{p.TopicID, p.I
 
 // A partition is the replayed state of one user partition, including changes that are not published yet.
 type partition struct {
+	// Invariant: byID and View.segments have the same entries. byID may be nil if there are none.
 	View
 	byID    map[uuid.UUID]*entry
 	changed bool // it is in shard.changed
@@ -65,6 +66,9 @@ type shard struct {
 	decoded    change
 
 	// mu guards the published state. It is not held while records are applied or other locks are taken.
+	//
+	// Invariant: views and at change together, and lag behind the writer's fields until publish. Only reset lowers
+	// at.next or clears ready, and it also drops all views.
 	mu struct {
 		sync.Mutex
 		views map[partitionKey]*View

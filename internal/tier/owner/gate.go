@@ -96,6 +96,8 @@ func (s *status) permits(a Access) error {
 type Gate struct {
 	o      Options
 	bucket bucket
+	// status is never nil, and only Run's goroutine replaces it. It closes replaced of the old status afterwards, so a
+	// waiter that wakes up loads a newer one.
 	status atomic.Pointer[status]
 	wake   chan struct{}
 	ended  chan struct{}

@@ -58,6 +58,10 @@ type Reader struct {
 	cancel  context.CancelFunc
 	running sync.WaitGroup
 
+	// mu guards the fields below. Close cancels ctx under it, so that no task starts afterwards.
+	//
+	// Invariant: no key is in both tasks and waiting. tasks exceeds Settings.Reads only after that was lowered. The
+	// goroutine that removes a task from tasks owns its result, and must release it or pass it on.
 	mu      sync.Mutex
 	tasks   map[taskKey]*task
 	waiting queue // the reads that found too many tasks
