@@ -51,6 +51,8 @@ type detector struct {
 
 // evidence is what is known about one registration of a broker.
 type evidence struct {
+	// Invariant: heartbeat is not after alive, and neither goes back. epoch is constant: a later registration gets new
+	// evidence.
 	epoch     int64
 	heartbeat time.Time // the last direct contact; zero before the first one
 	alive     time.Time // the last sign of life, direct or not

@@ -50,6 +50,8 @@ type Monitor struct {
 	alarms chan struct{} // capacity 1
 	probes sync.WaitGroup
 
+	// mu guards the fields below, the detector, and the fields of each target from verified on. The detector can belong
+	// to an earlier epoch until the next call of lock, which drops it with all its evidence.
 	mu       sync.Mutex
 	detector *detector // nil unless the controller is active
 	epoch    int32     // the quorum's epoch, to which the detector belongs

@@ -21,6 +21,8 @@ const (
 
 // A Manager holds the quotas of a node. It is safe for concurrent use.
 type Manager struct {
+	// ofClients and generation change only under mu. generation is above 0 once ofClients has been set, so it never
+	// matches an Account whose generation is 0.
 	ofClients  atomic.Bool   // a user or client ID quota exists
 	generation atomic.Uint64 // incremented to invalidate the sensors that Accounts have cached
 
@@ -33,6 +35,8 @@ type Manager struct {
 
 // A table holds the quotas of one kind.
 type table struct {
+	// Invariant: bytes is the sum of Entity.bytes over the keys of sensors, and sensors is empty if limits is. bytes
+	// can exceed sensorsBytesMax, because a shared sensor is created even if there is no room.
 	windows Windows
 	limits  map[Entity]float64 // in recorded units per second
 	sensors map[Entity]*sensor

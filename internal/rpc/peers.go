@@ -21,6 +21,9 @@ type Peers struct {
 	options func(broker int32) peer.Options
 
 	// mu is not held while a connection is in use.
+	//
+	// Invariant: each broker in unfenced is unfenced in image, with the broker epoch of its period. A period's idle and
+	// all change only under mu, and only while the period is in unfenced.
 	mu struct {
 		sync.Mutex
 		image    *metadata.Image

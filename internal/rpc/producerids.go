@@ -25,6 +25,9 @@ type ProducerIDAllocator struct {
 	Timeout    time.Duration          // how long Next waits for a new block
 	Logger     *slog.Logger
 
+	// mu guards the fields below. The IDs [next, end) are unused.
+	//
+	// Invariant: refilled is not nil only while next == end, so a new block never replaces unused IDs.
 	mu        sync.Mutex
 	next, end int64
 	refilled  chan struct{} // closed when the pending request for a block has finished; nil if no request is pending

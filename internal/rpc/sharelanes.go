@@ -23,6 +23,9 @@ type shareLaneKey struct {
 
 // A shareLane has the calls that wait because their lane has too many requests in flight.
 type shareLane struct {
+	// ShareStates.mu guards both fields.
+	//
+	// Invariant: inFlight <= shareRequestsInFlight, and they are equal while a call is waiting.
 	inFlight int
 	waiting  []*shareCall
 }

@@ -29,6 +29,8 @@ var (
 type pendingAuth struct {
 	bytesMax int // one address may hold half
 
+	// Invariant: each connection in all is also in the queue of its origin, and the bytes of a queue are the sum over
+	// its connections. Whenever mu is free, the limits of bytesMax hold and byAddr has no empty queue.
 	mu     sync.Mutex // also guards the pendingConns
 	all    pendingQueue
 	byAddr map[netip.Addr]*pendingQueue // keyed by originOf

@@ -29,6 +29,8 @@ type pool struct {
 	size         int64
 	graceSeconds int64 // seconds that a share may wait for its client before it counts as slow
 
+	// Invariant: holders has exactly the shares with held > 0, and used is the sum of their held without the overdraft.
+	// Whenever mu is free, there is an overdraft if there is a waiter. Only resize can raise used above size.
 	mu struct {
 		sync.Mutex
 		used      int64 // by all shares except the overdraft

@@ -100,6 +100,8 @@ type Server struct {
 
 	room sync.Cond // uses mu; signaled when a connection closes or the limits change
 
+	// Invariant: perIP and the open counts in byListener each add up to len(conns), and perIP has no zero entry. They
+	// include displaced connections, whereas the limits All and Descriptors do not.
 	mu struct {
 		sync.Mutex
 		listeners  []net.Listener
