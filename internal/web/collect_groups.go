@@ -7,6 +7,7 @@ import (
 	"strconv"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/lag"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -48,47 +49,50 @@ const uncommitted = -1
 
 // Groups collects the metrics of the group coordinator, including consumer lag.
 func Groups(c *group.Coordinator, v *ClusterView, leaders *rpc.EndOffsets, logger *slog.Logger) Collector {
-	reader := &lagReader{view: v, groups: c, leaders: leaders, logger: logger}
+	reader := &lagReader{collector: lag.Collector{
+		NodeID: v.NodeID, Metadata: v.Metadata, Groups: c, Replicas: v.Replicas, Leaders: leaders, Logger: logger, Current: v.Current,
+		GroupsTimeout: coordinatorTimeout, RemoteTimeout: leaderTimeout, Skip: lacksSeries,
+	}}
 	return func(w *metrics.Writer) {
 		s := reader.read()
-		writeGroupCounts(w, &s.stats)
+		writeGroupCounts(w, &s.Stats)
 		w.Begin(rebalanceTimes)
 		w.Histogram(c.RebalanceTimes())
-		w.Single(groupsLeftOut, int64(s.stats.NumGroups()-len(s.groups)))
+		w.Single(groupsLeftOut, int64(s.Stats.NumGroups()-len(s.Groups)))
 		w.Begin(lagUnknown)
-		for _, leader := range slices.Sorted(maps.Keys(s.unknown)) {
-			w.Int(int64(s.unknown[leader]), strconv.Itoa(int(leader)))
+		for _, leader := range slices.Sorted(maps.Keys(s.Unknown)) {
+			w.Int(int64(s.Unknown[leader]), strconv.Itoa(int(leader)))
 		}
 		_, limit := v.Limits()
-		shown := limitOffsets(s.topics, limit)
+		shown := limitOffsets(s.Topics, limit)
 		w.Single(offsetsLeftOut, int64(shown.omitted))
 		writeGroups(w, s, shown, v.Replicas)
-		if s.current {
+		if s.Current {
 			writeExportedGroups(w, s, shown)
-			writePastEnd(w, s.topics)
+			writePastEnd(w, s.Topics)
 		}
 	}
 }
 
 // shownOffsets describes the offsets that get per-partition series.
 type shownOffsets struct {
-	topics      []groupTopic
+	topics      []lag.GroupTopic
 	omitted     int  // committed offsets that are not in topics
 	uncommitted bool // the limit leaves room for the partitions without a committed offset
 }
 
 // limitOffsets selects at most limit offsets. It selects all of a group's offsets in a topic or none, so that a sum over
 // the partitions is never too low.
-func limitOffsets(topics []groupTopic, limit int) (s shownOffsets) {
-	s.topics = make([]groupTopic, 0, len(topics))
+func limitOffsets(topics []lag.GroupTopic, limit int) (s shownOffsets) {
+	s.topics = make([]lag.GroupTopic, 0, len(topics))
 	room, partitions := limit, 0
 	for _, t := range topics {
-		partitions += len(t.topic.ends)
-		if len(t.offsets) > room {
-			s.omitted += len(t.offsets)
+		partitions += len(t.Topic.Partitions)
+		if len(t.Offsets) > room {
+			s.omitted += len(t.Offsets)
 			continue
 		}
-		s.topics, room = append(s.topics, t), room-len(t.offsets)
+		s.topics, room = append(s.topics, t), room-len(t.Offsets)
 	}
 	s.uncommitted = partitions <= limit
 	return s
@@ -96,10 +100,10 @@ func limitOffsets(topics []groupTopic, limit int) (s shownOffsets) {
 
 // writeOffsets writes a family that has a sample for each committed offset, unless value returns noSample. With fill, it
 // also has one for each other partition of the same topics.
-func writeOffsets(w *metrics.Writer, f *metrics.Family, topics []groupTopic, fill bool, value func(*topicEnds, group.Committed) int64) {
+func writeOffsets(w *metrics.Writer, f *metrics.Family, topics []lag.GroupTopic, fill bool, value func(*lag.Topic, group.Committed) int64) {
 	w.Begin(f)
 	for _, t := range topics {
-		w.Series(t.group, t.topic.Name)
+		w.Series(t.Group, t.Topic.Name)
 		next := int32(0)
 		fillTo := func(end int32) {
 			for ; fill && next < end; next++ {
@@ -107,88 +111,88 @@ func writeOffsets(w *metrics.Writer, f *metrics.Family, topics []groupTopic, fil
 			}
 			next = end + 1
 		}
-		for _, o := range t.offsets {
+		for _, o := range t.Offsets {
 			fillTo(o.Partition)
-			if v := value(t.topic, o); v != noSample {
+			if v := value(t.Topic, o); v != noSample {
 				w.Numbered(o.Partition, v)
 			}
 		}
-		fillTo(int32(len(t.topic.ends)))
+		fillTo(int32(len(t.Topic.Partitions)))
 	}
 }
 
-func committedOffset(_ *topicEnds, o group.Committed) int64 { return o.Offset }
+func committedOffset(_ *lag.Topic, o group.Committed) int64 { return o.Offset }
 
-// lag is negative if the group has committed an offset beyond the end of the log.
-func lag(t *topicEnds, o group.Committed) int64 {
-	if end := t.ends[o.Partition]; end != noSample {
-		return end - o.Offset - int64(o.Complete)
+// leaderLag is negative if the group has committed an offset beyond the end of the log.
+func leaderLag(t *lag.Topic, o group.Committed) int64 {
+	if records, known := t.Lag(o); known {
+		return records
 	}
 	return noSample
 }
 
-func writeGroups(w *metrics.Writer, s *lagSnapshot, shown shownOffsets, replicas *replica.Manager) {
+func writeGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets, replicas *replica.Manager) {
 	w.Begin(groupSize)
-	for _, d := range s.groups {
+	for _, d := range s.Groups {
 		w.Int(int64(d.Members), d.Group, d.Type, d.State)
 	}
 	w.Begin(groupRebalances)
-	for _, d := range s.groups {
+	for _, d := range s.Groups {
 		w.Int(int64(d.Rebalances), d.Group)
 	}
 	writeOffsets(w, groupOffset, shown.topics, false, committedOffset)
-	writeOffsets(w, groupLag, shown.topics, false, func(t *topicEnds, o group.Committed) int64 {
-		end := t.ends[o.Partition]
-		if end == noSample {
-			var hosted bool
-			if end, hosted = replicas.LocalHighWatermark(t.ID, o.Partition); !hosted {
-				return noSample
-			}
+	writeOffsets(w, groupLag, shown.topics, false, func(t *lag.Topic, o group.Committed) int64 {
+		if records, known := t.Lag(o); known {
+			return max(0, records)
+		}
+		end, hosted := replicas.LocalHighWatermark(t.ID, o.Partition)
+		if !hosted {
+			return noSample
 		}
 		return max(0, end-o.Offset-int64(o.Complete))
 	})
 }
 
 // writePastEnd uses only the end offsets of leaders, because a follower's high watermark can be below a valid offset.
-func writePastEnd(w *metrics.Writer, topics []groupTopic) {
+func writePastEnd(w *metrics.Writer, topics []lag.GroupTopic) {
 	w.Begin(groupPastEnd)
 	for _, t := range topics {
 		var count int64
-		for _, o := range t.offsets {
-			if t.topic.ends[o.Partition] != noSample && lag(t.topic, o) < 0 {
+		for _, o := range t.Offsets {
+			if records, known := t.Topic.Lag(o); known && records < 0 {
 				count++
 			}
 		}
 		if count > 0 {
-			w.Int(count, t.group, t.topic.Name)
+			w.Int(count, t.Group, t.Topic.Name)
 		}
 	}
 }
 
-func writeExportedGroups(w *metrics.Writer, s *lagSnapshot, shown shownOffsets) {
+func writeExportedGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets) {
 	w.Begin(exporterMembers)
-	for _, d := range s.groups {
+	for _, d := range s.Groups {
 		w.Int(int64(d.Members), d.Group)
 	}
 	writeOffsets(w, exporterOffset, shown.topics, shown.uncommitted, committedOffset)
-	writeOffsets(w, exporterLag, shown.topics, shown.uncommitted, lag)
+	writeOffsets(w, exporterLag, shown.topics, shown.uncommitted, leaderLag)
 	w.Begin(exporterOffsetSum)
-	for _, t := range s.topics {
-		missing := int64(len(t.topic.ends) - len(t.offsets))
-		w.Int(t.sum(committedOffset)+missing*uncommitted, t.group, t.topic.Name)
+	for _, t := range s.Topics {
+		missing := int64(len(t.Topic.Partitions) - len(t.Offsets))
+		w.Int(sumOffsets(t, committedOffset)+missing*uncommitted, t.Group, t.Topic.Name)
 	}
 	w.Begin(exporterLagSum)
-	for _, t := range s.topics {
-		if sum := t.sum(lag); sum != noSample {
-			w.Int(sum, t.group, t.topic.Name)
+	for _, t := range s.Topics {
+		if sum := sumOffsets(t, leaderLag); sum != noSample {
+			w.Int(sum, t.Group, t.Topic.Name)
 		}
 	}
 }
 
-// sum adds up a value of all committed offsets. It returns noSample if one of the values is noSample.
-func (t *groupTopic) sum(value func(*topicEnds, group.Committed) int64) (sum int64) {
-	for _, o := range t.offsets {
-		v := value(t.topic, o)
+// sumOffsets adds up a value of all committed offsets. It returns noSample if one of the values is noSample.
+func sumOffsets(t lag.GroupTopic, value func(*lag.Topic, group.Committed) int64) (sum int64) {
+	for _, o := range t.Offsets {
+		v := value(t.Topic, o)
 		if v == noSample {
 			return noSample
 		}

@@ -47,7 +47,7 @@ var order = [][]string{
 	{"internal/share", "internal/offline/restore"},
 	{"internal/errcode"},
 	{"internal/rpc"},
-	{"internal/api"},
+	{"internal/api", "internal/lag"},
 	{"internal/web"},
 	{"internal/broker"},
 	{"record"},          // public, on top of internal/storage/record

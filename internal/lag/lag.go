@@ -1,0 +1,126 @@
+// Package lag collects the consumer lag of the groups that a broker coordinates. It reads their committed offsets, and
+// then the end offsets of their partitions from the local replicas and from other leaders.
+package lag
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/rpc"
+)
+
+// A Collector takes Snapshots. It has no state of its own, and may be used concurrently.
+type Collector struct {
+	NodeID   int32
+	Metadata func() *metadata.Image
+	Groups   *group.Coordinator
+	Replicas *replica.Manager
+	Leaders  *rpc.EndOffsets
+	Logger   *slog.Logger
+
+	// Current reports whether the metadata can be trusted. If it cannot, other brokers may have taken over this broker's
+	// groups and partitions, and no leader is queried.
+	Current func() bool
+
+	GroupsTimeout time.Duration // limits the wait for the group shards
+	RemoteTimeout time.Duration // limits the wait for the share coordinators, and then the wait for the leaders
+
+	// Skip selects groups to leave out by their ID. It may be nil.
+	Skip func(group string) bool
+}
+
+// Collect takes a snapshot. Offsets that do not arrive within the timeouts, or before ctx ends, are missing from it.
+func (c *Collector) Collect(ctx context.Context) *Snapshot {
+	shards, cancelShards := context.WithTimeout(ctx, c.GroupsTimeout)
+	defer cancelShards()
+	s := &Snapshot{Stats: c.Groups.Stats(shards), Current: c.Current(), Unknown: map[int32]int{}}
+	s.Groups = slices.DeleteFunc(s.Stats.Details, func(d group.Detail) bool { return c.Skip != nil && c.Skip(d.Group) })
+	s.Stats.Details = nil
+	slices.SortFunc(s.Groups, func(a, b group.Detail) int { return cmp.Compare(a.Group, b.Group) })
+	shares, cancelShares := context.WithTimeout(ctx, c.RemoteTimeout)
+	defer cancelShares()
+	c.Groups.AddShareOffsets(shares, s.Groups)
+	img := c.Metadata()
+	topics := s.listTopics(img)
+	remote := c.readLocal(topics)
+	if s.Current {
+		c.readRemote(ctx, topics, remote)
+	}
+	for _, t := range topics {
+		for i, wanted := range t.wanted {
+			if wanted && t.ends[i] == unknown {
+				s.Unknown[t.Partitions[i].Leader]++
+			}
+		}
+	}
+	return s
+}
+
+// readLocal stores the end offsets that this broker has. It returns the queries for the other leaders.
+func (c *Collector) readLocal(topics map[string]*Topic) map[int32][]rpc.EndOffset {
+	remote := map[int32][]rpc.EndOffset{}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		t := topics[name]
+		for i, p := range t.Partitions {
+			if !t.wanted[i] {
+				continue
+			}
+			t.ends[i] = c.localEnd(t.Topic, int32(i))
+			if t.ends[i] == unknown && p.Leader != metadata.NoLeader && p.Leader != c.NodeID {
+				remote[p.Leader] = append(remote[p.Leader], rpc.EndOffset{Topic: name, Partition: int32(i), LeaderEpoch: p.LeaderEpoch})
+			}
+		}
+	}
+	return remote
+}
+
+// localEnd returns the high watermark of this broker's replica if the collector may use it, and otherwise unknown.
+func (c *Collector) localEnd(t *metadata.Topic, index int32) int64 {
+	p := t.Partitions[index]
+	if p.Leader != c.NodeID {
+		return unknown
+	}
+	hosted := c.Replicas.TopicByID(t.ID)
+	if hosted == nil {
+		return unknown
+	}
+	partition := hosted.Partition(index)
+	if partition == nil {
+		return unknown
+	}
+	_, end, err := partition.Range(p.LeaderEpoch)
+	if err != nil {
+		return unknown
+	}
+	return end
+}
+
+// readRemote queries all leaders concurrently, and stores the end offsets that arrive within RemoteTimeout.
+func (c *Collector) readRemote(ctx context.Context, topics map[string]*Topic, remote map[int32][]rpc.EndOffset) {
+	ctx, cancel := context.WithTimeout(ctx, c.RemoteTimeout)
+	defer cancel()
+	var wg sync.WaitGroup
+	for leader, queries := range remote {
+		wg.Go(func() {
+			results, err := c.Leaders.Get(ctx, leader, queries)
+			for _, o := range results {
+				if o.Err == nil {
+					topics[o.Topic].ends[o.Partition] = o.Offset
+				}
+				err = cmp.Or(err, o.Err)
+			}
+			if err != nil { // not a warning, because every restart of a broker causes it
+				c.Logger.Debug("cannot get end offsets from a leader; the consumer lag of its partitions is unknown", "leader", leader, "err", err)
+			}
+		})
+	}
+	wg.Wait()
+}

@@ -1,0 +1,76 @@
+package lag
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/coordinator/group"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// unknown replaces an end offset that could not be read.
+const unknown = -1
+
+// A Snapshot holds the groups of a coordinator and the end offsets of their partitions. The end offsets were read after
+// the committed offsets, so a fast consumer never appears to be ahead of the leader's log. It is immutable, because
+// concurrent scrapes share it.
+type Snapshot struct {
+	Stats   group.Stats    // without Details
+	Current bool           // see Collector.Current
+	Groups  []group.Detail // sorted by ID
+	Topics  []GroupTopic   // sorted by group and topic
+	Unknown map[int32]int  // by leader: the partitions with a committed offset whose end offset is not known
+}
+
+// A GroupTopic is a topic in which a group has committed offsets.
+type GroupTopic struct {
+	Group   string
+	Topic   *Topic
+	Offsets []group.Committed // sorted by partition
+}
+
+// A Topic holds the end offsets of a topic.
+type Topic struct {
+	*metadata.Topic
+	wanted []bool  // by partition: a group has committed an offset
+	ends   []int64 // by partition, or unknown
+}
+
+// Lag returns the lag of one of the offsets of a GroupTopic, and whether the end offset of its partition is known. The
+// lag is negative if the group has committed an offset beyond the end offset.
+func (t *Topic) Lag(o group.Committed) (records int64, known bool) {
+	end := t.ends[o.Partition]
+	if end == unknown {
+		return 0, false
+	}
+	return end - o.Offset - int64(o.Complete), true
+}
+
+// listTopics sets s.Topics, and returns the topics by name. It skips offsets of partitions that do not exist.
+func (s *Snapshot) listTopics(img *metadata.Image) map[string]*Topic {
+	topics := map[string]*Topic{}
+	for _, d := range s.Groups {
+		slices.SortFunc(d.Topics, func(a, b group.CommittedTopic) int { return cmp.Compare(a.Name, b.Name) })
+		for _, c := range d.Topics {
+			t := topics[c.Name]
+			if t == nil {
+				found := img.Topic(c.Name)
+				if found == nil {
+					continue
+				}
+				n := len(found.Partitions)
+				t = &Topic{found, make([]bool, n), slices.Repeat([]int64{unknown}, n)}
+				topics[c.Name] = t
+			}
+			list := slices.DeleteFunc(c.Offsets, func(o group.Committed) bool { return o.Partition < 0 || int(o.Partition) >= len(t.ends) })
+			slices.SortFunc(list, func(a, b group.Committed) int { return int(a.Partition - b.Partition) })
+			for _, o := range list {
+				t.wanted[o.Partition] = true
+			}
+			if len(list) > 0 {
+				s.Topics = append(s.Topics, GroupTopic{d.Group, t, list})
+			}
+		}
+	}
+	return topics
+}
