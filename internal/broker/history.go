@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/lag"
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
 
@@ -30,6 +31,11 @@ func (b *Broker) startHistory() {
 	for _, d := range b.logs.Dirs() {
 		h.dirs[d.Path] = d.Absolute
 	}
+	collector := &lag.Collector{
+		NodeID: b.logs.NodeID(), Metadata: b.image, Groups: b.groups, Replicas: b.replicas, Leaders: b.api.EndOffsets, Logger: b.logger,
+		Current:       func() bool { return b.standing().Current },
+		GroupsTimeout: lagTimeout, RemoteTimeout: lagTimeout, UseFollowers: true,
+	}
 	ctx, cancel := context.WithCancel(context.Background())
 	idle := make(chan struct{}, 1) // has a token unless a sample is being taken; its receiver owns timer and lagDue
 	release := func() { idle <- struct{}{} }
@@ -42,9 +48,14 @@ func (b *Broker) startHistory() {
 		if ctx.Err() != nil {
 			return
 		}
-		if now := time.Now(); !now.Before(lagDue) {
-			lag, interval := b.measureLag(ctx)
-			h.samples.SetLag(lag)
+		now := time.Now()
+		switch {
+		case !collector.Current():
+			h.samples.SetLag(unknownLag)
+			lagDue = now
+		case !now.Before(lagDue):
+			total, interval := measureLag(ctx, collector)
+			h.samples.SetLag(total)
 			lagDue = now.Add(interval)
 		}
 		h.samples.Record(time.Now(), b.historyCounters())

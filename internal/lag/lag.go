@@ -1,5 +1,6 @@
 // Package lag collects the consumer lag of the groups that a broker coordinates. It reads their committed offsets, and
-// then the end offsets of their partitions from the local replicas and from other leaders.
+// then the end offsets of their partitions from the local replicas and from other leaders. The metrics and the
+// console's history both use it.
 package lag
 
 import (
@@ -33,6 +34,11 @@ type Collector struct {
 	GroupsTimeout time.Duration // limits the wait for the group shards
 	RemoteTimeout time.Duration // limits the wait for the share coordinators, and then the wait for the leaders
 
+	// UseFollowers takes an end offset from this broker's replica whenever that is in sync, so a cluster in which every
+	// broker has every partition sends no request. A follower's high watermark can be below a valid committed offset, so
+	// a negative lag then means nothing.
+	UseFollowers bool
+
 	// Skip selects groups to leave out by their ID. It may be nil.
 	Skip func(group string) bool
 }
@@ -49,6 +55,7 @@ func (c *Collector) Collect(ctx context.Context) *Snapshot {
 	defer cancelShares()
 	c.Groups.AddShareOffsets(shares, s.Groups)
 	img := c.Metadata()
+	s.incomplete = s.lacksGroups(img)
 	topics := s.listTopics(img)
 	remote := c.readLocal(topics)
 	if s.Current {
@@ -85,6 +92,11 @@ func (c *Collector) readLocal(topics map[string]*Topic) map[int32][]rpc.EndOffse
 // localEnd returns the high watermark of this broker's replica if the collector may use it, and otherwise unknown.
 func (c *Collector) localEnd(t *metadata.Topic, index int32) int64 {
 	p := t.Partitions[index]
+	if c.UseFollowers && slices.Contains(p.ISR, c.NodeID) {
+		if end, hosted := c.Replicas.LocalHighWatermark(t.ID, index); hosted {
+			return end
+		}
+	}
 	if p.Leader != c.NodeID {
 		return unknown
 	}

@@ -2,10 +2,12 @@ package lag
 
 import (
 	"cmp"
+	"math"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // unknown replaces an end offset that could not be read.
@@ -20,6 +22,8 @@ type Snapshot struct {
 	Groups  []group.Detail // sorted by ID
 	Topics  []GroupTopic   // sorted by group and topic
 	Unknown map[int32]int  // by leader: the partitions with a committed offset whose end offset is not known
+
+	incomplete bool // the result of lacksGroups
 }
 
 // A GroupTopic is a topic in which a group has committed offsets.
@@ -44,6 +48,33 @@ func (t *Topic) Lag(o group.Committed) (records int64, known bool) {
 		return 0, false
 	}
 	return end - o.Offset - int64(o.Complete), true
+}
+
+// Total returns the sum of the lag of all groups, in which a negative lag counts as 0. partial means that groups or
+// partitions are missing from the sum. Unless s is Current, the sum can include groups that another broker also counts.
+func (s *Snapshot) Total() (records int64, partial bool) {
+	for _, t := range s.Topics {
+		for _, o := range t.Offsets {
+			if n, known := t.Topic.Lag(o); known {
+				records += min(max(n, 0), math.MaxInt64-records)
+			}
+		}
+	}
+	return records, s.incomplete || len(s.Unknown) > 0
+}
+
+// lacksGroups reports whether groups, or topics of a share group, are missing from s.Groups.
+func (s *Snapshot) lacksGroups(img *metadata.Image) bool {
+	if s.Stats.Loading+s.Stats.Unresponsive > 0 || len(s.Groups) < s.Stats.NumGroups() {
+		return true
+	}
+	// No broker reports the groups of a partition without a leader.
+	offsets := img.Topic(topic.ConsumerOffsets)
+	if offsets != nil && slices.ContainsFunc(offsets.Partitions, func(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader }) {
+		return true
+	}
+	// AddShareOffsets leaves out a topic whose state it cannot read.
+	return slices.ContainsFunc(s.Groups, func(d group.Detail) bool { return len(d.Topics) < len(d.Shares) })
 }
 
 // listTopics sets s.Topics, and returns the topics by name. It skips offsets of partitions that do not exist.
