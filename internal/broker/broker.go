@@ -12,6 +12,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
+	"github.com/gregor-kafka/gregor/internal/broker/sampler"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
@@ -98,7 +99,7 @@ type Broker struct {
 	disks        *diskWatch
 	applier      applier
 	applied      appliedFiles
-	history      brokerHistory
+	history      sampler.Sampler
 	replicas     *replica.Manager
 	groups       *group.Coordinator
 	transactions *txn.Coordinator

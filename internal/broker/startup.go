@@ -38,7 +38,7 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc := logdir.BrokerConfig(c)
 	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.caches, b.env.Random("log directories"), b.logger
-	lc.Space, lc.OnSpace = b.space, b.recordSpace
+	lc.Space, lc.OnSpace = b.space, b.history.ObserveSpace
 	lc.Now, lc.OnDirFailure = b.env.Now, b.dirFailed
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)
@@ -226,7 +226,7 @@ func (b *Broker) newAPI() *api.Server {
 		ConversionMemory: conversionShare.of(b.env.Memory()),
 
 		Health:   b.describeHealth,
-		History:  b.reportHistory,
+		History:  b.history.Report,
 		Isolated: b.isolation.Isolated,
 		Stalled:  func() bool { return b.disks.current.Load().stalled },
 		Sessions: replica.NewSessions(replica.SessionOptions{

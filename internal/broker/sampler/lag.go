@@ -1,8 +1,8 @@
-package broker
+package sampler
 
 import (
-"context"
-"time"
+	"context"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/lag"
@@ -22,6 +22,20 @@ const (
 // unknownLag is recorded while the metadata is not current. The sum over all brokers would otherwise count a group twice
 // if another broker has become its coordinator.
 var unknownLag = history.Lag{Records: history.Unknown, Partial: true}
+
+// updateLag measures the lag if that is due. The caller holds the token of s.idle.
+func (s *Sampler) updateLag(ctx context.Context) {
+	now := time.Now()
+	switch {
+	case !s.options.Lag.Current():
+		s.samples.SetLag(unknownLag)
+		s.lagDue = now
+	case !now.Before(s.lagDue):
+		total, interval := measureLag(ctx, &s.options.Lag)
+		s.samples.SetLag(total)
+		s.lagDue = now.Add(interval)
+	}
+}
 
 // measureLag returns the total lag of the groups that this broker coordinates, and the time until the next measurement.
 func measureLag(ctx context.Context, c *lag.Collector) (history.Lag, time.Duration) {

@@ -1,0 +1,98 @@
+// Package sampler records a broker's traffic, consumer lag and free disk space for the console's charts.
+package sampler
+
+import (
+	"context"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/lag"
+	"github.com/gregor-kafka/gregor/internal/metrics"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+)
+
+// Options are the sources of a Sampler.
+type Options struct {
+	Logs         *logdir.Manager
+	Traffic      func() *replica.TopicStats // returns the totals of all topics
+	ProduceTimes func() *metrics.Histogram
+	Lag          lag.Collector // Start sets its timeouts and UseFollowers
+}
+
+// A Sampler keeps the history of one broker. The zero value accepts ObserveSpace, because the log directories report their
+// space before the other sources exist. Report and Stop may be called after Start has returned.
+type Sampler struct {
+	disks history.Disks
+
+	// Start sets these.
+	options Options
+	samples *history.Recorder
+	dirs    map[string]string // the absolute path of each log directory, by its configured path
+	cancel  context.CancelFunc
+
+	idle   chan struct{} // has a token unless a sample is being taken; its receiver owns timer and lagDue
+	timer  *time.Timer
+	lagDue time.Time
+}
+
+// ObserveSpace stores a result of the periodic check of free space, so that the history needs no file operation that a
+// hanging disk could block.
+func (s *Sampler) ObserveSpace(dir string, total, free int64) {
+	s.disks.Observe(time.Now(), dir, total, free)
+}
+
+// Start takes a sample at each history.Interval until Stop. It uses a timer, so no goroutine exists in between.
+func (s *Sampler) Start(o Options) {
+	o.Lag.GroupsTimeout, o.Lag.RemoteTimeout, o.Lag.UseFollowers = lagTimeout, lagTimeout, true
+	s.options, s.samples, s.dirs = o, history.NewRecorder(time.Now()), map[string]string{}
+	for _, d := range o.Logs.Dirs() {
+		s.dirs[d.Path] = d.Absolute
+	}
+	ctx, cancel := context.WithCancel(context.Background())
+	s.cancel, s.idle = cancel, make(chan struct{}, 1)
+	defer s.release()
+	s.timer = time.AfterFunc(history.Interval, func() { s.sample(ctx) })
+}
+
+// Stop cancels a running sample and waits for it.
+func (s *Sampler) Stop() {
+	s.cancel()
+	<-s.idle
+	defer s.release()
+	s.timer.Stop()
+}
+
+func (s *Sampler) release() { s.idle <- struct{}{} }
+
+func (s *Sampler) sample(ctx context.Context) {
+	<-s.idle
+	defer s.release()
+	if ctx.Err() != nil {
+		return
+	}
+	s.updateLag(ctx)
+	s.samples.Record(time.Now(), s.counters())
+	s.timer.Reset(history.Interval)
+}
+
+func (s *Sampler) counters() history.Counters {
+	stats := s.options.Traffic()
+	return history.Counters{
+		BytesIn: stats[replica.BytesIn].Load(), BytesOut: stats[replica.BytesOut].Load(), RecordsIn: stats[replica.MessagesIn].Load(),
+		Produce: s.options.ProduceTimes().Buckets(),
+	}
+}
+
+// Report returns the history up to now.
+func (s *Sampler) Report() history.Report {
+	now := time.Now()
+	report := history.Report{Samples: s.samples.Samples(now, s.counters())}
+	for _, d := range s.disks.List(now) {
+		d.Path, d.Reserve = s.dirs[d.Path], s.options.Logs.Reserve(d.Total)
+		if d.Path != "" {
+			report.Disks = append(report.Disks, d)
+		}
+	}
+	return report
+}
