@@ -303,6 +303,12 @@ func TestReassignmentsPage(t *testing.T) {
 		f.must(<-done)
 		time.Sleep(time.Second) // Reassign returns when the controller has removed the throttles, before all brokers know it
 		f.page("reassignments?page=1").shows("No replicas are moving").hides("Throttles")
+
+		broker := admin.ConfigResource{Kind: admin.BrokerConfigs, Name: "1"}
+		standing, err := f.admin.PlanConfigs(f.Context(), broker, []admin.ConfigEdit{{Key: "leader.replication.throttled.rate", Value: "70000000"}}, false)
+		f.must(err)
+		f.must(f.admin.AlterConfigs(f.Context(), standing))
+		f.page("reassignments?page=2").shows("Throttles", "gregor configs delete broker:ID KEY", "including those that you have set yourself")
 	})
 }
 
