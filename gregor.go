@@ -88,6 +88,10 @@ type Options struct {
 	// of bytes for a named purpose. Calls with the same purpose must continue the same stream, and the stream must be
 	// safe for concurrent use and never fail.
 	Random func(purpose string) io.Reader
+
+	// Process is reserved for the gregor command, which adds the web console and systemd notifications through it. Its
+	// type is internal, so other programs leave it nil.
+	Process *broker.Process
 }
 
 // A Network provides a broker's listeners and outgoing connections. Implement it to run a broker on a simulated or
@@ -124,8 +128,12 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 	if o.ClusterID != "" {
 		id = broker.ClusterID{ID: o.ClusterID, RequiredBy: "the configured cluster ID"}
 	}
+	var process broker.Process
+	if o.Process != nil {
+		process = *o.Process
+	}
 	b, err := broker.Start(ctx, broker.Options{
-		Config: c.Broker, AddSCRAM: slices.Concat(c.AddSCRAM, o.AddSCRAM), ClusterID: id, Logger: o.Logger,
+		Config: c.Broker, AddSCRAM: slices.Concat(c.AddSCRAM, o.AddSCRAM), ClusterID: id, Logger: o.Logger, Process: process,
 		Env: broker.Env{FS: o.FS, TierFS: o.TierFS, Network: o.Network, Random: o.Random},
 	})
 	if err != nil {

@@ -16,7 +16,7 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var code int
 	if t, args, ok := kafkatools.Find(os.Args); ok {
-		code = t.Main(new(brokerConsoles).inject(ctx), tool.Host(), args)
+		code = t.Main(ctx, tool.Host(), args)
 	} else {
 		code = execute(ctx, rootCommandFor(os.Args[1:]))
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
@@ -143,6 +144,8 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if launch.IsStdout(s.process.readyFile) {
 		out, announcements = io.Discard, cmd.ErrOrStderr()
 	}
+	var consoles brokerConsoles
+	o.Process = &broker.Process{Console: consoles.add}
 	var process servingProcess
 	ctx, err := process.begin(cmd, s.process, &o)
 	defer func() { err = process.end(err) }()
@@ -151,8 +154,6 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	} else if err != nil {
 		return notStarted(err)
 	}
-	var consoles brokerConsoles
-	ctx = consoles.inject(ctx)
 	if !cmd.Flags().Changed("cluster") {
 		launch.Prepare(o)
 		b, err := launch.Start(ctx, o)

@@ -170,7 +170,7 @@ func closeCluster(ctx context.Context, brokers []*gregor.Broker) error {
 	var closing sync.WaitGroup
 	for i, b := range brokers {
 		if b != nil {
-			closing.Go(func() { errs[i] = launch.Close(ctx, b) })
+			closing.Go(func() { errs[i] = b.Close(ctx) })
 		}
 	}
 	closing.Wait()

@@ -1,12 +1,10 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"sync"
 
 	"github.com/gregor-kafka/gregor"
-	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/client/console"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -21,15 +19,13 @@ type servedConsole struct {
 	node web.ConsoleNode
 }
 
-// inject returns the context in which brokers that have an HTTP listener start with a console.
-func (all *brokerConsoles) inject(ctx context.Context) context.Context {
-	return broker.WithConsole(ctx, func(node web.ConsoleNode) (web.Console, error) {
-		c, err := console.InBroker(node)
-		if err == nil {
-			all.byAddress.Store(node.Addr(), servedConsole{c, node})
-		}
-		return c, err
-	})
+// add is a broker.ConsoleMaker that remembers the console for the banner.
+func (all *brokerConsoles) add(node web.ConsoleNode) (web.Console, error) {
+	c, err := console.InBroker(node)
+	if err == nil {
+		all.byAddress.Store(node.Addr(), servedConsole{c, node})
+	}
+	return c, err
 }
 
 // line returns the banner line with the link to a broker's console, or "" if it has none. The link has a token only if

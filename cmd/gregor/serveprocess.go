@@ -50,7 +50,7 @@ type servingProcess struct {
 func (p *servingProcess) begin(cmd *cobra.Command, flags processFlags, o *gregor.Options) (ctx context.Context, err error) {
 	p.logger = o.Logger
 	ctx, p.shutDown = context.WithCancel(cmd.Context())
-	ctx, p.supervisor = launch.Supervise(ctx, os.Getenv, o.Logger)
+	p.supervisor = launch.Supervise(ctx, o.Process, os.Getenv, o.Logger)
 	if cmd.Flags().Changed("ready-file") {
 		if flags.readyFile == "" {
 			return nil, usagef("--ready-file is empty: give a value, or leave the flag out")

@@ -52,6 +52,7 @@ type Options struct {
 	AddSCRAM []string // SCRAM users for a cluster that has none, in the syntax of kafka-storage format --add-scram
 
 	ClusterID ClusterID
+	Process   Process
 }
 
 // A Broker is one running node: a broker, a controller, or both. Start sets its fields as the components start.
@@ -61,6 +62,7 @@ type Broker struct {
 	mode mode.Mode
 
 	presetID   ClusterID
+	process    Process
 	authorizer *acl.Authorizer // nil if none is configured
 	logger     *slog.Logger
 	env        Env // with all defaults filled in
@@ -148,7 +150,7 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 
 func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	began := time.Now()
-	b := &Broker{logger: loglevel.Wrap(o.Logger), env: o.Env.complete(), presetID: o.ClusterID, done: make(chan struct{})}
+	b := &Broker{logger: loglevel.Wrap(o.Logger), env: o.Env.complete(), presetID: o.ClusterID, process: o.Process, done: make(chan struct{})}
 	if err := b.parseFirstUsers(o.AddSCRAM); err != nil {
 		return nil, err
 	}

@@ -11,22 +11,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
-// A ConsoleMaker returns the web console of a broker. It is called before the broker serves clients. An error fails the
-// startup.
-type ConsoleMaker func(web.ConsoleNode) (web.Console, error)
-
-type consoleKey struct{}
-
-// WithConsole returns a context that makes Start serve a console on gregor.http.listener, unless the node has no broker
-// role or gregor.console.enable is false.
-func WithConsole(ctx context.Context, maker ConsoleMaker) context.Context {
-	return context.WithValue(ctx, consoleKey{}, maker)
-}
-
-// mountConsole adds the console that the context provides to the HTTP server.
-func (b *Broker) mountConsole(ctx context.Context, c *config.Broker) error {
-	maker, ok := ctx.Value(consoleKey{}).(ConsoleMaker)
-	if !ok || b.http == nil || !c.IsBroker() || !c.Bool("gregor.console.enable") {
+// mountConsole adds the console of the Process to the HTTP server.
+func (b *Broker) mountConsole(c *config.Broker) error {
+	if b.process.Console == nil || b.http == nil || !c.IsBroker() || !c.Bool("gregor.console.enable") {
 		return nil
 	}
 	node := &consoleNode{b: b, config: c}
@@ -36,7 +23,7 @@ func (b *Broker) mountConsole(ctx context.Context, c *config.Broker) error {
 			node.listeners = append(node.listeners, clientListener{l, b.listeners[len(node.listeners)]})
 		}
 	}
-	console, err := maker(node)
+	console, err := b.process.Console(node)
 	if err != nil {
 		return err
 	}

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/human"
@@ -13,21 +12,6 @@ type Status struct {
 	web.Health
 	Work          int64 // grows while log loading makes progress
 	WaitsForPeers bool  // the startup depends on other nodes, so a restart would not speed it up
-}
-
-type observerKey struct{}
-
-// WithObserver returns a context that makes Start call observe when /health/live is first served. observe receives a
-// function that returns the node's status at any later time. That function does the work of /health/live, so it blocks
-// if a liveness probe would.
-func WithObserver(ctx context.Context, observe func(status func() Status)) context.Context {
-	return context.WithValue(ctx, observerKey{}, observe)
-}
-
-func (b *Broker) offerStatus(ctx context.Context) {
-	if observe, ok := ctx.Value(observerKey{}).(func(func() Status)); ok {
-		observe(b.status)
-	}
 }
 
 func (b *Broker) status() Status {

@@ -6,27 +6,20 @@ import (
 )
 
 const (
-	// StopTimeoutMax is the longest limit that WithStopTimeout sets. Kubernetes kills a pod after 30 seconds by default.
+	// StopTimeoutMax is the longest limit that Process.LimitShutdown sets. Kubernetes kills a pod after 30 seconds by default.
 	StopTimeoutMax = 25 * time.Second
 	// stopTimePerReplica covers a written log's producer snapshot, indexes and share of the controlled shutdown.
 	stopTimePerReplica = 500 * time.Microsecond
 )
-
-type stopTimeoutKey struct{}
-
-// WithStopTimeout returns a context with which Close limits the shutdown by the number of the broker's replicas.
-func WithStopTimeout(ctx context.Context) context.Context {
-	return context.WithValue(ctx, stopTimeoutKey{}, true)
-}
 
 // stopTimeoutFor returns the time that a broker with so many replicas has for its shutdown.
 func stopTimeoutFor(replicas int) time.Duration {
 	return min(max(time.Duration(replicas)*stopTimePerReplica, stopTimeout), StopTimeoutMax)
 }
 
-// limitStop applies WithStopTimeout. It takes no lock, because a disk may hang.
+// limitStop applies Process.LimitShutdown. It takes no lock, because a disk may hang.
 func (b *Broker) limitStop(ctx context.Context) (context.Context, context.CancelFunc) {
-	if ctx.Value(stopTimeoutKey{}) == nil {
+	if !b.process.LimitShutdown {
 		return ctx, func() {}
 	}
 	replicas := 0

@@ -19,12 +19,12 @@ func TestStopTimeoutGrowsWithReplicas(t *testing.T) {
 
 func TestStopTimeoutEndsAWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		b, began := &Broker{}, time.Now()
+		b, began := &Broker{process: Process{LimitShutdown: true}}, time.Now()
 		b.onStop("hung", func(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
 		})
-		err := b.stop(WithStopTimeout(t.Context()))
+		err := b.stop(t.Context())
 		if !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != stopTimeout/5 {
 			t.Errorf("got %v after %v, want a timeout after %v", err, time.Since(began), stopTimeout/5)
 		}

@@ -70,13 +70,15 @@ func (b *Broker) bindWeb(ctx context.Context, c *config.Broker) error {
 
 // serveWeb starts the HTTP server. It runs before any step that waits for other nodes, so that a liveness probe
 // succeeds meanwhile.
-func (b *Broker) serveWeb(ctx context.Context, c *config.Broker) error {
+func (b *Broker) serveWeb(_ context.Context, c *config.Broker) error {
 	b.web = web.New(b.logger, b.health, b.descriptors.web)
 	b.web.HandleInSync(b.healthInSync)
 	b.web.HandleRejoined(b.rejoinedCheck())
-	b.offerStatus(ctx)
+	if b.process.Observe != nil {
+		b.process.Observe(b.status)
+	}
 	b.web.Collect(web.QuorumAvailable(b.quorumAvailable), processMetrics())
-	if err := b.mountConsole(ctx, c); err != nil {
+	if err := b.mountConsole(c); err != nil {
 		return err
 	}
 	b.onStop("HTTP", b.web.Shutdown) // stops late, so that the closing of logs can be monitored

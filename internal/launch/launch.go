@@ -32,11 +32,18 @@ func Prepare(o gregor.Options) {
 
 // Start starts a node. If ctx ends and startup does not return within interruptTimeout, Start abandons the node and leaves it
 // to the exit of the process, because a hung disk could block it forever.
+//
+// The node's Close ends within the shutdown timeout. Logs that are not flushed by then are recovered at the next startup.
 func Start(ctx context.Context, o gregor.Options) (*gregor.Broker, error) {
 	type result struct {
 		b   *gregor.Broker
 		err error
 	}
+	var process broker.Process
+	if o.Process != nil {
+		process = *o.Process
+	}
+	process.LimitShutdown, o.Process = true, &process
 	started := make(chan result, 1)
 	go func() {
 		b, err := gregor.Start(ctx, o)
@@ -88,10 +95,5 @@ func waitOnce(ctx context.Context, b *gregor.Broker) error {
 	case <-ctx.Done():
 	case <-b.Done():
 	}
-	return Close(context.WithoutCancel(ctx), b)
-}
-
-// Close shuts a node down within the shutdown timeout. Logs that are not flushed by then are recovered at the next startup.
-func Close(ctx context.Context, b *gregor.Broker) error {
-	return b.Close(broker.WithStopTimeout(ctx))
+	return b.Close(context.WithoutCancel(ctx))
 }

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -49,14 +50,15 @@ func socketPath(t *testing.T) string {
 	return filepath.Join(dir, "s")
 }
 
-// supervised returns a context whose nodes report to a new socket, and a function that reads messages until all of the
+// supervised returns a Process whose nodes report to a new socket, and a function that reads messages until all of the
 // texts have arrived.
-func supervised(ctx context.Context, t *testing.T, socket string) (context.Context, *Supervisor, func(...string) string) {
+func supervised(ctx context.Context, t *testing.T, socket string) (*broker.Process, *Supervisor, func(...string) string) {
 	c := must(net.ListenUnixgram("unixgram", &net.UnixAddr{Name: socket}))
 	t.Cleanup(func() { c.Close() })
 	variables := map[string]string{"NOTIFY_SOCKET": socket, "WATCHDOG_USEC": "40000"}
-	ctx, s := Supervise(ctx, func(name string) string { return variables[name] }, slog.New(slog.DiscardHandler))
-	return ctx, s, func(texts ...string) (all string) {
+	p := new(broker.Process)
+	s := Supervise(ctx, p, func(name string) string { return variables[name] }, slog.New(slog.DiscardHandler))
+	return p, s, func(texts ...string) (all string) {
 		t.Helper()
 		c.SetReadDeadline(time.Now().Add(time.Minute))
 		for buf := make([]byte, 4096); len(texts) > 0; {
@@ -81,8 +83,8 @@ func TestNotifySocket(t *testing.T) {
 	}
 	for _, socket := range sockets {
 		ctx, interrupt := context.WithCancel(t.Context())
-		ctx, s, await := supervised(ctx, t, socket)
-		b := must(Start(ctx, gregor.Options{FS: vfs.NewMem(), Listen: "127.0.0.1:0"}))
+		p, s, await := supervised(ctx, t, socket)
+		b := must(Start(ctx, gregor.Options{Process: p, FS: vfs.NewMem(), Listen: "127.0.0.1:0"}))
 		s.Ready()
 		await("READY=1\n", "STATUS=ready\n", "WATCHDOG=1\n")
 		interrupt()
@@ -94,12 +96,12 @@ func TestNotifySocket(t *testing.T) {
 // The first voter of a new cluster is not ready, says why, and keeps systemd from restarting it.
 func TestNotifyWhileWaitingForQuorum(t *testing.T) {
 	ctx, interrupt := context.WithCancel(t.Context())
-	ctx, s, await := supervised(ctx, t, socketPath(t))
+	p, s, await := supervised(ctx, t, socketPath(t))
 	network := NewReservedPorts()
 	ports := must(network.Reserve("127.0.0.1", 3)) // the other two never respond
 	ended := make(chan error)
 	go func() {
-		_, err := Start(ctx, gregor.Options{FS: vfs.NewMem(), Network: network, Set: []string{
+		_, err := Start(ctx, gregor.Options{Process: p, FS: vfs.NewMem(), Network: network, Set: []string{
 			"node.id=1", "process.roles=broker,controller", "controller.listener.names=CONTROLLER",
 			fmt.Sprintf("listeners=PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:%d", ports[0]),
 			fmt.Sprintf("controller.quorum.voters=1@127.0.0.1:%d,2@127.0.0.1:%d,3@127.0.0.1:%d", ports[0], ports[1], ports[2]),

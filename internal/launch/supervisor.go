@@ -43,15 +43,16 @@ type Supervisor struct {
 	}
 }
 
-// Supervise starts a Supervisor if NOTIFY_SOCKET is set. It watches the nodes that are started with the returned context.
+// Supervise starts a Supervisor if NOTIFY_SOCKET is set. It sets p.Observe, to watch the nodes that are started with p.
 // The end of ctx is reported as the beginning of the shutdown.
-func Supervise(ctx context.Context, getenv func(string) string, logger *slog.Logger) (context.Context, *Supervisor) {
+func Supervise(ctx context.Context, p *broker.Process, getenv func(string) string, logger *slog.Logger) *Supervisor {
 	socket := getenv("NOTIFY_SOCKET")
 	if socket == "" {
-		return ctx, nil
+		return nil
 	}
 	s := newSupervisor(ctx, func(message string) error { return sendDatagram(socket, message) }, watchdogTimeout(getenv), logger)
-	return broker.WithObserver(ctx, s.watch), s
+	p.Observe = s.watch
+	return s
 }
 
 func newSupervisor(ctx context.Context, send func(string) error, watchdog time.Duration, logger *slog.Logger) *Supervisor {

@@ -47,13 +47,14 @@ func withBrokerConsole(t *testing.T, nodes int, protocol, settings string, test 
 		if err != nil {
 			return nil, err
 		}
+		var process broker.Process
 		if env.ID == 1 {
-			ctx = broker.WithConsole(ctx, func(node web.ConsoleNode) (web.Console, error) {
+			process.Console = func(node web.ConsoleNode) (web.Console, error) {
 				made, err := InBroker(node)
 				f.node = node
 				f.console, _ = made.(*Console)
 				return made, err
-			})
+			}
 		}
 		read := func(path string) ([]byte, error) {
 			if files[path] == nil {
@@ -61,7 +62,7 @@ func withBrokerConsole(t *testing.T, nodes int, protocol, settings string, test 
 			}
 			return files[path], nil
 		}
-		return broker.Start(ctx, broker.Options{Config: c, Logger: env.Logger, Env: broker.Env{FS: env.FS, Network: env.Network, ReadFile: read}})
+		return broker.Start(ctx, broker.Options{Config: c, Logger: env.Logger, Process: process, Env: broker.Env{FS: env.FS, Network: env.Network, ReadFile: read}})
 	}
 	cluster.Run(t, launch, func(c *cluster.Cluster) {
 		f.T, f.nodes, c.LogLevel = c.TB.(*testing.T), c, slog.LevelInfo

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/client/console"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 	"github.com/gregor-kafka/gregor/internal/envconfig"
@@ -49,7 +51,8 @@ func Main(ctx context.Context, env *tool.Env, args []string) int {
 		o.Environment = os.Environ()
 	}
 	launch.Prepare(o)
-	ctx, supervisor := launch.Supervise(ctx, env.Getenv, logger)
+	o.Process = &broker.Process{Console: console.InBroker}
+	supervisor := launch.Supervise(ctx, o.Process, env.Getenv, logger)
 	b, err := launch.Start(ctx, o)
 	defer func() { supervisor.Close(err) }()
 	if err != nil {
