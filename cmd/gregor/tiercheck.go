@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
@@ -95,7 +96,7 @@ func (b *bucketFlags) openToRead(ctx context.Context, cmd *cobra.Command) (*remo
 			t.LocalLayout = true
 		}
 	}
-	return broker.OpenTier(ctx, &t, broker.Env{})
+	return tiering.Open(ctx, &t, broker.Env{})
 }
 
 // A tierCheckResult is the output of gregor tier check.

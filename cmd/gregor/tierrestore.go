@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/human"
@@ -141,14 +142,14 @@ func (r *restoreFlags) tiers(cmd *cobra.Command) (source, target *config.Tier, _
 }
 
 func (r *restoreFlags) run(ctx context.Context, source, target *config.Tier) (*restore.Report, error) {
-	storage, closeSource, err := broker.OpenTier(ctx, source, broker.Env{})
+	storage, closeSource, err := tiering.Open(ctx, source, broker.Env{})
 	if err != nil {
 		return nil, err
 	}
 	defer closeSource()
 	r.Source = restore.Bucket{Config: source, Storage: storage}
 	if target != nil {
-		storage, closeTarget, err := broker.OpenTier(ctx, target, broker.Env{})
+		storage, closeTarget, err := tiering.Open(ctx, target, broker.Env{})
 		if err != nil {
 			return nil, err
 		}

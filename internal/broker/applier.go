@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/replica"
 )
 
 // An applier passes metadata changes from the quorum's publisher to the broker, one at a time and in order. Normally the publisher
@@ -116,5 +117,30 @@ func (b *Broker) onStall() <-chan struct{} {
 	if !b.mode.Clustered() {
 		return nil
 	}
-	return b.disks.current.Load().onStall
+	return b.disks.OnStall()
+}
+
+// applyUnlessReplaced applies a delta, unless another process has registered with this node.id. The metadata then
+// describes that process's replicas. This one must neither lead them, nor truncate or delete its own logs, which may be the
+// better copies. If it registers again, it applies the changes that it has skipped.
+func (b *Broker) applyUnlessReplaced(d *metadata.Delta) {
+	if b.lifecycle != nil && b.lifecycle.Replaced(d.After) {
+		if b.applier.skipped.Swap(d.After) == nil {
+			b.resignAll()
+		}
+		return
+	}
+	if b.applier.skipped.Swap(nil) != nil {
+		d = metadata.Diff(b.replicas.Image(), d.After)
+	}
+	b.apply(d)
+}
+
+// resignAll ends all leaderships of this process, because its registration has ended.
+func (b *Broker) resignAll() {
+	b.replicas.Partitions(func(p *replica.Partition) {
+		if s := p.State(); s.Leading {
+			b.replicas.Resign(p.ID(), p.TopicID(), s.LeaderEpoch)
+		}
+	})
 }

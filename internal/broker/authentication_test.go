@@ -138,7 +138,7 @@ func TestSessions(t *testing.T) {
 		f.wantTranscript(in(), "0 58 Cannot change principals during re-authentication from User.bob: User.admin closed", byPlain, password("admin", "pw-of-admin"), listGroups)
 		f.wantTranscript(in(), "0 58 SASL mechanism 'SCRAM-SHA-256' requested by client is not supported for re-authentication of mechanism 'PLAIN'", handshake("SCRAM-SHA-256"), asBob)
 		synctest.Wait()
-		g := &b.channels.find("L").security
+		g := &b.channels.Find("L").Security
 		f.wantText("6 0 2 3 1", g.Auths.Successful.Load(), g.Auths.Failed.Load(), g.Reauths.Successful.Load(), g.Reauths.Failed.Load(), g.Expired.Load())
 	})
 }
@@ -170,7 +170,7 @@ func TestReauthenticationLimits(t *testing.T) {
 		f.wantTranscript(in(), "0 closed", byPlain, 32*time.Second, asBob)
 		announce(expired, io.EOF)
 		synctest.Wait()
-		g := &b.channels.find("L").security
+		g := &b.channels.Find("L").Security
 		f.wantText("[2 1]", []int64{g.Reauths.Failed.Load(), g.Expired.Load()})
 
 		patient, fetch := in(), fetchRequest("t", 0, 1<<20)
@@ -302,6 +302,6 @@ func TestRejectedTokenIsCountedOnce(t *testing.T) {
 		f.wantText("not an unsecured JWT", f.logged())
 		f.wantTranscript(f.dial(nil), `0 0 58 {"status":"invalid_token"}`, handshake("OAUTHBEARER"), guess, send("\x01"))
 		synctest.Wait()
-		f.wantText("[2]", []int64{b.channels.find("L").security.Auths.Failed.Load()})
+		f.wantText("[2]", []int64{b.channels.Find("L").Security.Auths.Failed.Load()})
 	})
 }

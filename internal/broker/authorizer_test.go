@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -43,11 +44,10 @@ func TestNodePrincipalIsChecked(t *testing.T) {
 				"sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.inter.broker.protocol=PLAIN", "listener.name.l.plain.sasl.jaas.config=" + plainEntry,
 			}, set...))
 			f.Must(err)
-			b := &Broker{logger: slog.New(slog.NewTextHandler(f, nil)), env: Env{ReadFile: f.readFile}.complete()}
+			b := &Broker{logger: slog.New(slog.NewTextHandler(f, nil)), env: Env{ReadFile: f.readFile}.Complete()}
+			b.channels = channels.New(b.env, b.logger, &b.started)
 			defer b.stop(context.Background())
-			if err = b.makeAuthorizer(f.Context(), c); err == nil {
-				err = b.setUpSecurity(f.Context(), c)
-			}
+			err = b.setUpSecurity(f.Context(), c)
 			if got := fmt.Sprint(f.logged(), err); !strings.Contains(got, want) || want == "" && got != "<nil>" {
 				t.Errorf("%s %v: got %s, want %s", protocol, set, got, want)
 			}
@@ -82,14 +82,14 @@ func listAllows(list []acl.Binding, principal security.Principal, a acl.Action) 
 // wantACLs checks that the broker has exactly these ACLs and agrees with the model.
 func (f *securedCluster) wantACLs(list []acl.Binding, b *Broker) {
 	f.Helper()
-	if count, _ := b.authorizer.Counts(); count != len(list) {
+	if count, _ := b.channels.Authorizer.Counts(); count != len(list) {
 		f.Fatalf("node %d: got %d ACLs, want %d", b.NodeID(), count, len(list))
 	}
 	for _, principal := range aclUsers[:2] {
 		for _, name := range aclNames {
 			for _, op := range []acl.Operation{acl.Read, acl.Write} {
 				a := acl.Action{Operation: op, Type: acl.Topic, Name: name}
-				if got := b.authorizer.Allows(&security.Caller{Principal: principal}, a); got != listAllows(list, principal, a) {
+				if got := b.channels.Authorizer.Allows(&security.Caller{Principal: principal}, a); got != listAllows(list, principal, a) {
 					f.Fatalf("node %d, %s, %v: got %t under %v", b.NodeID(), principal, a, got, list)
 				}
 			}

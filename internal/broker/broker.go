@@ -5,39 +5,39 @@ import (
 	"errors"
 	"log/slog"
 	"net"
-	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/broker/budget"
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
+	"github.com/gregor-kafka/gregor/internal/broker/component"
+	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
+	"github.com/gregor-kafka/gregor/internal/broker/coordinators"
+	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
+	"github.com/gregor-kafka/gregor/internal/broker/disks"
+	"github.com/gregor-kafka/gregor/internal/broker/firstusers"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
+	"github.com/gregor-kafka/gregor/internal/broker/member"
+	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/broker/sampler"
+	"github.com/gregor-kafka/gregor/internal/broker/settings"
+	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
-	"github.com/gregor-kafka/gregor/internal/coordinator/group"
-	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
-	"github.com/gregor-kafka/gregor/internal/coordinator/sharestate"
-	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/loglevel"
-	"github.com/gregor-kafka/gregor/internal/objectstore"
-	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security"
-	"github.com/gregor-kafka/gregor/internal/security/acl"
-	"github.com/gregor-kafka/gregor/internal/share"
-	"github.com/gregor-kafka/gregor/internal/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
-	"github.com/gregor-kafka/gregor/internal/storage/segment"
-	"github.com/gregor-kafka/gregor/internal/tier/reader"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/wire"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -55,86 +55,81 @@ type Options struct {
 	Process   Process
 }
 
-// A Broker is one running node: a broker, a controller, or both. Start sets its fields as the components start.
+// An Env is what a broker uses of the machine that it runs on.
+type Env = hostenv.Env
+
+// A Broker is one running node: a broker, a controller, or both. It starts its components, connects them and stops them.
+//
+// The startup sets each field that is not atomic in one of its steps. Other goroutines may read a field only if they
+// were started after that step, or if state shows that the step is complete.
 type Broker struct {
-	// mode is the configured part of this node in the quorum. It is set before any component starts, and member is
-	// nil exactly if it is Standalone. Quorum.Mode also tells whether a controller is the only voter.
-	mode mode.Mode
+	// mode is the configured part of this node in the quorum. Quorum.Mode also tells whether a controller is the only voter.
+	// Invariant: from becomeMember on, member is nil exactly if mode is Standalone.
+	mode     mode.Mode
+	presetID ClusterID
+	process  Process
+	timings  lifecycle.Timings
+	logger   *slog.Logger
+	env      Env // with all defaults filled in
+	settings *settings.Settings
+	pools    *budget.Pools
 
-	presetID   ClusterID
-	process    Process
-	authorizer *acl.Authorizer // nil if none is configured
-	logger     *slog.Logger
-	env        Env // with all defaults filled in
-	fs         vfs.FS
-	space      *diskspace.Ledger
-	caches     segment.Caches // shared by all logs
-	pools      memoryPools
-	settings   *settings
-
-	channels                 channels
-	toBrokers, toControllers dialer
-
-	descriptors  descriptorShares
-	state        atomic.Int32 // a web.State
-	listeners    []listener
-	http         net.Listener // nil if gregor.http.listener is not set
-	web          *web.Server
-	cleaner      *cleaner.Manager
-	logs         *logdir.Manager
-	quorum       *quorum.Quorum
-	member       *member            // nil on a standalone node
-	lifecycle    *lifecycle.Manager // nil on a standalone node or a dedicated controller
-	timings      lifecycle.Timings
-	isolation    lifecycle.IsolationWatcher
-	contacts     liveness.Contacts
-	failovers    *controller.FailoverTimes
-	held         map[uuid.UUID]bool // see ownership.Inputs.Held; nil once the node has caught up
-	ownership    ownership.Result
-	recovery     recovery
-	firstUsers   firstUsers
-	frozen       atomic.Pointer[error] // why metadata changes can no longer be applied
-	controller   metadataController
-	repairer     *controller.Repairer // nil unless the node is a controller of a multi-node cluster
-	quotas       *quota.Manager
-	directories  *directoryReports
-	disks        *diskWatch
-	applier      applier
-	applied      appliedFiles
-	history      sampler.Sampler
-	replicas     *replica.Manager
-	groups       *group.Coordinator
-	transactions *txn.Coordinator
-	peers        *rpc.Peers
-	markers      *marker.Writer
-	producerIDs  *rpc.ProducerIDAllocator
-	api          *api.Server // nil until clients are served
-	server       atomic.Pointer[wire.Server]
-	gate         clientGate
-	limiter      atomic.Pointer[connectionLimiter]
-
-	shareCoordinator *sharestate.Coordinator
-	shareStates      *rpc.ShareStates
-	shares           *share.Manager
-	deadLetters      *deadletter.Writer
-	topicCreator     *rpc.TopicCreator
-	coordinators     map[string]shardLeader // by the name of their topic
-
-	tier         *tiering          // nil without tiered storage
-	objects      objectstore.Store // the store of tier, which connectTier opens
-	tierURL      string
-	remoteReader atomic.Pointer[reader.Reader] // nil without tiered storage, and until the replicas exist
-
-	controllerSeen atomic.Pointer[time.Time] // see watchQuorum
-
-	admitting atomic.Pointer[quorum.Quorum] // quorum, for goroutines that run during startup; see admit
-
-	started []component // the started components, in startup order
-
-	done          chan struct{}      // closed when the broker has failed or was closed
+	// The life of the node.
+	// Invariant: state only advances, in the order Starting, Recovery, Running, ShuttingDown. It may skip states.
+	state         atomic.Int32 // a web.State
+	started       component.Stack
 	cancelStartup context.CancelFunc // cancels a startup that is still in progress
+	done          chan struct{}      // closed when the broker has failed or was closed
 	failOnce      sync.Once
-	failure       error
+	failure       error // Invariant: set at most once, before done is closed
+
+	// Storage.
+	fs      vfs.FS
+	space   *diskspace.Ledger
+	disks   *disks.Watch
+	dirs    *dircheck.Checker
+	logs    *logdir.Manager
+	cleaner *cleaner.Manager
+	tier    *tiering.Tier // nil without tiered storage
+
+	// The metadata and the controller.
+	quorum       *quorum.Quorum                // a takeover replaces it before admit
+	admitting    atomic.Pointer[quorum.Quorum] // Invariant: nil before admit, and equal to quorum afterwards
+	frozen       atomic.Pointer[error]         // why metadata changes can no longer be applied; never reset
+	applier      applier
+	rewind       rewind.Tracker
+	recovery     recovery
+	controller   metadataController
+	failovers    *controller.FailoverTimes
+	repairer     *controller.Repairer // nil unless the node is a controller of a multi-node cluster
+	topicCreator *rpc.TopicCreator
+	firstUsers   *firstusers.Users
+
+	// The other nodes.
+	member          *member.Member
+	lifecycle       *lifecycle.Manager        // nil on a standalone node or a dedicated controller
+	registeredAlone bool                      // controller.Registration.Standalone
+	controllerSeen  atomic.Pointer[time.Time] // see watchQuorum
+	isolation       lifecycle.IsolationWatcher
+	contacts        liveness.Contacts
+	directories     *disks.DirectoryReports
+	peers           *rpc.Peers
+
+	// Partitions and clients.
+	replicas     *replica.Manager
+	coordinators *coordinators.Set
+	channels     *channels.Set
+	listeners    []hostenv.Listener
+	gate         clientGate
+	api          *api.Server                 // nil until clients are served
+	server       atomic.Pointer[wire.Server] // Invariant: nil until api is set, and then gate.server
+	limiter      atomic.Pointer[connlimit.Limiter]
+	quotas       *quota.Manager
+
+	// Monitoring.
+	http    net.Listener // nil if gregor.http.listener is not set
+	web     *web.Server
+	history sampler.Sampler
 }
 
 // Start starts all components and returns when the node is serving. On error nothing is left running. It starts over
@@ -150,26 +145,30 @@ func Start(ctx context.Context, o Options) (*Broker, error) {
 
 func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	began := time.Now()
-	b := &Broker{logger: loglevel.Wrap(o.Logger), env: o.Env.complete(), presetID: o.ClusterID, process: o.Process, done: make(chan struct{})}
-	if err := b.parseFirstUsers(o.AddSCRAM); err != nil {
+	b := &Broker{logger: loglevel.Wrap(o.Logger), env: o.Env.Complete(), presetID: o.ClusterID, process: o.Process, done: make(chan struct{})}
+	var err error
+	if b.firstUsers, err = firstusers.Parse(o.AddSCRAM); err != nil {
 		return nil, err
 	}
+	b.channels = channels.New(b.env, b.logger, &b.started)
 	b.setState(web.Starting)
 	o.Config = withNodeID(o.Config, b.env)
-	var err error
-	if o.Config, err = b.connectTier(ctx, o.Config); err != nil {
+	if b.tier, o.Config, err = tiering.Connect(ctx, o.Config, b.env, b.logger, &b.started); err != nil {
 		return nil, err
 	}
 	b.mode, b.timings = o.Config.Mode(), lifecycle.TimingsOf(o.Config)
 	ctx, b.cancelStartup = context.WithCancel(ctx)
 	defer b.cancelStartup()
 	steps := []func(context.Context, *config.Broker) error{
-		b.makeAuthorizer, b.setUpSecurity, b.divideDescriptors, b.observeDisks, b.countDiskSpace, b.rejectNestedDirs, b.checkRestoredDirs, b.bind, b.serveWeb,
+		b.setUpSecurity, b.divideResources, b.observeDisks, b.countDiskSpace, b.checkDirs, b.bind, b.serveWeb,
 		b.prepareRecovery, b.makeClientGate, b.becomeMember,
 		b.openLogDirs, b.serveSocket, b.completeRecovery, b.watchDisks, b.admit, b.startQuorum,
 	}
 	if o.Config.IsBroker() {
-		steps = append(steps, b.makeTier, b.makeReplicas, b.register, b.endEarlyAccess, b.loadLogs, b.checkApplied, b.watchSetAside, b.followMetadata, b.runCatalog, b.awaitUnfenced, b.runTierGate, b.startTierManager, b.serve, b.startBackup)
+		steps = append(steps,
+			b.makeTier, b.makeReplicas, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
+			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.serve, b.tier.StartBackup,
+		)
 	} else {
 		steps = append(steps, b.watchSetAside, b.runAsController)
 	}
@@ -185,13 +184,14 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 		}
 	}
 	b.logStartup(o.Config, time.Since(began))
-	b.checkUsers(ctx)
+	b.firstUsers.Check(ctx)
+	b.channels.WatchUsers(b.quorum)
 	return b, nil
 }
 
 // Close stops all components in reverse startup order.
 func (b *Broker) Close(ctx context.Context) error {
-	began, running := time.Now(), len(b.started) > 0
+	began, running := time.Now(), b.started.Running()
 	b.setState(web.ShuttingDown)
 	err := b.stop(ctx)
 	b.fail(nil)
@@ -232,24 +232,23 @@ func (b *Broker) Web() *web.Server { return b.web }
 
 // Addr returns the host:port of the first client listener, or of the first controller listener on a dedicated
 // controller.
-func (b *Broker) Addr() string { return b.listeners[0].socket.Addr().String() }
+func (b *Broker) Addr() string { return b.listeners[0].Socket.Addr().String() }
 
 // AdvertisedAddr returns the advertised host:port of the first listener.
-func (b *Broker) AdvertisedAddr() string { return b.listeners[0].advertised() }
+func (b *Broker) AdvertisedAddr() string { return b.listeners[0].Advertised() }
 
 // SecurityProtocol returns the security protocol of the first listener.
 func (b *Broker) SecurityProtocol() string {
-	return security.Protocol(b.listeners[0].endpoint.SecurityProtocol).String()
+	return security.Protocol(b.listeners[0].Endpoint.SecurityProtocol).String()
 }
 
 // ControllerAddr returns the host:port at which other nodes reach this controller, or "" if the node has no controller
 // listener.
 func (b *Broker) ControllerAddr() string {
-	if b.member == nil || len(b.member.sockets) == 0 {
+	if b.member == nil {
 		return ""
 	}
-	own := b.member.endpoints()[0]
-	return net.JoinHostPort(own.Host, strconv.Itoa(int(own.Port)))
+	return b.member.Addr()
 }
 
 // DataDirs returns the paths of the log directories.
@@ -267,10 +266,5 @@ func (b *Broker) ClusterID() string { return b.logs.ClusterID() }
 // NodeID returns the node's ID.
 func (b *Broker) NodeID() int32 { return b.logs.NodeID() }
 
-// signal sends to a channel of capacity 1 without blocking.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
+// TierURL returns the store of tiered storage as a URL without secrets, or "" if the node uses none.
+func (b *Broker) TierURL() string { return b.tier.URL() }

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
@@ -73,7 +74,7 @@ func TestReload(t *testing.T) {
 			if round%2 == 0 {
 				f.Must(kerr.ErrorForCode(call[*kmsg.AlterConfigsResponse](open[0], 1, again).Resources[0].ErrorCode))
 			} else {
-				time.Sleep(storesInterval + time.Millisecond)
+				time.Sleep(channels.StoresInterval + time.Millisecond)
 			}
 			for _, c := range open[1:] {
 				_, err := c.read(c.correlation, listGroups)
@@ -86,7 +87,7 @@ func TestReload(t *testing.T) {
 		}
 		f.files.Store("node", []byte("broken"))
 		f.wantText("42", call[*kmsg.AlterConfigsResponse](open[0], 1, again).Resources[0].ErrorCode)
-		f.wantTranscript(f.dial(f.clientTLS("c")), "0 0", versions, 3*storesInterval, versions)
+		f.wantTranscript(f.dial(f.clientTLS("c")), "0 0", versions, 3*channels.StoresInterval, versions)
 		f.wantTranscript(f.dial(f.clientTLS("c")), "0", versions)
 		f.wantText("1", strings.Count(f.logged(), "cannot reload the TLS certificates; keeping the previous ones"))
 	})
@@ -121,7 +122,7 @@ func TestNewAuthorityOutlivesRestarts(t *testing.T) {
 			f.wantTranscript(f.dial(removed), "closed", versions)
 		}
 		f.files.Store("node", f.issue(certs.Leaf{Name: "another"}))
-		time.Sleep(2 * storesInterval)
+		time.Sleep(2 * channels.StoresInterval)
 		f.wantText("DistinguishedName does not match", f.logged()) // changes are validated again after startup
 		f.Stop(1)
 		f.files.Delete("node")
@@ -137,7 +138,7 @@ func TestControllerKeepsItsName(t *testing.T) {
 		f.start("SSL", "process.roles=controller", "controller.listener.names=L", "controller.quorum.voters=1@n1:9092")
 		time.Sleep(5 * time.Second)
 		f.files.Store("node", f.issue(certs.Leaf{Name: "another"}))
-		time.Sleep(storesInterval)
+		time.Sleep(channels.StoresInterval)
 		f.wantText("DistinguishedName does not match", f.logged())
 	})
 }

@@ -6,13 +6,23 @@ import (
 	"fmt"
 	"log/slog"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
+	"github.com/gregor-kafka/gregor/internal/broker/component"
+	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
+	"github.com/gregor-kafka/gregor/internal/broker/member"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -25,11 +35,13 @@ func Check(c *config.Broker, report *config.Report) {
 	if !c.IsSet("listeners") || listenersErr != nil || votersErr != nil {
 		return // the report has the cause, and every step depends on these keys
 	}
-	b := &Broker{logger: slog.New(reportHandler{report: report}), env: Env{FS: vfs.NewMem(), Network: offlineNetwork{}}.complete(), mode: c.Mode()}
+	var started component.Stack
+	env := Env{FS: vfs.NewMem(), Network: offlineNetwork{hostenv.DefaultNetwork()}}.Complete()
+	secured := channels.New(env, slog.New(reportHandler{report: report}), &started)
 	canceled, cancel := context.WithCancel(context.Background())
 	cancel() // requests to other hosts then fail at once, without retries
-	report.AddError(b.makeAuthorizer(canceled, c))
-	errs := []error{b.setUpSecurity(canceled, c)}
+	report.AddError(secured.MakeAuthorizer(c, func() bool { return false }))
+	errs := []error{secured.SetUp(canceled, c)}
 	if joined, ok := errs[0].(interface{ Unwrap() []error }); ok {
 		errs = joined.Unwrap()
 	}
@@ -40,9 +52,9 @@ func Check(c *config.Broker, report *config.Report) {
 			report.AddError(err)
 		}
 	}
-	report.AddError(b.stop(context.Background()))
-	if b.mode.Clustered() {
-		_, err := quorumTuning(c)
+	report.AddError(started.Stop(context.Background()))
+	if c.Mode().Clustered() {
+		_, err := member.QuorumTuning(c)
 		report.AddError(err)
 	} else {
 		report.AddError(checkStandalone(c, voters))
@@ -51,18 +63,18 @@ func Check(c *config.Broker, report *config.Report) {
 
 // checkStandalone runs the ownership check of a standalone node as if its log directories were new.
 func checkStandalone(c *config.Broker, voters []config.Voter) error {
-	e := configInputs(c)
+	e := dircheck.ConfigInputs(c)
 	e.Mode, e.Image, e.Metadata.Empty = mode.Standalone, metadata.NewImage(""), true
 	e.Logs.NodeID = int32(c.Int("node.id"))
 	if !c.IsSet("node.id") && len(voters) > 0 {
 		e.Logs.NodeID = voters[0].ID // the log directories supply the ID, and it may be the right one
 	}
-	result := ownership.Check(e, permissions(c))
+	result := ownership.Check(e, dircheck.Permissions(c))
 	return result.Err()
 }
 
 // offlineNetwork is a Network on which no connection can be made.
-type offlineNetwork struct{ hostNetwork }
+type offlineNetwork struct{ hostenv.Network }
 
 // Dial implements Network.
 func (offlineNetwork) Dial(context.Context, string, string) (net.Conn, error) {
@@ -99,4 +111,30 @@ func (h reportHandler) Handle(_ context.Context, r slog.Record) error {
 	}
 	h.report.Add(severity, message)
 	return nil
+}
+
+// CheckDirs adds an error to a report if Start would reject the log directories because they depend on ZooKeeper. It
+// takes no lock and writes nothing, so Kafka may be running. It does nothing if the report already has an error.
+func CheckDirs(fsys vfs.FS, c *config.Broker, report *config.Report) {
+	if report.Err() != nil || len(c.LogDirs()) == 0 {
+		return
+	}
+	e := ownership.Inputs{Mode: mode.Voter} // the image is only the snapshot, as on one of several voters
+	if c.Mode() == mode.Observer {
+		e.Mode = mode.Observer
+	}
+	for _, dir := range c.LogDirs() {
+		meta, err := checkpoint.ReadMetaProperties(fsys, filepath.Join(dir, checkpoint.MetaPropertyFile))
+		e.Logs.Dirs = append(e.Logs.Dirs, logdir.FoundDir{Path: dir, HasMeta: err == nil, Meta: meta})
+	}
+	store, img, err := metalog.Open(metalog.Options{FS: fsys, Dir: c.MetadataLogDir(), Mode: e.Mode, Logger: slog.New(slog.DiscardHandler), Now: time.Now})
+	if err != nil {
+		report.Add(config.SeverityInfo, "the log directories were not checked, because the metadata log cannot be read: "+err.Error())
+		return
+	}
+	e.Metadata, e.Image = store.Inspection(), img
+	report.AddError(store.Close())
+	for _, err := range ownership.CheckZooKeeper(e, dircheck.Permissions(c)).Errors {
+		report.AddError(err)
+	}
 }

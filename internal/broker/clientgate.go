@@ -69,19 +69,19 @@ func (b *Broker) makeClientGate(_ context.Context, c *config.Broker) error {
 	}
 	g := &b.gate
 	g.opened = make(chan struct{})
-	g.server = wire.NewServer(b.withMemoryLimits(c, wire.Config{
+	g.server = wire.NewServer(b.pools.WithLimits(c, wire.Config{
 		Handler:            recoveryHandler{&b.recovery, g},
-		Security:           b.byName(b.listeners, g),
+		Security:           b.channels.ListenerSecurity(b.listeners, g),
 		MaxRequestSize:     c.Int("socket.request.max.bytes"),
 		IdleTimeout:        c.Milliseconds("connections.max.idle.ms"),
 		SendBufferBytes:    socketBuffer(c, "socket.send.buffer.bytes"),
 		ReceiveBufferBytes: socketBuffer(c, "socket.receive.buffer.bytes"),
 		Logger:             b.logger,
-		Disk:               b.disks.queue,
+		Disk:               b.disks.Queue,
 	}))
 	g.accept = sync.OnceFunc(func() {
 		for _, l := range b.listeners {
-			g.server.Serve(l.name, l.socket)
+			g.server.Serve(l.Name, l.Socket)
 		}
 	})
 	waiting, cancel := context.WithCancel(context.Background())
@@ -98,7 +98,7 @@ func (b *Broker) makeClientGate(_ context.Context, c *config.Broker) error {
 		cancel()
 		return <-accepted
 	})
-	b.onStop("early connections", func(ctx context.Context) error {
+	b.started.OnStop("early connections", func(ctx context.Context) error {
 		g.endEarly()
 		if g.api.Load() != nil { // serve has registered the shutdown
 			return nil
@@ -112,8 +112,8 @@ func (b *Broker) makeClientGate(_ context.Context, c *config.Broker) error {
 // credentials.
 func (b *Broker) endEarlyAccess(context.Context, *config.Broker) error {
 	accepted := b.gate.endEarly()
-	b.channels.users.local.Store(nil)
-	if accepted && len(b.channels.list) > 0 {
+	b.channels.UseLocalUsers(nil)
+	if accepted && len(b.channels.All()) > 0 {
 		b.gate.server.DisconnectAll()
 	}
 	return nil

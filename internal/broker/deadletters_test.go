@@ -19,12 +19,12 @@ const (
 
 // writeDeadLetter has group g reject the first offset of topic t.
 func (l *probeRun) writeDeadLetter() error {
-	return l.deadLetters.Write(l.Context(), []share.DeadLetter{{Group: "g", TopicID: l.image().Topic("t").ID, Partition: probed, DeliveryCount: 1}})
+	return l.coordinators.DeadLetters.Write(l.Context(), []share.DeadLetter{{Group: "g", TopicID: l.image().Topic("t").ID, Partition: probed, DeliveryCount: 1}})
 }
 
 // firstRecord returns the first record of a topic on a broker.
 func (l *probeRun) firstRecord(b *Broker, name string) (first record.Record) {
-	set, err := b.readDeadLetters(topic.Partition{Topic: name}, 0)
+	set, err := b.coordinators.ReadDeadLetters(topic.Partition{Topic: name}, 0)
 	l.Must(err)
 	batch, err := record.First(set)
 	l.Must(err)
@@ -48,7 +48,7 @@ func deadLetterProbes() map[string]*probe {
 		"errors.deadletterqueue.auto.create.topics.enable": {value: "true", scenario: writesTo("dlq.g")},
 		"errors.deadletterqueue.topic.name.prefix":         {value: "t", topic: accepting, scenario: writesTo("t")},
 		deadLetterEnableKey:                                {value: "true", static: anyName, scenario: writesTo("t")},
-		deadLetterTopicKey:                                 {value: "dlq.g", scenario: func(l *probeRun) any { return l.deadLetters.Enabled("g") }},
+		deadLetterTopicKey:                                 {value: "dlq.g", scenario: func(l *probeRun) any { return l.coordinators.DeadLetters.Enabled("g") }},
 		"errors.deadletterqueue.copy.record.enable": {value: "true", scenario: func(l *probeRun) any {
 			l.create("dlq.g", nil, accepting...)
 			l.write(1, 20)

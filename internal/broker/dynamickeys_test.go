@@ -14,6 +14,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -96,7 +97,7 @@ func (p *probe) settings(id int) []string {
 // per-broker key.
 func (l *probeRun) set(k *config.Key, pairs ...string) error {
 	a := controller.AlterConfig{Resource: map[config.Scope]metadata.ConfigResource{
-		config.ScopeBroker: clusterResource, config.ScopeTopic: {Type: metadata.ResourceTopic, Name: "t"},
+		config.ScopeBroker: settings.ClusterResource, config.ScopeTopic: {Type: metadata.ResourceTopic, Name: "t"},
 		config.ScopeGroup: {Type: metadata.ResourceGroup, Name: "g"}, config.ScopeClientMetrics: {Type: metadata.ResourceClientMetrics, Name: "s"},
 	}[k.Scope]}
 	if k.Dynamic == config.PerBroker {

@@ -323,7 +323,7 @@ func groupProbes() map[string]*probe {
 		"consumer.session.timeout.ms": {value: "60000", scenario: func(l *probeRun) any {
 			join(l, "a")
 			time.Sleep(50 * time.Second)
-			return l.groups.Stats(l.Context()).Members
+			return l.coordinators.Groups.Stats(l.Context()).Members
 		}},
 	}
 }

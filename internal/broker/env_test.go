@@ -80,12 +80,12 @@ func TestTwoBrokersShareNothing(t *testing.T) {
 			}
 			client.Close()
 		}
-		if inA, inB := a.caches.Files.Len(), b.caches.Files.Len(); inA < 3 || inB != 0 {
+		if inA, inB := a.pools.Caches.Files.Len(), b.pools.Caches.Files.Len(); inA < 3 || inB != 0 {
 			t.Errorf("%d and %d descriptors are cached, want 3 in the broker that was used and none in the other", inA, inB)
 		}
-		b.caches.CloseIdle()
-		b.caches.CloseIdle()
-		if n := a.caches.Files.Len(); n < 3 {
+		b.pools.Caches.CloseIdle()
+		b.pools.Caches.CloseIdle()
+		if n := a.pools.Caches.Files.Len(); n < 3 {
 			t.Errorf("%d descriptors are cached, after another broker has dropped its own", n)
 		}
 		if topics, err := kadm.NewClient(b.client(t)).ListTopics(t.Context()); err != nil || len(topics) > 0 {

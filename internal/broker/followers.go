@@ -15,7 +15,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
-	"github.com/gregor-kafka/gregor/internal/tier"
 )
 
 // followOptions returns the options of the replica fetchers. A standalone node has no fetchers.
@@ -25,13 +24,13 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 	return replica.FollowOptions{
 		Leader: func(id int32, fetcher int) replica.Leader {
-			return b.monitorLeader(id, b.pools.replicaFetches.add(b.leader(c, id, fetcher)))
+			return b.monitorLeader(id, b.pools.ReplicaFetches.Add(b.leader(c, id, fetcher)))
 		},
 		BrokerEpoch:       func() int64 { return b.lifecycle.Epoch() },
 		MetadataCurrent:   func() bool { return b.standing().Current },
-		Suspended:         b.metadataOutdated,
-		RetentionOutdated: b.retentionOutdated,
-		Tier:              b.followTier(),
+		Suspended:         b.rewind.MetadataOutdated,
+		RetentionOutdated: b.rewind.RetentionOutdated,
+		Tier:              b.tier.FollowOptions(),
 		FetchersPerLeader: c.Int("num.replica.fetchers"),
 		MaxWait:           c.Milliseconds("replica.fetch.wait.max.ms"),
 		MinBytes:          c.Int("replica.fetch.min.bytes"),
@@ -41,20 +40,9 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 	}
 }
 
-// followTier returns the followers' access to remote storage, or nil without tiered storage.
-func (b *Broker) followTier() *replica.FollowTier {
-	if b.tier == nil {
-		return nil
-	}
-	return &replica.FollowTier{
-		StateAfter:   tier.States{Catalog: b.tier.catalog, Gate: b.tier.gate, Storage: b.tier.storage}.After,
-		SkipUploaded: func() bool { return b.settings.now().Bool("follower.fetch.last.tiered.offset.enable") },
-	}
-}
-
 // configureReplication applies the current throttles and number of fetchers.
 func (b *Broker) configureReplication() {
-	c := b.settings.now()
+	c := b.settings.Now()
 	b.replicas.SetFetchers(c.Int("num.replica.fetchers"))
 	b.replicas.SetThrottles(c.Long("leader.replication.throttled.rate"), c.Long("follower.replication.throttled.rate"))
 }
@@ -82,6 +70,22 @@ func (b *Broker) leader(c *config.Broker, id int32, fetcher int) replica.Leader 
 	return rpc.NewLeader(client, b.logs.NodeID(), func() int16 { return b.replicas.Image().Feature(metadata.MetadataVersion) })
 }
 
+// newPeers returns connections to the other brokers, whose client ID ends with purpose. name identifies them at shutdown.
+func (b *Broker) newPeers(c *config.Broker, purpose, name string) *rpc.Peers {
+	peers := rpc.NewPeers(func(id int32) peer.Options {
+		return peer.Options{
+			Dial: b.dialBroker(c, id), Expect: peer.Identity{ClusterID: b.logs.ClusterID(), NodeID: id}, Verify: b.verifyPeer,
+			ClientID: fmt.Sprintf("broker-%d-%s", b.logs.NodeID(), purpose), Timeout: c.Milliseconds("request.timeout.ms"),
+		}
+	})
+	b.quorum.Subscribe(func(img *metadata.Image, _ *metadata.Delta) { peers.SetImage(img) })
+	b.started.OnStop(name, func(context.Context) error {
+		peers.Close()
+		return nil
+	})
+	return peers
+}
+
 // dialBroker returns a function that connects to another broker at its currently registered address.
 func (b *Broker) dialBroker(c *config.Broker, id int32) func(context.Context) (net.Conn, error) {
 	return func(ctx context.Context) (net.Conn, error) {
@@ -89,7 +93,7 @@ func (b *Broker) dialBroker(c *config.Broker, id int32) func(context.Context) (n
 		if err != nil {
 			return nil, err
 		}
-		return b.toBrokers.dial(ctx, address, address)
+		return b.channels.ToBrokers.Dial(ctx, address, address)
 	}
 }
 

@@ -2,12 +2,10 @@ package broker
 
 import (
 	"fmt"
-	"maps"
 	"slices"
-	"time"
+	"sync/atomic"
 
-	"github.com/gregor-kafka/gregor/internal/storage/logdir"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -20,81 +18,73 @@ func (b *Broker) health() web.Health {
 	}
 	switch h.State {
 	case web.Starting:
-		h.Reasons = slices.Concat(h.Reasons, b.kafkaVoterProblems(), b.historyProblems())
+		h.Reasons = slices.Concat(h.Reasons, b.recovery.member.Load().KafkaVoterProblems(), b.historyProblems())
 		if why := b.recovery.stopped.Load(); why != nil {
 			h.Reasons = append(h.Reasons, *why)
 		} else if b.mode.Clustered() {
 			h.Reasons = append(h.Reasons, "joining the cluster, which needs a majority of the controllers to be running and reachable")
 		}
 	case web.Recovery:
-		h.Reasons = slices.Concat(h.Reasons, []string{loadingReason(b.logs.Progress())}, b.storageProblems())
+		h.Reasons = slices.Concat(h.Reasons, []string{problems.Loading(b.logs.Progress())}, problems.Storage(b.logs, b.disks, b.quorum))
 	case web.Running:
-		h.Reasons = slices.Concat(h.Reasons, b.storageProblems(), b.replicaProblems(), b.clusterProblems())
-		h.Warnings = slices.Concat(b.slowDiskProblems(), b.rewindProblems(), b.tierProblems(), b.setAsideProblems())
+		h.Reasons = slices.Concat(h.Reasons, problems.Storage(b.logs, b.disks, b.quorum), problems.OfflineReplicas(b.replicas), b.clusterProblems())
+		h.Warnings = slices.Concat(b.disks.SlowProblems(), b.rewind.Problems(), b.tier.Problems(), problems.SetAside(b.logs))
 		b.addHistoryProblems(&h)
 	case web.ShuttingDown:
-		h.Reasons = append(h.Reasons, b.storageProblems()...)
+		h.Reasons = append(h.Reasons, problems.Storage(b.logs, b.disks, b.quorum)...)
 	}
 	return h
 }
 
-// loadingReason describes the progress of log loading.
-func loadingReason(p logdir.Progress) string {
-	var logs, done int64
-	for i := range p.Dirs {
-		logs += p.Dirs[i].Logs
-		done += p.Dirs[i].LogsDone
-	}
-	reason := fmt.Sprintf("loading logs: %d of %d", done, logs)
-	if p.Left > 0 {
-		reason += fmt.Sprintf(", about %v left", p.Left.Round(time.Second))
-	}
-	return reason
-}
-
-func (b *Broker) storageProblems() (list []string) {
-	for _, d := range b.logs.Statuses() {
-		if d.Err != nil {
-			list = append(list, fmt.Sprintf("log directory %s is offline: %v; repair or replace the disk, then restart the broker", d.Path, d.Err))
-		}
-	}
-	for _, p := range b.disks.current.Load().problems {
-		list = append(list, b.disks.explain(p))
-	}
-	if err := b.quorum.Stalled(); err != nil {
-		list = append(list, err.Error())
-	}
-	return list
-}
-
-// replicaProblems names the first offline replica and counts the others.
-func (b *Broker) replicaProblems() []string {
-	if b.replicas == nil {
-		return nil
-	}
-	offline := b.replicas.Offline()
-	if len(offline) == 0 {
-		return nil
-	}
-	first := slices.MinFunc(slices.Collect(maps.Keys(offline)), topic.Partition.Compare)
-	return []string{fmt.Sprintf("offline replicas: %d, the first is %v: %v; the broker's log has the cause of each", len(offline), first, offline[first])}
-}
-
 func (b *Broker) clusterProblems() []string {
 	if problem := b.standing().Problem; problem != "" {
-		return append([]string{problem}, b.kafkaVoterProblems()...)
+		return append([]string{problem}, b.recovery.member.Load().KafkaVoterProblems()...)
 	}
 	return nil
 }
 
-// stalledDirs reports for each log directory whether its disk has stalled.
-func (b *Broker) stalledDirs() map[string]bool {
-	dirs := map[string]bool{}
-	for _, d := range b.logs.Statuses() {
-		dirs[d.Path] = false
+// healthInSync is like health, but also requires that every replica on this broker is in its partition's ISR.
+func (b *Broker) healthInSync() web.Health {
+	h := b.health()
+	if h.State != web.Running {
+		return h
 	}
-	for _, p := range b.disks.current.Load().problems {
-		dirs[p.path] = p.stalled
+	img := b.quorum.Image()
+	if n := img.ReplicaCounts(b.NodeID()); n.OutOfSync > 0 {
+		h.Reasons = append(h.Reasons, fmt.Sprintf("replicas that are not in sync: %d of %d, the first is %v", n.OutOfSync, n.Replicas, problems.FirstOutOfSync(img, b.NodeID())))
 	}
-	return dirs
+	return h
+}
+
+// rejoinedCheck returns the readiness check for an orchestrator, which uses one check both to pace a rolling restart and
+// to route clients. The check is like health, but fails until the node has once provided all the redundancy that it can.
+// Replicas that fall out of sync later do not count, because the cause is often a failing leader on another node.
+func (b *Broker) rejoinedCheck() func() web.Health {
+	var rejoined atomic.Bool
+	return func() web.Health {
+		h := b.health()
+		if h.State != web.Running || rejoined.Load() {
+			return h
+		}
+		if n := problems.CatchingUp(b.quorum.Image(), b.NodeID()); n > 0 {
+			h.Reasons = append(h.Reasons, fmt.Sprintf("replicas that are still catching up: %d", n))
+		}
+		if b.member != nil && b.member.WantsVote() {
+			h.Reasons = append(h.Reasons, "this controller is not a voter yet")
+		}
+		if h.Ready() {
+			rejoined.Store(true)
+		}
+		return h
+	}
+}
+
+// describeHealth implements api.Deps.Health.
+func (b *Broker) describeHealth(inSync bool) (state string, reasons []string) {
+	check := b.health
+	if inSync {
+		check = b.healthInSync
+	}
+	h := check()
+	return h.State.String(), h.Reasons
 }

@@ -12,11 +12,11 @@ func (b *Broker) startHistory() {
 	b.history.Start(sampler.Options{
 		Logs: b.logs, Traffic: b.replicas.Stats, ProduceTimes: b.api.ProduceTimes,
 		Lag: lag.Collector{
-			NodeID: b.logs.NodeID(), Metadata: b.image, Groups: b.groups, Replicas: b.replicas, Leaders: b.api.EndOffsets, Logger: b.logger,
+			NodeID: b.logs.NodeID(), Metadata: b.image, Groups: b.coordinators.Groups, Replicas: b.replicas, Leaders: b.api.EndOffsets, Logger: b.logger,
 			Current: func() bool { return b.standing().Current },
 		},
 	})
-	b.onStop("history", func(context.Context) error {
+	b.started.OnStop("history", func(context.Context) error {
 		b.history.Stop()
 		return nil
 	})

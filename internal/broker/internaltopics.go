@@ -28,7 +28,7 @@ func (b *Broker) reportInternalTopics(d *metadata.Delta) {
 }
 
 func (b *Broker) reportHarmfulConfigs(name string, overrides map[string]string) {
-	c := b.settings.now()
+	c := b.settings.Now()
 	for _, h := range c.Harms(name, overrides) {
 		if h.Own && c.Protects(name) {
 			b.logger.Warn("ignoring a harmful config of an internal topic", "topic", name, "key", h.Key, "value", h.Value,

@@ -7,7 +7,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/peer"
@@ -19,7 +22,7 @@ func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
 	if !b.mode.Clustered() || !b.mode.Controller() {
 		return nil
 	}
-	b.background("reachability watch", b.quorum.WatchReachability)
+	b.started.Background("reachability watch", b.quorum.WatchReachability)
 	if !b.timings.Fast {
 		return nil
 	}
@@ -34,7 +37,7 @@ func (b *Broker) watchBrokers(c *config.Broker) *liveness.Monitor {
 			m.BrokersChanged()
 		}
 	})
-	b.background("failure detector", m.Run)
+	b.started.Background("failure detector", m.Run)
 	return m
 }
 
@@ -45,7 +48,7 @@ func (b *Broker) ping(ctx context.Context, c *config.Broker, id int32) error {
 		return err
 	}
 	client := peer.New(peer.Options{
-		Dial:     func(ctx context.Context) (net.Conn, error) { return b.toBrokers.dial(ctx, address, address) },
+		Dial:     func(ctx context.Context) (net.Conn, error) { return b.channels.ToBrokers.Dial(ctx, address, address) },
 		ClientID: "gregor-liveness", Timeout: liveness.SilenceLimit,
 	})
 	defer client.Close()
@@ -90,4 +93,16 @@ func (l monitoredLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*re
 		l.b.replicas.Reached(l.id)
 	}
 	return resp, nil
+}
+
+// startRepairer starts self-repair on a controller of a multi-node cluster.
+func (b *Broker) startRepairer(c *config.Broker, own *controller.Controller) {
+	if !b.mode.Clustered() && c.Bool(selfrepair.EnableKey) {
+		b.logger.Warn("config has no effect", "key", selfrepair.EnableKey, "reason", settings.RepairNeedsCluster)
+	}
+	if b.mode.Controller() {
+		b.repairer = controller.NewRepairer(own, b.settings.RepairSettings)
+		settings.OnClusterConfigs(b.quorum, b.repairer.Wake)
+		b.started.Background("self-repair", b.repairer.Run)
+	}
 }

@@ -5,6 +5,8 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
+	"github.com/gregor-kafka/gregor/internal/broker/disks"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -16,36 +18,39 @@ import (
 // background tasks of the logs.
 func (b *Broker) followMetadata(context.Context, *config.Broker) error {
 	b.configureReplication()
-	b.configureRemoteReads()
+	b.tier.ConfigureReads()
 	b.applier.apply, b.applier.onStall = b.applyUnlessReplaced, b.onStall
 	b.quorum.Subscribe(b.applier.deliver)
 	b.replicas.Start()
-	b.onStop("replica fetchers", func(context.Context) error {
+	b.started.OnStop("replica fetchers", func(context.Context) error {
 		b.replicas.Close()
 		return nil
 	})
 	b.logs.Start(context.Background())
-	b.background("replica withdrawal", (&withdrawals{b: b}).run)
+	disks.StartWithdrawals(disks.WithdrawalOptions{
+		Watch: b.disks, Logs: b.logs, Replicas: b.replicas, Quorum: b.quorum, Settings: b.settings, Controller: b.controller,
+		Lifecycle: b.lifecycle, Logger: b.logger,
+	}, &b.started)
 	b.startCleaner()
 	return nil
 }
 
 // apply applies one metadata delta to the broker's components. The applier calls it for each delta, in order.
 func (b *Broker) apply(d *metadata.Delta) {
-	b.deleteOutdatedLogs(d.After)
-	if slices.ContainsFunc(d.Configs, b.settings.concerns) {
+	b.dirs.DeleteOutdatedLogs(b.logs, d.After)
+	if slices.ContainsFunc(d.Configs, b.settings.Concerns) {
 		b.reconfigure(d.After)
 	}
 	for _, r := range d.Configs {
 		if r.Type == metadata.ResourceTopic {
-			b.configureTopic(d.After, d.After.Topic(r.Name))
+			b.settings.ConfigureTopic(d.After, d.After.Topic(r.Name))
 		}
 	}
 	if len(d.Configs)+len(d.Brokers) > 0 {
-		b.loadReports(d.After)
+		b.rewind.LoadReports(d.After)
 	}
 	if b.tier != nil {
-		b.applyToTier(d)
+		b.tier.Apply(d)
 	}
 	switch err := b.replicas.Apply(d); {
 	case errors.Is(err, logdir.ErrClosed):
@@ -53,11 +58,10 @@ func (b *Broker) apply(d *metadata.Delta) {
 	case err != nil:
 		b.logger.Error("partitions are offline because their logs could not be created or deleted", "err", err)
 	}
-	b.recordApplied(d)
+	b.rewind.Record(d)
 	b.reportInternalTopics(d)
-	b.compareDirectories(d)
-	b.groups.Apply(d)
-	b.shareCoordinator.Apply(d)
+	b.directories.Compare(d, b.logs)
+	b.coordinators.Apply(d)
 	if b.lifecycle != nil {
 		b.lifecycle.ReportFencing(d)
 	}
@@ -65,60 +69,29 @@ func (b *Broker) apply(d *metadata.Delta) {
 
 // reconfigure applies changed dynamic broker configs.
 func (b *Broker) reconfigure(img *metadata.Image) {
-	before := b.settings.now()
-	b.settings.load(img)
-	now := b.settings.now()
+	before := b.settings.Now()
+	b.settings.Load(img)
+	now := b.settings.Now()
 	if logdir.LogConfig(before.Topic(nil)) != logdir.LogConfig(now.Topic(nil)) { // the topic defaults have changed
 		for t := range img.Topics() {
-			b.configureTopic(img, t)
+			b.settings.ConfigureTopic(img, t)
 		}
 	}
 	b.configureReplication()
-	b.configureRemoteReads()
-	b.cleaner.Reconfigure(b.cleanerConfig(now))
+	b.tier.ConfigureReads()
+	b.cleaner.Reconfigure(b.pools.CleanerConfig(now))
 	b.reconfigureLogs()
-	if l := b.limiter.Load(); l != nil && limitsDiffer(before, now) {
-		l.set(now)
+	if l := b.limiter.Load(); l != nil && connlimit.Differ(before, now) {
+		l.Set(now)
 	}
-}
-
-// configureTopic applies a topic's configuration to its logs. It does nothing for a deleted topic (nil).
-func (b *Broker) configureTopic(img *metadata.Image, t *metadata.Topic) {
-	b.settings.configuring.Lock()
-	defer b.settings.configuring.Unlock()
-	b.configureTopicLocked(img, t)
-}
-
-func (b *Broker) configureTopicLocked(img *metadata.Image, t *metadata.Topic) {
-	if t != nil {
-		b.logs.SetConfig(t.Name, len(t.Partitions), b.settings.logConfig(img, t.Name))
-	}
-}
-
-// A shardLeader is a coordinator, which runs a shard for each partition of its topic that this broker leads.
-type shardLeader interface {
-	Lead(partition, epoch int32)
-	Resign(partition, epoch int32)
 }
 
 // partitionChanged tells the coordinators and tiered storage which of their partitions this broker leads.
 func (b *Broker) partitionChanged(p topic.Partition, s *replica.PartitionState) {
 	if b.tier != nil {
-		b.tier.manager.Changed(p)
+		b.tier.Manager.Changed(p)
 	}
-	switch c := b.coordinators[p.Topic]; {
-	case c == nil:
-	case s.Leading:
-		c.Lead(p.Partition, s.LeaderEpoch)
-	default:
-		c.Resign(p.Partition, s.LeaderEpoch)
-	}
-}
-
-// belongs reports whether the metadata assigns a replica of the partition to the node.
-func belongs(img *metadata.Image, nodeID int32, p topic.Partition) bool {
-	t := img.Topic(p.Topic)
-	return t != nil && int(p.Partition) < len(t.Partitions) && slices.Contains(t.Partitions[p.Partition].Replicas, nodeID)
+	b.coordinators.PartitionChanged(p, s)
 }
 
 // awaitImage waits until a metadata image satisfies done and the components that have subscribed so far have received

@@ -5,16 +5,19 @@ import (
 	"fmt"
 	"os"
 
+	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // seriesLimits implements web.SeriesLimits.
 func (b *Broker) seriesLimits() (partitions, groupOffsets int) {
-	c := b.settings.now()
+	c := b.settings.Now()
 	return c.Int("gregor.metrics.max.partitions"), c.Int("gregor.metrics.max.group.offsets")
 }
 
@@ -23,7 +26,7 @@ func (b *Broker) newEndOffsets(c *config.Broker, purpose string) *rpc.EndOffsets
 	leaders := rpc.NewEndOffsets(func(id int32) peer.Options {
 		return peer.Options{Dial: b.dialBroker(c, id), Verify: b.verifyPeer, ClientID: fmt.Sprintf("broker-%d-%s-lag", b.logs.NodeID(), purpose)}
 	})
-	b.onStop(purpose+" lag", func(context.Context) error {
+	b.started.OnStop(purpose+" lag", func(context.Context) error {
 		leaders.Close()
 		return nil
 	})
@@ -37,7 +40,7 @@ func (b *Broker) collectClusterView(c *config.Broker) {
 		NodeID: b.logs.NodeID(), Metadata: b.image, Replicas: b.replicas, Limits: b.seriesLimits,
 		Current: func() bool { return b.standing().Current },
 	}
-	b.web.Collect(web.Exporter(view), web.Groups(b.groups, view, leaders, b.logger))
+	b.web.Collect(web.Exporter(view), web.Groups(b.coordinators.Groups, view, leaders, b.logger))
 }
 
 // collectMemory adds the metrics of the memory budget.
@@ -52,10 +55,64 @@ func processMetrics() web.Collector { return web.Process(os.DirFS("/proc/self"))
 func (b *Broker) collectQuorum() {
 	fetches := new(metrics.Traffic) // a standalone node sends none
 	if b.member != nil {
-		fetches = &b.member.fetches.Traffic
+		fetches = &b.member.Fetches.Traffic
 	}
 	b.web.Collect(web.Cluster(b.logs.NodeID(), b.quorum), web.Raft(b.quorum, fetches), web.Failovers(b.failovers))
 	if b.repairer != nil {
 		b.web.Collect(web.SelfRepair(b.repairer))
 	}
+}
+
+// descriptorUse returns the shares and their current use.
+func (b *Broker) descriptorUse() web.DescriptorUse {
+	s := &b.pools.Descriptors
+	use := web.DescriptorUse{
+		Limit: s.Limit, Reserve: s.Reserve, Web: 2 * s.Web,
+		Segments: s.Segments, SegmentsUsed: b.pools.Caches.Files.Open(), Connections: s.Connections,
+	}
+	if server := b.server.Load(); server != nil {
+		use.ConnectionsUsed = server.Connections()
+	}
+	return use
+}
+
+// memoryUse returns the use and the limit of each share of the memory. The broker must have started.
+func (b *Broker) memoryUse() (pools []web.MemoryPool) {
+	add := func(name string, used, limit int64) {
+		pools = append(pools, web.MemoryPool{Name: name, Used: used, Limit: limit})
+	}
+	heap, server := b.env.Memory(), b.server.Load().Stats()
+	add("requests", server.Requests.Bytes, server.Requests.BytesMax)
+	add("responses", server.Responses.Bytes, server.Responses.BytesMax)
+	consumers, followers := b.api.Sessions.Memory()
+	add("consumer_sessions", consumers, budget.SessionsShare.Of(heap))
+	add("follower_sessions", followers, budget.SessionsShare.Of(heap))
+	add("unauthenticated", server.PendingBytes, budget.UnauthenticatedShare.Of(heap))
+	used, limit, _ := record.DecompressionMemory()
+	add("decompression", used, limit)
+	used, limit = b.api.ConversionBytes()
+	add("conversion", used, limit)
+	_, used = b.pools.Caches.Indexes.Size()
+	add("index_pages", used, budget.IndexPagesShare.Of(heap))
+	used, limit = b.cleaner.MapMemory()
+	add("offset_maps", used, limit)
+	used, limit = b.pools.ReplicaFetches.Memory()
+	add("replica_fetch", used+b.replicas.StepMemory(), limit)
+	add("coordinator_load", b.pools.CoordinatorLoads.InUse(), b.pools.CoordinatorLoads.Size())
+	if b.tier != nil {
+		cache := b.tier.Storage.Stats()
+		add("tier_cache", cache.CacheBytes, cache.CacheSize)
+		add("tier_downloads", cache.InFlightBytes, cache.CacheSize/2)
+		add("tier_uploads", b.pools.TierUploads.InUse(), b.pools.TierUploads.Size())
+	}
+	return pools
+}
+
+// unpooledMemory returns the uses of memory that have no share. The broker must have started.
+func (b *Broker) unpooledMemory() web.UnpooledMemory {
+	m := web.UnpooledMemory{ScanBuffers: segment.ScanMemory()}
+	for _, l := range b.logs.Logs() {
+		m.TxnSummaries += l.TxnMemory()
+	}
+	return m
 }

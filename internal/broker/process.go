@@ -1,6 +1,15 @@
 package broker
 
-import "github.com/gregor-kafka/gregor/internal/web"
+import (
+	"context"
+	"fmt"
+
+	"github.com/gregor-kafka/gregor/internal/broker/consolenode"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/web"
+)
 
 // A Process is what the program that runs a node adds to it. The zero value adds nothing, as for an embedded broker.
 type Process struct {
@@ -19,3 +28,52 @@ type Process struct {
 // A ConsoleMaker returns the web console of a broker. It is called before the broker serves clients. An error fails the
 // startup.
 type ConsoleMaker func(web.ConsoleNode) (web.Console, error)
+
+// mountConsole adds the console of the Process to the HTTP server.
+func (b *Broker) mountConsole(c *config.Broker) error {
+	if b.process.Console == nil || b.http == nil || !c.IsBroker() || !c.Bool("gregor.console.enable") {
+		return nil
+	}
+	node := consolenode.New(c, consolenode.Options{
+		Listeners: b.listeners, HTTPAddr: b.HTTPAddr(), HTTPURL: b.HTTPURL(), Network: b.env.Network, Channels: b.channels, Logger: b.logger,
+		Running: b.running, Limiter: b.limiter.Load, Image: func() *metadata.Image { return b.quorum.Image() },
+	})
+	console, err := b.process.Console(node)
+	if err != nil {
+		return err
+	}
+	b.web.MountConsole(console, node)
+	b.started.OnStop("console", func(context.Context) error {
+		console.Close()
+		return nil
+	})
+	return nil
+}
+
+// A Status is the health of a node together with the progress of its startup.
+type Status struct {
+	web.Health
+	Work          int64 // grows while log loading makes progress
+	WaitsForPeers bool  // the startup depends on other nodes, so a restart would not speed it up
+}
+
+func (b *Broker) status() Status {
+	s := Status{Health: b.health()}
+	switch s.State {
+	case web.Starting:
+		s.WaitsForPeers = b.mode.Clustered()
+	case web.Recovery:
+		p := b.logs.Progress()
+		var recovered int64
+		for _, d := range p.Dirs {
+			s.Work += d.LogsDone + d.SegmentsDone + d.BytesDone
+			recovered += d.BytesDone
+		}
+		if s.WaitsForPeers = p.Done && b.mode.Clustered(); s.WaitsForPeers {
+			s.Reasons = append(s.Reasons, "waiting for the active controller to unfence this broker")
+		} else if recovered > 0 {
+			s.Reasons = append(s.Reasons, fmt.Sprintf("%s verified after an unclean shutdown", human.Bytes(recovered)))
+		}
+	}
+	return s
+}

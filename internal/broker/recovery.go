@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/broker/member"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -45,7 +46,7 @@ type recovery struct {
 	found    logdir.Inspection // for a second ownership check
 
 	log     atomic.Pointer[metalog.Options]
-	member  atomic.Pointer[member]        // set once its listeners are open
+	member  atomic.Pointer[member.Member] // set once its listeners are open
 	quorum  atomic.Pointer[quorum.Quorum] // set once it has started
 	stopped atomic.Pointer[string]        // the reason, while the node waits because it is ahead of the quorum
 	restart atomic.Pointer[error]         // why the node is restarting
@@ -59,10 +60,10 @@ func (b *Broker) prepareRecovery(_ context.Context, c *config.Broker) (err error
 	r.agent = rebuilder.NewAgent(r, c.InterBrokerListener(), 5*r.fetchTimeout())
 	meta, _ := checkpoint.ReadMetaProperties(b.fs, r.path(checkpoint.MetaPropertyFile)) // package logdir reports errors
 	o := metalog.Options{
-		FS: b.fs, Dir: metadataDir(c), NodeID: int32(c.Int("node.id")), ClusterID: meta.ClusterID, DirectoryID: meta.DirectoryID,
+		FS: b.fs, Dir: c.MetadataLogDir(), NodeID: int32(c.Int("node.id")), ClusterID: meta.ClusterID, DirectoryID: meta.DirectoryID,
 		Logger: b.logger, Now: b.env.Now, Mode: b.mode,
 	}
-	voters, _ := c.QuorumVoters() // newMember reports errors
+	voters, _ := c.QuorumVoters() // member.New reports errors
 	for _, v := range voters {
 		o.Voters = append(o.Voters, v.ID)
 	}
@@ -79,7 +80,7 @@ func (b *Broker) prepareRecovery(_ context.Context, c *config.Broker) (err error
 	return nil
 }
 
-func (r *recovery) path(name string) string { return filepath.Join(metadataDir(r.config), name) }
+func (r *recovery) path(name string) string { return filepath.Join(r.config.MetadataLogDir(), name) }
 
 func (r *recovery) exists(name string) bool {
 	_, err := r.b.fs.Stat(r.path(name))
@@ -91,7 +92,7 @@ func (r *recovery) forget(name string) error {
 	if !r.exists(name) {
 		return nil
 	}
-	return errors.Join(r.b.fs.Remove(r.path(name)), r.b.fs.SyncDir(metadataDir(r.config)))
+	return errors.Join(r.b.fs.Remove(r.path(name)), r.b.fs.SyncDir(r.config.MetadataLogDir()))
 }
 
 func (r *recovery) fetchTimeout() time.Duration {
@@ -141,7 +142,7 @@ func (b *Broker) completeRecovery(ctx context.Context, c *config.Broker) error {
 
 // awaitMetadata keeps a controller with gregor.await.recovery and without metadata from forming a new cluster.
 func (r *recovery) awaitMetadata(ctx context.Context) error {
-	if !r.config.Bool("gregor.await.recovery") || r.b.member.hasMetadata() {
+	if !r.config.Bool("gregor.await.recovery") || r.b.member.HasMetadata() {
 		return nil
 	}
 	r.b.logger.Warn("this controller has no metadata, and waits for gregor cluster recover --execute (gregor.await.recovery)")
@@ -196,9 +197,9 @@ func (r *recovery) Controllers() []string {
 // Dial implements rebuilder.Host.
 func (r *recovery) Dial(ctx context.Context, p rebuilder.Peer) (net.Conn, error) {
 	if p.Controller {
-		return r.b.toControllers.dial(ctx, p.Address, p.Address)
+		return r.b.channels.ToControllers.Dial(ctx, p.Address, p.Address)
 	}
-	return r.b.toBrokers.dial(ctx, p.Address, p.Address)
+	return r.b.channels.ToBrokers.Dial(ctx, p.Address, p.Address)
 }
 
 // Describe implements rebuilder.Host.
@@ -214,14 +215,14 @@ func (r *recovery) Describe(report *rebuilder.Report) {
 			report.StoppedReplicas, report.UsedEpoch = b.replicas.AheadOfMetadata()
 		}
 	}
-	rewind := b.rewind()
-	report.DataAhead, report.ShortenedTopics = rewind.NeedsRecovery(), len(rewind.Shortened)
-	report.UsedEpoch, report.NextProducerID = max(report.UsedEpoch, rewind.RecoveryEpoch-1), max(report.NextProducerID, rewind.NextProducerID)
+	lost := b.rewind.Current()
+	report.DataAhead, report.ShortenedTopics = lost.NeedsRecovery(), len(lost.Shortened)
+	report.UsedEpoch, report.NextProducerID = max(report.UsedEpoch, lost.RecoveryEpoch-1), max(report.NextProducerID, lost.NextProducerID)
 	if q := r.quorum.Load(); q != nil && time.Since(q.LeaderHeard()) < r.fetchTimeout()+time.Second {
 		report.Leader = q.Leader().ID
 	}
 	if m := r.member.Load(); m != nil {
-		report.Self.Endpoints = m.endpoints()
+		report.Self.Endpoints = m.Endpoints()
 	}
 	for _, address := range r.config.List("controller.quorum.bootstrap.servers") {
 		report.Peers = append(report.Peers, rebuilder.Peer{ID: metalog.NoNode, Address: address, Controller: true})

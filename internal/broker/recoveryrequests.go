@@ -42,7 +42,7 @@ func (r *recovery) serve(ctx context.Context, req *wire.Request, w *wire.Respons
 // maybeClient reports whether an authorized request may be from an ordinary client. It is not if it has arrived on a
 // controller listener, or if an operator has granted the permission to its authenticated principal.
 func (r *recovery) maybeClient(req *wire.Request) bool {
-	switch z := r.b.authorizer; {
+	switch z := r.b.channels.Authorizer; {
 	case slices.Contains(r.config.ControllerListeners(), req.Listener):
 		return false
 	case z == nil || req.Caller.Principal == security.Anonymous:
@@ -63,7 +63,7 @@ func (r *recovery) authorize(req *wire.Request) error {
 			return fmt.Errorf("listener %s does not serve other nodes", listener)
 		}
 	}
-	z := r.b.authorizer
+	z := r.b.channels.Authorizer
 	if z == nil || z.IsSuper(&req.Caller) {
 		return nil
 	}
@@ -110,11 +110,11 @@ func (r *recovery) readACLs() *acl.Authorizer {
 
 // useLocalUsers lets the SCRAM users in this node's metadata log authenticate before the log has been applied.
 func (r *recovery) useLocalUsers() {
-	if len(r.b.channels.list) == 0 {
+	if len(r.b.channels.All()) == 0 {
 		return
 	}
 	own, err := r.agent.ReadCopy()
 	if err == nil { // the startup reports an unreadable log
-		r.b.channels.users.local.Store(own.Image)
+		r.b.channels.UseLocalUsers(own.Image)
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/broker/disks"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -36,10 +36,10 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 		r.Features = append(r.Features, controller.AnnounceLogReports())
 	}
 	if b.mode.Clustered() && b.isAlone() {
-		r.Standalone, b.member.alone = true, true
+		r.Standalone, b.registeredAlone = true, true
 	}
 	for _, l := range b.listeners {
-		r.Endpoints = append(r.Endpoints, l.endpoint)
+		r.Endpoints = append(r.Endpoints, l.Endpoint)
 	}
 	for _, d := range b.logs.Dirs() {
 		if d.Online {
@@ -64,15 +64,14 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	if err := b.catchUp(ctx, c, epoch); err != nil {
 		return err
 	}
-	if err := b.channels.settle(); err != nil {
+	if err := b.channels.Settle(); err != nil {
 		return err
 	}
-	b.directories = &directoryReports{
-		controller: b.controller, broker: b.logs.NodeID(), epoch: epoch,
-		timeout: c.Milliseconds("log.dir.failure.timeout.ms"), fail: b.fail, logger: b.logger,
-	}
-	b.directories.start()
-	b.onStop("log directory reports", b.directories.close)
+	b.directories = disks.StartReports(disks.ReportOptions{
+		Controller: b.controller, Broker: b.logs.NodeID(), Epoch: epoch,
+		Timeout: c.Milliseconds("log.dir.failure.timeout.ms"), Fail: b.fail, Logger: b.logger,
+	})
+	b.started.OnStop("log directory reports", b.directories.Close)
 	return nil
 }
 
@@ -96,18 +95,15 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 	}
 	r.Standalone, r.PreviousEpoch = false, -1
 	b.lifecycle = lifecycle.Start(lifecycle.Options{
-		NodeID: r.ID, Incarnation: r.IncarnationID, Epoch: epoch, Unfenced: b.member.alone, Timings: b.timings, Logger: b.logger,
+		NodeID: r.ID, Incarnation: r.IncarnationID, Epoch: epoch, Unfenced: b.registeredAlone, Timings: b.timings, Logger: b.logger,
 		Heartbeat: b.controller.Heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
 		Resign:   b.resignAll,
-		Outdated: b.outdatedReport,
+		Outdated: b.rewind.OutdatedReport,
 		Ping:     func(ctx context.Context, id int32) error { return b.ping(ctx, c, id) },
 		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
-		Disks: func() lifecycle.Disks {
-			d := b.disks.current.Load()
-			return lifecycle.Disks{Unwritable: d.unwritable, MetadataStalled: d.metadataStalled, StalledDirs: d.stalledIDs(), FrozenRoles: b.frozenRoles(d)}
-		},
+		Disks:    func() lifecycle.Disks { return b.disks.Report(b.replicas, b.running()) },
 	})
-	b.onStop("heartbeats", b.lifecycle.Close)
+	b.started.OnStop("heartbeats", b.lifecycle.Close)
 }
 
 // catchUp waits until the local metadata includes this broker's registration. It then checks the partitions in the log
@@ -116,25 +112,20 @@ func (b *Broker) catchUp(ctx context.Context, c *config.Broker, epoch int64) err
 	if !b.quorum.Mode().Shared() {
 		return nil
 	}
-	stored := b.ownership.Image // it can have a higher broker epoch if the voters have lost metadata
+	stored := b.dirs.Result.Image // it can have a higher broker epoch if the voters have lost metadata
 	if err := b.awaitImage(ctx, func(img *metadata.Image) bool {
 		self := img.Broker(b.logs.NodeID())
 		return img != stored && self != nil && self.Epoch >= epoch
 	}); err != nil {
 		return fmt.Errorf("waiting for the metadata to include this broker's registration: %w", err)
 	}
-	b.settings.load(b.quorum.Image())
-	e, err := b.ownershipInputs(c, b.member.found, b.quorum)
-	if err != nil {
-		return err
-	}
-	e.CaughtUp, b.member.found = true, logdir.Inspection{}
-	return b.runOwnershipCheck(c, e)
+	b.settings.Load(b.quorum.Image())
+	return b.dirs.CheckCaughtUp(c, b.recovery.permissions())
 }
 
 // awaitUnfenced waits until the controller has unfenced this broker and the local metadata shows that.
 func (b *Broker) awaitUnfenced(ctx context.Context, _ *config.Broker) error {
-	if !b.mode.Clustered() || b.member.alone {
+	if !b.mode.Clustered() || b.registeredAlone {
 		return nil
 	}
 	if err := b.lifecycle.Unfence(ctx); err != nil {
@@ -148,7 +139,7 @@ func (b *Broker) enableControlledShutdown(c *config.Broker) {
 	if !b.mode.Clustered() || !c.Bool("controlled.shutdown.enable") {
 		return
 	}
-	b.onStop("controlled shutdown", func(ctx context.Context) error {
+	b.started.OnStop("controlled shutdown", func(ctx context.Context) error {
 		if b.isAlone() || b.recovery.restart.Load() != nil {
 			return nil
 		}
@@ -161,4 +152,15 @@ func (b *Broker) enableControlledShutdown(c *config.Broker) {
 		}
 		return nil
 	})
+}
+
+// previousEpoch returns the broker epoch of the last clean shutdown, or -1. It also returns -1 if a log directory is
+// gone while a replica is withdrawn. The metadata does not record where that replica was, so it may come back empty and
+// must not stay eligible to lead.
+func (b *Broker) previousEpoch(dirs []uuid.UUID) int64 {
+	img, id := b.quorum.Image(), b.logs.NodeID()
+	if img.ReplicaCounts(id).Lost > 0 && slices.ContainsFunc(b.registeredDirs(id), func(dir uuid.UUID) bool { return !slices.Contains(dirs, dir) }) {
+		return -1
+	}
+	return b.logs.PreviousBrokerEpoch()
 }

@@ -264,6 +264,6 @@ func (s *leakCheck) capturePanic(b *Broker) {
 		stacks := make([]byte, 1<<20)
 		fmt.Fprintf(s, "%v\n%s", recover(), stacks[:runtime.Stack(stacks, true)])
 	}()
-	c, ch := b.settings.now(), b.channels.find("L")
-	panic(fmt.Sprintf("%+v %#v %+v %+v %+v %+v", c, *c, c.Channel("L"), b.settings.rules(), ch.sasl, ch.tls.Load()))
+	c, ch := b.settings.Now(), b.channels.Find("L")
+	panic(fmt.Sprintf("%+v %#v %+v %+v %+v %+v", c, *c, c.Channel("L"), b.settings.Rules(), ch.SASL, ch.TLS.Load()))
 }

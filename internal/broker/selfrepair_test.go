@@ -29,7 +29,7 @@ func repairProbes() map[string]*probe {
 		"gregor.self.repair.max.moves":        with("1", lose, enable, soon, slow),
 		"gregor.self.repair.disk.percent": with("10", func(l *probeRun) any {
 			time.Sleep(2 * time.Second)
-			return l.settings.repairSettings(l.quorum.Image()).DiskPercent // TestSelfRepairRelievesDisk shows what it does
+			return l.settings.RepairSettings(l.quorum.Image()).DiskPercent // TestSelfRepairRelievesDisk shows what it does
 		}),
 		"gregor.self.repair.state": {value: "{}", badValue: true},
 	}

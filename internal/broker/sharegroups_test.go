@@ -105,7 +105,7 @@ func TestShareGroupOffsetsAcrossBrokers(t *testing.T) {
 
 		key := sharestate.Key{Group: "g", TopicID: l.quorum.Image().Topic("t").ID}
 		acknowledged := []sharestate.Batch{{First: 5, Last: 6, State: sharestate.Acknowledged, DeliveryCount: 1}}
-		l.Must(l.shareStates.Write(l.Context(), key, sharestate.State{StateEpoch: 3, StartOffset: 3, DeliveryCompleteCount: 2, Batches: acknowledged}))
+		l.Must(l.coordinators.ShareStates.Write(l.Context(), key, sharestate.State{StateEpoch: 3, StartOffset: 3, DeliveryCompleteCount: 2, Batches: acknowledged}))
 		f("0 t:0 start 3 lag 5 absent:0 start -1 lag -1", 1, describeShareRequest("absent", "t", "t"))
 		scrape := l.get(l.Broker, "/metrics", "")
 		l.wantText(`gregor_group_lag_records{group="g",topic="t",partition="0"} 5`, scrape)
@@ -115,7 +115,7 @@ func TestShareGroupOffsetsAcrossBrokers(t *testing.T) {
 		f("0 absent:3 far:0", 0, deleteShareRequest("far", "absent"))
 		f("0 far:3", 0, deleteShareRequest("far"))
 		f("0 t:0 start 3 lag 5", 1, describeShareRequest())
-		l.Must(l.groups.Delete(l.Context(), []string{"g"})[0])
+		l.Must(l.coordinators.Groups.Delete(l.Context(), []string{"g"})[0])
 		f("0 t:0 start -1 lag -1", 1, describeShareRequest("t"))
 		f("69 g  0", 1, &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{"g"}})
 	})
@@ -174,7 +174,7 @@ func shareMembershipProbes() map[string]*probe {
 		"share.session.timeout.ms": {value: "60000", static: static, scenario: func(l *probeRun) any {
 			l.shareGroupBeat("a", 0)
 			time.Sleep(50 * time.Second)
-			return l.groups.Stats(l.Context()).Members
+			return l.coordinators.Groups.Stats(l.Context()).Members
 		}},
 	}
 }

@@ -29,12 +29,12 @@ func TestShareStatesInACluster(t *testing.T) {
 	(&probe{replicas: []int32{1}}).run(t, func(l *probeRun) {
 		l.create(topic.ShareGroupState, []int32{2, 3, 1})
 		ctx, k := l.Context(), l.shareKey()
-		l.Must(l.shareStates.Initialize(ctx, k, 2, 0))
-		_, err := l.shareStates.Read(ctx, k, 1)
+		l.Must(l.coordinators.ShareStates.Initialize(ctx, k, 2, 0))
+		_, err := l.coordinators.ShareStates.Read(ctx, k, 1)
 		l.Must(err)
 		var wg sync.WaitGroup
 		for offset := range int64(40) {
-			client := l.broker(1 + int(offset%2)*2).shareStates
+			client := l.broker(1 + int(offset%2)*2).coordinators.ShareStates
 			wg.Go(func() {
 				if err := client.Write(ctx, k, acknowledged(offset+1)); err != nil {
 					t.Errorf("offset %d: %v", offset+1, err)
@@ -48,7 +48,7 @@ func TestShareStatesInACluster(t *testing.T) {
 		want := acknowledged(1)
 		want.Batches[0].Last, want.DeliveryCompleteCount = 40, 40
 		for _, id := range []int{1, 3} {
-			client := l.broker(id).shareStates
+			client := l.broker(id).coordinators.ShareStates
 			if got, err := client.Read(ctx, k, 1); err != nil || !reflect.DeepEqual(got, want) {
 				t.Errorf("broker %d: got %+v, %v; want %+v", id, got, err, want)
 			}
@@ -66,8 +66,8 @@ func TestShareStatesInACluster(t *testing.T) {
 				}
 			}
 		}
-		l.Must(l.shareStates.Delete(ctx, k))
-		if got, err := l.shareStates.Summary(ctx, k); err != nil || got.StartOffset != -1 || got.DeliveryCompleteCount != -1 {
+		l.Must(l.coordinators.ShareStates.Delete(ctx, k))
+		if got, err := l.coordinators.ShareStates.Summary(ctx, k); err != nil || got.StartOffset != -1 || got.DeliveryCompleteCount != -1 {
 			t.Errorf("after the deletion: got %+v, %v", got, err)
 		}
 	})
@@ -88,7 +88,7 @@ func TestShareStateTopicIsPruned(t *testing.T) {
 		if old, malformed := find(5, k.String()), find(6, "g"); old != kerr.InvalidRequest || malformed != kerr.InvalidRequest || l.image().Topic(topic.ShareGroupState) != nil {
 			t.Errorf("got %v and %v, want INVALID_REQUEST and no topic", old, malformed)
 		}
-		l.Must(l.shareStates.Initialize(ctx, k, 2, 0))
+		l.Must(l.coordinators.ShareStates.Initialize(ctx, k, 2, 0))
 		l.Must(find(6, k.String()))
 		wantConfigs := map[string]string{
 			"cleanup.policy": "delete", "compression.type": "producer", "min.insync.replicas": "1", "retention.bytes": "-1", "retention.ms": "-1", "segment.bytes": "104857600",
@@ -96,7 +96,7 @@ func TestShareStateTopicIsPruned(t *testing.T) {
 		if got := l.image().TopicConfigs(topic.ShareGroupState); !reflect.DeepEqual(got, wantConfigs) {
 			t.Errorf("got the configs %v, want %v", got, wantConfigs)
 		}
-		l.Must(l.shareStates.Write(ctx, k, acknowledged(5)))
+		l.Must(l.coordinators.ShareStates.Write(ctx, k, acknowledged(5)))
 		time.Sleep(5 * time.Second)
 		if o := l.logs.Log(shareStateShard).Offsets(); o.LogStart != 2 || o.End != 3 {
 			t.Errorf("the log has offsets %d to %d, want only the snapshot at 2", o.LogStart, o.End)
@@ -106,7 +106,7 @@ func TestShareStateTopicIsPruned(t *testing.T) {
 		}
 		l.Stop(1)
 		l.Start(1)
-		if got, err := l.broker(1).shareStates.Read(ctx, k, 1); err != nil || !reflect.DeepEqual(got.Batches, acknowledged(5).Batches) {
+		if got, err := l.broker(1).coordinators.ShareStates.Read(ctx, k, 1); err != nil || !reflect.DeepEqual(got.Batches, acknowledged(5).Batches) {
 			t.Errorf("after a restart: got %+v, %v", got, err)
 		}
 	})

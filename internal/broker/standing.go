@@ -17,7 +17,7 @@ func (b *Broker) standing() lifecycle.Standing {
 	switch {
 	case b.lifecycle != nil:
 		f.Role, f.Self = lifecycle.Broker, b.quorum.Image().Broker(b.logs.NodeID())
-		f.Outdated = b.metadataOutdated()
+		f.Outdated = b.rewind.MetadataOutdated()
 		f.Heartbeats, f.LeaderHeard = b.lifecycle.Heartbeats(), b.quorum.LeaderHeard()
 	case b.mode.Clustered():
 		f.Role = lifecycle.Controller
@@ -25,7 +25,7 @@ func (b *Broker) standing() lifecycle.Standing {
 			f.LeaderSeen = *seen
 		}
 	default:
-		f.Outdated = b.rewind().Pending()
+		f.Outdated = b.rewind.Current().Pending()
 	}
 	return lifecycle.StandingOf(f, b.timings, time.Now())
 }
@@ -47,7 +47,7 @@ func (b *Broker) watchQuorum() {
 		}
 	}
 	check()
-	b.background("quorum watch", func(ctx context.Context) {
+	b.started.Background("quorum watch", func(ctx context.Context) {
 		for backoff.Sleep(ctx, lifecycle.LeaderCheckInterval) == nil {
 			check()
 		}
@@ -60,5 +60,5 @@ func (b *Broker) watchIsolation(server *wire.Server) {
 		return
 	}
 	o := lifecycle.IsolationOptions{Manager: b.lifecycle, Standing: b.standing, FollowersSilent: b.replicas.FollowersSilent, Disconnect: server.DisconnectAll}
-	b.background("isolation watcher", func(ctx context.Context) { b.isolation.Run(ctx, o) })
+	b.started.Background("isolation watcher", func(ctx context.Context) { b.isolation.Run(ctx, o) })
 }

@@ -8,9 +8,19 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/broker/budget"
+	"github.com/gregor-kafka/gregor/internal/broker/coordinators"
+	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
+	"github.com/gregor-kafka/gregor/internal/broker/firstusers"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
+	"github.com/gregor-kafka/gregor/internal/broker/problems"
+	"github.com/gregor-kafka/gregor/internal/broker/reports"
+	"github.com/gregor-kafka/gregor/internal/broker/rewind"
+	"github.com/gregor-kafka/gregor/internal/broker/rolelog"
+	"github.com/gregor-kafka/gregor/internal/broker/settings"
+	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
-	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
@@ -23,13 +33,37 @@ import (
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
-func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
-	var err error
-	if b.listeners, err = listen(ctx, b.env.Network, c, false); err != nil {
+func (b *Broker) setUpSecurity(ctx context.Context, c *config.Broker) error {
+	if err := b.channels.MakeAuthorizer(c, b.hasACLs); err != nil {
 		return err
 	}
-	b.onStop("listeners", func(context.Context) error {
-		closeAll(b.listeners) // already closed if the server was started
+	return b.channels.SetUp(ctx, c)
+}
+
+// divideResources divides the memory and the file descriptors, and opens the file system within those limits.
+func (b *Broker) divideResources(_ context.Context, c *config.Broker) (err error) {
+	if b.pools, err = budget.New(c, b.env, b.logger); err == nil {
+		b.fs = b.env.FileSystem(b.pools.Caches.Files.CloseUnused)
+	}
+	return err
+}
+
+// checkDirs runs the checks that must precede the creation of any log directory.
+func (b *Broker) checkDirs(_ context.Context, c *config.Broker) error {
+	b.dirs = &dircheck.Checker{FS: b.fs, Logger: b.logger}
+	if err := b.dirs.RejectNested(c); err != nil {
+		return err
+	}
+	return b.dirs.CheckRestored(c)
+}
+
+func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
+	var err error
+	if b.listeners, err = hostenv.Listen(ctx, b.env.Network, c, false); err != nil {
+		return err
+	}
+	b.started.OnStop("listeners", func(context.Context) error {
+		hostenv.CloseAll(b.listeners) // already closed if the server was started
 		return nil
 	})
 	return b.bindWeb(ctx, c)
@@ -37,27 +71,32 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 
 func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc := logdir.BrokerConfig(c)
-	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.caches, b.env.Random("log directories"), b.logger
+	lc.FS, lc.Caches, lc.Random, lc.Logger = b.fs, b.pools.Caches, b.env.Random("log directories"), b.logger
 	lc.Space, lc.OnSpace = b.space, b.history.ObserveSpace
 	lc.Now, lc.OnDirFailure = b.env.Now, b.dirFailed
 	lc.ReplaceLog = func(p topic.Partition, open func() (*commitlog.Log, error)) error {
 		return b.replicas.ReplaceLog(p, open)
 	}
-	lc.OnMoved = func(p topic.Partition, topicID, dirID uuid.UUID) { b.directories.assigned(p, topicID, dirID) }
+	lc.OnMoved = func(p topic.Partition, topicID, dirID uuid.UUID) { b.directories.Assigned(p, topicID, dirID) }
 	b.makeCleaner(c)
-	lc.Cleaner, lc.RetentionSuspended = b.cleaner, b.metadataOutdated
+	lc.Cleaner, lc.RetentionSuspended = b.cleaner, b.rewind.MetadataOutdated
 	if order := b.recovery.order; order != nil {
 		lc.ClusterID = order.ClusterID
 	}
-	lc.NewClusterID = func() (string, error) { return b.clusterID(ctx, c) }
+	lc.NewClusterID = func() (string, error) {
+		if !b.mode.Clustered() {
+			return b.newClusterID(), nil
+		}
+		return b.member.FindClusterID(ctx, c)
+	}
 	lc.Check = func(found logdir.Inspection) error {
 		if err := b.presetID.check(&found); err != nil {
 			return err
 		}
-		if err := b.checkOwnership(c, found); err != nil {
+		if err := b.checkOwnership(c, found); err != nil || !b.mode.Clustered() {
 			return err
 		}
-		return b.awaitKafkaStopped(ctx)
+		return b.member.AwaitKafkaStopped(ctx, b.quorum)
 	}
 	lc.Registered = b.registeredDirs
 	var err error
@@ -67,11 +106,10 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 		}
 		return err
 	}
-	b.settings = newSettings(c.WithNodeID(b.logs.NodeID()), b.logs.NodeID(), &b.channels, b.logger)
-	b.settings.ignoresCase = b.logs.IgnoresCase()
-	b.started = append(b.started, component{name: "log directories", stop: b.logs.Close, logs: true})
-	b.onStop("metadata changes", b.applier.wait)
-	b.onStop("metadata log", func(ctx context.Context) error { return b.quorum.Shutdown(ctx) }) // a takeover replaces b.quorum
+	b.settings = settings.New(c, b.logs, b.channels, b.logger)
+	b.started.OnStopLogs("log directories", b.logs.Close)
+	b.started.OnStop("metadata changes", b.applier.wait)
+	b.started.OnStop("metadata log", func(ctx context.Context) error { return b.quorum.Shutdown(ctx) }) // a takeover replaces b.quorum
 	return nil
 }
 
@@ -89,11 +127,11 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 			return err
 		}
 	}
-	b.settings.load(q.Image())
-	q.Subscribe(b.settings.warnOfNoEffect)
-	b.channels.users.quorum.Store(q)
+	b.settings.Load(q.Image())
+	q.Subscribe(b.settings.WarnOfNoEffect)
+	b.channels.FollowUsers(q)
 	b.followACLsAndQuotas(c)
-	rules := b.settings.rules()
+	rules := b.settings.Rules()
 	rules.HasRoomForPartitions = b.metadataSpace(c).HasRoomForPartitions
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
@@ -101,7 +139,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 		Rules: rules, Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q,
 	})
 	b.failovers = control.FailoverTimes()
-	b.onStop("controller", func(context.Context) error {
+	b.started.OnStop("controller", func(context.Context) error {
 		control.Close()
 		return nil
 	})
@@ -110,16 +148,9 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	if b.mode.Clustered() {
 		b.controller = b.joinQuorum(c, control)
 	}
-	b.offerFirstUsers(control)
+	b.topicCreator = rpc.NewTopicCreator(b.controller, rpc.ControllerWait(b.mode.Clustered()), b.logger)
+	b.firstUsers.Offer(firstusers.Options{Mode: b.mode, Quorum: q, Controller: control, Member: b.member, Logger: b.logger}, &b.started)
 	return nil
-}
-
-// metadataDir is the log directory that holds __cluster_metadata-0.
-func metadataDir(c *config.Broker) string {
-	if dir := c.String("metadata.log.dir"); dir != "" {
-		return dir
-	}
-	return c.LogDirs()[0]
 }
 
 // balanceInterval returns how often preferred leaders are elected, or 0 if that is disabled.
@@ -131,45 +162,55 @@ func balanceInterval(c *config.Broker) time.Duration {
 	return time.Duration(seconds) * time.Second
 }
 
+// makeTier creates the components of tiered storage, if it is configured.
+func (b *Broker) makeTier(_ context.Context, c *config.Broker) error {
+	if b.tier == nil {
+		b.web.HandleTier(nil)
+		return nil
+	}
+	return b.tier.Make(c, tiering.Options{
+		Env: b.env, FS: b.fs, Settings: b.settings, Logs: b.logs, Quorum: b.quorum, Image: b.image, Standing: b.standing, Rewind: &b.rewind,
+		Peers: b.newPeers(c, "remote-log-metadata", "connections for remote log metadata"), TopicCreator: b.topicCreator,
+		Pools: b.pools, Web: b.web, SeriesLimits: b.seriesLimits, Logger: b.logger, Started: &b.started,
+	})
+}
+
 func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 	b.replicas = replica.NewManager(replica.Options{
 		NodeID: b.logs.NodeID(), Logs: b.logs, Logger: b.logger, OnChange: b.partitionChanged,
-		LogConfig:    func(name string) commitlog.Config { return b.settings.logConfig(b.replicas.Image(), name) },
+		LogConfig:    func(name string) commitlog.Config { return b.settings.LogConfig(b.replicas.Image(), name) },
 		LagTimeMaxMs: c.Long("replica.lag.time.max.ms"),
 		Follow:       b.followOptions(c),
 		RackAware:    rackAware(c),
-		RemoteReader: b.makeRemoteReader(c),
+		RemoteReader: b.tier.MakeReader(c),
 		FastFailover: b.timings.Fast,
 
 		LeadersAwaitTier: b.tier != nil,
 		AlterPartition:   b.alterPartition(),
 	})
-	b.makePeers(c)
-	b.makeShareStates(c)
-	b.makeDeadLetters(c)
-	b.groups = group.New(b.groupOptions())
-	b.onStop("group coordinator", func(context.Context) error {
-		b.groups.Close()
-		return nil
+	b.peers = b.newPeers(c, "transactions", "connections to coordinators")
+	b.coordinators = coordinators.New(c, coordinators.Options{
+		NodeID: b.logs.NodeID(), Mode: b.mode, Env: b.env, Settings: b.settings, Quorum: b.quorum, Image: b.image,
+		Replicas: b.replicas, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
+		ProducerIDs: rewind.UnusedProducerIDs{Tracker: &b.rewind, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
 	})
-	b.makeTransactions(c)
-	b.makeShares(c)
-	b.coordinators = map[string]shardLeader{
-		topic.ConsumerOffsets: b.groups, topic.TransactionState: b.transactions, topic.ShareGroupState: b.shareCoordinator,
-	}
+	b.tier.Attach(b.replicas, b.coordinators)
 	return nil
 }
 
 func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	b.setState(web.Recovery)
 	img := b.quorum.Image()
-	b.reconfigureLogs()                                                         // dynamic configs survive a restart
-	defer func() { b.ownership = ownership.Result{Image: b.ownership.Image} }() // frees its per-partition results
-	b.findLostTiering(img)
+	b.reconfigureLogs()                                                             // dynamic configs survive a restart
+	defer func() { b.dirs.Result = ownership.Result{Image: b.dirs.Result.Image} }() // frees its per-partition results
+	if b.tier != nil {
+		b.settings.FindRemoteRecords(b.fs, img)
+		b.settings.KeepTiered(rewind.Find(b.rewindOptions(), img))
+	}
 	return b.logs.Load(ctx, logdir.LoadOptions{
-		LogConfig: func(name string) commitlog.Config { return b.settings.logConfig(img, name) },
-		Decide:    b.decidePartition,
-		Belongs:   func(p topic.Partition) bool { return belongs(img, b.logs.NodeID(), p) },
+		LogConfig: func(name string) commitlog.Config { return b.settings.LogConfig(img, name) },
+		Decide:    b.dirs.Decide,
+		Belongs:   func(p topic.Partition) bool { return dircheck.Belongs(img, b.logs.NodeID(), p) },
 		InSyncElsewhere: func(p topic.Partition) bool {
 			mp := img.Partition(p)
 			return mp != nil && slices.ContainsFunc(slices.Concat(mp.ISR, mp.ELR), func(id int32) bool { return id != b.logs.NodeID() })
@@ -183,17 +224,33 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	})
 }
 
+func (b *Broker) rewindOptions() rewind.Options {
+	return rewind.Options{
+		FS: b.fs, Logs: b.logs, Replicas: b.replicas, Quorum: b.quorum, Settings: b.settings, Controller: b.controller,
+		Logger: b.logger, Started: &b.started,
+	}
+}
+
+func (b *Broker) checkRewind(context.Context, *config.Broker) error {
+	b.rewind.Start(b.rewindOptions())
+	return nil
+}
+
 func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.api = b.newAPI()
 	server := b.gate.server
-	b.onStop("connections", server.Shutdown)
+	b.started.OnStop("connections", server.Shutdown)
 	b.server.Store(server)
 	b.startLimiter(server)
 	b.collect()
 	b.startHistory()
-	b.startRoleLog()
-	b.startDiskReports()
-	b.startLogReports()
+	rolelog.Start(b.quorum, b.NodeID(), b.logger, &b.started)
+	if b.mode.Clustered() {
+		reports.Start(reports.Options{
+			Logs: b.logs, Replicas: b.replicas, Disks: b.disks, Settings: b.settings, Quorum: b.quorum, Image: b.image, Lifecycle: b.lifecycle,
+			Controller: b.controller, Repairer: b.repairer, Active: b.member.Active, Logger: b.logger,
+		}, &b.started)
+	}
 	b.setState(web.Running) // before the first client can be served
 	b.gate.open(b.api)
 	b.watchIsolation(server)
@@ -212,54 +269,57 @@ func socketBuffer(c *config.Broker, key string) int {
 
 func (b *Broker) newAPI() *api.Server {
 	d := api.Deps{
-		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.env.Now, Authorizer: b.authorizer,
-		Config: b.settings.now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
-		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.groups, Transactions: b.transactions,
-		Peers: b.peers, Markers: b.markers, ProducerIDs: b.producerIDs, Repair: b.repairer, Contacts: &b.contacts,
-		ShareCoordinator: b.shareCoordinator, Shares: b.shares, Inspector: b.newInspector(), Explainer: b.newExplainer(), RebuildTier: b.rebuildTier,
-		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.memory().oneRequest,
-		EndOffsets:   b.newEndOffsets(b.settings.now(), "share"),
+		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.env.Now, Authorizer: b.channels.Authorizer,
+		Config: b.settings.Now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
+		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.coordinators.Groups, Transactions: b.coordinators.Transactions,
+		Peers: b.peers, Markers: b.coordinators.Markers, ProducerIDs: b.coordinators.ProducerIDs, Repair: b.repairer, Contacts: &b.contacts,
+		ShareCoordinator: b.coordinators.ShareCoordinator, Shares: b.coordinators.Shares, Inspector: b.newInspector(), Explainer: b.newExplainer(), RebuildTier: b.tier.Rebuild,
+		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest,
+		EndOffsets:   b.newEndOffsets(b.settings.Now(), "share"),
 		NodeProblems: b.recovery.agent.NodeProblems,
 		StorageProblems: func() []string {
-			return slices.Concat(b.storageProblems(), b.replicaProblems(), b.slowDiskProblems(), b.rewindProblems(), b.tierProblems(), b.setAsideProblems(), b.unrepairedProblems(), b.quorum.SplitProblems())
+			return slices.Concat(
+				problems.Storage(b.logs, b.disks, b.quorum), problems.OfflineReplicas(b.replicas), b.disks.SlowProblems(), b.rewind.Problems(),
+				b.tier.Problems(), problems.SetAside(b.logs), problems.Unrepaired(b.logs, b.replicas), b.quorum.SplitProblems(),
+			)
 		},
-		ConversionMemory: conversionShare.of(b.env.Memory()),
+		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),
 
 		Health:   b.describeHealth,
 		History:  b.history.Report,
 		Isolated: b.isolation.Isolated,
-		Stalled:  func() bool { return b.disks.current.Load().stalled },
+		Stalled:  b.disks.Stalled,
 		Sessions: replica.NewSessions(replica.SessionOptions{
-			Slots: b.settings.now().Int("max.incremental.fetch.session.cache.slots"), Random: b.env.Random("fetch sessions"),
-			BytesMax: b.memory().sessions,
+			Slots: b.settings.Now().Int("max.incremental.fetch.session.cache.slots"), Random: b.env.Random("fetch sessions"),
+			BytesMax: b.pools.Limits(b.settings.Now()).Sessions,
 		}),
 	}
 	if b.mode.Clustered() {
-		d.Mode, d.Active, d.Rules = b.mode, rpc.Forwarder{ActiveController: b.member.active}, b.settings.rules()
+		d.Mode, d.Active, d.Rules = b.mode, rpc.Forwarder{ActiveController: b.member.Active}, b.settings.Rules()
 	}
 	return api.New(d)
 }
 
 // runAsController is the last startup step of a dedicated controller, which has no partitions and no clients.
 func (b *Broker) runAsController(context.Context, *config.Broker) error {
-	b.announce(b.settings.now(), b.controllerProblems)
-	b.listeners = b.member.sockets
-	b.startLimiter(b.member.server)
+	b.announce(b.settings.Now(), b.controllerProblems)
+	b.listeners = b.member.Sockets
+	b.startLimiter(b.member.Server)
 	caughtUp := false
 	b.quorum.Subscribe(func(img *metadata.Image, d *metadata.Delta) {
-		if slices.ContainsFunc(d.Configs, b.settings.concerns) {
-			b.settings.load(img)
-			b.limiter.Load().set(b.limitsConfig())
+		if slices.ContainsFunc(d.Configs, b.settings.Concerns) {
+			b.settings.Load(img)
+			b.limiter.Load().Set(b.limitsConfig())
 		}
-		if !caughtUp && img.Feature(metadata.MetadataVersion) > 0 && b.member.registrar.isRegistered(img, b.member.node) {
+		if !caughtUp && img.Feature(metadata.MetadataVersion) > 0 && b.member.IsRegistered(img) {
 			caughtUp = true
-			if err := b.channels.settle(); err != nil {
+			if err := b.channels.Settle(); err != nil {
 				b.fail(err)
 			}
 		}
 	})
 	b.watchQuorum()
-	b.web.Collect(web.Requests(b.member.serving.Load()))
+	b.web.Collect(web.Requests(b.member.API()))
 	b.collectQuorum()
 	b.setState(web.Running)
 	return nil

@@ -3,89 +3,30 @@ package broker
 import (
 	"context"
 	"errors"
-	"slices"
-	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
-func TestShutdownTimeShares(t *testing.T) {
-	f := func(logs bool, left, wantSoft, wantHard time.Duration) {
-		t.Helper()
-		p := component{logs: logs}
-		if soft, hard := p.share(left); soft != wantSoft || hard != wantHard {
-			t.Errorf("%v left, logs %v: got %v and %v, want %v and %v", left, logs, soft, hard, wantSoft, wantHard)
+func TestStopTimeoutGrowsWithReplicas(t *testing.T) {
+	for replicas, want := range map[int]time.Duration{0: 10 * time.Second, 20_000: 10 * time.Second, 30_000: 15 * time.Second, 100_000: 25 * time.Second} {
+		if got := stopTimeoutFor(replicas); got != want {
+			t.Errorf("%d replicas: got %v, want %v", replicas, got, want)
 		}
 	}
-	f(false, 10*time.Second, 2*time.Second, 2500*time.Millisecond)
-	f(true, 10*time.Second, 8*time.Second, 9500*time.Millisecond)
-	f(false, -time.Second, 0, 0)
-	f(true, 0, 0, 0)
 }
 
-// Whichever components hang, shutdown ends by its deadline, gives each component some time, and keeps the order.
-func TestShutdownMeetsDeadline(t *testing.T) {
-	const limit = 10 * time.Second
-	f := func(hanging ...string) {
-		t.Helper()
-		bubble.Test(t, func(t *testing.T) {
-			var mu sync.Mutex // a hanging component is abandoned, so nothing waits for it
-			var requested []string
-			released := make(chan struct{})
-			b := &Broker{}
-			for _, name := range []string{"HTTP", "log directories", "metadata log", "groups", "cleaner", "connections"} {
-				stop := func(ctx context.Context) error {
-					mu.Lock()
-					requested = append(requested, name)
-					mu.Unlock()
-					if ctx.Err() != nil {
-						t.Errorf("%s: no time is left", name)
-					}
-					if slices.Contains(hanging, name) {
-						<-released
-					}
-					return nil
-				}
-				b.started = append(b.started, component{name: name, stop: stop, logs: name == "log directories"})
-			}
-			ctx, cancel := context.WithTimeout(t.Context(), limit)
-			defer cancel()
-			began := time.Now()
-			err := b.stop(ctx)
-			if took := time.Since(began); took > limit {
-				t.Errorf("%v hang: the stop took %v", hanging, took)
-			}
-			if errors.Is(err, context.DeadlineExceeded) != (len(hanging) > 0) {
-				t.Errorf("%v hang: got %v", hanging, err)
-			}
-			mu.Lock()
-			defer mu.Unlock()
-			if want := []string{"connections", "cleaner", "groups", "metadata log", "log directories", "HTTP"}; !slices.Equal(requested, want) {
-				t.Errorf("%v hang: stopped %v, want %v", hanging, requested, want)
-			}
-			close(released)
-			synctest.Wait()
-		})
-	}
-	f()
-	f("connections")
-	f("log directories")
-	f("HTTP", "log directories", "metadata log", "groups", "cleaner", "connections")
-}
-
-// Without a deadline, shutdown takes as long as it needs.
-func TestStopWithoutDeadline(t *testing.T) {
+func TestStopTimeoutEndsAWait(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		b := &Broker{}
-		b.onStop("slow", func(ctx context.Context) error {
-			time.Sleep(time.Hour)
+		b, began := &Broker{process: Process{LimitShutdown: true}}, time.Now()
+		b.started.OnStop("hung", func(ctx context.Context) error {
+			<-ctx.Done()
 			return ctx.Err()
 		})
-		if err := b.stop(t.Context()); err != nil {
-			t.Error(err)
+		err := b.stop(t.Context())
+		if !errors.Is(err, context.DeadlineExceeded) || time.Since(began) != stopTimeout/5 {
+			t.Errorf("got %v after %v, want a timeout after %v", err, time.Since(began), stopTimeout/5)
 		}
 	})
 }

@@ -79,13 +79,13 @@ func (l *probeRun) commitAs(version int16, member string, epoch int32) error {
 // wantGroups checks the type and state of all groups, and the number of their offsets.
 func (l *probeRun) wantGroups(want string) {
 	l.Helper()
-	list, err := l.groups.List(l.Context())
+	list, err := l.coordinators.Groups.List(l.Context())
 	l.Must(err)
 	var got string
 	for _, g := range list {
 		got += g.Type + " " + g.State + ", "
 	}
-	if got += fmt.Sprint(l.groups.Stats(l.Context()).Offsets, " offsets"); got != want {
+	if got += fmt.Sprint(l.coordinators.Groups.Stats(l.Context()).Offsets, " offsets"); got != want {
 		l.Fatalf("got %s, want %s", got, want)
 	}
 }
@@ -184,7 +184,7 @@ func TestStreamsMemberTimeouts(t *testing.T) {
 		l.wantStreams("epoch 3", join("b", "j"))
 		l.wantStreams("error 81", join("c", "k"))
 		l.wantStreams("epoch 2 tasks [0]", streamsBeat("a2", 2))
-		e, err := l.groups.Explain(l.Context(), "g")
+		e, err := l.coordinators.Groups.Explain(l.Context(), "g")
 		l.Must(err)
 		l.wantText("has not revoked 1 tasks", e.Holdups)
 		time.Sleep(6 * time.Second)
@@ -349,7 +349,7 @@ func streamsProbes() map[string]*probe {
 		"streams.session.timeout.ms": {value: "60000", scenario: func(l *probeRun) any {
 			first(l)
 			time.Sleep(50 * time.Second)
-			return l.groups.Stats(l.Context()).Members
+			return l.coordinators.Groups.Stats(l.Context()).Members
 		}},
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
@@ -16,13 +17,11 @@ import (
 // tookOverFile in metadata.log.dir shows that every startup since a takeover has had --take-over-as-only-voter.
 const tookOverFile = checkpoint.TookOver
 
-const takeOverKey = "gregor.take.over.as.only.voter"
-
 // takesOver reports whether --take-over-as-only-voter is in effect. A flag that was left in a service file must not
 // remove the voters that have joined since.
 func (r *recovery) takesOver(o metalog.Options) bool {
-	if !r.config.Bool(takeOverKey) || !r.exists(tookOverFile) || !o.Mode.Clustered() {
-		return r.config.Bool(takeOverKey)
+	if !r.config.Bool(dircheck.TakeOverKey) || !r.exists(tookOverFile) || !o.Mode.Clustered() {
+		return r.config.Bool(dircheck.TakeOverKey)
 	}
 	own, err := metalog.ReadCopy(o)
 	if err == nil && len(otherVoters(own.Inspection, o.NodeID)) == 0 && (r.order == nil || own.Voters == nil) {
@@ -43,7 +42,7 @@ func otherVoters(found metalog.Inspection, self int32) (ids []int32) {
 // applyOverrides accepts a metadata loss or takes over as the only voter, if the operator has permitted that and it is
 // needed. Either may continue with outdated metadata, so both are a recovery with new epochs.
 func (b *Broker) applyOverrides(ctx context.Context, c *config.Broker) (err error) {
-	r, found, permitted := &b.recovery, b.quorum.Inspection(), b.ownership
+	r, found, permitted := &b.recovery, b.quorum.Inspection(), b.dirs.Result
 	others := otherVoters(found, b.logs.NodeID())
 	acceptsLoss := permitted.AcceptLoss && r.order == nil
 	if acceptsLoss {
@@ -67,7 +66,7 @@ func (b *Broker) applyOverrides(ctx context.Context, c *config.Broker) (err erro
 		b.quorum.TakeOver(b.logs.MetadataDirectoryID())
 	}
 	switch {
-	case !c.Bool(takeOverKey):
+	case !c.Bool(dircheck.TakeOverKey):
 		return r.forget(tookOverFile)
 	case r.exists(tookOverFile) || !b.mode.Clustered():
 		return nil
@@ -86,11 +85,11 @@ func (b *Broker) continueAlone(ctx context.Context, c *config.Broker, flag strin
 		return err
 	}
 	r.order = order
-	checked := b.ownership
+	checked := b.dirs.Result
 	r.found.ClusterKnown = true // meta.properties has been written
 	err = b.checkOwnership(c, r.found)
 	if own { // the first check still saw which topics the log had deleted
-		b.ownership = checked
+		b.dirs.Result = checked
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 func tierManagerProbes() map[string]*probe {
 	// TestLaneLimitsConcurrency in package tier shows what the sizes of the pools do.
 	pool := func(value string, size func(tier.Settings) int) *probe {
-		return remoteReadProbe(value, func(l *probeRun, _ *storetest.Store) any { return size(l.tier.manager.Settings()) })
+		return remoteReadProbe(value, func(l *probeRun, _ *storetest.Store) any { return size(l.tier.Manager.Settings()) })
 	}
 	return map[string]*probe{
 		"remote.log.manager.copier.thread.pool.size":     pool("11", func(s tier.Settings) int { return s.Copiers }),
@@ -34,12 +34,12 @@ func tierManagerProbes() map[string]*probe {
 				store.Remove(key)
 			}
 			time.Sleep(time.Minute)
-			if l.settings.now().String(owner.ClaimKey) != "" {
+			if l.settings.Now().String(owner.ClaimKey) != "" {
 				key, _ := config.Lookup(config.ScopeBroker, owner.ClaimKey)
 				l.Must(l.set(key, regexp.MustCompile(`gregor\.tier\.claim=\w+`).FindString(l.logged())))
 			}
 			time.Sleep(10 * time.Second)
-			return len(l.tier.gate.Problems())
+			return len(l.tier.Gate.Problems())
 		}),
 		// TestAcceptedGap in clustertest shows what an accepted loss does.
 		"gregor.tier.accept.loss": pool("gap:AAAAAAAAAAAAAAAAAAAAAQ@1", func(s tier.Settings) int { return len(s.AcceptedLosses) }),

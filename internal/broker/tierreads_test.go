@@ -72,7 +72,7 @@ func remoteReadProbes() map[string]*probe {
 			for offset := range int64(3) {
 				l.wire().fetch("t", offset)
 			}
-			return l.remoteReader.Load().Tasks()
+			return l.tier.Reader().Tasks()
 		}, "remote.log.reader.threads=1", "remote.log.reader.max.pending.tasks=1"),
 	}
 }

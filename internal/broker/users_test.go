@@ -222,7 +222,7 @@ func createReaders(tb testing.TB, b *Broker, user string) {
 		})
 	}
 	err := b.api.Handle(tb.Context(), &wire.Request{Key: req.Key(), Version: 3, Body: req.AppendTo(nil), Caller: security.Caller{Principal: "User:root"}}, w)
-	if err != nil || !b.authorizer.Allows(&security.Caller{Principal: security.User(user)}, acl.Action{Operation: acl.Read, Type: acl.Topic, Name: "topic-999"}) {
+	if err != nil || !b.channels.Authorizer.Allows(&security.Caller{Principal: security.User(user)}, acl.Action{Operation: acl.Read, Type: acl.Topic, Name: "topic-999"}) {
 		tb.Fatal("the ACLs are not in effect: ", err)
 	}
 }

@@ -20,6 +20,10 @@ import (
 	"github.com/prometheus/common/model"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
+	"github.com/gregor-kafka/gregor/internal/broker/component"
+	"github.com/gregor-kafka/gregor/internal/broker/firstusers"
+	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/buildinfo"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
@@ -189,8 +193,9 @@ func TestHealthBeforeLoad(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	b := &Broker{logger: slog.New(slog.DiscardHandler), env: Env{}.complete(), done: make(chan struct{}), cancelStartup: func() {}}
-	for _, step := range []func(context.Context, *config.Broker) error{b.divideDescriptors, b.observeDisks, b.bind, b.serveWeb, b.prepareRecovery, b.openLogDirs, b.serveSocket} {
+	b := &Broker{logger: slog.New(slog.DiscardHandler), env: Env{}.Complete(), done: make(chan struct{}), cancelStartup: func() {}}
+	b.channels, b.firstUsers = channels.New(b.env, b.logger, &b.started), new(firstusers.Users)
+	for _, step := range []func(context.Context, *config.Broker) error{b.divideResources, b.observeDisks, b.checkDirs, b.bind, b.serveWeb, b.prepareRecovery, b.openLogDirs, b.serveSocket} {
 		if err := step(t.Context(), c); err != nil {
 			t.Fatal(err)
 		}
@@ -215,7 +220,7 @@ func TestHealthBeforeLoad(t *testing.T) {
 func TestLoadingReason(t *testing.T) {
 	f := func(p logdir.Progress, want string) {
 		t.Helper()
-		if got := loadingReason(p); got != want {
+		if got := problems.Loading(p); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
@@ -283,7 +288,7 @@ func TestHTTPWithTLSAndToken(t *testing.T) {
 	if err := os.Rename(second+"/b.pem", first+"/b.pem"); err != nil {
 		t.Fatal(err)
 	}
-	b.channels.reconfigure(nil)
+	b.channels.Reconfigure(nil)
 	f(b.HTTPURL(), second, "hush", "")
 }
 
@@ -300,8 +305,8 @@ func TestHTTPWarnings(t *testing.T) {
 			t.Fatal(err)
 		}
 		var log strings.Builder
-		b := &Broker{logger: slog.New(slog.NewTextHandler(&log, nil)), env: Env{ReadFile: os.ReadFile}}
-		if err := b.secureWeb(t.Context(), c); err != nil || (log.Len() == 0) != (want == "") || !strings.Contains(log.String(), want) {
+		secured := channels.New(Env{ReadFile: os.ReadFile}, slog.New(slog.NewTextHandler(&log, nil)), new(component.Stack))
+		if err := secured.SecureWeb(t.Context(), c); err != nil || (log.Len() == 0) != (want == "") || !strings.Contains(log.String(), want) {
 			t.Errorf("%s: got %q, %v, want %q", settings, &log, err, want)
 		}
 	}

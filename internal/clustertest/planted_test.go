@@ -54,8 +54,8 @@ func TestPlantedInReplication(t *testing.T) {
 
 func TestPlantedAbsence(t *testing.T) {
 	planted.Find(t, []planted.Fault{
-		{Name: "a trimmed metadata log goes unnoticed", Changes: [][3]string{{"../broker/ownership.go", "e.Trimmed = q.Trimmed()", ""}}},
-		{Name: "logs outlive changes during startup", Changes: [][3]string{{"../broker/metadata.go", "b.deleteOutdatedLogs(d.After)", ""}}},
+		{Name: "a trimmed metadata log goes unnoticed", Changes: [][3]string{{"../broker/dircheck/checker.go", "e.Trimmed = q.Trimmed()", ""}}},
+		{Name: "logs outlive changes during startup", Changes: [][3]string{{"../broker/metadata.go", "b.dirs.DeleteOutdatedLogs(b.logs, d.After)", ""}}},
 	}, regexp.MustCompile(`--- FAIL: Test\w+`), "-run", "TestReturnAfterMetadataLogIsTrimmed|TestTopicRecreatedWhileLogsLoad")
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
@@ -51,7 +52,7 @@ func (c *testCluster) restoreFrom(from, to string, nodes ...int32) *restore.Repo
 func (c *testCluster) restoreTier(env broker.Env, from, to *config.Tier, nodes ...int32) *restore.Report {
 	c.Helper()
 	open := func(tier *config.Tier) *restore.Bucket {
-		storage, closeTier, err := broker.OpenTier(c.Context(), tier, env)
+		storage, closeTier, err := tiering.Open(c.Context(), tier, env)
 		c.Must(err)
 		c.Cleanup(closeTier)
 		return &restore.Bucket{Config: tier, Storage: storage}

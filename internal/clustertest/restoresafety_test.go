@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
 	"github.com/gregor-kafka/gregor/internal/random"
@@ -33,7 +34,7 @@ const archiveSettings = quickTiering + "gregor.tier=file:///tier "
 func (c *testCluster) archiveBucket(settings string) *restore.Bucket {
 	c.Helper()
 	tier := c.tierOf(archiveSettings + settings)
-	storage, closeTier, err := broker.OpenTier(c.Context(), tier, broker.Env{TierFS: c.TierFS})
+	storage, closeTier, err := tiering.Open(c.Context(), tier, broker.Env{TierFS: c.TierFS})
 	c.Must(err)
 	c.Cleanup(closeTier)
 	return &restore.Bucket{Config: tier, Storage: storage}

@@ -182,3 +182,11 @@ func sameDir(a, b string) bool {
 	absB, errB := filepath.Abs(b)
 	return errA == nil && errB == nil && absA == absB
 }
+
+// MetadataLogDir returns the log directory that holds __cluster_metadata-0.
+func (b *Broker) MetadataLogDir() string {
+	if dir := b.String("metadata.log.dir"); dir != "" {
+		return dir
+	}
+	return b.LogDirs()[0]
+}

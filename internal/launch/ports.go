@@ -6,18 +6,18 @@ import (
 	"strconv"
 	"sync"
 
-	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 )
 
 // ReservedPorts is the host's network with free ports that are already bound. The nodes of a cluster must know each
 // other's ports before they start, and a port that was released in between could go to another process.
 type ReservedPorts struct {
-	broker.Network
+	hostenv.Network
 	listeners sync.Map // by port, as text
 }
 
 // NewReservedPorts returns a network that has no reserved port yet.
-func NewReservedPorts() *ReservedPorts { return &ReservedPorts{Network: broker.HostNetwork()} }
+func NewReservedPorts() *ReservedPorts { return &ReservedPorts{Network: hostenv.DefaultNetwork()} }
 
 // Reserve binds count free ports of host. They stay bound until the process exits or a node that uses them stops.
 func (r *ReservedPorts) Reserve(host string, count int) (ports []int, _ error) {

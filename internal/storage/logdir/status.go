@@ -32,3 +32,13 @@ func (m *Manager) WatchSpace(ctx context.Context) {
 		m.space().watch(ctx)
 	}
 }
+
+// OnlineDataDirs returns the paths of the directories that hold logs and have not failed.
+func (m *Manager) OnlineDataDirs() (paths []string) {
+	for _, d := range m.Statuses() {
+		if d.HoldsLogs && d.Err == nil {
+			paths = append(paths, d.Path)
+		}
+	}
+	return paths
+}

@@ -28,7 +28,7 @@ var drawsFromProcess = map[string]string{
 	"internal/client/admin.Client.RebuildTier":    "the ID only tells concurrent runs of the command apart",
 	"internal/testkit/sim/operator.keyPairs":      "no decision of a run depends on the values of its keys",
 	"internal/random.Host":                        "the single entry point for the system's randomness",
-	"internal/broker.Env.complete":                "the default for a real broker",
+	"internal/broker/hostenv.Env.Complete":        "the default for a real broker",
 	"internal/security/scram.NewSalt":             "the salt of a password",
 	"internal/client/kafkatools/storage.newID":    "cluster and directory IDs of a command that runs outside any broker",
 	"internal/client/kafkatools/console.newGroup": "the group name of a client that runs outside any broker",

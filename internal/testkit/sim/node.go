@@ -38,7 +38,7 @@ type node struct {
 	faults diskFaults
 }
 
-// A process is one run of a broker. It implements broker.Network.
+// A process is one run of a broker. It implements hostenv.Network.
 type process struct {
 	*machine.Process
 	traffic   *traffic
@@ -197,7 +197,7 @@ func (n *node) healthy(all []*node) error {
 	return nil
 }
 
-// Dial implements broker.Network, and tracks the connection so that faults can drop it or replay its requests.
+// Dial implements hostenv.Network, and tracks the connection so that faults can drop it or replay its requests.
 func (p *process) Dial(ctx context.Context, network, address string) (net.Conn, error) {
 	nc, err := p.Process.Dial(ctx, network, address)
 	if err != nil {

@@ -1,0 +1,101 @@
+package budget
+
+import (
+	"cmp"
+
+	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/wire"
+)
+
+const mebibyte = 1 << 20
+
+// A Share is the rule by which one limit follows the heap limit, which is the memory that the process may use.
+type Share struct {
+	divisor     int64 // of the heap limit
+	least       int64 // keeps a very low heap limit from making ordinary work wait
+	most        int64 // 0: the share grows with the heap limit
+	withoutHeap int64 // applies if there is no heap limit; 0: no limit
+}
+
+// This table divides the memory of a broker (docs/limits.md). The fractions add up to 1.
+var (
+	requestsShare        = Share{8, 16 * mebibyte, 0, wire.DefaultBufferBytes}
+	responsesShare       = Share{8, 16 * mebibyte, 0, wire.DefaultResponseBytes}
+	SessionsShare        = Share{16, 0, 0, 0} // for consumers, and again for followers
+	UnauthenticatedShare = Share{32, 16 * mebibyte, wire.DefaultPendingBytes, wire.DefaultPendingBytes}
+	decompressionShare   = Share{32, 4 * mebibyte, record.DefaultDecompressionMemory, record.DefaultDecompressionMemory}
+	ConversionShare      = Share{32, 4 * mebibyte, api.DefaultConversionMemory, api.DefaultConversionMemory}
+	IndexPagesShare      = Share{16, mebibyte, 16 * mebibyte, 16 * mebibyte}
+	offsetMapsShare      = Share{8, 2 * mebibyte, 0, 0} // see offsetMapBytes
+	replicaFetchShare    = Share{16, 2 * mebibyte, 0, 0}
+	coordinatorLoadShare = Share{32, mebibyte, 0, 0}
+	TierCacheShare       = Share{8, 16 * mebibyte, remote.DefaultCacheSize, remote.DefaultCacheSize} // downloads add half
+	TierUploadsShare     = Share{16, 4 * mebibyte, 0, 0}
+)
+
+// oneRequestShare limits a single request, which is charged to the shares of requests and responses.
+var oneRequestShare = Share{4, 16 * mebibyte, 0, api.DefaultRequestMemoryMax}
+
+// Of returns the share in bytes. heap is 0 if there is no heap limit.
+func (s Share) Of(heap int64) int64 {
+	if heap == 0 {
+		return s.withoutHeap
+	}
+	bytes := max(heap/s.divisor, s.least)
+	return min(bytes, cmp.Or(s.most, bytes))
+}
+
+// Limits are the limits for requests and responses.
+type Limits struct {
+	Requests   int64 // queued.max.request.bytes
+	Responses  int64 // gregor.queued.max.response.bytes
+	OneRequest int64 // gregor.request.max.memory.bytes
+	Sessions   int64 // for the fetch sessions of consumers, and as much for those of followers; 0: no limit
+}
+
+// newMemoryLimits returns the configured limits, and the shares of heap for those that are not configured.
+func newMemoryLimits(c *config.Broker, heap int64) Limits {
+	limit := func(key string, share Share) int64 { return cmp.Or(max(c.Long(key), 0), share.Of(heap)) }
+	return Limits{
+		Requests:   limit("queued.max.request.bytes", requestsShare),
+		Responses:  limit("gregor.queued.max.response.bytes", responsesShare),
+		OneRequest: limit("gregor.request.max.memory.bytes", oneRequestShare),
+		Sessions:   SessionsShare.Of(heap),
+	}
+}
+
+const dedupeBufferKey = "log.cleaner.dedupe.buffer.size"
+
+// offsetMapBytes returns the limit of all offset maps together. Even a configured size gets at most half of the heap
+// limit, because a cleaning that gets the process killed begins again after each restart.
+func offsetMapBytes(c *config.Broker, heap int64) int64 {
+	switch size := c.Long(dedupeBufferKey); {
+	case heap == 0:
+		return size
+	case c.IsSet(dedupeBufferKey):
+		return min(size, heap/2)
+	default:
+		return min(size, offsetMapsShare.Of(heap))
+	}
+}
+
+// LoadBufferBytes returns the read size of a coordinator that loads a partition. Unless its key is set, eight loads fit
+// in their share.
+func LoadBufferBytes(c *config.Broker, key string, heap int64) int {
+	if heap == 0 || c.IsSet(key) {
+		return c.Int(key)
+	}
+	return int(min(int64(c.Int(key)), coordinatorLoadShare.Of(heap)/8))
+}
+
+// RemoteReadsMax limits the background reads of remote segments. Each one holds about two blocks of 1 MiB until a fetch
+// takes them, even if the cache has evicted them.
+func RemoteReadsMax(configured int, cacheSize, heap int64) int {
+	if heap == 0 {
+		return configured
+	}
+	return int(min(int64(configured), max(cacheSize, TierCacheShare.Of(heap))/(2*mebibyte)))
+}

@@ -1,0 +1,92 @@
+package channels
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
+)
+
+// users implements sasl.Users on the metadata. It has no users until the metadata log has been read, which happens
+// after the controller listeners have opened.
+type users struct {
+	quorum atomic.Pointer[quorum.Quorum]
+	local  atomic.Pointer[metadata.Image] // see Set.UseLocalUsers
+}
+
+func (u *users) image() *metadata.Image {
+	if img := u.local.Load(); img != nil {
+		return img
+	}
+	if q := u.quorum.Load(); q != nil {
+		return q.Image()
+	}
+	return metadata.NewImage("")
+}
+
+func (u *users) Scram(m scram.Mechanism, user string) (scram.Credential, bool) {
+	r := u.image().Scram(metadata.ScramKey{User: user, Mechanism: int8(m)})
+	if r == nil {
+		return scram.Credential{}, false
+	}
+	return scram.Credential{Salt: r.Salt, StoredKey: r.StoredKey, ServerKey: r.ServerKey, Iterations: int(r.Iterations)}, true
+}
+
+func (u *users) Token(id string) (owner security.Principal, expires time.Time, ok bool) {
+	r := u.image().DelegationToken(id)
+	if r == nil {
+		return "", time.Time{}, false
+	}
+	return security.Principal(r.Owner), time.UnixMilli(r.ExpirationTimestamp), true
+}
+
+// FollowUsers makes the users and tokens in the metadata of q valid for authentication.
+func (cs *Set) FollowUsers(q *quorum.Quorum) { cs.users.quorum.Store(q) }
+
+// UseLocalUsers takes the users from img, which the quorum has not confirmed, until it is called with nil.
+func (cs *Set) UseLocalUsers(img *metadata.Image) { cs.users.local.Store(img) }
+
+// TokenOwner returns the owner of a delegation token, or "" if there is no such token.
+func (cs *Set) TokenOwner(id string) security.Principal {
+	owner, _, _ := cs.users.Token(id)
+	return owner
+}
+
+// WatchUsers logs a warning whenever no client can authenticate on a listener for lack of users.
+func (cs *Set) WatchUsers(q *quorum.Quorum) {
+	for _, ch := range cs.list {
+		if ch.SASL != nil {
+			cs.watchUsersOf(q, ch)
+		}
+	}
+}
+
+// watchUsersOf logs a warning whenever a listener that offers only SCRAM is left without users.
+func (cs *Set) watchUsersOf(q *quorum.Quorum, ch *Channel) {
+	var mechanisms []scram.Mechanism
+	for _, name := range ch.SASL.Mechanisms() {
+		m, isSCRAM := scram.ParseMechanism(name)
+		mechanisms = append(mechanisms, m)
+		if !isSCRAM {
+			return
+		}
+	}
+	checked, locked := false, false
+	q.Subscribe(func(img *metadata.Image, d *metadata.Delta) {
+		if checked && len(d.Scram) == 0 || img.Feature(metadata.MetadataVersion) == 0 {
+			return
+		}
+		wasLocked := locked
+		checked, locked = true, !slices.ContainsFunc(mechanisms, func(m scram.Mechanism) bool { return controller.HasUsers(img, m) })
+		if locked && !wasLocked {
+			ch.logger.Warn("no client can authenticate on this listener, because it offers only SCRAM and the cluster has no user for its mechanisms",
+				"remedy", fmt.Sprintf("restart the controllers (or the single node) with --add-scram '%s=[name=admin,password=PASSWORD]', or run gregor users add through another listener", mechanisms[0]))
+		}
+	})
+}

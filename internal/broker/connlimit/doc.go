@@ -1,0 +1,2 @@
+// Package connlimit applies the connection limits and connection quotas of a node to its server.
+package connlimit

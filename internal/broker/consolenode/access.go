@@ -1,0 +1,162 @@
+package consolenode
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/netip"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/web"
+)
+
+// This file decides what the console may do for a browser. The console connects from the broker's machine, which can
+// reach more listeners than the browser can, and which ACLs may trust more. The browser's user must gain nothing from that.
+
+// Listeners implements web.ConsoleNode.
+func (n *consoleNode) Listeners(from web.Browser) (offered []web.ClientListener, _ error) {
+	if !n.opts.Running() { // the ACLs may not be loaded
+		return nil, errors.New("the broker is starting or shutting down")
+	}
+	var reason error
+	for _, l := range n.listeners {
+		if err := n.checkListener(l, from); err != nil {
+			reason = cmp.Or(reason, err)
+			continue
+		}
+		offered = append(offered, n.describe(l))
+	}
+	if offered == nil {
+		return nil, reason
+	}
+	return offered, nil
+}
+
+// checkListener returns an error if a browser's user could not be assumed to reach a listener, or the console cannot use it.
+func (n *consoleNode) checkListener(l clientListener, from web.Browser) error {
+	public := func(o clientListener) bool { return o.Name != l.Name && !o.addr().IsLoopback() }
+	switch addr := l.addr(); {
+	case n.needsCertificate(l):
+		return fmt.Errorf("listener %s requires a client certificate, and the console does not have your private key", l.Name)
+	case from.Local:
+	case addr.IsLoopback():
+		return fmt.Errorf("listener %s accepts only clients on the broker's machine, and your browser is elsewhere", l.Name)
+	case l.Name == n.config.InterBrokerListener() && slices.ContainsFunc(n.listeners, public): // usually behind a firewall
+		return fmt.Errorf("listener %s is reserved for other brokers", l.Name)
+	case !addr.IsUnspecified() && addr != from.Reached && !from.Peer.IsLoopback(): // the peer may be a proxy on this machine
+		return fmt.Errorf("listener %s is on another network interface than the one that your browser has reached", l.Name)
+	}
+	return nil
+}
+
+func (n *consoleNode) needsCertificate(l clientListener) bool {
+	if !l.Protocol.TLS() {
+		return false
+	}
+	auth := n.opts.Channels.Find(l.Name).TLS.Load().Server().ClientAuth
+	return auth == tls.RequireAnyClientCert || auth == tls.RequireAndVerifyClientCert
+}
+
+// addr returns the address that the listener is bound to.
+func (l clientListener) addr() netip.Addr {
+	bound, _ := netip.ParseAddrPort(l.bound.Socket.Addr().String())
+	return bound.Addr().Unmap().WithZone("")
+}
+
+// describe returns a listener as the console sees it. Anonymous sessions use the inter-broker listener if that is
+// anonymous too. They have the same principal there, and this node can reach the other brokers' addresses for it.
+func (n *consoleNode) describe(l clientListener) web.ClientListener {
+	d, via := web.ClientListener{Name: l.Name, Protocol: l.Protocol}, l
+	if l.Protocol.SASL() {
+		d.Mechanisms, d.DelegationTokens = n.opts.Channels.Find(l.Name).SASL.Mechanisms(), n.config.TokenKey() != ""
+		d.SubjectClaim = n.config.Channel(l.Name).OfMechanism("OAUTHBEARER").String("sasl.oauthbearer.sub.claim.name")
+	} else if i := slices.IndexFunc(n.listeners, func(o clientListener) bool {
+		return o.Name == n.config.InterBrokerListener() && o.Protocol == l.Protocol && !n.needsCertificate(o)
+	}); i >= 0 {
+		via = n.listeners[i]
+	}
+	d.Address = via.bound.Advertised()
+	d.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return n.dial(ctx, via, address) }
+	return d
+}
+
+// dial connects to a listener of this or another broker. It presents no certificate, because that would be the broker's.
+func (n *consoleNode) dial(ctx context.Context, l clientListener, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, consoleDialTimeout)
+	defer cancel()
+	host, _, _ := net.SplitHostPort(address)
+	own := address == l.bound.Advertised()
+	if own { // a container often cannot reach its own advertised address
+		address = l.localAddress()
+	}
+	socket, err := n.opts.Network.Dial(ctx, "tcp", address)
+	if err != nil || !l.Protocol.TLS() {
+		return socket, err
+	}
+	stores := n.opts.Channels.Find(l.Name).TLS.Load()
+	c := stores.Client(host)
+	verify, ownPairs := c.VerifyConnection, c.Certificates
+	c.Certificates = nil
+	c.VerifyConnection = func(state tls.ConnectionState) error { // the listener's truststore may be only for its clients
+		if own && slices.ContainsFunc(ownPairs, func(pair tls.Certificate) bool { return pair.Leaf.Equal(state.PeerCertificates[0]) }) {
+			return nil
+		}
+		return verify(state)
+	}
+	stream := tls.Client(socket, c)
+	if err := stream.HandshakeContext(ctx); err != nil {
+		socket.Close()
+		return nil, err
+	}
+	return channels.AbruptTLS{Conn: stream}, nil
+}
+
+// consoleDialTimeout includes the TLS handshake.
+const consoleDialTimeout = 10 * time.Second
+
+// localAddress returns an address at which this machine reaches the listener.
+func (l clientListener) localAddress() string {
+	address := l.bound.Socket.Addr().String()
+	_, port, _ := net.SplitHostPort(address)
+	switch {
+	case !l.addr().IsUnspecified():
+		return address
+	case l.Family == "6":
+		return net.JoinHostPort("::1", port)
+	}
+	return net.JoinHostPort("127.0.0.1", port)
+}
+
+// CheckAddress implements web.ConsoleNode. The address that other brokers see for the console is unknown, so it assumes
+// that every rule that allows some host applies to the console, and that no rule that denies some host does.
+func (n *consoleNode) CheckAddress(from web.Browser, p security.Principal) error {
+	if from.Local {
+		return nil
+	}
+	addr := from.Peer
+	if from.Proxied {
+		addr = netip.Addr{}
+	}
+	if n.opts.Limiter().Excludes(addr) {
+		return errors.New("some addresses have a max.connections.per.ip of 0, and yours may be among them")
+	}
+	if n.opts.Channels.Authorizer.IsSuper(&security.Caller{Principal: p}) {
+		return nil
+	}
+	for r := range n.opts.Image().ACLs() {
+		if r.Host == acl.Wildcard || p != "" && r.Principal != string(p) && r.Principal != string(security.User(acl.Wildcard)) {
+			continue
+		}
+		if allows := acl.Permission(r.PermissionType) == acl.Allow; !addr.IsValid() || acl.MatchesHost(r.Host, addr) != allows {
+			return errors.New("your permissions may depend on your address, because an ACL names a host, but the console would connect from the broker's address")
+		}
+	}
+	return nil
+}

@@ -1,0 +1,49 @@
+package coordinators
+
+import (
+	"context"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/broker/budget"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/coordinator/marker"
+	"github.com/gregor-kafka/gregor/internal/coordinator/txn"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// makeTransactions creates the transaction coordinator, after the parts through which it writes markers and allocates
+// producer IDs.
+func (cs *Set) makeTransactions(c *config.Broker) {
+	cs.Markers = marker.NewWriter(cs.opts.Replicas, cs.Groups, cs.opts.Env.Now, c.Milliseconds("request.timeout.ms"))
+	cs.ProducerIDs = &rpc.ProducerIDAllocator{
+		NodeID: cs.opts.NodeID, Controller: cs.opts.ProducerIDs, Metadata: cs.opts.Image, Timeout: rpc.ControllerWait(cs.opts.Mode.Clustered()), Logger: cs.opts.Logger,
+	}
+	sender := &rpc.MarkerSender{NodeID: cs.opts.NodeID, Local: cs.Markers, Remote: cs.opts.Peers, Metadata: cs.opts.Quorum.Image, Changed: cs.opts.Peers.Changed, Logger: cs.opts.Logger}
+	cs.Transactions = txn.New(txn.Options{
+		Log: &coordinatorLog{
+			replicas: cs.opts.Replicas,
+			timeout:  func() time.Duration { return c.Milliseconds("request.timeout.ms") },
+			loadBuffer: func() int {
+				return budget.LoadBufferBytes(c, "transaction.state.log.load.buffer.size", cs.opts.Env.Memory())
+			},
+			loads: &cs.opts.Pools.CoordinatorLoads,
+		},
+		Partitions:     cs.partitionCount(topic.TransactionState),
+		Level:          func() int16 { return cs.opts.Quorum.Image().Feature(metadata.TransactionVersion) },
+		ReadsTags:      func() bool { return cs.opts.Quorum.Image().Feature(metadata.MetadataVersion) >= metadata.Level3_5IV2 },
+		NewProducerID:  cs.ProducerIDs.Next,
+		WriteMarkers:   sender.Send,
+		MaxTimeout:     c.Milliseconds("transaction.max.timeout.ms"),
+		Expiration:     c.Milliseconds("transactional.id.expiration.ms"),
+		OverdueDelay:   c.Milliseconds("transaction.abort.timed.out.transaction.cleanup.interval.ms") / 10,
+		ConcurrentWait: c.Milliseconds("add.partitions.to.txn.retry.backoff.max.ms"),
+		MaxBatch:       cs.maxMessageBytes(topic.TransactionState),
+		Logger:         cs.opts.Logger,
+	})
+	cs.opts.Started.OnStop("transaction coordinator", func(context.Context) error {
+		cs.Transactions.Close()
+		return nil
+	})
+}

@@ -1,0 +1,61 @@
+package dircheck
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// Decide returns what to do with a partition's directory during loading. If its topic ID has changed since the
+// ownership check, the metadata log is searched for the removal of that topic.
+func (k *Checker) Decide(at logdir.FoundPartition) logdir.Decision {
+	d := k.Result.Decide(at)
+	if !at.Changed || d.Action != logdir.Skip {
+		return d
+	}
+	removed, err := k.quorum.RemovedTopics(map[uuid.UUID]bool{at.TopicID: true})
+	if err != nil {
+		k.Logger.Warn("cannot search the metadata log for a deleted topic", "id", at.TopicID, "err", err)
+	}
+	if removed[at.TopicID] {
+		return ownership.Deleted(at)
+	}
+	return d
+}
+
+// DeleteOutdatedLogs removes the logs that the cluster has removed from this broker while they were being loaded. The
+// ownership check used an earlier image, and the replica manager knows only img, its first image, and later ones. Calls
+// for later images do nothing.
+func (k *Checker) DeleteOutdatedLogs(logs *logdir.Manager, img *metadata.Image) {
+	checked, node := k.Result.Image, logs.NodeID()
+	if checked == nil {
+		return
+	}
+	k.Result.Image = nil
+	var deleted []topic.Partition
+	var errs []error
+	for p := range logs.Logs() {
+		switch {
+		case !Belongs(checked, node, p):
+		case img.TopicByID(checked.Topic(p.Topic).ID) == nil:
+			deleted = append(deleted, p)
+		case !Belongs(img, node, p):
+			errs = append(errs, logs.SetAside(p, discard.Reassigned, "the partition was reassigned during startup"))
+		}
+	}
+	if err := errors.Join(append(errs, logs.Delete(deleted...))...); err != nil {
+		k.Logger.Error("cannot delete partitions that were removed during startup", "err", err)
+	}
+}
+
+// Belongs reports whether the metadata assigns a replica of the partition to the node.
+func Belongs(img *metadata.Image, nodeID int32, p topic.Partition) bool {
+	t := img.Topic(p.Topic)
+	return t != nil && int(p.Partition) < len(t.Partitions) && slices.Contains(t.Partitions[p.Partition].Replicas, nodeID)
+}

@@ -1,0 +1,3 @@
+// Package member makes a node part of a multi-node cluster. It has the connections to the controllers and, on a
+// controller, the controller listeners, the registration with the quorum and the search for voters that run Kafka.
+package member

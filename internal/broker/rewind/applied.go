@@ -1,0 +1,171 @@
+package rewind
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/broker/component"
+	"github.com/gregor-kafka/gregor/internal/broker/settings"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const (
+	appliedSizeMax      = 1 << 30
+	appliedRetryBackoff = 5 * time.Second
+)
+
+// Options are the parts of a broker that a Tracker uses.
+type Options struct {
+	FS         vfs.FS
+	Logs       *logdir.Manager
+	Replicas   *replica.Manager
+	Quorum     *quorum.Quorum
+	Settings   *settings.Settings
+	Controller rpc.ProducerIDSource
+	Logger     *slog.Logger
+	Started    *component.Stack
+}
+
+// A Tracker keeps ownership.AppliedFile up to date. Each log directory has its own writer, so that a full or stalled disk
+// delays neither the other directories nor a metadata change.
+type Tracker struct {
+	// Start sets opts before latest. Methods that can be called earlier read it only if latest is not nil.
+	opts Options
+
+	latest  atomic.Pointer[appliedState]       // nil until the logs are loaded
+	others  atomic.Pointer[suspension.Reports] // likewise
+	writers []chan struct{}
+}
+
+// An appliedState is the state after one metadata change.
+type appliedState struct {
+	rewind   ownership.Rewind
+	report   *suspension.Report
+	problems []string
+	encode   func() ([]byte, error)
+}
+
+// Find is like Start for all topics of img, but only returns the result. It can run before the logs are loaded.
+func Find(o Options, img *metadata.Image) ownership.Rewind {
+	var stored []*ownership.Applied
+	for _, dir := range o.Logs.OnlineDataDirs() {
+		if a, err := readApplied(o.FS, dir); err == nil { // Start reports the error
+			stored = append(stored, a)
+		}
+	}
+	topics := map[string]bool{}
+	for t := range img.Topics() {
+		topics[t.Name] = true
+	}
+	return ownership.FindRewind(stored, topics, img, o.Quorum.Ancestry(), o.Settings.Now())
+}
+
+// Start finds out whether the metadata has gone back since the log directories were last used, and starts the writers.
+// It must run before retention and compaction start.
+func (tr *Tracker) Start(o Options) {
+	tr.opts = o
+	var stored []*ownership.Applied
+	for _, dir := range tr.opts.Logs.OnlineDataDirs() {
+		a, err := readApplied(tr.opts.FS, dir)
+		if err == nil {
+			stored = append(stored, a)
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			tr.opts.Logger.Warn("cannot read which metadata the log directory was last used with; replacing the file", "file", filepath.Join(dir, ownership.AppliedFile), "err", err)
+		}
+		changed := make(chan struct{}, 1)
+		tr.writers = append(tr.writers, changed)
+		tr.opts.Started.Background("applied metadata", func(ctx context.Context) { tr.storeApplied(ctx, dir, changed) })
+	}
+	topics := map[string]bool{}
+	for p, log := range tr.opts.Logs.Logs() {
+		if log.Offsets().End > 0 {
+			topics[p.Topic] = true
+		}
+	}
+	img := tr.opts.Quorum.Image()
+	tr.LoadReports(img)
+	tr.setApplied(img, ownership.FindRewind(stored, topics, img, tr.opts.Quorum.Ancestry(), tr.opts.Settings.Now()))
+	tr.handleRewind()
+}
+
+func readApplied(fsys vfs.FS, dir string) (*ownership.Applied, error) {
+	data, err := vfs.ReadFile(fsys, filepath.Join(dir, ownership.AppliedFile), appliedSizeMax)
+	if err != nil {
+		return nil, err
+	}
+	return ownership.DecodeApplied(data)
+}
+
+// Record records a change whose loss the logs would not show. The logs must already have its configs, because it may
+// resume retention.
+func (tr *Tracker) Record(d *metadata.Delta) {
+	r := tr.Current()
+	recovered := r.NeedsRecovery() && d.After.Epoch >= r.RecoveryEpoch
+	if !recovered && !d.ProducerIDs && len(d.Configs)+len(d.DeletedTopics)+len(d.ACLs)+len(d.Scram) == 0 {
+		return
+	}
+	tr.setApplied(d.After, r.Remaining(d.After, tr.opts.Settings.Now()))
+	for _, changed := range tr.writers {
+		component.Signal(changed)
+	}
+}
+
+func (tr *Tracker) setApplied(img *metadata.Image, r ownership.Rewind) {
+	tr.opts.Settings.UpdateLostTiering(img, r)
+	c, others := tr.opts.Settings.Now(), tr.otherReports()
+	report := suspension.NewReport(strings.Join(slices.Sorted(maps.Keys(r.Shortened)), ","))
+	encode := func() ([]byte, error) {
+		return ownership.NewApplied(img, tr.opts.Quorum.Ancestry(), c, r, others).Encode()
+	}
+	tr.latest.Store(&appliedState{r, report, describeRewind(r, img, c), sync.OnceValues(encode)})
+}
+
+// storeApplied writes the latest state after each signal, including one that is pending at shutdown.
+func (tr *Tracker) storeApplied(ctx context.Context, dir string, changed chan struct{}) {
+	path, failing := filepath.Join(dir, ownership.AppliedFile), false
+	for last := false; !last; {
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			if len(changed) == 0 {
+				return
+			}
+		}
+		if !slices.Contains(tr.opts.Logs.OnlineDataDirs(), dir) {
+			return
+		}
+		last = ctx.Err() != nil
+		began := time.Now()
+		data, err := tr.latest.Load().encode()
+		delay := min(10*time.Since(began), time.Second) // limits the share of CPU time if there are many topics
+		if err == nil {
+			err = vfs.WriteFileAtomic(tr.opts.FS, path, data)
+		}
+		if err != nil && !failing {
+			tr.opts.Logger.Warn("cannot store which metadata the log directory is used with; retrying", "file", path, "err", err)
+		}
+		failing = err != nil
+		if failing {
+			delay = appliedRetryBackoff
+			component.Signal(changed)
+		}
+		backoff.Sleep(ctx, delay)
+	}
+}

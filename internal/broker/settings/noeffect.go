@@ -1,0 +1,112 @@
+package settings
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/broker/channels"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+// RepairNeedsCluster is the reason why the keys of self-repair have no effect on a standalone node.
+const RepairNeedsCluster = "a single node has no other broker to move replicas to"
+
+// noEffectLinesMax limits the warnings for one metadata change.
+const noEffectLinesMax = 50
+
+// scopeOf returns the scope of the keys of a resource, and the name that kafka-configs has for its type.
+func scopeOf(r metadata.ConfigResource) (scope config.Scope, entityType string, ok bool) {
+	switch r.Type {
+	case metadata.ResourceTopic:
+		return config.ScopeTopic, "topics", true
+	case metadata.ResourceBroker:
+		return config.ScopeBroker, "brokers", true
+	case metadata.ResourceGroup:
+		return config.ScopeGroup, "groups", true
+	case metadata.ResourceClientMetrics:
+		return config.ScopeClientMetrics, "client-metrics", true
+	}
+	return 0, "", false
+}
+
+// WarnOfNoEffect logs the dynamic values of a delta that were accepted, as Kafka accepts them, but change nothing on this node. The
+// first delta after startup has all values. A key gets one line per delta, however many topics or groups set it.
+func (s *Settings) WarnOfNoEffect(_ *metadata.Image, d *metadata.Delta) {
+	type setting struct{ entityType, key, reason string }
+	var found []setting
+	entities := map[setting][]string{}
+	for _, r := range d.Configs {
+		scope, entityType, ok := scopeOf(r)
+		if !ok || scope == config.ScopeBroker && !s.Concerns(r) {
+			continue
+		}
+		before, after := d.Before.Configs(r), d.After.Configs(r)
+		for _, key := range slices.Sorted(maps.Keys(after)) {
+			if old, was := before[key]; was && old == after[key] {
+				continue
+			}
+			if x := (setting{entityType, key, s.withoutEffect(scope, r, key)}); x.reason != "" {
+				if entities[x] == nil {
+					found = append(found, x)
+				}
+				entities[x] = append(entities[x], r.Name)
+			}
+		}
+	}
+	for _, x := range found[:min(len(found), noEffectLinesMax)] {
+		s.logger.Warn("dynamic config has no effect", "key", x.key, "reason", x.reason, "entity_type", x.entityType, "entity", entities[x][0], "entities", len(entities[x]))
+	}
+	if len(found) > noEffectLinesMax {
+		s.logger.Warn("further dynamic configs have no effect", "count", len(found)-noEffectLinesMax)
+	}
+}
+
+// withoutEffect adds what depends on this node's roles and listeners to config.Broker.WithoutEffect.
+func (s *Settings) withoutEffect(scope config.Scope, r metadata.ConfigResource, name string) string {
+	c := s.Now()
+	if reason := c.WithoutEffect(scope, name); reason != "" || scope != config.ScopeBroker {
+		return reason
+	}
+	if reason := repairWithoutEffect(c, r, name); reason != "" {
+		return reason
+	}
+	listener, key := config.ListenerOf(name)
+	isNamed := func(other string) bool { return listener == "" || strings.ToLower(other) == listener }
+	switch tls, sasl := strings.HasPrefix(key, "ssl."), strings.HasPrefix(key, "sasl."); {
+	case tls || sasl:
+		if !slices.ContainsFunc(s.channels.All(), func(ch *channels.Channel) bool {
+			return isNamed(ch.Name) && (tls && ch.Security.Protocol.TLS() || sasl && ch.Security.Protocol.SASL())
+		}) {
+			return "this node has no matching listener whose security protocol uses the key"
+		}
+	case !c.IsBroker():
+		if r != ClusterResource && key != "min.insync.replicas" && key != "unclean.leader.election.enable" {
+			return "this node is not a broker"
+		}
+	case listener == "":
+	case key == "max.connections" || key == "max.connection.creation.rate":
+		listeners, _ := c.Listeners() // checked at startup
+		if !slices.ContainsFunc(listeners, func(l config.Listener) bool { return isNamed(l.Name) && !l.Controller }) {
+			return "this node has no such listener for clients"
+		}
+	default:
+		return "the key cannot be set for one listener"
+	}
+	return ""
+}
+
+// repairWithoutEffect returns why a dynamic value of a self-repair key changes nothing, or "".
+func repairWithoutEffect(c *config.Broker, r metadata.ConfigResource, key string) string {
+	switch {
+	case !strings.HasPrefix(key, selfrepair.KeyPrefix):
+		return ""
+	case !c.Mode().Clustered():
+		return RepairNeedsCluster
+	case r != ClusterResource:
+		return "self-repair reads only the cluster-wide value"
+	}
+	return ""
+}

@@ -1,0 +1,121 @@
+package tiering
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strconv"
+
+	"github.com/gregor-kafka/gregor/internal/broker/budget"
+	"github.com/gregor-kafka/gregor/internal/broker/component"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
+	storeconnect "github.com/gregor-kafka/gregor/internal/objectstore/connect"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+)
+
+// Connect opens the object store, if there is one, and tests its settings before anything is written to the log
+// directories. A store that is merely unavailable does not prevent the startup. If the settings are wrong but
+// optional, it returns a configuration without tiered storage.
+func Connect(ctx context.Context, c *config.Broker, env hostenv.Env, logger *slog.Logger, started *component.Stack) (*Tier, *config.Broker, error) {
+	t := c.Tier()
+	if t == nil || !c.IsBroker() {
+		return nil, c, nil
+	}
+	store, err := probedStore(ctx, t, c.Int("node.id"), env, logger, started)
+	switch {
+	case err == nil:
+		return &Tier{url: t.URL, objects: store}, c, nil
+	case !t.Optional || ctx.Err() != nil:
+		return nil, nil, err
+	}
+	logger.Warn("tiered storage stays off, because its settings are wrong", "err", err)
+	return nil, c.WithoutTier(err), nil
+}
+
+func probedStore(ctx context.Context, t *config.Tier, node int, env hostenv.Env, logger *slog.Logger, started *component.Stack) (objectstore.Store, error) {
+	if _, err := storageOptions(t, env); err != nil || env.TierStore != nil {
+		return env.TierStore, err
+	}
+	store, err := storeconnect.Open(t, storeconnect.Env{FS: env.TierFileSystem(), Dial: env.Network.Dial, ReadFile: env.ReadFile})
+	if err != nil {
+		return nil, err
+	}
+	err = storeconnect.Probe(ctx, store, t, strconv.Itoa(node))
+	if _, wrong := errors.AsType[*storeconnect.SettingError](err); wrong || ctx.Err() != nil {
+		objectstore.Close(store)
+		return nil, cmp.Or(ctx.Err(), err)
+	} else if err != nil {
+		logger.Warn("the object store is unavailable; records stay on the local disks until it is back", "store", t.URL, "err", err)
+	}
+	started.OnStop("object store", func(context.Context) error {
+		objectstore.Close(store)
+		return nil
+	})
+	return store, nil
+}
+
+// storageOptions returns the format of the objects and the sizes of the cache. It reads the encryption keys.
+func storageOptions(t *config.Tier, env hostenv.Env) (remote.Options, error) {
+	o := remote.Options{
+		Prefix: t.Prefix, ChunkSize: t.ChunkSize, Compress: t.Compression, CompressionHeuristic: t.CompressionHeuristic,
+		EncryptWith: t.EncryptionKeyID, CustomFields: t.CustomMetadata, Keys: map[string]remote.KeyPair{},
+		CacheSize: t.CacheSize, ReadAhead: t.PrefetchSize,
+	}
+	if t.LocalLayout {
+		o.Layout = remote.Local
+	}
+	if o.CacheSize == 0 {
+		o.CacheSize = budget.TierCacheShare.Of(env.Memory())
+	}
+	o.UploadCacheSize = min(budget.TierUploadsShare.Of(env.Memory())/4, remote.DefaultUploadCacheSize)
+	for _, pair := range t.KeyPairs {
+		var err error
+		if o.Keys[pair.ID], err = readKeyPair(pair, env.ReadFile); err != nil {
+			return o, fmt.Errorf("%s: %w", pair.Key, err)
+		}
+	}
+	return o, nil
+}
+
+func readKeyPair(pair config.KeyPair, readFile func(string) ([]byte, error)) (_ remote.KeyPair, err error) {
+	var pems [2][]byte
+	for i, path := range []string{pair.PublicKeyFile, pair.PrivateKeyFile} {
+		if path == "" {
+			continue
+		}
+		if pems[i], err = readFile(path); err != nil {
+			return remote.KeyPair{}, err
+		}
+	}
+	return remote.ParseKeyPair(pems[0], pems[1])
+}
+
+// Open opens a tier for a command that works without a broker. Unlike a broker's startup, it does not probe the
+// store, so it writes nothing. The caller must call closeTier.
+func Open(ctx context.Context, t *config.Tier, env hostenv.Env) (_ *remote.Storage, closeTier func(), _ error) {
+	env = env.Complete()
+	options, err := storageOptions(t, env)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, nil, err
+	}
+	store, err := storeconnect.Open(t, storeconnect.Env{FS: env.TierFileSystem(), Dial: env.Network.Dial, ReadFile: env.ReadFile})
+	if err != nil {
+		return nil, nil, err
+	}
+	storage, err := remote.New(store, options)
+	if err != nil {
+		objectstore.Close(store)
+		return nil, nil, err
+	}
+	return storage, func() {
+		storage.Close()
+		objectstore.Close(store)
+	}, nil
+}
