@@ -69,7 +69,7 @@ func (b *Broker) announce(c *config.Broker, problems func() []string) {
 		}
 	}
 	controllers := b.quorum.Addresses()
-	b.started.Background("problem reports", func(ctx context.Context) { b.recovery.agent.Announce(ctx, self, controllers, problems) })
+	b.started.Background("problem reports", func(ctx context.Context) { b.recovery.Agent.Announce(ctx, self, controllers, problems) })
 }
 
 // controllerProblems returns what a dedicated controller announces.

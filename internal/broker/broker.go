@@ -10,8 +10,10 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/broker/applier"
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
+	"github.com/gregor-kafka/gregor/internal/broker/clientgate"
 	"github.com/gregor-kafka/gregor/internal/broker/component"
 	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
 	"github.com/gregor-kafka/gregor/internal/broker/coordinators"
@@ -20,7 +22,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/firstusers"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
+	"github.com/gregor-kafka/gregor/internal/broker/links"
 	"github.com/gregor-kafka/gregor/internal/broker/member"
+	"github.com/gregor-kafka/gregor/internal/broker/quorumrecovery"
 	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/broker/sampler"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
@@ -29,6 +33,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/loglevel"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/quota"
@@ -42,6 +47,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/wire"
 	"github.com/gregor-kafka/gregor/vfs"
 )
+
+// ErrRestart matches the error of a node that has shut down in order to be started again.
+var ErrRestart = quorumrecovery.ErrRestart
 
 // Options configure a broker.
 type Options struct {
@@ -96,9 +104,10 @@ type Broker struct {
 	quorum       *quorum.Quorum                // a takeover replaces it before admit
 	admitting    atomic.Pointer[quorum.Quorum] // Invariant: nil before admit, and equal to quorum afterwards
 	frozen       atomic.Pointer[error]         // why metadata changes can no longer be applied; never reset
-	applier      applier
+	applier      applier.Applier
+	skipped      atomic.Pointer[metadata.Image] // the newest image while applyUnlessReplaced skips changes, otherwise nil
 	rewind       rewind.Tracker
-	recovery     recovery
+	recovery     quorumrecovery.Node
 	controller   metadataController
 	failovers    *controller.FailoverTimes
 	repairer     *controller.Repairer // nil unless the node is a controller of a multi-node cluster
@@ -113,6 +122,7 @@ type Broker struct {
 	isolation       lifecycle.IsolationWatcher
 	contacts        liveness.Contacts
 	directories     *disks.DirectoryReports
+	links           *links.Links
 	peers           *rpc.Peers
 
 	// Partitions and clients.
@@ -120,7 +130,7 @@ type Broker struct {
 	coordinators *coordinators.Set
 	channels     *channels.Set
 	listeners    []hostenv.Listener
-	gate         clientGate
+	gate         clientgate.Gate
 	api          *api.Server                 // nil until clients are served
 	server       atomic.Pointer[wire.Server] // Invariant: nil until api is set, and then gate.server
 	limiter      atomic.Pointer[connlimit.Limiter]
@@ -166,7 +176,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps,
-			b.makeTier, b.makeReplicas, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
+			b.makeLinks, b.makeTier, b.makeReplicas, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
 			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.serve, b.tier.StartBackup,
 		)
 	} else {
@@ -210,8 +220,8 @@ func (b *Broker) Close(ctx context.Context) error {
 func (b *Broker) fail(reason error) {
 	b.failOnce.Do(func() {
 		b.failure = reason
-		if why := b.recovery.restart.Load(); why != nil { // other failures result from it
-			b.failure = *why
+		if why := b.recovery.Restarting(); why != nil { // other failures result from it
+			b.failure = why
 		}
 		close(b.done)
 		b.cancelStartup()

@@ -41,7 +41,7 @@ func (b *Broker) watchDisks(_ context.Context, c *config.Broker) error {
 	if !c.IsBroker() {
 		b.started.Background("free space check", b.logs.WatchSpace)
 	}
-	node := disks.Node{Logs: b.logs, MetadataStalled: b.metadataStalled, Applying: b.applier.running, BusyAfter: b.applier.busyAfter}
+	node := disks.Node{Logs: b.logs, MetadataStalled: b.metadataStalled, Applying: b.applier.Running, BusyAfter: b.applier.BusyAfter}
 	b.started.Background("disk monitor", func(ctx context.Context) { b.disks.Run(ctx, node) })
 	return nil
 }

@@ -1,11 +1,15 @@
 // Package broker assembles a node from its configuration. It owns the startup and shutdown order of the components, and
 // passes metadata changes to them. (Kafka classes BrokerServer, ControllerServer and BrokerMetadataPublisher.)
 //
+// Code with state or rules of its own belongs in a subpackage, which takes what it needs as options. The methods of
+// Broker are startup steps, and small functions that combine the state of several components, such as health and standing.
+//
 // # Startup
 //
+//	tier        open the object store, if there is one, and test its settings
 //	security    load certificates, prepare SASL and the authorizer
 //	listen      bind the ports, so that a port in use fails the startup before anything changes
-//	web         serve metrics and health, so that the remaining steps can be monitored
+//	web         serve metrics, health and the console, so that the remaining steps can be monitored
 //	member      in a multi-node cluster: open the controller listeners
 //	logdir      lock and inspect the log directories
 //	quorum      read the metadata log
@@ -16,8 +20,11 @@
 //	logdir      load the logs, with their topics' configs
 //	replica     apply the metadata to the partitions; the coordinators load their shards
 //	cleaner     start compaction
+//	tier        replay the remote log metadata in the background
 //	unfence     in a multi-node cluster: wait until the controller unfences the broker
+//	tier        verify the owner of the tier, and start uploads
 //	wire        serve clients
+//	tier        start the backup
 //
 // A dedicated controller skips the steps from register on. Close stops the components in reverse order and waits for
 // each of them.
@@ -25,6 +32,7 @@
 // # Metadata changes
 //
 // The quorum passes each delta first to the authorizer and the quotas, and then to Broker.apply. That applies it in this
-// order: dynamic broker configs, topic configs, partitions (which notify the coordinators), and deleted topics to the
-// group coordinator. A proposal on this node completes only after all of that, unless a disk has stalled (see applier).
+// order: dynamic broker configs, topic configs, tiered storage, partitions (which notify the coordinators), and deleted
+// topics to the group and share coordinators. A proposal on this node completes only after all of that, unless a disk
+// has stalled (see package applier).
 package broker

@@ -18,9 +18,9 @@ func (b *Broker) health() web.Health {
 	}
 	switch h.State {
 	case web.Starting:
-		h.Reasons = slices.Concat(h.Reasons, b.recovery.member.Load().KafkaVoterProblems(), b.historyProblems())
-		if why := b.recovery.stopped.Load(); why != nil {
-			h.Reasons = append(h.Reasons, *why)
+		h.Reasons = slices.Concat(h.Reasons, b.recovery.Member().KafkaVoterProblems(), b.historyProblems())
+		if why := b.recovery.Stopped(); why != "" {
+			h.Reasons = append(h.Reasons, why)
 		} else if b.mode.Clustered() {
 			h.Reasons = append(h.Reasons, "joining the cluster, which needs a majority of the controllers to be running and reachable")
 		}
@@ -38,7 +38,7 @@ func (b *Broker) health() web.Health {
 
 func (b *Broker) clusterProblems() []string {
 	if problem := b.standing().Problem; problem != "" {
-		return append([]string{problem}, b.recovery.member.Load().KafkaVoterProblems()...)
+		return append([]string{problem}, b.recovery.Member().KafkaVoterProblems()...)
 	}
 	return nil
 }

@@ -20,7 +20,7 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 	if !b.mode.Clustered() {
 		return nil
 	}
-	recovered := b.recovery.order != nil
+	recovered := b.recovery.Order() != nil
 	b.member, err = member.New(c, member.Options{
 		Env: b.env, Channels: b.channels, Timings: b.timings, Read: b.admitting.Load, Verify: b.verifyPeer,
 		HasMetadata:  func() bool { return recovered || metalog.HasMetadata(b.fs, c.MetadataLogDir()) },
@@ -30,12 +30,12 @@ func (b *Broker) becomeMember(ctx context.Context, c *config.Broker) (err error)
 		return err
 	}
 	m := b.member
-	if err := m.Bind(ctx, c, b.pools, recoveryHandler{&b.recovery, m}); err != nil {
+	if err := m.Bind(ctx, c, b.pools, b.recovery.Handler(m)); err != nil {
 		return err
 	}
-	b.recovery.member.Store(m)
+	b.recovery.SetMember(m)
 	m.Accept()
-	if err := b.recovery.awaitMetadata(ctx); err != nil {
+	if err := b.recovery.AwaitMetadata(ctx); err != nil {
 		return err
 	}
 	m.WatchForKafkaVoters()
@@ -53,7 +53,7 @@ func (b *Broker) joinQuorum(c *config.Broker, own *controller.Controller) metada
 			NodeID: b.NodeID(), ClusterID: clusterID, Mode: b.mode, Config: b.settings.Now, Metadata: b.quorum.Image, Logger: b.logger,
 			Controller: own, Active: rpc.Forwarder{ActiveController: m.Active}, Brokers: own, Partitions: own, Repair: b.repairer, Quorum: b.quorum, Authorizer: b.channels.Authorizer,
 			Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest, Health: b.describeHealth,
-			NodeProblems: b.recovery.agent.NodeProblems,
+			NodeProblems: b.recovery.Agent.NodeProblems,
 		}))
 	}
 	b.started.OnStop("connection to the controller", m.Active.Channel.Close)

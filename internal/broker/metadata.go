@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
+	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -19,8 +20,7 @@ import (
 func (b *Broker) followMetadata(context.Context, *config.Broker) error {
 	b.configureReplication()
 	b.tier.ConfigureReads()
-	b.applier.apply, b.applier.onStall = b.applyUnlessReplaced, b.onStall
-	b.quorum.Subscribe(b.applier.deliver)
+	b.applier.Follow(b.quorum, b.applyUnlessReplaced, b.onStall)
 	b.replicas.Start()
 	b.started.OnStop("replica fetchers", func(context.Context) error {
 		b.replicas.Close()
@@ -59,7 +59,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 		b.logger.Error("partitions are offline because their logs could not be created or deleted", "err", err)
 	}
 	b.rewind.Record(d)
-	b.reportInternalTopics(d)
+	problems.LogInternalTopics(b.settings.Now(), d, b.logger)
 	b.directories.Compare(d, b.logs)
 	b.coordinators.Apply(d)
 	if b.lifecycle != nil {

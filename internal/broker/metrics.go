@@ -1,15 +1,10 @@
 package broker
 
 import (
-	"context"
-	"fmt"
 	"os"
 
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
-	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metrics"
-	"github.com/gregor-kafka/gregor/internal/peer"
-	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/web"
@@ -21,21 +16,9 @@ func (b *Broker) seriesLimits() (partitions, groupOffsets int) {
 	return c.Int("gregor.metrics.max.partitions"), c.Int("gregor.metrics.max.group.offsets")
 }
 
-// newEndOffsets returns a client for the end offsets that other brokers have. It is closed when the broker stops.
-func (b *Broker) newEndOffsets(c *config.Broker, purpose string) *rpc.EndOffsets {
-	leaders := rpc.NewEndOffsets(func(id int32) peer.Options {
-		return peer.Options{Dial: b.dialBroker(c, id), Verify: b.verifyPeer, ClientID: fmt.Sprintf("broker-%d-%s-lag", b.logs.NodeID(), purpose)}
-	})
-	b.started.OnStop(purpose+" lag", func(context.Context) error {
-		leaders.Close()
-		return nil
-	})
-	return leaders
-}
-
 // collectClusterView adds the metrics of partitions and groups that only one broker of a cluster may report.
-func (b *Broker) collectClusterView(c *config.Broker) {
-	leaders := b.newEndOffsets(c, "consumer")
+func (b *Broker) collectClusterView() {
+	leaders := b.links.NewEndOffsets("consumer")
 	view := &web.ClusterView{
 		NodeID: b.logs.NodeID(), Metadata: b.image, Replicas: b.replicas, Limits: b.seriesLimits,
 		Current: func() bool { return b.standing().Current },

@@ -1,34 +1,50 @@
 package broker
 
 import (
+	"context"
 	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
+	"github.com/gregor-kafka/gregor/internal/broker/quorumrecovery"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
+func (b *Broker) prepareRecovery(_ context.Context, c *config.Broker) error {
+	return b.recovery.Prepare(c, quorumrecovery.Options{
+		FS: b.fs, Mode: b.mode, Now: b.env.Now, Channels: b.channels, Rewind: &b.rewind, Logger: b.logger, Fail: b.fail,
+		Running: b.running, Replicas: func() *replica.Manager { return b.replicas }, HasACLs: func() bool { return b.server.Load() != nil },
+	})
+}
+
+func (b *Broker) completeRecovery(ctx context.Context, c *config.Broker) error {
+	return b.recovery.Complete(ctx, quorumrecovery.Startup{
+		Logs: b.logs, Dirs: b.dirs, Quorum: b.Quorum,
+		Reread:   func(found logdir.Inspection) error { return b.checkOwnership(c, found) },
+		Announce: func(problems func() []string) { b.announce(c, problems) },
+	})
+}
+
 // checkOwnership reads the metadata log and checks that this node may use the log directories. It runs before anything
 // is written, except for a recovery that an operator has ordered.
 func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error {
-	if err := b.recovery.applyOrder(found); err != nil {
+	if err := b.recovery.ApplyOrder(found); err != nil {
 		return err
 	}
 	var peers *quorum.Peers
 	if b.mode.Clustered() {
-		peers = b.member.QuorumPeers(c, &found, b.recovery.takeOver)
+		peers = b.member.QuorumPeers(c, &found, b.recovery.TakeOver())
 	}
 	q, err := quorum.Read(quorum.Options{
 		FS: b.fs, Dir: c.MetadataLogDir(), NodeID: found.NodeID, ClusterID: found.ClusterID, Logger: b.logger,
 		Now: b.env.Now, SnapshotBytes: snapshotBytes(c), FirstUsers: b.firstUsers.Records(),
 		NewHistoryID: b.newHistoryID,
 		WithELR:      []metadata.Record{controller.ClusterMinISRRecord(c.Int("min.insync.replicas"))},
-		OnFailure:    b.recovery.quorumFailed,
+		OnFailure:    b.recovery.QuorumFailed,
 		OnBroken:     b.freeze, Peers: peers,
 	})
 	if err != nil {
@@ -42,7 +58,7 @@ func (b *Broker) checkOwnership(c *config.Broker, found logdir.Inspection) error
 	if b.mode.Clustered() {
 		b.member.SetClusterID(found.ClusterID)
 	}
-	return b.dirs.Check(c, e, b.recovery.permissions())
+	return b.dirs.Check(c, e, b.recovery.Permissions())
 }
 
 // snapshotBytes returns metadata.log.max.record.bytes.between.snapshots, or 0 if it is not set. Kafka's default of 20
@@ -60,13 +76,6 @@ func (b *Broker) registeredDirs(nodeID int32) []uuid.UUID {
 		return slices.Clone(r.LogDirs)
 	}
 	return nil
-}
-
-// permissions returns the ownership checks that the operator has overridden, in the configuration or by a recovery.
-func (r *recovery) permissions() ownership.Permissions {
-	may := dircheck.Permissions(r.config)
-	may.TakeOver, may.AcceptLoss = r.takeOver, may.AcceptLoss || r.order != nil
-	return may
 }
 
 // freeze records that a committed metadata change could not be applied. The broker keeps serving the last good

@@ -60,7 +60,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	if err != nil {
 		return fmt.Errorf("broker registration with the controller failed: %w", err)
 	}
-	b.startHeartbeats(c, r, epoch)
+	b.startHeartbeats(r, epoch)
 	if err := b.catchUp(ctx, c, epoch); err != nil {
 		return err
 	}
@@ -89,7 +89,7 @@ func (b *Broker) isAlone() bool {
 }
 
 // startHeartbeats starts to send heartbeats to the active controller. A standalone node sends none.
-func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, epoch int64) {
+func (b *Broker) startHeartbeats(r controller.Registration, epoch int64) {
 	if !b.mode.Clustered() {
 		return
 	}
@@ -99,7 +99,7 @@ func (b *Broker) startHeartbeats(c *config.Broker, r controller.Registration, ep
 		Heartbeat: b.controller.Heartbeat, Image: b.quorum.Image, LeaderChanged: b.quorum.LeaderChanged, Contacts: &b.contacts,
 		Resign:   b.resignAll,
 		Outdated: b.rewind.OutdatedReport,
-		Ping:     func(ctx context.Context, id int32) error { return b.ping(ctx, c, id) },
+		Ping:     b.links.Ping,
 		Register: func(ctx context.Context) (int64, error) { return b.registerAs(ctx, r) },
 		Disks:    func() lifecycle.Disks { return b.disks.Report(b.replicas, b.running()) },
 	})
@@ -120,7 +120,7 @@ func (b *Broker) catchUp(ctx context.Context, c *config.Broker, epoch int64) err
 		return fmt.Errorf("waiting for the metadata to include this broker's registration: %w", err)
 	}
 	b.settings.Load(b.quorum.Image())
-	return b.dirs.CheckCaughtUp(c, b.recovery.permissions())
+	return b.dirs.CheckCaughtUp(c, b.recovery.Permissions())
 }
 
 // awaitUnfenced waits until the controller has unfenced this broker and the local metadata shows that.
@@ -140,7 +140,7 @@ func (b *Broker) enableControlledShutdown(c *config.Broker) {
 		return
 	}
 	b.started.OnStop("controlled shutdown", func(ctx context.Context) error {
-		if b.isAlone() || b.recovery.restart.Load() != nil {
+		if b.isAlone() || b.recovery.Restarting() != nil {
 			return nil
 		}
 		switch err := b.lifecycle.ShutDown(ctx); {

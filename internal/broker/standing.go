@@ -13,7 +13,7 @@ import (
 // standing returns how far this node is part of its cluster. It waits for neither a disk nor another node. On a broker
 // it may be called only after the registration.
 func (b *Broker) standing() lifecycle.Standing {
-	f := lifecycle.Facts{Unapplied: b.frozen.Load() != nil || b.applier.ahead.Load() != nil}
+	f := lifecycle.Facts{Unapplied: b.frozen.Load() != nil || b.applier.Ahead() != nil}
 	switch {
 	case b.lifecycle != nil:
 		f.Role, f.Self = lifecycle.Broker, b.quorum.Image().Broker(b.logs.NodeID())

@@ -3,29 +3,21 @@ package broker
 import (
 	"context"
 	"errors"
-	"math"
 	"slices"
-	"time"
 
-	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/broker/coordinators"
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
-	"github.com/gregor-kafka/gregor/internal/broker/firstusers"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
-	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/broker/reports"
 	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/broker/rolelog"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/broker/tiering"
 	"github.com/gregor-kafka/gregor/internal/config"
-	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
-	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/replica"
-	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -80,7 +72,7 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	lc.OnMoved = func(p topic.Partition, topicID, dirID uuid.UUID) { b.directories.Assigned(p, topicID, dirID) }
 	b.makeCleaner(c)
 	lc.Cleaner, lc.RetentionSuspended = b.cleaner, b.rewind.MetadataOutdated
-	if order := b.recovery.order; order != nil {
+	if order := b.recovery.Order(); order != nil {
 		lc.ClusterID = order.ClusterID
 	}
 	lc.NewClusterID = func() (string, error) {
@@ -108,58 +100,9 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	}
 	b.settings = settings.New(c, b.logs, b.channels, b.logger)
 	b.started.OnStopLogs("log directories", b.logs.Close)
-	b.started.OnStop("metadata changes", b.applier.wait)
+	b.started.OnStop("metadata changes", b.applier.Wait)
 	b.started.OnStop("metadata log", func(ctx context.Context) error { return b.quorum.Shutdown(ctx) }) // a takeover replaces b.quorum
 	return nil
-}
-
-// startQuorum starts the quorum that checkOwnership has read, as the only voter, one of several voters or an observer.
-// It then starts the controller.
-func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
-	q := b.quorum
-	q.IdentifyDirectory(b.logs.MetadataDirectoryID())
-	if err := q.Start(); err != nil {
-		return err
-	}
-	b.recovery.quorum.Store(q)
-	if q.Mode() != mode.Observer { // an observer can still be rejected, so its files are converted when the logs are loaded
-		if err := b.logs.CompleteMeta(); err != nil {
-			return err
-		}
-	}
-	b.settings.Load(q.Image())
-	q.Subscribe(b.settings.WarnOfNoEffect)
-	b.channels.FollowUsers(q)
-	b.followACLsAndQuotas(c)
-	rules := b.settings.Rules()
-	rules.HasRoomForPartitions = b.metadataSpace(c).HasRoomForPartitions
-	control := controller.New(controller.Options{
-		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
-		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
-		Rules: rules, Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q,
-	})
-	b.failovers = control.FailoverTimes()
-	b.started.OnStop("controller", func(context.Context) error {
-		control.Close()
-		return nil
-	})
-	b.controller = control
-	b.startRepairer(c, control)
-	if b.mode.Clustered() {
-		b.controller = b.joinQuorum(c, control)
-	}
-	b.topicCreator = rpc.NewTopicCreator(b.controller, rpc.ControllerWait(b.mode.Clustered()), b.logger)
-	b.firstUsers.Offer(firstusers.Options{Mode: b.mode, Quorum: q, Controller: control, Member: b.member, Logger: b.logger}, &b.started)
-	return nil
-}
-
-// balanceInterval returns how often preferred leaders are elected, or 0 if that is disabled.
-func balanceInterval(c *config.Broker) time.Duration {
-	if !c.Bool("auto.leader.rebalance.enable") {
-		return 0
-	}
-	seconds := min(c.Long("leader.imbalance.check.interval.seconds"), math.MaxInt64/int64(time.Second))
-	return time.Duration(seconds) * time.Second
 }
 
 // makeTier creates the components of tiered storage, if it is configured.
@@ -170,7 +113,7 @@ func (b *Broker) makeTier(_ context.Context, c *config.Broker) error {
 	}
 	return b.tier.Make(c, tiering.Options{
 		Env: b.env, FS: b.fs, Settings: b.settings, Logs: b.logs, Quorum: b.quorum, Image: b.image, Standing: b.standing, Rewind: &b.rewind,
-		Peers: b.newPeers(c, "remote-log-metadata", "connections for remote log metadata"), TopicCreator: b.topicCreator,
+		Peers: b.links.NewPeers("remote-log-metadata", "connections for remote log metadata"), TopicCreator: b.topicCreator,
 		Pools: b.pools, Web: b.web, SeriesLimits: b.seriesLimits, Logger: b.logger, Started: &b.started,
 	})
 }
@@ -188,7 +131,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		LeadersAwaitTier: b.tier != nil,
 		AlterPartition:   b.alterPartition(),
 	})
-	b.peers = b.newPeers(c, "transactions", "connections to coordinators")
+	b.peers = b.links.NewPeers("transactions", "connections to coordinators")
 	b.coordinators = coordinators.New(c, coordinators.Options{
 		NodeID: b.logs.NodeID(), Mode: b.mode, Env: b.env, Settings: b.settings, Quorum: b.quorum, Image: b.image,
 		Replicas: b.replicas, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
@@ -238,7 +181,7 @@ func (b *Broker) checkRewind(context.Context, *config.Broker) error {
 
 func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	b.api = b.newAPI()
-	server := b.gate.server
+	server := b.gate.Server
 	b.started.OnStop("connections", server.Shutdown)
 	b.server.Store(server)
 	b.startLimiter(server)
@@ -252,52 +195,10 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 		}, &b.started)
 	}
 	b.setState(web.Running) // before the first client can be served
-	b.gate.open(b.api)
+	b.gate.Open(b.api)
 	b.watchIsolation(server)
 	b.enableControlledShutdown(c)
 	return nil
-}
-
-// socketBuffer returns the configured size of a socket buffer, or 0 if the key is not set. Kafka's default of 100 KiB
-// is not used, because it would disable the kernel's automatic sizing, which performs better.
-func socketBuffer(c *config.Broker, key string) int {
-	if !c.IsSet(key) {
-		return 0
-	}
-	return max(c.Int(key), 0)
-}
-
-func (b *Broker) newAPI() *api.Server {
-	d := api.Deps{
-		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Now: b.env.Now, Authorizer: b.channels.Authorizer,
-		Config: b.settings.Now, Metadata: b.image, Random: b.env.Random("client instances"), Logger: b.logger,
-		Controller: b.controller, Quorum: b.quorum, Logs: b.logs, Replicas: b.replicas, Groups: b.coordinators.Groups, Transactions: b.coordinators.Transactions,
-		Peers: b.peers, Markers: b.coordinators.Markers, ProducerIDs: b.coordinators.ProducerIDs, Repair: b.repairer, Contacts: &b.contacts,
-		ShareCoordinator: b.coordinators.ShareCoordinator, Shares: b.coordinators.Shares, Inspector: b.newInspector(), Explainer: b.newExplainer(), RebuildTier: b.tier.Rebuild,
-		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest,
-		EndOffsets:   b.newEndOffsets(b.settings.Now(), "share"),
-		NodeProblems: b.recovery.agent.NodeProblems,
-		StorageProblems: func() []string {
-			return slices.Concat(
-				problems.Storage(b.logs, b.disks, b.quorum), problems.OfflineReplicas(b.replicas), b.disks.SlowProblems(), b.rewind.Problems(),
-				b.tier.Problems(), problems.SetAside(b.logs), problems.Unrepaired(b.logs, b.replicas), b.quorum.SplitProblems(),
-			)
-		},
-		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),
-
-		Health:   b.describeHealth,
-		History:  b.history.Report,
-		Isolated: b.isolation.Isolated,
-		Stalled:  b.disks.Stalled,
-		Sessions: replica.NewSessions(replica.SessionOptions{
-			Slots: b.settings.Now().Int("max.incremental.fetch.session.cache.slots"), Random: b.env.Random("fetch sessions"),
-			BytesMax: b.pools.Limits(b.settings.Now()).Sessions,
-		}),
-	}
-	if b.mode.Clustered() {
-		d.Mode, d.Active, d.Rules = b.mode, rpc.Forwarder{ActiveController: b.member.Active}, b.settings.Rules()
-	}
-	return api.New(d)
 }
 
 // runAsController is the last startup step of a dedicated controller, which has no partitions and no clients.

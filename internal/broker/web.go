@@ -79,7 +79,7 @@ func (b *Broker) collect() {
 	b.web.HandleShares(b.coordinators.Shares)
 	b.collectQuorum()
 	b.collectMemory()
-	b.collectClusterView(b.settings.Now())
+	b.collectClusterView()
 	b.web.Collect(
 		web.Replicas(b.replicas, b.api.Sessions, b.seriesLimits), web.Requests(b.api), web.Connections(b.server.Load()),
 		web.ShareCoordinator(b.coordinators.ShareCoordinator), web.DeadLetters(b.coordinators.DeadLetters),

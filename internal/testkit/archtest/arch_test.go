@@ -51,11 +51,11 @@ var order = [][]string{
 	{"internal/web"},
 
 	// The parts of a node are below package broker, so none of them can reach the others through a Broker.
-	{"internal/broker/hostenv", "internal/broker/component", "internal/broker/lifecycle", "internal/broker/sampler"},
-	{"internal/broker/budget", "internal/broker/channels", "internal/broker/dircheck", "internal/broker/rolelog"},
-	{"internal/broker/settings", "internal/broker/member"},
+	{"internal/broker/hostenv", "internal/broker/component", "internal/broker/applier", "internal/broker/lifecycle", "internal/broker/sampler"},
+	{"internal/broker/budget", "internal/broker/channels", "internal/broker/clientgate", "internal/broker/dircheck", "internal/broker/rolelog"},
+	{"internal/broker/settings", "internal/broker/links", "internal/broker/member"},
 	{"internal/broker/connlimit", "internal/broker/coordinators", "internal/broker/disks", "internal/broker/firstusers", "internal/broker/rewind"},
-	{"internal/broker/consolenode", "internal/broker/problems", "internal/broker/reports", "internal/broker/tiering"},
+	{"internal/broker/consolenode", "internal/broker/problems", "internal/broker/quorumrecovery", "internal/broker/reports", "internal/broker/tiering"},
 	{"internal/broker"},
 	{"record"},          // public, on top of internal/storage/record
 	{"segment"},         // public, on top of internal/storage/segment

@@ -1,4 +1,4 @@
-package broker
+package quorumrecovery
 
 import (
 	"context"
@@ -15,9 +15,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
-// A recoveryHandler serves the requests of gregor cluster recover, which need no quorum, and passes on all others.
+// Handler returns a handler that serves the requests of gregor cluster recover, which need no quorum, and passes all
+// others to next.
+func (r *Node) Handler(next wire.Handler) wire.Handler { return recoveryHandler{r, next} }
+
 type recoveryHandler struct {
-	recovery *recovery
+	recovery *Node
 	next     wire.Handler
 }
 
@@ -29,11 +32,11 @@ func (h recoveryHandler) Handle(ctx context.Context, r *wire.Request, w *wire.Re
 	return h.next.Handle(ctx, r, w)
 }
 
-func (r *recovery) serve(ctx context.Context, req *wire.Request, w *wire.Response) error {
+func (r *Node) serve(ctx context.Context, req *wire.Request, w *wire.Response) error {
 	var result any
 	err := r.authorize(req)
 	if err == nil {
-		result, err = r.agent.Serve(ctx, req.Key, req.Body, r.maybeClient(req))
+		result, err = r.Agent.Serve(ctx, req.Key, req.Body, r.maybeClient(req))
 	}
 	w.Buf, err = rebuild.AppendResponse(w.Buf, result, err)
 	return err
@@ -41,8 +44,8 @@ func (r *recovery) serve(ctx context.Context, req *wire.Request, w *wire.Respons
 
 // maybeClient reports whether an authorized request may be from an ordinary client. It is not if it has arrived on a
 // controller listener, or if an operator has granted the permission to its authenticated principal.
-func (r *recovery) maybeClient(req *wire.Request) bool {
-	switch z := r.b.channels.Authorizer; {
+func (r *Node) maybeClient(req *wire.Request) bool {
+	switch z := r.opts.Channels.Authorizer; {
 	case slices.Contains(r.config.ControllerListeners(), req.Listener):
 		return false
 	case z == nil || req.Caller.Principal == security.Anonymous:
@@ -54,20 +57,20 @@ func (r *recovery) maybeClient(req *wire.Request) bool {
 
 // authorize requires Alter on the cluster from an operator. Another node needs ClusterAction, and must use a listener
 // for nodes, because it receives the credentials that the metadata holds.
-func (r *recovery) authorize(req *wire.Request) error {
+func (r *Node) authorize(req *wire.Request) error {
 	action, name := acl.Action{Operation: acl.Alter, Type: acl.Cluster, Name: acl.ClusterName}, "Alter"
 	if req.Key == extension.RecoverNodeKey {
 		action.Operation, name = acl.ClusterAction, "ClusterAction"
 		listener := req.Listener
-		if !r.b.mode.Clustered() || listener != r.config.InterBrokerListener() && !slices.Contains(r.config.ControllerListeners(), listener) {
+		if !r.opts.Mode.Clustered() || listener != r.config.InterBrokerListener() && !slices.Contains(r.config.ControllerListeners(), listener) {
 			return fmt.Errorf("listener %s does not serve other nodes", listener)
 		}
 	}
-	z := r.b.channels.Authorizer
+	z := r.opts.Channels.Authorizer
 	if z == nil || z.IsSuper(&req.Caller) {
 		return nil
 	}
-	if r.b.server.Load() == nil {
+	if !r.opts.HasACLs() {
 		z = r.localAuthorizer()
 	}
 	if z == nil || !z.Authorize(&req.Caller, action, "Recover", new(acl.Memo)) {
@@ -86,7 +89,7 @@ type localACLs struct {
 const localACLsAge = 5 * time.Second
 
 // localAuthorizer returns nil if this node has no readable metadata.
-func (r *recovery) localAuthorizer() *acl.Authorizer {
+func (r *Node) localAuthorizer() *acl.Authorizer {
 	cached := r.acls.Load()
 	if cached == nil || time.Now().After(cached.expires) {
 		r.acls.CompareAndSwap(cached, &localACLs{time.Now().Add(localACLsAge), sync.OnceValue(r.readACLs)})
@@ -94,8 +97,8 @@ func (r *recovery) localAuthorizer() *acl.Authorizer {
 	return r.acls.Load().load()
 }
 
-func (r *recovery) readACLs() *acl.Authorizer {
-	own, err := r.agent.ReadCopy()
+func (r *Node) readACLs() *acl.Authorizer {
+	own, err := r.Agent.ReadCopy()
 	if err != nil || own.End.Offset == 0 {
 		return nil
 	}
@@ -103,18 +106,18 @@ func (r *recovery) readACLs() *acl.Authorizer {
 	for record := range own.Image.ACLs() {
 		bindings = append(bindings, controller.BindingOf(record))
 	}
-	z := acl.New(acl.Options{AllowEveryone: r.config.Bool("allow.everyone.if.no.acl.found"), Logger: r.b.logger, Loaded: func() bool { return true }})
+	z := acl.New(acl.Options{AllowEveryone: r.config.Bool("allow.everyone.if.no.acl.found"), Logger: r.opts.Logger, Loaded: func() bool { return true }})
 	z.Update(nil, bindings)
 	return z
 }
 
-// useLocalUsers lets the SCRAM users in this node's metadata log authenticate before the log has been applied.
-func (r *recovery) useLocalUsers() {
-	if len(r.b.channels.All()) == 0 {
+// UseLocalUsers lets the SCRAM users in this node's metadata log authenticate before the log has been applied.
+func (r *Node) UseLocalUsers() {
+	if len(r.opts.Channels.All()) == 0 {
 		return
 	}
-	own, err := r.agent.ReadCopy()
+	own, err := r.Agent.ReadCopy()
 	if err == nil { // the startup reports an unreadable log
-		r.b.channels.UseLocalUsers(own.Image)
+		r.opts.Channels.UseLocalUsers(own.Image)
 	}
 }
