@@ -118,7 +118,7 @@ var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "i
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
-	"internal/peer", "internal/rpc", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker",
+	"internal/peer", "internal/rpc", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
 	"internal/client/admin", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
 }
 
