@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -161,10 +159,4 @@ func describe(t *testing.T, a *kadm.Client, name string) kadm.PartitionDetail {
 		t.Fatal(err)
 	}
 	return m.Topics[name].Partitions[0]
-}
-
-// pass advances virtual time and waits until all goroutines are idle.
-func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
 }
