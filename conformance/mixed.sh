@@ -68,6 +68,8 @@ join_node() {
 
 has_snapshot() { ls "$MIXED/$1"/__cluster_metadata-0/*[1-9]*-*.checkpoint; }
 
+# The load has one request in flight. With more, a broker that becomes the leader between two of them rejects the later one as out
+# of order. librdkafka then resends under a new producer epoch, which duplicates what the old leader had stored but not acknowledged.
 begin_load() {
   kafka org.apache.kafka.tools.TopicCommand --bootstrap-server "$(at 3)" --create --topic mixed \
     --replica-assignment 1:2:3,2:3:1,3:1:2 --config min.insync.replicas=2 && in_sync 1,2,3 || return 1
@@ -76,7 +78,7 @@ import itertools, os, sys, time
 for n in itertools.takewhile(lambda _: not os.path.exists(sys.argv[1]), itertools.count()):
     print("%d:%0200d" % (n, n))
     time.sleep(0.02)' "$MIXED/enough" | tee "$MIXED/sent" |
-    kcat -P -E -K: -t mixed -z lz4 -X enable.idempotence=true -b "$(at 1),$(at 2),$(at 3)" &
+    kcat -P -E -K: -t mixed -z lz4 -X enable.idempotence=true -X max.in.flight=1 -b "$(at 1),$(at 2),$(at 3)" &
   LOAD_PID=$!
   PIDS+=("$LOAD_PID")
 }
