@@ -30,13 +30,27 @@ start_shop() {
   "$WORK/console" traffic "127.0.0.1:$port" >>"$LOG" 2>&1 &
   TRAFFIC_PID=$!
   PIDS+=($!)
-  LINK=$("$GREGOR" console --link --data "$WORK/console-data/1")
+  SHOP_PORT=$port
+  link_to_shop
+}
+
+link_to_shop() { LINK=$("$GREGOR" console --link --data "$WORK/console-data/1"); }
+
+# browse [FLAGS...] uses up LINK.
+browse() {
+  LIMIT=600 counted "$WORK/browsertest" -link "$LINK" -pages console/pages.json -axe "$WORK/axe/node_modules/axe-core/axe.min.js" \
+    -screenshots "${SCREENSHOTS:-}" "$@"
 }
 
 console_browser() {
   check "Chromium and axe-core are available" browser_tools
   check "a cluster with data and traffic starts" start_shop
-  LIMIT=600 counted "$WORK/browsertest" -link "$LINK" -pages console/pages.json -axe "$WORK/axe/node_modules/axe-core/axe.min.js" -screenshots "${SCREENSHOTS:-}"
+  browse
+  check "the broker prints a further link" link_to_shop
+  browse -freeze "$SHOP_PID" -only 'cluster|tail' # the console is frozen too
+  check "gregor console starts" start_console "127.0.0.1:$SHOP_PORT"
+  browse -freeze "$SHOP_PID" -only topics
+  stop "$CONSOLE_PID"
   stop "$TRAFFIC_PID"
   stop "$SHOP_PID"
 }

@@ -48,9 +48,10 @@ const audit = `async () => {
 func (b *browser) check(v visit) []string {
 	ctx, cancel := context.WithTimeout(b.ctx, visitTimeout)
 	defer cancel()
+	pause := call[chromedp.Void](`() => document.querySelector("button[data-events][aria-pressed=true]")?.click()`, nil) // as a reader can
 	if err := b.open(ctx, v); err != nil {
 		b.report("%v", err)
-	} else if err := b.audit(ctx, v); err != nil {
+	} else if err := errors.Join(chromedp.Do(ctx, pause), b.audit(ctx, v)); err != nil {
 		b.report("%v", err)
 	}
 	return b.takeProblems()
@@ -108,10 +109,9 @@ func awaitText(ctx context.Context, done func(string) bool) (text string, _ erro
 	}
 }
 
-// audit checks the open page in each theme and width. It first pauses live updates, as a reader can.
+// audit checks the open page in each theme and width.
 func (b *browser) audit(ctx context.Context, v visit) error {
-	pause := call[chromedp.Void](`() => document.querySelector("button[data-events][aria-pressed=true]")?.click()`, nil)
-	if err := chromedp.Do(ctx, pause, chromedp.Evaluate[chromedp.Void](b.axe+";0")); err != nil {
+	if err := chromedp.Do(ctx, chromedp.Evaluate[chromedp.Void](b.axe+";0")); err != nil {
 		return err
 	}
 	for _, width := range []int64{360, 1360} {

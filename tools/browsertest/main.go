@@ -1,6 +1,7 @@
 // Command browsertest opens the pages of a running console in Chromium. It checks each page with axe-core in both themes
 // and two widths, and reports requests to other origins, violations of the content security policy, script errors and
-// dialogs. It prints one line "ok NAME" or "FAIL NAME" per page.
+// dialogs. It prints one line "ok NAME" or "FAIL NAME" per page. With -freeze, it instead checks that live pages
+// become stale while a process is stopped.
 //
 // It is a module of its own, so that users of gregor do not inherit its dependencies. conformance/console.sh runs it.
 package main
@@ -26,6 +27,7 @@ type visit struct {
 	Click     []string          `json:"click"`     // the labels of links and buttons that load the next page, in order
 	Shows     []string          `json:"shows"`     // text that must appear
 	Updates   bool              `json:"updates"`   // the text must change while the page is open
+	Outage    bool              `json:"outage"`    // the page is also visited with -freeze
 }
 
 func main() {
@@ -34,14 +36,15 @@ func main() {
 	axe := flag.String("axe", "", "the path of `axe.min.js`")
 	only := flag.String("only", "", "visit only the pages whose names match this `expression`")
 	screenshots := flag.String("screenshots", "", "save a picture of each page, theme and width in this `folder`")
+	freeze := flag.Int("freeze", 0, "visit the pages marked with outage, and stop the process with this `ID` for some time during each visit")
 	flag.Parse()
 	log.SetFlags(0)
-	if err := run(*link, *pages, *axe, *only, *screenshots); err != nil {
+	if err := run(*link, *pages, *axe, *only, *screenshots, *freeze); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(link, pages, axeFile, only, screenshots string) error {
+func run(link, pages, axeFile, only, screenshots string, freeze int) error {
 	var visits []visit
 	text, err := os.ReadFile(pages)
 	if err != nil {
@@ -73,11 +76,18 @@ func run(link, pages, axeFile, only, screenshots string) error {
 		}
 	}
 	for _, v := range visits {
-		if selected.MatchString(v.Name) {
+		switch {
+		case !selected.MatchString(v.Name):
+		case freeze == 0:
 			conclude(v.Name, b.check(v))
+		case v.Outage:
+			problems, noticed := b.checkOutage(v, freeze)
+			conclude(fmt.Sprintf("%s is stale during an outage (after %.1f s), and recovers", v.Name, noticed.Seconds()), problems)
 		}
 	}
-	conclude("the checks notice a faulty page", b.checkItself())
+	if freeze == 0 {
+		conclude("the checks notice a faulty page", b.checkItself())
+	}
 	if failed {
 		return errors.New("some pages have problems")
 	}

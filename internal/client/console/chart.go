@@ -102,6 +102,7 @@ type chart struct {
 	Lines         []chartLine
 	Grid          string   // path data
 	X, Y          []string // labels, evenly spaced from the left and from the top
+	Times         []string // replace X on a stale page
 	Columns       []chartColumn
 }
 
@@ -148,12 +149,13 @@ func (s chartSpec) draw(points []chartPoint, now time.Time) chart {
 		window = chartWindow(now.Sub(points[0].end))
 	}
 	c.X = []string{chartAge(window), chartAge(window * 2 / 3), chartAge(window / 3), "now"}
+	c.Times = chartTimes(window, now)
 	x := func(t time.Time) int {
 		return min(max(int(math.Round(chartWidth*(1-float64(now.Sub(t))/float64(window)))), 0), chartWidth)
 	}
 	y := func(v float64) int { return int(math.Round(chartHeight * (1 - v/(step*float64(steps))))) }
 
-	c.Label = fmt.Sprintf("%s, from %s until now.", s.title, c.X[0])
+	c.Label = fmt.Sprintf("%s, from %s until %s.", s.title, c.Times[0], c.Times[3])
 	for i, name := range s.lines {
 		line := chartPaths(points, i, x, y)
 		line.Name = name
@@ -250,6 +252,19 @@ func chartWindow(history time.Duration) time.Duration {
 		}
 	}
 	return 144 * h
+}
+
+// chartTimes returns the times of the four labels of a time axis.
+func chartTimes(window time.Duration, end time.Time) (labels []string) {
+	layout := "15:04"
+	if window > 12*time.Hour {
+		layout = "Jan 2 15:04"
+	}
+	for third := range time.Duration(4) {
+		labels = append(labels, end.Add(window*(third-3)/3).UTC().Format(layout))
+	}
+	labels[3] += " UTC"
+	return labels
 }
 
 func chartAge(d time.Duration) string {

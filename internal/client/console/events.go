@@ -14,7 +14,6 @@ const (
 	// maxStreams limits the event streams of all users, because each holds one of the HTTP server's connections.
 	maxStreams = 16
 
-	liveInterval = 5 * time.Second  // between two updates of a live page
 	writeTimeout = 30 * time.Second // for each write to a browser
 )
 
@@ -27,6 +26,8 @@ type patch struct {
 	Mode   string `json:"mode,omitempty"` // "prepend" or "append"; by default, HTML replaces the element's content
 	Keep   int    `json:"keep,omitempty"` // the largest number of children that the element keeps; 0 for all
 	HTML   string `json:"html"`
+
+	Freshness *freshness `json:"freshness,omitempty"` // of the whole page, once the patch is applied
 }
 
 // stream turns the response into an event stream, and runs f. If f returns nil, the browser is told not to reconnect.
@@ -90,9 +91,12 @@ func (r *request) resumePoint() string {
 // keepAlive sends a comment, so that proxies keep an idle stream open.
 func (s *eventStream) keepAlive() error { return s.r.send([]byte(":\n\n")) }
 
-// fail ends the stream with a message for the user.
+// fail ends the stream with a message for the user. It tells the browser to try again if the cluster is at fault.
 func (s *eventStream) fail(err error) {
-	_ = s.event("failure", "", failure{Error: s.r.interruption(err).Error()}) // the browser may be gone
+	_ = s.event("failure", "", struct { // the browser may be gone
+		failure
+		Retry bool `json:"retry,omitempty"`
+	}{failure{Error: s.r.interruption(err).Error()}, s.r.ctx.Err() == nil && statusOf(err) >= http.StatusInternalServerError})
 }
 
 // interruption returns why a long response has stopped: the end of the session, or else err.
@@ -126,30 +130,4 @@ func (r *request) send(data []byte) error {
 		return err
 	}
 	return c.Flush()
-}
-
-// streamPage calls a page's handler at intervals, and sends the page's "live" template and its notes. An error becomes
-// a note, because the cluster may recover. The interval grows for a page that is slow to compute.
-func (r *request) streamPage(h handler) error {
-	return r.stream(func(s *eventStream) error {
-		for wait := liveInterval; ; {
-			select {
-			case <-r.ctx.Done():
-				return r.ctx.Err()
-			case <-time.After(wait):
-			}
-			start := time.Now()
-			p, err := r.call(h)
-			wait = min(max(liveInterval, 10*time.Since(start)), time.Minute)
-			if err != nil {
-				p = &page{template: "error"}
-				p.note("This page is out of date", err)
-			} else if err := s.patch(patch{Target: "live"}, p.template, "live", r.complete(p)); err != nil {
-				return err
-			}
-			if err := s.patch(patch{Target: "notes"}, p.template, "notes", p); err != nil {
-				return err
-			}
-		}
-	})
 }

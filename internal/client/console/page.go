@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/klauspost/compress/gzip"
 
@@ -25,6 +26,9 @@ type page struct {
 	Data any // what format=json returns
 	View any // what only the template needs
 
+	loaded time.Time // see loadedAt
+	stale  error
+
 	// The rest is set by complete.
 	Changes    bool // the console lets users change the cluster
 	SignedIn   bool
@@ -34,6 +38,7 @@ type page struct {
 	Root       string // leads from the request's path back to the console's prefix
 	JSON       string // the URL of the page's data
 	Events     string // the URL of the page's updates
+	Freshness  *freshness
 }
 
 // note adds an error that made the page incomplete. It does nothing if err is nil.
@@ -56,7 +61,7 @@ func (r *request) complete(p *page) *page {
 	if p.status == 0 && p.Data != nil && r.http.Method != http.MethodPost {
 		p.JSON = r.urlWith("format", formatJSON)
 		if r.route.live {
-			p.Events = r.urlWith("format", formatEvents)
+			p.Events, p.Freshness = r.urlWith("format", formatEvents), p.freshness()
 		}
 	}
 	return p

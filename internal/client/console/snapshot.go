@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"strconv"
@@ -66,9 +67,18 @@ type snapshotCache[T any] struct {
 // A snapshotLoad is one run of a query.
 type snapshotLoad struct {
 	changes  int
+	started  time.Time
 	done     chan struct{}
 	err      error         // valid once done is closed
 	replaced chan struct{} // closed when the next run starts
+}
+
+// overdue returns an error if a run, which may be nil, takes much longer than the previous one did.
+func (run *snapshotLoad) overdue(previous time.Duration) error {
+	if run != nil && time.Since(run.started) > snapshotFresh+2*previous {
+		return errors.New("the cluster has not responded to the last refresh yet")
+	}
+	return nil
 }
 
 // snapshotOf returns the session's snapshot of type T, and starts to replace it in the background if it is stale. It
@@ -89,7 +99,7 @@ func snapshotOf[T any](ctx context.Context, s *session, p *page, load snapshotLo
 		var patience <-chan time.Time
 		switch {
 		case usable && (!stale || running == nil || latest.took >= snapshotQuick):
-			p.note("This page is out of date", failure)
+			p.loadedAt(latest.taken, cmp.Or(failure, running.overdue(latest.took)))
 			return latest, nil
 		case usable:
 			patience = time.After(snapshotQuick)
@@ -110,7 +120,7 @@ func snapshotOf[T any](ctx context.Context, s *session, p *page, load snapshotLo
 
 // start runs the query in the background, unless the session has ended. The caller must hold the lock.
 func (c *snapshotCache[T]) start(s *session, load snapshotLoader[T]) {
-	run := &snapshotLoad{changes: s.changeCount(), done: make(chan struct{}), replaced: make(chan struct{})}
+	run := &snapshotLoad{changes: s.changeCount(), started: time.Now(), done: make(chan struct{}), replaced: make(chan struct{})}
 	if !s.background(func(ctx context.Context) { c.load(ctx, s, run, load); c.expire(ctx, run) }) {
 		return
 	}

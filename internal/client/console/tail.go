@@ -164,12 +164,24 @@ func (r *request) streamTail(f *messageForm) (err error) {
 			err := s.advance(joinCursor(p.Cursor, state.counts()...), "tail",
 				pendingPatch{patch{Target: "records", Mode: "prepend", Keep: tailRows}, "update", update},
 				pendingPatch{patch{Target: "problems", Mode: "prepend", Keep: 2 * maxShownGaps}, "message-problems", update.Problems},
-				pendingPatch{patch{Target: "state"}, "state", state})
+				pendingPatch{patch{Target: "state", Freshness: tailFreshness(p)}, "state", state})
 			update, gaps, sent = tailUpdate{}, nil, time.Now()
 			return err
 		})
 		return cmp.Or(err, r.ctx.Err())
 	})
+}
+
+// tailFreshness calls a tail stale while a partition is unavailable. It returns nil while the tail retries a request, so
+// that a change of leaders passes unnoticed and a longer failure counts as silence.
+func tailFreshness(p search.Progress) *freshness {
+	switch _, unavailable := splitGaps(p.Gaps); {
+	case len(unavailable.Gaps) > 0:
+		return &freshness{Stale: plural(int64(p.Failing), "partition") + " cannot be read"}
+	case p.Failing > 0:
+		return nil
+	}
+	return &freshness{AgeMs: new(int64)}
 }
 
 // browseFrom returns the URL of the page of messages that starts at a record's time, or at its offset if the form

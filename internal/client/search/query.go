@@ -77,6 +77,7 @@ type Progress struct {
 	Cursor       string `json:"-"` // continues after the returned records; empty if nothing is left to read
 	Gaps         []Gap  `json:"-"`
 	FirstFailure string `json:"-"` // the error of one of the Failed records, with its partition and offset
+	Failing      int    `json:"-"` // partitions of a tail whose last request has failed, also before they are unavailable
 }
 
 // A Result is one page of a search.

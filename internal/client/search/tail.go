@@ -159,6 +159,9 @@ func (t *tail) flush() error {
 		progress.Failed += p.failed
 		progress.FirstFailure = cmp.Or(progress.FirstFailure, p.failureText())
 		progress.Gaps, p.gaps = append(progress.Gaps, p.passedGaps(true)...), nil
+		if p.attempts > 0 {
+			progress.Failing++
+		}
 		if p.unavailable() {
 			progress.Gaps = append(progress.Gaps, p.unavailableGap())
 		}

@@ -1,6 +1,11 @@
 // The console's pages are complete without this module. It adds live updates and the theme switch.
 
-/** @typedef {{target: string, mode?: "prepend" | "append", keep?: number, html: string}} Patch */
+/** @typedef {{ageMs?: number, stale?: string}} Freshness */
+/** @typedef {{target: string, mode?: "prepend" | "append", keep?: number, html: string, freshness?: Freshness}} Patch */
+
+const silenceMaxMs = 9000; // after which the data is stale; the server sends an event every 5 seconds
+const connectionDeadMs = 35000; // of silence; the server waits at most 30 seconds for the cluster
+const retryMs = 3000;
 
 /**
  * Changes one element of the page. The server has rendered and escaped the HTML.
@@ -18,9 +23,13 @@ function apply(patch) {
     }
     return;
   }
-  const selection = getSelection();
-  if (patch.target === "live" && selection && !selection.isCollapsed && target.contains(selection.anchorNode)) return;
   update(target, parsed.content);
+}
+
+/** Reports whether the reader has selected text that an update would replace. */
+function selecting() {
+  const selection = getSelection();
+  return Boolean(selection && !selection.isCollapsed && document.getElementById("live")?.contains(selection.anchorNode));
 }
 
 /**
@@ -49,58 +58,210 @@ function update(element, model) {
 }
 
 /**
- * Shows why the page is no longer updated.
- * @param {string} message "" removes the previous message.
+ * Returns a function that measures the milliseconds since now. It takes the larger value of two clocks, because one can be
+ * set back, and the other can stop while the computer sleeps.
+ * @param {number} initial
  */
-function report(message) {
-  const status = document.getElementById("connection");
-  if (!status) return;
-  status.className = message && "notice warn lines";
-  status.textContent = message;
+function stopwatch(initial = 0) {
+  const [wall, steady] = [Date.now(), performance.now()];
+  return () => initial + Math.max(Date.now() - wall, performance.now() - steady);
+}
+
+/** @param {number} ms */
+function duration(ms) {
+  const seconds = Math.floor(ms / 1000);
+  const minutes = Math.floor(seconds / 60);
+  if (minutes < 2) return `${seconds} s`;
+  return minutes < 60 ? `${minutes} min` : `${Math.floor(minutes / 60)} h ${minutes % 60} min`;
+}
+
+/** Shows whether the data of the page is current, and why it is not updated. */
+class Status {
+  problem = ""; // of the event stream
+  #reason; // why the server has no newer data
+  #age;
+  #silence = stopwatch();
+  #ages; // false for a search, whose results stay true
+  #title = document.title;
+  #heading = document.createElement("strong");
+  #timer = Object.assign(document.createElement("span"), { role: "timer" }); // screen readers do not announce its changes
+  #detail = document.createElement("span");
+
+  /** @param {DOMStringMap} initial */
+  constructor({ ageMs, staleReason }) {
+    this.#ages = ageMs !== undefined;
+    this.#age = stopwatch(Number(ageMs ?? 0));
+    this.#reason = staleReason ?? "";
+  }
+
+  /** Returns the milliseconds since the server last confirmed the data. */
+  silence() {
+    return this.#silence();
+  }
+
+  /** @param {Freshness} [freshness] Without it, the server has only said that the next update is not due yet. */
+  confirm(freshness) {
+    this.#silence = stopwatch();
+    if (freshness) this.#reason = freshness.stale ?? "";
+    if (freshness?.ageMs !== undefined) this.#age = stopwatch(freshness.ageMs);
+  }
+
+  /** @param {boolean} paused */
+  show(paused) {
+    const stale = this.#ages && (this.#reason !== "" || this.#silence() > silenceMaxMs);
+    let detail = this.problem;
+    if (stale && !detail) {
+      if (paused) detail = "Updates are paused.";
+      else if (selecting()) detail = "Updates wait while text is selected.";
+      else if (this.#reason) detail = `Cause: ${this.#reason}`;
+      else detail = "The console or the cluster does not respond. Updates resume when it does.";
+    }
+    const box = document.getElementById("connection");
+    if (!box) return;
+    box.closest("main")?.toggleAttribute("data-stale", stale);
+    box.className = detail && "notice warn lines";
+    document.title = (stale ? "Stale · " : "") + this.#title;
+    setText(this.#heading, stale ? "This page is stale. " : "");
+    setText(this.#timer, stale ? `Its data is ${duration(this.#age())} old. ` : "");
+    setText(this.#detail, detail);
+    if (!detail) box.replaceChildren();
+    else if (!box.hasChildNodes()) box.append(this.#heading, this.#timer, this.#detail);
+  }
+}
+
+/**
+ * Leaves an equal text in place, so that it stays selected and is not announced again.
+ * @param {Element} element
+ * @param {string} text
+ */
+function setText(element, text) {
+  if (element.textContent !== text) element.textContent = text;
 }
 
 /**
  * Follows the event stream of a button, which pauses and resumes it. Hidden pages give up their streams, because browsers
  * allow only six connections to a host. A stream continues after the last event that it has delivered.
- * @param {HTMLElement} button Either a toggle with aria-pressed, or a button that gets the labels Pause and Resume.
  */
-function follow(button) {
-  const url = new URL(button.dataset.events ?? "", location.href);
+class Stream {
+  #button;
+  #url;
+  #status;
+  #running = true;
   /** @type {EventSource | undefined} */
-  let source;
-  let running = true;
+  #source;
+  #reconnect = 0; // a timer
+
+  /** @param {HTMLElement} button Either a toggle with aria-pressed, or a button that gets the labels Pause and Resume. */
+  constructor(button) {
+    this.#button = button;
+    this.#url = new URL(button.dataset.events ?? "", location.href);
+    this.#status = new Status(button.dataset);
+  }
+
+  start() {
+    this.#button.addEventListener("click", () => {
+      this.#status.problem = "";
+      this.#run(!this.#running);
+    });
+    document.addEventListener("visibilitychange", () => this.#run(this.#running));
+    addEventListener("pagehide", () => this.#close());
+    setInterval(() => this.#show(), 500);
+    this.#button.hidden = false;
+    this.#run(true);
+  }
+
+  #show() {
+    this.#status.show(!this.#running);
+  }
+
   /** @param {boolean} on */
-  const run = (on) => {
-    running = on;
+  #run(on) {
+    const button = this.#button;
+    this.#running = on;
     button.dataset.state = on ? "running" : "paused";
     if (button.ariaPressed) button.ariaPressed = String(on);
     else button.textContent = on ? "Pause" : "Resume";
-    source?.close();
-    source = on && !document.hidden ? new EventSource(url) : undefined;
-    source?.addEventListener("open", () => report(""));
-    source?.addEventListener("patch", (event) => {
-      [JSON.parse(event.data)].flat().forEach(apply);
-      if (event.lastEventId) url.searchParams.set("resume", event.lastEventId);
+    this.#close();
+    if (on && !document.hidden) this.#open();
+    this.#show();
+  }
+
+  #close() {
+    clearTimeout(this.#reconnect);
+    this.#source?.close();
+    this.#source = undefined;
+  }
+
+  /** @param {number} ms */
+  #reconnectAfter(ms) {
+    clearTimeout(this.#reconnect);
+    this.#reconnect = window.setTimeout(() => this.#run(true), ms);
+  }
+
+  /**
+   * @param {string} problem
+   * @param {boolean} retry
+   */
+  #interrupt(problem, retry) {
+    this.#status.problem = problem;
+    this.#close();
+    if (retry) this.#reconnectAfter(retryMs);
+    else this.#run(false);
+  }
+
+  #open() {
+    const url = new URL(this.#url);
+    if (this.#button.ariaPressed && this.#status.silence() > retryMs) url.searchParams.set("refresh", "true");
+    const source = new EventSource(url);
+    this.#source = source;
+    this.#reconnectAfter(connectionDeadMs); // a browser does not notice that the network has dropped a connection
+    /**
+     * @param {string} name
+     * @param {(event: MessageEvent) => void} handle
+     */
+    const on = (name, handle) =>
+      source.addEventListener(name, (event) => {
+        this.#reconnectAfter(connectionDeadMs);
+        this.#status.problem = "";
+        handle(event);
+        this.#show();
+      });
+    on("alive", () => selecting() || this.#status.confirm());
+    on("patch", (event) => this.#patch(event));
+    on("done", () => {
+      this.#run(false);
+      this.#button.hidden = true;
     });
-    source?.addEventListener("done", () => {
-      run(false);
-      button.hidden = true;
+    on("failure", (event) => {
+      const { error, retry } = JSON.parse(event.data);
+      const again = Boolean(retry) && "ageMs" in this.#button.dataset;
+      this.#interrupt(again ? `Reconnecting after an error: ${error}` : `Updates have stopped: ${error}`, again);
     });
-    source?.addEventListener("failure", (event) => {
-      run(false);
-      report(`Updates have stopped: ${JSON.parse(event.data).error}`);
+    on("error", () => {
+      const rejected = source.readyState === EventSource.CLOSED;
+      this.#interrupt("The connection was lost. Reconnecting…", true);
+      if (rejected) this.#explainRejection();
     });
-    source?.addEventListener("error", () => {
-      if (source?.readyState !== EventSource.CLOSED) return report("The connection was lost. Reconnecting…");
-      run(false);
-      report("Updates have stopped, because the session has ended or too many live views are open. Reload the page.");
-    });
-  };
-  button.addEventListener("click", () => run(!running));
-  document.addEventListener("visibilitychange", () => run(running));
-  addEventListener("pagehide", () => source?.close());
-  button.hidden = false;
-  run(running);
+  }
+
+  /** @param {MessageEvent} event */
+  #patch(event) {
+    for (const patch of /** @type {Patch[]} */ ([JSON.parse(event.data)].flat())) {
+      if (patch.target === "live" && selecting()) continue;
+      apply(patch);
+      if (patch.freshness) this.#status.confirm(patch.freshness);
+    }
+    if (event.lastEventId) this.#url.searchParams.set("resume", event.lastEventId);
+  }
+
+  /** Requests the stream again to get its status, which EventSource hides. Only some errors are worth a retry. */
+  async #explainRejection() {
+    const response = await fetch(this.#url, { method: "HEAD" }).catch(() => undefined);
+    if (!response || response.ok || response.status >= 500 || !this.#running) return;
+    if (response.status === 429) this.#interrupt("Too many live views are open. Reconnecting…", true);
+    else if (response.status === 401) this.#interrupt("Updates have stopped, because the session has ended. Reload the page.", false);
+    else this.#interrupt(`Updates have stopped with status ${response.status}. Reload the page.`, false);
+  }
 }
 
 /** @param {HTMLElement} button */
@@ -120,5 +281,5 @@ function switchTheme(button) {
  */
 const all = (selector) => document.querySelectorAll(selector);
 
-all("[data-events]").forEach(follow);
+all("[data-events]").forEach((button) => new Stream(button).start());
 all("[data-theme-switch]").forEach(switchTheme);
