@@ -40,7 +40,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 	control := controller.New(controller.Options{
 		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
-		Rules: rules, Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q,
+		Rules: rules, Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q, DeletesTopics: c.Bool("delete.topic.enable"),
 	})
 	b.failovers = control.FailoverTimes()
 	b.started.OnStop("controller", func(context.Context) error {

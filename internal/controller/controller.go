@@ -49,6 +49,9 @@ type Options struct {
 	// UncleanInterval is how often unclean elections are tried for leaderless partitions that allow them
 	// (unclean.leader.election.interval.ms). If it is 0, they are tried only when the partition changes.
 	UncleanInterval time.Duration
+
+	// DeletesTopics allows the controller to delete the topics that probes have abandoned (delete.topic.enable).
+	DeletesTopics bool
 }
 
 // Rules supply the node's configuration to decisions. The functions must not call the Controller.
@@ -130,6 +133,7 @@ type Controller struct {
 	tokens   tokenIndex
 
 	survey *logSurvey // belongs to the goroutine; see surveyAt
+	probes probeSweep // belongs to the goroutine
 
 	failoverTimes FailoverTimes
 

@@ -33,6 +33,7 @@ func (c *Controller) runPeriodicTasks() {
 		c.fenceFailed()
 		c.electBestLogs()
 		c.upkeep()
+		c.sweepProbeTopics(now)
 	}
 	for _, d := range c.tasks {
 		switch {

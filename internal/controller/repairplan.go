@@ -88,6 +88,9 @@ func (p *repairPlanner) load(percent int, movable func(*plannedPartition) bool) 
 	p.loadBrokers(percent, false)
 	for _, name := range p.img.TopicNames() {
 		t, minISR := p.img.Topic(name), p.rules(name).MinISR
+		if isProbeTopic(p.img, t) {
+			continue
+		}
 		for n, partition := range t.Partitions {
 			// A partition with fewer replicas than min.insync.replicas needs all of them in sync, including a new one.
 			planned := plannedPartition{partition, partitionID{t.ID, int32(n)}, len(partition.Replicas) < minISR}

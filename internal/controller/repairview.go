@@ -143,11 +143,11 @@ func (w *repairWatch) observe(img *metadata.Image, s RepairSettings, reports map
 
 func (s *RepairSettings) patience() time.Duration { return min(s.Absence, patienceMax) }
 
-// holders returns the brokers that have a replica, in ascending order.
+// holders returns the brokers that have a replica, in ascending order. The topics of probes do not count.
 func holders(img *metadata.Image, internalTopics bool) []int32 {
 	var ids []int32
 	for t := range img.Topics() {
-		if !internalTopics && topic.IsBrokerState(t.Name) {
+		if !internalTopics && topic.IsBrokerState(t.Name) || isProbeTopic(img, t) {
 			continue
 		}
 		for _, p := range t.Partitions {
