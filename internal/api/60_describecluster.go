@@ -27,6 +27,9 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 	if order, ok := extension.Find(&req.UnknownTags, extension.TierRebuildTag); ok {
 		return resp, s.serveTierRebuild(ctx, r, order, resp)
 	}
+	if err := s.addDiagnostics(ctx, r, req, resp); err != nil {
+		return nil, err
+	}
 	s.addGroupView(ctx, r, req, resp)
 	s.addHistory(r, req, resp)
 	img := s.Metadata()
@@ -44,7 +47,7 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 }
 
 // describeControllers handles DescribeCluster on a controller listener. It lists the voters.
-func (s *Server) describeControllers(_ context.Context, r *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
+func (s *Server) describeControllers(ctx context.Context, r *Request, req *kmsg.DescribeClusterRequest) (*kmsg.DescribeClusterResponse, error) {
 	resp := s.clusterOf(r, req, endpointsOfControllers, "the request was sent to a controller listener, which supports only endpoint type 2 (controllers)")
 	if resp.ErrorCode != 0 {
 		return resp, nil
@@ -55,7 +58,7 @@ func (s *Server) describeControllers(_ context.Context, r *Request, req *kmsg.De
 			resp.Brokers = append(resp.Brokers, kmsg.DescribeClusterResponseBroker{NodeID: v.ID, Host: host, Port: int32(port)})
 		}
 	}
-	return resp, nil
+	return resp, s.addDiagnostics(ctx, r, req, resp)
 }
 
 // addHealth adds extension.HealthTag to the response if the request has it. The reasons name paths and topics, so they need the

@@ -98,6 +98,9 @@ type Deps struct {
 	// not in its ISR is such a reason.
 	Health func(inSync bool) (state string, reasons []string)
 
+	// Diagnose returns an item of `gregor support-bundle` in gzip format. It may be nil.
+	Diagnose func(context.Context, extension.DiagnosticsQuery) ([]byte, error)
+
 	// RebuildTier starts or polls a step of gregor tier rebuild. It may be nil.
 	RebuildTier func(context.Context, extension.RebuildOrder) extension.RebuildReport
 }

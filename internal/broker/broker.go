@@ -140,6 +140,8 @@ type Broker struct {
 	http    net.Listener // nil if gregor.http.listener is not set
 	web     *web.Server
 	history sampler.Sampler
+
+	diagnostics *web.Diagnostics
 }
 
 // Start starts all components and returns when the node is serving. On error nothing is left running. It starts over

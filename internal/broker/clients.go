@@ -85,6 +85,7 @@ func (b *Broker) newAPI() *api.Server {
 
 		Health:   b.describeHealth,
 		History:  b.history.Report,
+		Diagnose: b.diagnostics.Get,
 		Isolated: b.isolation.Isolated,
 		Stalled:  b.disks.Stalled,
 		Sessions: replica.NewSessions(replica.SessionOptions{

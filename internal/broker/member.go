@@ -53,7 +53,7 @@ func (b *Broker) joinQuorum(c *config.Broker, own *controller.Controller) metada
 			NodeID: b.NodeID(), ClusterID: clusterID, Mode: b.mode, Config: b.settings.Now, Metadata: b.quorum.Image, Logger: b.logger,
 			Controller: own, Active: rpc.Forwarder{ActiveController: m.Active}, Brokers: own, Partitions: own, Repair: b.repairer, Quorum: b.quorum, Authorizer: b.channels.Authorizer,
 			Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest, Health: b.describeHealth,
-			NodeProblems: b.recovery.Agent.NodeProblems,
+			NodeProblems: b.recovery.Agent.NodeProblems, Diagnose: b.diagnostics.Get,
 		}))
 	}
 	b.started.OnStop("connection to the controller", m.Active.Channel.Close)

@@ -21,6 +21,9 @@ type Process struct {
 	// later time. That function does the work of /health/live, so it blocks if a liveness probe would.
 	Observe func(status func() Status)
 
+	// Profile adds profiles of the process to `gregor support-bundle`.
+	Profile web.Profiler
+
 	// LimitShutdown makes Close limit the shutdown by the number of the broker's replicas, to at most StopTimeoutMax.
 	LimitShutdown bool
 }

@@ -41,6 +41,7 @@ func (b *Broker) serveWeb(_ context.Context, c *config.Broker) error {
 	b.web = web.New(b.logger, b.health, b.pools.Descriptors.Web)
 	b.web.HandleInSync(b.healthInSync)
 	b.web.HandleRejoined(b.rejoinedCheck())
+	b.diagnostics = b.web.HandleDiagnostics(b.health, b.process.Profile)
 	if b.process.Observe != nil {
 		b.process.Observe(b.status)
 	}

@@ -43,7 +43,7 @@ func Start(ctx context.Context, o gregor.Options) (*gregor.Broker, error) {
 	if o.Process != nil {
 		process = *o.Process
 	}
-	process.LimitShutdown, o.Process = true, &process
+	process.LimitShutdown, process.Profile, o.Process = true, writeProfile, &process
 	started := make(chan result, 1)
 	go func() {
 		b, err := gregor.Start(ctx, o)

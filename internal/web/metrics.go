@@ -32,7 +32,7 @@ func (s *Server) Collect(list ...Collector) {
 // sample by sample. The roughly 50 samples of the Go runtime and the process come from the Prometheus library's
 // collectors.
 func (s *Server) handleMetrics() {
-	runtime := sync.OnceValue(newRuntime) // created at the first scrape, to keep startup fast
+	s.runtime = sync.OnceValue(newRuntime) // created at the first scrape, to keep startup fast
 	compressors := new(sync.Pool)
 	s.mux.HandleFunc("GET /metrics", func(w http.ResponseWriter, r *http.Request) {
 		begun := time.Now()
@@ -40,11 +40,17 @@ func (s *Server) handleMetrics() {
 		w.Header().Set("Content-Type", metrics.ContentType)
 		out, end := compressed(w, r, compressors)
 		defer end()
-		if err := s.writeMetrics(out, begun); err != nil {
-			return // the client has disconnected
-		}
-		writeRuntime(out, runtime())
+		_ = s.writeAllMetrics(out, begun) // fails only if the client has disconnected
 	})
+}
+
+// writeAllMetrics writes the metrics of the collectors and those of the runtime.
+func (s *Server) writeAllMetrics(out io.Writer, begun time.Time) error {
+	if err := s.writeMetrics(out, begun); err != nil {
+		return err
+	}
+	writeRuntime(out, s.runtime())
+	return nil
 }
 
 func (s *Server) writeMetrics(out io.Writer, begun time.Time) error {

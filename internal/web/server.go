@@ -8,6 +8,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
 )
 
 // Limits on HTTP requests. There is no response timeout, because a forced compaction responds only when it has
@@ -26,6 +28,7 @@ type Server struct {
 	mux         *http.ServeMux
 	connections int     // limit per transport; further connections wait in the kernel's accept queue
 	console     Console // nil if none is mounted
+	runtime     func() prometheus.Gatherer
 
 	base   context.Context // parent of every request context
 	cancel context.CancelFunc

@@ -1,0 +1,47 @@
+package api
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+)
+
+// addDiagnostics adds extension.DiagnosticsTag to the response if the request has it.
+func (s *Server) addDiagnostics(ctx context.Context, r *Request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) error {
+	query, requested := extension.Find(&req.UnknownTags, extension.DiagnosticsTag)
+	if !requested || s.Diagnose == nil {
+		return nil
+	}
+	item, err := s.diagnose(ctx, r, query)
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = errcode.Of(err), errcode.Message(err)
+		return nil
+	}
+	value := append(binary.BigEndian.AppendUint32(nil, uint32(s.NodeID)), item...)
+	resp.UnknownTags.Set(extension.DiagnosticsTag, value)
+	return r.Reserve(2 * int64(len(value))) // the value, and its copy in the encoded response
+}
+
+// diagnose needs an administrator's permission, because the metrics name all topics, groups and clients, and a profile
+// slows the node down.
+func (s *Server) diagnose(ctx context.Context, r *Request, query []byte) ([]byte, error) {
+	var q extension.DiagnosticsQuery
+	if !s.authorize(r, acl.Alter, acl.Cluster, acl.ClusterName) {
+		return nil, errcode.New(kerr.ClusterAuthorizationFailed, "a node's health, metrics and profiles need the permission Alter on the cluster")
+	}
+	if err := json.Unmarshal(query, &q); err != nil {
+		return nil, errcode.New(kerr.InvalidRequest, "the query for diagnostics is not valid JSON")
+	}
+	item, err := s.Diagnose(ctx, q)
+	if err != nil {
+		return nil, errcode.New(kerr.InvalidRequest, err.Error())
+	}
+	return item, nil
+}
