@@ -21,7 +21,7 @@ func (b *Broker) collectClusterView() {
 	leaders := b.links.NewEndOffsets("consumer")
 	view := &web.ClusterView{
 		NodeID: b.logs.NodeID(), Metadata: b.image, Replicas: b.replicas, Limits: b.seriesLimits,
-		Current: func() bool { return b.standing().Current },
+		Current: b.metadataCurrent,
 	}
 	b.web.Collect(web.Exporter(view), web.Groups(b.coordinators.Groups, view, leaders, b.logger))
 }
@@ -40,7 +40,10 @@ func (b *Broker) collectQuorum() {
 	if b.member != nil {
 		fetches = &b.member.Fetches.Traffic
 	}
-	b.web.Collect(web.Cluster(b.logs.NodeID(), b.quorum), web.Raft(b.quorum, fetches), web.Failovers(b.failovers))
+	b.web.Collect(
+		web.MetadataState(b.metadataCurrent), web.Cluster(b.logs.NodeID(), b.quorum, b.metadataCurrent),
+		web.Raft(b.quorum, fetches), web.Failovers(b.failovers),
+	)
 	if b.repairer != nil {
 		b.web.Collect(web.SelfRepair(b.repairer))
 	}

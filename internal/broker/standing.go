@@ -13,6 +13,18 @@ import (
 // standing returns how far this node is part of its cluster. It waits for neither a disk nor another node. On a broker
 // it may be called only after the registration.
 func (b *Broker) standing() lifecycle.Standing {
+	return lifecycle.StandingOf(b.standingFacts(), b.timings, time.Now())
+}
+
+// metadataCurrent implements web.MetadataCurrent. Unlike Standing.Current, it ignores that the metadata has gone back.
+// That state lasts on all brokers until an operator ends it, and their leaders and ISRs are valid meanwhile.
+func (b *Broker) metadataCurrent() bool {
+	f := b.standingFacts()
+	f.Outdated = false
+	return lifecycle.StandingOf(f, b.timings, time.Now()).Current
+}
+
+func (b *Broker) standingFacts() lifecycle.Facts {
 	f := lifecycle.Facts{Unapplied: b.frozen.Load() != nil || b.applier.Ahead() != nil}
 	switch {
 	case b.lifecycle != nil:
@@ -27,7 +39,7 @@ func (b *Broker) standing() lifecycle.Standing {
 	default:
 		f.Outdated = b.rewind.Current().Pending()
 	}
-	return lifecycle.StandingOf(f, b.timings, time.Now())
+	return f
 }
 
 // quorumAvailable returns Standing.HasQuorum, and may also be called during startup.

@@ -82,9 +82,10 @@ func (b *Broker) collect() {
 	b.collectMemory()
 	b.collectClusterView()
 	b.web.Collect(
-		web.Replicas(b.replicas, b.api.Sessions, b.seriesLimits), web.Requests(b.api), web.Connections(b.server.Load()),
-		web.ShareCoordinator(b.coordinators.ShareCoordinator), web.DeadLetters(b.coordinators.DeadLetters),
-		web.Transactions(b.coordinators.Transactions), web.Cleaner(b.cleaner), web.Telemetry(b.api.Telemetry), web.Shares(b.coordinators.Shares, b.seriesLimits),
+		web.Replicas(b.replicas, b.api.Sessions, b.seriesLimits, b.metadataCurrent), web.Requests(b.api), web.Connections(b.server.Load()),
+		web.ShareCoordinator(b.coordinators.ShareCoordinator, b.metadataCurrent), web.DeadLetters(b.coordinators.DeadLetters),
+		web.Transactions(b.coordinators.Transactions, b.metadataCurrent), web.Cleaner(b.cleaner), web.Telemetry(b.api.Telemetry),
+		web.Shares(b.coordinators.Shares, b.seriesLimits, b.metadataCurrent),
 	)
 }
 

@@ -47,11 +47,14 @@ func (q *Quorum) dialCounted(ctx context.Context, id int32) (net.Conn, error) {
 
 // Stats holds the values of Kafka's raft-metrics.
 type Stats struct {
-	State         string // leader, follower, candidate, unattached or observer
-	Leader        LeaderAndEpoch
-	Vote          int32 // the node that has this node's vote in the current epoch, or -1
-	HighWatermark int64 // -1 if it is not known yet
+	State         string         // leader, follower, candidate, unattached or observer
+	Leader        LeaderAndEpoch // as returned by PresentLeader
+	Vote          int32          // the node that has this node's vote in the current epoch, or -1
+	HighWatermark int64          // -1 if it is not known yet
 	LogEnd        int64
+
+	// Reachable has an entry for each other voter, which says whether it responds to heartbeats. Only the leader has it.
+	Reachable map[int32]bool
 
 	Appended, Received metrics.Summary  // records
 	CommitLatency      metrics.Summary  // milliseconds
@@ -62,7 +65,7 @@ type Stats struct {
 func (q *Quorum) Stats() Stats {
 	a := &q.activity
 	s := Stats{
-		Leader: q.Leader(), Vote: q.state.Vote(), Traffic: &a.traffic,
+		Leader: q.PresentLeader(), Vote: q.state.Vote(), Traffic: &a.traffic,
 		Appended: a.appended.Summary(), Received: a.received.Summary(), CommitLatency: a.commits.Summary(),
 	}
 	if q.mode == mode.Observer {
@@ -71,7 +74,30 @@ func (q *Quorum) Stats() Stats {
 		s.HighWatermark = q.committed().Offset
 	}
 	s.State, s.LogEnd = q.stateName(s.Leader.ID), q.NextOffset()
+	if q.Leads() {
+		s.Reachable = q.reachableVoters()
+	}
 	return s
+}
+
+// PresentLeader is like Leader, but its ID is -1 while the leader's response to an observer is overdue. Voters forget a
+// silent leader, whereas an observer keeps it until it learns of a new epoch, which never happens without a quorum.
+func (q *Quorum) PresentLeader() LeaderAndEpoch {
+	l := q.Leader()
+	if q.mode == mode.Observer && time.Since(q.LeaderHeard()) > observerWait+q.opts.peers.FetchTimeout {
+		return LeaderAndEpoch{ID: metalog.NoNode, Epoch: l.Epoch}
+	}
+	return l
+}
+
+func (q *Quorum) reachableVoters() map[int32]bool {
+	reachable, responding := map[int32]bool{}, q.RespondingVoters()
+	for _, id := range q.log.VoterIDs() {
+		if id != q.opts.NodeID {
+			reachable[id] = slices.Contains(responding, id)
+		}
+	}
+	return reachable
 }
 
 // stateName returns Kafka's name for the state of this node, given the leader that it knows.

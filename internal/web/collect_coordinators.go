@@ -16,8 +16,8 @@ const coordinatorTimeout = 400 * time.Millisecond
 const groupMetrics = "kafka_coordinator_group_groupmetadatamanager_"
 
 var (
-	groupCount    = gauge(groupMetrics+"numgroups", "Groups that this broker coordinates.")
-	groupOffsets  = gauge(groupMetrics+"numoffsets", "Committed offsets of the groups that this broker coordinates.")
+	groupCount    = gauge(groupMetrics+"numgroups", "Groups that this broker coordinates."+ifCurrent)
+	groupOffsets  = gauge(groupMetrics+"numoffsets", "Committed offsets of the groups that this broker coordinates."+ifCurrent)
 	groupsByState = [group.Dead + 1]*metrics.Family{
 		group.Empty:               stateFamily(group.Empty),
 		group.PreparingRebalance:  stateFamily(group.PreparingRebalance),
@@ -26,29 +26,29 @@ var (
 		group.Dead:                stateFamily(group.Dead),
 	}
 	consumerGroups = gauge("kafka_server_group_coordinator_metrics_consumer_group_count",
-		"Groups that use the consumer protocol (KIP-848), by state.", "state")
+		"Groups that use the consumer protocol (KIP-848), by state."+ifCurrent, "state")
 	streamsGroups = gauge("kafka_server_group_coordinator_metrics_streams_group_count",
-		"Groups that use the streams protocol (KIP-1071), by state.", "state")
-	shareGroups  = gauge("kafka_server_group_coordinator_metrics_share_group_count", "Share groups (KIP-932), by state.", "state")
-	groupMembers = gauge("gregor_group_members", "Members of the groups that this broker coordinates.")
+		"Groups that use the streams protocol (KIP-1071), by state."+ifCurrent, "state")
+	shareGroups  = gauge("kafka_server_group_coordinator_metrics_share_group_count", "Share groups (KIP-932), by state."+ifCurrent, "state")
+	groupMembers = gauge("gregor_group_members", "Members of the groups that this broker coordinates."+ifCurrent)
 	groupShards  = gauge("gregor_group_coordinator_partitions",
-		"Partitions of __consumer_offsets that this broker leads.")
+		"Partitions of __consumer_offsets that this broker leads."+ifCurrent)
 	groupLoading = gauge("gregor_group_coordinator_partitions_loading",
-		"Partitions of __consumer_offsets that this broker leads and is still loading.")
+		"Partitions of __consumer_offsets that this broker leads and is still loading."+ifCurrent)
 	groupUnresponsive = gauge("gregor_group_coordinator_partitions_unresponsive",
-		"Partitions of __consumer_offsets whose groups are missing from this scrape, because their coordinator was busy or waiting for the disk.")
+		"Partitions of __consumer_offsets whose groups are missing from this scrape, because their coordinator was busy or waiting for the disk."+ifCurrent)
 	rebalanceTimes = histogram("gregor_group_rebalance_seconds",
 		"Time from the event that triggered a rebalance until the group was Stable or Empty.")
 
-	transactionsOpen  = gauge("gregor_transactions_open", "Open transactions that this broker coordinates.")
+	transactionsOpen  = gauge("gregor_transactions_open", "Open transactions that this broker coordinates."+ifCurrent)
 	transactionOldest = gauge("gregor_transaction_oldest_seconds",
-		"Age of the oldest open transaction that this broker coordinates. An open transaction blocks read_committed consumers of its partitions.")
+		"Age of the oldest open transaction that this broker coordinates. An open transaction blocks read_committed consumers of its partitions."+ifCurrent)
 	transactionTimes = histogram("gregor_transaction_seconds",
 		"Time from adding the first partition to a transaction until its last marker was written.", "result")
 )
 
 func stateFamily(s group.State) *metrics.Family {
-	return gauge(groupMetrics+"numgroups"+strings.ToLower(s.String()), "Classic groups in the state "+s.String()+".")
+	return gauge(groupMetrics+"numgroups"+strings.ToLower(s.String()), "Classic groups in the state "+s.String()+"."+ifCurrent)
 }
 
 func writeGroupCounts(w *metrics.Writer, stats *group.Stats) {
@@ -77,22 +77,30 @@ func writeGroupCounts(w *metrics.Writer, stats *group.Stats) {
 	w.Single(groupUnresponsive, int64(stats.Unresponsive))
 }
 
-// Transactions collects the metrics of the transaction coordinator. The gauges of open transactions are omitted while
-// the coordinator is loading.
-func Transactions(c *txn.Coordinator) Collector {
+// Transactions collects the metrics of the transaction coordinator.
+func Transactions(c *txn.Coordinator, current MetadataCurrent) Collector {
 	return func(w *metrics.Writer) {
-		ctx, cancel := context.WithTimeout(context.Background(), coordinatorTimeout)
-		defer cancel()
-		if open, err := c.List(ctx, func(x *txn.Transaction) bool { return len(x.Partitions) > 0 }); err == nil {
-			var oldest time.Duration
-			for _, x := range open {
-				oldest = max(oldest, time.Since(time.UnixMilli(x.StartMs)))
-			}
-			w.Single(transactionsOpen, int64(len(open)))
-			w.Single(transactionOldest, int64(oldest.Seconds()))
+		if current() {
+			writeOpenTransactions(w, c)
 		}
 		w.Begin(transactionTimes)
 		w.Histogram(&c.Times.Committed, "commit")
 		w.Histogram(&c.Times.Aborted, "abort")
 	}
+}
+
+// writeOpenTransactions writes nothing while the coordinator is loading or blocked.
+func writeOpenTransactions(w *metrics.Writer, c *txn.Coordinator) {
+	ctx, cancel := context.WithTimeout(context.Background(), coordinatorTimeout)
+	defer cancel()
+	open, err := c.List(ctx, func(x *txn.Transaction) bool { return len(x.Partitions) > 0 })
+	if err != nil {
+		return
+	}
+	var oldest time.Duration
+	for _, x := range open {
+		oldest = max(oldest, time.Since(time.UnixMilli(x.StartMs)))
+	}
+	w.Single(transactionsOpen, int64(len(open)))
+	w.Single(transactionOldest, int64(oldest.Seconds()))
 }

@@ -45,10 +45,7 @@ type ClusterView struct {
 	Metadata func() *metadata.Image
 	Replicas *replica.Manager
 	Limits   SeriesLimits
-
-	// Current reports whether the metadata can be trusted. A broker that has lost the controller still regards itself
-	// as the leader of partitions that other brokers have taken over, and would duplicate their series.
-	Current func() bool
+	Current  MetadataCurrent
 }
 
 // offsets returns the log start offset and high watermark of a partition that this broker leads, or noSample for both.

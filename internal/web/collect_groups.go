@@ -9,20 +9,19 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/lag"
 	"github.com/gregor-kafka/gregor/internal/metrics"
-	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
 
 const fromCoordinator = " Reported by the group's coordinator."
 
 var (
-	groupSize       = gauge("gregor_group_size", "Members of a group.", "group", "type", "state")
+	groupSize       = gauge("gregor_group_size", "Members of a group."+ifCurrent, "group", "type", "state")
 	groupRebalances = counter("gregor_group_rebalances_total",
-		"Events that triggered a rebalance of a group since this broker became its coordinator.", "group")
+		"Events that triggered a rebalance of a group since this broker became its coordinator."+ifCurrent, "group")
 	groupOffset = gauge("gregor_group_committed_offset",
-		"Offset that a group has committed for a partition. For a share group, it is the start offset.", "group", "topic", "partition")
+		"Offset that a group has committed for a partition. For a share group, it is the start offset."+ifCurrent, "group", "topic", "partition")
 	groupLag = gauge("gregor_group_lag_records",
-		"Consumer lag: the high watermark minus the committed offset, and at least 0. For a share group, it is the number of records that are neither acknowledged nor archived. If the leader does not respond, the high watermark is that of the coordinator's replica, if it has one.", "group", "topic", "partition")
+		"Consumer lag: the high watermark minus the committed offset, and at least 0. For a share group, it is the number of records that are neither acknowledged nor archived. Absent if the leader does not respond, and while gregor_metadata_current is 0.", "group", "topic", "partition")
 	groupPastEnd = gauge("gregor_group_partitions_past_log_end",
 		"Partitions of a topic in which a group's offset is past the leader's high watermark, usually after log truncation. Absent if there are none.", "group", "topic")
 
@@ -31,7 +30,7 @@ var (
 	offsetsLeftOut = gauge("gregor_group_offsets_without_series",
 		"Committed offsets that have no per-partition series, because the broker has more than gregor.metrics.max.group.offsets. The sums per topic include them.")
 	lagUnknown = gauge("gregor_group_lag_unknown_partitions",
-		"Partitions whose consumer lag is missing from this scrape, because their leader did not return the end offset in time. The leader is -1 for offline partitions.", "leader")
+		"Partitions whose consumer lag is missing from this scrape, because their leader did not return the end offset in time. The leader is -1 for offline partitions."+ifCurrent, "leader")
 
 	exporterMembers = gauge("kafka_consumergroup_members", "Members of a group."+fromCoordinator, "consumergroup")
 	exporterOffset  = gauge("kafka_consumergroup_current_offset",
@@ -47,17 +46,21 @@ var (
 // uncommitted is kafka_exporter's offset and lag of a partition for which a group has committed nothing.
 const uncommitted = -1
 
-// Groups collects the metrics of the group coordinator, including consumer lag.
+// Groups collects the metrics of the group coordinator, including consumer lag. It omits the groups while the metadata is
+// not current, because other brokers may coordinate them by then.
 func Groups(c *group.Coordinator, v *ClusterView, leaders *rpc.EndOffsets, logger *slog.Logger) Collector {
 	reader := &lagReader{collector: lag.Collector{
 		NodeID: v.NodeID, Metadata: v.Metadata, Groups: c, Replicas: v.Replicas, Leaders: leaders, Logger: logger, Current: v.Current,
 		GroupsTimeout: coordinatorTimeout, RemoteTimeout: leaderTimeout, Skip: lacksSeries,
 	}}
 	return func(w *metrics.Writer) {
-		s := reader.read()
-		writeGroupCounts(w, &s.Stats)
 		w.Begin(rebalanceTimes)
 		w.Histogram(c.RebalanceTimes())
+		s := reader.read()
+		if !s.Current {
+			return
+		}
+		writeGroupCounts(w, &s.Stats)
 		w.Single(groupsLeftOut, int64(s.Stats.NumGroups()-len(s.Groups)))
 		w.Begin(lagUnknown)
 		for _, leader := range slices.Sorted(maps.Keys(s.Unknown)) {
@@ -66,11 +69,9 @@ func Groups(c *group.Coordinator, v *ClusterView, leaders *rpc.EndOffsets, logge
 		_, limit := v.Limits()
 		shown := limitOffsets(s.Topics, limit)
 		w.Single(offsetsLeftOut, int64(shown.omitted))
-		writeGroups(w, s, shown, v.Replicas)
-		if s.Current {
-			writeExportedGroups(w, s, shown)
-			writePastEnd(w, s.Topics)
-		}
+		writeGroups(w, s, shown)
+		writeExportedGroups(w, s, shown)
+		writePastEnd(w, s.Topics)
 	}
 }
 
@@ -131,7 +132,7 @@ func leaderLag(t *lag.Topic, o group.Committed) int64 {
 	return noSample
 }
 
-func writeGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets, replicas *replica.Manager) {
+func writeGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets) {
 	w.Begin(groupSize)
 	for _, d := range s.Groups {
 		w.Int(int64(d.Members), d.Group, d.Type, d.State)
@@ -145,11 +146,7 @@ func writeGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets, replica
 		if records, known := t.Lag(o); known {
 			return max(0, records)
 		}
-		end, hosted := replicas.LocalHighWatermark(t.ID, o.Partition)
-		if !hosted {
-			return noSample
-		}
-		return max(0, end-o.Offset-int64(o.Complete))
+		return noSample
 	})
 }
 

@@ -1,12 +1,19 @@
 package web
 
 import (
+	"maps"
+	"slices"
+	"strconv"
+
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 )
 
 var quorumAvailable = gauge("gregor_quorum_available",
 	"0 while this node is joining its cluster or has had no active controller for broker.session.timeout.ms, otherwise 1.")
+
+var voterReachable = gauge("gregor_quorum_voter_reachable",
+	"1 if another voter has responded to the active controller within controller.quorum.fetch.timeout.ms, otherwise 0. Reported by the active controller.", "voter")
 
 // QuorumAvailable collects whether the node is in contact with an active controller.
 func QuorumAvailable(available func() bool) Collector {
@@ -52,6 +59,10 @@ func Raft(q *quorum.Quorum, fetches *metrics.Traffic) Collector {
 		w.Single(raftLogEnd, s.LogEnd)
 		w.Single(raftVote, int64(s.Vote))
 		w.Single(raftHighWatermark, s.HighWatermark)
+		w.Begin(voterReachable)
+		for _, id := range slices.Sorted(maps.Keys(s.Reachable)) {
+			w.Bool(s.Reachable[id], strconv.Itoa(int(id)))
+		}
 		float := func(f *metrics.Family, value float64) {
 			w.Begin(f)
 			w.Float(value)

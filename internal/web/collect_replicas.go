@@ -15,26 +15,26 @@ import (
 var (
 	partitionCount = gauge("kafka_server_replicamanager_partitioncount",
 		"Partitions that have a replica on this broker.")
-	leaderCount     = gauge("kafka_server_replicamanager_leadercount", "Partitions that this broker leads.")
+	leaderCount     = gauge("kafka_server_replicamanager_leadercount", "Partitions that this broker leads."+ifCurrent)
 	offlineReplicas = gauge("kafka_server_replicamanager_offlinereplicacount",
 		"Offline replicas on this broker: their log directory failed, or their log could not be opened.")
 	underReplicated = gauge("kafka_server_replicamanager_underreplicatedpartitions",
-		"Under-replicated partitions led by this broker: at least one replica is not in the ISR.")
+		"Under-replicated partitions led by this broker: at least one replica is not in the ISR."+ifCurrent)
 	underMinISR = gauge("kafka_server_replicamanager_underminisrpartitioncount",
-		"Partitions led by this broker whose ISR is smaller than min.insync.replicas. They reject acks=all.")
+		"Partitions led by this broker whose ISR is smaller than min.insync.replicas. They reject acks=all."+ifCurrent)
 	atMinISR = gauge("kafka_server_replicamanager_atminisrpartitioncount",
-		"Partitions led by this broker whose ISR size equals min.insync.replicas. Losing one more replica makes them reject acks=all.")
+		"Partitions led by this broker whose ISR size equals min.insync.replicas. Losing one more replica makes them reject acks=all."+ifCurrent)
 
 	partitionUnderReplicated = gauge("kafka_cluster_partition_underreplicated",
-		"1 if this broker leads the partition and it is under-replicated, otherwise 0.", "topic", "partition")
+		"1 if this broker leads the partition and it is under-replicated, otherwise 0."+ifCurrent, "topic", "partition")
 	partitionISR = gauge("kafka_cluster_partition_insyncreplicascount",
-		"ISR size of the partition if this broker leads it, otherwise 0.", "topic", "partition")
+		"ISR size of the partition if this broker leads it, otherwise 0."+ifCurrent, "topic", "partition")
 	partitionReplicas = gauge("kafka_cluster_partition_replicascount",
-		"Number of replicas of the partition if this broker leads it, otherwise 0.", "topic", "partition")
+		"Number of replicas of the partition if this broker leads it, otherwise 0."+ifCurrent, "topic", "partition")
 	partitionUnderMinISR = gauge("kafka_cluster_partition_underminisr",
-		"1 if this broker leads the partition and its ISR is smaller than min.insync.replicas, otherwise 0.", "topic", "partition")
+		"1 if this broker leads the partition and its ISR is smaller than min.insync.replicas, otherwise 0."+ifCurrent, "topic", "partition")
 	partitionAtMinISR = gauge("kafka_cluster_partition_atminisr",
-		"1 if this broker leads the partition and its ISR size equals min.insync.replicas, otherwise 0.", "topic", "partition")
+		"1 if this broker leads the partition and its ISR size equals min.insync.replicas, otherwise 0."+ifCurrent, "topic", "partition")
 
 	replicaEvents = [replica.NumEvents]*metrics.Family{
 		replica.ISRShrinks: counter("kafka_server_replicamanager_isrshrinks_total",
@@ -55,9 +55,9 @@ var (
 			"Failed attempts of followers to continue after a remote segment."),
 	}
 	lagRecords = gauge("gregor_follower_lag_records",
-		"Records that a follower has not replicated yet, summed over the partitions led by this broker.", "follower")
+		"Records that a follower has not replicated yet, summed over the partitions led by this broker."+ifCurrent, "follower")
 	lagSeconds = gauge("gregor_follower_lag_seconds",
-		"Time since a follower was last caught up; the maximum over the partitions led by this broker.", "follower")
+		"Time since a follower was last caught up; the maximum over the partitions led by this broker."+ifCurrent, "follower")
 
 	purgatorySize = gauge("kafka_server_delayedoperationpurgatory_purgatorysize",
 		"Delayed requests in the purgatory. A fetch counts once for each partition that it waits for.", "delayedoperation")
@@ -99,7 +99,7 @@ func stateOf(p *replica.Partition) replicaState {
 }
 
 // Replicas collects the replication, traffic and fetch session metrics of the partitions that this broker hosts.
-func Replicas(m *replica.Manager, sessions *replica.Sessions, limits SeriesLimits) Collector {
+func Replicas(m *replica.Manager, sessions *replica.Sessions, limits SeriesLimits, current MetadataCurrent) Collector {
 	var previous atomic.Int64 // the number of partitions in the previous scrape
 	return func(w *metrics.Writer) {
 		topics := slices.SortedFunc(m.Topics(), func(a, b *replica.Topic) int { return cmp.Compare(a.Name, b.Name) })
@@ -110,10 +110,17 @@ func Replicas(m *replica.Manager, sessions *replica.Sessions, limits SeriesLimit
 			}
 		}
 		previous.Store(int64(len(states)))
-		writeReplicaCounts(w, states)
-		writePartitions(w, firstPartitions(states, limits))
+		w.Single(partitionCount, int64(len(states)))
+		w.Single(offlineReplicas, countReplicas(states, func(s *replicaState) bool { return s.offline }))
+		if current() {
+			writeLeaderCounts(w, states)
+			writePartitions(w, firstPartitions(states, limits))
+			writeFollowerLag(w, m)
+		}
 		writeTopics(w, m.Stats(), topics)
-		writeReplication(w, m)
+		for event, family := range replicaEvents {
+			w.Single(family, m.Count(replica.Event(event)))
+		}
 		writePurgatory(w, m, states)
 		stats := sessions.Stats()
 		w.Single(sessionCount, int64(stats.Sessions))
@@ -122,20 +129,18 @@ func Replicas(m *replica.Manager, sessions *replica.Sessions, limits SeriesLimit
 	}
 }
 
-func writeReplicaCounts(w *metrics.Writer, states []replicaState) {
-	count := func(f *metrics.Family, holds func(*replicaState) bool) {
-		n := int64(0)
-		for i := range states {
-			n += number(holds(&states[i]))
-		}
-		w.Single(f, n)
+func countReplicas(states []replicaState, holds func(*replicaState) bool) (n int64) {
+	for i := range states {
+		n += number(holds(&states[i]))
 	}
-	w.Single(partitionCount, int64(len(states)))
-	count(leaderCount, func(s *replicaState) bool { return s.leading })
-	count(offlineReplicas, func(s *replicaState) bool { return s.offline })
-	count(underReplicated, (*replicaState).underReplicated)
-	count(underMinISR, (*replicaState).underMinISR)
-	count(atMinISR, (*replicaState).atMinISR)
+	return n
+}
+
+func writeLeaderCounts(w *metrics.Writer, states []replicaState) {
+	w.Single(leaderCount, countReplicas(states, func(s *replicaState) bool { return s.leading }))
+	w.Single(underReplicated, countReplicas(states, (*replicaState).underReplicated))
+	w.Single(underMinISR, countReplicas(states, (*replicaState).underMinISR))
+	w.Single(atMinISR, countReplicas(states, (*replicaState).atMinISR))
 }
 
 func writePartitions(w *metrics.Writer, states []replicaState) {
@@ -161,10 +166,7 @@ func writePurgatory(w *metrics.Writer, m *replica.Manager, states []replicaState
 	w.Int(produces, "Produce")
 }
 
-func writeReplication(w *metrics.Writer, m *replica.Manager) {
-	for event, family := range replicaEvents {
-		w.Single(family, m.Count(replica.Event(event)))
-	}
+func writeFollowerLag(w *metrics.Writer, m *replica.Manager) {
 	lags := m.Lags()
 	followers := slices.Sorted(maps.Keys(lags))
 	w.Begin(lagRecords)

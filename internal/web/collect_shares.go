@@ -29,13 +29,13 @@ var (
 	shareRepairs = counter("gregor_share_state_repairs_total",
 		"Share partitions whose state was repaired, because the log was truncated or an internal topic had lost records. Records may be delivered again.", "cause")
 	shareInFlight = gauge("gregor_share_in_flight_records",
-		"Offsets from the start offset to the end offset of a share partition. No new records are delivered while it is at share.partition.max.record.locks.", "group", "topic", "partition")
-	shareLocked = gauge("gregor_share_locked_records", "Records of a share partition that consumers have acquired and not yet acknowledged.", "group", "topic", "partition")
+		"Offsets from the start offset to the end offset of a share partition. No new records are delivered while it is at share.partition.max.record.locks."+ifCurrent, "group", "topic", "partition")
+	shareLocked = gauge("gregor_share_locked_records", "Records of a share partition that consumers have acquired and not yet acknowledged."+ifCurrent, "group", "topic", "partition")
 )
 
 // Shares collects the metrics of the share partitions that this broker leads. The limit on group offsets also applies to
 // the series per share partition.
-func Shares(m *share.Manager, limits SeriesLimits) Collector {
+func Shares(m *share.Manager, limits SeriesLimits, current MetadataCurrent) Collector {
 	return func(w *metrics.Writer) {
 		s, u := m.Stats(), m.Usage()
 		w.Single(shareSessions, int64(u.Sessions))
@@ -57,6 +57,9 @@ func Shares(m *share.Manager, limits SeriesLimits) Collector {
 		w.Begin(shareRepairs)
 		for _, cause := range []string{extension.ShareGroupLost, extension.ShareLogTruncated, extension.ShareStateLost} {
 			w.Int(m.Repairs().RepairCount(cause), cause)
+		}
+		if !current() {
+			return
 		}
 
 		list := slices.DeleteFunc(u.Partitions, func(p share.PartitionUsage) bool { return len(p.Group) > 255 || !utf8.ValidString(p.Group) })

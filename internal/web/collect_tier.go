@@ -18,26 +18,26 @@ var (
 	remoteDeleteRequests = counter(topicMetrics+"remotedeleterequests_total", "Attempts to delete a remote segment.", "topic")
 	remoteDeleteErrors   = counter(topicMetrics+"remotedeleteerrors_total", "Failed attempts to delete a remote segment.", "topic")
 
-	remoteCopyLagBytes      = gauge(topicMetrics+"remotecopylagbytes", "Bytes of the sealed segments that this leader has not uploaded.", "topic")
-	remoteCopyLagSegments   = gauge(topicMetrics+"remotecopylagsegments", "Sealed segments that this leader has not uploaded.", "topic")
-	remoteDeleteLagBytes    = gauge(topicMetrics+"remotedeletelagbytes", "Bytes of the remote segments that this leader has yet to delete.", "topic")
-	remoteDeleteLagSegments = gauge(topicMetrics+"remotedeletelagsegments", "Remote segments that this leader has yet to delete.", "topic")
+	remoteCopyLagBytes      = gauge(topicMetrics+"remotecopylagbytes", "Bytes of the sealed segments that this leader has not uploaded."+ifCurrent, "topic")
+	remoteCopyLagSegments   = gauge(topicMetrics+"remotecopylagsegments", "Sealed segments that this leader has not uploaded."+ifCurrent, "topic")
+	remoteDeleteLagBytes    = gauge(topicMetrics+"remotedeletelagbytes", "Bytes of the remote segments that this leader has yet to delete."+ifCurrent, "topic")
+	remoteDeleteLagSegments = gauge(topicMetrics+"remotedeletelagsegments", "Remote segments that this leader has yet to delete."+ifCurrent, "topic")
 	remoteLogSize           = gauge(topicMetrics+"remotelogsizebytes",
-		"Bytes of the remote segments of the partitions that this broker leads, before compression.", "topic")
+		"Bytes of the remote segments of the partitions that this broker leads, before compression."+ifCurrent, "topic")
 	remoteMetadataCount = gauge(topicMetrics+"remotelogmetadatacount",
-		"Remote segments in any state of the partitions that this broker leads.", "topic")
+		"Remote segments in any state of the partitions that this broker leads."+ifCurrent, "topic")
 	remoteSizeTime = gauge(topicMetrics+"remotelogsizecomputationtime",
-		"Milliseconds that the last retention checks of the partitions took.", "topic")
+		"Milliseconds that the last retention checks of the partitions took."+ifCurrent, "topic")
 
 	remoteTasksIdle = gauge(remoteLogMetrics+"remotelogmanagertasksavgidlepercent",
 		"Fraction (0 to 1) of remote.log.manager.copier.thread.pool.size that is idle.")
 	remoteRetentionPercent = gauge(remoteLogMetrics+"retentionsizeinpercent",
-		"Size of a tiered partition that this broker leads, as a percentage of retention.bytes; 0 if that is unlimited.", "topic", "partition")
+		"Size of a tiered partition that this broker leads, as a percentage of retention.bytes; 0 if that is unlimited."+ifCurrent, "topic", "partition")
 	localRetentionPercent = gauge(remoteLogMetrics+"localretentionsizeinpercent",
-		"Local size of a tiered partition that this broker leads, as a percentage of local.retention.bytes; 0 if that is unlimited.", "topic", "partition")
+		"Local size of a tiered partition that this broker leads, as a percentage of local.retention.bytes; 0 if that is unlimited."+ifCurrent, "topic", "partition")
 
 	tierUploadLag = gauge("gregor_tier_upload_lag_seconds",
-		"Age of the oldest record that is not uploaded, including the active segment, in the partitions that this broker leads.", "topic")
+		"Age of the oldest record that is not uploaded, including the active segment, in the partitions that this broker leads."+ifCurrent, "topic")
 	tierThrottled = counter("gregor_tier_copy_throttle_seconds_total", "Time that uploads have waited for remote.log.manager.copy.max.bytes.per.second.")
 	tierAbandoned = counter("gregor_tier_abandoned_uploads_total", "Unfinished uploads that this broker has swept after the grace period.")
 	tierDeletions = gauge("gregor_tier_deleted_topic_segments", "Remote segments of topics that are no longer in the metadata.")
@@ -53,11 +53,13 @@ var (
 )
 
 // Tier collects the metrics of uploads, remote deletions and the object store.
-func Tier(m *tier.Manager, limits SeriesLimits) Collector {
+func Tier(m *tier.Manager, limits SeriesLimits, current MetadataCurrent) Collector {
 	return func(w *metrics.Writer) {
 		stats, status := m.Stats(), m.Status("")
 		writeTierCounters(w, &stats)
-		writeTierPartitions(w, slices.DeleteFunc(status.Partitions, func(p tier.PartitionStatus) bool { return !p.Leader }), limits)
+		if current() {
+			writeTierPartitions(w, slices.DeleteFunc(status.Partitions, func(p tier.PartitionStatus) bool { return !p.Leader }), limits)
+		}
 
 		w.Begin(remoteTasksIdle)
 		w.Float(stats.Idle)

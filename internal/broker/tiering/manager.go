@@ -42,7 +42,7 @@ func (ts *Tier) StartManager(context.Context, *config.Broker) error {
 		status.Problems = ts.Problems()
 		return status
 	})
-	ts.opts.Web.Collect(web.Tier(m, ts.opts.SeriesLimits))
+	ts.opts.Web.Collect(web.Tier(m, ts.opts.SeriesLimits, ts.opts.MetadataCurrent))
 	return nil
 }
 

@@ -32,21 +32,22 @@ import (
 
 // Options are the parts of a broker that tiered storage uses.
 type Options struct {
-	Env          hostenv.Env
-	FS           vfs.FS // of the log directories
-	Settings     *settings.Settings
-	Logs         *logdir.Manager
-	Quorum       *quorum.Quorum
-	Image        func() *metadata.Image // the metadata that clients are served with
-	Standing     func() lifecycle.Standing
-	Rewind       *rewind.Tracker
-	Peers        *rpc.Peers
-	TopicCreator *rpc.TopicCreator
-	Pools        *budget.Pools
-	Web          *web.Server
-	SeriesLimits web.SeriesLimits
-	Logger       *slog.Logger
-	Started      *component.Stack
+	Env             hostenv.Env
+	FS              vfs.FS // of the log directories
+	Settings        *settings.Settings
+	Logs            *logdir.Manager
+	Quorum          *quorum.Quorum
+	Image           func() *metadata.Image // the metadata that clients are served with
+	Standing        func() lifecycle.Standing
+	Rewind          *rewind.Tracker
+	Peers           *rpc.Peers
+	TopicCreator    *rpc.TopicCreator
+	Pools           *budget.Pools
+	Web             *web.Server
+	SeriesLimits    web.SeriesLimits
+	MetadataCurrent web.MetadataCurrent
+	Logger          *slog.Logger
+	Started         *component.Stack
 }
 
 // A Tier holds the components of tiered storage. A broker without tiered storage has a nil Tier, on which all exported
