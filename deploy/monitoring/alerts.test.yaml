@@ -43,6 +43,26 @@ tests:
               summary: "No node of the cluster reports metrics."
               runbook: docs/runbook.md#gregorclusterdown
       - {alertname: GregorClusterDown, eval_time: 59m, exp_alerts: []}
+  - name: GregorClusterDown, for hours, on a target that had another cluster before
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="old", node_id="1"}'
+        values: 1x9 stale
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: _x10 1x59 stale _x109 1x20
+      - series: 'up{job="j", instance="a"}'
+        values: 1x69 0x110 1x20
+      - series: 'gregor_info{job="j", instance="b", cluster_id="removed", node_id="1"}'
+        values: 1x9 stale
+    alert_rule_test:
+      - alertname: GregorClusterDown
+        eval_time: 170m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster_id: c}
+            exp_annotations:
+              summary: "No node of the cluster reports metrics."
+              runbook: docs/runbook.md#gregorclusterdown
+      - {alertname: GregorClusterDown, eval_time: 190m, exp_alerts: []}
   - name: GregorNodeNotReady
     interval: 1m
     input_series:
@@ -60,6 +80,23 @@ tests:
           - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
             exp_annotations:
               summary: "Node 1 is not ready."
+              runbook: docs/runbook.md#gregornodenotready
+      - {alertname: GregorNodeNotReady, eval_time: 59m, exp_alerts: []}
+  - name: GregorNodeNotReady, while it waits for the other nodes of a new cluster
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: _x40 1x20
+      - series: 'gregor_quorum_available{job="j", instance="a"}'
+        values: 0x39 1x20
+    alert_rule_test:
+      - {alertname: GregorNodeNotReady, eval_time: 9m, exp_alerts: []}
+      - alertname: GregorNodeNotReady
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a}
+            exp_annotations:
+              summary: "Node a is not ready."
               runbook: docs/runbook.md#gregornodenotready
       - {alertname: GregorNodeNotReady, eval_time: 59m, exp_alerts: []}
   - name: GregorQuorumLost
@@ -104,6 +141,100 @@ tests:
               summary: "No node knows of an active controller, so the metadata cannot change."
               runbook: docs/runbook.md#gregorquorumlost
       - {alertname: GregorQuorumLost, eval_time: 59m, exp_alerts: []}
+  - name: GregorQuorumLost, a broker of an earlier version keeps reporting the last leader
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x60
+      - series: 'gregor_info{job="j", instance="other", cluster_id="d", node_id="1"}'
+        values: 1x60
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="a"}'
+        values: 0x19 -1x19 0x20
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="b"}'
+        values: 0x60
+      - series: 'gregor_quorum_available{job="j", instance="b"}'
+        values: 1x19 0x19 1x20
+      - series: 'kafka_server_raft_metrics_current_leader{job="j", instance="other"}'
+        values: 1x60
+      - series: 'gregor_quorum_available{job="j", instance="other"}'
+        values: 1x60
+    alert_rule_test:
+      - {alertname: GregorQuorumLost, eval_time: 20m, exp_alerts: []}
+      - alertname: GregorQuorumLost
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster_id: c}
+            exp_annotations:
+              summary: "No node knows of an active controller, so the metadata cannot change."
+              runbook: docs/runbook.md#gregorquorumlost
+      - {alertname: GregorQuorumLost, eval_time: 59m, exp_alerts: []}
+  - name: GregorSeveralActiveControllers
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_info{job="j", instance="other", cluster_id="d", node_id="1"}'
+        values: 1x60
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="j", instance="a"}'
+        values: 1x60
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="j", instance="b"}'
+        values: 0x19 1x19 0x20
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="j", instance="other"}'
+        values: 1x60
+    alert_rule_test:
+      - {alertname: GregorSeveralActiveControllers, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorSeveralActiveControllers
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: c}
+            exp_annotations:
+              summary: "2 active controllers report the same cluster ID, so one can hide an outage of another."
+              runbook: docs/runbook.md#gregorseveralactivecontrollers
+      - {alertname: GregorSeveralActiveControllers, eval_time: 59m, exp_alerts: []}
+  - name: GregorVoterUnreachable, across a change of the active controller
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_info{job="j", instance="b", cluster_id="c", node_id="2"}'
+        values: 1x60
+      - series: 'gregor_quorum_voter_reachable{job="j", instance="a", voter="3"}'
+        values: 1x19 0x1 stale
+      - series: 'gregor_quorum_voter_reachable{job="j", instance="b", voter="3"}'
+        values: _x22 0x17 1x20
+      - series: 'gregor_quorum_voter_reachable{job="j", instance="b", voter="1"}'
+        values: _x22 1x38
+    alert_rule_test:
+      - {alertname: GregorVoterUnreachable, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorVoterUnreachable
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: c, voter: "3"}
+            exp_annotations:
+              summary: "Voter 3 does not respond, so the quorum tolerates one failure less."
+              runbook: docs/runbook.md#gregorvoterunreachable
+      - {alertname: GregorVoterUnreachable, eval_time: 59m, exp_alerts: []}
+  - name: GregorMetadataStale
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x19 0x19 1x20
+    alert_rule_test:
+      - {alertname: GregorMetadataStale, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorMetadataStale
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Node 1 has no current metadata, and omits the metrics of its partitions and groups."
+              runbook: docs/runbook.md#gregormetadatastale
+      - {alertname: GregorMetadataStale, eval_time: 59m, exp_alerts: []}
   - name: GregorBrokerFenced
     interval: 1m
     input_series:
@@ -144,6 +275,27 @@ tests:
         values: 0x19 2x19 0x20
       - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="j", instance="behind"}'
         values: 5x60
+    alert_rule_test:
+      - {alertname: GregorOfflinePartitions, eval_time: 20m, exp_alerts: []}
+      - alertname: GregorOfflinePartitions
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster_id: c}
+            exp_annotations:
+              summary: "Partitions without a leader: 2."
+              runbook: docs/runbook.md#gregorofflinepartitions
+      - {alertname: GregorOfflinePartitions, eval_time: 59m, exp_alerts: []}
+  - name: GregorOfflinePartitions, the active controller is not scraped
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'kafka_controller_kafkacontroller_activecontrollercount{job="j", instance="a"}'
+        values: 0x60
+      - series: 'gregor_metadata_current{job="j", instance="a"}'
+        values: 1x60
+      - series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="j", instance="a"}'
+        values: 0x19 2x19 0x20
     alert_rule_test:
       - {alertname: GregorOfflinePartitions, eval_time: 20m, exp_alerts: []}
       - alertname: GregorOfflinePartitions
@@ -207,6 +359,25 @@ tests:
         values: 1x60
       - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="j", instance="a"}'
         values: 3x19 4x40
+    alert_rule_test:
+      - {alertname: GregorUncleanLeaderElection, eval_time: 19m, exp_alerts: []}
+      - alertname: GregorUncleanLeaderElection
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster_id: c}
+            exp_annotations:
+              summary: "An unclean leader election may have lost committed records."
+              runbook: docs/runbook.md#gregoruncleanleaderelection
+      - {alertname: GregorUncleanLeaderElection, eval_time: 59m, exp_alerts: []}
+  - name: GregorUncleanLeaderElection, before the first scrape of a broker
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: _x20 1x40
+      - series: 'kafka_controller_controllerstats_uncleanleaderelections_total{job="j", instance="a"}'
+        values: _x20 1x40
+      - series: 'process_start_time_seconds{job="j", instance="a"}'
+        values: _x20 1190x40
     alert_rule_test:
       - {alertname: GregorUncleanLeaderElection, eval_time: 19m, exp_alerts: []}
       - alertname: GregorUncleanLeaderElection
@@ -563,6 +734,27 @@ tests:
               summary: "Group stuck has members, but does not advance in topic orders."
               runbook: docs/runbook.md#gregorconsumergroupstuck
       - {alertname: GregorConsumerGroupStuck, eval_time: 59m, exp_alerts: []}
+  - name: GregorConsumerLagUnknown
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_group_lag_unknown_partitions{job="j", instance="a", leader="2"}'
+        values: _x26 3x13 stale
+      - series: 'gregor_group_coordinator_partitions_loading{job="j", instance="a"}'
+        values: 0x19 1x2 0x37
+      - series: 'gregor_group_coordinator_partitions_unresponsive{job="j", instance="a"}'
+        values: 0x22 1x2 0x34
+    alert_rule_test:
+      - {alertname: GregorConsumerLagUnknown, eval_time: 29m, exp_alerts: []}
+      - alertname: GregorConsumerLagUnknown
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: c, node_id: "1"}
+            exp_annotations:
+              summary: "Node 1 cannot measure the lag of some groups that it coordinates."
+              runbook: docs/runbook.md#gregorconsumerlagunknown
+      - {alertname: GregorConsumerLagUnknown, eval_time: 59m, exp_alerts: []}
   - name: GregorLongTransaction
     interval: 1m
     input_series:

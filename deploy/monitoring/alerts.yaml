@@ -2,6 +2,9 @@
 #
 # Every rule joins with gregor_info. This adds the cluster and node IDs, and it leaves out Apache Kafka brokers that
 # report the same metric names. The rules therefore work with any job name and with several clusters.
+#
+# A node omits the gauges that depend on the metadata while it has no controller, and a dead node reports nothing. The
+# availability rules fire in these cases, so that missing series are never taken for good news.
 groups:
   - name: gregor-availability
     rules:
@@ -13,29 +16,39 @@ groups:
         annotations:
           summary: "Prometheus cannot scrape the node at {{ $labels.instance }}."
           runbook: docs/runbook.md#gregornodedown
+      # After the first hour, the alert continues for as long as a target is down or starting whose last cluster was this one.
       - alert: GregorClusterDown
         expr: |
-          group by (cluster_id) (present_over_time(gregor_info{cluster_id!=""}[1h]))
+          group by (cluster_id) (
+            present_over_time(gregor_info{cluster_id!=""}[1h])
+            or (
+              topk by (job, instance) (1, max_over_time(timestamp(gregor_info{cluster_id!=""})[7d:1h]))
+              and on (job, instance) (up == 0 or gregor_quorum_available == 0)
+            )
+          )
           unless on (cluster_id) gregor_info
         for: 2m
         labels: {severity: critical}
         annotations:
           summary: "No node of the cluster reports metrics."
           runbook: docs/runbook.md#gregorclusterdown
+      # A node that waits for the others of a new cluster has neither gregor_ready nor gregor_info yet.
       - alert: GregorNodeNotReady
         expr: |
           (gregor_ready == 0)
           * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          or on (job, instance) (gregor_quorum_available == 0 unless on (job, instance) gregor_info)
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Node {{ $labels.node_id }} is not ready."
+          summary: "Node {{ or $labels.node_id $labels.instance }} is not ready."
           runbook: docs/runbook.md#gregornodenotready
+      # In earlier versions of gregor, a broker without a vote keeps reporting the last leader that it knew.
       - alert: GregorQuorumLost
         expr: |
           group by (cluster_id) (gregor_info)
           unless on (cluster_id) (
-            (kafka_server_raft_metrics_current_leader >= 0)
+            (kafka_server_raft_metrics_current_leader >= 0 unless on (job, instance) gregor_quorum_available == 0)
             * on (job, instance) group_left (cluster_id) gregor_info
           )
         for: 1m
@@ -43,12 +56,44 @@ groups:
         annotations:
           summary: "No node knows of an active controller, so the metadata cannot change."
           runbook: docs/runbook.md#gregorquorumlost
+      - alert: GregorSeveralActiveControllers
+        expr: |
+          sum by (cluster_id) (
+            kafka_controller_kafkacontroller_activecontrollercount
+            * on (job, instance) group_left (cluster_id) gregor_info
+          ) > 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} active controllers report the same cluster ID, so one can hide an outage of another."
+          runbook: docs/runbook.md#gregorseveralactivecontrollers
+      - alert: GregorVoterUnreachable
+        expr: |
+          group by (cluster_id, voter) (
+            (gregor_quorum_voter_reachable == 0)
+            * on (job, instance) group_left (cluster_id) gregor_info
+          )
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Voter {{ $labels.voter }} does not respond, so the quorum tolerates one failure less."
+          runbook: docs/runbook.md#gregorvoterunreachable
+      - alert: GregorMetadataStale
+        expr: |
+          (gregor_metadata_current == 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} has no current metadata, and omits the metrics of its partitions and groups."
+          runbook: docs/runbook.md#gregormetadatastale
+      # Any node with current metadata counts, because the active controller may be a Kafka node or may not be scraped.
       - alert: GregorBrokerFenced
         expr: |
           max by (cluster_id) (
             kafka_controller_kafkacontroller_fencedbrokercount
-            * kafka_controller_kafkacontroller_activecontrollercount
             * on (job, instance) group_left (cluster_id) gregor_info
+            and on (job, instance) (gregor_metadata_current == 1 or kafka_controller_kafkacontroller_activecontrollercount == 1)
           ) > 0
         for: 5m
         labels: {severity: warning}
@@ -61,8 +106,8 @@ groups:
         expr: |
           max by (cluster_id) (
             kafka_controller_kafkacontroller_offlinepartitionscount
-            * kafka_controller_kafkacontroller_activecontrollercount
             * on (job, instance) group_left (cluster_id) gregor_info
+            and on (job, instance) (gregor_metadata_current == 1 or kafka_controller_kafkacontroller_activecontrollercount == 1)
           ) > 0
         for: 1m
         labels: {severity: critical}
@@ -94,9 +139,16 @@ groups:
       - alert: GregorUncleanLeaderElection
         expr: |
           max by (cluster_id) (
-            increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m])
+            (
+              increase(kafka_controller_controllerstats_uncleanleaderelections_total[15m]) > 0
+              # An election during a broker's startup precedes its first scrape, so increase() does not count it.
+              or (
+                kafka_controller_controllerstats_uncleanleaderelections_total > 0
+                and on (job, instance) time() - process_start_time_seconds < 900
+              )
+            )
             * on (job, instance) group_left (cluster_id) gregor_info
-          ) > 0
+          )
         labels: {severity: critical}
         annotations:
           summary: "An unclean leader election may have lost committed records."
@@ -273,6 +325,20 @@ groups:
         annotations:
           summary: "Group {{ $labels.consumergroup }} has members, but does not advance in topic {{ $labels.topic }}."
           runbook: docs/runbook.md#gregorconsumergroupstuck
+      - alert: GregorConsumerLagUnknown
+        expr: |
+          group by (cluster_id, node_id) (
+            (
+              gregor_group_lag_unknown_partitions > 0
+              or gregor_group_coordinator_partitions_loading + gregor_group_coordinator_partitions_unresponsive > 0
+            )
+            * on (job, instance) group_left (cluster_id, node_id) gregor_info
+          )
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot measure the lag of some groups that it coordinates."
+          runbook: docs/runbook.md#gregorconsumerlagunknown
       - alert: GregorLongTransaction
         expr: |
           (gregor_transaction_oldest_seconds > 900)
