@@ -1,5 +1,6 @@
 # shellcheck shell=bash
-# The dashboard and the alert rules, with a real Prometheus that scrapes three nodes; sourced by run.
+# The dashboard and the alert rules, with a real Prometheus that scrapes real clusters; sourced by run.
+# monitoring/main.go describes the parts "dashboard" and "outages".
 
 # unpack_prometheus does not install Debian's package, because that would start a server on all interfaces.
 unpack_prometheus() {
@@ -8,8 +9,14 @@ unpack_prometheus() {
   PATH=$WORK/prometheus/usr/bin:$PATH
 }
 
+choose_parts rules dashboard outages || return
 check "Prometheus is available" eval 'need ip:iproute2 && unpack_prometheus'
-check "promtool accepts the alert rules" promtool check rules --lint=all --lint-fatal ../deploy/monitoring/alerts.yaml
-check "the unit tests of the alert rules pass" promtool test rules ../deploy/monitoring/alerts.test.yaml
-check "the monitoring checks build" go build -o "$WORK/monitoring" ./monitoring
-counted unshare --map-root-user --mount --net "$WORK/monitoring" "$GREGOR" ../deploy/monitoring "$WORK/monitoring-data"
+if has_part rules; then
+  check "promtool accepts the alert rules" promtool check rules --lint=all --lint-fatal ../deploy/monitoring/alerts.yaml
+  check "the unit tests of the alert rules pass" promtool test rules ../deploy/monitoring/alerts.test.yaml
+fi
+if has_part dashboard || has_part outages; then
+  check "the monitoring checks build" go build -o "$WORK/monitoring" ./monitoring
+  LIMIT=${LONG:+2400} counted unshare --map-root-user --mount --net \
+    "$WORK/monitoring" "$GREGOR" ../deploy/monitoring "$WORK/monitoring-data" "${CHOSEN_PARTS[@]}"
+fi

@@ -4,90 +4,148 @@ package main
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
+	"strings"
 	"syscall"
 )
 
-const clusterID = "MkU3OEVBNTcwNTJENDM2Qg"
+// A layout is the number of nodes of each role. A single combined node has no controller listener, like a plain
+// "gregor serve".
+type layout struct{ combined, controllers, brokers int }
 
-type cluster struct{ nodes []*node }
-
-type node struct {
-	broker, http string
-	logDir       string // on a tmpfs of its own
-	process      *exec.Cmd
+func (l layout) String() string {
+	var parts []string
+	for _, role := range []struct {
+		count int
+		name  string
+	}{{l.combined, "combined"}, {l.controllers, "controller-only"}, {l.brokers, "broker-only"}} {
+		if role.count > 0 {
+			parts = append(parts, fmt.Sprint(role.count, " ", role.name))
+		}
+	}
+	return strings.Join(parts, " + ")
 }
 
-// startCluster starts three combined nodes that share a folder as their tier, and waits until they are ready. The
-// metadata logs are on the normal disk, because a node exits if it cannot write its metadata log.
-func startCluster(ctx context.Context, gregor, work string) (*cluster, error) {
-	c := &cluster{}
-	for id := 1; id <= 3; id++ {
-		dir := filepath.Join(work, strconv.Itoa(id))
-		n := &node{broker: fmt.Sprintf("127.0.0.%d:9092", id), http: fmt.Sprintf("127.0.0.%d:9644", id), logDir: filepath.Join(dir, "logs")}
-		if err := os.MkdirAll(n.logDir, 0o755); err != nil {
-			return nil, err
-		}
-		if err := syscall.Mount("tmpfs", n.logDir, "tmpfs", 0, "size=256m"); err != nil {
-			return nil, fmt.Errorf("mounting %s: %w", n.logDir, err)
-		}
-		args := []string{"serve", "--node-id", strconv.Itoa(id), "--cluster-id", clusterID, "--data", n.logDir, "--http", n.http}
-		for _, setting := range []string{
-			"process.roles=broker,controller",
-			fmt.Sprintf("listeners=PLAINTEXT://%s,CONTROLLER://127.0.0.%d:9093", n.broker, id),
-			"controller.listener.names=CONTROLLER",
-			"controller.quorum.voters=1@127.0.0.1:9093,2@127.0.0.2:9093,3@127.0.0.3:9093",
-			"metadata.log.dir=" + filepath.Join(dir, "metadata"),
-			"offsets.topic.num.partitions=3",
-			"transaction.state.log.num.partitions=3",
-			"group.initial.rebalance.delay.ms=0",
-			"gregor.tier=file://" + filepath.Join(work, "tier"),
-			"rlmm.config.remote.log.metadata.topic.num.partitions=3",
-			// Records are uploaded and leave the local disk within seconds.
-			"gregor.tier.upload.lag.max.ms=500",
-			"log.initial.task.delay.ms=0",
-			"log.retention.check.interval.ms=500",
-		} {
-			args = append(args, "--set", setting)
-		}
-		var err error
-		if n.process, err = start(ctx, gregor, args...); err != nil {
-			return nil, err
+// A cluster is a set of gregor processes.
+type cluster struct {
+	layout
+	id    string
+	nodes []*node // the voters come first
+}
+
+type node struct {
+	id             int32
+	voter, broker  bool
+	host, dir      string
+	gregor         string   // the binary
+	args, settings []string // of the command
+	process        *exec.Cmd
+}
+
+func (n *node) address() string { return n.host + ":9092" }
+
+func (n *node) http() string { return n.host + ":9644" }
+
+func (n *node) logDir() string { return filepath.Join(n.dir, "logs") }
+
+// newCluster configures a cluster without starting it. Its nodes listen on 127.0.NUMBER.ID.
+func newCluster(gregor, work string, number int, l layout) *cluster {
+	c := &cluster{layout: l, id: base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "monitoring-%05d", number))}
+	var voters []string
+	for i := range l.combined + l.controllers + l.brokers {
+		n := &node{id: int32(i + 1), voter: i < l.combined+l.controllers, gregor: gregor, host: fmt.Sprintf("127.0.%d.%d", number, i+1)}
+		n.broker, n.dir = i < l.combined || !n.voter, filepath.Join(work, n.host)
+		n.args = []string{"serve", "--node-id", strconv.Itoa(i + 1), "--cluster-id", c.id, "--data", n.logDir(), "--http", n.http()}
+		if n.voter {
+			voters = append(voters, fmt.Sprintf("%d@%s:9093", n.id, n.host))
 		}
 		c.nodes = append(c.nodes, n)
 	}
 	for _, n := range c.nodes {
-		if out, err := exec.CommandContext(ctx, gregor, "health", "--http", n.http, "--wait", "--timeout", "1m").CombinedOutput(); err != nil {
-			return nil, fmt.Errorf("the node at %s did not start: %s", n.broker, out)
+		clients, controller := "PLAINTEXT://"+n.address(), "CONTROLLER://"+n.host+":9093"
+		switch {
+		case len(c.nodes) == 1:
+			n.settings = []string{"listeners=" + clients}
+			continue
+		case !n.broker:
+			n.settings = []string{"process.roles=controller", "listeners=" + controller}
+		case !n.voter:
+			n.settings = []string{"process.roles=broker", "listeners=" + clients}
+		default:
+			n.settings = []string{"process.roles=broker,controller", "listeners=" + clients + "," + controller}
+		}
+		n.settings = append(n.settings, "controller.listener.names=CONTROLLER", "controller.quorum.voters="+strings.Join(voters, ","))
+	}
+	return c
+}
+
+// where returns the nodes for which a condition holds.
+func (c *cluster) where(holds func(*node) bool) []*node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return !holds(n) })
+}
+
+func isVoter(n *node) bool { return n.voter }
+
+func isBroker(n *node) bool { return n.broker }
+
+// startNodes starts nodes concurrently, and waits until they are ready.
+func startNodes(ctx context.Context, nodes []*node) (err error) {
+	for _, n := range nodes {
+		args := slices.Clone(n.args)
+		for _, setting := range n.settings {
+			args = append(args, "--set", setting)
+		}
+		if n.process, err = start(ctx, n.gregor, args...); err != nil {
+			return err
 		}
 	}
-	return c, nil
-}
-
-func (c *cluster) httpAddresses() (addresses []string) {
-	for _, n := range c.nodes {
-		addresses = append(addresses, n.http)
+	for _, n := range nodes {
+		if out, err := exec.CommandContext(ctx, n.gregor, "health", "--http", n.http(), "--wait", "--timeout", "2m").CombinedOutput(); err != nil {
+			return fmt.Errorf("the node at %s did not start: %s", n.host, out)
+		}
 	}
-	return addresses
+	return nil
 }
 
-// stop sends the signal and waits for the process to end.
-func (n *node) stop(signal syscall.Signal) {
-	_ = n.process.Process.Signal(signal)
-	_ = n.process.Wait()
+// signalNodes sends a signal to all nodes at once. It waits for the processes if the signal ends them.
+func signalNodes(signal syscall.Signal, nodes ...*node) {
+	for _, n := range nodes {
+		_ = n.process.Process.Signal(signal)
+	}
+	if signal == syscall.SIGSTOP || signal == syscall.SIGCONT {
+		return
+	}
+	for _, n := range nodes {
+		_ = n.process.Wait()
+	}
+}
+
+// mountSmallDisk puts the log directory on a tmpfs of its own. The metadata log stays on the normal disk, because a node
+// exits if it cannot write it.
+func (n *node) mountSmallDisk() error {
+	if err := os.MkdirAll(n.logDir(), 0o755); err != nil {
+		return err
+	}
+	if err := syscall.Mount("tmpfs", n.logDir(), "tmpfs", 0, "size=256m"); err != nil {
+		return fmt.Errorf("mounting %s: %w", n.logDir(), err)
+	}
+	n.settings = append(n.settings, "metadata.log.dir="+filepath.Join(n.dir, "metadata"))
+	return nil
 }
 
 // fillDisk creates a file that leaves 8 MiB free, which is less than the broker's reserve, and returns its path.
 func (n *node) fillDisk() (string, error) {
 	var fs syscall.Statfs_t
-	if err := syscall.Statfs(n.logDir, &fs); err != nil {
+	if err := syscall.Statfs(n.logDir(), &fs); err != nil {
 		return "", err
 	}
-	f, err := os.Create(filepath.Join(n.logDir, "filler"))
+	f, err := os.Create(filepath.Join(n.logDir(), "filler"))
 	if err != nil {
 		return "", err
 	}

@@ -46,18 +46,36 @@ func readPanels(path string) ([]panel, error) {
 	return panels, nil
 }
 
+// withVariables replaces the dashboard's variables in a query, as Grafana does when all topics and groups are selected.
+func withVariables(expr string, c *cluster) string {
+	return strings.NewReplacer("$cluster", c.id, "$topic", ".*", "$group", ".*", "$__rate_interval", "1m").Replace(expr)
+}
+
+// showsNoZero checks that each result of the panel's queries is either missing or above 0.
+func (p panel) showsNoZero(server prometheus, c *cluster) error {
+	for _, t := range p.Targets {
+		samples, err := server.query(withVariables(t.Expr, c))
+		if err != nil {
+			return fmt.Errorf("%s: %w", t.Expr, err)
+		}
+		if slices.ContainsFunc(samples, func(s sample) bool { return s.Value[1] == "0" }) {
+			return fmt.Errorf("the panel %s shows 0", p.Title)
+		}
+	}
+	return nil
+}
+
 // positivePanels must show a value above 0. Their series exist as soon as the topic does, even if nothing is uploaded
 // or read.
 var positivePanels = []string{"Tier throughput"}
 
 // hasData checks that each query returns a number, and that its series have the labels that the legend shows.
-func (p panel) hasData(server prometheus) error {
+func (p panel) hasData(server prometheus, c *cluster) error {
 	if len(p.Targets) == 0 {
 		return fmt.Errorf("the panel has no query")
 	}
-	variables := strings.NewReplacer("$cluster", clusterID, "$topic", ".*", "$group", ".*", "$__rate_interval", "1m")
 	for _, t := range p.Targets {
-		samples, err := server.query(variables.Replace(t.Expr))
+		samples, err := server.query(withVariables(t.Expr, c))
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.Expr, err)
 		}

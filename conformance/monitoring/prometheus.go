@@ -24,7 +24,7 @@ func startPrometheus(ctx context.Context, rulesFile, work string, targets []stri
 		return "", err
 	}
 	rules = regexp.MustCompile(`(?m)^( +for:) .*$`).ReplaceAll(rules, []byte("$1 1s"))
-	config := fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 500ms}
+	config := fmt.Sprintf(`global: {scrape_interval: 1s, evaluation_interval: 1s}
 rule_files: [alerts.yaml]
 scrape_configs:
   - job_name: any-name
@@ -72,16 +72,19 @@ func (p prometheus) query(expr string) ([]sample, error) {
 	return data.Result, err
 }
 
-// firing returns a summary for each alert that fires. It fails unless every rule was evaluated without an error.
-func (p prometheus) firing() (map[string]string, error) {
+// An alert is one instance of an alerting rule.
+type alert struct {
+	State               string
+	Labels, Annotations map[string]string
+}
+
+// firing returns the alerts that fire. It fails unless every rule was evaluated without an error.
+func (p prometheus) firing() (list []alert, _ error) {
 	var data struct {
 		Groups []struct {
 			Rules []struct {
 				Name, Health, LastError string
-				Alerts                  []struct {
-					State       string
-					Annotations map[string]string
-				}
+				Alerts                  []alert
 			}
 		}
 	}
@@ -91,7 +94,6 @@ func (p prometheus) firing() (map[string]string, error) {
 	if len(data.Groups) == 0 {
 		return nil, errors.New("no rules are loaded")
 	}
-	summaries := map[string]string{}
 	for _, g := range data.Groups {
 		for _, r := range g.Rules {
 			if r.Health != "ok" {
@@ -99,10 +101,10 @@ func (p prometheus) firing() (map[string]string, error) {
 			}
 			for _, a := range r.Alerts {
 				if a.State == "firing" {
-					summaries[r.Name] = a.Annotations["summary"]
+					list = append(list, a)
 				}
 			}
 		}
 	}
-	return summaries, nil
+	return list, nil
 }

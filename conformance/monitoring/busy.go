@@ -1,0 +1,70 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// checkBusyCluster puts load on three combined nodes that share a folder as their tier. It checks that every panel has
+// data, and then fills a disk and shuts a node down.
+func (s *suite) checkBusyCluster(ctx context.Context, c *cluster) error {
+	for _, n := range c.nodes {
+		if err := n.mountSmallDisk(); err != nil {
+			return err
+		}
+		n.settings = append(n.settings,
+			"offsets.topic.num.partitions=3",
+			"transaction.state.log.num.partitions=3",
+			"group.initial.rebalance.delay.ms=0",
+			"gregor.tier=file://"+filepath.Join(s.work, "tier"),
+			"rlmm.config.remote.log.metadata.topic.num.partitions=3",
+			// Records are uploaded and leave the local disk within seconds.
+			"gregor.tier.upload.lag.max.ms=500",
+			"log.initial.task.delay.ms=0",
+			"log.retention.check.interval.ms=500",
+		)
+	}
+	if err := startNodes(ctx, c.nodes); err != nil {
+		return err
+	}
+	defer signalNodes(syscall.SIGKILL, c.nodes...)
+	stopLoad, err := startLoad(ctx, c.nodes[0].address())
+	if err != nil {
+		return err
+	}
+	defer stopLoad()
+
+	for _, panel := range s.panels {
+		report("the panel "+panel.Title+" has data", eventually(func() error { return panel.hasData(s.prometheus, c) }))
+	}
+	firing := func(name string, want []string, allowed ...string) {
+		report(name, eventually(func() error { return s.wantAlerts(c, want, allowed...) }))
+	}
+	firing("no alert fires for a healthy cluster", nil)
+
+	filler, err := c.nodes[2].fillDisk()
+	if err != nil {
+		return err
+	}
+	firing("alerts fire for a full disk", []string{"GregorDiskFull", "GregorDiskAlmostFull", "GregorNodeNotReady", "GregorUnderReplicatedPartitions"},
+		"GregorOfflineReplicas")
+	if err := os.Remove(filler); err != nil {
+		return err
+	}
+	firing("they end when the disk has space again", nil)
+	stopLoad()
+
+	signalNodes(syscall.SIGTERM, c.nodes[2])
+	firing("alerts fire for under-replicated partitions",
+		[]string{"GregorNodeDown", "GregorVoterUnreachable", "GregorBrokerFenced", "GregorUnderReplicatedPartitions"})
+	signalNodes(syscall.SIGKILL, c.nodes[1])
+	firing("alerts fire for a lost quorum", lostQuorumAlerts,
+		"GregorTierMetadataFailing", "GregorTierPartitionsFailing") // if __remote_log_metadata has been unavailable for 30 seconds
+	signalNodes(syscall.SIGKILL, c.nodes[0])
+	firing("alerts fire when all nodes are down", lostClusterAlerts)
+	return nil
+}
