@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,7 +20,7 @@ import (
 
 // consumeFlags are the flags of gregor consume that do not map directly to an option.
 type consumeFlags struct {
-	from, to, grep, format              string
+	from, to, format                    string
 	fromBeginning, toEnd, regex, follow bool
 	share                               shareFlags
 	decoding                            decodingFlags
@@ -79,7 +78,7 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 			return flags.decoding.finish(cmd, consume(cmd, o, encode, &flags.decoding))
 		},
 	}
-	setExitPolicy(cmd, oneIfFailed, "0 if all records were read, 1 if corrupt records were skipped, --filter failed for a record or the command failed, 2 for misuse.")
+	setExitPolicy(cmd, oneIfFailed, "0 if all records were read, 1 if corrupt records were skipped, --filter or --grep failed for a record or the command failed, 2 for misuse.")
 	addBrokerFlags(cmd, &o.Brokers)
 	flags.output, flags.timeout = addOutputFlags(cmd), addTimeoutFlag(cmd, defaultTimeout)
 	cmd.Flag("json").Usage = "print one JSON object per line, with keys, values and header values in base64"
@@ -91,7 +90,6 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	f.BoolVarP(&flags.toEnd, "to-end", "e", false, "exit at the current end of the log instead of waiting for new records")
 	f.Int64Var(&o.Tail, "tail", 0, "print the last `N` records of all partitions together, oldest first, and exit")
 	f.BoolVar(&flags.follow, "follow", false, "after --tail, wait for new records")
-	f.StringVar(&flags.grep, "grep", "", "print only records whose key, value or header (as name=value) matches this regular `expression`")
 	f.Int64VarP(&o.Count, "count", "n", 0, "exit after this many records")
 	addFlagAliases(cmd, "count", "max-messages", "num")
 	f.Int32VarP(&o.Partition, "partition", "p", -1, "read only this partition; -1 reads all")
@@ -180,11 +178,6 @@ func (f *consumeFlags) selectRecords(cmd *cobra.Command, o *records.ConsumeOptio
 		}
 		if o.To.Before(o.From) {
 			return fmt.Errorf("--to %s is before --from %s", f.to, f.from)
-		}
-	}
-	if changed("grep") {
-		if o.Grep, err = regexp.Compile(f.grep); err != nil {
-			return fmt.Errorf("--grep: %w", err)
 		}
 	}
 	return nil

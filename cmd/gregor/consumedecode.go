@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -14,31 +15,40 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/filter"
 	"github.com/gregor-kafka/gregor/internal/client/search"
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
 
 const decodingHelp = `--filter takes a condition on key, value, headers, topic, partition, offset and timestamp, in the syntax of
-expr-lang.org. Numbers are exact, and a record without a field does not match. --decode prints Avro, Protobuf,
-numbers and Kafka's internal topics as JSON. The flags for formats and schemas imply it; with --decode=false
-they apply only to --filter.`
+expr-lang.org. Numbers are exact, and a record without a field does not match. A record that cannot be decoded
+or compared is reported. --grep searches both the bytes and the decoded form.
+
+--decode prints Avro, Protobuf, numbers and Kafka's internal topics as JSON. The flags for formats and schemas
+imply it; with --decode=false they apply only to --filter and --grep. On a terminal, or with --readable, dates,
+times and Debezium's decimals appear as such. -o json has that form in keyReadable and valueReadable.`
 
 // decodingFlags are the flags of gregor consume that decode and filter records.
 type decodingFlags struct {
-	expression             string
-	decode                 bool
+	expression, pattern    string
+	decode, readable       bool
 	keyFormat, valueFormat string
 	schemas                decode.Sources
 
 	// An interrupt does not cancel ctx, because a record that failed for that reason would still be committed.
 	ctx                   context.Context
 	decoder               *decode.Decoder
+	keyTree, valueTree    typed.Builder
 	notify                func(string)
-	unfiltered, undecoded int64 // records that failed
+	unfiltered, undecoded int64  // records that failed
+	warned                bool   // the decoder's warning has been printed
+	filterFlags           string // names the flags that select records
 }
 
 func (f *decodingFlags) add(cmd *cobra.Command) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.expression, "filter", "", "print only records that satisfy this `expression`, such as 'value.total > 100'")
+	flags.StringVar(&f.pattern, "grep", "", "print only records whose key, value or header (as name=value) matches this regular `expression`")
+	flags.BoolVar(&f.readable, "readable", false, "decode, and print dates, times, decimals and union branches for people; the default with --decode on a terminal")
 	flags.BoolVar(&f.decode, "decode", false, "print keys and values in their decoded form")
 	flags.StringVar(&f.keyFormat, "key-format", "auto", "`format` of the keys; see --value-format")
 	flags.StringVar(&f.valueFormat, "value-format", "auto", "`format` of the values: json, text, bytes, a number such as int64, uuid, avro:NAME or protobuf:NAME")
@@ -56,12 +66,23 @@ func (f *decodingFlags) open(cmd *cobra.Command, o *records.ConsumeOptions) erro
 	if changed("filter") && strings.TrimSpace(f.expression) == "" {
 		return errors.New("--filter is empty: give an expression, or leave the flag out")
 	}
+	hasFormat := slices.ContainsFunc([]string{"key-format", "value-format", "schema", "schema-registry"}, changed)
 	if !changed("decode") {
-		f.decode = slices.ContainsFunc([]string{"key-format", "value-format", "schema", "schema-registry"}, changed)
+		f.decode = hasFormat || f.readable
 	}
-	if !f.decode && f.expression == "" {
-		return nil
+	if !changed("readable") {
+		f.readable = isTerminal(cmd.OutOrStdout())
 	}
+	f.ctx = context.WithoutCancel(cmd.Context())
+	if f.decode || f.expression != "" || hasFormat && changed("grep") {
+		if err := f.openDecoder(changed); err != nil {
+			return err
+		}
+	}
+	return f.openFilter(changed, o)
+}
+
+func (f *decodingFlags) openDecoder(changed func(string) bool) error {
 	catalog, err := decode.Open(f.schemas)
 	if err != nil {
 		return err
@@ -76,17 +97,40 @@ func (f *decodingFlags) open(cmd *cobra.Command, o *records.ConsumeOptions) erro
 	if f.decoder, err = catalog.Decoder(f.keyFormat, f.valueFormat); err != nil {
 		return fmt.Errorf("--key-format or --value-format: %w", err)
 	}
-	f.ctx = context.WithoutCancel(cmd.Context())
-	if f.expression == "" {
-		return nil
-	}
+	return nil
+}
+
+func (f *decodingFlags) openFilter(changed func(string) bool, o *records.ConsumeOptions) error {
 	selected, err := filter.New("", f.expression, f.decoder)
 	if err != nil {
 		return fmt.Errorf("--filter: %w", err)
 	}
-	o.Filter = func(r *kgo.Record) (bool, error) { return selected.Match(f.ctx, r) }
-	o.OnFilterError = func(r *kgo.Record, err error) { f.count(&f.unfiltered, r, "--filter failed: "+err.Error()) }
+	if changed("grep") {
+		pattern, err := regexp.Compile(f.pattern)
+		if err != nil {
+			return fmt.Errorf("--grep: %w", err)
+		}
+		selected = selected.WithPattern(pattern, f.decoder)
+	}
+	if selected == nil {
+		return nil
+	}
+	given := slices.DeleteFunc([]string{"filter", "grep"}, func(name string) bool { return !changed(name) })
+	f.filterFlags = "--" + strings.Join(given, " or --")
+	o.Filter = func(r *kgo.Record) (bool, error) {
+		defer f.warn()
+		return selected.Match(f.ctx, r)
+	}
+	o.OnFilterError = func(r *kgo.Record, err error) { f.count(&f.unfiltered, r, f.filterFlags+" failed: "+err.Error()) }
 	return nil
+}
+
+// warn prints the decoder's warning once.
+func (f *decodingFlags) warn() {
+	if warning := f.decoder.Warning(); warning != "" && !f.warned {
+		f.warned = true
+		f.notify(human.Printable(warning))
+	}
 }
 
 // count adds a record to a counter of failures, and reports the first one.
@@ -97,8 +141,10 @@ func (f *decodingFlags) count(failures *int64, r *kgo.Record, reason string) {
 	}
 }
 
-func (f *decodingFlags) decodeRecord(r *kgo.Record) (key, value decode.Value) {
-	key, value = f.decoder.Key(f.ctx, r.Topic, r.Key), f.decoder.Value(f.ctx, r.Topic, r.Key, r.Value)
+// decodeRecord returns results that are valid until its next call.
+func (f *decodingFlags) decodeRecord(r *kgo.Record) (key, value decode.Result) {
+	key, value = f.decoder.Decode(f.ctx, &f.keyTree, r, decode.Key), f.decoder.Decode(f.ctx, &f.valueTree, r, decode.Value)
+	f.warn()
 	if value.Error != "" {
 		f.count(&f.undecoded, r, "cannot decode the value: "+value.Error)
 	} else if key.Error != "" {
@@ -115,9 +161,20 @@ func (f *decodingFlags) text(encode records.Encoder) records.Encoder {
 	return func(dst []byte, r *kgo.Record) []byte {
 		key, value := f.decodeRecord(r)
 		decoded := *r
-		decoded.Key, decoded.Value = search.Decoded(key).Bytes(r.Key), search.Decoded(value).Bytes(r.Value)
+		decoded.Key, decoded.Value = f.printed(key, r.Key), f.printed(value, r.Value)
 		return encode(dst, &decoded)
 	}
+}
+
+// printed returns the JSON of a key or value on one line, or data if it has no JSON.
+func (f *decodingFlags) printed(r decode.Result, data []byte) []byte {
+	switch {
+	case !r.Structured():
+		return data
+	case f.readable:
+		return r.Value.AppendJSON(nil, typed.Readable)
+	}
+	return r.Value.AppendJSON(nil, typed.Plain)
 }
 
 // json returns the encoder for -o json.
@@ -137,7 +194,7 @@ func (f *decodingFlags) finish(cmd *cobra.Command, err error) error {
 		fmt.Fprintf(cmd.ErrOrStderr(), "printed %s without decoding\n", human.Count(f.undecoded, "record"))
 	}
 	if f.unfiltered > 0 {
-		err = errors.Join(err, fmt.Errorf("skipped %s for which --filter failed", human.Count(f.unfiltered, "record")))
+		err = errors.Join(err, fmt.Errorf("skipped %s for which %s failed", human.Count(f.unfiltered, "record"), f.filterFlags))
 	}
 	return err
 }

@@ -62,7 +62,7 @@ func downloadMessages(r *request) (*page, error) {
 		return nil, err
 	}
 	defer release()
-	d := &download{searchState: searchState{r: r, query: f.query}, form: f, format: format}
+	d := &download{searchState: searchState{r: r, query: f.query, decoder: f.decoder}, form: f, format: format}
 	records, err := d.step(searchMoment)
 	if err != nil {
 		return nil, err
@@ -145,7 +145,11 @@ func (d *download) missed() string {
 		reasons = append(reasons, fmt.Sprintf("%s could not be read (first: %s)", plural(d.Skipped, "offset"), d.firstGap))
 	}
 	if d.Failed > 0 {
-		reasons = append(reasons, fmt.Sprintf("the expression failed for %s (first: %s)", plural(d.Failed, "record"), shorten(1000, d.firstFailure)))
+		what := "the expression"
+		if d.form.Filter == "" {
+			what = "decoding"
+		}
+		reasons = append(reasons, fmt.Sprintf("%s failed for %s (first: %s)", what, plural(d.Failed, "record"), shorten(1000, d.firstFailure)))
 	}
 	return strings.Join(reasons, "; ")
 }

@@ -13,6 +13,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/client/search"
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 const csvColumns = "topic,partition,offset,timestamp,key,keyFormat,value,valueFormat,headers\r\n"
@@ -23,9 +25,9 @@ func (f *messageForm) appendCSV(ctx context.Context, dst []byte, r *kgo.Record) 
 	if r.Timestamp.UnixMilli() >= 0 {
 		dst = r.Timestamp.UTC().AppendFormat(dst, "2006-01-02T15:04:05.000Z")
 	}
-	key, value := f.decode(ctx, r)
-	for _, v := range []decode.Value{key, value} {
-		dst = appendCSVCell(append(dst, ','), strings.TrimSpace(string(v.JSON))+v.Text+hex.EncodeToString(v.Bytes))
+	key, value := f.decoder.Record(ctx, r)
+	for _, v := range []decode.Result{key, value} {
+		dst = appendCSVCell(append(dst, ','), csvText(v))
 		dst = append(append(dst, ','), v.Format...)
 	}
 	var line struct{ Headers json.RawMessage }
@@ -33,6 +35,16 @@ func (f *messageForm) appendCSV(ctx context.Context, dst []byte, r *kgo.Record) 
 		_ = json.Unmarshal(records.AppendJSON(nil, &kgo.Record{Headers: r.Headers}), &line) // AppendJSON writes valid JSON
 	}
 	return append(appendCSVCell(append(dst, ','), string(line.Headers)), "\r\n"...)
+}
+
+func csvText(r decode.Result) string {
+	switch {
+	case r.Structured():
+		return strings.TrimSpace(string(search.ExportedJSON(r)))
+	case r.Value.Kind() == typed.Bytes:
+		return hex.EncodeToString(r.Value.Data())
+	}
+	return string(r.Value.Data())
 }
 
 // appendCSVCell appends a quoted cell. An apostrophe precedes text that a spreadsheet would run as a formula.

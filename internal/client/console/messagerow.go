@@ -4,12 +4,11 @@ import (
 	"bytes"
 	"context"
 	"net/http"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/client/filter"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 )
 
@@ -21,21 +20,20 @@ type recordLimits struct {
 }
 
 var (
-	rowLimits       = recordLimits{valueLimits{400, 40, 64}, valueLimits{2000, 240, 192}, 8, 100}
-	permalinkLimits = recordLimits{valueLimits{16 << 10, 1000, 4 << 10}, valueLimits{128 << 10, 12000, 16 << 10}, 200, 1000}
+	rowLimits       = recordLimits{valueLimits{60, 400, 40, 64}, valueLimits{200, 2000, 240, 192}, 8, 100}
+	permalinkLimits = recordLimits{valueLimits{0, 16 << 10, 1000, 4 << 10}, valueLimits{0, 128 << 10, 12000, 16 << 10}, 200, 1000}
 )
 
 // A shownRecord is a record, prepared for a template. It does not refer to the record's memory.
 type shownRecord struct {
-	Partition                int32
-	Offset                   int64
-	Time                     string // in UTC, with milliseconds
-	URL                      string
-	Size                     int // of the key, the value and the headers
-	KeyPreview, ValuePreview string
-	Key, Value               shownValue
-	Headers                  []shownHeader
-	MoreHeaders              int
+	Partition   int32
+	Offset      int64
+	Time        string // in UTC, with milliseconds
+	URL         string
+	Size        int // of the key, the value and the headers
+	Key, Value  shownValue
+	Headers     []shownHeader
+	MoreHeaders int
 }
 
 type shownHeader struct {
@@ -43,16 +41,10 @@ type shownHeader struct {
 	Kind        string // "null", "empty" or "bytes"; "" for text
 }
 
-// decode decodes the key and the value in the form's formats.
-func (f *messageForm) decode(ctx context.Context, r *kgo.Record) (key, value decode.Value) {
-	return f.decoder.Key(ctx, r.Topic, r.Key), f.decoder.Value(ctx, r.Topic, r.Key, r.Value)
-}
-
 func (f *messageForm) show(ctx context.Context, r *kgo.Record, limits recordLimits) *shownRecord {
-	key, value := f.decode(ctx, r)
+	key, value := f.decoder.Record(ctx, r)
 	s := &shownRecord{
 		Partition: r.Partition, Offset: r.Offset, Time: unknown, URL: f.recordURL(r.Partition, r.Offset), Size: len(r.Key) + len(r.Value),
-		KeyPreview: previewValue(key, 60), ValuePreview: previewValue(value, 200),
 		Key: showValue(key, r.Key, limits.key), Value: showValue(value, r.Value, limits.value),
 		MoreHeaders: max(0, len(r.Headers)-limits.headers),
 	}
@@ -76,23 +68,23 @@ func (f *messageForm) showRows(ctx context.Context, list []*kgo.Record) (rows []
 }
 
 func showHeader(h kgo.RecordHeader, limit int) shownHeader {
-	s := shownHeader{Name: previewValue(decode.Value{Text: h.Key}, limit)}
+	s := shownHeader{Name: previewText([]byte(h.Key), limit)}
 	switch {
 	case h.Value == nil:
 		s.Kind = "null"
 	case len(h.Value) == 0:
 		s.Kind = "empty"
-	case !utf8.Valid(h.Value) || bytes.IndexByte(h.Value, 0) >= 0:
-		s.Kind, s.Value = "bytes", previewValue(decode.Value{Bytes: h.Value}, limit)
+	case filter.HeaderIsBinary(h.Value):
+		s.Kind, s.Value = "bytes", previewHex(h.Value, limit)
 	default:
-		s.Value = previewValue(decode.Value{Text: string(h.Value[:min(len(h.Value), limit+1)])}, limit)
+		s.Value = previewText(h.Value, limit)
 	}
 	return s
 }
 
 // appendJSON appends a record as the line that `gregor consume --decode -o json` prints.
 func (f *messageForm) appendJSON(ctx context.Context, dst []byte, r *kgo.Record) []byte {
-	key, value := f.decode(ctx, r)
+	key, value := f.decoder.Record(ctx, r)
 	return search.AppendJSON(dst, r, key, value)
 }
 

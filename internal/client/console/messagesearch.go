@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 )
 
@@ -15,8 +16,9 @@ const maxShownGaps = 5
 // A searchState is a search across all of its pages and steps. Its counts travel in its cursor, so that the last page
 // still knows what the earlier ones have missed.
 type searchState struct {
-	r     *request
-	query search.Query
+	r       *request
+	query   search.Query
+	decoder *decode.Decoder
 
 	Scanned, Matched, Failed  int64
 	Skipped, Unstable         int64 // see search.Result
@@ -28,7 +30,7 @@ type searchState struct {
 
 // newSearch starts a search, or continues it at a result of Cursor.
 func (r *request) newSearch(f *messageForm, cursor string) (s *searchState, err error) {
-	s = &searchState{r: r, query: f.query}
+	s = &searchState{r: r, query: f.query, decoder: f.decoder}
 	s.query.Cursor, err = splitCursor(cursor, s.counts()...)
 	return s, err
 }
@@ -65,6 +67,9 @@ func (s *searchState) add(p search.Progress) {
 // Complete reports whether the search has read and evaluated every record of its range.
 func (s *searchState) Complete() bool { return s.Finished && s.Skipped == 0 && s.Failed == 0 }
 
+// Warning says why records of this page, including those that did not match, may have been decoded wrongly.
+func (s *searchState) Warning() string { return s.decoder.Warning() }
+
 // Stuck reports whether only unavailable partitions are left to read.
 func (s *searchState) Stuck() bool { return s.Stopped == search.StoppedUnavailable }
 
@@ -91,6 +96,7 @@ type searchReport struct {
 	Matched         int64        `json:"matched"`
 	Failed          int64        `json:"failed"`
 	FirstFailure    string       `json:"firstFailure,omitempty"` // of this page
+	Warning         string       `json:"warning,omitempty"`      // of this page
 	OffsetsDone     int64        `json:"offsetsDone"`
 	OffsetsTotal    int64        `json:"offsetsTotal"`
 	OffsetsSkipped  int64        `json:"offsetsSkipped"`
@@ -103,7 +109,7 @@ func (s *searchState) report(last *search.Result) searchReport {
 	if stopped == "" && s.Failed > 0 {
 		stopped = "failures"
 	}
-	return searchReport{s.Complete(), stopped, s.Cursor(), s.Scanned, s.Matched, s.Failed, last.FirstFailure,
+	return searchReport{s.Complete(), stopped, s.Cursor(), s.Scanned, s.Matched, s.Failed, last.FirstFailure, s.Warning(),
 		s.OffsetsDone, s.OffsetsTotal, s.Skipped, s.Unstable, append([]search.Gap{}, last.Gaps...)}
 }
 

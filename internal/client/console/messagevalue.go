@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
 
@@ -14,51 +15,53 @@ const maxIndentedDepth = 12
 
 // valueLimits say how much of a key or value a page shows.
 type valueLimits struct {
-	text   int // bytes of text, or of JSON with its indentation
-	pieces int // of JSON, because each one costs markup
-	hex    int // bytes of binary data
+	preview int // bytes
+	text    int // bytes of text, or of JSON with its indentation
+	pieces  int // of JSON, because each one costs markup
+	hex     int // bytes of binary data
 }
 
 // A shownValue is a key or value, prepared for the template "value".
 type shownValue struct {
-	Format, Schema, Error string
-	Size                  int // before decoding
-	Pieces                []valuePiece
-	Hex                   bool // the pieces are a hex dump
-	Cut                   bool // the pieces are only the beginning
+	Format, Schema string
+	Error, Warning string
+	Preview        string // the beginning on one line; "" for null and for empty data
+	Size           int    // before decoding
+	Pieces         []valuePiece
+	Hex            bool // the pieces are a hex dump
+	Cut            bool // the pieces are only the beginning
 }
 
 // A valuePiece is text of one color.
 type valuePiece struct{ Class, Text string }
 
-func showValue(v decode.Value, raw []byte, limits valueLimits) shownValue {
-	s := shownValue{Format: v.Format, Schema: v.Schema, Error: v.Error, Size: len(raw)}
-	switch {
-	case len(v.JSON) > 0:
-		s.Pieces, s.Cut = indentJSON(v.JSON, limits)
-	case len(v.Bytes) > 0:
-		s.Hex, s.Cut = true, len(v.Bytes) > limits.hex
-		s.Pieces = []valuePiece{{Text: hexDump(v.Bytes[:min(len(v.Bytes), limits.hex)])}}
-	case v.Text != "":
-		s.Cut = len(v.Text) > limits.text
-		s.Pieces = []valuePiece{{Text: human.PrintableLines(shorten(limits.text, v.Text))}} // html/template would replace NUL
+// showValue prepares a key or value. A search finds all text that it shows, so a change here needs one in filter.search.
+func showValue(r decode.Result, raw []byte, limits valueLimits) shownValue {
+	s := shownValue{Format: r.Format, Schema: r.Schema, Error: r.Error, Warning: r.Warning, Size: len(raw)}
+	switch data := r.Value.Data(); {
+	case r.Structured():
+		data = r.Value.AppendJSON(nil, typed.Readable)
+		s.Preview = previewText(data, limits.preview)
+		s.Pieces, s.Cut = indentJSON(data, limits)
+	case len(data) == 0:
+	case r.Value.Kind() == typed.Bytes:
+		s.Preview, s.Hex, s.Cut = previewHex(data, limits.preview), true, len(data) > limits.hex
+		s.Pieces = []valuePiece{{Text: hexDump(data[:min(len(data), limits.hex)])}}
+	default:
+		s.Preview, s.Cut = previewText(data, limits.preview), len(data) > limits.text
+		s.Pieces = []valuePiece{{Text: human.PrintableLines(shorten(limits.text, string(data)))}} // html/template would replace NUL
 	}
 	return s
 }
 
-// previewValue returns the beginning of a key or value as one line. It returns "" for null and for empty data.
-func previewValue(v decode.Value, limit int) string {
-	switch {
-	case len(v.JSON) > 0:
-		var line []byte
-		for token, rest := nextJSONToken(v.JSON); len(token) > 0 && len(line) <= limit; token, rest = nextJSONToken(rest) {
-			line = append(line, token[:min(len(token), limit+1)]...)
-		}
-		return shorten(limit, string(line))
-	case len(v.Bytes) > 0:
-		return shorten(limit, fmt.Sprintf("% x", v.Bytes[:min(len(v.Bytes), limit/3+2)]))
-	}
-	return human.Printable(shorten(limit, v.Text))
+// previewText returns the beginning of text as one line.
+func previewText(data []byte, limit int) string {
+	return human.Printable(shorten(limit, string(data[:min(len(data), limit+1)])))
+}
+
+// previewHex returns the beginning of binary data in hexadecimal.
+func previewHex(data []byte, limit int) string {
+	return shorten(limit, fmt.Sprintf("% x", data[:min(len(data), limit/3+2)]))
 }
 
 // nextJSONToken splits valid JSON after its first token, and skips white space. The token is empty at the end.

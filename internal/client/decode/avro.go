@@ -5,41 +5,51 @@ import (
 	"errors"
 	"fmt"
 	"math"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 var errTruncated = errors.New("the data ends inside a value")
 
-// An avroReader converts Avro's binary encoding to JSON in one pass.
+// An avroReader reads Avro's binary encoding in one pass.
 //
 // The Avro library's decoder is not used, because it builds Go values without a limit on their total size, and a few
-// bytes can declare millions of them. Here, every value adds output, so the limits of jsonWriter also limit the time.
+// bytes can declare millions of them. Here, the limits of the builder also limit the time.
 type avroReader struct {
-	jsonWriter
+	*typed.Builder
 	data []byte // not yet read
 }
 
-// toJSON decodes all of data. A union is shown as its value, bytes as base64, a decimal as a number, and dates and times
-// as their underlying integers.
-func (t *avroType) toJSON(data []byte) ([]byte, error) {
-	r := avroReader{jsonWriter: newJSONWriter(len(data)), data: data}
-	r.value(t)
-	if r.err == nil && len(r.data) > 0 {
-		return nil, fmt.Errorf("%d unexpected bytes after the value", len(r.data))
+// read starts b, and adds the value that all of data encodes.
+func (t *avroType) read(b *typed.Builder, data []byte) {
+	b.Start(len(data))
+	r := avroReader{b, data}
+	r.value(t, "")
+	if err := b.Err(); err != nil {
+		b.Start(0)
+		b.Fail(fmt.Errorf("at byte %d: %w", len(data)-len(r.data), err))
+	} else if len(r.data) > 0 {
+		b.Fail(fmt.Errorf("%d unexpected bytes after the value", len(r.data)))
 	}
-	out, err := r.result()
-	if err != nil {
-		return nil, fmt.Errorf("at byte %d: %w", len(data)-len(r.data), err)
+}
+
+// readPayload is read for the data after a schema ID. Confluent's serializer writes top-level bytes without a length.
+func (t *avroType) readPayload(b *typed.Builder, payload []byte) {
+	if t.kind != "bytes" {
+		t.read(b, payload)
+		return
 	}
-	return out, nil
+	b.Start(len(payload))
+	b.Bytes(payload)
 }
 
 func (r *avroReader) long() int64 {
 	v, n := binary.Varint(r.data)
 	switch {
 	case n == 0:
-		r.fail(errTruncated)
+		r.Fail(errTruncated)
 	case n < 0:
-		r.fail(errors.New("an integer has more than 64 bits"))
+		r.Fail(errors.New("an integer has more than 64 bits"))
 	default:
 		r.data = r.data[n:]
 	}
@@ -49,11 +59,11 @@ func (r *avroReader) long() int64 {
 // take returns the next size bytes, or nil after an error.
 func (r *avroReader) take(size int64) []byte {
 	if size < 0 {
-		r.fail(fmt.Errorf("negative length %d", size))
+		r.Fail(fmt.Errorf("negative length %d", size))
 	} else if size > int64(len(r.data)) {
-		r.fail(errTruncated)
+		r.Fail(errTruncated)
 	}
-	if r.err != nil {
+	if r.Err() != nil {
 		return nil
 	}
 	v := r.data[:size]
@@ -65,102 +75,131 @@ func (r *avroReader) take(size int64) []byte {
 func (r *avroReader) index(what string, count int) (int, bool) {
 	i := r.long()
 	if i < 0 || i >= int64(count) {
-		r.fail(fmt.Errorf("%s index %d is out of range", what, i))
+		r.Fail(fmt.Errorf("%s index %d is out of range", what, i))
 	}
-	return int(i), r.err == nil
+	return int(i), r.Err() == nil
 }
 
-func (r *avroReader) value(t *avroType) {
+// value reads a value. label is the name of its branch in a union, or "" if it needs none.
+func (r *avroReader) value(t *avroType, label string) {
 	switch t.kind {
-	case "null":
-		r.raw("null")
-	case "boolean":
-		v := r.take(1)
-		if r.err == nil {
-			if v[0] > 1 {
-				r.fail(fmt.Errorf("invalid boolean %d", v[0]))
-			}
-			r.bool(v[0] == 1)
-		}
-	case "int", "long":
-		v := r.long()
-		if t.kind == "int" && v != int64(int32(v)) {
-			r.fail(fmt.Errorf("%d is out of range for an int", v))
-		}
-		r.int(v)
-	case "float":
-		v := r.take(4)
-		if r.err == nil {
-			r.float(float64(math.Float32frombits(binary.LittleEndian.Uint32(v))), 32)
-		}
-	case "double":
-		v := r.take(8)
-		if r.err == nil {
-			r.float(math.Float64frombits(binary.LittleEndian.Uint64(v)), 64)
-		}
-	case "string":
-		r.string(r.take(r.long()))
-	case "bytes":
-		r.binary(t, r.take(r.long()))
-	case "fixed":
-		r.binary(t, r.take(int64(t.size)))
-	case "enum":
-		if i, ok := r.index("enum", len(t.names)); ok {
-			r.string([]byte(t.names[i]))
-		}
 	case "union":
 		if i, ok := r.index("union", len(t.types)); ok {
-			r.value(t.types[i])
+			r.value(t.types[i], t.names[i])
 		}
 	case "record":
-		r.open('{')
-		for i := 0; i < len(t.names) && r.member(t.names[i]); i++ {
-			r.value(t.types[i])
-		}
-		r.close('}')
+		r.record(t, label)
 	case "array":
-		r.open('[')
-		r.blocks(t)
-		r.close(']')
+		r.blocks(t, r.Begin(typed.Array))
 	case "map":
-		r.open('{')
-		r.blocks(t)
-		r.close('}')
+		r.blocks(t, r.Begin(typed.Object))
+	default:
+		v := r.scalar(t)
+		if label != "" {
+			r.MarkBranch(v, label)
+		}
 	}
 }
 
-// binary writes a value of type bytes or fixed.
-func (r *avroReader) binary(t *avroType, v []byte) {
+// record reads a record. The label becomes a member, so that the paths of the fields do not depend on it.
+func (r *avroReader) record(t *avroType, label string) {
+	v := r.Begin(typed.Object)
+	if label != "" && r.Name(typed.TypeMember) {
+		r.Enum(label)
+	}
+	for i := 0; i < len(t.names) && r.Name(t.names[i]); i++ {
+		r.value(t.types[i], "")
+	}
+	r.End(v)
+	if t.name == variableScaleDecimal {
+		markVariableScaleDecimal(r.Builder, v)
+	}
+}
+
+func (r *avroReader) scalar(t *avroType) typed.Value {
+	switch t.kind {
+	case "null":
+		return r.Null()
+	case "boolean":
+		if v := r.take(1); len(v) > 0 {
+			if v[0] > 1 {
+				r.Fail(fmt.Errorf("invalid boolean %d", v[0]))
+			}
+			return r.Bool(v[0] == 1)
+		}
+	case "int", "long":
+		return r.integer(t)
+	case "float":
+		if v := r.take(4); len(v) > 0 {
+			return r.Float32(math.Float32frombits(binary.LittleEndian.Uint32(v)))
+		}
+	case "double":
+		if v := r.take(8); len(v) > 0 {
+			return r.Float64(math.Float64frombits(binary.LittleEndian.Uint64(v)))
+		}
+	case "string":
+		return r.Text(r.take(r.long()))
+	case "bytes":
+		return r.binary(t, r.take(r.long()))
+	case "fixed":
+		return r.binary(t, r.take(int64(t.size)))
+	case "enum":
+		if i, ok := r.index("enum", len(t.names)); ok {
+			return r.Enum(t.names[i])
+		}
+	}
+	return typed.Value{}
+}
+
+func (r *avroReader) integer(t *avroType) typed.Value {
+	n := r.long()
+	if t.kind == "int" && n != int64(int32(n)) {
+		r.Fail(fmt.Errorf("%d is out of range for an int", n))
+	}
+	v := r.Int(n)
+	if t.time.Unit != 0 {
+		markTime(r.Builder, v, t.time)
+	}
+	return v
+}
+
+// binary adds a value of type bytes or fixed.
+func (r *avroReader) binary(t *avroType, data []byte) typed.Value {
 	switch {
 	case t.logical == "decimal":
-		r.decimal(v, int64(t.scale))
-	case t.logical == "uuid" && len(v) == 16:
-		r.out = appendUUID(r.out, v)
-	default:
-		r.bytes(v)
+		return r.Decimal(data, t.scale)
+	case t.logical == "uuid" && len(data) == 16:
+		return r.Text(uuidText(data))
 	}
+	v := r.Bytes(data)
+	switch t.logical {
+	case connectDecimal:
+		r.MarkDecimal(v, data, t.scale)
+	case "big-decimal": // the unscaled value as bytes, and the scale as an int
+		inner := avroReader{new(typed.Builder), data}
+		if unscaled, scale := inner.take(inner.long()), inner.long(); inner.Err() == nil && len(inner.data) == 0 && scale == int64(int32(scale)) {
+			r.MarkDecimal(v, unscaled, scale)
+		}
+	}
+	return v
 }
 
-// blocks reads the elements of an array or a map.
-func (r *avroReader) blocks(t *avroType) {
-	for r.err == nil {
-		count := r.long()
-		if count == 0 {
-			return
-		}
+// blocks reads the elements of an array or a map, and ends the container.
+func (r *avroReader) blocks(t *avroType, container typed.Value) {
+	for count := r.long(); count != 0 && r.Err() == nil; count = r.long() {
 		if count < 0 { // the block's size in bytes follows
 			count = -count
 			r.long()
 		}
-		if count < 0 || count > int64(r.limit) {
-			r.fail(fmt.Errorf("a block declares %d elements, which is too many", uint64(count)))
+		if count < 0 || count > math.MaxInt32 {
+			r.Fail(fmt.Errorf("a block declares %d elements, which is too many", uint64(count)))
 		}
-		for ; count > 0 && r.next(); count-- {
+		for ; count > 0 && r.Err() == nil; count-- {
 			if t.kind == "map" {
-				r.string(r.take(r.long()))
-				r.raw(":")
+				r.Key(r.take(r.long()))
 			}
-			r.value(t.types[0])
+			r.value(t.types[0], "")
 		}
 	}
+	r.End(container)
 }

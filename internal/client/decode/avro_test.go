@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/avro"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 const avroOrderJSON = `{"id":9223372036854775807,"customer":{"name":"Zoë","lastOrder":null},"state":"PAID",` +
@@ -28,13 +30,13 @@ func compileAvro(schema string) (*avroType, string, error) {
 	return source.compile(source.tree, nil)
 }
 
-func decodeAvro(t *testing.T, schema string, data []byte) Value {
+func decodeAvro(t *testing.T, schema string, data []byte) Result {
 	t.Helper()
 	compiled, _, err := compileAvro(schema)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return checked(t, data, avroFileDecoder(compiled, "test")(data))
+	return checked(t, data, avroFile{compiled, "test"}.decode(new(typed.Builder), data))
 }
 
 func TestAvroFromFilesThatReferToEachOther(t *testing.T) {
@@ -128,8 +130,8 @@ func TestHostileAvro(t *testing.T) {
 		{nulls, zigzag(int64(math.MaxInt64), 0), "too many"},
 		{nulls, zigzag(int64(math.MinInt64), 0, 0), "too many"},
 		{nulls, zigzag(200_000, 0), "larger than"},
-		{`{"type":"array","items":` + nulls + `}`, zigzag(2<<20, bytes.Repeat(zigzag(1<<20, 0), 2<<20), 0), "larger than 33554432 bytes"},
-		{`"string"`, zigzag(strings.Repeat("\x01", 10<<20)), "larger than"},
+		{`{"type":"array","items":` + nulls + `}`, zigzag(2<<20, bytes.Repeat(zigzag(1<<20, 0), 2<<20), 0), "more than 2097152 values"},
+		{`"string"`, zigzag(strings.Repeat("a", 33<<20)), "larger than 33554432 bytes"},
 		{`"string"`, zigzag("\xff"), "not valid UTF-8"},
 		{`"bytes"`, zigzag(int64(math.MaxInt64)), "ends inside a value"},
 		{`"bytes"`, zigzag(-1), "negative length"},
@@ -140,8 +142,8 @@ func TestHostileAvro(t *testing.T) {
 		{`{"type":"enum","name":"E","symbols":["A"]}`, zigzag(-1), "enum index -1"},
 		{`{"type":"bytes","logicalType":"decimal","precision":9}`, zigzag(strings.Repeat("\x7f", 10<<20)), "a decimal has"},
 	} {
-		// Growing a slice to 32 MiB allocates about five times as much in total.
-		if n := allocated(func() { wantFailure(t, decodeAvro(t, c.schema, c.data), c.want) }); n > 8*outputMax {
+		// The slices for 64 MiB of values and 32 MiB of text allocate a multiple of that while they grow.
+		if n := allocated(func() { wantFailure(t, decodeAvro(t, c.schema, c.data), c.want) }); n > 256<<20 {
 			t.Errorf("%.60s: allocated %d bytes", c.schema, n)
 		}
 	}
@@ -163,15 +165,14 @@ func FuzzAvro(f *testing.F) {
 		if err != nil {
 			return
 		}
-		out, err := compiled.toJSON(data)
-		checked(t, data, decoded("avro", "", data, out, err))
-		// The library has limits of its own on logical types and on the length of arrays, and validates block sizes.
-		if err != nil || strings.Contains(linked, "logicalType") || strings.Contains(linked, "items") || strings.Contains(linked, "values") {
+		result := checked(t, data, avroFile{compiled, ""}.decode(new(typed.Builder), data))
+		// The library has a limit of its own on the length of arrays, and validates block sizes.
+		if result.Error != "" || strings.Contains(linked, "items") || strings.Contains(linked, "values") {
 			return
 		}
 		var v any
 		if rest, err := avro.MustParse(linked, avro.WithLaxNames(nil)).Decode(data, &v); len(rest) > 0 {
-			t.Fatalf("got %s, but the library leaves %d bytes: %v", out, len(rest), err)
+			t.Fatalf("got %s, but the library leaves %d bytes: %v", plainJSON(result), len(rest), err)
 		}
 	})
 }

@@ -8,18 +8,21 @@ import (
 
 	"github.com/twmb/avro"
 
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/textfile"
 )
 
 // An avroType is a validated Avro schema with resolved references, so a recursive schema is a cyclic graph.
 type avroType struct {
-	kind    string // as in the specification, or "union"
-	name    string // the full name of a record, enum or fixed
-	logical string // "decimal", "uuid", or one that is shown as its underlying type
-	scale   int    // of a decimal
-	size    int    // of a fixed
+	kind string // as in the specification, or "union"
+	name string // the full name of a record, enum or fixed
+	size int    // of a fixed
 
-	names []string    // a record's field names or an enum's symbols
+	logical string     // see avroMeaning
+	scale   int64      // of a decimal
+	time    typed.Time // that an integer counts, if its Unit is set
+
+	names []string    // a record's field names, an enum's symbols, or the branchLabels of a union
 	types []*avroType // a record's field types, a union's branches, or the one element type of an array or map
 }
 
@@ -56,9 +59,9 @@ func newAvroType(node *avro.SchemaNode, named map[string]*avroType) (*avroType, 
 	if t := named[node.Type]; t != nil && node.Name == "" && node.Items == nil && node.Values == nil && node.Branches == nil {
 		return t, nil
 	}
-	t := &avroType{kind: node.Type, size: node.Size, scale: node.Scale, names: node.Symbols}
-	if node.OkLogicalType() {
-		t.logical = node.LogicalType
+	t := &avroType{kind: node.Type, size: node.Size, names: node.Symbols}
+	if meaning, ok := node.Props[avroMeaningKey].(string); ok {
+		t.setMeaning(meaning)
 	}
 	if isAvroNamed(node.Type) {
 		t.name = avroFullName(node.Name, node.Namespace)
@@ -87,6 +90,9 @@ func newAvroType(node *avro.SchemaNode, named map[string]*avroType) (*avroType, 
 			return nil, err
 		}
 		t.types = append(t.types, child)
+	}
+	if t.kind == "union" {
+		t.names = branchLabels(t.types)
 	}
 	return t, nil
 }
@@ -121,21 +127,24 @@ func loadAvroFiles(paths []string) ([]fileSchema, error) {
 			if name == "" {
 				name = strings.TrimSuffix(filepath.Base(source.origin), filepath.Ext(source.origin))
 			}
-			schemas = append(schemas, fileSchema{"avro", name, source.origin, definition, avroFileDecoder(t, name)})
+			schemas = append(schemas, fileSchema{"avro", name, source.origin, definition, avroFile{t, name}})
 		}
 	}
 	return schemas, nil
 }
 
-// avroFileDecoder also accepts data with a registry's header, if the data is not valid as a whole.
-func avroFileDecoder(t *avroType, name string) func([]byte) Value {
-	return func(data []byte) Value {
-		out, err := t.toJSON(data)
-		if id, payload, framed := cutSchemaID(data); err != nil && framed {
-			if out, err := t.toJSON(payload); err == nil {
-				return decoded("avro", withSchemaID(name, id), data, out, nil)
-			}
-		}
-		return decoded("avro", name, data, out, err)
-	}
+// An avroFile decodes with a type from a file.
+type avroFile struct {
+	*avroType
+	name string
+}
+
+func (f avroFile) decode(b *typed.Builder, data []byte) Result {
+	f.read(b, data)
+	return built(b, "avro", f.name, data)
+}
+
+func (f avroFile) decodePayload(b *typed.Builder, id int32, data, payload []byte) Result {
+	f.readPayload(b, payload)
+	return built(b, "avro", withSchemaID(f.name, id), data)
 }

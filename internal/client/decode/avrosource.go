@@ -116,7 +116,7 @@ func (s *avroSource) normalize(node any, namespace string) any {
 
 func (s *avroSource) normalizeObject(node map[string]any, namespace string) any {
 	kind, _ := node["type"].(string)
-	keep := []string{"type", "logicalType", "precision", "scale"}
+	keep, meaning := []string{"type"}, avroMeaning(node)
 	switch {
 	case kind == "array", kind == "map":
 		keep = []string{"type", "items", "values"}
@@ -134,6 +134,9 @@ func (s *avroSource) normalizeObject(node map[string]any, namespace string) any 
 		return s.normalize(node["type"], namespace)
 	}
 	maps.DeleteFunc(node, func(key string, _ any) bool { return !slices.Contains(keep, key) })
+	if meaning != "" {
+		node[avroMeaningKey] = meaning
+	}
 	for _, key := range []string{"items", "values"} {
 		if child, ok := node[key]; ok {
 			node[key] = s.normalize(child, namespace)

@@ -24,7 +24,7 @@ type Catalog struct {
 type fileSchema struct {
 	format, name, path string
 	definition         string // equal for schemas of the same name that are interchangeable
-	decode             func(data []byte) Value
+	decoder            fileDecoder
 }
 
 // Open reads and validates the schema files. Its errors name the file and, where possible, the line. Open starts no
@@ -79,14 +79,6 @@ func (c *Catalog) add(schemas []fileSchema) {
 			c.schemas[name+"@"+file] = s
 		}
 	}
-}
-
-// decoded returns the result of decoding data with a schema. If err is set, it returns data with the reason.
-func decoded(format, schema string, data, json []byte, err error) Value {
-	if err != nil {
-		return failed(data, fmt.Errorf("cannot decode as %s %s: %w", format, schema, err))
-	}
-	return Value{Format: format, Schema: schema, JSON: json}
 }
 
 // withSchemaID returns the name of a schema together with its ID in a registry.

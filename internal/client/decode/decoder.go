@@ -7,20 +7,51 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 // Decoder decodes keys and values. It is safe for concurrent use. A nil *Decoder uses "auto" without a registry.
 type Decoder struct {
-	key, value format // nil means "auto"
-	registry   *registry
+	formats  [2]format // by Part; nil means "auto"
+	registry *registry
+	warning  atomic.Pointer[string] // the first
+}
+
+// A Part is the key or the value of a record.
+type Part uint8
+
+// The parts of a record.
+const (
+	Key Part = iota
+	Value
+)
+
+func (p Part) String() string { return [...]string{"key", "value"}[p] }
+
+// Of returns the part's bytes.
+func (p Part) Of(r *kgo.Record) []byte {
+	if p == Key {
+		return r.Key
+	}
+	return r.Value
+}
+
+// An origin says where data comes from.
+type origin struct {
+	topic string
+	part  Part
 }
 
 // A format decodes a key or value that is not null.
-type format func(ctx context.Context, data []byte) Value
+type format func(ctx context.Context, b *typed.Builder, from origin, data []byte) Result
 
 type builtinFormat struct {
 	name   string
-	decode func([]byte) Value
+	decode func(*typed.Builder, []byte) Result
 }
 
 // builtinFormats returns the formats that need no schema, except "auto".
@@ -66,7 +97,7 @@ func (c *Catalog) Decoder(keyFormat, valueFormat string) (*Decoder, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Decoder{key: key, value: value, registry: c.registry}, nil
+	return &Decoder{formats: [2]format{key, value}, registry: c.registry}, nil
 }
 
 func (c *Catalog) format(name string) (format, error) {
@@ -80,11 +111,11 @@ func (c *Catalog) format(name string) (format, error) {
 	}
 	for _, f := range builtinFormats() {
 		if f.name == name {
-			return func(_ context.Context, data []byte) Value { return f.decode(data) }, nil
+			return func(_ context.Context, b *typed.Builder, _ origin, data []byte) Result { return f.decode(b, data) }, nil
 		}
 	}
 	if s, ok := c.schemas[name]; ok {
-		return func(_ context.Context, data []byte) Value { return s.decode(data) }, nil
+		return fileFormat(s.decoder, c.registry), nil
 	}
 	return nil, c.unknownFormat(name)
 }
@@ -112,55 +143,52 @@ func (c *Catalog) unknownFormat(name string) error {
 	return fmt.Errorf("unknown format %.100q; use one of: %s", name, strings.Join(choices, ", "))
 }
 
-// Key decodes the key of a record of topic. ctx limits the wait for the registry.
-func (d *Decoder) Key(ctx context.Context, topic string, key []byte) Value {
-	if key == nil {
-		return Value{Format: "null"}
+// Decode decodes a part of a record with b, so the result is valid until b's next use. ctx limits the wait for the
+// registry.
+func (d *Decoder) Decode(ctx context.Context, b *typed.Builder, r *kgo.Record, part Part) Result {
+	data, from := part.Of(r), origin{r.Topic, part}
+	if data == nil {
+		return Result{Format: "null"}
 	}
-	if d != nil && d.key != nil {
-		return d.key(ctx, key)
-	}
-	if v, ok := internalKey(topic, key); ok {
-		return v
-	}
-	return d.auto(ctx, key)
-}
-
-// Value decodes the value of a record of topic. In Kafka's internal topics, the key determines the value's schema.
-func (d *Decoder) Value(ctx context.Context, topic string, key, value []byte) Value {
-	if value == nil {
-		return Value{Format: "null"}
-	}
-	if d != nil && d.value != nil {
-		return d.value(ctx, value)
-	}
-	if v, ok := internalValue(topic, key, value); ok {
-		return v
-	}
-	return d.auto(ctx, value)
-}
-
-func (d *Decoder) auto(ctx context.Context, data []byte) Value {
-	if d != nil && d.registry != nil {
-		if _, _, framed := cutSchemaID(data); framed {
-			return d.registry.decode(ctx, data)
+	if d != nil && d.formats[part] != nil {
+		result := d.formats[part](ctx, b, from, data)
+		if result.Warning != "" && d.warning.Load() == nil {
+			d.warning.CompareAndSwap(nil, new(fmt.Sprintf("%s-%d offset %d: the %v may be wrong: %s", r.Topic, r.Partition, r.Offset, part, result.Warning)))
 		}
+		return result
 	}
-	return decodeWithoutSchema(data)
+	if result, ok := decodeInternalTopic(b, r, part); ok {
+		return result
+	}
+	if d.hasSchemaID(data) {
+		return d.registry.decode(ctx, b, from, data)
+	}
+	return decodeWithoutSchema(b, data)
 }
 
-// ConvertsKey reports whether Key may return text that is not in the key itself, as it does for Avro. It parses nothing,
-// so that a substring search need not decode JSON and text.
-func (d *Decoder) ConvertsKey(topicName string, key []byte) bool {
-	return d != nil && d.key != nil || d.autoConverts(topicName, key)
+// Record decodes the key and the value of a record into new memory.
+func (d *Decoder) Record(ctx context.Context, r *kgo.Record) (key, value Result) {
+	return d.Decode(ctx, new(typed.Builder), r, Key), d.Decode(ctx, new(typed.Builder), r, Value)
 }
 
-// ConvertsValue is ConvertsKey for a value.
-func (d *Decoder) ConvertsValue(topicName string, value []byte) bool {
-	return d != nil && d.value != nil || d.autoConverts(topicName, value)
+// Warning returns the first warning of all results so far, with the position of its record, or "". It tells the user of
+// a filter about the records that were not shown.
+func (d *Decoder) Warning() string {
+	if d == nil || d.warning.Load() == nil {
+		return ""
+	}
+	return *d.warning.Load()
 }
 
-func (d *Decoder) autoConverts(topicName string, data []byte) bool {
+func (d *Decoder) hasSchemaID(data []byte) bool {
 	_, _, framed := cutSchemaID(data)
-	return framed && d != nil && d.registry != nil || strings.HasPrefix(topicName, "__") // as all internal topics do
+	return framed && d != nil && d.registry != nil
+}
+
+// Converts reports whether Decode may do more with a part than recognize it as JSON, text or bytes. It parses nothing, so
+// that a search for text can skip most records without decoding them.
+func (d *Decoder) Converts(r *kgo.Record, part Part) bool {
+	data := part.Of(r)
+	return d != nil && d.formats[part] != nil || d.hasSchemaID(data) || mayBeConnectEnvelope(data) ||
+		strings.HasPrefix(r.Topic, "__") // as all internal topics do
 }

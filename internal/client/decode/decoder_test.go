@@ -8,6 +8,10 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 func TestAuto(t *testing.T) {
@@ -18,7 +22,7 @@ func TestAuto(t *testing.T) {
 		"\x00\x00\x00\x00\x01{}": "text", // no registry is configured
 	} {
 		v := decodeAs(t, nil, "auto", []byte(data))
-		if v.Format != want || v.Error != "" || want == "json" && string(v.JSON) != data {
+		if v.Format != want || v.Error != "" || want == "json" && string(v.Value.Source()) != data {
 			t.Errorf("%q: got %+v, want %s", data, v, want)
 		}
 	}
@@ -32,11 +36,11 @@ func TestKeyAndValueHaveTheirOwnFormats(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantJSON(t, d.Key(t.Context(), "t", []byte("12")), "12594")
-	if v := d.Value(t.Context(), "t", nil, []byte("12")); v.Text != "12" {
+	wantJSON(t, decodeKey(d, "t", []byte("12")), "12594")
+	if v := decodeValue(d, "t", nil, []byte("12")); v.Format != "text" || string(v.Value.Data()) != "12" {
 		t.Errorf("got %+v", v)
 	}
-	wantJSON(t, (*Decoder)(nil).Key(t.Context(), "t", []byte("12")), "12")
+	wantJSON(t, decodeKey(nil, "t", []byte("12")), "12")
 }
 
 func TestUnknownFormats(t *testing.T) {
@@ -105,8 +109,8 @@ func nestedArrays(depth int) []byte {
 }
 
 func TestDeepJSON(t *testing.T) {
-	wantJSON(t, decodeAs(t, nil, "auto", nestedArrays(MaxDepth)), string(nestedArrays(MaxDepth)))
-	for _, depth := range []int{MaxDepth + 1, 10_000, 1_000_000} {
+	wantJSON(t, decodeAs(t, nil, "auto", nestedArrays(typed.MaxDepth)), string(nestedArrays(typed.MaxDepth)))
+	for _, depth := range []int{typed.MaxDepth + 1, 10_000, 1_000_000} {
 		wantFailure(t, decodeAs(t, nil, "json", nestedArrays(depth)), "nested more than 200 levels")
 		if v := decodeAs(t, nil, "auto", nestedArrays(depth)); v.Format != "text" {
 			t.Errorf("%d levels: got %s, want text", depth, v.Format)
@@ -123,18 +127,17 @@ func sampleJSON() []byte {
 	return []byte(text + `null]}`)
 }
 
-func TestJSONIsNotCopied(t *testing.T) {
-	data, d := sampleJSON(), &Decoder{}
-	var v Value
-	if n := testing.AllocsPerRun(10, func() { v = d.Value(context.Background(), "t", nil, data) }); n != 0 || &v.JSON[0] != &data[0] {
-		t.Errorf("%v allocations, or a copy", n)
+func TestJSONWithReusedBuilderDoesNotAllocate(t *testing.T) {
+	r, d, b := &kgo.Record{Value: sampleJSON()}, &Decoder{}, new(typed.Builder)
+	if n := testing.AllocsPerRun(10, func() { d.Decode(context.Background(), b, r, Value) }); n != 0 {
+		t.Errorf("%v allocations", n)
 	}
 }
 
-// The scanner accepts what encoding/json accepts, apart from invalid UTF-8 and the depth.
+// The parser accepts what encoding/json accepts, apart from invalid UTF-8 and the depth.
 func FuzzJSON(f *testing.F) {
 	f.Add(sampleJSON())
-	f.Add(nestedArrays(MaxDepth + 1))
+	f.Add(nestedArrays(typed.MaxDepth + 1))
 	for _, s := range []string{
 		"", " ", "-", "-0", "01", "1.", ".1", "1e", "1E+2", "1e+-2", "1.5e-3", "tru", "nulll", "[1,]", "[,]", "[1 2]", "[}", "{]", "[ ]", "{ }",
 		`{"a" : 1 , "b":[ false ] }`, `{"a":1,}`, `{"a"}`, `{1:1}`, `"\u12aF"`, `"\u12g4"`, `"\u12`, `"\x"`, `"\`, "\"\n\"", "1\x00", "\ufeff1", "\"\xff\"",
@@ -142,7 +145,7 @@ func FuzzJSON(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		want := json.Valid(data) && utf8.Valid(data) && nesting(data) <= MaxDepth
+		want := json.Valid(data) && utf8.Valid(data) && nesting(data) <= typed.MaxDepth
 		for _, format := range []string{"json", "auto"} {
 			if v := decodeAs(t, nil, format, data); (v.Format == "json") != want {
 				t.Fatalf("%s: %q gives %+v", format, data, v)
@@ -169,8 +172,8 @@ func benchmarkValue(b *testing.B, c *Catalog, format string, data []byte) {
 	}
 	b.SetBytes(int64(len(data)))
 	b.ReportAllocs()
-	for b.Loop() {
-		if v := d.Value(context.Background(), "orders", nil, data); v.JSON == nil {
+	for r, tree := (&kgo.Record{Value: data}), new(typed.Builder); b.Loop(); {
+		if v := d.Decode(context.Background(), tree, r, Value); !v.Structured() {
 			b.Fatal(v.Error)
 		}
 	}

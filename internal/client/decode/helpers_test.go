@@ -10,6 +10,10 @@ import (
 	"strings"
 	"testing"
 	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 func openFiles(t testing.TB, files ...string) *Catalog {
@@ -47,40 +51,66 @@ func readFile(t testing.TB, path string) string {
 }
 
 // decodeAs decodes a value of an ordinary topic, and checks the invariants of the result.
-func decodeAs(t testing.TB, c *Catalog, format string, data []byte) Value {
+func decodeAs(t testing.TB, c *Catalog, format string, data []byte) Result {
 	t.Helper()
 	d, err := c.Decoder("", format)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return checked(t, data, d.Value(context.Background(), "orders", nil, data))
+	return checked(t, data, decodeValue(d, "orders", nil, data))
 }
 
-// checked fails the test if v breaks a guarantee in the comments of Value.
-func checked(t testing.TB, input []byte, v Value) Value {
+func decodeKey(d *Decoder, topic string, key []byte) Result {
+	return d.Decode(context.Background(), new(typed.Builder), &kgo.Record{Topic: topic, Key: key}, Key)
+}
+
+func decodeValue(d *Decoder, topic string, key, value []byte) Result {
+	return d.Decode(context.Background(), new(typed.Builder), &kgo.Record{Topic: topic, Key: key, Value: value}, Value)
+}
+
+// plainJSON returns the plain form, or nil for null, text and bytes.
+func plainJSON(r Result) []byte {
+	if !r.Structured() {
+		return nil
+	}
+	return r.Value.AppendJSON(nil, typed.Plain)
+}
+
+// checked fails the test if v breaks a guarantee in the comments of Result or of package typed.
+func checked(t testing.TB, input []byte, v Result) Result {
 	t.Helper()
-	switch v.Format {
+	switch kind, data := v.Value.Kind(), v.Value.Data(); v.Format {
 	case "null":
-		if input != nil {
+		if input != nil || kind != typed.Null {
 			t.Fatalf("%.100q is shown as null", input)
 		}
 	case "bytes":
-		if !bytes.Equal(v.Bytes, input) || v.JSON != nil || v.Text != "" {
+		if !bytes.Equal(data, input) || kind != typed.Bytes {
 			t.Fatalf("%.100q is not returned unchanged", input)
 		}
 	case "text":
-		if v.Text != string(input) || !utf8.ValidString(v.Text) || v.JSON != nil || v.Bytes != nil {
-			t.Fatalf("%.100q is shown as the text %.100q", input, v.Text)
+		if !bytes.Equal(data, input) || !utf8.Valid(data) || kind != typed.Text {
+			t.Fatalf("%.100q is shown as the text %.100q", input, data)
 		}
 	default:
-		if !json.Valid(v.JSON) || !utf8.Valid(v.JSON) || nesting(v.JSON) > MaxDepth || v.Text != "" || v.Bytes != nil {
-			t.Fatalf("%.100q is shown as the invalid JSON %.200q", input, v.JSON)
+		// A branch adds a level to the readable form.
+		for form, depthMax := range map[typed.Form]int{typed.Plain: typed.MaxDepth, typed.Readable: typed.MaxDepth + 1} {
+			if text := v.Value.AppendJSON(nil, form); !json.Valid(text) || !utf8.Valid(text) || nesting(text) > depthMax {
+				t.Fatalf("%.100q is shown as the invalid JSON %.200q", input, text)
+			}
 		}
 	}
 	if v.Error != "" && v.Format != "bytes" {
 		t.Fatalf("format %s with the error %s", v.Format, v.Error)
 	}
 	return v
+}
+
+func wantReadable(t testing.TB, v Result, want string) {
+	t.Helper()
+	if got := v.Value.AppendJSON(nil, typed.Readable); string(got) != want {
+		t.Errorf("got %s %.500s, error %q\nwant %.500s", v.Format, got, v.Error, want)
+	}
 }
 
 // nesting returns the depth of valid JSON.
@@ -103,17 +133,17 @@ func nesting(data []byte) (deepest int) {
 	return deepest
 }
 
-func wantJSON(t testing.TB, v Value, want string) {
+func wantJSON(t testing.TB, v Result, want string) {
 	t.Helper()
-	if string(v.JSON) != want {
-		t.Errorf("got %s %.500s, error %q\nwant %.500s", v.Format, v.JSON, v.Error, want)
+	if string(plainJSON(v)) != want {
+		t.Errorf("got %s %.500s, error %q\nwant %.500s", v.Format, plainJSON(v), v.Error, want)
 	}
 }
 
-func wantFailure(t testing.TB, v Value, want string) {
+func wantFailure(t testing.TB, v Result, want string) {
 	t.Helper()
 	if !strings.Contains(v.Error, want) {
-		t.Errorf("got %s %.200s, error %q; want an error with %q", v.Format, v.JSON, v.Error, want)
+		t.Errorf("got %s %.200s, error %q; want an error with %q", v.Format, plainJSON(v), v.Error, want)
 	}
 }
 

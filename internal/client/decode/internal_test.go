@@ -2,7 +2,6 @@ package decode
 
 import (
 	"bytes"
-	"context"
 	"regexp"
 	"strings"
 	"testing"
@@ -41,32 +40,38 @@ func internalRecords() []internalRecord {
 func TestInternalTopics(t *testing.T) {
 	d := &Decoder{}
 	for _, r := range internalRecords() {
-		key := checked(t, r.key, d.Key(t.Context(), r.topic, r.key))
-		value := checked(t, r.value, d.Value(t.Context(), r.topic, r.key, r.value))
-		if key.Format != "internal" || key.Schema != r.schema+"Key" || !bytes.Contains(key.JSON, []byte(r.wantKey)) {
-			t.Errorf("%s: key %s %s %s", r.topic, key.Schema, key.JSON, key.Error)
+		key := checked(t, r.key, decodeKey(d, r.topic, r.key))
+		value := checked(t, r.value, decodeValue(d, r.topic, r.key, r.value))
+		if key.Format != "internal" || key.Schema != r.schema+"Key" || !bytes.Contains(plainJSON(key), []byte(r.wantKey)) {
+			t.Errorf("%s: key %s %s %s", r.topic, key.Schema, plainJSON(key), key.Error)
 		}
-		if value.Format != "internal" || value.Schema != r.schema+"Value" || !bytes.Contains(value.JSON, []byte(r.wantValue)) {
-			t.Errorf("%s: value %s %s %s", r.topic, value.Schema, value.JSON, value.Error)
+		if value.Format != "internal" || value.Schema != r.schema+"Value" || !bytes.Contains(plainJSON(value), []byte(r.wantValue)) {
+			t.Errorf("%s: value %s %s %s", r.topic, value.Schema, plainJSON(value), value.Error)
 		}
-		wantFailure(t, d.Value(t.Context(), r.topic, r.key, r.value[:len(r.value)-1]), r.schema+"Value")
-		wantFailure(t, d.Value(t.Context(), r.topic, nil, r.value), "key: ")
-		wantFailure(t, d.Key(t.Context(), r.topic, []byte{0, 99}), "unknown record type 99")
-		wantFailure(t, d.Value(t.Context(), r.topic, r.key, make([]byte, 10<<20)), "only up to")
-		if v := d.Value(t.Context(), r.topic, r.key, nil); v.Format != "null" {
+		wantFailure(t, decodeValue(d, r.topic, r.key, r.value[:len(r.value)-1]), r.schema+"Value")
+		wantFailure(t, decodeValue(d, r.topic, nil, r.value), "key: ")
+		wantFailure(t, decodeKey(d, r.topic, []byte{0, 99}), "unknown record type 99")
+		wantFailure(t, decodeValue(d, r.topic, r.key, make([]byte, 10<<20)), "only up to")
+		if v := decodeValue(d, r.topic, r.key, nil); v.Format != "null" {
 			t.Errorf("%s: tombstone %+v", r.topic, v)
 		}
-		if v := d.Key(t.Context(), "orders", r.key); v.Format == "internal" {
-			t.Errorf("the key of an ordinary topic is %s", v.JSON)
+		if v := decodeKey(d, "orders", r.key); v.Format == "internal" {
+			t.Errorf("the key of an ordinary topic is %s", plainJSON(v))
 		}
 	}
+}
+
+func TestInternalTimestampsAreReadable(t *testing.T) {
+	value := (&kmsg.OffsetCommitValue{Version: 1, Offset: 5, CommitTimestamp: 1700000000123, ExpireTimestamp: -1}).AppendTo(nil)
+	wantReadable(t, decodeValue(nil, topic.ConsumerOffsets, internalRecords()[0].key, value),
+		`{"version":"1","data":{"offset":5,"metadata":"","commitTimestamp":"2023-11-14T22:13:20.123Z","expireTimestamp":-1}}`)
 }
 
 // The JSON has the numbers and the state that Kafka prints for the same bytes.
 func TestRemoteLogMetadata(t *testing.T) {
 	values, texts := offlinetest.RemoteLogVectors(t)
 	for i, value := range values {
-		v := checked(t, value, (&Decoder{}).Value(t.Context(), topic.RemoteLogMetadata, nil, value))
+		v := checked(t, value, decodeValue(nil, topic.RemoteLogMetadata, nil, value))
 		want := []string{`State":"` + regexp.MustCompile(`state=(\w+)`).FindStringSubmatch(texts[i])[1] + `"`, `"name":"orders"`}
 		for _, m := range regexp.MustCompile(`([a-z]\w+)=(-?\d+)[,}]`).FindAllStringSubmatch(texts[i], -1) {
 			want = append(want, `"`+m[1]+`":`+m[2])
@@ -75,8 +80,8 @@ func TestRemoteLogMetadata(t *testing.T) {
 			want = append(want, `"txnIndexEmpty":true`)
 		}
 		for _, part := range want {
-			if !bytes.Contains(v.JSON, []byte(part)) {
-				t.Errorf("%s %s lacks %s", v.JSON, v.Error, part)
+			if !bytes.Contains(plainJSON(v), []byte(part)) {
+				t.Errorf("%s %s lacks %s", plainJSON(v), v.Error, part)
 			}
 		}
 	}
@@ -92,8 +97,8 @@ func FuzzInternalTopics(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, key, value []byte) {
 		for _, name := range []string{topic.ConsumerOffsets, topic.TransactionState, topic.ShareGroupState, topic.RemoteLogMetadata} {
-			checked(t, key, (&Decoder{}).Key(context.Background(), name, key))
-			checked(t, value, (&Decoder{}).Value(context.Background(), name, key, value))
+			checked(t, key, decodeKey(nil, name, key))
+			checked(t, value, decodeValue(nil, name, key, value))
 		}
 	})
 }

@@ -3,45 +3,50 @@ package decode
 import (
 	"fmt"
 	"unicode/utf8"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
-var errTooDeep = fmt.Errorf("the data is nested more than %d levels deep", MaxDepth)
-
-// decodeJSON returns data as JSON without copying it.
-func decodeJSON(data []byte) Value {
-	s := jsonScanner{data: data}
-	switch {
-	case s.valid():
-		if utf8.Valid(data) {
-			return Value{Format: "json", JSON: data}
-		}
-		return failed(data, invalidUTF8(data))
-	case s.depth > MaxDepth:
-		return failed(data, errTooDeep)
-	case s.pos >= len(data):
-		return failed(data, fmt.Errorf("invalid JSON: unexpected end after %d bytes", len(data)))
+func decodeJSON(b *typed.Builder, data []byte) Result {
+	if !utf8.Valid(data) {
+		return failed(b, data, invalidUTF8(data))
 	}
-	return failed(data, fmt.Errorf("invalid JSON: unexpected %q at byte %d", data[s.pos:s.pos+1], s.pos))
+	v, err := b.ParseJSON(data)
+	if err != nil {
+		return failed(b, data, err)
+	}
+	markConnectEnvelope(b, v)
+	return Result{Format: "json", Value: v}
 }
 
-func decodeText(data []byte) Value {
+func decodeText(b *typed.Builder, data []byte) Result {
 	if !utf8.Valid(data) {
-		return failed(data, invalidUTF8(data))
+		return failed(b, data, invalidUTF8(data))
 	}
-	return Value{Format: "text", Text: string(data)}
+	return Result{Format: "text", Value: b.Whole(typed.Text, data)}
 }
 
-func decodeBytes(data []byte) Value { return Value{Format: "bytes", Bytes: data} }
+func decodeBytes(b *typed.Builder, data []byte) Result {
+	return Result{Format: "bytes", Value: b.Whole(typed.Bytes, data)}
+}
 
-// decodeWithoutSchema returns JSON if data is valid JSON, text if it is valid UTF-8, and otherwise bytes.
-func decodeWithoutSchema(data []byte) Value {
+// decodeWithoutSchema returns JSON if data is valid JSON, text if it is valid UTF-8, and otherwise bytes. A number, true,
+// false and null remain text, because the keys 1.1 and 1.10 differ, and "null" is no tombstone.
+func decodeWithoutSchema(b *typed.Builder, data []byte) Result {
 	if !utf8.Valid(data) {
-		return decodeBytes(data)
+		return decodeBytes(b, data)
 	}
-	if s := (jsonScanner{data: data}); s.valid() {
-		return Value{Format: "json", JSON: data}
+	v, err := b.ParseJSON(data)
+	if err != nil {
+		return Result{Format: "text", Value: b.Whole(typed.Text, data)}
 	}
-	return Value{Format: "text", Text: string(data)}
+	switch v.Kind() {
+	case typed.Null, typed.Bool, typed.Number:
+		b.MarkText(v)
+	case typed.Object:
+		markConnectEnvelope(b, v)
+	}
+	return Result{Format: "json", Value: v}
 }
 
 // invalidUTF8 returns an error with the position of the first invalid byte.

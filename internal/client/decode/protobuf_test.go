@@ -3,13 +3,17 @@ package decode
 import (
 	"bytes"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/dynamicpb"
 	"google.golang.org/protobuf/types/known/structpb"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 // wire encodes pairs of a field number and a value: a varint, a float, or length-delimited bytes.
@@ -53,8 +57,9 @@ func TestProtobuf(t *testing.T) {
 		`{"id":0,"state":9,"item_ids":[],"weights":{},"note":"",`+
 			`"@unknown":[{"field":1,"bytes":"eA=="},{"field":20,"varint":150},{"field":21,"fixed32":0}]}`)
 	wantFailure(t, decodeAs(t, c, order, protoOrder()[:5]), "cannot decode as protobuf shop.v1.Order: field 1 is truncated")
-	wantFailure(t, decodeAs(t, c, order, wire(6, "\xff")), "invalid UTF-8")
-	wantFailure(t, decodeAs(t, c, order, wire(5, wire(1, "a", 1, 7))), "invalid message") // a map key with two wire types
+	wantFailure(t, decodeAs(t, c, order, wire(6, "\xff")), "not valid UTF-8")
+	// A map key with two wire types makes the Protobuf library panic.
+	wantJSON(t, decodeAs(t, c, order, wire(5, wire(1, "a", 1, 7))), `{"id":0,"state":"NEW","item_ids":[],"weights":{"a":0}}`)
 }
 
 // protoEvents returns values of shop.v1.Event by their JSON.
@@ -136,15 +141,21 @@ func TestHostileProtobuf(t *testing.T) {
 		}
 		return data
 	}
+	merged := func(data []byte, depth int) []byte { // each level has two entries, which are copied in order to merge them
+		for range depth {
+			data = wire(7, data, 7, wire())
+		}
+		return data
+	}
 	for i, h := range []struct {
 		data []byte
 		want string
 	}{
 		{nestedMessages(7, 10_000), "nested more than"},
 		{nestedMessages(7, 1_000_000), "nested more than"},
-		{bytes.Repeat([]byte{15<<3 | 3}, 1_000_000), "nested more than"},
+		{bytes.Repeat([]byte{15<<3 | 3}, 1_000_000), "field 15 is truncated or invalid"},
 		{inAny(nil, 300), "nested more than"},
-		{inAny(wire(10, make([]byte, 10<<20)), 8), "MiB of memory"},
+		{merged(wire(10, make([]byte, 10<<20)), 8), "MiB of memory"},
 		{wire(8, bytes.Repeat(wire(1, wire()), 5<<20)), "MiB of memory"},
 		{wire(8, wire(2, make([]byte, 10<<20))), "MiB of memory"},
 		{[]byte{10<<3 | 2, 0xff, 0xff, 0xff, 0xff, 0x7f}, "truncated"},
@@ -157,8 +168,8 @@ func TestHostileProtobuf(t *testing.T) {
 	}
 	large := strings.Repeat("a", 10<<20)
 	wantJSON(t, decodeAs(t, c, "protobuf:shop.v1.Event", wire(11, large)), `{"text":"`+large+`"}`)
-	if v := decodeAs(t, c, "protobuf:shop.v1.Event", nestedMessages(7, MaxDepth-1)); nesting(v.JSON) != MaxDepth {
-		t.Errorf("%d levels: %s", MaxDepth, v.Error)
+	if v := decodeAs(t, c, "protobuf:shop.v1.Event", nestedMessages(7, typed.MaxDepth-1)); nesting(plainJSON(v)) != typed.MaxDepth {
+		t.Errorf("%d levels: %s", typed.MaxDepth, v.Error)
 	}
 }
 
@@ -172,9 +183,66 @@ func FuzzProtobuf(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, name := range []string{"shop.v1.Order", "shop.v1.Event", "M"} {
-			decodeAs(t, c, "protobuf:"+name, data)
+			checkAgainstLibrary(t, c, "protobuf:"+name, data)
 		}
 	})
+}
+
+// checkAgainstLibrary has the Protobuf library parse data and encode it again. That applies the rules for repeated, merged
+// and replaced fields, and must not change the result.
+func checkAgainstLibrary(t testing.TB, c *Catalog, format string, data []byte) {
+	t.Helper()
+	got, m := decodeAs(t, c, format, data), c.schemas[format].decoder.(*protoMessage)
+	defer func() { _ = recover() }() // the library panics if a map key has two wire types
+	message := dynamicpb.NewMessage(m.descriptor)
+	if (proto.UnmarshalOptions{Resolver: m.file.types}).Unmarshal(data, message) != nil {
+		return
+	}
+	canonical, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend([]byte{}, message)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if want := decodeAs(t, c, format, canonical); !bytes.Equal(plainJSON(got), plainJSON(want)) {
+		t.Errorf("%x: got %s %s\nwant %s %s", data, plainJSON(got), got.Error, plainJSON(want), want.Error)
+	}
+}
+
+const protoScalarsSchema = `syntax = "proto3";
+message S {
+  sfixed64 o = 200; int32 a = 1; int64 b = 2; uint32 c = 3; sint32 d = 4; bool e = 5; fixed32 f = 6; sfixed32 g = 7; string h = 8;
+  repeated sint32 i = 9; repeated float j = 10; map<sint32, S> k = 11; map<bool, string> l = 12; S m = 13;
+  oneof first { S x = 14; int32 y = 15; S z = 16; }
+}`
+
+func TestProtobufScalars(t *testing.T) {
+	c := openFiles(t, writeFiles(t, "s.proto", protoScalarsSchema))
+	minusOne := math.Float32frombits(math.MaxUint32)
+	data := wire(1, -1, 2, -1, 3, -1, 4, 3, 5, 2, 6, minusOne, 7, minusOne, 9, []byte{1, 2}, 9, 3, 10, float32(0.1), 200, math.Float64frombits(1<<63),
+		12, wire(1, 1, 2, "old"), 12, wire(), 12, wire(2, "new", 1, 1))
+	wantJSON(t, decodeAs(t, c, "protobuf:S", data), `{"o":-9223372036854775808,"a":-1,"b":-1,"c":4294967295,"d":-2,"e":true,"f":4294967295,"g":-1,`+
+		`"h":"","i":[-1,1,-2],"j":[0.1],"k":{},"l":{"false":"","true":"new"}}`)
+	wantFailure(t, decodeAs(t, c, "protobuf:S", wire(10, "abc")), "field 10 is truncated")
+}
+
+// Fields may come in any order, any number of times, and with any wire type.
+func TestProtobufAgreesWithLibrary(t *testing.T) {
+	c, rng := openFiles(t, writeFiles(t, "s.proto", protoScalarsSchema)), rand.New(rand.NewPCG(1, 2))
+	var message func(depth int) []byte
+	message = func(depth int) []byte {
+		var pairs []any
+		for range rng.IntN(4 * depth) {
+			number := []int{1, 2, 11, 13, 14, 15, 16, 200, 1 + rng.IntN(17), 1 + rng.IntN(17)}[rng.IntN(10)]
+			value := []any{rng.IntN(4), rng.Uint64(), rng.Float32(), rng.Float64(), "", "abcd"}[rng.IntN(6)]
+			if number >= 11 && depth > 1 && rng.IntN(4) > 0 {
+				value = message(depth - 1)
+			}
+			pairs = append(pairs, number, value)
+		}
+		return wire(pairs...)
+	}
+	for range 2000 {
+		checkAgainstLibrary(t, c, "protobuf:S", message(3))
+	}
 }
 
 func BenchmarkProtobuf(b *testing.B) {

@@ -59,8 +59,8 @@ func loadProtoFiles(files *schemaFiles) ([]fileSchema, error) {
 		definition := fingerprint(file.FileDescriptor, fingerprints)
 		_ = walk.Descriptors(file, func(d protoreflect.Descriptor) error {
 			if d, ok := d.(protoreflect.MessageDescriptor); ok && !d.IsMapEntry() {
-				m := &protoMessage{descriptor: d, types: file.types, others: payloads}
-				schemas = append(schemas, fileSchema{"protobuf", string(d.FullName()), paths[i], definition, m.decodeFile})
+				m := &protoMessage{descriptor: d, file: file, others: payloads}
+				schemas = append(schemas, fileSchema{"protobuf", string(d.FullName()), paths[i], definition, m})
 				if previous, ok := definitions[d.FullName()]; ok && previous != definition {
 					payloads[d.FullName()] = nil
 				} else if !ok {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/proto"
@@ -23,13 +24,16 @@ type protoFile struct {
 	protoreflect.FileDescriptor
 	scope *protoregistry.Files // the file and its direct and indirect imports
 	types *dynamicpb.Types     // the messages and extensions of scope
+
+	generated map[protoreflect.FullName]bool // see protoSource
+	plans     sync.Map                       // the *protoPlan of each message descriptor that has been decoded
 }
 
-func newProtoFile(file protoreflect.FileDescriptor, scope *protoregistry.Files) (*protoFile, error) {
+func newProtoFile(file protoreflect.FileDescriptor, scope *protoregistry.Files, generated map[protoreflect.FullName]bool) (*protoFile, error) {
 	if err := addToScope(scope, file); err != nil {
 		return nil, err
 	}
-	return &protoFile{file, scope, dynamicpb.NewTypes(scope)}, nil
+	return &protoFile{FileDescriptor: file, scope: scope, types: dynamicpb.NewTypes(scope), generated: generated}, nil
 }
 
 // addToScope registers a file and its direct and indirect imports.
@@ -88,7 +92,7 @@ func (l *protoLinker) link(s *protoSource) (*protoFile, error) {
 	}
 	file, err := protodesc.NewFile(f, scope)
 	if err == nil {
-		s.linked, err = newProtoFile(file, scope)
+		s.linked, err = newProtoFile(file, scope, s.generated)
 	}
 	if err != nil {
 		return nil, s.locate(err)

@@ -14,6 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 // A protoSource is a Protobuf file whose imports and type names are not yet resolved.
@@ -131,7 +133,7 @@ func (s *protoSource) locate(err error) error {
 func parseDescriptorSet(data []byte) ([]*descriptorpb.FileDescriptorProto, error) {
 	var set descriptorpb.FileDescriptorSet
 	unnamed := func(f *descriptorpb.FileDescriptorProto) bool { return f.GetName() == "" }
-	err := proto.UnmarshalOptions{RecursionLimit: MaxDepth}.Unmarshal(data, &set)
+	err := proto.UnmarshalOptions{RecursionLimit: typed.MaxDepth}.Unmarshal(data, &set)
 	if err != nil || len(set.File) == 0 || slices.ContainsFunc(set.File, unnamed) {
 		return nil, errors.New("not a Protobuf descriptor set; create one with protoc --include_imports --descriptor_set_out=FILE")
 	}

@@ -1,59 +1,26 @@
 package decode
 
 import (
-	"fmt"
 	"strings"
 	"time"
 
+	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/types/known/durationpb"
 	"google.golang.org/protobuf/types/known/timestamppb"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
-// wellKnown writes the short form of a well-known type or of confluent.type.Decimal. It writes nothing and returns false
-// for other types, and for values that the short form cannot represent.
-func (w *protoWriter) wellKnown(m protoreflect.Message) bool {
-	d := m.Descriptor()
-	fields := d.Fields()
-	if len(m.GetUnknown()) > 0 {
-		return false
-	}
-	if isConfluentDecimal(d) {
-		w.decimal(m.Get(fields.Get(0)).Bytes(), m.Get(fields.Get(2)).Int())
-		return true
-	}
+// wellKnownName returns the short name of a well-known type, of confluent.type.Decimal or of Debezium's
+// VariableScaleDecimal. It returns "" for other types.
+func wellKnownName(d protoreflect.MessageDescriptor) protoreflect.Name {
 	// A schema could reuse a well-known name with other fields, so the descriptor must be the built-in one.
-	if file := d.ParentFile(); file.Package() != "google.protobuf" || wellKnownFile(file.Path()) != file {
-		return false
+	file := d.ParentFile()
+	if file.Package() == "google.protobuf" && wellKnownFile(file.Path()) == file || isConfluentDecimal(d) || d.Name() == "VariableScaleDecimal" {
+		return d.Name()
 	}
-	switch d.Name() {
-	case "Timestamp":
-		t := &timestamppb.Timestamp{Seconds: m.Get(fields.Get(0)).Int(), Nanos: int32(m.Get(fields.Get(1)).Int())}
-		if !t.IsValid() {
-			return false
-		}
-		w.raw(`"` + t.AsTime().Format(time.RFC3339Nano) + `"`)
-	case "Duration":
-		t := &durationpb.Duration{Seconds: m.Get(fields.Get(0)).Int(), Nanos: int32(m.Get(fields.Get(1)).Int())}
-		if !t.IsValid() {
-			return false
-		}
-		w.raw(`"` + formatSeconds(t.Seconds, t.Nanos) + `s"`)
-	case "BoolValue", "StringValue", "BytesValue", "FloatValue", "DoubleValue", "Int32Value", "Int64Value", "UInt32Value",
-		"UInt64Value", "Struct", "ListValue":
-		w.fieldValue(fields.Get(0), m.Get(fields.Get(0)))
-	case "Value":
-		field := m.WhichOneof(d.Oneofs().Get(0))
-		if field == nil {
-			return false
-		}
-		w.singular(field, m.Get(field))
-	case "Any":
-		return w.any(m.Get(fields.Get(0)).String(), m.Get(fields.Get(1)).Bytes())
-	default:
-		return false
-	}
-	return true
+	return ""
 }
 
 func isConfluentDecimal(d protoreflect.MessageDescriptor) bool {
@@ -64,42 +31,78 @@ func isConfluentDecimal(d protoreflect.MessageDescriptor) bool {
 	return value.Kind() == protoreflect.BytesKind && !value.IsList() && scale.Kind() == protoreflect.Int32Kind && !scale.IsList()
 }
 
-// formatSeconds returns a decimal number without trailing zeros. seconds and nanos must not have opposite signs.
-func formatSeconds(seconds int64, nanos int32) string {
-	sign := ""
-	if seconds < 0 || nanos < 0 {
-		sign, seconds, nanos = "-", -seconds, -nanos
+// wellKnown adds the short form of a well-known type. It adds nothing and returns false for other types, and for values
+// that the short form cannot represent.
+func (r *protoReader) wellKnown(p *protoPlan, m protoEntries) bool {
+	if p.wellKnown == "" || m.hasUnknown() {
+		return false
 	}
-	return strings.TrimSuffix(strings.TrimRight(fmt.Sprintf("%s%d.%09d", sign, seconds, nanos), "0"), ".")
+	varint := func(rank int32) int64 {
+		bits, _ := wireNumber(protowire.VarintType, m.cut(rank).last())
+		return int64(bits)
+	}
+	switch p.wellKnown {
+	case "Decimal":
+		unscaled, _, scale := m.cut(0).last(), varint(1), varint(2)
+		r.Decimal(unscaled, int64(int32(scale)))
+	case "Timestamp":
+		t := &timestamppb.Timestamp{Seconds: varint(0), Nanos: int32(varint(1))}
+		if !t.IsValid() {
+			return false
+		}
+		r.time(typed.Timestamp, t.Seconds, t.Nanos)
+	case "Duration":
+		t := &durationpb.Duration{Seconds: varint(0), Nanos: int32(varint(1))}
+		if !t.IsValid() {
+			return false
+		}
+		r.time(typed.Duration, t.Seconds, t.Nanos)
+	case "BoolValue", "StringValue", "BytesValue", "FloatValue", "DoubleValue", "Int32Value", "Int64Value", "UInt32Value",
+		"UInt64Value", "Struct", "ListValue":
+		r.field(&p.fields[0], m)
+	case "Value": // all fields are in one oneof
+		if len(m.list) == 0 {
+			return false
+		}
+		r.field(&p.fields[m.list[0].rank], m)
+	case "Any":
+		return r.any(m.cut(0).last(), m.cut(1).last())
+	default:
+		return false
+	}
+	return true
 }
 
-// any writes the payload of a google.protobuf.Any with its "@type". It returns false if the type is unknown.
-func (w *protoWriter) any(url string, payload []byte) bool {
-	outer := w.schema
-	defer func() { w.schema = outer }()
-	name := protoreflect.FullName(url[strings.LastIndexByte(url, '/')+1:])
+// time adds a timestamp or a duration as the text of Protobuf's JSON. It counts milliseconds, like Kafka's timestamps.
+func (r *protoReader) time(kind typed.Kind, seconds int64, nanos int32) {
+	const unit = int32(time.Millisecond)
+	t := typed.Time{Kind: kind, Unit: time.Millisecond, Count: seconds*1000 + int64(nanos/unit), Nanos: nanos % unit}
+	text, _ := t.Append(nil) // the caller has checked the range
+	r.MarkTime(r.Text(text), t)
+}
+
+// any adds the payload of a google.protobuf.Any with its "@type". It returns false if the type is unknown.
+func (r *protoReader) any(url, payload []byte) bool {
+	outer := r.schema
+	defer func() { r.schema = outer }()
+	name := protoreflect.FullName(url[strings.LastIndexByte(string(url), '/')+1:])
 	var d protoreflect.MessageDescriptor
-	if imported, err := outer.types.FindMessageByName(name); err == nil {
+	if imported, err := outer.file.types.FindMessageByName(name); err == nil {
 		d = imported.Descriptor()
 	} else if other := outer.others[name]; other != nil {
-		d, w.schema = other.descriptor, other
+		d, r.schema = other.descriptor, other
 	} else if d = wellKnownMessage(name); d == nil {
 		return false
 	}
-	m, err := w.unmarshal(d, payload)
-	if err != nil {
-		w.fail(err)
-		return true
-	}
-	w.open('{')
-	if w.member("@type") {
-		w.string([]byte(url))
-	}
+	v := r.Begin(typed.Object)
+	r.Name(typed.TypeMember)
+	r.Text(url)
 	if name.Parent() != "google.protobuf" {
-		w.members(m)
-	} else if w.member("value") {
-		w.message(m)
+		p := r.schema.file.plan(d)
+		r.members(p, r.scan(p, payload))
+	} else if r.Name(typed.ValueMember) {
+		r.message(d, payload)
 	}
-	w.close('}')
+	r.End(v)
 	return true
 }

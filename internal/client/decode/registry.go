@@ -7,14 +7,17 @@ import (
 	"fmt"
 	"sync"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 const (
 	registryTimeout = 10 * time.Second // for a schema with all its references
 	registryRetry   = 10 * time.Second // how long a failure is cached
 
-	// Binary data that starts with a zero looks like a schema ID, and each record may have another. Lookups are therefore
-	// suspended for the rest of a period of registryRetry in which registryFailuresMax of them have failed.
+	// Binary data that starts with a zero looks like a schema ID, and each record may have another. Lookups for the keys
+	// or the values of a topic are therefore suspended for the rest of a period of registryRetry in which
+	// registryFailuresMax of them have failed.
 	registryFailuresMax = 100
 	registryLookupsMax  = 64 // in progress
 
@@ -30,10 +33,13 @@ var (
 // An unavailableError is a failure of the registry as a whole, rather than of one schema.
 type unavailableError struct{ error }
 
+// A payloadDecoder decodes data that starts with a schema ID. payload is the data after the ID.
+type payloadDecoder func(b *typed.Builder, data, payload []byte) Result
+
 // A registrySchema is a compiled schema from a registry.
 type registrySchema struct {
-	decode func(data, payload []byte) Value // payload is data without the magic byte and the schema ID
-	size   int                              // of the text, with references
+	decode payloadDecoder
+	size   int // of the text, with references
 }
 
 // A registry decodes data by its schema ID. It caches schemas and failures, and evicts the least recently used.
@@ -44,7 +50,7 @@ type registry struct {
 	lookups     map[int32]*schemaLookup // running and finished; a lookup is in finished exactly if its element is set
 	finished    list.List               // of *schemaLookup, most recently used first
 	size        int                     // of the finished lookups
-	failures    int                     // since periodStart
+	failures    map[origin]int          // since periodStart
 	periodStart time.Time
 	outage      *schemaLookup // the last lookup that found the registry unavailable
 }
@@ -53,6 +59,7 @@ type registry struct {
 // closed.
 type schemaLookup struct {
 	id   int32
+	from origin // of the data that started the lookup
 	done chan struct{}
 
 	schema  registrySchema
@@ -65,21 +72,24 @@ func newRegistry(fetch func(context.Context, int32) (registrySchema, error)) *re
 	return &registry{fetch: fetch, lookups: map[int32]*schemaLookup{}}
 }
 
-func (r *registry) decode(ctx context.Context, data []byte) Value {
+func (r *registry) decode(ctx context.Context, b *typed.Builder, from origin, data []byte) Result {
 	id, payload, framed := cutSchemaID(data)
 	if !framed {
-		return failed(data, errNoSchemaID)
+		return failed(b, data, errNoSchemaID)
 	}
-	schema, err := r.schema(ctx, id)
-	if err != nil {
-		return failed(data, fmt.Errorf("cannot get schema %d from the registry: %w", id, err))
+	schema, err := r.schema(ctx, from, id)
+	switch {
+	case err != nil && len(data) == 8:
+		return failed(b, data, fmt.Errorf("cannot get schema %d from the registry: %w; if the %v is a number, use the format int64", id, err, from.part))
+	case err != nil:
+		return failed(b, data, fmt.Errorf("cannot get schema %d from the registry: %w", id, err))
 	}
-	return schema.decode(data, payload)
+	return schema.decode(b, data, payload)
 }
 
 // schema waits for the schema until ctx ends. The lookup then continues for other callers.
-func (r *registry) schema(ctx context.Context, id int32) (registrySchema, error) {
-	lookup, finished, err := r.lookup(id)
+func (r *registry) schema(ctx context.Context, from origin, id int32) (registrySchema, error) {
+	lookup, finished, err := r.lookup(from, id)
 	if err != nil {
 		return registrySchema{}, err
 	}
@@ -94,7 +104,7 @@ func (r *registry) schema(ctx context.Context, id int32) (registrySchema, error)
 }
 
 // lookup returns the cached or running lookup for id, or starts one.
-func (r *registry) lookup(id int32) (lookup *schemaLookup, finished bool, err error) {
+func (r *registry) lookup(from origin, id int32) (lookup *schemaLookup, finished bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	lookup = r.lookups[id]
@@ -112,12 +122,12 @@ func (r *registry) lookup(id int32) (lookup *schemaLookup, finished bool, err er
 		return nil, false, r.outage.err
 	}
 	if time.Since(r.periodStart) >= registryRetry {
-		r.periodStart, r.failures = time.Now(), 0
+		r.periodStart, r.failures = time.Now(), map[origin]int{}
 	}
-	if r.failures >= registryFailuresMax || len(r.lookups)-r.finished.Len() >= registryLookupsMax {
+	if r.failures[from] >= registryFailuresMax || len(r.lookups)-r.finished.Len() >= registryLookupsMax {
 		return nil, false, errTooManyLookups
 	}
-	lookup = &schemaLookup{id: id, done: make(chan struct{})}
+	lookup = &schemaLookup{id: id, from: from, done: make(chan struct{})}
 	r.lookups[id] = lookup
 	go r.run(lookup)
 	return lookup, false, nil
@@ -133,7 +143,7 @@ func (r *registry) run(lookup *schemaLookup) {
 	defer close(lookup.done)
 	lookup.schema, lookup.err, lookup.time = schema, err, time.Now()
 	if err != nil {
-		r.failures++
+		r.failures[lookup.from]++
 	}
 	if errors.As(err, new(unavailableError)) {
 		r.outage = lookup

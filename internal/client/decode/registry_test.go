@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 const registryUser = "alice:s3cret%2F@"
@@ -187,13 +189,13 @@ func TestConcurrentCallersShareOneLookup(t *testing.T) {
 		})
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := r.schema(canceled, 1); !errors.Is(err, context.Canceled) {
+		if _, err := r.schema(canceled, origin{}, 1); !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v", err)
 		}
 		var callers sync.WaitGroup
 		for range 20 {
 			callers.Go(func() {
-				if s, err := r.schema(t.Context(), 1); err != nil || s.size != 1 {
+				if s, err := r.schema(t.Context(), origin{}, 1); err != nil || s.size != 1 {
 					t.Errorf("got %+v, %v", s, err)
 				}
 			})
@@ -226,7 +228,7 @@ func TestFailedLookupsAreLimitedAndRetried(t *testing.T) {
 			})
 			start := time.Now()
 			for id := range int32(5000) {
-				if _, err := r.schema(t.Context(), id); err == nil {
+				if _, err := r.schema(t.Context(), origin{}, id); err == nil {
 					t.Fatalf("%s: found %d", name, id)
 				}
 			}
@@ -235,11 +237,32 @@ func TestFailedLookupsAreLimitedAndRetried(t *testing.T) {
 			}
 			healthy = true
 			time.Sleep(registryRetry)
-			if _, err := r.schema(t.Context(), 0); err != nil {
+			if _, err := r.schema(t.Context(), origin{}, 0); err != nil {
 				t.Errorf("%s: after recovery: %v", name, err)
 			}
 		})
 	}
+}
+
+// Keys from LongSerializer look like schema IDs. Their failed lookups do not suspend those of values or of other topics.
+func TestFailedLookupsSpoilOnlyTheirOrigin(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		r, count := countingRegistry(func(_ context.Context, id int32) (registrySchema, error) {
+			if id > 2 {
+				return registrySchema{}, errors.New("404")
+			}
+			return (&registryBundle{id: id, root: &registryDocument{Schema: `"int"`}}).compile()
+		})
+		d := &Decoder{registry: r}
+		for id := range 2 * registryFailuresMax {
+			wantFailure(t, decodeKey(d, "days", framed(100_000+id, []byte("abc"))), "if the key is a number, use the format int64")
+		}
+		wantJSON(t, decodeValue(d, "days", nil, framed(1, zigzag(7))), "7")
+		wantJSON(t, decodeKey(d, "other", framed(2, zigzag(7))), "7")
+		if count.Load() != registryFailuresMax+2 {
+			t.Errorf("%d fetches", count.Load())
+		}
+	})
 }
 
 func TestRegistryCacheIsLimited(t *testing.T) {
@@ -247,8 +270,8 @@ func TestRegistryCacheIsLimited(t *testing.T) {
 		r, count := countingRegistry(func(context.Context, int32) (registrySchema, error) { return registrySchema{size: size}, nil })
 		const ids = 2 * registryCacheEntries
 		for id := range int32(ids) {
-			_, _ = r.schema(t.Context(), id)
-			_, _ = r.schema(t.Context(), 0) // stays cached because it is in use
+			_, _ = r.schema(t.Context(), origin{}, id)
+			_, _ = r.schema(t.Context(), origin{}, 0) // stays cached because it is in use
 		}
 		if len(r.lookups) != want || count.Load() != ids {
 			t.Errorf("size %d: %d entries after %d fetches", size, len(r.lookups), count.Load())
@@ -269,7 +292,7 @@ func FuzzRegistrySchema(f *testing.F) {
 		}
 		if s, err := b.compile(); err == nil {
 			data := framed(1, payload)
-			checked(t, data, s.decode(data, payload))
+			checked(t, data, s.decode(new(typed.Builder), data, payload))
 		}
 	})
 }

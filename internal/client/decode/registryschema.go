@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"net/url"
 
-	"google.golang.org/protobuf/reflect/protoreflect"
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 // Limits for one schema with its direct and indirect references.
@@ -65,7 +65,7 @@ func (c *registryClient) addReferences(ctx context.Context, b *registryBundle) e
 }
 
 func (b *registryBundle) compile() (registrySchema, error) {
-	var decode func(data, payload []byte) Value
+	var decode payloadDecoder
 	var err error
 	switch b.root.SchemaType {
 	case "", "AVRO":
@@ -74,12 +74,13 @@ func (b *registryBundle) compile() (registrySchema, error) {
 		decode, err = b.compileProtobuf()
 	case "JSON":
 		name := withSchemaID("", b.id)
-		decode = func(data, payload []byte) Value {
-			v := decodeJSON(payload)
-			if v.Error != "" {
-				return failed(data, fmt.Errorf("cannot decode as json %s: %s", name, v.Error))
+		decode = func(tree *typed.Builder, data, payload []byte) Result {
+			result := decodeJSON(tree, payload)
+			if result.Error != "" {
+				return failed(tree, data, fmt.Errorf("cannot decode as json %s: %s", name, result.Error))
 			}
-			return decoded("json", name, data, v.JSON, nil)
+			result.Schema = name
+			return result
 		}
 	default:
 		err = fmt.Errorf("unsupported schema type %.40q", b.root.SchemaType)
@@ -90,7 +91,7 @@ func (b *registryBundle) compile() (registrySchema, error) {
 	return registrySchema{decode, b.size}, nil
 }
 
-func (b *registryBundle) compileAvro() (func(data, payload []byte) Value, error) {
+func (b *registryBundle) compileAvro() (payloadDecoder, error) {
 	root, err := parseAvroSource("schema", []byte(b.root.Schema))
 	if err != nil {
 		return nil, err
@@ -106,19 +107,13 @@ func (b *registryBundle) compileAvro() (func(data, payload []byte) Value, error)
 		return nil, err
 	}
 	name := withSchemaID(t.name, b.id)
-	return func(data, payload []byte) Value {
-		if t.kind == "bytes" { // Confluent's serializer writes top-level bytes without a length
-			w := newJSONWriter(len(payload))
-			w.bytes(payload)
-			out, err := w.result()
-			return decoded("avro", name, data, out, err)
-		}
-		out, err := t.toJSON(payload)
-		return decoded("avro", name, data, out, err)
+	return func(tree *typed.Builder, data, payload []byte) Result {
+		t.readPayload(tree, payload)
+		return built(tree, "avro", name, data)
 	}, nil
 }
 
-func (b *registryBundle) compileProtobuf() (func(data, payload []byte) Value, error) {
+func (b *registryBundle) compileProtobuf() (payloadDecoder, error) {
 	// As in Confluent's client, an import path has one version in the whole schema. The nearest reference decides.
 	imports := map[string]*protoSource{}
 	find := func(path string) (*protoSource, error) { return imports[path], nil }
@@ -141,48 +136,8 @@ func (b *registryBundle) compileProtobuf() (func(data, payload []byte) Value, er
 	if err != nil {
 		return nil, err
 	}
-	id, generated := b.id, root.generated
-	return func(data, payload []byte) Value {
-		d, payload, err := selectMessage(file, generated, payload)
-		if err != nil {
-			return decoded("protobuf", withSchemaID("", id), data, nil, err)
-		}
-		out, err := (&protoMessage{descriptor: d, types: file.types}).toJSON(payload)
-		return decoded("protobuf", withSchemaID(string(d.FullName()), id), data, out, err)
+	id, m := b.id, &protoMessage{file: file}
+	return func(tree *typed.Builder, data, payload []byte) Result {
+		return m.decodePayload(tree, id, data, payload)
 	}, nil
-}
-
-// selectMessage reads the message indexes, and returns the message that they select and the bytes after them.
-func selectMessage(file *protoFile, generated map[protoreflect.FullName]bool, data []byte) (protoreflect.MessageDescriptor, []byte, error) {
-	indexes, payload, err := cutMessageIndexes(data)
-	if err != nil {
-		return nil, nil, err
-	}
-	var selected protoreflect.MessageDescriptor
-	messages := file.Messages()
-	for _, index := range indexes {
-		if selected = messageAt(messages, generated, index); selected == nil || selected.IsMapEntry() {
-			return nil, nil, fmt.Errorf("the schema has no message with the indexes %v", indexes)
-		}
-		messages = selected.Messages()
-	}
-	return selected, payload, nil
-}
-
-// messageAt returns the message with an index, or nil. Confluent's Java serializer counts the messages in the schema's
-// text (ProtobufSchema.toMessageIndexes). If that finds none, the generated map entries count too, as in a descriptor.
-func messageAt(messages protoreflect.MessageDescriptors, generated map[protoreflect.FullName]bool, index int64) protoreflect.MessageDescriptor {
-	skip := index
-	for i := range messages.Len() {
-		if m := messages.Get(i); !generated[m.FullName()] {
-			skip--
-			if skip < 0 {
-				return m
-			}
-		}
-	}
-	if index < int64(messages.Len()) {
-		return messages.Get(int(index))
-	}
-	return nil
 }

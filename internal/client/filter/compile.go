@@ -12,6 +12,8 @@ import (
 	"github.com/expr-lang/expr/parser"
 	"github.com/expr-lang/expr/parser/lexer"
 
+	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
 
@@ -192,9 +194,9 @@ func (c *compiler) variable(n ast.Node, name string) node {
 	}
 	switch name {
 	case "key":
-		return (*evaluation).decodedKey
+		return func(e *evaluation) value { return e.part(decode.Key) }
 	case "value":
-		return (*evaluation).decodedValue
+		return func(e *evaluation) value { return e.part(decode.Value) }
 	case "headers":
 		return constant(value{kind: headers})
 	case "offset":
@@ -202,7 +204,7 @@ func (c *compiler) variable(n ast.Node, name string) node {
 	case "partition":
 		return func(e *evaluation) value { return integerValue(int64(e.record.Partition)) }
 	case "timestamp":
-		return func(e *evaluation) value { return integerValue(e.record.Timestamp.UnixMilli()) }
+		return func(e *evaluation) value { return millisecondsValue(typed.Timestamp, e.record.Timestamp.UnixMilli()) }
 	case "topic":
 		return func(e *evaluation) value { return textValue([]byte(e.record.Topic)) }
 	case "null":

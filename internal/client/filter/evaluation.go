@@ -1,7 +1,6 @@
 package filter
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 // The limits for one record. Work is counted instead of timed, so that a result does not depend on the machine's load.
@@ -41,23 +41,55 @@ type evaluation struct {
 	decoder *decode.Decoder
 	record  *kgo.Record
 
-	key, value value   // missing until decoded
-	stack      []value // the variables of let, and the index and element of each running predicate
+	parts [2]decode.Result // by decode.Part; without a Format until they are decoded
+	stack []value          // the variables of let, and the index and element of each running predicate
+	*workspace
+
+	// The last array or object that was converted to text, because a predicate may convert it many times.
+	converted     typed.Value
+	convertedText []byte
 
 	size         int // of the data that the limits depend on
 	steps, bytes int // used
 	err          error
 }
 
-func (e *evaluation) run(ctx context.Context, d *decode.Decoder, r *kgo.Record, root node) (bool, error) {
-	e.ctx, e.decoder, e.record = ctx, d, r
-	for _, h := range r.Headers {
+// A workspace is the memory that an evaluation reuses for the next record.
+type workspace struct {
+	trees  [3]typed.Builder // for the key, the value and a header
+	buffer []byte           // for a form of a value that is being searched
+}
+
+func (e *evaluation) run(root node) (bool, error) {
+	for _, h := range e.record.Headers {
 		e.size += len(h.Key) + len(h.Value)
 	}
-	matched, err := e.condition(root(e)).isTrue(), e.err
+	matched := e.condition(root(e)).isTrue()
+	return matched && e.err == nil, e.err
+}
+
+// finish forgets the record, and releases the memory that a large one has needed.
+func (e *evaluation) finish() {
+	const retainedMax = 64 << 10
+	for i := range e.trees {
+		e.trees[i].Trim()
+	}
+	if cap(e.buffer) > retainedMax {
+		e.buffer = nil
+	}
 	clear(e.stack[:cap(e.stack)])
-	*e = evaluation{stack: e.stack[:0]}
-	return matched && err == nil, err
+	*e = evaluation{stack: e.stack[:0], workspace: e.workspace}
+}
+
+// takeFailure returns the error and lets the evaluation continue, unless the error is an exceeded limit. The caller
+// restores it with fail, unless the rest of the expression makes the failed part irrelevant.
+func (e *evaluation) takeFailure() error {
+	err := e.err
+	if err == errWork || err == errMemory {
+		return nil
+	}
+	e.err = nil
+	return err
 }
 
 func (e *evaluation) fail(err error) value {
@@ -100,34 +132,30 @@ func (e *evaluation) condition(v value) value {
 	case v.isNil():
 		return value{}
 	}
-	return e.failf("want true or false, not %v", v.kind)
+	if converted := textAsBoolean(v); converted.kind == boolean {
+		return converted
+	}
+	return e.failf("want true or false, not %v", v)
 }
 
-func (e *evaluation) decodedKey() value {
-	if e.key.kind == missing && e.err == nil {
-		e.key = e.decoded("key", e.decoder.Key(e.ctx, e.record.Topic, e.record.Key))
+// decoded decodes a part of the record once. The error says that decoding has failed.
+func (e *evaluation) decoded(part decode.Part) (*decode.Result, error) {
+	result := &e.parts[part]
+	if result.Format == "" {
+		*result = e.decoder.Decode(e.ctx, &e.trees[part], e.record, part)
+		e.size += result.Value.Size()
 	}
-	return e.key
+	if result.Error != "" {
+		return result, fmt.Errorf("cannot decode the %v: %s", part, result.Error)
+	}
+	return result, nil
 }
 
-func (e *evaluation) decodedValue() value {
-	if e.value.kind == missing && e.err == nil {
-		e.value = e.decoded("value", e.decoder.Value(e.ctx, e.record.Topic, e.record.Key, e.record.Value))
+// part returns the variable key or value.
+func (e *evaluation) part(part decode.Part) value {
+	result, err := e.decoded(part)
+	if err != nil {
+		return e.fail(err)
 	}
-	return e.value
-}
-
-func (e *evaluation) decoded(name string, v decode.Value) value {
-	e.size += len(v.JSON) + len(v.Text) + len(v.Bytes)
-	switch {
-	case v.Error != "":
-		return e.fail(decodingError(name, v))
-	case v.Format == "null":
-		return value{kind: null}
-	case len(v.JSON) > 0:
-		return e.fromJSON(bytes.TrimSpace(v.JSON))
-	case v.Bytes != nil:
-		return textValue(v.Bytes)
-	}
-	return textValue([]byte(v.Text))
+	return e.fromTyped(result.Value)
 }

@@ -3,6 +3,7 @@ package filter
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,13 +18,14 @@ const LengthMax = 4096
 type Filter struct {
 	source      string
 	decoder     *decode.Decoder
-	substring   *substring // optional
-	expression  node       // optional
+	search      *search // optional
+	expression  node    // optional
 	evaluations sync.Pool
 }
 
 // New returns a filter for the records that contain the substring and satisfy the expression. Either may be empty, and
-// the filter is nil if both are. A nil decoder detects formats without schemas.
+// the filter is nil if both are. The substring is also found in the escaped text and the hexadecimal bytes that the
+// console shows. A nil decoder detects formats without schemas.
 func New(substring, expression string, d *decode.Decoder) (*Filter, error) {
 	switch {
 	case substring == "" && expression == "":
@@ -34,9 +36,8 @@ func New(substring, expression string, d *decode.Decoder) (*Filter, error) {
 		return nil, fmt.Errorf("the expression has %d bytes; the limit is %d", len(expression), LengthMax)
 	}
 	f := &Filter{source: fmt.Sprintf("%q %q", substring, expression), decoder: d}
-	f.evaluations.New = func() any { return new(evaluation) }
 	if substring != "" {
-		f.substring = newSubstring(substring)
+		f.search = newSubstringSearch(substring)
 	}
 	if expression != "" {
 		var err error
@@ -45,6 +46,15 @@ func New(substring, expression string, d *decode.Decoder) (*Filter, error) {
 		}
 	}
 	return f, nil
+}
+
+// WithPattern returns a filter like f, which may be nil, that searches for a regular expression instead of a substring.
+func (f *Filter) WithPattern(pattern *regexp.Regexp, d *decode.Decoder) *Filter {
+	result := &Filter{source: fmt.Sprintf("%s %q", f, pattern), decoder: d, search: newPatternSearch(pattern)}
+	if f != nil {
+		result.expression = f.expression
+	}
+	return result
 }
 
 // String returns the quoted substring and expression.
@@ -56,17 +66,29 @@ func (f *Filter) String() string {
 }
 
 // Match reports whether a record passes the filter. An error means that the filter cannot tell for this record, for
-// example because decoding failed or the expression exceeded a limit. Match does not keep the record.
+// example because decoding failed, the types of a comparison do not fit, or the expression exceeded a limit. Match does
+// not keep the record.
 func (f *Filter) Match(ctx context.Context, r *kgo.Record) (bool, error) {
 	if f == nil {
 		return true, nil
 	}
-	if f.substring != nil {
-		if found, err := f.substring.in(ctx, f.decoder, r); !found || f.expression == nil {
-			return found, err
+	e, ok := f.evaluations.Get().(*evaluation)
+	if !ok {
+		e = &evaluation{workspace: new(workspace)}
+	}
+	defer f.evaluations.Put(e)
+	defer e.finish()
+	e.ctx, e.decoder, e.record = ctx, f.decoder, r
+	var undecided error
+	if f.search != nil {
+		var found bool
+		if found, undecided = f.search.in(e); !found && undecided == nil || f.expression == nil {
+			return found, undecided
 		}
 	}
-	e := f.evaluations.Get().(*evaluation)
-	defer f.evaluations.Put(e)
-	return e.run(ctx, f.decoder, r, f.expression)
+	matched, err := e.run(f.expression)
+	if matched && undecided != nil {
+		return false, undecided
+	}
+	return matched, err
 }

@@ -56,6 +56,10 @@ var trueExpressions = []string{
 	`offset == 42 and partition in [1, 3] and topic == "orders"`, `offset in 1..999999999999999`, `40 < offset < 50`, `offset % 2 == 0`,
 	`timestamp == date("2026-11-30T08:00:00Z")`, `timestamp - date(value.at) == duration("1h")`, `now() > date("2020-01-01")`,
 	`value.none > 1 or true`, `not (value.none > 1 and false)`, `0xff == 255`, `1_000 == 1e3`, `010 == 10`, `.5 == 0.5`, `2 ** 64 == 18446744073709551616`,
+	`value.status == 1 or value.status == "paid"`, `not (value.status > 1 and false)`, `value.status in [1, "paid"]`, `value.status not in [1, "open"]`,
+	`any(["a", 2], # == 2)`, `not all(["a", 2], # == 1)`, `value.gift == "false"`, `value.at < date("2026-11-30T08:00:00+00:30")`,
+	`value contains 'Zoë "Z"'`, `value contains '"status":"paid"'`, `lower(value) contains '"name": "zoë'`, `value.items contains '"sku": "b"'`,
+	`timestamp % duration("24h") == duration("8h")`, `timestamp > "2026-11"`, `timestamp - 1796025000000 == duration("10m")`,
 }
 
 func TestExpressions(t *testing.T) {
@@ -105,6 +109,16 @@ func TestErrors(t *testing.T) {
 		`value.status`:                    "failed: want true or false, not a string",
 		`offset / 0 == 1`:                 "failed: division by zero",
 		`2 ** 999999999 > 1`:              "failed: ** needs a small exponent",
+		`value.status == 1`:               "failed: cannot compare a string with a number",
+		`value.gift != 0`:                 "failed: cannot compare a boolean with a number",
+		`value.total in ["a", nil]`:       "failed: cannot compare a number with a string",
+		`value.items == "a"`:              "failed: cannot compare an array with a string",
+		`value.items.sku == "a"`:          `failed: an array has no field "sku"`,
+		`value.inner.x == 1`:              "needs fromJSON",
+		`value.status > 1 or false`:       "failed: cannot compare a string with a number",
+		`true and value.status > 1`:       "failed: cannot compare a string with a number",
+		`any([1, "a"], # == 2)`:           "failed: cannot compare a string with a number",
+		`count([1, "a"], # == 1) == 1`:    "failed: cannot compare a string with a number",
 		`any(value.status, # == 1)`:       "failed: want an array, not a string",
 
 		strings.Repeat("!", 200) + "true":                                  "nested more than 100 levels",
@@ -138,6 +152,14 @@ func TestIntegersAreExact(t *testing.T) {
 	}
 }
 
+func allocatedBy(f func()) uint64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	f()
+	runtime.ReadMemStats(&after)
+	return after.TotalAlloc - before.TotalAlloc
+}
+
 // No expression takes unlimited steps or memory. Each of these would take years or terabytes.
 func TestLimits(t *testing.T) {
 	doubling := func(first, next, last string) string {
@@ -162,11 +184,10 @@ func TestLimits(t *testing.T) {
 			if r == large && !test.large {
 				continue
 			}
-			var before, after runtime.MemStats
-			runtime.ReadMemStats(&before)
-			got := outcome(t, "", test.expression, nil, r)
-			runtime.ReadMemStats(&after)
-			if allocated := after.TotalAlloc - before.TotalAlloc; !strings.Contains(got, test.want) || allocated > uint64(4<<20+10*len(r.Value)) {
+			var got string
+			decoding := allocatedBy(func() { outcome(t, "", "value != nil", nil, r) })
+			allocated := allocatedBy(func() { got = outcome(t, "", test.expression, nil, r) })
+			if !strings.Contains(got, test.want) || allocated > decoding+uint64(4<<20+10*len(r.Value)) {
 				t.Errorf("%.60s with %d bytes: got %s after allocating %d bytes, want %s", test.expression, len(r.Value), got, allocated, test.want)
 			}
 		}
@@ -176,7 +197,7 @@ func TestLimits(t *testing.T) {
 		t.Errorf("an ordinary expression on 10 MiB: got %s", got)
 	}
 	for expression, want := range map[string]string{`value.pad matches "(x?){90}y"`: "too many steps", `len(split(value.pad, "")) == 0`: "too much memory",
-		doubling(`value.pad`, `a + a`, `a == ""`): "too much memory", strings.Repeat(`value.n + `, 50) + "1 == 0": "too many steps"} {
+		doubling(`value.pad`, `a + a`, `a == ""`): "too much memory", strings.Repeat(`value.pad contains "y" or `, 50) + "false": "too many steps"} {
 		if got := outcome(t, "", expression, nil, huge); !strings.Contains(got, want) {
 			t.Errorf("%.60s with 10 MiB: got %s, want %s", expression, got, want)
 		}

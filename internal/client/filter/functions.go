@@ -2,7 +2,7 @@ package filter
 
 import (
 	"bytes"
-	"encoding/json"
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -10,6 +10,7 @@ import (
 
 	"github.com/expr-lang/expr/ast"
 
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/human"
 )
 
@@ -29,7 +30,7 @@ func (c *compiler) call(n ast.Node, name string, arguments []ast.Node) node {
 	one, two, loop := unaryFunction(name), binaryFunction(name), loopFunction(name)
 	switch count := len(arguments); {
 	case name == "now" && count == 0:
-		return constant(integerValue(time.Now().UnixMilli()))
+		return constant(millisecondsValue(typed.Timestamp, time.Now().UnixMilli()))
 	case one != nil && count == 1:
 		return c.apply(name, one, arguments[0])
 	case two != nil && count == 2:
@@ -65,8 +66,9 @@ func (c *compiler) apply(name string, function func(*evaluation, value) value, a
 func unaryFunction(name string) func(*evaluation, value) value {
 	convert := func(change func([]byte) []byte) func(*evaluation, value) value {
 		return func(e *evaluation, v value) value {
-			if data := e.textOf(v); e.work(len(data)*slowByteCost) && e.allocate(len(data)) {
-				return textValue(change(data))
+			if v = e.stringValue(v); e.work(len(v.data)*slowByteCost) && e.allocate(len(v.data)) {
+				v.data = change(v.data)
+				return v
 			}
 			return value{}
 		}
@@ -113,7 +115,7 @@ func unaryFunction(name string) func(*evaluation, value) value {
 	case "trim":
 		return convert(bytes.TrimSpace)
 	case "string":
-		return func(e *evaluation, v value) value { return textValue(e.textOf(v)) }
+		return (*evaluation).stringValue
 	}
 	return nil
 }
@@ -158,35 +160,17 @@ func (e *evaluation) split(v, separator value) value {
 }
 
 func (e *evaluation) parseJSON(v value) value {
-	if data := e.textOf(v); e.work(len(data)*slowByteCost) && json.Valid(data) {
-		return e.fromJSON(bytes.TrimSpace(data))
+	const treeSize = 256 // of a small one
+	data := e.textOf(v)
+	if !e.work(len(data)*slowByteCost) || !e.allocate(treeSize+len(data)) || !utf8.Valid(data) {
+		return e.failf("the string is not JSON")
 	}
-	return e.failf("the string is not JSON")
-}
-
-// timeLengthMax limits the text of a date or a duration, which errors quote.
-const timeLengthMax = 64
-
-// date returns a time in milliseconds since the epoch, like the timestamp. A time without a zone is in UTC.
-func (e *evaluation) date(v value) value {
-	if data := e.textOf(v); len(data) <= timeLengthMax && e.work(20*stepCost) {
-		for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
-			if t, err := time.Parse(layout, string(data)); err == nil {
-				return integerValue(t.UnixMilli())
-			}
-		}
+	parsed, err := new(typed.Builder).ParseJSON(data)
+	if err != nil {
+		return e.failf("the string is not JSON: %v", err)
 	}
-	return e.failf("want a date such as 2026-11-30 or 2026-11-30T08:00:00Z")
-}
-
-// duration returns a duration in milliseconds.
-func (e *evaluation) duration(v value) value {
-	if data := e.textOf(v); len(data) <= timeLengthMax && e.work(5*stepCost) {
-		if d, err := time.ParseDuration(string(data)); err == nil {
-			return integerValue(d.Milliseconds())
-		}
-	}
-	return e.failf("want a duration such as 90s or 1h30m")
+	e.allocate(parsed.Count() * typed.NodeSize)
+	return e.fromTyped(parsed)
 }
 
 // A loop is a function over the elements of an array. It updates state with each element and the predicate's result
@@ -195,6 +179,9 @@ type loop struct {
 	start  value
 	step   func(e *evaluation, state, element, result value) (value, bool)
 	finish func(state value) value // optional
+
+	// decisive says that an element which ends the loop fixes the result, so the failures of others do not matter.
+	decisive bool
 }
 
 func loopFunction(name string) *loop {
@@ -203,12 +190,14 @@ func loopFunction(name string) *loop {
 	}
 	switch name {
 	case "all":
-		return &loop{start: booleanValue(true), step: func(e *evaluation, _, _, result value) (value, bool) {
-			return booleanValue(e.condition(result).isTrue()), result.isTrue()
+		return &loop{start: booleanValue(true), decisive: true, step: func(e *evaluation, _, _, result value) (value, bool) {
+			holds := e.condition(result).isTrue()
+			return booleanValue(holds), holds
 		}}
 	case "any", "none":
-		return &loop{start: booleanValue(name == "none"), step: func(e *evaluation, _, _, result value) (value, bool) {
-			return booleanValue(e.condition(result).isTrue() == (name == "any")), !result.isTrue()
+		return &loop{start: booleanValue(name == "none"), decisive: true, step: func(e *evaluation, _, _, result value) (value, bool) {
+			holds := e.condition(result).isTrue()
+			return booleanValue(holds == (name == "any")), !holds
 		}}
 	case "count":
 		return &loop{start: integerValue(0), step: count}
@@ -253,12 +242,21 @@ func (c *compiler) loop(l *loop, list, predicate ast.Node) node {
 			return value{}
 		}
 		e.stack = append(e.stack, integerValue(-1), value{})
+		var failure error
 		e.each(v, func(element value) (more bool) {
 			e.stack[slot].integer++
 			e.stack[slot+1] = element
 			state, more = l.step(e, state, element, body(e))
+			if l.decisive && e.err != nil {
+				failure, more = cmp.Or(failure, e.takeFailure()), true
+			} else if !more {
+				failure = nil
+			}
 			return more
 		})
+		if failure != nil {
+			e.fail(failure)
+		}
 		e.stack = e.stack[:slot]
 		if l.finish != nil {
 			return l.finish(state)

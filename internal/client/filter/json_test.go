@@ -9,8 +9,9 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"pgregory.net/rapid"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 // checkAgainstDecoded compares every path of v with the result of encoding/json.
@@ -45,7 +46,7 @@ func checkAgainstDecoded(e *evaluation, v value, want any) error {
 	case boolean:
 		got = v.isTrue()
 	case number:
-		got = json.Number(v.data)
+		got = json.Number(e.textOf(v))
 	case text:
 		got = string(v.data)
 	default:
@@ -64,8 +65,18 @@ func checkJSON(data []byte) error {
 	if err := decoder.Decode(&want); err != nil {
 		return err
 	}
+	parsed, err := new(typed.Builder).ParseJSON(data)
+	if err != nil {
+		return err
+	}
+	var again any
+	decoder = json.NewDecoder(bytes.NewReader(parsed.AppendJSON(nil, typed.Readable)))
+	decoder.UseNumber()
+	if err := decoder.Decode(&again); err != nil || !reflect.DeepEqual(again, want) {
+		return fmt.Errorf("the readable form is %s: %v", parsed.AppendJSON(nil, typed.Readable), err)
+	}
 	e := &evaluation{size: len(data)}
-	return checkAgainstDecoded(e, e.fromJSON(bytes.TrimSpace(data)), want)
+	return checkAgainstDecoded(e, e.fromTyped(parsed), want)
 }
 
 func drawJSON(t *rapid.T, depth int) string {
@@ -116,34 +127,10 @@ func FuzzFilter(f *testing.F) {
 		if got := outcome(t, substring, "", nil, r); len(substring) <= LengthMax && bytes.Contains(data, []byte(substring)) && got != "true" {
 			t.Errorf("the substring was not found: %s", got)
 		}
-		if len(data) < 2000 && json.Valid(data) && utf8.Valid(data) {
+		if len(data) < 2*typed.MaxDepth && json.Valid(data) && utf8.Valid(data) {
 			if err := checkJSON(data); err != nil {
 				t.Error(err)
 			}
 		}
 	})
-}
-
-// BenchmarkFilter filters JSON records of 1 KiB. The expressions read the last of about 40 fields.
-func BenchmarkFilter(b *testing.B) {
-	data := []byte(`{"customer":{"id":48211,"name":"Alice Example","tags":["new","sale"]}`)
-	for i := 0; len(data) < 990; i++ {
-		data = fmt.Appendf(data, `,"text%d":"some words of text %d","n%d":%d`, i, i, i, i*7919)
-	}
-	r := &kgo.Record{Topic: "t", Key: []byte("k"), Value: append(data, `,"total":19.90,"status":"paid"}`...)}
-	for _, test := range [][3]string{{"string", "", `value.status == "open"`}, {"decimal", "", `value.total > 99.5`}, {"substring", "order-4711", ""}} {
-		b.Run(test[0], func(b *testing.B) {
-			f, err := New(test[1], test[2], nil)
-			if err != nil {
-				b.Fatal(err)
-			}
-			b.ReportAllocs()
-			for ctx := b.Context(); b.Loop(); {
-				if matched, err := f.Match(ctx, r); matched || err != nil {
-					b.Fatal(matched, err)
-				}
-			}
-			b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "records/s")
-		})
-	}
 }

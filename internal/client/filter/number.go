@@ -5,6 +5,8 @@ import (
 	"cmp"
 	"math/big"
 	"strconv"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
 // The limits on numbers. They allow every float64 in its shortest form.
@@ -30,41 +32,12 @@ func (e *evaluation) exactValue(r *big.Rat) value {
 	return value{kind: number, exact: r}
 }
 
-// isNumber reports whether data is a number in JSON's syntax.
-func isNumber(data []byte) bool {
-	i := 0
-	skip := func(first, second byte) bool {
-		found := i < len(data) && (data[i] == first || data[i] == second)
-		if found {
-			i++
-		}
-		return found
-	}
-	digits := func() bool {
-		start := i
-		for i < len(data) && '0' <= data[i] && data[i] <= '9' {
-			i++
-		}
-		return i > start
-	}
-	skip('-', '-')
-	if !skip('0', '0') && !digits() || skip('.', '.') && !digits() {
-		return false
-	}
-	if skip('e', 'E') {
-		skip('+', '-')
-		if !digits() {
-			return false
-		}
-	}
-	return i == len(data)
-}
-
-// parsed returns a number whose integer or exact field is set. v must be a number, or a string that isNumber accepts.
+// parsed returns a number whose integer or exact field is set. v must be a value that numeric accepts.
 func (e *evaluation) parsed(v value) value {
 	if v.data == nil {
 		return v
 	}
+	v.data = bytes.TrimSpace(v.data)
 	if len(v.data) > numberLengthMax {
 		return e.failf("a number has more than %d digits", numberLengthMax)
 	}
@@ -89,13 +62,13 @@ func (e *evaluation) parsed(v value) value {
 // numeric reports whether v is a number, or a string that holds one. Headers are always strings, and many producers
 // write 64-bit integers as strings.
 func (e *evaluation) numeric(v value) bool {
-	return v.kind == number || v.kind == text && e.work(len(v.data)) && isNumber(v.data)
+	return v.kind == number || v.kind == text && e.work(len(v.data)) && typed.IsNumber(bytes.TrimSpace(v.data))
 }
 
 // numberOf returns v as a parsed number, or fails.
 func (e *evaluation) numberOf(v value) value {
 	if !e.numeric(v) {
-		return e.failf("want a number, not %v", v.kind)
+		return e.failf("want a number, not %v", v)
 	}
 	return e.parsed(v)
 }
@@ -118,7 +91,14 @@ func (e *evaluation) compareNumbers(a, b value) int {
 
 // calculate applies an arithmetic operator. The result is exact, and never overflows.
 func (e *evaluation) calculate(operator string, a, b value) value {
-	a, b = e.numberOf(a), e.numberOf(b)
+	a, b = e.inOneUnit(e.numberOf(e.textAsTime(a, b)), e.numberOf(e.textAsTime(b, a)))
+	result := e.arithmetic(operator, a, b)
+	result.time, result.unit = timeOfResult(operator, a, b)
+	return result
+}
+
+// arithmetic is calculate for parsed numbers, and ignores their units.
+func (e *evaluation) arithmetic(operator string, a, b value) value {
 	if e.err != nil {
 		return value{}
 	}
@@ -168,5 +148,7 @@ func (e *evaluation) truncate(v value) value {
 		return v
 	}
 	e.work(exactCost(bits(v.exact)))
-	return e.exactValue(new(big.Rat).SetInt(new(big.Int).Quo(v.exact.Num(), v.exact.Denom())))
+	result := e.exactValue(new(big.Rat).SetInt(new(big.Int).Quo(v.exact.Num(), v.exact.Denom())))
+	result.time, result.unit = v.time, v.unit
+	return result
 }

@@ -2,72 +2,119 @@ package filter
 
 import (
 	"bytes"
-	"context"
-	"fmt"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/gregor-kafka/gregor/internal/client/decode"
 )
 
-// A substring is case-sensitive text to find in a key, a value, or the name or value of a header.
+const (
+	jsonSpace       = " \t\r\n"
+	jsonPunctuation = "{}[],:"
+)
+
+// A substring is case-sensitive text to find. In JSON, it may have white space between the tokens.
 type substring struct {
-	text  string
-	bytes []byte
+	text []byte
 
-	// escapable says that the text has a character that common JSON encoders write as an escape sequence.
-	escapable bool
+	// compact has the text without that white space, for each place in JSON at which it may start. An element is nil if
+	// the text has none.
+	compact [jsonPlaces][]byte
 }
 
-func newSubstring(text string) *substring {
-	return &substring{text, []byte(text), strings.ContainsFunc(text, func(r rune) bool {
-		return r < ' ' || r > '~' || strings.ContainsRune("\"\\/<>&'=+`", r)
-	})}
-}
+// A jsonPlace says what surrounds a position in JSON.
+type jsonPlace uint8
 
-// in searches the bytes of a record, and then the decoded form of a binary key or value. If the text is not found and
-// decoding has failed, it returns that failure.
-func (s *substring) in(ctx context.Context, d *decode.Decoder, r *kgo.Record) (found bool, err error) {
-	if s.inData(r.Value) || s.inData(r.Key) {
-		return true, nil
+const (
+	betweenStrings jsonPlace = iota
+	inString
+	inEscape // after a backslash
+	jsonPlaces
+)
+
+// after returns the place that follows a byte.
+func (p jsonPlace) after(c byte) jsonPlace {
+	switch {
+	case p == inEscape, p == betweenStrings && c == '"':
+		return inString
+	case p == inString && c == '"':
+		return betweenStrings
+	case p == inString && c == '\\':
+		return inEscape
 	}
-	for _, h := range r.Headers {
-		if s.inData(h.Value) || strings.Contains(h.Key, s.text) {
-			return true, nil
+	return p
+}
+
+func isPunctuation(c byte) bool { return strings.IndexByte(jsonPunctuation, c) >= 0 }
+func isSpace(c byte) bool       { return strings.IndexByte(jsonSpace, c) >= 0 }
+
+func newSubstring(text []byte) substring {
+	s := substring{text: text}
+	if bytes.ContainsAny(text, jsonSpace) {
+		for start := range jsonPlaces {
+			if compact := withoutSpace(text, start); 0 < len(compact) && len(compact) < len(text) {
+				s.compact[start] = compact
+			}
 		}
 	}
-	inDecoded := func(name string, v decode.Value) bool {
-		if v.Error != "" {
-			err = decodingError(name, v)
-		}
-		return s.inData(v.JSON) || strings.Contains(v.Text, s.text)
-	}
-	if d.ConvertsKey(r.Topic, r.Key) && inDecoded("key", d.Key(ctx, r.Topic, r.Key)) ||
-		d.ConvertsValue(r.Topic, r.Value) && inDecoded("value", d.Value(ctx, r.Topic, r.Key, r.Value)) {
-		return true, nil
-	}
-	return false, err
+	return s
 }
 
-// inData searches data as it is and, if it looks like JSON, also without its escape sequences.
-func (s *substring) inData(data []byte) bool {
-	if contains(data, s.bytes) {
+// withoutSpace removes the white space outside strings. It returns nil if some separates two values, which JSON never has.
+func withoutSpace(text []byte, place jsonPlace) (compact []byte) {
+	skipped := false
+	for _, c := range text {
+		if place == betweenStrings && isSpace(c) {
+			skipped = len(compact) > 0
+			continue
+		}
+		if skipped && !isPunctuation(c) && !isPunctuation(compact[len(compact)-1]) {
+			return nil
+		}
+		compact, place, skipped = append(compact, c), place.after(c), false
+	}
+	return compact
+}
+
+// in is a textMatcher.
+func (s *substring) in(data []byte, isJSON bool) bool {
+	if contains(data, s.text) {
 		return true
 	}
-	if !s.escapable || bytes.IndexByte(data, '\\') < 0 {
-		return false
+	for start := betweenStrings; start < jsonPlaces && isJSON; start++ {
+		if s.compact[start] != nil && s.inJSON(data, start) {
+			return true
+		}
 	}
-	start := skipSpace(data, 0)
-	return strings.IndexByte(`{["`, data[start]) >= 0 && bytes.Contains(unescape(data), s.bytes)
+	return false
 }
 
-// contains is bytes.Contains for a part that is not empty. bytes.Contains is slow if the part's first byte is common, as
-// letters are in JSON. contains skips ahead with each byte of the part in turn, so the rarest one determines its speed.
+// inJSON reports whether JSON without white space has the compact text at a place. White space at an end of the text
+// must fall between two tokens, so that " 5" does not find 15.
+func (s *substring) inJSON(data []byte, start jsonPlace) bool {
+	compact, place, scanned := s.compact[start], betweenStrings, 0
+	spaceBefore, spaceAfter := s.text[0] != compact[0], s.text[len(s.text)-1] != compact[len(compact)-1]
+	separates := func(i int) bool {
+		return i == 0 || i == len(data) || isPunctuation(data[i-1]) || isPunctuation(data[i])
+	}
+	for at := 0; at < len(data); at++ {
+		skip := bytes.Index(data[at:], compact)
+		if skip < 0 {
+			break
+		}
+		for at += skip; scanned < at; scanned++ {
+			place = place.after(data[scanned])
+		}
+		if place == start && (!spaceBefore || separates(at)) && (!spaceAfter || separates(at+len(compact))) {
+			return true
+		}
+	}
+	return false
+}
+
+// contains is bytes.Contains, which is slow if the part's first byte is common, as letters are in JSON. contains skips
+// ahead with each byte of the part in turn, so the rarest one determines its speed.
 func contains(data, part []byte) bool {
 	start := 0
 	// If the skips are short, bytes.Contains takes over, because its worst case is linear.
-	for misses, k := 0, 0; misses < 16+start/(16+len(part)) && start+len(part) <= len(data); misses++ {
+	for misses, k := 0, 0; misses < 16+start/(16+len(part)) && start+len(part) <= len(data) && k < len(part); misses++ {
 		skip := bytes.IndexByte(data[start+k:len(data)-len(part)+k+1], part[k])
 		if skip < 0 {
 			return false
@@ -80,8 +127,4 @@ func contains(data, part []byte) bool {
 		}
 	}
 	return bytes.Contains(data[start:], part)
-}
-
-func decodingError(name string, v decode.Value) error {
-	return fmt.Errorf("cannot decode the %s: %s", name, v.Error)
 }

@@ -64,6 +64,7 @@ var order = [][]string{
 	// The clients are above the broker and the public API, which therefore cannot import them.
 	{"internal/client/durability"},
 	{"internal/client/admin"},
+	{"internal/client/typed"},
 	{"internal/client/decode"},
 	{"internal/client/filter"},
 	{"internal/client/search"},

@@ -38,9 +38,8 @@ type ConsumeOptions struct {
 	To        *admin.Position // stop before this position, and at the latest at the current end; nil to wait for new records
 	Count     int64           // stop after this many records; 0 for no limit
 	Tail      int64           // start with only the last records between From and To, or the current end; 0 for all
-	Grep      *regexp.Regexp  // optional; only records whose key, value or header (as name=value) matches are delivered
 
-	// Filter, if set, must also accept a record. A record for which it fails is not delivered, and is passed once to
+	// Filter, if set, must accept a record. A record for which it fails is not delivered, and is passed once to
 	// OnFilterError if that is set.
 	Filter        func(*kgo.Record) (bool, error)
 	OnFilterError func(*kgo.Record, error)

@@ -17,13 +17,15 @@ type Decoded struct {
 	Format string // "json", "avro" and so on
 	Schema string // optional
 	JSON   []byte // valid JSON in valid UTF-8, or nil if the data is null, text or not decoded
-	Text   string // optional; the text form of binary data, such as a UUID
 	Error  string // why decoding failed
+
+	Readable []byte // optional; JSON that also shows what the values mean, such as a date for a number of days
+	Warning  string // why the decoded data may be wrong
 }
 
 // AppendDecodedJSON is like AppendJSON, but shows the decoded key and value. It adds the fields keyFormat and
-// valueFormat and, if they apply, keySchema, valueSchema, keyError and valueError. JSON that is nested too deeply for
-// common parsers appears as a string.
+// valueFormat and, if they apply, keySchema, keyError, keyWarning and keyReadable, and the same for the value. JSON that
+// is nested too deeply for common parsers appears as a string.
 func AppendDecodedJSON(dst []byte, r *kgo.Record, key, value Decoded) []byte {
 	dst = appendMetadata(dst, r)
 	dst = key.appendFields(append(dst, ','), "key", r.Key)
@@ -50,24 +52,19 @@ func (d Decoded) appendFields(dst []byte, name string, data []byte) []byte {
 	case data == nil || d.Format == "json" || d.Format == "text":
 		dst = appendData(dst, name, data, encodingText)
 	default:
-		dst = appendString(open(), d.Bytes(data))
+		dst = appendString(open(), appendCompact(nil, d.JSON))
 		field("Encoding", encodingDecoded)
 	}
 	field("Format", d.Format)
 	field("Schema", d.Schema)
 	field("Error", d.Error)
-	return dst
-}
-
-// Bytes returns the decoded form as text, with JSON on one line. It returns data if that was not decoded.
-func (d Decoded) Bytes(data []byte) []byte {
-	switch {
-	case d.JSON != nil:
-		return appendCompact(nil, d.JSON)
-	case d.Text != "":
-		return []byte(d.Text)
+	field("Warning", d.Warning)
+	if nesting(d.Readable) > nestingMax {
+		field("Readable", string(d.Readable))
+	} else if d.Readable != nil {
+		dst = appendCompact(append(append(append(dst, `,"`...), name...), `Readable":`...), d.Readable)
 	}
-	return data
+	return dst
 }
 
 // appendCompact appends valid JSON without white space, and escapes the characters that are unsafe on a terminal.

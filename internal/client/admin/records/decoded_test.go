@@ -21,7 +21,8 @@ func TestAppendDecodedJSON(t *testing.T) {
 			`{"a \" \u202e":18446744073709551617},"valueEncoding":"json","valueFormat":"json"`},
 		{[]byte(deep), Decoded{Format: "json", JSON: []byte(deep)}, `"` + deep + `","valueEncoding":"text","valueFormat":"json"`},
 		{[]byte{1}, Decoded{Format: "avro", Schema: "S", JSON: []byte(deep)}, `"` + deep + `","valueEncoding":"decoded","valueFormat":"avro","valueSchema":"S"`},
-		{[]byte{1}, Decoded{Format: "uuid", Text: "0-1"}, `"0-1","valueEncoding":"decoded","valueFormat":"uuid"`},
+		{[]byte{1}, Decoded{Format: "avro", JSON: []byte("1"), Readable: []byte(`"1970-01-02"`), Warning: "w"},
+			`1,"valueEncoding":"decoded","valueFormat":"avro","valueWarning":"w","valueReadable":"1970-01-02"`},
 		{[]byte{0xff}, Decoded{Format: "bytes", Error: `no "x"`}, `"/w==","valueEncoding":"base64","valueFormat":"bytes","valueError":"no \"x\""`},
 	} {
 		line := AppendDecodedJSON(nil, &kgo.Record{Value: test.data}, Decoded{Format: "null"}, test.decoded)

@@ -162,22 +162,14 @@ func unknownTopic(err error) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition) || errors.Is(err, kerr.UnknownTopicID)
 }
 
-// matches reports whether a record passes Grep and Filter.
+// matches reports whether a record passes Filter.
 func (o *ConsumeOptions) matches(r *kgo.Record) bool {
-	if found := o.matchesGrep(r); !found || o.Filter == nil {
-		return found
+	if o.Filter == nil {
+		return true
 	}
 	matched, err := o.Filter(r)
 	if err != nil && o.OnFilterError != nil {
 		o.OnFilterError(r, err)
 	}
 	return matched && err == nil
-}
-
-// matchesGrep reports whether Grep, if set, matches the key, the value or a header.
-func (o *ConsumeOptions) matchesGrep(r *kgo.Record) bool {
-	match := func(data []byte) bool { return data != nil && o.Grep.Match(data) }
-	return o.Grep == nil || match(r.Value) || match(r.Key) || slices.ContainsFunc(r.Headers, func(h kgo.RecordHeader) bool {
-		return o.Grep.Match(append([]byte(h.Key+"="), h.Value...))
-	})
 }

@@ -108,7 +108,7 @@ func TestConsumeSelection(t *testing.T) {
 		f.wantConsumed(records.ConsumeOptions{To: f.position("2")}, "1", "b", nil)
 		f.wantConsumed(records.ConsumeOptions{To: f.position("99")}, "2", "c d", nil)
 		f.wantConsumed(records.ConsumeOptions{To: f.position("30m")}, "1d", "a b c", nil)
-		f.wantConsumed(records.ConsumeOptions{To: end, Grep: regexp.MustCompile("[b-d]"), Count: 2}, "earliest", "b c", nil)
+		f.wantConsumed(records.ConsumeOptions{To: end, Filter: valueMatches("[b-d]"), Count: 2}, "earliest", "b c", nil)
 		o := records.ConsumeOptions{Brokers: f.brokers, To: end, Topics: []string{"x"}, Pattern: f.pattern("x")}
 		f.wantMatch("pattern", records.Consume(f.Context(), o, nil), "^no topic matches x")
 	})
@@ -135,8 +135,8 @@ func TestTail(t *testing.T) {
 		}
 		check(records.ConsumeOptions{Tail: 1}, "aborted")
 		check(records.ConsumeOptions{Tail: 4, ReadCommitted: true}, "hay a b c")
-		check(records.ConsumeOptions{Tail: 1<<63 - 1, Grep: regexp.MustCompile("needle|^a$")}, "needle a")
-		check(records.ConsumeOptions{Tail: 2, Grep: regexp.MustCompile("needle|^a$")}, "needle a")
+		check(records.ConsumeOptions{Tail: 1<<63 - 1, Filter: valueMatches("needle|^a$")}, "needle a")
+		check(records.ConsumeOptions{Tail: 2, Filter: valueMatches("needle|^a$")}, "needle a")
 
 		// The aborted record is the only one before --to, and its marker is the end.
 		f.wantConsumed(records.ConsumeOptions{To: f.position("4"), ReadCommitted: true}, "3", "", nil)
@@ -286,4 +286,9 @@ func TestProduceEndsWhileInputIsBlocked(t *testing.T) {
 		f.wantMatch("notices", &notices, "cannot reach broker 1")
 		f.wantMatch("notices", &notices, "waiting for acknowledgements from topic t")
 	})
+}
+
+// valueMatches returns a filter for the records whose value matches a regular expression.
+func valueMatches(pattern string) func(*kgo.Record) (bool, error) {
+	return func(r *kgo.Record) (bool, error) { return regexp.Match(pattern, r.Value) }
 }

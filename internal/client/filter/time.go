@@ -1,0 +1,160 @@
+package filter
+
+import (
+	"math/big"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/client/typed"
+)
+
+// A time is a number with a unit. Two times are converted to one unit before they are compared or combined. A number
+// without a unit counts in the unit of the other operand.
+
+// timeLengthMax limits the text of a time, which errors quote.
+const timeLengthMax = 64
+
+func timeName(kind typed.Kind) string {
+	return [...]string{typed.Timestamp: "a timestamp", typed.Date: "a date", typed.TimeOfDay: "a time of day", typed.Duration: "a duration"}[kind]
+}
+
+func millisecondsValue(kind typed.Kind, n int64) value {
+	return value{kind: number, integer: n, time: kind, unit: time.Millisecond}
+}
+
+func (e *evaluation) timeValue(t typed.Time) value {
+	v := integerValue(t.Count)
+	if t.Nanos != 0 {
+		v = e.arithmetic("+", v, value{kind: number, exact: big.NewRat(int64(t.Nanos), int64(t.Unit))})
+	}
+	v.time, v.unit = t.Kind, t.Unit
+	return v
+}
+
+// isInstant reports whether v is a point in time.
+func (v value) isInstant() bool { return v.time == typed.Timestamp || v.time == typed.Date }
+
+// inUnit converts a time.
+func (e *evaluation) inUnit(v value, unit time.Duration) value {
+	var result value
+	switch {
+	case v.unit == unit:
+		return v
+	case v.unit > unit:
+		result = e.arithmetic("*", v, integerValue(int64(v.unit/unit)))
+	default:
+		result = e.arithmetic("/", v, integerValue(int64(unit/v.unit)))
+	}
+	result.time, result.unit = v.time, unit
+	return result
+}
+
+// inOneUnit converts two parsed numbers if both are times. If only one is a point in time, its unit is kept, so that
+// adding a duration to a field does not change what the field counts.
+func (e *evaluation) inOneUnit(a, b value) (_, _ value) {
+	unit := min(a.unit, b.unit)
+	switch {
+	case unit == 0:
+		return a, b
+	case a.isInstant() && !b.isInstant():
+		unit = a.unit
+	case b.isInstant() && !a.isInstant():
+		unit = b.unit
+	}
+	return e.inUnit(a, unit), e.inUnit(b, unit)
+}
+
+// timeOfResult returns which time the result of an arithmetic operator is, and its unit. The unit is 0 if the result is a
+// plain number. So a point in time that is multiplied or divided, in order to convert it by hand, loses its unit.
+func timeOfResult(operator string, a, b value) (typed.Kind, time.Duration) {
+	switch unit := max(a.unit, b.unit); {
+	case unit == 0:
+	case operator == "-" && b.isInstant(), operator == "%" && b.unit != 0:
+		return typed.Duration, unit
+	case operator == "+" && (a.unit == 0 || b.isInstant()):
+		return b.time, unit
+	case (operator == "+" || operator == "-") && a.unit != 0:
+		return a.time, unit
+	case operator == "-", operator == "*" && a.unit == 0 && b.time == typed.Duration,
+		(operator == "*" || operator == "/") && a.time == typed.Duration && b.unit == 0:
+		return typed.Duration, unit
+	}
+	return 0, 0
+}
+
+// checkTimes fails if comparing a point in time with a field would give a meaningless result. A field without a unit
+// counts milliseconds, unless it is a time between 2001 and about 2100 in another unit.
+func (e *evaluation) checkTimes(instant, field value) {
+	if !instant.isInstant() || !field.isField() || field.isInstant() {
+		return
+	}
+	if field.unit != 0 {
+		e.failf("cannot compare %v with %v", instant, field)
+	}
+	if instant.unit != time.Millisecond {
+		return
+	}
+	for _, other := range [...]struct {
+		perSecond        int64
+		name, conversion string
+	}{{1, "seconds", "multiply it by 1000"}, {1e6, "microseconds", "divide it by 1000"}, {1e9, "nanoseconds", "divide it by 1000000"}} {
+		if e.compareNumbers(field, integerValue(1e9*other.perSecond)) >= 0 && e.compareNumbers(field, integerValue(4e9*other.perSecond)) < 0 {
+			e.failf("%.40s is compared with a time in milliseconds, but looks like %s; %s", e.textOf(field), other.name, other.conversion)
+		}
+	}
+}
+
+// textAsTime converts v if it is a string that holds the same kind of time as other.
+func (e *evaluation) textAsTime(v, other value) value {
+	if v.kind == text && other.unit != 0 {
+		if t, ok := e.parseTime(other.time, v.data); ok {
+			return t
+		}
+	}
+	return v
+}
+
+// parseTime returns a time in milliseconds. A time without a zone is in UTC.
+func (e *evaluation) parseTime(kind typed.Kind, data []byte) (_ value, ok bool) {
+	if len(data) > timeLengthMax || !e.work(20*stepCost) {
+		return value{}, false
+	}
+	if kind == typed.Duration {
+		d, err := time.ParseDuration(string(data))
+		return e.timeValue(typed.Time{Kind: kind, Unit: time.Millisecond, Count: d.Milliseconds(), Nanos: int32(d % time.Millisecond)}), err == nil
+	}
+	layouts, years := []string{time.RFC3339, time.DateOnly, "2006-01-02T15:04:05", time.DateTime, "2006-01-02T15:04", "2006-01", "2006"}, 0
+	if kind == typed.TimeOfDay {
+		layouts, years = []string{time.TimeOnly, "15:04"}, 1970 // the parser's default is the year 0
+	} else {
+		kind = typed.Timestamp
+	}
+	for _, layout := range layouts {
+		if t, err := time.Parse(layout, string(data)); err == nil {
+			t = t.AddDate(years, 0, 0)
+			return e.timeValue(typed.Time{Kind: kind, Unit: time.Millisecond, Count: t.UnixMilli(), Nanos: int32(t.Nanosecond() % 1e6)}), true
+		}
+	}
+	return value{}, false
+}
+
+// date returns a point in time in milliseconds since the epoch, like the timestamp.
+func (e *evaluation) date(v value) value {
+	if v.isInstant() {
+		return e.inUnit(v, time.Millisecond)
+	}
+	if t, ok := e.parseTime(typed.Timestamp, e.textOf(v)); ok && v.kind == text {
+		return t
+	}
+	return e.failf("want a date such as 2026-11-30 or 2026-11-30T08:00:00Z")
+}
+
+// duration returns a duration in milliseconds.
+func (e *evaluation) duration(v value) value {
+	if v.time == typed.Duration {
+		return e.inUnit(v, time.Millisecond)
+	}
+	if t, ok := e.parseTime(typed.Duration, e.textOf(v)); ok {
+		return t
+	}
+	return e.failf("want a duration such as 90s or 1h30m")
+}
