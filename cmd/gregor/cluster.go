@@ -19,14 +19,18 @@ func clusterCommand() *cobra.Command {
 		Use: "describe", Short: "Show each node with its quorum role, replicas and leaders, and what self-repair is doing", Args: cobra.NoArgs,
 		Example: "  gregor cluster describe --broker broker1.example:9092",
 	}, show(render.Cluster, func(c *call) (*admin.Cluster, error) { return c.client.DescribeCluster(c.ctx) }))
+	var probe probeFlags
 	health := f.add(&cobra.Command{
 		Use: "health", Short: "Report under-replicated and offline partitions, offline brokers and failed disks", Args: cobra.NoArgs,
 		Long: `Report what is wrong with the cluster, causes first: no active controller, lagging voters, full, slow or
 offline log directories, offline brokers, offline partitions and under-replicated partitions.
 
-Lines that start with "warning:" name settings that put data at risk. They do not affect the exit code.`,
-		Example: "  gregor cluster health",
-	}, checkHealth)
+Lines that start with "warning:" name settings that put data at risk. They do not affect the exit code.
+
+` + probeHelp,
+		Example: "  gregor cluster health\n  gregor cluster health --probe",
+	}, probe.checkHealth)
+	probe.addTo(health)
 	setExitPolicy(health, oneIfFound, "0 if the cluster is healthy, 1 if it is not, 2 if the check could not be carried out.")
 	addReassignCommands(f)
 	f.AddCommand(repairCommand(), recoverCommand())

@@ -56,6 +56,7 @@ func (c *Client) loadMetadata(ctx context.Context) (*clusterState, error) {
 func (c *Client) stateWithStorage(ctx context.Context) (*clusterState, error) {
 	s, err := c.loadMetadata(ctx)
 	if err == nil {
+		s.hideProbeTopics()
 		s.storageProblems = c.storageProblems(ctx, s.brokers)
 		s.unavailable = c.unavailablePartitions(ctx, s)
 		s.quorum, s.quorumErr = c.describeQuorum(ctx)

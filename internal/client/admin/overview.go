@@ -52,6 +52,7 @@ func (c *Client) Overview(ctx context.Context) (*Overview, error) {
 		return nil, err
 	}
 	s, o := stateOf(m), &Overview{Brokers: map[int32]*BrokerContact{}}
+	s.hideProbeTopics()
 	ids := s.brokerIDs()
 	problems, disks := make([][]brokerProblem, len(ids)), make([][]Disk, len(ids))
 	var requests sync.WaitGroup

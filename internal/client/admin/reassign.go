@@ -75,10 +75,11 @@ func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, 
 	return plan, nil
 }
 
-// planningState returns all partitions, the online brokers, and which of those are cordoned.
+// planningState returns all partitions except those of probes, the online brokers, and which of those are cordoned.
 func (c *Client) planningState(ctx context.Context) (*clusterState, error) {
 	s, err := c.selectPartitions(ctx, nil)
 	if err == nil {
+		s.dropProbeTopics(ctx, c.kafka)
 		l, _ := c.listDirs(ctx, s.brokerIDs(), []topic.Partition{}) // if this fails, the controller rejects a cordoned broker
 		s.cordoned = l.cordonedBrokers()
 	}

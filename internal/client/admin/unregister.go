@@ -45,6 +45,7 @@ func (c *Client) PlanUnregisterBroker(ctx context.Context, id int32, force bool)
 	if err != nil {
 		return nil, err
 	}
+	s.dropProbeTopics(ctx, c.kafka)
 	plan := &Unregistration{Node: id}
 	if node := s.nodes()[id]; node != nil {
 		plan.Online, plan.Replicas = node.Address != "", node.Replicas
