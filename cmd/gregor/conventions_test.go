@@ -272,7 +272,10 @@ func TestStructuredOutputParses(t *testing.T) {
 		"users add": "bob --password-file " + password, "config check": "-",
 		"tier check": tier, "tier keys": tier, "tier restore": tier, // the examples name a bucket in the cloud
 	}
-	exitCodes := map[string]int{"tier rebuild": 1} // its output lists the broker without a tier as a problem
+	exitCodes := map[string]int{
+		"tier rebuild":   1, // its output lists the broker without a tier as a problem
+		"support-bundle": 1, // an embedded broker has no profiles
+	}
 	// These fail here, so they must print nothing. Their own tests cover their output.
 	fails := []string{
 		"cluster add-voter", "cluster drain", "cluster dynamic-voters", "cluster remove-voter", "tokens create", "tokens expire", "tokens list",
@@ -294,6 +297,9 @@ func TestStructuredOutputParses(t *testing.T) {
 		for _, format := range []string{"json", "jsonl", "yaml"} {
 			if strings.HasPrefix(name, "profiles") {
 				mustRun(t, "", "profiles add staging -b localhost --replace")
+			}
+			if name == "support-bundle" { // the default name changes only once a second
+				args = []string{name, format + ".zip"}
 			}
 			got := runCommand(t.Context(), false, "line\n", append(args, "-o", format)...)
 			if slices.Contains(fails, name) {

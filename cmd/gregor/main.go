@@ -61,6 +61,7 @@ func rootCommand() *cobra.Command {
 		transactionsCommand(),
 		healthCommand(),
 		explainCommand(),
+		supportBundleCommand(),
 		aclsCommand(),
 		usersCommand(),
 		tokensCommand(),
