@@ -65,9 +65,11 @@ the command on its machine with --data.`,
 		}
 		ctx, deadline := limit.start(cmd, "the cluster's state and the nodes' profiles")
 		m, err := writeBundle(ctx, path, o)
-		if cause := deadline.finish(err); errors.Is(err, context.Canceled) { // before there was a connection
-			return cause
-		} else if err != nil {
+		if errors.Is(err, context.Canceled) { // before there was a connection
+			return deadline.finish(err)
+		}
+		_ = deadline.finish(nil) // the manifest has what the timeout has cut off
+		if err != nil {
 			return err
 		}
 		c := &call{out: cmd.OutOrStdout(), output: *chosen, approval: approval{cmd, deadline}}

@@ -306,7 +306,8 @@ func TestInterruptedProbeDeletesItsTopics(t *testing.T) {
 			time.AfterFunc(after, cancel)
 			_, err := f.admin.ProbeHealth(ctx, admin.DefaultProbeTimeout)
 			topics := slices.DeleteFunc(f.leftovers(), func(name string) bool { return !probetopic.Named(name) })
-			if f.equal(topics, []string{}); err == nil {
+			f.equal(topics, []string{})
+			if err == nil {
 				return
 			}
 			f.fails(err, context.Canceled, "")

@@ -145,7 +145,8 @@ func TestMissingPermissions(t *testing.T) {
 		m, files := collect(t, optionsFor(c), 30*time.Second)
 		wantGap(t, m, "cluster/topics.json", "Describe on topic:*")
 		for _, file := range items {
-			if path := "nodes/1/" + file.name; file.name != "cpu.pprof" {
+			if file.name != "cpu.pprof" { // not requested
+				path := "nodes/1/" + file.name
 				wantGap(t, m, path, "Alter on the cluster")
 				if _, err := fs.Stat(files, path); err == nil {
 					t.Errorf("%s is in the archive", path)
