@@ -2,6 +2,7 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -23,19 +25,7 @@ func groupsCommand() *cobra.Command {
 	f.Long = f.Short + `. The commands work with classic,
 consumer, share and streams groups. To show or change the configs of a group, use "gregor configs" with group:ID.`
 	addGroupsList(f)
-	f.add(&cobra.Command{
-		Use: "describe GROUP", Short: "Show the members, assignments and lag of a group", Args: cobra.ExactArgs(1),
-		Long: `Show the members, assignments and lag of a group. LAG counts the unread offsets, and SECONDS is the age
-of the first unread record. An unknown value appears as - in text and as -1 in JSON.
-
-The table has every partition of the topics that the group subscribes to or has committed offsets for.
-A partition without a committed offset has no lag, so the totals report it separately.
-
-A share group has a start offset instead of a committed one, and its LAG leaves out the records after that
-offset that are already acknowledged. For a streams group, the command also shows each member's tasks, the
-topology, and its source and internal topics.`,
-		Example: "  gregor groups describe billing\n  gregor groups describe billing --json | jq .totals.lag",
-	}, show(render.Group, func(c *call) (*admin.Group, error) { return c.client.DescribeGroup(c.ctx, c.args[0]) }))
+	addGroupsDescribe(f)
 	addGroupsReset(f)
 	deleteGroups := f.add(&cobra.Command{
 		Use: "delete GROUP...", Short: "Delete empty groups and their offsets", Args: cobra.MinimumNArgs(1),
@@ -57,10 +47,64 @@ offsets can be deleted only for whole topics.`,
 	return f.Command
 }
 
+func addGroupsDescribe(f *adminFamily) {
+	var wait bool
+	cmd := f.add(&cobra.Command{
+		Use: "describe GROUP", Short: "Show the members, assignments and lag of a group", Args: cobra.ExactArgs(1),
+		Long: `Show the members, assignments and lag of a group. LAG counts the unread offsets, and SECONDS is the age
+of the first unread record. An unknown value appears as - in text and as -1 in JSON.
+
+The table has every partition of the topics that the group subscribes to or has committed offsets for.
+A partition without a committed offset has no lag, so the totals report it separately. In JSON,
+totals.lagAccuracy is exact, lowerBound or unknown. If a leader does not respond, the command prints what
+it knows and fails; with --wait it waits for the leader instead.
+
+A share group has a start offset instead of a committed one, and its LAG leaves out the records after that
+offset that are already acknowledged. For a streams group, the command also shows each member's tasks, the
+topology, and its source and internal topics.`,
+		Example: "  gregor groups describe billing\n  gregor groups describe billing --json | jq .totals.lag",
+	}, show(render.Group, func(c *call) (*admin.Group, error) {
+		if wait {
+			return c.client.DescribeGroup(c.ctx, c.args[0])
+		}
+		g, incomplete, err := c.client.InspectGroup(c.ctx, c.args[0])
+		if err == nil && g.Totals.Unavailable > 0 && admin.Unanswered(incomplete) { // a script must not act on the total
+			err = incompleteError{errors.New("the lag is incomplete, because a leader did not respond; --wait waits for it")}
+		}
+		return g, err
+	}))
+	cmd.Flags().BoolVar(&wait, "wait", false, "wait until --timeout for brokers that do not respond")
+}
+
 func addGroupsList(f *adminFamily) {
 	var types []string
+	var withLag bool
+	unwanted := func(g admin.Group) bool { // brokers before Kafka 3.8 report no type
+		return len(types) > 0 && !slices.Contains(types, cmp.Or(g.Type, admin.ClassicGroup))
+	}
+	list := show(render.Groups, func(c *call) ([]admin.Group, error) {
+		list, err := c.client.ListGroups(c.ctx)
+		return slices.DeleteFunc(list, unwanted), incompleteList(err)
+	})
+	listWithLag := show(render.GroupLags, func(c *call) ([]admin.GroupSummary, error) {
+		list, incomplete, err := c.client.SummarizeGroups(c.ctx, admin.LagOptions{Seconds: true})
+		for i := range list {
+			list[i].Partitions = nil
+		}
+		if errors.As(incomplete, new(admin.MissingGroupsError)) {
+			err = cmp.Or(err, incomplete)
+		} else if incomplete != nil {
+			c.notice(human.PrintableLines("warning: some values are unknown: " + incomplete.Error()))
+		}
+		return slices.DeleteFunc(list, func(g admin.GroupSummary) bool { return unwanted(g.Group) }), incompleteList(err)
+	})
 	cmd := f.add(&cobra.Command{
 		Use: "list", Short: "List all groups with their type, state and coordinator",
+		Long: `List all groups with their type, state and coordinator. If the groups of a broker are missing, the command
+prints the others, says so and fails.
+
+--lag adds the number of members, the total lag and the age of the oldest record that is next to be read.
+>= marks a lower bound and - an unknown value, and the last column says what the lag leaves out.`,
 		Args: cobra.MatchAll(cobra.NoArgs, func(*cobra.Command, []string) error {
 			for i, name := range types {
 				if types[i] = strings.ToLower(name); !slices.Contains(admin.GroupTypes(), types[i]) {
@@ -69,15 +113,24 @@ func addGroupsList(f *adminFamily) {
 			}
 			return nil
 		}),
-		Example: "  gregor groups list\n  gregor groups list --type share",
-	}, show(render.Groups, func(c *call) ([]admin.Group, error) {
-		list, err := c.client.ListGroups(c.ctx)
-		return slices.DeleteFunc(list, func(g admin.Group) bool { // brokers before Kafka 3.8 report no type
-			return len(types) > 0 && !slices.Contains(types, cmp.Or(g.Type, admin.ClassicGroup))
-		}), err
-	}))
+		Example: "  gregor groups list\n  gregor groups list --lag\n  gregor groups list --type share",
+	}, func(c *call) error {
+		if withLag {
+			return listWithLag(c)
+		}
+		return list(c)
+	})
 	cmd.Flags().StringSliceVar(&types, "type", nil, "list only groups of these `types`: "+strings.Join(admin.GroupTypes(), ", "))
+	cmd.Flags().BoolVar(&withLag, "lag", false, "also show the members and the total lag of each group")
 	completeWords(cmd, "type", admin.GroupTypes()...)
+}
+
+// incompleteList words an error that means that groups are missing. It returns any other error unchanged.
+func incompleteList(err error) error {
+	if errors.As(err, new(admin.MissingGroupsError)) {
+		return fmt.Errorf("the list is incomplete: %w", err)
+	}
+	return err
 }
 
 func addGroupsReset(f *adminFamily) {

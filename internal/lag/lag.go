@@ -39,6 +39,10 @@ type Collector struct {
 	// a negative lag then means nothing.
 	UseFollowers bool
 
+	// Uncommitted also reads the end offsets of the partitions that have no committed offset. Without them, Snapshot.Total
+	// cannot tell that such partitions are empty.
+	Uncommitted bool
+
 	// Skip selects groups to leave out by their ID. It may be nil.
 	Skip func(group string) bool
 }
@@ -77,7 +81,7 @@ func (c *Collector) readLocal(topics map[string]*Topic) map[int32][]rpc.EndOffse
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
 		t := topics[name]
 		for i, p := range t.Partitions {
-			if !t.wanted[i] {
+			if !t.wanted[i] && !c.Uncommitted {
 				continue
 			}
 			t.ends[i] = c.localEnd(t.Topic, int32(i))

@@ -37,6 +37,7 @@ type GroupTopic struct {
 type Topic struct {
 	*metadata.Topic
 	wanted []bool  // by partition: a group has committed an offset
+	unused []bool  // by partition: a group has committed offsets only for other partitions
 	ends   []int64 // by partition, or unknown
 }
 
@@ -50,17 +51,47 @@ func (t *Topic) Lag(o group.Committed) (records int64, known bool) {
 	return end - o.Offset - int64(o.Complete), true
 }
 
+// markUnused records the partitions that are missing from a group's offsets, which must be sorted.
+func (t *Topic) markUnused(offsets []group.Committed) {
+	for i := range t.unused {
+		if len(offsets) > 0 && int(offsets[0].Partition) == i {
+			offsets = offsets[1:]
+		} else {
+			t.unused[i] = true
+		}
+	}
+}
+
+// hasUncommitted reports whether a partition for which a group has no offset may have records.
+func (t *Topic) hasUncommitted() bool {
+	for i, unused := range t.unused {
+		if unused && t.ends[i] != 0 {
+			return true
+		}
+	}
+	return false
+}
+
 // Total returns the sum of the lag of all groups, in which a negative lag counts as 0. partial means that groups or
-// partitions are missing from the sum. Unless s is Current, the sum can include groups that another broker also counts.
+// partitions are missing from the sum, including those without a committed offset. Unless s is Current, the sum can include
+// groups that another broker also counts.
 func (s *Snapshot) Total() (records int64, partial bool) {
+	partial = s.incomplete || len(s.Unknown) > 0 || slices.ContainsFunc(s.Groups, consumesWithoutOffsets)
 	for _, t := range s.Topics {
+		partial = partial || len(t.Offsets) < len(t.Topic.ends) && t.Topic.hasUncommitted()
 		for _, o := range t.Offsets {
 			if n, known := t.Topic.Lag(o); known {
 				records += min(max(n, 0), math.MaxInt64-records)
 			}
 		}
 	}
-	return records, s.incomplete || len(s.Unknown) > 0
+	return records, partial
+}
+
+// consumesWithoutOffsets reports whether a group has consumers, but no offset yet. The members of other classic groups,
+// such as the workers of Kafka Connect, never commit.
+func consumesWithoutOffsets(d group.Detail) bool {
+	return d.Members > 0 && len(d.Topics) == 0 && (d.Type != "classic" || d.ProtocolType == "consumer")
 }
 
 // lacksGroups reports whether groups, or topics of a share group, are missing from s.Groups.
@@ -90,7 +121,7 @@ func (s *Snapshot) listTopics(img *metadata.Image) map[string]*Topic {
 					continue
 				}
 				n := len(found.Partitions)
-				t = &Topic{found, make([]bool, n), slices.Repeat([]int64{unknown}, n)}
+				t = &Topic{found, make([]bool, n), make([]bool, n), slices.Repeat([]int64{unknown}, n)}
 				topics[c.Name] = t
 			}
 			list := slices.DeleteFunc(c.Offsets, func(o group.Committed) bool { return o.Partition < 0 || int(o.Partition) >= len(t.ends) })
@@ -99,6 +130,7 @@ func (s *Snapshot) listTopics(img *metadata.Image) map[string]*Topic {
 				t.wanted[o.Partition] = true
 			}
 			if len(list) > 0 {
+				t.markUnused(list)
 				s.Topics = append(s.Topics, GroupTopic{d.Group, t, list})
 			}
 		}

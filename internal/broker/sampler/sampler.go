@@ -17,7 +17,7 @@ type Options struct {
 	Logs         *logdir.Manager
 	Traffic      func() *replica.TopicStats // returns the totals of all topics
 	ProduceTimes func() *metrics.Histogram
-	Lag          lag.Collector // Start sets its timeouts and UseFollowers
+	Lag          lag.Collector // Start sets its timeouts, UseFollowers and Uncommitted
 }
 
 // A Sampler keeps the history of one broker. The zero value accepts ObserveSpace, because the log directories report their
@@ -44,7 +44,7 @@ func (s *Sampler) ObserveSpace(dir string, total, free int64) {
 
 // Start takes a sample at each history.Interval until Stop. It uses a timer, so no goroutine exists in between.
 func (s *Sampler) Start(o Options) {
-	o.Lag.GroupsTimeout, o.Lag.RemoteTimeout, o.Lag.UseFollowers = lagTimeout, lagTimeout, true
+	o.Lag.GroupsTimeout, o.Lag.RemoteTimeout, o.Lag.UseFollowers, o.Lag.Uncommitted = lagTimeout, lagTimeout, true, true
 	s.options, s.samples, s.dirs = o, history.NewRecorder(time.Now()), map[string]string{}
 	for _, d := range o.Logs.Dirs() {
 		s.dirs[d.Path] = d.Absolute

@@ -46,13 +46,13 @@ func (c *Client) PreviewDeleteTopics(ctx context.Context, names ...string) (list
 }
 
 // PreviewDeleteGroups returns what DeleteGroups would delete.
-func (c *Client) PreviewDeleteGroups(ctx context.Context, ids ...string) (list []Change, _ error) {
-	groups, err := c.ListGroups(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (c *Client) PreviewDeleteGroups(ctx context.Context, ids ...string) (list []Change, err error) {
+	groups, listErr := c.ListGroups(ctx)
 	for _, id := range ids {
 		i := slices.IndexFunc(groups, func(g Group) bool { return g.Group == id })
+		if i < 0 && listErr != nil {
+			return nil, listErr
+		}
 		if i < 0 {
 			err = errors.Join(err, fmt.Errorf("group %q does not exist", id))
 			continue

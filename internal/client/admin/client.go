@@ -54,6 +54,7 @@ const connectTimeout = 10 * time.Second
 type Client struct {
 	kafka   *kgo.Client
 	timeout time.Duration // for requests that carry one; 0 for kadm's default
+	outage  outage        // only in a Client that reachable has returned
 }
 
 // Connect returns a Client once a broker has responded. The caller must close it.

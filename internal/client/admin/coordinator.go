@@ -49,7 +49,8 @@ func requestCoordinator[R kmsg.Response](ctx context.Context, c *Client, group s
 	return resp, id, err
 }
 
-// awaitCoordinator repeats attempt for a while if the coordinator is moving or loading, or its topic is being created.
+// awaitCoordinator repeats attempt for a while if the coordinator is moving or loading, or its topic is being created. It
+// also does so if franz-go has asked a broker for the coordinator that an outage excludes, because it then tries no other.
 func awaitCoordinator(ctx context.Context, attempt func() error) error {
 	for began := time.Now(); ; {
 		err := attempt()
@@ -57,8 +58,11 @@ func awaitCoordinator(ctx context.Context, attempt func() error) error {
 		if some, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(some.Errs) > 0 {
 			cause = some.Errs[0].Err
 		}
-		moving := isAny(cause, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress)
-		if !moving || time.Since(began) > coordinatorTimeout || backoff.Sleep(ctx, coordinatorBackoff) != nil {
+		repeat, delay := isAny(cause, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress), coordinatorBackoff
+		if errors.As(cause, new(unreachableError)) {
+			repeat, delay = true, outageRetryBackoff
+		}
+		if !repeat || time.Since(began) > coordinatorTimeout || backoff.Sleep(ctx, delay) != nil {
 			return err
 		}
 	}

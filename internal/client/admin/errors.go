@@ -47,7 +47,8 @@ func NotFound(err error) bool {
 // not respond in time, or does not let this user ask.
 func Unanswered(err error) bool {
 	return errors.As(err, new(*ConnectError)) || errors.As(err, new(*net.OpError)) || unauthorized(err) ||
-		errors.As(err, new(*kgo.ErrFirstReadEOF)) || isAny(err, context.DeadlineExceeded, context.Canceled, kerr.RequestTimedOut, io.ErrUnexpectedEOF)
+		errors.As(err, new(*kgo.ErrFirstReadEOF)) || errors.As(err, new(unreachableError)) ||
+		isAny(err, context.DeadlineExceeded, context.Canceled, kerr.RequestTimedOut, io.ErrUnexpectedEOF)
 }
 
 // Advice returns what to do about a common error code, or "".

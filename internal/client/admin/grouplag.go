@@ -28,6 +28,7 @@ type GroupSummary struct {
 	subscribed []string
 	offsets    map[topic.Partition]progress // nil if they were not reported
 	failure    error
+	unnamed    bool // the group has offsets in a topic whose name could not be found
 }
 
 // A GroupTopic sums up a group's partitions in one topic.
@@ -47,13 +48,14 @@ type LagOptions struct {
 // for every thousand groups. What a broker does not report in time, or the user may not see, is missing or Unknown, and
 // incomplete says why.
 func (c *Client) SummarizeGroups(ctx context.Context, o LagOptions) (list []GroupSummary, incomplete, err error) {
-	coordinators, err := c.leaderTableFor(ctx, []string{topic.ConsumerOffsets})
+	c, release, err := c.reachable(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	listing, cancel := context.WithTimeout(ctx, surveyTimeout)
+	defer release()
+	listing, cancel := c.step(ctx, surveyTimeout)
 	defer cancel()
-	groups, listErr := c.ListGroups(listing)
+	groups, listErr := c.listGroups(listing)
 	groups = slices.CompactFunc(groups, func(a, b Group) bool { return a.Group == b.Group }) // a coordinator has moved
 	list = make([]GroupSummary, len(groups))
 	for i, g := range groups {
@@ -85,9 +87,9 @@ func (c *Client) SummarizeGroups(ctx context.Context, o LagOptions) (list []Grou
 	}
 	lagErr := c.loadLag(ctx, leaders, all, o)
 	for i := range list {
-		list[i].sumUp()
+		list[i].sumUp(leaders)
 	}
-	return list, errors.Join(offlineCoordinators(coordinators, topic.ConsumerOffsets, "groups"), listErr, groupsErr, lagErr), ctx.Err()
+	return list, errors.Join(listErr, groupsErr, lagErr), ctx.Err()
 }
 
 // offlineCoordinators returns an error if partitions of an internal topic have no leader, because no broker then lists
@@ -125,18 +127,24 @@ func groupFailures(list []GroupSummary) (first error) {
 // usedTopics returns the sorted names of the topics that the group subscribes to or has offsets for.
 func (g *GroupSummary) usedTopics() []string { return usedTopics(g.subscribed, g.offsets) }
 
-func (g *GroupSummary) sumUp() {
+func (g *GroupSummary) sumUp(leaders leaderTable) {
+	if g.failure != nil {
+		g.Incomplete = g.failure.Error()
+	}
 	if g.offsets != nil {
-		g.Totals = totalsOf(g.Partitions)
+		g.Totals = TotalsOf(g.Partitions)
+		if g.unnamed || g.hidesTopics(g.MemberCount, g.subscribed, leaders) {
+			g.Totals.lacksTopics()
+		}
 		for rest := g.Partitions; len(rest) > 0; {
 			n := 1
 			for n < len(rest) && rest[n].Topic == rest[0].Topic {
 				n++
 			}
-			g.Topics, rest = append(g.Topics, GroupTopic{rest[0].Topic, *totalsOf(rest[:n])}), rest[n:]
+			g.Topics, rest = append(g.Topics, GroupTopic{rest[0].Topic, *TotalsOf(rest[:n])}), rest[n:]
 		}
 	}
-	g.subscribed, g.offsets, g.failure = nil, nil, nil
+	g.subscribed, g.offsets, g.failure, g.unnamed = nil, nil, nil, false
 }
 
 // A groupBatch holds groups of one type and one coordinator, by ID.
@@ -144,7 +152,7 @@ type groupBatch map[string]*GroupSummary
 
 // askCoordinators sets the members, the subscriptions and the offsets of the groups, or their failure.
 func (c *Client) askCoordinators(ctx context.Context, list []GroupSummary) {
-	ctx, cancel := context.WithTimeout(ctx, 2*surveyTimeout)
+	ctx, cancel := c.step(ctx, 2*surveyTimeout)
 	defer cancel()
 	type key struct {
 		coordinator int32
@@ -167,7 +175,7 @@ func (c *Client) askCoordinators(ctx context.Context, list []GroupSummary) {
 				if k.kind == ShareGroup {
 					err = cmp.Or(err, b.loadShareOffsets(ctx, coordinator))
 				} else {
-					err = cmp.Or(err, b.loadOffsets(ctx, c))
+					err = cmp.Or(err, awaitCoordinator(ctx, func() error { return b.loadOffsets(ctx, c) }))
 				}
 				for _, g := range chunk {
 					if g.MemberCount == Unknown || g.offsets == nil {
@@ -295,11 +303,14 @@ func (b groupBatch) loadOffsets(ctx context.Context, c *Client) (err error) {
 			}
 			g.offsets = map[topic.Partition]progress{}
 			for _, t := range result.Topics {
+				g.unnamed = g.unnamed || t.Topic == ""
 				for _, p := range t.Partitions {
 					if p.ErrorCode != 0 {
 						b.accept(result.Group, p.ErrorCode)
-					} else if t.Topic != "" {
-						g.offsets[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = progress{offset: p.Offset, lag: Unknown}
+						p.Offset = Unknown
+					}
+					if t.Topic != "" {
+						g.offsets[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = progress{p.Offset, Unknown, p.ErrorCode != 0}
 					}
 				}
 			}
@@ -329,7 +340,7 @@ func (b groupBatch) loadShareOffsets(ctx context.Context, coordinator kmsg.Reque
 				if b.accept(result.GroupID, p.ErrorCode) == nil || resp.Version == 0 { // the offset may be valid despite an error
 					p.Lag = Unknown
 				}
-				g.offsets[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = progress{offset: p.StartOffset, lag: p.Lag}
+				g.offsets[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = progress{p.StartOffset, p.Lag, p.ErrorCode != 0}
 			}
 		}
 	}

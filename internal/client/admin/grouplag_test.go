@@ -1,6 +1,7 @@
 package admin_test
 
 import (
+	"errors"
 	"fmt"
 	"testing"
 	"time"
@@ -73,5 +74,109 @@ func TestDescribeGroupWaitsForSlowLeader(t *testing.T) {
 		time.AfterFunc(8*time.Second, f.cluster.Heal)
 		totals := f.describeGroup("g").Totals
 		f.equal([]any{totals.Lag, totals.Unavailable}, []any{int64(3), 0})
+	})
+}
+
+func TestLagAccuracy(t *testing.T) {
+	const unknown = admin.Unknown
+	read := &admin.GroupPartition{Committed: 2, End: 5, Lag: 3, LagSeconds: 9}
+	for name, c := range map[string]struct {
+		other          admin.GroupPartition
+		alone, andRead admin.Accuracy
+	}{
+		"caught up":             {admin.GroupPartition{Committed: 5, End: 5}, admin.Exact, admin.Exact},
+		"uncommitted":           {admin.GroupPartition{Committed: unknown, End: 5, Lag: unknown, LagSeconds: unknown}, admin.NotKnown, admin.LowerBound},
+		"uncommitted and empty": {admin.GroupPartition{Committed: unknown, Start: 5, End: 5, Lag: unknown, LagSeconds: unknown}, admin.Exact, admin.Exact},
+		"offline":               {admin.GroupPartition{Committed: unknown, Start: unknown, End: unknown, Lag: unknown, LagSeconds: unknown}, admin.NotKnown, admin.LowerBound},
+		"past the end":          {admin.GroupPartition{Committed: 9, End: 5, Lag: unknown, LagSeconds: unknown, PastEnd: true}, admin.NotKnown, admin.LowerBound},
+		"unreported":            {admin.GroupPartition{End: 5, Lag: unknown, LagSeconds: unknown, Unreported: true}, admin.NotKnown, admin.LowerBound},
+	} {
+		alone, both := admin.TotalsOf([]*admin.GroupPartition{&c.other}), admin.TotalsOf([]*admin.GroupPartition{read, &c.other})
+		if alone.LagAccuracy != c.alone || both.LagAccuracy != c.andRead || both.LagSecondsAccuracy != c.andRead || both.Lag != 3 {
+			t.Errorf("%s: got %+v alone and %+v with another partition", name, alone, both)
+		}
+		if c.alone != admin.Exact && len(alone.Omissions(admin.ClassicGroup)) == 0 {
+			t.Errorf("%s: the totals give no reason", name)
+		}
+	}
+}
+
+func TestFutureTimestampHasNoAge(t *testing.T) {
+	withCluster(t, 1, "", func(f *fixture) {
+		f.createTopic("t", 1, 1)
+		f.must(f.kafka().ProduceSync(f.Context(), &kgo.Record{Topic: "t", Timestamp: time.Now().Add(40 * time.Minute)}).FirstErr())
+		f.commit("g", "t", f.to("0"))
+		f.equal(f.describeGroup("g").Totals, &admin.GroupTotals{Partitions: 1, Lag: 1, LagSeconds: admin.Unknown, LagSecondsAccuracy: admin.NotKnown})
+	})
+}
+
+// Two of three brokers stay in the metadata, but do not respond to the client.
+func TestGroupQueriesDoNotWaitForHangingBrokers(t *testing.T) {
+	withCluster(t, 3, "offsets.topic.num.partitions=3", func(f *fixture) {
+		f.createTopic("t", 3, 3)
+		producer := f.kafka()
+		for p := range int32(3) {
+			f.must(producer.ProduceSync(f.Context(), &kgo.Record{Topic: "t", Partition: p}).FirstErr())
+		}
+		coordinated := map[int32]string{}
+		for _, id := range []string{"a", "b", "c"} {
+			f.commit(id, "t", f.to("0"))
+			coordinated[f.describeGroup(id).Coordinator] = id
+		}
+		f.cluster.Cut(2, gregortest.Clients)
+		f.cluster.Cut(3, gregortest.Clients)
+		promptly := func(query func()) {
+			f.Helper()
+			began := time.Now()
+			if query(); time.Since(began) > 4*time.Second {
+				f.Errorf("the query took %v of virtual time", time.Since(began))
+			}
+		}
+		partial := &admin.GroupTotals{Partitions: 3, Lag: 1, LagAccuracy: admin.LowerBound, LagSeconds: admin.Unknown, LagSecondsAccuracy: admin.NotKnown, Unavailable: 2}
+		for range 3 { // franz-go takes turns among the brokers
+			promptly(func() {
+				list, err := f.admin.ListGroups(f.Context())
+				f.equal(list, []admin.Group{{Group: coordinated[1], Type: "classic", State: "Empty", Coordinator: 1}})
+				f.fails(err, nil, "cannot list the groups of broker 2")
+				f.fails(err, nil, "did not respond within")
+			})
+			promptly(func() {
+				list, incomplete, err := f.admin.SummarizeGroups(f.Context(), admin.LagOptions{})
+				f.must(err)
+				f.equal(list[0].Totals, partial)
+				f.equal(errors.As(incomplete, new(admin.MissingGroupsError)), true)
+			})
+			promptly(func() {
+				g, incomplete, err := f.admin.InspectGroup(f.Context(), coordinated[1])
+				f.must(err)
+				f.equal([]any{g.Totals.Lag, g.Totals.LagAccuracy, g.Totals.LagSecondsAccuracy}, []any{int64(1), admin.LowerBound, admin.LowerBound})
+				f.fails(incomplete, nil, "offsets from broker 3")
+				f.equal(admin.Unanswered(incomplete), true)
+			})
+			promptly(func() {
+				_, _, err := f.admin.InspectGroup(f.Context(), coordinated[2])
+				f.fails(err, nil, "the coordinator is broker 2")
+			})
+		}
+		f.cluster.Heal()
+		f.settle()
+		list, incomplete, err := f.admin.SummarizeGroups(f.Context(), admin.LagOptions{})
+		f.must(errors.Join(err, incomplete))
+		f.equal([]any{len(list), list[0].Totals.Lag, list[0].Totals.LagAccuracy}, []any{3, int64(3), admin.Exact})
+	})
+}
+
+// No broker lists the groups of a partition of __consumer_offsets that has no leader.
+func TestListGroupsReportsOfflineCoordinators(t *testing.T) {
+	withCluster(t, 3, "offsets.topic.num.partitions=3 offsets.topic.replication.factor=1", func(f *fixture) {
+		f.createTopic("t", 1, 3)
+		for _, id := range []string{"a", "b", "c"} {
+			f.commit(id, "t", f.to("0"))
+		}
+		f.cluster.Node(3).Kill()
+		time.Sleep(time.Minute)
+		list, err := f.admin.ListGroups(f.Context())
+		f.equal(len(list), 2)
+		f.fails(err, nil, "groups may be missing")
 	})
 }

@@ -44,37 +44,8 @@ type Group struct {
 	Configs     map[string]string `json:"configs,omitempty"`  // those set on a share group or streams group
 
 	Repairs []extension.ShareRepair `json:"repairs,omitempty"` // of a share group in the last hour, latest first
-}
 
-// GroupTotals sums up the partitions of a group.
-type GroupTotals struct {
-	Partitions         int   `json:"partitions"`
-	Lag                int64 `json:"lag"`                // of the partitions whose lag is known
-	LagSeconds         int64 `json:"lagSeconds"`         // the highest; Unknown if no partition has one
-	Unavailable        int   `json:"unavailable"`        // partitions whose end offset is unknown
-	Uncommitted        int   `json:"uncommitted"`        // partitions without a committed offset
-	UncommittedOffsets int64 `json:"uncommittedOffsets"` // the number of offsets in those partitions
-	PastEnd            int   `json:"pastEnd,omitempty"`  // partitions in which the group is past the log end
-}
-
-func totalsOf(list []*GroupPartition) *GroupTotals {
-	t := &GroupTotals{Partitions: len(list), LagSeconds: Unknown}
-	for _, p := range list {
-		t.Lag, t.LagSeconds = t.Lag+max(p.Lag, 0), max(t.LagSeconds, p.LagSeconds)
-		if p.PastEnd {
-			t.PastEnd++
-		}
-		if p.End < 0 {
-			t.Unavailable++
-		}
-		if p.Committed < 0 {
-			t.Uncommitted++
-		}
-		if p.Committed < 0 && p.Start >= 0 {
-			t.UncommittedOffsets += max(p.End-p.Start, 0)
-		}
-	}
-	return t
+	Incomplete string `json:"incomplete,omitempty"` // the failure because of which values are unknown
 }
 
 // A GroupMember is a member of a group, with its assignment.
@@ -100,26 +71,68 @@ type GroupPartition struct {
 	Member     string   `json:"member,omitempty"`
 	Members    []string `json:"members,omitempty"` // in a share group, instead of Member
 	PastEnd    bool     `json:"pastEnd,omitempty"` // Committed is greater than End, so Lag is Unknown
+
+	// Unreported means that Lag is Unknown because the coordinator failed for this partition, or does not report the lag of
+	// share groups. End minus Committed would count the records that a share group has acknowledged.
+	Unreported bool `json:"unreported,omitempty"`
 }
 
-// ListGroups returns the groups of all brokers, sorted by ID. If some brokers fail, it returns the groups of the others
-// together with an error.
-func (c *Client) ListGroups(ctx context.Context) (list []Group, _ error) {
-	var errs []error
-	for _, shard := range c.kafka.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
-		if resp, ok := shard.Resp.(*kmsg.ListGroupsResponse); ok && shard.Err == nil {
-			shard.Err = kerr.ErrorForCode(resp.ErrorCode)
-			for _, g := range resp.Groups {
-				list = append(list, Group{Group: g.Group, Type: strings.ToLower(g.GroupType), State: g.GroupState, Coordinator: shard.Meta.NodeID})
-			}
-		}
-		if shard.Err != nil {
-			errs = append(errs, fmt.Errorf("cannot list the groups of broker %d: %w", shard.Meta.NodeID, shard.Err))
-		}
+// ListGroups returns the groups of all brokers, sorted by ID. If some brokers fail or hang, or some groups have no
+// coordinator, it returns the other groups together with an error.
+func (c *Client) ListGroups(ctx context.Context) ([]Group, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
 	}
-	slices.SortFunc(list, func(a, b Group) int { return strings.Compare(a.Group, b.Group) })
-	return list, errors.Join(errs...)
+	defer release()
+	if c.outage.exists() {
+		limited, cancel := c.step(ctx, surveyTimeout)
+		defer cancel()
+		ctx = limited
+	}
+	return c.listGroups(ctx)
 }
+
+// listGroups is ListGroups for a Client that reachable has returned.
+func (c *Client) listGroups(ctx context.Context) (list []Group, _ error) {
+	ids := c.outage.online
+	lists, errs := make([][]Group, len(ids)), make([]error, len(ids))
+	c.eachBroker(ids, func(i int, _ kmsg.Requestor) {
+		if lists[i], errs[i] = c.groupsOfBroker(ctx, ids[i]); errs[i] != nil {
+			errs[i] = fmt.Errorf("cannot list the groups of broker %d: %w", ids[i], errs[i])
+		}
+	})
+	list, errs = slices.Concat(lists...), append(errs, c.outage.coordinators)
+	slices.SortFunc(list, func(a, b Group) int { return strings.Compare(a.Group, b.Group) })
+	if err := errors.Join(errs...); err != nil {
+		return list, MissingGroupsError{err}
+	}
+	return list, nil
+}
+
+// groupsOfBroker lists the groups that one broker coordinates, and waits for those that it is loading.
+func (c *Client) groupsOfBroker(ctx context.Context, id int32) (list []Group, err error) {
+	if err := c.outage.brokers[id]; err != nil {
+		return nil, err
+	}
+	err = awaitCoordinator(ctx, func() error {
+		resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, c.promptBroker(id))
+		if err != nil {
+			return err
+		}
+		list = nil
+		for _, g := range resp.Groups {
+			list = append(list, Group{Group: g.Group, Type: strings.ToLower(g.GroupType), State: g.GroupState, Coordinator: id})
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	return list, err
+}
+
+// A MissingGroupsError means that a list may lack groups.
+type MissingGroupsError struct{ error }
+
+func (e MissingGroupsError) Unwrap() error { return e.error }
 
 // ErrNoGroup means that no group has the given ID.
 var ErrNoGroup = errors.New("no such group")
@@ -178,7 +191,7 @@ func (c *Client) consumerGroup(ctx context.Context, id string) (*Group, error) {
 }
 
 // DescribeGroup returns the members of a group and its lag in each partition of the topics that it subscribes to or
-// has committed offsets for. It waits for slow leaders until ctx ends, because scripts act on the total lag.
+// has committed offsets for. It waits for slow brokers until ctx ends.
 func (c *Client) DescribeGroup(ctx context.Context, id string) (*Group, error) {
 	return c.describeGroup(ctx, id, func(leaders leaderTable, list []*GroupPartition) error {
 		var used kadm.TopicsSet
@@ -193,26 +206,57 @@ func (c *Client) DescribeGroup(ctx context.Context, id string) (*Group, error) {
 	})
 }
 
-// InspectGroup is like DescribeGroup, but does not wait for slow leaders. incomplete says why values are Unknown.
+// InspectGroup is like DescribeGroup, but does not wait for brokers that hang. incomplete says why values are Unknown.
 func (c *Client) InspectGroup(ctx context.Context, id string) (g *Group, incomplete, err error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
 	g, err = c.describeGroup(ctx, id, func(leaders leaderTable, list []*GroupPartition) error {
 		incomplete = c.loadLag(ctx, leaders, list, LagOptions{Seconds: true})
 		return nil
 	})
+	if g != nil && incomplete != nil {
+		g.Incomplete = incomplete.Error()
+	}
 	return g, incomplete, err
+}
+
+// askCoordinator returns the members and the offsets of a group. During an outage it waits only briefly for the coordinator.
+func (c *Client) askCoordinator(ctx context.Context, id string) (g *Group, offsets map[topic.Partition]progress, err error) {
+	if c.outage.exists() {
+		limited, cancel := c.step(ctx, surveyTimeout)
+		defer cancel()
+		ctx = limited
+		found := c.adm().FindGroupCoordinators(ctx, id)[id]
+		if found.Err != nil {
+			return nil, nil, groupError(id, fmt.Errorf("cannot find the coordinator: %w", found.Err))
+		}
+		if err := c.outage.brokers[found.NodeID]; err != nil {
+			return nil, nil, groupError(id, fmt.Errorf("the state and the lag are unknown, because the coordinator is broker %d, and %w", found.NodeID, err))
+		}
+		defer func() {
+			if err != nil && ctx.Err() != nil {
+				err = groupError(id, fmt.Errorf("the state and the lag are unknown, because the coordinator, broker %d, did not report them in time: %w", found.NodeID, ctx.Err()))
+			}
+		}()
+	}
+	if g, err = c.group(ctx, id); err != nil {
+		return nil, nil, err
+	}
+	offsets, err = c.groupOffsets(ctx, g)
+	return g, offsets, err
 }
 
 // describeGroup returns what the coordinator knows about a group, and calls measure to add the lag of its partitions.
 func (c *Client) describeGroup(ctx context.Context, id string, measure func(leaderTable, []*GroupPartition) error) (*Group, error) {
-	g, err := c.group(ctx, id)
+	g, offsets, err := c.askCoordinator(ctx, id)
 	if err != nil {
 		return nil, err
 	}
-	offsets, err := c.groupOffsets(ctx, g)
-	if err != nil {
-		return nil, err
-	}
-	names := usedTopics(g.subscriptions(), offsets)
+	subscribed := g.subscriptions()
+	names := usedTopics(subscribed, offsets)
 	leaders, err := c.leaderTableFor(ctx, names)
 	if err != nil {
 		return nil, err
@@ -221,7 +265,10 @@ func (c *Client) describeGroup(ctx context.Context, id string, measure func(lead
 	if err := cmp.Or(measure(leaders, g.Partitions), ctx.Err()); err != nil {
 		return nil, err
 	}
-	g.Totals = totalsOf(g.Partitions)
+	g.Totals = TotalsOf(g.Partitions)
+	if g.hidesTopics(len(g.Members), subscribed, leaders) {
+		g.Totals.lacksTopics()
+	}
 	if g.Type == ShareGroup {
 		g.Repairs = c.shareRepairs(ctx, id)
 	}
@@ -240,6 +287,17 @@ func (g *Group) subscriptions() (names []string) {
 		names = append(names, s.inputs()...)
 	}
 	return names
+}
+
+// hidesTopics reports whether the group may read topics whose partitions are not known. A coordinator does not report the
+// subscriptions of a classic group during a rebalance. members may be Unknown.
+func (g *Group) hidesTopics(members int, subscribed []string, leaders leaderTable) bool {
+	if members == Unknown || members > 0 && len(subscribed) == 0 && g.Type == ClassicGroup && g.State != "Stable" {
+		return true
+	}
+	return slices.ContainsFunc(subscribed, func(name string) bool {
+		return leaders[name] != nil && leaders[name].ErrorCode == kerr.TopicAuthorizationFailed.Code
+	})
 }
 
 // usedTopics returns the sorted names of the topics that are subscribed to or have an offset.
@@ -299,6 +357,7 @@ func (g *Group) partition(key topic.Partition, offsets map[topic.Partition]progr
 	p := &GroupPartition{Topic: key.Topic, Partition: key.Partition, Committed: Unknown, Start: Unknown, End: Unknown, Lag: Unknown, LagSeconds: Unknown}
 	if o, ok := offsets[key]; ok {
 		p.Committed, p.Lag = o.offset, max(o.lag, Unknown)
+		p.Unreported = o.failed || g.Type == ShareGroup && p.Committed >= 0 && p.Lag < 0
 	}
 	if g.Type == ShareGroup {
 		p.Members = owners[key]
@@ -314,9 +373,12 @@ func (p *GroupPartition) setRange(start, end int64) {
 	p.Start, p.End, p.PastEnd = start, end, end >= 0 && p.Committed > end
 	switch {
 	case p.PastEnd:
-		p.Lag = Unknown
-	case p.End >= 0 && p.Committed >= 0 && p.Lag < 0:
-		p.Lag = p.End - p.Committed
+		p.Lag, p.Unreported = Unknown, false
+	case p.Committed < 0 || p.Lag >= 0:
+	case p.End < 0:
+		p.Unreported = false // the missing end offset is the reason
+	case !p.Unreported || p.Committed == p.End:
+		p.Lag, p.Unreported = p.End-p.Committed, false
 	}
 }
 
@@ -363,7 +425,10 @@ func (c *Client) existingPartitions(ctx context.Context, names []string) (set ka
 }
 
 // progress is what a coordinator reports about one partition of a group. Either number may be Unknown.
-type progress struct{ offset, lag int64 }
+type progress struct {
+	offset, lag int64
+	failed      bool // the result for the partition is an error
+}
 
 // groupOffsets returns the committed offsets of a group, or the start offsets of a share group.
 func (c *Client) groupOffsets(ctx context.Context, g *Group) (map[topic.Partition]progress, error) {

@@ -61,7 +61,7 @@ func TestDescribeGroupLag(t *testing.T) {
 		f.equal(g.Partitions, []*admin.GroupPartition{
 			{Topic: "t", Committed: admin.Unknown, End: 5, Lag: admin.Unknown, LagSeconds: admin.Unknown}, {Topic: "t", Partition: 1},
 		})
-		f.equal(g.Totals, &admin.GroupTotals{Partitions: 2, Uncommitted: 1, UncommittedOffsets: 5})
+		f.equal(g.Totals, &admin.GroupTotals{Partitions: 2, LagAccuracy: admin.LowerBound, LagSecondsAccuracy: admin.LowerBound, Uncommitted: 1, UncommittedOffsets: 5})
 		plan, err := f.admin.PlanReset(f.Context(), "partial", f.to("end"))
 		f.must(err)
 		f.equal(plan.Changes, []admin.OffsetChange{{Topic: "t", Partition: 1}})

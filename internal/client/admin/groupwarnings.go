@@ -30,7 +30,7 @@ func (g *Group) PastEndWarning() string {
 		advice = "a gregor leader moves the start offset back when a member fetches; with Apache Kafka, run gregor groups reset"
 	}
 	return fmt.Sprintf("group %.255q is past the log end in %s (%s-%d: offset %d, log end %d), so the log may have been truncated: %s",
-		g.Group, human.Count(totalsOf(g.Partitions).PastEnd, "partition"), p.Topic, p.Partition, p.Committed, p.End, advice)
+		g.Group, human.Count(TotalsOf(g.Partitions).PastEnd, "partition"), p.Topic, p.Partition, p.Committed, p.End, advice)
 }
 
 // RepairWarnings describes the latest repairs of a share group.

@@ -72,7 +72,7 @@ func (t offsetTable) at(name string, partition int32) int64 {
 // With committed set, the latest offset is the last stable offset. The offsets of offline partitions are Unknown. So are
 // those that a leader does not report within surveyTimeout, and the error says why.
 func (c *Client) offsetsFromLeaders(ctx context.Context, leaders leaderTable, timestamp int64, committed bool) (offsetTable, error) {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	ctx, cancel := c.step(ctx, surveyTimeout)
 	defer cancel()
 	offsets, led := make(offsetTable, len(leaders)), map[int32][]topic.Partition{}
 	for name, t := range leaders {

@@ -86,13 +86,9 @@ func (c *Client) totalLag(ctx context.Context) (lag int64, partial bool) {
 	}
 	partial = incomplete != nil
 	for _, g := range groups {
-		partial = partial || g.Totals == nil
-		for _, p := range g.Partitions {
-			if p.Lag >= 0 {
-				lag += p.Lag
-			} else if p.Committed >= 0 {
-				partial = true
-			}
+		partial = partial || g.Totals == nil || g.Totals.LagAccuracy != Exact
+		if g.Totals != nil {
+			lag += g.Totals.Lag
 		}
 	}
 	return lag, partial

@@ -62,7 +62,7 @@ func (c *Client) shareOffsets(ctx context.Context, id string) (map[topic.Partiti
 			if resp.Version == 0 || p.ErrorCode != 0 {
 				p.Lag = Unknown
 			}
-			offsets[key] = progress{offset: p.StartOffset, lag: p.Lag}
+			offsets[key] = progress{offset: p.StartOffset, lag: p.Lag, failed: p.ErrorCode != 0}
 		}
 	}
 	return offsets, nil
@@ -242,7 +242,7 @@ func (c *Client) autoOffsetReset(ctx context.Context, id string) (string, error)
 }
 
 func (c *Client) skippedOffsets(ctx context.Context, id string, unstarted []*GroupPartition) (int64, error) {
-	n := totalsOf(unstarted).UncommittedOffsets
+	n := TotalsOf(unstarted).UncommittedOffsets
 	if n == 0 {
 		return 0, nil
 	}

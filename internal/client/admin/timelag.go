@@ -25,6 +25,9 @@ const (
 	timeLagFetchBytes     = 4 << 20
 	timeLagPartitionBytes = 16 << 10 // a larger batch arrives once its partition is the first of a request
 
+	// clockSkewMax is how far a time may be in the future because clocks differ. A later timestamp has no meaningful age.
+	clockSkewMax = time.Minute
+
 	// recordTimeKeep limits the reuse of a timestamp, because compaction can remove its record.
 	recordTimeKeep = 5 * time.Minute
 )
@@ -52,7 +55,7 @@ type unreadRecord struct {
 // loadTimeLag sets LagSeconds by reading the first unread record of each partition. Transaction markers do not count,
 // because no consumer waits for them. The error says why some values remain Unknown. times may be nil.
 func (c *Client) loadTimeLag(ctx context.Context, leaders leaderTable, list []*GroupPartition, times *RecordTimes) error {
-	ctx, cancel := context.WithTimeout(ctx, timeLagTimeout)
+	ctx, cancel := c.step(ctx, timeLagTimeout)
 	defer cancel()
 	times = cmp.Or(times, new(RecordTimes))
 	var all []*unreadRecord
@@ -89,8 +92,9 @@ func (c *Client) loadTimeLag(ctx context.Context, leaders leaderTable, list []*G
 		if !u.found.read.IsZero() {
 			times.known[u.key] = u.found
 		}
-		if u.found.timestamp.UnixMilli() > 0 { // message format v0 has no timestamps
-			u.group.LagSeconds = max(0, int64(time.Since(u.found.timestamp).Seconds()))
+		age := time.Since(u.found.timestamp)
+		if u.found.timestamp.UnixMilli() > 0 && age >= -clockSkewMax { // message format v0 has no timestamps
+			u.group.LagSeconds = max(0, int64(age.Seconds()))
 		}
 	}
 	return errors.Join(failures...)

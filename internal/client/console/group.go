@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 type groupView struct {
@@ -30,7 +29,7 @@ type groupPartition struct {
 
 // Unread returns the offset from which the group has records to read, or admin.Unknown if it has none.
 func (p *groupPartition) Unread() int64 {
-	if next := max(p.Committed, p.Start); p.Lag > 0 && next < p.End {
+	if next := max(p.Committed, p.Start); (p.Lag > 0 || p.Unreported && p.Committed >= 0) && next < p.End {
 		return next
 	}
 	return admin.Unknown
@@ -47,7 +46,7 @@ func (p *groupPartition) Lost() int64 {
 // A groupMember is a row in the list of a group's members.
 type groupMember struct {
 	admin.GroupMember
-	Lag int64 // in its partitions, or admin.Unknown
+	Lag groupLag // in its partitions
 }
 
 // Address returns the member's host without the slash that brokers put before it.
@@ -99,24 +98,23 @@ func groupPage(r *request) (*page, error) {
 	if g == nil {
 		return nil, err
 	}
-	v := &groupView{Share: g.Type == admin.ShareGroup, Streams: g.Type == admin.StreamsGroup, Lag: groupLagOf(g.Totals)}
+	v := &groupView{Share: g.Type == admin.ShareGroup, Streams: g.Type == admin.StreamsGroup, Lag: groupLagOf(g.Totals, g.Type)}
 	p := &page{template: "group", Title: id, Parents: []link{{Label: "Groups", URL: "groups"}}, Data: g, View: v}
 	p.note("Some values are unknown", incomplete)
 	p.note("The group's configs are missing", err)
 
-	clients, lags := map[string]string{}, map[topic.Partition]int64{}
+	clients := map[string]string{}
 	for _, m := range g.Members {
 		clients[m.ID] = cmp.Or(m.ClientID, m.ID)
 	}
 	partitions := make([]groupPartition, len(g.Partitions))
 	for i, gp := range g.Partitions {
 		partitions[i], v.LargestLag = groupPartition{gp, clients[gp.Member]}, max(v.LargestLag, gp.Lag)
-		lags[topic.Partition{Topic: gp.Topic, Partition: gp.Partition}] = gp.Lag
 	}
 	if v.Partitions, err = v.partitionListing().apply(r, partitions); err != nil {
 		return nil, err
 	}
-	if v.Members, err = v.memberListing().apply(r, groupMembers(g, lags)); err != nil {
+	if v.Members, err = v.memberListing().apply(r, groupMembers(g)); err != nil {
 		return nil, err
 	}
 	if g.Topology != nil {
@@ -125,17 +123,14 @@ func groupPage(r *request) (*page, error) {
 	return p, err
 }
 
-func groupMembers(g *admin.Group, lags map[topic.Partition]int64) []groupMember {
+func groupMembers(g *admin.Group) []groupMember {
+	assigned := map[string][]*admin.GroupPartition{}
+	for _, p := range g.Partitions {
+		assigned[p.Member] = append(assigned[p.Member], p)
+	}
 	members := make([]groupMember, len(g.Members))
 	for i, m := range g.Members {
-		members[i] = groupMember{m, admin.Unknown}
-		for name, numbers := range m.Assigned {
-			for _, n := range numbers {
-				if lag := lags[topic.Partition{Topic: name, Partition: n}]; lag >= 0 {
-					members[i].Lag = max(members[i].Lag, 0) + lag
-				}
-			}
-		}
+		members[i] = groupMember{m, groupLagOf(admin.TotalsOf(assigned[m.ID]), g.Type)}
 	}
 	return members
 }
@@ -168,7 +163,7 @@ func (v *groupView) memberListing() listing[groupMember] {
 		columns = append(columns, plainColumn[row]("Tasks"))
 	}
 	if !v.Share { // the members of a share group have partitions in common
-		columns = append(columns, numberColumn("lag", "Lag", func(m *row) int64 { return m.Lag }))
+		columns = append(columns, numberColumn("lag", "Lag", func(m *row) int64 { return m.Lag.rank }))
 	}
 	return listing[row]{noun: "members", prefix: "member-", columns: columns}
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"math"
 	"strings"
 	"time"
 
@@ -24,21 +25,47 @@ type groupRow struct{ admin.GroupSummary }
 func (g *groupRow) ID() string { return g.Group.Group }
 
 // Lags returns the group's total lag.
-func (g *groupRow) Lags() groupLag { return groupLagOf(g.Totals) }
+func (g *groupRow) Lags() groupLag {
+	if g.Totals == nil {
+		return groupLag{Records: admin.Unknown, Seconds: admin.Unknown, Partial: true, SecondsPartial: true,
+			Omitted: []string{"all partitions: " + g.Incomplete}, rank: math.MaxInt64}
+	}
+	return groupLagOf(g.Totals, g.Type)
+}
 
 // A groupLag is the lag in several partitions. Either number may be admin.Unknown.
 type groupLag struct {
-	Records, Seconds int64
-	Partial          bool // the end offsets of some partitions are unknown, so the lag may be higher
-	PastEnd          bool // the group is past the log end in some partitions, which are not counted
+	Records, Seconds        int64
+	Partial, SecondsPartial bool     // the true number may be higher
+	PastEnd                 bool     // the group is past the log end in some partitions, which are not counted
+	Omitted                 []string // what Records leaves out
+
+	// rank sorts by the number of records that may be unread, so that a lag that is not known is not taken for a low one.
+	rank int64
 }
 
-// groupLagOf returns an unknown lag if t is nil, or if no partition has a lag.
-func groupLagOf(t *admin.GroupTotals) groupLag {
-	if t == nil || t.Lag == 0 && t.LagSeconds < 0 {
-		return groupLag{Records: admin.Unknown, Seconds: admin.Unknown, PastEnd: t != nil && t.PastEnd > 0}
+func groupLagOf(t *admin.GroupTotals, groupType string) groupLag {
+	l := groupLag{Records: t.Lag, Seconds: t.LagSeconds, Partial: t.LagAccuracy != admin.Exact, PastEnd: t.PastEnd > 0, rank: t.Lag + t.UncommittedOffsets}
+	l.SecondsPartial = l.Partial || t.Lag > 0 && t.LagSecondsAccuracy != admin.Exact
+	if l.Partial {
+		l.Omitted = t.Omissions(groupType)
 	}
-	return groupLag{t.Lag, t.LagSeconds, t.Unavailable+t.PastEnd > 0, t.PastEnd > 0}
+	if t.LagAccuracy == admin.NotKnown {
+		l.Records = admin.Unknown
+	}
+	if t.Unavailable+t.Unreported > 0 {
+		l.rank = math.MaxInt64
+	}
+	return l
+}
+
+// add includes the lag of another group in a sum.
+func (l *groupLag) add(other groupLag) {
+	if other.Records >= 0 {
+		l.Records = max(l.Records, 0) + other.Records
+	}
+	l.Seconds = max(l.Seconds, other.Seconds)
+	l.Partial, l.SecondsPartial = l.Partial || other.Partial, l.SecondsPartial || other.SecondsPartial
 }
 
 // A groupSurvey holds all groups, with their totals by topic but without their partitions.
@@ -81,16 +108,12 @@ func groupsPage(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	v := &groupsView{list: l, Taken: s.taken, Lag: groupLagOf(nil)}
-	v.Lag.Partial = s.value.incomplete != nil
+	incomplete := s.value.incomplete != nil
+	v := &groupsView{list: l, Taken: s.taken, Lag: groupLag{Records: admin.Unknown, Seconds: admin.Unknown, Partial: incomplete, SecondsPartial: incomplete}}
 	for _, g := range l.Matches {
 		lag := g.Lags()
-		v.Members += max(g.MemberCount, 0)
-		v.LargestLag, v.Lag.Seconds = max(v.LargestLag, lag.Records), max(v.Lag.Seconds, lag.Seconds)
-		v.Lag.Partial = v.Lag.Partial || g.Totals == nil || g.Totals.Unavailable > 0 || lag.PastEnd
-		if lag.Records >= 0 {
-			v.Lag.Records = max(v.Lag.Records, 0) + lag.Records
-		}
+		v.Lag.add(lag)
+		v.Members, v.LargestLag = v.Members+max(g.MemberCount, 0), max(v.LargestLag, lag.Records)
 	}
 	p.Data, p.View = l.Rows, v
 	return p, nil
@@ -108,7 +131,7 @@ func groupListing() listing[groupRow] {
 		textColumn("state", "State", func(g *row) string { return g.State }),
 		plainColumn[row]("Topics"),
 		numberColumn("members", "Members", func(g *row) int { return g.MemberCount }),
-		numberColumn("lag", "Lag", func(g *row) int64 { return g.Lags().Records }),
+		numberColumn("lag", "Lag", func(g *row) int64 { return g.Lags().rank }),
 		numberColumn("seconds", "Time lag", func(g *row) int64 { return g.Lags().Seconds }),
 	}}
 }

@@ -56,10 +56,12 @@ func TestGroupPages(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		f.groupsJoinStreams("fraud", "orders")
 
-		f.page("groups").shows("Groups 5 Members 3 Total lag 4,450 Highest time lag 2d", "archive classic Empty orders 0 70 2d",
-			"billing classic Stable orders 1 2,030 2h", "fraud streams", "fraud-repartition and 1 more 1 – –", "mailer share Empty orders 0 2,350 2d",
+		f.page("groups").shows("Groups 5 Members 3 Total lag ≥ 4,450 Highest time lag ≥ 2d",
+			"archive classic Empty orders 0 ≥ 70 not counted: 150 offsets in 1 partition without a committed offset ≥ 2d",
+			"billing classic Stable orders 1 2,030 2h", "fraud streams", "fraud-repartition and 1 more 1 – not counted: 2350 offsets in 6 partitions", "mailer share Empty orders 0 2,350 2d",
 			"search-indexer consumer Stable orders 1 0 0s")
-		f.page("groups?sort=-lag").shows("Time lag mailer")
+		f.page("groups?sort=-lag").shows("without a committed offset – mailer", "2,350 2d0h billing") // fraud may have as many unread records as mailer
+		f.page("topic?name=orders").shows("archive classic Empty ≥ 70 not counted: 150 offsets")
 		f.page("groups?show=share").shows("Groups 1", "mailer").hides("billing")
 		var rows []admin.Group
 		f.json("groups", &rows)

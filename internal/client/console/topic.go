@@ -135,7 +135,7 @@ func (d *topicData) loadGroups(r *request, p *page) time.Time {
 }
 
 // Lags returns the group's lag in the topic.
-func (g *topicReader) Lags() groupLag { return groupLagOf(&g.GroupTotals) }
+func (g *topicReader) Lags() groupLag { return groupLagOf(&g.GroupTotals, g.Type) }
 
 func topicPartitionListing() listing[topicPartition] {
 	type row = topicPartition
@@ -160,7 +160,7 @@ func topicReaderListing() listing[topicReader] {
 		textColumn("id", "Group", func(g *row) string { return g.Group }),
 		textColumn("type", "Type", func(g *row) string { return g.Type }),
 		textColumn("state", "State", func(g *row) string { return g.State }),
-		numberColumn("lag", "Lag", func(g *row) int64 { return g.Lags().Records }),
+		numberColumn("lag", "Lag", func(g *row) int64 { return g.Lags().rank }),
 		numberColumn("seconds", "Time lag", func(g *row) int64 { return g.LagSeconds }),
 	}}
 }

@@ -102,7 +102,7 @@ func TestTopicPage(t *testing.T) {
 		f.viewsFill("orders", 0, 0, 0, 600)
 		f.viewsCommit("billing", "orders", 200, 300)
 		time.Sleep(time.Until(began.Add(time.Minute)))
-		f.page("topic?name=orders").shows("Records/s 10", "billing classic Empty 1,000 1h1m")
+		f.page("topic?name=orders").shows("Records/s 10", "billing classic Empty ≥ 1,000 not counted: 600 offsets in 1 partition without a committed offset ≥ 1h1m")
 		f.page("topic?name=orders&sort=size").shows("Status 1 1 1 0 300")
 
 		topics, err := f.admin.DescribeTopics(f.Context(), "orders")

@@ -124,7 +124,7 @@ func (t *traffic) view(groups string) trafficView {
 		lag,
 	}
 	if slices.ContainsFunc(t.Points, func(p history.Point) bool { return p.Lag >= 0 && p.LagPartial && !p.Partial }) {
-		v.Notes = append(v.Notes, "Dashed lag lacks groups or partitions whose offsets were not available.")
+		v.Notes = append(v.Notes, "Dashed lag lacks groups or partitions whose offsets were not available or are not committed yet.")
 	}
 	return v
 }

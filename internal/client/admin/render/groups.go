@@ -17,6 +17,33 @@ func Groups(list []admin.Group) string {
 	return table("GROUP,TYPE,STATE,COORDINATOR", list, func(g admin.Group) []any { return []any{g.Group, g.Type, g.State, g.Coordinator} })
 }
 
+// GroupLags is like Groups, with the total lag of each group and what that leaves out.
+func GroupLags(list []admin.GroupSummary) string {
+	return table("GROUP,TYPE,STATE,COORDINATOR,MEMBERS,LAG,SECONDS,NOT COUNTED", list, func(g admin.GroupSummary) []any {
+		row := []any{g.Group.Group, g.Type, g.State, g.Coordinator, int64(g.MemberCount)}
+		t := g.Totals
+		if t == nil {
+			return append(row, "", "", "all partitions: "+g.Incomplete)
+		}
+		omitted := ""
+		if t.LagAccuracy != admin.Exact {
+			omitted = strings.Join(t.Omissions(g.Type), "; ")
+		}
+		return append(row, figure(t.Lag, t.LagAccuracy), figure(t.LagSeconds, t.LagSecondsAccuracy), omitted)
+	})
+}
+
+// figure returns the cell of a number that may be a lower bound or unknown.
+func figure(n int64, accuracy admin.Accuracy) string {
+	switch accuracy {
+	case admin.Exact:
+		return fmt.Sprint(n)
+	case admin.LowerBound:
+		return fmt.Sprint(">=", n)
+	}
+	return ""
+}
+
 // Group returns a summary line, the configs that are set, a table of partitions with its totals, the members and the topology.
 func Group(g *admin.Group) string {
 	text := fmt.Sprintf("group %s: %s, %s, coordinator %d, assignor %s\n", g.Group, g.Type, g.State, g.Coordinator, human.Printable(cmp.Or(g.Assignor, "-")))
@@ -29,6 +56,9 @@ func groupWarnings(g *admin.Group) string {
 	if pastEnd := g.PastEndWarning(); pastEnd != "" {
 		list = append(list, pastEnd)
 	}
+	for failure := range strings.Lines(g.Incomplete) {
+		list = append(list, "some values are unknown: "+strings.TrimSpace(failure))
+	}
 	return lines(list, func(warning string) string { return "warning: " + human.Printable(warning) })
 }
 
@@ -36,11 +66,11 @@ func groupPartitions(g *admin.Group) string {
 	if g.Type == admin.ShareGroup {
 		return table("TOPIC,PARTITION,START,END,LAG,SECONDS,MEMBERS", g.Partitions, func(p *admin.GroupPartition) []any {
 			return []any{p.Topic, p.Partition, p.Committed, p.End, p.Lag, p.LagSeconds, len(p.Members)}
-		}) + groupTotals(g.Totals, "start offset")
+		}) + groupTotals(g.Totals, g.Type)
 	}
 	return table("TOPIC,PARTITION,COMMITTED,END,LAG,SECONDS,MEMBER", g.Partitions, func(p *admin.GroupPartition) []any {
 		return []any{p.Topic, p.Partition, p.Committed, p.End, p.Lag, p.LagSeconds, p.Member}
-	}) + groupTotals(g.Totals, "committed offset")
+	}) + groupTotals(g.Totals, g.Type)
 }
 
 func groupMembers(g *admin.Group) string {
@@ -56,25 +86,20 @@ func groupMembers(g *admin.Group) string {
 }
 
 // groupTotals returns the total lag, and one line for each kind of partition that the total leaves out.
-func groupTotals(t *admin.GroupTotals, offsetName string) string {
+func groupTotals(t *admin.GroupTotals, groupType string) string {
 	if t == nil {
 		return ""
 	}
-	text := fmt.Sprintf("\ntotal lag %d in %s", t.Lag, human.Count(t.Partitions, "partition"))
-	if t.Lag > 0 && t.LagSeconds >= 0 {
+	lag := map[admin.Accuracy]string{admin.Exact: fmt.Sprint(t.Lag), admin.LowerBound: fmt.Sprint(t.Lag, " or more"), admin.NotKnown: "unknown"}
+	text := fmt.Sprintf("\ntotal lag %s in %s", lag[t.LagAccuracy], human.Count(t.Partitions, "partition"))
+	switch {
+	case t.Lag == 0:
+	case t.LagSecondsAccuracy == admin.Exact:
 		text += ", at most " + human.Count(t.LagSeconds, "second")
+	case t.LagSecondsAccuracy == admin.LowerBound:
+		text += ", " + human.Count(t.LagSeconds, "second") + " or more"
 	}
-	text += "\n"
-	if t.Uncommitted > 0 {
-		text += fmt.Sprintf("not counted: %s in %s without a %s\n", human.Count(t.UncommittedOffsets, "offset"), human.Count(t.Uncommitted, "partition"), offsetName)
-	}
-	if t.PastEnd > 0 {
-		text += fmt.Sprintf("not counted: %s whose %s is past the log end\n", human.Count(t.PastEnd, "partition"), offsetName)
-	}
-	if t.Unavailable > 0 {
-		text += fmt.Sprintf("not counted: %s whose end offset is unavailable\n", human.Count(t.Unavailable, "partition"))
-	}
-	return text
+	return text + "\n" + lines(t.Omissions(groupType), func(omitted string) string { return "not counted: " + omitted })
 }
 
 // partitionsByTopic returns a text such as "a:[0 1] b:[2]", with the given separator in place of the colons.

@@ -1,0 +1,173 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+const (
+	// reachTimeout is how long a broker may take for a small request before a query continues without it.
+	reachTimeout = 1500 * time.Millisecond
+
+	// outageStepTimeout limits each step of a query during an outage, because a broker that responds to small requests
+	// may wait for one that does not.
+	outageStepTimeout = time.Second
+
+	// During an outage, a failed request is repeated quickly, so that it can reach another broker.
+	outageRetries      = 100
+	outageRetryBackoff = 2 * time.Millisecond
+)
+
+// An outage is what a query has found to be unavailable before it started.
+type outage struct {
+	online       []int32         // the brokers in the metadata
+	brokers      map[int32]error // the online brokers that cannot be reached, with the reason
+	coordinators error           // set if partitions of __consumer_offsets have no leader
+}
+
+func (o outage) exists() bool { return len(o.brokers) > 0 || o.coordinators != nil }
+
+// step returns the context for one step of a query. It ends after limit, or earlier during an outage.
+func (c *Client) step(ctx context.Context, limit time.Duration) (context.Context, context.CancelFunc) {
+	if c.outage.exists() {
+		limit = min(limit, outageStepTimeout)
+	}
+	return context.WithTimeout(ctx, limit)
+}
+
+// A contact is an address to which franz-go may send requests.
+type contact struct {
+	id      int32 // -1 for a bootstrap server
+	address string
+	broker  promptBroker
+	err     error // nil if it has responded
+}
+
+// reachable returns a Client for one query about groups. It finds the brokers that hang, and makes every request to them
+// fail at once, so that the query waits for them only once. franz-go would otherwise wait for them in each step, also in
+// requests that any broker can serve. The caller must call release.
+func (c *Client) reachable(ctx context.Context) (_ *Client, release func(), _ error) {
+	source, s, err := c.responsiveBroker(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, err := topicMetadata(ctx, source, topic.ConsumerOffsets)
+	if err != nil {
+		return nil, nil, err
+	}
+	view := *c
+	view.outage = outage{s.brokerIDs(), map[int32]error{}, offlineCoordinators(leaderTableOf(m.Topics), topic.ConsumerOffsets, "groups")}
+	var responding []string
+	failures := map[string]error{}
+	for _, to := range checkContacts(ctx, c.contacts(s)) {
+		switch {
+		case to.err == nil:
+			responding = append(responding, to.address)
+		case to.id >= 0:
+			view.outage.brokers[to.id], failures[to.address] = to.err, to.err
+		default:
+			failures[to.address] = to.err
+		}
+	}
+	fenced := len(c.kafka.DiscoveredBrokers()) > len(s.brokers) // franz-go still knows a broker that may hang
+	if len(responding) == 0 || len(failures) == 0 && !fenced {
+		return &view, func() {}, nil
+	}
+	if view.kafka, err = c.clientWithout(ctx, failures, responding); err != nil {
+		return nil, nil, err
+	}
+	return &view, view.Close, nil
+}
+
+// contacts returns the online brokers and the bootstrap servers.
+func (c *Client) contacts(s *clusterState) (list []contact) {
+	for id, b := range s.brokers {
+		list = append(list, contact{id: id, address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), broker: c.promptBroker(id)})
+	}
+	addresses, _ := c.kafka.OptValue(kgo.SeedBrokers).([]string)
+	for i, seed := range c.kafka.SeedBrokers() {
+		if !slices.ContainsFunc(list, func(to contact) bool { return to.address == addresses[i] }) {
+			list = append(list, contact{id: -1, address: addresses[i], broker: promptBroker{seed}})
+		}
+	}
+	return list
+}
+
+// checkContacts sends a small request to all contacts at once, and returns them with the results within reachTimeout.
+func checkContacts(ctx context.Context, list []contact) []contact {
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	results := make([]chan error, len(list))
+	for i, to := range list {
+		results[i] = make(chan error, 1)
+		go func() { // may outlast ctx, which franz-go ignores while it sets up a connection
+			_, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, to.broker)
+			results[i] <- err
+		}()
+	}
+	for i := range list {
+		to := &list[i]
+		select {
+		case to.err = <-results[i]:
+		case <-ctx.Done():
+			if to.err = ctx.Err(); len(results[i]) > 0 {
+				to.err = <-results[i]
+			}
+		}
+		if to.err != nil {
+			to.err = unreachableError{to.address, to.err}
+		}
+	}
+	return list
+}
+
+// An unreachableError says why a query continues without a broker. It does not wrap its cause, because franz-go does not
+// repeat a request after the error of a context.
+type unreachableError struct {
+	address string
+	cause   error
+}
+
+func (e unreachableError) Error() string {
+	if errors.Is(e.cause, context.DeadlineExceeded) {
+		return fmt.Sprintf("%s did not respond within %v", e.address, reachTimeout)
+	}
+	return fmt.Sprintf("%s is unreachable: %v", e.address, e.cause)
+}
+
+// Temporary makes franz-go repeat a request. One that any broker can serve then goes to the next broker.
+func (unreachableError) Temporary() bool { return true }
+
+// clientWithout returns a franz-go client with the options of c that never connects to the addresses in failures.
+func (c *Client) clientWithout(ctx context.Context, failures map[string]error, seeds []string) (*kgo.Client, error) {
+	versions := kversion.Stable()
+	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9) // later ones have topic IDs, for whose names franz-go tries only four brokers
+	dial := c.kafka.OptValue(kgo.Dialer).(func(ctx context.Context, network, address string) (net.Conn, error))
+	client, err := kgo.NewClient(append(slices.Clone(c.kafka.Opts()), kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(), kgo.MaxVersions(versions),
+		kgo.RequestRetries(outageRetries), kgo.RetryBackoffFn(func(int) time.Duration { return outageRetryBackoff }),
+		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
+			if err := failures[address]; err != nil {
+				return nil, err
+			}
+			return dial(ctx, network, address)
+		}))...)
+	if err != nil {
+		return nil, err
+	}
+	if err := client.Ping(ctx); err != nil { // loads the list of brokers from a seed
+		client.Close()
+		return nil, err
+	}
+	return client, nil
+}
