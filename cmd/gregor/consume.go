@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -37,6 +38,10 @@ func consumeCommand() *cobra.Command {
 		Long: `Print the records of topics to standard output. By default the command prints new records until it is
 interrupted. With --to-end, --to or --tail it reads existing records, from the beginning unless --from is
 given, and exits. On a terminal, control characters in records are escaped.
+
+In such a range, a time in --from or --to selects records by their timestamps. Those can be out of order, so
+the command reads to the end of each partition, unless --assume-ordered is given. With --group, --to-end exits
+when the group has read all partitions to their current end.
 
 -o json and -o jsonl print one object per line. A key, value or header appears as JSON if it is a JSON
 object or array on one line, as a string if it is text, and otherwise as base64. The fields keyEncoding
@@ -92,7 +97,8 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	f.BoolVar(&flags.follow, "follow", false, "after --tail, wait for new records")
 	f.Int64VarP(&o.Count, "count", "n", 0, "exit after this many records")
 	addFlagAliases(cmd, "count", "max-messages", "num")
-	f.Int32VarP(&o.Partition, "partition", "p", -1, "read only this partition; -1 reads all")
+	f.BoolVar(&o.AssumeOrdered, "assume-ordered", false, "with a time in --to, stop at the first record that is not before it in each partition")
+	f.VarP((*partitionList)(&o.Partitions), "partition", "p", "read only these `partitions`, as in 0 or 0,1; -1 reads all")
 	f.StringVarP(&o.Group, "group", "g", "", "join this consumer group, resume at its committed offsets, and commit")
 	f.BoolVar(&o.ReadCommitted, "read-committed", false, "leave out aborted and open transactions (isolation.level=read_committed)")
 	f.StringVarP(&flags.format, "format", "f", `%v\n`, "output `pattern`: "+records.FormatHelp)
@@ -100,13 +106,38 @@ With --read-committed it also skips transactions whose marker is lost; see "greg
 	flags.share.add(cmd)
 	excludeFlags(cmd, "format", "json")
 	excludeFlags(cmd, "from", "from-beginning")
-	excludeFlags(cmd, "group", "partition", "to-end", "to", "tail")
+	excludeFlags(cmd, "group", "partition", "to", "tail")
 	excludeFlags(cmd, "to", "to-end", "follow")
 	excludeFlags(cmd, "to-end", "follow")
 	excludeFlags(cmd, "tail", "count")
 	completeWords(cmd, "from", "beginning", "end")
 	completeWords(cmd, "to", "end")
 	return cmd
+}
+
+// A partitionList is the value of --partition. It is nil for all partitions.
+type partitionList []int32
+
+// Type returns the type that the flag has always had, because it still accepts every such value.
+func (*partitionList) Type() string { return "int32" }
+
+func (l *partitionList) String() string {
+	return strings.Trim(strings.ReplaceAll(fmt.Sprint([]int32(*l)), " ", ","), "[]")
+}
+
+func (l *partitionList) Set(text string) error {
+	if text == "-1" {
+		*l = nil
+		return nil
+	}
+	for word := range strings.SplitSeq(text, ",") {
+		n, err := strconv.ParseInt(strings.TrimSpace(word), 0, 32)
+		if err != nil || n < 0 {
+			return errors.New("want a partition, several as in 0,1, or -1 for all")
+		}
+		*l = append(*l, int32(n))
+	}
+	return nil
 }
 
 // excludeFlags rejects a flag in combination with any of the others.
@@ -149,8 +180,8 @@ func (f *consumeFlags) selectRecords(cmd *cobra.Command, o *records.ConsumeOptio
 		return fmt.Errorf("--count %d: want a positive number; --tail prints the last records", o.Count)
 	case changed("tail") && o.Tail < 1:
 		return fmt.Errorf("--tail %d: want a positive number", o.Tail)
-	case o.Partition < -1:
-		return fmt.Errorf("--partition %d: want a partition, or -1 for all", o.Partition)
+	case o.AssumeOrdered && !changed("to"):
+		return errors.New("--assume-ordered needs --to")
 	case changed("group") && o.Group == "":
 		return errors.New("--group is empty: give a name, or leave the flag out")
 	}

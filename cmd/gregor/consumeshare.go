@@ -83,6 +83,9 @@ func (f *shareFlags) consume(cmd *cobra.Command, c records.ConsumeOptions, encod
 		if text := render.ShareStart(start, o.Group, o.Topics); text != "" {
 			status.notice(strings.TrimSuffix(text, "\n"))
 		}
+		if start.Clamped != "" {
+			status.notice("warning: " + start.Clamped)
+		}
 		if f.release {
 			status.notice("each release counts as a delivery; a record that reaches share.delivery.count.limit is not delivered again")
 		}

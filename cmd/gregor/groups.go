@@ -10,15 +10,15 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
-	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // positionHelp lists the forms that admin.ParsePosition accepts.
-const positionHelp = "beginning, end, earliest-local (the first offset that is not only in tiered storage), an offset (42), a number of records before the end (-10), a duration before now (90m) or a time (2026-11-30T08:00:00Z)"
+const positionHelp = "beginning, end, earliest-local (the first offset that is not only in tiered storage), an offset (42), a number of records before the end (-10), a duration before now (90m) or a time (2026-11-30T08:00:00Z, or @1795000000000 in milliseconds)"
 
 func groupsCommand() *cobra.Command {
 	f := newAdminFamily("groups", "List groups, show their lag, and reset or delete their offsets")
@@ -94,7 +94,7 @@ func addGroupsList(f *adminFamily) {
 		if errors.As(incomplete, new(admin.MissingGroupsError)) {
 			err = cmp.Or(err, incomplete)
 		} else if incomplete != nil {
-			c.notice(human.PrintableLines("warning: some values are unknown: " + incomplete.Error()))
+			c.warn("some values are unknown: " + incomplete.Error())
 		}
 		return slices.DeleteFunc(list, func(g admin.GroupSummary) bool { return unwanted(g.Group) }), incompleteList(err)
 	})
@@ -135,11 +135,13 @@ func incompleteList(err error) error {
 
 func addGroupsReset(f *adminFamily) {
 	var o admin.ResetOptions
+	var file string
 	cmd := f.add(&cobra.Command{
 		Use: "reset GROUP [TOPIC[:0,1,2]...]", Short: "Reset the committed offsets of a group",
 		Args: cobra.MatchAll(cobra.MinimumNArgs(1), selections(1, new([]admin.Selection))),
 		Long: `Reset the committed offsets of a group, for the given topics or else for all of the group's partitions.
-Give exactly one of --to, --shift and --file. New offsets are clamped to the range of the log.
+Give exactly one of --to, --shift and --file. A new offset outside the log is clamped, and the plan says so.
+A number that is past the log end and looks like a time is rejected; a time in milliseconds needs @.
 
 A partition that is assigned to a member cannot be reset. On gregor, other partitions can be reset
 while the group has members. Apache Kafka requires an empty group.
@@ -149,19 +151,15 @@ must be empty. Its reset sets the start offset, and forgets all acknowledgements
 repartition topics of a streams group are reset only if they are named.`,
 		Example: "  gregor groups reset billing --to 90m\n  gregor groups reset billing orders:3 --shift 1 --execute\n" +
 			"  gregor groups reset workers jobs --share --to beginning --execute",
-	}, func(c *call) error { return resetOffsets(c, o) })
+	}, func(c *call) error { return resetOffsets(c, o, file) })
 	cmd.Flags().Func("to", "new `position`: "+positionHelp, func(text string) error {
 		to, err := admin.ParsePosition(text, time.Now())
 		o.To = &to
 		return err
 	})
-	cmd.Flags().Func("file", "read the new offsets from this `path`, as lines of topic,partition,offset", func(path string) error {
-		file, err := os.Open(path)
-		if err != nil {
-			return err
-		}
-		defer file.Close()
-		o.Offsets, err = admin.ReadOffsets(file)
+	cmd.Flags().Func("file", "read the new offsets from this `path`, as lines of [group,]topic,partition,offset", func(path string) error {
+		file = path
+		_, err := os.Stat(path)
 		return err
 	})
 	cmd.Flags().Int64Var(&o.Shift, "shift", 0, "add this number to each offset: positive skips records, negative reads them again")
@@ -171,14 +169,37 @@ repartition topics of a streams group are reset only if they are named.`,
 	cmd.MarkFlagsMutuallyExclusive("to", "shift", "file")
 }
 
-func resetOffsets(c *call, o admin.ResetOptions) error {
-	if o.Topics = c.args[1:]; o.Offsets != nil && len(o.Topics) > 0 {
+// readGroupOffsets returns the offsets that a file has for a group.
+func readGroupOffsets(path, group string) (kadm.Offsets, error) {
+	in, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer in.Close()
+	file, err := admin.ReadGroupOffsets(in, group)
+	if err != nil {
+		return nil, err
+	}
+	if file.For(group) == nil {
+		return nil, fmt.Errorf("the file has a group column, but no line for group %q", group)
+	}
+	return file.For(group), nil
+}
+
+func resetOffsets(c *call, o admin.ResetOptions, file string) (err error) {
+	if o.Topics = c.args[1:]; file != "" && len(o.Topics) > 0 {
 		return usagef("topic arguments cannot be combined with --file, which already names the partitions")
+	}
+	if file != "" {
+		if o.Offsets, err = readGroupOffsets(file, c.args[0]); err != nil {
+			return usagef("--file %s: %w", file, err)
+		}
 	}
 	plan, err := c.client.PlanReset(c.ctx, c.args[0], o)
 	if err != nil {
 		return err
 	}
+	c.warn(admin.ClampWarning(plan.Changes))
 	if ok, err := approvePlan(c, render.OffsetChanges, plan.Changes); !ok {
 		return err
 	}

@@ -71,6 +71,13 @@ func (c *call) notice(notice string) {
 	fmt.Fprintln(c.cmd.ErrOrStderr(), notice)
 }
 
+// warn prints a warning on standard error, unless it is empty.
+func (c *call) warn(warning string) {
+	if warning != "" {
+		c.notice("warning: " + human.PrintableLines(warning))
+	}
+}
+
 // selections returns an argument check that parses the arguments from index first on as TOPIC[:PARTITION,...].
 func selections(first int, list *[]admin.Selection) cobra.PositionalArgs {
 	return func(_ *cobra.Command, args []string) (err error) {

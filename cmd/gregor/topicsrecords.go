@@ -37,7 +37,11 @@ offsets of each partition.`,
 			if fromFile != nil {
 				return fromFile(c)
 			}
-			return c.client.PlanDeleteRecords(c.ctx, before, selected...)
+			plan, err := c.client.PlanDeleteRecords(c.ctx, before, selected...)
+			if err == nil {
+				c.warn(plan.Warning)
+			}
+			return plan, err
 		},
 		apply:    func(c *call, plan *admin.DeletionPlan) error { return c.client.DeleteRecords(c.ctx, plan) },
 		planText: render.DeletionPlan, doneText: render.DeletedRecords, partial: true,

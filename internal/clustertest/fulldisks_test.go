@@ -239,7 +239,7 @@ func TestConsumeWithoutEndOffset(t *testing.T) {
 		c.Stop(1)
 		c.Start(1)
 		o := records.ConsumeOptions{
-			Brokers: admin.Brokers{Addresses: []string{cluster.Addr(1)}, Dial: c.Dial}, Topics: []string{"t"}, Partition: -1, Count: 3, Timeout: 20 * time.Second,
+			Brokers: admin.Brokers{Addresses: []string{cluster.Addr(1)}, Dial: c.Dial}, Topics: []string{"t"}, Count: 3, Timeout: 20 * time.Second,
 		}
 		c.Must(records.Consume(c.Context(), o, func([]*kgo.Record) error { return nil }))
 		o.To = new(admin.End())

@@ -144,7 +144,7 @@ func TestConsumeWaitsForDownloads(t *testing.T) {
 		c.produceRemote(1, "a", "b", "c")
 		consume := func(timeout time.Duration) (values []string, err error) {
 			err = records.Consume(c.Context(), records.ConsumeOptions{
-				Brokers: admin.Brokers{Addresses: c.Addrs(), Dial: c.Dial}, Topics: []string{"t"}, Partition: -1, To: new(admin.End()), Timeout: timeout,
+				Brokers: admin.Brokers{Addresses: c.Addrs(), Dial: c.Dial}, Topics: []string{"t"}, To: new(admin.End()), Timeout: timeout,
 				OnCorrupt: func(r records.CorruptRange) { values = append(values, fmt.Sprint(r.First, "-", r.Last)) },
 			}, func(list []*kgo.Record) error {
 				values = append(values, valuesOf(list)...)

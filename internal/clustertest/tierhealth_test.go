@@ -135,7 +135,7 @@ func TestGroupSkipsOnlyCorruptOffsets(t *testing.T) {
 		}
 		consume := func(group string) (values []string, err error) {
 			err = records.Consume(c.Context(), records.ConsumeOptions{
-				Brokers: admin.Brokers{Addresses: c.Addrs(), Dial: c.Dial}, Topics: []string{"t"}, Partition: -1,
+				Brokers: admin.Brokers{Addresses: c.Addrs(), Dial: c.Dial}, Topics: []string{"t"},
 				Group: group, Count: 2, Timeout: time.Minute,
 				OnCorrupt: func(r records.CorruptRange) { values = append(values, fmt.Sprint(r.First, "-", r.Last)) },
 			}, func(list []*kgo.Record) error {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,6 +26,7 @@ type RecordDeletion struct {
 // A DeletionPlan lists the deletions that DeleteRecords carries out.
 type DeletionPlan struct {
 	Partitions []RecordDeletion `json:"partitions"`
+	Warning    string           `json:"warning,omitempty"` // about a position that may not be meant
 }
 
 // Offsets returns the number of offsets that the plan deletes. Transaction markers and compacted records have offsets too.
@@ -80,14 +82,23 @@ func (c *Client) planDeletion(ctx context.Context, selected []Selection, positio
 	if err != nil {
 		return nil, err
 	}
-	plan := new(DeletionPlan)
+	plan, now, emptied := new(DeletionPlan), time.Now(), 0
 	for _, p := range s.partitions {
 		id := partitionID(p)
 		start, end, at := starts[id], ends[id], position(id)
 		if at.kind == atOffset && at.offset > end {
+			if err := checkNotTime("offset", at.offset, end, now); err != nil {
+				return nil, fmt.Errorf("%v: %w", id, err)
+			}
 			return nil, fmt.Errorf("%v: offset %d is past the end of the partition, which is %d; use `--before end` to delete all records", id, at.offset, end)
 		}
 		plan.Partitions = append(plan.Partitions, RecordDeletion{id, start, max(start, min(end, at.Resolve(start, end, times[id]))), end})
+		if at.inFuture(now) && times[id] < 0 {
+			emptied++
+		}
+	}
+	if emptied > 0 {
+		plan.Warning = common.futureWarning(emptied)
 	}
 	return plan, nil
 }

@@ -129,18 +129,27 @@ func TestPlanReset(t *testing.T) {
 			f.must(err)
 			return admin.ResetOptions{Offsets: offsets}
 		}
+		moved := func(to int64) admin.OffsetChange { return admin.OffsetChange{Topic: "t", From: 4, To: to} } // From shows that planning commits nothing
+		clamped := func(to int64, at admin.Clamp, requested *int64) admin.OffsetChange {
+			return admin.OffsetChange{Topic: "t", From: 4, To: to, Clamped: at, Requested: requested}
+		}
 		for _, c := range []struct {
 			o    admin.ResetOptions
-			want int64
+			want admin.OffsetChange
 		}{
-			{f.to("beginning"), 0}, {f.to("end"), 10}, {f.to("-3"), 7}, {f.to("99"), 10}, {f.to("0s"), 10},
-			{f.to(fmt.Sprint("@", began.Add(5500*time.Millisecond).UnixMilli())), 6},
-			{admin.ResetOptions{Shift: 2}, 6}, {admin.ResetOptions{Shift: -9}, 0}, {admin.ResetOptions{Shift: 1<<63 - 1}, 10},
-			{file("t,0,8\n"), 8}, {file("t,0,80\n"), 10},
+			{f.to("beginning"), moved(0)}, {f.to("end"), moved(10)}, {f.to("-3"), moved(7)}, {f.to("0s"), moved(10)},
+			{f.to(fmt.Sprint("@", began.Add(5500*time.Millisecond).UnixMilli())), moved(6)},
+			{admin.ResetOptions{Shift: 2}, moved(6)}, {file("t,0,8\n"), moved(8)},
+			{f.to("99"), clamped(10, admin.ClampedToEnd, new(int64(99)))},
+			{f.to("-12"), clamped(0, admin.ClampedToStart, new(int64(-2)))},
+			{f.to("2100-01-01"), clamped(10, admin.ClampedToEnd, nil)},
+			{admin.ResetOptions{Shift: -9}, clamped(0, admin.ClampedToStart, new(int64(-5)))},
+			{admin.ResetOptions{Shift: 1<<63 - 1}, clamped(10, admin.ClampedToEnd, new(int64(1<<63-1)))},
+			{file("t,0,80\n"), clamped(10, admin.ClampedToEnd, new(int64(80)))},
 		} {
 			plan, err := f.admin.PlanReset(ctx, "g", c.o)
 			f.must(err)
-			f.equal(plan.Changes, []admin.OffsetChange{{Topic: "t", From: 4, To: c.want}}) // From shows that planning commits nothing
+			f.equal(plan.Changes, []admin.OffsetChange{c.want})
 		}
 
 		shift := func(topics ...string) admin.ResetOptions { return admin.ResetOptions{Topics: topics, Shift: 1} }

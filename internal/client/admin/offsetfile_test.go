@@ -20,12 +20,44 @@ func TestReadOffsetsAsSpreadsheetsSaveThem(t *testing.T) {
 		"\ufefft,0,10\r\nt,1,1234\r\n",
 		"\xff\xfe" + strings.Join(strings.Split("t\t0\t10\r\nt\t1\t1234\r\n", ""), "\x00") + "\x00",
 		"t, 0, 10\r \r,,\r# a comment\r\"t\", \"1\", \"1,234\",,\rt,0,10\r",
+		"t;0,00;10,00\nt;1,00;1234,00\n",
 		"sep=;\nt;0;10,00\nt;1;1.234\n",
 		"Offsets, second try\n\nOffset;Note;Topic;Partition\n10.0;a, b, c;t;0\n1\u00a0234;;t;1\n",
 	} {
 		got, err := admin.ReadOffsets(strings.NewReader(text))
 		if diff := cmp.Diff(want, got); err != nil || diff != "" {
 			t.Errorf("%q: %v\n%s", text, err, diff)
+		}
+		if f, err := admin.ReadGroupOffsets(strings.NewReader(text), "g"); err != nil || !cmp.Equal(want, f.For("g")) {
+			t.Errorf("%q for a group: got %v, %v", text, f, err)
+		}
+	}
+}
+
+func TestReadGroupOffsets(t *testing.T) {
+	var want kadm.Offsets
+	want.AddOffset("7", 0, 1234, -1)
+	for _, text := range []string{
+		"g,7,0,1234\nother,7,0,5\n",
+		"\ufeffsep=;\r\n\"other\";t;0;5;;\r\ng;7;0;1.234;;\r\n",
+		"TOPIC\tPARTITION\tNEW-OFFSET\tGROUP\n7\t0\t5\tother\n7\t0\t1,234\tg\n",
+	} {
+		f, err := admin.ReadGroupOffsets(strings.NewReader(text), "g")
+		if err != nil || !f.HasGroups || !cmp.Equal(want, f.For("g")) || f.For("absent") != nil {
+			t.Errorf("%q: got %v, %v", text, f, err)
+		}
+	}
+	for text, want := range map[string]string{
+		"t,0,1,234":         "line 1: found 4 fields",
+		"t,0,1\nt,1,1,234":  "line 2: found 4 fields",
+		"g,t,0,1\nt,1,1":    "line 2: found 3 fields",
+		"g,t,0,1\n,t,1,1":   "line 2: the group is empty",
+		"g,t,0,1.2E+07":     "scientific notation",
+		"g,t,0,1\ng,t,0,2":  "two offsets",
+		"name,t,part,place": "a header row must name",
+	} {
+		if _, err := admin.ReadGroupOffsets(strings.NewReader(text), "g"); !strings.Contains(fmt.Sprint(err), want) {
+			t.Errorf("%q: got %v, want %q", text, err, want)
 		}
 	}
 }

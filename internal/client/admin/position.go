@@ -36,6 +36,7 @@ func End() Position { return Position{kind: beforeEnd} }
 // ParsePosition reads "beginning" or "earliest", "end" or "latest", an offset ("42"), records before the end ("-10"),
 // a duration before now ("90m", "1d12h", "-2h"), or a time ("2026-11-30", "2026-11-30T08:00:00Z", "@1700000000000" in
 // milliseconds). A time without a zone is in the zone of now. "earliest-local" is the first offset on the leader's disk.
+// A number after @ that is a recent time in another unit causes an ImplausibleError.
 func ParsePosition(s string, now time.Time) (Position, error) {
 	switch strings.ToLower(s) {
 	case "beginning", "earliest", "start", "oldest":
@@ -53,7 +54,7 @@ func ParsePosition(s string, now time.Time) (Position, error) {
 	}
 	if ms, ok := strings.CutPrefix(s, "@"); ok {
 		if n, err := strconv.ParseInt(ms, 10, 64); err == nil && n >= 0 {
-			return Position{kind: atTime, time: time.UnixMilli(n)}, nil
+			return Position{kind: atTime, time: time.UnixMilli(n)}, checkMillis(n, now)
 		}
 	}
 	if d, ok := parseAge(strings.TrimPrefix(s, "-")); ok {
@@ -145,6 +146,17 @@ func (p Position) Resolve(earliest, latest, at int64) int64 {
 		return latest
 	}
 	return at
+}
+
+// unclamped is like Resolve, but may return an offset outside the partition.
+func (p Position) unclamped(earliest, latest, at int64) int64 {
+	switch p.kind {
+	case beforeEnd:
+		return latest - p.offset
+	case atOffset:
+		return p.offset
+	}
+	return p.Resolve(earliest, latest, at)
 }
 
 // ResetOffset returns p as the start offset for a consumer group that has no committed offsets.

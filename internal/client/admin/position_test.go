@@ -1,8 +1,12 @@
 package admin
 
 import (
+	"fmt"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 func TestParsePosition(t *testing.T) {
@@ -45,6 +49,45 @@ func TestParsePosition(t *testing.T) {
 	for _, bad := range []string{"", "yesterday", "1x", "@", "@-1", "2026-13-01", "d", "1d1", "1d1w", "--1h", "NaNd", "999999999d"} {
 		if _, err := ParsePosition(bad, now); err == nil {
 			t.Errorf("ParsePosition(%q) succeeded", bad)
+		}
+	}
+}
+
+func TestTimeIsNotTakenAsOffset(t *testing.T) {
+	now := time.Date(2026, 11, 30, 8, 0, 0, 0, time.UTC)
+	meant := now.Truncate(24 * time.Hour)
+	advice := fmt.Sprint("@", meant.UnixMilli())
+	for _, n := range []int64{meant.Unix(), meant.UnixMilli(), meant.UnixMicro(), meant.UnixNano(), 20261130} {
+		if err := OffsetPosition(n).Check([]LogRange{{End: 100}}, now); !strings.Contains(fmt.Sprint(err), advice) {
+			t.Errorf("offset %d: got %v, want the advice %s", n, err, advice)
+		}
+		if err := OffsetPosition(n).Check([]LogRange{{End: 100}, {End: n}}, now); err != nil {
+			t.Errorf("offset %d in a log that has it: %v", n, err)
+		}
+		_, err := ParsePosition(fmt.Sprint("@", n), now)
+		if isMillis := n == meant.UnixMilli(); isMillis != (err == nil) || !isMillis && !strings.Contains(err.Error(), advice) {
+			t.Errorf("@%d: got %v", n, err)
+		}
+	}
+	for _, n := range []int64{101, 999_999_999, 1_000_000_000, 9_999_999_999, 1<<63 - 1} {
+		if err := OffsetPosition(n).Check([]LogRange{{End: 100}}, now); err != nil {
+			t.Errorf("offset %d: %v", n, err)
+		}
+	}
+}
+
+func TestStartWarning(t *testing.T) {
+	now := time.Date(2026, 11, 30, 8, 0, 0, 0, time.UTC)
+	logs := []LogRange{{topic.Partition{Topic: "t"}, 10, 20, -1}, {topic.Partition{Topic: "t", Partition: 1}, 0, 30, 25}}
+	for text, want := range map[string]string{
+		"0": "", "10": "", "20": "", "-999": "", "1h": "", "2026-11-30T08:00:30Z": "",
+		"5":          "offset 5 has been deleted from t-0, so reading starts at its log start offset, 10",
+		"31":         "offset 31 is past the end of t-0, so reading starts at its end, 20; the offset is also outside 1 other partition",
+		"2026-12-01": "2026-12-01T00:00:00Z is in the future, so it stands for the log end in 1 partition; check the date and the time zone",
+	} {
+		p, err := ParsePosition(text, now)
+		if got := p.StartWarning(logs, now); err != nil || got != want {
+			t.Errorf("%s: got %q and %v, want %q", text, got, err, want)
 		}
 	}
 }

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,6 +53,35 @@ type OffsetChange struct {
 	Partition int32  `json:"partition"`
 	From      int64  `json:"from"` // Unknown if the group has not committed an offset
 	To        int64  `json:"to"`
+	Clamped   Clamp  `json:"clamped,omitempty"`
+	Requested *int64 `json:"requested,omitempty"` // the offset before clamping; nil for a time in the future
+}
+
+// ClampNote says why the new offset is not the requested one, or returns "" if it is.
+func (c OffsetChange) ClampNote() string {
+	reason := "the time is in the future"
+	switch {
+	case c.Clamped == "":
+		return ""
+	case c.Requested == nil:
+	case c.Clamped == ClampedToStart:
+		reason = fmt.Sprintf("offset %d is before the log start", *c.Requested)
+	default:
+		reason = fmt.Sprintf("offset %d is past the log end", *c.Requested)
+	}
+	return fmt.Sprintf("%s-%d is clamped to %d, because %s", c.Topic, c.Partition, c.To, reason)
+}
+
+// ClampWarning counts the clamped offsets, or returns "" if there are none.
+func ClampWarning(changes []OffsetChange) string {
+	clamped := slices.DeleteFunc(slices.Clone(changes), func(c OffsetChange) bool { return c.Clamped == "" })
+	switch len(clamped) {
+	case 0:
+		return ""
+	case 1:
+		return clamped[0].ClampNote()
+	}
+	return fmt.Sprintf("%d of %d new offsets are clamped to their logs; %s", len(clamped), len(changes), clamped[0].ClampNote())
 }
 
 // A ResetPlan lists the offsets that ResetOffsets commits.
@@ -62,8 +93,9 @@ type ResetPlan struct {
 }
 
 // PlanReset computes new offsets for a group, which does not have to exist yet. It clamps each offset to the range of
-// its log, and fails for a partition that is assigned to a member, and for a share group that has members. The repartition
-// topics of a streams group are reset only if they are named, because the application writes their records again.
+// its log, and marks those that it has moved. It fails for a number that seems to be a time, for a partition that is assigned
+// to a member, and for a share group that has members. The repartition topics of a streams group are reset only if they are
+// named, because the application writes their records again.
 func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*ResetPlan, error) {
 	in, err := c.partitionsOf(ctx, o.Topics)
 	if err != nil {
@@ -109,19 +141,46 @@ func (c *Client) groupToReset(ctx context.Context, id string, share bool) (g *Gr
 
 func (c *Client) offsetChanges(ctx context.Context, partitions []*GroupPartition, o *ResetOptions) (changes []OffsetChange, err error) {
 	var atTime kadm.ListedOffsets
+	var logs []LogRange
+	now := time.Now()
 	for _, p := range partitions {
 		if o.To != nil && atTime[p.Topic] == nil {
 			if atTime, err = ListTimeOffsets(ctx, c.adm(), *o.To, p.Topic); cmp.Or(err, atTime.Error()) != nil {
 				return nil, cmp.Or(err, atTime.Error())
 			}
 		}
-		to, err := o.target(p, p.offsetIn(atTime))
+		change, err := o.change(p, p.offsetIn(atTime), now)
 		if err != nil {
 			return nil, fmt.Errorf("%s-%d: %w", p.Topic, p.Partition, err)
 		}
-		changes = append(changes, OffsetChange{p.Topic, p.Partition, p.Committed, min(max(to, p.Start), p.End)})
+		changes, logs = append(changes, change), append(logs, LogRange{Start: p.Start, End: p.End})
 	}
-	return changes, nil
+	if o.To != nil {
+		err = o.To.Check(logs, now)
+	}
+	return changes, err
+}
+
+// change returns the move of one partition's offset.
+func (o *ResetOptions) change(p *GroupPartition, atTime int64, now time.Time) (OffsetChange, error) {
+	to, err := o.target(p, atTime)
+	if err != nil {
+		return OffsetChange{}, err
+	}
+	c := OffsetChange{Topic: p.Topic, Partition: p.Partition, From: p.Committed, To: min(max(to, p.Start), p.End), Clamped: clampOf(to, p.Start, p.End)}
+	if c.Clamped != "" {
+		c.Requested = &to
+	}
+	switch {
+	case o.To != nil && o.To.inFuture(now) && c.To == p.End:
+		c.Clamped, c.Requested = ClampedToEnd, nil
+	case o.To != nil || c.Clamped != ClampedToEnd:
+	case o.Offsets != nil:
+		err = checkNotTime("offset", to, p.End, now)
+	default:
+		err = checkNotTime("a shift by", o.Shift, p.End, now)
+	}
+	return c, err
 }
 
 // A noOffsetsError means that no leader has returned the offsets of a partition. It is retriable.
@@ -138,13 +197,13 @@ func (o *ResetOptions) target(p *GroupPartition, atTime int64) (int64, error) {
 	case p.Start < 0 || p.End < 0:
 		return 0, noOffsetsError{}
 	case o.To != nil:
-		return o.To.Resolve(p.Start, p.End, atTime), nil
+		return o.To.unclamped(p.Start, p.End, atTime), nil
 	case o.Offsets != nil:
 		return o.Offsets[p.Topic][p.Partition].At, nil
 	case p.Committed < 0:
 		return 0, errors.New("the group has no committed offset to shift")
 	}
-	return p.Committed + min(o.Shift, p.End), nil // min prevents an overflow
+	return p.Committed + min(o.Shift, math.MaxInt64-p.Committed), nil // min prevents an overflow
 }
 
 // ResetOffsets commits the offsets of a plan. Only a gregor coordinator accepts that while the group has members.

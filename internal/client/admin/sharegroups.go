@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -181,8 +182,9 @@ func (c *Client) requireShareGroups(ctx context.Context) error {
 
 // A ShareStart says where a share group starts to deliver the records of some topics.
 type ShareStart struct {
-	Resumed int   // the number of partitions that have a start offset other than the requested one
-	Skipped int64 // the offsets that the group will skip because share.auto.offset.reset is latest
+	Resumed int    // the number of partitions that have a start offset other than the requested one
+	Skipped int64  // the offsets that the group will skip because share.auto.offset.reset is latest
+	Clamped string // see ClampWarning
 }
 
 // PrepareShareGroup checks that a consumer can join a share group, which need not exist yet. If from is not nil, it becomes the
@@ -228,6 +230,9 @@ func (c *Client) prepareShareGroup(ctx context.Context, id string, topics []stri
 	changes, err := c.offsetChanges(ctx, unstarted, &ResetOptions{To: from})
 	if err != nil {
 		return start, err
+	}
+	if from.MayBeOutside(time.Now()) {
+		start.Clamped = ClampWarning(changes)
 	}
 	return start, c.alterShareOffsets(ctx, &ResetPlan{Group: id, Changes: changes})
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"math"
 	"slices"
@@ -59,6 +60,9 @@ func enteredReset(in changeInput) (o admin.ResetOptions, flag string, _ error) {
 		}
 	}
 	position, err := admin.ParsePosition(value, time.Now().UTC())
+	if errors.As(err, new(*admin.ImplausibleError)) {
+		return o, "", blameField("value", err)
+	}
 	if at, isTime := position.Instant(); to == "time" && (err != nil || !isTime) {
 		return o, "", fieldErrorf("value", "invalid time %.100q: want a time in UTC (2026-11-30 08:00), an age (90m, 1d) or milliseconds (@1700000000000)", value)
 	} else if isTime { // the command would use another clock and time zone
@@ -104,12 +108,16 @@ func planResetOffsets(r *request, in changeInput, earlier any) (*changePlan, err
 		o.To, o.Offsets = nil, pinned
 	}
 	validated, err := r.client.PlanReset(r.ctx, id, o)
+	if errors.As(err, new(*admin.ImplausibleError)) {
+		err = blameField("value", err)
+	}
 	if err != nil {
 		return nil, err
 	}
 	plan := &changePlan{Resource: "group " + id, Command: changeCommand("gregor groups reset", append([]string{id}, o.Topics...), flag, "--execute")}
 	offsets := kadm.Offsets{}
 	var skipped, repeated int64
+	var clamped []string
 	for _, c := range validated.Changes {
 		change := admin.Change{Resource: topic.Partition{Topic: c.Topic, Partition: c.Partition}.String(), New: new(strconv.FormatInt(c.To, 10))}
 		if c.From != admin.Unknown {
@@ -118,6 +126,15 @@ func planResetOffsets(r *request, in changeInput, earlier any) (*changePlan, err
 		}
 		plan.Changes = append(plan.Changes, change)
 		offsets.AddOffset(c.Topic, c.Partition, c.To, -1)
+		if c.Clamped != "" {
+			clamped = append(clamped, c.ClampNote())
+		}
+	}
+	if len(clamped) > 0 {
+		plan.Warnings = append(plan.Warnings, admin.ClampWarning(validated.Changes))
+	}
+	if len(clamped) > 1 {
+		plan.Facts = append(plan.Facts, changeFact{Name: "Clamped", Value: strings.Join(clamped[:min(len(clamped), changeLinesMax)], "\n")})
 	}
 	if skipped > 0 {
 		plan.Facts = append(plan.Facts, changeFact{Name: "Skipped", Value: "up to " + plural(skipped, "record")})

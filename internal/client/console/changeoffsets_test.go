@@ -45,6 +45,8 @@ func TestChangeResetOffsets(t *testing.T) {
 		}
 		f.changeAudited(5, `resource="group billing" old="orders-0: 4; orders-1: 4" new="orders-0: 0; orders-1: 0"`)
 
+		f.post(target, changeFields("to", "shift", "value", "99")).shows("2 of 2 new offsets are clamped", "orders-1 is clamped to 10, because offset 99 is past the log end")
+
 		// A busy topic gets the offsets of the preview.
 		digest := f.post(target, changeFields("to", "latest")).shows("orders-0 0 10", "Skipped up to 20 records").changeDigest()
 		f.produce(&kgo.Record{Topic: "orders"})

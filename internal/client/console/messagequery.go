@@ -19,6 +19,7 @@ type messageForm struct {
 	Topic, Substring, Filter string
 	Partition, From, To      string
 	Order, Isolation         string
+	Timestamps               string
 	Key, Value               formatChoice
 	Errors                   map[string]string // by parameter
 
@@ -43,7 +44,7 @@ func (r *request) messageForm() (*messageForm, error) {
 	f := &messageForm{
 		Topic: name, Substring: r.param("q"), Filter: trimmed("filter"),
 		Partition: trimmed("partition"), From: trimmed("from"), To: trimmed("to"),
-		Order: r.param("order"), Isolation: r.param("isolation"), Errors: map[string]string{},
+		Order: r.param("order"), Isolation: r.param("isolation"), Timestamps: r.param("timestamps"), Errors: map[string]string{},
 	}
 	if f.Order == "" && f.From != "" { // a link to a position shows the records at that position
 		f.Order = "oldest"
@@ -52,6 +53,7 @@ func (r *request) messageForm() (*messageForm, error) {
 		Topic: name, Partitions: f.partitions(), From: f.position("from", f.From), To: f.position("to", f.To),
 		Oldest:        f.choice("order", f.Order, "newest", "oldest"),
 		ReadCommitted: f.choice("isolation", f.Isolation, "read_uncommitted", "read_committed"),
+		AssumeOrdered: f.choice("timestamps", f.Timestamps, "unordered", "ordered"),
 	}
 	if q := f.query; q.From != nil && q.To != nil && q.To.Before(*q.From) {
 		f.reject("to", errorf(http.StatusBadRequest, "the end of the range, %q, is before its start, %q", f.To, f.From))
@@ -126,7 +128,7 @@ func (f *messageForm) Filtered() bool { return f.Substring != "" || f.Filter != 
 func (f *messageForm) url(path string, more ...any) string {
 	pairs := []any{"topic", f.Topic}
 	for _, p := range []parameter{{"q", f.Substring}, {"filter", f.Filter}, {"partition", f.Partition}, {"from", f.From}, {"to", f.To},
-		{"order", f.Order}, {"isolation", f.Isolation}} {
+		{"order", f.Order}, {"isolation", f.Isolation}, {"timestamps", f.Timestamps}} {
 		if p.Value != "" {
 			pairs = append(pairs, p.Name, p.Value)
 		}

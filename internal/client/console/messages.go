@@ -1,9 +1,11 @@
 package console
 
 import (
+	"errors"
 	"net/http"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 )
 
@@ -72,8 +74,16 @@ func messagesPage(r *request) (*page, error) {
 		budget.Time = searchMoment
 	}
 	result, err := v.State.run(int(limit), budget, nil)
+	if implausible, ok := errors.AsType[*admin.ImplausibleError](err); ok {
+		f.reject("range", implausible)
+		v.State = nil
+		return r.rejectForm(p, f)
+	}
 	if err != nil {
 		return nil, err
+	}
+	if result.Warning != "" {
+		p.Notes = append(p.Notes, "From: "+result.Warning)
 	}
 	if r.format == formatJSON {
 		return nil, r.writeRecords(f, v.State.report(result), result.Records)

@@ -73,6 +73,9 @@ func (s *searchState) Warning() string { return s.decoder.Warning() }
 // Stuck reports whether only unavailable partitions are left to read.
 func (s *searchState) Stuck() bool { return s.Stopped == search.StoppedUnavailable }
 
+// LateOnly reports whether only the offsets after the end of a time range are left to read.
+func (s *searchState) LateOnly() bool { return s.Stopped == search.StoppedOrder }
+
 func (s *searchState) Filtered() bool { return s.query.Filter != nil }
 func (s *searchState) Oldest() bool   { return s.query.Oldest }
 
@@ -101,7 +104,8 @@ type searchReport struct {
 	OffsetsTotal    int64        `json:"offsetsTotal"`
 	OffsetsSkipped  int64        `json:"offsetsSkipped"`
 	OffsetsUnstable int64        `json:"offsetsUnstable"`
-	Gaps            []search.Gap `json:"gaps"` // of this page
+	Gaps            []search.Gap `json:"gaps"`                  // of this page
+	FromWarning     string       `json:"fromWarning,omitempty"` // says that the start of the range is outside the log
 }
 
 func (s *searchState) report(last *search.Result) searchReport {
@@ -110,7 +114,7 @@ func (s *searchState) report(last *search.Result) searchReport {
 		stopped = "failures"
 	}
 	return searchReport{s.Complete(), stopped, s.Cursor(), s.Scanned, s.Matched, s.Failed, last.FirstFailure, s.Warning(),
-		s.OffsetsDone, s.OffsetsTotal, s.Skipped, s.Unstable, append([]search.Gap{}, last.Gaps...)}
+		s.OffsetsDone, s.OffsetsTotal, s.Skipped, s.Unstable, append([]search.Gap{}, last.Gaps...), last.Warning}
 }
 
 // searchProblems is the argument of the template "message-problems".

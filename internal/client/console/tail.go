@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 )
 
@@ -188,7 +189,7 @@ func tailFreshness(p search.Progress) *freshness {
 // selects one partition.
 func (f messageForm) browseFrom(r *kgo.Record) string {
 	f.From, f.To, f.Order = "@"+strconv.FormatInt(max(r.Timestamp.UnixMilli(), 0), 10), "", "oldest"
-	if len(f.query.Partitions) == 1 {
+	if _, err := admin.ParsePosition(f.From, time.Now()); err != nil || len(f.query.Partitions) == 1 { // the timestamp may be in seconds
 		f.From = strconv.FormatInt(r.Offset, 10)
 	}
 	return f.url("messages")

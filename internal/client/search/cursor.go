@@ -5,10 +5,14 @@ import (
 	"encoding/binary"
 	"hash/crc32"
 	"math"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 )
 
 const (
-	cursorVersion = 1
+	// The versions of a cursor.
+	offsetCursor = 1
+	timeCursor   = 2 // of a search with a time range
 
 	// cursorPartitionsMax limits the memory for a cursor's positions, which run-length encoding makes independent of
 	// its length.
@@ -21,10 +25,14 @@ const (
 // four columns, and a checksum. The columns are the partitions, start offsets, end offsets and ranks. Each value is
 // stored as a varint difference from the previous one, and a zero is followed by the number of further zeros. The
 // checksum also covers the query, so it detects both a truncated link and a cursor of another search.
+//
+// A timeCursor also has varints for the limits of its time range after the number of positions, and two more columns for
+// the late offsets.
 type cursor struct {
 	topicID   [16]byte
 	total     int64 // offsets in the range
 	skipped   int64 // see Result.Skipped
+	times     *admin.TimeRange
 	positions []position
 }
 
@@ -34,8 +42,18 @@ const (
 	columnStart
 	columnEnd
 	columnRank
+	columnLateStart
+	columnLateEnd
 	columns
 )
+
+// layout returns the version of c and its number of columns.
+func (c *cursor) layout() (version byte, used int) {
+	if c.times == nil {
+		return offsetCursor, columnLateStart
+	}
+	return timeCursor, columns
+}
 
 // unresolved is the start offset of a position whose offsets are unknown.
 const unresolved = -1
@@ -46,19 +64,23 @@ func checksum(data []byte, query string) uint32 {
 
 // encode returns the text of c. The positions must be in ascending order.
 func (c *cursor) encode(query string) string {
-	data := append([]byte{cursorVersion}, c.topicID[:]...)
+	version, used := c.layout()
+	data := append([]byte{version}, c.topicID[:]...)
 	for _, n := range []int64{c.total, c.skipped, int64(len(c.positions))} {
 		data = binary.AppendUvarint(data, uint64(n))
+	}
+	if c.times != nil {
+		data = binary.AppendVarint(binary.AppendVarint(data, c.times.First), c.times.Last)
 	}
 	rows := make([][columns]int64, len(c.positions))
 	for i, p := range c.positions {
 		// Consecutive partitions have the same value in the first column.
-		rows[i] = [columns]int64{int64(p.id) - int64(i), p.unread.start, p.unread.end, p.rank}
+		rows[i] = [columns]int64{int64(p.id) - int64(i), p.unread.start, p.unread.end, p.rank, p.late.start, p.late.end}
 		if !p.resolved {
 			rows[i][columnStart] = unresolved
 		}
 	}
-	for column := range columns {
+	for column := range used {
 		for i, previous := 0, int64(0); i < len(rows); i++ {
 			difference := rows[i][column] - previous
 			data, previous = binary.AppendVarint(data, difference), rows[i][column]
@@ -100,13 +122,17 @@ func parseCursor(text, query string) (*cursor, error) {
 	invalid := invalidf("the cursor is incomplete or belongs to another search; start a new search")
 	data, err := base64.RawURLEncoding.DecodeString(text)
 	end := len(data) - trailer
-	if err != nil || end < header || data[0] != cursorVersion || binary.BigEndian.Uint32(data[end:]) != checksum(data[:end], query) {
+	if err != nil || end < header || data[0] != offsetCursor && data[0] != timeCursor || binary.BigEndian.Uint32(data[end:]) != checksum(data[:end], query) {
 		return nil, invalid
 	}
 	r := cursorReader{data: data[header:end]}
 	c := &cursor{topicID: [16]byte(data[1:header]), total: int64(r.uvarint(math.MaxInt64)), skipped: int64(r.uvarint(math.MaxInt64))}
 	rows := make([][columns]int64, r.uvarint(cursorPartitionsMax))
-	for column := range columns {
+	if data[0] == timeCursor {
+		c.times = &admin.TimeRange{First: r.varint(), Last: r.varint()}
+	}
+	_, used := c.layout()
+	for column := range used {
 		for i, value := 0, int64(0); i < len(rows) && !r.bad; {
 			difference, repeats := r.varint(), 0
 			value += difference
@@ -123,11 +149,12 @@ func parseCursor(text, query string) (*cursor, error) {
 	}
 	for i, row := range rows {
 		id, p := row[columnID]+int64(i), position{rank: firstRank}
-		if id < 0 || id > math.MaxInt32 || i > 0 && id <= int64(c.positions[i-1].id) || row[columnStart] < unresolved || row[columnEnd] < row[columnStart] {
+		if id < 0 || id > math.MaxInt32 || i > 0 && id <= int64(c.positions[i-1].id) || row[columnStart] < unresolved || row[columnEnd] < row[columnStart] ||
+			row[columnLateStart] < 0 || row[columnLateEnd] < row[columnLateStart] {
 			return nil, invalid
 		}
 		if p.id, p.resolved = int32(id), row[columnStart] != unresolved; p.resolved {
-			p.unread, p.rank = span{row[columnStart], row[columnEnd]}, row[columnRank]
+			p.unread, p.rank, p.late = span{row[columnStart], row[columnEnd]}, row[columnRank], span{row[columnLateStart], row[columnLateEnd]}
 		}
 		c.positions = append(c.positions, p)
 	}

@@ -7,11 +7,25 @@ import (
 	"math"
 	"reflect"
 	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 )
 
 func sampleCursor() *cursor {
 	return &cursor{topicID: [16]byte{1, 2}, total: math.MaxInt64, skipped: 3, positions: []position{
-		{id: 0, rank: firstRank}, {1, true, span{0, 7}, -5}, {2, true, span{0, 7}, -5}, {9, true, span{1 << 62, endless}, math.MaxInt64}}}
+		{id: 0, rank: firstRank}, {1, true, span{0, 7}, -5, span{}}, {2, true, span{0, 7}, -5, span{}}, {9, true, span{1 << 62, endless}, math.MaxInt64, span{}}}}
+}
+
+func sampleTimeCursor() *cursor {
+	c := sampleCursor()
+	c.times, c.positions[1].late = &admin.TimeRange{First: math.MinInt64, Last: 5}, span{7, 99}
+	return c
+}
+
+func TestTimeCursor(t *testing.T) {
+	if got, err := parseCursor(sampleTimeCursor().encode("query"), "query"); err != nil || !reflect.DeepEqual(got, sampleTimeCursor()) {
+		t.Errorf("got %+v, %v", got, err)
+	}
 }
 
 func TestCursor(t *testing.T) {
@@ -31,8 +45,10 @@ func TestCursor(t *testing.T) {
 
 // FuzzCursor adds a correct checksum, as anyone can.
 func FuzzCursor(f *testing.F) {
-	data, _ := base64.RawURLEncoding.DecodeString(sampleCursor().encode(""))
-	f.Add(data[:len(data)-4])
+	for _, c := range []*cursor{sampleCursor(), sampleTimeCursor()} {
+		data, _ := base64.RawURLEncoding.DecodeString(c.encode(""))
+		f.Add(data[:len(data)-4])
+	}
 	f.Fuzz(func(t *testing.T, data []byte) {
 		c, err := parseCursor(base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(data[:len(data):len(data)], checksum(data, ""))), "")
 		if err != nil {

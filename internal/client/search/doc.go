@@ -11,6 +11,13 @@
 // forwards. A search therefore keeps no unread records in memory. It keeps the matches and one rank per partition,
 // always fetches for the partition with the first rank, and returns a match once no partition can precede it.
 //
+// # Time ranges
+//
+// A range with a time has the records whose timestamps are in it, wherever they are in the log. Only reading can tell
+// whether a record with an earlier timestamp follows the first one at the end time. These late offsets are usually far
+// more than those of the range, and rarely match. Unless they are few, a search therefore returns the other offsets
+// first, stops with StoppedOrder, and reads the late offsets of all partitions in a second pass, in the same order.
+//
 // # Resources
 //
 // A search or a tail has its own connections, sends one request at a time, and evaluates the filter on the caller's

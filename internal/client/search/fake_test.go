@@ -94,6 +94,9 @@ func (b *fakeBroker) respond(request kmsg.Request, response kmsg.Response) {
 		for _, p := range request.(*kmsg.ListOffsetsRequest).Topics[0].Partitions {
 			log := b.logs[p.Partition]
 			offset := map[int64]int64{admin.EarliestTimestamp: log.start, admin.LatestTimestamp: log.end, admin.EarliestLocalTimestamp: max(log.start, log.localStart)}[p.Timestamp]
+			if p.Timestamp >= 0 {
+				offset = log.offsetAt(p.Timestamp)
+			}
 			listed.Partitions = append(listed.Partitions, kmsg.ListOffsetsResponseTopicPartition{Partition: p.Partition, Offset: offset})
 		}
 		response.Topics = append(response.Topics, listed)
@@ -137,4 +140,16 @@ func (b *fakeBroker) fetch(request *kmsg.FetchRequest) kmsg.FetchResponseTopic {
 		result.Partitions, total = append(result.Partitions, f), total+len(f.RecordBatches)
 	}
 	return result
+}
+
+// offsetAt returns the first offset whose timestamp is at least the given one, or -1.
+func (l *fakeLog) offsetAt(timestamp int64) int64 {
+	for _, batch := range l.batches {
+		for r, err := range batch.Records() {
+			if err == nil && r.Timestamp >= timestamp {
+				return r.Offset
+			}
+		}
+	}
+	return -1
 }

@@ -165,7 +165,7 @@ func TestMillionRecordsEqualPlainScan(t *testing.T) {
 					at := func(limit time.Time) int64 {
 						return uncommitted[id][slices.IndexFunc(uncommitted[id], func(r *kgo.Record) bool { return !r.Timestamp.Before(limit) })].Offset
 					}
-					from, to = at(middle.Timestamp), at(late.Timestamp)
+					from, to, q.AssumeOrdered = at(middle.Timestamp), at(late.Timestamp), true
 					q.From, q.To = f.position(fmt.Sprint("@", middle.Timestamp.UnixMilli())), f.position(fmt.Sprint("@", late.Timestamp.UnixMilli()))
 				}
 				source[id] = keep(source[id], func(r *kgo.Record) bool { return from <= r.Offset && r.Offset < to })
@@ -173,7 +173,9 @@ func TestMillionRecordsEqualPlainScan(t *testing.T) {
 			scanned := merged(source, q.Oldest)
 			got, pages := f.all(q, nil)
 			f.Logf("search %d: %d of %d records in %d pages, %d bytes", i, len(got.Records), got.Scanned, pages, got.Bytes)
-			f.wantRecords(fmt.Sprint("search ", i), got.Records, keep(scanned, selected.accept))
+			f.wantRecords(fmt.Sprint("search ", i), got.Records, keep(scanned, func(r *kgo.Record) bool {
+				return selected.accept(r) && (test.bounds != "time" || !r.Timestamp.Before(middle.Timestamp))
+			}))
 			if !got.Complete || got.Scanned != int64(len(scanned)) || len(got.Records) == 0 {
 				f.Errorf("search %d: stopped %q, scanned %d of %d", i, got.Stopped, got.Scanned, len(scanned))
 			}

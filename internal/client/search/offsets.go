@@ -1,9 +1,12 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -77,11 +80,52 @@ func (r *reader) resolve(ctx context.Context, group []*partition) (err error) {
 		}
 		start := within(r.q.From, from[p], p.log.end)
 		p.unread, p.resolved, p.attempts = span{start, endless}, true, 0
-		if !r.follow {
-			p.unread.end = max(start, within(r.q.To, to[p], p.log.end))
-			p.unstable = span{max(p.log.end, within(r.q.From, from[p], watermarks[p])), within(r.q.To, to[p], watermarks[p])}.length()
-			r.total += p.unread.length()
+		r.logs = append(r.logs, admin.LogRange{Partition: topic.Partition{Topic: r.q.Topic, Partition: p.id}, Start: p.log.start, End: watermarks[p], At: from[p]})
+		if r.follow {
+			continue
 		}
+		p.unread.end = max(start, within(r.q.To, to[p], p.log.end))
+		last := within(r.q.To, to[p], watermarks[p])
+		if r.times.HasEnd() && !r.q.AssumeOrdered {
+			p.addLate(lateOffsetsMax / int64(len(r.parts)))
+			last = watermarks[p]
+		}
+		p.unstable = span{max(p.log.end, within(r.q.From, from[p], watermarks[p])), last}.length()
+		r.total += p.unread.length() + p.late.length()
 	}
 	return err
+}
+
+// lateOffsetsMax limits the late offsets of all partitions that a search reads in its first pass.
+const lateOffsetsMax = 10_000
+
+// addLate extends the range to the end of the log. The added offsets wait for the second pass if they are more than limit.
+func (p *partition) addLate(limit int64) {
+	if late := (span{p.unread.end, p.log.end}); late.length() > limit {
+		p.late = late
+	} else {
+		p.unread.end = p.log.end
+	}
+}
+
+// startSecondPass makes the late offsets of the finished partitions unread, and reports whether there are any.
+func (r *reader) startSecondPass() (started bool) {
+	for _, p := range r.parts {
+		if p.finished() && p.late.length() > 0 {
+			p.unread, p.late, p.rank, started = p.late, span{}, firstRank, true
+		}
+	}
+	return started
+}
+
+// checkPositions questions Query.From and Query.To in the first call of a search, and returns Result.Warning.
+func (r *reader) checkPositions() (warning string, _ error) {
+	if r.q.Cursor != "" {
+		return "", nil
+	}
+	now := time.Now()
+	if err := cmp.Or(r.q.From.Check(r.logs, now), r.q.To.Check(r.logs, now)); err != nil {
+		return "", fmt.Errorf("%w: %w", ErrInvalidQuery, err)
+	}
+	return r.q.From.StartWarning(r.logs, now), nil
 }

@@ -29,6 +29,7 @@ type position struct {
 	resolved bool  // whether unread is known
 	unread   span  // shrinks from one side
 	rank     int64 // no unread record has a lower rank; see the package comment
+	late     span  // the offsets for the second pass of a time range
 }
 
 func (p *position) finished() bool { return p.resolved && p.unread.length() == 0 }

@@ -41,8 +41,11 @@ type Query struct {
 	Partitions []int32 // nil for all
 
 	// From is inclusive, and To is exclusive, in both orders. They default to the log start offset and the current end.
-	// A time stands for the first offset whose timestamp is at least that time.
+	// A time selects records by their timestamps; see the package comment.
 	From, To *admin.Position
+
+	// AssumeOrdered ends each partition at its first record whose timestamp is not before To.
+	AssumeOrdered bool
 
 	Oldest        bool // oldest first instead of newest first
 	ReadCommitted bool
@@ -65,7 +68,7 @@ type Budget struct {
 // Progress describes the work of one call, except that OffsetsDone and OffsetsTotal include the earlier calls. In the
 // results of successive calls, each record counts once.
 type Progress struct {
-	Scanned      int64 `json:"scanned"` // records given to the filter
+	Scanned      int64 `json:"scanned"` // records whose timestamp was checked or that were given to the filter
 	Bytes        int64 `json:"bytes"`   // fetched
 	Matched      int64 `json:"matched"`
 	Failed       int64 `json:"failed"` // records for which the filter returned an error
@@ -96,6 +99,9 @@ type Result struct {
 	// Unstable is the number of offsets that ReadCommitted removed from the range because they are past the last stable
 	// offset. It is only set by the call that fixes the range.
 	Unstable int64
+
+	// Warning says that Query.From is outside the logs. It is only set by the call that fixes the range.
+	Warning string
 }
 
 // The reasons why a Result is not complete.
@@ -104,6 +110,7 @@ const (
 	StoppedBytes       = "bytes"       // Budget.Bytes is used up
 	StoppedTime        = "time"        // Budget.Time is used up, or the context has ended
 	StoppedUnavailable = "unavailable" // only unavailable partitions are left, and the cursor tries them again
+	StoppedOrder       = "order"       // only offsets after the first record at Query.To are left, and the cursor reads them
 	StoppedGaps        = "gaps"        // nothing is left to read, but offsets were skipped
 )
 

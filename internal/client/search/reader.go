@@ -37,17 +37,19 @@ var (
 // partitions in those partitions, and return only the errors that end the search.
 type reader struct {
 	q       Query
-	follow  bool // whether this is a tail
+	follow  bool             // whether this is a tail
+	times   *admin.TimeRange // from the first call of a search, because an age stands for a later time in each call
 	client  *kgo.Client
 	topicID [16]byte
-	count   int32        // of the topic's partitions
-	parts   []*partition // in ascending order
-	healthy int32        // the last leader that has responded, or -1
-	stale   bool         // whether a leader may have changed
-	total   int64        // see Progress.OffsetsTotal
-	skipped int64        // by earlier calls
-	bytes   int64        // see Progress.Bytes
-	scratch kgo.Record   // the record that the filter sees
+	count   int32            // of the topic's partitions
+	parts   []*partition     // in ascending order
+	logs    []admin.LogRange // of the partitions whose range this call has fixed
+	healthy int32            // the last leader that has responded, or -1
+	stale   bool             // whether a leader may have changed
+	total   int64            // see Progress.OffsetsTotal
+	skipped int64            // by earlier calls
+	bytes   int64            // see Progress.Bytes
+	scratch kgo.Record       // the record that the filter sees
 }
 
 // open connects and selects the partitions. The caller must close the reader.
@@ -56,12 +58,15 @@ func open(ctx context.Context, brokers admin.Brokers, q Query, follow bool) (_ *
 		return nil, err
 	}
 	r := &reader{q: q, follow: follow, healthy: -1}
+	if !follow {
+		r.times = admin.TimeRangeOf(*q.From, *q.To)
+	}
 	var resumed *cursor
 	if q.Cursor != "" {
 		if resumed, err = parseCursor(q.Cursor, r.identity()); err != nil {
 			return nil, err
 		}
-		r.topicID, r.total, r.skipped = resumed.topicID, resumed.total, resumed.skipped
+		r.topicID, r.total, r.skipped, r.times = resumed.topicID, resumed.total, resumed.skipped, resumed.times
 	}
 	if r.client, err = brokers.Open(ctx); err != nil {
 		return nil, err
@@ -128,9 +133,9 @@ func (e noPartitionError) Unwrap() []error {
 
 // cursor returns the text that continues at the current positions, or "" if all partitions are finished.
 func (r *reader) cursor(skipped int64) string {
-	c := cursor{topicID: r.topicID, total: r.total, skipped: skipped}
+	c := cursor{topicID: r.topicID, total: r.total, skipped: skipped, times: r.times}
 	for _, p := range r.parts {
-		if !p.finished() {
+		if !p.finished() || p.late.length() > 0 {
 			c.positions = append(c.positions, p.position)
 		}
 	}

@@ -28,7 +28,14 @@ func Run(ctx context.Context, brokers admin.Brokers, q Query, progress func(Prog
 		return nil, err
 	}
 	defer r.close()
-	return r.search(ctx, progress)
+	result, err := r.search(ctx, progress)
+	if err != nil {
+		return nil, err
+	}
+	if result.Warning, err = r.checkPositions(); err != nil {
+		return nil, err
+	}
+	return result, nil
 }
 
 // A page collects the matches of one call of Run.
@@ -176,7 +183,7 @@ func (g *page) progress(matched int) Progress {
 	for _, p := range g.parts {
 		result.Scanned += p.scanned
 		result.Failed += p.failed
-		result.OffsetsDone -= p.unread.length()
+		result.OffsetsDone -= p.unread.length() + p.late.length()
 	}
 	result.OffsetsDone = max(0, min(result.OffsetsDone, g.total)) // the cursor is untrusted
 	return result
@@ -205,6 +212,9 @@ func (g *page) result(stopped string) *Result {
 		}
 		result.Unstable += p.unstable
 		result.FirstFailure = cmp.Or(result.FirstFailure, p.failureText())
+	}
+	if !readable && g.startSecondPass() {
+		readable, result.Stopped = true, StoppedOrder
 	}
 	result.Cursor = g.cursor(result.Skipped)
 	switch {

@@ -92,7 +92,10 @@ func (r *reader) scanBatch(ctx context.Context, p *partition, batch record.Batch
 		for _, h := range next.Headers {
 			s.Headers = append(s.Headers, kgo.RecordHeader(h))
 		}
-		matched, err := r.q.Filter.Match(ctx, s)
+		matched := r.times.Contains(next.Timestamp)
+		if matched {
+			matched, err = r.q.Filter.Match(ctx, s)
+		}
 		if ctx.Err() != nil { // the result may be due to the cancellation
 			return false
 		}

@@ -1,6 +1,7 @@
 package records
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -24,20 +26,28 @@ const (
 	// fetchSizeMax is fetch.max.bytes. The consumer holds about two responses of each broker.
 	fetchSizeMax = 4 << 20
 
+	// lateOffsetsNotice is the number of offsets after the end of a time range from which reading them takes noticeable time.
+	lateOffsetsNotice = 1_000_000
+
 	// unknownTopicMax is how long fetches may fail because a topic is unknown, before the topic counts as deleted.
 	unknownTopicMax = 3 * time.Second
 )
 
 // ConsumeOptions select the records to read.
 type ConsumeOptions struct {
-	Brokers   admin.Brokers
-	Topics    []string       // with Pattern, only used in messages
-	Pattern   *regexp.Regexp // optional; selects the topics, including ones that are created later
-	Partition int32          // -1 for all partitions
-	From      admin.Position
-	To        *admin.Position // stop before this position, and at the latest at the current end; nil to wait for new records
-	Count     int64           // stop after this many records; 0 for no limit
-	Tail      int64           // start with only the last records between From and To, or the current end; 0 for all
+	Brokers    admin.Brokers
+	Topics     []string       // with Pattern, only used in messages
+	Pattern    *regexp.Regexp // optional; selects the topics, including ones that are created later
+	Partitions []int32        // nil for all
+	From       admin.Position
+	To         *admin.Position // stop before this position, and at the latest at the current end; nil to wait for new records
+	Count      int64           // stop after this many records; 0 for no limit
+	Tail       int64           // start with only the last records between From and To, or the current end; 0 for all
+
+	// With To and without Group, a time in From or To selects records by their timestamps, which can be in any order. The
+	// consumer therefore reads to the current end, unless AssumeOrdered stops it at the first record that is not before To.
+	AssumeOrdered bool
+	times         *admin.TimeRange // set by Consume
 
 	// Filter, if set, must accept a record. A record for which it fails is not delivered, and is passed once to
 	// OnFilterError if that is set.
@@ -45,7 +55,7 @@ type ConsumeOptions struct {
 	OnFilterError func(*kgo.Record, error)
 
 	// Group is a consumer group to join. The consumer commits the offsets of the records that it has processed. A group
-	// cannot be combined with Partition, To and Tail.
+	// cannot be combined with Partitions and Tail. With To, the consumer stops when the whole group has reached that position.
 	Group         string
 	ReadCommitted bool
 
@@ -53,7 +63,7 @@ type ConsumeOptions struct {
 	IdleTimeout time.Duration // without To, stop when no record has arrived for this long; 0 for no limit
 
 	OnCorrupt func(CorruptRange) // optional; called for each range that is skipped
-	Notify    func(string)       // optional; called on any goroutine with a line about a wait
+	Notify    func(string)       // optional; called on any goroutine with a line about a wait or a position
 }
 
 // Consume passes the records of each fetch to deliver, until it reaches a limit in the options or ctx ends. Neither is an
@@ -62,6 +72,9 @@ type ConsumeOptions struct {
 func Consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) error) error {
 	if o.Group != "" && o.From.IsLocalStart() {
 		return errors.New("a group cannot start at earliest-local by itself: set its offsets first with gregor groups reset --to earliest-local")
+	}
+	if o.To != nil && o.Group == "" {
+		o.times = admin.TimeRangeOf(o.From, *o.To)
 	}
 	corrupt, report := false, o.OnCorrupt
 	o.OnCorrupt = func(r CorruptRange) {
@@ -86,7 +99,11 @@ func consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) 
 		return err
 	}
 	defer c.close()
-	found, err := await(ctx, c.session, "the offsets of "+o.subject(), c.locate)
+	logs, err := await(ctx, c.session, "the offsets of "+o.subject(), c.locate)
+	if err == nil {
+		err = c.checkPositions(logs)
+	}
+	found := o.spans(logs)
 	switch {
 	case err != nil:
 		return err
@@ -103,6 +120,11 @@ func consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) 
 			found[p] = span{s.end, s.end}
 		}
 		c.told = true
+	}
+	if o.Group != "" && o.To != nil {
+		if err := c.limitGroup(ctx, logs); err != nil {
+			return err
+		}
 	}
 	return c.run(ctx, found)
 }
@@ -156,17 +178,42 @@ func (c *consumer) close() {
 	c.session.close()
 }
 
-// locate returns the offsets to read. A group resolves its offsets itself, so only the topics are checked.
-func (c *consumer) locate(ctx context.Context) (spans, error) {
-	if c.o.Group == "" {
+// locate returns the offsets of the selected partitions. A group resolves its start itself, so it gets only the partitions,
+// unless it has an end or a start that may be implausible.
+func (c *consumer) locate(ctx context.Context) (logs, error) {
+	if c.o.Group == "" || c.o.To != nil || c.o.From.MayBeOutside(time.Now()) {
 		return c.o.locate(ctx, c.client)
 	}
 	list, err := c.o.partitions(ctx, c.admin())
-	found := spans{}
+	found := logs{}
 	for _, p := range list {
-		found[p] = span{}
+		found[p] = logOffsets{}
 	}
 	return found, err
+}
+
+// checkPositions rejects a number that seems to be a time, and tells the user about positions that do not select what they
+// seem to.
+func (c *consumer) checkPositions(found logs) error {
+	var ranges []admin.LogRange
+	var late int64
+	for p, l := range found {
+		ranges = append(ranges, admin.LogRange{Partition: p, Start: l.first, End: l.last, At: l.from})
+		if c.o.readsPastTo() && l.to >= 0 {
+			late += max(l.last-l.to, 0)
+		}
+	}
+	now := time.Now()
+	if err := cmp.Or(c.o.From.Check(ranges, now), cmp.Or(c.o.To, new(admin.End())).Check(ranges, now)); err != nil {
+		return err
+	}
+	if warning := c.o.From.StartWarning(ranges, now); warning != "" {
+		c.say("warning: %s", warning)
+	}
+	if late >= lateOffsetsNotice {
+		c.say("also reading %s after the first record at --to, because they may have earlier timestamps; --assume-ordered skips them", human.Count(late, "offset"))
+	}
+	return nil
 }
 
 // assign starts to fetch partitions.
@@ -316,15 +363,13 @@ func (c *consumer) accept(fetches kgo.Fetches) {
 		p := topic.Partition{Topic: fetched.Topic, Partition: fetched.Partition}
 		end := c.ends[p] // 0 if the partition is finished
 		var last *kgo.Record
+		pastEnd := false
 		for _, r := range fetched.Records {
-			if c.countReached() {
+			if pastEnd = c.o.To != nil && r.Offset >= end; pastEnd || c.countReached() {
 				break
 			}
 			last = r
-			if c.o.To != nil && r.Offset >= end {
-				break
-			}
-			if !r.Attrs.IsControl() && c.o.matches(r) {
+			if !r.Attrs.IsControl() && c.o.times.Contains(r.Timestamp.UnixMilli()) && c.o.matches(r) {
 				c.data = append(c.data, r)
 				c.count++
 			}
@@ -332,6 +377,9 @@ func (c *consumer) accept(fetches kgo.Fetches) {
 		if last != nil {
 			c.last = append(c.last, last)
 			c.advance(p, last.Offset+1)
+		}
+		if pastEnd { // a group must not commit that record
+			c.advance(p, max(end, c.next[p]))
 		}
 	})
 }

@@ -35,7 +35,8 @@ func (c *consumer) skipCorrupt(ctx context.Context, p topic.Partition) error {
 	if err != nil {
 		return err
 	}
-	at, end := found[p].start, found[p].end
+	s := toEnd.spans(found)[p]
+	at, end := s.start, s.end
 	if next, ok := c.next[p]; ok {
 		at = next
 	} else if o, ok := c.client.CommittedOffsets()[p.Topic][p.Partition]; ok && o.Offset >= 0 {

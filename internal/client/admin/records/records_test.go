@@ -88,21 +88,21 @@ func TestConsumeLimits(t *testing.T) {
 		f.mustProduce(0, "a b c")
 		time.Sleep(time.Hour)
 		f.mustProduce(1, "x y")
-		toEnd := records.ConsumeOptions{Partition: -1, To: new(admin.End())}
+		toEnd := records.ConsumeOptions{To: new(admin.End())}
 		f.wantConsumed(toEnd, "beginning", "a b c x y", nil)
 		f.wantConsumed(toEnd, "-1", "c y", nil)
 		f.wantConsumed(toEnd, "2", "c", nil)
 		f.wantConsumed(toEnd, "30m", "x y", nil)
 		f.wantConsumed(toEnd, "end", "", nil)
-		f.wantConsumed(records.ConsumeOptions{Partition: 0, Count: 2}, "beginning", "a b", nil)
-		f.wantConsumed(records.ConsumeOptions{Partition: 1}, "beginning", "x y", nil)
+		f.wantConsumed(records.ConsumeOptions{Partitions: []int32{0}, Count: 2}, "beginning", "a b", nil)
+		f.wantConsumed(records.ConsumeOptions{Partitions: []int32{1}}, "beginning", "x y", nil)
 	})
 }
 
 func TestGroupCommitsOnlyDeliveredRecords(t *testing.T) {
 	withBroker(t, func(f *fixture) {
 		f.mustProduce(0, "a b c d")
-		o := records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, Partition: -1, Group: "g", Count: 2}
+		o := records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, Group: "g", Count: 2}
 		if err := records.Consume(f.Context(), o, func([]*kgo.Record) error { return io.ErrClosedPipe }); err != io.ErrClosedPipe {
 			f.Errorf("got %v, want the error of deliver", err)
 		}

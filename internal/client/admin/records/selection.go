@@ -27,6 +27,31 @@ type span struct{ start, end int64 }
 // spans holds the offsets to read in each partition.
 type spans map[topic.Partition]span
 
+// logOffsets are the offsets of one partition from which its span follows.
+type logOffsets struct {
+	first, last int64 // of the log; last is math.MaxInt64 if it was not needed
+	from, to    int64 // the results of admin.ListTimeOffsets
+}
+
+// logs holds the offsets of the selected partitions.
+type logs map[topic.Partition]logOffsets
+
+// readsPastTo reports whether the range ends at a time, and records after the first one at that time may still belong to it.
+func (o ConsumeOptions) readsPastTo() bool { return o.times.HasEnd() && !o.AssumeOrdered }
+
+// spans returns the offsets from o.From to o.To, or to the current end.
+func (o ConsumeOptions) spans(found logs) spans {
+	to := admin.End()
+	if o.To != nil && !o.readsPastTo() {
+		to = *o.To
+	}
+	result := make(spans, len(found))
+	for p, l := range found {
+		result[p] = span{o.From.Resolve(l.first, l.last, l.from), min(l.last, to.Resolve(l.first, l.last, l.to))}
+	}
+	return result
+}
+
 // ParsePatterns returns an expression that matches a topic name if any pattern matches all of it, as in Kafka.
 func ParsePatterns(patterns []string) (*regexp.Regexp, error) {
 	for _, pattern := range patterns {
@@ -66,11 +91,11 @@ func (o ConsumeOptions) partitions(ctx context.Context, adm *kadm.Client) (list 
 			return nil, unknownTopicError(ctx, adm, t.Topic)
 		case t.Err != nil:
 			return nil, fmt.Errorf("topic %s: %w", t.Topic, t.Err)
-		case o.Pattern == nil && int(o.Partition) >= len(t.Partitions):
-			return nil, noPartitionError(t.Topic, o.Partition, len(t.Partitions))
+		case o.Pattern == nil && o.Partitions != nil && int(slices.Max(o.Partitions)) >= len(t.Partitions):
+			return nil, noPartitionError(t.Topic, slices.Max(o.Partitions), len(t.Partitions))
 		}
 		for p := range t.Partitions {
-			if o.Partition < 0 || p == o.Partition {
+			if o.Partitions == nil || slices.Contains(o.Partitions, p) {
 				list = append(list, topic.Partition{Topic: t.Topic, Partition: p})
 			}
 		}
@@ -87,13 +112,12 @@ func unknownTopicError(ctx context.Context, adm *kadm.Client, name string) error
 	return explained{text, kerr.UnknownTopicOrPartition}
 }
 
-// locate returns the offsets from o.From to o.To, or to the current end, in each selected partition. It waits for
-// partitions that have no leader.
-func (o ConsumeOptions) locate(ctx context.Context, client *kgo.Client) (spans, error) {
+// locate returns the offsets of each selected partition. It waits for partitions that have no leader.
+func (o ConsumeOptions) locate(ctx context.Context, client *kgo.Client) (logs, error) {
 	adm := kadm.NewClient(client)
 	for {
 		list, err := o.partitions(ctx, adm)
-		var found spans
+		var found logs
 		if err == nil {
 			found, err = o.offsets(ctx, adm, list)
 		}
@@ -107,11 +131,10 @@ func (o ConsumeOptions) locate(ctx context.Context, client *kgo.Client) (spans, 
 	}
 }
 
-// offsets resolves o.From and o.To in the given partitions. A failure in another partition of their topics is no error. It
-// requests end offsets only if they are needed, because a new leader can serve records before it has one. A span without an
-// end offset is unlimited.
-func (o ConsumeOptions) offsets(ctx context.Context, adm *kadm.Client, list []topic.Partition) (spans, error) {
-	found := spans{}
+// offsets requests what o.From and o.To need in the given partitions. A failure in another partition of their topics is no
+// error. It requests end offsets only if they are needed, because a new leader can serve records before it has one.
+func (o ConsumeOptions) offsets(ctx context.Context, adm *kadm.Client, list []topic.Partition) (logs, error) {
+	found := logs{}
 	if len(list) == 0 {
 		return found, nil
 	}
@@ -133,7 +156,7 @@ func (o ConsumeOptions) offsets(ctx context.Context, adm *kadm.Client, list []to
 		if o.To != nil || o.Tail > 0 || o.From.NeedsEnd(first, at) {
 			last = listed(ends())(p, &err)
 		}
-		found[p] = span{o.From.Resolve(first, last, at), min(last, to.Resolve(first, last, toTime(p, &err)))}
+		found[p] = logOffsets{first, last, at, toTime(p, &err)}
 		if err != nil {
 			return nil, fmt.Errorf("topic %s partition %d: %w", p.Topic, p.Partition, err)
 		}

@@ -23,7 +23,7 @@ const topicCheckMax = time.Second
 func (m *shareMember) findStart(ctx context.Context) (start admin.ShareStart, err error) {
 	began, told := time.Now(), false
 	for ctx.Err() == nil {
-		_, err = ConsumeOptions{Topics: m.o.Topics, Partition: -1}.partitions(ctx, m.admin())
+		_, err = ConsumeOptions{Topics: m.o.Topics}.partitions(ctx, m.admin())
 		if err == nil {
 			start, err = admin.NewClient(m.client).PrepareShareGroup(ctx, m.o.Group, m.o.Topics, m.o.From)
 		}

@@ -68,7 +68,7 @@ func (f *fixture) send(name string, partition int32, lines string) {
 // follow starts a consumer of all partitions. stop interrupts it and returns its result.
 func (f *fixture) follow(o records.ConsumeOptions) (values, notices *transcript, stop func() error) {
 	values, notices = new(transcript), new(transcript)
-	o.Brokers, o.Partition, o.Notify = f.brokers, -1, notices.add
+	o.Brokers, o.Notify = f.brokers, notices.add
 	ctx, cancel := context.WithCancel(f.Context())
 	done := make(chan error, 1)
 	go func() { done <- records.Consume(ctx, o, values.values) }()
@@ -102,13 +102,13 @@ func TestConsumeSelection(t *testing.T) {
 		f.send("t2", 1, "x")
 		f.send("at", 0, "y")
 		end := new(admin.End())
-		f.wantConsumed(records.ConsumeOptions{Partition: -1, To: end, Topics: []string{"at", "t2"}}, "earliest", "x y", nil)
-		f.wantConsumed(records.ConsumeOptions{Partition: -1, To: end, Pattern: f.pattern("t.*")}, "earliest", "a b c d x", nil)
-		f.wantConsumed(records.ConsumeOptions{Partition: -1, Count: 5, Pattern: f.pattern("t.*"), Group: "g"}, "earliest", "a b c d x", nil)
-		f.wantConsumed(records.ConsumeOptions{To: f.position("2")}, "1", "b", nil)
-		f.wantConsumed(records.ConsumeOptions{To: f.position("99")}, "2", "c d", nil)
-		f.wantConsumed(records.ConsumeOptions{To: f.position("30m")}, "1d", "a b c", nil)
-		f.wantConsumed(records.ConsumeOptions{To: end, Filter: valueMatches("[b-d]"), Count: 2}, "earliest", "b c", nil)
+		f.wantConsumed(records.ConsumeOptions{To: end, Topics: []string{"at", "t2"}}, "earliest", "x y", nil)
+		f.wantConsumed(records.ConsumeOptions{To: end, Pattern: f.pattern("t.*")}, "earliest", "a b c d x", nil)
+		f.wantConsumed(records.ConsumeOptions{Count: 5, Pattern: f.pattern("t.*"), Group: "g"}, "earliest", "a b c d x", nil)
+		f.wantConsumed(records.ConsumeOptions{Partitions: []int32{0}, To: f.position("2")}, "1", "b", nil)
+		f.wantConsumed(records.ConsumeOptions{Partitions: []int32{0}, To: f.position("99")}, "2", "c d", nil)
+		f.wantConsumed(records.ConsumeOptions{Partitions: []int32{0}, To: f.position("30m")}, "1d", "a b c", nil)
+		f.wantConsumed(records.ConsumeOptions{Partitions: []int32{0}, To: end, Filter: valueMatches("[b-d]"), Count: 2}, "earliest", "b c", nil)
 		o := records.ConsumeOptions{Brokers: f.brokers, To: end, Topics: []string{"x"}, Pattern: f.pattern("x")}
 		f.wantMatch("pattern", records.Consume(f.Context(), o, nil), "^no topic matches x")
 	})
@@ -129,7 +129,7 @@ func TestTail(t *testing.T) {
 		check := func(o records.ConsumeOptions, want string) {
 			t.Helper()
 			var values transcript
-			o.Brokers, o.Topics, o.Partition, o.To = f.brokers, []string{"t"}, -1, new(admin.End())
+			o.Brokers, o.Topics, o.To = f.brokers, []string{"t"}, new(admin.End())
 			f.must(records.Consume(f.Context(), o, values.values))
 			f.wantMatch("tail", &values, "^"+want+"$")
 		}
@@ -139,7 +139,7 @@ func TestTail(t *testing.T) {
 		check(records.ConsumeOptions{Tail: 2, Filter: valueMatches("needle|^a$")}, "needle a")
 
 		// The aborted record is the only one before --to, and its marker is the end.
-		f.wantConsumed(records.ConsumeOptions{To: f.position("4"), ReadCommitted: true}, "3", "", nil)
+		f.wantConsumed(records.ConsumeOptions{Partitions: []int32{0}, To: f.position("4"), ReadCommitted: true}, "3", "", nil)
 
 		values, _, stop := f.follow(records.ConsumeOptions{Topics: []string{"t"}, Tail: 1})
 		time.Sleep(5 * time.Second)
@@ -241,7 +241,7 @@ func TestProduceSizes(t *testing.T) {
 		_, err = run("first\n" + large + "\nlast")
 		f.must(err)
 		var values transcript
-		f.must(records.Consume(f.Context(), records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, Partition: -1, To: new(admin.End()), Tail: 3}, values.values))
+		f.must(records.Consume(f.Context(), records.ConsumeOptions{Brokers: f.brokers, Topics: []string{"t"}, To: new(admin.End()), Tail: 3}, values.values))
 		f.wantMatch("order", &values, "^first x+ last$")
 	})
 }

@@ -104,7 +104,7 @@ func (c *consumer) joining() bool {
 // were asked for have arrived, and the leaders still respond.
 func (c *consumer) idleResult(ctx context.Context) error {
 	what := "a response from the brokers of " + c.o.subject()
-	switch _, err := within(ctx, c.checkLimit(), func(ctx context.Context) (spans, error) { return c.o.locate(ctx, c.client) }); {
+	switch _, err := within(ctx, c.checkLimit(), func(ctx context.Context) (logs, error) { return c.o.locate(ctx, c.client) }); {
 	case ctx.Err() != nil:
 		return nil
 	case err != nil:
@@ -124,6 +124,9 @@ func (c *consumer) checkBounded(ctx context.Context) error {
 	idle := time.Since(c.idleSince)
 	expired := c.timeout > 0 && idle >= c.timeout
 	if expired || min(idle, time.Since(c.endChecked)) >= endCheckInterval {
+		if c.o.Group != "" {
+			c.followGroup(ctx)
+		}
 		c.skipEmptyEnds(ctx)
 		c.endChecked, idle = time.Now(), time.Since(c.idleSince)
 	}
@@ -142,12 +145,18 @@ func (c *consumer) checkBounded(ctx context.Context) error {
 // remaining names the unfinished partitions.
 func (c *consumer) remaining() string {
 	const namesMax = 3
+	if c.joining() {
+		return "an assignment from group " + c.o.Group
+	}
 	var names []string
 	for _, p := range slices.SortedFunc(maps.Keys(c.ends), topic.Partition.Compare)[:min(len(c.ends), namesMax)] {
 		names = append(names, fmt.Sprintf("%v from offset %d", p, c.next[p]))
 	}
 	if more := len(c.ends) - namesMax; more > 0 {
 		names = append(names, "and "+human.Count(more, "more partition"))
+	}
+	if c.o.Group != "" {
+		return "group " + c.o.Group + " to read " + strings.Join(names, ", ")
 	}
 	return "the records of " + strings.Join(names, ", ")
 }
@@ -180,7 +189,7 @@ func (c *consumer) skipEmptyEnds(ctx context.Context) {
 func (c *consumer) discover(ctx context.Context) {
 	o, known := c.o, maps.Clone(c.next)
 	o.From = admin.Position{}
-	found, err := within(ctx, c.checkLimit(), func(ctx context.Context) (spans, error) {
+	found, err := within(ctx, c.checkLimit(), func(ctx context.Context) (logs, error) {
 		list, err := o.partitions(ctx, c.admin())
 		if err != nil {
 			return nil, err
@@ -189,7 +198,7 @@ func (c *consumer) discover(ctx context.Context) {
 	})
 	c.discovered = time.Now()
 	if err == nil && len(found) > 0 {
-		c.assign(found)
+		c.assign(o.spans(found))
 	}
 }
 

@@ -127,9 +127,11 @@ func ShareStart(s admin.ShareStart, group string, topics []string) string {
 	return ""
 }
 
-// OffsetChanges returns a table of old and new offsets.
+// OffsetChanges returns a table of old and new offsets, and a line for each offset that is clamped.
 func OffsetChanges(list []admin.OffsetChange) string {
-	return table("TOPIC,PARTITION,FROM,TO", list, func(c admin.OffsetChange) []any { return []any{c.Topic, c.Partition, c.From, c.To} })
+	clamped := slices.DeleteFunc(slices.Clone(list), func(c admin.OffsetChange) bool { return c.Clamped == "" })
+	return table("TOPIC,PARTITION,FROM,TO", list, func(c admin.OffsetChange) []any { return []any{c.Topic, c.Partition, c.From, c.To} }) +
+		lines(clamped, func(c admin.OffsetChange) string { return human.Printable(c.ClampNote()) })
 }
 
 // DeletedGroups returns one line per group.

@@ -42,6 +42,20 @@ func TestOffsets(t *testing.T) {
 			"g               t               0          1               3               2               -               -               -\n")
 		f.Succeeds(Consumer, reset+"--execute --from-file", file)
 		shows(f, Consumer, "@ --describe --all-groups", "g t 0 2 3 1")
+		for text, want := range map[string]string{
+			"\ufeffsep=;\r\nGroup;Topic;Partition;Offset;\r\ng;t;0;1,00;\r\n":            "g t 0 1",
+			"\xff\xfe" + strings.Join(strings.Split("t\t0\t3\r\n", ""), "\x00") + "\x00": "g t 0 3",
+			"t,0,1.2E+07\n": "",
+		} {
+			if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			if want == "" {
+				f.Fails(Consumer, reset+"--dry-run --from-file "+file, "scientific notation")
+			} else {
+				shows(f, Consumer, reset+"--dry-run --from-file "+file, want)
+			}
+		}
 
 		f.Fails(Consumer, "@ --delete --group g --dry-run", "can't be used with")
 		shows(f, Consumer, "@ --delete-offsets --group g --topic t", "t 0 Successful")

@@ -202,17 +202,17 @@ func (c *command) planByNumber(ctx context.Context, partitions []tool.Partition,
 }
 
 func (c *command) planFromFile(ctx context.Context, name string) (plan, error) {
-	plans, err := readPlans(c.fromFile.Value(), c.group.Values())
+	offsets, err := readPlan(c.fromFile.Value(), name, c.group.Count() == 1)
 	if err != nil {
 		return nil, err
 	}
-	if plans[name] == nil {
+	if offsets == nil {
 		c.printError("No reset plan for group " + human.Printable(name) + " found.")
 	}
-	if err := c.checkOnline(ctx, plans[name].partitions()); err != nil {
+	if err := c.checkOnline(ctx, offsets.partitions()); err != nil {
 		return nil, err
 	}
-	return c.limit(ctx, plans[name])
+	return c.limit(ctx, offsets)
 }
 
 // limit moves offsets that are outside their logs to the nearest end.
