@@ -39,7 +39,8 @@ unchanged, except that a leading byte order mark is removed and UTF-16 with one 
 --delimiter or --whole, nothing is converted.
 
 With --json or --input-format json, each line describes a record, as "gregor consume" prints it with
--o json or --json. The field "value" is required, and "key", "headers" and "timestamp" are optional.
+-o json or --json, or as the console downloads it in JSON lines. The field "value" is required, and "key",
+"headers" and "timestamp" are optional.
 The two flags differ only for data without "keyEncoding" or "valueEncoding": it is base64 with --json,
 and text or JSON with --input-format json.
 

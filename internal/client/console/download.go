@@ -31,7 +31,7 @@ type downloadFormat struct {
 func downloadFormatOf(name string) (downloadFormat, error) {
 	switch name {
 	case "", "jsonl", formatJSON:
-		return downloadFormat{".jsonl", "application/jsonl", "", (*messageForm).appendJSON, func(reason string) []byte {
+		return downloadFormat{".jsonl", "application/jsonl", "", (*messageForm).appendRestorableJSON, func(reason string) []byte {
 			text, _ := json.Marshal(reason) // a string always has a JSON form
 			return fmt.Appendf(nil, "{\"incomplete\":true,\"error\":%s}\n", text)
 		}}, nil
@@ -41,6 +41,12 @@ func downloadFormatOf(name string) (downloadFormat, error) {
 		}}, nil
 	}
 	return downloadFormat{}, errorf(http.StatusBadRequest, "invalid format %q: want jsonl or csv", name)
+}
+
+// appendRestorableJSON appends a record as a line that `gregor produce --json` reads back.
+func (f *messageForm) appendRestorableJSON(ctx context.Context, dst []byte, r *kgo.Record) []byte {
+	key, value := f.decoder.Record(ctx, r)
+	return search.AppendRestorableJSON(dst, r, key, value)
 }
 
 // downloadMessages streams all records of a search.

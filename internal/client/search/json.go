@@ -15,6 +15,11 @@ func AppendJSON(dst []byte, r *kgo.Record, key, value decode.Result) []byte {
 	return records.AppendDecodedJSON(dst, r, exported(key), exported(value))
 }
 
+// AppendRestorableJSON is like AppendJSON, but adds what "gregor produce" needs to restore every byte.
+func AppendRestorableJSON(dst []byte, r *kgo.Record, key, value decode.Result) []byte {
+	return records.AppendRestorableJSON(dst, r, exported(key), exported(value))
+}
+
 // exported converts a decoded key or value for package records, which does not depend on the decoders.
 func exported(r decode.Result) records.Decoded {
 	d := records.Decoded{Format: r.Format, Schema: r.Schema, JSON: ExportedJSON(r), Error: r.Error, Warning: r.Warning}

@@ -39,6 +39,8 @@ type Parser struct {
 	KeepPartition bool               // each JSON record must name its partition
 	Headers       []kgo.RecordHeader // added to every record
 	Notify        func(string)       // optional; receives advice about input that is probably not meant as it is sent
+
+	order sourceOrder
 }
 
 // ParseHeaders parses headers of the form name=value.
@@ -134,6 +136,8 @@ func (p *Parser) advise(line []byte) {
 		p.Notify("standard input starts with a byte order mark and is sent unchanged; to convert it to UTF-8, give the file as an argument")
 	case bytes.HasPrefix(line, []byte(`{"topic":`)) && bytes.Contains(line, []byte(`"timestampType":`)):
 		p.Notify("the input looks like JSON records of gregor consume, but each line is sent as a value; to restore the records, add --json")
+	case csvDownloadAdvice(line) != "":
+		p.Notify(csvDownloadAdvice(line))
 	}
 }
 

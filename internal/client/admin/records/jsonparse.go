@@ -22,6 +22,10 @@ import (
 const recordShape = `A record is an object with "value" and optionally "key", "headers" and "timestamp", as gregor consume prints it.
 To send each line unchanged as a value, leave out --json and --input-format`
 
+// recordFields are the fields that a JSON record may have.
+var recordFields = append([]string{"key", "keyEncoding", "value", "valueEncoding", "headers", "timestamp", "partition",
+	"topic", "offset", "timestampType", "leaderEpoch", "deliveryCount", "decoded", "control"}, decodedFields...)
+
 // A member is a field of a JSON object. The value is its exact source text.
 type member struct {
 	name  string
@@ -78,14 +82,16 @@ func isNull(value json.RawMessage) bool { return value == nil || string(value) =
 // parseJSON converts one record in either JSON form. It returns nil for a transaction marker, which gregor dump prints.
 // The record keeps no reference to line.
 func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
+	if err := checkDownloadLine(line); err != nil {
+		return nil, err
+	}
 	if !json.Valid(line) {
 		return nil, fmt.Errorf("invalid JSON record: %w\n%s", json.Unmarshal(line, new(json.RawMessage)), recordShape)
 	}
 	if line[0] == '[' {
 		return nil, fmt.Errorf("found an array: convert it to one record per line with jq -c '.[]'\n%s", recordShape)
 	}
-	f, err := parseFields(line, "key", "keyEncoding", "value", "valueEncoding", "headers", "timestamp", "partition",
-		"topic", "offset", "timestampType", "leaderEpoch", "deliveryCount", "decoded", "control")
+	f, err := parseFields(line, recordFields...)
 	switch {
 	case err != nil && p.Input == Base64JSON:
 		return nil, fmt.Errorf("%w\nWith --json, keys and values are base64.\n%s", err, recordShape)
@@ -96,11 +102,14 @@ func (p *Parser) parseJSON(line []byte) (*kgo.Record, error) {
 	case p.Input == JSON && f.fromBase64Form():
 		return nil, errors.New(`the record has no "valueEncoding", like the base64 output of gregor consume --json: read it with --json`)
 	}
+	if p.Notify != nil && p.order.reversed(f) {
+		p.Notify("the offsets in the input decrease, so records are written in another order than they had; in the console, download them oldest first")
+	}
 	r := &kgo.Record{}
-	if r.Key, err = f.data("key", p.Input); err != nil {
+	if r.Key, err = f.original("key", p.Input); err != nil {
 		return nil, err
 	}
-	if r.Value, err = f.data("value", p.Input); err != nil {
+	if r.Value, err = f.original("value", p.Input); err != nil {
 		return nil, err
 	}
 	if r.Headers, err = parseJSONHeaders(f["headers"], p.Input); err != nil {
