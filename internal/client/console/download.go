@@ -22,21 +22,22 @@ const (
 
 // A downloadFormat says how to write a file of records.
 type downloadFormat struct {
-	extension, contentType, header string
+	extension, contentType string
+	header                 []byte
 
 	record     func(*messageForm, context.Context, []byte, *kgo.Record) []byte
 	incomplete func(reason string) []byte // the last line of a file that lacks records
 }
 
-func downloadFormatOf(name string) (downloadFormat, error) {
+func downloadFormatOf(f *messageForm, name string) (downloadFormat, error) {
 	switch name {
 	case "", "jsonl", formatJSON:
-		return downloadFormat{".jsonl", "application/jsonl", "", (*messageForm).appendRestorableJSON, func(reason string) []byte {
+		return downloadFormat{".jsonl", "application/jsonl", nil, (*messageForm).appendRestorableJSON, func(reason string) []byte {
 			text, _ := json.Marshal(reason) // a string always has a JSON form
 			return fmt.Appendf(nil, "{\"incomplete\":true,\"error\":%s}\n", text)
 		}}, nil
 	case "csv":
-		return downloadFormat{".csv", "text/csv; charset=utf-8; header=present", csvColumns, (*messageForm).appendCSV, func(reason string) []byte {
+		return downloadFormat{".csv", "text/csv; charset=utf-8; header=present", f.csvHeader(), (*messageForm).appendCSV, func(reason string) []byte {
 			return append(appendCSVCell(nil, "INCOMPLETE DOWNLOAD: "+reason), "\r\n"...) // strict parsers reject the short row
 		}}, nil
 	}
@@ -59,7 +60,7 @@ func downloadMessages(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	format, err := downloadFormatOf(r.format)
+	format, err := downloadFormatOf(f, r.format)
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +119,7 @@ func (d *download) step(limit time.Duration) ([]*kgo.Record, error) {
 
 // copy sends the records of the first step, and those of all further ones. It returns nil at the end of the range.
 func (d *download) copy(records []*kgo.Record) (err error) {
-	buffer := []byte(d.format.header)
+	buffer := d.format.header
 	for start := time.Now(); err == nil; records, err = d.step(4 * searchMoment) {
 		for _, record := range records {
 			if buffer = d.format.record(d.form, d.r.ctx, buffer, record); len(buffer) >= downloadChunk {

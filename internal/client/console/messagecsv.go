@@ -17,9 +17,18 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 )
 
-const csvColumns = "topic,partition,offset,timestamp,key,keyFormat,value,valueFormat,headers\r\n"
+const csvColumns = "topic,partition,offset,timestamp,key,keyFormat,value,valueFormat,headers"
 
-// appendCSV appends a record as one row of csvColumns. Data that is not decoded is hexadecimal.
+// csvHeader returns the names of csvColumns and of the form's fields.
+func (f *messageForm) csvHeader() []byte {
+	header := []byte(csvColumns)
+	for _, field := range f.Fields {
+		header = appendCSVCell(append(header, ','), field.Name)
+	}
+	return append(header, "\r\n"...)
+}
+
+// appendCSV appends a record as one row of csvHeader. Data that is not decoded is hexadecimal, and its fields are empty.
 func (f *messageForm) appendCSV(ctx context.Context, dst []byte, r *kgo.Record) []byte {
 	dst = fmt.Appendf(appendCSVCell(dst, r.Topic), ",%d,%d,", r.Partition, r.Offset)
 	if r.Timestamp.UnixMilli() >= 0 {
@@ -34,7 +43,12 @@ func (f *messageForm) appendCSV(ctx context.Context, dst []byte, r *kgo.Record) 
 	if len(r.Headers) > 0 {
 		_ = json.Unmarshal(records.AppendJSON(nil, &kgo.Record{Headers: r.Headers}), &line) // AppendJSON writes valid JSON
 	}
-	return append(appendCSVCell(append(dst, ','), string(line.Headers)), "\r\n"...)
+	dst = appendCSVCell(append(dst, ','), string(line.Headers))
+	for _, field := range f.Fields {
+		text, _, _ := field.Text(r, key, value)
+		dst = appendCSVCell(append(dst, ','), strings.ToValidUTF8(string(text), "\ufffd")) // a header may be binary
+	}
+	return append(dst, "\r\n"...)
 }
 
 func csvText(r decode.Result) string {

@@ -21,6 +21,8 @@ type messageForm struct {
 	Order, Isolation         string
 	Timestamps               string
 	Key, Value               formatChoice
+	Columns                  string
+	Fields                   []filter.Field    // of Columns
 	Errors                   map[string]string // by parameter
 
 	query   search.Query
@@ -40,11 +42,13 @@ func (r *request) messageForm() (*messageForm, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.recall(name)
 	trimmed := func(name string) string { return strings.TrimSpace(r.param(name)) }
 	f := &messageForm{
 		Topic: name, Substring: r.param("q"), Filter: trimmed("filter"),
 		Partition: trimmed("partition"), From: trimmed("from"), To: trimmed("to"),
-		Order: r.param("order"), Isolation: r.param("isolation"), Timestamps: r.param("timestamps"), Errors: map[string]string{},
+		Order: r.param("order"), Isolation: r.param("isolation"), Timestamps: r.param("timestamps"), Columns: trimmed("columns"),
+		Errors: map[string]string{},
 	}
 	if f.Order == "" && f.From != "" { // a link to a position shows the records at that position
 		f.Order = "oldest"
@@ -66,6 +70,11 @@ func (r *request) messageForm() (*messageForm, error) {
 	} else if f.Filtered() {
 		f.query.Filter, err = filter.New(f.Substring, f.Filter, f.decoder)
 		f.reject("filter", err)
+	}
+	f.Fields, err = parseColumns(f.Columns)
+	f.reject("columns", err)
+	if f.err == nil {
+		r.remember(name)
 	}
 	return f, nil
 }
@@ -128,7 +137,7 @@ func (f *messageForm) Filtered() bool { return f.Substring != "" || f.Filter != 
 func (f *messageForm) url(path string, more ...any) string {
 	pairs := []any{"topic", f.Topic}
 	for _, p := range []parameter{{"q", f.Substring}, {"filter", f.Filter}, {"partition", f.Partition}, {"from", f.From}, {"to", f.To},
-		{"order", f.Order}, {"isolation", f.Isolation}, {"timestamps", f.Timestamps}} {
+		{"order", f.Order}, {"isolation", f.Isolation}, {"timestamps", f.Timestamps}, {"columns", f.Columns}} {
 		if p.Value != "" {
 			pairs = append(pairs, p.Name, p.Value)
 		}

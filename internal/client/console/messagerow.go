@@ -32,6 +32,7 @@ type shownRecord struct {
 	URL         string
 	Size        int // of the key, the value and the headers
 	Key, Value  shownValue
+	Cells       []shownCell
 	Headers     []shownHeader
 	MoreHeaders int
 }
@@ -46,7 +47,7 @@ func (f *messageForm) show(ctx context.Context, r *kgo.Record, limits recordLimi
 	s := &shownRecord{
 		Partition: r.Partition, Offset: r.Offset, Time: unknown, URL: f.recordURL(r.Partition, r.Offset), Size: len(r.Key) + len(r.Value),
 		Key: showValue(key, r.Key, limits.key), Value: showValue(value, r.Value, limits.value),
-		MoreHeaders: max(0, len(r.Headers)-limits.headers),
+		Cells: f.showCells(r, key, value), MoreHeaders: max(0, len(r.Headers)-limits.headers),
 	}
 	if r.Timestamp.UnixMilli() != -1 { // Kafka's value for no timestamp
 		s.Time = r.Timestamp.UTC().Format("2006-01-02 15:04:05.000")

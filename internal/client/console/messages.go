@@ -34,6 +34,7 @@ type messagesView struct {
 	Form       *messageForm
 	State      *searchState // nil if the form is invalid
 	Rows       []*shownRecord
+	Columns    []columnChoice
 	Problems   searchProblems
 	Unused     bool   // the search has shown that the topic has no records
 	Start      string // the URL of the first page, on later ones
@@ -89,6 +90,7 @@ func messagesPage(r *request) (*page, error) {
 		return nil, r.writeRecords(f, v.State.report(result), result.Records)
 	}
 	p.Data, v.Rows, v.Problems = result, f.showRows(r.ctx, result.Records), problemsOf(result.Progress, false)
+	v.Columns = r.columnChoices(f, result.Records)
 	if r.param("cursor") != "" {
 		v.Start = r.urlWith("cursor", "")
 	}

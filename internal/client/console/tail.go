@@ -53,6 +53,7 @@ type tailUpdate struct {
 	Rows     []*shownRecord
 	Dropped  int64
 	Browse   string // the URL of a page that starts at the first dropped record
+	Columns  int    // of the table
 	Problems searchProblems
 }
 
@@ -151,7 +152,7 @@ func (r *request) streamTail(f *messageForm) (err error) {
 		err := search.Tail(r.ctx, r.brokers, q, func(list []*kgo.Record, p search.Progress) error {
 			dropped := len(list) - rate.admit(len(list), tailRate, tailBurst)
 			if dropped > 0 && update.Dropped == 0 {
-				update.Browse = f.browseFrom(list[0])
+				update.Browse, update.Columns = f.browseFrom(list[0]), fixedColumns+len(f.Fields)
 			}
 			update.Rows, update.Dropped = append(update.Rows, f.showRows(r.ctx, list[dropped:])...), update.Dropped+int64(dropped)
 			gaps = append(gaps, p.Gaps...)

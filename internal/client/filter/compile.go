@@ -39,16 +39,21 @@ func compile(source string) (node, error) {
 	c := &compiler{numbers: map[int]string{}}
 	tree, err := c.parse(source)
 	if err != nil {
-		if e, ok := errors.AsType[*file.Error](err); ok {
-			err = errorAt(e.From, "%s", human.Printable(e.Message))
-		}
-		return nil, err
+		return nil, syntaxError(err)
 	}
 	root := c.node(tree.Node)
 	if c.err == nil && !canBeBoolean(tree.Node) {
 		return nil, errors.New(`invalid expression: want a condition, such as value.status == "paid"`)
 	}
 	return root, c.err
+}
+
+// syntaxError puts an error of the parser on one line.
+func syntaxError(err error) error {
+	if e, ok := errors.AsType[*file.Error](err); ok {
+		return errorAt(e.From, "%s", human.Printable(e.Message))
+	}
+	return err
 }
 
 // parse hides the numbers from the parser, which would round or reject those that are not an int or a float64.
