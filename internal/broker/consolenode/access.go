@@ -9,9 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"slices"
-	"time"
 
-	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/web"
@@ -85,53 +83,6 @@ func (n *consoleNode) describe(l clientListener) web.ClientListener {
 	d.Address = via.bound.Advertised()
 	d.Dial = func(ctx context.Context, _, address string) (net.Conn, error) { return n.dial(ctx, via, address) }
 	return d
-}
-
-// dial connects to a listener of this or another broker. It presents no certificate, because that would be the broker's.
-func (n *consoleNode) dial(ctx context.Context, l clientListener, address string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, consoleDialTimeout)
-	defer cancel()
-	host, _, _ := net.SplitHostPort(address)
-	own := address == l.bound.Advertised()
-	if own { // a container often cannot reach its own advertised address
-		address = l.localAddress()
-	}
-	socket, err := n.opts.Network.Dial(ctx, "tcp", address)
-	if err != nil || !l.Protocol.TLS() {
-		return socket, err
-	}
-	stores := n.opts.Channels.Find(l.Name).TLS.Load()
-	c := stores.Client(host)
-	verify, ownPairs := c.VerifyConnection, c.Certificates
-	c.Certificates = nil
-	c.VerifyConnection = func(state tls.ConnectionState) error { // the listener's truststore may be only for its clients
-		if own && slices.ContainsFunc(ownPairs, func(pair tls.Certificate) bool { return pair.Leaf.Equal(state.PeerCertificates[0]) }) {
-			return nil
-		}
-		return verify(state)
-	}
-	stream := tls.Client(socket, c)
-	if err := stream.HandshakeContext(ctx); err != nil {
-		socket.Close()
-		return nil, err
-	}
-	return channels.AbruptTLS{Conn: stream}, nil
-}
-
-// consoleDialTimeout includes the TLS handshake.
-const consoleDialTimeout = 10 * time.Second
-
-// localAddress returns an address at which this machine reaches the listener.
-func (l clientListener) localAddress() string {
-	address := l.bound.Socket.Addr().String()
-	_, port, _ := net.SplitHostPort(address)
-	switch {
-	case !l.addr().IsUnspecified():
-		return address
-	case l.Family == "6":
-		return net.JoinHostPort("::1", port)
-	}
-	return net.JoinHostPort("127.0.0.1", port)
 }
 
 // CheckAddress implements web.ConsoleNode. The address that other brokers see for the console is unknown, so it assumes

@@ -1,6 +1,7 @@
 package consolenode
 
 import (
+	"context"
 	"log/slog"
 	"net"
 	"strings"
@@ -25,6 +26,9 @@ type Options struct {
 	Running func() bool               // reports whether the broker serves clients
 	Limiter func() *connlimit.Limiter // returns nil until then
 	Image   func() *metadata.Image    // called only after Limiter has returned a limiter
+
+	// ListenersOf returns the value of another broker's key listeners. It is called only after Running has returned true.
+	ListenersOf func(ctx context.Context, broker int32) (string, error)
 }
 
 // A consoleNode implements web.ConsoleNode.
