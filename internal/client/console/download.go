@@ -122,8 +122,9 @@ func (d *download) copy(records []*kgo.Record) (err error) {
 	buffer := d.format.header
 	for start := time.Now(); err == nil; records, err = d.step(4 * searchMoment) {
 		for _, record := range records {
+			d.written++
 			if buffer = d.format.record(d.form, d.r.ctx, buffer, record); len(buffer) >= downloadChunk {
-				if err := d.r.send(buffer); err != nil {
+				if err := cmp.Or(d.r.send(buffer), d.r.ctx.Err()); err != nil { // a slow browser must not outlast its session
 					return err
 				}
 				buffer = buffer[:0]
@@ -132,7 +133,7 @@ func (d *download) copy(records []*kgo.Record) (err error) {
 		if err := d.r.send(buffer); err != nil {
 			return err
 		}
-		buffer, d.written = buffer[:0], d.written+int64(len(records))
+		buffer = buffer[:0]
 		switch {
 		case d.Finished:
 			return nil

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -23,6 +24,10 @@ const (
 	sessionIdleMax = time.Hour // an open live view counts as use
 	sessionAgeMax  = 12 * time.Hour
 	checkInterval  = time.Minute // between two checks of a session's expiry and credentials
+
+	// busyCheckInterval replaces checkInterval while a user who has entered credentials uses the console. Credentials
+	// from a file are not checked that often, because each check may request a token or a ticket.
+	busyCheckInterval = 10 * time.Second
 )
 
 // A digest is the hash of a cookie or a token. Tables are keyed by digests, so that the duration of a lookup reveals
@@ -107,12 +112,11 @@ func (all *sessions) expiry(s *session) error {
 
 // watch returns when a session has ended.
 func (all *sessions) watch(s *session, admit func(web.Browser) error) {
-	for {
-		select {
-		case <-s.ctx.Done():
-			return
-		case <-time.After(checkInterval):
+	for checked := time.Now(); backoff.Sleep(s.ctx, busyCheckInterval) == nil; {
+		if busy := s.brokers.Credentials != nil && s.idle() < busyCheckInterval; !busy && time.Since(checked) < checkInterval {
+			continue
 		}
+		checked = time.Now()
 		err := all.expiry(s)
 		for _, from := range s.browsers() {
 			err = cmp.Or(err, admit(from))
