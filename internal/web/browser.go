@@ -4,8 +4,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"slices"
-	"strings"
 )
 
 // A Browser describes where a request to the console comes from. Headers can only take privileges away.
@@ -22,13 +20,10 @@ func BrowserOf(r *http.Request) Browser {
 	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok {
 		b.Reached = ipOf(local.String())
 	}
-	b.Proxied = hasHeader(r, "Forwarded", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-Ip", "Via")
-	hops := strings.Split(strings.Join(slices.Concat(r.Header.Values("X-Forwarded-For"), r.Header.Values("X-Real-Ip")), ","), ",")
-	remote := hasHeader(r, "Forwarded") || slices.ContainsFunc(hops, func(hop string) bool {
-		addr, _ := netip.ParseAddr(strings.TrimSpace(hop))
-		return !addr.IsLoopback()
-	})
-	b.Local = b.Peer.IsLoopback() && b.Reached.IsLoopback() && !(b.Proxied && remote)
+	// A proxy passes on the headers that it does not set itself, so only the two that the manual asks for can make a browser local.
+	f := ForwardingOf(r)
+	named := hasHeader(r, "X-Forwarded-For", "X-Real-Ip") && !hasHeader(r, "Forwarded")
+	b.Proxied, b.Local = f.Proxied, b.Peer.IsLoopback() && b.Reached.IsLoopback() && (!f.Proxied || named && f.FromLoopback())
 	return b
 }
 

@@ -59,7 +59,7 @@ func hasHeader(r *http.Request, names ...string) bool {
 func remoteOf(r *http.Request) (remote Remote) {
 	peer, _ := netip.ParseAddrPort(r.RemoteAddr)
 	remote.Addr = peer.Addr().Unmap()
-	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && !hasHeader(r, "Forwarded", "X-Forwarded-For") {
+	if local, ok := r.Context().Value(http.LocalAddrContextKey).(net.Addr); ok && !ForwardingOf(r).Proxied {
 		own, _ := netip.ParseAddrPort(local.String())
 		remote.Local = own.Addr().IsLoopback() && remote.Addr.IsLoopback()
 	}

@@ -108,4 +108,8 @@ func TestBrowserOf(t *testing.T) {
 	f(here, here, false, true, "X-Forwarded-For", here, "Forwarded", "for=192.0.2.1")
 	f(here, here, false, true, "X-Forwarded-Proto", "https")
 	f(here, here, false, true, "Via", "1.1 proxy")
+	f(here, here, false, true, "Forwarded", "for="+here)
+	f(here, here, false, true, "X-Client-IP", here)
+	f(here, here, false, true, "X-Forwarded-For", here, "CF-Connecting-IP", "192.0.2.1")
+	f(here, here, false, true, "X-Forwarded-Port", "80")
 }

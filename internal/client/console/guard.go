@@ -8,6 +8,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 // setSecurityHeaders sets the headers of every response.
@@ -24,7 +26,7 @@ func setSecurityHeaders(h http.Header) {
 // checkSender rejects a request that another site has made the browser send, except for following a link. Cookies do not
 // distinguish the ports of a host, so SameSite alone would trust every other server on this machine.
 func (c *Console) checkSender(r *request) error {
-	if err := new(http.CrossOriginProtection).Check(r.http); err != nil {
+	if err := c.checkOrigin(r.http); err != nil {
 		return &statusError{err, http.StatusForbidden}
 	}
 	h := r.http.Header
@@ -32,6 +34,23 @@ func (c *Console) checkSender(r *request) error {
 		return errorf(http.StatusForbidden, "other sites may link to the console, but may not load its pages")
 	}
 	return nil
+}
+
+// checkOrigin rejects a form of another site. With plain HTTP, browsers do not send Sec-Fetch-Site, so Origin is compared
+// with the browser's Host header. A proxy may have moved that to another header, which other sites cannot set.
+func (c *Console) checkOrigin(r *http.Request) error {
+	if new(http.CrossOriginProtection).Check(r) == nil {
+		return nil
+	}
+	origin := r.Header.Get("Origin")
+	if r.Header.Get("Sec-Fetch-Site") != "" {
+		return fmt.Errorf("cross-origin request rejected: the browser says that the form belongs to another site, %.255q", origin)
+	}
+	if _, host, ok := strings.Cut(origin, "://"); ok && slices.Contains(web.ForwardingOf(r).Hosts, host) {
+		return c.checkHost(host)
+	}
+	return fmt.Errorf("cross-origin request rejected: the form belongs to %.255q, but the request's Host header is %.255q. If a proxy "+
+		"has rewritten that header, make it pass on the browser's host and port in Host or X-Forwarded-Host", origin, r.Host)
 }
 
 // checkHost rejects a Host header with an unknown name. The owner of a domain could otherwise point it at the console's
@@ -67,18 +86,26 @@ func isLoopback(host string) bool {
 	return addr.IsLoopback() || host == "localhost" || strings.HasSuffix(host, ".localhost")
 }
 
-// overTLS reports whether the browser uses HTTPS, to the console or to a proxy.
+// overTLS reports whether the browser uses HTTPS, to the console or to a proxy. If a proxy names the browser's scheme,
+// its own connection to the console does not count.
 func (r *request) overTLS() bool {
-	first, _, _ := strings.Cut(r.http.Header.Get("X-Forwarded-Proto"), ",")
-	return r.http.TLS != nil || strings.EqualFold(strings.TrimSpace(first), "https")
+	schemes := web.ForwardingOf(r.http).Schemes
+	if schemes == nil {
+		return r.http.TLS != nil
+	}
+	return !slices.ContainsFunc(schemes, func(scheme string) bool { return scheme != "https" })
 }
 
 // confidential reports whether the browser's traffic is encrypted or goes to its own machine, as with an SSH tunnel or
 // a container's published port. It trusts the headers, because a client that falsifies them exposes only its own traffic.
+//
+// Proxies often replace Host with the console's own address, so a proxy must also say that the browser is on loopback.
 func (r *request) confidential() bool {
-	host := r.http.Header.Get("X-Forwarded-Host")
-	if host == "" {
-		host = r.http.Host
+	f := web.ForwardingOf(r.http)
+	hosts := f.Hosts
+	if hosts == nil {
+		hosts = []string{r.http.Host}
 	}
-	return r.overTLS() || isLoopback(hostName(host))
+	remote := slices.ContainsFunc(hosts, func(host string) bool { return !isLoopback(hostName(host)) })
+	return r.overTLS() || !remote && (!f.Proxied || f.FromLoopback())
 }

@@ -152,7 +152,15 @@ func (r *request) checkTransport(who identity) error {
 	if who.plaintext || r.confidential() {
 		return nil
 	}
-	return errorf(http.StatusForbidden, "this connection is not encrypted, so credentials and records could be read on the network: %s",
+	const risk = "so credentials and records could be read on the network"
+	switch f := web.ForwardingOf(r.http); {
+	case f.Schemes != nil:
+		return errorf(http.StatusForbidden, "a proxy says that this connection is not encrypted, %s: use HTTPS to the proxy", risk)
+	case f.Proxied:
+		return errorf(http.StatusForbidden, "this request has come through a proxy or with HTTP/1.0, and is not encrypted as far as the console can tell, %s: "+
+			"use HTTPS to the proxy, and make it send X-Forwarded-Proto and X-Forwarded-For", risk)
+	}
+	return errorf(http.StatusForbidden, "this connection is not encrypted, %s: %s", risk,
 		r.console.setting("use an SSH tunnel, or a proxy with HTTPS that sends X-Forwarded-Proto",
 			"set gregor.http.tls=true, or use an SSH tunnel or a proxy with HTTPS that sends X-Forwarded-Proto"))
 }

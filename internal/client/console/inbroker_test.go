@@ -2,7 +2,6 @@ package console
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"io"
 	"io/fs"
@@ -213,8 +212,7 @@ func TestSignInWithBearerToken(t *testing.T) {
 		f.addTopic("mine", 1, nil)
 		f.addTopic("theirs", 1, nil)
 		f.addACL(topicACL(acl.Allow, "carol", "*", "mine"))
-		encode := func(text string) string { return base64.RawURLEncoding.EncodeToString([]byte(text)) }
-		token := encode(`{"alg":"none"}`) + "." + encode(fmt.Sprintf(`{"sub":"carol","iat":%d,"exp":%d}`, time.Now().Unix(), time.Now().Unix()+300)) + "."
+		token := unsignedToken("carol")
 		f.page("sign-in").shows("Access token").hides("User name")
 		f.trySignIn("admin", "nonsense", "kind", byBearerToken).hasStatus(http.StatusUnauthorized)
 		f.trySignIn("admin", token, "kind", byBearerToken).redirectsTo("./")
@@ -320,7 +318,8 @@ func TestFailedSignInsAreLimited(t *testing.T) {
 
 		f.browser, f.cookie = "2001:db8::1", nil
 		forwarded := func(i int) response {
-			return f.do(setHeaders(f.request(http.MethodPost, "sign-in?format=json", url.Values{}), "X-Forwarded-For", fmt.Sprint("198.51.100.", i)))
+			return f.do(setHeaders(f.request(http.MethodPost, "sign-in?format=json", url.Values{}),
+				"X-Forwarded-For", fmt.Sprint("198.51.100.", i), "X-Forwarded-Proto", "https"))
 		}
 		for i := range attemptBurst * proxyFactor {
 			forwarded(i).hasStatus(http.StatusBadRequest)
