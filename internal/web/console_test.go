@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"net/netip"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -112,4 +114,34 @@ func TestBrowserOf(t *testing.T) {
 	f(here, here, false, true, "X-Client-IP", here)
 	f(here, here, false, true, "X-Forwarded-For", here, "CF-Connecting-IP", "192.0.2.1")
 	f(here, here, false, true, "X-Forwarded-Port", "80")
+}
+
+func TestIndexLinksToWhatIsServed(t *testing.T) {
+	s := New(slog.New(slog.DiscardHandler), func() Health { return Health{State: Running} }, 8)
+	get := func(path string) *httptest.ResponseRecorder {
+		w := httptest.NewRecorder()
+		WithConsole(streamingConsole{}, s.mux).ServeHTTP(w, httptest.NewRequest(http.MethodGet, path, nil))
+		return w
+	}
+	want := func(paths string) {
+		t.Helper()
+		var got []string
+		for _, m := range regexp.MustCompile(`href="\.(.*?)"|<code>(.*?)</code>`).FindAllStringSubmatch(get("/").Body.String(), -1) {
+			got = append(got, m[1]+m[2])
+			if m[1] != "" && get(m[1]).Code != http.StatusOK {
+				t.Errorf("%s has status %d", m[1], get(m[1]).Code)
+			}
+		}
+		if strings.Join(got, " ") != paths {
+			t.Errorf("got %v, want %s", got, paths)
+		}
+	}
+	want("/metrics /health /health/live")
+	s.MountConsole(streamingConsole{}, nil)
+	s.HandleInSync(func() Health { return Health{State: Running} })
+	s.HandleCompaction(nil)
+	want("/console/ /metrics /health /health/in-sync /health/live /explain/TOPIC")
+	if code := get("/other").Code; code != http.StatusNotFound {
+		t.Errorf("an unknown path has status %d", code)
+	}
 }

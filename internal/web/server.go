@@ -51,6 +51,7 @@ func New(logger *slog.Logger, health func() Health, connections int) *Server {
 	s.base, s.cancel = context.WithCancel(context.Background())
 	s.handleHealth(health)
 	s.handleMetrics()
+	s.mux.HandleFunc("GET /{$}", s.serveIndex)
 	return s
 }
 
