@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -50,7 +49,9 @@ credential for the mechanism that it uses. The first user of a cluster comes fro
 		Use: "remove USER", Short: "Remove a user's credentials; open connections, tokens and ACLs are not affected", Args: cobra.ExactArgs(1),
 		Example: "  gregor users remove alice",
 	}, func(c *call) error {
-		warnOfLastUser(c, mechanisms)
+		if warning := c.client.LastUserWarning(c.ctx, c.args[0], mechanisms); warning != "" {
+			fmt.Fprintln(c.cmd.ErrOrStderr(), "warning:", warning)
+		}
 		return destructive(render.Changes, func(c *call) ([]admin.Change, error) { return c.client.PreviewRemoveUser(c.ctx, c.args[0], mechanisms) },
 			show(render.RemovedCredentials, func(c *call) ([]admin.Credential, error) { return c.client.RemoveUser(c.ctx, c.args[0], mechanisms) }))(c)
 	})
@@ -63,23 +64,6 @@ credential for the mechanism that it uses. The first user of a cluster comes fro
 		Example: "  gregor users list",
 	}, show(render.Users, func(c *call) ([]admin.Credential, error) { return c.client.ListUsers(c.ctx, c.args...) }))
 	return f.Command
-}
-
-// warnOfLastUser warns if removing a user leaves a mechanism without users. It is silent if the users cannot be listed,
-// because the removal does not need that permission.
-func warnOfLastUser(c *call, mechanisms []scram.Mechanism) {
-	all, _ := c.client.ListUsers(c.ctx)
-	var emptied []string
-	for _, m := range mechanisms {
-		users := slices.DeleteFunc(slices.Clone(all), func(u admin.Credential) bool { return u.Mechanism != m.String() })
-		if len(users) == 1 && users[0].User == c.args[0] {
-			emptied = append(emptied, m.String())
-		}
-	}
-	if emptied != nil {
-		fmt.Fprintf(c.cmd.ErrOrStderr(), "warning: %q is the last user of %s. If no other way to authenticate is left, restart the controllers with --add-scram.\n",
-			c.args[0], strings.Join(emptied, " and "))
-	}
 }
 
 type mechanismFlag []scram.Mechanism

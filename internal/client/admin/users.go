@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -81,6 +83,24 @@ func (c *Client) RemoveUser(ctx context.Context, user string, mechanisms []scram
 		return nil, noCredentialError(user, mechanisms)
 	}
 	return removed, nil
+}
+
+// LastUserWarning returns a warning if removing a user leaves a mechanism without users, and otherwise "". It also returns
+// "" if the users cannot be listed, because the removal does not need that permission.
+func (c *Client) LastUserWarning(ctx context.Context, user string, mechanisms []scram.Mechanism) string {
+	all, _ := c.ListUsers(ctx)
+	var emptied []string
+	for _, m := range mechanisms {
+		users := slices.DeleteFunc(slices.Clone(all), func(u Credential) bool { return u.Mechanism != m.String() })
+		if len(users) == 1 && users[0].User == user {
+			emptied = append(emptied, m.String())
+		}
+	}
+	if emptied == nil {
+		return ""
+	}
+	return fmt.Sprintf("%q is the last user of %s. If no other way to authenticate is left, restart the controllers with --add-scram.",
+		user, strings.Join(emptied, " and "))
 }
 
 func noCredentialError(user string, mechanisms []scram.Mechanism) error {

@@ -141,6 +141,7 @@ type changeField struct {
 	Value    string         `json:"value,omitempty"` // the default, until fill replaces it
 	Options  []changeOption `json:"options,omitempty"`
 	Multiple bool           `json:"multiple,omitempty"` // the options are check boxes
+	Secret   bool           `json:"secret,omitempty"`   // a password, which is never sent back to the browser
 
 	Lines       int    `json:"-"` // the height of a text area
 	Placeholder string `json:"-"`
@@ -182,6 +183,9 @@ func (f *changeForm) fill(in changeInput, rejection error) {
 		}
 		for i, o := range field.Options {
 			field.Options[i].Selected = slices.ContainsFunc(in[field.Name], func(value string) bool { return strings.EqualFold(value, o.Value) })
+		}
+		if field.Secret {
+			continue
 		}
 		value := cmp.Or(in.exact(field.Name), field.Value)
 		field.Value = human.Printable(value)

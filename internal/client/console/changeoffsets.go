@@ -21,7 +21,7 @@ func resetTargets() []changeOption {
 	return changeOptions("earliest", "Earliest offset", "latest", "Latest offset", "time", "A time", "offset", "An offset", "shift", "Shift by a number")
 }
 
-func parentsOfReset(r *request) []link {
+func parentsOfGroup(r *request) []link {
 	id := r.query.Get("id")
 	return []link{{Label: "Groups", URL: "groups"}, {Label: id, URL: urlOf("group", "id", id)}}
 }
@@ -114,7 +114,7 @@ func planResetOffsets(r *request, in changeInput, earlier any) (*changePlan, err
 	if err != nil {
 		return nil, err
 	}
-	plan := &changePlan{Resource: "group " + id, Command: changeCommand("gregor groups reset", append([]string{id}, o.Topics...), flag, "--execute")}
+	plan := &changePlan{Resource: "group " + id, Command: r.changeCommand("gregor groups reset", append([]string{id}, o.Topics...), flag, "--execute")}
 	offsets := kadm.Offsets{}
 	var skipped, repeated int64
 	var clamped []string

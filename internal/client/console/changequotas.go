@@ -88,15 +88,7 @@ func planQuotas(r *request, in changeInput, _ any) (*changePlan, error) {
 		return nil, err
 	}
 	plan := &changePlan{Resource: "quotas of " + entity.String(), Changes: validated.Changes}
-	setting, removal := changeCommand("gregor quotas set", slices.Concat(args, settings)), changeCommand("gregor quotas remove", slices.Concat(args, remove))
-	switch {
-	case len(remove) == 0:
-		plan.Command = setting
-	case len(set) == 0:
-		plan.Command = removal
-	case setting != "" && removal != "":
-		plan.Command = setting + " && " + removal
-	}
+	plan.Command = r.setAndRemoveCommand("gregor quotas set", "gregor quotas remove", args, settings, remove)
 	plan.apply = func(ctx context.Context) (changeResult, error) {
 		err := r.client.AlterQuotas(ctx, validated)
 		if err == nil {

@@ -105,13 +105,13 @@ func planProduce(r *request, in changeInput, earlier any) (*changePlan, error) {
 	record.Partition = int32(partition)
 	plan, err := planRecord(r, t, &record, earlier)
 	if err == nil && text {
-		plan.Command = produceCommand(&record)
+		plan.Command = produceCommand(r, &record)
 	}
 	return plan, err
 }
 
 // produceCommand returns the command that produces a record of text, or "" if there is none.
-func produceCommand(record *kgo.Record) string {
+func produceCommand(r *request, record *kgo.Record) string {
 	flags := []string{"--partition", strconv.Itoa(int(record.Partition))}
 	if record.Key != nil {
 		flags = append(flags, "--key", string(record.Key))
@@ -123,12 +123,12 @@ func produceCommand(record *kgo.Record) string {
 		flags = append(flags, "--header", h.Key+"="+string(h.Value))
 	}
 	if record.Value == nil && record.Key != nil {
-		return changeCommand("gregor produce", []string{record.Topic}, append(flags, "--tombstone")...)
+		return r.changeCommand("gregor produce", []string{record.Topic}, append(flags, "--tombstone")...)
 	}
 	if len(record.Value) == 0 || len(record.Value) > previewBytes {
 		return ""
 	}
-	return changeCommand("printf %s "+shellWord(string(record.Value))+" | gregor produce", []string{record.Topic}, append(flags, "--whole")...)
+	return r.changeCommand("printf %s "+shellWord(string(record.Value))+" | gregor produce", []string{record.Topic}, append(flags, "--whole")...)
 }
 
 // planRecord plans to write a record to a topic. It sets the record's topic, and its partition if that is negative.

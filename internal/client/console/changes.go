@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,9 +25,14 @@ func changeRoutes() (routes []route) {
 		{path: "create-topic", section: "topics", verb: "Create topic", form: createTopicForm, plan: planCreateTopic},
 		{path: "alter-topic", section: "topics", verb: "Alter topic", form: alterTopicForm, plan: planAlterTopic, parents: parentsOfTopic("name")},
 		{path: "delete-topic", section: "topics", verb: "Delete topic", form: deleteTopicForm, plan: planDeleteTopic, parents: parentsOfTopic("name"), destructive: true},
+		{path: "purge-topic", section: "topics", verb: "Purge topic", form: purgeTopicForm, plan: planPurgeTopic, parents: parentsOfTopic("name"), destructive: true},
 		{path: "produce", section: "topics", verb: "Produce record", form: produceForm, plan: planProduce, parents: parentsOfTopic("topic")},
 		{path: "replay", section: "topics", verb: "Replay record", form: replayForm, plan: planReplay, parents: parentsOfTopic("topic")},
-		{path: "reset-offsets", section: "groups", verb: "Reset offsets", form: resetOffsetsForm, plan: planResetOffsets, parents: parentsOfReset},
+		{path: "reset-offsets", section: "groups", verb: "Reset offsets", form: resetOffsetsForm, plan: planResetOffsets, parents: parentsOfGroup},
+		{path: "delete-group", section: "groups", verb: "Delete group", form: deleteGroupForm, plan: planDeleteGroup, parents: parentsOfGroup, destructive: true},
+		{path: "alter-broker", section: "./", verb: "Alter broker configs", form: alterBrokerForm, plan: planAlterBroker, parents: parentsOfBroker},
+		{path: "set-user", section: "users", verb: "Set password", form: setUserForm, plan: planSetUser},
+		{path: "remove-user", section: "users", verb: "Remove user", form: removeUserForm, plan: planRemoveUser, destructive: true},
 		{path: "add-acl", section: "acls", verb: "Add ACLs", form: aclForm, plan: planAddACLs},
 		{path: "remove-acl", section: "acls", verb: "Remove ACLs", form: aclForm, plan: planRemoveACLs, destructive: true},
 		{path: "set-quota", section: "quotas", verb: "Change quotas", form: quotaForm, plan: planQuotas},
@@ -260,8 +266,23 @@ func changeTarget(r *request, name string) (string, error) {
 	return "", errorf(http.StatusBadRequest, "the parameter %q is missing or longer than %d bytes", name, changeNameBytes)
 }
 
-// changeCommand returns a command line with quoted arguments and flags. It returns "" if a page cannot show it exactly.
-func changeCommand(command string, args []string, flags ...string) string {
+// setAndRemoveCommand returns the commands that set some keys of a resource and remove others, or "" as changeCommand does.
+func (r *request) setAndRemoveCommand(set, remove string, resource, settings, keys []string) string {
+	setting, removal := r.changeCommand(set, slices.Concat(resource, settings)), r.changeCommand(remove, slices.Concat(resource, keys))
+	switch {
+	case len(keys) == 0:
+		return setting
+	case len(settings) == 0:
+		return removal
+	case setting == "" || removal == "":
+		return ""
+	}
+	return setting + " && " + removal
+}
+
+// changeCommand returns a command line with quoted arguments and flags, for the request's profile if it has one. It
+// returns "" if a page cannot show the command exactly.
+func (r *request) changeCommand(command string, args []string, flags ...string) string {
 	words := append(append([]string{}, args...), flags...)
 	for _, arg := range args {
 		if strings.HasPrefix(arg, "-") {

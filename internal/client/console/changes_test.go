@@ -141,7 +141,13 @@ func (f *fixture) changeState() string {
 	f.must(err)
 	quotas, err := f.admin.ListQuotas(f.Context(), nil)
 	f.must(err)
-	state, err := json.Marshal([]any{topics, group, acls, quotas})
+	groups, err := f.admin.ListGroups(f.Context())
+	f.must(err)
+	users, err := f.admin.ListUsers(f.Context())
+	f.must(err)
+	configs, err := f.admin.ListConfigs(f.Context(), admin.BrokerConfigs)
+	f.must(err)
+	state, err := json.Marshal([]any{topics, group, acls, quotas, groups, users, configs})
 	f.must(err)
 	return string(state)
 }
@@ -180,6 +186,8 @@ func (f *fixture) changeSamples() []changeSample {
 	f.produce(&kgo.Record{Topic: "orders", Value: []byte("a")})
 	f.changeCommit("billing", "orders", 0)
 	f.changeAddACL(acl.Allow, "bob", "read", "topic:other")
+	f.changeCommit("obsolete", "orders", 0)
+	f.setPassword("retired", "password")
 	samples := []changeSample{
 		{"create-topic", changeFields("name", "new")},
 		{"alter-topic?name=orders", changeFields("configs", "retention.ms=86400000")},
@@ -189,6 +197,11 @@ func (f *fixture) changeSamples() []changeSample {
 		{"add-acl", changeFields("principal", "alice", "operation", "Read", "resourceName", "other")},
 		{"remove-acl", changeFields("principal", "User:bob", "operation", "Read", "resourceName", "other")},
 		{"set-quota", changeFields("user", "alice", "producer_byte_rate", "1MB")},
+		{"purge-topic?name=orders", changeFields("confirm", "orders")},
+		{"delete-group?id=obsolete", nil},
+		{"alter-broker?id=1", changeFields("configs", "log.cleaner.backoff.ms=2000")},
+		{"set-user", changeFields("user", "alice", "password", "secret", "repeat", "secret")},
+		{"remove-user", changeFields("user", "retired")},
 		{"delete-topic?name=orders", changeFields("confirm", "orders")},
 	}
 	f.changeEqual(len(samples), len(changeRoutes()))
@@ -249,7 +262,7 @@ func TestChangeDenied(t *testing.T) {
 			f.changeAddACL(acl.Allow, "*", "all", resource)
 		}
 		f.changeAddACL(acl.Deny, "*", "write,create,delete,alter,alterconfigs", "topic:*")
-		f.changeAddACL(acl.Deny, "*", "read", "group:*")
+		f.changeAddACL(acl.Deny, "*", "read,delete", "group:*")
 		f.changeAddACL(acl.Deny, "*", "create,delete,alterconfigs,alter", "cluster")
 		before := f.changeState()
 		for i, s := range samples {

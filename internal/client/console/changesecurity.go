@@ -123,7 +123,7 @@ func aclPlan(r *request, list []acl.Binding, changes []admin.Change, add bool) *
 	}
 	b := list[0]
 	return &changePlan{
-		Resource: fmt.Sprintf("ACLs of %s on %v %s", b.Principal, b.Type, b.Name), Changes: changes, Command: aclCommand(command, list),
+		Resource: fmt.Sprintf("ACLs of %s on %v %s", b.Principal, b.Type, b.Name), Changes: changes, Command: aclCommand(r, command, list),
 		apply: func(ctx context.Context) (changeResult, error) {
 			for i, b := range list {
 				if err := send(ctx, b); err != nil && i > 0 {
@@ -139,7 +139,7 @@ func aclPlan(r *request, list []acl.Binding, changes []admin.Change, add bool) *
 }
 
 // aclCommand returns the command for some bindings, or "" if its syntax cannot express them.
-func aclCommand(command string, list []acl.Binding) string {
+func aclCommand(r *request, command string, list []acl.Binding) string {
 	b := list[0]
 	var operations, flags []string
 	for _, b := range list {
@@ -161,5 +161,5 @@ func aclCommand(command string, list []acl.Binding) string {
 	if b.Permission == acl.Deny {
 		flags = append(flags, "--deny")
 	}
-	return changeCommand(command, []string{string(b.Principal), strings.Join(operations, ","), resource}, flags...)
+	return r.changeCommand(command, []string{string(b.Principal), strings.Join(operations, ","), resource}, flags...)
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -17,9 +16,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// hiddenConfig replaces the value of a sensitive config.
-const hiddenConfig = "(hidden)"
-
 // targetTopic returns the topic that a parameter of the URL names.
 func targetTopic(r *request, parameter string) (admin.TopicOutline, error) {
 	name, err := changeTarget(r, parameter)
@@ -27,19 +23,6 @@ func targetTopic(r *request, parameter string) (admin.TopicOutline, error) {
 		return admin.TopicOutline{}, err
 	}
 	return r.client.OutlineTopic(r.ctx, name)
-}
-
-// configLines returns the lines of the field configs, without white space around keys and values.
-func configLines(in changeInput) ([]string, error) {
-	lines, err := in.lines("configs")
-	for i, line := range lines {
-		key, value, ok := strings.Cut(line, "=")
-		if !ok || len(line) > changeNameBytes {
-			return nil, fieldErrorf("configs", "config %.100q: want key=value, in at most %d bytes", line, changeNameBytes)
-		}
-		lines[i] = strings.TrimSpace(key) + "=" + strings.TrimSpace(value)
-	}
-	return lines, err
 }
 
 func topicResult(message, name string) changeResult {
@@ -100,7 +83,7 @@ func planCreateTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 		plan.Changes = append(plan.Changes, admin.Change{Resource: e.Key, New: &e.Value})
 	}
 	if !sensitive {
-		plan.Command = changeCommand("gregor topics create", []string{name}, flags...)
+		plan.Command = r.changeCommand("gregor topics create", []string{name}, flags...)
 	}
 	plan.apply = func(ctx context.Context) (changeResult, error) {
 		_, err := r.client.CreateTopics(ctx, o, name) // waits until all brokers know the topic
@@ -124,21 +107,11 @@ func alterTopicForm(r *request, _ changeInput) (*changeForm, error) {
 	form := &changeForm{
 		Aside: fmt.Sprintf("The replication factor is %d. Changing it can copy much data, so use the command, which limits the traffic and "+
 			"shows the progress:", t.ReplicationFactor),
-		AsideCommand: changeCommand("gregor topics alter", []string{t.Name}, "--replicas", "N", "--throttle", "50MB"),
+		AsideCommand: r.changeCommand("gregor topics alter", []string{t.Name}, "--replicas", "N", "--throttle", "50MB"),
 	}
 	form.row(&changeField{Name: "partitions", Label: "Partitions", Numeric: true, Placeholder: strconv.Itoa(t.Partitions),
 		Hint: fmt.Sprintf("The topic has %s. The number can only grow.", plural(int64(t.Partitions), "partition"))})
-	form.row(&changeField{Name: "configs", Label: "Configs to set", Lines: 4, Hint: "One key=value per line. Other configs keep their values."})
-	reset := &changeField{Name: "reset", Label: "Configs to reset to their defaults", Multiple: true}
-	for _, c := range described.Configs {
-		if c.Origin == admin.ConfigOrigin(admin.TopicConfigs) {
-			reset.Options = append(reset.Options, changeOption{Value: c.Key, Label: c.Key + "=" + shorten(100, *cmp.Or(c.Value, new(hiddenConfig)))})
-		}
-	}
-	if reset.Options != nil {
-		form.row(reset)
-	}
-	return form, nil
+	return form.configRows(admin.TopicConfigs, described.Configs), nil
 }
 
 func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
@@ -147,17 +120,11 @@ func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 		return nil, err
 	}
 	partitions, badPartitions := in.number("partitions", int64(t.Partitions), math.MaxInt32, 0)
-	lines, badLines := configLines(in)
-	if err := cmp.Or(badPartitions, badLines); err != nil {
+	edits, lines, badEdits := enteredConfigEdits(in)
+	if err := cmp.Or(badPartitions, badEdits); err != nil {
 		return nil, err
 	}
-	if len(in["reset"]) > changeLinesMax || slices.ContainsFunc(in["reset"], func(key string) bool { return len(key) > changeNameBytes }) {
-		return nil, fieldErrorf("reset", "too many or too long keys to reset")
-	}
-	var o admin.AlterOptions
-	if o.Configs, err = admin.ParseConfigEdits(lines, in["reset"]); err != nil {
-		return nil, blameField("configs", err)
-	}
+	o := admin.AlterOptions{Configs: edits}
 	if int(partitions) > t.Partitions {
 		o.Partitions = int(partitions)
 	}
@@ -175,7 +142,7 @@ func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 	changed, sensitive := o.Partitions > 0, false
 	for i, c := range validated.Topics[0].Configs { // in the order of the edits
 		changed, sensitive = changed || c.Changed, sensitive || c.Sensitive
-		plan.Changes = append(plan.Changes, admin.Change{Resource: c.Key, Old: previewConfig(c.Old, c.Sensitive), New: previewConfig(c.New, c.Sensitive)})
+		plan.Changes = append(plan.Changes, previewConfig(admin.TopicConfigs, c))
 		if i < len(lines) {
 			flags = append(flags, "--config", lines[i])
 		} else {
@@ -186,7 +153,7 @@ func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 		return nil, errors.New("there is nothing to change: enter more partitions or a new value for a config")
 	}
 	if !sensitive {
-		plan.Command = changeCommand("gregor topics alter", []string{t.Name}, flags...)
+		plan.Command = r.changeCommand("gregor topics alter", []string{t.Name}, flags...)
 	}
 	plan.apply = func(ctx context.Context) (changeResult, error) {
 		done, err := r.client.AlterTopics(ctx, validated, admin.ReassignOptions{})
@@ -203,16 +170,19 @@ func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 	return plan, nil
 }
 
-// previewConfig returns the value of a topic's config, with its origin unless the topic sets it.
-func previewConfig(v admin.ConfigValue, sensitive bool) *string {
-	text := *cmp.Or(v.Value, new("no value"))
-	if sensitive {
-		text = hiddenConfig
+// typedNameField returns the field in which the user repeats the name of a topic whose records are to be deleted.
+func typedNameField(r *request, name string) (*changeField, error) {
+	if r.query.Has("confirm") {
+		return nil, errorf(http.StatusBadRequest, "the name of the topic must be typed, and cannot be given in the URL")
 	}
-	if v.Origin != admin.ConfigOrigin(admin.TopicConfigs) {
-		text += " (" + string(v.Origin) + ")"
+	return &changeField{Name: "confirm", Label: "Name of the topic", Required: true, Hint: "Type " + name + " to continue."}, nil
+}
+
+func checkTypedName(r *request, in changeInput, name string) error {
+	if in.text("confirm") != name || r.query.Has("confirm") {
+		return fieldErrorf("confirm", "this is not the name of the topic")
 	}
-	return &text
+	return nil
 }
 
 func deleteTopicForm(r *request, _ changeInput) (*changeForm, error) {
@@ -220,11 +190,12 @@ func deleteTopicForm(r *request, _ changeInput) (*changeForm, error) {
 	if err != nil {
 		return nil, err
 	}
-	if r.query.Has("confirm") {
-		return nil, errorf(http.StatusBadRequest, "the name of the topic must be typed, and cannot be given in the URL")
+	confirm, err := typedNameField(r, t.Name)
+	if err != nil {
+		return nil, err
 	}
 	form := &changeForm{Intro: "Deleting a topic deletes its records and the groups' offsets for it. This cannot be undone."}
-	return form.row(&changeField{Name: "confirm", Label: "Name of the topic", Required: true, Hint: "Type " + t.Name + " to continue."}), nil
+	return form.row(confirm), nil
 }
 
 func planDeleteTopic(r *request, in changeInput, earlier any) (*changePlan, error) {
@@ -232,13 +203,13 @@ func planDeleteTopic(r *request, in changeInput, earlier any) (*changePlan, erro
 	if err != nil {
 		return nil, err
 	}
-	if in.text("confirm") != t.Name || r.query.Has("confirm") {
-		return nil, fieldErrorf("confirm", "this is not the name of the topic")
+	if err := checkTypedName(r, in, t.Name); err != nil {
+		return nil, err
 	}
 	old := fmt.Sprintf("%s, replication factor %d", plural(int64(t.Partitions), "partition"), t.ReplicationFactor)
 	plan := &changePlan{
 		Resource: "topic " + t.Name, Changes: []admin.Change{{Resource: "topic " + t.Name, Old: &old}},
-		Command: changeCommand("gregor topics delete", []string{t.Name}), identity: t.ID, pinned: true,
+		Command: r.changeCommand("gregor topics delete", []string{t.Name}), identity: t.ID, pinned: true,
 		apply: func(ctx context.Context) (changeResult, error) {
 			err := r.client.DeleteOutlinedTopic(ctx, t)
 			r.client.ForgetTopic(t.Name)
@@ -256,11 +227,7 @@ func planDeleteTopic(r *request, in changeInput, earlier any) (*changePlan, erro
 	for _, c := range contents {
 		plan.Facts = append(plan.Facts, changeFact{Name: "Contents", Value: *c.Old})
 	}
-	groups, incomplete, err := r.client.SummarizeGroups(r.ctx, admin.LagOptions{Topic: t.Name})
-	plan.Facts = append(plan.Facts, changeFact{Name: "Groups that read it", Value: previewGroups(groups)})
-	if err := cmp.Or(err, incomplete); err != nil {
-		plan.Warnings = append(plan.Warnings, "The list of groups may be incomplete: "+err.Error())
-	}
+	plan.addReaders(r, t.Name)
 	if topic.IsBrokerState(t.Name) {
 		plan.Warnings = append(plan.Warnings, "The brokers store their own state in this topic.")
 	}

@@ -86,7 +86,7 @@ func TestChangeAlterTopic(t *testing.T) {
 }
 
 func TestChangeHidesSensitiveConfig(t *testing.T) {
-	if got := *previewConfig(admin.ConfigValue{Value: new("secret"), Origin: admin.ConfigOrigin(admin.TopicConfigs)}, true); got != hiddenConfig {
+	if got := *previewConfig(admin.TopicConfigs, admin.ConfigChange{New: admin.ConfigValue{Value: new("secret"), Origin: admin.ConfigOrigin(admin.TopicConfigs)}, Sensitive: true}).New; got != hiddenConfig {
 		t.Errorf("a sensitive config is shown as %q", got)
 	}
 }

@@ -12,6 +12,7 @@ import (
 
 func TestList(t *testing.T) {
 	withConsole(t, 1, "", func(f *fixture) {
+		f.open(func(o *Options) { o.Changes = false })
 		f.page("users").shows("No SCRAM users", "gregor users add alice")
 		for i := range pageRows + 5 {
 			_, err := f.admin.SetPassword(f.Context(), fmt.Sprintf("user-%03d", i), security.Hide("x"), []scram.Mechanism{scram.SHA256}, int32(4200-i%7))

@@ -93,7 +93,7 @@ func unsignedToken(user string) string {
 	return encode(`{"alg":"none"}`) + "." + encode(fmt.Sprintf(`{"sub":%q,"iat":%d,"exp":%d}`, user, time.Now().Unix(), time.Now().Unix()+300)) + "."
 }
 
-func (f *brokerFixture) setPassword(user, password string) {
+func (f *fixture) setPassword(user, password string) {
 	f.Helper()
 	_, err := f.admin.SetPassword(f.Context(), user, security.Hide(password), []scram.Mechanism{scram.SHA256}, 4096)
 	f.must(err)

@@ -70,6 +70,11 @@ func routeProbes() map[string][]routeProbe {
 		"produce":       {{query: "topic=orders", form: "key=k&value=new"}},
 		"replay":        {{query: record, form: "timestamp=now"}},
 		"reset-offsets": {{query: "id=stopped", form: "to=earliest"}},
+		"purge-topic":   {{query: "name=full", form: "confirm=full"}},
+		"delete-group":  {{query: "id=obsolete", form: "preview=true"}},
+		"alter-broker":  {{query: "id=1", form: "configs=log.cleaner.backoff.ms%3D12345"}},
+		"set-user":      {{form: "user=carol&password=secret&repeat=secret"}},
+		"remove-user":   {{form: "user=retired"}},
 		"set-quota":     {{form: "user=bob&producer_byte_rate=1000000"}},
 	}
 }
@@ -130,8 +135,10 @@ func (f *brokerFixture) plantMarkers() {
 	})
 	f.addTopic("spare", 1, nil)
 	f.addTopic("hidden-topic", 1, nil)
-	f.produce(markedRecord("orders"), markedRecord("hidden-topic"))
-	for _, group := range []string{"hidden-group", "stopped"} {
+	f.addTopic("full", 1, nil)
+	f.setPassword("retired", "password")
+	f.produce(markedRecord("orders"), markedRecord("hidden-topic"), markedRecord("full"))
+	for _, group := range []string{"hidden-group", "stopped", "obsolete"} {
 		var offsets kadm.Offsets
 		offsets.AddOffset("orders", 0, 1, -1)
 		offsets.AddOffset("hidden-topic", 0, 1, -1)
@@ -150,8 +157,10 @@ func (f *brokerFixture) plantMarkers() {
 	f.must(err)
 	f.addACL(topicACL(acl.Allow, "hidden-principal", "*", "orders"))
 
-	// alice may describe the topics and a group that the probes name. bob may do nothing.
-	for name, kind := range map[string]acl.ResourceType{"orders": acl.Topic, "spare": acl.Topic, "__consumer_offsets": acl.Topic, "stopped": acl.Group} {
+	// alice may describe the topics and the groups that the probes name. bob may do nothing.
+	for name, kind := range map[string]acl.ResourceType{
+		"orders": acl.Topic, "spare": acl.Topic, "full": acl.Topic, "__consumer_offsets": acl.Topic, "stopped": acl.Group, "obsolete": acl.Group,
+	} {
 		b := topicACL(acl.Allow, "alice", "*", name)
 		b.Type, b.Operation = kind, acl.Describe
 		f.addACL(b)
@@ -201,6 +210,10 @@ func (f *brokerFixture) clusterState() string {
 	add(adm.DescribeTopicConfigs(ctx, "orders"))
 	add(adm.ListEndOffsets(ctx, "orders"))
 	add(adm.FetchOffsets(ctx, "stopped"))
+	add(adm.ListStartOffsets(ctx, "full"))
+	add(adm.ListGroups(ctx))
+	add(f.admin.ListUsers(ctx))
+	add(f.admin.ListConfigs(ctx, admin.BrokerConfigs))
 	text, err := json.Marshal(state)
 	f.must(err)
 	return string(text)

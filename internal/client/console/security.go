@@ -127,11 +127,11 @@ func usersPage(r *request) (*page, error) {
 	}
 	type row = admin.Credential
 	user := func(c *row) string { return c.User }
-	l, err := listing[row]{noun: "credentials", text: user, columns: []column[row]{
+	l, err := listing[row]{noun: "credentials", text: user, columns: withChangeColumn(r, []column[row]{
 		textColumn("user", "User", user),
 		textColumn("mechanism", "Mechanism", func(c *row) string { return c.Mechanism }),
 		numberColumn("iterations", "Iterations", func(c *row) int32 { return c.Iterations }),
-	}}.apply(r, credentials)
+	})}.apply(r, credentials)
 	if err != nil {
 		return nil, err
 	}

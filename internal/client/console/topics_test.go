@@ -97,7 +97,7 @@ func TestTopicPage(t *testing.T) {
 		f.createTopic("orders", 3)
 		f.viewsFill("orders", time.Hour, 1200, 300)
 		f.page("topic?name=orders").shows("Partitions 3 Replication factor 1", "Offsets 1,500 Records/s – Skew 2.4×", "0 1 1 0 1200 1,200", "2 1 1 0 0 0 0 B ok",
-			"No group subscribes", "Produce Alter Delete")
+			"No group subscribes", "Produce Alter Purge Delete")
 		began := time.Now()
 		f.viewsFill("orders", 0, 0, 0, 600)
 		f.viewsCommit("billing", "orders", 200, 300)
