@@ -25,12 +25,13 @@ const defaultConsoleListen = "127.0.0.1:9080"
 
 // consoleFlags are the flags of gregor console.
 type consoleFlags struct {
-	options console.Options
-	schemas decode.Sources
-	listen  string
-	link    bool
-	node    adminEndpoint
-	limit   *timeout
+	options  console.Options
+	schemas  decode.Sources
+	profiles []string
+	listen   string
+	link     bool
+	node     adminEndpoint
+	limit    *timeout
 }
 
 func consoleCommand() *cobra.Command {
@@ -45,6 +46,9 @@ The command prints a link. It signs in one browser, within 15 minutes, with the 
 For a further link, use the button on the sign-in page. The console is read-only without --allow-changes.
 Sign-ins and changes are logged to standard error.
 
+The browser can switch to the clusters of --profiles, with their credentials. Without that flag, it can switch
+to all profiles, but only to read, and only if no flag or environment variable selects a cluster.
+
 The console speaks plain HTTP, so it signs in only browsers that use a loopback address or come through a proxy
 with HTTPS. Listen on another address only for such a proxy, or for the published port of a container.
 
@@ -54,6 +58,7 @@ See docs/console.md.`,
 		Args: cobra.NoArgs,
 		Example: `  gregor console
   gregor console -b broker.example:9093 --command-config client.properties
+  gregor console --profile staging --profiles dev,prod
   gregor console --allow-changes --schema order.proto --schema-registry http://127.0.0.1:8081
   gregor console --link --data /var/lib/gregor`,
 		RunE: c.run,
@@ -61,7 +66,8 @@ See docs/console.md.`,
 	f := cmd.Flags()
 	addBrokerFlags(cmd, &c.options.Brokers)
 	f.StringVarP(&c.listen, "listen", "l", "", "`host:port` to listen on, where port 0 picks a free port (default: "+defaultConsoleListen+", or else a free port)")
-	f.BoolVar(&c.options.Changes, "allow-changes", false, "let users change topics, offsets, ACLs and quotas, and produce records")
+	f.BoolVar(&c.options.Changes, "allow-changes", false, "let users change topics, groups, broker configs, users, ACLs and quotas, and produce records")
+	f.StringSliceVar(&c.profiles, "profiles", nil, "comma-separated `names` of further profiles that the browser can switch to; empty for none")
 	f.StringArrayVar(&c.schemas.Files, "schema", nil, "Avro or Protobuf schema `file`, descriptor set, or folder of them; can be repeated")
 	f.StringVar(&c.schemas.RegistryURL, "schema-registry", "", "`URL` of a Confluent-compatible schema registry, which may contain user:password")
 	f.StringArrayVar(&c.options.AllowedHosts, "allowed-host", nil, "host `name` that browsers may use, in addition to localhost and IP addresses; can be repeated")
@@ -69,7 +75,7 @@ See docs/console.md.`,
 	c.limit = addTimeoutFlag(cmd, defaultTimeout)
 	cmd.Flag("timeout").Usage = strings.Replace(cmd.Flag("timeout").Usage, "give up", "give up on the first connection", 1)
 	c.node.addDataFlag(cmd, gregor.DefaultDataDir)
-	for _, name := range []string{"broker", "command-config", "profile", "listen", "allow-changes", "schema", "schema-registry", "allowed-host"} {
+	for _, name := range []string{"broker", "command-config", "profile", "profiles", "listen", "allow-changes", "schema", "schema-registry", "allowed-host"} {
 		cmd.MarkFlagsMutuallyExclusive("link", name)
 	}
 	bindEnvironment(cmd, "schema-registry", "GREGOR_SCHEMA_REGISTRY")
@@ -93,6 +99,9 @@ func (c *consoleFlags) run(cmd *cobra.Command, _ []string) (err error) {
 		return usagef("--listen: %w; want host:port, such as %s", err, defaultConsoleListen)
 	}
 	if c.options.Schemas, err = decode.Open(c.schemas); err != nil {
+		return err
+	}
+	if err := c.loadProfiles(cmd); err != nil {
 		return err
 	}
 	ctx, deadline := c.limit.start(cmd, "a response from "+strings.Join(c.options.Brokers.Addresses, ", "))
@@ -142,11 +151,10 @@ func (c *consoleFlags) serve(cmd *cobra.Command, l net.Listener) error {
 	if addr, ok := l.Addr().(*net.TCPAddr); ok && !addr.IP.IsLoopback() {
 		o.Logger.Warn("the console has no TLS, so it signs in only browsers that use a loopback address or a proxy with HTTPS", "listen", c.listen)
 	}
-	mode := "read-only"
-	if o.Changes {
-		mode = "changes allowed"
+	for _, p := range o.Profiles {
+		fmt.Fprintf(cmd.ErrOrStderr(), "the browser can switch to profile %s (%s)\n", p.Name, consoleMode(p.Changes))
 	}
-	fmt.Fprintf(cmd.ErrOrStderr(), "serving the console for %s (%s); open this link, which %s:\n", strings.Join(o.Brokers.Addresses, ","), mode, linkTerms())
+	fmt.Fprintf(cmd.ErrOrStderr(), "serving the console for %s (%s); open this link, which %s:\n", strings.Join(o.Brokers.Addresses, ","), consoleMode(o.Changes), linkTerms())
 	o.PrintLink()
 	defer context.AfterFunc(ctx, func() { server.Close() })()
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {

@@ -103,6 +103,32 @@ func TestConsoleCommand(t *testing.T) {
 	second.open(next(linkPattern), nil, http.StatusOK, "/console/")
 }
 
+func TestConsoleProfiles(t *testing.T) {
+	t.Setenv("GREGOR_PROFILE_DIR", t.TempDir())
+	b := gregortest.NewBroker(t)
+	for _, name := range []string{"dev", "prod"} {
+		mustRun(t, "", "profiles add "+name+" -b "+b.Addr())
+	}
+	mustRun(t, "", "profiles use dev")
+	f := func(flags string, view, change int) {
+		t.Helper()
+		u := newConsoleUser(t)
+		link := startCommand(t, strings.Fields("console --allow-changes --listen 127.0.0.1:0 "+flags)...)(linkPattern)
+		base := u.open(link, nil, http.StatusOK, "/console/")
+		u.open(base+"@dev/create-topic", nil, http.StatusOK, "/console/@dev/create-topic")
+		u.open(base+"@prod/topics", nil, view, "/console/@prod/topics")
+		u.open(base+"@prod/create-topic", nil, change, "/console/@prod/create-topic")
+	}
+	f("", http.StatusOK, http.StatusForbidden)
+	f("--profiles=", http.StatusNotFound, http.StatusNotFound)
+	f("--profile dev", http.StatusNotFound, http.StatusNotFound)
+	f("-b "+b.Addr(), http.StatusNotFound, http.StatusNotFound)
+	f("--profile dev --profiles prod,dev,prod", http.StatusOK, http.StatusOK)
+	if got := runCommand(t.Context(), false, "", "console", "--profiles", "missing"); got.code != 1 || !strings.Contains(got.stderr, `"missing" does not exist`) {
+		t.Errorf("got %+v", got)
+	}
+}
+
 // socketDir returns a directory whose path is short enough for gregor.sock.
 func socketDir(t *testing.T) string {
 	dir, err := os.MkdirTemp("", "gregor")

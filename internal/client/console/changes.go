@@ -283,6 +283,9 @@ func (r *request) setAndRemoveCommand(set, remove string, resource, settings, ke
 // changeCommand returns a command line with quoted arguments and flags, for the request's profile if it has one. It
 // returns "" if a page cannot show the command exactly.
 func (r *request) changeCommand(command string, args []string, flags ...string) string {
+	if profile := r.console.options.Profile; profile != "" {
+		flags = append(slices.Clip(flags), "--profile", profile)
+	}
 	words := append(append([]string{}, args...), flags...)
 	for _, arg := range args {
 		if strings.HasPrefix(arg, "-") {

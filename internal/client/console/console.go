@@ -19,6 +19,10 @@ const pageTimeout = 30 * time.Second
 type Options struct {
 	// Brokers is the cluster, with the credentials that each holder of a link gets. It is not used if Node is set.
 	Brokers admin.Brokers
+	// Profile is the name of the profile that Brokers comes from, or "".
+	Profile string
+	// Profiles are further clusters, whose credentials each holder of a link gets too. Their names differ from Profile.
+	Profiles []Profile
 	// PrintLink, if set, shows a new link to the person who has started the console. Any visitor can request that.
 	PrintLink func()
 
@@ -34,7 +38,14 @@ type Options struct {
 
 // A Console is an http.Handler for the paths below the console's prefix, which the caller removes.
 type Console struct {
-	options  Options
+	options Options
+	*shared
+}
+
+// shared is the state that the Consoles of all profiles have in common.
+type shared struct {
+	first    *Console            // the one that New has returned
+	profiles map[string]*Console // by name; set by New
 	routes   func() map[string]route
 	renderer renderer
 	sessions *sessions
@@ -46,7 +57,10 @@ type Console struct {
 
 // New returns a Console. It contacts no broker. The caller must close it.
 func New(o Options) *Console {
-	return &Console{options: o, routes: sync.OnceValue(routeTable), sessions: newSessions(o.Logger), streams: make(chan struct{}, maxStreams)}
+	c := &Console{o, &shared{routes: sync.OnceValue(routeTable), sessions: newSessions(o.Logger), streams: make(chan struct{}, maxStreams)}}
+	c.first = c
+	c.addProfiles(o)
+	return c
 }
 
 // Close ends all sessions, and waits for their goroutines.
@@ -84,9 +98,18 @@ func (c *Console) serve(r *request) (*page, error) {
 			return nil, err
 		}
 		defer release()
+		leave, err := r.enterProfile()
+		if err != nil {
+			return nil, err
+		}
+		defer leave()
 	}
-	if r.route.changes && !c.options.Changes {
-		return nil, errorf(http.StatusForbidden, "this console is read-only: %s", c.setting("start it with --allow-changes", "set gregor.console.changes.enable=true"))
+	if r.route.changes && !r.console.options.Changes {
+		flags := "--allow-changes"
+		if r.console != c {
+			flags += " --profiles " + r.profile
+		}
+		return nil, errorf(http.StatusForbidden, "this console is read-only: %s", c.setting("start it with "+flags, "set gregor.console.changes.enable=true"))
 	}
 	if err := r.parse(); err != nil {
 		return nil, err
@@ -112,7 +135,7 @@ func (c *Console) setting(flag, key string) string {
 // handlerOf sets r.route, and returns its handler for the request's method.
 func (c *Console) handlerOf(r *request) (handler, error) {
 	var ok bool
-	if r.route, ok = c.routes()[r.path]; !ok {
+	if r.route, ok = c.routes()[r.path]; !ok || r.route.public && r.profile != "" {
 		return nil, errorf(http.StatusNotFound, "the console has no page %q", r.path)
 	}
 	switch method := r.http.Method; {

@@ -34,10 +34,10 @@ func (c *Console) authenticate(r *request) (release func(), err error) {
 	case s != nil:
 	case r.http.Method == http.MethodPost || r.format == formatJSON || r.format == formatEvents:
 		return nil, errorf(http.StatusUnauthorized, "you are not signed in, or your session has ended")
-	case r.path == "./" && len(r.query) == 0:
+	case r.profile == "" && r.path == "./" && len(r.query) == 0:
 		return nil, redirect("sign-in")
 	default:
-		return nil, redirect(urlOf("sign-in", "next", strings.TrimSuffix(r.path+"?"+r.query.Encode(), "?")))
+		return nil, redirect(r.root() + urlOf("sign-in", "next", strings.TrimSuffix(profilePath(r.profile)+r.path+"?"+r.query.Encode(), "?")))
 	}
 	if err := r.mayUse(s.identity); err != nil {
 		return nil, err

@@ -35,6 +35,8 @@ type page struct {
 	User       string // "" for a session that a link has started
 	Theme      string
 	Navigation [][]link
+	Cluster    string // the name of the page's cluster; "" if the console has only one, and that has no profile
+	Clusters   []link
 	Root       string // leads from the request's path back to the console's prefix
 	JSON       string // the URL of the page's data
 	Events     string // the URL of the page's updates
@@ -51,9 +53,12 @@ func (p *page) note(what string, err error) {
 // complete fills in what the layout needs.
 func (r *request) complete(p *page) *page {
 	p.Changes, p.Navigation = r.console.options.Changes, navigation(r.route.section)
-	p.Root = strings.Repeat("../", strings.Count(strings.TrimPrefix(r.path, "./"), "/"))
+	p.Root = r.root()
 	if r.session != nil {
-		p.SignedIn, p.User = true, r.session.user
+		p.SignedIn, p.User, p.Clusters = true, r.session.user, r.clusterLinks()
+		if p.Clusters != nil || r.console.options.Profile != "" {
+			p.Cluster = r.console.clusterName()
+		}
 	}
 	if cookie, err := r.http.Cookie("gregor-theme"); err == nil && (cookie.Value == "light" || cookie.Value == "dark") {
 		p.Theme = cookie.Value

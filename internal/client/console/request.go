@@ -30,10 +30,11 @@ type request struct {
 	w       http.ResponseWriter
 	http    *http.Request
 
-	path   string // relative to the console's prefix
-	route  route
-	query  url.Values
-	format string
+	profile string // that the URL names; "" for none
+	path    string // relative to the console's prefix and the profile
+	route   route
+	query   url.Values
+	format  string
 
 	// These are set after sign-in.
 	session *session
@@ -45,7 +46,13 @@ type request struct {
 
 func newRequest(c *Console, w http.ResponseWriter, h *http.Request) *request {
 	query := h.URL.Query()
-	return &request{ctx: h.Context(), console: c, w: w, http: h, path: cmp.Or(strings.TrimPrefix(h.URL.Path, "/"), "./"), query: query, format: query.Get("format")}
+	profile, path := cutProfile(strings.TrimPrefix(h.URL.Path, "/"))
+	return &request{ctx: h.Context(), console: c, w: w, http: h, profile: profile, path: cmp.Or(path, "./"), query: query, format: query.Get("format")}
+}
+
+// root returns the relative URL that leads from the request's path back to the console's prefix.
+func (r *request) root() string {
+	return strings.Repeat("../", strings.Count(profilePath(r.profile)+strings.TrimPrefix(r.path, "./"), "/"))
 }
 
 // parse reads the query and the form of a POST request.

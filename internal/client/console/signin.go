@@ -131,8 +131,10 @@ func (r *request) afterSignIn(user string) (*page, error) {
 func (r *request) next() string {
 	path, rawQuery, _ := strings.Cut(r.param("next"), "?")
 	query, err := url.ParseQuery(rawQuery)
+	profile, path := cutProfile(path)
+	profile, _ = url.PathUnescape(profile)
 	if to := r.console.routes()[path]; err == nil && to.get != nil && !to.public {
-		return strings.TrimSuffix(to.path+"?"+query.Encode(), "?")
+		return strings.TrimSuffix(profilePath(profile)+to.path+"?"+query.Encode(), "?")
 	}
 	return "./"
 }

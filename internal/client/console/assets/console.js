@@ -106,7 +106,10 @@ class Status {
     if (freshness?.ageMs !== undefined) this.#age = stopwatch(freshness.ageMs);
   }
 
-  /** @param {boolean} paused */
+  /**
+   * @param {boolean} paused
+   * @returns {boolean} whether the data is stale
+   */
   show(paused) {
     const stale = this.#ages && (this.#reason !== "" || this.#silence() > silenceMaxMs);
     let detail = this.problem;
@@ -117,7 +120,7 @@ class Status {
       else detail = "The console or the cluster does not respond. Updates resume when it does.";
     }
     const box = document.getElementById("connection");
-    if (!box) return;
+    if (!box) return stale;
     box.closest("main")?.toggleAttribute("data-stale", stale);
     box.className = detail && "notice warn lines";
     document.title = (stale ? "Stale · " : "") + this.#title;
@@ -126,6 +129,7 @@ class Status {
     setText(this.#detail, detail);
     if (!detail) box.replaceChildren();
     else if (!box.hasChildNodes()) box.append(this.#heading, this.#timer, this.#detail);
+    return stale;
   }
 }
 
@@ -171,7 +175,8 @@ class Stream {
   }
 
   #show() {
-    this.#status.show(!this.#running);
+    const stale = this.#status.show(!this.#running);
+    if (this.#button.ariaPressed) setText(this.#button, stale ? "Stale" : "Live");
   }
 
   /** @param {boolean} on */
@@ -271,7 +276,9 @@ function switchTheme(button) {
     const root = document.documentElement.dataset;
     const dark = root.theme ? root.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
     root.theme = dark ? "light" : "dark";
-    document.cookie = `gregor-theme=${root.theme}; max-age=31536000; samesite=lax`;
+    const prefix = new URL("..", document.scripts[0].src); // of the console, also on a profile's page
+    const path = prefix.pathname.replace(/(.)\/$/, "$1");
+    document.cookie = `gregor-theme=${root.theme}; path=${path}; max-age=31536000; samesite=lax`;
   });
 }
 
