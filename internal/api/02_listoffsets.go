@@ -57,6 +57,7 @@ func (s *Server) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOffs
 	if len(remote) > 0 {
 		s.lookUpRemotely(ctx, r, req, remote)
 	}
+	s.addService(req, resp)
 	return resp, nil
 }
 

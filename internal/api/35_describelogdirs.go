@@ -3,12 +3,10 @@ package api
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -31,10 +29,8 @@ func (s *Server) describeLogDirs(_ context.Context, _ *Request, req *kmsg.Descri
 	for _, d := range s.Logs.Dirs() {
 		resp.Dirs = append(resp.Dirs, describedDir(&d, wanted))
 	}
-	if s.StorageProblems != nil {
-		if problems := s.StorageProblems(); len(problems) > 0 {
-			resp.UnknownTags.Set(extension.StorageProblemsTag, []byte(strings.Join(problems, "\n")))
-		}
+	if err := s.addProblems(&resp.UnknownTags); err != nil {
+		return nil, err
 	}
 	return resp, s.listSetAside(&req.UnknownTags, &resp.UnknownTags)
 }

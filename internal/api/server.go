@@ -29,6 +29,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/parallel"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/quota"
@@ -88,9 +89,10 @@ type Deps struct {
 
 	NodeProblems func() []extension.NodeProblem // what nodes have reported to this controller; may be nil
 
-	StorageProblems func() []string // describes this node's disk and replica problems, with remedies; may be nil
-	Stalled         func() bool     // reports whether a disk of this node has stalled; may be nil
-	Isolated        func() bool     // reports whether this broker hears from neither the controller nor its followers; may be nil
+	Problems func() []problem.Problem // returns this node's problems; may be nil
+	Service  func() Service           // says how this broker serves its partitions now; may be nil
+	Stalled  func() bool              // reports whether a disk of this node has stalled; may be nil
+	Isolated func() bool              // reports whether this broker hears from neither the controller nor its followers; may be nil
 
 	History func() history.Report // returns the recent past of this broker; may be nil
 

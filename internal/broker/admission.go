@@ -2,12 +2,12 @@ package broker
 
 import (
 	"context"
+	"slices"
 
-	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuilder"
 	"github.com/gregor-kafka/gregor/internal/uuid"
-	"github.com/gregor-kafka/gregor/internal/web"
 )
 
 func (b *Broker) newHistoryID() string { return uuid.From(b.env.Random("history id")).String() }
@@ -33,15 +33,15 @@ func (b *Broker) verifyPeer(address string, claim []byte) error {
 
 // foreignVolumeProblems returns what a broker without a vote announces while it finds only controllers of another history.
 // Controllers that have all lost their disks form an empty cluster, which would otherwise be reported as healthy.
-func (b *Broker) foreignVolumeProblems() []string {
+func (b *Broker) foreignVolumeProblems() []problem.Problem {
 	list := b.historyProblems()
 	if len(list) == 0 || b.quorum.Leader().ID >= 0 { // only a quorum that has started meets other nodes
 		return nil
 	}
-	return list
+	return problem.Classify(problem.Error, problem.OtherCluster, list...)
 }
 
-func (b *Broker) historyProblems() []string {
+func (b *Broker) historyProblems() []problem.Problem {
 	q := b.admitting.Load()
 	if q == nil {
 		return nil
@@ -49,19 +49,9 @@ func (b *Broker) historyProblems() []string {
 	return q.HistoryProblems()
 }
 
-// addHistoryProblems explains why a running node is not ready. A node that is ready only gets a warning, because another
-// node's volume must not take it out of service.
-func (b *Broker) addHistoryProblems(h *web.Health) {
-	if h.Ready() {
-		h.Warnings = append(h.Warnings, b.historyProblems()...)
-	} else {
-		h.Reasons = append(h.Reasons, b.historyProblems()...)
-	}
-}
-
 // announce reports this node's problems to the controllers until shutdown. It is for stopped nodes, dedicated
 // controllers and brokers of another history, which gregor cluster health cannot query.
-func (b *Broker) announce(c *config.Broker, problems func() []string) {
+func (b *Broker) announce(c *config.Broker, problems func() []problem.Problem) {
 	self := rebuilder.Peer{ID: b.logs.NodeID(), Address: b.ControllerAddr(), Controller: b.mode.Controller()}
 	for _, l := range b.listeners {
 		if !self.Controller && l.Name == c.InterBrokerListener() {
@@ -72,11 +62,10 @@ func (b *Broker) announce(c *config.Broker, problems func() []string) {
 	b.started.Background("problem reports", func(ctx context.Context) { b.recovery.Agent.Announce(ctx, self, controllers, problems) })
 }
 
-// controllerProblems returns what a dedicated controller announces.
-func (b *Broker) controllerProblems() []string {
-	list := problems.SetAside(b.logs)
-	for i := range list {
-		list[i] += "; for this dedicated controller, run the commands on its machine with --data"
-	}
-	return append(list, b.quorum.SplitProblems()...)
+// controllerProblems returns what a dedicated controller announces. The active controller knows better than this one whether
+// it is part of the quorum.
+func (b *Broker) controllerProblems() []problem.Problem {
+	return slices.DeleteFunc(b.health().Problems, func(p problem.Problem) bool {
+		return p.Kind == problem.Membership || p.Kind == problem.Startup || p.Severity == problem.Notice
+	})
 }

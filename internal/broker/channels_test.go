@@ -19,6 +19,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
 )
@@ -90,6 +91,31 @@ func TestReload(t *testing.T) {
 		f.wantTranscript(f.dial(f.clientTLS("c")), "0 0", versions, 3*channels.StoresInterval, versions)
 		f.wantTranscript(f.dial(f.clientTLS("c")), "0", versions)
 		f.wantText("1", strings.Count(f.logged(), "cannot reload the TLS certificates; keeping the previous ones"))
+	})
+}
+
+// A certificate that is not in use or has expired is a problem for as long as that lasts.
+func TestCertificateProblems(t *testing.T) {
+	runSecured(t, func(f *securedCluster) {
+		valid := func(d time.Duration) []byte {
+			return f.issue(certs.Leaf{Name: "node", Hosts: []string{"n1"}, NotAfter: time.Now().Add(d)})
+		}
+		replace := func(store []byte, want string) {
+			t.Helper()
+			f.files.Store("node", store)
+			time.Sleep(3 * channels.StoresInterval)
+			h := f.Node(1).Broker().(*Broker).health()
+			got := strings.Join(problem.Lines(h.Problems, problem.Warning), "\n")
+			if !h.Ready() || !strings.Contains(got, want) || want == "" && got != "" {
+				t.Errorf("got %+v, want a ready node with the warning %q", h, want)
+			}
+		}
+		f.files.Store("node", valid(time.Hour))
+		f.start("SSL")
+		replace([]byte("broken"), "listener L keeps its previous TLS certificates")
+		replace(valid(time.Hour), "")
+		replace(valid(2*channels.StoresInterval), "the TLS certificate of listener L expired")
+		replace(valid(time.Hour), "")
 	})
 }
 

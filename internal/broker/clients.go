@@ -2,17 +2,16 @@ package broker
 
 import (
 	"context"
-	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/broker/budget"
 	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
-	"github.com/gregor-kafka/gregor/internal/broker/problems"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -75,12 +74,7 @@ func (b *Broker) newAPI() *api.Server {
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest,
 		EndOffsets:   b.links.NewEndOffsets("share"),
 		NodeProblems: b.recovery.Agent.NodeProblems,
-		StorageProblems: func() []string {
-			return slices.Concat(
-				problems.Storage(b.logs, b.disks, b.quorum), problems.OfflineReplicas(b.replicas), b.disks.SlowProblems(), b.rewind.Problems(),
-				b.tier.Problems(), problems.SetAside(b.logs), problems.Unrepaired(b.logs, b.replicas), b.quorum.SplitProblems(),
-			)
-		},
+		Problems:     func() []problem.Problem { return b.health().Problems }, Service: b.service,
 		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),
 
 		Health:   b.describeHealth,

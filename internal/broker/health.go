@@ -5,43 +5,93 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/api"
+	"github.com/gregor-kafka/gregor/internal/broker/lifecycle"
 	"github.com/gregor-kafka/gregor/internal/broker/problems"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
-// health reports whether this node can do its work and, if not, the causes and remedies. It never waits for a disk or
-// for another node. The state determines which fields of the Broker are set and may be read.
+// health returns the state of this node and its problems. It is the only place that collects and classifies them, for
+// /health, the metrics, the commands and the console. It never waits for a disk or for another node. The state determines
+// which fields of the Broker are set and may be read.
 func (b *Broker) health() web.Health {
 	h := web.Health{State: web.State(b.state.Load())}
 	if err := b.frozen.Load(); err != nil {
-		h.Reasons = append(h.Reasons, fmt.Sprintf("metadata is frozen because a committed change cannot be applied: %v", *err))
+		h.Add(problem.Error, problem.Metadata, problems.Frozen(*err))
 	}
 	switch h.State {
 	case web.Starting:
-		h.Reasons = slices.Concat(h.Reasons, b.recovery.Member().KafkaVoterProblems(), b.historyProblems())
-		if why := b.recovery.Stopped(); why != "" {
-			h.Reasons = append(h.Reasons, why)
-		} else if b.mode.Clustered() {
-			h.Reasons = append(h.Reasons, "joining the cluster, which needs a majority of the controllers to be running and reachable")
-		}
+		b.addStartupProblems(&h)
 	case web.Recovery:
-		h.Reasons = slices.Concat(h.Reasons, []string{problems.Loading(b.logs.Progress())}, problems.Storage(b.logs, b.disks, b.quorum))
+		h.Add(problem.Error, problem.Startup, problems.Loading(b.logs.Progress()))
+		h.Add(problem.Error, problem.Disk, problems.Storage(b.logs, b.disks, b.quorum)...)
 	case web.Running:
-		h.Reasons = slices.Concat(h.Reasons, problems.Storage(b.logs, b.disks, b.quorum), problems.OfflineReplicas(b.replicas), b.clusterProblems())
-		h.Warnings = slices.Concat(b.disks.SlowProblems(), b.rewind.Problems(), b.tier.Problems(), problems.SetAside(b.logs))
-		b.addHistoryProblems(&h)
+		b.addRunningProblems(&h)
 	case web.ShuttingDown:
-		h.Reasons = append(h.Reasons, problems.Storage(b.logs, b.disks, b.quorum)...)
+		h.Add(problem.Error, problem.Disk, problems.Storage(b.logs, b.disks, b.quorum)...)
 	}
 	return h
 }
 
-func (b *Broker) clusterProblems() []string {
-	if problem := b.standing().Problem; problem != "" {
-		return append([]string{problem}, b.recovery.Member().KafkaVoterProblems()...)
+func (b *Broker) addStartupProblems(h *web.Health) {
+	h.Add(problem.Error, problem.Membership, b.recovery.Member().KafkaVoterProblems()...)
+	h.Add(problem.Error, problem.OtherCluster, b.historyProblems()...)
+	if why := b.recovery.Stopped(); why != nil {
+		h.Add(problem.Error, problem.Metadata, *why)
+	} else if b.mode.Clustered() {
+		h.Add(problem.Error, problem.Startup, problem.New("joining the cluster", lifecycle.QuorumRemedy))
 	}
-	return nil
 }
+
+func (b *Broker) addRunningProblems(h *web.Health) {
+	h.Add(problem.Error, problem.Disk, problems.Storage(b.logs, b.disks, b.quorum)...)
+	h.Add(problem.Error, problem.OfflineReplicas, problems.OfflineReplicas(b.replicas)...)
+	standing := b.standing()
+	if standing.Problems != nil {
+		h.Add(problem.Error, problem.Membership, slices.Concat(standing.Problems, b.recovery.Member().KafkaVoterProblems())...)
+	}
+	if h.Ready() { // another node's volume must not take this node out of service
+		h.Add(problem.Notice, problem.OtherCluster, b.historyProblems()...)
+	} else {
+		h.Add(problem.Error, problem.OtherCluster, b.historyProblems()...)
+	}
+	h.Add(problem.Warning, problem.Disk, b.disks.SlowProblems()...)
+	h.Add(problem.Warning, problem.Metadata, b.rewind.Problems()...)
+	h.Add(problem.Warning, problem.TieredStorage, b.tier.Problems()...)
+	h.Add(problem.Warning, problem.SetAside, problems.SetAside(b.logs, b.replicas == nil)...)
+	h.Add(problem.Warning, problem.OtherCluster, b.quorum.SplitProblems()...)
+	h.Add(problem.Warning, problem.Security, b.channels.Problems()...)
+	if b.missesChanges(standing) && h.Ready() { // otherwise the cause is already listed
+		h.Add(problem.Warning, problem.Membership, problem.New("this node's metadata may be outdated, because it has lost contact with the active controller",
+			lifecycle.QuorumRemedy))
+	}
+	if b.replicas != nil {
+		led := problems.Leaderships{Logs: b.logs, Replicas: b.replicas}
+		h.Add(problem.Warning, problem.CorruptData, led.Unrepaired()...)
+		h.Add(problem.Warning, problem.Replication, led.Uncommitted()...)
+	}
+}
+
+// missesChanges reports whether the cluster may have changed without this node's knowledge. Metadata that has gone back is
+// not current either, but all nodes agree on it.
+func (b *Broker) missesChanges(s lifecycle.Standing) bool {
+	return !s.Current && !b.rewind.MetadataOutdated()
+}
+
+// service implements api.Deps.Service.
+func (b *Broker) service() api.Service {
+	led := &problems.Leaderships{Logs: b.logs, Replicas: b.replicas, Disks: b.disks, RemoteReads: b.tier.ReadHealth()}
+	s := api.Service{Obstacle: led.Obstacle}
+	if standing := b.standing(); standing.Problems != nil {
+		s.Doubt = standing.Problems[0].Cause
+	} else if b.missesChanges(standing) {
+		s.Doubt = "its metadata is not current"
+	}
+	return s
+}
+
+const waitRemedy = "if this lasts, run gregor cluster health"
 
 // healthInSync is like health, but also requires that every replica on this broker is in its partition's ISR.
 func (b *Broker) healthInSync() web.Health {
@@ -51,7 +101,8 @@ func (b *Broker) healthInSync() web.Health {
 	}
 	img := b.quorum.Image()
 	if n := img.ReplicaCounts(b.NodeID()); n.OutOfSync > 0 {
-		h.Reasons = append(h.Reasons, fmt.Sprintf("replicas that are not in sync: %d of %d, the first is %v", n.OutOfSync, n.Replicas, problems.FirstOutOfSync(img, b.NodeID())))
+		cause := fmt.Sprintf("replicas that are not in sync: %d of %d, the first is %v", n.OutOfSync, n.Replicas, problems.FirstOutOfSync(img, b.NodeID()))
+		h.Add(problem.Error, problem.Replication, problem.New(cause, waitRemedy))
 	}
 	return h
 }
@@ -67,10 +118,10 @@ func (b *Broker) rejoinedCheck() func() web.Health {
 			return h
 		}
 		if n := problems.CatchingUp(b.quorum.Image(), b.NodeID()); n > 0 {
-			h.Reasons = append(h.Reasons, fmt.Sprintf("replicas that are still catching up: %d", n))
+			h.Add(problem.Error, problem.Replication, problem.New(fmt.Sprintf("replicas that are still catching up: %d", n), waitRemedy))
 		}
 		if b.member != nil && b.member.WantsVote() {
-			h.Reasons = append(h.Reasons, "this controller is not a voter yet")
+			h.Add(problem.Error, problem.Membership, problem.New("this controller is not a voter yet", waitRemedy))
 		}
 		if h.Ready() {
 			rejoined.Store(true)
@@ -86,5 +137,5 @@ func (b *Broker) describeHealth(inSync bool) (state string, reasons []string) {
 		check = b.healthInSync
 	}
 	h := check()
-	return h.State.String(), h.Reasons
+	return h.State.String(), h.Reasons()
 }

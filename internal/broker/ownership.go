@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -25,7 +26,7 @@ func (b *Broker) completeRecovery(ctx context.Context, c *config.Broker) error {
 	return b.recovery.Complete(ctx, quorumrecovery.Startup{
 		Logs: b.logs, Dirs: b.dirs, Quorum: b.Quorum,
 		Reread:   func(found logdir.Inspection) error { return b.checkOwnership(c, found) },
-		Announce: func(problems func() []string) { b.announce(c, problems) },
+		Announce: func(problems func() []problem.Problem) { b.announce(c, problems) },
 	})
 }
 

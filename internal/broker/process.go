@@ -57,8 +57,9 @@ func (b *Broker) mountConsole(c *config.Broker) error {
 // A Status is the health of a node together with the progress of its startup.
 type Status struct {
 	web.Health
-	Work          int64 // grows while log loading makes progress
-	WaitsForPeers bool  // the startup depends on other nodes, so a restart would not speed it up
+	Progress      []string // further details of the startup
+	Work          int64    // grows while log loading makes progress
+	WaitsForPeers bool     // the startup depends on other nodes, so a restart would not speed it up
 }
 
 func (b *Broker) status() Status {
@@ -74,9 +75,9 @@ func (b *Broker) status() Status {
 			recovered += d.BytesDone
 		}
 		if s.WaitsForPeers = p.Done && b.mode.Clustered(); s.WaitsForPeers {
-			s.Reasons = append(s.Reasons, "waiting for the active controller to unfence this broker")
+			s.Progress = append(s.Progress, "waiting for the active controller to unfence this broker")
 		} else if recovered > 0 {
-			s.Reasons = append(s.Reasons, fmt.Sprintf("%s verified after an unclean shutdown", human.Bytes(recovered)))
+			s.Progress = append(s.Progress, fmt.Sprintf("%s verified after an unclean shutdown", human.Bytes(recovered)))
 		}
 	}
 	return s

@@ -203,7 +203,6 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 
 // runAsController is the last startup step of a dedicated controller, which has no partitions and no clients.
 func (b *Broker) runAsController(context.Context, *config.Broker) error {
-	b.announce(b.settings.Now(), b.controllerProblems)
 	b.listeners = b.member.Sockets
 	b.startLimiter(b.member.Server)
 	caughtUp := false
@@ -223,5 +222,6 @@ func (b *Broker) runAsController(context.Context, *config.Broker) error {
 	b.web.Collect(web.Requests(b.member.API()))
 	b.collectQuorum()
 	b.setState(web.Running)
+	b.announce(b.settings.Now(), b.controllerProblems)
 	return nil
 }

@@ -68,7 +68,7 @@ func (c storeCluster) awaitUploaded(n int) {
 }
 
 // awaitBody waits until a node responds to a GET request with status 200 and a body that contains text.
-func (c storeCluster) awaitBody(node int, path, text string) {
+func (c *testCluster) awaitBody(node int, path, text string) {
 	c.Helper()
 	c.Poll(time.Second, 2*time.Minute, func() error {
 		if status, body := c.Get(node, path); status != http.StatusOK || !strings.Contains(body, text) {

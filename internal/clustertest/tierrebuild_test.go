@@ -295,7 +295,7 @@ func BenchmarkTierRebuild(b *testing.B) {
 		" log.initial.task.delay.ms=0 log.retention.check.interval.ms=1000 "+catalogMayBeLost, 1, 2, 3)
 	storeCluster{testCluster: c}.createTiered(1)
 	c.produce("t", make([]string, b.N)...)
-	storeCluster{testCluster: c}.awaitBody(1, "/tier?topic=t", fmt.Sprint(`"localStart": `, b.N))
+	c.awaitBody(1, "/tier?topic=t", fmt.Sprint(`"localStart": `, b.N))
 
 	// Segments of one record each replace the uploaded ones.
 	storage, err := remote.New(folder, remote.Options{ChunkSize: 1 << 20})

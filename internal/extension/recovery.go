@@ -1,5 +1,7 @@
 package extension
 
+import "github.com/gregor-kafka/gregor/internal/problem"
+
 // What nodes exchange to detect that the quorum has lost metadata, and to rebuild it.
 const (
 	AncestryTag         = 10_400
@@ -15,6 +17,8 @@ type NodeProblem struct {
 	Node    int32  `json:"node"`
 	Address string `json:"address"`
 	Text    string `json:"text"`
+
+	Detail *problem.Problem `json:"detail,omitempty"` // nil if the node or the controller runs an earlier release
 }
 
 // StoppedProblem starts the text of a node that is ahead of the quorum.

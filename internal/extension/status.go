@@ -7,6 +7,8 @@ const (
 	GroupViewTag       = 10_001
 	HistoryTag         = 10_010
 	LogViewTag         = 10_011
+	ProblemsTag        = 10_012
+	ServiceTag         = 10_013
 )
 
 var _ = declare(
@@ -18,7 +20,17 @@ var _ = declare(
 	Entry{
 		Kind: TaggedField, In: "DescribeLogDirs", Number: StorageProblemsTag, Permission: describeCluster,
 		Codec:   "response: text, with one line per problem",
-		Purpose: "the problems of a broker's disks and replicas, for `gregor cluster health`",
+		Purpose: "a broker's problems, for `gregor cluster health` of earlier releases",
+	},
+	Entry{
+		Kind: TaggedField, In: "DescribeLogDirs", Number: ProblemsTag, Permission: describeCluster,
+		Codec:   "response: JSON (a list of `problem.Problem`)",
+		Purpose: "a broker's problems, for `gregor cluster health` and the console",
+	},
+	Entry{
+		Kind: TaggedField, In: "ListOffsets", Number: ServiceTag, Permission: "Describe on the topic",
+		Codec:   "request: empty; response: text, why the broker's metadata may be outdated; partition of the response: text, why reads or writes fail",
+		Purpose: "the status of partitions",
 	},
 	Entry{
 		Kind: TaggedField, In: "DescribeCluster", Number: GroupViewTag, Permission: clusterAction,

@@ -175,7 +175,7 @@ func (s *Supervisor) state(interrupted bool) (now serviceState, closed bool) {
 		now.work += node.Work
 		now.waitsForPeers = now.waitsForPeers || node.WaitsForPeers
 		now.stopping = now.stopping || node.State == web.ShuttingDown
-		for _, reason := range node.Reasons {
+		for _, reason := range slices.Concat(node.Reasons(), node.Progress) {
 			if !slices.Contains(reasons, reason) {
 				reasons = append(reasons, reason)
 			}

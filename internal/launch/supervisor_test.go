@@ -14,6 +14,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/gregor-kafka/gregor/internal/broker"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -71,7 +72,7 @@ func (f *fakeService) after(change func(), want ...string) {
 }
 
 func statusOf(state web.State, work int64, waits bool, reasons ...string) broker.Status {
-	return broker.Status{Health: web.Health{State: state, Reasons: reasons}, Work: work, WaitsForPeers: waits}
+	return broker.Status{Health: web.Health{State: state}, Progress: reasons, Work: work, WaitsForPeers: waits}
 }
 
 func TestSupervisorFollowsLifecycle(t *testing.T) {
@@ -87,8 +88,8 @@ func TestSupervisorFollowsLifecycle(t *testing.T) {
 		f.after(func() {}) // a recovery without progress runs into the timeout
 		f.after(func() { f.status, f.full = statusOf(web.Running, 0, false), true; f.Ready() })
 		f.after(func() { f.full = false }, "READY=1", "STATUS=ready")
-		f.after(func() { f.status.Reasons = []string{"a\nMAINPID=1"} }, `STATUS=running, but not ready: a\nMAINPID=1`)
-		f.after(func() { f.status.Reasons = nil; interrupt() }, "STOPPING=1", "EXTEND_TIMEOUT_USEC=30000000", "STATUS=shutting down")
+		f.after(func() { f.status.Add(problem.Error, problem.Disk, problem.New("a\nMAINPID=1", "b")) }, `STATUS=running, but not ready: a\nMAINPID=1; b`)
+		f.after(func() { f.status.Problems = nil; interrupt() }, "STOPPING=1", "EXTEND_TIMEOUT_USEC=30000000", "STATUS=shutting down")
 		f.after(func() {})
 		f.Close(errors.New("x" + strings.Repeat("é", 4000)))
 		if !strings.HasPrefix(f.received, "STATUS=failed: xé") || len(f.received) > 1100 || !utf8.ValidString(f.received) {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 )
@@ -18,9 +19,9 @@ import (
 // not enough, because such controllers can be a majority among themselves. A controller that has once followed a leader
 // is not held back again until it restarts, so no other node can stop a running cluster.
 type admission struct {
-	started atomic.Bool              // raft is running
-	seen    atomic.Pointer[sighting] // nil unless the controller is held back
-	split   atomic.Pointer[string]   // see SplitProblems
+	started atomic.Bool                     // raft is running
+	seen    atomic.Pointer[sighting]        // nil unless the controller is held back
+	split   atomic.Pointer[problem.Problem] // see SplitProblems
 
 	// These fields belong to Admit, and then to watchNeighbors.
 	watch  bool
@@ -129,15 +130,15 @@ func (q *Quorum) heldBack() error {
 	case s == nil || q.hasFollowed():
 		return nil
 	case !formed:
-		return fmt.Errorf("this controller has no metadata, and has seen an existing cluster at %s, so it does not form a new one; "+
-			`start that cluster's voters, or see "Lost quorum" in docs/recovery.md; to abandon that cluster, stop this node and delete %s`, s.Address, q.sightingPath())
+		return problem.New(fmt.Sprintf("this controller has no metadata, and has seen an existing cluster at %s, so it does not form a new one", s.Address),
+			`start that cluster's voters, or see "Lost quorum" in docs/recovery.md; to abandon that cluster, stop this node and delete `+q.sightingPath()).Err()
 	case s.Foreign:
-		return fmt.Errorf("the volume %s belongs to another cluster than the one that was running at %s (%v), although the cluster IDs are equal; %s",
-			q.opts.Dir, s.Address, s.Claim.History, foreignRemedy)
+		return problem.New(fmt.Sprintf("the volume %s belongs to another cluster than the one that was running at %s (%v), although the cluster IDs are equal",
+			q.opts.Dir, s.Address, s.Claim.History), foreignRemedy).Err()
 	}
-	return fmt.Errorf("the metadata log in %s is outdated: the controller at %s has committed up to offset %d in epoch %d; "+
-		`this node waits for a leader that has that metadata; see "Outdated or copied controller" in docs/recovery.md`,
-		q.opts.Dir, s.Address, s.Claim.Committed.Offset, s.Claim.Committed.Epoch)
+	cause := fmt.Sprintf("the metadata log in %s is outdated: the controller at %s has committed up to offset %d in epoch %d; "+
+		"this node waits for a leader that has that metadata", q.opts.Dir, s.Address, s.Claim.Committed.Offset, s.Claim.Committed.Epoch)
+	return problem.New(cause, `see "Outdated or copied controller" in docs/recovery.md`).Err()
 }
 
 // startAdmission records that raft is running, and continues the work of Admit in the background.
@@ -171,23 +172,23 @@ func (q *Quorum) watchNeighbors() {
 // findSplit looks for another cluster that has a leader at the controllers' addresses. Both get one if they start while
 // they cannot reach each other, or are recovered separately.
 func (q *Quorum) findSplit() {
-	var split *string
+	var split *problem.Problem
 	for _, n := range q.neighbors(q.link.life, q.neighborAddresses()) {
 		if q.checkHistory(Identity{NodeID: n.node}, n.facts) != nil && n.facts.HasLeader {
-			split = new(fmt.Sprintf("two clusters are running with the same cluster ID: the controller at %s belongs to the other one; %s", n.address, foreignRemedy))
+			split = new(problem.New(fmt.Sprintf("two clusters are running with the same cluster ID: the controller at %s belongs to the other one", n.address), foreignRemedy))
 		} else if n.facts != nil && n.facts.Claim.ClusterID == q.opts.ClusterID && q.branch().separateFrom(n.facts.Branch) {
-			split = new(fmt.Sprintf("two clusters are running since a takeover or recovery: the controller at %s belongs to the other one; "+
-				"run gregor cluster recover, and choose one with --from", n.address))
+			split = new(problem.New(fmt.Sprintf("two clusters are running since a takeover or recovery: the controller at %s belongs to the other one", n.address),
+				"run gregor cluster recover, and choose one with --from"))
 		}
 	}
 	q.admission.split.Store(split)
 }
 
 // SplitProblems describes another cluster that has a leader at the address of one of this cluster's controllers.
-func (q *Quorum) SplitProblems() []string {
+func (q *Quorum) SplitProblems() []problem.Problem {
 	split := q.admission.split.Load()
 	if split == nil {
 		return nil
 	}
-	return []string{*split}
+	return []problem.Problem{*split}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -157,15 +158,15 @@ const foreignRemedy = `give the node that has the wrong volume its own volume or
 
 // HistoryProblems says why this controller is held back, or else which foreign node this node has recently rejected. It
 // may be called before Start, and never waits.
-func (q *Quorum) HistoryProblems() []string {
-	if err := q.heldBack(); err != nil {
-		return []string{err.Error()}
+func (q *Quorum) HistoryProblems() []problem.Problem {
+	if held, ok := errors.AsType[*problem.Failure](q.heldBack()); ok {
+		return []problem.Problem{held.Problem}
 	}
 	c := q.history.conflict.Load()
 	if c == nil || time.Since(c.at) > conflictLifetime {
 		return nil
 	}
-	return []string{c.err.Error() + "; " + foreignRemedy}
+	return []problem.Problem{problem.New(c.err.Error(), foreignRemedy)}
 }
 
 // Recheck returns a connection between voters that fails if this node, which has no history ID yet, later receives

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -55,11 +55,11 @@ func (r *lossReport) add(p *partition, found time.Time, detail string) {
 	}
 }
 
-// lines returns the health line, or nil. remedy ends where the command that accepts the loss follows.
-func (r *lossReport) lines(summary, remedy string, kind lossKind) []string {
+// problems returns the one problem of the report, or nil. remedy ends where the command that accepts the loss follows.
+func (r *lossReport) problems(summary, remedy string, kind lossKind) []problem.Problem {
 	if r.first == nil {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s: %s; %s `gregor configs set cluster %s=%s%d`%s",
-		summary, r.detail, remedy, AcceptKey, kind.prefix(r.first.id.TopicID), r.found.UnixMilli(), extension.AffectedPartitions(r.names))}
+	remedy = fmt.Sprintf("%s `gregor configs set cluster %s=%s%d`", remedy, AcceptKey, kind.prefix(r.first.id.TopicID), r.found.UnixMilli())
+	return []problem.Problem{problem.New(summary+": "+r.detail, remedy).Affecting(r.names)}
 }

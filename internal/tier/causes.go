@@ -1,13 +1,17 @@
 package tier
 
-import "slices"
+import (
+	"slices"
 
-// A cause returns health lines for one reason why tiered storage does not work, or nil. It must not wait for a disk or for
-// the store. "gregor tier status" shows the start of a line of the form "tiered storage SUMMARY: DETAILS" as the status
+	"github.com/gregor-kafka/gregor/internal/problem"
+)
+
+// A cause returns the problems for one reason why tiered storage does not work, or nil. It must not wait for a disk or for
+// the store. "gregor tier status" shows the start of a cause of the form "tiered storage SUMMARY: DETAILS" as the status
 // of the partitions that the broker leads.
-type cause func(m *Manager, partitions []*partition) []string
+type cause func(m *Manager, partitions []*partition) []problem.Problem
 
-// causes returns the causes in the order of their lines.
+// causes returns the causes in the order of their problems.
 func causes() []cause {
 	return []cause{
 		(*Manager).waitingProblems,
@@ -21,12 +25,12 @@ func causes() []cause {
 }
 
 // disagreements returns the problems that stop uploads, deletions or a leader although the store may work.
-func (m *Manager) disagreements(partitions []*partition) []string {
+func (m *Manager) disagreements(partitions []*partition) []problem.Problem {
 	return slices.Concat(m.waitingProblems(partitions), m.gapProblems(partitions), m.gateProblems(partitions), m.confirmationProblems(partitions))
 }
 
 // Problems describes what keeps tiered storage from working. It never waits for a disk or for the store.
-func (m *Manager) Problems() (list []string) {
+func (m *Manager) Problems() (list []problem.Problem) {
 	partitions := m.sorted()
 	for _, problems := range causes() {
 		list = append(list, problems(m, partitions)...)

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
@@ -111,7 +112,7 @@ func segmentAt(view *catalog.View, h catalog.History, offset int64) (remote.Segm
 	return remote.Segment{}, false
 }
 
-func (m *Manager) confirmationProblems(partitions []*partition) []string {
+func (m *Manager) confirmationProblems(partitions []*partition) []problem.Problem {
 	n, first := 0, ""
 	for _, p := range partitions {
 		err := p.confirmed.update(m.o.Gate.Place(), nil).err
@@ -126,6 +127,7 @@ func (m *Manager) confirmationProblems(partitions []*partition) []string {
 	if n == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("tiered storage has unreadable uploads: this broker keeps its local copies of them; partitions: %d, the first is %s; "+
-		"give all brokers the same tier and key pairs, and put the objects back or delete those records", n, first)}
+	return []problem.Problem{problem.New(
+		fmt.Sprintf("tiered storage has unreadable uploads: this broker keeps its local copies of them; partitions: %d, the first is %s", n, first),
+		"give all brokers the same tier and key pairs, and put the objects back or delete those records")}
 }

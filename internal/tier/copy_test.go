@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -98,7 +99,7 @@ func TestStoreFailureLosesNothing(t *testing.T) {
 				w.store.SetFault(fault)
 				n.write(0, 10, 10)
 				pass(time.Minute)
-				w.wantText("problems", strings.Join(n.Problems(), "\n"), "object store s3://b/own/ has been failing")
+				w.wantText("problems", strings.Join(problem.Lines(n.Problems()), "\n"), "object store s3://b/own/ has been failing")
 				w.wantText("upload", n.status().Upload, "waiting for the object store")
 				pass(time.Hour)
 				n.dropLocal()
@@ -112,7 +113,7 @@ func TestStoreFailureLosesNothing(t *testing.T) {
 				n.wantOffsets(0, 10, 29)
 				pass(round)
 				w.wantSegments("0-9 10-19 20-29")
-				w.want("problems", n.Problems(), []string{})
+				w.want("problems", n.Problems(), "[]")
 				w.want("last error", n.status().LastError, "")
 			})
 		})
@@ -127,10 +128,10 @@ func TestSlowStoreIsReported(t *testing.T) {
 			n.write(0, 1)
 			pass(time.Minute)
 		}
-		w.wantText("problems", strings.Join(n.Problems(), "\n"), "written faster than they are uploaded: 1, the first is t-0")
+		w.wantText("problems", strings.Join(problem.Lines(n.Problems()), "\n"), "written faster than they are uploaded: 1, the first is t-0")
 		w.store.Heal()
 		pass(2 * time.Minute)
-		w.want("problems", n.Problems(), []string{})
+		w.want("problems", n.Problems(), "[]")
 	})
 }
 
@@ -141,7 +142,7 @@ func TestPartitionFailureIsReported(t *testing.T) {
 		w.failOn(storetest.Put, ".indexes", storetest.Fault{Err: storetest.ErrExpired})
 		n.write(0, 10)
 		pass(time.Minute)
-		w.wantText("problems", strings.Join(n.Problems(), "\n"), "the first is t-0, which has failed to upload for 1m")
+		w.wantText("problems", strings.Join(problem.Lines(n.Problems()), "\n"), "the first is t-0, which has failed to upload for 1m")
 		w.wantText("last error", n.status().LastError, "ExpiredToken")
 		w.want("objects of failed uploads", w.store.Keys("own/t-"), []string{})
 		w.store.Heal()
@@ -223,6 +224,6 @@ func TestCustomMetadataLimitStopsCopying(t *testing.T) {
 		pass(grace + 2*round)
 		w.wantSegments("")
 		w.want("attempts", n.Stats().Total.CopyRequests.Load(), 1)
-		w.wantText("problems", strings.Join(n.Problems(), "\n"), "remote.log.metadata.custom.metadata.max.bytes")
+		w.wantText("problems", strings.Join(problem.Lines(n.Problems()), "\n"), "remote.log.metadata.custom.metadata.max.bytes")
 	})
 }

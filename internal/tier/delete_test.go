@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -113,7 +114,7 @@ func TestUndeletableObjectKeepsNoOthers(t *testing.T) {
 		n.configure(retainBatches(0))
 		pass(time.Minute)
 		w.wantSegments("0-9!")
-		w.wantText("problems", strings.Join(n.Problems(), "\n"), "failed to delete remote segments")
+		w.wantText("problems", strings.Join(problem.Lines(n.Problems()), "\n"), "failed to delete remote segments")
 	})
 }
 
@@ -216,7 +217,7 @@ func TestUnknownTopicIsNotDeleted(t *testing.T) {
 		w.deleteTopic()
 		pass(3 * grace)
 		w.wantSegments("0-9 10-19 20-29")
-		w.wantText("problems", strings.Join(n.Problems(), "\n"), "does not record its deletion")
+		w.wantText("problems", strings.Join(problem.Lines(n.Problems()), "\n"), "does not record its deletion")
 		w.want("segments", n.Status("").Deletions[0].Segments, 3)
 		n.acceptLoss()
 		w.wantSegments("")

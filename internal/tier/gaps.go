@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
@@ -160,7 +161,7 @@ func epochsWithin(epochs []checkpoint.EpochEntry, first, last int64) (part []che
 }
 
 // gapProblems reports the gaps that do not close by themselves.
-func (m *Manager) gapProblems(partitions []*partition) []string {
+func (m *Manager) gapProblems(partitions []*partition) []problem.Problem {
 	var r lossReport
 	for _, p := range partitions {
 		s := p.progress()
@@ -174,7 +175,7 @@ func (m *Manager) gapProblems(partitions []*partition) []string {
 		}
 		r.add(p, s.mismatch.found, detail)
 	}
-	return r.lines("tiered storage has a gap", "consumers wait at the gap, and deletion is frozen in both tiers; run `gregor tier rebuild`; "+
+	return r.problems("tiered storage has a gap", "consumers wait at the gap, and deletion is frozen in both tiers; run `gregor tier rebuild`; "+
 		"if the bucket lacks the offsets too, give them up with", lossOfGaps)
 }
 
@@ -188,18 +189,21 @@ func (p *partition) keepsRemoteRecords(img *metadata.Image) bool {
 }
 
 // untieredProblems names the first topic whose remote segments are kept although it is not tiered.
-func (m *Manager) untieredProblems(partitions []*partition) []string {
+func (m *Manager) untieredProblems(partitions []*partition) []problem.Problem {
 	img := m.o.Cluster.Image()
 	for _, p := range partitions {
 		if p.keepsRemoteRecords(img) {
-			return []string{fmt.Sprintf("topic %s has remote records, but its tiering config is lost, so uploads and retention have stopped; run "+
-				"`gregor configs set topic %[1]s remote.storage.enable=true retention.ms=-1 retention.bytes=-1` and then set the retention that it had, "+
-				"or delete the remote records with remote.log.delete.on.disable=true", p.id.Topic)}
+			return []problem.Problem{problem.New(
+				fmt.Sprintf("topic %s has remote records, but its tiering config is lost, so uploads and retention have stopped", p.id.Topic),
+				fmt.Sprintf("run `gregor configs set topic %s remote.storage.enable=true retention.ms=-1 retention.bytes=-1` and then set the retention that it had, "+
+					"or delete the remote records with remote.log.delete.on.disable=true", p.id.Topic))}
 		}
 		if p.progress().mismatch.untiered {
-			return []string{fmt.Sprintf("topic %s has remote segments, but neither remote.storage.enable=true nor remote.log.delete.on.disable=true; "+
-				"the objects are kept in case metadata was lost; delete them with `gregor configs set topic %[1]s remote.log.delete.on.disable=true`, "+
-				`or see "Lost tiering config" in docs/tier-recovery.md before you switch tiering on`, p.id.Topic)}
+			return []problem.Problem{problem.New(
+				fmt.Sprintf("topic %s has remote segments, but neither remote.storage.enable=true nor remote.log.delete.on.disable=true; "+
+					"the objects are kept in case metadata was lost", p.id.Topic),
+				fmt.Sprintf("delete them with `gregor configs set topic %s remote.log.delete.on.disable=true`, "+
+					`or see "Lost tiering config" in docs/tier-recovery.md before you switch tiering on`, p.id.Topic))}
 		}
 	}
 	return nil

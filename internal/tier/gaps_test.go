@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -15,9 +16,9 @@ import (
 // acceptLoss does what the node's problems offer.
 func (n *node) acceptLoss() {
 	n.Helper()
-	offer := regexp.MustCompile(AcceptKey + "=([^`]+)").FindStringSubmatch(strings.Join(n.Problems(), "\n"))
+	offer := regexp.MustCompile(AcceptKey + "=([^`]+)").FindStringSubmatch(strings.Join(problem.Lines(n.Problems()), "\n"))
 	if offer == nil {
-		n.Fatalf("got the problems %q, want one that can be accepted", n.Problems())
+		n.Fatalf("got the problems %v, want one that can be accepted", n.Problems())
 	}
 	n.settings.AcceptedLosses = offer[1:]
 	n.Reconfigure(n.settings)
@@ -43,7 +44,7 @@ func (n *node) forget(start int64) (lost remote.Segment) {
 
 func (n *node) wantProblem(text string) {
 	n.Helper()
-	n.wantText("problems", strings.Join(n.Problems(), "\n"), text)
+	n.wantText("problems", strings.Join(problem.Lines(n.Problems()), "\n"), text)
 }
 
 func TestGapFreezesDeletion(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 )
@@ -17,7 +18,7 @@ type Gate interface {
 	Place() int
 	Uploaded(remote.Segment)
 	Hurry()
-	Problems() []string
+	Problems() []problem.Problem
 }
 
 // GateOpened implements owner.Listener. It resumes the jobs that the Gate has stopped.
@@ -31,4 +32,4 @@ func (m *Manager) GateOpened() {
 // StoreFailed implements owner.Listener.
 func (m *Manager) StoreFailed() { m.monitor.suspect() }
 
-func (m *Manager) gateProblems([]*partition) []string { return m.o.Gate.Problems() }
+func (m *Manager) gateProblems([]*partition) []problem.Problem { return m.o.Gate.Problems() }

@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -181,7 +182,7 @@ func (openGate) CheckDeletion(context.Context) error { return nil }
 func (openGate) Place() int                          { return 0 }
 func (openGate) Uploaded(remote.Segment)             {}
 func (openGate) Hurry()                              {}
-func (openGate) Problems() []string                  { return nil }
+func (openGate) Problems() []problem.Problem         { return nil }
 
 func (n *node) stop() {
 	n.Manager.Close()

@@ -137,8 +137,8 @@ func (m *monitor) failure() (unwritable bool, _ error) {
 	return m.unwritable, m.err
 }
 
-// problem describes the store's failure, or returns "".
-func (m *monitor) problem() string {
+// describe returns the store's failure and its effect, or "".
+func (m *monitor) describe() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.err == nil {
@@ -148,7 +148,7 @@ func (m *monitor) problem() string {
 	if m.unwritable {
 		effect = "segments stay on the local disk until it recovers"
 	}
-	return fmt.Sprintf("object store %s has been failing for %s: %s; %s; check the store, the network and the credentials",
+	return fmt.Sprintf("object store %s has been failing for %s: %s; %s",
 		m.url, human.Duration(m.now().Sub(m.since)), oneLine(m.err), effect)
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -203,7 +204,7 @@ func (m *Manager) deleteOrphan(p *partition) error {
 }
 
 // orphanProblems reports the remote segments that are kept although their topic is not in the metadata.
-func (m *Manager) orphanProblems(partitions []*partition) []string {
+func (m *Manager) orphanProblems(partitions []*partition) []problem.Problem {
 	var r lossReport
 	for _, p := range partitions {
 		t := p.tenure.Load()
@@ -212,5 +213,5 @@ func (m *Manager) orphanProblems(partitions []*partition) []string {
 		}
 		r.add(p, t.began, fmt.Sprintf("topic %s with ID %v is not in the metadata, which does not record its deletion", p.id.Topic, p.id.TopicID))
 	}
-	return r.lines("remote segments of an unknown topic are kept", "if metadata was lost, copy the topic with `gregor tier restore --to`; delete the objects with", lossOfTopic)
+	return r.problems("remote segments of an unknown topic are kept", "if metadata was lost, copy the topic with `gregor tier restore --to`; delete the objects with", lossOfTopic)
 }

@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -140,27 +140,28 @@ func lagging(list []*partition) (names []string, first string) {
 }
 
 // jobProblems describes a failing store, or else failing, stalled or lagging jobs.
-func (m *Manager) jobProblems(partitions []*partition) (list []string) {
-	if problem := m.monitor.problem(); problem != "" {
-		return []string{problem}
+func (m *Manager) jobProblems(partitions []*partition) (list []problem.Problem) {
+	if failure := m.monitor.describe(); failure != "" {
+		return []problem.Problem{problem.New(failure, "check the store, the network and the credentials")}
 	}
 	if names, first := m.failing(partitions); len(names) > 0 {
-		list = append(list, fmt.Sprintf("partitions whose tiering fails: %d, the first is %s; gregor explain TOPIC shows each%s",
-			len(names), first, extension.AffectedPartitions(names)))
+		cause := fmt.Sprintf("partitions whose tiering fails: %d, the first is %s", len(names), first)
+		list = append(list, problem.New(cause, "gregor explain TOPIC shows each").Affecting(names))
 	}
 	if n, oldest := m.o.Store.writes.stalled(); n > 0 {
-		list = append(list, fmt.Sprintf("tiered storage has stalled requests: %d; %s; check the store and the network", n, oldest))
+		list = append(list, problem.New(fmt.Sprintf("tiered storage has stalled requests: %d; %s", n, oldest), "check the store and the network"))
 	}
 	if names, first := lagging(partitions); len(names) > 0 {
-		list = append(list, fmt.Sprintf("partitions that are written faster than they are uploaded: %d, the first is %s; check the store's speed, "+
-			"remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size%s", len(names), first, extension.AffectedPartitions(names)))
+		cause := fmt.Sprintf("partitions that are written faster than they are uploaded: %d, the first is %s", len(names), first)
+		const remedy = "check the store's speed, remote.log.manager.copy.max.bytes.per.second and remote.log.manager.copier.thread.pool.size"
+		list = append(list, problem.New(cause, remedy).Affecting(names))
 	}
 	return list
 }
 
 // Status returns the state of the partitions of a topic, or of all topics if topicName is empty.
 func (m *Manager) Status(topicName string) Status {
-	s := Status{NodeID: m.o.NodeID, Store: m.o.URL, Problems: m.Problems(), Partitions: []PartitionStatus{}}
+	s := Status{NodeID: m.o.NodeID, Store: m.o.URL, Problems: problem.Lines(m.Problems()), Partitions: []PartitionStatus{}}
 	for _, p := range m.sorted() {
 		if topicName != "" && p.id.Topic != topicName {
 			continue

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -184,7 +185,7 @@ func (m *Manager) states() States {
 }
 
 // waitingProblems reports the leaders that serve no requests because they cannot find the end of the tier.
-func (m *Manager) waitingProblems(partitions []*partition) []string {
+func (m *Manager) waitingProblems(partitions []*partition) []problem.Problem {
 	var r lossReport
 	for _, p := range partitions {
 		t := p.tenure.Load()
@@ -200,6 +201,6 @@ func (m *Manager) waitingProblems(partitions []*partition) []string {
 		}
 		r.add(p, t.began, detail)
 	}
-	return r.lines("tiered storage delays a leader", "make the store and __remote_log_metadata available, "+
+	return r.problems("tiered storage delays a leader", "make the store and __remote_log_metadata available, "+
 		"or accept that offsets may be reused and producer state lost with", lossOfEnd)
 }

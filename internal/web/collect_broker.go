@@ -23,6 +23,7 @@ func Broker(clusterID string, nodeID int32, health func() Health) Collector {
 		w.Single(brokerState, int64(h.State))
 		w.Begin(ready)
 		w.Bool(h.Ready())
+		writeProblems(w, h.Problems)
 		w.Begin(brokerInfo)
 		w.Int(1, version, clusterID, strconv.Itoa(int(nodeID)))
 	}

@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 // A State is a stage in the lifecycle of a broker. The values are those of Kafka's BrokerState gauge.
@@ -34,15 +36,20 @@ func (s State) String() string {
 
 // Health is the state of a broker and its current problems.
 type Health struct {
-	State   State
-	Reasons []string // why the broker is not ready
-
-	// Warnings are problems that leave the broker ready, because sending its clients elsewhere would not help.
-	Warnings []string
+	State    State
+	Problems []problem.Problem
 }
 
-// Ready reports whether the broker is running and has no problems.
-func (h Health) Ready() bool { return h.State == Running && len(h.Reasons) == 0 }
+// Add classifies problems and appends them.
+func (h *Health) Add(severity problem.Severity, kind problem.Kind, list ...problem.Problem) {
+	h.Problems = append(h.Problems, problem.Classify(severity, kind, list...)...)
+}
+
+// Reasons says why the broker is not ready.
+func (h Health) Reasons() []string { return problem.Lines(h.Problems, problem.Error) }
+
+// Ready reports whether the broker is running and has no problem of severity Error.
+func (h Health) Ready() bool { return h.State == Running && len(h.Reasons()) == 0 }
 
 // A HealthResponse is the body of /health.
 type HealthResponse struct {
@@ -50,6 +57,8 @@ type HealthResponse struct {
 	State    string   `json:"state"`
 	Reasons  []string `json:"reasons,omitempty"`
 	Warnings []string `json:"warnings,omitempty"`
+
+	Problems []problem.Problem `json:"problems,omitempty"` // those of Reasons and Warnings, in a structured form
 }
 
 // The paths of the health checks.
@@ -90,7 +99,7 @@ func readiness(health func() Health) http.Handler {
 }
 
 func (h Health) response() HealthResponse {
-	return HealthResponse{h.Ready(), h.State.String(), h.Reasons, h.Warnings}
+	return HealthResponse{h.Ready(), h.State.String(), h.Reasons(), problem.Lines(h.Problems, problem.Warning, problem.Notice), h.Problems}
 }
 
 // Health requests one of the health checks. A node that is not ready is not an error.

@@ -15,6 +15,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"go.uber.org/goleak"
+
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -297,7 +299,7 @@ func TestConnectionLimit(t *testing.T) {
 }
 
 func TestHealth(t *testing.T) {
-	h := Health{State: Recovery, Reasons: []string{"loading logs"}}
+	h := Health{State: Recovery}
 	s := New(slog.New(slog.DiscardHandler), func() Health { return h }, 64)
 	t.Cleanup(func() { shutdown(t, s) })
 	c := serveTCP(t, s)
@@ -307,14 +309,22 @@ func TestHealth(t *testing.T) {
 		if err != nil || status != wantStatus {
 			t.Errorf("%s: got %d, %v, want %d", path, status, err, wantStatus)
 		}
-		if diff := cmp.Diff(want, string(text)); diff != "" {
+		if diff := cmp.Diff(strings.Join(strings.Fields(want), ""), strings.Join(strings.Fields(string(text)), "")); diff != "" {
 			t.Errorf("%s: -want +got\n%s", path, diff)
 		}
 	}
-	f("/health", 503, "{\n  \"ready\": false,\n  \"state\": \"recovery\",\n  \"reasons\": [\n    \"loading logs\"\n  ]\n}\n")
-	f("/health/live", 200, "{\n  \"ready\": false,\n  \"state\": \"recovery\",\n  \"reasons\": [\n    \"loading logs\"\n  ]\n}\n")
+	h.Add(problem.Error, problem.Startup, problem.New("loading logs", "wait"))
+	const loading = `{"ready": false, "state": "recovery", "reasons": ["loading logs; wait"],
+		"problems": [{"kind": "startup", "severity": "error", "cause": "loading logs", "remedy": "wait"}]}`
+	f("/health", 503, loading)
+	f("/health/live", 200, loading)
 	h = Health{State: Running}
-	f("/health", 200, "{\n  \"ready\": true,\n  \"state\": \"running\"\n}\n")
-	h.Reasons = []string{"log directory d1 is offline"}
-	f("/health", 503, "{\n  \"ready\": false,\n  \"state\": \"running\",\n  \"reasons\": [\n    \"log directory d1 is offline\"\n  ]\n}\n")
+	f("/health", 200, `{"ready": true, "state": "running"}`)
+	h.Add(problem.Warning, problem.TieredStorage, problem.New("uploads lag", "check the store").Affecting([]string{"t-0"}))
+	f("/health", 200, `{"ready": true, "state": "running", "warnings": ["uploads lag; check the store; affected partitions: t-0"],
+		"problems": [{"kind": "tiered-storage", "severity": "warning", "cause": "uploads lag", "remedy": "check the store", "partitions": ["t-0"]}]}`)
+	h = Health{State: Running}
+	h.Add(problem.Error, problem.Disk, problem.New("log directory d1 is offline", "replace it"))
+	f("/health", 503, `{"ready": false, "state": "running", "reasons": ["log directory d1 is offline; replace it"],
+		"problems": [{"kind": "disk", "severity": "error", "cause": "log directory d1 is offline", "remedy": "replace it"}]}`)
 }

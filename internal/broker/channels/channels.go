@@ -40,8 +40,10 @@ type Channel struct {
 	dialer   *Dialer                         // nil if the channel has no outbound SASL connections
 	logger   *slog.Logger
 
+	// The errors of the last attempts to apply the TLS and the SASL settings, or nil. They are changed under Set.mu.
+	tlsFailure, saslFailure atomic.Pointer[error]
+
 	// Guarded by Set.mu.
-	reloadError string // the error of the last reload, or ""
 	warned      time.Time
 	unvalidated bool // the stores of server.properties are in use, and fail validation
 	settled     bool // the current configuration's stores were loaded, so new ones are validated against them
@@ -247,9 +249,7 @@ func (cs *Set) Reconfigure(c *config.Broker) {
 			continue
 		}
 		if ch.SASL != nil {
-			if err := ch.SASL.Reconfigure(view); err != nil {
-				ch.logger.Error("cannot apply the new SASL configuration; keeping the previous one", "err", err)
-			}
+			ch.reconfigureSASL(view)
 		}
 		if ch.dialer != nil {
 			ch.dialer.configure(view)
@@ -265,11 +265,20 @@ func (cs *Set) Settle() error {
 	cs.mu.caughtUp = true
 	for _, ch := range cs.list {
 		if ch.unvalidated {
-			return fmt.Errorf("listener %s: %s", ch.Name, ch.reloadError)
+			return fmt.Errorf("listener %s: %w", ch.Name, *ch.tlsFailure.Load())
 		}
-		ch.settled = ch.settled || ch.reloadError == ""
+		ch.settled = ch.settled || ch.tlsFailure.Load() == nil
 	}
 	return nil
+}
+
+func (ch *Channel) reconfigureSASL(c config.Channel) {
+	if err := ch.SASL.Reconfigure(c); err != nil {
+		ch.logger.Error("cannot apply the new SASL configuration; keeping the previous one", "err", err)
+		ch.saslFailure.Store(&err)
+		return
+	}
+	ch.saslFailure.Store(nil)
 }
 
 func (ch *Channel) reload(c config.Channel, caughtUp bool) {
@@ -279,13 +288,13 @@ func (ch *Channel) reload(c config.Channel, caughtUp bool) {
 	}
 	next, err := reload(c)
 	if err != nil {
-		if err.Error() != ch.reloadError {
+		if last := ch.tlsFailure.Swap(&err); last == nil || (*last).Error() != err.Error() {
 			ch.logger.Error("cannot reload the TLS certificates; keeping the previous ones", "err", err)
 		}
-		ch.reloadError = err.Error()
 		return
 	}
-	ch.reloadError, ch.unvalidated, ch.settled = "", false, caughtUp
+	ch.tlsFailure.Store(nil)
+	ch.unvalidated, ch.settled = false, caughtUp
 	if old := ch.TLS.Swap(next); old != next {
 		for _, warning := range next.Warnings() {
 			if !slices.Contains(old.Warnings(), warning) {
@@ -297,7 +306,7 @@ func (ch *Channel) reload(c config.Channel, caughtUp bool) {
 }
 
 func (ch *Channel) warnOfExpiry() {
-	if end := ch.TLS.Load().NotAfter(); !end.IsZero() && time.Until(end) < expiryNotice && time.Since(ch.warned) > 24*time.Hour {
+	if end := ch.expiry(); !end.IsZero() && time.Until(end) < expiryNotice && time.Since(ch.warned) > 24*time.Hour {
 		ch.warned = time.Now()
 		ch.logger.Warn("the TLS certificate expires soon or has expired; clients reject an expired certificate", "expires", end, "remedy", "replace the key store; no restart is needed")
 	}
@@ -313,11 +322,7 @@ func (cs *Set) watch(ctx context.Context) {
 // Describe returns the channels for the metrics.
 func (cs *Set) Describe() (list []web.SecureListener) {
 	for _, ch := range cs.list {
-		l := web.SecureListener{Name: ch.Name, ListenerSecurity: &ch.Security}
-		if now := ch.TLS.Load(); now != nil {
-			l.NotAfter = now.NotAfter()
-		}
-		list = append(list, l)
+		list = append(list, web.SecureListener{Name: ch.Name, ListenerSecurity: &ch.Security, NotAfter: ch.expiry()})
 	}
 	return list
 }

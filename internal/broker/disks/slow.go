@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -39,10 +40,11 @@ func (n Node) awaited(path string) (progress int64, waiting bool) {
 }
 
 // SlowProblems describes the slow disks. They do not affect the node's readiness.
-func (w *Watch) SlowProblems() (list []string) {
+func (w *Watch) SlowProblems() (list []problem.Problem) {
 	for _, s := range w.current.Load().slow {
-		list = append(list, fmt.Sprintf("the disk of log directory %s is slow: a background operation on %s has not returned within %v "+
-			"(gregor.disk.stall.timeout.ms); check the device and its load", s.dir, s.file, w.timeout))
+		cause := fmt.Sprintf("the disk of log directory %s is slow: a background operation on %s has not returned within %v "+
+			"(gregor.disk.stall.timeout.ms)", s.dir, s.file, w.timeout)
+		list = append(list, problem.New(cause, "check the device and its load"))
 	}
 	return list
 }

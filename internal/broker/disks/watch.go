@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/diskhealth"
 	"github.com/gregor-kafka/gregor/internal/storage/diskqueue"
@@ -153,12 +154,15 @@ func (w *Watch) Stalled() bool { return w.current.Load().stalled }
 func (w *Watch) OnStall() <-chan struct{} { return w.current.Load().onStall }
 
 // Problems describes the directories that are full or stalled.
-func (w *Watch) Problems() (list []string) {
+func (w *Watch) Problems() (list []problem.Problem) {
 	for _, p := range w.current.Load().problems {
 		list = append(list, w.explain(p))
 	}
 	return list
 }
+
+// Blocks reports whether the replicas in a log directory cannot write, because a disk is full or stalled.
+func (w *Watch) Blocks(dir uuid.UUID) bool { return w.current.Load().blocks(dir) }
 
 // Report returns what a heartbeat says about the disks. While a stall keeps a running broker from taking up new roles,
 // that includes the partitions that it acts as the leader of. It takes no lock.
@@ -234,7 +238,7 @@ func (w *Watch) applyOverdue(busyAfter *metadata.Image) bool {
 func (w *Watch) logChanges(before, now []diskProblem) {
 	for _, p := range now {
 		if !slices.Contains(before, p) {
-			w.logger.Error("log directory cannot take writes", "dir", p.path, "reason", w.explain(p))
+			w.logger.Error("log directory cannot take writes", "dir", p.path, "reason", w.explain(p).String())
 		}
 	}
 	for _, p := range before {
@@ -244,12 +248,12 @@ func (w *Watch) logChanges(before, now []diskProblem) {
 	}
 }
 
-// explain returns the cause and the remedy.
-func (w *Watch) explain(p diskProblem) string {
+func (w *Watch) explain(p diskProblem) problem.Problem {
 	if p.stalled {
-		return fmt.Sprintf("the disk of log directory %s has stalled: a write or sync did not return within %v (gregor.disk.stall.timeout.ms); check the device and the kernel log", p.path, w.timeout)
+		cause := fmt.Sprintf("the disk of log directory %s has stalled: a write or sync did not return within %v (gregor.disk.stall.timeout.ms)", p.path, w.timeout)
+		return problem.New(cause, "check the device and the kernel log")
 	}
-	return fmt.Sprintf("the disk of log directory %s is full; free space, enlarge the disk or lower the retention", p.path)
+	return problem.New(fmt.Sprintf("the disk of log directory %s is full", p.path), "free space, enlarge the disk or lower the retention")
 }
 
 // StalledDirs reports for each log directory whether its disk has stalled.

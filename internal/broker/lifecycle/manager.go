@@ -205,7 +205,7 @@ func (m *Manager) recordResult(err error) {
 	case Accepted:
 		m.o.Logger.Info("the controller accepts heartbeats again")
 	case Rejected:
-		m.o.Logger.Error("the controller rejects heartbeats: " + notRegistered)
+		m.o.Logger.Error("the controller rejects heartbeats: " + notRegistered.String())
 	case Failed:
 		m.o.Logger.Warn("no response to heartbeats from the controller; retrying", "err", err)
 	}

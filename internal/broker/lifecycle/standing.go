@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 // A Role determines which Facts a node has.
@@ -49,17 +50,20 @@ type Standing struct {
 	CutOff bool
 	// HasQuorum is false once the node has had no active controller for a session, so an election does not change it.
 	HasQuorum bool
-	// Problem says why the node is not ready, and what to do. It is empty for a healthy node.
-	Problem string
+	// Problems says why the node is not ready. It has at most one element.
+	Problems []problem.Problem
 }
 
 // QuorumRemedy ends the messages about a missing active controller.
 const QuorumRemedy = "a majority of the voters must be running and reachable from this node"
 
-const (
-	notRegistered = "this broker was unregistered, or another process has registered with its node.id; stop this broker, or restart it to register again"
-	replaced      = "another process has registered with this node.id, possibly on a copy of this disk, so this broker leads no partition and keeps its logs; stop the process with the older data"
-	fenced        = "this broker is fenced, so clients are not sent to it; the controller unfences it when its heartbeats arrive again"
+var (
+	notRegistered = problem.New("this broker was unregistered, or another process has registered with its node.id",
+		"stop this broker, or restart it to register again")
+	replaced = problem.New("another process has registered with this node.id, possibly on a copy of this disk, so this broker leads no partition and keeps its logs",
+		"stop the process with the older data")
+	fenced     = problem.New("this broker is fenced, so clients are not sent to it", "the controller unfences it when its heartbeats arrive again")
+	notElected = problem.New("no controller has been elected yet", QuorumRemedy)
 )
 
 // StandingOf derives the standing of a node.
@@ -69,10 +73,10 @@ func StandingOf(f Facts, t Timings, now time.Time) Standing {
 		return brokerStanding(f, t, now)
 	case Controller:
 		if f.LeaderSeen.IsZero() {
-			return Standing{Problem: "no controller has been elected yet: " + QuorumRemedy}
+			return Standing{Problems: []problem.Problem{notElected}}
 		}
 		if silence := now.Sub(f.LeaderSeen); silence > t.Leaderless {
-			return Standing{Problem: noController(silence)}
+			return Standing{Problems: []problem.Problem{noController(silence)}}
 		}
 	}
 	return Standing{Current: !f.Unapplied && !f.Outdated, HasQuorum: true}
@@ -89,19 +93,19 @@ func brokerStanding(f Facts, t Timings, now time.Time) Standing {
 	}
 	switch {
 	case f.Self != nil && f.Self.Epoch > h.Epoch:
-		s.Problem = replaced
+		s.Problems = []problem.Problem{replaced}
 	case f.Self == nil || h.Result == Rejected:
-		s.Problem = notRegistered
+		s.Problems = []problem.Problem{notRegistered}
 	case !s.HasQuorum:
-		s.Problem = noController(silence)
+		s.Problems = []problem.Problem{noController(silence)}
 	case f.Self.Fenced:
-		s.Problem = fenced
+		s.Problems = []problem.Problem{fenced}
 	default:
 		s.Current = !f.Unapplied && !f.Outdated && now.Sub(h.Renewed) < t.Lease && leaderSilence < t.Lease
 	}
 	return s
 }
 
-func noController(silence time.Duration) string {
-	return fmt.Sprintf("no active controller for %v: %s", silence.Round(time.Second), QuorumRemedy)
+func noController(silence time.Duration) problem.Problem {
+	return problem.New(fmt.Sprintf("no active controller for %v", silence.Round(time.Second)), QuorumRemedy)
 }

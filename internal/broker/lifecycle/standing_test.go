@@ -1,12 +1,14 @@
 package lifecycle
 
 import (
+	"reflect"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 func timingsWith(t *testing.T, settings ...string) Timings {
@@ -52,10 +54,11 @@ func TestStanding(t *testing.T) {
 		t.Helper()
 		facts := Facts{Role: Broker, Self: &metadata.Broker{Epoch: 7}, Heartbeats: Heartbeats{Epoch: 7, Responded: now, Renewed: now}, LeaderHeard: now}
 		change(&facts)
-		if got := StandingOf(facts, timings, now); got != want {
+		if got := StandingOf(facts, timings, now); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: got %+v, want %+v", name, got, want)
 		}
 	}
+	only := func(p problem.Problem) []problem.Problem { return []problem.Problem{p} }
 	current, stale := Standing{Current: true, HasQuorum: true}, Standing{HasQuorum: true}
 	f("healthy", func(*Facts) {}, current)
 	f("during an election", silent(2499, 2499), current)
@@ -64,15 +67,15 @@ func TestStanding(t *testing.T) {
 	f("response read after a pause", func(f *Facts) { f.Heartbeats.Renewed = ago(5000) }, stale)
 	f("busy controller", silent(5000, 0), stale)
 	f("cut off", silent(3000, 2500), Standing{HasQuorum: true, CutOff: true})
-	f("session ended", silent(9001, 9001), Standing{CutOff: true, Problem: noController(9 * time.Second)})
+	f("session ended", silent(9001, 9001), Standing{CutOff: true, Problems: only(noController(9 * time.Second))})
 	f("changes not applied", func(f *Facts) { f.Unapplied = true }, stale)
-	f("fenced", func(f *Facts) { f.Self.Fenced = true }, Standing{HasQuorum: true, Problem: fenced})
-	f("unregistered", func(f *Facts) { f.Self = nil }, Standing{HasQuorum: true, Problem: notRegistered})
-	f("rejected", func(f *Facts) { f.Heartbeats.Result = Rejected }, Standing{HasQuorum: true, Problem: notRegistered})
-	f("replaced", func(f *Facts) { f.Self.Epoch++ }, Standing{HasQuorum: true, Problem: replaced})
+	f("fenced", func(f *Facts) { f.Self.Fenced = true }, Standing{HasQuorum: true, Problems: only(fenced)})
+	f("unregistered", func(f *Facts) { f.Self = nil }, Standing{HasQuorum: true, Problems: only(notRegistered)})
+	f("rejected", func(f *Facts) { f.Heartbeats.Result = Rejected }, Standing{HasQuorum: true, Problems: only(notRegistered)})
+	f("replaced", func(f *Facts) { f.Self.Epoch++ }, Standing{HasQuorum: true, Problems: only(replaced)})
 	f("standalone", func(f *Facts) { *f = Facts{} }, current)
 	f("standalone and frozen", func(f *Facts) { *f = Facts{Unapplied: true} }, stale)
 	f("controller", func(f *Facts) { *f = Facts{Role: Controller, LeaderSeen: ago(9000)} }, current)
-	f("controller without a leader", func(f *Facts) { *f = Facts{Role: Controller, LeaderSeen: ago(10000)} }, Standing{Problem: noController(10 * time.Second)})
-	f("new controller", func(f *Facts) { *f = Facts{Role: Controller} }, Standing{Problem: "no controller has been elected yet: " + QuorumRemedy})
+	f("controller without a leader", func(f *Facts) { *f = Facts{Role: Controller, LeaderSeen: ago(10000)} }, Standing{Problems: only(noController(10 * time.Second))})
+	f("new controller", func(f *Facts) { *f = Facts{Role: Controller} }, Standing{Problems: only(notElected)})
 }

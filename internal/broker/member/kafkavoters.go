@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
@@ -42,7 +43,7 @@ func (k *kafkaVoters) running() bool {
 }
 
 // KafkaVoterProblems names the voters that the last search has found. It may be called at any time, and on nil.
-func (m *Member) KafkaVoterProblems() []string {
+func (m *Member) KafkaVoterProblems() []problem.Problem {
 	if m == nil {
 		return nil
 	}
@@ -51,7 +52,8 @@ func (m *Member) KafkaVoterProblems() []string {
 	if len(m.kafka.addresses) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("waiting because other voters run Apache Kafka (%s); %s", strings.Join(m.kafka.addresses, ", "), kafkaVotersRemedy)}
+	cause := fmt.Sprintf("waiting because other voters run Apache Kafka (%s)", strings.Join(m.kafka.addresses, ", "))
+	return []problem.Problem{problem.New(cause, kafkaVotersRemedy)}
 }
 
 // record stores a result, and reports whether it should be logged.

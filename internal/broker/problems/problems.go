@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
@@ -17,35 +18,41 @@ import (
 )
 
 // Loading describes the progress of log loading.
-func Loading(p logdir.Progress) string {
+func Loading(p logdir.Progress) problem.Problem {
 	var logs, done int64
 	for i := range p.Dirs {
 		logs += p.Dirs[i].Logs
 		done += p.Dirs[i].LogsDone
 	}
-	reason := fmt.Sprintf("loading logs: %d of %d", done, logs)
+	cause := fmt.Sprintf("loading logs: %d of %d", done, logs)
 	if p.Left > 0 {
-		reason += fmt.Sprintf(", about %v left", p.Left.Round(time.Second))
+		cause += fmt.Sprintf(", about %v left", p.Left.Round(time.Second))
 	}
-	return reason
+	return problem.New(cause, "wait, because a restart would begin again")
+}
+
+// Frozen describes a committed metadata change that cannot be applied.
+func Frozen(err error) problem.Problem {
+	return problem.New(fmt.Sprintf("metadata is frozen because a committed change cannot be applied: %v", err),
+		"restart this node, which then names the record; upgrade it first if other nodes run a newer release")
 }
 
 // Storage describes the directories that are offline, full or stalled.
-func Storage(logs *logdir.Manager, watch *disks.Watch, q *quorum.Quorum) (list []string) {
+func Storage(logs *logdir.Manager, watch *disks.Watch, q *quorum.Quorum) (list []problem.Problem) {
 	for _, d := range logs.Statuses() {
 		if d.Err != nil {
-			list = append(list, fmt.Sprintf("log directory %s is offline: %v; repair or replace the disk, then restart the broker", d.Path, d.Err))
+			list = append(list, problem.New(fmt.Sprintf("log directory %s is offline: %v", d.Path, d.Err), "repair or replace the disk, then restart the broker"))
 		}
 	}
 	list = append(list, watch.Problems()...)
 	if err := q.Stalled(); err != nil {
-		list = append(list, err.Error())
+		list = append(list, problem.New(err.Error(), "check the device and the kernel log"))
 	}
 	return list
 }
 
 // OfflineReplicas names the first offline replica and counts the others. A dedicated controller passes nil.
-func OfflineReplicas(replicas *replica.Manager) []string {
+func OfflineReplicas(replicas *replica.Manager) []problem.Problem {
 	if replicas == nil {
 		return nil
 	}
@@ -54,46 +61,23 @@ func OfflineReplicas(replicas *replica.Manager) []string {
 		return nil
 	}
 	first := slices.MinFunc(slices.Collect(maps.Keys(offline)), topic.Partition.Compare)
-	return []string{fmt.Sprintf("offline replicas: %d, the first is %v: %v; the broker's log has the cause of each", len(offline), first, offline[first])}
+	cause := fmt.Sprintf("offline replicas: %d, the first is %v: %v", len(offline), first, offline[first])
+	return []problem.Problem{problem.New(cause, "the broker's log has the cause of each")}
 }
 
 // SetAside reports directories that may hold committed records which the cluster does not serve. The node stays ready.
-func SetAside(logs *logdir.Manager) []string {
+func SetAside(logs *logdir.Manager, dedicatedController bool) []problem.Problem {
 	list := slices.DeleteFunc(logs.SetAsideEntries(), func(e *discard.Entry) bool { return !e.Unserved() })
 	if len(list) == 0 {
 		return nil
 	}
-	return []string{fmt.Sprintf("%s and may hold committed records that the cluster lacks; directories: %d, the first is %s (%s); "+
-		"see gregor set-aside list, save what you need with gregor dump, and then run gregor set-aside remove",
-		extension.SetAsideProblem, len(list), list[0].Path, list[0].Detail)}
-}
-
-// Unrepaired reports corrupt or lost offsets in the partitions that this broker leads. Consumers cannot
-// read them, although another replica may have some of them.
-func Unrepaired(logs *logdir.Manager, replicas *replica.Manager) []string {
-	var list []string
-	inCatalog := false
-	replicas.Partitions(func(p *replica.Partition) {
-		log := logs.Log(p.ID())
-		if log == nil || !p.State().Leading {
-			return
-		}
-		for _, r := range log.Quarantine() {
-			if r.End > max(r.First, log.Offsets().LogStart) {
-				list = append(list, fmt.Sprintf("offsets %d-%d of %v", r.First, r.End-1, p.ID()))
-				inCatalog = inCatalog || p.ID().Topic == topic.RemoteLogMetadata
-			}
-		}
-	})
-	if len(list) == 0 {
-		return nil
+	cause := fmt.Sprintf("%s and may hold committed records that the cluster lacks; directories: %d, the first is %s (%s)",
+		extension.SetAsideProblem, len(list), list[0].Path, list[0].Detail)
+	remedy := "see gregor set-aside list, save what you need with gregor dump, and then run gregor set-aside remove"
+	if dedicatedController {
+		remedy += "; for this dedicated controller, run the commands on its machine with --data"
 	}
-	remedy := `see "Corrupt data" in docs/recovery.md`
-	if inCatalog {
-		remedy = "run gregor tier rebuild for " + topic.RemoteLogMetadata + ", and for other topics " + remedy
-	}
-	return []string{fmt.Sprintf("corrupt or lost ranges that are not repaired yet: %d, the first is %s; start any replica that is down, and if this "+
-		"persists, %s", len(list), slices.Min(list), remedy)}
+	return []problem.Problem{problem.New(cause, remedy)}
 }
 
 // FirstOutOfSync returns the lowest partition that counts toward a broker's metadata.ReplicaCounts.OutOfSync.

@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
@@ -61,7 +62,7 @@ type Startup struct {
 	// Reread reads the metadata log again and repeats the check of Dirs. Quorum then returns a new value.
 	Reread func(logdir.Inspection) error
 	// Announce reports problems to the controllers until shutdown.
-	Announce func(problems func() []string)
+	Announce func(problems func() []problem.Problem)
 }
 
 // A Node is this node's part in the recovery of a quorum. It implements rebuilder.Host. Before Prepare, only Stopped,
@@ -78,10 +79,10 @@ type Node struct {
 	found    logdir.Inspection // for a second ownership check
 
 	log     atomic.Pointer[metalog.Options]
-	member  atomic.Pointer[member.Member] // set once its listeners are open
-	quorum  atomic.Pointer[quorum.Quorum] // set once it has started
-	stopped atomic.Pointer[string]        // the reason, while the node waits because it is ahead of the quorum
-	restart atomic.Pointer[error]         // why the node is restarting
+	member  atomic.Pointer[member.Member]   // set once its listeners are open
+	quorum  atomic.Pointer[quorum.Quorum]   // set once it has started
+	stopped atomic.Pointer[problem.Problem] // the reason, while the node waits because it is ahead of the quorum
+	restart atomic.Pointer[error]           // why the node is restarting
 	acls    atomic.Pointer[localACLs]
 }
 
@@ -126,13 +127,8 @@ func (r *Node) Member() *member.Member { return r.member.Load() }
 // SetQuorum must be called once the quorum has started.
 func (r *Node) SetQuorum(q *quorum.Quorum) { r.quorum.Store(q) }
 
-// Stopped returns the reason while the node waits because it is ahead of the quorum, and otherwise "".
-func (r *Node) Stopped() string {
-	if why := r.stopped.Load(); why != nil {
-		return *why
-	}
-	return ""
-}
+// Stopped returns the reason while the node waits because it is ahead of the quorum, and otherwise nil.
+func (r *Node) Stopped() *problem.Problem { return r.stopped.Load() }
 
 // Restarting returns why the node is restarting, or nil.
 func (r *Node) Restarting() error {
@@ -189,11 +185,12 @@ func (r *Node) Complete(ctx context.Context, s Startup) error {
 	if r.diverged == "" || !r.opts.Mode.Clustered() {
 		return nil
 	}
-	why := r.diverged + "; " + divergedRemedy
+	why := problem.New(r.diverged, divergedRemedy)
 	r.opts.Logger.Error("this node has stopped to keep its metadata, and waits for a recovery", "err", r.diverged, "remedy", divergedRemedy)
 	r.UseLocalUsers()
 	r.stopped.Store(&why)
-	s.Announce(func() []string { return []string{extension.StoppedProblem + ": " + why} })
+	announced := problem.Classify(problem.Error, problem.Metadata, problem.New(extension.StoppedProblem+": "+r.diverged, divergedRemedy))
+	s.Announce(func() []problem.Problem { return announced })
 	if r.config.Bool("gregor.accept.metadata.loss") && !r.takeOver {
 		r.Agent.AcceptLoss(ctx)
 	}

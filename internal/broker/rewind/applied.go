@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -58,7 +59,7 @@ type Tracker struct {
 type appliedState struct {
 	rewind   ownership.Rewind
 	report   *suspension.Report
-	problems []string
+	problems []problem.Problem
 	encode   func() ([]byte, error)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
@@ -33,7 +34,7 @@ func (tr *Tracker) Current() ownership.Rewind {
 }
 
 // Problems describes why retention and compaction are suspended, and the remedies.
-func (tr *Tracker) Problems() []string {
+func (tr *Tracker) Problems() []problem.Problem {
 	s := tr.latest.Load()
 	if s == nil {
 		return nil
@@ -41,10 +42,10 @@ func (tr *Tracker) Problems() []string {
 	return slices.Concat(s.problems, tr.suspensionProblems())
 }
 
-func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (list []string) {
+func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (list []problem.Problem) {
 	if r.NeedsRecovery() {
-		list = append(list, "the log directories were used with newer metadata than the cluster has, so retention and compaction are suspended; "+
-			"run gregor cluster recover, and repeat recent changes of configs, ACLs and users; "+rewindManual)
+		list = append(list, problem.New("the log directories were used with newer metadata than the cluster has, so retention and compaction are suspended",
+			"run gregor cluster recover, and repeat recent changes of configs, ACLs and users; "+rewindManual))
 	}
 	if len(r.Shortened) == 0 {
 		return list
@@ -57,14 +58,14 @@ func describeRewind(r ownership.Rewind, img *metadata.Image, c *config.Broker) (
 			commands = append(commands, fmt.Sprintf("%s then keeps all records until you choose its policy, which was %s in the lost metadata", name, lost.Policy))
 		}
 	}
-	return append(list, fmt.Sprintf("retention and compaction are suspended, because the metadata has gone back to settings that delete more records; "+
-		"topics: %d; to keep the records, run: %s; %s", len(r.Shortened), strings.Join(commands, "; "), rewindManual))
+	cause := fmt.Sprintf("retention and compaction are suspended, because the metadata has gone back to settings that delete more records; topics: %d", len(r.Shortened))
+	return append(list, problem.New(cause, fmt.Sprintf("to keep the records, run: %s; %s", strings.Join(commands, "; "), rewindManual)))
 }
 
 // handleRewind logs what the startup has found, and starts to skip the producer IDs that have been used.
 func (tr *Tracker) handleRewind() {
-	for _, problem := range tr.Problems() {
-		tr.opts.Logger.Error("the cluster metadata has gone back", "err", problem)
+	for _, p := range tr.Problems() {
+		tr.opts.Logger.Error("the cluster metadata has gone back", "err", p.String())
 	}
 	if tr.Current().NeedsRecovery() {
 		tr.opts.Started.Background("producer ID skipping", tr.skipProducerIDs)

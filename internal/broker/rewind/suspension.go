@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 )
 
@@ -42,11 +43,11 @@ func (tr *Tracker) LoadReports(img *metadata.Image) {
 }
 
 // suspensionProblems names the fenced brokers that suspend retention. A running broker reports its own problems.
-func (tr *Tracker) suspensionProblems() (list []string) {
+func (tr *Tracker) suspensionProblems() (list []problem.Problem) {
 	for _, other := range tr.otherReports().Brokers {
 		if other.Fenced {
-			list = append(list, fmt.Sprintf("retention and compaction are suspended, because broker %d has reported that the metadata has gone back; "+
-				"start that broker to see the remedy; %s", other.ID, rewindManual))
+			cause := fmt.Sprintf("retention and compaction are suspended, because broker %d has reported that the metadata has gone back", other.ID)
+			list = append(list, problem.New(cause, "start that broker to see the remedy; "+rewindManual))
 		}
 	}
 	return list

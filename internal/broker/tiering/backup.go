@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/web"
@@ -56,7 +57,7 @@ func (ts *Tier) backupPermitted(ctx context.Context) error {
 }
 
 // backupProblems reports a backup that has been failing for a while.
-func (ts *Tier) backupProblems() []string {
+func (ts *Tier) backupProblems() []problem.Problem {
 	if w := ts.backup.Load(); w != nil {
 		return w.Problems()
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/tier"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -39,7 +40,7 @@ func (ts *Tier) StartManager(context.Context, *config.Broker) error {
 	})
 	ts.opts.Web.HandleTier(func(topicName string) tier.Status {
 		status := m.Status(topicName)
-		status.Problems = ts.Problems()
+		status.Problems = problem.Lines(ts.Problems())
 		return status
 	})
 	ts.opts.Web.Collect(web.Tier(m, ts.opts.SeriesLimits, ts.opts.MetadataCurrent))
@@ -66,7 +67,7 @@ func (ts *Tier) Apply(d *metadata.Delta) {
 
 // Problems returns what keeps tiered storage from working. These problems do not make the broker unready, because
 // all brokers have them at the same time and still serve their local data.
-func (ts *Tier) Problems() []string {
+func (ts *Tier) Problems() []problem.Problem {
 	if ts == nil {
 		return nil
 	}

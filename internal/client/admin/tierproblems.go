@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -17,16 +18,16 @@ import (
 func (p *TieredPartition) problemAmong(problems []Problem) string {
 	name, leader := topic.Partition{Topic: p.Topic, Partition: p.Partition}.String(), fmt.Sprintf("broker %d", p.Leader)
 	var certain, possible, elsewhere string
-	for _, problem := range problems {
-		if problem.Kind == Unresponsive && strings.HasPrefix(problem.Message, leader+" ") {
+	for _, reported := range problems {
+		if reported.Kind == Unresponsive && strings.HasPrefix(reported.Message, leader+" ") {
 			return "unknown: the leader does not report its problems"
 		}
-		broker, line, _ := strings.Cut(problem.Message, ": ")
+		broker, line, _ := strings.Cut(reported.Message, ": ")
 		summary, partial := summarizeTierProblem(line)
 		if summary == "" {
 			continue
 		}
-		switch named, complete := extension.Affects(line, name); {
+		switch named, complete := problem.Affects(line, name); {
 		case complete && !named:
 		case broker == leader && (named || !partial):
 			certain = cmp.Or(certain, summary)

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 const (
@@ -24,6 +26,10 @@ type notice struct {
 	ClusterID string   `json:"clusterId"`
 	From      Peer     `json:"from"`
 	Problems  []string `json:"problems"`
+
+	// Details has the same problems in the same order. It is missing in the notices of earlier releases, and in those that
+	// would be too long with it.
+	Details []problem.Problem `json:"details,omitempty"`
 
 	received time.Time
 }
@@ -77,22 +83,33 @@ func (a *Agent) receive(n notice, size int, maybeClient bool) (nodeResponse, err
 // NodeProblems returns what nodes have recently announced to this controller.
 func (a *Agent) NodeProblems() (list []extension.NodeProblem) {
 	for _, n := range a.notices.list() {
-		for _, text := range n.Problems {
-			list = append(list, extension.NodeProblem{Node: n.From.ID, Address: n.From.Address, Text: text})
+		for i, text := range n.Problems {
+			p := extension.NodeProblem{Node: n.From.ID, Address: n.From.Address, Text: text}
+			if i < len(n.Details) {
+				p.Detail = &n.Details[i]
+			}
+			list = append(list, p)
 		}
 	}
 	return list
 }
 
-// Announce keeps sending this node's problems, while it has any, until ctx ends. They go to all controllers, so that a
-// new leader already has them: those at the given addresses, and those that this node or a responding controller knows.
-func (a *Agent) Announce(ctx context.Context, self Peer, controllers []string, problems func() []string) {
+// Announce keeps sending this node's problems, while it has any, until ctx ends. One empty notice ends them. They go to all
+// controllers, so that a new leader already has them: those at the given addresses, and those that this node or a
+// responding controller knows.
+func (a *Agent) Announce(ctx context.Context, self Peer, controllers []string, problems func() []problem.Problem) {
 	var learned []string
+	announced := false
 	for ctx.Err() == nil {
-		n := notice{ClusterID: a.host.Log().ClusterID, From: self, Problems: problems()}
-		if len(n.Problems) > 0 {
+		n := notice{ClusterID: a.host.Log().ClusterID, From: self, Details: problems()}
+		n.Problems = problem.Lines(n.Details)
+		if len(strings.Join(n.Problems, "")) > noticeSizeMax/3 {
+			n.Details = nil
+		}
+		if len(n.Problems) > 0 || announced {
 			learned = a.sendNotice(ctx, &n, slices.Concat(controllers, a.host.Controllers(), learned))
 		}
+		announced = len(n.Problems) > 0
 		backoff.Sleep(ctx, noticeInterval)
 	}
 }

@@ -12,6 +12,7 @@ const module = "github.com/gregor-kafka/gregor"
 // order lists the packages from the lowest layer up. A package may import only packages of lower layers. An unlisted
 // subdirectory of a listed package (vfs/vfstest, coordinator/group) belongs to that package's layer and may import it.
 var order = [][]string{
+	{"internal/problem"},
 	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics", "internal/probetopic"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/testkit/machine"},

@@ -35,7 +35,7 @@ func TestBackupResumesAfterRollback(t *testing.T) {
 		}
 		rounds()
 		if w.Age() != 2*time.Minute || len(w.Problems()) != 1 || f.read().Image.Topic("discarded") == nil {
-			t.Errorf("while lagging: age %v, problems %q", w.Age(), w.Problems())
+			t.Errorf("while lagging: age %v, problems %v", w.Age(), w.Problems())
 		}
 		f.lagging = false
 		rounds()

@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -108,13 +109,14 @@ func (w *Writer) Failure() error {
 func (w *Writer) Age() time.Duration { return w.o.Now().Sub(time.UnixMilli(w.completed.Load())) }
 
 // Problems describes the failure of a backup that is overdue. It is safe for concurrent use.
-func (w *Writer) Problems() []string {
+func (w *Writer) Problems() []problem.Problem {
 	err := w.Failure()
 	if skipped := w.skipped.Load(); err == nil && skipped != nil {
 		err = *skipped
 	}
 	if err != nil && w.Age()-w.o.Interval > overdue {
-		return []string{fmt.Sprintf("tiered storage cannot store the backup of the cluster's state: %v", err)}
+		return []problem.Problem{problem.New(fmt.Sprintf("tiered storage cannot store the backup of the cluster's state: %v", err),
+			"check the store and the group coordinators; until a backup succeeds, a restore has older configs and group offsets")}
 	}
 	return nil
 }

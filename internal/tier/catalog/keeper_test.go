@@ -86,7 +86,7 @@ func TestCheckpointsLimitTheLog(t *testing.T) {
 				other := run(t, l, 1, snapshot)
 				got := viewOf(t, other.Catalog, orders(0))
 				if !reflect.DeepEqual(got.entries(), want.entries()) || *got.deleted != *want.deleted || len(other.Problems()) > 0 {
-					t.Errorf("round %d: got %d segments, want %d; problems %q", round, got.Len(), want.Len(), other.Problems())
+					t.Errorf("round %d: got %d segments, want %d; problems %v", round, got.Len(), want.Len(), other.Problems())
 				}
 				other.stop()
 			}
@@ -107,13 +107,13 @@ func TestTruncationIsNotATrim(t *testing.T) {
 		defer late.stop()
 		doRounds(t, NewKeeper(late.Catalog, l))
 		if len(late.Problems()) != 1 {
-			t.Errorf("got the problems %q, want the loss", late.Problems())
+			t.Errorf("got the problems %v, want the loss", late.Problems())
 		}
 		doRounds(t, NewKeeper(informed.Catalog, l))
 		synctest.Wait()
 		finished, _ := viewOf(t, late.Catalog, orders(0)).Finished()
 		if finished != 2 || len(late.Problems()) > 0 {
-			t.Errorf("got %d segments and the problems %q, want 2 and none", finished, late.Problems())
+			t.Errorf("got %d segments and the problems %v, want 2 and none", finished, late.Problems())
 		}
 		if end := l.partitions[0].end; end != 8 {
 			t.Errorf("the log ends at %d, want 8: the covered segment must get no update", end)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -162,7 +163,7 @@ func (s *shard) forgetUploads() {
 }
 
 // lossProblems reports the partitions whose replay has reached the end without finding a checkpoint for missed records.
-func (r *replay) lossProblems() []string {
+func (r *replay) lossProblems() []problem.Problem {
 	var lost []*shard
 	for _, s := range r.shards[:r.count] {
 		if at, ready := s.progress(); ready && at.missedBefore > 0 {
@@ -173,8 +174,9 @@ func (r *replay) lossProblems() []string {
 		return nil
 	}
 	at, _ := lost[0].progress()
-	return []string{fmt.Sprintf("remote log metadata is incomplete: %d of %d partitions of %s have lost records, such as partition %d before offset %d; run gregor tier rebuild",
-		len(lost), r.count, topic.RemoteLogMetadata, lost[0].index, at.missedBefore)}
+	cause := fmt.Sprintf("remote log metadata is incomplete: %d of %d partitions of %s have lost records, such as partition %d before offset %d",
+		len(lost), r.count, topic.RemoteLogMetadata, lost[0].index, at.missedBefore)
+	return []problem.Problem{problem.New(cause, "run gregor tier rebuild")}
 }
 
 // Peek returns what has been replayed of p so far, even if the replay is stuck, and the partition of the topic that has

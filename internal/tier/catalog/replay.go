@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -189,16 +190,17 @@ func (f *failure) lasting() error {
 }
 
 // Problems says why remote log metadata cannot be read, if that has lasted for a while.
-func (c *Catalog) Problems() (list []string) {
+func (c *Catalog) Problems() (list []problem.Problem) {
 	if err := c.creation.lasting(); err != nil {
-		list = append(list, fmt.Sprintf("tiered storage cannot create %s: %v", topic.RemoteLogMetadata, err))
+		list = append(list, problem.New(fmt.Sprintf("tiered storage cannot create %s: %v", topic.RemoteLogMetadata, err),
+			"check that the controller is active, and that enough brokers run for remote.log.metadata.topic.replication.factor"))
 	}
 	r := c.replay.Load()
 	if r == nil {
 		return list
 	}
 	if err := r.misplaced.Load(); err != nil {
-		list = append(list, fmt.Sprintf("tiered storage is unavailable: %v", *err))
+		list = append(list, problem.New(fmt.Sprintf("tiered storage is unavailable: %v", *err), "see docs/internal-topics.md"))
 	}
 	first, count := "", 0
 	for _, s := range r.shards {
@@ -210,7 +212,8 @@ func (c *Catalog) Problems() (list []string) {
 		}
 	}
 	if count > 0 {
-		list = append(list, fmt.Sprintf("tiered storage cannot read %d of %d partitions of its metadata: %s; if a batch is corrupt on all replicas, run gregor tier rebuild", count, len(r.shards), first))
+		cause := fmt.Sprintf("tiered storage cannot read %d of %d partitions of its metadata: %s", count, len(r.shards), first)
+		list = append(list, problem.New(cause, "if a batch is corrupt on all replicas, run gregor tier rebuild"))
 	}
 	return append(list, r.lossProblems()...)
 }

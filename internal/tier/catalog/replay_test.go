@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -55,14 +56,14 @@ func TestAwaitSeesThePredecessorsRecords(t *testing.T) {
 		if _, err := b.Await(ctx, s.Partition); !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("Await returned %v without the record", err)
 		}
-		if _, err := b.Partition(s.Partition); err != nil || len(b.Problems()) != 1 || !strings.Contains(b.Problems()[0], "connection reset") {
-			t.Errorf("error %v, problems %q", err, b.Problems())
+		if _, err := b.Partition(s.Partition); err != nil || len(b.Problems()) != 1 || !strings.Contains(b.Problems()[0].Cause, "connection reset") {
+			t.Errorf("error %v, problems %v", err, b.Problems())
 		}
 		l.change(func() { l.fetchErr = nil; l.elect(7) })
 		wantSegments(t, b, s)
 		synctest.Wait()
 		if b.Problems() != nil || seen.Load() != 1 {
-			t.Errorf("problems %q; the watcher saw %d segments", b.Problems(), seen.Load())
+			t.Errorf("problems %v; the watcher saw %d segments", b.Problems(), seen.Load())
 		}
 
 		// An append is repeated when its response is lost, but not when it is rejected.
@@ -184,8 +185,8 @@ func TestPartitionCountDiffers(t *testing.T) {
 					t.Fatalf("configured with %d partitions: %v, %v", configured, v, err)
 				}
 			}
-			if usable == strings.Contains(strings.Join(c.Problems(), ""), partitionsKey) {
-				t.Errorf("problems: %q", c.Problems())
+			if usable == strings.Contains(strings.Join(problem.Lines(c.Problems()), ""), partitionsKey) {
+				t.Errorf("problems: %v", c.Problems())
 			}
 		}
 		f(50, true)

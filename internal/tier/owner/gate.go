@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 )
@@ -195,7 +196,7 @@ func (g *Gate) Await(ctx context.Context, a Access) error {
 	for {
 		s := g.status.Load()
 		err := s.permits(a)
-		if err == nil || s.failure != nil || s.problem() != "" {
+		if err == nil || s.failure != nil || s.problems() != nil {
 			return err
 		}
 		select {
@@ -245,24 +246,18 @@ const (
 	unverifiedDelay = 30 * time.Second
 )
 
-// problem describes the freeze and its remedies, or returns "".
-func (s *status) problem() string {
+// problems describes the freeze and its remedies, or returns nil.
+func (s *status) problems() []problem.Problem {
 	delay := map[cause]time.Duration{alone: aloneDelay, unverified: unverifiedDelay, unwritable: unverifiedDelay, deletesOnly: unverifiedDelay}[causeOf(s.err)]
 	if s.err == nil || errors.Is(s.err, errUnused) || time.Since(s.since) < delay {
-		return ""
+		return nil
 	}
-	text := s.err.Error()
+	remedy := "see docs/tier-recovery.md"
 	if s.token != "" {
-		text += fmt.Sprintf("; only if %s, run: gregor configs set cluster %s=%s", causeOf(s.err).claimIf(), ClaimKey, s.token)
+		remedy = fmt.Sprintf("only if %s, run: gregor configs set cluster %s=%s (%s)", causeOf(s.err).claimIf(), ClaimKey, s.token, remedy)
 	}
-	return human.Printable(strings.ReplaceAll(text, "\n", "; ")) + " (see docs/tier-recovery.md)"
+	return []problem.Problem{problem.New(human.Printable(strings.ReplaceAll(s.err.Error(), "\n", "; ")), human.Printable(remedy))}
 }
 
 // Problems says why the tier is frozen. It never blocks.
-func (g *Gate) Problems() []string {
-	problem := g.status.Load().problem()
-	if problem == "" {
-		return nil
-	}
-	return []string{problem}
-}
+func (g *Gate) Problems() []problem.Problem { return g.status.Load().problems() }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -15,9 +16,9 @@ import (
 
 // Health is what real reads have found out about the tier.
 type Health struct {
-	Failing  []string // the partitions whose downloads fail or have stalled, sorted
-	Corrupt  []string // the partitions that have corrupt or missing objects, sorted
-	Problems []string // at most one line for each of the two
+	Failing  []string          // the partitions whose downloads fail or have stalled, sorted
+	Corrupt  []string          // the partitions that have corrupt or missing objects, sorted
+	Problems []problem.Problem // at most one for each of the two
 }
 
 // Health returns the current state. It never waits for the store.
@@ -38,12 +39,14 @@ func (r *Reader) Health() (h Health) {
 	h.Failing, h.Corrupt = slices.Compact(h.Failing), slices.Compact(h.Corrupt)
 	if len(failures) > 0 {
 		f := slices.MinFunc(failures, func(a, b remote.Failure) int { return a.Since.Compare(b.Since) })
-		h.Problems = append(h.Problems, fmt.Sprintf("%s: for %s in %s: %s; check the store, the object's storage class, the permissions and the encryption keys%s",
-			extension.RemoteReadProblem, human.Duration(time.Since(f.Since)), nameOf(&f.Segment), oneLine(f.Err), extension.AffectedPartitions(h.Failing)))
+		cause := fmt.Sprintf("%s: for %s in %s: %s", extension.RemoteReadProblem, human.Duration(time.Since(f.Since)), nameOf(&f.Segment), oneLine(f.Err))
+		const remedy = "check the store, the object's storage class, the permissions and the encryption keys"
+		h.Problems = append(h.Problems, problem.New(cause, remedy).Affecting(h.Failing))
 	}
 	if len(corruptions) > 0 {
-		h.Problems = append(h.Problems, fmt.Sprintf("%s: %d found, the first is %s; put the object back, or give up its records with gregor topics delete-records%s",
-			extension.RemoteCorruptionProblem, len(corruptions), oneLine(&corruptions[0].CorruptError), extension.AffectedPartitions(h.Corrupt)))
+		cause := fmt.Sprintf("%s: %d found, the first is %s", extension.RemoteCorruptionProblem, len(corruptions), oneLine(&corruptions[0].CorruptError))
+		const remedy = "put the object back, or give up its records with gregor topics delete-records"
+		h.Problems = append(h.Problems, problem.New(cause, remedy).Affecting(h.Corrupt))
 	}
 	return h
 }

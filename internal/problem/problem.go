@@ -1,0 +1,119 @@
+// Package problem describes what is wrong with a node. The components of a node return Problems, and package broker
+// collects them in the one list that health checks, commands, the console and the metrics show.
+package problem
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// A Problem is a lasting fault, together with what an operator can do about it.
+type Problem struct {
+	Kind     Kind     `json:"kind"`
+	Severity Severity `json:"severity"`
+	Cause    string   `json:"cause"`
+	Remedy   string   `json:"remedy"`
+
+	// Partitions is set if the problem concerns only some partitions. MorePartitions means that the list was cut.
+	Partitions     []string `json:"partitions,omitempty"`
+	MorePartitions bool     `json:"morePartitions,omitempty"`
+}
+
+// A Severity says which checks a problem fails.
+type Severity string
+
+// The severities, from the highest to the lowest.
+const (
+	Error   Severity = "error"   // the node is not ready, and the cluster is not healthy
+	Warning Severity = "warning" // the cluster is not healthy, but sending the node's clients elsewhere would not help
+	Notice  Severity = "notice"  // no check fails
+)
+
+// A Kind is the part of a node that has a problem.
+type Kind string
+
+// The kinds of problems. docs/monitoring.md describes them.
+const (
+	Startup         Kind = "startup"
+	Membership      Kind = "membership"
+	Metadata        Kind = "metadata"
+	OtherCluster    Kind = "other-cluster"
+	Disk            Kind = "disk"
+	OfflineReplicas Kind = "offline-replicas"
+	Replication     Kind = "replication"
+	CorruptData     Kind = "corrupt-data"
+	SetAside        Kind = "set-aside"
+	TieredStorage   Kind = "tiered-storage"
+	Security        Kind = "security"
+)
+
+// Kinds returns all kinds.
+func Kinds() []Kind {
+	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security}
+}
+
+// New returns a problem that is not yet classified.
+func New(cause, remedy string) Problem { return Problem{Cause: cause, Remedy: remedy} }
+
+// Classify returns copies of the problems with a severity and a kind.
+func Classify(severity Severity, kind Kind, list ...Problem) []Problem {
+	list = slices.Clone(list)
+	for i := range list {
+		list[i].Severity, list[i].Kind = severity, kind
+	}
+	return list
+}
+
+const (
+	affectedStart = "; affected partitions: "
+	affectedMore  = " and more"
+	affectedMax   = 20
+)
+
+// Affecting returns p restricted to the named partitions.
+func (p Problem) Affecting(names []string) Problem {
+	p.Partitions, p.MorePartitions = names[:min(len(names), affectedMax)], len(names) > affectedMax
+	return p
+}
+
+// String returns the problem as one line. Clients of earlier releases receive only this form.
+func (p Problem) String() string {
+	line := fmt.Sprintf("%s; %s", p.Cause, p.Remedy)
+	if len(p.Partitions) > 0 {
+		line += affectedStart + strings.Join(p.Partitions, ", ")
+	}
+	if p.MorePartitions {
+		line += affectedMore
+	}
+	return line
+}
+
+// A Failure is a Problem that also makes an operation fail.
+type Failure struct{ Problem }
+
+func (f *Failure) Error() string { return f.String() }
+
+// Err returns p as a *Failure.
+func (p Problem) Err() error { return &Failure{p} }
+
+// Affects reports whether the line of a problem names a partition as affected, and whether it names all affected
+// partitions.
+func Affects(line, partition string) (named, complete bool) {
+	i := strings.LastIndex(line, affectedStart)
+	if i < 0 {
+		return false, false
+	}
+	names, more := strings.CutSuffix(line[i+len(affectedStart):], affectedMore)
+	return slices.Contains(strings.Split(names, ", "), partition), !more
+}
+
+// Lines returns the lines of the problems that have one of the severities, or of all if none is given.
+func Lines(list []Problem, severities ...Severity) (lines []string) {
+	for _, p := range list {
+		if len(severities) == 0 || slices.Contains(severities, p.Severity) {
+			lines = append(lines, p.String())
+		}
+	}
+	return lines
+}
