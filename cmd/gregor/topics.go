@@ -37,7 +37,8 @@ func addTopicsList(f *adminFamily) {
 	cmd := f.add(&cobra.Command{
 		Use: "list", Short: "List topics with their partitions, replicas, sizes and health", Args: cobra.NoArgs,
 		Long: `List topics. On a terminal or with --long, the list is a table with the number of partitions, the replication
-factor, the size, and the number of offline and under-replicated partitions. Otherwise it has one name per line.
+factor, the size, and the number of partitions that are offline, under-replicated, impaired or unknown. Otherwise
+it has one name per line. "gregor topics describe --help" explains these statuses.
 
 SIZE counts each partition once, and ON DISK counts all replicas. Sizes need Describe on the cluster.`,
 		Example: "  gregor topics list\n  gregor topics list --long --internal\n  gregor topics list --unhealthy",
@@ -51,6 +52,7 @@ SIZE counts each partition once, and ON DISK counts all replicas. Sizes need Des
 			return err
 		}
 		list = slices.DeleteFunc(list, func(t admin.TopicSummary) bool { return unhealthy && t.Healthy() })
+		warnOfTopics(c.cmd.ErrOrStderr(), list)
 		if onlyNames {
 			var names []string
 			for _, t := range list {
@@ -66,7 +68,7 @@ SIZE counts each partition once, and ON DISK counts all replicas. Sizes need Des
 	cmd.Flags().BoolVar(&internal, "internal", false, "include internal topics, such as __consumer_offsets")
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "print the table even if standard output is not a terminal")
 	cmd.Flags().BoolVar(&names, "names", false, "print only the names, even on a terminal")
-	cmd.Flags().BoolVar(&unhealthy, "unhealthy", false, "list only topics with offline or under-replicated partitions, including internal ones")
+	cmd.Flags().BoolVar(&unhealthy, "unhealthy", false, "list only topics with partitions that are not ok, including internal ones")
 	cmd.MarkFlagsMutuallyExclusive("long", "names")
 }
 
@@ -75,11 +77,18 @@ func addTopicsDescribe(f *adminFamily) {
 	flags := f.add(&cobra.Command{
 		Use: "describe [TOPIC...]", Short: "Show the leader, ISR, offsets, size and status of each partition, and config overrides",
 		Long: `Show the config overrides of topics, and the leader, ISR, offsets, size and status of each partition.
-The status is ok, under-replicated, under-min-isr (writes with acks=all are rejected) or offline.`,
+
+The status is ok, under-replicated, under-min-isr (writes with acks=all are rejected), offline (no leader),
+impaired (the leader reports that some reads or writes fail) or unknown (the leader or an in-sync replica does
+not respond, or the leader has no contact with the controller). A warning has the reason for the last two.`,
 		Example: "  gregor topics describe orders\n  gregor topics describe --unhealthy",
-	}, show(render.Topics, func(c *call) ([]admin.Topic, error) { return c.client.DescribeTopicsWith(c.ctx, o, c.args...) })).Flags()
+	}, show(render.Topics, func(c *call) ([]admin.Topic, error) {
+		list, err := c.client.DescribeTopicsWith(c.ctx, o, c.args...)
+		warnOfPartitions(c.cmd.ErrOrStderr(), list)
+		return list, err
+	})).Flags()
 	flags.BoolVar(&o.Internal, "internal", false, "without arguments, include internal topics")
-	flags.BoolVar(&o.Unhealthy, "unhealthy", false, "show only offline and under-replicated partitions, including those of internal topics")
+	flags.BoolVar(&o.Unhealthy, "unhealthy", false, "show only partitions that are not ok, including those of internal topics")
 }
 
 func addTopicsCreate(f *adminFamily) {

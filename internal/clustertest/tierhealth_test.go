@@ -60,6 +60,8 @@ func TestHealthFollowsRemoteReads(t *testing.T) {
 					c.wantTierStatus(2, false, "t-0 1 0 2 1 2 0 "+problem, idle)
 				}
 				c.wantHealth(2, false, "broker 1: "+problem)
+				c.wantStatus(c.operator(2), "t", admin.StatusImpaired, problem)
+				c.wantStatus(c.operator(2), "idle", admin.StatusOK, "")
 				c.awaitBody(1, "/health", problem)
 				c.awaitBody(1, "/tier?topic=t", problem)
 				c.want("metric", c.metric(1, metrics[problem]), 1)

@@ -103,6 +103,11 @@ func (c *Client) allBindings(ctx context.Context) (list []acl.Binding, _ error) 
 
 // ListACLs returns the ACLs that apply to any of the users, including those for User:*. Without users it returns all.
 func (c *Client) ListACLs(ctx context.Context, users ...string) (list []ACL, _ error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	all, err := c.allBindings(ctx)
 	if err != nil {
 		return nil, err

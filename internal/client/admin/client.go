@@ -99,13 +99,14 @@ func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 		}
 		auth = append(auth, kgo.SASL(mechanism))
 	}
-	client, err := kgo.NewClient(append(slices.Concat(opts, auth), kgo.SeedBrokers(b.Addresses...))...)
-	if err != nil {
-		return nil, err
-	}
 	limit := cmp.Or(b.Timeout, connectTimeout*time.Duration(max(len(b.Addresses), 1)))
 	first, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
+	seeds := respondingFirst(first, b.Addresses, auth)
+	client, err := kgo.NewClient(append(slices.Concat(opts, auth), kgo.SeedBrokers(seeds...))...)
+	if err != nil {
+		return nil, err
+	}
 	if err := client.Ping(first); err != nil {
 		defer client.Close()
 		if first.Err() == nil && isControllerListener(first, client) {
@@ -114,6 +115,25 @@ func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 		return nil, &ConnectError{b.connectError(protocol, hints, err)}
 	}
 	return client, nil
+}
+
+// respondingFirst rotates a list of bootstrap servers so that it starts with one that responds, if there is one. franz-go
+// tries them in order, and would wait for each one that hangs.
+func respondingFirst(ctx context.Context, addresses []string, auth []kgo.Opt) []string {
+	if len(addresses) < 2 {
+		return addresses
+	}
+	scout, err := kgo.NewClient(append(slices.Clone(auth), kgo.SeedBrokers(addresses...), kgo.DisableClientMetrics())...)
+	if err != nil {
+		return addresses // the caller gets the same error
+	}
+	defer scout.Close()
+	seeds := scout.SeedBrokers()
+	_, i, err := firstSuccess(ctx, func() {}, len(seeds), hedgeDelay, func(i int) (*kmsg.MetadataResponse, error) { return ping(ctx, seeds[i]) })
+	if err != nil {
+		return addresses
+	}
+	return slices.Concat(addresses[i:], addresses[:i])
 }
 
 var errControllerListener = errors.New("it is a controller listener")

@@ -23,12 +23,13 @@ type clusterState struct {
 	partitions      []kadm.PartitionDetail       // sorted by topic and partition
 	quorum          kmsg.DescribeQuorumResponseTopicPartition
 	quorumErr       error
-	unchecked       []int32         // offline brokers, if some topics are hidden from the user
-	storageProblems []brokerProblem // set only by stateWithStorage
-	elections       []Problem       // likewise
-	unavailable     []Problem       // likewise
-	cordoned        map[int32]bool  // brokers that accept no new replicas; set only by planningState
-	storage         dirListing      // set only by plan
+	unchecked       []int32            // offline brokers, if some topics are hidden from the user
+	storageProblems []brokerProblem    // set only by survey
+	elections       []Problem          // likewise
+	unavailable     []Problem          // likewise
+	repair          *selfrepair.Status // likewise; nil unless self-repair is on
+	cordoned        map[int32]bool     // brokers that accept no new replicas; set only by planningState
+	storage         dirListing         // set only by plan
 }
 
 // controllerTimeout limits the wait for the active controller. A broker would keep looking for one for a minute.
@@ -48,24 +49,6 @@ func (c *Client) loadMetadata(ctx context.Context) (*clusterState, error) {
 		s.partitions = append(s.partitions, t.Partitions.Sorted()...)
 	}
 	return s, nil
-}
-
-// stateWithStorage returns a clusterState with the quorum and the disk problems of each broker. It requests the quorum last:
-// without a quorum, DescribeQuorum blocks its connection even after its context has ended, and later requests to that
-// broker would wait for it.
-func (c *Client) stateWithStorage(ctx context.Context) (*clusterState, error) {
-	s, err := c.loadMetadata(ctx)
-	if err == nil {
-		s.hideProbeTopics()
-		s.storageProblems = c.storageProblems(ctx, s.brokers)
-		s.unavailable = c.unavailablePartitions(ctx, s)
-		s.quorum, s.quorumErr = c.describeQuorum(ctx)
-		s.elections = c.electionProblems(ctx, s)
-	}
-	if err == nil && s.quorumErr == nil {
-		s.unchecked, err = c.uncheckedBrokers(ctx)
-	}
-	return s, err
 }
 
 func (c *Client) describeQuorum(ctx context.Context) (quorumPartition, error) {
@@ -136,16 +119,13 @@ type Cluster struct {
 
 // DescribeCluster returns the nodes of the cluster, the problems that Health would report, and the status of self-repair.
 func (c *Client) DescribeCluster(ctx context.Context) (*Cluster, error) {
-	s, err := c.stateWithStorage(ctx)
+	s, err := c.survey(ctx)
 	if err != nil {
 		return nil, err
 	}
-	d, nodes := &Cluster{ID: s.id, Partitions: len(s.partitions), Problems: s.problems()}, s.nodes()
+	d, nodes := &Cluster{ID: s.id, Partitions: len(s.partitions), Problems: s.problems(), Repair: s.repair}, s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		d.Nodes = append(d.Nodes, *nodes[id])
-	}
-	if s.quorumErr == nil {
-		d.Repair = c.activeRepair(ctx)
 	}
 	return d, nil
 }

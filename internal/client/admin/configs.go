@@ -46,6 +46,11 @@ type Configs struct {
 // those that are set anywhere. For a key that the cluster does not set, it reports the static value of the online broker
 // with the lowest ID.
 func (c *Client) DescribeConfigs(ctx context.Context, r ConfigResource, all bool, keys ...string) (*Configs, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	described, err := c.resourceConfigs(ctx, r)
 	if err != nil {
 		return nil, err
@@ -166,6 +171,11 @@ func (r ConfigResource) failure(err error) error {
 // ListConfigs returns the dynamic configs of the cluster and of all online brokers, topics, groups and client metrics
 // subscriptions, or only those of the given kinds. It leaves out resources that set none.
 func (c *Client) ListConfigs(ctx context.Context, kinds ...ConfigKind) (list []Configs, _ error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	var resources []ConfigResource
 	for _, kind := range configKinds() {
 		if len(kinds) == 0 && kind != LoggerConfigs || slices.Contains(kinds, kind) {

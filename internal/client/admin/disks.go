@@ -29,6 +29,11 @@ type Disk struct {
 // DescribeDisks returns the log directories of the given brokers, or of all online brokers, sorted by broker and path.
 // incomplete names the brokers that did not report theirs.
 func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Disk, incomplete, err error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
 	_, s, err := c.responsiveBroker(ctx)
 	if err == nil {
 		brokers, err = chooseBrokers(s.brokerIDs(), brokers)

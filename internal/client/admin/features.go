@@ -58,6 +58,11 @@ func featuresOf(resp *kmsg.ApiVersionsResponse) map[string]Feature {
 
 // ListFeatures returns the features that a broker supports or that the cluster has enabled, sorted by name.
 func (c *Client) ListFeatures(ctx context.Context) (list []Feature, _ error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	features, err := describeFeatures(ctx, c.kafka)
 	for _, name := range slices.Sorted(maps.Keys(features)) {
 		list = append(list, features[name])

@@ -33,47 +33,6 @@ type Health struct {
 // Healthy reports whether the check found no problem.
 func (h *Health) Healthy() bool { return len(h.Problems) == 0 }
 
-// A Problem is one reason why a cluster is unhealthy.
-type Problem struct {
-	Kind    ProblemKind `json:"kind"`
-	Message string      `json:"message"` // what is wrong and, where known, what to do
-}
-
-// A brokerProblem is a Problem of one broker.
-type brokerProblem struct {
-	Problem
-	broker int32
-}
-
-func problemsOf(list []brokerProblem) (problems []Problem) {
-	for _, p := range list {
-		problems = append(problems, p.Problem)
-	}
-	return problems
-}
-
-// A ProblemKind classifies a Problem.
-type ProblemKind string
-
-// The kinds of problems, in the order in which they are reported.
-const (
-	Unauthorized          ProblemKind = "unauthorized" // only from DescribeCluster; Health fails instead
-	NoController          ProblemKind = "no-controller"
-	LaggingVoter          ProblemKind = "lagging-voter"
-	StoppedNode           ProblemKind = "stopped-node"
-	Unresponsive          ProblemKind = "unresponsive-broker"
-	StorageFailure        ProblemKind = "storage"
-	OfflineBroker         ProblemKind = "offline-broker"
-	WaitingElection       ProblemKind = "waiting-election"
-	Offline               ProblemKind = "offline-partitions"
-	UnavailablePartitions ProblemKind = "unavailable-partitions"
-	UnderReplicated       ProblemKind = "under-replicated-partitions"
-)
-
-func problemf(kind ProblemKind, format string, args ...any) Problem {
-	return Problem{kind, fmt.Sprintf(format, args...)}
-}
-
 const (
 	partitionsNamedMax = 5 // per problem; the rest are only counted
 	voterLagMax        = 5 * time.Second
@@ -81,42 +40,55 @@ const (
 
 // Health checks the controller quorum, the brokers, their disks and all partitions.
 func (c *Client) Health(ctx context.Context) (*Health, error) {
-	s, err := c.stateWithStorage(ctx)
+	h := &Health{}
+	var partly, settings, groups []string
+	var blind error
+	s, err := c.survey(ctx,
+		func(ctx context.Context, c *Client, s *clusterState) {
+			partly, blind = c.visibility(ctx, len(s.partitions))
+		},
+		func(ctx context.Context, c *Client, s *clusterState) { settings = c.settingWarnings(ctx, s) },
+		func(ctx context.Context, c *Client, s *clusterState) { groups = c.groupWarnings(ctx) },
+		func(ctx context.Context, c *Client, s *clusterState) { h.Advice = c.durabilityWarnings(ctx, s) })
 	if err != nil {
 		return nil, err
 	}
 	if unauthorized(s.quorumErr) {
 		return nil, fmt.Errorf("cannot check the cluster without the permission Describe on the cluster: %w", s.quorumErr)
 	}
-	var partly []string
-	if s.quorumErr == nil { // otherwise the verdict is known, and a connection may just have timed out
-		if partly, err = c.visibility(ctx, len(s.partitions)); err != nil {
-			return nil, err
-		}
+	h.Brokers, h.Voters, h.Partitions, h.Problems = len(s.brokers), len(s.quorum.CurrentVoters), len(s.partitions), s.problems()
+	if blind != nil && (h.Healthy() || Denied(blind)) { // otherwise the verdict is known, and a connection may just have timed out
+		return nil, blind
 	}
-	return &Health{
-		Brokers: len(s.brokers), Voters: len(s.quorum.CurrentVoters), Partitions: len(s.partitions), Problems: s.problems(),
-		Warnings: slices.Concat(partly, s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.protectionWarnings(ctx, s), c.elrWarnings(ctx, s), c.groupWarnings(ctx)),
-		Advice:   c.durabilityWarnings(ctx, s),
-	}, nil
+	h.Warnings = slices.Concat(partly, noticesOf(s.storageProblems), settings, groups)
+	return h, nil
+}
+
+// settingWarnings names the settings that put the data of the whole cluster at risk.
+func (c *Client) settingWarnings(ctx context.Context, s *clusterState) []string {
+	return slices.Concat(s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.protectionWarnings(ctx, s), c.elrWarnings(ctx, s))
 }
 
 func (s *clusterState) problems() []Problem {
-	return slices.Concat(s.quorumProblems(), s.nodeProblems(), problemsOf(s.storageProblems), s.offlineBrokers(), s.elections,
-		s.partitionProblem(Offline, "offline partitions (no leader)", func(p kadm.PartitionDetail) bool { return p.Leader < 0 }),
-		s.unavailable,
-		s.partitionProblem(UnderReplicated, "under-replicated partitions", func(p kadm.PartitionDetail) bool {
-			return p.Leader >= 0 && len(p.ISR) < len(p.Replicas)
-		}))
+	ofNodes := []ProblemKind{Unresponsive, StorageFailure, SetAsideData, SecurityFailure}
+	if s.quorumErr == nil || unauthorized(s.quorumErr) { // otherwise all brokers repeat that there is no controller
+		ofNodes = append(ofNodes, DetachedNode)
+	}
+	offline := s.partitionProblem(Offline, "offline partitions (no leader)", "start the brokers that have their replicas",
+		func(p kadm.PartitionDetail) bool { return p.Leader < 0 })
+	lagging := s.partitionProblem(UnderReplicated, "under-replicated partitions", "start the replicas that are down, or wait until they have caught up",
+		func(p kadm.PartitionDetail) bool { return p.Leader >= 0 && len(p.ISR) < len(p.Replicas) })
+	return slices.Concat(s.quorumProblems(), s.nodeProblems(), problemsOf(s.storageProblems, ofNodes...), s.offlineBrokers(), s.elections,
+		offline, s.unavailable, problemsOf(s.storageProblems, UnavailablePartitions), lagging)
 }
 
 func (s *clusterState) quorumProblems() (list []Problem) {
 	if unauthorized(s.quorumErr) {
-		return []Problem{problemf(Unauthorized, "the quorum and the disks were not checked: that needs the permission Describe on the cluster")}
+		return []Problem{newProblem(Unauthorized, "the quorum and the disks were not checked", "that needs the permission Describe on the cluster")}
 	}
 	if s.quorumErr != nil {
-		return []Problem{problemf(NoController, "no active controller responds (%v): without a majority of the voters, metadata cannot change "+
-			"and brokers may report stale state; start the voters that are down", s.quorumErr)}
+		return []Problem{newProblem(NoController, fmt.Sprintf("no active controller responds (%v)", s.quorumErr),
+			"without a majority of the voters, metadata cannot change and brokers may report stale state; start the voters that are down")}
 	}
 	var now int64 // by the active controller's clock
 	for _, v := range s.quorum.CurrentVoters {
@@ -124,8 +96,8 @@ func (s *clusterState) quorumProblems() (list []Problem) {
 	}
 	for _, v := range s.quorum.CurrentVoters {
 		if now-v.LastCaughtUpTimestamp > voterLagMax.Milliseconds() {
-			list = append(list, problemf(LaggingVoter, "voter %d lags the active controller by more than %v: "+
-				"start it, or check its network and its metadata disk", v.ReplicaID, voterLagMax))
+			list = append(list, newProblem(LaggingVoter, fmt.Sprintf("voter %d lags the active controller by more than %v", v.ReplicaID, voterLagMax),
+				"start it, or check its network and its metadata disk"))
 		}
 	}
 	return list
@@ -135,21 +107,22 @@ func (s *clusterState) offlineBrokers() (list []Problem) {
 	nodes := s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		if _, online := s.brokers[id]; !online && nodes[id].Replicas > 0 {
-			list = append(list, problemf(OfflineBroker, "broker %d is offline or fenced and has %d replicas: "+
-				"start it, or check its /health endpoint if it is running", id, nodes[id].Replicas))
+			list = append(list, newProblem(OfflineBroker, fmt.Sprintf("broker %d is offline or fenced and has %d replicas", id, nodes[id].Replicas),
+				"start it, or check its /health endpoint if it is running"))
 		}
 	}
 	for _, id := range s.unchecked {
 		if nodes[id] == nil || nodes[id].Replicas == 0 {
-			list = append(list, problemf(OfflineBroker, "broker %d is offline or fenced, and may have replicas of topics that this user may not describe: "+
-				"start it, or run gregor cluster unregister if it is retired", id))
+			list = append(list, newProblem(OfflineBroker, fmt.Sprintf("broker %d is offline or fenced, and may have replicas of topics that this user may not describe", id),
+				"start it, or run gregor cluster unregister if it is retired"))
 		}
 	}
 	return list
 }
 
-// partitionProblem returns one problem that names the affected partitions, or nil if none is affected.
-func (s *clusterState) partitionProblem(kind ProblemKind, label string, affected func(kadm.PartitionDetail) bool) []Problem {
+// partitionProblem returns one problem that names the affected partitions, or nil if none is affected. Its
+// message ends with their names.
+func (s *clusterState) partitionProblem(kind ProblemKind, label, remedy string, affected func(kadm.PartitionDetail) bool) []Problem {
 	var names []string
 	for _, p := range s.partitions {
 		if affected(p) {
@@ -162,7 +135,8 @@ func (s *clusterState) partitionProblem(kind ProblemKind, label string, affected
 	if more := len(names) - partitionsNamedMax; more > 0 {
 		names = append(names[:partitionsNamedMax], fmt.Sprintf("and %d more", more))
 	}
-	return []Problem{problemf(kind, "%s: %s", label, strings.Join(names, ", "))}
+	cause := label + ": " + strings.Join(names, ", ")
+	return []Problem{{Kind: kind, Message: cause, Cause: cause, Remedy: remedy}}
 }
 
 // nodeProblems returns what stopped nodes and dedicated controllers have reported to the active controller.
@@ -175,14 +149,18 @@ func (s *clusterState) nodeProblems() (list []Problem) {
 		}
 	})
 	if err != nil {
-		return []Problem{problemf(StoppedNode, "cannot decode the problems that nodes have reported (%v): check the log of each node", err)}
+		return []Problem{newProblem(StoppedNode, fmt.Sprintf("cannot decode the problems that nodes have reported (%v)", err), "check the log of each node")}
 	}
 	for _, p := range reported {
-		kind := storageProblemKind(p.Text)
-		if strings.HasPrefix(p.Text, extension.StoppedProblem) {
-			kind = StoppedNode
+		node := fmt.Sprintf("node %d at %s", p.Node, p.Address)
+		found := reportedLine(node, p.Text)
+		if p.Detail != nil {
+			found = reportedProblem(node, *p.Detail)
 		}
-		list = append(list, problemf(kind, "node %d at %s: %s", p.Node, p.Address, p.Text))
+		if strings.HasPrefix(p.Text, extension.StoppedProblem) {
+			found.Kind = StoppedNode
+		}
+		list = append(list, found)
 	}
 	return list
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -35,6 +36,7 @@ type OffsetQuery struct {
 	Timestamp     int64 // in milliseconds, or one of the special timestamps
 	ReadCommitted bool  // the latest offset is the last stable offset
 	AnyReplica    bool  // followers respond too, and the latest offset is the replica's log end offset
+	Service       bool  // ask for extension.ServiceTag
 }
 
 // logEndQuery requests the log end offset of a leader or a follower.
@@ -45,6 +47,10 @@ type ListedOffsets struct {
 	Offsets map[topic.Partition]int64
 	Errors  map[topic.Partition]error
 	version int16 // of the response
+
+	// The contents of extension.ServiceTag.
+	doubt     string
+	obstacles map[topic.Partition]string
 }
 
 // KnowsTiers reports whether the broker understands EarliestLocalTimestamp. An older one takes it for a time.
@@ -64,17 +70,22 @@ func (l ListedOffsets) firstError() error {
 // then the result has the offsets that did arrive.
 func ListOffsets(ctx context.Context, send func(context.Context, kmsg.Request) (kmsg.Response, error), q OffsetQuery,
 	partitions ...topic.Partition) (ListedOffsets, error) {
-	l := ListedOffsets{Offsets: make(map[topic.Partition]int64, len(partitions)), Errors: map[topic.Partition]error{}}
+	l := ListedOffsets{Offsets: make(map[topic.Partition]int64, len(partitions)), Errors: map[topic.Partition]error{}, obstacles: map[topic.Partition]string{}}
 	if len(partitions) == 0 {
 		return l, nil
 	}
 	response, err := send(ctx, q.request(partitions))
 	listed := make(map[topic.Partition]*kmsg.ListOffsetsResponseTopicPartition, len(partitions))
 	if resp, _ := response.(*kmsg.ListOffsetsResponse); resp != nil {
-		l.version = resp.Version
+		doubt, _ := extension.Find(&resp.UnknownTags, extension.ServiceTag)
+		l.version, l.doubt = resp.Version, string(doubt)
 		for _, t := range resp.Topics {
 			for i, p := range t.Partitions {
-				listed[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = &t.Partitions[i]
+				id := topic.Partition{Topic: t.Topic, Partition: p.Partition}
+				listed[id] = &t.Partitions[i]
+				if obstacle, found := extension.Find(&listed[id].UnknownTags, extension.ServiceTag); found {
+					l.obstacles[id] = string(obstacle)
+				}
 			}
 		}
 	}
@@ -95,6 +106,9 @@ func (q OffsetQuery) request(partitions []topic.Partition) *kmsg.ListOffsetsRequ
 	req := kmsg.NewPtrListOffsetsRequest()
 	if q.ReadCommitted {
 		req.IsolationLevel = 1
+	}
+	if q.Service {
+		req.UnknownTags.Set(extension.ServiceTag, nil)
 	}
 	if q.AnyReplica {
 		req.ReplicaID = debuggingReplicaID

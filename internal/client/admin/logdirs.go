@@ -1,7 +1,9 @@
 package admin
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
 // logDirsTimeout limits the wait for each broker's DescribeLogDirs response.
@@ -30,13 +33,13 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 		requests.Go(func() {
 			req := kmsg.NewPtrDescribeLogDirsRequest()
 			req.Topics = []kmsg.DescribeLogDirsRequestTopic{} // no topics; nil would mean all
-			resp, err := req.RequestWith(ctx, c.kafka.Broker(int(id)))
-			if err != nil {
-				found[i] = []brokerProblem{{problemf(Unresponsive, "broker %d does not respond (%v): check its process, its network and its disks", id, err), id}}
-				return
+			resp, err := req.RequestWith(ctx, c.promptBroker(id))
+			if err == nil {
+				found[i], err = problemsIn(id, resp)
 			}
-			for _, problem := range problemsIn(resp) {
-				found[i] = append(found[i], brokerProblem{problemf(storageProblemKind(problem), "broker %d: %s", id, problem), id})
+			if err != nil {
+				cause := fmt.Sprintf("broker %d does not respond (%v)", id, cmp.Or(c.outage.brokers[id], err))
+				found[i] = []brokerProblem{{Problem: newProblem(Unresponsive, cause, "check its process, its network and its disks"), broker: id}}
 			}
 		})
 	}
@@ -44,19 +47,32 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 	return slices.Concat(found...)
 }
 
-// problemsIn extracts the problems from a response. An Apache Kafka broker reports only offline log directories.
-func problemsIn(resp *kmsg.DescribeLogDirsResponse) (list []string) {
-	resp.UnknownTags.Each(func(tag uint32, value []byte) {
-		if tag == extension.StorageProblemsTag {
-			list = strings.Split(string(value), "\n")
+// problemsIn extracts the problems from a broker's response. Earlier releases report them only as text, and Apache Kafka
+// reports only offline log directories.
+func problemsIn(id int32, resp *kmsg.DescribeLogDirsResponse) (list []brokerProblem, _ error) {
+	node := fmt.Sprintf("broker %d", id)
+	var reported []problem.Problem
+	if encoded, found := extension.Find(&resp.UnknownTags, extension.ProblemsTag); found {
+		if err := json.Unmarshal(encoded, &reported); err != nil {
+			return nil, fmt.Errorf("cannot decode its problems: %w", err)
 		}
-	})
-	if list != nil {
-		return list
+	} else if text, found := extension.Find(&resp.UnknownTags, extension.StorageProblemsTag); found {
+		for line := range strings.SplitSeq(string(text), "\n") {
+			list = append(list, brokerProblem{Problem: reportedLine(node, line), broker: id})
+		}
+	} else {
+		reported = offlineDirProblems(resp)
 	}
+	for _, p := range reported {
+		list = append(list, brokerProblem{reportedProblem(node, p), id, p.Severity == problem.Notice})
+	}
+	return list, nil
+}
+
+func offlineDirProblems(resp *kmsg.DescribeLogDirsResponse) (list []problem.Problem) {
 	for _, d := range resp.Dirs {
 		if d.ErrorCode == kerr.KafkaStorageError.Code {
-			list = append(list, fmt.Sprintf("log directory %s is offline; repair or replace the disk, then restart the broker", d.Dir))
+			list = append(list, problem.New(fmt.Sprintf("log directory %s is offline", d.Dir), "repair or replace the disk, then restart the broker"))
 		}
 	}
 	return list

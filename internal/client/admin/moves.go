@@ -72,6 +72,11 @@ type brokerMoves struct {
 // DescribeMoves returns the running reassignments, the moves between log directories, their throttles and the status of
 // self-repair. incomplete says what is missing. It needs the permission Describe on the cluster.
 func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	defer release()
 	source, s, err := c.responsiveBroker(ctx)
 	if err != nil {
 		return nil, nil, err

@@ -4,9 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/history"
@@ -22,6 +20,9 @@ type Overview struct {
 	Topics          int `json:"topics"` // without the internal ones
 	UnderReplicated int `json:"underReplicated"`
 	Offline         int `json:"offline"` // partitions without a leader
+
+	// Unconfirmed means that the metadata, and with it the counts of partitions, may not show a failure yet. Problems says why.
+	Unconfirmed bool `json:"unconfirmed"`
 
 	Quorum *Quorum `json:"quorum,omitempty"` // nil if Problems says why
 	Disks  []Disk  `json:"disks,omitempty"`  // without their replicas, so Replicas and Size are Unknown
@@ -43,96 +44,53 @@ func (b *BrokerContact) Responded() bool {
 // Overview describes the cluster within a few seconds, also if brokers hang or the quorum is lost. It returns the parts that
 // the user may see.
 func (c *Client) Overview(ctx context.Context) (*Overview, error) {
-	source, _, err := c.responsiveBroker(ctx)
+	o := &Overview{Brokers: map[int32]*BrokerContact{}}
+	var partly, settings []string
+	s, err := c.survey(ctx, o.surveyBrokers,
+		func(ctx context.Context, c *Client, s *clusterState) {
+			partly, _ = c.visibility(ctx, max(len(s.partitions), 1))
+		},
+		func(ctx context.Context, c *Client, s *clusterState) { settings = c.settingWarnings(ctx, s) })
 	if err != nil {
 		return nil, err
 	}
-	m, err := topicMetadata(ctx, source)
-	if err != nil {
-		return nil, err
-	}
-	s, o := stateOf(m), &Overview{Brokers: map[int32]*BrokerContact{}}
-	s.hideProbeTopics()
-	ids := s.brokerIDs()
-	problems, disks := make([][]brokerProblem, len(ids)), make([][]Disk, len(ids))
-	var requests sync.WaitGroup
-	surveyed := make(chan int32, len(ids))
-	for i, id := range ids {
-		contact := &BrokerContact{}
-		o.Brokers[id] = contact
-		requests.Go(func() {
-			problems[i], disks[i] = c.surveyBroker(ctx, s.brokers[id], contact)
-			surveyed <- id
-		})
-	}
-	s.quorumErr = errNoBroker
-	for range ids {
-		if id := <-surveyed; o.Brokers[id].Responded() {
-			s.quorum, s.quorumErr = c.surveyController(ctx, s.brokers[id], o)
-			break
-		}
-	}
-	if s.quorumErr == nil || unauthorized(s.quorumErr) {
-		o.Warnings = c.promptWarnings(ctx, s)
-	}
-	requests.Wait()
-	s.storageProblems, o.Disks = slices.Concat(problems...), slices.Concat(disks...)
-	s.unavailable = c.unavailablePartitions(ctx, s)
+	o.Warnings = slices.Concat(partly, noticesOf(s.storageProblems), settings)
 	o.summarize(s)
 	return o, nil
 }
 
-// surveyController returns the quorum, and sets o.Quorum and o.Repair.
-func (c *Client) surveyController(ctx context.Context, through kgo.BrokerMetadata, o *Overview) (quorumPartition, error) {
-	spare, release, err := c.spareConnection(through)
-	if err != nil {
-		return quorumPartition{}, err
+// surveyBrokers sets o.Brokers and o.Disks.
+func (o *Overview) surveyBrokers(ctx context.Context, c *Client, s *clusterState) {
+	ids := s.brokerIDs()
+	disks := make([][]Disk, len(ids))
+	for _, id := range ids {
+		o.Brokers[id] = &BrokerContact{}
 	}
-	defer release()
-	p, err := promptly(ctx, func(ctx context.Context) (quorumPartition, error) { return quorumFrom(ctx, spare) })
-	if err != nil {
-		return p, err
-	}
-	o.Quorum = quorumOf(p)
-	if status, _ := repairStatusFrom(ctx, spare); status != nil && status.Enabled {
-		o.Repair = status
-	}
-	return p, nil
+	c.eachBroker(ids, func(i int, _ kmsg.Requestor) { disks[i] = c.surveyBroker(ctx, ids[i], o.Brokers[ids[i]]) })
+	o.Disks = slices.Concat(disks...)
 }
 
-// surveyBroker fills in contact, and returns the problems and the disks of a broker.
-func (c *Client) surveyBroker(ctx context.Context, b kgo.BrokerMetadata, contact *BrokerContact) ([]brokerProblem, []Disk) {
-	ctx, cancel := context.WithTimeout(ctx, promptTimeout) // a broker that hangs uses it up with the first request
-	defer cancel()
-	if contact.History, contact.Err = c.BrokerHistory(ctx, b.NodeID); Denied(contact.Err) {
-		return nil, nil
+// surveyBroker fills in contact, and returns the disks of a broker.
+func (c *Client) surveyBroker(ctx context.Context, id int32, contact *BrokerContact) []Disk {
+	if contact.History, contact.Err = c.BrokerHistory(ctx, id); Denied(contact.Err) {
+		return nil
 	}
-	problems := c.storageProblems(ctx, map[int32]kgo.BrokerMetadata{b.NodeID: b})
-	l, _ := c.listDirs(ctx, []int32{b.NodeID}, []topic.Partition{}) // problems has the failure
+	l, _ := c.listDirs(ctx, []int32{id}, []topic.Partition{}) // the problems have the failure
 	disks := disksOf(l, contact.History)
 	for i := range disks {
 		disks[i].Replicas, disks[i].Size = Unknown, Unknown
 	}
-	return problems, disks
-}
-
-// promptWarnings returns the warnings of Health that can be found within half of promptTimeout.
-func (c *Client) promptWarnings(ctx context.Context, s *clusterState) []string {
-	ctx, cancel := context.WithTimeout(ctx, promptTimeout/2)
-	defer cancel()
-	var partly, internal, elr []string
-	var requests sync.WaitGroup
-	requests.Go(func() { partly, _ = c.visibility(ctx, max(len(s.partitions), 1)) })
-	requests.Go(func() {
-		internal = append(s.internalTopicWarnings(c.internalMinISRs(ctx, s)), c.protectionWarnings(ctx, s)...)
-	})
-	requests.Go(func() { elr = c.elrWarnings(ctx, s) })
-	requests.Wait()
-	return slices.Concat(partly, internal, elr)
+	return disks
 }
 
 func (o *Overview) summarize(s *clusterState) {
-	o.ID, o.Partitions, o.Problems = s.id, len(s.partitions), s.problems()
+	o.ID, o.Partitions, o.Problems, o.Repair = s.id, len(s.partitions), s.problems(), s.repair
+	if s.quorumErr == nil {
+		o.Quorum = quorumOf(s.quorum)
+	}
+	o.Unconfirmed = slices.ContainsFunc(o.Problems, func(p Problem) bool {
+		return p.Kind == NoController || p.Kind == Unresponsive || p.Kind == DetachedNode
+	})
 	nodes := s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		o.Nodes = append(o.Nodes, *nodes[id])

@@ -33,6 +33,7 @@ type PartitionDetail struct {
 	Leader      int32           `json:"leader"` // -1 if the partition is offline
 	LeaderEpoch int32           `json:"leaderEpoch"`
 	Status      PartitionStatus `json:"status"`
+	Reason      string          `json:"reason,omitempty"` // see Partition
 
 	LogStart      int64 `json:"logStartOffset"`
 	LastStable    int64 `json:"lastStableOffset"`
@@ -82,13 +83,18 @@ type PartitionProducer struct {
 // permission Read on the topic, the result has no log and no producers. Without DescribeConfigs, the log has no configs
 // and no predictions.
 func (c *Client) InspectPartition(ctx context.Context, id topic.Partition) (*PartitionDetail, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	s, err := c.selectOne(ctx, id)
 	if err != nil {
 		return nil, err
 	}
 	p := s.partitions[0]
 	d := &PartitionDetail{
-		Topic: id.Topic, Partition: id.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch, Status: partitionStatus(p.Leader, p.Replicas, p.ISR, 0),
+		Topic: id.Topic, Partition: id.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
 		LogStart: Unknown, LastStable: Unknown, HighWatermark: Unknown, End: Unknown, Groups: []GroupPosition{}, Producers: []PartitionProducer{},
 	}
 	for _, broker := range p.Replicas {
@@ -102,6 +108,7 @@ func (c *Client) InspectPartition(ctx context.Context, id topic.Partition) (*Par
 	var sizes dirListing
 	requests.Go(func() { d.GroupsErr = c.loadGroupPositions(ctx, d, id) })
 	requests.Go(func() { sizes = c.replicaSizes(ctx, s, p) })
+	requests.Go(func() { d.Status, d.Reason = c.statusOf(ctx, p) })
 	c.loadLeaderView(ctx, d, id)
 	requests.Wait()
 	d.derive(sizes)

@@ -17,7 +17,7 @@ import (
 
 // pendingElections returns the controller's view of partitions that have no leader. detail is "" or bestlog.WithReplicas.
 // The result is empty if the controller is Apache Kafka or an earlier release.
-func (c *Client) pendingElections(ctx context.Context, partitions []topic.Partition, detail string) (map[topic.Partition]bestlog.Status, error) {
+func pendingElections(ctx context.Context, from kmsg.Requestor, partitions []topic.Partition, detail string) (map[topic.Partition]bestlog.Status, error) {
 	pending := map[topic.Partition]bestlog.Status{}
 	for chunk := range slices.Chunk(partitions, resourcesPerRequest) {
 		req := kmsg.NewPtrListPartitionReassignmentsRequest()
@@ -25,7 +25,7 @@ func (c *Client) pendingElections(ctx context.Context, partitions []topic.Partit
 		for name, numbers := range byTopic(chunk) {
 			req.Topics = append(req.Topics, kmsg.ListPartitionReassignmentsRequestTopic{Topic: name, Partitions: numbers})
 		}
-		resp, err := req.RequestWith(ctx, c.kafka)
+		resp, err := req.RequestWith(ctx, from)
 		if err == nil {
 			err = responseError(resp.ErrorCode, resp.ErrorMessage)
 		}
@@ -54,7 +54,7 @@ func (c *Client) compareLogs(ctx context.Context, plan *ElectionPlan) error {
 	for _, e := range plan.Elections {
 		partitions = append(partitions, e.Partition)
 	}
-	pending, err := c.pendingElections(ctx, partitions, bestlog.WithReplicas)
+	pending, err := pendingElections(ctx, c.kafka, partitions, bestlog.WithReplicas)
 	if err != nil && !unauthorized(err) {
 		return fmt.Errorf("cannot compare the logs of the replicas: %w", err)
 	}
@@ -68,16 +68,14 @@ func (c *Client) compareLogs(ctx context.Context, plan *ElectionPlan) error {
 
 // electionProblems says which brokers the offline partitions wait for. It returns nothing if the controller does not tell,
 // because the partitions are reported as offline anyway.
-func (c *Client) electionProblems(ctx context.Context, s *clusterState) []Problem {
+func electionProblems(ctx context.Context, from kmsg.Requestor, s *clusterState) []Problem {
 	var offline []topic.Partition
 	for _, p := range s.partitions {
-		if p.Leader < 0 && s.quorumErr == nil {
+		if p.Leader < 0 {
 			offline = append(offline, partitionID(p))
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
-	defer cancel()
-	pending, _ := c.pendingElections(ctx, offline, "")
+	pending, _ := pendingElections(ctx, from, offline, "")
 	var waits []*electionWait
 	for _, at := range offline {
 		e := pending[at]
@@ -116,7 +114,7 @@ func (w *electionWait) problem() Problem {
 	if w.waitMs >= 0 {
 		limit = fmt.Sprintf(" up to %v more", (time.Duration(w.waitMs)*time.Millisecond).Truncate(time.Second)+time.Second)
 	}
-	return problemf(WaitingElection, "the leader election of %s waits%s for %s, which may have records that the available replicas lack: "+
-		"bring the missing replicas online, or compare the others with `gregor cluster elect-leaders --unclean --all --dry-run`",
+	cause := fmt.Sprintf("the leader election of %s waits%s for %s, which may have records that the available replicas lack",
 		somePartitions(w.partitions), limit, strings.Join(names, " and "))
+	return newProblem(WaitingElection, cause, "bring the missing replicas online, or compare the others with `gregor cluster elect-leaders --unclean --all --dry-run`")
 }

@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"pgregory.net/rapid"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -83,6 +85,25 @@ func TestPlanDrain(t *testing.T) {
 	})
 }
 
+// Earlier releases report their problems only as text, and Apache Kafka reports only offline directories.
+func TestProblemsOfOtherBrokers(t *testing.T) {
+	f := func(resp *kmsg.DescribeLogDirsResponse, want string) {
+		t.Helper()
+		list, err := problemsIn(1, resp)
+		var got []string
+		for _, p := range list {
+			got = append(got, fmt.Sprintf("%s: %s", p.Kind, p.Message))
+		}
+		if err != nil || strings.Join(got, "\n") != want {
+			t.Errorf("got %q and %v, want %q", got, err, want)
+		}
+	}
+	resp := &kmsg.DescribeLogDirsResponse{Dirs: []kmsg.DescribeLogDirsResponseDir{{Dir: "/a"}, {Dir: "/b", ErrorCode: kerr.KafkaStorageError.Code}}}
+	f(resp, "storage: broker 1: log directory /b is offline; repair or replace the disk, then restart the broker")
+	resp.UnknownTags.Set(extension.StorageProblemsTag, []byte("a disk is full; free space\ndata is set aside; save it"))
+	f(resp, "storage: broker 1: a disk is full; free space\nset-aside: broker 1: data is set aside; save it")
+}
+
 func TestProblems(t *testing.T) {
 	s := &clusterState{brokers: map[int32]kgo.BrokerMetadata{1: {}}, partitions: []kadm.PartitionDetail{{Topic: "lone", Leader: -1, Replicas: []int32{2}}}}
 	for n := range int32(7) {
@@ -91,11 +112,12 @@ func TestProblems(t *testing.T) {
 	s.quorum.CurrentVoters = []kmsg.DescribeQuorumResponseTopicPartitionReplicaState{
 		{ReplicaID: 1, LastCaughtUpTimestamp: 9000}, {ReplicaID: 2, LastCaughtUpTimestamp: -1}, {ReplicaID: 3, LastCaughtUpTimestamp: 4000},
 	}
+	const offline, lagging = "offline partitions (no leader): lone-0", "under-replicated partitions: t-0, t-1, t-2, t-3, t-4, and 2 more"
 	want := []Problem{
-		{LaggingVoter, "voter 2 lags the active controller by more than 5s: start it, or check its network and its metadata disk"},
-		{OfflineBroker, "broker 2 is offline or fenced and has 8 replicas: start it, or check its /health endpoint if it is running"},
-		{Offline, "offline partitions (no leader): lone-0"},
-		{UnderReplicated, "under-replicated partitions: t-0, t-1, t-2, t-3, t-4, and 2 more"},
+		newProblem(LaggingVoter, "voter 2 lags the active controller by more than 5s", "start it, or check its network and its metadata disk"),
+		newProblem(OfflineBroker, "broker 2 is offline or fenced and has 8 replicas", "start it, or check its /health endpoint if it is running"),
+		{Offline, offline, offline, "start the brokers that have their replicas"},
+		{UnderReplicated, lagging, lagging, "start the replicas that are down, or wait until they have caught up"},
 	}
 	if got := s.problems(); !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

@@ -29,20 +29,16 @@ func (p *brokerProbe) report(h *ProbedHealth) {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("broker %d at %s was not probed, because all its log directories are cordoned", p.id, p.address))
 	case unauthorized(p.err):
 		result.Status = ProbeSkipped
-		h.Problems = append(h.Problems, probeProblem(ProbeDenied, cause, probePermissions))
+		h.Problems = append(h.Problems, newProblem(ProbeDenied, cause, probePermissions))
 	default:
 		result.Status = ProbeFailure
-		h.Problems = append(h.Problems, probeProblem(ProbeFailed, cause, p.remedy()))
+		h.Problems = append(h.Problems, newProblem(ProbeFailed, cause, p.remedy()))
 	}
 	if p.deleteErr != nil {
 		h.Warnings = append(h.Warnings, fmt.Sprintf("cannot delete the probe's topic %s (%s): a later probe deletes it",
 			p.topic.name, p.shared.describeError(p.deleteErr)))
 	}
 	h.Probes = append(h.Probes, result)
-}
-
-func probeProblem(kind ProblemKind, cause, remedy string) Problem {
-	return problemf(kind, "%s: %s", cause, remedy)
 }
 
 func (r *probeRun) describeError(err error) string {

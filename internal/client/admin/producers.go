@@ -27,6 +27,11 @@ type Producer struct {
 
 // DescribeProducers returns the producers of the selected partitions, sorted by partition and producer ID.
 func (c *Client) DescribeProducers(ctx context.Context, selected ...Selection) (list []Producer, _ error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	s, err := c.selectPartitions(ctx, selected)
 	if err != nil {
 		return nil, err

@@ -7,6 +7,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -54,39 +55,64 @@ func (c *Client) spareConnection(b kgo.BrokerMetadata) (_ promptBroker, release 
 // errNoBroker means that none of the brokers in the metadata responds.
 var errNoBroker = errors.New("no broker responds")
 
-// responsiveBroker returns a broker that has just responded, and the online brokers in a state without partitions. Requests
-// to slower brokers end when ctx does, or after controllerTimeout.
+// responsiveBroker returns a broker that has just responded, and the online brokers in a state without partitions. It waits
+// for at most surveyTimeout.
 func (c *Client) responsiveBroker(ctx context.Context) (promptBroker, *clusterState, error) {
-	type result struct {
-		from promptBroker
-		resp *kmsg.MetadataResponse
-		err  error
+	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+	seeds := c.kafka.SeedBrokers() // the first one has responded to Connect
+	candidates := slices.Concat(seeds[:1], c.kafka.DiscoveredBrokers(), seeds[1:])
+	resp, i, err := firstSuccess(ctx, cancel, len(candidates), hedgeDelay, func(i int) (*kmsg.MetadataResponse, error) {
+		return ping(ctx, promptBroker{candidates[i]})
+	})
+	if err != nil {
+		return promptBroker{}, nil, fmt.Errorf("%w: %w", errNoBroker, err)
 	}
-	candidates := slices.Concat(c.kafka.DiscoveredBrokers(), c.kafka.SeedBrokers())
-	results := make(chan result, len(candidates))
-	var failure error
-	for started, failed := 0, 0; failed < len(candidates); {
+	return promptBroker{candidates[i]}, stateOf(resp), nil
+}
+
+// ping sends the smallest request that needs no permission: Metadata without topics.
+func ping(ctx context.Context, to kmsg.Requestor) (*kmsg.MetadataResponse, error) {
+	return (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, to)
+}
+
+// firstSuccess calls try for the indexes below n, and returns the first result without an error, or else the last error. It
+// starts the next call when one has failed or delay has passed. It calls done once all started calls have returned, which
+// can be after it has returned itself: canceling a slower request would close its connection under other requests.
+func firstSuccess[T any](ctx context.Context, done func(), n int, delay time.Duration, try func(i int) (T, error)) (_ T, index int, _ error) {
+	type result struct {
+		value T
+		index int
+		err   error
+	}
+	var calls sync.WaitGroup
+	defer func() {
+		go func() {
+			calls.Wait()
+			done()
+		}()
+	}()
+	results, last := make(chan result, n), result{err: errNoBroker}
+	for started, failed := 0, 0; failed < n; {
 		var next <-chan time.Time
-		if started < len(candidates) {
-			from := promptBroker{candidates[started]}
-			started, next = started+1, time.After(hedgeDelay)
-			go func() {
-				ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
-				defer cancel()
-				resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, from)
-				results <- result{from, resp, err}
-			}()
+		if i := started; i < n {
+			started, next = started+1, time.After(delay)
+			calls.Go(func() {
+				value, err := try(i)
+				results <- result{value, i, err}
+			})
 		}
 		select {
-		case r := <-results:
-			if r.err == nil {
-				return r.from, stateOf(r.resp), nil
+		case last = <-results:
+			if last.err == nil {
+				return last.value, last.index, nil
 			}
-			failed, failure = failed+1, r.err
+			failed++
 		case <-next:
+		case <-ctx.Done(): // franz-go ignores the context while it sets up a connection
+			return last.value, -1, ctx.Err()
 		}
 	}
-	return promptBroker{}, nil, fmt.Errorf("%w: %w", errNoBroker, failure)
+	return last.value, -1, last.err
 }
 
 // promptly calls a function that sends requests, and limits it to promptTimeout.

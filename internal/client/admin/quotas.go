@@ -99,6 +99,11 @@ func (q Quota) Names() (names []string) {
 
 // ListQuotas returns the quotas of every entity that has all parts of filter, sorted by entity and key.
 func (c *Client) ListQuotas(ctx context.Context, filter QuotaEntity) ([]Quota, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	return c.describeQuotas(ctx, filter, false)
 }
 

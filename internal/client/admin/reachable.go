@@ -18,7 +18,7 @@ import (
 
 const (
 	// reachTimeout is how long a broker may take for a small request before a query continues without it.
-	reachTimeout = 1500 * time.Millisecond
+	reachTimeout = 2 * time.Second
 
 	// outageStepTimeout limits each step of a query during an outage, because a broker that responds to small requests
 	// may wait for one that does not.
@@ -54,7 +54,7 @@ type contact struct {
 	err     error // nil if it has responded
 }
 
-// reachable returns a Client for one query about groups. It finds the brokers that hang, and makes every request to them
+// reachable returns a Client for one query. It finds the brokers that hang, and makes every request to them
 // fail at once, so that the query waits for them only once. franz-go would otherwise wait for them in each step, also in
 // requests that any broker can serve. The caller must call release.
 func (c *Client) reachable(ctx context.Context) (_ *Client, release func(), _ error) {
@@ -112,7 +112,7 @@ func checkContacts(ctx context.Context, list []contact) []contact {
 	for i, to := range list {
 		results[i] = make(chan error, 1)
 		go func() { // may outlast ctx, which franz-go ignores while it sets up a connection
-			_, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, to.broker)
+			_, err := ping(ctx, to.broker)
 			results[i] <- err
 		}()
 	}

@@ -53,7 +53,7 @@ func (c *Client) plan(ctx context.Context, compute func(*clusterState) ([]Move, 
 	case err != nil:
 		return nil, err
 	case len(running) > 0: // metadata lists the old and the new replicas of these partitions together, which would mislead the planner
-		if repair := c.activeRepair(ctx); repair != nil && repair.Plan != nil {
+		if repair := activeRepair(ctx, c.kafka); repair != nil && repair.Plan != nil {
 			return nil, fmt.Errorf("self-repair is %v: wait for it, or run `gregor cluster repair cancel`", repair.Plan.Cause)
 		}
 		return nil, fmt.Errorf("a reassignment of %s is already running: run `gregor cluster finish --keep-throttles` to wait for it", human.Count(len(running), "partition"))

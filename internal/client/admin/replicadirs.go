@@ -127,6 +127,11 @@ func chooseBrokers(online, wanted []int32) ([]int32, error) {
 
 // ListLogDirs returns the log directories of the given brokers, or of all online brokers, sorted by broker and path.
 func (c *Client) ListLogDirs(ctx context.Context, brokers ...int32) ([]LogDir, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	online, err := c.onlineBrokers(ctx)
 	if err == nil {
 		brokers, err = chooseBrokers(online, brokers)
@@ -141,6 +146,11 @@ func (c *Client) ListLogDirs(ctx context.Context, brokers ...int32) ([]LogDir, e
 // DescribeReplicas returns the replicas of the selected partitions on the given brokers, sorted by partition and broker.
 // An empty list of either kind means all.
 func (c *Client) DescribeReplicas(ctx context.Context, brokers []int32, selected ...Selection) ([]Replica, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	s, err := c.selectPartitions(ctx, selected)
 	if err == nil {
 		brokers, err = chooseBrokers(s.brokerIDs(), brokers)

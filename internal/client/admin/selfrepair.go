@@ -36,11 +36,11 @@ func requestRepairStatus(ctx context.Context, from kmsg.Requestor) (*selfrepair.
 	return &status, nil
 }
 
-// activeRepair returns the status for an overview, or nil if self-repair is off or the status is not available.
-func (c *Client) activeRepair(ctx context.Context) *selfrepair.Status {
+// activeRepair returns the status of self-repair, or nil if it is off or the status is not available.
+func activeRepair(ctx context.Context, from kmsg.Requestor) *selfrepair.Status {
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
-	if s, _ := c.RepairStatus(ctx); s != nil && s.Enabled {
+	if s, _ := requestRepairStatus(ctx, from); s != nil && s.Enabled {
 		return s
 	}
 	return nil

@@ -29,6 +29,11 @@ func (s *SetAside) Name() string { return s.Path[strings.LastIndexAny(s.Path, `/
 
 // ListSetAside returns what the given brokers, or else all, have set aside. The error names those that could not be asked.
 func (c *Client) ListSetAside(ctx context.Context, brokers ...int32) ([]SetAside, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	s, err := c.loadMetadata(ctx)
 	if err != nil {
 		return nil, err
@@ -111,12 +116,4 @@ func (c *Client) RemoveSetAside(ctx context.Context, s SetAside) error {
 		}
 	}
 	return fmt.Errorf("cannot remove %s on broker %d: %w", s.Name(), s.Node, err)
-}
-
-// storageProblemKind classifies a line of extension.StorageProblemsTag.
-func storageProblemKind(line string) ProblemKind {
-	if strings.HasPrefix(line, extension.SetAsideProblem) {
-		return SetAsideData
-	}
-	return StorageFailure
 }

@@ -42,6 +42,11 @@ type TieredPartition struct {
 // TierStatus returns the progress of the selected partitions, or of all tiered partitions. Selecting a topic that is not
 // tiered is an error.
 func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierStatus, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	s, err := c.selectPartitions(ctx, selected)
 	if err != nil {
 		return nil, err
@@ -78,7 +83,7 @@ func (c *Client) TierStatus(ctx context.Context, selected ...Selection) (*TierSt
 			unknown = "unknown: the leader's problems need Describe on the cluster"
 		}
 	})
-	status.Problems = append(status.Problems, problemsOf(c.storageProblems(ctx, s.brokers))...)
+	status.Problems = append(status.Problems, problemsOf(c.storageProblems(ctx, s.brokers), Unresponsive, StorageFailure, SetAsideData)...)
 	requests.Wait()
 	if ctx.Err() != nil {
 		return nil, ctx.Err()

@@ -6,7 +6,7 @@ func TestProblemOfATieredPartition(t *testing.T) {
 	f := func(kind ProblemKind, message, want string) {
 		t.Helper()
 		p := TieredPartition{Topic: "t", Leader: 1}
-		if got := p.problemAmong([]Problem{problemf(kind, "%s", message)}); got != want {
+		if got := p.problemAmong([]Problem{{Kind: kind, Message: message}}); got != want {
 			t.Errorf("%s: got %q, want %q", message, got, want)
 		}
 	}

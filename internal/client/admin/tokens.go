@@ -77,6 +77,11 @@ func (c *Client) CreateToken(ctx context.Context, o TokenOptions) (*Token, error
 // ListTokens returns the delegation tokens that the authenticated user may describe. If users are given, it returns only
 // the tokens that they own or may renew. The HMACs are hidden unless withSecrets is set.
 func (c *Client) ListTokens(ctx context.Context, withSecrets bool, users ...string) (list []Token, _ error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	described, err := c.adm().DescribeDelegationTokens(ctx, principals(users...)...)
 	if err != nil {
 		return nil, tokenError(err)

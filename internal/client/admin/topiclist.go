@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 
@@ -13,7 +14,11 @@ import (
 
 // ListTopics returns the sorted names of all topics. It includes internal topics only if withInternal is set.
 func (c *Client) ListTopics(ctx context.Context, withInternal bool) ([]string, error) {
-	m, err := topicMetadata(ctx, c.kafka)
+	source, _, err := c.responsiveBroker(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m, err := topicMetadata(ctx, source)
 	if err != nil {
 		return nil, err
 	}
@@ -41,24 +46,28 @@ type TopicSummary struct {
 
 	UnderReplicated int `json:"underReplicated"` // partitions that have a leader and a replica outside the ISR
 	Offline         int `json:"offline"`         // partitions without a leader
+	Impaired        int `json:"impaired"`        // partitions with StatusImpaired; they may also be under-replicated
+	Unknown         int `json:"unknown"`         // likewise, with StatusUnknown
+	Unhealthy       int `json:"unhealthy"`       // partitions that are counted at least once above
+
+	Reason string `json:"reason,omitempty"` // of the first partition that is impaired or unknown
 }
 
-// Healthy reports whether all partitions have a leader and all replicas are in sync.
-func (t *TopicSummary) Healthy() bool { return t.UnderReplicated+t.Offline == 0 }
+// Healthy reports whether all partitions have StatusOK.
+func (t *TopicSummary) Healthy() bool { return t.Unhealthy == 0 }
 
-// SummarizeTopics returns all topics, sorted by name. It includes internal topics only if withInternal is set. It sends one
-// request to each broker, whatever the number of topics. A broker that does not report its sizes, for example because the user
+// SummarizeTopics returns all topics, sorted by name. It includes internal topics only if withInternal is set. The number of
+// its requests does not depend on the number of topics. A broker that does not report its sizes, for example because the user
 // lacks Describe on the cluster, leaves them Unknown, and sizesErr says why.
 func (c *Client) SummarizeTopics(ctx context.Context, withInternal bool) (list []TopicSummary, sizesErr, err error) {
-	topics, replicas, sizesErr, err := c.topicsWithReplicas(ctx)
+	measured, sizesErr, _, err := c.MeasureTopics(ctx)
 	if err != nil {
 		return nil, nil, err
 	}
-	list = make([]TopicSummary, 0, len(topics))
-	for i := range topics {
-		if t := &topics[i]; withInternal || !t.IsInternal {
-			summary, _ := summarize(t, replicas[*t.Topic])
-			list = append(list, summary)
+	list = make([]TopicSummary, 0, len(measured))
+	for _, t := range measured {
+		if withInternal || !t.Internal {
+			list = append(list, t.TopicSummary)
 		}
 	}
 	return list, sizesErr, nil
@@ -72,53 +81,69 @@ type TopicMeasurement struct {
 	EndOffsets       int64  `json:"endOffsets"`       // the sum of the high watermarks; Unknown if one of them is
 }
 
-// MeasureTopics is SummarizeTopics for all topics, with one further request to each broker. offsetsErr says why a leader
-// did not report its offsets.
+// MeasureTopics is SummarizeTopics for all topics, with further figures. offsetsErr says why a leader did not report its
+// offsets.
 func (c *Client) MeasureTopics(ctx context.Context) (list []TopicMeasurement, sizesErr, offsetsErr, err error) {
-	topics, replicas, sizesErr, err := c.topicsWithReplicas(ctx)
+	c, release, err := c.reachable(ctx)
 	if err != nil {
 		return nil, nil, nil, err
 	}
-	ends, offsetsErr := c.offsetsFromLeaders(ctx, leaderTableOf(topics), LatestTimestamp, false)
-	list = make([]TopicMeasurement, len(topics))
-	for i := range topics {
-		t, m := &topics[i], &list[i]
-		m.TopicSummary, m.LargestPartition = summarize(t, replicas[*t.Topic])
-		m.ID = uuid.UUID(t.TopicID).String()
-		for _, end := range ends[m.Name] {
-			m.EndOffsets += end
-			if end < 0 {
-				m.EndOffsets = Unknown
-				break
-			}
-		}
-	}
-	return list, sizesErr, offsetsErr, ctx.Err()
-}
-
-// topicsWithReplicas returns the metadata of all topics, sorted by name, and the replicas that the brokers report, by topic.
-func (c *Client) topicsWithReplicas(ctx context.Context) (_ []kmsg.MetadataResponseTopic, replicas map[string][]*Replica, sizesErr, err error) {
-	online, err := c.onlineBrokers(ctx)
+	defer release()
+	m, err := topicMetadata(ctx, c.kafka)
 	if err != nil {
 		return nil, nil, nil, err
 	}
+	limited, cancel := c.statusStep(ctx)
+	defer cancel()
 	var l dirListing
 	var sizing sync.WaitGroup
-	sizing.Go(func() { l, sizesErr = c.listDirs(ctx, online, nil) })
-	m, err := topicMetadata(ctx, c.kafka)
+	sizing.Go(func() { l, sizesErr = c.listDirs(limited, slices.Sorted(maps.Keys(brokersOf(m))), nil) })
+	reports := c.askLeaders(limited, m.Topics)
 	sizing.Wait()
-	if err != nil || ctx.Err() != nil {
-		return nil, nil, nil, cmp.Or(err, ctx.Err())
-	}
-	replicas = make(map[string][]*Replica, len(m.Topics))
+	replicas := make(map[string][]*Replica, len(m.Topics))
 	for i := range l.replicas {
 		r := &l.replicas[i]
 		replicas[r.Partition.Topic] = append(replicas[r.Partition.Topic], r)
 	}
-	return m.Topics, replicas, sizesErr, nil
+	list = make([]TopicMeasurement, len(m.Topics))
+	for i := range m.Topics {
+		t := &m.Topics[i]
+		list[i].TopicSummary, list[i].LargestPartition = summarize(t, replicas[*t.Topic])
+		list[i].ID = uuid.UUID(t.TopicID).String()
+		list[i].addReports(t, reports)
+	}
+	return list, sizesErr, reports.failures(), ctx.Err()
 }
 
-// summarize returns the summary of a topic and the size of its largest partition.
+// addReports sets the counts of unhealthy partitions, and the sum of the high watermarks.
+func (m *TopicMeasurement) addReports(t *kmsg.MetadataResponseTopic, reports serviceReports) {
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if metadataStatus(p, 0) == StatusUnderReplicated {
+			m.UnderReplicated++
+		}
+		status, reason := reports.status(m.Name, p, 0)
+		m.Reason = cmp.Or(m.Reason, reason)
+		switch status {
+		case StatusOffline:
+			m.Offline++
+		case StatusImpaired:
+			m.Impaired++
+		case StatusUnknown:
+			m.Unknown++
+		}
+		if status != StatusOK {
+			m.Unhealthy++
+		}
+		if end := reports.end(m.Name, p); end == Unknown {
+			m.EndOffsets = Unknown
+		} else if m.EndOffsets != Unknown {
+			m.EndOffsets += end
+		}
+	}
+}
+
+// summarize returns the summary of a topic without its health, and the size of its largest partition.
 func summarize(t *kmsg.MetadataResponseTopic, replicas []*Replica) (summary TopicSummary, largest int64) {
 	summary = TopicSummary{Name: *t.Topic, Internal: t.IsInternal, Partitions: len(t.Partitions), ReplicationFactor: replicationFactor(t)}
 	logs := make([]struct {
@@ -134,12 +159,6 @@ func summarize(t *kmsg.MetadataResponseTopic, replicas []*Replica) (summary Topi
 		}
 	}
 	for n, p := range t.Partitions {
-		switch partitionStatus(p.Leader, p.Replicas, p.ISR, 0) {
-		case StatusOffline:
-			summary.Offline++
-		case StatusUnderReplicated:
-			summary.UnderReplicated++
-		}
 		if logs[n].reported < len(p.Replicas) {
 			summary.DiskSize = Unknown
 		}

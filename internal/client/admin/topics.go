@@ -96,30 +96,7 @@ type Partition struct {
 	Size        int64   `json:"size"`  // of the largest replica, in bytes, or Unknown
 
 	Status PartitionStatus `json:"status"`
-}
-
-// A PartitionStatus says whether a partition is healthy.
-type PartitionStatus string
-
-// The statuses of a partition, from best to worst.
-const (
-	StatusOK              PartitionStatus = "ok"
-	StatusUnderReplicated PartitionStatus = "under-replicated"
-	StatusUnderMinISR     PartitionStatus = "under-min-isr" // writes with acks=all are rejected
-	StatusOffline         PartitionStatus = "offline"
-)
-
-// partitionStatus classifies a partition. minISR is 0 if it is not known.
-func partitionStatus(leader int32, replicas, isr []int32, minISR int) PartitionStatus {
-	switch {
-	case leader < 0:
-		return StatusOffline
-	case len(isr) >= len(replicas):
-		return StatusOK
-	case len(isr) < minISR:
-		return StatusUnderMinISR
-	}
-	return StatusUnderReplicated
+	Reason string          `json:"reason,omitempty"` // for StatusImpaired and StatusUnknown
 }
 
 // DescribeTopics describes the named topics, sorted by name. Without names it describes all except the internal ones.
@@ -136,6 +113,11 @@ type DescribeOptions struct {
 
 // DescribeTopicsWith is DescribeTopics with options.
 func (c *Client) DescribeTopicsWith(ctx context.Context, o DescribeOptions, names ...string) (list []Topic, failures error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	m, err := topicMetadata(ctx, c.kafka, names...)
 	if err != nil {
 		return nil, err
@@ -143,40 +125,34 @@ func (c *Client) DescribeTopicsWith(ctx context.Context, o DescribeOptions, name
 	m.Topics = slices.DeleteFunc(m.Topics, func(t kmsg.MetadataResponseTopic) bool {
 		failure := topicFailure(&t)
 		failures = errors.Join(failures, failure)
-		if o.Unhealthy {
-			return failure != nil || !slices.ContainsFunc(t.Partitions, isUnhealthy)
-		}
-		return failure != nil || t.IsInternal && len(names) == 0 && !o.Internal
+		return failure != nil || t.IsInternal && len(names) == 0 && !o.Internal && !o.Unhealthy
 	})
 	if len(m.Topics) == 0 {
 		return nil, failures
 	}
-	s := stateOf(m)
-	settings, err := c.topicSettings(ctx, s.topicNames())
+	settings, err := c.topicSettings(ctx, stateOf(m).topicNames())
 	if err != nil {
 		return nil, err
 	}
-	starts, ends, sizes := c.logRanges(ctx, s)
+	reports, starts, sizes := c.surveyPartitions(ctx, m)
 	for _, t := range m.Topics {
 		described := Topic{Name: *t.Topic, ID: uuid.UUID(t.TopicID).String(), ReplicationFactor: replicationFactor(&t), Configs: settings[*t.Topic].overrides}
 		described.PartitionCount = len(t.Partitions)
 		for _, p := range t.Partitions {
-			if o.Unhealthy && !isUnhealthy(p) {
+			status, reason := reports.status(*t.Topic, &p, settings[*t.Topic].minISR)
+			if o.Unhealthy && status == StatusOK {
 				continue
 			}
 			id := topic.Partition{Topic: *t.Topic, Partition: p.Partition}
 			described.Partitions = append(described.Partitions, Partition{
-				p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, valueOrUnknown(starts, id), valueOrUnknown(ends, id), valueOrUnknown(sizes, id),
-				partitionStatus(p.Leader, p.Replicas, p.ISR, settings[*t.Topic].minISR),
+				p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, valueOrUnknown(starts, id), reports.end(*t.Topic, &p), valueOrUnknown(sizes, id), status, reason,
 			})
 		}
-		list = append(list, described)
+		if !o.Unhealthy || len(described.Partitions) > 0 {
+			list = append(list, described)
+		}
 	}
 	return list, errors.Join(failures, ctx.Err())
-}
-
-func isUnhealthy(p kmsg.MetadataResponseTopicPartition) bool {
-	return partitionStatus(p.Leader, p.Replicas, p.ISR, 0) != StatusOK
 }
 
 // replicationFactor returns the lowest number of replicas of a topic's partitions. A reassignment raises the number
@@ -190,17 +166,20 @@ func replicationFactor(t *kmsg.MetadataResponseTopic) (fewest int) {
 	return fewest
 }
 
-// logRanges returns the offsets and sizes that the brokers report within logDirsTimeout.
-func (c *Client) logRanges(ctx context.Context, s *clusterState) (starts, ends, sizes map[topic.Partition]int64) {
-	ctx, cancel := context.WithTimeout(ctx, logDirsTimeout)
+// surveyPartitions returns what the brokers report in time about the partitions of m.
+func (c *Client) surveyPartitions(ctx context.Context, m *kmsg.MetadataResponse) (_ serviceReports, starts, sizes map[topic.Partition]int64) {
+	ctx, cancel := c.statusStep(ctx)
 	defer cancel()
+	s := stateOf(m)
 	online, _ := s.withLeader()
+	online = slices.DeleteFunc(online, func(p kadm.PartitionDetail) bool { return c.outage.brokers[p.Leader] != nil })
+	var l dirListing
 	var requests sync.WaitGroup
 	requests.Go(func() { starts, _ = c.offsetsAt(ctx, online, EarliestTimestamp) })
-	requests.Go(func() { ends, _ = c.offsetsAt(ctx, online, LatestTimestamp) })
-	l, _ := c.listDirs(ctx, s.brokerIDs(), s.partitionIDs())
+	requests.Go(func() { l, _ = c.listDirs(ctx, s.brokerIDs(), s.partitionIDs()) })
+	reports := c.askLeaders(ctx, m.Topics)
 	requests.Wait()
-	return starts, ends, l.partitionSizes()
+	return reports, starts, l.partitionSizes()
 }
 
 type topicSettings struct {

@@ -99,8 +99,9 @@ func TestUnhealthyTopics(t *testing.T) {
 
 		f.cluster.Node(3).Stop()
 		time.Sleep(15 * time.Second)
-		summaries(admin.TopicSummary{Name: "t", Partitions: 3, ReplicationFactor: 1, Size: admin.Unknown, DiskSize: admin.Unknown, Offline: 1},
-			admin.TopicSummary{Name: "wide", Partitions: 1, ReplicationFactor: 3, Size: 69, DiskSize: admin.Unknown, UnderReplicated: 1})
+		summaries(admin.TopicSummary{Name: "t", Partitions: 3, ReplicationFactor: 1, Size: admin.Unknown, DiskSize: admin.Unknown, Offline: 1, Unhealthy: 1},
+			admin.TopicSummary{Name: "wide", Partitions: 1, ReplicationFactor: 3, Size: 69, DiskSize: admin.Unknown, UnderReplicated: 1, Impaired: 1, Unhealthy: 1,
+				Reason: "writes with acks=all fail, because the ISR is smaller than min.insync.replicas=3"})
 		for _, p := range f.describeTopic("t").Partitions {
 			want := []int64{int64(p.Replicas[0]), 0, 0, 0}
 			if p.Replicas[0] == 3 {

@@ -23,7 +23,7 @@ const leaderCheckTimeout = 2 * time.Second
 func (c *Client) unavailablePartitions(ctx context.Context, s *clusterState) []Problem {
 	var suspects, healthy []int32
 	for _, id := range s.brokerIDs() {
-		reported := func(p brokerProblem) bool { return p.Kind == StorageFailure && p.broker == id }
+		reported := func(p brokerProblem) bool { return p.Kind == StorageFailure && !p.notice && p.broker == id }
 		if slices.ContainsFunc(s.storageProblems, reported) {
 			suspects = append(suspects, id)
 		} else {
@@ -72,14 +72,14 @@ func (c *Client) leadersFrom(ctx context.Context, s *clusterState, brokers []int
 
 // checkLeader returns a problem that names the partitions that a broker leads but does not serve, or nil.
 func (c *Client) checkLeader(ctx context.Context, s *clusterState, broker int32) []Problem {
+	const remedy = "fix its storage, or see docs/recovery.md#unavailable-partitions"
 	rejected, err := c.rejectedPartitions(ctx, s, broker)
 	if err != nil {
 		label := fmt.Sprintf("partitions that may be unavailable (their leader, broker %d, does not return their offsets: %v)", broker, err)
-		return s.partitionProblem(UnavailablePartitions, label, func(p kadm.PartitionDetail) bool { return p.Leader == broker })
+		return s.partitionProblem(UnavailablePartitions, label, remedy, func(p kadm.PartitionDetail) bool { return p.Leader == broker })
 	}
-	label := fmt.Sprintf("unavailable partitions (their leader, broker %d, does not serve them; fix its storage, "+
-		"or see docs/recovery.md#unavailable-partitions)", broker)
-	return s.partitionProblem(UnavailablePartitions, label, func(p kadm.PartitionDetail) bool {
+	label := fmt.Sprintf("unavailable partitions (their leader, broker %d, does not serve them; %s)", broker, remedy)
+	return s.partitionProblem(UnavailablePartitions, label, remedy, func(p kadm.PartitionDetail) bool {
 		return rejected[topic.Partition{Topic: p.Topic, Partition: p.Partition}]
 	})
 }

@@ -23,6 +23,11 @@ type Credential struct {
 
 // ListUsers returns the SCRAM credentials of the given users, or of all users if none is given.
 func (c *Client) ListUsers(ctx context.Context, users ...string) (list []Credential, _ error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	described, err := c.adm().DescribeUserSCRAMs(ctx, users...)
 	if err != nil {
 		return nil, err

@@ -100,7 +100,11 @@ func clusterPage(r *request) (*page, error) {
 // clusterNotices returns the problems, then the warnings, and then the status of self-repair.
 func clusterNotices(o *admin.Overview) (list []clusterNotice) {
 	for _, p := range o.Problems {
-		n := clusterNoticeOf("bad", "Problem", p.Message)
+		message := p.Message
+		if !strings.Contains(message, p.Remedy) {
+			message += "; " + p.Remedy
+		}
+		n := clusterNoticeOf("bad", "Problem", message)
 		switch p.Kind {
 		case admin.Unauthorized:
 			n.Class, n.Label = "", "Limited view"

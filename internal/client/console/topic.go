@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -82,6 +83,10 @@ func topicPage(r *request) (*page, error) {
 	}
 	d.Skew = topicSkew(v.LargestSize, d.Size, len(rows))
 	d.Rate = stateOf[topicSamples](r.session).rate(d.Name+" "+d.ID, ends)
+	if i := slices.IndexFunc(d.Partitions, func(p admin.Partition) bool { return p.Reason != "" }); i >= 0 {
+		first := d.Partitions[i]
+		p.Notes = append(p.Notes, fmt.Sprintf("Partition %d is %s: %s.", first.Partition, first.Status, first.Reason))
+	}
 	if d.Size < 0 {
 		p.Notes = append(p.Notes, "Some sizes are unknown, because a broker is down or the user lacks the permission Describe on the cluster.")
 	}
@@ -139,7 +144,7 @@ func (g *topicReader) Lags() groupLag { return groupLagOf(&g.GroupTotals, g.Type
 
 func topicPartitionListing() listing[topicPartition] {
 	type row = topicPartition
-	statuses := []admin.PartitionStatus{admin.StatusOK, admin.StatusUnderReplicated, admin.StatusUnderMinISR, admin.StatusOffline}
+	statuses := []admin.PartitionStatus{admin.StatusOK, admin.StatusUnderReplicated, admin.StatusUnknown, admin.StatusImpaired, admin.StatusUnderMinISR, admin.StatusOffline}
 	number := numberColumn("partition", "Partition", (*row).Number)
 	number.numeric = false // the header of its row
 	return listing[row]{noun: "partitions", columns: []column[row]{

@@ -2,6 +2,8 @@ package console
 
 import (
 	"context"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -79,10 +81,10 @@ type topicsView struct {
 	Taken    time.Time
 	Interval time.Duration
 
-	Partitions, Unhealthy, Offline int
-	Size, LargestSize              int64
-	Rate                           float64
-	Unsized, Unrated               int // topics that the totals lack
+	Partitions, Unhealthy, Offline, Unknown int
+	Size, LargestSize                       int64
+	Rate                                    float64
+	Unsized, Unrated                        int // topics that the totals lack
 }
 
 func topicsPage(r *request) (*page, error) {
@@ -102,13 +104,17 @@ func topicsPage(r *request) (*page, error) {
 	for _, t := range l.Matches {
 		v.add(t)
 	}
+	if i := slices.IndexFunc(l.Matches, func(t *topicRow) bool { return t.Reason != "" }); i >= 0 {
+		p.Notes = append(p.Notes, fmt.Sprintf("Some partitions are impaired or unknown. In topic %s, %s.", l.Matches[i].Name, l.Matches[i].Reason))
+	}
 	p.Data, p.View = l.Rows, v
 	return p, nil
 }
 
 func (v *topicsView) add(t *topicRow) {
 	v.Partitions += t.Partitions
-	v.Unhealthy += t.UnderReplicated + t.Offline
+	v.Unhealthy += t.Unhealthy - t.Unknown
+	v.Unknown += t.Unknown
 	v.Offline += t.Offline
 	if t.Size < 0 {
 		v.Unsized++
@@ -134,7 +140,7 @@ func topicListing() listing[topicRow] {
 			numberColumn("disk", "On disk", func(t *row) int64 { return t.DiskSize }),
 			numberColumn("rate", "Records/s", func(t *row) float64 { return t.Rate }),
 			numberColumn("skew", "Skew", func(t *row) float64 { return t.Skew }),
-			numberColumn("health", "Health", func(t *row) int64 { return int64(t.Offline)<<32 + int64(t.UnderReplicated) }),
+			numberColumn("health", "Health", func(t *row) int64 { return int64(t.Offline)<<40 + int64(t.Impaired)<<20 + int64(t.Unhealthy) }),
 		},
 		subsets: []subset[row]{
 			{"regular", "Regular", func(t *row) bool { return !t.Internal }},

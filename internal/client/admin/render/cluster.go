@@ -3,6 +3,7 @@ package render
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -17,8 +18,16 @@ func Cluster(c *admin.Cluster) string {
 	return fmt.Sprintf("cluster %s, %s\n", c.ID, human.Count(c.Partitions, "partition")) + indent(nodes) + problems(c.Problems) + repairSummary(c.Repair)
 }
 
+// problems returns the message of each problem. A remedy that is not part of it follows on an indented line.
 func problems(list []admin.Problem) string {
-	return lines(list, func(p admin.Problem) string { return p.Message })
+	var text []string
+	for _, p := range list {
+		text = append(text, p.Message)
+		if !strings.Contains(p.Message, p.Remedy) {
+			text = append(text, "  "+p.Remedy)
+		}
+	}
+	return lines(text, func(line string) string { return line })
 }
 
 // Health returns one line per problem, or a summary line if there is none, followed by the warnings.

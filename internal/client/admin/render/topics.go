@@ -47,6 +47,12 @@ func TopicSummaries(list []admin.TopicSummary) string {
 		if t.UnderReplicated > 0 {
 			problems = append(problems, fmt.Sprint(t.UnderReplicated, " ", admin.StatusUnderReplicated))
 		}
+		if t.Impaired > 0 {
+			problems = append(problems, fmt.Sprint(t.Impaired, " ", admin.StatusImpaired))
+		}
+		if t.Unknown > 0 {
+			problems = append(problems, fmt.Sprint(t.Unknown, " ", admin.StatusUnknown))
+		}
 		return []any{t.Name, t.Partitions, t.ReplicationFactor, sizeCell(t.Size), sizeCell(t.DiskSize), cmp.Or(strings.Join(problems, ", "), string(admin.StatusOK))}
 	})
 }

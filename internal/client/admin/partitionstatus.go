@@ -1,0 +1,165 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// A PartitionStatus says whether a partition is healthy.
+type PartitionStatus string
+
+// The statuses of a partition, from best to worst.
+const (
+	StatusOK              PartitionStatus = "ok"
+	StatusUnderReplicated PartitionStatus = "under-replicated"
+	StatusUnknown         PartitionStatus = "unknown"       // the brokers do not confirm what the metadata says
+	StatusImpaired        PartitionStatus = "impaired"      // the leader reports that some reads or writes fail
+	StatusUnderMinISR     PartitionStatus = "under-min-isr" // writes with acks=all are rejected
+	StatusOffline         PartitionStatus = "offline"
+)
+
+// metadataStatus classifies a partition by its metadata alone. minISR is 0 if it is not known.
+func metadataStatus(p *kmsg.MetadataResponseTopicPartition, minISR int) PartitionStatus {
+	switch {
+	case p.Leader < 0:
+		return StatusOffline
+	case len(p.ISR) >= len(p.Replicas):
+		return StatusOK
+	case len(p.ISR) < minISR:
+		return StatusUnderMinISR
+	}
+	return StatusUnderReplicated
+}
+
+// A serviceReport is one broker's response about the partitions that it leads according to the metadata.
+type serviceReport struct {
+	ListedOffsets       // the high watermarks
+	failure       error // why the broker has not responded
+}
+
+// serviceReports has a report for each broker that is in an ISR. Metadata alone cannot show that a partition works, because
+// it does not change without a quorum, and says nothing about disks.
+type serviceReports map[int32]*serviceReport
+
+// openingAttempts limits the requests for partitions that a leader rejects, as it does while it is still opening them.
+const openingAttempts = 10
+
+// askLeaders returns the reports for some partitions. Only ctx limits its time.
+func (c *Client) askLeaders(ctx context.Context, topics []kmsg.MetadataResponseTopic) serviceReports {
+	led := map[int32][]topic.Partition{}
+	reports := serviceReports{}
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				continue
+			}
+			led[p.Leader] = append(led[p.Leader], topic.Partition{Topic: *t.Topic, Partition: p.Partition})
+			for _, id := range append(slices.Clip(p.ISR), p.Leader) {
+				if reports[id] == nil {
+					reports[id] = &serviceReport{}
+				}
+			}
+		}
+	}
+	var requests sync.WaitGroup
+	for id, report := range reports {
+		requests.Go(func() {
+			report.fill(ctx, c.promptBroker(id), led[id])
+			report.failure = cmp.Or(c.outage.brokers[id], report.failure)
+		})
+	}
+	requests.Wait()
+	return reports
+}
+
+// statusOf returns the status of one partition, and the reason for StatusImpaired and StatusUnknown.
+func (c *Client) statusOf(ctx context.Context, detail kadm.PartitionDetail) (_ PartitionStatus, reason string) {
+	ctx, cancel := c.statusStep(ctx)
+	defer cancel()
+	p := kmsg.MetadataResponseTopicPartition{Partition: detail.Partition, Leader: detail.Leader, Replicas: detail.Replicas, ISR: detail.ISR}
+	t := kmsg.MetadataResponseTopic{Topic: &detail.Topic, Partitions: []kmsg.MetadataResponseTopicPartition{p}}
+	return c.askLeaders(ctx, []kmsg.MetadataResponseTopic{t}).status(detail.Topic, &p, 0)
+}
+
+func (r *serviceReport) fill(ctx context.Context, broker kmsg.Requestor, led []topic.Partition) {
+	if len(led) == 0 {
+		_, r.failure = ping(ctx, broker)
+		return
+	}
+	q := OffsetQuery{Timestamp: LatestTimestamp, Service: true}
+	r.ListedOffsets, r.failure = ListOffsets(ctx, broker.Request, q, led...)
+	for attempt := 1; r.failure == nil && attempt < openingAttempts; attempt++ {
+		rejected := slices.DeleteFunc(slices.Collect(maps.Keys(r.Errors)), func(p topic.Partition) bool {
+			return r.obstacles[p] != "" || !isAny(r.Errors[p], kerr.NotLeaderForPartition, kerr.UnknownTopicOrPartition, kerr.OffsetNotAvailable)
+		})
+		if len(rejected) == 0 || backoff.Sleep(ctx, surveyBackoff) != nil {
+			return
+		}
+		again, _ := ListOffsets(ctx, broker.Request, q, rejected...) // after a failure, the first response stands
+		maps.Copy(r.Offsets, again.Offsets)
+		maps.Copy(r.obstacles, again.obstacles)
+		for p := range again.Offsets {
+			delete(r.Errors, p)
+		}
+	}
+}
+
+// failures says which leaders have not returned all offsets.
+func (reports serviceReports) failures() (all error) {
+	for _, id := range slices.Sorted(maps.Keys(reports)) {
+		if r := reports[id]; len(r.Errors) > 0 {
+			all = errors.Join(all, fmt.Errorf("offsets from broker %d: %w", id, cmp.Or(r.failure, r.firstError())))
+		}
+	}
+	return all
+}
+
+// end returns the high watermark of a partition, or Unknown.
+func (reports serviceReports) end(name string, p *kmsg.MetadataResponseTopicPartition) int64 {
+	if p.Leader < 0 {
+		return Unknown
+	}
+	return valueOrUnknown(reports[p.Leader].Offsets, topic.Partition{Topic: name, Partition: p.Partition})
+}
+
+// status classifies a partition. It returns a reason for StatusImpaired and StatusUnknown. minISR is 0 if it is not known.
+func (reports serviceReports) status(name string, p *kmsg.MetadataResponseTopicPartition, minISR int) (_ PartitionStatus, reason string) {
+	claimed := metadataStatus(p, minISR)
+	if claimed == StatusOffline {
+		return claimed, ""
+	}
+	id, leader := topic.Partition{Topic: name, Partition: p.Partition}, reports[p.Leader]
+	switch obstacle, err := leader.obstacles[id], leader.Errors[id]; {
+	case leader.failure != nil:
+		return StatusUnknown, fmt.Sprintf("the leader, broker %d, does not respond (%v)", p.Leader, leader.failure)
+	case claimed == StatusUnderMinISR && leader.doubt == "":
+		return claimed, ""
+	case obstacle != "":
+		return StatusImpaired, human.Printable(obstacle)
+	case errors.Is(err, kerr.KafkaStorageError):
+		return StatusImpaired, fmt.Sprintf("the log of the leader, broker %d, is offline", p.Leader)
+	case leader.doubt != "":
+		return StatusUnknown, fmt.Sprintf("broker %d cannot confirm that it is still the leader (%s)", p.Leader, human.Printable(leader.doubt))
+	case err != nil:
+		return StatusUnknown, fmt.Sprintf("the leader, broker %d, does not return the offsets (%v)", p.Leader, err)
+	}
+	for _, follower := range p.ISR {
+		if failure := reports[follower].failure; failure != nil {
+			return StatusUnknown, fmt.Sprintf("the in-sync replica on broker %d does not respond (%v)", follower, failure)
+		}
+	}
+	return claimed, ""
+}

@@ -1,0 +1,82 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sync"
+)
+
+// quorumSourcesMax is how many brokers are asked for the quorum. One of them may be cut off from the active controller.
+const quorumSourcesMax = 3
+
+// statusStep returns the context for the requests of a status query, which run concurrently. Together with the time that
+// reachable has spent on brokers that hang, the query then ends within five seconds.
+func (c *Client) statusStep(ctx context.Context) (context.Context, context.CancelFunc) {
+	if len(c.outage.brokers) > 0 {
+		return context.WithTimeout(ctx, promptTimeout)
+	}
+	return context.WithTimeout(ctx, surveyTimeout)
+}
+
+// An inquiry is a further query that runs during a survey. It may read the brokers and the partitions of s.
+type inquiry func(ctx context.Context, c *Client, s *clusterState)
+
+// survey collects everything from which the problems of a cluster follow, also if nodes hang or the quorum is lost.
+func (c *Client) survey(ctx context.Context, inquiries ...inquiry) (*clusterState, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	m, err := topicMetadata(ctx, c.kafka)
+	if err != nil {
+		return nil, err
+	}
+	s := stateOf(m)
+	s.hideProbeTopics()
+	limited, cancel := c.statusStep(ctx)
+	defer cancel()
+	var requests sync.WaitGroup
+	for _, inquire := range inquiries {
+		basics := *s
+		requests.Go(func() { inquire(limited, c, &basics) })
+	}
+	requests.Go(func() {
+		s.storageProblems = c.storageProblems(limited, s.brokers)
+		s.unavailable = c.unavailablePartitions(limited, s)
+	})
+	requests.Go(func() { c.surveyController(limited, s) })
+	var uncheckedErr error
+	s.unchecked, uncheckedErr = c.uncheckedBrokers(limited)
+	requests.Wait()
+	if len(s.problems()) == 0 { // otherwise the verdict is known
+		err = uncheckedErr
+	}
+	return s, cmp.Or(ctx.Err(), err)
+}
+
+// surveyController fills in the parts of s that only the active controller knows.
+func (c *Client) surveyController(ctx context.Context, s *clusterState) {
+	ids := slices.DeleteFunc(s.brokerIDs(), func(id int32) bool { return c.outage.brokers[id] != nil })
+	ids = ids[:min(len(ids), quorumSourcesMax)]
+	spares := make([]promptBroker, len(ids))
+	for i, id := range ids {
+		spare, release, err := c.spareConnection(s.brokers[id]) // it connects only when it is used
+		if err != nil {
+			s.quorumErr = err
+			return
+		}
+		defer release()
+		spares[i] = spare
+	}
+	var source int
+	s.quorum, source, s.quorumErr = firstSuccess(ctx, func() {}, len(ids), 2*hedgeDelay, func(i int) (quorumPartition, error) {
+		return quorumFrom(ctx, spares[i])
+	})
+	if s.quorumErr != nil {
+		return
+	}
+	s.elections = electionProblems(ctx, spares[source], s)
+	s.repair = activeRepair(ctx, spares[source])
+}
