@@ -6,6 +6,7 @@
 //	make sim COUNT=10000 FOCUSED=1
 //	make sim COUNT=3000 OPERATOR=1
 //	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
+//	go test ./internal/testkit/sim -run TestStatusSeeds -seeds 1000
 //	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0
 //
 // A run draws its settings (plan.go), and builds a cluster or grows one from a single node (growth.go). Clients then
@@ -30,6 +31,8 @@
 // fails, and more invariants (tierchecker.go). At the end, every replica is read across both tiers, and all tiered
 // records are deleted, which must empty the store (tieraudit.go). A focused seed has only the clients and phases that
 // concern tiered storage (focused.go).
+//
+// A status seed has only producers, and faults that last. It checks what the commands and the metrics report (status.go).
 //
 // A seed with an operator has its own cluster, faults and checks; see package operator.
 // Package longrun runs past the default timers on slow disks.

@@ -16,6 +16,7 @@ const (
 // A plan holds the choices that a seed makes before a run begins.
 type plan struct {
 	focused  bool // see Options.Focused
+	status   bool // see Options.Status
 	grows    bool // the cluster begins as a single node
 	flush    bool // flush.messages=1, so that all nodes may lose power at once
 	degrades bool // one node's disk is degraded until the clients are served without it
@@ -81,6 +82,9 @@ func (p plan) timeouts() string {
 func (p plan) settings(id int32) []string {
 	list := []string{fmt.Sprint("replica.lag.time.max.ms=", p.lagMax.Milliseconds())}
 	list = append(list, fmt.Sprint("share.coordinator.snapshot.update.records.per.snapshot=", p.shareSnapshots))
+	if p.status {
+		list = append(list, fmt.Sprint("gregor.http.listener=n", id, metricsPort))
+	}
 	if p.flush {
 		list = append(list, "log.flush.interval.messages=1")
 	}

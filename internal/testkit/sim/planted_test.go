@@ -94,6 +94,14 @@ func TestPlantedWithTieredOperator(t *testing.T) {
 	planted.Find(t, tierOperatorPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestTieredOperatorSeeds", "-seeds=300")
 }
 
+func TestPlantedInStatus(t *testing.T) {
+	faults := []planted.Fault{
+		{Name: "status from the metadata alone", Changes: [][3]string{{"../../client/admin/partitionstatus.go", "if claimed == StatusOffline {", "if true {"}}},
+		{Name: "status waits for frozen brokers", Changes: [][3]string{{"../../client/admin/reachable.go", "reachTimeout = 2 *", "reachTimeout = 6 *"}}},
+	}
+	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestStatusSeeds", "-seeds=100")
+}
+
 func TestPlantedWithOperator(t *testing.T) {
 	planted.Find(t, operatorPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestOperatorSeeds", "-seeds=300")
 }

@@ -55,6 +55,7 @@ type Result struct {
 type Options struct {
 	Tiered  bool // use tiered storage
 	Focused bool // use tiered storage, and only the clients and phases that concern it (focused.go)
+	Status  bool // only check what is reported during and after lasting faults (status.go)
 
 	// Operator runs a seed of package operator instead. Of the other options, only Tiered applies then.
 	Operator bool
@@ -125,17 +126,25 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	s.plan, s.clients = drawPlan(s.rng), s.network.AddHost("clients")
 	if o.Focused {
 		s.plan.focus()
+	} else if o.Status {
+		s.plan.checkStatus(s.rng)
 	}
 	s.checker = newChecker(s.plan.lagMax, history)
-	if s.plan.tier = drawTierPlan(seed, o); s.plan.tier.enabled {
+	if !o.Status {
+		s.plan.tier = drawTierPlan(seed, o)
+	}
+	if s.plan.tier.enabled {
 		s.prepareTier()
 	}
 	history.Info("PLAN", "seed", seed, "plan", fmt.Sprintf("%+v", s.plan))
 	s.faults["seeds with "+s.plan.timeouts()]++
 	r := Result{Faults: s.faults, Outages: map[string]time.Duration{}}
-	if s.plan.focused {
+	switch {
+	case s.plan.status:
+		s.runStatus()
+	case s.plan.focused:
 		s.runFocused(&r)
-	} else {
+	default:
 		s.run(&r)
 	}
 	if raised := s.alarms.raised.Load(); raised > 0 {

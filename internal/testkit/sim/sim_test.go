@@ -31,6 +31,8 @@ func TestSeeds(t *testing.T) { testSeeds(t, flagOptions()) }
 
 func TestFocusedSeeds(t *testing.T) { testSeeds(t, Options{Focused: true}) }
 
+func TestStatusSeeds(t *testing.T) { testSeeds(t, Options{Status: true}) }
+
 func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
 
 func TestTieredOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true, Tiered: true}) }
@@ -135,7 +137,10 @@ func (s *totals) report(t *testing.T, o Options) {
 	for _, name := range slices.Sorted(maps.Keys(s.Faults)) {
 		fmt.Fprintf(&b, "%10d  %s\n", s.Faults[name], name)
 	}
-	if o.Operator {
+	if o.Status && s.Faults[statusChecked] == 0 {
+		t.Error("no fault caused an outage")
+	}
+	if o.Operator || o.Status {
 		fmt.Fprintf(t.Output(), "%s%v of virtual time, %d records acknowledged\n%s\n", &b, s.Virtual.Round(time.Second), s.Acknowledged, s.progress())
 		return
 	}
