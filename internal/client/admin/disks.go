@@ -44,8 +44,8 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 	disks, failures := make([][]Disk, len(brokers)), make([]error, len(brokers))
 	c.eachBroker(brokers, func(i int, _ kmsg.Requestor) {
 		past, err := c.BrokerHistory(ctx, brokers[i])
-		if timedOut(err) {
-			failures[i] = fmt.Errorf("broker %d does not respond: %w", brokers[i], err)
+		if unreachable := c.outage.brokers[brokers[i]]; unreachable != nil || timedOut(err) {
+			failures[i] = fmt.Errorf("broker %d does not respond: %w", brokers[i], cmp.Or(unreachable, err))
 			return
 		}
 		l, err := c.listDirs(ctx, brokers[i:i+1], nil)

@@ -169,7 +169,7 @@ func TestViewsWithABrokerDown(t *testing.T) {
 		f.page("groups").shows("__consumer_offsets has no leader for 1 of its 3 partitions")
 		f.page("topics").shows("Unhealthy partitions 4 1 offline", "3 under-replicated", "1 offline")
 		f.page("topics?show=unhealthy&sort=-health").shows("__consumer_offsets")
-		f.page("topic?name=replicated").shows("3 unhealthy", fmt.Sprint(down, " out of sync"), "under-replicated", "Offsets 30")
+		f.page("topic?name=replicated").shows("3 not ok", fmt.Sprint(down, " out of sync"), "under-replicated", "Offsets 30")
 		f.page("topic?name=single").shows("none", "offline")
 	})
 }
