@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 	"unicode/utf16"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -181,6 +182,29 @@ func rowTexts(row string) (texts []string) {
 		}
 	}
 	return texts
+}
+
+// A search is not plainly complete if it could not compare records, or has read them with a schema that may be wrong.
+func TestMessagesReportDoubtfulDecoding(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "state.avsc")
+	if err := os.WriteFile(path, []byte(`{"type":"record","name":"Job","fields":[{"name":"due","type":{"type":"int","logicalType":"date"}}]}`), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	withConsole(t, 1, "", func(f *fixture) {
+		catalog, err := decode.Open(decode.Sources{Files: []string{path}})
+		f.must(err)
+		f.open(func(o *Options) { o.Schemas = catalog })
+		f.createTopic("jobs", 1)
+		const avro, warning = "topic=jobs&value-format=avro:Job", "the value may be wrong: it was read with a schema file"
+		stream := messageLink(f.page("tail?q=1990&"+avro).body, messageEventsURL)
+		f.produce(&kgo.Record{Topic: "jobs", Value: []byte{0, 0, 0, 0, 1, 2}})
+		tail, _ := joinMessageEvents(f.messageEvents(stream, "", 3*time.Second))
+		tail.shows(warning)
+		f.page("messages?topic=jobs&filter=value.due>0").shows("Not complete 0 matches", "1 record not evaluated", "choose its format")
+		f.page("messages?" + avro).shows(`schema not verified {"due":"1970-01-02"}`)
+		f.page("messages?q=1990&"+avro).shows("0 matches in 1 record schema not verified", warning)
+		f.page("messages?format=json&q=1990&" + avro).shows(`"warning": "jobs-0 offset 0: ` + warning)
+	})
 }
 
 // Any text that the list shows for a record finds that record, in every format.

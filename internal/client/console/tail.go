@@ -36,6 +36,7 @@ type tailState struct {
 	Matched, Dropped, Failed int64
 	Lag                      int64 // in offsets
 	Unavailable              searchProblems
+	Warning                  string // of the decoder
 }
 
 func (s *tailState) counts() []*int64 { return []*int64{&s.Matched, &s.Dropped, &s.Failed} }
@@ -163,6 +164,7 @@ func (r *request) streamTail(f *messageForm) (err error) {
 			update.Problems = problemsOf(search.Progress{Gaps: gaps, FirstFailure: p.FirstFailure}, state.Failed > 0)
 			state = tailState{Matched: before.Matched + p.Matched, Dropped: state.Dropped + update.Dropped, Failed: before.Failed + p.Failed, Lag: p.OffsetsTotal - p.OffsetsDone}
 			_, state.Unavailable = splitGaps(p.Gaps)
+			state.Warning = f.decoder.Warning()
 			err := s.advance(joinCursor(p.Cursor, state.counts()...), "tail",
 				pendingPatch{patch{Target: "records", Mode: "prepend", Keep: tailRows}, "update", update},
 				pendingPatch{patch{Target: "problems", Mode: "prepend", Keep: 2 * maxShownGaps}, "message-problems", update.Problems},

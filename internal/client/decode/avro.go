@@ -35,7 +35,7 @@ func (t *avroType) read(b *typed.Builder, data []byte) {
 
 // readPayload is read for the data after a schema ID. Confluent's serializer writes top-level bytes without a length.
 func (t *avroType) readPayload(b *typed.Builder, payload []byte) {
-	if t.kind != "bytes" {
+	if t.kind != avroBytes {
 		t.read(b, payload)
 		return
 	}
@@ -83,15 +83,15 @@ func (r *avroReader) index(what string, count int) (int, bool) {
 // value reads a value. label is the name of its branch in a union, or "" if it needs none.
 func (r *avroReader) value(t *avroType, label string) {
 	switch t.kind {
-	case "union":
+	case avroUnion:
 		if i, ok := r.index("union", len(t.types)); ok {
 			r.value(t.types[i], t.names[i])
 		}
-	case "record":
+	case avroRecord:
 		r.record(t, label)
-	case "array":
+	case avroArray:
 		r.blocks(t, r.Begin(typed.Array))
-	case "map":
+	case avroMap:
 		r.blocks(t, r.Begin(typed.Object))
 	default:
 		v := r.scalar(t)
@@ -118,32 +118,32 @@ func (r *avroReader) record(t *avroType, label string) {
 
 func (r *avroReader) scalar(t *avroType) typed.Value {
 	switch t.kind {
-	case "null":
+	case avroNull:
 		return r.Null()
-	case "boolean":
+	case avroBoolean:
 		if v := r.take(1); len(v) > 0 {
 			if v[0] > 1 {
 				r.Fail(fmt.Errorf("invalid boolean %d", v[0]))
 			}
 			return r.Bool(v[0] == 1)
 		}
-	case "int", "long":
+	case avroInt, avroLong:
 		return r.integer(t)
-	case "float":
+	case avroFloat:
 		if v := r.take(4); len(v) > 0 {
 			return r.Float32(math.Float32frombits(binary.LittleEndian.Uint32(v)))
 		}
-	case "double":
+	case avroDouble:
 		if v := r.take(8); len(v) > 0 {
 			return r.Float64(math.Float64frombits(binary.LittleEndian.Uint64(v)))
 		}
-	case "string":
+	case avroString:
 		return r.Text(r.take(r.long()))
-	case "bytes":
+	case avroBytes:
 		return r.binary(t, r.take(r.long()))
-	case "fixed":
+	case avroFixed:
 		return r.binary(t, r.take(int64(t.size)))
-	case "enum":
+	case avroEnum:
 		if i, ok := r.index("enum", len(t.names)); ok {
 			return r.Enum(t.names[i])
 		}
@@ -153,7 +153,7 @@ func (r *avroReader) scalar(t *avroType) typed.Value {
 
 func (r *avroReader) integer(t *avroType) typed.Value {
 	n := r.long()
-	if t.kind == "int" && n != int64(int32(n)) {
+	if t.kind == avroInt && n != int64(int32(n)) {
 		r.Fail(fmt.Errorf("%d is out of range for an int", n))
 	}
 	v := r.Int(n)
@@ -195,7 +195,7 @@ func (r *avroReader) blocks(t *avroType, container typed.Value) {
 			r.Fail(fmt.Errorf("a block declares %d elements, which is too many", uint64(count)))
 		}
 		for ; count > 0 && r.Err() == nil; count-- {
-			if t.kind == "map" {
+			if t.kind == avroMap {
 				r.Key(r.take(r.long()))
 			}
 			r.value(t.types[0], "")

@@ -71,14 +71,14 @@ func (t *avroType) shape() string {
 	switch {
 	case t.logical == "decimal" || t.logical == connectDecimal || t.logical == "big-decimal":
 		return "number"
-	case t.time.Unit != 0 || t.kind == "bytes" || t.kind == "fixed" || t.kind == "enum":
+	case t.time.Unit != 0 || t.kind == avroBytes || t.kind == avroFixed || t.kind == avroEnum:
 		return "string"
-	case t.kind == "int" || t.kind == "long" || t.kind == "float" || t.kind == "double":
+	case t.kind == avroInt || t.kind == avroLong || t.kind == avroFloat || t.kind == avroDouble:
 		return "number"
-	case t.kind == "record" || t.kind == "map":
+	case t.kind == avroRecord || t.kind == avroMap:
 		return "object"
 	}
-	return t.kind
+	return t.kind.String()
 }
 
 // branchLabels returns, for each branch of a union, the name that its values need in order to differ from those of the
@@ -90,8 +90,8 @@ func branchLabels(branches []*avroType) []string {
 	}
 	labels := make([]string, len(branches))
 	for i, t := range branches {
-		if count[t.shape()] > 1 && t.kind != "map" {
-			labels[i] = cmp.Or(t.name, t.kind)
+		if count[t.shape()] > 1 && t.kind != avroMap {
+			labels[i] = cmp.Or(t.name, t.kind.String())
 		}
 	}
 	return labels

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/twmb/avro"
@@ -12,9 +13,36 @@ import (
 	"github.com/gregor-kafka/gregor/internal/textfile"
 )
 
+// An avroKind is a type of the specification.
+type avroKind uint8
+
+const (
+	avroNull avroKind = iota
+	avroBoolean
+	avroInt
+	avroLong
+	avroFloat
+	avroDouble
+	avroBytes
+	avroString
+	avroFixed
+	avroEnum
+	avroRecord
+	avroArray
+	avroMap
+	avroUnion
+)
+
+// avroKindNames returns the name of each avroKind.
+func avroKindNames() []string {
+	return []string{"null", "boolean", "int", "long", "float", "double", "bytes", "string", "fixed", "enum", "record", "array", "map", "union"}
+}
+
+func (k avroKind) String() string { return avroKindNames()[k] }
+
 // An avroType is a validated Avro schema with resolved references, so a recursive schema is a cyclic graph.
 type avroType struct {
-	kind string // as in the specification, or "union"
+	kind avroKind
 	name string // the full name of a record, enum or fixed
 	size int    // of a fixed
 
@@ -59,7 +87,7 @@ func newAvroType(node *avro.SchemaNode, named map[string]*avroType) (*avroType, 
 	if t := named[node.Type]; t != nil && node.Name == "" && node.Items == nil && node.Values == nil && node.Branches == nil {
 		return t, nil
 	}
-	t := &avroType{kind: node.Type, size: node.Size, names: node.Symbols}
+	t := &avroType{kind: avroKind(slices.Index(avroKindNames(), node.Type)), size: node.Size, names: node.Symbols}
 	if meaning, ok := node.Props[avroMeaningKey].(string); ok {
 		t.setMeaning(meaning)
 	}
@@ -70,7 +98,7 @@ func newAvroType(node *avro.SchemaNode, named map[string]*avroType) (*avroType, 
 	var children []avro.SchemaNode
 	switch {
 	case node.Type == "record" || node.Type == "error":
-		t.kind, t.names = "record", nil
+		t.kind, t.names = avroRecord, nil
 		for _, field := range node.Fields {
 			t.names, children = append(t.names, field.Name), append(children, field.Type)
 		}
@@ -91,7 +119,7 @@ func newAvroType(node *avro.SchemaNode, named map[string]*avroType) (*avroType, 
 		}
 		t.types = append(t.types, child)
 	}
-	if t.kind == "union" {
+	if t.kind == avroUnion {
 		t.names = branchLabels(t.types)
 	}
 	return t, nil

@@ -79,7 +79,7 @@ func blankComments(text []byte) []byte {
 }
 
 func isAvroPrimitive(name string) bool {
-	return slices.Contains([]string{"null", "boolean", "int", "long", "float", "double", "bytes", "string"}, name)
+	return slices.Contains(avroKindNames()[:avroFixed], name)
 }
 
 func isAvroNamed(kind any) bool {

@@ -27,6 +27,7 @@ type protoFile struct {
 
 	generated map[protoreflect.FullName]bool // see protoSource
 	plans     sync.Map                       // the *protoPlan of each message descriptor that has been decoded
+	readers   sync.Pool                      // of *protoReader, for their stacks
 }
 
 func newProtoFile(file protoreflect.FileDescriptor, scope *protoregistry.Files, generated map[protoreflect.FullName]bool) (*protoFile, error) {

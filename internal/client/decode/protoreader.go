@@ -29,10 +29,18 @@ type protoReader struct {
 
 // read starts b, and adds the message that data encodes.
 func (m *protoMessage) read(b *typed.Builder, data []byte) {
-	const usualEntries = 64
+	const retainedMax = 4096
+	r, ok := m.file.readers.Get().(*protoReader)
+	if !ok {
+		r = new(protoReader)
+	}
 	b.Start(len(data))
-	r := protoReader{b, m, make([]protoEntry, 0, min(usualEntries, len(data)/2)), protoMemoryMax}
+	*r = protoReader{b, m, r.stack[:0], protoMemoryMax}
 	r.message(m.descriptor, data)
+	if cap(r.stack) <= retainedMax {
+		r.Builder = nil
+		m.file.readers.Put(r)
+	}
 }
 
 func (r *protoReader) message(d protoreflect.MessageDescriptor, data []byte) {
@@ -51,10 +59,10 @@ func (r *protoReader) message(d protoreflect.MessageDescriptor, data []byte) {
 // members adds the fields in the order of their declaration, then the extensions, then the unknown fields.
 func (r *protoReader) members(p *protoPlan, m protoEntries) {
 	for i := 0; i < len(p.fields) && r.Err() == nil; i++ {
-		switch f, entries := &p.fields[i], m.cut(int32(i)); {
-		case len(entries.list) > 0 || !f.hasPresence:
+		switch f := &p.fields[i]; {
+		case !f.hasPresence || len(m.list) > 0 && m.list[0].rank == f.rank:
 			r.Name(f.name)
-			r.field(f, entries)
+			r.field(f, &m)
 		case f.required:
 			r.Fail(fmt.Errorf("required field %s not set", f.descriptor.FullName()))
 		}
@@ -62,31 +70,31 @@ func (r *protoReader) members(p *protoPlan, m protoEntries) {
 	for len(m.list) > 0 && m.list[0].rank != unknownRank && r.Err() == nil {
 		f := r.schema.file.field(p, m.list[0].number)
 		r.Name(f.name)
-		r.field(f, m.cut(f.rank))
+		r.field(f, &m)
 	}
 	if len(m.list) > 0 && r.Name("@unknown") {
 		r.unknownFields(m)
 	}
 }
 
-// field adds the value that the entries of one field make up.
-func (r *protoReader) field(f *protoField, m protoEntries) {
+// field removes the leading entries of a field from m, and adds the value that they make up.
+func (r *protoReader) field(f *protoField, m *protoEntries) {
 	switch {
 	case f.isMap:
-		r.mapField(f, m)
+		r.mapField(f, m.cut(f.rank))
 	case f.isList:
-		r.listField(f, m)
+		r.listField(f, m.cut(f.rank))
 	case f.kind == protoreflect.MessageKind || f.kind == protoreflect.GroupKind:
-		r.singular(f, r.merged(m))
+		r.singular(f, r.merged(m.cut(f.rank)))
 	default:
-		r.singular(f, m.last())
+		r.singular(f, m.cutLast(f.rank))
 	}
 }
 
 func (r *protoReader) listField(f *protoField, m protoEntries) {
 	v := r.Begin(typed.Array)
 	for i := 0; i < len(m.list) && r.Err() == nil; i++ {
-		data := m.value(m.list[i])
+		data := m.value(i)
 		if m.list[i].wire == f.wire {
 			r.singular(f, data)
 			continue
@@ -115,14 +123,14 @@ func (r *protoReader) mapField(f *protoField, m protoEntries) {
 	p, v := r.schema.file.plan(f.descriptor.Message()), r.Begin(typed.Object)
 	var pairs []protoPair
 	for i := 0; i < len(m.list) && r.charge(2*protoEntryCost); i++ {
-		entries := r.scan(p, m.value(m.list[i]))
-		key, order := mapKey(&p.fields[0], entries.cut(0).last())
-		pairs = append(pairs, protoPair{key, order, entries.cut(1)})
+		entries := r.scan(p, m.value(i))
+		key, order := mapKey(&p.fields[0], entries.cutLast(0))
+		pairs = append(pairs, protoPair{key, order, entries})
 	}
 	slices.SortStableFunc(pairs, func(a, b protoPair) int { return cmp.Or(cmp.Compare(a.order, b.order), bytes.Compare(a.key, b.key)) })
 	for i, pair := range pairs {
 		if last := i+1 == len(pairs) || !bytes.Equal(pair.key, pairs[i+1].key); last && r.Key(pair.key) {
-			r.field(&p.fields[1], pair.value)
+			r.field(&p.fields[1], &pair.value)
 		}
 	}
 	r.End(v)
@@ -216,9 +224,9 @@ func (r *protoReader) unknownFields(m protoEntries) {
 		r.Int(int64(e.number))
 		r.Name(names[e.wire])
 		if e.wire == protowire.BytesType || e.wire == protowire.StartGroupType {
-			r.Bytes(m.value(e))
+			r.Bytes(m.value(i))
 		} else {
-			bits, _ := wireNumber(e.wire, m.value(e))
+			bits, _ := wireNumber(e.wire, m.value(i))
 			r.Uint(bits)
 		}
 		r.End(v)

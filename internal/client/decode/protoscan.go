@@ -34,15 +34,7 @@ type protoEntries struct {
 	list []protoEntry
 }
 
-func (m protoEntries) value(e protoEntry) []byte { return m.data[e.start:e.end] }
-
-// last returns the value of the last entry, which counts for a singular scalar field, or nil.
-func (m protoEntries) last() []byte {
-	if len(m.list) == 0 {
-		return nil
-	}
-	return m.value(m.list[len(m.list)-1])
-}
+func (m *protoEntries) value(i int) []byte { return m.data[m.list[i].start:m.list[i].end] }
 
 // cut returns the leading entries that have a rank, and removes them from m.
 func (m *protoEntries) cut(rank int32) protoEntries {
@@ -55,7 +47,15 @@ func (m *protoEntries) cut(rank int32) protoEntries {
 	return first
 }
 
-func (m protoEntries) hasUnknown() bool {
+// cutLast is cut for a singular scalar field, and returns the value of its last entry, or nil.
+func (m *protoEntries) cutLast(rank int32) (value []byte) {
+	for ; len(m.list) > 0 && m.list[0].rank == rank; m.list = m.list[1:] {
+		value = m.value(0)
+	}
+	return value
+}
+
+func (m *protoEntries) hasUnknown() bool {
 	return len(m.list) > 0 && m.list[len(m.list)-1].rank == unknownRank
 }
 
@@ -72,14 +72,15 @@ func (r *protoReader) scan(p *protoPlan, data []byte) protoEntries {
 	first, sorted := len(r.stack), true
 	r.charge(protoEntryCost) // for the message itself
 	for pos, rank := 0, int32(0); pos < len(data) && r.charge(protoEntryCost); {
-		var e protoEntry
-		if e, pos = r.entry(data, pos); r.Err() != nil {
+		r.stack = append(r.stack, protoEntry{rank: unknownRank})
+		e := &r.stack[len(r.stack)-1]
+		if pos = r.readEntry(e, data, pos); pos < 0 {
 			break
 		}
 		if f := r.schema.file.field(p, e.number); f != nil && f.accepts(e.wire) {
 			e.rank = f.rank
 		}
-		r.stack, sorted, rank = append(r.stack, e), sorted && e.rank >= rank, e.rank
+		sorted, rank = sorted && e.rank >= rank, e.rank
 	}
 	if r.Err() != nil {
 		return protoEntries{}
@@ -94,34 +95,38 @@ func (r *protoReader) scan(p *protoPlan, data []byte) protoEntries {
 	return protoEntries{data, list}
 }
 
-// entry reads the entry at a position, and returns the position after it.
-func (r *protoReader) entry(data []byte, pos int) (_ protoEntry, next int) {
-	number, wire, size := protowire.ConsumeTag(data[pos:])
+// readEntry reads the entry at a position, and returns the position after it, or -1 if the entry is invalid.
+func (r *protoReader) readEntry(e *protoEntry, data []byte, pos int) (next int) {
+	tag, size := protowire.ConsumeVarint(data[pos:])
+	number, wire := protowire.DecodeTag(tag)
 	if size < 0 || !number.IsValid() {
 		r.Fail(errors.New("invalid field tag"))
-		return protoEntry{}, 0
+		return -1
 	}
-	start, length := pos+size, 0
-	var value []byte
+	pos += size
+	start, value := pos, data[pos:]
 	switch wire {
+	case protowire.VarintType, protowire.Fixed32Type, protowire.Fixed64Type:
+		_, size = wireNumber(wire, value)
+		value = value[:max(size, 0)]
+	case protowire.BytesType:
+		value, size = protowire.ConsumeBytes(value)
+		start += size - len(value)
+	case protowire.StartGroupType:
+		value, size = protowire.ConsumeGroup(number, value)
+		r.charge(len(value))
 	case protowire.EndGroupType:
 		r.Fail(fmt.Errorf("unexpected end of group %d", number))
-	case protowire.StartGroupType:
-		value, size = protowire.ConsumeGroup(number, data[start:])
-		next, length = start+size, len(value)
-		r.charge(length)
-	case protowire.BytesType:
-		value, size = protowire.ConsumeBytes(data[start:])
-		next, length = start+size, len(value)
-		start = next - length
+		return -1
 	default:
-		size = protowire.ConsumeFieldValue(number, wire, data[start:])
-		next, length = start+size, size
+		size = -1
 	}
 	if size < 0 {
 		r.Fail(fmt.Errorf("field %d is truncated or invalid", number))
+		return -1
 	}
-	return protoEntry{unknownRank, number, wire, uint32(start), uint32(start + length)}, next
+	e.number, e.wire, e.start, e.end = number, wire, uint32(start), uint32(start+len(value))
+	return pos + size
 }
 
 // dropReplaced removes the entries of a oneof that precede an entry of another of its fields. list is in the order of the
@@ -147,19 +152,19 @@ func dropReplaced(p *protoPlan, list []protoEntry) []protoEntry {
 
 // merged returns the encoding of a singular message field. Protobuf merges its entries, as if they were concatenated.
 func (r *protoReader) merged(m protoEntries) []byte {
-	if len(m.list) <= 1 {
-		return m.last()
+	if len(m.list) == 1 {
+		return m.value(0)
 	}
 	size := 0
-	for _, e := range m.list {
-		size += len(m.value(e))
+	for i := range m.list {
+		size += len(m.value(i))
 	}
 	if !r.charge(size) {
 		return nil
 	}
 	data := make([]byte, 0, size)
-	for _, e := range m.list {
-		data = append(data, m.value(e)...)
+	for i := range m.list {
+		data = append(data, m.value(i)...)
 	}
 	return data
 }

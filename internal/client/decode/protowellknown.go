@@ -38,12 +38,12 @@ func (r *protoReader) wellKnown(p *protoPlan, m protoEntries) bool {
 		return false
 	}
 	varint := func(rank int32) int64 {
-		bits, _ := wireNumber(protowire.VarintType, m.cut(rank).last())
+		bits, _ := wireNumber(protowire.VarintType, m.cutLast(rank))
 		return int64(bits)
 	}
 	switch p.wellKnown {
 	case "Decimal":
-		unscaled, _, scale := m.cut(0).last(), varint(1), varint(2)
+		unscaled, _, scale := m.cutLast(0), varint(1), varint(2)
 		r.Decimal(unscaled, int64(int32(scale)))
 	case "Timestamp":
 		t := &timestamppb.Timestamp{Seconds: varint(0), Nanos: int32(varint(1))}
@@ -59,14 +59,14 @@ func (r *protoReader) wellKnown(p *protoPlan, m protoEntries) bool {
 		r.time(typed.Duration, t.Seconds, t.Nanos)
 	case "BoolValue", "StringValue", "BytesValue", "FloatValue", "DoubleValue", "Int32Value", "Int64Value", "UInt32Value",
 		"UInt64Value", "Struct", "ListValue":
-		r.field(&p.fields[0], m)
+		r.field(&p.fields[0], &m)
 	case "Value": // all fields are in one oneof
 		if len(m.list) == 0 {
 			return false
 		}
-		r.field(&p.fields[m.list[0].rank], m)
+		r.field(&p.fields[m.list[0].rank], &m)
 	case "Any":
-		return r.any(m.cut(0).last(), m.cut(1).last())
+		return r.any(m.cutLast(0), m.cutLast(1))
 	default:
 		return false
 	}

@@ -78,7 +78,7 @@ func (e *evaluation) compare(a, b value) int {
 	case a.kind == number && b.kind == number:
 		e.checkTimes(a, b)
 		e.checkTimes(b, a)
-		return e.compareNumbers(e.inOneUnit(e.parsed(a), e.parsed(b)))
+		return e.compareNumbers(e.inOneUnit(a, b))
 	case a.kind == text && b.kind == text && e.work(min(len(a.data), len(b.data))):
 		return bytes.Compare(a.data, b.data)
 	}

@@ -152,6 +152,21 @@ func TestIntegersAreExact(t *testing.T) {
 	}
 }
 
+func TestDecimalsAreExact(t *testing.T) {
+	numbers := strings.Fields("0 -0.0 0.1 0.10 -0.1 19.9 19.90001 999999999 9999999.9 0.9999999 0.99999999 2147483647 2147483648 -2147483648 1e2 100.0 1e-10")
+	for _, a := range numbers {
+		r := &kgo.Record{Value: fmt.Appendf(nil, `{"n": %s}`, a)}
+		for _, b := range numbers {
+			x, _ := new(big.Rat).SetString(a)
+			y, _ := new(big.Rat).SetString(b)
+			expression := fmt.Sprintf("[value.n < %s, value.n == %[1]s] == [%t, %t]", b, x.Cmp(y) < 0, x.Cmp(y) == 0)
+			if got := outcome(t, "", expression, nil, r); got != "true" {
+				t.Errorf("%s with %s: got %s", expression, a, got)
+			}
+		}
+	}
+}
+
 func allocatedBy(f func()) uint64 {
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
@@ -232,6 +247,20 @@ func TestContains(t *testing.T) {
 	for range 20_000 {
 		if data, part := random(rng.IntN(400)), random(1+rng.IntN(7)); contains(data, part) != bytes.Contains(data, part) {
 			t.Fatalf("wrong result for %q in %q", part, data)
+		}
+	}
+}
+
+func TestIsVerbatim(t *testing.T) {
+	inserts := map[string]bool{"ü": true, "😀": true, "\u202e": false, "\u0085": false}
+	for c := range 256 {
+		inserts[string([]byte{byte(c)})] = ' ' <= c && c <= '~' && c != '\\'
+	}
+	for insert, want := range inserts {
+		for at := range 70 {
+			if data := strings.Repeat("~", at) + insert + strings.Repeat(" ", 70-at); isVerbatim([]byte(data)) != want {
+				t.Fatalf("wrong result for %q", data)
+			}
 		}
 	}
 }

@@ -3,6 +3,7 @@ package filter
 import (
 	"bytes"
 	"cmp"
+	"math"
 	"math/big"
 	"strconv"
 
@@ -80,7 +81,43 @@ func (v value) rat() *big.Rat {
 	return new(big.Rat).SetInt64(v.integer)
 }
 
+// smallFraction returns a number as a fraction of two integers below 2^31, if that is easy. Prices and most other decimals
+// are then compared without big.Rat, which would take a third of a filter's time.
+func (v value) smallFraction() (numerator, denominator int64, ok bool) {
+	const digitsMax, limit = 9, 1 << 31
+	switch {
+	case v.exact != nil:
+		numerator, denominator = v.exact.Num().Int64(), v.exact.Denom().Int64()
+		return numerator, denominator, v.exact.Num().BitLen() < 32 && v.exact.Denom().BitLen() < 32
+	case v.data == nil:
+		return v.integer, 1, -limit < v.integer && v.integer < limit
+	}
+	digits, negative := bytes.CutPrefix(v.data, []byte("-"))
+	if len(digits) > digitsMax {
+		return 0, 0, false
+	}
+	denominator = 1
+	for i, c := range digits {
+		switch {
+		case c == '.':
+			denominator = int64(math.Pow10(len(digits) - i - 1))
+		case c < '0' || c > '9':
+			return 0, 0, false
+		default:
+			numerator = 10*numerator + int64(c-'0')
+		}
+	}
+	if negative {
+		numerator = -numerator
+	}
+	return numerator, denominator, true
+}
+
 func (e *evaluation) compareNumbers(a, b value) int {
+	aNumerator, aDenominator, aSmall := a.smallFraction()
+	if bNumerator, bDenominator, bSmall := b.smallFraction(); aSmall && bSmall {
+		return cmp.Compare(aNumerator*bDenominator, bNumerator*aDenominator)
+	}
 	if a, b = e.parsed(a), e.parsed(b); a.exact == nil && b.exact == nil {
 		return cmp.Compare(a.integer, b.integer)
 	}

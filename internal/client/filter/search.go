@@ -22,7 +22,8 @@ type search struct {
 
 	// words are parts of the text that a form can have only if the bytes have them, provided that the bytes are verbatim.
 	// A regular expression has none.
-	words [][]byte
+	words   [][]byte
+	oneWord bool // is all of the text, so white space in JSON cannot hide it
 
 	// The console escapes control characters and shows bytes in hexadecimal. A pattern can name such bytes itself, so these
 	// fields are set only for a substring.
@@ -33,7 +34,7 @@ type search struct {
 func newTextSearch(text string) *search {
 	s := newSubstring([]byte(text))
 	separates := func(r rune) bool { return strings.ContainsRune(jsonSpace+jsonPunctuation, r) }
-	return &search{match: s.in, words: bytes.FieldsFunc(s.text, separates)}
+	return &search{match: s.in, words: bytes.FieldsFunc(s.text, separates), oneWord: !strings.ContainsFunc(text, separates)}
 }
 
 func newSubstringSearch(text string) *search {
@@ -126,27 +127,34 @@ func (s *search) mayBeInForms(data []byte) bool {
 		return true
 	}
 	start := bytes.TrimLeft(data, " ")
-	return len(start) > 0 && (start[0] == '{' || start[0] == '[') &&
+	return !s.oneWord && len(start) > 0 && (start[0] == '{' || start[0] == '[') &&
 		!slices.ContainsFunc(s.words, func(word []byte) bool { return !contains(data, word) })
 }
 
 // isVerbatim reports whether all forms of data differ from it at most in spaces between the tokens of JSON. That is so
 // for UTF-8 that has no backslash and no character that is escaped for display.
 func isVerbatim(data []byte) bool {
-	const ones, high = 0x0101010101010101, 0x8080808080808080
-	for len(data) > 0 {
-		if len(data) >= 8 {
-			// Each term sets the high bit of some byte if the word has a byte from 0x7f, below a space, or a backslash.
-			if w := binary.LittleEndian.Uint64(data); (w|(w+ones)|(w-' '*ones)|((w^'\\'*ones)-ones))&high == 0 {
-				data = data[8:]
-				continue
-			}
-		}
-		r, size := utf8.DecodeRune(data)
-		if r == '\\' || r == utf8.RuneError || human.Unsafe(r) {
+	for rest := skipPrintableASCII(data); len(rest) > 0; {
+		r, size := utf8.DecodeRune(rest)
+		if r == utf8.RuneError || human.Unsafe(r) {
 			return false
 		}
-		data = data[size:]
+		if rest = rest[size:]; size > 1 {
+			rest = skipPrintableASCII(rest)
+		}
 	}
-	return true
+	return bytes.IndexByte(data, '\\') < 0
+}
+
+// skipPrintableASCII removes leading blocks of 32 bytes that have only the characters from the space to the tilde.
+func skipPrintableASCII(data []byte) []byte {
+	const ones, high = 0x0101010101010101, 0x8080808080808080
+	others := func(word []byte) uint64 { // has the high bit of some byte if a byte is out of that range
+		w := binary.LittleEndian.Uint64(word)
+		return (w + ones) | (w - ' '*ones)
+	}
+	for len(data) >= 32 && (others(data)|others(data[8:])|others(data[16:])|others(data[24:]))&high == 0 {
+		data = data[32:]
+	}
+	return data
 }

@@ -48,7 +48,7 @@ func (e *evaluation) inUnit(v value, unit time.Duration) value {
 	return result
 }
 
-// inOneUnit converts two parsed numbers if both are times. If only one is a point in time, its unit is kept, so that
+// inOneUnit converts two numbers if both are times. If only one is a point in time, its unit is kept, so that
 // adding a duration to a field does not change what the field counts.
 func (e *evaluation) inOneUnit(a, b value) (_, _ value) {
 	unit := min(a.unit, b.unit)

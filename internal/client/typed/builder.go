@@ -42,8 +42,9 @@ type Builder struct {
 	source      span // the JSON that the tree was parsed from
 	name        span // of the next node
 
-	depth, limit int
-	err          error
+	depth int
+	limit int // of size; -1 after an error
+	err   error
 }
 
 // Start discards the previous value, and begins one for a record of the given size.
@@ -62,7 +63,7 @@ func (b *Builder) Trim() {
 // Fail records an error, unless there is one already.
 func (b *Builder) Fail(err error) {
 	if b.err == nil {
-		b.err = err
+		b.err, b.limit = err, -1
 	}
 }
 
@@ -88,44 +89,50 @@ func (b *Builder) Whole(kind Kind, data []byte) Value {
 func (b *Builder) slice(s span) []byte { return b.text[s>>32 : uint32(s) : uint32(s)] }
 func (b *Builder) size() int           { return len(b.text) + sizePerNode*len(b.nodes) }
 
-// fits reports whether the builder has not failed and has room for more bytes.
-func (b *Builder) fits(size int) bool {
-	if b.err == nil && size > b.limit-b.size() {
-		b.tooLarge()
-	}
-	return b.err == nil
-}
+// room returns the size that may still be added, which is negative after an error.
+func (b *Builder) room() int { return b.limit - b.size() }
 
-func (b *Builder) tooLarge() { b.err = fmt.Errorf("the decoded data is larger than %d bytes", b.limit) }
+func (b *Builder) tooLarge() {
+	if b.err == nil {
+		b.Fail(fmt.Errorf("the decoded data is larger than %d bytes", b.limit))
+	}
+}
 
 // keep copies text into the builder.
 func keep[T string | []byte](b *Builder, text T) span {
 	start := len(b.text)
-	if b.fits(len(text)) {
-		b.text = append(b.text, text...)
+	if len(text) > b.room() {
+		b.tooLarge()
+		return 0
 	}
-	return spanOf(start, len(b.text))
+	b.text = append(b.text, text...)
+	return spanOf(start, start+len(text))
 }
 
 func (b *Builder) add(kind Kind, e encoding, payload uint64) Value {
-	if len(b.nodes) == cap(b.nodes) {
-		b.grow()
-	}
-	if !b.fits(sizePerNode) {
+	i := len(b.nodes)
+	if (i == cap(b.nodes) || b.room() < sizePerNode) && !b.grow() {
 		return Value{}
 	}
-	b.nodes = append(b.nodes, node{kind: kind, encoding: e, count: 1, name: b.name, payload: payload})
+	b.nodes = b.nodes[:i+1]
+	n := &b.nodes[i] // a composite literal would be built on the stack and then copied, which takes twice as long
+	n.kind, n.encoding, n.count, n.annotation, n.name, n.payload = kind, e, 1, 0, b.name, payload
 	b.name = 0
-	return Value{tree: b, index: uint32(len(b.nodes) - 1)}
+	return Value{tree: b, index: uint32(i)}
 }
 
-// grow doubles the room for nodes. append would grow a large slice in smaller steps, and allocate much more in total.
-func (b *Builder) grow() {
-	if len(b.nodes) >= countMax {
+// grow doubles the capacity for nodes, unless a limit is reached. append would grow a large slice in smaller steps, and
+// allocate much more in total.
+func (b *Builder) grow() bool {
+	switch {
+	case b.room() < sizePerNode:
+		b.tooLarge()
+	case len(b.nodes) >= countMax:
 		b.Fail(errTooMany)
-		return
+	default:
+		b.nodes = append(make([]node, 0, min(max(16, 2*len(b.nodes)), countMax)), b.nodes...)
 	}
-	b.nodes = append(make([]node, 0, min(max(16, 2*len(b.nodes)), countMax)), b.nodes...)
+	return b.err == nil
 }
 
 // Name names the next value, which is a member of an object. It reports whether the caller may continue.
@@ -240,7 +247,7 @@ func (b *Builder) MarkDecimal(v Value, unscaled []byte, scale int64) {
 		return
 	}
 	var buffer [32]byte
-	if digits := appendDecimal(buffer[:0], unscaled, scale); len(digits) <= b.limit-b.size() {
+	if digits := appendDecimal(buffer[:0], unscaled, scale); len(digits) <= b.room() {
 		a := b.annotate(v)
 		a.kind, a.text = Number, keep(b, digits)
 	}

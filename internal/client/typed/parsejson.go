@@ -20,7 +20,9 @@ func (b *Builder) ParseJSON(data []byte) (Value, error) {
 	if !p.value() || p.peek() != 0 || p.pos < len(data) {
 		b.Fail(&syntaxError{p.pos, string(data[p.pos:min(p.pos+1, len(data))])})
 	}
-	b.limit = b.size() + limit
+	if b.err == nil {
+		b.limit = b.size() + limit // for annotations
+	}
 	return b.Result()
 }
 

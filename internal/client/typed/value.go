@@ -38,6 +38,7 @@ const (
 type span uint64
 
 func spanOf(start, end int) span { return span(start)<<32 | span(end) }
+func (s span) length() int       { return int(uint32(s) - uint32(s>>32)) }
 
 // NodeSize is the memory that one value of a tree takes, without its name and its text.
 const NodeSize = 32
@@ -183,9 +184,9 @@ func (v Value) Member(name string) (member Value, found bool) {
 	if v.node().kind != Object {
 		return Value{}, false
 	}
-	for childName, child := range v.Children() {
-		if string(childName) == name {
-			member, found = child, true
+	for i, end, nodes := v.index+1, v.index+v.node().count, v.tree.nodes; i < end; i += nodes[i].count {
+		if s := nodes[i].name; s.length() == len(name) && string(v.tree.slice(s)) == name {
+			member, found = Value{tree: v.tree, index: i}, true
 		}
 	}
 	return member, found
