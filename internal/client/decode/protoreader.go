@@ -19,7 +19,7 @@ import (
 // The library's dynamic messages are not used, because they have no limit on memory, and allocate for each field. The
 // result differs from Protobuf's canonical JSON so that filters are simple and nothing is hidden: fields have the names
 // of the .proto file, 64-bit integers are numbers, fields without presence appear with their zero values, and unknown
-// fields are listed in "@unknown".
+// fields are listed in "@unknown". A value that a later entry replaces is not validated.
 type protoReader struct {
 	*typed.Builder
 	schema *protoMessage

@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"fmt"
 	"math/big"
 	"time"
 
@@ -82,7 +83,7 @@ func timeOfResult(operator string, a, b value) (typed.Kind, time.Duration) {
 }
 
 // checkTimes fails if comparing a point in time with a field would give a meaningless result. A field without a unit
-// counts milliseconds, unless it is a time between 2001 and about 2100 in another unit.
+// counts in the unit of the time, unless it would be a time between 2001 and 2096 in another unit.
 func (e *evaluation) checkTimes(instant, field value) {
 	if !instant.isInstant() || !field.isField() || field.isInstant() {
 		return
@@ -90,17 +91,21 @@ func (e *evaluation) checkTimes(instant, field value) {
 	if field.unit != 0 {
 		e.failf("cannot compare %v with %v", instant, field)
 	}
-	if instant.unit != time.Millisecond {
-		return
-	}
-	for _, other := range [...]struct {
-		perSecond        int64
-		name, conversion string
-	}{{1, "seconds", "multiply it by 1000"}, {1e6, "microseconds", "divide it by 1000"}, {1e9, "nanoseconds", "divide it by 1000000"}} {
-		if e.compareNumbers(field, integerValue(1e9*other.perSecond)) >= 0 && e.compareNumbers(field, integerValue(4e9*other.perSecond)) < 0 {
-			e.failf("%.40s is compared with a time in milliseconds, but looks like %s; %s", e.textOf(field), other.name, other.conversion)
+	for unit := time.Second; unit > 0; unit /= 1000 {
+		perSecond := int64(time.Second / unit)
+		if unit != instant.unit && e.compareNumbers(field, integerValue(1e9*perSecond)) >= 0 && e.compareNumbers(field, integerValue(4e9*perSecond)) < 0 {
+			conversion := fmt.Sprint("multiply it by ", int64(unit/instant.unit))
+			if unit < instant.unit {
+				conversion = fmt.Sprint("divide it by ", int64(instant.unit/unit))
+			}
+			e.failf("%.40s is compared with a time in %s, but looks like %s; %s", e.textOf(field), unitName(instant.unit), unitName(unit), conversion)
 		}
 	}
+}
+
+func unitName(unit time.Duration) string {
+	return map[time.Duration]string{typed.Day: "days", time.Second: "seconds", time.Millisecond: "milliseconds",
+		time.Microsecond: "microseconds", time.Nanosecond: "nanoseconds"}[unit]
 }
 
 // textAsTime converts v if it is a string that holds the same kind of time as other.
