@@ -43,7 +43,8 @@ func avroDecimalScale(schema map[string]any) (scale int64, valid bool) {
 	precision, _ := avroInteger(schema["precision"])
 	scale, valid = avroInteger(schema["scale"])
 	valid = (valid || schema["scale"] == nil) && precision > 0 && 0 <= scale && scale <= precision
-	if size, _ := avroInteger(schema["size"]); schema["type"] == "fixed" {
+	if schema["type"] == "fixed" {
+		size, _ := avroInteger(schema["size"])
 		return scale, valid && float64(precision) <= float64(8*size-1)*math.Log10(2)
 	}
 	return scale, valid && schema["type"] == "bytes"

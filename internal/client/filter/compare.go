@@ -11,7 +11,8 @@ import (
 // textAs converts v to the type of other, if v is a string that holds a time, a number or a boolean of that type.
 // Headers are always strings, and many producers write times and 64-bit integers as strings.
 func (e *evaluation) textAs(v, other value) value {
-	switch v = e.textAsTime(v, other); {
+	v = e.textAsTime(v, other)
+	switch {
 	case v.kind == text && other.kind == number && e.numeric(v):
 		return e.parsed(v)
 	case other.kind == boolean:
@@ -32,7 +33,8 @@ func (e *evaluation) equal(a, b value) bool {
 	if a.isNil() || b.isNil() {
 		return a.isNil() && b.isNil()
 	}
-	switch a, b = e.textAs(a, b), e.textAs(b, a); {
+	a, b = e.textAs(a, b), e.textAs(b, a)
+	switch {
 	case a.kind == text && b.kind == text:
 		return e.work(min(len(a.data), len(b.data))) && (bytes.Equal(a.data, b.data) || sourceIs(a, b.data) || sourceIs(b, a.data))
 	case a.kind == text && isWrittenAsText(b):
@@ -74,7 +76,8 @@ func (e *evaluation) hasText(v value, want []byte) bool {
 
 // compare orders two numbers, times or strings.
 func (e *evaluation) compare(a, b value) int {
-	switch a, b = e.textAs(a, b), e.textAs(b, a); {
+	a, b = e.textAs(a, b), e.textAs(b, a)
+	switch {
 	case a.kind == number && b.kind == number:
 		e.checkTimes(a, b)
 		e.checkTimes(b, a)

@@ -54,7 +54,8 @@ func ParseFields(list string) (fields []Field, _ error) {
 func parseField(name string) (Field, error) {
 	c := &compiler{numbers: map[int]string{}}
 	if tree, err := c.parse(name); err == nil && isPath(tree.Node) {
-		if read := c.node(tree.Node); c.err == nil {
+		read := c.node(tree.Node)
+		if c.err == nil {
 			return Field{name, read}, nil
 		}
 	}

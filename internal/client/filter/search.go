@@ -139,7 +139,8 @@ func isVerbatim(data []byte) bool {
 		if r == utf8.RuneError || human.Unsafe(r) {
 			return false
 		}
-		if rest = rest[size:]; size > 1 {
+		rest = rest[size:]
+		if size > 1 {
 			rest = skipPrintableASCII(rest)
 		}
 	}
