@@ -69,8 +69,7 @@ func Connect(ctx context.Context, brokers Brokers) (*Client, error) {
 // NewClient returns a Client that uses the connections of a franz-go client. Closing either closes both.
 func NewClient(kafka *kgo.Client) *Client { return &Client{kafka: kafka} }
 
-// adm returns a kadm client, which has no state but the timeout. It is not a field, to keep the binary small: in a
-// program that uses html/template, the linker keeps every exported method of each type that reflection can reach.
+// adm returns a kadm client on the connections of c.
 func (c *Client) adm() *kadm.Client {
 	adm := kadm.NewClient(c.kafka)
 	if c.timeout > 0 {

@@ -1,9 +1,6 @@
 package s3
 
 import (
-	"context"
-	"io"
-	"iter"
 	"net/http"
 	"strings"
 
@@ -11,26 +8,9 @@ import (
 )
 
 // A client signs for one region.
-//
-// It holds the methods of a minio.Core that this package calls, and not the Core, to keep the binary small. In a program
-// that uses html/template, the linker keeps every exported method of each type that reflection can reach from an
-// interface value, such as a Store. For a Core, that is the whole S3 API with its YAML, MessagePack and tar encoders.
-// Reflection cannot reach the receiver of a method value.
 type client struct {
+	*minio.Core
 	region string
-
-	GetObject     func(ctx context.Context, bucket, key string, o minio.GetObjectOptions) (io.ReadCloser, minio.ObjectInfo, http.Header, error)
-	PutObject     func(ctx context.Context, bucket, key string, data io.Reader, size int64, md5, sha256 string, o minio.PutObjectOptions) (minio.UploadInfo, error)
-	ListObjectsV2 func(bucket, prefix, startAfter, token, delimiter string, limit int) (minio.ListBucketV2Result, error)
-
-	RemoveObject          func(ctx context.Context, bucket, key string, o minio.RemoveObjectOptions) error
-	RemoveObjectsWithIter func(ctx context.Context, bucket string, objects iter.Seq[minio.ObjectInfo], o minio.RemoveObjectsOptions) (iter.Seq[minio.RemoveObjectResult], error)
-
-	NewMultipartUpload      func(ctx context.Context, bucket, key string, o minio.PutObjectOptions) (id string, _ error)
-	PutObjectPart           func(ctx context.Context, bucket, key, id string, part int, data io.Reader, size int64, o minio.PutObjectPartOptions) (minio.ObjectPart, error)
-	CompleteMultipartUpload func(ctx context.Context, bucket, key, id string, parts []minio.CompletePart, o minio.PutObjectOptions) (minio.UploadInfo, error)
-	AbortMultipartUpload    func(ctx context.Context, bucket, key, id string) error
-	ListMultipartUploads    func(ctx context.Context, bucket, prefix, keyMarker, idMarker, delimiter string, limit int) (minio.ListMultipartUploadsResult, error)
 }
 
 func (s *Store) newClient(region string, transport http.RoundTripper) (*client, error) {
@@ -46,17 +26,5 @@ func (s *Store) newClient(region string, transport http.RoundTripper) (*client, 
 		return nil, err
 	}
 	core.SetS3EnableDualstack(strings.Contains(s.endpoint.Host, "dualstack.")) // private networks often lack these names
-	return &client{
-		region:                  region,
-		GetObject:               core.GetObject,
-		PutObject:               core.PutObject,
-		ListObjectsV2:           core.ListObjectsV2,
-		RemoveObject:            core.RemoveObject,
-		RemoveObjectsWithIter:   core.RemoveObjectsWithIter,
-		NewMultipartUpload:      core.NewMultipartUpload,
-		PutObjectPart:           core.PutObjectPart,
-		CompleteMultipartUpload: core.CompleteMultipartUpload,
-		AbortMultipartUpload:    core.AbortMultipartUpload,
-		ListMultipartUploads:    core.ListMultipartUploads,
-	}, nil
+	return &client{core, region}, nil
 }
