@@ -61,5 +61,5 @@ memory: build ## oversized requests of every API against a broker with 512 MiB, 
 soak: build ## three nodes under a fault that must not cause a failover (FAULT=cpu, pause, disk or network; DURATION=10m SEED=1)
 	go run ./bench/soak -fault='$(FAULT)' -time=$(or $(DURATION),10m) -seed=$(or $(SEED),1)
 
-planted: ## builds with each fault that is planted in the source, and wants a test to fail
-	go test -v -timeout=0 -run=TestPlanted $$(grep -rl --include='*_test.go' 'planted.Find(' . | xargs -n1 dirname | sort -u) -planted
+planted: ## builds with each fault that is planted in the source, and wants a test to fail; takes hours (ONEIN=20 for a sample)
+	go test -v -timeout=0 -run=TestPlanted $$(grep -rl --include='*_test.go' 'planted.Find(' . | xargs -n1 dirname | sort -u) -planted -planted.onein=$(or $(ONEIN),1)

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"flag"
+	"hash/crc32"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,7 +15,10 @@ import (
 	"testing"
 )
 
-var enabled = flag.Bool("planted", false, "build with each planted fault, and check that a test fails")
+var (
+	enabled = flag.Bool("planted", false, "build with each planted fault, and check that a test fails")
+	oneIn   = flag.Uint("planted.onein", 1, "with -planted, build with only about one in this many faults, chosen by the names of their tests")
+)
 
 // A Fault is a deliberate bug. Each change consists of a file path relative to the test's package, text that occurs
 // exactly once in that file, and its replacement.
@@ -31,6 +35,9 @@ func Find(t *testing.T, faults []Fault, symptom *regexp.Regexp, args ...string) 
 			overlay := f.overlay(t)
 			if !*enabled {
 				return
+			}
+			if uint(crc32.ChecksumIEEE([]byte(t.Name())))%max(*oneIn, 1) != 0 {
+				t.Skip("not in the sample")
 			}
 			out, err := exec.CommandContext(t.Context(), "go", append([]string{"test", "-overlay", overlay, "-vet=off", "-timeout=0", "."}, args...)...).CombinedOutput()
 			found := symptom.Find(out)
