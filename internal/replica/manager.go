@@ -300,9 +300,19 @@ func (m *Manager) changeTopic(c topicChange) (changed []*Partition, err error) {
 		m.remove(p)
 	}
 	for _, p := range changed {
-		m.o.OnChange(p.ID(), p.State())
+		m.announce(p)
 	}
 	return changed, errors.Join(append(errs, m.removeReassigned(c.New, gone))...)
+}
+
+// announce calls OnChange. A broker that has resigned does not lead, although changes from before may still say so.
+func (m *Manager) announce(p *Partition) {
+	s := p.State()
+	if p.resigned(s) {
+		s = new(*s)
+		s.Leading = false
+	}
+	m.o.OnChange(p.ID(), s)
 }
 
 // partitionsAfter returns a topic's partitions after a change, those whose state changed, and those no longer hosted.

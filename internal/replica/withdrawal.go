@@ -57,10 +57,9 @@ func (m *Manager) Resign(id topic.Partition, topicID uuid.UUID, leaderEpoch int3
 	if err != nil || p.TopicID() != topicID || !p.raiseLeadsFrom(leaderEpoch+1) {
 		return
 	}
-	if s := *p.State(); p.resigned(&s) {
-		s.Leading = false
+	if p.resigned(p.State()) {
 		p.tenure.Add(1)
-		m.o.OnChange(id, &s)
+		m.announce(p)
 		p.wakeAll()
 	}
 }

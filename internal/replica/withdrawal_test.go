@@ -1,12 +1,28 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
+
+// An ISR change that was queued behind a stalled disk must not restart the coordinator of a resigned partition.
+func TestOlderChangeAfterResign(t *testing.T) {
+	b, p, _ := led(t, testNode, 2, 3)
+	var leading []bool
+	b.o.OnChange = func(_ topic.Partition, s *PartitionState) { leading = append(leading, s.Leading) }
+	b.Resign(p.ID(), p.TopicID(), p.State().LeaderEpoch)
+	shrink := metadata.NewPartitionChangeRecord()
+	shrink.TopicID, shrink.PartitionID, shrink.ISR = p.TopicID(), 0, []int32{testNode, 2}
+	b.apply(shrink)
+	if !slices.Equal(leading, []bool{false, false}) {
+		t.Errorf("OnChange was told that the broker leads: %v, want twice false", leading)
+	}
+}
 
 // A resignation from an older leader epoch does not undo a concurrent one from a newer epoch.
 func TestConcurrentResign(t *testing.T) {
