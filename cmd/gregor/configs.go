@@ -71,8 +71,14 @@ For a key that the cluster does not set, the static value is that of the broker 
 		})
 	}
 	change := plannedChange[*admin.ConfigPlan]{
-		plan:     func(c *call) (*admin.ConfigPlan, error) { return c.client.PlanConfigs(c.ctx, r, edits, force) },
-		apply:    func(c *call, plan *admin.ConfigPlan) error { return c.client.AlterConfigs(c.ctx, plan) },
+		plan: func(c *call) (*admin.ConfigPlan, error) { return c.client.PlanConfigs(c.ctx, r, edits, force) },
+		apply: func(c *call, plan *admin.ConfigPlan) error {
+			err := c.client.AlterConfigs(c.ctx, plan)
+			if err == nil {
+				c.advise(c.client.FeatureWarnings(c.ctx, plan))
+			}
+			return err
+		},
 		planText: render.ConfigPlan, doneText: render.ChangedConfigs,
 		empty: func(plan *admin.ConfigPlan) bool { return plan.Changed() == 0 },
 	}

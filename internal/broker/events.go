@@ -30,6 +30,7 @@ func (b *Broker) logStartup(c *config.Broker, took time.Duration) {
 	b.logger.Info("node started", append(args, "took", took.Round(time.Millisecond))...)
 	if c.IsBroker() {
 		b.logDisabledFeatures()
+		b.settings.WarnOfLocalCordon(b.quorum.Image())
 	}
 }
 

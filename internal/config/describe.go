@@ -179,16 +179,26 @@ func (b *Broker) describeSimple(scope Scope, overrides map[string]string, source
 		case k.HasDefault:
 			e.Value = &k.Default
 		}
+		if scope == ScopeGroup && k.Name == assignorKey && e.Source != source {
+			e.Value = new(stickyAssignor) // the broker's key is a list, which may name the class
+		}
 		entries = append(entries, e)
 	}
 	return entries
 }
 
-// synonymsOfGroupKey lists the sources of the broker key "group."+k.Name, or the default if there is no such broker
-// key.
+// brokerKeyOfGroupKey returns the broker key that has the default of a group key, if there is one.
+func brokerKeyOfGroupKey(k *Key) (name string, ok bool) {
+	if k.Name == assignorKey {
+		return "group.streams.assignors", true
+	}
+	_, ok = Lookup(ScopeBroker, "group."+k.Name)
+	return "group." + k.Name, ok
+}
+
+// synonymsOfGroupKey lists the sources of a group key's broker key, or the default if it has none.
 func (b *Broker) synonymsOfGroupKey(k *Key) []Synonym {
-	name := "group." + k.Name
-	if _, ok := Lookup(ScopeBroker, name); ok {
+	if name, ok := brokerKeyOfGroupKey(k); ok {
 		return b.synonymsOf(name, false)
 	}
 	if k.HasDefault {

@@ -90,8 +90,8 @@ func (k *Key) explain() Explanation {
 	if k.Ignored != nil {
 		e.Reason = k.Ignored.Because
 	}
-	if _, ok := Lookup(ScopeBroker, "group."+k.Name); ok && k.Scope == ScopeGroup {
-		e.BrokerKey = "group." + k.Name
+	if name, ok := brokerKeyOfGroupKey(k); ok && k.Scope == ScopeGroup {
+		e.BrokerKey = name
 	}
 	if k.Scope != ScopeBroker {
 		return e

@@ -7,6 +7,8 @@ import (
 )
 
 const (
+	assignorKey, stickyAssignor = "streams.assignor.name", "sticky"
+
 	descriptionPluginKey = "group.streams.topology.description.plugin.class"
 	inMemoryDescriptions = "org.apache.kafka.server.streams.InMemoryTopologyDescriptionPlugin"
 )
@@ -18,9 +20,9 @@ func (b *Broker) StoresTopologyDescriptions() bool {
 
 // validateStreamsGroup enforces the rules for a streams group's overrides that keys.tsv cannot express.
 func validateStreamsGroup(overrides map[string]string) error {
-	const assignor, tags = "streams.assignor.name", "streams.rack.aware.assignment.tags"
-	if name, own := overrides[assignor]; own && trim(name) != "sticky" {
-		return &ValueError{Key: assignor, Value: name, Want: "sticky, the only task assignor"}
+	const tags = "streams.rack.aware.assignment.tags"
+	if name, own := overrides[assignorKey]; own && trim(name) != stickyAssignor {
+		return &ValueError{Key: assignorKey, Value: name, Want: "sticky, the only task assignor"}
 	}
 	list := slices.Sorted(slices.Values(SplitList(overrides[tags])))
 	if slices.Contains(list, "") || len(slices.Compact(list)) != len(list) {

@@ -32,3 +32,17 @@ func TestStoredGroupValuesAreClamped(t *testing.T) {
 		}
 	}
 }
+
+// Kafka 4.4.0 describes the first of the broker's assignors by its short name.
+func TestDescribeStreamsAssignor(t *testing.T) {
+	f := func(file string, overrides map[string]string, want string) {
+		t.Helper()
+		if got := find(mustParse(t, file).DescribeGroup(overrides), assignorKey); got != assignorKey+want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+	const class, byDefault = "org.apache.kafka.coordinator.group.streams.assignor.StickyTaskAssignor", "5:group.streams.assignors=sticky}"
+	f("", nil, "=sticky source=5 sensitive=false {"+byDefault)
+	f("group.streams.assignors="+class, nil, "=sticky source=4 sensitive=false {4:group.streams.assignors="+class+", "+byDefault)
+	f("", map[string]string{assignorKey: "sticky"}, "=sticky source=8 sensitive=false {8:streams.assignor.name=sticky, "+byDefault)
+}

@@ -157,7 +157,8 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 			return nil, err
 		}
 	}
-	if err := cmp.Or(keepRepairState(r, before, after), checkCordoned(r, before, after), rules.validate(r.Resource, after), checkTopicChange(r.Resource, before, after), checkMinISR(img, r.Resource, after)); err != nil {
+	if err := cmp.Or(keepRepairState(r, before, after), checkCordonSupported(img, r.Resource, after, touched), checkCordoned(r, before, after),
+		rules.validate(r.Resource, after), checkTopicChange(r.Resource, before, after), checkMinISR(img, r.Resource, after)); err != nil {
 		return nil, err
 	}
 	if r.Replace {
@@ -232,6 +233,17 @@ func configRecords(r metadata.ConfigResource, before, after map[string]string, t
 
 // CordonedKey names the log directories of a broker that take no new replicas. (KIP-1066)
 const CordonedKey = "cordoned.log.dirs"
+
+// checkCordonSupported rejects a cordon that the metadata.version cannot store in the broker's registration, because the
+// controller would keep placing replicas there. A value that is already stored can be removed, and blocks no other key.
+func checkCordonSupported(img *metadata.Image, r metadata.ConfigResource, after map[string]string, touched map[string]bool) error {
+	cordons := r.Type == metadata.ResourceBroker && touched[CordonedKey] && len(splitList(after[CordonedKey])) > 0
+	if level := img.Feature(metadata.MetadataVersion); cordons && !metadata.SupportsCordonedDirs(level) {
+		return reject(InvalidConfig, "%s cannot be set because it requires %s >= 4.3-IV0 (%d), but the cluster has %d; upgrade the feature first",
+			CordonedKey, metadata.MetadataVersion, metadata.Level4_3IV0, level)
+	}
+	return nil
+}
 
 // checkCordoned rejects cordoning a directory that the broker has not validated. Uncordoning needs no broker.
 func checkCordoned(r AlterConfig, before, after map[string]string) error {

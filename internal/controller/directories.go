@@ -120,8 +120,8 @@ func directoriesOffline(img *metadata.Image, broker int32, brokerEpoch int64, di
 }
 
 // CordonDirectories records which log directories of a broker take no new replicas (KIP-1066; CordonedLogDirs in
-// Kafka's heartbeat). If the metadata.version does not support that, nothing is recorded, and only the broker enforces
-// the cordon.
+// Kafka's heartbeat). If the metadata.version does not support that, nothing is recorded. The cordon then comes from
+// server.properties or from an earlier release, and the broker warns of it.
 func (c *Controller) CordonDirectories(ctx context.Context, broker int32, brokerEpoch int64, dirs []uuid.UUID) error {
 	return c.change(ctx, func(img *metadata.Image) ([]metadata.Record, error) {
 		return cordonDirectories(img, broker, brokerEpoch, dirs)

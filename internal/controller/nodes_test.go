@@ -50,6 +50,28 @@ func TestCordonAtTheController(t *testing.T) {
 	}
 }
 
+func TestCordonNeedsMetadataVersion(t *testing.T) {
+	f := newFleet(t)
+	f.startBrokers(1)
+	for _, step := range []struct {
+		level      int16
+		key, value string
+		want       Kind
+	}{
+		{metadata.Level4_3IV0 - 1, CordonedKey, "*", InvalidConfig},
+		{metadata.Level4_3IV0, CordonedKey, "/a", ""},
+		// An earlier release has stored values at any level.
+		{metadata.Level4_3IV0 - 1, CordonedKey, "/a", InvalidConfig},
+		{metadata.Level4_3IV0 - 1, "log.cleaner.threads", "2", ""},
+		{metadata.Level4_3IV0 - 1, CordonedKey, "", ""},
+	} {
+		f.apply([]metadata.Record{&metadata.FeatureLevelRecord{Name: metadata.MetadataVersion, FeatureLevel: step.level}}, nil)
+		if err := f.setOnNode("1", step.key, step.value, false); KindOf(err) != step.want {
+			t.Errorf("%+v: got %v", step, err)
+		}
+	}
+}
+
 // A cordoned broker takes no replicas between its registration and its first report.
 func TestCordonSurvivesRestart(t *testing.T) {
 	f := newFleet(t)

@@ -1,12 +1,14 @@
 package settings
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension/selfrepair"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 )
@@ -48,7 +50,8 @@ func (s *Settings) WarnOfNoEffect(_ *metadata.Image, d *metadata.Delta) {
 			if old, was := before[key]; was && old == after[key] {
 				continue
 			}
-			if x := (setting{entityType, key, s.withoutEffect(scope, r, key)}); x.reason != "" {
+			reason := cmp.Or(s.withoutEffect(scope, r, key), missingFeature(d.After, scope, key))
+			if x := (setting{entityType, key, reason}); x.reason != "" {
 				if entities[x] == nil {
 					found = append(found, x)
 				}
@@ -61,6 +64,23 @@ func (s *Settings) WarnOfNoEffect(_ *metadata.Image, d *metadata.Delta) {
 	}
 	if len(found) > noEffectLinesMax {
 		s.logger.Warn("further dynamic configs have no effect", "count", len(found)-noEffectLinesMax)
+	}
+}
+
+// missingFeature returns why a key lacks its effect at the feature levels of a cluster, or "".
+func missingFeature(img *metadata.Image, scope config.Scope, key string) string {
+	needs, depends := config.FeatureFor(scope, key)
+	if !depends || img.Feature(metadata.MetadataVersion) == 0 { // the levels are not known yet
+		return ""
+	}
+	return needs.Missing(img.Feature(needs.Name))
+}
+
+// WarnOfLocalCordon logs that the controller does not learn of this broker's cordoned directories, if that is so. The
+// controller rejects such a dynamic value, but cannot check server.properties.
+func (s *Settings) WarnOfLocalCordon(img *metadata.Image) {
+	if reason := missingFeature(img, config.ScopeBroker, controller.CordonedKey); reason != "" && len(s.Now().CordonedDirs()) > 0 {
+		s.logger.Warn("the controller keeps assigning new replicas to this broker, although log directories are cordoned", "key", controller.CordonedKey, "reason", reason)
 	}
 }
 
