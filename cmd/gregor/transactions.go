@@ -14,7 +14,15 @@ const errHanging = finding("found hanging transactions")
 
 func transactionsCommand() *cobra.Command {
 	f := newAdminFamily("transactions", "List transactions, and find and abort hanging ones")
-	describe := show(render.Transactions, func(c *call) ([]admin.Transaction, error) { return c.client.DescribeTransactions(c.ctx, c.args...) })
+	describe := show(render.Transactions, func(c *call) ([]admin.Transaction, error) {
+		list, err := c.client.DescribeTransactions(c.ctx, c.args...)
+		if err == nil && len(c.args) == 0 {
+			if missing := c.client.UnlistedTransactions(c.ctx); missing != nil {
+				c.advise([]string{"the list may be incomplete: " + missing.Error()})
+			}
+		}
+		return list, err
+	})
 	f.add(&cobra.Command{
 		Use: "list", Short: "List all transactional IDs with their state", Args: cobra.NoArgs,
 		Example: "  gregor transactions list",

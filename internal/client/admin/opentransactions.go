@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -33,6 +31,9 @@ type OpenTransaction struct {
 	Blocked int64 `json:"blocked"`
 
 	Hanging bool `json:"hanging"` // see HangingTransaction
+
+	// Unchecked means that no coordinator has reported the transaction, and that it is unknown whether it hangs.
+	Unchecked bool `json:"unchecked,omitempty"`
 }
 
 // A TransactionSurvey is what the coordinators and the partitions' leaders know about transactions.
@@ -62,18 +63,23 @@ func (c *Client) SurveyTransactions(ctx context.Context) (s TransactionSurvey, i
 		byProducer[s.Transactions[i].ProducerID] = &s.Transactions[i]
 	}
 	var untracked kadm.TopicsSet
+	var suspects []*OpenTransaction
 	for i := range s.Open {
 		o := &s.Open[i]
 		x := cmp.Or(byProducer[o.ProducerID], &Transaction{})
 		o.TransactionalID = x.ID
 		if !slices.Contains(x.Partitions[o.Partition.Topic], o.Partition.Partition) {
 			untracked.Add(o.Partition.Topic, o.Partition.Partition)
+			suspects = append(suspects, o)
 		}
 	}
 	if len(untracked) > 0 && listErr == nil {
 		if hangingErr = c.markHanging(limited, s.Open, untracked); hangingErr != nil {
 			hangingErr = fmt.Errorf("cannot tell whether transactions hang: %w", hangingErr)
 		}
+	}
+	for _, o := range suspects {
+		o.Unchecked = !o.Hanging && (listErr != nil || hangingErr != nil)
 	}
 	return s, errors.Join(listErr, openErr, hangingErr), ctx.Err()
 }
@@ -129,51 +135,4 @@ func (c *Client) markHanging(ctx context.Context, open []OpenTransaction, in kad
 		}
 	}
 	return err
-}
-
-// requireAllTransactionalIDs returns an error unless the user may describe all of transactionalIDProbes. Any broker can
-// tell, because brokers authorize the request before they check that they are the coordinator.
-func (c *Client) requireAllTransactionalIDs(ctx context.Context) error {
-	online, err := c.onlineBrokers(ctx)
-	if err != nil || len(online) == 0 {
-		return cmp.Or[error](err, kerr.BrokerNotAvailable)
-	}
-	broker := c.kafka.Broker(int(online[0]))
-	probes, err := transactionalIDProbes(ctx, broker)
-	if err != nil {
-		return err
-	}
-	for ids := range slices.Chunk(probes, describedIDsMax) {
-		resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: ids}).RequestWith(ctx, broker)
-		if err != nil {
-			return err
-		}
-		for _, state := range resp.TransactionStates {
-			if state.ErrorCode == kerr.TransactionalIDAuthorizationFailed.Code {
-				return withMessage(kerr.TransactionalIDAuthorizationFailed, "that needs the permission Describe on all transactional IDs")
-			}
-		}
-	}
-	return nil
-}
-
-// transactionalIDProbes returns an ID that no ACL is likely to mention, and one ID for each name and prefix in the ACLs.
-// Every other ID matches the same ACLs as one of these. If the broker does not list its ACLs for the user, the result has
-// only the first ID, which does not reveal an ACL that hides particular IDs.
-func transactionalIDProbes(ctx context.Context, from kmsg.Requestor) ([]string, error) {
-	req := kmsg.NewPtrDescribeACLsRequest()
-	req.ResourceType, req.ResourcePatternType = kmsg.ACLResourceTypeTransactionalId, kmsg.ACLResourcePatternTypeAny
-	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
-	resp, err := req.RequestWith(ctx, from)
-	if err != nil {
-		return nil, fmt.Errorf("cannot list the ACLs of transactional IDs: %w", err)
-	}
-	probes := []string{probeTopic}
-	for _, r := range resp.Resources {
-		if r.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed {
-			r.ResourceName += probeTopic
-		}
-		probes = append(probes, r.ResourceName)
-	}
-	return probes, nil
 }

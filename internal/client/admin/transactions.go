@@ -3,16 +3,14 @@ package admin
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -64,6 +62,9 @@ func (c *Client) DescribeTransactions(ctx context.Context, ids ...string) (list 
 
 // openTransactions returns the producers that have an open transaction in the given partitions, sorted by partition.
 func (c *Client) openTransactions(ctx context.Context, in kadm.TopicsSet) (open []kadm.DescribedProducer, _ error) {
+	if len(in) == 0 {
+		return nil, nil // for kadm, the empty set means all partitions
+	}
 	described, err := c.adm().DescribeProducers(ctx, in)
 	if err != nil {
 		return nil, err
@@ -92,14 +93,14 @@ type HangingTransaction struct {
 // hanging returns the hanging transactions in the given partitions. It reads the partitions both before and after it reads
 // the coordinators, so that it does not report a transaction that started or completed in between.
 //
-// Coordinators silently leave out the IDs that a user may not describe, so a transaction with an unknown ID counts only if
-// the user may describe all IDs. Otherwise hanging returns an error, and the hanging transactions whose IDs are known.
+// A transaction with an unknown ID counts only if UntrackedProducers confirms it. If that fails, hanging returns an error,
+// and the hanging transactions whose IDs are known.
 func (c *Client) hanging(ctx context.Context, in kadm.TopicsSet) (list []HangingTransaction, _ error) {
 	before, err := c.openTransactions(ctx, in)
 	if err != nil || len(before) == 0 {
 		return nil, err
 	}
-	all, err := c.allTransactions(ctx)
+	all, err := c.transactions(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -120,55 +121,32 @@ func (c *Client) hanging(ctx context.Context, in kadm.TopicsSet) (list []Hanging
 			})
 		}
 	}
-	unknown := func(h HangingTransaction) bool { return h.TransactionalID == "" }
-	if slices.ContainsFunc(list, unknown) {
-		if err := c.requireAllTransactionalIDs(ctx); err != nil {
-			return slices.DeleteFunc(list, unknown), err
-		}
-	}
-	return list, nil
+	return c.confirmUnknownIDs(ctx, list)
 }
 
-// allTransactions describes all transactional IDs. It fails if the list may be incomplete because a partition of the
-// transaction state topic has no leader or changes its leader meanwhile.
-func (c *Client) allTransactions(ctx context.Context) ([]kadm.DescribedTransaction, error) {
-	before, err := c.coordinatorEpochs(ctx)
+// confirmUnknownIDs removes the transactions without a transactional ID whose producers a coordinator may still track.
+func (c *Client) confirmUnknownIDs(ctx context.Context, list []HangingTransaction) ([]HangingTransaction, error) {
+	unknown := slices.DeleteFunc(slices.Clone(list), func(h HangingTransaction) bool { return h.TransactionalID != "" })
+	if len(unknown) == 0 {
+		return list, nil
+	}
+	producers := make([]int64, len(unknown))
+	for i, h := range unknown {
+		producers[i] = h.ProducerID
+	}
+	untracked, err := c.UntrackedProducers(ctx, producers)
 	if err != nil {
-		return nil, err
+		err = fmt.Errorf("found no transactional ID for %s (the first starts at offset %d of %v): %w",
+			human.Count(len(unknown), "open transaction"), unknown[0].FirstOffset, unknown[0].Partition, err)
 	}
-	list, err := c.transactions(ctx)
-	if err != nil {
-		return nil, err
-	}
-	after, err := c.coordinatorEpochs(ctx)
-	if err == nil && !maps.Equal(before, after) {
-		err = errors.New("a transaction coordinator moved during the check: try again")
-	}
-	return list, err
-}
-
-// coordinatorEpochs returns the leader epoch of each partition of the transaction state topic.
-func (c *Client) coordinatorEpochs(ctx context.Context) (map[int32]int32, error) {
-	req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic.TransactionState)}}} // not kadm, which caches metadata
-	resp, err := req.RequestWith(ctx, c.kafka)
-	if err != nil {
-		return nil, err
-	}
-	epochs := map[int32]int32{}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if p.Leader < 0 {
-				return nil, fmt.Errorf("%s-%d has no leader, so its transactions cannot be listed", topic.TransactionState, p.Partition)
-			}
-			epochs[p.Partition] = p.LeaderEpoch
-		}
-	}
-	return epochs, nil
+	return slices.DeleteFunc(list, func(h HangingTransaction) bool {
+		return h.TransactionalID == "" && !slices.Contains(untracked, h.ProducerID)
+	}), err
 }
 
 // FindHangingTransactions searches all partitions for hanging transactions. It calls warn if the search may be incomplete.
 func (c *Client) FindHangingTransactions(ctx context.Context, warn func(string)) ([]HangingTransaction, error) {
-	m, err := c.adm().Metadata(ctx)
+	m, err := topicMetadata(ctx, c.kafka)
 	if err != nil {
 		return nil, err
 	}
@@ -179,17 +157,35 @@ func (c *Client) FindHangingTransactions(ctx context.Context, warn func(string))
 	for _, warning := range warnings {
 		warn(warning)
 	}
-	list, err := c.hanging(ctx, m.Topics.TopicsSet())
+	online, offlineErr := partitionsWithLeader(m)
+	list, err := c.hanging(ctx, online)
+	err = cmp.Or(err, offlineErr)
 	switch {
 	case err == nil:
 	case len(list) > 0:
 		warn("cannot tell whether further transactions hang: " + err.Error())
-	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		return nil, fmt.Errorf("cannot tell whether transactions hang: %w", err)
 	default:
-		return nil, err
+		return nil, fmt.Errorf("cannot tell whether transactions hang: %w", err)
 	}
 	return list, nil
+}
+
+// partitionsWithLeader returns the partitions whose producers can be described, and an error if there are others.
+func partitionsWithLeader(m *kmsg.MetadataResponse) (online kadm.TopicsSet, _ error) {
+	var offline []topic.Partition
+	for _, t := range m.Topics {
+		for _, p := range t.Partitions {
+			if p.Leader < 0 {
+				offline = append(offline, topic.Partition{Topic: *t.Topic, Partition: p.Partition})
+			} else {
+				online.Add(*t.Topic, p.Partition)
+			}
+		}
+	}
+	if len(offline) > 0 {
+		return online, fmt.Errorf("cannot search %s without a leader; the first is %v", human.Count(len(offline), "partition"), slices.MinFunc(offline, topic.Partition.Compare))
+	}
+	return online, nil
 }
 
 // hangingAt returns the hanging transaction that starts at firstOffset.
@@ -198,10 +194,8 @@ func (c *Client) hangingAt(ctx context.Context, p topic.Partition, firstOffset i
 	switch i := slices.IndexFunc(list, func(h HangingTransaction) bool { return h.FirstOffset == firstOffset }); {
 	case i >= 0:
 		return &list[i], nil
-	case errors.Is(err, kerr.TransactionalIDAuthorizationFailed):
-		return nil, fmt.Errorf("%v: cannot tell whether a transaction hangs at offset %d: %w", p, firstOffset, err)
 	case err != nil:
-		return nil, err
+		return nil, fmt.Errorf("%v: cannot tell whether a transaction hangs at offset %d: %w", p, firstOffset, err)
 	}
 	return nil, fmt.Errorf("%v: no hanging transaction starts at offset %d; run `gregor transactions hanging` to list them", p, firstOffset)
 }

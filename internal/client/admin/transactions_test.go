@@ -2,6 +2,7 @@ package admin_test
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"testing"
 	"time"
@@ -127,6 +128,70 @@ func TestHiddenTransactionIsNotHanging(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestHiddenACLsMayHideTransactions(t *testing.T) {
+	withCluster(t, 1, openAuthorizer, func(f *fixture) {
+		f.createTopic("t", 1, 1)
+		f.beginTransaction("live", "t")
+		f.addBinding(acl.Deny, "ANONYMOUS describe transactional-id:live *")
+		f.addBinding(acl.Allow, "alice describe cluster *")
+		f.fails(errorOf(f.admin.FindHangingTransactions(f.Context(), nil)), kerr.ClusterAuthorizationFailed, "offset 0 of t-0")
+	})
+}
+
+func TestTransactionWithOfflineCoordinatorIsNotHanging(t *testing.T) {
+	withCluster(t, 3, "transaction.state.log.num.partitions=3 transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1", func(f *fixture) {
+		const message = "has no leader"
+		ctx := f.Context()
+		f.createTopic("t", 1, 3)
+		var live admin.Transaction
+		for i := 0; live.Coordinator < 2; i++ { // node 1 is the client's seed
+			id := fmt.Sprint("live-", i)
+			f.beginTransaction(id, "t")
+			list, err := f.admin.DescribeTransactions(ctx, id)
+			f.must(err)
+			live = list[0]
+		}
+		untracked, err := f.admin.UntrackedProducers(ctx, []int64{live.ProducerID, 7777})
+		f.must(err)
+		f.equal(untracked, []int64{7777})
+		f.must(f.admin.UnlistedTransactions(ctx))
+
+		f.cluster.Node(int(live.Coordinator)).Stop()
+		f.settle()
+		f.fails(errorOf(f.admin.FindHangingTransactions(ctx, nil)), nil, message)
+		f.fails(f.admin.UnlistedTransactions(ctx), nil, message)
+		survey, incomplete, err := f.admin.SurveyTransactions(ctx)
+		f.must(err)
+		last := survey.Open[len(survey.Open)-1]
+		f.equal([]bool{incomplete != nil, last.Unchecked, last.Hanging}, []bool{true, true, false})
+		f.fails(errorOf(f.admin.AbortTransaction(ctx, last.Partition, last.FirstOffset)), nil, message)
+
+		f.cluster.Node(int(live.Coordinator)).Start()
+		time.Sleep(2 * time.Minute) // all transactions time out
+		f.must(errorOf(f.admin.FindHangingTransactions(ctx, nil)))
+		f.cluster.Node(int(live.Coordinator)).Stop()
+		f.settle()
+		f.fails(errorOf(f.admin.FindHangingTransactions(ctx, nil)), nil, "cannot search 1 partition without a leader")
+	})
+}
+
+// A user who may not describe the transaction state topic finds a hanging transaction only if all coordinators respond.
+func TestHangingTransactionWithHiddenStateTopic(t *testing.T) {
+	withCluster(t, 1, openAuthorizer+" transaction.state.log.num.partitions=3", func(f *fixture) {
+		f.createTopic("t", 1, 1)
+		f.leaveHanging("t", 77)
+		f.addBinding(acl.Deny, "ANONYMOUS describe topic:__transaction_state *")
+		f.fails(errorOf(f.admin.FindHangingTransactions(f.Context(), nil)), nil, "no broker has loaded one of the partitions")
+
+		f.beginTransaction("live", "t") // creates the topic
+		list, err := f.admin.FindHangingTransactions(f.Context(), nil)
+		f.must(err)
+		if len(list) != 1 || list[0].ProducerID != 77 {
+			f.Errorf("got %+v, want the transaction of producer 77", list)
+		}
+	})
 }
 
 func TestHangingTransactionWithAuthorizer(t *testing.T) {

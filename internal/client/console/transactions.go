@@ -64,6 +64,7 @@ type transactionsView struct {
 	Taken    time.Time
 
 	Known, Ongoing, Blocked, Hanging int
+	Incomplete                       bool // further transactions may hang
 	Oldest                           time.Duration
 	Commands                         []string // abort the first hanging transactions
 }
@@ -77,7 +78,7 @@ func transactionsPage(r *request) (*page, error) {
 	}
 	s.announce(r)
 	p.note("This page is incomplete", s.value.incomplete)
-	v := &transactionsView{Taken: s.taken, Known: len(s.value.rows), OpenJSON: r.urlWith("list", "partitions", "format", formatJSON)}
+	v := &transactionsView{Taken: s.taken, Known: len(s.value.rows), Incomplete: s.value.incomplete != nil, OpenJSON: r.urlWith("list", "partitions", "format", formatJSON)}
 	for i := range s.value.rows {
 		if t := &s.value.rows[i]; t.age > 0 {
 			v.Ongoing, v.Oldest = v.Ongoing+1, max(v.Oldest, t.Age())

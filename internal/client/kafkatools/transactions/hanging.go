@@ -6,11 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/argparse"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
@@ -39,21 +41,17 @@ func hangingCommand(p *argparse.Parser) action {
 			return err
 		}
 		const minute = int64(time.Minute / time.Millisecond)
-		open, err := s.openSince(ctx, partitions, brokerOf(broker), time.Now().UnixMilli()-timeout.Int(15)*minute)
-		if err != nil {
-			return err
-		}
-		hanging, err := s.withoutCoordinator(ctx, open)
+		found, err := s.findHanging(ctx, partitions, brokerOf(broker), time.Now().UnixMilli()-timeout.Int(15)*minute)
 		if err != nil {
 			return err
 		}
 		var rows [][]any
-		for _, p := range hanging {
+		for _, p := range found.hanging {
 			rows = append(rows, []any{p.partition.Topic, p.partition.Number, p.ProducerID, p.ProducerEpoch, max(p.CoordinatorEpoch, -1),
 				p.CurrentTxnStartOffset, p.LastTimestamp, (time.Now().UnixMilli() - p.LastTimestamp) / minute})
 		}
 		s.env.PrintTable([]any{"Topic", "Partition", "ProducerId", "ProducerEpoch", "CoordinatorEpoch", "StartOffset", "LastTimestamp", "Duration(min)"}, rows...)
-		return nil
+		return found.incomplete()
 	}
 }
 
@@ -97,21 +95,80 @@ func (s session) openSince(ctx context.Context, partitions []tool.Partition, bro
 	return open, nil
 }
 
-// withoutCoordinator returns those of the open transactions that no coordinator will end.
-func (s session) withoutCoordinator(ctx context.Context, open []producer) ([]producer, error) {
-	if len(open) == 0 {
-		return nil, nil
+// A search is the result of find-hanging.
+type search struct {
+	hanging   []producer
+	unchecked []producer // no coordinator lists them, but the lists may be incomplete
+	why       error      // why the lists may be incomplete
+}
+
+// incomplete returns an error that names the unchecked transactions, or nil if there are none.
+func (r *search) incomplete() error {
+	if len(r.unchecked) == 0 {
+		return nil
 	}
-	var ids []int64
+	var b strings.Builder
+	for _, p := range r.unchecked {
+		fmt.Fprintf(&b, "\n  producer %d, from offset %d of partition %s-%d", p.ProducerID, p.CurrentTxnStartOffset, p.partition.Topic, p.partition.Number)
+	}
+	return tool.Tersef("Could not check these open transactions, whose transactional IDs were not found: %v%s", r.why, b.String())
+}
+
+// findHanging searches for open transactions that no coordinator will end. Unlike Kafka's tool, it does not conclude that
+// from a list of transactional IDs that may be incomplete. It reads the partitions again at the end, so that it does not
+// report a transaction that has ended meanwhile.
+func (s session) findHanging(ctx context.Context, partitions []tool.Partition, broker *int32, since int64) (r search, _ error) {
+	open, err := s.openSince(ctx, partitions, broker, since)
+	if err != nil || len(open) == 0 {
+		return r, err
+	}
+	tracked, err := s.trackedPartitions(ctx, producerIDs(open))
+	if err != nil {
+		return r, err
+	}
+	open = slices.DeleteFunc(open, func(p producer) bool { return slices.Contains(tracked[p.ProducerID], p.partition) })
+	if len(open) == 0 {
+		return r, nil
+	}
+	hasID := func(p producer) bool {
+		_, listed := tracked[p.ProducerID]
+		return listed
+	}
+	var untracked []int64
+	if unknown := producerIDs(slices.DeleteFunc(slices.Clone(open), hasID)); len(unknown) > 0 {
+		limited, cancel := context.WithTimeout(ctx, s.client.APITimeout)
+		defer cancel()
+		untracked, r.why = admin.NewClient(s.client.Kafka).UntrackedProducers(limited, unknown)
+	}
+	if open, err = s.stillOpen(ctx, open, broker, since); err != nil {
+		return r, err
+	}
 	for _, p := range open {
+		if hasID(p) || slices.Contains(untracked, p.ProducerID) {
+			r.hanging = append(r.hanging, p)
+		} else if r.why != nil {
+			r.unchecked = append(r.unchecked, p)
+		}
+	}
+	return r, nil
+}
+
+// producerIDs returns the distinct IDs of producers that are sorted by ID.
+func producerIDs(list []producer) (ids []int64) {
+	for _, p := range list {
 		ids = append(ids, p.ProducerID)
 	}
-	ids = slices.Compact(ids)
+	return slices.Compact(ids)
+}
+
+// trackedPartitions returns the partitions of each producer's transaction, as its coordinator knows them. It has no entry
+// for a producer whose transactional ID was not found.
+func (s session) trackedPartitions(ctx context.Context, ids []int64) (map[int64][]tool.Partition, error) {
 	listings, err := s.list(ctx, filter{durationMs: -1, producers: ids})
 	if err != nil {
 		return nil, failed(err, "list transactions for %d producers", len(ids))
 	}
-	known := map[int64][]tool.Partition{}
+	tracked := map[int64][]tool.Partition{}
 	for _, l := range listings {
 		d, err := s.describe(ctx, l.TransactionalID)
 		if errors.Is(err, kerr.TransactionalIDNotFound) {
@@ -120,7 +177,22 @@ func (s session) withoutCoordinator(ctx context.Context, open []producer) ([]pro
 		if err != nil {
 			return nil, failed(err, "describe %d transactions", len(listings))
 		}
-		known[l.ProducerID] = d.partitions()
+		tracked[l.ProducerID] = d.partitions()
 	}
-	return slices.DeleteFunc(open, func(p producer) bool { return slices.Contains(known[p.ProducerID], p.partition) }), nil
+	return tracked, nil
+}
+
+// stillOpen returns those of the transactions that have not ended.
+func (s session) stillOpen(ctx context.Context, open []producer, broker *int32, since int64) ([]producer, error) {
+	var partitions []tool.Partition
+	for _, p := range open {
+		partitions = append(partitions, p.partition)
+	}
+	slices.SortFunc(partitions, tool.Partition.Compare)
+	now, err := s.openSince(ctx, slices.Compact(partitions), broker, since)
+	return slices.DeleteFunc(now, func(p producer) bool {
+		return !slices.ContainsFunc(open, func(o producer) bool {
+			return o.partition == p.partition && o.CurrentTxnStartOffset == p.CurrentTxnStartOffset
+		})
+	}), err
 }

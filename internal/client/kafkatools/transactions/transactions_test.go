@@ -3,11 +3,7 @@ package transactions
 import (
 	"regexp"
 	"testing"
-	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
-	"github.com/gregor-kafka/gregor/internal/client/kafkatools/topics"
 	"github.com/gregor-kafka/gregor/internal/testkit/tooltest"
 )
 
@@ -19,18 +15,7 @@ func TestOpenTransaction(t *testing.T) {
 				f.Errorf("%s: no match for %s in\n%s", line, pattern, out)
 			}
 		}
-		f.Succeeds(topics.Main, "@ --create --topic a")
-		producer, err := kgo.NewClient(kgo.SeedBrokers(f.Cluster.Addrs()...), kgo.Dialer(f.Cluster.Dial), kgo.TransactionalID("t"), kgo.TransactionTimeout(10*time.Minute))
-		if err != nil {
-			f.Fatal(err)
-		}
-		if err = producer.BeginTransaction(); err == nil {
-			err = producer.ProduceSync(f.Context(), &kgo.Record{Topic: "a"}).FirstErr()
-		}
-		producer.Close()
-		if err != nil {
-			f.Fatal(err)
-		}
+		leaveOpen(f)
 		matches("@ list", `\nt +\t1 +\t\d+ +\tOngoing`)
 		matches("@ list --transactional-id-pattern x.*", `State\t\n$`)
 		matches("@ describe --transactional-id t", `\tOngoing .*\ta-0 +\t\n$`)
