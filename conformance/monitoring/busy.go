@@ -50,7 +50,8 @@ func (s *suite) checkBusyCluster(ctx context.Context, c *cluster) error {
 	if err != nil {
 		return err
 	}
-	firing("alerts fire for a full disk", []string{"GregorDiskFull", "GregorDiskAlmostFull", "GregorNodeNotReady", "GregorUnderReplicatedPartitions"},
+	firing("alerts fire for a full disk",
+		[]string{"GregorDiskFull", "GregorDiskAlmostFull", "GregorNodeNotReady", "GregorHealthError", "GregorUnderReplicatedPartitions"},
 		"GregorOfflineReplicas")
 	if err := os.Remove(filler); err != nil {
 		return err
@@ -63,7 +64,8 @@ func (s *suite) checkBusyCluster(ctx context.Context, c *cluster) error {
 		[]string{"GregorNodeDown", "GregorVoterUnreachable", "GregorBrokerFenced", "GregorUnderReplicatedPartitions"})
 	signalNodes(syscall.SIGKILL, c.nodes[1])
 	firing("alerts fire for a lost quorum", lostQuorumAlerts,
-		"GregorTierMetadataFailing", "GregorTierPartitionsFailing") // if __remote_log_metadata has been unavailable for 30 seconds
+		// These fire once __remote_log_metadata has been unavailable for some time.
+		"GregorTierMetadataFailing", "GregorTierPartitionsFailing", "GregorHealthWarning")
 	signalNodes(syscall.SIGKILL, c.nodes[0])
 	firing("alerts fire when all nodes are down", lostClusterAlerts)
 	return nil

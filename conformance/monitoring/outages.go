@@ -75,7 +75,7 @@ func expectedAlerts(c *cluster, down []*node) []string {
 	if slices.ContainsFunc(down, isBroker) {
 		alerts = append(alerts, "GregorBrokerFenced", "GregorOfflinePartitions")
 		if up(isBroker) > 0 {
-			alerts = append(alerts, "GregorUnderReplicatedPartitions", "GregorUnderMinISR", "GregorConsumerLagUnknown")
+			alerts = append(alerts, "GregorUnderReplicatedPartitions", "GregorUnderMinISR", "GregorHealthWarning", "GregorConsumerLagUnknown")
 		}
 	}
 	return alerts

@@ -99,6 +99,50 @@ tests:
               summary: "Node a is not ready."
               runbook: docs/runbook.md#gregornodenotready
       - {alertname: GregorNodeNotReady, eval_time: 59m, exp_alerts: []}
+  - name: GregorHealthError
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_health_problems{job="j", instance="a", kind="metadata", severity="error"}'
+        values: 0x19 1x19 0x20
+      - series: 'gregor_health_problems{job="j", instance="a", kind="startup", severity="error"}'
+        values: 1x60
+      - series: 'gregor_health_problems{job="j", instance="a", kind="membership", severity="error"}'
+        values: 1x60
+      - series: 'gregor_health_problems{job="j", instance="a", kind="disk", severity="warning"}'
+        values: 1x60
+    alert_rule_test:
+      - {alertname: GregorHealthError, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorHealthError
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: j, instance: a, cluster_id: c, node_id: "1", kind: metadata}
+            exp_annotations:
+              summary: "Node 1 cannot do its work because of a problem of the kind metadata."
+              runbook: docs/runbook.md#gregorhealtherror
+      - {alertname: GregorHealthError, eval_time: 59m, exp_alerts: []}
+  - name: GregorHealthWarning
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_health_problems{job="j", instance="a", kind="security", severity="warning"}'
+        values: 0x19 1x19 0x20
+      - series: 'gregor_health_problems{job="j", instance="a", kind="disk", severity="notice"}'
+        values: 1x60
+      - series: 'gregor_health_problems{job="j", instance="a", kind="disk", severity="error"}'
+        values: 1x60
+    alert_rule_test:
+      - {alertname: GregorHealthWarning, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorHealthWarning
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: j, instance: a, cluster_id: c, node_id: "1", kind: security}
+            exp_annotations:
+              summary: "Node 1 reports a problem of the kind security."
+              runbook: docs/runbook.md#gregorhealthwarning
+      - {alertname: GregorHealthWarning, eval_time: 59m, exp_alerts: []}
   - name: GregorQuorumLost
     interval: 1m
     input_series:

@@ -43,6 +43,25 @@ groups:
         annotations:
           summary: "Node {{ or $labels.node_id $labels.instance }} is not ready."
           runbook: docs/runbook.md#gregornodenotready
+      # A node that is starting or has lost the controller is the subject of the other rules in this group.
+      - alert: GregorHealthError
+        expr: |
+          (gregor_health_problems{severity="error", kind!~"startup|membership"} > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Node {{ $labels.node_id }} cannot do its work because of a problem of the kind {{ $labels.kind }}."
+          runbook: docs/runbook.md#gregorhealtherror
+      - alert: GregorHealthWarning
+        expr: |
+          (gregor_health_problems{severity="warning"} > 0)
+          * on (job, instance) group_left (cluster_id, node_id) gregor_info
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Node {{ $labels.node_id }} reports a problem of the kind {{ $labels.kind }}."
+          runbook: docs/runbook.md#gregorhealthwarning
       # In earlier versions of gregor, a broker without a vote keeps reporting the last leader that it knew.
       - alert: GregorQuorumLost
         expr: |
