@@ -93,10 +93,11 @@ func (s *eventStream) keepAlive() error { return s.r.send([]byte(":\n\n")) }
 
 // fail ends the stream with a message for the user. It tells the browser to try again if the cluster is at fault.
 func (s *eventStream) fail(err error) {
+	retry := s.r.session.ctx.Err() == nil && statusOf(err) >= http.StatusInternalServerError
 	_ = s.event("failure", "", struct { // the browser may be gone
 		failure
 		Retry bool `json:"retry,omitempty"`
-	}{failure{Error: s.r.interruption(err).Error()}, s.r.ctx.Err() == nil && statusOf(err) >= http.StatusInternalServerError})
+	}{failure{Error: s.r.interruption(err).Error()}, retry})
 }
 
 // interruption returns why a long response has stopped: the end of the session, or else err.

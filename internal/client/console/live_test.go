@@ -170,3 +170,21 @@ func TestSlowLivePage(t *testing.T) {
 		}
 	})
 }
+
+func TestBrowserRetriesOnlyAfterAnOutage(t *testing.T) {
+	withConsole(t, 1, "", func(f *fixture) {
+		f.createTopic("orders", 1)
+		stream := messageLink(f.page("tail?topic=orders").body, messageEventsURL)
+		want := func(target string, retry bool) {
+			f.Helper()
+			if body := f.get(target).body; !strings.Contains(body, "event: failure") || strings.Contains(body, `"retry":true`) != retry {
+				f.Errorf("%s: got %q, want a failure with retry: %v", target, body, retry)
+			}
+		}
+		want("tail?topic=orders&format=events&resume=0.0.0.x", false)
+		f.changeRecreate("orders", 1)
+		want(stream, false)
+		f.cluster.Node(1).Kill()
+		want(stream, true)
+	})
+}

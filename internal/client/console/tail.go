@@ -172,7 +172,7 @@ func (r *request) streamTail(f *messageForm) (err error) {
 			update, gaps, sent = tailUpdate{}, nil, time.Now()
 			return err
 		})
-		return cmp.Or(err, r.ctx.Err())
+		return cmp.Or(searchError(err), r.ctx.Err())
 	})
 }
 
