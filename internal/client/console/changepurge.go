@@ -65,7 +65,7 @@ func planPurgeTopic(r *request, in changeInput, earlier any) (*changePlan, error
 	}
 	offsets, amount := kadm.Offsets{}, "up to "+plural(validated.Offsets(), "record")
 	plan := &changePlan{
-		Resource: "topic " + t.Name, Facts: []changeFact{{Name: "Deleted", Value: amount}}, identity: t.ID, pinned: offsets,
+		Resource: "topic " + t.Name, Facts: []changeFact{{Name: "To delete", Value: amount}}, identity: t.ID, pinned: offsets,
 		Command: r.changeCommand("gregor topics delete-records", []string{selection}, "--before", "end"),
 		apply: func(ctx context.Context) (changeResult, error) {
 			return topicResult("Purged topic %s.", t.Name), r.client.DeleteRecords(ctx, validated)

@@ -63,7 +63,7 @@ func setUserForm(r *request, _ changeInput) (*changeForm, error) {
 	if err := checkNoPasswordInURL(r); err != nil {
 		return nil, err
 	}
-	return userForm("Add a SCRAM user, or replace a user's password. A new user has only the permissions that ACLs give it.").
+	return userForm("Add a SCRAM user, or replace a user's password.").
 		row(&changeField{Name: "password", Label: "Password", Required: true, Secret: true},
 			&changeField{Name: "repeat", Label: "Repeat the password", Required: true, Secret: true}).
 		row(&changeField{Name: "iterations", Label: "Iterations", Numeric: true, Placeholder: strconv.Itoa(scram.IterationsMin),

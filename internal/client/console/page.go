@@ -36,6 +36,7 @@ type page struct {
 	Theme      string
 	Navigation [][]link
 	Cluster    string // the name of the page's cluster; "" if the console has only one, and that has no profile
+	Profile    string // of that cluster, or ""
 	Clusters   []link
 	Root       string // leads from the request's path back to the console's prefix
 	JSON       string // the URL of the page's data
@@ -56,7 +57,8 @@ func (r *request) complete(p *page) *page {
 	p.Root = r.root()
 	if r.session != nil {
 		p.SignedIn, p.User, p.Clusters = true, r.session.user, r.clusterLinks()
-		if p.Clusters != nil || r.console.options.Profile != "" {
+		p.Profile = r.console.options.Profile
+		if p.Clusters != nil || p.Profile != "" {
 			p.Cluster = r.console.clusterName()
 		}
 	}
