@@ -69,7 +69,8 @@ func (r *request) streamPage(h handler) error {
 				return h(r)
 			})
 			took := time.Since(start)
-			switch pause = max(liveInterval-took, livePauseMin); {
+			pause = max(liveInterval-took, livePauseMin)
+			switch {
 			case r.ctx.Err() != nil:
 				return r.ctx.Err()
 			case err != nil:

@@ -101,7 +101,8 @@ func TestLivePagesGoStaleAndRecover(t *testing.T) {
 		queries := map[string]string{"broker": "id=1", "topic": "name=orders", "group": "id=billing", "partition": "topic=orders&partition=0", "tail": "topic=orders"}
 		pages := map[string]*liveWatcher{}
 		for path, r := range routeTable() {
-			if target := path + "?" + queries[path]; r.live || path == "tail" {
+			if r.live || path == "tail" {
+				target := path + "?" + queries[path]
 				if !strings.Contains(f.page(target).body, `data-age-ms="`) {
 					f.Errorf("%s does not tell console.js the age of its data", target)
 				}

@@ -30,7 +30,8 @@ func TestPlainHTTPThroughAProxyIsRejected(t *testing.T) {
 			if change != nil {
 				change(r)
 			}
-			if got := f.do(r); want == "" {
+			got := f.do(r)
+			if want == "" {
 				got.hasStatus(http.StatusOK)
 			} else {
 				got.hasStatus(http.StatusForbidden).shows(want)
