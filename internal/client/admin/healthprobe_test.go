@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -19,7 +20,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/probetopic"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -176,7 +179,11 @@ func TestProbeOfSilentBroker(t *testing.T) {
 	withCluster(t, 3, threeCoordinators, func(f *fixture) {
 		f.probe("ok", "ok", "ok")
 		f.cluster.Cut(3, gregortest.Clients)
+		began := time.Now()
 		h, problems := f.probe("ok", "ok", "connect")
+		if elapsed := time.Since(began); elapsed > 5*time.Second {
+			f.Errorf("the probe took %v of virtual time", elapsed)
+		}
 		f.contains(problems, "broker 3 at "+f.cluster.Addrs()[2], "no response", "frozen")
 		for _, s := range slices.Concat(h.Probes[0].Passed, h.Probes[1].Passed) {
 			if s.DurationMs > 500 {
@@ -218,6 +225,33 @@ func TestProbeOfWrongAddresses(t *testing.T) {
 		f.redirect(addrs[2], func(ctx context.Context) (net.Conn, error) { return other.Dial(ctx, "tcp", other.Addrs()[0]) })
 		_, problems = f.probe("ok", "ok", "connect")
 		f.contains(problems, "another cluster")
+	})
+}
+
+// The client's open connections stay authenticated, but new ones reach a listener with another password.
+func TestProbeOfRejectedCredentials(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		withPassword := func(password string) *gregortest.Cluster {
+			return gregortest.NewCluster(t, 1, gregortest.Set("listener.security.protocol.map=PLAINTEXT:SASL_PLAINTEXT"),
+				gregortest.Set("inter.broker.listener.name=PLAINTEXT"), gregortest.Set("sasl.enabled.mechanisms=PLAIN"),
+				gregortest.Set("listener.name.plaintext.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required user_a="+password+";"))
+		}
+		good, bad := withPassword("new"), withPassword("old")
+		var advertised atomic.Pointer[gregortest.Cluster]
+		advertised.Store(good)
+		client, err := admin.Connect(t.Context(), admin.Brokers{
+			Addresses: good.Addrs(), Credentials: &admin.Credentials{Mechanism: "PLAIN", User: "a", Secret: security.Hide("new")},
+			Dial: func(ctx context.Context, network, address string) (net.Conn, error) {
+				return advertised.Load().Dial(ctx, network, address)
+			},
+		})
+		f := &fixture{T: t, admin: client}
+		f.must(err)
+		defer client.Close()
+		f.probe("ok")
+		advertised.Store(bad)
+		_, problems := f.probe("authenticate")
+		f.contains(problems, "SASL_AUTHENTICATION_FAILED", "SASL settings")
 	})
 }
 

@@ -197,7 +197,7 @@ func (r *probeRun) deleteAbandoned(ctx context.Context, source kmsg.Requestor) (
 		err = cmp.Or(r.deleteTopics(ctx, source, old...), err)
 	}
 	if err != nil {
-		return []string{fmt.Sprintf("cannot delete the topics %s* that an earlier probe has left: %s", probetopic.Prefix, r.describeError(err))}
+		return []string{fmt.Sprintf("cannot check or delete the topics %s* that earlier probes may have left: %s", probetopic.Prefix, r.describeError(err))}
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"reflect"
 	"slices"
 	"strings"
 	"sync"
@@ -101,12 +102,34 @@ func reasonOf(err error) string {
 
 // addJSON adds a value. incomplete is nil, or says what the value lacks.
 func (a *archive) addJSON(path string, value any, incomplete error) {
-	text, err := json.MarshalIndent(value, "", "  ")
-	if err != nil {
-		a.lack(path, err)
-		return
+	a.add(path, func(w io.Writer) error { return errors.Join(incomplete, writeJSON(w, value)) })
+}
+
+// writeJSON writes a value as indented JSON. It encodes a list item by item, because the text of all replicas of a large cluster
+// needs several times the memory of the list.
+func writeJSON(w io.Writer, value any) error {
+	write := func(before, indent string, value any) error {
+		text, err := json.MarshalIndent(value, indent, "  ")
+		if err == nil {
+			_, err = w.Write(append([]byte(before+indent), redact(text)...))
+		}
+		return err
 	}
-	a.add(path, func(w io.Writer) error { return errors.Join(incomplete, copyRedacted(w, bytes.NewReader(text))) })
+	list := reflect.ValueOf(value)
+	if list.Kind() != reflect.Slice || list.Len() == 0 {
+		return cmp.Or(write("", "", value), writeString(w, "\n"))
+	}
+	for i, before := 0, "[\n"; i < list.Len(); i, before = i+1, ",\n" {
+		if err := write(before, "  ", list.Index(i).Addr().Interface()); err != nil {
+			return err
+		}
+	}
+	return writeString(w, "\n]\n")
+}
+
+func writeString(w io.Writer, text string) error {
+	_, err := io.WriteString(w, text)
+	return err
 }
 
 // addCompressed adds an item of a node, which has sent it in gzip format.

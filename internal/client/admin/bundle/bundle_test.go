@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"io/fs"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -54,6 +55,9 @@ func collect(t *testing.T, o Options, timeout time.Duration) (*Manifest, fs.FS) 
 	var names []string
 	for _, f := range files.File {
 		names = append(names, f.Name)
+		if strings.HasSuffix(f.Name, ".json") && !json.Valid([]byte(read(t, files, f.Name))) {
+			t.Errorf("%s is not valid JSON", f.Name)
+		}
 	}
 	var stored Manifest
 	must(t, json.Unmarshal([]byte(read(t, files, ManifestName)), &stored))
@@ -127,6 +131,29 @@ func TestLostQuorum(t *testing.T) {
 		wantGap(t, m, "cluster/quorum.json", "no response in time")
 		wantText(t, files, "nodes/1/metrics.txt", "gregor_")
 		c.Start()
+	})
+}
+
+// Only the bootstrap address works, and later one advertised address leads to another node.
+func TestWrongAddresses(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := gregortest.NewCluster(t, 2)
+		routes := map[string]string{"bootstrap:1": c.Addrs()[0]}
+		o := optionsFor(c)
+		o.Brokers.Addresses = []string{"bootstrap:1"}
+		o.Brokers.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+			if routes[address] == "" {
+				return nil, &net.OpError{Op: "dial", Err: errors.New("no route")}
+			}
+			return c.Dial(ctx, network, routes[address])
+		}
+		m, files := collect(t, o, 30*time.Second)
+		wantGap(t, m, "nodes/1/", "no route")
+		wantText(t, files, "cluster/cluster.json", c.Addrs()[1])
+
+		routes[c.Addrs()[0]], routes[c.Addrs()[1]] = c.Addrs()[0], c.Addrs()[0]
+		m, _ = collect(t, o, 30*time.Second)
+		wantGap(t, m, "nodes/2/metrics.txt", "leads to node 1")
 	})
 }
 

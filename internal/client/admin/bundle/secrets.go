@@ -59,12 +59,12 @@ var urlParts = sync.OnceValues(func() (user, query *regexp.Regexp) {
 	return regexp.MustCompile(`://(?:[^\s"\\]|\\[^"])*@`), regexp.MustCompile(`(://[^\s"?#]*[?#])(?:[^\s"\\]|\\[^"])+`)
 })
 
-// redact hides the user information and the query of each URL in a line, because the text of an error can quote a config.
-func redact(line []byte) []byte {
-	if !bytes.Contains(line, []byte("://")) {
-		return line
+// redact hides the user information and the query of each URL in a text, because the text of an error can quote a config.
+func redact(text []byte) []byte {
+	if !bytes.Contains(text, []byte("://")) {
+		return text
 	}
 	user, query := urlParts()
-	line = user.ReplaceAll(line, []byte("://"+security.Hidden+"@"))
-	return query.ReplaceAll(line, []byte("${1}"+security.Hidden))
+	text = user.ReplaceAll(text, []byte("://"+security.Hidden+"@"))
+	return query.ReplaceAll(text, []byte("${1}"+security.Hidden))
 }
