@@ -11,7 +11,6 @@ import (
 	"net"
 	"slices"
 	"strconv"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -89,21 +88,20 @@ func (c *Client) CheckTopicVisibility(ctx context.Context) error {
 // Avoiding returns a Client with its own connections, so that a request that blocks one of them delays no other Client. responds
 // says for the address of each broker whether it has responded. A request to a broker that has not fails at once, and a request
 // that any broker can serve goes to another one. The caller must close the Client.
-func (c *Client) Avoiding(responds map[string]bool) (*Client, error) {
-	dial := c.kafka.OptValue(kgo.Dialer).(func(context.Context, string, string) (net.Conn, error))
-	opts := append(slices.Clone(c.kafka.Opts()), kgo.DisableClientMetrics(),
-		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
-		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			if ok, known := responds[address]; known && !ok { // franz-go tries another broker after an OpError
-				return nil, &net.OpError{Op: "dial", Net: network, Err: fmt.Errorf("%s is unreachable", address)}
-			}
-			return dial(ctx, network, address)
-		}))
-	responsive := slices.DeleteFunc(slices.Sorted(maps.Keys(responds)), func(address string) bool { return !responds[address] })
-	if len(responsive) > 0 {
-		opts = append(opts, kgo.SeedBrokers(responsive...))
+func (c *Client) Avoiding(ctx context.Context, responds map[string]bool) (*Client, error) {
+	var seeds []string
+	failures := map[string]error{}
+	for _, address := range slices.Sorted(maps.Keys(responds)) {
+		if responds[address] {
+			seeds = append(seeds, address)
+		} else {
+			failures[address] = unreachableError{address, errors.New("its first request has failed")}
+		}
 	}
-	kafka, err := kgo.NewClient(opts...)
+	if seeds == nil { // a bootstrap server may have another address than the one that it advertises
+		seeds, _ = c.kafka.OptValue(kgo.SeedBrokers).([]string)
+	}
+	kafka, err := c.clientWithout(ctx, failures, seeds)
 	if err != nil {
 		return nil, err
 	}

@@ -108,7 +108,7 @@ func (id otherClusterError) Error() string {
 }
 
 func (p *brokerProbe) connect(ctx context.Context) error {
-	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, p.broker)
+	resp, err := ping(ctx, p.broker)
 	if err != nil {
 		return err
 	}

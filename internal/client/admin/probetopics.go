@@ -131,32 +131,16 @@ func (p *brokerProbe) deleteGroup(ctx context.Context) error {
 }
 
 // deleteTopics deletes topics through one broker. If that fails or is slow, it also tries up to two other brokers.
-func (r *probeRun) deleteTopics(ctx context.Context, first kmsg.Requestor, topics ...probeTopicRef) (err error) {
+func (r *probeRun) deleteTopics(ctx context.Context, first kmsg.Requestor, topics ...probeTopicRef) error {
 	through := []kmsg.Requestor{first}
 	for _, p := range r.probes {
 		if len(through) < 3 && p.broker != first && p.connected.Load() && !p.fenced {
 			through = append(through, p.broker)
 		}
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
-	results := make(chan error, len(through))
-	for started, failed := 0, 0; failed < len(through); {
-		var next <-chan time.Time
-		if started < len(through) {
-			broker := through[started]
-			go func() { results <- deleteProbeTopics(ctx, broker, topics) }()
-			started, next = started+1, time.After(hedgeDelay)
-		}
-		select {
-		case err = <-results:
-			if err == nil {
-				return nil
-			}
-			failed++
-		case <-next:
-		}
-	}
+	_, _, err := firstSuccess(ctx, func() {}, len(through), hedgeDelay, func(i int) (struct{}, error) {
+		return struct{}{}, deleteProbeTopics(ctx, through[i], topics)
+	})
 	return err
 }
 

@@ -3,7 +3,6 @@ package bundle
 import (
 	"archive/zip"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -37,7 +36,9 @@ type Collector struct {
 // The caller must close the Collector.
 func Connect(ctx context.Context, o Options) (*Collector, error) {
 	c := &Collector{Options: o, slots: make(chan struct{}, nodesAtOnce)}
-	if c.client, c.connectErr = c.connect(ctx); c.connectErr != nil && len(o.DataDirs) == 0 {
+	ctx, cancel := context.WithTimeout(ctx, 2*o.ContactTimeout)
+	defer cancel()
+	if c.client, c.connectErr = admin.Connect(ctx, o.Brokers); c.connectErr != nil && len(o.DataDirs) == 0 {
 		return nil, fmt.Errorf("%w\n%s", c.connectErr, useData)
 	}
 	return c, nil
@@ -64,33 +65,4 @@ func (c *Collector) Write(ctx context.Context, w io.Writer) (*Manifest, error) {
 	}
 	c.work.Wait()
 	return c.finish()
-}
-
-// connect tries all bootstrap servers at once, so that one that is frozen does not use up the time.
-func (c *Collector) connect(ctx context.Context) (first *admin.Client, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, 2*c.ContactTimeout)
-	defer cancel()
-	clients, failures := make([]*admin.Client, len(c.Brokers.Addresses)), make([]error, len(c.Brokers.Addresses))
-	var attempts sync.WaitGroup
-	for i, address := range c.Brokers.Addresses {
-		one := c.Brokers
-		one.Addresses = []string{address}
-		attempts.Go(func() {
-			if clients[i], failures[i] = admin.Connect(ctx, one); failures[i] == nil {
-				cancel()
-			}
-		})
-	}
-	attempts.Wait()
-	for _, client := range clients {
-		if first == nil {
-			first = client
-		} else if client != nil {
-			client.Close()
-		}
-	}
-	if first == nil {
-		return nil, errors.Join(failures...)
-	}
-	return first, nil
 }

@@ -71,7 +71,7 @@ func (c *Collector) collectCluster(ctx context.Context, client *admin.Client) {
 	responded := c.contactNodes(ctx, client, brokers)
 	withClient := func(path string, do func(*admin.Client)) {
 		c.work.Go(func() {
-			own, err := client.Avoiding(responded)
+			own, err := client.Avoiding(ctx, responded)
 			if err != nil {
 				c.lack(path, err)
 				return
