@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"os"
 	"slices"
 	"strings"
@@ -30,21 +31,34 @@ consumer, share and streams groups. To show or change the configs of a group, us
 	deleteGroups := f.add(&cobra.Command{
 		Use: "delete GROUP...", Short: "Delete empty groups and their offsets", Args: cobra.MinimumNArgs(1),
 		Example: "  gregor groups delete old-billing",
-	}, destructive(render.Changes, func(c *call) ([]admin.Change, error) { return c.client.PreviewDeleteGroups(c.ctx, c.args...) },
-		show(render.DeletedGroups, func(c *call) ([]string, error) { return c.client.DeleteGroups(c.ctx, c.args...) })))
+	}, avoidHanging(math.MaxInt, destructive(render.Changes, func(c *call) ([]admin.Change, error) { return c.client.PreviewDeleteGroups(c.ctx, c.args...) },
+		show(render.DeletedGroups, func(c *call) ([]string, error) { return c.client.DeleteGroups(c.ctx, c.args...) }))))
 	deleteOffsets := f.add(&cobra.Command{
 		Use: "delete-offsets GROUP TOPIC[:0,1,2]...", Short: "Delete a group's offsets for topics that no member subscribes to",
 		Long: `Delete a group's offsets for topics that no member subscribes to. A share group must be empty, and its
 offsets can be deleted only for whole topics.`,
 		Args:    cobra.MatchAll(cobra.MinimumNArgs(2), selections(1, new([]admin.Selection))),
 		Example: "  gregor groups delete-offsets billing refunds orders:0,1",
-	}, destructive(render.Changes, func(c *call) ([]admin.Change, error) {
+	}, avoidHanging(1, destructive(render.Changes, func(c *call) ([]admin.Change, error) {
 		return c.client.PreviewDeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
 	}, show(render.DeletedOffsets, func(c *call) ([]topic.Partition, error) {
 		return c.client.DeleteOffsets(c.ctx, c.args[0], c.args[1:]...)
-	})))
+	}))))
 	addChangeFlags(deleteGroups, deleteOffsets)
 	return f.Command
+}
+
+// avoidHanging returns an action that changes the groups in its first n arguments without waiting for brokers that hang.
+func avoidHanging(n int, change action) action {
+	return func(c *call) error {
+		client, release, err := c.client.AvoidHanging(c.ctx, c.args[:min(n, len(c.args))]...)
+		if err != nil {
+			return err
+		}
+		defer release()
+		c.client = client
+		return change(c)
+	}
 }
 
 func addGroupsDescribe(f *adminFamily) {
@@ -68,8 +82,8 @@ topology, and its source and internal topics.`,
 			return c.client.DescribeGroup(c.ctx, c.args[0])
 		}
 		g, incomplete, err := c.client.InspectGroup(c.ctx, c.args[0])
-		if err == nil && g.Totals.Unavailable > 0 && admin.Unanswered(incomplete) { // a script must not act on the total
-			err = incompleteError{errors.New("the lag is incomplete, because a leader did not respond; --wait waits for it")}
+		if err == nil && (g.Totals.Unavailable > 0 || g.Totals.OffsetsMissing) && admin.Unanswered(incomplete) { // a script must not act on the total
+			err = incompleteError{errors.New("the lag is incomplete, because a broker did not respond; --wait waits for it")}
 		}
 		return g, err
 	}))
@@ -151,7 +165,7 @@ must be empty. Its reset sets the start offset, and forgets all acknowledgements
 repartition topics of a streams group are reset only if they are named.`,
 		Example: "  gregor groups reset billing --to 90m\n  gregor groups reset billing orders:3 --shift 1 --execute\n" +
 			"  gregor groups reset workers jobs --share --to beginning --execute",
-	}, func(c *call) error { return resetOffsets(c, o, file) })
+	}, avoidHanging(1, func(c *call) error { return resetOffsets(c, o, file) }))
 	cmd.Flags().Func("to", "new `position`: "+positionHelp, func(text string) error {
 		to, err := admin.ParsePosition(text, time.Now())
 		o.To = &to

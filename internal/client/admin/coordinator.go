@@ -74,6 +74,51 @@ func serves(versions *kmsg.ApiVersionsResponse, key kmsg.Key) bool {
 
 var errNoResult = errors.New("the coordinator's response has no result for the group")
 
+// A lateCoordinatorError has the ID of a coordinator that did not respond within the limit of a query.
+type lateCoordinatorError int32
+
+func (e lateCoordinatorError) Error() string {
+	return fmt.Sprintf("the coordinator, broker %d, did not respond in time", int32(e))
+}
+
+func (lateCoordinatorError) Unwrap() error { return context.DeadlineExceeded }
+
+// reachableCoordinator returns the coordinator of a group, or an error if the outage includes it.
+func (c *Client) reachableCoordinator(ctx context.Context, group string) (int32, error) {
+	found := c.adm().FindGroupCoordinators(ctx, group)[group]
+	if found.Err != nil {
+		return 0, groupError(group, fmt.Errorf("cannot find the coordinator: %w", found.Err))
+	}
+	if err := c.outage.brokers[found.NodeID]; err != nil {
+		return 0, groupError(group, fmt.Errorf("its state and offsets are unknown, because the coordinator is broker %d, and %w", found.NodeID, err))
+	}
+	return found.NodeID, nil
+}
+
+// AvoidHanging returns a Client for one change to the given groups. If brokers hang, that Client does not wait for them, and
+// AvoidHanging fails if one of them coordinates a group. Brokers that are merely down cause no error, because a change
+// can wait for their replacement. The caller must call release.
+func (c *Client) AvoidHanging(ctx context.Context, groups ...string) (_ *Client, release func(), _ error) {
+	view, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	if !view.outage.hanging {
+		release()
+		return c, func() {}, nil
+	}
+	ctx, cancel := view.step(ctx, surveyTimeout)
+	defer cancel()
+	for _, id := range groups {
+		if _, err := view.reachableCoordinator(ctx, id); errors.As(err, new(unreachableError)) {
+			release()
+			return nil, nil, err
+		}
+		_, _ = view.group(ctx, id) // makes franz-go remember the coordinator; the change reports any failure
+	}
+	return view, release, nil
+}
+
 // describeError converts the error of a request that describes one type of group. It returns ErrNoGroup if the group cannot
 // be of that type.
 func describeError(id string, err error) error {

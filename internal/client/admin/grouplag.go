@@ -62,7 +62,11 @@ func (c *Client) SummarizeGroups(ctx context.Context, o LagOptions) (list []Grou
 		g.Type = cmp.Or(g.Type, ClassicGroup) // brokers before Kafka 3.8 report no type
 		list[i] = GroupSummary{Group: g, MemberCount: Unknown, Topics: []GroupTopic{}}
 	}
-	c.askCoordinators(ctx, list)
+	c, releaseNew, err := c.reconnected(ctx, c.askCoordinators(ctx, list))
+	if err != nil {
+		return nil, nil, err
+	}
+	defer releaseNew()
 	groupsErr := groupFailures(list)
 	if o.Topic != "" {
 		list = slices.DeleteFunc(list, func(g GroupSummary) bool { return !slices.Contains(g.usedTopics(), o.Topic) })
@@ -150,42 +154,57 @@ func (g *GroupSummary) sumUp(leaders leaderTable) {
 // A groupBatch holds groups of one type and one coordinator, by ID.
 type groupBatch map[string]*GroupSummary
 
-// askCoordinators sets the members, the subscriptions and the offsets of the groups, or their failure.
-func (c *Client) askCoordinators(ctx context.Context, list []GroupSummary) {
+// askCoordinators sets the members, the subscriptions and the offsets of the groups, or their failure. It reports whether
+// its time has run out.
+func (c *Client) askCoordinators(ctx context.Context, list []GroupSummary) (late bool) {
 	ctx, cancel := c.step(ctx, 2*surveyTimeout)
 	defer cancel()
-	type key struct {
-		coordinator int32
-		kind        string
-	}
-	byKey := map[key][]*GroupSummary{}
+	byCoordinator := map[int32]map[string][]*GroupSummary{}
 	for i := range list {
-		k := key{list[i].Coordinator, list[i].Type}
-		byKey[k] = append(byKey[k], &list[i])
+		g := &list[i]
+		if byCoordinator[g.Coordinator] == nil {
+			byCoordinator[g.Coordinator] = map[string][]*GroupSummary{}
+		}
+		byCoordinator[g.Coordinator][g.Type] = append(byCoordinator[g.Coordinator][g.Type], g)
 	}
 	var requests sync.WaitGroup
-	for k, groups := range byKey {
+	for _, byType := range byCoordinator {
 		requests.Go(func() {
-			for chunk := range slices.Chunk(groups, groupsPerRequest) {
-				b, coordinator := make(groupBatch, len(chunk)), c.kafka.Broker(int(k.coordinator))
-				for _, g := range chunk {
-					b[g.Group.Group] = g
-				}
-				err := b.describe(ctx, coordinator, k.kind)
-				if k.kind == ShareGroup {
-					err = cmp.Or(err, b.loadShareOffsets(ctx, coordinator))
-				} else {
-					err = cmp.Or(err, awaitCoordinator(ctx, func() error { return b.loadOffsets(ctx, c) }))
-				}
-				for _, g := range chunk {
-					if g.MemberCount == Unknown || g.offsets == nil {
-						g.failure = cmp.Or(g.failure, err, errNoResult)
-					}
+			// Share groups are last, because their coordinator waits for other brokers, and blocks the connection meanwhile.
+			shares := byType[ShareGroup]
+			delete(byType, ShareGroup)
+			for _, groups := range append(slices.Collect(maps.Values(byType)), shares) {
+				for chunk := range slices.Chunk(groups, groupsPerRequest) {
+					c.loadBatch(ctx, chunk)
 				}
 			}
 		})
 	}
 	requests.Wait()
+	return ctx.Err() != nil
+}
+
+// loadBatch is askCoordinators for groups of one type and one coordinator.
+func (c *Client) loadBatch(ctx context.Context, groups []*GroupSummary) {
+	b, id, kind := make(groupBatch, len(groups)), groups[0].Coordinator, groups[0].Type
+	for _, g := range groups {
+		b[g.Group.Group] = g
+	}
+	coordinator := c.kafka.Broker(int(id))
+	err := b.describe(ctx, coordinator, kind)
+	if kind == ShareGroup {
+		err = cmp.Or(err, b.loadShareOffsets(ctx, coordinator))
+	} else {
+		err = cmp.Or(err, awaitCoordinator(ctx, func() error { return b.loadOffsets(ctx, c) }))
+	}
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = lateCoordinatorError(id)
+	}
+	for _, g := range groups {
+		if g.MemberCount == Unknown || g.offsets == nil {
+			g.failure = cmp.Or(g.failure, err, errNoResult)
+		}
+	}
 }
 
 func (b groupBatch) ids() []string { return slices.Collect(maps.Keys(b)) }

@@ -1,8 +1,10 @@
 package admin_test
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -123,6 +125,7 @@ func TestGroupQueriesDoNotWaitForHangingBrokers(t *testing.T) {
 			f.commit(id, "t", f.to("0"))
 			coordinated[f.describeGroup(id).Coordinator] = id
 		}
+		led := slices.IndexFunc(f.describeTopic("t").Partitions, func(p admin.Partition) bool { return p.Leader == 1 })
 		f.cluster.Cut(2, gregortest.Clients)
 		f.cluster.Cut(3, gregortest.Clients)
 		promptly := func(query func()) {
@@ -157,6 +160,19 @@ func TestGroupQueriesDoNotWaitForHangingBrokers(t *testing.T) {
 				_, _, err := f.admin.InspectGroup(f.Context(), coordinated[2])
 				f.fails(err, nil, "the coordinator is broker 2")
 			})
+			promptly(func() {
+				_, _, err := f.admin.AvoidHanging(f.Context(), coordinated[2])
+				f.fails(err, nil, "the coordinator is broker 2")
+			})
+			promptly(func() {
+				client, release, err := f.admin.AvoidHanging(f.Context(), coordinated[1])
+				f.must(err)
+				defer release()
+				f.fails(errorOf(client.PlanReset(f.Context(), coordinated[1], f.to("end"))), nil, "has no leader")
+				plan, err := client.PlanReset(f.Context(), coordinated[1], admin.ResetOptions{Topics: []string{fmt.Sprint("t:", led)}, To: &admin.Position{}})
+				f.must(err)
+				f.must(client.ResetOffsets(f.Context(), plan))
+			})
 		}
 		f.cluster.Heal()
 		f.settle()
@@ -178,5 +194,37 @@ func TestListGroupsReportsOfflineCoordinators(t *testing.T) {
 		list, err := f.admin.ListGroups(f.Context())
 		f.equal(len(list), 2)
 		f.fails(err, nil, "groups may be missing")
+	})
+}
+
+// The coordinator of a share group waits for the leaders, which respond to it only slowly.
+func TestShareGroupDuringOutage(t *testing.T) {
+	withCluster(t, 3, "share.coordinator.state.topic.num.partitions=1", func(f *fixture) {
+		f.createTopic("t", 3, 3)
+		f.commit("classic", "t", f.to("0"))
+		f.commit("share", "t", admin.ResetOptions{To: &admin.Position{}, Share: true})
+		coordinator := int(f.describeGroup("share").Coordinator)
+		client, err := admin.Connect(f.Context(), admin.Brokers{Addresses: f.cluster.Addrs()[coordinator-1 : coordinator], Dial: f.cluster.Dial})
+		f.must(err)
+		defer client.Close()
+		for _, other := range []int{coordinator%3 + 1, (coordinator+1)%3 + 1} {
+			f.cluster.Cut(other, gregortest.Clients)
+			f.cluster.Delay(other, coordinator, func() time.Duration { return 1200 * time.Millisecond })
+		}
+		promptly := func() context.Context {
+			ctx, cancel := context.WithTimeout(f.Context(), 4*time.Second) // of virtual time
+			f.Cleanup(cancel)
+			return ctx
+		}
+		list, _, err := client.SummarizeGroups(promptly(), admin.LagOptions{})
+		f.must(err)
+		if list[0].Totals == nil || list[0].Totals.Unavailable != 2 || list[1].Totals != nil && list[1].Totals.LagAccuracy == admin.Exact {
+			f.Errorf("got %+v, want totals for the classic group, and no exact ones for the share group", list)
+		}
+		g, incomplete, err := client.InspectGroup(promptly(), "share")
+		f.must(err)
+		if g.State != "Empty" || g.Totals.LagAccuracy == admin.Exact || incomplete == nil {
+			f.Errorf("got %+v with %+v and %v, want the state, and a lag that is not exact", g, g.Totals, incomplete)
+		}
 	})
 }

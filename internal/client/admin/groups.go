@@ -193,7 +193,7 @@ func (c *Client) consumerGroup(ctx context.Context, id string) (*Group, error) {
 // DescribeGroup returns the members of a group and its lag in each partition of the topics that it subscribes to or
 // has committed offsets for. It waits for slow brokers until ctx ends.
 func (c *Client) DescribeGroup(ctx context.Context, id string) (*Group, error) {
-	return c.describeGroup(ctx, id, func(leaders leaderTable, list []*GroupPartition) error {
+	return c.describeGroup(ctx, id, func(c *Client, leaders leaderTable, list []*GroupPartition) error {
 		var used kadm.TopicsSet
 		for _, p := range list {
 			used.Add(p.Topic, p.Partition)
@@ -213,48 +213,55 @@ func (c *Client) InspectGroup(ctx context.Context, id string) (g *Group, incompl
 		return nil, nil, err
 	}
 	defer release()
-	g, err = c.describeGroup(ctx, id, func(leaders leaderTable, list []*GroupPartition) error {
+	g, err = c.describeGroup(ctx, id, func(c *Client, leaders leaderTable, list []*GroupPartition) error {
 		incomplete = c.loadLag(ctx, leaders, list, LagOptions{Seconds: true})
 		return nil
 	})
+	if g != nil && g.Totals.OffsetsMissing {
+		incomplete = errors.Join(fmt.Errorf("offsets of the group: %w", lateCoordinatorError(g.Coordinator)), incomplete)
+	}
 	if g != nil && incomplete != nil {
 		g.Incomplete = incomplete.Error()
 	}
 	return g, incomplete, err
 }
 
-// askCoordinator returns the members and the offsets of a group. During an outage it waits only briefly for the coordinator.
+// askCoordinator returns the members and the offsets of a group. During an outage it waits only briefly. If only the offsets
+// are late then, it returns the group with nil offsets and no error.
 func (c *Client) askCoordinator(ctx context.Context, id string) (g *Group, offsets map[topic.Partition]progress, err error) {
+	limited, coordinator := ctx, int32(0)
 	if c.outage.exists() {
-		limited, cancel := c.step(ctx, surveyTimeout)
+		var cancel context.CancelFunc
+		limited, cancel = c.step(ctx, surveyTimeout)
 		defer cancel()
-		ctx = limited
-		found := c.adm().FindGroupCoordinators(ctx, id)[id]
-		if found.Err != nil {
-			return nil, nil, groupError(id, fmt.Errorf("cannot find the coordinator: %w", found.Err))
+		if coordinator, err = c.reachableCoordinator(limited, id); err != nil {
+			return nil, nil, err
 		}
-		if err := c.outage.brokers[found.NodeID]; err != nil {
-			return nil, nil, groupError(id, fmt.Errorf("the state and the lag are unknown, because the coordinator is broker %d, and %w", found.NodeID, err))
-		}
-		defer func() {
-			if err != nil && ctx.Err() != nil {
-				err = groupError(id, fmt.Errorf("the state and the lag are unknown, because the coordinator, broker %d, did not report them in time: %w", found.NodeID, ctx.Err()))
-			}
-		}()
 	}
-	if g, err = c.group(ctx, id); err != nil {
+	late := func() bool { return limited.Err() != nil && ctx.Err() == nil }
+	if g, err = c.group(limited, id); err != nil && late() {
+		err = groupError(id, lateCoordinatorError(coordinator))
+	}
+	if err != nil {
 		return nil, nil, err
 	}
-	offsets, err = c.groupOffsets(ctx, g)
+	if offsets, err = c.groupOffsets(limited, g); err != nil && late() {
+		return g, nil, nil
+	}
 	return g, offsets, err
 }
 
 // describeGroup returns what the coordinator knows about a group, and calls measure to add the lag of its partitions.
-func (c *Client) describeGroup(ctx context.Context, id string, measure func(leaderTable, []*GroupPartition) error) (*Group, error) {
+func (c *Client) describeGroup(ctx context.Context, id string, measure func(*Client, leaderTable, []*GroupPartition) error) (*Group, error) {
 	g, offsets, err := c.askCoordinator(ctx, id)
 	if err != nil {
 		return nil, err
 	}
+	c, release, err := c.reconnected(ctx, offsets == nil)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	subscribed := g.subscriptions()
 	names := usedTopics(subscribed, offsets)
 	leaders, err := c.leaderTableFor(ctx, names)
@@ -262,11 +269,16 @@ func (c *Client) describeGroup(ctx context.Context, id string, measure func(lead
 		return nil, err
 	}
 	g.Partitions = groupPartitions(g, offsets, names, leaders)
-	if err := cmp.Or(measure(leaders, g.Partitions), ctx.Err()); err != nil {
+	if err := cmp.Or(measure(c, leaders, g.Partitions), ctx.Err()); err != nil {
 		return nil, err
 	}
+	for _, p := range g.Partitions {
+		p.Unreported = p.Unreported || offsets == nil
+	}
 	g.Totals = TotalsOf(g.Partitions)
-	if g.hidesTopics(len(g.Members), subscribed, leaders) {
+	if offsets == nil {
+		g.Totals.lacksOffsets()
+	} else if g.hidesTopics(len(g.Members), subscribed, leaders) {
 		g.Totals.lacksTopics()
 	}
 	if g.Type == ShareGroup {

@@ -39,12 +39,13 @@ type GroupTotals struct {
 	LagAccuracy        Accuracy `json:"lagAccuracy"`
 	LagSeconds         int64    `json:"lagSeconds"` // the highest; Unknown if no partition has one
 	LagSecondsAccuracy Accuracy `json:"lagSecondsAccuracy"`
-	Unavailable        int      `json:"unavailable"`             // partitions whose end offset is unknown
-	Uncommitted        int      `json:"uncommitted"`             // partitions without a committed offset
-	UncommittedOffsets int64    `json:"uncommittedOffsets"`      // the number of offsets in those partitions
-	PastEnd            int      `json:"pastEnd,omitempty"`       // partitions in which the group is past the log end
-	Unreported         int      `json:"unreported,omitempty"`    // see GroupPartition.Unreported
-	UnknownTopics      bool     `json:"unknownTopics,omitempty"` // the group may read further topics
+	Unavailable        int      `json:"unavailable"`              // partitions whose end offset is unknown
+	Uncommitted        int      `json:"uncommitted"`              // partitions without a committed offset
+	UncommittedOffsets int64    `json:"uncommittedOffsets"`       // the number of offsets in those partitions
+	PastEnd            int      `json:"pastEnd,omitempty"`        // partitions in which the group is past the log end
+	Unreported         int      `json:"unreported,omitempty"`     // see GroupPartition.Unreported
+	UnknownTopics      bool     `json:"unknownTopics,omitempty"`  // the group may read further topics
+	OffsetsMissing     bool     `json:"offsetsMissing,omitempty"` // the coordinator has reported none of the group's offsets
 }
 
 // TotalsOf sums up partitions. A partition without a committed offset counts as unknown unless it is empty, because the
@@ -104,8 +105,16 @@ func (t *GroupTotals) lacksTopics() {
 	}
 }
 
+// lacksOffsets records that the coordinator has not reported the offsets of the group.
+func (t *GroupTotals) lacksOffsets() {
+	t.OffsetsMissing, t.LagAccuracy, t.LagSecondsAccuracy = true, NotKnown, NotKnown
+}
+
 // Omissions names each kind of partition that Lag leaves out. groupType selects the name of the group's offset.
 func (t *GroupTotals) Omissions(groupType string) (list []string) {
+	if t.OffsetsMissing {
+		return []string{"any partition, because the coordinator did not report the offsets in time"}
+	}
 	offset := "committed offset"
 	if groupType == ShareGroup {
 		offset = "start offset"

@@ -34,6 +34,7 @@ type outage struct {
 	online       []int32         // the brokers in the metadata
 	brokers      map[int32]error // the online brokers that cannot be reached, with the reason
 	coordinators error           // set if partitions of __consumer_offsets have no leader
+	hanging      bool            // a broker or a bootstrap server has neither responded nor refused the connection
 }
 
 func (o outage) exists() bool { return len(o.brokers) > 0 || o.coordinators != nil }
@@ -67,10 +68,12 @@ func (c *Client) reachable(ctx context.Context) (_ *Client, release func(), _ er
 		return nil, nil, err
 	}
 	view := *c
-	view.outage = outage{s.brokerIDs(), map[int32]error{}, offlineCoordinators(leaderTableOf(m.Topics), topic.ConsumerOffsets, "groups")}
+	view.outage = outage{online: s.brokerIDs(), brokers: map[int32]error{}, coordinators: offlineCoordinators(leaderTableOf(m.Topics), topic.ConsumerOffsets, "groups")}
 	var responding []string
 	failures := map[string]error{}
 	for _, to := range checkContacts(ctx, c.contacts(s)) {
+		failure, _ := errors.AsType[unreachableError](to.err)
+		view.outage.hanging = view.outage.hanging || failure.hangs()
 		switch {
 		case to.err == nil:
 			responding = append(responding, to.address)
@@ -139,8 +142,10 @@ type unreachableError struct {
 	cause   error
 }
 
+func (e unreachableError) hangs() bool { return errors.Is(e.cause, context.DeadlineExceeded) }
+
 func (e unreachableError) Error() string {
-	if errors.Is(e.cause, context.DeadlineExceeded) {
+	if e.hangs() {
 		return fmt.Sprintf("%s did not respond within %v", e.address, reachTimeout)
 	}
 	return fmt.Sprintf("%s is unreachable: %v", e.address, e.cause)
@@ -154,14 +159,32 @@ func (c *Client) clientWithout(ctx context.Context, failures map[string]error, s
 	versions := kversion.Stable()
 	versions.SetMaxKeyVersion(kmsg.OffsetFetch.Int16(), 9) // later ones have topic IDs, for whose names franz-go tries only four brokers
 	dial := c.kafka.OptValue(kgo.Dialer).(func(ctx context.Context, network, address string) (net.Conn, error))
-	client, err := kgo.NewClient(append(slices.Clone(c.kafka.Opts()), kgo.SeedBrokers(seeds...), kgo.DisableClientMetrics(), kgo.MaxVersions(versions),
+	return c.newKafkaClient(ctx, kgo.SeedBrokers(seeds...), kgo.MaxVersions(versions),
 		kgo.RequestRetries(outageRetries), kgo.RetryBackoffFn(func(int) time.Duration { return outageRetryBackoff }),
 		kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
 			if err := failures[address]; err != nil {
 				return nil, err
 			}
 			return dial(ctx, network, address)
-		}))...)
+		}))
+}
+
+// reconnected returns a Client like c with new connections, if late says that a step has run out of time during an outage.
+// The request of that step still blocks its connection, because franz-go waits for the response. The caller must call release.
+func (c *Client) reconnected(ctx context.Context, late bool) (_ *Client, release func(), err error) {
+	if !late || !c.outage.exists() {
+		return c, func() {}, nil
+	}
+	view := *c
+	if view.kafka, err = c.newKafkaClient(ctx); err != nil {
+		return nil, nil, err
+	}
+	return &view, view.Close, nil
+}
+
+// newKafkaClient returns a connected franz-go client with the options of c and the given ones.
+func (c *Client) newKafkaClient(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	client, err := kgo.NewClient(append(slices.Concat(c.kafka.Opts(), opts), kgo.DisableClientMetrics())...)
 	if err != nil {
 		return nil, err
 	}

@@ -186,7 +186,9 @@ func (o *ResetOptions) change(p *GroupPartition, atTime int64, now time.Time) (O
 // A noOffsetsError means that no leader has returned the offsets of a partition. It is retriable.
 type noOffsetsError struct{}
 
-func (noOffsetsError) Error() string { return "the partition does not exist or has no leader" }
+func (noOffsetsError) Error() string {
+	return "the partition does not exist or has no leader that responds"
+}
 func (noOffsetsError) Unwrap() error { return kerr.LeaderNotAvailable }
 
 // target returns the new offset of a partition, before clamping.
