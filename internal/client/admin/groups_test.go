@@ -157,6 +157,7 @@ func TestPlanReset(t *testing.T) {
 		f.fails(errorOf(f.admin.PlanReset(ctx, "g", shift("u:2"))), nil, "want partitions from 0 to 1")
 		f.fails(errorOf(f.admin.PlanReset(ctx, "g", shift("missing"))), kerr.UnknownTopicOrPartition, `topic "missing"`)
 		f.fails(errorOf(f.admin.PlanReset(ctx, "g", file("t,7,0\n"))), nil, "t-7: the partition does not exist")
+		f.fails(errorOf(f.admin.PlanReset(ctx, "g", file("T,0,0\n"))), kerr.UnknownTopicOrPartition, "topic T: ")
 		f.fails(errorOf(f.admin.PlanReset(ctx, "new", shift())), admin.ErrNoGroup, `group "new"`)
 	})
 }

@@ -211,7 +211,7 @@ func (c offsetColumns) parse(cells []string, numbers cellNumbers) (group string,
 }
 
 // cellNumbers parses whole numbers as spreadsheets format them.
-type cellNumbers struct{ ambiguous, zeroFraction, grouped, scientific *regexp.Regexp }
+type cellNumbers struct{ ambiguous, zeroFraction, grouped, scientific, normalized *regexp.Regexp }
 
 func newCellNumbers() cellNumbers {
 	return cellNumbers{
@@ -219,6 +219,7 @@ func newCellNumbers() cellNumbers {
 		zeroFraction: regexp.MustCompile(`[.,]00?$`),
 		grouped:      regexp.MustCompile(`^[1-9]\d{0,2}((,\d{3})+|(\.\d{3})+|([ '’\x{a0}\x{202f}]\d{3})+)$`),
 		scientific:   regexp.MustCompile(`^\d[\d.,]*[eE]\+?\d+$`),
+		normalized:   regexp.MustCompile(`^(\d)(?:[.,](\d+))?[eE]\+?(\d{1,2})$`),
 	}
 }
 
@@ -228,7 +229,9 @@ func (n cellNumbers) parse(cell string, most int64) (int64, error) {
 	case n.ambiguous.MatchString(cell):
 		return 0, errors.New("the separator could mark thousands or decimals; write only digits")
 	case n.scientific.MatchString(cell):
-		return 0, errors.New("scientific notation may have lost digits; format the column as text and export it again")
+		if digits = n.expand(cell); digits == "" {
+			return 0, errors.New("scientific notation may have lost digits; format the column as text and export it again")
+		}
 	case n.grouped.MatchString(digits):
 		digits = strings.Join(strings.FieldsFunc(digits, func(c rune) bool { return c < '0' || c > '9' }), "")
 	}
@@ -237,4 +240,18 @@ func (n cellNumbers) parse(cell string, most int64) (int64, error) {
 		return 0, fmt.Errorf("want a whole number from 0 to %d", most)
 	}
 	return number, nil
+}
+
+// expand returns the digits of a whole number in scientific notation if the cell shows all of them, and otherwise "". A
+// spreadsheet keeps only 15 digits, and shows zeros for the others.
+func (n cellNumbers) expand(cell string) string {
+	m := n.normalized.FindStringSubmatch(cell)
+	if m == nil {
+		return ""
+	}
+	exponent, _ := strconv.Atoi(m[3])
+	if exponent >= 15 || exponent > len(m[2]) || strings.Trim(m[2][exponent:], "0") != "" {
+		return ""
+	}
+	return m[1] + m[2][:exponent]
 }

@@ -103,6 +103,9 @@ func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*Res
 	}
 	if o.Offsets != nil {
 		in = o.Offsets.TopicsSet()
+		if err := c.checkExisting(ctx, o.Offsets); err != nil {
+			return nil, err
+		}
 	}
 	g, exists, err := c.groupToReset(ctx, id, o.Share)
 	switch {
@@ -127,6 +130,23 @@ func (c *Client) PlanReset(ctx context.Context, id string, o ResetOptions) (*Res
 		return nil, err
 	}
 	return &ResetPlan{Group: id, Changes: changes, hasMembers: len(g.Members) > 0, share: g.Type == ShareGroup}, nil
+}
+
+// checkExisting returns an error for the first offset whose partition does not exist.
+func (c *Client) checkExisting(ctx context.Context, offsets kadm.Offsets) error {
+	leaders, err := c.leaderTableFor(ctx, offsets.TopicsSet().Topics())
+	if err != nil {
+		return err
+	}
+	for _, o := range offsets.Sorted() {
+		if t := leaders[o.Topic]; t != nil && t.ErrorCode != 0 {
+			return topicFailure(t)
+		}
+		if int(o.Partition) >= len(leaders.partitions(o.Topic)) {
+			return fmt.Errorf("%s-%d: the partition does not exist", o.Topic, o.Partition)
+		}
+	}
+	return nil
 }
 
 func (c *Client) groupToReset(ctx context.Context, id string, share bool) (g *Group, exists bool, err error) {
