@@ -131,7 +131,8 @@ func TestGroupQueriesDoNotWaitForHangingBrokers(t *testing.T) {
 		promptly := func(query func()) {
 			f.Helper()
 			began := time.Now()
-			if query(); time.Since(began) > 4*time.Second {
+			query()
+			if time.Since(began) > 4*time.Second {
 				f.Errorf("the query took %v of virtual time", time.Since(began))
 			}
 		}

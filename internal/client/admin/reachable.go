@@ -124,7 +124,8 @@ func checkContacts(ctx context.Context, list []contact) []contact {
 		select {
 		case to.err = <-results[i]:
 		case <-ctx.Done():
-			if to.err = ctx.Err(); len(results[i]) > 0 {
+			to.err = ctx.Err()
+			if len(results[i]) > 0 { // both cases were ready
 				to.err = <-results[i]
 			}
 		}

@@ -39,7 +39,8 @@ func TestTimeRangeEqualsPlainScan(t *testing.T) {
 		withFake(t, len(logs), func(f *fixture, b *fakeBroker) {
 			for id, log := range b.logs {
 				for _, e := range logs[id] {
-					if log.end += e.gap; from <= e.timestamp && e.timestamp < to {
+					log.end += e.gap
+					if from <= e.timestamp && e.timestamp < to {
 						want = append(want, &kgo.Record{Partition: int32(id), Offset: log.end})
 					}
 					log.appendAt(e.timestamp)
