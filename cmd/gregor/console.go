@@ -47,7 +47,8 @@ For a further link, use the button on the sign-in page. The console is read-only
 Sign-ins and changes are logged to standard error.
 
 The browser can switch to the clusters of --profiles, with their credentials. Without that flag, it can switch
-to all profiles, but only to read, and only if no flag or environment variable selects a cluster.
+to all profiles, but only to read, and only if no flag or environment variable selects a cluster and the
+console is not opened to other machines with --listen or --allowed-host.
 
 The console speaks plain HTTP, so it signs in only browsers that use a loopback address or come through a proxy
 with HTTPS. Listen on another address only for such a proxy, or for the published port of a container.

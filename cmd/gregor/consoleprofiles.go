@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"net"
 	"os"
 	"slices"
 	"strings"
@@ -13,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 	"github.com/gregor-kafka/gregor/internal/client/console"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
+	"github.com/gregor-kafka/gregor/internal/config"
 )
 
 // loadProfiles sets the name of the console's first cluster, and the further clusters that browsers can switch to.
@@ -51,10 +53,11 @@ func (c *consoleFlags) loadProfiles(cmd *cobra.Command) error {
 }
 
 // offeredProfiles returns the profiles of --profiles. Without that flag, it returns all profiles unless a flag or the
-// environment selects a cluster, because the link of such a console may be shared with users of only that cluster.
+// environment selects a cluster, or other machines can reach the console. Its links may then go to users of only one cluster.
 func (c *consoleFlags) offeredProfiles(cmd *cobra.Command) (list []profile.Profile, _ error) {
 	if !cmd.Flags().Changed("profiles") {
-		if slices.ContainsFunc([]string{"broker", "profile", "command-config"}, cmd.Flags().Changed) ||
+		host, _, _ := net.SplitHostPort(cmp.Or(c.listen, defaultConsoleListen))
+		if slices.ContainsFunc([]string{"broker", "profile", "command-config", "allowed-host"}, cmd.Flags().Changed) || !(config.Listener{Host: host}).Loopback() ||
 			os.Getenv("GREGOR_BROKER")+os.Getenv("GREGOR_PROFILE")+os.Getenv("GREGOR_COMMAND_CONFIG") != "" {
 			return nil, nil
 		}
