@@ -121,6 +121,7 @@ func TestConsoleProfiles(t *testing.T) {
 	}
 	f("", http.StatusOK, http.StatusForbidden)
 	f("--profiles=", http.StatusNotFound, http.StatusNotFound)
+	f("--allowed-host console.example", http.StatusNotFound, http.StatusNotFound)
 	f("--profile dev", http.StatusNotFound, http.StatusNotFound)
 	f("-b "+b.Addr(), http.StatusNotFound, http.StatusNotFound)
 	f("--profile dev --profiles prod,dev,prod", http.StatusOK, http.StatusOK)
