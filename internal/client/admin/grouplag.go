@@ -137,7 +137,7 @@ func (g *GroupSummary) sumUp(leaders leaderTable) {
 	}
 	if g.offsets != nil {
 		g.Totals = TotalsOf(g.Partitions)
-		if g.unnamed || g.hidesTopics(g.MemberCount, g.subscribed, leaders) {
+		if g.unnamed || len(g.Partitions) == 0 || g.hidesTopics(g.MemberCount, g.subscribed, leaders) {
 			g.Totals.lacksTopics()
 		}
 		for rest := g.Partitions; len(rest) > 0; {

@@ -278,7 +278,7 @@ func (c *Client) describeGroup(ctx context.Context, id string, measure func(*Cli
 	g.Totals = TotalsOf(g.Partitions)
 	if offsets == nil {
 		g.Totals.lacksOffsets()
-	} else if g.hidesTopics(len(g.Members), subscribed, leaders) {
+	} else if len(g.Partitions) == 0 || g.hidesTopics(len(g.Members), subscribed, leaders) {
 		g.Totals.lacksTopics()
 	}
 	if g.Type == ShareGroup {
