@@ -220,7 +220,7 @@ func TestHealthBeforeLoad(t *testing.T) {
 func TestLoadingReason(t *testing.T) {
 	f := func(p logdir.Progress, want string) {
 		t.Helper()
-		if got := problems.Loading(p); got != want {
+		if got := problems.Loading(p).Cause; got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}
