@@ -126,20 +126,23 @@ func consume(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Record) 
 			return err
 		}
 	}
-	return c.run(ctx, found)
+	err = c.run(ctx, found)
+	c.complete = err == nil && ctx.Err() == nil
+	return err
 }
 
 // A consumer reads a set of partitions once, with its own client.
 type consumer struct {
 	*session
-	o       ConsumeOptions
-	deliver func([]*kgo.Record) error
-	client  *kgo.Client
-	next    map[topic.Partition]int64 // the offset after the last record consumed
-	ends    map[topic.Partition]int64 // of the unfinished partitions; empty without To
-	count   int64                     // records delivered
-	data    []*kgo.Record             // reused by accept
-	last    []*kgo.Record             // reused by accept
+	o        ConsumeOptions
+	deliver  func([]*kgo.Record) error
+	client   *kgo.Client
+	next     map[topic.Partition]int64 // the offset after the last record consumed
+	ends     map[topic.Partition]int64 // of the unfinished partitions; empty without To
+	count    int64                     // records delivered
+	data     []*kgo.Record             // reused by accept
+	last     []*kgo.Record             // reused by accept
+	complete bool                      // it has reached a limit of the options, without an error or an interrupt
 	waits
 }
 
@@ -168,10 +171,18 @@ func newConsumer(ctx context.Context, o ConsumeOptions, deliver func([]*kgo.Reco
 	return c, nil
 }
 
+// leaveMax is how long a consumer that has completed its work waits to leave its group. If it had nothing to read, its
+// JoinGroup request must first wait for group.initial.rebalance.delay.ms.
+const leaveMax = 15 * time.Second
+
 // close leaves the group, so that the other members need not wait for the session timeout.
 func (c *consumer) close() {
 	if c.o.Group != "" {
-		leaving, cancel := context.WithTimeout(c.life, farewellMax)
+		limit := farewellMax
+		if c.complete {
+			limit = leaveMax
+		}
+		leaving, cancel := context.WithTimeout(c.life, limit)
 		defer cancel()
 		_ = c.client.LeaveGroupContext(leaving)
 	}

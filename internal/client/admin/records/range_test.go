@@ -63,6 +63,10 @@ func TestGroupToEnd(t *testing.T) {
 		f.mustProduce(0, "c")
 		f.wantConsumed(o, "beginning", "c", nil)
 		f.wantConsumed(o, "beginning", "", nil)
+		time.Sleep(5 * time.Second) // for a JoinGroup request that was abandoned
+		groups, err := kadm.NewClient(f.client()).DescribeGroups(f.Context(), "g")
+		f.must(err)
+		f.wantMatch("state after a run without records", groups["g"].State, "^Empty$")
 	})
 }
 
