@@ -82,10 +82,10 @@ func timeOfResult(operator string, a, b value) (typed.Kind, time.Duration) {
 	return 0, 0
 }
 
-// checkTimes fails if comparing a point in time with a field would give a meaningless result. A field without a unit
+// checkTimes fails if comparing a point in time with a field or a number would give a meaningless result. One without a unit
 // counts in the unit of the time, unless it would be a time between 2001 and 2096 in another unit.
 func (e *evaluation) checkTimes(instant, field value) {
-	if !instant.isInstant() || !field.isField() || field.isInstant() {
+	if !instant.isInstant() || field.isInstant() || !field.isField() && field.unit != 0 {
 		return
 	}
 	if field.unit != 0 {
