@@ -16,6 +16,11 @@ const (
 	// A request waits for a new snapshot instead of showing one that is older than snapshotMaxAge.
 	snapshotMaxAge = time.Minute
 
+	// A request waits up to snapshotPatience for the successor of a snapshot that is older than snapshotTrusted, and than
+	// twenty times the time that it took to load. An outage could have begun since then.
+	snapshotTrusted  = 10 * time.Second
+	snapshotPatience = 5 * time.Second
+
 	// snapshotQuick is how long a request waits for the successor of a stale snapshot that loaded in less than that time.
 	snapshotQuick = 40 * time.Millisecond
 
@@ -98,6 +103,8 @@ func snapshotOf[T any](ctx context.Context, s *session, p *page, load snapshotLo
 
 		var patience <-chan time.Time
 		switch {
+		case usable && stale && running != nil && time.Since(latest.taken) > max(snapshotTrusted, 20*latest.took):
+			patience = time.After(snapshotPatience - time.Since(running.started))
 		case usable && (!stale || running == nil || latest.took >= snapshotQuick):
 			p.loadedAt(latest.taken, cmp.Or(failure, running.overdue(latest.took)))
 			return latest, nil

@@ -64,5 +64,7 @@ func TestSnapshot(t *testing.T) {
 		failing.Store(false)
 		time.Sleep(snapshotKeep + time.Second)
 		want(1, time.Second) // the previous value was freed
+		time.Sleep(21 * time.Second)
+		want(2, time.Second) // it may be from before an outage
 	})
 }
