@@ -34,11 +34,11 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 		return nil, nil, err
 	}
 	defer release()
-	_, s, err := c.responsiveBroker(ctx)
-	if err == nil {
-		brokers, err = chooseBrokers(s.brokerIDs(), brokers)
+	var fenced []int32
+	if len(brokers) == 0 {
+		fenced, _ = c.fencedBrokers(ctx) // Kafka lists them only since version 4.0
 	}
-	if err != nil {
+	if brokers, err = chooseBrokers(c.outage.online, brokers); err != nil {
 		return nil, nil, err
 	}
 	disks, failures := make([][]Disk, len(brokers)), make([]error, len(brokers))
@@ -51,6 +51,9 @@ func (c *Client) DescribeDisks(ctx context.Context, brokers ...int32) (list []Di
 		l, err := c.listDirs(ctx, brokers[i:i+1], nil)
 		disks[i], failures[i] = disksOf(l, past), err
 	})
+	for _, id := range fenced {
+		failures = append(failures, fmt.Errorf("broker %d is offline or fenced", id))
+	}
 	if list, incomplete = slices.Concat(disks...), errors.Join(failures...); len(list) == 0 && Denied(incomplete) {
 		return nil, nil, incomplete
 	}

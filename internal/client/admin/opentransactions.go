@@ -46,6 +46,11 @@ type TransactionSurvey struct {
 // offset is below its high watermark. What a broker does not report in time, or the user may not see, is missing, and
 // incomplete says why.
 func (c *Client) SurveyTransactions(ctx context.Context) (s TransactionSurvey, incomplete, err error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return s, nil, err
+	}
+	defer release()
 	m, err := topicMetadata(ctx, c.kafka)
 	if err != nil {
 		return s, nil, err

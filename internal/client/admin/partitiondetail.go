@@ -296,6 +296,11 @@ func (c *Client) listOffset(ctx context.Context, broker int32, id topic.Partitio
 // and DescribeConfigs on the topic. If the leader is not gregor, it explains only offsets outside the log, and returns
 // ErrNeedsGregor for others.
 func (c *Client) ExplainRecord(ctx context.Context, id topic.Partition, offset int64) (*logview.Explanation, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	for attempt := 1; ; attempt++ {
 		e, err := c.explainRecord(ctx, id, offset)
 		if !errors.Is(err, kerr.NotLeaderForPartition) || attempt == surveyAttempts || backoff.Sleep(ctx, surveyBackoff) != nil {

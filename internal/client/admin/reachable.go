@@ -93,6 +93,12 @@ func (c *Client) reachable(ctx context.Context) (_ *Client, release func(), _ er
 	return &view, view.Close, nil
 }
 
+// ForQueries returns a Client for several queries in a row, which then wait only once for brokers that hang. The caller
+// must call release.
+func (c *Client) ForQueries(ctx context.Context) (_ *Client, release func(), _ error) {
+	return c.reachable(ctx)
+}
+
 // contacts returns the online brokers and the bootstrap servers.
 func (c *Client) contacts(s *clusterState) (list []contact) {
 	for id, b := range s.brokers {

@@ -25,7 +25,11 @@ func (c *Client) OutlineTopics(ctx context.Context, names ...string) (list []Top
 	if len(names) == 0 {
 		return nil, nil
 	}
-	m, err := topicMetadata(ctx, c.kafka, names...)
+	source, _, err := c.responsiveBroker(ctx)
+	if err != nil {
+		return nil, err
+	}
+	m, err := topicMetadata(ctx, source, names...)
 	if err != nil {
 		return nil, err
 	}

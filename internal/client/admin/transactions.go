@@ -45,6 +45,11 @@ type Transaction struct {
 
 // DescribeTransactions describes the given transactional IDs, sorted by ID. Without IDs it describes all.
 func (c *Client) DescribeTransactions(ctx context.Context, ids ...string) (list []Transaction, _ error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	described, err := c.transactions(ctx, ids...)
 	list = slices.Grow(list, len(described))
 	for _, d := range described {

@@ -26,12 +26,13 @@ type brokerData struct {
 }
 
 type brokerView struct {
-	Row        brokerRow
-	Notices    []clusterNotice
-	Partitions int // of the cluster
-	Traffic    *trafficView
-	NoHistory  string // why Traffic is nil
-	Disks      []diskView
+	Row         brokerRow
+	Notices     []clusterNotice
+	Partitions  int  // of the cluster
+	Unconfirmed bool // see admin.Overview
+	Traffic     *trafficView
+	NoHistory   string // why Traffic is nil
+	Disks       []diskView
 
 	Configs  *list[admin.Config]
 	All      bool   // Configs has the defaults too
@@ -43,7 +44,12 @@ func brokerPage(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	o, err := r.client.Overview(r.ctx)
+	client, release, err := r.client.ForQueries(r.ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
+	o, err := client.Overview(r.ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +58,7 @@ func brokerPage(r *request) (*page, error) {
 	if i < 0 || o.Brokers[id] == nil && o.Nodes[i].Replicas == 0 {
 		return nil, errorf(http.StatusNotFound, "node %d is not an online broker and has no replicas", id)
 	}
-	data, v := &brokerData{Node: o.Nodes[i]}, &brokerView{Row: brokerRowOf(o, o.Nodes[i]), Partitions: o.Partitions}
+	data, v := &brokerData{Node: o.Nodes[i]}, &brokerView{Row: brokerRowOf(o, o.Nodes[i]), Partitions: o.Partitions, Unconfirmed: o.Unconfirmed}
 	p := &page{template: "broker", Title: fmt.Sprint("Broker ", id), Parents: []link{{Label: "Cluster", URL: "./"}}, Data: data, View: v}
 	for _, problem := range o.Problems {
 		if problemConcerns(problem, id) {
@@ -71,7 +77,7 @@ func brokerPage(r *request) (*page, error) {
 			v.Traffic = new(data.History.view("groups that it coordinates"))
 		}
 		var incomplete error
-		data.Disks, incomplete, err = r.client.DescribeDisks(r.ctx, id)
+		data.Disks, incomplete, err = client.DescribeDisks(r.ctx, id)
 		p.note("Log directories are missing", err)
 		p.note("Log directories are missing", incomplete)
 		for _, d := range data.Disks {
@@ -82,24 +88,24 @@ func brokerPage(r *request) (*page, error) {
 	if r.format == formatEvents { // the configs are not part of the updates
 		return p, nil
 	}
-	return p, brokerConfigs(r, p, data, v)
+	return p, brokerConfigs(r, client, p, data, v)
 }
 
-// problemConcerns reports whether a problem is about one node. The messages of such problems start with the node.
+// problemConcerns reports whether a problem affects a node. The messages of problems about one node start with the node.
 func problemConcerns(p admin.Problem, id int32) bool {
 	words := strings.Fields(p.Message)
-	return len(words) > 1 && (words[0] == "broker" || words[0] == "voter") && strings.TrimSuffix(words[1], ":") == strconv.Itoa(int(id))
+	return p.Kind == admin.NoController || len(words) > 1 && (words[0] == "broker" || words[0] == "voter") && strings.TrimSuffix(words[1], ":") == strconv.Itoa(int(id))
 }
 
 // brokerConfigs adds the configs that are set or, with the parameter all or a filter, all configs.
-func brokerConfigs(r *request, p *page, data *brokerData, v *brokerView) error {
+func brokerConfigs(r *request, client *admin.Client, p *page, data *brokerData, v *brokerView) error {
 	ctx, cancel := context.WithTimeout(r.ctx, brokerConfigsTimeout)
 	defer cancel()
 	v.All, v.OtherURL = r.param("all") != "" || r.param("q") != "", r.urlWith("all", "true", "page", "")
 	if v.All {
 		v.OtherURL = r.urlWith("all", "", "page", "", "q", "")
 	}
-	configs, err := r.client.DescribeConfigs(ctx, admin.ConfigResource{Kind: admin.BrokerConfigs, Name: strconv.Itoa(int(data.ID))}, v.All)
+	configs, err := client.DescribeConfigs(ctx, admin.ConfigResource{Kind: admin.BrokerConfigs, Name: strconv.Itoa(int(data.ID))}, v.All)
 	if err != nil {
 		p.note("Configs are missing", err)
 		return nil

@@ -206,6 +206,30 @@ func (c clusterHangingConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// A list that was loaded before an outage is not shown once the outage may have lasted ten seconds.
+func TestPagesAfterAnOutageHasBegun(t *testing.T) {
+	withConsole(t, 3, "", func(f *fixture) {
+		f.createTopic("orders", 3)
+		var slow atomic.Bool
+		f.open(func(o *Options) {
+			o.Brokers.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
+				if slow.Load() {
+					time.Sleep(100 * time.Millisecond)
+				}
+				return f.cluster.Dial(ctx, network, address)
+			}
+		})
+		f.page("topics").shows("Unhealthy partitions 0")
+		slow.Store(true) // so that the refresh takes longer than snapshotQuick
+		f.cluster.Node(1).Kill()
+		time.Sleep(5 * time.Second)
+		f.page("disks").shows("broker 1 is offline or fenced")
+		f.cluster.Node(2).Kill()
+		time.Sleep(10 * time.Second)
+		f.page("topics").shows("unknown").hides("Unhealthy partitions 0")
+	})
+}
+
 func TestClusterWithHangingBrokerOrNoQuorum(t *testing.T) {
 	withConsole(t, 3, "", func(f *fixture) {
 		f.createTopic("orders", 3)
@@ -225,6 +249,8 @@ func TestClusterWithHangingBrokerOrNoQuorum(t *testing.T) {
 			f.clusterPromptly("./").shows("broker 1 does not respond", "Not responding", "2 of 3 online", "Controller quorum", "Dashed")
 		}
 		f.clusterPromptly("broker?id=1").shows("broker 1 does not respond")
+		f.clusterPromptly("broker?id=2").shows("Log directories", "Configs")
+		f.clusterPromptly("transactions")
 		f.clusterPromptly("disks").shows("broker 1 does not respond", "Broker 2", "Broker 3")
 		f.clusterPromptly("reassignments").shows("broker 1 does not respond").hides("No replicas are moving")
 		hangs.Store(false)
@@ -237,6 +263,7 @@ func TestClusterWithHangingBrokerOrNoQuorum(t *testing.T) {
 		for range 3 {
 			f.clusterPromptly("./").shows("no active controller responds", "1 of 3 online", "Throughput").hides("Controller quorum", "broker 3 does not")
 		}
+		f.clusterPromptly("broker?id=3").shows("no active controller responds", "In sync – unknown")
 		f.clusterPromptly("reassignments").shows("no active controller responds").hides("No replicas are moving")
 		f.clusterPromptly("disks").shows("Broker 3") // the requests for the controller have not blocked the session's connection
 	})
