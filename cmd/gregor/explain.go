@@ -170,7 +170,12 @@ func overKafka(cmd *cobra.Command, args []string, do action) error {
 		return deadline.finish(err)
 	}
 	defer client.Close()
-	c := &call{ctx: ctx, client: client, args: args, out: cmd.OutOrStdout(), approval: approval{cmd, deadline}}
+	prompt, release, err := client.ForQueries(ctx)
+	if err != nil {
+		return deadline.finish(err)
+	}
+	defer release()
+	c := &call{ctx: ctx, client: prompt, args: args, out: cmd.OutOrStdout(), approval: approval{cmd, deadline}}
 	c.format = *cmd.Flag("output").Value.(*render.Format)
 	return deadline.finish(do(c))
 }

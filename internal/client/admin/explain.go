@@ -24,11 +24,6 @@ type Leaders struct {
 // FindLeaders returns the leaders of the topic with a name or, if there is none, of the partition TOPIC-NUMBER. unknown means
 // that neither exists or that the caller may not describe them, which err explains.
 func (c *Client) FindLeaders(ctx context.Context, name string) (_ *Leaders, unknown bool, err error) {
-	c, release, err := c.reachable(ctx)
-	if err != nil {
-		return nil, false, err
-	}
-	defer release()
 	if err := topic.ValidateName(name); err != nil {
 		return nil, true, err
 	}
@@ -54,11 +49,6 @@ func (c *Client) FindLeaders(ctx context.Context, name string) (_ *Leaders, unkn
 
 // ExplainTopic decodes a broker's explanation of its replicas of a topic into report, an *explain.Report.
 func (c *Client) ExplainTopic(ctx context.Context, broker int32, name string, report any) error {
-	c, release, err := c.reachable(ctx)
-	if err != nil {
-		return err
-	}
-	defer release()
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.UnknownTags.Set(extension.ExplainTopicTag, []byte(name))
 	resp, err := req.RequestWith(ctx, c.kafka.Broker(int(broker)))
@@ -72,11 +62,6 @@ func (c *Client) ExplainTopic(ctx context.Context, broker int32, name string, re
 // ExplainGroup decodes the explanation of a group into report, a *web.ClusterGroupReport. Any gregor broker can give it, so
 // this tries the brokers until one does.
 func (c *Client) ExplainGroup(ctx context.Context, id string, report any) error {
-	c, release, err := c.reachable(ctx)
-	if err != nil {
-		return err
-	}
-	defer release()
 	m, err := c.adm().BrokerMetadata(ctx)
 	if err != nil {
 		return err

@@ -46,6 +46,11 @@ func (c *Client) AwaitACL(ctx context.Context, b acl.Binding, exists bool) {
 
 // EntityQuotas returns the quotas of exactly one entity, sorted by key.
 func (c *Client) EntityQuotas(ctx context.Context, entity QuotaEntity) ([]Quota, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	return c.describeQuotas(ctx, entity, true)
 }
 
