@@ -1,10 +1,12 @@
 package main
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -12,10 +14,13 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/textfile"
 	"github.com/gregor-kafka/gregor/internal/web"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // An adminEndpoint locates the HTTP API of one running node: the Unix socket in its data directory, or its
@@ -92,6 +97,9 @@ func nodeCommand(cmd *cobra.Command, overHTTP bool, do nodeAction) *adminEndpoin
 		}
 		defer node.Close()
 		ctx, deadline := limit.start(cmd, "a response from "+e.String())
+		if err := e.checkBrokerFlag(ctx, cmd, flags); err != nil {
+			return deadline.finish(err)
+		}
 		c := &call{ctx: ctx, args: args, out: cmd.OutOrStdout(), output: *chosen, approval: approval{cmd, deadline}}
 		defer c.endProgress()
 		if err = deadline.finish(do(c, node)); web.Unanswered(err) {
@@ -125,6 +133,40 @@ func (e *adminEndpoint) ignoreClusterFlags(cmd *cobra.Command) {
 		}
 		return nil
 	})
+}
+
+// checkBrokerFlag keeps a command from changing the node in the default data directory if the deprecated --broker names
+// another cluster, or one that cannot be identified.
+func (e *adminEndpoint) checkBrokerFlag(ctx context.Context, cmd *cobra.Command, flags string) error {
+	if given := cmd.Flags().Changed; !given("broker") || given("data") || given("http") {
+		return nil
+	}
+	local, err := checkpoint.ReadMetaProperties(vfs.OS, filepath.Join(e.data, checkpoint.MetaPropertyFile))
+	if err != nil {
+		return usagef("cannot identify %v (%w): name the broker with %s instead of --broker", e, err, flags)
+	}
+	named, err := clusterIDOf(ctx, cmd)
+	if err != nil {
+		return usagef("cannot tell whether --broker names the cluster of %v: name the broker with %s instead\n%w", e, flags, err)
+	}
+	if named != local.ClusterID {
+		return usagef("--broker names another cluster than that of %v: name the broker with %s instead", e, flags)
+	}
+	return nil
+}
+
+// clusterIDOf returns the ID of the cluster that a command's flags select.
+func clusterIDOf(ctx context.Context, cmd *cobra.Command) (string, error) {
+	brokers, err := brokersOf(cmd)
+	if err != nil {
+		return "", err
+	}
+	client, err := admin.Connect(ctx, brokers)
+	if err != nil {
+		return "", err
+	}
+	defer client.Close()
+	return client.ClusterID(ctx)
 }
 
 // checkDefaultNode prevents the mistake of using the default data directory while the other commands go to a cluster

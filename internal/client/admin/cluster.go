@@ -107,6 +107,15 @@ func (s *clusterState) nodes() map[int32]*Node {
 
 func rackOf(b kgo.BrokerMetadata) string { return *cmp.Or(b.Rack, new(string)) }
 
+// ClusterID returns the ID of the cluster.
+func (c *Client) ClusterID(ctx context.Context) (string, error) {
+	_, s, err := c.responsiveBroker(ctx)
+	if err != nil {
+		return "", err
+	}
+	return s.id, nil
+}
+
 // A Cluster is the result of DescribeCluster.
 type Cluster struct {
 	ID         string    `json:"id"`
