@@ -47,7 +47,8 @@ type harnessNode struct {
 		sync.Mutex
 		broken  map[int32]bool // unreachable leaders
 		fetches int
-		lose    func() bool // reports whether to drop a message; nil drops none
+		lose    func() bool   // reports whether to drop a message; nil drops none
+		held    chan struct{} // fetches wait until it is closed; may be nil
 	}
 }
 
@@ -405,6 +406,12 @@ func (l *callLeader) lost() bool {
 }
 
 func (l *callLeader) Fetch(ctx context.Context, q *LeaderFetch) (*LeaderResponse, error) {
+	l.n.wire.Lock()
+	held := l.n.wire.held
+	l.n.wire.Unlock()
+	if held != nil {
+		<-held
+	}
 	to, err := l.reach()
 	if err != nil {
 		return nil, err

@@ -40,6 +40,17 @@ func (n *harnessNode) delay(d time.Duration, matches func(vfs.Op) bool) *atomic.
 	return &count
 }
 
+// betweenFetches calls do while the node has no fetch at a leader, so that one response has all that do appends.
+func (n *harnessNode) betweenFetches(do func()) {
+	held := make(chan struct{})
+	defer close(held)
+	n.wire.Lock()
+	n.wire.held = held
+	n.wire.Unlock()
+	time.Sleep(time.Second) // until the waiting fetch has returned
+	do()
+}
+
 func isSync(op vfs.Op) bool { return op.Kind == vfs.OpSync || op.Kind == vfs.OpSyncDir }
 
 func isAppend(op vfs.Op) bool { return op.Kind == vfs.OpWrite && strings.HasSuffix(op.Name, ".log") }
@@ -63,6 +74,7 @@ func TestSlowStepsDelayNoOtherPartition(t *testing.T) {
 		name         string
 		partitions   int32
 		flush        bool
+		oneFetch     bool                         // the limit holds for each response, so a write that waits for two can exceed it
 		before, then func(*replicaHarness, int32) // for each slow partition
 		slow         func(vfs.Op) bool
 		delay, limit time.Duration
@@ -70,7 +82,7 @@ func TestSlowStepsDelayNoOtherPartition(t *testing.T) {
 		{name: "first writes", partitions: 600, then: write, slow: isSync, delay: 10 * time.Millisecond, limit: predicted},
 		{name: "appends", partitions: 20, before: write, then: write, slow: isAppend, delay: 2 * time.Second, limit: unexpected},
 		// No append may end at the instant of a check, because a watchdog that finds no step starts over.
-		{name: "many short waits", partitions: 200, before: write, then: write, slow: isAppend, delay: 1001 * time.Microsecond, limit: unexpected},
+		{name: "many short waits", partitions: 200, oneFetch: true, before: write, then: write, slow: isAppend, delay: 1001 * time.Microsecond, limit: unexpected},
 		{name: "flush.messages", partitions: 20, flush: true, before: write, then: write, slow: isSync, delay: 400 * time.Millisecond, limit: unexpected},
 		{name: "rolls", partitions: 20, before: write, delay: 200 * time.Millisecond, limit: unexpected,
 			then: func(h *replicaHarness, i int32) { h.nodes[1].appendUnacknowledged(i, strings.Repeat("v", 14000)) },
@@ -104,7 +116,11 @@ func TestSlowStepsDelayNoOtherPartition(t *testing.T) {
 				each(c.before)
 				h.wantNoStall(time.Second, time.Second)
 				delayed := h.nodes[2].delay(c.delay, c.slow)
-				each(c.then)
+				if c.oneFetch {
+					h.nodes[2].betweenFetches(func() { each(c.then) })
+				} else {
+					each(c.then)
+				}
 				h.wantNoStall(3*time.Second, c.limit)
 				time.Sleep(time.Second)
 				h.nodes[2].fs.SetHook(nil)
