@@ -62,7 +62,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	h.Add(problem.Warning, problem.SetAside, problems.SetAside(b.logs, b.replicas == nil)...)
 	h.Add(problem.Warning, problem.OtherCluster, b.quorum.SplitProblems()...)
 	h.Add(problem.Warning, problem.Security, b.channels.Problems()...)
-	if b.missesChanges(standing) && h.Ready() { // otherwise the cause is already listed
+	if !b.metadataCurrent() && h.Ready() { // otherwise the cause is already listed
 		h.Add(problem.Warning, problem.Membership, problem.New("this node's metadata may be outdated, because it has lost contact with the active controller",
 			lifecycle.QuorumRemedy))
 	}
@@ -73,19 +73,13 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	}
 }
 
-// missesChanges reports whether the cluster may have changed without this node's knowledge. Metadata that has gone back is
-// not current either, but all nodes agree on it.
-func (b *Broker) missesChanges(s lifecycle.Standing) bool {
-	return !s.Current && !b.rewind.MetadataOutdated()
-}
-
 // service implements api.Deps.Service.
 func (b *Broker) service() api.Service {
 	led := &problems.Leaderships{Logs: b.logs, Replicas: b.replicas, Disks: b.disks, RemoteReads: b.tier.ReadHealth()}
 	s := api.Service{Obstacle: led.Obstacle}
 	if standing := b.standing(); standing.Problems != nil {
 		s.Doubt = standing.Problems[0].Cause
-	} else if b.missesChanges(standing) {
+	} else if !b.metadataCurrent() {
 		s.Doubt = "its metadata is not current"
 	}
 	return s

@@ -16,8 +16,9 @@ func (b *Broker) standing() lifecycle.Standing {
 	return lifecycle.StandingOf(b.standingFacts(), b.timings, time.Now())
 }
 
-// metadataCurrent implements web.MetadataCurrent. Unlike Standing.Current, it ignores that the metadata has gone back.
-// That state lasts on all brokers until an operator ends it, and their leaders and ISRs are valid meanwhile.
+// metadataCurrent decides whether the metrics, the health checks and the status of partitions may rely on the metadata. Unlike
+// Standing.Current, it ignores that the metadata has gone back. That state lasts on all brokers until an operator ends it,
+// and their leaders and ISRs are valid meanwhile.
 func (b *Broker) metadataCurrent() bool {
 	f := b.standingFacts()
 	f.Outdated = false
