@@ -66,7 +66,7 @@ func (c *Client) slowestRoundTrip(ctx context.Context, ids []int32) float64 {
 	c.eachBroker(ids, func(i int, broker kmsg.Requestor) {
 		for range 2 { // the first request may have to connect
 			start := time.Now()
-			_, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, broker)
+			_, err := ping(ctx, broker)
 			times[i] = history.Round(time.Since(start).Seconds() * 1000)
 			if err != nil {
 				return
