@@ -15,7 +15,7 @@ GROUP_KEYS=(group.initial.rebalance.delay.ms=0 group.streams.initial.rebalance.d
 
 # Several runs may install at the same time, which neither apt nor Maven's local repository allows.
 mvn() { flock "${TMPDIR:-/tmp}/gregor-conformance.lock" mvn "$@"; }
-apt-get() { flock "${TMPDIR:-/tmp}/gregor-conformance.lock" apt-get "$@"; }
+apt-get() { flock "${TMPDIR:-/tmp}/gregor-conformance.lock" apt-get -o DPkg::Lock::Timeout=600 "$@"; }
 
 # prepare: the scratch folder, the binary, the clients.
 prepare() {

@@ -31,11 +31,27 @@ kafka_ends() { trio_stop 2 && trio_end && cp -a "$TRIO/state" "$TRIO/from-kafka"
 
 controller_listens() { (: <"/dev/tcp/127.0.0.1/${TRIO_PORTS[$1 + 3]}"); } # ID
 
+# remove_unacknowledged removes the directories that are set aside, as the manual says, and fails if one of them has an
+# acknowledged record. A former leader keeps the records that it had not replicated if the producer has not sent them again.
+remove_unacknowledged() {
+  local dir value
+  for dir in "$TRIO"/state/?/*-stray; do
+    [ -d "$dir" ] || continue
+    "$GREGOR" dump --json "$dir" | sed -n 's/.*"value":"\([^"]*\)".*/\1/p' >"$TRIO/set-aside"
+    [ -s "$TRIO/set-aside" ] || return 1
+    while read -r value; do
+      ! grep " $(base64 -d <<<"$value")\$" "$TRIO/state/acknowledged" || return 1
+    done <"$TRIO/set-aside"
+    "$GREGOR" set-aside remove "${dir##*/}" -b "$(trio_brokers)" || return 1
+  done
+}
+
 # gregor_starts ORDER: the last node starts after the others have formed a quorum and taken snapshots.
 gregor_starts() {
   trio_start "$GREGOR" "${1:0:1}" && await 60 controller_listens "${1:0:1}" &&
     trio_start "$GREGOR" "${1:1:1}" && trio_serves "${1:1:1}" && trio_change_metadata &&
-    trio_start "$GREGOR" "${1:2:1}" && trio_verify
+    trio_start "$GREGOR" "${1:2:1}" && trio_serves "${1:2:1}" &&
+    { await 60 "$GREGOR" cluster health -b "$(trio_brokers)" || remove_unacknowledged; } && trio_verify
 }
 
 migrate() { trio_end && rm -r "$TRIO/state" && cp -a "$TRIO/from-kafka" "$TRIO/state" && trio_begin_load && gregor_starts "$1"; }

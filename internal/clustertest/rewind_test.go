@@ -95,6 +95,7 @@ func TestRewindReusesNoProducerID(t *testing.T) {
 		restore()
 		c.startAllAndSettle()
 		c.wantHealth(1, false, dataAhead)
+		c.wantStatus(c.operator(1), "t", admin.StatusOK, "") // the problem does not stop reads or writes
 		write()
 		c.recoverAndSettle()
 		write()
