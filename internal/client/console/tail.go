@@ -83,13 +83,16 @@ func tailPage(r *request) (*page, error) {
 	case formatJSON:
 		return nil, r.pollTail(f)
 	}
-	_, start, err := r.tailUntil(f.query, pageTimeout, func([]*kgo.Record, search.Progress) bool { return true })
-	if err != nil {
-		return nil, err
-	}
 	// Finding the end requires only the permission to describe the topic. A fetch shows whether the user may read it.
-	if _, err := search.Run(r.ctx, r.brokers, search.Query{Topic: f.Topic, Partitions: f.query.Partitions, Limit: 1}, nil); err != nil {
-		return nil, searchError(err)
+	// They run concurrently, because each of them waits for the leaders that hang.
+	readable := make(chan error, 1)
+	go func() {
+		_, err := search.Run(r.ctx, r.brokers, search.Query{Topic: f.Topic, Partitions: f.query.Partitions, Limit: 1}, nil)
+		readable <- searchError(err)
+	}()
+	_, start, err := r.tailUntil(f.query, pageTimeout, func([]*kgo.Record, search.Progress) bool { return true })
+	if err := cmp.Or(err, <-readable); err != nil {
+		return nil, err
 	}
 	v.State = new(tailState)
 	p.Data, v.Events = start, r.urlWith("format", formatEvents, "resume", joinCursor(start.Cursor, v.State.counts()...))

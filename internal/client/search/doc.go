@@ -20,6 +20,6 @@
 //
 // # Resources
 //
-// A search or a tail has its own connections, sends one request at a time, and evaluates the filter on the caller's
-// goroutine, so it uses at most one core. It holds one fetch response and a small multiple of ResultBytesMax.
+// A search or a tail has its own connections, reads from one broker at a time, and evaluates the filter on the
+// caller's goroutine, so it uses at most one core. It holds one fetch response and a small multiple of ResultBytesMax.
 package search

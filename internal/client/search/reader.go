@@ -30,6 +30,7 @@ const (
 
 var (
 	errNoLeader   = errors.New("the partition has no leader")
+	errSlow       = errors.New("did not respond")
 	errNoResponse = errors.New("the broker left the partition out of its response, for example because of a quota")
 )
 
@@ -44,12 +45,12 @@ type reader struct {
 	count   int32            // of the topic's partitions
 	parts   []*partition     // in ascending order
 	logs    []admin.LogRange // of the partitions whose range this call has fixed
-	healthy int32            // the last leader that has responded, or -1
-	stale   bool             // whether a leader may have changed
-	total   int64            // see Progress.OffsetsTotal
-	skipped int64            // by earlier calls
-	bytes   int64            // see Progress.Bytes
-	scratch kgo.Record       // the record that the filter sees
+	pings   leaderPings
+	stale   bool       // whether a leader may have changed
+	total   int64      // see Progress.OffsetsTotal
+	skipped int64      // by earlier calls
+	bytes   int64      // see Progress.Bytes
+	scratch kgo.Record // the record that the filter sees
 }
 
 // open connects and selects the partitions. The caller must close the reader.
@@ -57,7 +58,7 @@ func open(ctx context.Context, brokers admin.Brokers, q Query, follow bool) (_ *
 	if err := q.prepare(); err != nil {
 		return nil, err
 	}
-	r := &reader{q: q, follow: follow, healthy: -1}
+	r := &reader{q: q, follow: follow}
 	if !follow {
 		r.times = admin.TimeRangeOf(*q.From, *q.To)
 	}
@@ -68,9 +69,11 @@ func open(ctx context.Context, brokers admin.Brokers, q Query, follow bool) (_ *
 		}
 		r.topicID, r.total, r.skipped, r.times = resumed.topicID, resumed.total, resumed.skipped, resumed.times
 	}
+	began := time.Now()
 	if r.client, err = brokers.Open(ctx); err != nil {
 		return nil, err
 	}
+	r.pings = leaderPings{client: admin.NewClient(r.client), limit: pingTimeout + time.Since(began), last: map[int32]leaderPing{}}
 	t, err := r.metadata(ctx)
 	if err == nil {
 		err = r.selectPartitions(resumed)
@@ -151,14 +154,11 @@ func (r *reader) metadata(ctx context.Context) (*kmsg.MetadataResponseTopic, err
 	defer cancel()
 	request := kmsg.NewPtrMetadataRequest()
 	request.Topics, request.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &r.q.Topic}}, false
-	var broker kmsg.Requestor = r.client
-	if r.healthy >= 0 { // the client might choose the broker that has just failed
-		broker = r.client.Broker(int(r.healthy))
+	broker, err := r.pings.client.AnyBroker(ctx) // franz-go might choose a broker that hangs
+	if err != nil {
+		return nil, r.topicError(err)
 	}
 	response, err := request.RequestWith(ctx, broker)
-	if err != nil {
-		r.healthy = -1
-	}
 	if err == nil && len(response.Topics) != 1 {
 		err = errors.New("the metadata response does not match the request")
 	}
@@ -187,6 +187,7 @@ func (r *reader) setLeaders(t *kmsg.MetadataResponseTopic) {
 	for _, described := range t.Partitions {
 		if p := r.partition(described.Partition); p != nil {
 			p.leader = described.Leader
+			r.pings.start(p.leader)
 		}
 	}
 }
@@ -217,25 +218,11 @@ func (r *reader) refresh(ctx context.Context) error {
 // request sends a request to the leader of p. If that fails, it records the failure in all partitions of that leader
 // and returns nil.
 func (r *reader) request(ctx context.Context, p *partition, request kmsg.Request) kmsg.Response {
-	err, slow := errNoLeader, false
-	if p.leader >= 0 {
-		waiting, cancel := context.WithTimeout(ctx, requestTimeout)
-		defer cancel()
-		response, failure := r.client.Broker(int(p.leader)).Request(waiting, request)
-		if failure == nil {
-			r.healthy = p.leader
-			return response
-		}
-		if r.healthy == p.leader {
-			r.healthy = -1
-		}
-		if err, slow = fmt.Errorf("broker %d: %w", p.leader, failure), waiting.Err() != nil; slow {
-			err = fmt.Errorf("broker %d did not respond within %v", p.leader, requestTimeout)
-		}
+	response, err := r.send(ctx, p.leader, request)
+	if err == nil || ctx.Err() != nil {
+		return response
 	}
-	if ctx.Err() != nil {
-		return nil
-	}
+	slow := errors.Is(err, errSlow)
 	stale := r.stale || !slow || r.follow // a search does not return to an unavailable partition
 	for _, other := range r.parts {
 		if other.leader == p.leader && !other.finished() {
@@ -247,6 +234,30 @@ func (r *reader) request(ctx context.Context, p *partition, request kmsg.Request
 	}
 	r.stale = stale
 	return nil
+}
+
+// send sends a request to a leader. The error matches errSlow if the leader hangs.
+func (r *reader) send(ctx context.Context, leader int32, request kmsg.Request) (kmsg.Response, error) {
+	if leader < 0 {
+		return nil, errNoLeader
+	}
+	if r.pings.hangs(ctx, leader) {
+		return nil, fmt.Errorf("broker %d %w within %v", leader, errSlow, r.pings.limit.Round(time.Second))
+	}
+	waiting, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	response, err := r.client.Broker(int(leader)).Request(waiting, request)
+	switch {
+	case err == nil:
+		return response, nil
+	case waiting.Err() == nil:
+		return nil, fmt.Errorf("broker %d: %w", leader, err)
+	}
+	r.pings.forget() // other leaders may have stopped at the same time
+	for _, p := range r.parts {
+		r.pings.start(p.leader)
+	}
+	return nil, fmt.Errorf("broker %d %w within %v", leader, errSlow, requestTimeout)
 }
 
 // retry records a failure of a partition and schedules the next attempt.

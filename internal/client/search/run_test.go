@@ -164,6 +164,61 @@ func TestUnavailablePartitions(t *testing.T) {
 	})
 }
 
+// Two of three nodes hang, so the third one still lists them as leaders.
+func TestLeadersThatHangDelayOnlyOnce(t *testing.T) {
+	withCluster(t, 3, "", func(f *fixture) {
+		f.createTopic(3, 1)
+		for p, value := range []string{"a", "b", "c"} {
+			f.produce(int32(p), p, value)
+		}
+		survivor, hanging := f.leader(0), []int{f.leader(1), f.leader(2)}
+		for _, id := range hanging {
+			f.cluster.Cut(id, survivor)
+			f.cluster.Cut(survivor, id)
+			f.cluster.Cut(id, gregortest.Clients)
+		}
+		prompt := func(what string, began time.Time, limit time.Duration) {
+			f.Helper()
+			if took := time.Since(began); took > limit {
+				f.Errorf("%s took %v", what, took)
+			}
+		}
+
+		began := time.Now()
+		result := f.run(Query{})
+		prompt("the search", began, 4*time.Second)
+		if values(result.Records) != "a" || result.Stopped != StoppedUnavailable || len(result.Gaps) != 2 {
+			f.Errorf("got %q, stopped %q, gaps %v", values(result.Records), result.Stopped, result.Gaps)
+		}
+
+		// The tail keeps delivering while they hang, and reads their partitions when they return.
+		ctx, cancel := context.WithTimeout(f.Context(), 3*time.Minute)
+		defer cancel()
+		began, limit, found := time.Now(), 4*time.Second, ""
+		last, healed := began, false
+		f.must(Tail(ctx, f.brokers, Query{Topic: "t", From: f.position("0")}, func(records []*kgo.Record, p Progress) error {
+			if !healed {
+				prompt("a delivery", last, limit)
+				if len(p.Gaps) != 2 {
+					f.Errorf("gaps after %v: %v", time.Since(began), p.Gaps)
+				}
+			}
+			last, limit = time.Now(), 2*time.Second
+			if !healed && time.Since(began) > time.Minute {
+				f.cluster.Heal()
+				healed = true
+			}
+			if found += values(records); len(found) >= len("abc") {
+				cancel()
+			}
+			return nil
+		}))
+		if found != "abc" && found != "acb" {
+			f.Errorf("the tail delivered %q", found)
+		}
+	})
+}
+
 func TestLeaderChange(t *testing.T) {
 	withCluster(t, 3, "", func(f *fixture) {
 		f.createTopic(1, 3)
