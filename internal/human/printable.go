@@ -14,6 +14,9 @@ func Printable(s string) string { return escape(s, false) }
 // PrintableLines is like Printable, but keeps line feeds and tabs.
 func PrintableLines(s string) string { return escape(s, true) }
 
+// ErrorLine returns the text of an error as one printable line. Semicolons separate the errors that errors.Join has joined.
+func ErrorLine(err error) string { return Printable(strings.ReplaceAll(err.Error(), "\n", "; ")) }
+
 // Unsafe reports whether Printable escapes a character.
 func Unsafe(r rune) bool {
 	if r < utf8.RuneSelf {

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
@@ -121,7 +122,7 @@ func (m *Manager) confirmationProblems(partitions []*partition) []problem.Proble
 		}
 		n++
 		if n == 1 {
-			first = fmt.Sprintf("%v: %s", p.id, oneLine(err))
+			first = fmt.Sprintf("%v: %s", p.id, human.ErrorLine(err))
 		}
 	}
 	if n == 0 {

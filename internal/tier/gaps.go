@@ -6,6 +6,7 @@ import (
 	"math"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
@@ -171,7 +172,7 @@ func (m *Manager) gapProblems(partitions []*partition) []problem.Problem {
 		}
 		detail := fmt.Sprintf("offsets %d to %d of %v are neither on the leader's disk nor in __remote_log_metadata", g.start, g.end-1, p.id)
 		if failed != nil {
-			detail += "; " + oneLine(failed)
+			detail += "; " + human.ErrorLine(failed)
 		}
 		r.add(p, s.mismatch.found, detail)
 	}

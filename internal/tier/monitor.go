@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"strings"
 	"sync"
 	"time"
 
@@ -149,11 +148,8 @@ func (m *monitor) describe() string {
 		effect = "segments stay on the local disk until it recovers"
 	}
 	return fmt.Sprintf("object store %s has been failing for %s: %s; %s",
-		m.url, human.Duration(m.now().Sub(m.since)), oneLine(m.err), effect)
+		m.url, human.Duration(m.now().Sub(m.since)), human.ErrorLine(m.err), effect)
 }
-
-// oneLine returns the text of an error, which may quote the store, for a terminal.
-func oneLine(err error) string { return human.Printable(strings.ReplaceAll(err.Error(), "\n", "; ")) }
 
 // A limiter allows one log line per reportInterval. The zero value is ready, and it is safe for concurrent use.
 type limiter struct {

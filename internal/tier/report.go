@@ -111,7 +111,7 @@ func (m *Manager) failing(list []*partition) (names []string, first string) {
 			names = append(names, localID(p.id).String())
 			if len(names) == 1 {
 				what := [jobKinds]string{"load its remote log metadata", "upload", "delete remote segments"}[kind]
-				first = fmt.Sprintf("%v, which has failed to %s for %s: %s", p.id, what, human.Duration(now.Sub(f.since)), oneLine(f.err))
+				first = fmt.Sprintf("%v, which has failed to %s for %s: %s", p.id, what, human.Duration(now.Sub(f.since)), human.ErrorLine(f.err))
 			}
 			break
 		}
@@ -205,7 +205,7 @@ func (m *Manager) partitionStatus(p *partition, log *commitlog.Log) PartitionSta
 	s.RetentionCheck = state.checkTime
 	for _, f := range state.failures {
 		if f.err != nil && (s.LastErrorAt == nil || f.last.After(*s.LastErrorAt)) {
-			s.LastError, s.LastErrorAt = oneLine(f.err), &f.last
+			s.LastError, s.LastErrorAt = human.ErrorLine(f.err), &f.last
 		}
 	}
 	s.Upload = m.explainUpload(t, &state, log, &s)
@@ -238,7 +238,7 @@ func (m *Manager) explainUpload(t *tenure, state *progress, log *commitlog.Log, 
 		return fmt.Sprintf("offsets from %d are in the active segment, which is uploaded after it rolls "+
 			"(segment.bytes, segment.ms, local.retention.ms or gregor.tier.upload.lag.max.ms)", next)
 	case unwritable:
-		return "waiting for the object store, which is failing: " + oneLine(storeErr)
+		return "waiting for the object store, which is failing: " + human.ErrorLine(storeErr)
 	case state.uploading != nil:
 		return fmt.Sprintf("uploading offsets %d to %d (%s)", state.uploading.Start, state.uploading.End, human.Bytes(state.uploading.Size))
 	case state.throttled:
@@ -274,7 +274,7 @@ func (m *Manager) deletionStatus(p *partition) Deletion {
 		d.State = "left to another broker while that makes progress"
 	case t != nil:
 		if err := t.get().failures[deleting].err; err != nil {
-			d.State = "retrying after an error: " + oneLine(err)
+			d.State = "retrying after an error: " + human.ErrorLine(err)
 		}
 	}
 	return d

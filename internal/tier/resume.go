@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
@@ -197,7 +198,7 @@ func (m *Manager) waitingProblems(partitions []*partition) []problem.Problem {
 		}
 		detail := fmt.Sprintf("the leader of %v may lack uploaded records, and serves no requests until it has found the end of the tier", p.id)
 		if err := t.get().failures[loading].err; err != nil {
-			detail += ": " + oneLine(err)
+			detail += ": " + human.ErrorLine(err)
 		}
 		r.add(p, t.began, detail)
 	}

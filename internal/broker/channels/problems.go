@@ -2,7 +2,6 @@ package channels
 
 import (
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/human"
@@ -14,7 +13,7 @@ import (
 func (cs *Set) Problems() (list []problem.Problem) {
 	for _, ch := range cs.list {
 		if err := ch.tlsFailure.Load(); err != nil {
-			cause := fmt.Sprintf("listener %s keeps its previous TLS certificates, because the configured ones cannot be loaded: %s", ch.Name, oneLine(*err))
+			cause := fmt.Sprintf("listener %s keeps its previous TLS certificates, because the configured ones cannot be loaded: %s", ch.Name, human.ErrorLine(*err))
 			list = append(list, problem.New(cause, "correct the keystore and truststore before this node restarts, "+
 				"because it would then fail to start or to connect to the other nodes; see docs/security.md"))
 		}
@@ -23,7 +22,7 @@ func (cs *Set) Problems() (list []problem.Problem) {
 			list = append(list, problem.New(cause, "replace the keystore; no restart is needed"))
 		}
 		if err := ch.saslFailure.Load(); err != nil {
-			cause := fmt.Sprintf("listener %s keeps its previous SASL configuration, because the new one cannot be applied: %s", ch.Name, oneLine(*err))
+			cause := fmt.Sprintf("listener %s keeps its previous SASL configuration, because the new one cannot be applied: %s", ch.Name, human.ErrorLine(*err))
 			list = append(list, problem.New(cause, "correct the configuration before this node restarts"))
 		}
 	}
@@ -37,5 +36,3 @@ func (ch *Channel) expiry() time.Time {
 	}
 	return time.Time{}
 }
-
-func oneLine(err error) string { return human.Printable(strings.ReplaceAll(err.Error(), "\n", "; ")) }

@@ -3,7 +3,6 @@ package reader
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -39,12 +38,12 @@ func (r *Reader) Health() (h Health) {
 	h.Failing, h.Corrupt = slices.Compact(h.Failing), slices.Compact(h.Corrupt)
 	if len(failures) > 0 {
 		f := slices.MinFunc(failures, func(a, b remote.Failure) int { return a.Since.Compare(b.Since) })
-		cause := fmt.Sprintf("%s: for %s in %s: %s", extension.RemoteReadProblem, human.Duration(time.Since(f.Since)), nameOf(&f.Segment), oneLine(f.Err))
+		cause := fmt.Sprintf("%s: for %s in %s: %s", extension.RemoteReadProblem, human.Duration(time.Since(f.Since)), nameOf(&f.Segment), human.ErrorLine(f.Err))
 		const remedy = "check the store, the object's storage class, the permissions and the encryption keys"
 		h.Problems = append(h.Problems, problem.New(cause, remedy).Affecting(h.Failing))
 	}
 	if len(corruptions) > 0 {
-		cause := fmt.Sprintf("%s: %d found, the first is %s", extension.RemoteCorruptionProblem, len(corruptions), oneLine(&corruptions[0].CorruptError))
+		cause := fmt.Sprintf("%s: %d found, the first is %s", extension.RemoteCorruptionProblem, len(corruptions), human.ErrorLine(&corruptions[0].CorruptError))
 		const remedy = "put the object back, or give up its records with gregor topics delete-records"
 		h.Problems = append(h.Problems, problem.New(cause, remedy).Affecting(h.Corrupt))
 	}
@@ -65,8 +64,6 @@ func (h Health) Summary(p topic.Partition) string {
 func nameOf(s *remote.Segment) string {
 	return topic.Partition{Topic: s.Topic, Partition: s.Index}.String()
 }
-
-func oneLine(err error) string { return human.Printable(strings.ReplaceAll(err.Error(), "\n", "; ")) }
 
 // failures returns the failed downloads of the segments that still exist and are not known to be corrupt.
 func (r *Reader) failures(corruptions []Corruption) (list []remote.Failure) {
