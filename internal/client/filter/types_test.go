@@ -69,6 +69,7 @@ func TestProtobufValuesKeepTheirTypes(t *testing.T) {
 	wantOutcomes(t, d, r, "true", `value.at > date("2020-05-01")`, `value.at == "2020-05-01T00:00:00.000000001Z"`, `date(value.at) < now()`,
 		`value.at < "2021"`, `value.at startsWith "2020"`, `value.took > duration("1m")`, `value.took > "100ms"`, `value.took == "90s"`,
 		`value.names[7] == "x"`, `value.names["7"] == "x"`, `7 in value.names`, `value.e != "A"`, `value.e == 9`)
+	wantOutcomes(t, d, r, "has no field", `value.at.seconds > 0`, `value.took.nanos == 0`)
 }
 
 func TestTextThatLooksLikeJSONStaysText(t *testing.T) {

@@ -157,8 +157,8 @@ func headerValue(data []byte) value {
 // member returns a member of an object or an element of an array, or a missing value. The last of several members with
 // one name counts, as in most JSON parsers and in Kafka's lastHeader.
 //
-// It fails instead if the member may exist but cannot be reached: in data that is not decoded, or in the elements of an
-// array.
+// It fails instead if the member may exist but cannot be reached: in data that is not decoded, in the elements of an
+// array, or in a time, which Protobuf declares as a message.
 func (e *evaluation) member(v, property value) value {
 	if v.kind == array && property.kind == number {
 		if property = e.parsed(property); property.exact == nil {
@@ -184,6 +184,8 @@ func (e *evaluation) member(v, property value) value {
 		return v
 	case v.kind == array:
 		return e.failf("an array has no field %.100q; use an index, or a function such as any", name)
+	case v.unit != 0:
+		return e.failf("%v has no field %.100q; compare it as a whole", v, name)
 	case v.kind == blob || v.kind == text && (v.field.Kind() == typed.Bytes || v.field.IsRoot() && e.isBinary(v.data)):
 		return e.failf("cannot read the field %.100q of binary data; choose its format or its schema registry", name)
 	case v.kind == text && e.work(len(v.data)) && bytes.HasPrefix(bytes.TrimLeft(v.data, "\ufeff \t\r\n["), []byte("{")):
