@@ -51,6 +51,15 @@ func Unanswered(err error) bool {
 		isAny(err, context.DeadlineExceeded, context.Canceled, kerr.RequestTimedOut, io.ErrUnexpectedEOF)
 }
 
+// contactFailure describes a failed request to one broker of a cluster that has accepted the client. franz-go blames the TLS
+// or SASL settings if a new connection closes, which also happens when the broker stops.
+func contactFailure(err error) string {
+	if errors.As(err, new(*kgo.ErrFirstReadEOF)) {
+		return "the broker closed the connection"
+	}
+	return err.Error()
+}
+
 // Advice returns what to do about a common error code, or "".
 func Advice(err error) string {
 	switch {

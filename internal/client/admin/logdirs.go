@@ -38,7 +38,7 @@ func (c *Client) storageProblems(ctx context.Context, brokers map[int32]kgo.Brok
 				found[i], err = problemsIn(id, resp)
 			}
 			if err != nil {
-				cause := fmt.Sprintf("broker %d does not respond (%v)", id, cmp.Or(c.outage.brokers[id], err))
+				cause := fmt.Sprintf("broker %d does not respond (%s)", id, contactFailure(cmp.Or(c.outage.brokers[id], err)))
 				found[i] = []brokerProblem{{Problem: newProblem(Unresponsive, cause, "check its process, its network and its disks"), broker: id}}
 			}
 		})

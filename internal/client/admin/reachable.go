@@ -155,7 +155,7 @@ func (e unreachableError) Error() string {
 	if e.hangs() {
 		return fmt.Sprintf("%s did not respond within %v", e.address, reachTimeout)
 	}
-	return fmt.Sprintf("%s is unreachable: %v", e.address, e.cause)
+	return fmt.Sprintf("%s is unreachable: %s", e.address, contactFailure(e.cause))
 }
 
 // Temporary makes franz-go repeat a request. One that any broker can serve then goes to the next broker.
