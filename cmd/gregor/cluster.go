@@ -22,8 +22,10 @@ func clusterCommand() *cobra.Command {
 	var probe probeFlags
 	health := f.add(&cobra.Command{
 		Use: "health", Short: "Report under-replicated and offline partitions, offline brokers and failed disks", Args: cobra.NoArgs,
-		Long: `Report what is wrong with the cluster, causes first: no active controller, lagging voters, full, slow or
-offline log directories, offline brokers, offline partitions and under-replicated partitions.
+		Long: `Report what is wrong with the cluster, causes first: no active controller, lagging voters, nodes that have
+stopped, do not respond or have lost contact with the cluster, storage and tiered storage failures, certificates that
+could not be reloaded, offline brokers, and partitions that are offline, unavailable or under-replicated.
+Each problem comes with a remedy.
 
 Lines that start with "warning:" name settings that put data at risk. They do not affect the exit code.
 
