@@ -62,6 +62,7 @@ func adminOrLocalCommand(cmd *cobra.Command, local func() bool, do action) *cobr
 			deadline.waitFor("the disk")
 			return deadline.finish(do(c))
 		}
+		brokers.Diagnosing = probes(cmd)
 		client, err := admin.Connect(ctx, brokers)
 		if err != nil {
 			return deadline.finish(err)

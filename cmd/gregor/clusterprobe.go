@@ -36,6 +36,12 @@ func (o *probeFlags) addTo(cmd *cobra.Command) {
 	})
 }
 
+// probes reports whether a command runs with --probe, which reports each advertised address that fails.
+func probes(cmd *cobra.Command) bool {
+	enabled, _ := cmd.Flags().GetBool("probe") // false for commands without the flag
+	return enabled
+}
+
 // checkHealth runs gregor cluster health, with or without the probe.
 func (o *probeFlags) checkHealth(c *call) error {
 	if !o.enabled {

@@ -11,7 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/admin/profile"
 )
 
-// addBrokerFlags gives a command --broker, --command-config and --profile, and sets *brokers before the command runs.
+// addBrokerFlags gives a command --broker, --command-config, --profile and --tunnel, and sets *brokers before the command runs.
 func addBrokerFlags(cmd *cobra.Command, brokers *admin.Brokers) {
 	cmd.Flags().StringSliceP("broker", "b", nil,
 		"bootstrap servers, as a comma-separated list of `host:port` (environment: GREGOR_BROKER)")
@@ -19,9 +19,10 @@ func addBrokerFlags(cmd *cobra.Command, brokers *admin.Brokers) {
 	addFlagAliases(cmd, "broker", "bootstrap-server", "bootstrap-servers", "brokers", "broker-list")
 	addCommandConfigFlag(cmd, new(string))
 	cmd.Flags().String("profile", "", "connect as this `profile` says; see \"gregor profiles\" (environment: GREGOR_PROFILE)")
+	cmd.Flags().Bool("tunnel", false, "send everything to the address of --broker, not to the advertised one; for a cluster with one broker")
 	beforeRun(cmd, func() error {
 		b, err := brokersOf(cmd)
-		brokers.Addresses, brokers.ConfigFile = b.Addresses, b.ConfigFile
+		brokers.Addresses, brokers.ConfigFile, brokers.Tunnel = b.Addresses, b.ConfigFile, b.Tunnel
 		return err
 	})
 }
@@ -38,6 +39,7 @@ func brokersOf(cmd *cobra.Command) (b admin.Brokers, err error) {
 	flags := cmd.Flags()
 	b.Addresses, _ = flags.GetStringSlice("broker")
 	b.ConfigFile, _ = flags.GetString("command-config")
+	b.Tunnel, _ = flags.GetBool("tunnel")
 	name, _ := flags.GetString("profile")
 	if flags.Changed("broker") && len(b.Addresses) == 0 || flags.Changed("profile") && name == "" {
 		return b, errors.New("--broker or --profile is empty: give a value, or leave the flag out")

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
+	"strconv"
 	"sync"
 	"time"
 
@@ -21,6 +23,10 @@ func brokersOf(m *kmsg.MetadataResponse) map[int32]kgo.BrokerMetadata {
 		brokers[b.NodeID] = kgo.BrokerMetadata{NodeID: b.NodeID, Host: b.Host, Port: b.Port, Rack: b.Rack}
 	}
 	return brokers
+}
+
+func addressOf(b kgo.BrokerMetadata) string {
+	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 }
 
 // onlineBrokers returns the IDs of the unfenced brokers in ascending order.

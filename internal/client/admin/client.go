@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
@@ -39,6 +40,12 @@ type Brokers struct {
 
 	// Timeout, if positive, limits the wait for the first response and tells brokers how long they may work on a request.
 	Timeout time.Duration
+
+	// Tunnel sends all connections to the only address, instead of the advertised one. The cluster must have one broker.
+	Tunnel bool
+
+	// Diagnosing lets Open succeed although no advertised address works, for the operations that examine such a cluster.
+	Diagnosing bool
 
 	// Dial, if set, opens all connections. It replaces both the host's network and TLS.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
@@ -82,7 +89,8 @@ func (c *Client) adm() *kadm.Client {
 func (c *Client) Close() { c.kafka.Close() }
 
 // Open returns a franz-go client with the given options. It sends one request first, because the client would otherwise
-// retry an unreachable cluster forever. The caller must close the client.
+// retry an unreachable cluster forever. The client, and each one with its options, connects only to the cluster of the
+// bootstrap servers. The caller must close the client.
 func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 	protocol, auth, hints, err := b.loadConfig()
 	if err != nil {
@@ -98,6 +106,15 @@ func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 		}
 		auth = append(auth, kgo.SASL(mechanism))
 	}
+	if b.Tunnel && len(b.Addresses) != 1 {
+		return nil, fmt.Errorf("--tunnel needs one address, but --broker has %d", len(b.Addresses))
+	}
+	checked, err := advertised.Checked(b.Addresses, b.Tunnel, auth)
+	if err != nil {
+		return nil, err
+	}
+	auth = append(auth, checked)
+	began := time.Now()
 	limit := cmp.Or(b.Timeout, connectTimeout*time.Duration(max(len(b.Addresses), 1)))
 	first, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -112,6 +129,10 @@ func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 			err = errControllerListener
 		}
 		return nil, &ConnectError{b.connectError(protocol, hints, err)}
+	}
+	if err := b.checkAdvertised(ctx, client, seeds[0], advertisedTimeout+time.Since(began)); err != nil {
+		client.Close()
+		return nil, &ConnectError{err}
 	}
 	return client, nil
 }

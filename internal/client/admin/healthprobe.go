@@ -121,10 +121,9 @@ func (c *Client) ProbeHealth(ctx context.Context, timeout time.Duration) (*Probe
 
 // A probeRun is what the probes of all brokers share. It does not change once they have started.
 type probeRun struct {
-	clusterID string
-	deadline  time.Time
-	timeout   time.Duration
-	probes    []*brokerProbe
+	deadline time.Time
+	timeout  time.Duration
+	probes   []*brokerProbe
 }
 
 // prepareProbes adds a probe for each registered broker to run, and returns the broker that has listed them. The caller must
@@ -146,7 +145,6 @@ func (c *Client) prepareProbes(ctx context.Context, run *probeRun) (source kmsg.
 			p.client.Close()
 		}
 	}
-	run.clusterID = s.id
 	for _, b := range brokers {
 		p, err := c.newBrokerProbe(run, b)
 		if err != nil {

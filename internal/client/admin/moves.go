@@ -124,7 +124,7 @@ func (c *Client) DescribeMoves(ctx context.Context) (m *Moves, incomplete, err e
 
 // controllerMoves returns the running reassignments, and the status of self-repair if the cluster has that.
 func (c *Client) controllerMoves(ctx context.Context, through kgo.BrokerMetadata) (map[topic.Partition]reassignment, *selfrepair.Status, error) {
-	spare, release, err := c.spareConnection(through)
+	spare, release, err := c.spareConnection(addressOf(through))
 	if err != nil {
 		return nil, nil, err
 	}

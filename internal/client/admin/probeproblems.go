@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/neterr"
 	"github.com/gregor-kafka/gregor/internal/probetopic"
 )
@@ -100,7 +101,7 @@ func (p *brokerProbe) remedy() string {
 
 func connectRemedy(err error) string {
 	switch {
-	case errors.As(err, new(otherClusterError)):
+	case errors.As(err, new(*advertised.OtherClusterError)):
 		return "correct the broker's advertised.listeners"
 	case errors.As(err, new(*net.DNSError)):
 		return "set the broker's advertised.listeners to a name that clients can resolve"

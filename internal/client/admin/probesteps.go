@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -100,20 +99,9 @@ func retryOn(ctx context.Context, attempt func() error, transient ...error) (err
 	return err
 }
 
-// An otherClusterError means that an advertised address leads to the cluster with this ID.
-type otherClusterError string
-
-func (id otherClusterError) Error() string {
-	return fmt.Sprintf("the address leads to another cluster, with the ID %q", string(id))
-}
-
 func (p *brokerProbe) connect(ctx context.Context) error {
-	resp, err := ping(ctx, p.broker)
-	if err != nil {
+	if _, err := ping(ctx, p.broker); err != nil {
 		return err
-	}
-	if id := stateOf(resp).id; id != p.shared.clusterID {
-		return otherClusterError(id)
 	}
 	p.connected.Store(true)
 	return nil
@@ -123,7 +111,7 @@ func (p *brokerProbe) connect(ctx context.Context) error {
 // a client certificate.
 func (p *brokerProbe) rejectsClient(err error) bool {
 	op, _ := errors.AsType[*net.OpError](err)
-	return !errors.As(err, new(otherClusterError)) && (p.beganSASL.Load() || op != nil && op.Op == "remote error")
+	return p.beganSASL.Load() || op != nil && op.Op == "remote error"
 }
 
 var (

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -43,8 +41,7 @@ func (b promptBroker) Request(ctx context.Context, req kmsg.Request) (kmsg.Respo
 // spareConnection returns a new connection to a broker, for requests that the broker forwards to the active controller.
 // Without a quorum such a request blocks its connection for a minute, and with it all other requests of the Client to that
 // broker. The caller must call release.
-func (c *Client) spareConnection(b kgo.BrokerMetadata) (_ promptBroker, release func(), _ error) {
-	address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+func (c *Client) spareConnection(address string) (_ promptBroker, release func(), _ error) {
 	spare, err := kgo.NewClient(append(slices.Clone(c.kafka.Opts()), kgo.SeedBrokers(address), kgo.DisableClientMetrics())...)
 	if err != nil {
 		return promptBroker{}, nil, err

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -102,7 +101,7 @@ func (c *Client) ForQueries(ctx context.Context) (_ *Client, release func(), _ e
 // contacts returns the online brokers and the bootstrap servers.
 func (c *Client) contacts(s *clusterState) (list []contact) {
 	for id, b := range s.brokers {
-		list = append(list, contact{id: id, address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), broker: c.promptBroker(id)})
+		list = append(list, contact{id: id, address: addressOf(b), broker: c.promptBroker(id)})
 	}
 	addresses, _ := c.kafka.OptValue(kgo.SeedBrokers).([]string)
 	for i, seed := range c.kafka.SeedBrokers() {

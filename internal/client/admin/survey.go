@@ -3,8 +3,9 @@ package admin
 import (
 	"cmp"
 	"context"
-	"slices"
 	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // quorumSourcesMax is how many brokers are asked for the quorum. One of them may be cut off from the active controller.
@@ -58,11 +59,18 @@ func (c *Client) survey(ctx context.Context, inquiries ...inquiry) (*clusterStat
 
 // surveyController fills in the parts of s that only the active controller knows.
 func (c *Client) surveyController(ctx context.Context, s *clusterState) {
-	ids := slices.DeleteFunc(s.brokerIDs(), func(id int32) bool { return c.outage.brokers[id] != nil })
-	ids = ids[:min(len(ids), quorumSourcesMax)]
-	spares := make([]promptBroker, len(ids))
-	for i, id := range ids {
-		spare, release, err := c.spareConnection(s.brokers[id]) // it connects only when it is used
+	var addresses []string
+	for _, id := range s.brokerIDs() {
+		if c.outage.brokers[id] == nil {
+			addresses = append(addresses, addressOf(s.brokers[id]))
+		}
+	}
+	if addresses == nil { // the advertised addresses may be wrong
+		addresses, _ = c.kafka.OptValue(kgo.SeedBrokers).([]string)
+	}
+	spares := make([]promptBroker, min(len(addresses), quorumSourcesMax))
+	for i := range spares {
+		spare, release, err := c.spareConnection(addresses[i]) // it connects only when it is used
 		if err != nil {
 			s.quorumErr = err
 			return
@@ -71,7 +79,7 @@ func (c *Client) surveyController(ctx context.Context, s *clusterState) {
 		spares[i] = spare
 	}
 	var source int
-	s.quorum, source, s.quorumErr = firstSuccess(ctx, func() {}, len(ids), 2*hedgeDelay, func(i int) (quorumPartition, error) {
+	s.quorum, source, s.quorumErr = firstSuccess(ctx, func() {}, len(spares), 2*hedgeDelay, func(i int) (quorumPartition, error) {
 		return quorumFrom(ctx, spares[i])
 	})
 	if s.quorumErr != nil {

@@ -96,7 +96,7 @@ func (c *Client) rejectedPartitions(ctx context.Context, s *clusterState, broker
 	if len(led) == 0 {
 		return nil, nil
 	}
-	spare, release, err := c.spareConnection(s.brokers[broker])
+	spare, release, err := c.spareConnection(addressOf(s.brokers[broker]))
 	if err != nil {
 		return nil, err
 	}

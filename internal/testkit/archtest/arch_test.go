@@ -63,7 +63,7 @@ var order = [][]string{
 	{".", "gregortest"}, // "." is the package gregor itself
 
 	// The clients are above the broker and the public API, which therefore cannot import them.
-	{"internal/client/durability"},
+	{"internal/client/advertised", "internal/client/durability"},
 	{"internal/client/admin"},
 	{"internal/client/typed"},
 	{"internal/client/decode"},
@@ -116,12 +116,12 @@ var importers = map[string][]string{
 }
 
 // knowsCodes lists the packages that may use the protocol's error codes.
-var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/client/admin", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "conformance", "bench"}
+var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/console", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "conformance", "bench"}
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
 	"internal/peer", "internal/rpc", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
-	"internal/client/admin", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
+	"internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
 }
 
 func TestImports(t *testing.T) {

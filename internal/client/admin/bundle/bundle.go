@@ -38,6 +38,7 @@ func Connect(ctx context.Context, o Options) (*Collector, error) {
 	c := &Collector{Options: o, slots: make(chan struct{}, nodesAtOnce)}
 	ctx, cancel := context.WithTimeout(ctx, 2*o.ContactTimeout)
 	defer cancel()
+	o.Brokers.Diagnosing = true
 	if c.client, c.connectErr = admin.Connect(ctx, o.Brokers); c.connectErr != nil && len(o.DataDirs) == 0 {
 		return nil, fmt.Errorf("%w\n%s", c.connectErr, useData)
 	}

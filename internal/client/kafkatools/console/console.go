@@ -3,7 +3,6 @@ package console
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
@@ -19,6 +18,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
@@ -115,8 +115,15 @@ func (h connectHook) OnBrokerConnect(b kgo.BrokerMetadata, _ time.Duration, conn
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Op == "dial" && !errors.Is(err, context.Canceled) {
 		h.log.warn("Connection to "+net.JoinHostPort(b.Host, fmt.Sprint(b.Port))+" could not be established. Node may not be available", op.Err)
 	}
-	if secure, ok := conn.(*tls.Conn); ok && secure != nil {
-		conn = secure.NetConn()
+	if other, ok := errors.AsType[*advertised.OtherClusterError](err); ok {
+		h.log.warn("Connection to "+net.JoinHostPort(b.Host, fmt.Sprint(b.Port))+" was not used", other)
+	}
+	for {
+		wrapper, ok := conn.(interface{ NetConn() net.Conn })
+		if !ok {
+			break
+		}
+		conn = wrapper.NetConn()
 	}
 	if tcp, ok := conn.(*net.TCPConn); ok && tcp != nil && err == nil {
 		if h.send > 0 {

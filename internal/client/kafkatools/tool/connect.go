@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/textfile"
 )
@@ -96,6 +97,11 @@ func Connect(ctx context.Context, env *Env, t Target, opts ...kgo.Opt) (*Client,
 	if env.Dial != nil {
 		c.opts = append(c.opts, kgo.Dialer(env.Dial))
 	}
+	checked, err := advertised.Checked(c.bootstrap, false, c.opts)
+	if err != nil {
+		return nil, creationFailed(err)
+	}
+	c.opts = append(c.opts, checked)
 	if c.Kafka, err = kgo.NewClient(slices.Concat(c.opts, opts, []kgo.Opt{kgo.SeedBrokers(c.bootstrap...)})...); err != nil {
 		return nil, creationFailed(err)
 	}

@@ -1,0 +1,107 @@
+package advertised
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+)
+
+// queryTimeout limits all requests of a second connection.
+const queryTimeout = 10 * time.Second
+
+// An identity says which cluster a node belongs to.
+type identity struct {
+	clusterID string
+	claim     *lineage.Claim // nil for Apache Kafka and earlier releases
+	alone     bool           // the node is known to be the only broker of its cluster
+}
+
+// difference says why two nodes belong to different clusters, or returns "".
+func (here identity) difference(there identity) string {
+	switch {
+	case here.clusterID != there.clusterID:
+		return fmt.Sprintf("its cluster ID is %q, not %q", there.clusterID, here.clusterID)
+	case here.claim != nil && there.claim != nil:
+		if lineage.Compare(*here.claim, *there.claim) != nil {
+			return fmt.Sprintf("it has the same cluster ID, but %q instead of %q", there.claim.History, here.claim.History)
+		}
+	case here.claim != nil && there.alone || there.claim != nil && here.alone:
+		// Several brokers may run different releases during an upgrade, but a single one cannot.
+		return "it has the same cluster ID, but runs other software"
+	}
+	return ""
+}
+
+// claimIn returns the claim in a response. It returns nil if there is none, or if the node has no metadata yet.
+func claimIn(resp *kmsg.ApiVersionsResponse) *lineage.Claim {
+	var claim lineage.Claim
+	if value, _ := extension.Find(&resp.UnknownTags, extension.HistoryClaimTag); json.Unmarshal(value, &claim) != nil || !claim.Formed {
+		return nil
+	}
+	return &claim
+}
+
+// queryIdentity identifies a broker or a controller over a new connection.
+func queryIdentity(address string, opts []kgo.Opt) (id identity, _ error) {
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
+	defer cancel()
+	client, err := kgo.NewClient(append(slices.Clip(opts), kgo.WithContext(ctx), kgo.SeedBrokers(address))...)
+	if err != nil {
+		return id, err
+	}
+	defer client.Close()
+	node := client.SeedBrokers()[0]
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "gregor", "identity"
+	req.UnknownTags.Set(extension.HistoryClaimTag, nil)
+	versions, err := req.RequestWith(ctx, node)
+	if err != nil {
+		return id, err
+	}
+	isBroker := slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Metadata.Int16() })
+	if isBroker {
+		id, err = identifyBroker(ctx, node)
+	} else {
+		id, err = identifyController(ctx, node)
+	}
+	if _, claims := extension.Find(&versions.UnknownTags, extension.HistoryClaimTag); err == nil && claims {
+		versions, err = req.RequestWith(ctx, node) // a node that was starting has received its metadata by now
+	}
+	if err != nil {
+		return id, err
+	}
+	id.claim = claimIn(versions)
+	return id, nil
+}
+
+func identifyBroker(ctx context.Context, node kmsg.Requestor) (id identity, _ error) {
+	resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, node)
+	if err != nil {
+		return id, err
+	}
+	if resp.ClusterID != nil { // nil before Kafka 0.10.1
+		id.clusterID = *resp.ClusterID
+	}
+	id.alone = len(resp.Brokers) == 1
+	return id, nil
+}
+
+func identifyController(ctx context.Context, node kmsg.Requestor) (identity, error) {
+	const controllerEndpoints = 2
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.EndpointType = controllerEndpoints
+	resp, err := req.RequestWith(ctx, node)
+	if err != nil {
+		return identity{}, err
+	}
+	return identity{clusterID: resp.ClusterID}, kerr.ErrorForCode(resp.ErrorCode)
+}
