@@ -152,7 +152,8 @@ func (d *dialer) difference(there identity) (text string, known bool) {
 	defer d.mu.Unlock()
 	for _, server := range d.bootstrap {
 		if here, ok := d.seen[server]; ok {
-			if text, known = here.difference(there), true; text == "" {
+			text, known = here.difference(there), true
+			if text == "" {
 				break
 			}
 		}

@@ -32,7 +32,7 @@ func (here identity) difference(there identity) string {
 		return fmt.Sprintf("its cluster ID is %q, not %q", there.clusterID, here.clusterID)
 	case here.claim != nil && there.claim != nil:
 		if lineage.Compare(*here.claim, *there.claim) != nil {
-			return fmt.Sprintf("it has the same cluster ID, but %q instead of %q", there.claim.History, here.claim.History)
+			return fmt.Sprintf("it has the same cluster ID, but the history ID %q, not %q", there.claim.History.ID, here.claim.History.ID)
 		}
 	case here.claim != nil && there.alone || there.claim != nil && here.alone:
 		// Several brokers may run different releases during an upgrade, but a single one cannot.
