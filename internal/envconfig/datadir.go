@@ -171,8 +171,11 @@ func (t *translation) chooseClusterID(own imageVariables) {
 		}
 	}
 	name = t.nameOf(name)
-	if err := config.CheckClusterID(id); err != nil {
-		t.fail(name, "%v", err)
+	// Compose keeps quotes in the list form of environment. Kafka stores them as part of the ID, so they must stay.
+	if unquoted := strings.Trim(id, `'"`); config.CheckClusterID(unquoted) != nil || unquoted == "" {
+		t.fail(name, "%v", config.CheckClusterID(id))
+	} else if unquoted != id {
+		t.warn(name, "the quotes are part of the cluster ID, as in Kafka; remove them only for a new cluster")
 	}
 	t.ClusterID, t.ClusterIDVariable = id, name
 	for _, dir := range t.dataDirs() {

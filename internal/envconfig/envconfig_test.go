@@ -366,6 +366,7 @@ func TestClusterID(t *testing.T) {
 	f(scene{outside: true}, "", "")
 	f(scene{env: "KAFKA_CFG_NODE_ID=1"}, "", "")
 	f(scene{env: "CLUSTER_ID=a", files: formatted(imageDataDir)}, "a", "CLUSTER_ID")
+	f(scene{env: "CLUSTER_ID='a'", problems: []string{"warning CLUSTER_ID: the quotes are part"}}, "'a'", "CLUSTER_ID")
 	f(scene{env: "KAFKA_KRAFT_CLUSTER_ID_FILE=/id", files: map[string]string{"/id": "a\n"}}, "a", "KAFKA_KRAFT_CLUSTER_ID_FILE")
 	f(scene{env: "CLUSTER_ID=a | KAFKA_KRAFT_CLUSTER_ID=b", problems: []string{"warning KAFKA_KRAFT_CLUSTER_ID, CLUSTER_ID: "}}, "b", "KAFKA_KRAFT_CLUSTER_ID")
 	f(scene{env: "KAFKA_KRAFT_CLUSTER_ID=a", files: formatted(imageDataDir), problems: []string{"warning KAFKA_KRAFT_CLUSTER_ID: no effect"}}, "a", "")

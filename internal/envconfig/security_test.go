@@ -28,7 +28,11 @@ func TestSecretsDir(t *testing.T) {
 		name: "no TLS listener", env: "KAFKA_SSL_KEYSTORE_FILENAME=k.jks | KAFKA_TLS_TYPE=PEM",
 		problems: []string{"warning KAFKA_SSL_KEYSTORE_FILENAME: no effect", "warning KAFKA_TLS_TYPE: no effect"},
 	}, {
-		name: "JAAS file", env: "KAFKA_LISTENERS=SASL_PLAINTEXT://:1 | KAFKA_OPTS=-Xmx1G -Djava.security.auth.login.config=/etc/kafka/jaas.conf",
+		name: "missing JAAS file",
+		env:  "KAFKA_LISTENERS=SASL_PLAINTEXT://:1 | KAFKA_CLIENT_USERS=a | KAFKA_CLIENT_PASSWORDS=b | KAFKA_OPTS=-Djava.security.auth.login.config=/absent.conf",
+		keys: "gregor.sasl.jaas.file", problems: []string{"warning KAFKA_OPTS: cannot find the JAAS file /absent.conf"},
+	}, {
+		name: "JAAS file", files: map[string]string{"/etc/kafka/jaas.conf": ""}, env: "KAFKA_LISTENERS=SASL_PLAINTEXT://:1 | KAFKA_OPTS=-Xmx1G -Djava.security.auth.login.config=/etc/kafka/jaas.conf",
 		keys: "gregor.sasl.jaas.file=/etc/kafka/jaas.conf",
 	}})
 }

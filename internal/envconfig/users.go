@@ -32,8 +32,12 @@ func (t *translation) findJAASFile(own imageVariables) {
 	if file := t.bitnamiFile(own, bitnamiJAASFile); file != "" {
 		t.setDefault(sasl.JAASFileKey, file, file)
 	}
-	if file := jaas.NewRuntime(own[jaas.OptionsVariable]).Path("java.security.auth.login.config"); file != "" {
-		t.setDefault(sasl.JAASFileKey, t.mountedPath(own, file), t.nameOf(jaas.OptionsVariable))
+	switch file := t.mountedPath(own, jaas.NewRuntime(own[jaas.OptionsVariable]).Path("java.security.auth.login.config")); {
+	case file == "":
+	case t.exists(file):
+		t.setDefault(sasl.JAASFileKey, file, t.nameOf(jaas.OptionsVariable))
+	default: // as in Kafka, startup fails only if a mechanism has no other JAAS entry
+		t.warn(t.nameOf(jaas.OptionsVariable), "cannot find the JAAS file %s; all JAAS entries must come from other settings", file)
 	}
 }
 
