@@ -165,8 +165,9 @@ func (p *project) waitHealthy(ctx context.Context, name string) error {
 func (p *project) stop(ctx context.Context, name string) error {
 	c := p.containers[name]
 	stop := c.Stop
-	if p.file.Services[name].Module != nil {
-		// Process 1 is the module's shell, which does not forward signals. It exits with the broker's code.
+	if m := p.file.Services[name].Module; m != nil && !strings.Contains(m.Script, "bash-config") {
+		// Process 1 is the module's script, which sources no file of the image and ignores SIGTERM. It exits with the
+		// broker's code.
 		stop = c.Wait
 		const signalBroker = `for p in /proc/[0-9]*; do [[ ! $p/exe -ef /usr/bin/gregor ]] || kill "${p#/proc/}"; done`
 		if _, err := c.Exec(ctx, "bash", "-c", signalBroker); err != nil {
@@ -174,10 +175,15 @@ func (p *project) stop(ctx context.Context, name string) error {
 		}
 	}
 	code, err := stop(ctx)
-	if err == nil && code != 0 {
-		err = fmt.Errorf("%s exited with code %d after SIGTERM", name, code)
+	switch {
+	case err != nil:
+		return err
+	case code != 0:
+		return fmt.Errorf("%s exited with code %d after SIGTERM", name, code)
+	case strings.Contains(c.Output(), "node started") && !strings.Contains(c.Output(), "node stopped after a clean shutdown"):
+		return fmt.Errorf("%s exited without a clean shutdown", name)
 	}
-	return err
+	return nil
 }
 
 // dialFromHost connects to a published port.

@@ -19,6 +19,7 @@ func TestAccessRemedy(t *testing.T) {
 		remedy string
 	}{
 		{offline(fs.ErrPermission), 1000, "chown -R 1000"},
+		{offline(fs.ErrPermission), 1000, "--tmpfs DIR:uid=1000"},
 		{offline(syscall.EROFS), 1000, "mount a writable volume"},
 		{offline(fs.ErrPermission), -1, ""},
 		{offline(syscall.EIO), 1000, ""},
