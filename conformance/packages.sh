@@ -25,6 +25,14 @@ in_private_root() {
   flock 9 && counted packages/private-root.sh "$PACKAGES/overlay" "$2" "$1" 9>&-
 } 9>>"${TMPDIR:-/tmp}/gregor-conformance.lock"
 
+# chart_is_usable: helm accepts the packaged chart, which uses the image of its release.
+chart_is_usable() {
+  local dir=$PACKAGES/deploy chart=$PACKAGES/deploy/gregor_1.2.3-rc.1+dirty_chart.tgz
+  { command -v helm || from_conda_forge kubernetes-helm; } && release_tool -only chart,monitoring -version v1.2.3-rc.1+dirty -out "$dir" &&
+    helm lint --strict "$chart" && helm template kafka "$chart" --kube-version 1.34.0 | grep 'image: "gregor:1.2.3-rc.1-dirty"' &&
+    cmp "$dir"/*_alerts.yaml ../deploy/monitoring/alerts.yaml && cmp "$dir"/*_dashboard.json ../deploy/monitoring/dashboard.json
+}
+
 workflows_pass() { { command -v actionlint || from_conda_forge actionlint; } && actionlint ../.github/workflows/*.yml; }
 
 # commit_checkout makes a repository whose only commit has the files of the checkout and the tag v0.99.0.
@@ -65,7 +73,7 @@ uncached_build_is_identical() {
 # all_artifacts_exist also checks that each archive and package has the binary of its platform.
 all_artifacts_exist() (
   set -o pipefail
-  cd "$PACKAGES/repository/dist" && ls gregor_0.99.0{.cdx.json,_linux{,_amd64,_arm64}.oci.tar} || exit 1
+  cd "$PACKAGES/repository/dist" && ls gregor_0.99.0{.cdx.json,_chart.tgz,_alerts.yaml,_dashboard.json,_linux{,_amd64,_arm64}.oci.tar} || exit 1
   is_for() { cat >"$PACKAGES/binary" && [ "$(go version -m "$PACKAGES/binary" | grep -cxE "\sbuild\s(GOOS=$1|GOARCH=$2|CGO_ENABLED=0)")" = 3 ]; }
   for arch in amd64 arm64; do
     tar -xOf "gregor_0.99.0_linux_$arch.tar.gz" "gregor_0.99.0_linux_$arch/gregor" | is_for linux $arch &&
@@ -82,6 +90,7 @@ check "the checksums verify and list every file" checksums_verify "$PACKAGES/giv
 in_private_root deb "$PACKAGES/given"
 in_private_root rpm "$PACKAGES/given"
 in_private_root archive "$PACKAGES/given"
+check "the release has the chart, the alert rules and the dashboard" chart_is_usable
 check "actionlint accepts the workflows" workflows_pass
 if [ -n "${LONG:-}" ]; then
   check "the checkout is committed to a new repository" commit_checkout

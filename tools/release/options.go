@@ -44,11 +44,18 @@ const (
 	kindRPM     kind = "rpm"
 	kindImage   kind = "image"
 	kindSBOM    kind = "sbom"
+
+	kindChart      kind = "chart"
+	kindMonitoring kind = "monitoring" // the alert rules and the dashboard
 )
 
-func allKinds() []kind { return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindSBOM} }
+func allKinds() []kind {
+	return []kind{kindArchive, kindDeb, kindRPM, kindImage, kindSBOM, kindChart, kindMonitoring}
+}
 
-func (k kind) existsFor(t target) bool { return t.os() == "linux" || k == kindArchive || k == kindSBOM }
+func (k kind) existsFor(t target) bool {
+	return t.os() == "linux" || k != kindDeb && k != kindRPM && k != kindImage
+}
 
 // options is a validated command line. Its paths are absolute.
 type options struct {

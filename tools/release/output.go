@@ -53,7 +53,8 @@ func clearOutput(o options) (output, error) {
 
 func isArtifact(name string) bool {
 	return name == checksumsName || name == stagingName || strings.HasPrefix(name, "gregor_") &&
-		slices.ContainsFunc([]string{".tar.gz", ".zip", ".deb", ".rpm", imageSuffix, sbomSuffix}, func(s string) bool { return strings.HasSuffix(name, s) })
+		slices.ContainsFunc([]string{".tar.gz", ".zip", ".deb", ".rpm", imageSuffix, sbomSuffix, chartSuffix, alertsSuffix, dashboardSuffix},
+			func(s string) bool { return strings.HasSuffix(name, s) })
 }
 
 func (out output) staging() string { return filepath.Join(string(out), stagingName) }

@@ -62,6 +62,9 @@ func (r *release) wants(kinds ...kind) bool { return len(inOrderOf(kinds, r.opti
 
 // prepare compiles the binaries, and collects the other inputs that the chosen kinds of artifact need.
 func (r *release) prepare(ctx context.Context, log io.Writer) error {
+	if !r.wants(kindArchive, kindDeb, kindRPM, kindImage, kindSBOM) {
+		return nil
+	}
 	tc, err := newToolchain(ctx, r.source.dir)
 	if err != nil {
 		return err
@@ -126,6 +129,9 @@ func (r *release) writeArtifacts(ctx context.Context, dir string) error {
 		add(kindImage, "_linux"+imageSuffix, func(path string) error { return r.writeImage(groupCtx, path, linux...) })
 	}
 	add(kindSBOM, sbomSuffix, r.writeSBOM)
+	add(kindChart, chartSuffix, r.writeChart)
+	add(kindMonitoring, alertsSuffix, r.copier("deploy/monitoring/alerts.yaml"))
+	add(kindMonitoring, dashboardSuffix, r.copier("deploy/monitoring/dashboard.json"))
 	if err := group.Wait(); err != nil {
 		return err
 	}

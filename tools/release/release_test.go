@@ -61,8 +61,10 @@ func newClone(t *testing.T) string {
 	} {
 		write(t, filepath.Join(root, name), text)
 	}
-	if err := os.CopyFS(filepath.Join(root, "deploy/systemd"), os.DirFS("../../deploy/systemd")); err != nil {
-		t.Fatal(err)
+	for _, dir := range []string{"deploy/systemd", "deploy/helm", "deploy/monitoring"} {
+		if err := os.CopyFS(filepath.Join(root, dir), os.DirFS("../../"+dir)); err != nil {
+			t.Fatal(err)
+		}
 	}
 	git(t, root, "init", "-q")
 	git(t, root, "add", ".")
@@ -127,12 +129,13 @@ func wantError(t *testing.T, err error, text string) {
 func TestReproducible(t *testing.T) {
 	first := newClone(t)
 	git(t, first, "tag", "v1.2.3")
-	if err := build(t, first, "-only", "archive,deb,rpm,sbom"); err != nil {
+	if err := build(t, first, "-only", "archive,deb,rpm,sbom,chart,monitoring"); err != nil {
 		t.Fatal(err)
 	}
 	got := readTree(t, filepath.Join(first, "dist"))
 	prefix := "gregor_1.2.3_linux_" + runtime.GOARCH
-	want := []string{"SHA256SUMS", "gregor_1.2.3.cdx.json", prefix + ".deb", prefix + ".rpm", prefix + ".tar.gz"}
+	want := []string{"SHA256SUMS", "gregor_1.2.3.cdx.json", "gregor_1.2.3_alerts.yaml", "gregor_1.2.3_chart.tgz", "gregor_1.2.3_dashboard.json",
+		prefix + ".deb", prefix + ".rpm", prefix + ".tar.gz"}
 	if diff := cmp.Diff(want, slices.Sorted(maps.Keys(got))); diff != "" {
 		t.Fatal(diff)
 	}
@@ -154,7 +157,7 @@ func TestReproducible(t *testing.T) {
 	for name, value := range map[string]string{"GOFLAGS": "-tags=other", "GOAMD64": "v3", "GOARM64": "v9.0", "CGO_ENABLED": "1", "GOENV": settings} {
 		t.Setenv(name, value)
 	}
-	if err := build(t, second, "-only", "sbom,rpm", "-only", "deb,archive"); err != nil {
+	if err := build(t, second, "-only", "sbom,rpm", "-only", "monitoring,chart,deb,archive"); err != nil {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(got[checksumsName], readTree(t, filepath.Join(second, "dist"))[checksumsName]); diff != "" {
