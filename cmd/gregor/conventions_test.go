@@ -202,6 +202,7 @@ func stalledBroker(t *testing.T, broker string, responses int) string {
 // Without --timeout taking effect, these commands would end only when the test gives up on them.
 func TestUnresponsiveBrokerEndsEveryCommand(t *testing.T) {
 	broker := gregortest.NewBroker(t)
+	enterExampleDir(t)
 	var all sync.WaitGroup
 	for kind, address := range map[string]string{"dead": "127.0.0.1:1", "silent": stalledBroker(t, "", 0), "slow": stalledBroker(t, broker.Addr(), 1)} {
 		for _, cmd := range leafCommands() {
@@ -236,6 +237,14 @@ func TestUnresponsiveBrokerEndsEveryCommand(t *testing.T) {
 	all.Wait()
 }
 
+// enterExampleDir changes to a new directory with the files that the examples name.
+func enterExampleDir(t *testing.T) {
+	t.Chdir(t.TempDir())
+	if err := os.WriteFile("kafka.yaml", []byte("topics: {invoices: {}}"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
 // exampleCluster starts a broker that has the topics, groups and users that the examples name. It returns the
 // path of a password file, and the address of the HTTP listener.
 func exampleCluster(t *testing.T) (password, httpAddress string) {
@@ -264,7 +273,7 @@ func TestStructuredOutputParses(t *testing.T) {
 	dir, buckets := partitionDir(t), t.TempDir()
 	golden.UnpackIf(t, vfs.OS, buckets, golden.AivenSet, func(name string) bool { return strings.Contains(name, "zstd/") })
 	tier := "--tier file:///" + strings.TrimPrefix(filepath.ToSlash(buckets), "/") + "/zstd"
-	t.Chdir(t.TempDir())
+	enterExampleDir(t)
 	// These replace the examples that need something else than one broker without authentication.
 	instead := map[string]string{
 		"check": dir, "dump": dir, "consume": "orders --from beginning -e", "topics create": "new --if-not-exists", "profiles add": "new -b x --replace",

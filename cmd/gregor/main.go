@@ -48,6 +48,8 @@ func rootCommand() *cobra.Command {
 	return newRoot(
 		serveCommand(),
 		topicsCommand(),
+		applyCommand(),
+		exportCommand(),
 		produceCommand(),
 		consumeCommand(),
 		consoleCommand(),

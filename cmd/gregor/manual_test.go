@@ -13,7 +13,7 @@ import (
 var taskPages = []string{
 	"README.md", "docs/getting-started.md", "docs/configuration.md", "docs/environment.md", "docs/cluster.md", "docs/operations.md",
 	"docs/recovery.md", "docs/security.md", "docs/groups.md", "docs/records.md", "docs/kafka-tools.md",
-	"docs/share-groups.md", "docs/tiered-storage.md", "docs/tier-recovery.md",
+	"docs/share-groups.md", "docs/tiered-storage.md", "docs/tier-recovery.md", "docs/apply.md",
 }
 
 // TestManual runs the examples of each task page from top to bottom, so that a page cannot go stale.
@@ -21,7 +21,7 @@ var taskPages = []string{
 //   - In a console block, each line that starts with "$ " is a shell command. It must exit with status 0, or with the
 //     status that a following "$ echo $?" shows. If output is shown, the command must print it; "..." matches any text.
 //   - "gregor serve" keeps running in the background. The next other command waits until all brokers are ready.
-//   - A properties block whose first line is "# NAME.properties" is written to that file.
+//   - A block whose first line is "# NAME.properties" or "# NAME.yaml" is written to that file.
 //   - An HTML comment "<!-- test: ... -->" is a step that the page describes in prose. See manualSession.directive.
 //
 // Addresses are replaced with free loopback ports, and /var/lib/gregor with a temporary directory for each host.
@@ -111,7 +111,7 @@ type manualStep struct {
 
 var (
 	directiveLine = regexp.MustCompile(`^<!-- test: (.*) -->$`)
-	fileNameLine  = regexp.MustCompile(`^# (\S+\.properties)$`)
+	fileNameLine  = regexp.MustCompile(`^# (\S+\.(?:properties|yaml))$`)
 )
 
 // parsePage extracts the steps of a page. Code blocks may be indented, as they are in a list.

@@ -123,15 +123,29 @@ func (c *Client) ListACLs(ctx context.Context, users ...string) (list []ACL, _ e
 
 // AddACL creates an ACL. Creating one that exists is not an error.
 func (c *Client) AddACL(ctx context.Context, b acl.Binding) error {
-	req := kmsg.CreateACLsRequest{Creations: []kmsg.CreateACLsRequestCreation{{
-		ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Kind),
-		Principal: string(b.Principal), Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
-	}}}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	for i := 0; err == nil && i < len(resp.Results); i++ {
-		err = responseError(resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage)
+	return c.AddACLs(ctx, []acl.Binding{b})
+}
+
+// AddACLs creates ACLs in one request, so that none of them can take away the permission to create the others.
+func (c *Client) AddACLs(ctx context.Context, bindings []acl.Binding) (failures error) {
+	var req kmsg.CreateACLsRequest
+	for _, b := range bindings {
+		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
+			ResourceType: kmsg.ACLResourceType(b.Type), ResourceName: b.Name, ResourcePatternType: kmsg.ACLResourcePatternType(b.Kind),
+			Principal: string(b.Principal), Host: b.Host, Operation: kmsg.ACLOperation(b.Operation), PermissionType: kmsg.ACLPermissionType(b.Permission),
+		})
 	}
-	return aclError(b, err)
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err == nil && len(resp.Results) != len(bindings) {
+		err = errNoResult
+	}
+	if err != nil {
+		return aclError(bindings[0], err)
+	}
+	for i, r := range resp.Results {
+		failures = errors.Join(failures, aclError(bindings[i], responseError(r.ErrorCode, r.ErrorMessage)))
+	}
+	return failures
 }
 
 // RemoveACL deletes the ACL that equals b. It fails if there is none.

@@ -21,10 +21,23 @@ type TopicOutline struct {
 }
 
 // OutlineTopics returns the outlines of the named topics, sorted by name, from metadata that is not cached.
-func (c *Client) OutlineTopics(ctx context.Context, names ...string) (list []TopicOutline, _ error) {
+func (c *Client) OutlineTopics(ctx context.Context, names ...string) ([]TopicOutline, error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
+	list, err := c.outline(ctx, names)
+	if err == nil && len(list) == 0 {
+		err = errors.New("the Metadata response does not list the requested topics")
+	}
+	return list, err
+}
+
+// OutlineAllTopics is OutlineTopics for all topics that the user may describe, including the internal ones.
+func (c *Client) OutlineAllTopics(ctx context.Context) ([]TopicOutline, error) {
+	return c.outline(ctx, nil)
+}
+
+func (c *Client) outline(ctx context.Context, names []string) (list []TopicOutline, _ error) {
 	source, _, err := c.responsiveBroker(ctx)
 	if err != nil {
 		return nil, err
@@ -39,9 +52,6 @@ func (c *Client) OutlineTopics(ctx context.Context, names ...string) (list []Top
 		}
 		list = append(list, TopicOutline{*t.Topic, t.TopicID, len(t.Partitions), replicationFactor(&t)})
 	}
-	if len(list) == 0 {
-		return nil, errors.New("the Metadata response does not list the requested topics")
-	}
 	return list, nil
 }
 
@@ -52,6 +62,30 @@ func (c *Client) OutlineTopic(ctx context.Context, name string) (TopicOutline, e
 		return TopicOutline{}, err
 	}
 	return list[0], nil
+}
+
+// TopicOverrides returns the configs that are set on each of the named topics itself. The value of a sensitive config is nil.
+// It leaves out the throttles of reassignments, which are temporary.
+func (c *Client) TopicOverrides(ctx context.Context, names ...string) (map[string]map[string]*string, error) {
+	described, err := describeConfigs(ctx, c.kafka, topicResources(names), nil)
+	if err != nil {
+		return nil, err
+	}
+	all := make(map[string]map[string]*string, len(described))
+	for r, entries := range described {
+		all[r.Name] = map[string]*string{}
+		for _, entry := range entries {
+			if entry.Source == kmsg.ConfigSourceDynamicTopicConfig && !IsReplicaThrottle(entry.Name) {
+				all[r.Name][entry.Name] = entry.Value
+			}
+		}
+	}
+	return all, nil
+}
+
+// IsReplicaThrottle reports whether a topic config lists the replicas that a reassignment throttles.
+func IsReplicaThrottle(key string) bool {
+	return key == leaderReplicasKey || key == followerReplicasKey
 }
 
 // ForgetTopic drops the metadata that the client has cached for a topic. A long-lived client calls it after it has
