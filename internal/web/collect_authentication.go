@@ -23,7 +23,7 @@ var (
 	sessionsExpired = counter("kafka_server_socket_server_metrics_expired_connections_killed_count",
 		"Connections closed because their SASL session had expired.", "listener")
 	certificateLeft = gauge("gregor_certificate_expiry_seconds",
-		"Time until the earliest expiry in the listener's TLS certificate chain; negative once a certificate has expired.", "listener")
+		"Time until the earliest expiry in the listener's TLS certificate chain, or of the CA with which it verifies its peers; negative once a certificate has expired.", "listener")
 )
 
 // A SecureListener is a listener that uses TLS or SASL.

@@ -308,7 +308,7 @@ func (ch *Channel) reload(c config.Channel, caughtUp bool) {
 func (ch *Channel) warnOfExpiry() {
 	if end := ch.expiry(); !end.IsZero() && time.Until(end) < expiryNotice && time.Since(ch.warned) > 24*time.Hour {
 		ch.warned = time.Now()
-		ch.logger.Warn("the TLS certificate expires soon or has expired; clients reject an expired certificate", "expires", end, "remedy", "replace the key store; no restart is needed")
+		ch.logger.Warn("the TLS certificate expires soon or has expired; clients reject an expired certificate", "expires", end, "remedy", "replace the key store, or the CA in the trust store if that is what expires; no restart is needed")
 	}
 }
 

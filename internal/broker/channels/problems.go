@@ -8,8 +8,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/problem"
 )
 
-// Problems describes the listeners that do not use their configured stores or credentials, and those whose certificate has
-// expired. It never waits for a reload.
+// Problems describes the listeners that do not use their configured stores or credentials, and those whose certificates
+// are not valid now. It never waits for a reload.
 func (cs *Set) Problems() (list []problem.Problem) {
 	for _, ch := range cs.list {
 		if err := ch.tlsFailure.Load(); err != nil {
@@ -17,10 +17,7 @@ func (cs *Set) Problems() (list []problem.Problem) {
 			list = append(list, problem.New(cause, "correct the keystore and truststore before this node restarts, "+
 				"because it would then fail to start or to connect to the other nodes; see docs/security.md"))
 		}
-		if end := ch.expiry(); !end.IsZero() && time.Now().After(end) {
-			cause := fmt.Sprintf("the TLS certificate of listener %s expired at %s, so clients reject it", ch.Name, end.UTC().Format(time.RFC3339))
-			list = append(list, problem.New(cause, "replace the keystore; no restart is needed"))
-		}
+		list = append(list, ch.validityProblems(time.Now())...)
 		if err := ch.saslFailure.Load(); err != nil {
 			cause := fmt.Sprintf("listener %s keeps its previous SASL configuration, because the new one cannot be applied: %s", ch.Name, human.ErrorLine(*err))
 			list = append(list, problem.New(cause, "correct the configuration before this node restarts"))
@@ -29,10 +26,37 @@ func (cs *Set) Problems() (list []problem.Problem) {
 	return list
 }
 
-// expiry returns when the certificate in use expires, or the zero time if the channel has none.
-func (ch *Channel) expiry() time.Time {
-	if now := ch.TLS.Load(); now != nil {
-		return now.NotAfter()
+func (ch *Channel) validityProblems(now time.Time) (list []problem.Problem) {
+	stores := ch.TLS.Load()
+	if stores == nil {
+		return nil
 	}
-	return time.Time{}
+	at := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+	if end := stores.NotAfter(); !end.IsZero() && now.After(end) {
+		cause := fmt.Sprintf("the TLS certificate of listener %s expired at %s, so clients reject it", ch.Name, at(end))
+		list = append(list, problem.New(cause, "replace the keystore; no restart is needed"))
+	}
+	if start := stores.NotBefore(); now.Before(start) {
+		cause := fmt.Sprintf("the TLS certificate of listener %s is not valid before %s, so clients reject it", ch.Name, at(start))
+		list = append(list, problem.New(cause, "check this node's clock, or put the previous keystore back; no restart is needed"))
+	}
+	if ca := stores.LastCA(); ca != nil && now.After(ca.NotAfter) {
+		cause := fmt.Sprintf("the CA %q in the truststore of listener %s expired at %s, so this node rejects the certificates that it has signed",
+			ca.Subject, ch.Name, at(ca.NotAfter))
+		list = append(list, problem.New(cause, "add a valid CA to the truststore, and replace those certificates; no restart is needed"))
+	}
+	return list
+}
+
+// expiry returns when the certificate in use or the CA of its peers expires, or the zero time if the channel has neither.
+func (ch *Channel) expiry() time.Time {
+	stores := ch.TLS.Load()
+	if stores == nil {
+		return time.Time{}
+	}
+	end := stores.NotAfter()
+	if ca := stores.LastCA(); ca != nil && (end.IsZero() || ca.NotAfter.Before(end)) {
+		return ca.NotAfter
+	}
+	return end
 }

@@ -1,10 +1,12 @@
 package tlsconf
 
 import (
+	"bytes"
 	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -28,11 +30,14 @@ type Context struct {
 	keys, trust source
 
 	server    *tls.Config
+	chains    []*x509.Certificate // of the keystore
 	trusted   []*x509.Certificate
 	skipped   []string // see store
 	checkHost bool
 	rules     rules
+	notBefore time.Time
 	notAfter  time.Time
+	lastCA    *x509.Certificate // see LastCA
 	warnings  []string
 }
 
@@ -65,6 +70,7 @@ func (c *Context) build() error {
 		}
 	}
 	c.setClientAuth()
+	c.setLastCA()
 	if c.options.InterBroker && !c.options.Unchecked && c.keys.isSet() {
 		if err := checkHandshake(c, c); err != nil {
 			return fmt.Errorf("%s: brokers with these settings could not connect to each other over TLS: %w", c.keys.name, err)
@@ -91,8 +97,11 @@ func (c *Context) setKeys() error {
 			if c.notAfter.IsZero() || cert.NotAfter.Before(c.notAfter) {
 				c.notAfter = cert.NotAfter
 			}
+			if cert.NotBefore.After(c.notBefore) {
+				c.notBefore = cert.NotBefore
+			}
 		}
-		c.server.Certificates = append(c.server.Certificates, pair)
+		c.server.Certificates, c.chains = append(c.server.Certificates, pair), append(c.chains, e.chain...)
 	}
 	if len(s.entries) > 1 {
 		c.warn("%s has %d keys: each connection uses the first one that the peer supports", c.keys.name, len(s.entries))
@@ -113,6 +122,22 @@ func (c *Context) setTrust() error {
 	return err
 }
 
+// setLastCA assumes that the peers have certificates from the same CA as the keystore, if the truststore has that CA.
+func (c *Context) setLastCA() {
+	if c.server.ClientAuth == tls.NoClientCert && !c.options.InterBroker && !c.options.ClientOnly {
+		return
+	}
+	issuers := slices.DeleteFunc(slices.Clone(c.trusted), func(ca *x509.Certificate) bool {
+		return !slices.ContainsFunc(c.chains, func(cert *x509.Certificate) bool { return bytes.Equal(cert.RawIssuer, ca.RawSubject) })
+	})
+	if len(issuers) == 0 {
+		issuers = c.trusted
+	}
+	if len(issuers) > 0 {
+		c.lastCA = slices.MaxFunc(issuers, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	}
+}
+
 func pool(certs []*x509.Certificate) *x509.CertPool {
 	p := x509.NewCertPool()
 	for _, cert := range certs {
@@ -130,6 +155,13 @@ func (c *Context) Warnings() []string { return c.warnings }
 
 // NotAfter returns the earliest expiry in the keystore's certificate chains, or the zero time if there is no keystore.
 func (c *Context) NotAfter() time.Time { return c.notAfter }
+
+// NotBefore returns the time from which all certificates of the keystore's chains are valid.
+func (c *Context) NotBefore() time.Time { return c.notBefore }
+
+// LastCA returns the CA of the truststore after whose expiry this node rejects its peers: the one that expires last among
+// the issuers of the keystore, or else among all. It returns nil if the node verifies no peers against a truststore.
+func (c *Context) LastCA() *x509.Certificate { return c.lastCA }
 
 // Server returns the configuration for accepted connections. It is shared and holds the session ticket keys, so the
 // caller must not modify it.

@@ -213,6 +213,21 @@ func TestReloadAfterExpiry(t *testing.T) {
 	})
 }
 
+func TestLastCA(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		old := must(certs.NewCA("old"))
+		time.Sleep(time.Hour)
+		newer, alien := must(certs.NewCA("newer")), must(certs.NewCA("alien"))
+		const verifies = "ssl.client.auth=required"
+		contains(t, mustServer(keys(old, "b"), trust(old, newer), verifies).LastCA().Subject, "old")
+		contains(t, mustServer(keys(newer, "b"), trust(old, newer), verifies).LastCA().Subject, "newer")
+		contains(t, mustServer(keys(alien, "b"), trust(old, newer), verifies).LastCA().Subject, "newer")
+		if ca := mustServer(keys(old, "b"), trust(old)).LastCA(); ca != nil {
+			t.Errorf("a listener that verifies no peers depends on %v", ca.Subject)
+		}
+	})
+}
+
 func TestReloadOfFileEndsResumption(t *testing.T) {
 	ca, alien := twoCAs()
 	file := slices.Concat(ca.CertPEM(), alien.CertPEM())
