@@ -128,7 +128,10 @@ func (e *evaluation) compareNumbers(a, b value) int {
 
 // calculate applies an arithmetic operator. The result is exact, and never overflows.
 func (e *evaluation) calculate(operator string, a, b value) value {
-	a, b = e.inOneUnit(e.numberOf(e.textAsTime(a, b)), e.numberOf(e.textAsTime(b, a)))
+	a, b = e.textAsTime(a, b), e.textAsTime(b, a)
+	e.checkOperand(operator, a, b)
+	e.checkOperand(operator, b, a)
+	a, b = e.inOneUnit(e.numberOf(a), e.numberOf(b))
 	result := e.arithmetic(operator, a, b)
 	result.time, result.unit = timeOfResult(operator, a, b)
 	return result

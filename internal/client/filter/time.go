@@ -91,14 +91,27 @@ func (e *evaluation) checkTimes(instant, field value) {
 	if field.unit != 0 {
 		e.failf("cannot compare %v with %v", instant, field)
 	}
+	e.checkUnit(field, instant.unit, "compared", "")
+}
+
+// checkOperand is checkTimes for a field without a unit that is added to a time or subtracted from one, or the reverse.
+func (e *evaluation) checkOperand(operator string, t, field value) {
+	mayBeInstant := operator == "-" || operator == "+" && !t.isInstant()
+	if mayBeInstant && t.unit != 0 && field.unit == 0 && field.kind == number && field.isField() {
+		e.checkUnit(field, t.unit, "combined", `, or by duration("1ms") if it is a duration in milliseconds`)
+	}
+}
+
+// checkUnit fails if a number that counts in a unit would be a time between 2001 and 2096 in another one.
+func (e *evaluation) checkUnit(n value, counted time.Duration, verb, alternative string) {
 	for unit := time.Second; unit > 0; unit /= 1000 {
 		perSecond := int64(time.Second / unit)
-		if unit != instant.unit && e.compareNumbers(field, integerValue(1e9*perSecond)) >= 0 && e.compareNumbers(field, integerValue(4e9*perSecond)) < 0 {
-			conversion := fmt.Sprint("multiply it by ", int64(unit/instant.unit))
-			if unit < instant.unit {
-				conversion = fmt.Sprint("divide it by ", int64(instant.unit/unit))
+		if unit != counted && e.compareNumbers(n, integerValue(1e9*perSecond)) >= 0 && e.compareNumbers(n, integerValue(4e9*perSecond)) < 0 {
+			conversion := fmt.Sprint("multiply it by ", int64(unit/counted), alternative)
+			if unit < counted {
+				conversion = fmt.Sprint("divide it by ", int64(counted/unit))
 			}
-			e.failf("%.40s is compared with a time in %s, but looks like %s; %s", e.textOf(field), unitName(instant.unit), unitName(unit), conversion)
+			e.failf("%.40s is %s with a time in %s, but looks like %s; %s", e.textOf(n), verb, unitName(counted), unitName(unit), conversion)
 		}
 	}
 }

@@ -56,6 +56,10 @@ func TestAvroValuesKeepTheirTypes(t *testing.T) {
 	wantOutcomes(t, d, r, "false", `value.created > date("2026-01-01")`, `value.born < "1990-01-01"`, `value.event["@type"] == "In"`, `value.raw == "12"`)
 	wantOutcomes(t, d, r, "cannot compare", `value.raw > 0`, `value.raw == 1234`, `value.state == 1`, `value.created > "soon"`, `value.alarm < timestamp`)
 	wantOutcomes(t, d, r, "looks like seconds; multiply it by 1000", `value.seconds > date("2020-01-01")`, `now() > value.seconds`, `timestamp < 1767225600`)
+	wantOutcomes(t, d, r, "looks like seconds; multiply it by 1000", `timestamp - value.seconds < duration("2h")`, `value.seconds - timestamp < 0`,
+		`value.seconds + duration("1h") > now()`, `duration("1h") + value.seconds > now()`, `value.seconds - duration("1h") > timestamp`)
+	wantOutcomes(t, d, r, "true", `timestamp - value.seconds * 1000 < duration("2h")`, `timestamp - 2592000000 < value.created`,
+		`timestamp + value.seconds > timestamp`, `timestamp - value.seconds * duration("1ms") < timestamp`)
 	wantOutcomes(t, d, r, "a time in days, but looks like seconds; divide it by 86400", `value.seconds > value.born`)
 	wantOutcomes(t, nil, r, "of binary data; choose its format", `value.state == "FAILED"`, `value.state != "FAILED"`, `value?.state == nil`)
 }
