@@ -5,9 +5,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"os"
+	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -254,7 +258,11 @@ func yamlEncoder(appendJSON records.Encoder) records.Encoder {
 }
 
 // consume prints records to standard output, and progress, waits and corrupt ranges to standard error.
-func consume(cmd *cobra.Command, o records.ConsumeOptions, encode records.Encoder, decoding *decodingFlags) error {
+func consume(cmd *cobra.Command, o records.ConsumeOptions, encode records.Encoder, decoding *decodingFlags) (err error) {
+	if o.Group != "" {
+		resume := postponeBrokenPipe(cmd.OutOrStdout())
+		defer func() { resume(err) }()
+	}
 	status := startStreamStatus(cmd, "consumed", cmd.OutOrStdout())
 	defer status.Stop()
 	o.Notify, decoding.notify = status.notice, status.notice
@@ -266,4 +274,17 @@ func consume(cmd *cobra.Command, o records.ConsumeOptions, encode records.Encode
 		}
 		return w.Write(list)
 	})
+}
+
+// postponeBrokenPipe keeps SIGPIPE from ending the process, so that a consumer can leave its group. If the consumer's
+// result shows that out is a broken pipe, resume causes the signal again.
+func postponeBrokenPipe(out io.Writer) (resume func(result error)) {
+	brokenPipes := make(chan os.Signal, 1)
+	signal.Notify(brokenPipes, syscall.SIGPIPE)
+	return func(result error) {
+		signal.Stop(brokenPipes)
+		if len(brokenPipes) > 0 && errors.Is(result, syscall.EPIPE) {
+			fmt.Fprintln(out)
+		}
+	}
 }

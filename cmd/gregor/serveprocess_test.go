@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
@@ -116,4 +117,18 @@ func TestEphemeralDefaultsYieldToTheConfiguration(t *testing.T) {
 	}
 	f("", "127.0.0.1:0", "0")
 	f(file, "", "5")
+}
+
+func TestConsumerLeavesItsGroupAfterBrokenPipe(t *testing.T) {
+	if runtime.GOOS == "windows" {
+		t.Skip("Windows has no SIGPIPE")
+	}
+	t.Setenv("GREGOR_BROKER", gregortest.NewBroker(t, gregortest.Set("offsets.topic.num.partitions=1")).Addr())
+	mustRun(t, "", "topics create t")
+	mustRun(t, strings.Repeat(strings.Repeat("x", 999)+"\n", 1000), "produce t")
+	out, err := exec.CommandContext(t.Context(), "sh", "-c", `{ gregor consume t --group g --to-end; echo "$?" >&2; } | head -1 >/dev/null`).CombinedOutput()
+	if err != nil || !strings.HasSuffix(string(out), "141\n") {
+		t.Errorf("got %q, %v; want the exit code of SIGPIPE", out, err)
+	}
+	mustRun(t, "", "groups reset g t --to beginning --execute") // fails while the group has a member
 }
