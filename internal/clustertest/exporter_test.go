@@ -281,5 +281,6 @@ func TestExporterCountsMembersOfBothProtocols(t *testing.T) {
 			{consumergroup="classic"} 1
 			{consumergroup="g"} 2`)
 		c.wantSeries(c.IDs(), "kafka_consumergroup_lag", lagOfAll)
+		c.wantSeries(c.IDs(), "gregor_group_without_offsets", `{group="classic"} 1`)
 	})
 }

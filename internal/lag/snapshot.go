@@ -76,7 +76,7 @@ func (t *Topic) hasUncommitted() bool {
 // partitions are missing from the sum, including those without a committed offset. Unless s is Current, the sum can include
 // groups that another broker also counts.
 func (s *Snapshot) Total() (records int64, partial bool) {
-	partial = s.incomplete || len(s.Unknown) > 0 || slices.ContainsFunc(s.Groups, consumesWithoutOffsets)
+	partial = s.incomplete || len(s.Unknown) > 0 || slices.ContainsFunc(s.Groups, ConsumesWithoutOffsets)
 	for _, t := range s.Topics {
 		partial = partial || len(t.Offsets) < len(t.Topic.ends) && t.Topic.hasUncommitted()
 		for _, o := range t.Offsets {
@@ -88,9 +88,9 @@ func (s *Snapshot) Total() (records int64, partial bool) {
 	return records, partial
 }
 
-// consumesWithoutOffsets reports whether a group has consumers, but no offset yet. The members of other classic groups,
+// ConsumesWithoutOffsets reports whether a group has consumers, but no offset yet. The members of other classic groups,
 // such as the workers of Kafka Connect, never commit.
-func consumesWithoutOffsets(d group.Detail) bool {
+func ConsumesWithoutOffsets(d group.Detail) bool {
 	return d.Members > 0 && len(d.Topics) == 0 && (d.Type != "classic" || d.ProtocolType == "consumer")
 }
 

@@ -25,6 +25,9 @@ var (
 	groupPastEnd = gauge("gregor_group_partitions_past_log_end",
 		"Partitions of a topic in which a group's offset is past the leader's high watermark, usually after log truncation. Absent if there are none.", "group", "topic")
 
+	groupWithoutOffsets = gauge("gregor_group_without_offsets",
+		"1 for a group that has consumers but no committed offset, so that its lag is unknown. Absent for other groups."+ifCurrent, "group")
+
 	groupsLeftOut = gauge("gregor_groups_without_series",
 		"Groups that have no per-group series, because their ID is longer than 255 bytes or not UTF-8, or because the broker coordinates more than 100,000 groups or 2,000,000 offsets.")
 	offsetsLeftOut = gauge("gregor_group_offsets_without_series",
@@ -136,6 +139,12 @@ func writeGroups(w *metrics.Writer, s *lag.Snapshot, shown shownOffsets) {
 	w.Begin(groupSize)
 	for _, d := range s.Groups {
 		w.Int(int64(d.Members), d.Group, d.Type, d.State)
+	}
+	w.Begin(groupWithoutOffsets)
+	for _, d := range s.Groups {
+		if lag.ConsumesWithoutOffsets(d) {
+			w.Int(1, d.Group)
+		}
 	}
 	w.Begin(groupRebalances)
 	for _, d := range s.Groups {
