@@ -189,7 +189,10 @@ func explainInCluster(c *call) error {
 	case !unknown:
 		return err
 	}
-	if groupErr := explainGroupInCluster(c); groupErr != nil {
+	switch groupErr := explainGroupInCluster(c); {
+	case admin.CoordinatorUnavailable(groupErr):
+		return incompleteError{fmt.Errorf("no topic is named %q, and it is unknown whether a group has that name: %w", c.args[0], groupErr)}
+	case groupErr != nil:
 		return fmt.Errorf("%w, and %w", err, groupErr)
 	}
 	return nil

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,6 +14,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
+
+// ErrNotReported matches the error of Explainer.ExplainGroup if the group may exist on a broker that has not responded.
+var ErrNotReported = errors.New("has not reported")
 
 // An Explainer returns the reports of `gregor explain`, encoded for their tagged fields.
 type Explainer interface {
@@ -70,7 +74,10 @@ func (s *Server) explainGroup(ctx context.Context, r *Request, id string) ([]byt
 		return nil, errcode.New(kerr.GroupAuthorizationFailed, "explaining a group needs the permission Describe on it")
 	}
 	report, err := s.Explainer.ExplainGroup(ctx, id, func(name string) bool { return s.authorizeSilently(r, acl.Describe, acl.Topic, name) })
-	if err != nil {
+	switch {
+	case errors.Is(err, ErrNotReported):
+		return nil, errcode.New(kerr.CoordinatorNotAvailable, err.Error())
+	case err != nil:
 		return nil, errcode.New(kerr.GroupIDNotFound, err.Error())
 	}
 	return report, nil

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 )
@@ -63,6 +64,16 @@ func TestStatusWithoutQuorum(t *testing.T) {
 				o, err := client.Overview(c.Context())
 				c.Must(err)
 				c.want("the counts are unconfirmed", o.Unconfirmed, true)
+				described, err := client.DescribeCluster(c.Context())
+				c.Must(err)
+				c.want("the description marks them", strings.Count(render.Cluster(described), "unknown, last"), 6)
+				began = time.Now()
+				if _, err := client.FindHangingTransactions(c.Context(), func(string) {}); err == nil || time.Since(began) > 5*time.Second {
+					t.Errorf("the search for hanging transactions: got %v after %v", err, time.Since(began))
+				}
+				if err := client.ExplainGroup(c.Context(), "g", new(any)); admin.NotFound(err) {
+					t.Errorf("a group's coordinator may be unavailable, but: %v", err)
+				}
 
 				var recovering sync.WaitGroup
 				recovering.Go(func() { recover(c.Node(2)) })

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -91,8 +92,8 @@ func mergeViews(id string, views []rpc.BrokerView) (*ClusterGroupReport, error) 
 	case shares.Missing == nil || slices.ContainsFunc(views, func(v rpc.BrokerView) bool { return v.Coordinator }):
 		return nil, statusErrorf(http.StatusNotFound, "group %q does not exist", id)
 	default:
-		return nil, statusErrorf(http.StatusNotFound, "this broker is not the coordinator of group %q, and broker %d has not reported: %s",
-			id, shares.Missing[0].Broker, shares.Missing[0].Error)
+		return nil, statusErrorf(http.StatusNotFound, "this broker is not the coordinator of group %q, and broker %d %w: %s",
+			id, shares.Missing[0].Broker, api.ErrNotReported, shares.Missing[0].Error)
 	}
 	return r, nil
 }

@@ -123,7 +123,15 @@ type Cluster struct {
 	Nodes      []Node    `json:"nodes"` // sorted by ID
 	Problems   []Problem `json:"problems,omitempty"`
 
-	Repair *selfrepair.Status `json:"repair,omitempty"` // nil unless self-repair is on
+	Unconfirmed bool               `json:"unconfirmed,omitempty"` // the counts of in-sync replicas and leaders may be outdated
+	Repair      *selfrepair.Status `json:"repair,omitempty"`      // nil unless self-repair is on
+}
+
+// leaveUnconfirmed reports whether problems mean that the leaders and ISRs in the metadata may be outdated.
+func leaveUnconfirmed(problems []Problem) bool {
+	return slices.ContainsFunc(problems, func(p Problem) bool {
+		return p.Kind == NoController || p.Kind == Unresponsive || p.Kind == DetachedNode
+	})
 }
 
 // DescribeCluster returns the nodes of the cluster, the problems that Health would report, and the status of self-repair.
@@ -133,6 +141,7 @@ func (c *Client) DescribeCluster(ctx context.Context) (*Cluster, error) {
 		return nil, err
 	}
 	d, nodes := &Cluster{ID: s.id, Partitions: len(s.partitions), Problems: s.problems(), Repair: s.repair}, s.nodes()
+	d.Unconfirmed = leaveUnconfirmed(d.Problems)
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		d.Nodes = append(d.Nodes, *nodes[id])
 	}

@@ -107,16 +107,28 @@ func (c *Client) AvoidHanging(ctx context.Context, groups ...string) (_ *Client,
 		release()
 		return c, func() {}, nil
 	}
-	ctx, cancel := view.step(ctx, surveyTimeout)
-	defer cancel()
-	for _, id := range groups {
-		if _, err := view.reachableCoordinator(ctx, id); errors.As(err, new(unreachableError)) {
-			release()
-			return nil, nil, err
-		}
-		_, _ = view.group(ctx, id) // makes franz-go remember the coordinator; the change reports any failure
+	if err := view.FindCoordinators(ctx, groups...); err != nil {
+		release()
+		return nil, nil, err
 	}
 	return view, release, nil
+}
+
+// FindCoordinators prepares a Client from ForChange for a change to groups. It fails if one of their coordinators is
+// unreachable. During an outage, franz-go would otherwise ask a single broker for a coordinator, which may be down.
+func (c *Client) FindCoordinators(ctx context.Context, groups ...string) error {
+	if !c.outage.exists() && !c.outage.hanging {
+		return nil
+	}
+	ctx, cancel := c.step(ctx, surveyTimeout)
+	defer cancel()
+	for _, id := range groups {
+		if _, err := c.reachableCoordinator(ctx, id); errors.As(err, new(unreachableError)) {
+			return err
+		}
+		_, _ = c.group(ctx, id) // makes franz-go remember the coordinator; the change reports any failure
+	}
+	return nil
 }
 
 // describeError converts the error of a request that describes one type of group. It returns ErrNoGroup if the group cannot

@@ -51,6 +51,26 @@ func Unanswered(err error) bool {
 		isAny(err, context.DeadlineExceeded, context.Canceled, kerr.RequestTimedOut, io.ErrUnexpectedEOF)
 }
 
+// CoordinatorUnavailable reports whether an error means that a group's coordinator could not be asked.
+func CoordinatorUnavailable(err error) bool { return errors.Is(err, kerr.CoordinatorNotAvailable) }
+
+// WithUnknownOutcome adds a warning to the error of a change, unless the error shows that the cluster has rejected it.
+func WithUnknownOutcome(err error) error {
+	if !Denied(err) && !NotFound(err) && (Unanswered(err) || kgo.IsRetryableBrokerErr(err) || kerr.IsRetriable(err)) {
+		return unknownOutcomeError{err}
+	}
+	return err
+}
+
+type unknownOutcomeError struct{ error }
+
+func (e unknownOutcomeError) Unwrap() error { return e.error }
+
+func (e unknownOutcomeError) Error() string {
+	return "the cluster has not confirmed the change. It may have been made, or may still be made when the cluster recovers, " +
+		"so check before you repeat it (" + contactFailure(e.error) + ")"
+}
+
 // contactFailure describes a failed request to one broker of a cluster that has accepted the client. franz-go blames the TLS
 // or SASL settings if a new connection closes, which also happens when the broker stops.
 func contactFailure(err error) string {

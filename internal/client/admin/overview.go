@@ -88,9 +88,7 @@ func (o *Overview) summarize(s *clusterState) {
 	if s.quorumErr == nil {
 		o.Quorum = quorumOf(s.quorum)
 	}
-	o.Unconfirmed = slices.ContainsFunc(o.Problems, func(p Problem) bool {
-		return p.Kind == NoController || p.Kind == Unresponsive || p.Kind == DetachedNode
-	})
+	o.Unconfirmed = leaveUnconfirmed(o.Problems)
 	nodes := s.nodes()
 	for _, id := range slices.Sorted(maps.Keys(nodes)) {
 		o.Nodes = append(o.Nodes, *nodes[id])

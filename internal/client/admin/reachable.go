@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"time"
@@ -96,6 +97,39 @@ func (c *Client) reachable(ctx context.Context) (_ *Client, release func(), _ er
 // must call release.
 func (c *Client) ForQueries(ctx context.Context) (_ *Client, release func(), _ error) {
 	return c.reachable(ctx)
+}
+
+// ForChange returns a Client with new connections, for planning and making one change. It does not wait for brokers that
+// hang, and has none of the coordinators that a long-lived Client has cached. The caller must call release.
+func (c *Client) ForChange(ctx context.Context) (_ *Client, release func(), _ error) {
+	view, release, err := c.reachable(ctx)
+	if err != nil || view.kafka != c.kafka {
+		return view, release, err
+	}
+	if view.kafka, err = c.newKafkaClient(ctx); err != nil {
+		return nil, nil, err
+	}
+	return view, view.Close, nil
+}
+
+// outagePlanTimeout limits Plan during an outage. Without a quorum, a broker holds a request for the controller for a minute.
+const outagePlanTimeout = 3 * time.Second
+
+// Plan calls a function that validates a change with a Client from ForChange. If brokers are unreachable, it limits the
+// time, and names them in the error.
+func (c *Client) Plan(ctx context.Context, plan func(context.Context) error) error {
+	if len(c.outage.brokers) == 0 {
+		return plan(ctx)
+	}
+	ctx, cancel := context.WithTimeout(ctx, outagePlanTimeout)
+	defer cancel()
+	err := plan(ctx)
+	if err == nil || Denied(err) || !Unanswered(err) && ctx.Err() == nil {
+		return err
+	}
+	ids := slices.Sorted(maps.Keys(c.outage.brokers))
+	return fmt.Errorf("the change cannot be checked, so nothing was changed. The brokers %v are unavailable, and the cluster may have no "+
+		"active controller: %w", ids, c.outage.brokers[ids[0]])
 }
 
 // contacts returns the online brokers and the bootstrap servers.

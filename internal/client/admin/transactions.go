@@ -151,6 +151,11 @@ func (c *Client) confirmUnknownIDs(ctx context.Context, list []HangingTransactio
 
 // FindHangingTransactions searches all partitions for hanging transactions. It calls warn if the search may be incomplete.
 func (c *Client) FindHangingTransactions(ctx context.Context, warn func(string)) ([]HangingTransaction, error) {
+	c, release, err := c.reachable(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	m, err := topicMetadata(ctx, c.kafka)
 	if err != nil {
 		return nil, err

@@ -22,6 +22,9 @@ func planDeleteGroup(r *request, _ changeInput, _ any) (*changePlan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := r.client.FindCoordinators(r.ctx, id); err != nil {
+		return nil, err
+	}
 	g, _, err := r.client.InspectGroup(r.ctx, id) // what may be incomplete is the lag
 	if err != nil {
 		return nil, err

@@ -107,6 +107,9 @@ func planResetOffsets(r *request, in changeInput, earlier any) (*changePlan, err
 	if pinned, ok := earlier.(kadm.Offsets); ok {
 		o.To, o.Offsets = nil, pinned
 	}
+	if err := r.client.FindCoordinators(r.ctx, id); err != nil {
+		return nil, err
+	}
 	validated, err := r.client.PlanReset(r.ctx, id, o)
 	if errors.As(err, new(*admin.ImplausibleError)) {
 		err = blameField("value", err)

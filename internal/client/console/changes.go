@@ -147,11 +147,31 @@ func (a *changeAction) post(r *request) (*page, error) {
 	return a.formPage(r, changeInputOf(r), errorf(http.StatusConflict, "the preview has expired, so this request changed nothing: preview the change again"))
 }
 
+// prepare plans a change with a client of its own. The plan can be applied until the caller calls release.
+func (a *changeAction) prepare(r *request, in changeInput, earlier any) (plan *changePlan, release func(), err error) {
+	planning := *r
+	if planning.client, release, err = r.client.ForChange(r.ctx); err != nil {
+		return nil, nil, err
+	}
+	err = planning.client.Plan(r.ctx, func(ctx context.Context) (err error) {
+		planning.ctx = ctx
+		plan, err = a.plan(&planning, in, earlier)
+		planning.ctx = r.ctx
+		return err
+	})
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	return plan, release, nil
+}
+
 func (a *changeAction) preview(r *request, in changeInput, stale bool) (*page, error) {
-	plan, err := a.plan(r, in, nil)
+	plan, release, err := a.prepare(r, in, nil)
 	if err != nil {
 		return nil, err
 	}
+	release()
 	digest := stateOf[storedPreviews](r.session).add(r.urlWith(), in, plan)
 	p := a.reportPage(r, changeReport{changePlan: plan, Digest: digest, Stale: stale})
 	if stale {
@@ -173,11 +193,12 @@ func (a *changeAction) confirm(r *request, stored *storedPreview) (*page, error)
 	if repeated {
 		a.audit(r, stored.attempt.plan, auditRepeated, nil)
 	} else {
-		plan, err := a.plan(r, stored.input, stored.pinned)
+		plan, release, err := a.prepare(r, stored.input, stored.pinned)
 		if err != nil {
 			a.audit(r, stored.summary, auditOutcome(err), err)
 			return a.formPage(r, stored.input, err)
 		}
+		defer release()
 		if plan.digest(stored.nonce) != stored.digest {
 			a.audit(r, stored.summary, auditStale, nil)
 			p, err := a.preview(r, stored.input, true)
@@ -188,7 +209,7 @@ func (a *changeAction) confirm(r *request, stored *storedPreview) (*page, error)
 		}
 		result, err := plan.apply(ctx)
 		r.session.forget() // also after an error, because a part of the change may have been made
-		stored.attempt = &changeAttempt{&changePlan{Resource: plan.Resource, Changes: plan.Changes}, result, err}
+		stored.attempt = &changeAttempt{&changePlan{Resource: plan.Resource, Changes: plan.Changes}, result, admin.WithUnknownOutcome(err)}
 		a.audit(r, plan, auditOutcome(err), err, "result", auditText(result.Message))
 	}
 	if err := stored.attempt.err; err != nil {

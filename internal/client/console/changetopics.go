@@ -87,7 +87,7 @@ func planCreateTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 	}
 	plan.apply = func(ctx context.Context) (changeResult, error) {
 		_, err := r.client.CreateTopics(ctx, o, name) // waits until all brokers know the topic
-		r.client.ForgetTopic(name)
+		r.session.client.ForgetTopic(name)
 		return topicResult("Created topic %s.", name), err
 	}
 	return plan, nil
@@ -157,7 +157,7 @@ func planAlterTopic(r *request, in changeInput, _ any) (*changePlan, error) {
 	}
 	plan.apply = func(ctx context.Context) (changeResult, error) {
 		done, err := r.client.AlterTopics(ctx, validated, admin.ReassignOptions{})
-		r.client.ForgetTopic(t.Name)
+		r.session.client.ForgetTopic(t.Name)
 		if err != nil && done != nil {
 			err = fmt.Errorf("the partitions were added, but the configs were not changed: %w", err)
 		}
@@ -212,7 +212,7 @@ func planDeleteTopic(r *request, in changeInput, earlier any) (*changePlan, erro
 		Command: r.changeCommand("gregor topics delete", []string{t.Name}), identity: t.ID, pinned: true,
 		apply: func(ctx context.Context) (changeResult, error) {
 			err := r.client.DeleteOutlinedTopic(ctx, t)
-			r.client.ForgetTopic(t.Name)
+			r.session.client.ForgetTopic(t.Name)
 			return changeResult{"Deleted topic " + t.Name + ".", "topics", "Open the topics"}, err
 		},
 	}

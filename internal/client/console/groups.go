@@ -28,7 +28,7 @@ func (g *groupRow) ID() string { return g.Group.Group }
 func (g *groupRow) Lags() groupLag {
 	if g.Totals == nil {
 		return groupLag{Records: admin.Unknown, Seconds: admin.Unknown, Partial: true, SecondsPartial: true,
-			Omitted: []string{"any partition, because of " + g.Incomplete}, rank: math.MaxInt64}
+			Omitted: []string{"any partition (" + g.Incomplete + ")"}, rank: math.MaxInt64}
 	}
 	return groupLagOf(g.Totals, g.Type)
 }

@@ -38,8 +38,10 @@ type topicView struct {
 	Partitions  *list[topicPartition]
 	Groups      *list[topicReader]
 	GroupsTaken time.Time // zero if the groups are unknown
-	LargestSize int64
-	Unhealthy   int
+
+	GroupsIncomplete bool
+	LargestSize      int64
+	Unhealthy        int
 }
 
 // A topicPartition is a row in the list of a topic's partitions.
@@ -93,7 +95,7 @@ func topicPage(r *request) (*page, error) {
 	if d.Offsets < 0 {
 		p.Notes = append(p.Notes, "Some offsets are unknown, because a partition is offline or its leader did not respond.")
 	}
-	v.GroupsTaken = d.loadGroups(r, p)
+	v.GroupsTaken, v.GroupsIncomplete = d.loadGroups(r, p)
 	if v.Partitions, err = topicPartitionListing().apply(r, rows); err != nil {
 		return nil, err
 	}
@@ -118,7 +120,7 @@ func topicSum(a, b int64) int64 {
 }
 
 // loadGroups sets Groups from the session's snapshot, and returns the time of the snapshot. A failure becomes a note.
-func (d *topicData) loadGroups(r *request, p *page) time.Time {
+func (d *topicData) loadGroups(r *request, p *page) (taken time.Time, incomplete bool) {
 	ctx, cancel := context.WithTimeout(r.ctx, topicGroupsTimeout)
 	defer cancel()
 	s, err := snapshotOf(ctx, r.session, p, surveyGroups)
@@ -127,7 +129,7 @@ func (d *topicData) loadGroups(r *request, p *page) time.Time {
 			err = errors.New("they are still loading")
 		}
 		p.note("The groups are missing", err)
-		return time.Time{}
+		return time.Time{}, true
 	}
 	p.note("The groups are incomplete", s.value.incomplete)
 	for i := range s.value.rows {
@@ -136,7 +138,7 @@ func (d *topicData) loadGroups(r *request, p *page) time.Time {
 			d.Groups = append(d.Groups, topicReader{g.ID(), g.Type, g.State, g.Topics[n].GroupTotals})
 		}
 	}
-	return s.taken
+	return s.taken, s.value.incomplete != nil
 }
 
 // Lags returns the group's lag in the topic.

@@ -13,6 +13,10 @@ import (
 // Cluster returns a table of the nodes, followed by one line per problem and the summary of self-repair.
 func Cluster(c *admin.Cluster) string {
 	nodes := table("NODE,SERVES AT,RACK,QUORUM,REPLICAS,IN SYNC,LEADS", c.Nodes, func(n admin.Node) []any {
+		if c.Unconfirmed {
+			last := func(count int) string { return fmt.Sprintf("unknown, last %d", count) }
+			return []any{n.ID, n.Address, n.Rack, string(n.Quorum), n.Replicas, last(n.InSync), last(n.Leaders)}
+		}
 		return []any{n.ID, n.Address, n.Rack, string(n.Quorum), n.Replicas, n.InSync, n.Leaders}
 	})
 	return fmt.Sprintf("cluster %s, %s\n", c.ID, human.Count(c.Partitions, "partition")) + indent(nodes) + problems(c.Problems) + repairSummary(c.Repair)
