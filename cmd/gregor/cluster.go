@@ -34,6 +34,7 @@ Lines that start with "warning:" name settings that put data at risk. They do no
 	}, probe.checkHealth)
 	probe.addTo(health)
 	setExitPolicy(health, oneIfFound, "0 if the cluster is healthy, 1 if it is not, 2 if the check could not be carried out.")
+	addCanStop(f)
 	addReassignCommands(f)
 	f.AddCommand(repairCommand(), recoverCommand())
 	addElectLeaders(f)

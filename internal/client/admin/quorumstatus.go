@@ -30,7 +30,10 @@ type QuorumMember struct {
 	Lagging bool  `json:"lagging"`
 }
 
-type quorumPartition = kmsg.DescribeQuorumResponseTopicPartition
+type (
+	quorumPartition = kmsg.DescribeQuorumResponseTopicPartition
+	memberState     = kmsg.DescribeQuorumResponseTopicPartitionReplicaState
+)
 
 // quorumFrom sends DescribeQuorum to a given broker.
 func quorumFrom(ctx context.Context, from kmsg.Requestor) (p quorumPartition, _ error) {
@@ -53,7 +56,7 @@ func quorumOf(p quorumPartition) *Quorum {
 	for _, v := range p.CurrentVoters {
 		end, now = max(end, v.LogEndOffset), max(now, v.LastCaughtUpTimestamp)
 	}
-	for i, list := range [][]kmsg.DescribeQuorumResponseTopicPartitionReplicaState{p.CurrentVoters, p.Observers} {
+	for i, list := range [][]memberState{p.CurrentVoters, p.Observers} {
 		first := len(q.Members)
 		for _, r := range list {
 			m := QuorumMember{ID: r.ReplicaID, Voter: i == 0, LogEnd: Unknown, Lag: Unknown, LagMs: Unknown}

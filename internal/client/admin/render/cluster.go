@@ -164,3 +164,14 @@ func AddedVoter(v *admin.VoterChange) string {
 func RemovedVoter(v *admin.VoterChange) string {
 	return fmt.Sprintf("node %d is no longer a voter; voters left: %d\n", v.Node, v.Voters)
 }
+
+// StopCheck returns the reasons against a stop, or a line that allows it, followed by the warnings.
+func StopCheck(c *admin.StopCheck) string {
+	text := lines(c.Reasons, func(reason string) string { return reason })
+	if c.CanStop && len(c.Nodes) == 1 {
+		text = fmt.Sprintf("node %d can be stopped\n", c.Nodes[0])
+	} else if c.CanStop {
+		text = fmt.Sprintf("the nodes %v can be stopped\n", c.Nodes)
+	}
+	return text + warnings(c.Warnings)
+}
