@@ -31,9 +31,9 @@ check "the checks of compose files build" containers_program
 # The containers' files are in a private tmpfs, which halves the time.
 mkdir -p "$WORK/containers-tmp"
 # shellcheck disable=SC2016 # the inner shell expands the variables
-counted unshare --mount sh -c 'mount -t tmpfs tmpfs "$0" && TMPDIR=$0 exec "$@"' "$WORK/containers-tmp" "$WORK/containers" ${LONG:+-recreate}
+GREGOR=$GREGOR counted unshare --mount sh -c 'mount -t tmpfs tmpfs "$0" && TMPDIR=$0 exec "$@"' "$WORK/containers-tmp" "$WORK/containers" ${LONG:+-recreate}
 if [ -n "${LONG:-}" ]; then
   check "docker-compose accepts the compose files" compose_accepts ../deploy/compose*.yaml containers/testdata/{apache,bitnami,confluent}/*.yaml
   for language in java go python node; do check "Testcontainers for $language installs" install_driver $language; done
-  counted "$WORK/containers" -drivers "$WORK/drivers"
+  GREGOR=$GREGOR counted "$WORK/containers" -drivers "$WORK/drivers"
 fi
