@@ -7,4 +7,4 @@ image_program() {
 }
 
 check "the checks of the image build" image_program
-counted "$WORK/image" "$GREGOR"
+LIMIT=${LONG:+1800} counted "$WORK/image" "$GREGOR"

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 
 	"github.com/gregor-kafka/gregor/conformance/sandbox"
 )
@@ -161,11 +162,13 @@ func (p *project) waitHealthy(ctx context.Context, name string) error {
 	return p.containers[name].WaitHealthy(ctx, p.file.Services[name].Healthcheck.Test...)
 }
 
-// stop stops a service, whose exit code must be 0.
+// stop stops a service, whose node must shut down cleanly.
 func (p *project) stop(ctx context.Context, name string) error {
 	c := p.containers[name]
-	stop := c.Stop
-	if m := p.file.Services[name].Module; m != nil && !strings.Contains(m.Script, "bash-config") {
+	stop, want := c.Stop, 0
+	if m := p.file.Services[name].Module; m != nil && strings.Contains(m.Script, "bash-config") {
+		want = 128 + int(syscall.SIGTERM) // of the module's script, which is process 1
+	} else if m != nil {
 		// Process 1 is the module's script, which sources no file of the image and ignores SIGTERM. It exits with the
 		// broker's code.
 		stop = c.Wait
@@ -178,7 +181,7 @@ func (p *project) stop(ctx context.Context, name string) error {
 	switch {
 	case err != nil:
 		return err
-	case code != 0:
+	case code != want:
 		return fmt.Errorf("%s exited with code %d after SIGTERM", name, code)
 	case strings.Contains(c.Output(), "node started") && !strings.Contains(c.Output(), "node stopped after a clean shutdown"):
 		return fmt.Errorf("%s exited without a clean shutdown", name)

@@ -4,14 +4,13 @@
 
 # gregor_stop_on_exit shuts down the node and waits for it, because the exit of process 1 would kill it.
 gregor_stop_on_exit() {
-  local status=$? process
+  local process
   set +eu
   for process in /proc/[0-9]*; do
     [[ $process/exe -ef /usr/bin/gregor ]] || continue
     kill "${process#/proc/}"
     while [[ $process/exe -ef /usr/bin/gregor ]]; do sleep 0.02; done
   done
-  exit "$status"
 }
 
-if [[ $BASHPID == 1 && -z $(trap -p EXIT) ]]; then trap gregor_stop_on_exit EXIT; fi
+if [[ $BASHPID == 1 && $(trap) != *EXIT* ]]; then trap gregor_stop_on_exit EXIT; fi
