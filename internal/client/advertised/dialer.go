@@ -96,7 +96,7 @@ func (d *dialer) check(address string, h handshake) error {
 // identify returns the identity of the node that has completed a handshake, and records it.
 func (d *dialer) identify(address string, h handshake) (identity, error) {
 	if claim := claimIn(h.response); claim != nil {
-		id := identity{clusterID: claim.ClusterID, claim: claim}
+		id := identity{clusterID: claim.ClusterID, claim: claim, broker: isBroker(h.response)}
 		d.record(address, sighting{identity: id})
 		return id, nil
 	}

@@ -22,6 +22,7 @@ const queryTimeout = 10 * time.Second
 type identity struct {
 	clusterID string
 	claim     *lineage.Claim // nil for Apache Kafka and earlier releases
+	broker    bool           // the address is that of a broker listener, not of a controller
 	alone     bool           // the node is known to be the only broker of its cluster
 }
 
@@ -34,7 +35,7 @@ func (here identity) difference(there identity) string {
 		if lineage.Compare(*here.claim, *there.claim) != nil {
 			return fmt.Sprintf("it has the same cluster ID, but the history ID %q, not %q", there.claim.History.ID, here.claim.History.ID)
 		}
-	case here.claim != nil && there.alone || there.claim != nil && here.alone:
+	case here.broker && there.broker && (here.claim != nil && there.alone || there.claim != nil && here.alone):
 		// Several brokers may run different releases during an upgrade, but a single one cannot.
 		return "it has the same cluster ID, but runs other software"
 	}
@@ -48,6 +49,10 @@ func claimIn(resp *kmsg.ApiVersionsResponse) *lineage.Claim {
 		return nil
 	}
 	return &claim
+}
+
+func isBroker(resp *kmsg.ApiVersionsResponse) bool {
+	return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Metadata.Int16() })
 }
 
 // queryIdentity identifies a broker or a controller over a new connection.
@@ -67,8 +72,7 @@ func queryIdentity(address string, opts []kgo.Opt) (id identity, _ error) {
 	if err != nil {
 		return id, err
 	}
-	isBroker := slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Metadata.Int16() })
-	if isBroker {
+	if isBroker(versions) {
 		id, err = identifyBroker(ctx, node)
 	} else {
 		id, err = identifyController(ctx, node)
@@ -91,7 +95,7 @@ func identifyBroker(ctx context.Context, node kmsg.Requestor) (id identity, _ er
 	if resp.ClusterID != nil { // nil before Kafka 0.10.1
 		id.clusterID = *resp.ClusterID
 	}
-	id.alone = len(resp.Brokers) == 1
+	id.broker, id.alone = true, len(resp.Brokers) == 1
 	return id, nil
 }
 
