@@ -136,7 +136,8 @@ func (d *dialer) compare(address string, there identity) error {
 			break
 		}
 	}
-	switch difference, known = d.difference(there); {
+	difference, known = d.difference(there)
+	switch {
 	case !known:
 		return fmt.Errorf("cannot tell whether %s belongs to the cluster at %s: %w", address, d.named(), err)
 	case difference != "":
