@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/security/scram"
 )
 
 // PreviewAddACLs returns what AddACL would create for each of the bindings. The old and the new value of an ACL that
@@ -41,6 +42,24 @@ func (c *Client) AwaitACL(ctx context.Context, b acl.Binding, exists bool) {
 			return false, err
 		}
 		return len(resp.Resources) > 0 == exists, responseError(resp.ErrorCode, resp.ErrorMessage)
+	})
+}
+
+// AwaitCredential waits briefly until all brokers have applied the creation or the removal of a SCRAM credential.
+func (c *Client) AwaitCredential(ctx context.Context, user string, m scram.Mechanism, exists bool) {
+	c.awaitPropagation(ctx, func(ctx context.Context, broker kmsg.Requestor) (bool, error) {
+		req := kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: user}}}
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return false, err
+		}
+		found := false
+		for _, result := range resp.Results {
+			for _, info := range result.CredentialInfos {
+				found = found || info.Mechanism == int8(m)
+			}
+		}
+		return found == exists, responseError(resp.ErrorCode, resp.ErrorMessage)
 	})
 }
 

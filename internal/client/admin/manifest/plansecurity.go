@@ -34,6 +34,9 @@ func (p *planner) users(ctx context.Context) error {
 		if known && !listed[credentialID{c.User, c.Mechanism}] && p.prunes(Users) {
 			p.prune(Users, c.User, c.Mechanism, func(ctx context.Context) error {
 				_, err := p.client.RemoveUser(ctx, c.User, []scram.Mechanism{m})
+				if err == nil {
+					p.client.AwaitCredential(ctx, c.User, m, false)
+				}
 				return err
 			})
 		}
@@ -60,6 +63,9 @@ func (p *planner) credential(u userSpec, m scram.Mechanism, old int32) {
 	}
 	p.do(func(ctx context.Context) error {
 		_, err := p.client.SetPassword(ctx, u.name, u.password, []scram.Mechanism{m}, iterations)
+		if err == nil {
+			p.client.AwaitCredential(ctx, u.name, m, true)
+		}
 		return err
 	}, change)
 }
@@ -98,7 +104,13 @@ func (p *planner) acls(ctx context.Context) error {
 	slices.SortStableFunc(existing, func(a, b admin.ACL) int { return cmp.Compare(rankOf(a), rankOf(b)) })
 	for _, a := range existing {
 		if _, expressible := exportACL(a.Binding); expressible && !listed[a.Binding] && p.prunes(ACLs) {
-			p.prune(ACLs, a.Binding.String(), "", func(ctx context.Context) error { return p.client.RemoveACL(ctx, a.Binding) })
+			p.prune(ACLs, a.Binding.String(), "", func(ctx context.Context) error {
+				err := p.client.RemoveACL(ctx, a.Binding)
+				if err == nil {
+					p.client.AwaitACL(ctx, a.Binding, false)
+				}
+				return err
+			})
 		}
 	}
 	return nil
