@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -42,7 +43,8 @@ func (n *fileSet) name(kind Kind) string {
 
 func (n *fileSet) nameLocked(kind Kind) string {
 	digits := nameDigits(n.base)
-	return n.path.dir + string(filepath.Separator) + string(digits[:]) + string(kind) + n.path.suffix
+	const separator = string(filepath.Separator) // the root ends in one, and on Windows two would start a network path
+	return strings.TrimSuffix(n.path.dir, separator) + separator + string(digits[:]) + string(kind) + n.path.suffix
 }
 
 func (n *fileSet) open(kind Kind, flag int) (vfs.File, error) {
