@@ -22,7 +22,8 @@ install_driver() ( # LANGUAGE
     python) python3 -m venv venv && venv/bin/pip install -q testcontainers==4.15.0 packaging ;; # it imports packaging without requiring it
     node)
       [ "$(node -p 'parseInt(process.versions.node)')" -ge 22 ] || from_conda_forge 'nodejs>=22' || exit 1
-      ln -sf "$(command -v node)" node && npm install --prefix . --ignore-scripts @testcontainers/kafka@12.2.0
+      # The versions must match: with testcontainers 12.2.2, the Kafka module 12.2.0 does not wait for the broker.
+      ln -sf "$(command -v node)" node && npm install --prefix . --ignore-scripts @testcontainers/kafka@12.2.0 testcontainers@12.2.0
       ;;
   esac
 )
