@@ -24,7 +24,7 @@ keeps a majority without them, and each of their partitions keeps min.insync.rep
 counts only if it responds at its advertised address.
 
 An outage that every stop of a node causes, such as that of a partition with one replica, is only a warning.
-The check reserves nothing, so stop the nodes of one check at a time.`,
+The check takes no lock, so finish one restart before you check the next.`,
 		Example: "  gregor cluster can-stop 1\n  gregor cluster can-stop 2 --wait --timeout 10m",
 		Args:    cobra.MatchAll(cobra.MinimumNArgs(1), nodeIDs(&nodes)),
 	}, func(c *call) error {

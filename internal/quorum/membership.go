@@ -140,7 +140,7 @@ func (q *Quorum) RemoveVoter(ctx context.Context, replica Identity) error {
 	})
 }
 
-// caughtUpVoters returns the given voters that are caught up. If they are no majority, and this leader has not heard
+// caughtUpVoters returns the given voters that are caught up. If they are not a majority, and this leader has not heard
 // from one of the others in its epoch, it waits for up to a request timeout: it may have been elected a moment ago.
 func (q *Quorum) caughtUpVoters(ctx context.Context, voters []int32) (caughtUp []int32) {
 	ctx, cancel := context.WithTimeout(ctx, q.opts.peers.RequestTimeout)

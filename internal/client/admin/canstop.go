@@ -110,7 +110,7 @@ func (c *Client) checkStopOfVoters(ctx context.Context, s *clusterState, check *
 	case len(others) == voters:
 		return nil
 	case len(others) < majority && voters-1 >= majority:
-		check.Reasons = append(check.Reasons, fmt.Sprintf("the other nodes are no majority of the %d voters; stop fewer nodes at a time", voters))
+		check.Reasons = append(check.Reasons, fmt.Sprintf("the other nodes are not a majority of the %d voters; stop fewer nodes at a time", voters))
 		return nil
 	case len(others) < majority:
 		check.Warnings = append(check.Warnings, fmt.Sprintf("the quorum of %s has no majority meanwhile, so no leader can be elected", human.Count(voters, "voter")))

@@ -115,7 +115,8 @@ func (p *planner) prune(kind Kind, name, detail string, run func(context.Context
 	p.deletions = append(p.deletions, simpleStep(run, &Change{Action: Delete, Kind: kind, Name: name, Detail: detail}))
 }
 
-// rejected records the cluster's objection to a line. It returns an error that is not about the line.
+// rejected records err as a mistake on a line of the file if the cluster has rejected the change. If the cluster has not
+// answered, it returns err instead.
 func (p *planner) rejected(line int, err error) error {
 	if admin.Unanswered(err) && !admin.Denied(err) {
 		return err
