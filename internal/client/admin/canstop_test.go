@@ -71,7 +71,7 @@ func TestCanStopWarnsOfUnavoidableOutages(t *testing.T) {
 		f.createReplicated("single", 1, "1")
 		f.createReplicated("strict", 3, "3")
 		f.wantStop([]int32{1}, true, "1 partition, such as single-", "3 partitions, such as strict-0, will reject writes")
-		f.wantStop([]int32{2, 1}, false, "no majority of the 3 voters", "3 partitions, such as strict-0, would have too few", "2 partitions, such as single-")
+		f.wantStop([]int32{2, 1}, false, "not a majority of the 3 voters", "3 partitions, such as strict-0, would have too few", "2 partitions, such as single-")
 		_, err := f.admin.CanStop(f.Context(), 7)
 		if err == nil || !strings.Contains(err.Error(), "no node 7") {
 			f.Errorf("got %v for a node that does not exist", err)
