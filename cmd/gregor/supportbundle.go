@@ -63,7 +63,7 @@ the command on its machine with --data.`,
 		if !cmd.Flags().Changed("cpu-profile") {
 			o.CPUTime = min(o.CPUTime, o.ContactTimeout)
 		}
-		ctx, deadline := limit.start(cmd, "the cluster's state and the nodes' profiles")
+		ctx, deadline := limit.start(cmd, "the cluster's state from "+strings.Join(o.Brokers.Addresses, ", ")+" and the nodes' profiles")
 		m, err := writeBundle(ctx, path, o)
 		if errors.Is(err, context.Canceled) { // before there was a connection
 			return deadline.finish(err)
