@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
@@ -77,6 +78,24 @@ func TestOnlyControllerListenersRevealTheKey(t *testing.T) {
 		c.Must(c.callRecoverNode("n1:9092", nil, &report))
 		c.want("the report has the key", strings.Contains(string(report), secret.Key), false)
 		c.want("a client's request", c.callRecoverNode("n1:9092", map[string]any{"keyOnly": true}, nil), "only a controller listener serves the key for a recovery")
+		c.want("a client's pause", c.callRecoverNode("n1:9092", map[string]any{"pause": time.Minute}, nil), "only a controller listener can pause the quorum")
+	})
+}
+
+func TestPauseEndsWithoutTheCoordinator(t *testing.T) {
+	runSupervised(t, func(c *testCluster) {
+		c.start(threeVoters, 1, 2, 3)
+		c.createTopic("t", 1, 2, 3)
+		for _, address := range []string{"n1:9093", "n2:9093", "n3:9093"} {
+			c.Must(c.callRecoverNode(address, map[string]any{"pause": time.Hour}, nil))
+		}
+		ctx, cancel := context.WithTimeout(c.Context(), 20*time.Second)
+		defer cancel()
+		c.want("a change has failed during the pause", tryCreate(ctx, c.clientOf(1), assigned("early", 1)) != nil, true)
+		c.produce("t", "a")
+		time.Sleep(2 * time.Minute)
+		c.createTopic("late", 1, 2, 3)
+		c.wantHealth(1, true, "3 brokers, 3 voters")
 	})
 }
 

@@ -22,6 +22,9 @@ var ErrStale = errors.New("proposal is based on stale metadata")
 // case the records may still have been committed.
 var ErrNotLeader = errors.New("this node is not the leader of the metadata quorum")
 
+// errPaused is returned for a proposal during PauseWrites. Callers retry it, as they do during an election.
+var errPaused = fmt.Errorf("%w: gregor cluster recover has paused all changes of the metadata", ErrNotLeader)
+
 // inFlightMax limits the number of proposals that are not published yet.
 const inFlightMax = 64
 
@@ -50,14 +53,16 @@ type proposals struct {
 	//
 	// Invariant: last is nil exactly if no proposal is in flight, and then failure and tail.Image are nil too.
 	//
-	// Invariant: tail.version never decreases. Each proposal, failure and new epoch raises it, so at most one proposal
-	// is accepted for each version. Publishing a batch does not raise it.
+	// Invariant: tail.version never decreases. Each proposal, failure, pause and new epoch raises it, so at most one
+	// proposal is accepted for each version. Publishing a batch does not raise it.
 	mu struct {
 		sync.Mutex
 		closed  bool
 		last    *proposalBatch
 		tail    Tail  // its Image is nil if no proposal is in flight; the published Image is the tail then
 		failure error // error of the first failed proposal, while any is in flight
+
+		pausedUntil time.Time // see PauseWrites
 	}
 }
 
@@ -133,11 +138,40 @@ func (q *Quorum) Propose(ctx context.Context, t Tail, records []metadata.Record)
 	if len(records) == 0 {
 		return q.awaitTail(t)
 	}
+	if q.proposals.paused() {
+		return nil, errPaused
+	}
 	next := Tail{NextOffset: t.NextOffset + int64(len(records))}
 	if next.Image, _, err = t.Image.Apply(records, next.NextOffset-1, t.Image.Epoch); err != nil {
 		return nil, err
 	}
 	return q.submit(ctx, t, next, records, &q.suspensions)
+}
+
+// PauseWrites rejects proposals on this node for the given time, and waits for those in flight. A later call replaces the
+// time, so 0 ends the pause. The node keeps its role, and serves fetches and elections.
+func (q *Quorum) PauseWrites(ctx context.Context, d time.Duration) error {
+	m := &q.proposals.mu
+	m.Lock()
+	m.pausedUntil = time.Now().Add(d)
+	m.tail.version++ // stops a proposal that has already passed the check
+	last := m.last
+	m.Unlock()
+	if last == nil {
+		return nil
+	}
+	select {
+	case <-last.done:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (p *proposals) paused() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return time.Now().Before(p.mu.pausedUntil)
 }
 
 // awaitTail returns a function that waits for the proposals in flight. A response that was computed from them must not

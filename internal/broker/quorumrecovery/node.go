@@ -240,6 +240,15 @@ func (r *Node) Restart() {
 	}
 }
 
+// PauseWrites implements rebuilder.Host.
+func (r *Node) PauseWrites(ctx context.Context, d time.Duration) error {
+	q := r.quorum.Load()
+	if q == nil {
+		return nil
+	}
+	return q.PauseWrites(ctx, d)
+}
+
 // Log implements rebuilder.Host.
 func (r *Node) Log() metalog.Options { return *r.log.Load() }
 

@@ -26,6 +26,8 @@ type Host interface {
 	Controllers() []string
 	// Dial connects to another node with this node's credentials.
 	Dial(context.Context, Peer) (net.Conn, error)
+	// PauseWrites makes the node propose no metadata for the given time, and waits for earlier proposals. 0 ends a pause.
+	PauseWrites(context.Context, time.Duration) error
 	// Restart makes the node stop storing metadata at once, and restart after its current responses.
 	Restart()
 }
@@ -79,6 +81,8 @@ type nodeRequest struct {
 	Order  *Order  `json:"order,omitempty"`
 	Notice *notice `json:"notice,omitempty"`
 
+	Pause *time.Duration `json:"pause,omitempty"` // for Host.PauseWrites; an earlier release ignores it
+
 	KeyOnly    bool     `json:"keyOnly,omitempty"` // an earlier release responds with a Report
 	Signatures [][]byte `json:"signatures,omitempty"`
 }
@@ -118,7 +122,7 @@ func (a *Agent) Serve(ctx context.Context, key int16, body []byte, maybeClient b
 	if r.KeyOnly {
 		return nodeResponse{Key: a.key}, nil
 	}
-	resp, err := a.serveNode(r)
+	resp, err := a.serveNode(ctx, r)
 	resp.Key = resp.Report.key
 	return resp, err
 }
@@ -127,16 +131,21 @@ func (a *Agent) serveUntrusted(ctx context.Context, r nodeRequest) (resp nodeRes
 	switch {
 	case r.KeyOnly:
 		err = errors.New("only a controller listener serves the key for a recovery")
+	case r.Pause != nil:
+		err = errors.New("only a controller listener can pause the quorum")
 	case r.Copy || r.Order != nil:
 		err = a.verify(ctx, &r)
 	}
 	if err != nil {
 		return resp, err
 	}
-	return a.serveNode(r)
+	return a.serveNode(ctx, r)
 }
 
-func (a *Agent) serveNode(r nodeRequest) (resp nodeResponse, err error) {
+func (a *Agent) serveNode(ctx context.Context, r nodeRequest) (resp nodeResponse, err error) {
+	if r.Pause != nil {
+		return resp, a.host.PauseWrites(ctx, min(*r.Pause, pauseMax))
+	}
 	if r.Order != nil {
 		return resp, a.accept(r.Order)
 	}

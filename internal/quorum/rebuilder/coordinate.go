@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
@@ -22,6 +23,18 @@ func (a *Agent) recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan, 
 	s, p, err := a.plan(ctx, r.From)
 	if err != nil || p.Refusal != "" || !r.Execute {
 		return p, err
+	}
+	if p.Epoch > 0 && s.leader() != nil {
+		// The snapshot would lack what the quorum commits until its nodes restart, such as the fencing of the brokers.
+		paused := s
+		a.pause(ctx, paused, pauseMax) // ends when a controller restarts
+		s, p, err = a.plan(ctx, r.From)
+		if err != nil || p.Epoch == 0 {
+			a.pause(context.WithoutCancel(ctx), paused, 0)
+		}
+		if err != nil || p.Refusal != "" {
+			return p, err
+		}
 	}
 	order := Order{ClusterID: s.report(p.Source).ClusterID}
 	if p.Epoch > 0 {
@@ -48,6 +61,24 @@ func (a *Agent) recover(ctx context.Context, r rebuild.Request) (*rebuild.Plan, 
 	}
 	p.Executed = true
 	return p, nil
+}
+
+// pause pauses the writes of all surveyed controllers. A failure does not prevent the recovery, because a node sets its
+// metadata log aside if the snapshot lacks a part of it.
+func (a *Agent) pause(ctx context.Context, s *survey, d time.Duration) {
+	var pausing sync.WaitGroup
+	for _, r := range s.reports {
+		if !r.Controller {
+			continue
+		}
+		pausing.Go(func() {
+			_, err := a.request(ctx, r.controllerListener(), reportTimeout, nodeRequest{Pause: &d})
+			if err != nil && d > 0 {
+				a.host.Log().Logger.Warn("cannot pause a controller's changes of the metadata for the recovery", "node", r.ID, "err", err)
+			}
+		})
+	}
+	pausing.Wait()
 }
 
 // WhenIdle calls f on another goroutine, once this node has finished the Request that it is coordinating, if any.

@@ -5,7 +5,7 @@
 //
 //  1. It surveys every node that any responding node knows of. A report comes from the node's files, so that the state
 //     of the node does not matter.
-//  2. decide chooses the log to continue with.
+//  2. decide chooses the log to continue with. If the quorum works, its writes are paused, and both steps are repeated.
 //  3. It turns that log into a snapshot whose epochs, offsets and producer IDs are far above all reported ones.
 //  4. It sends the snapshot as an Order. A node stores the Order, restarts, and applies it before it opens its log.
 //

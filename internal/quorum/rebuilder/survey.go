@@ -19,6 +19,9 @@ const (
 	reportTimeout   = 10 * time.Second
 	transferTimeout = 30 * time.Second // of a request or response with a snapshot
 	retryBackoff    = 500 * time.Millisecond
+
+	// pauseMax ends the pause of a quorum whose coordinator has died. It covers a survey and the transfers.
+	pauseMax = 4 * transferTimeout
 )
 
 // A survey is what the nodes have reported.
@@ -31,11 +34,11 @@ type survey struct {
 
 // request sends a request to a node. A nil peer is this node.
 func (a *Agent) request(ctx context.Context, to *Peer, timeout time.Duration, r nodeRequest) (resp nodeResponse, err error) {
-	if to == nil {
-		return a.serveNode(r)
-	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+	if to == nil {
+		return a.serveNode(ctx, r)
+	}
 	nc, err := a.host.Dial(ctx, *to)
 	if err != nil {
 		return resp, err
@@ -62,7 +65,7 @@ func (a *Agent) survey(ctx context.Context) (*survey, error) {
 }
 
 func (a *Agent) surveyOnce(ctx context.Context) (*survey, error) {
-	own, err := a.serveNode(nodeRequest{})
+	own, err := a.serveNode(ctx, nodeRequest{})
 	if err != nil {
 		return nil, err
 	}
@@ -172,13 +175,18 @@ func (r *Report) within(other *Report) bool { return other.Log.Includes(&r.Log) 
 // serve it (see verify), but the leader's controller listener does.
 func (s *survey) copySource(r *Report) *Peer {
 	leader := s.report(r.Leader)
-	switch {
-	case leader == nil || !r.viaBrokerListener():
+	if leader == nil || !r.viaBrokerListener() {
 		return r.via
-	case !leader.viaBrokerListener():
-		return leader.via
 	}
-	return &Peer{ID: leader.ID, Address: leader.Self.Address(), Controller: true}
+	return leader.controllerListener()
+}
+
+// controllerListener returns where a controller serves the requests that clients must not send.
+func (r *Report) controllerListener() *Peer {
+	if !r.viaBrokerListener() {
+		return r.via
+	}
+	return &Peer{ID: r.ID, Address: r.Self.Address(), Controller: true}
 }
 
 // fetchHeads downloads the metadata of the heads.
