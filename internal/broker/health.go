@@ -101,15 +101,19 @@ func (b *Broker) healthInSync() web.Health {
 	return h
 }
 
-// rejoinedCheck returns the readiness check for an orchestrator, which uses one check both to pace a rolling restart and
-// to route clients. The check is like health, but fails until the node has once provided all the redundancy that it can.
-// Replicas that fall out of sync later do not count, because the cause is often a failing leader on another node.
+// rejoinedCheck returns the readiness check for an orchestrator, which routes clients by it and restarts the next node
+// when it succeeds. It fails until the node has once been ready and provided all the redundancy that it can. After that
+// the node's errors are only warnings, because a running node still serves reads, and full disks or a lost quorum would
+// otherwise leave clients without any node. For the same reason the check does not wait for a node whose disk is full.
 func (b *Broker) rejoinedCheck() func() web.Health {
 	var rejoined atomic.Bool
 	return func() web.Health {
 		h := b.health()
-		if h.State != web.Running || rejoined.Load() {
+		if h.State != web.Running {
 			return h
+		}
+		if rejoined.Load() || b.disks.Full() {
+			return h.Tolerated()
 		}
 		if n := problems.CatchingUp(b.quorum.Image(), b.NodeID()); n > 0 {
 			h.Add(problem.Error, problem.Replication, problem.New(fmt.Sprintf("replicas that are still catching up: %d", n), waitRemedy))

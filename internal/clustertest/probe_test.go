@@ -101,6 +101,36 @@ func TestRejoined(t *testing.T) {
 	})
 }
 
+// What affects all nodes at once must not take them all out of a load balancer.
+func TestRejoinedWhileReadsAreServed(t *testing.T) {
+	withSmallDisks(t, 3, withHTTP, func(c *smallCluster) {
+		await := func(id int, warning string) {
+			c.Helper()
+			c.Poll(time.Second, time.Minute, func() error {
+				ready, _ := c.Get(id, "/health")
+				status, body := c.Get(id, "/health/rejoined")
+				if status != 200 || (ready == 200) != (warning == "") || !strings.Contains(body, warning) {
+					return fmt.Errorf("node %d: got %d for /health, and %d %s", id, ready, status, body)
+				}
+				return nil
+			})
+		}
+		await(1, "")
+		c.Kill(2, 3)
+		await(1, "controller")
+		c.Start(2, 3)
+		for id := 1; id <= 3; id++ {
+			await(id, "")
+		}
+		c.flood(smallDiskSize)
+		c.Stop(3)
+		c.Start(3)
+		for id := 1; id <= 3; id++ {
+			await(id, "full")
+		}
+	})
+}
+
 // A controller that joins by itself has rejoined only once it votes.
 func TestRejoinedAsVoter(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/problem"
 )
@@ -51,6 +52,17 @@ func (h Health) Reasons() []string { return problem.Lines(h.Problems, problem.Er
 // Ready reports whether the broker is running and has no problem of severity Error.
 func (h Health) Ready() bool { return h.State == Running && len(h.Reasons()) == 0 }
 
+// Tolerated returns h with its errors lowered to warnings.
+func (h Health) Tolerated() Health {
+	h.Problems = slices.Clone(h.Problems)
+	for i, p := range h.Problems {
+		if p.Severity == problem.Error {
+			h.Problems[i].Severity = problem.Warning
+		}
+	}
+	return h
+}
+
 // A HealthResponse is the body of /health.
 type HealthResponse struct {
 	Ready    bool     `json:"ready"`
@@ -82,8 +94,7 @@ func (s *Server) HandleInSync(health func() Health) {
 	s.mux.Handle("GET "+InSyncPath, readiness(health))
 }
 
-// HandleRejoined registers /health/rejoined, a readiness check that also requires the node to have caught up once
-// since its startup.
+// HandleRejoined registers /health/rejoined, which succeeds while a node runs that has caught up once since its startup.
 func (s *Server) HandleRejoined(health func() Health) {
 	s.mux.Handle("GET "+RejoinedPath, readiness(health))
 }

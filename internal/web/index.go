@@ -18,7 +18,7 @@ func indexEntries() []indexEntry {
 		{path: "/metrics", description: "metrics for Prometheus"},
 		{path: ReadyPath, description: "readiness, with the causes and remedies of problems"},
 		{path: InSyncPath, description: "readiness that also requires all replicas to be in sync"},
-		{path: RejoinedPath, description: "readiness that also requires the node to have caught up since its startup"},
+		{path: RejoinedPath, description: "whether the node has caught up since its startup, and serves clients"},
 		{path: LivePath, description: "liveness"},
 		{path: "/explain/", parameter: "TOPIC", description: "the compaction of a topic"},
 		{path: "/tier", parameter: "?topic=TOPIC", description: "the tiered storage of a topic"},

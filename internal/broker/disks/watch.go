@@ -150,6 +150,11 @@ func (w *Watch) Run(ctx context.Context, n Node) {
 // Stalled reports whether any disk has stalled.
 func (w *Watch) Stalled() bool { return w.current.Load().stalled }
 
+// Full reports whether any disk lacks space.
+func (w *Watch) Full() bool {
+	return slices.ContainsFunc(w.current.Load().problems, func(p diskProblem) bool { return !p.stalled })
+}
+
 // OnStall returns a channel that is closed if a disk has stalled, or when one does.
 func (w *Watch) OnStall() <-chan struct{} { return w.current.Load().onStall }
 
