@@ -26,6 +26,7 @@ type serveFlags struct {
 	gregor.Options
 	process             processFlags
 	env                 envFlags
+	apply               startupFile
 	level, format, join string
 	jaasFile            string
 	nodes               int
@@ -68,6 +69,9 @@ files. Its URL takes these parameters, after ? and separated by &:
   path-style=BOOL     puts the bucket in the path instead of the host name (default: depends on the endpoint)
   ca-file=FILE        trusts these PEM certificates instead of the system's
 
+--apply creates and alters topics, users, ACLs and quotas as "gregor apply" does, at each startup. The node is
+not ready until that has succeeded (docs/apply.md).
+
 --env reads the KAFKA_* variables of Kafka's container images (docs/environment.md), and prints the lines
 of Kafka's log that Testcontainers modules wait for to standard output.
 
@@ -108,6 +112,8 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	f.BoolVar(&o.PutAsideStrays, "put-aside-strays", false, "same as --rename-strays")
 	f.StringVar(&s.level, "log-level", launch.DefaultLogLevel, "minimum `level` of log messages: debug, info, warn or error")
 	f.StringVar(&s.format, "log-format", launch.TextLog, "`format` of the log: text, or json for one object per line and no other output")
+	f.StringVar(&s.apply.path, "apply", "", "make the cluster's topics, users, ACLs and quotas match this YAML `file`; deletes nothing")
+	bindEnvironment(cmd, "apply", "GREGOR_APPLY")
 	s.process.register(cmd)
 	s.env.register(cmd)
 	bindEnvironment(cmd, "log-level", launch.LogLevelVariable)
@@ -146,6 +152,9 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	}
 	var consoles brokerConsoles
 	o.Process = &broker.Process{Console: consoles.add}
+	if err := s.apply.prepare(o.Process, o.Logger); err != nil {
+		return notStarted(err)
+	}
 	var process servingProcess
 	ctx, err := process.begin(cmd, s.process, &o)
 	defer func() { err = process.end(err) }()
@@ -162,6 +171,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 		} else if err != nil {
 			return notStarted(err)
 		}
+		s.apply.begin(ctx)
 		banner(out, b, consoles.line(b), time.Since(began))
 		if s.env.read {
 			launch.Announce(announcements, s.format, b)
@@ -181,6 +191,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return notStarted(err)
 	}
+	s.apply.begin(ctx)
 	clusterBanner(out, brokers, consoles.line(brokers[0]), time.Since(began))
 	process.ready(brokers...)
 	for {
@@ -213,7 +224,7 @@ func (s *serveFlags) options(cmd *cobra.Command, args []string) (o gregor.Option
 	if o.Logger, err = launch.NewLogger(cmd.ErrOrStderr(), s.env.logLevel(cmd, s.level), s.format); err != nil {
 		return o, err
 	}
-	for _, name := range []string{"config", "join", "jaas-file", "cluster-id", "tier"} { // usually an unset shell variable
+	for _, name := range []string{"config", "join", "jaas-file", "cluster-id", "tier", "apply"} { // usually an unset shell variable
 		if f := cmd.Flag(name); f.Changed && f.Value.String() == "" {
 			return o, fmt.Errorf("--%s is empty: give a value, or leave the flag out", name)
 		}

@@ -56,6 +56,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	} else {
 		h.Add(problem.Error, problem.OtherCluster, b.historyProblems()...)
 	}
+	h.Add(problem.Error, problem.Startup, b.pending()...)
 	h.Add(problem.Warning, problem.Disk, b.disks.SlowProblems()...)
 	h.Add(problem.Warning, problem.Metadata, b.rewind.Problems()...)
 	h.Add(problem.Warning, problem.TieredStorage, b.tier.Problems()...)

@@ -3,11 +3,15 @@ package broker
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/broker/consolenode"
+	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -21,11 +25,48 @@ type Process struct {
 	// later time. That function does the work of /health/live, so it blocks if a liveness probe would.
 	Observe func(status func() Status)
 
+	// Serving is called when a broker begins to serve clients. It receives a function that returns the current Contact.
+	Serving func(contact func() Contact)
+
+	// Pending returns the work of the program without which a broker is not ready, or nil.
+	Pending func() *problem.Problem
+
 	// Profile adds profiles of the process to `gregor support-bundle`.
 	Profile web.Profiler
 
 	// LimitShutdown makes Close limit the shutdown by the number of the broker's replicas, to at most StopTimeoutMax.
 	LimitShutdown bool
+}
+
+// A Contact says how a client in a broker's process reaches the cluster.
+type Contact struct {
+	Address string // of the inter-broker listener
+	Tunnel  bool   // this is the only broker, so the client need not use an advertised address, which may work only from outside
+}
+
+// reportServing calls Process.Serving.
+func (b *Broker) reportServing(c *config.Broker) {
+	if b.process.Serving == nil {
+		return
+	}
+	i := slices.IndexFunc(b.listeners, func(l hostenv.Listener) bool { return l.Name == c.InterBrokerListener() })
+	l := b.listeners[max(i, 0)]
+	address := l.Socket.Addr().String()
+	if security.Protocol(l.Endpoint.SecurityProtocol).TLS() { // the certificate has the advertised name
+		address = l.Advertised()
+	}
+	b.process.Serving(func() Contact { return Contact{address, len(b.quorum.Image().Brokers()) == 1} })
+}
+
+// pending returns the problem of Process.Pending, if any.
+func (b *Broker) pending() []problem.Problem {
+	if b.process.Pending == nil || b.replicas == nil {
+		return nil
+	}
+	if p := b.process.Pending(); p != nil {
+		return []problem.Problem{*p}
+	}
+	return nil
 }
 
 // A ConsoleMaker returns the web console of a broker. It is called before the broker serves clients. An error fails the

@@ -196,6 +196,7 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	}
 	b.setState(web.Running) // before the first client can be served
 	b.gate.Open(b.api)
+	b.reportServing(c)
 	b.watchIsolation(server)
 	b.enableControlledShutdown(c)
 	return nil
