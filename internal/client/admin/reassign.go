@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
@@ -249,13 +250,18 @@ const (
 // result will be reported.
 func poll(ctx context.Context, o ReassignOptions, check func(reported bool) (ReassignProgress, error)) error {
 	began := time.Now()
-	for next := began; ; {
+	for next, answered := began, began; ; {
 		reported := o.Progress != nil && !time.Now().Before(next)
 		progress, err := check(reported)
-		if err != nil || progress.Remaining == 0 {
+		switch {
+		case err == nil && progress.Remaining == 0:
+			return nil
+		case err == nil:
+			answered = time.Now()
+		case !passing(err) || ctx.Err() != nil || time.Since(answered) > pollOutageMax:
 			return err
 		}
-		if reported {
+		if reported && err == nil {
 			progress.Elapsed, next = time.Since(began), time.Now().Add(cmp.Or(o.ProgressInterval, reassignProgressInterval))
 			o.Progress(progress)
 		}
@@ -263,6 +269,15 @@ func poll(ctx context.Context, o ReassignOptions, check func(reported bool) (Rea
 			return err
 		}
 	}
+}
+
+// pollOutageMax is how long poll goes on without an answer. Moves can take hours, and must outlast the failover of a broker
+// or controller, because their throttles would otherwise stay.
+const pollOutageMax = time.Minute
+
+// passing reports whether a failover can cause the error of a query.
+func passing(err error) bool {
+	return Unanswered(err) && !unauthorized(err) || errors.Is(err, kerr.NotController) || kgo.IsRetryableBrokerErr(err)
 }
 
 // awaitReassignments polls until no reassignment of the topics is running.
