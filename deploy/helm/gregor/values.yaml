@@ -15,7 +15,7 @@ image:
   pullPolicy: IfNotPresent
 imagePullSecrets: []
 
-# Broker configs for all nodes, with Kafka's keys. They are stored in a ConfigMap, so refer to passwords as
+# Broker configs for all nodes, with Kafka's keys. They are stored in the pods' annotations, so refer to passwords as
 # ${env:NAME} or ${dir:DIRECTORY:FILE}, with extraEnv or extraVolumes.
 config: {}
 #  num.partitions: 6
@@ -24,6 +24,13 @@ config: {}
 # Broker configs for single nodes, by node ID. They override config.
 nodeConfig: {}
 #  "2": {num.replica.fetchers: 4}
+
+# A Job checks the configuration with the new image and Secrets before "helm upgrade" changes anything.
+checkBeforeUpgrade: true
+
+# The text of a file for "gregor apply", with topics, users, ACLs and quotas. A Job applies it after each installation and
+# upgrade, and deletes nothing. Set it with --set-file apply=kafka.yaml.
+apply: ""
 
 log:
   level: info   # debug, info, warn or error
@@ -88,14 +95,19 @@ topologySpreadConstraints: []
 priorityClassName: ""
 
 # The startup and liveness probes only check that the process responds, which it also does during a log recovery and
-# without a quorum. The readiness probe also waits until a restarted node's replicas are in sync.
+# without a quorum. The readiness probe also waits until a restarted node's replicas are in sync, and then succeeds
+# for as long as the node runs.
 startupProbe: {periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
 livenessProbe: {periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 6}
 readinessProbe: {periodSeconds: 3, timeoutSeconds: 3, failureThreshold: 3}
 
-# The pause between two pods of a rolling update. It lets DNS caches forget the restarted pod's old address.
-minReadySeconds: 30
-# A shutdown takes at most 10 seconds, or 25 with more than 20,000 replicas on the node.
+# A pod that is deleted goes on serving for up to this time, until "gregor cluster can-stop" allows its shutdown. 0 turns
+# that off.
+canStopTimeoutSeconds: 600
+# A further pause between two pods of a rolling update. Kubernetes 1.31 ignores it.
+minReadySeconds: 0
+# The time for the shutdown itself; the chart adds canStopTimeoutSeconds. A shutdown takes at most 10 seconds, or 25 with
+# more than 20,000 replicas on the node.
 terminationGracePeriodSeconds: 30
 
 podSecurityContext:

@@ -20,6 +20,17 @@
 {{- end -}}
 {{- end }}
 
+{{/* Explains a change that Kubernetes would reject with an obscure error. It compares only whole numbers of one unit. */}}
+{{- define "gregor.checkVolumeSize" -}}
+{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gregor.name" .) -}}
+{{- range dig "spec" "volumeClaimTemplates" list $installed -}}
+{{- $old := .spec.resources.requests.storage }}{{ $new := $.Values.persistence.size -}}
+{{- if and (ne $old $new) (eq (regexReplaceAll "^[1-9][0-9]*" $old "") (regexReplaceAll "^[1-9][0-9]*" $new "")) -}}
+{{- fail (printf "persistence.size: a StatefulSet's volume size cannot change from %s to %s in an upgrade; follow \"Enlarge the volumes\" in docs/kubernetes.md" $old $new) -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
 {{/* Rejects an entry of config or nodeConfig. The argument is (list ROOT KEY VALUE FIXED-CONFIGS). */}}
 {{- define "gregor.checkConfig" -}}
 {{- $replicas := int (index . 0).Values.replicas }}{{ $key := index . 1 }}{{ $value := index . 2 -}}
@@ -28,7 +39,7 @@
 {{- fail (printf "config: %s cannot be set, because the chart's listeners, probes or other values determine it" $key) -}}
 {{- end -}}
 {{- if and (regexMatch "(password|secret|secret\\.key|jaas\\.config|keystore\\.key)$" $key) (not (regexMatch "\\$\\{(env|dir|file):" $value)) -}}
-{{- fail (printf "config: %s would be readable in a ConfigMap; put it in a Secret, and refer to it as ${env:NAME} with extraEnv" $key) -}}
+{{- fail (printf "config: %s would be readable in the pods' annotations; put it in a Secret, and refer to it as ${env:NAME} with extraEnv" $key) -}}
 {{- end -}}
 {{- if and (regexMatch "(replication\\.factor|min\\.insync\\.replicas|min\\.isr)$" $key) (gt (int $value) $replicas) -}}
 {{- fail (printf "config: %s=%s needs more brokers than replicas=%d" $key $value $replicas) -}}

@@ -7,11 +7,16 @@
 {{- end -}}
 {{- end }}
 
+{{/* A value in the syntax of Java's properties. */}}
+{{- define "gregor.escaped" -}}
+{{- $text := include "gregor.text" . | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" | replace "\t" "\\t" | replace "\f" "\\f" -}}
+{{ if hasPrefix " " $text }}\{{ end }}{{ $text }}
+{{- end }}
+
 {{/* A map in the syntax of Java's properties. */}}
 {{- define "gregor.properties" -}}
 {{- range $key, $value := . -}}
-{{- $text := include "gregor.text" $value | replace "\\" "\\\\" | replace "\n" "\\n" | replace "\r" "\\r" | replace "\t" "\\t" | replace "\f" "\\f" -}}
-{{ $key }}={{ if hasPrefix " " $text }}\{{ end }}{{ $text }}
+{{ $key }}={{ include "gregor.escaped" $value }}
 {{ end -}}
 {{- end }}
 
@@ -29,14 +34,17 @@ ssl.truststore.location: /etc/gregor/tls/ca.crt
 {{- end }}
 {{- end }}
 
-{{/* The configs of a node that the rest of the chart depends on, as YAML. The argument is (list ROOT ID). */}}
+{{/*
+The configs of a node that the rest of the chart depends on, as YAML. The argument is (list ROOT ID). Here and below, the
+ID can be the text {id}, which stands for any node that is not a controller. pod.sh replaces the words in braces.
+*/}}
 {{- define "gregor.fixedConfig" -}}
 {{- $root := index . 0 }}{{ $id := index . 1 }}{{ $values := $root.Values -}}
 {{- $name := include "gregor.name" $root }}{{ $domain := include "gregor.domain" $root -}}
-{{- $host := printf "%s-%d.%s" $name $id $domain }}{{ $protocol := include "gregor.protocol" $root -}}
-{{- $controllers := int (min 3 $values.replicas) }}{{ $isController := lt $id $controllers -}}
+{{- $host := printf "%s-%v.%s" $name $id $domain }}{{ $protocol := include "gregor.protocol" $root -}}
+{{- $controllers := int (min 3 $values.replicas) }}{{ $isController := and (kindIs "int" $id) (lt $id $controllers) -}}
 {{ include "gregor.sharedConfig" $root }}
-node.id: {{ $id }}
+node.id: {{ quote $id }}
 process.roles: broker{{ if $isController }},controller{{ end }}
 {{- /* The root of a volume can have a directory lost+found. */}}
 log.dirs: /var/lib/kafka/data/gregor
@@ -68,7 +76,7 @@ controller.quorum.bootstrap.servers:
   - {{ $name }}-{{ . }}.{{ $domain }}:9093
   {{- end }}
 {{- with $values.rack.names }}
-broker.rack: {{ index . (mod $id (len .)) | toJson }}
+broker.rack: {{ if kindIs "int" $id }}{{ index . (mod $id (len .)) | toJson }}{{ else }}"{rack}"{{ end }}
 {{- end }}
 {{- if $values.rack.podLabel }}
 broker.rack: ${env:RACK}
@@ -94,7 +102,7 @@ default.replication.factor: {{ ternary 3 1 $replicated }}
 min.insync.replicas: {{ ternary 2 1 $replicated }}
 {{- /* A node that exits for lack of a quorum would return only after Kubernetes' backoff of up to five minutes. */}}
 initial.broker.registration.timeout.ms: "2147483647"
-{{- if lt (index . 1) 3 }}
+{{- if and (kindIs "int" (index . 1)) (lt (index . 1) 3) }}
 controller.quorum.auto.join.enable: true
 {{- end }}
 {{- if $values.auth.secretName }}
@@ -132,8 +140,23 @@ sasl.enabled.mechanisms: SCRAM-SHA-512,SCRAM-SHA-256
 {{- include "gregor.properties" $config -}}
 {{- end }}
 
-{{/* Changes when a running pod needs a restart. Adding or removing a broker does not change it. */}}
-{{- define "gregor.checksum" -}}
-{{- $external := pick .Values.external "hosts" "domain" -}}
-{{- list (include "gregor.serverProperties" (list . 0)) (.Files.Get "files/start.sh") .Values.config .Values.nodeConfig .Values.rack $external | toJson | sha256sum -}}
+{{/*
+The files of /etc/gregor/config, as JSON. They are annotations of the pod template, so that each revision keeps its own,
+and a failed upgrade changes none. They do not depend on the number of brokers, so adding one restarts no other.
+*/}}
+{{- define "gregor.files" -}}
+{{- $files := dict "pod.sh" (.Files.Get "files/pod.sh") "admin.properties" (include "gregor.adminProperties" .) -}}
+{{- $_ := set $files "broker.properties" (include "gregor.serverProperties" (list . "{id}")) -}}
+{{- range $id := until (int .Values.replicas) -}}
+{{- if or (lt $id 3) (hasKey ($.Values.nodeConfig | default dict) (toString $id)) -}}
+{{- $_ := set $files (printf "node-%d.properties" $id) (include "gregor.serverProperties" (list $ $id)) -}}
+{{- end -}}
+{{- end -}}
+{{- range .Values.rack.names -}}
+{{- $_ := set $files "racks" (printf "%s%s\n" (get $files "racks") (include "gregor.escaped" .)) -}}
+{{- end -}}
+{{- range .Values.external.hosts -}}
+{{- $_ := set $files "hosts" (printf "%s%s\n" (get $files "hosts") (include "gregor.bracketed" .)) -}}
+{{- end -}}
+{{- toJson $files -}}
 {{- end }}

@@ -43,12 +43,21 @@ a UUID, and their base64 has no character that the URL alphabet lacks.
 {{ if .Values.auth.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
+{{/* A host as it is written before a port. */}}
+{{- define "gregor.bracketed" -}}
+{{ if contains ":" . }}[{{ . }}]{{ else }}{{ . }}{{ end }}
+{{- end }}
+
 {{/* The host:port at which clients outside reach a node. The argument is (list ROOT ID). */}}
 {{- define "gregor.externalAddress" -}}
-{{- $root := index . 0 }}{{ $id := index . 1 }}{{ $external := $root.Values.external -}}
-{{- $host := "${env:HOST_IP}" -}}
-{{- if $external.hosts }}{{ $host = index $external.hosts $id }}{{ end -}}
-{{- if $external.domain }}{{ $host = printf "%s-%d.%s" (include "gregor.name" $root) $id $external.domain }}{{ end -}}
-{{- if and $external.hosts (contains ":" $host) }}{{ $host = printf "[%s]" $host }}{{ end -}}
-{{ $host }}:{{ if eq $external.type "NodePort" }}{{ add $external.firstNodePort $id }}{{ else }}{{ int $external.port }}{{ end }}
+{{- $root := index . 0 }}{{ $id := index . 1 }}{{ $external := $root.Values.external }}{{ $known := kindIs "int" $id -}}
+{{- if $external.domain }}{{ include "gregor.name" $root }}-{{ $id }}.{{ $external.domain }}
+{{- else if not $external.hosts }}${env:HOST_IP}
+{{- else if $known }}{{ include "gregor.bracketed" (index $external.hosts $id) }}
+{{- else }}{host}
+{{- end }}:
+{{- if ne $external.type "NodePort" }}{{ int $external.port }}
+{{- else if $known }}{{ add $external.firstNodePort $id }}
+{{- else }}{{ printf "{%d+id}" (int $external.firstNodePort) }}
+{{- end }}
 {{- end }}

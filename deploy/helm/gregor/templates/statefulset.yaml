@@ -1,4 +1,8 @@
+{{- include "gregor.checkValues" . -}}
+{{- include "gregor.checkVolumeSize" . -}}
 {{- $name := include "gregor.name" . -}}
+{{- /* helm upgrade --reuse-values does not add the defaults of values that the installed chart lacked. */ -}}
+{{- $stopTimeout := hasKey .Values "canStopTimeoutSeconds" | ternary .Values.canStopTimeoutSeconds 600 | int -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -10,10 +14,8 @@ spec:
   serviceName: {{ $name }}-headless
   # No node becomes ready without a majority of the controllers, so the pods must not wait for each other.
   podManagementPolicy: Parallel
-  updateStrategy:
-    type: RollingUpdate
-    # With an explicit partition, a pod that is deleted during an update returns with the new revision.
-    rollingUpdate: {partition: 0}
+  # Without a partition, a pod that is deleted before a stalled update has reached it returns with its old revision.
+  updateStrategy: {type: RollingUpdate}
   minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
     matchLabels: {{- include "gregor.selectorLabels" . | nindent 6 }}
@@ -22,18 +24,10 @@ spec:
       labels:
         {{- include "gregor.selectorLabels" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
-      annotations:
-        {{- merge (dict "checksum/config" (include "gregor.checksum" .)) (.Values.podAnnotations | default dict) | toYaml | nindent 8 }}
+      annotations: {{- include "gregor.podAnnotations" . | nindent 8 }}
     spec:
-      enableServiceLinks: false
-      automountServiceAccountToken: false
-      terminationGracePeriodSeconds: {{ int .Values.terminationGracePeriodSeconds }}
-      {{- with .Values.podSecurityContext }}
-      securityContext: {{- toYaml . | nindent 8 }}
-      {{- end }}
-      {{- range $key := list "serviceAccountName" "priorityClassName" "imagePullSecrets" "nodeSelector" "tolerations" }}
-      {{- with get $.Values $key }}{{ dict $key . | toYaml | nindent 6 }}{{ end }}
-      {{- end }}
+      {{- include "gregor.podSettings" . | nindent 6 }}
+      terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds $stopTimeout }}
       {{- $selector := dict "matchLabels" (include "gregor.selectorLabels" . | fromYaml) }}
       {{- with .Values.topologySpreadConstraints }}
       topologySpreadConstraints:
@@ -62,29 +56,18 @@ spec:
       {{- end }}
       containers:
         - name: gregor
-          image: {{ include "gregor.image" . | quote }}
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          command: [/bin/bash, /etc/gregor/config/start.sh]
+          {{- include "gregor.containerSettings" . | nindent 10 }}
           args:
-            - /etc/gregor/config/$(POD_NAME).properties
+            - serve
             - --cluster-id={{ include "gregor.clusterId" . }}
             - --log-level={{ .Values.log.level }}
             - --log-format={{ .Values.log.format }}
           env:
-            - name: POD_NAME
-              valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            - name: HOST_IP
-              valueFrom: {fieldRef: {fieldPath: status.hostIP}}
             {{- with .Values.rack.podLabel }}
             - name: RACK
               valueFrom: {fieldRef: {fieldPath: {{ printf "metadata.labels['%s']" . | quote }}}}
             {{- end }}
-            # These two let "kubectl exec POD -- gregor ..." connect as the administrator.
-            - name: GREGOR_BROKER
-              value: $(POD_NAME).{{ include "gregor.domain" . }}:9092
-            - name: GREGOR_COMMAND_CONFIG
-              value: /etc/gregor/config/admin.properties
-            {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- include "gregor.env" (list . (printf "$(POD_NAME).%s:9092" (include "gregor.domain" .))) | nindent 12 }}
           ports:
             - {name: client, containerPort: 9092}
             - {name: controller, containerPort: 9093}
@@ -98,39 +81,20 @@ spec:
             httpGet: {path: {{ $path }}, port: http}
             {{- with get $.Values $probe }}{{ toYaml . | nindent 12 }}{{ end }}
           {{- end }}
-          terminationMessagePolicy: FallbackToLogsOnError
-          {{- range $key := list "resources" "securityContext" }}
-          {{- with get $.Values $key }}{{ dict $key . | toYaml | nindent 10 }}{{ end }}
+          {{- if $stopTimeout }}
+          lifecycle:
+            preStop:
+              exec: {command: [/bin/bash, /etc/gregor/config/pod.sh, await_stop, {{ quote $stopTimeout }}]}
           {{- end }}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/kafka/data}
-            - {name: config, mountPath: /etc/gregor/config, readOnly: true}
-            {{- if .Values.tls.secretName }}
-            - {name: tls, mountPath: /etc/gregor/tls, readOnly: true}
-            {{- end }}
-            {{- if .Values.auth.secretName }}
-            - {name: users, mountPath: /etc/gregor/users, readOnly: true}
-            - {name: credentials, mountPath: /run/gregor}
-            {{- end }}
-            {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 12 }}{{ end }}
+          {{- with .Values.resources }}
+          resources: {{- toYaml . | nindent 12 }}
+          {{- end }}
+          volumeMounts: {{- include "gregor.volumeMounts" . | nindent 12 }}
       volumes:
-        - name: config
-          configMap: {name: {{ $name | quote }}}
-        {{- with .Values.tls.secretName }}
-        - name: tls
-          secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
-        {{- end }}
-        {{- with .Values.auth.secretName }}
-        - name: users
-          secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
-        - name: credentials
-          emptyDir: {medium: Memory, sizeLimit: 4Mi}
-        {{- end }}
         {{- if not .Values.persistence.enabled }}
-        - name: data
-          emptyDir: {}
+        - {name: data, emptyDir: {}}
         {{- end }}
-        {{- with .Values.extraVolumes }}{{ toYaml . | nindent 8 }}{{ end }}
+        {{- include "gregor.volumes" . | nindent 8 }}
   {{- if .Values.persistence.enabled }}
   volumeClaimTemplates:
     - apiVersion: v1
