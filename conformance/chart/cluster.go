@@ -3,197 +3,157 @@
 package main
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
-	"maps"
-	"net/netip"
 	"os"
-	"reflect"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
-	"github.com/gregor-kafka/gregor/conformance/sandbox"
+	"github.com/gregor-kafka/gregor/internal/human"
 )
 
-// dnsDelay is how long a pod's name keeps its old address, or has none, after the pod has started.
-const dnsDelay = time.Second
+const manualPath = "docs/kubernetes.md"
 
-// A cluster stands in for Kubernetes, with one release of the chart.
+// A cluster is a namespace with at most one release of the chart.
 type cluster struct {
-	chart   chart
-	image   *sandbox.Image
-	network *sandbox.Network
-	dir     string // has the volumes
+	*kubernetes
+	namespace string
+	dir       string // the working directory of commands, with their kubeconfig
+	secured   bool   // the release has TLS and SCRAM
 
-	secrets   map[string]map[string]string
-	values    string
-	flags     []string // --set and its arguments
-	manifests manifests
-
-	started []*pod   // all that have ever run
-	freeIPs []string // of deleted pods
-	holdDNS bool     // no name resolves, not even in its own pod, until the scenario calls publish
-
-	mu   sync.Mutex   // guards changes of pods, and reading it in a client's goroutine
-	pods map[int]*pod // by ordinal
+	ctx context.Context // ends with the scenario
 }
 
-// runCluster runs a scenario, and adds the logs of the pods to its failure.
-func runCluster(chart chart, image *sandbox.Image, scenario func(*cluster)) {
-	c := &cluster{
-		chart: chart, image: image, network: must(image.NewNetwork()), dir: must(os.MkdirTemp("", "gregor-chart-")),
-		secrets: map[string]map[string]string{}, pods: map[int]*pod{},
-	}
+// diagnosis prints the state of a namespace.
+const diagnosis = `kubectl get pods,pvc,jobs -o wide; kubectl get events --field-selector type=Warning | tail -n 20
+for pod in $(kubectl get pods -o name); do echo "-- $pod"; kubectl logs --tail 60 "$pod" | cut -c1-400; done`
+
+// runCluster runs a scenario, and adds the state of the namespace to its failure.
+func runCluster(k *kubernetes, namespace string, scenario func(*cluster)) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	c := &cluster{kubernetes: k, namespace: namespace, dir: must(os.MkdirTemp("", "gregor-chart-")), ctx: ctx}
+	defer os.RemoveAll(c.dir)
+	try(os.Symlink(filepath.Join(must(filepath.Abs(k.checkout)), "deploy"), c.path("deploy")))
+	try(os.Mkdir(c.path("bin"), 0o755))
+	try(os.Symlink(os.Getenv("GREGOR"), c.path("bin/gregor")))
+	c.write("kubeconfig", string(must(exec.Command(k.program("kubectl"), "--kubeconfig", k.kubeconfig, "config", "view", "--minify", "--flatten").Output())))
+	c.sh("kubectl create namespace %[1]s; kubectl config set-context --current --namespace %[1]s", namespace)
 	defer func() {
 		r := recover()
-		for _, p := range c.started {
-			p.Close()
-			log := fmt.Sprintf("\n-- %s at %s\n%s", p.Hostname, p.IP, p.Output())
-			if text, failed := r.(failure); failed {
-				r = text + failure(log)
-			} else if os.Getenv("VERBOSE") != "" {
-				fmt.Fprint(os.Stderr, log)
-			}
+		if text, failed := r.(failure); failed {
+			state, _ := c.run(diagnosis)
+			r = text + failure("\n"+state)
 		}
-		err := os.RemoveAll(c.dir)
-		if r == nil {
-			try(err)
-			return
+		_, err := c.run("kubectl delete namespace --wait=false " + namespace)
+		if r != nil {
+			panic(r)
 		}
-		panic(r)
+		try(err)
 	}()
+	// The chart's pods need no privileges.
+	c.sh("kubectl label namespace %s pod-security.kubernetes.io/enforce=restricted", namespace)
+	c.await("kubectl get serviceaccount default", "default")
 	scenario(c)
 }
 
-// install renders the chart. It starts no pod.
-func (c *cluster) install(values string) {
-	c.values = values
-	c.manifests = c.chart.render(values)
-	set := c.manifests.statefulSet().Spec
-	require(set.PodManagementPolicy == "Parallel", "the pods of a new cluster would wait for each other")
-	require(c.manifests.find("Service", set.ServiceName).Spec.PublishNotReadyAddresses, "pods would not resolve until they are ready")
+func (c *cluster) path(name string) string { return filepath.Join(c.dir, name) }
+
+func (c *cluster) write(name, text string) { try(os.WriteFile(c.path(name), []byte(text), 0o600)) }
+
+// command returns a shell that runs a script with kubectl, helm and gregor.
+func (c *cluster) command(ctx context.Context, script string) *exec.Cmd {
+	args := c.reaching("bash", "-euo", "pipefail", "-c", script)
+	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
+	cmd.Dir, cmd.WaitDelay = c.dir, time.Second
+	cmd.Env = append(os.Environ(), "KUBECONFIG="+c.path("kubeconfig"), "KUBECACHEDIR="+c.path("cache"),
+		"PATH="+strings.Join([]string{c.path("bin"), c.program(""), os.Getenv("PATH")}, ":"))
+	return cmd
 }
 
-// upgrade acts like helm upgrade --reuse-values. It adds and removes pods, but leaves restarts to rollOut.
-func (c *cluster) upgrade(flags ...string) {
-	c.flags = append(c.flags, flags...)
-	c.manifests = c.chart.render(c.values, c.flags...)
-	c.reconcile()
-}
-
-func (c *cluster) replicas() int { return c.manifests.statefulSet().Spec.Replicas }
-
-func (c *cluster) reconcile() {
-	for _, ordinal := range slices.Sorted(maps.Keys(c.pods)) {
-		if ordinal >= c.replicas() {
-			c.deletePod(ordinal)
-		}
-	}
-	for ordinal := range c.replicas() {
-		if c.pods[ordinal] == nil {
-			c.createPod(ordinal)
-		}
-	}
-}
-
-// rollOut replaces outdated pods as a rolling update does: from the highest ordinal down, each as soon as the one
-// before it is ready.
-func (c *cluster) rollOut() {
-	c.reconcile()
-	for ordinal := c.replicas() - 1; ordinal >= 0; ordinal-- {
-		outdated := !reflect.DeepEqual(c.pods[ordinal].template, c.manifests.pod())
-		if outdated {
-			c.deletePod(ordinal)
-			c.createPod(ordinal)
-		}
-		c.pods[ordinal].awaitReady()
-		if outdated {
-			must(c.pods[ordinal].get("http", "/health/in-sync"))
-		}
-	}
-}
-
-// createPod starts a pod. It never gets its previous address, but that of another deleted pod if there is one.
-func (c *cluster) createPod(ordinal int) {
-	ip := fmt.Sprintf("10.88.1.%d", len(c.started)+1)
-	own := c.network.Lookup(c.domainName(ordinal))
-	if i := slices.IndexFunc(c.freeIPs, func(free string) bool { return !slices.Contains(own, netip.MustParseAddr(free)) }); i >= 0 {
-		ip = c.freeIPs[i]
-		c.freeIPs = slices.Delete(c.freeIPs, i, i+1)
-	}
-	p := c.startPod(ordinal, ip)
-	c.mu.Lock()
-	c.pods[ordinal], c.started = p, append(c.started, p)
-	c.mu.Unlock()
-	if !c.holdDNS {
-		domainName := c.domainName(ordinal)
-		time.AfterFunc(dnsDelay, func() { c.network.SetName(domainName, netip.MustParseAddr(p.IP)) })
-	}
-}
-
-// publish makes a pod's name resolve.
-func (c *cluster) publish(ordinal int) {
-	c.network.SetName(c.domainName(ordinal), netip.MustParseAddr(c.pods[ordinal].IP))
-}
-
-// deletePod stops a pod, which must shut down cleanly within its grace period.
-func (c *cluster) deletePod(ordinal int) {
-	p := c.pods[ordinal]
-	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(p.template.Spec.GracePeriod)*time.Second)
+// run returns the standard output of a script. An error includes all output.
+func (c *cluster) run(script string) (string, error) {
+	ctx, cancel := context.WithTimeout(c.ctx, 3*patience) // a script may wait for several rolling updates
 	defer cancel()
-	code := must(p.Stop(ctx))
-	require(code == 0 || strings.Contains(p.Output(), "stopped before its startup was complete"), "%s exited with code %d", p.Hostname, code)
-	c.killPod(ordinal)
-}
-
-// killPod ends a pod without a shutdown.
-func (c *cluster) killPod(ordinal int) {
-	p := c.pods[ordinal]
-	p.Close()
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	delete(c.pods, ordinal)
-	c.freeIPs = append(c.freeIPs, p.IP)
-}
-
-func (c *cluster) podName(ordinal int) string {
-	return fmt.Sprintf("%s-%d", c.manifests.statefulSet().Metadata.Name, ordinal)
-}
-
-func (c *cluster) domainName(ordinal int) string {
-	return c.podName(ordinal) + "." + serviceName(c.manifests.statefulSet().Spec.ServiceName)
-}
-
-func serviceName(service string) string { return service + "." + namespace + ".svc.cluster.local" }
-
-// readyPod returns a pod that the client Service would route to.
-func (c *cluster) readyPod() (*pod, error) {
-	c.mu.Lock()
-	pods := slices.Collect(maps.Values(c.pods))
-	c.mu.Unlock()
-	for _, p := range pods {
-		if p.probe(p.container().Readiness) == nil {
-			return p, nil
-		}
+	cmd, stderr := c.command(ctx, script), new(bytes.Buffer)
+	cmd.Stderr = stderr
+	out, err := cmd.Output()
+	if err != nil {
+		err = fmt.Errorf("%s: %w\n%s%s", script, err, out, stderr)
 	}
-	return nil, errors.New("no pod is ready")
+	return string(out), err
 }
 
-// gregor runs a command in pod 0, and returns its output.
-func (c *cluster) gregor(args string) string {
-	return must(c.pods[0].run(append([]string{"gregor"}, strings.Fields(args)...)...))
+// sh runs a script that must succeed.
+func (c *cluster) sh(format string, args ...any) string {
+	return must(c.run(fmt.Sprintf(format, args...)))
 }
 
-// awaitHealth waits until gregor cluster health succeeds, without warnings and with a text.
-func (c *cluster) awaitHealth(text string) {
-	await(text, func() error {
-		out, err := c.pods[0].run("gregor", "cluster", "health")
-		if err == nil && (!strings.Contains(out, text) || strings.Contains(out, "warning")) {
+// fails runs a script that must fail, and returns its output.
+func (c *cluster) fails(script string) string {
+	out, err := c.run(script)
+	require(err != nil, "%s has succeeded:\n%s", script, out)
+	return strings.TrimPrefix(err.Error(), script)
+}
+
+// await repeats a script until it succeeds and prints a text.
+func (c *cluster) await(script, text string) {
+	await(fmt.Sprintf("%q from %s", text, script), func() error {
+		out, err := c.run(script)
+		if err == nil && !strings.Contains(out, text) {
 			err = errors.New(out)
 		}
 		return err
 	})
+}
+
+// follow runs the sh blocks in a section of the manual, or only those with the given indexes.
+func (c *cluster) follow(heading string, indexes ...int) {
+	_, section, found := strings.Cut(chart{checkout: c.checkout}.read(manualPath), "# "+heading+"\n")
+	require(found, "%s has no heading %q", manualPath, heading)
+	section, _, _ = strings.Cut(section, "\n##")
+	blocks := strings.Split(section, "```sh\n")[1:]
+	require(len(blocks) > 0, "the section %q has no commands", heading)
+	for i, block := range blocks {
+		block, _, _ = strings.Cut(block, "```")
+		if len(indexes) == 0 || slices.Contains(indexes, i) {
+			must(c.run(strings.ReplaceAll(block, "."+namespace+".svc", "."+c.namespace+".svc")))
+		}
+	}
+}
+
+// install installs a chart with values, and with requests that let many pods share the node.
+func (c *cluster) install(chart, values string, flags ...string) {
+	c.write("values.yaml", values)
+	colon := strings.LastIndex(c.image, ":")
+	c.sh("helm install %s %s --values values.yaml --set resources.requests.cpu=10m,resources.requests.memory=32Mi "+
+		"--set image.repository=%s --set-string image.tag=%s %s", releaseName, chart, c.image[:colon], c.image[colon+1:], strings.Join(flags, " "))
+}
+
+func upgradeCommand(flags string) string {
+	return "helm upgrade " + releaseName + " " + chartPath + " --reuse-values " + flags
+}
+
+func (c *cluster) upgrade(flags string) { must(c.run(upgradeCommand(flags))) }
+
+// settle waits until all pods are updated and ready, and the cluster is healthy and has no warning.
+func (c *cluster) settle(brokers int) {
+	c.sh("kubectl rollout status statefulset/gregor")
+	c.await("kubectl exec gregor-0 -- gregor cluster health >health.txt; cat health.txt; ! grep -q warning health.txt",
+		fmt.Sprintf("%s, %s", human.Count(brokers, "broker"), human.Count(min(brokers, 3), "voter")))
+}
+
+// gregor runs a command in pod 0, and returns its output.
+func (c *cluster) gregor(args string) string {
+	return must(c.run("kubectl exec gregor-0 -- gregor " + args))
+}
+
+// identities returns a text that changes if one of the pods or its container is restarted.
+func (c *cluster) identities(pods string) string {
+	return c.sh("kubectl get pods %s --no-headers -o custom-columns=UID:.metadata.uid,RESTARTS:.status.containerStatuses[0].restartCount", pods)
 }

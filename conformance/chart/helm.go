@@ -4,7 +4,6 @@ package main
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -26,8 +25,6 @@ const (
 
 // A chart runs helm on the chart of a checkout.
 type chart struct{ checkout, binary string }
-
-func newChart(checkout string) chart { return chart{checkout, cmp.Or(os.Getenv("HELM"), "helm")} }
 
 // helm runs helm with a values file. It has no Kubernetes configuration, so it cannot contact a cluster.
 func (c chart) helm(values string, args ...string) (string, error) {
@@ -57,19 +54,10 @@ func (c chart) read(path string) string {
 type manifest struct {
 	Kind     string
 	Metadata metadata
-	Data     map[string]string
 	Spec     struct {
-		Replicas                 int
-		ServiceName              string `yaml:"serviceName"`
-		PodManagementPolicy      string `yaml:"podManagementPolicy"`
-		Template                 podTemplate
-		VolumeClaimTemplates     []struct{ Metadata metadata } `yaml:"volumeClaimTemplates"`
-		PublishNotReadyAddresses bool                          `yaml:"publishNotReadyAddresses"`
-		Selector                 map[string]any
-		Ports                    []struct {
-			Name       string
-			Port       int
-			NodePort   int    `yaml:"nodePort"`
+		Template podTemplate
+		Selector map[string]any
+		Ports    []struct {
 			TargetPort string `yaml:"targetPort"`
 		}
 	}
@@ -83,55 +71,18 @@ type metadata struct {
 type podTemplate struct {
 	Metadata metadata
 	Spec     struct {
-		GracePeriod int `yaml:"terminationGracePeriodSeconds"`
-		Security    struct {
-			User    int `yaml:"runAsUser"`
-			Group   int `yaml:"runAsGroup"`
-			FSGroup int `yaml:"fsGroup"`
-		} `yaml:"securityContext"`
 		Containers []container
-		Volumes    []volume
+		Other      map[string]any `yaml:",inline"`
 	}
 }
 
 type container struct {
-	Command, Args []string
-	Env           []struct {
-		Name, Value string
-		From        struct {
-			Field struct {
-				Path string `yaml:"fieldPath"`
-			} `yaml:"fieldRef"`
-		} `yaml:"valueFrom"`
-	}
+	Args  []string
 	Ports []struct {
 		Name string
 		Port int `yaml:"containerPort"`
 	}
-	Startup   probe `yaml:"startupProbe"`
-	Liveness  probe `yaml:"livenessProbe"`
-	Readiness probe `yaml:"readinessProbe"`
-	Security  struct {
-		ReadOnly bool `yaml:"readOnlyRootFilesystem"`
-	} `yaml:"securityContext"`
-	Mounts []struct {
-		Name     string
-		Path     string `yaml:"mountPath"`
-		ReadOnly bool   `yaml:"readOnly"`
-	} `yaml:"volumeMounts"`
-}
-
-type probe struct {
-	Get struct{ Path, Port string } `yaml:"httpGet"`
-}
-
-type volume struct {
-	Name      string
-	ConfigMap *struct{ Name string } `yaml:"configMap"`
-	Secret    *struct {
-		Name string      `yaml:"secretName"`
-		Mode os.FileMode `yaml:"defaultMode"`
-	}
+	Other map[string]any `yaml:",inline"`
 }
 
 // port returns the number of a named port.

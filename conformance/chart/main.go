@@ -1,28 +1,30 @@
 //go:build linux
 
-// Command chart checks the Helm chart. It renders the chart with helm, and runs the rendered pods from the real image in
-// the sandbox, where it plays the parts of the kubelet, the StatefulSet controller and cluster DNS.
+// Command chart checks the Helm chart. It renders the chart with helm, and installs it on a Kubernetes cluster that it
+// starts with node.sh. It uses another cluster only if -kubeconfig names one, and ignores the variable KUBECONFIG.
 //
-//	chart CHECKOUT [PATTERN]
-//
-// PATTERN selects checks by name. HELM names the helm binary, LONG=1 adds the slow checks, and VERBOSE=1 prints the
-// logs of all pods. It prints "ok NAME" or "FAIL NAME" for each check, and details on standard error.
+// GREGOR names the binary for the manual's commands, and LONG=1 adds the slow checks. The command prints "ok NAME" or
+// "FAIL NAME" for each check, and details on standard error. "chart verifier" is its part that runs in a pod.
 package main
 
 import (
-	"context"
+	"flag"
 	"fmt"
 	"os"
 	"regexp"
 	"slices"
+	"strings"
 	"sync"
 	"time"
-
-	"github.com/gregor-kafka/gregor/conformance/sandbox"
 )
 
-// patience limits every wait.
-const patience = 2 * time.Minute
+const (
+	// patience limits every wait for one event. A pod's restart takes about 40 seconds.
+	patience = 6 * time.Minute
+
+	// checksAtOnce limits the load, although the checks mostly wait.
+	checksAtOnce = 5
+)
 
 type check struct {
 	name string
@@ -30,55 +32,84 @@ type check struct {
 }
 
 func main() {
-	if len(os.Args) < 2 || len(os.Args) > 3 {
-		fmt.Fprintln(os.Stderr, "usage: chart CHECKOUT [PATTERN]")
+	if len(os.Args) > 1 && os.Args[1] == "verifier" {
+		runVerifier(os.Args[2:])
+		return
+	}
+	var o options
+	flag.StringVar(&o.checkout, "checkout", ".", "the `directory` with the chart and the manual")
+	flag.StringVar(&o.tools, "tools", "", "the `directory` into which chart.sh has installed Kubernetes")
+	flag.StringVar(&o.archive, "archive", "", "the OCI archive of the image gregor:dev")
+	flag.StringVar(&o.previous, "previous", "", "a checkout of the previous release, with the image gregor:previous in image.tar")
+	flag.StringVar(&o.kubeconfig, "kubeconfig", "", "create and delete namespaces in the cluster of this `file`, instead of starting one")
+	flag.StringVar(&o.image, "image", "", "with -kubeconfig: the `repository:tag` from which that cluster pulls the image")
+	pattern := flag.String("run", "", "run only the checks whose names match this regular `expression`")
+	flag.Parse()
+	selected, err := regexp.Compile(*pattern)
+	if err != nil || flag.NArg() > 0 || o.tools == "" || (o.kubeconfig == "") != (o.image == "") {
+		flag.Usage()
 		os.Exit(2)
 	}
-	chart := newChart(os.Args[1])
-	image := sync.OnceValues(func() (*sandbox.Image, error) { return sandbox.Open(context.Background()) })
-	inCluster := func(scenario func(*cluster)) func() {
-		return func() { runCluster(chart, must(image()), scenario) }
+	o.long = os.Getenv("LONG") != ""
+	current, older := &kubernetes{options: o}, &kubernetes{options: o, controllerManager: "kubernetes-1.31/bin/kube-controller-manager"}
+	checks := slices.DeleteFunc(allChecks(o, current, older), func(c check) bool { return !selected.MatchString(c.name) })
+	passed, slots := make([]bool, len(checks)), make(chan struct{}, checksAtOnce)
+	var running sync.WaitGroup
+	for i, c := range checks {
+		slots <- struct{}{}
+		running.Go(func() {
+			passed[i] = c.report()
+			<-slots
+		})
 	}
+	running.Wait()
+	current.stop()
+	older.stop()
+	if slices.Contains(passed, false) {
+		os.Exit(1)
+	}
+}
+
+// allChecks lists the longer checks first.
+func allChecks(o options, current, older *kubernetes) []check {
+	chart := chart{o.checkout, o.program("helm")}
 	checks := []check{
-		{"three pods with TLS and SCRAM form a cluster and survive a rolling update with new addresses", inCluster(rollingUpdate)},
-		{"one pod serves an external listener, with the configs as they were written", inCluster(singleNode)},
+		{"four pods with TLS and SCRAM apply a file and survive a rolling update", current.in("rolling", rollingUpdate)},
+		{"a bad upgrade is rejected or stops at one pod, and a rollback recovers", current.in("bad-upgrade", badUpgrade)},
+		{"one pod serves an external listener, with the configs as they were written", current.in("single", singleNode)},
 		{"helm lint passes, and the manifests match the schemas of Kubernetes", chart.checkManifests},
 		{"misspelled and contradictory values are rejected", chart.checkRejections},
 		{"the cluster ID is stable, and pods restart only when their configuration changes", chart.checkUpgrades},
 	}
-	if os.Getenv("LONG") != "" {
-		checks = append(checks,
-			check{"the manual's procedures scale from 1 to 3 to 5 nodes and back", inCluster(scaling)},
-			check{"the manual's procedures replace one lost volume, and two", inCluster(lostVolumes)},
-			check{"failed pods make no other pod fail its liveness probe, and one makes no other unready", inCluster(failedPods)},
-			check{"a restart of all pods turns on security, and changes the password of the nodes", inCluster(securityChanges)},
-			check{"a pod reports an unusable Secret or rack label", inCluster(badInputs)})
+	if !o.long {
+		return checks
 	}
-	if len(os.Args) == 3 {
-		checks = slices.DeleteFunc(checks, func(c check) bool { return !must(regexp.MatchString(os.Args[2], c.name)) })
+	checks = slices.Insert(checks, 0,
+		check{"the manual's procedures scale from 1 to 3 to 5 nodes and back", current.in("scaling", scaling)},
+		check{"the manual's procedures replace one lost volume, and two", current.in("lost-volumes", lostVolumes)},
+		check{"the manual's procedure replaces the CA", current.in("new-ca", newCA)},
+		check{"five pods survive a rolling update", current.in("five", fivePods)},
+		check{"a restart of all pods turns on security, and changes the password of the nodes", current.in("security", securityChanges)},
+		check{"the Service keeps its pod without a quorum, and a new release uses the old volumes", current.in("reinstall", lostQuorumAndReinstall)},
+		check{"a pod reports an unusable Secret or rack label", current.in("bad-inputs", badInputs)})
+	if o.kubeconfig != "" { // the other checks need a further image, or control of the node
+		return checks
 	}
-	passed := make([]bool, len(checks))
-	var running sync.WaitGroup
-	for i, c := range checks {
-		running.Go(func() { passed[i] = c.report() })
-	}
-	running.Wait()
-	if im, err := image(); err == nil {
-		try(im.Close())
-	}
-	if slices.Contains(passed, false) {
-		os.Exit(1)
-	}
+	return slices.Insert(checks, 0,
+		check{"the previous release's chart and image are upgraded in place", current.in("previous", upgradeFromPrevious)},
+		check{"five pods survive a rolling update by controller manager 1.31", older.in("five-1-31", fivePods)},
+		check{"clients read while all disks are full, and the manual's procedure enlarges them", current.in("full", fullDisks)})
 }
 
 // A failure is the panic that ends a check.
 type failure string
 
 func (c check) report() (passed bool) {
+	began := time.Now()
 	defer func() {
 		switch r := recover().(type) {
 		case nil:
-			fmt.Println("ok  ", c.name)
+			fmt.Printf("ok   %s (%.0f s)\n", c.name, time.Since(began).Seconds())
 		case failure:
 			fmt.Fprintf(os.Stderr, "== %s\n%s\n", c.name, r)
 			fmt.Println("FAIL", c.name)
@@ -105,11 +136,17 @@ func must[T any](v T, err error) T {
 
 // await repeats attempt until it succeeds.
 func await(what string, attempt func() error) {
-	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+	for began := time.Now(); ; time.Sleep(2 * time.Second) {
 		err := attempt()
 		if err == nil {
 			return
 		}
 		require(time.Since(began) < patience, "waiting for %s: %v", what, err)
+	}
+}
+
+func contains(text string, parts ...string) {
+	for _, part := range parts {
+		require(strings.Contains(text, part), "want %q in\n%s", part, text)
 	}
 }

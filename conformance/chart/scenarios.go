@@ -3,70 +3,71 @@
 package main
 
 import (
-	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"net"
-	"strconv"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/gregor-kafka/gregor/internal/peer"
 )
 
-func contains(text string, parts ...string) {
-	for _, part := range parts {
-		require(strings.Contains(text, part), "want %q in\n%s", part, text)
-	}
-}
+// This file has the scenarios in which nothing breaks. faults.go has the others.
+
+// applied is the value apply.
+const applied = `apply: |
+  topics: {orders: {partitions: 6}}
+  acls: [{user: app, operations: [read, write], resource: "topic:orders"}]
+`
 
 func rollingUpdate(c *cluster) {
 	c.createSecrets()
-	c.install(secured + "rack: {names: [east, west]}")
-	c.holdDNS = true
-	for _, ordinal := range []int{2, 0, 1} {
-		c.createPod(ordinal)
-		p := c.pods[ordinal]
-		p.awaitStarted()
-		await("a failed lookup", func() error {
-			if !strings.Contains(p.Output(), "no such host") {
-				return errors.New("not in the log")
-			}
-			return nil
-		})
-		try(p.probe(p.container().Liveness))
-		require(p.probe(p.container().Readiness) != nil, "%s is ready, although no name resolves", p.Hostname)
-	}
-	for ordinal := range 3 {
-		c.publish(ordinal)
-	}
-	c.holdDNS = false
-	c.rollOut()
-	c.awaitHealth("3 brokers, 3 voters")
-	contains(c.gregor("cluster describe"), "east", "west")
-	v := c.startVerifier()
-
-	c.upgrade("--set", `config.num\.partitions=4`)
-	c.rollOut()
-	require(len(c.started) == 6, "%d pods were started", len(c.started))
-	c.awaitHealth("3 brokers, 3 voters")
+	c.install(chartPath, securedValues+applied+"replicas: 4\nrack: {names: [east, west]}")
+	c.settle(4)
+	contains(c.gregor("configs get broker:3 broker.rack"), "west")
+	v := c.startVerifierOfTopic()
+	c.write("kafka.yaml", "topics: {orders: {}, payments: {}}")
+	c.upgrade(`--set 'config.num\.partitions=4'`)
+	c.follow("Topics, users, ACLs and quotas")
+	c.settle(4)
+	contains(c.gregor("topics list"), "payments")
 	contains(c.gregor("configs get broker:1 num.partitions"), " 4 ")
-	v.finish()
+	v.do(finishCommand)
 
-	commandLine := must(c.pods[0].run("cat", "/proc/1/cmdline", "/proc/1/environ"))
-	contains(commandLine, "gregor\x00serve\x00")
-	for _, p := range c.started {
-		require(!strings.Contains(commandLine+p.Output(), "or=d"), "a password is in the command line, the environment or the log of %s", p.Hostname)
-		require(!strings.Contains(p.Output(), "no effect"), "a setting has no effect on %s", p.Hostname)
-	}
+	before := c.identities("gregor-0 gregor-3")
+	c.write("kafka.yaml", "topics:\n  refunds: {}\n  orders:\n    partitions: 2")
+	contains(c.fails(upgradeCommand("--set-file apply=kafka.yaml")), "apply.yaml:4: ")
+	require(!strings.Contains(c.gregor("topics list"), "refunds"), "a file with a mistake was applied in part")
+	require(c.identities("gregor-0 gregor-3") == before, "a new file has restarted pods")
+
+	process := c.sh("kubectl exec gregor-0 -- cat /proc/1/cmdline /proc/1/environ")
+	contains(process, "gregor\x00serve\x00")
+	logs := c.sh("kubectl logs --tail -1 --selector app.kubernetes.io/name=gregor")
+	contains(logs, "node started")
+	require(!strings.Contains(process+logs, "or=d"), "a password is in the command line, the environment or a log")
+	require(!strings.Contains(logs, "no effect"), "a setting has no effect:\n%s", logs)
+	require(!strings.Contains(logs, "starting although"), "a pod has not found its name:\n%s", logs)
+}
+
+// describedNode is a node in the output of gregor cluster describe.
+type describedNode struct {
+	Address, Rack string
+	Replicas      int
+}
+
+func describedNodes(text string) []describedNode {
+	var described struct{ Nodes []describedNode }
+	try(json.Unmarshal([]byte(text), &described))
+	return described.Nodes
+}
+
+// checkNodePort connects through the node port of pod 0, and checks what the last node advertises there.
+func (c *cluster) checkNodePort(first, last int, rack string) {
+	c.startClientPod()
+	host := func(id int) string { return c.sh("kubectl get pod gregor-%d -o jsonpath={.status.hostIP}", id) }
+	got := describedNodes(c.sh("kubectl exec client -- gregor cluster describe --json -b %s:%d", host(0), first))[last]
+	require(got.Address == fmt.Sprintf("%s:%d", host(last), first+last) && got.Rack == rack, "the external listener advertises %+v", got)
 }
 
 func singleNode(c *cluster) {
-	const text = " a\\b: #c\n\"é\""
-	c.install(fmt.Sprintf(`
+	const text = "x a\\b: #c\n\"é\" {id} $(POD_NAME)"
+	c.install(chartPath, fmt.Sprintf(`
 replicas: 1
 external: {type: NodePort}
 rack: {podLabel: zone}
@@ -76,167 +77,99 @@ config:
   log.cleanup.policy: [compact, delete]
   auto.create.topics.enable: false
   gregor.compaction.strategy.header: %q
-`, "x"+text))
-	c.rollOut()
-	c.awaitHealth("1 broker, 1 voter")
-	configs := c.gregor("configs get broker:0 --json")
-	contains(configs, `"107374182400"`, `"compact,delete"`, `"false"`, string(must(json.Marshal("x"+text))))
+`, text))
+	c.settle(1)
+	contains(c.gregor("configs get broker:0 --json"), `"107374182400"`, `"compact,delete"`, `"false"`, string(must(json.Marshal(text))))
+	c.checkNodePort(31090, 0, "north")
+	contains(c.sh("kubectl exec client -- wget -qO- http://gregor-headless:9644/metrics"), "gregor_ready 1")
+}
 
-	p, port := c.pods[0], c.manifests.find("Service", "gregor-0-external").Spec.Ports[0]
-	client := peer.New(peer.Options{Timeout: patience, Dial: func(ctx context.Context) (net.Conn, error) {
-		return c.network.Dial(ctx, "tcp", p.address(port.TargetPort))
-	}})
-	defer client.Close()
-	b := must(client.Request(context.Background(), kmsg.NewPtrMetadataRequest(), 12)).(*kmsg.MetadataResponse).Brokers[0]
-	require(b.Host == hostIP && int(b.Port) == port.NodePort && b.Rack != nil && *b.Rack == "north", "the external listener advertises %+v", b)
-	contains(must(p.get("http", "/metrics")), "gregor_ready 1")
+func fivePods(c *cluster) {
+	c.install(chartPath, "replicas: 5\nexternal: {type: NodePort, firstNodePort: 31190}\nrack: {names: [a, b, c]}")
+	c.settle(5)
+	c.checkNodePort(31190, 4, "b")
+	v := c.startVerifier()
+	v.reportGap("in "+c.namespace, func() {
+		c.upgrade(`--set 'config.num\.partitions=4'`)
+		c.settle(5)
+	})
+	v.do(finishCommand)
 }
 
 func scaling(c *cluster) {
 	c.createSecrets()
-	c.install(secured + "replicas: 1")
-	c.rollOut()
-	c.awaitHealth("1 broker, 1 voter")
+	c.install(chartPath, securedValues+"replicas: 1")
+	c.settle(1)
 	v := c.startVerifier()
 	c.gregor("groups reset g " + topic + " --to beginning --execute") // creates __consumer_offsets
 	c.gregor("topics create payments")
 	c.gregor("acls add app write topic:payments")
 	c.gregor("acls add app write transactional-id:x")
-	transactional := c.client(kgo.TransactionalID("x"))
-	defer transactional.Close()
-	for _, step := range []struct{ heading, health string }{
-		{"From one node to three", "3 brokers, 3 voters"},
-		{"Add brokers", "5 brokers, 3 voters"},
-		{"Remove brokers", "3 brokers, 3 voters"},
-		{"From three nodes to one", "1 broker, 1 voter"},
-		{"From one node to three", "3 brokers, 3 voters"},
-	} {
+	for _, step := range []struct {
+		heading string
+		brokers int
+	}{{"From one node to three", 3}, {"Add brokers", 5}, {"Remove brokers", 3}, {"From three nodes to one", 1}, {"From one node to three", 3}} {
 		c.follow(step.heading)
-		c.awaitHealth(step.health)
-		v.awaitProgress()
-		await("a transaction", func() error { return transact(transactional) })
+		c.settle(step.brokers)
+		v.do(progressCommand)
+		v.do(transactCommand)
 		contains(c.gregor("groups describe g"), topic)
-		var described struct{ Nodes []struct{ Replicas int } }
-		try(json.Unmarshal([]byte(c.gregor("cluster describe --json")), &described))
-		require(len(described.Nodes) == c.replicas(), "%s: the nodes are %+v", step.heading, described.Nodes)
-		for id, node := range described.Nodes {
+		nodes := describedNodes(c.gregor("cluster describe --json"))
+		require(len(nodes) == step.brokers, "%s: the nodes are %+v", step.heading, nodes)
+		for id, node := range nodes {
 			require(node.Replicas > 0, "%s: node %d has no replica", step.heading, id)
 		}
 	}
-	v.finish()
+	v.do(finishCommand)
 }
 
-// transact commits a record to the topic payments.
-func transact(client *kgo.Client) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
-	defer cancel()
-	if err := client.BeginTransaction(); err != nil {
-		return err
-	}
-	err := client.ProduceSync(ctx, &kgo.Record{Topic: "payments"}).FirstErr()
-	return errors.Join(err, client.EndTransaction(ctx, err == nil))
+func newCA(c *cluster) {
+	c.createSecrets()
+	c.install(chartPath, securedValues)
+	c.settle(3)
+	v := c.startVerifier()
+	c.follow("Replace the CA", 0)
+	c.upload("both.crt", trustFile)
+	v.reportGap("while the CA is replaced", func() { c.follow("Replace the CA", 1) })
+	c.upload("new-certs/ca.crt", trustFile)
+	c.settle(3)
+	v.do(finishCommand)
 }
 
 func securityChanges(c *cluster) {
-	restartAll := func() {
-		c.interpret(strings.Fields("kubectl delete pod gregor-0 gregor-1 gregor-2"))
-		c.rollOut()
-		c.awaitHealth("3 brokers, 3 voters")
-	}
-	c.install("")
-	c.rollOut()
+	c.install(chartPath, "")
+	c.settle(3)
 	c.gregor("topics create old")
 	c.createSecrets()
-	c.upgrade("--set", "tls.secretName=gregor-tls,auth.secretName=gregor-users")
-	restartAll()
+	c.upgrade("--set tls.secretName=gregor-tls,auth.secretName=gregor-users")
+	c.follow("Restart all pods at once")
+	c.settle(3)
 	contains(c.gregor("topics list"), "old")
 
-	must(c.pods[0].run("bash", "-c", "echo changed | gregor users add node"))
-	c.secrets["gregor-users"]["node"] = "changed"
-	restartAll()
-	c.startVerifier().finish()
+	c.sh("echo changed | kubectl exec -i gregor-0 -- gregor users add node")
+	c.setUsers(map[string]string{"admin": awkward + "admin", "node": "changed", "app": awkward + "app"})
+	c.follow("Restart all pods at once")
+	c.settle(3)
+	c.startVerifier().do(finishCommand)
 }
 
-func lostVolumes(c *cluster) {
+func upgradeFromPrevious(c *cluster) {
 	c.createSecrets()
-	c.install(secured)
-	c.rollOut()
-	c.awaitHealth("3 brokers, 3 voters")
+	c.install(c.previous+"/"+chartPath, securedValues, "--set-string image.tag=previous")
+	c.settle(3)
 	v := c.startVerifier()
-	c.follow("Replace a lost volume")
-	c.awaitHealth("3 brokers, 3 voters")
-	sent := v.finish()
+	c.upgrade("--set image.tag=dev")
+	c.sh("kubectl get configmap gregor") // for the pods that are not updated yet
+	c.settle(3)
+	contains(c.sh("kubectl get statefulset gregor -o yaml"), "await_stop")
+	v.do(progressCommand)
 
-	// Even while the other controllers are down, an empty pod 0 must not start a cluster.
-	for ordinal := range 3 {
-		c.deletePod(ordinal)
-	}
-	c.interpret(strings.Fields("kubectl delete pvc --wait=false data-gregor-0"))
-	c.createPod(0)
-	await("a warning", func() error {
-		if !strings.Contains(c.pods[0].Output(), `level=WARN msg="this controller has no metadata yet`) {
-			return errors.New("not in the log")
-		}
-		return nil
-	})
-	c.rollOut()
-	c.awaitHealth("3 brokers, 3 voters")
-	c.verifyRecords(sent)
+	c.upgrade("--set image.tag=previous,minReadySeconds=0")
+	contains(c.fails("kubectl get configmap gregor"), "NotFound")
+	c.settle(3)
+	v.do(progressCommand)
 
-	c.killPod(1)
-	c.killPod(2)
-	c.interpret(strings.Fields("kubectl delete pvc --wait=false data-gregor-1 data-gregor-2"))
-	c.reconcile()
-	c.follow("Recover from two lost volumes")
-	c.awaitHealth("3 brokers, 3 voters")
-	c.verifyRecords(sent)
-}
-
-func failedPods(c *cluster) {
-	c.createSecrets()
-	c.install(secured)
-	c.rollOut()
-	c.awaitHealth("3 brokers, 3 voters")
-	v := c.startVerifier()
-	c.killPod(2)
-	await("the failover", func() error {
-		for _, p := range c.pods {
-			try(p.probe(p.container().Readiness))
-		}
-		if metrics := must(c.pods[0].get("http", "/metrics")); !strings.Contains(metrics, "\nkafka_brokers 2\n") {
-			return errors.New("broker 2 is not fenced")
-		}
-		return nil
-	})
-	v.awaitProgress()
-	c.killPod(1)
-	await("the loss of the quorum", func() error {
-		p := c.pods[0]
-		try(p.probe(p.container().Liveness))
-		if p.probe(p.container().Readiness) == nil {
-			return errors.New("pod 0 is ready")
-		}
-		return nil
-	})
-	c.rollOut()
-	c.awaitHealth("3 brokers, 3 voters")
-	v.finish()
-}
-
-func badInputs(c *cluster) {
-	exits := func(values string, ordinal int, users map[string]string, message string) {
-		c.secrets["gregor-users"] = users
-		c.install(values)
-		c.createPod(ordinal)
-		ctx, cancel := context.WithTimeout(context.Background(), patience)
-		defer cancel()
-		code := must(c.pods[ordinal].Wait(ctx))
-		contains("exit code "+strconv.Itoa(code)+": "+c.pods[ordinal].Output(), "exit code 1: ", message)
-		c.killPod(ordinal)
-	}
-	const auth = "auth: {secretName: gregor-users}"
-	exits(auth, 0, map[string]string{"admin": "a"}, "has no key node")
-	exits(auth, 0, map[string]string{"admin": "a", "node": "b", "app": ""}, "the password of app")
-	exits("rack: {podLabel: zone}", 0, nil, "rack.podLabel")
-	exits("", 3, nil, "not with kubectl scale")
+	c.sh("helm rollback gregor 1")
+	c.settle(3)
+	v.do(finishCommand)
 }

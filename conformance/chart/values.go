@@ -41,6 +41,7 @@ podLabels: {team: "yes"}
 extraEnv: [{name: KEY, valueFrom: {secretKeyRef: {name: keys, key: key}}}]
 extraVolumes: [{name: more, emptyDir: {}}]
 extraVolumeMounts: [{name: more, mountPath: /more}]
+apply: "topics: {a: {}}\n---"
 `
 
 // nothing removes every value that can be removed.
@@ -55,6 +56,8 @@ resources:
 podSecurityContext:
 securityContext:
 podAntiAffinity: none
+checkBeforeUpgrade: false
+canStopTimeoutSeconds: 0
 podDisruptionBudget: {enabled: false}
 persistence: {enabled: false}
 serviceMonitor: {enabled: true, labels: null}

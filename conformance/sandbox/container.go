@@ -84,9 +84,6 @@ func (c *Container) writeBundle() error {
 	}
 	hosts := slices.Concat([]string{"127.0.0.1\tlocalhost", "::1\tlocalhost ip6-localhost ip6-loopback", c.IP + "\t" + names}, c.spec.Hosts)
 	resolver := "nameserver " + gateway + "\n"
-	if c.spec.Search != nil {
-		resolver += "search " + strings.Join(c.spec.Search, " ") + "\n"
-	}
 	for _, f := range append([]File{
 		{Path: "/etc/hosts", Data: []byte(strings.Join(hosts, "\n") + "\n")},
 		{Path: "/etc/hostname", Data: []byte(c.Hostname + "\n")},

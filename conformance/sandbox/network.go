@@ -3,7 +3,6 @@
 package sandbox
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -25,12 +24,11 @@ type Network struct {
 	mu      sync.Mutex
 	count   int                   // of the containers that were ever connected
 	members map[*Container]string // the bridge's interface for each running container
-	names   map[string]netip.Addr // see SetName
 }
 
 // NewNetwork creates a network. Closing the image closes it.
 func (im *Image) NewNetwork() (_ *Network, err error) {
-	n := &Network{members: map[*Container]string{}, names: map[string]netip.Addr{}}
+	n := &Network{members: map[*Container]string{}}
 	if n.namespace, err = newNamespace(); err != nil {
 		return nil, err
 	}
@@ -70,11 +68,8 @@ func (n *Network) connect(c *Container) (err error) {
 	n.count++
 	number := n.count
 	n.mu.Unlock()
-	c.IP = cmp.Or(c.spec.IP, fmt.Sprintf("10.88.%d.%d", number/250, number%250+2))
-	ip, err := netip.ParseAddr(c.IP)
-	if err != nil || !netip.MustParsePrefix(gateway+"/16").Contains(ip) {
-		return fmt.Errorf("the address %s is not in %s/16", c.IP, gateway)
-	}
+	c.IP = fmt.Sprintf("10.88.%d.%d", number/250, number%250+2)
+	ip := netip.MustParseAddr(c.IP)
 	if c.namespace, err = newNamespace(); err != nil {
 		return err
 	}
@@ -103,21 +98,11 @@ func (n *Network) disconnect(c *Container) {
 	}
 }
 
-// SetName makes a name resolve to an address from now on, whether or not a container has that address.
-func (n *Network) SetName(name string, address netip.Addr) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	n.names[name] = address
-}
-
-// Lookup returns the address from SetName, or else those of the running containers that have a name, in ascending order.
+// Lookup returns the addresses of the running containers that have a name, in ascending order.
 func (n *Network) Lookup(name string) (addresses []netip.Addr) {
 	name = strings.TrimSuffix(name, ".")
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if address, ok := n.names[name]; ok {
-		return []netip.Addr{address}
-	}
 	for c := range n.members {
 		if slices.ContainsFunc(append([]string{c.spec.Name, c.Hostname}, c.spec.Aliases...), func(s string) bool { return s != "" && strings.EqualFold(s, name) }) {
 			addresses = append(addresses, netip.MustParseAddr(c.IP))

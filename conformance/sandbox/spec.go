@@ -20,15 +20,12 @@ type Spec struct {
 	Hostname string   // also resolves; the default is Name, or 12 hexadecimal digits as in Docker
 	Aliases  []string // further names that resolve
 	Network  *Network // the default is a new network
-	IP       string   // in 10.88.0.0/16; by default, every container gets an address that the network has not used
 	Hosts    []string // further lines for /etc/hosts
-	Search   []string // search domains for /etc/resolv.conf
 
 	Entrypoint []string // if not nil, replaces the image's entry point and command
 	Cmd        []string // if not nil, replaces the image's command
 	Env        []string // NAME=value, in addition to the image's variables
 	User       string   // UID, UID:GID or a name; a UID that is not in /etc/passwd gets group 0
-	Groups     []int    // supplementary groups, such as Kubernetes's fsGroup
 	WorkingDir string
 	Stdin      io.Reader
 
@@ -117,7 +114,7 @@ func (c *Container) runtimeSpec(mounts []Mount) (object, error) {
 		"mounts":     all,
 		"process": object{
 			"args": slices.Concat(entrypoint, cmd), "env": env, "cwd": cmp.Or(s.WorkingDir, config.WorkingDir, "/"),
-			"user":            object{"uid": uid, "gid": gid, "additionalGids": s.Groups},
+			"user":            object{"uid": uid, "gid": gid},
 			"capabilities":    object{"bounding": capabilities, "effective": capabilities, "permitted": capabilities},
 			"noNewPrivileges": true,
 		},

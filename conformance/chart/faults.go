@@ -1,0 +1,135 @@
+//go:build linux
+
+package main
+
+import (
+	"strconv"
+	"strings"
+)
+
+// This file has the scenarios with mistakes and failures.
+
+func badUpgrade(c *cluster) {
+	const wrong, other = `--set 'config.log\.retention\.hours=7d'`, `--set 'config.log\.retention\.hours=1'`
+	c.install(chartPath, "")
+	c.settle(3)
+	v := c.startVerifier()
+	before, revision := c.identities("gregor-0 gregor-1"), c.sh("kubectl get statefulset gregor -o jsonpath={.metadata.generation}")
+	contains(c.fails(upgradeCommand(wrong)), "node 0 would not start", "log.retention.hours")
+	contains(c.fails(upgradeCommand(other+" --set persistence.size=40Gi")), "Enlarge the volumes")
+	contains(c.fails(upgradeCommand(other+" --set persistence.storageClass=other")), "Forbidden")
+	require(c.sh("kubectl get statefulset gregor -o jsonpath={.metadata.generation}") == revision, "a failed upgrade has changed the StatefulSet")
+
+	c.upgrade(wrong + " --no-hooks")
+	c.await("kubectl logs gregor-2", `"7d"`)
+	v.do(progressCommand)
+	require(c.identities("gregor-0 gregor-1") == before, "the bad upgrade has reached a second pod")
+
+	// A pod that is deleted now waits for the failed one. Once it has restarted, it still has the old revision.
+	c.sh("kubectl delete pod gregor-0 --wait=false")
+	c.await("kubectl logs gregor-0", "delaying the shutdown")
+	v.do(progressCommand)
+	c.sh("kubectl exec gregor-0 -- touch /run/gregor/stop-now")
+	c.await("kubectl get pod gregor-0 -o jsonpath='deleted={.metadata.deletionTimestamp} ready={.status.containerStatuses[0].ready}'", "deleted= ready=true")
+	contains(c.gregor("configs get broker:0 log.retention.hours"), " 168 ")
+	v.do(progressCommand)
+
+	c.sh("helm rollback gregor 1")
+	c.settle(3)
+	v.do(finishCommand)
+}
+
+// resize changes the number of pods behind the chart's back, and waits until the others are gone.
+func (c *cluster) resize(pods int) {
+	c.sh("kubectl scale statefulset gregor --replicas %d", pods)
+	c.await("echo pods: $(kubectl get pods --selector app.kubernetes.io/name=gregor -o name | wc -l).", "pods: "+strconv.Itoa(pods)+".")
+}
+
+func lostVolumes(c *cluster) {
+	c.createSecrets()
+	c.install(chartPath, securedValues)
+	c.settle(3)
+	v := c.startVerifier()
+	c.follow("Replace a lost volume")
+	c.settle(3)
+	v.do(finishCommand)
+
+	// Even while the other controllers are down, an empty pod 0 must not start a cluster.
+	c.resize(0)
+	c.sh("kubectl delete pvc data-gregor-0")
+	c.resize(1)
+	c.await("kubectl logs gregor-0", `level=WARN msg="this controller has no metadata yet`)
+	c.resize(3)
+	c.settle(3)
+	v.do(readCommand)
+
+	c.resize(1)
+	c.sh("kubectl delete pvc data-gregor-1 data-gregor-2")
+	c.resize(3)
+	c.follow("Recover from two lost volumes")
+	c.settle(3)
+	v.do(readCommand)
+}
+
+func lostQuorumAndReinstall(c *cluster) {
+	c.install(chartPath, "")
+	c.settle(3)
+	v := c.startVerifier()
+	before := c.identities("gregor-0")
+	c.resize(1)
+	c.await("kubectl exec gregor-0 -- wget -qO- http://localhost:9644/health/rejoined", "no active controller")
+	contains(c.sh("kubectl exec client -- kafka-broker-api-versions --bootstrap-server %s", c.bootstrapServer()), "gregor-0")
+	c.resize(3)
+	c.settle(3)
+	v.do(progressCommand)
+	require(c.identities("gregor-0") == before, "the lost quorum has restarted pod 0")
+	require(!strings.Contains(c.sh("kubectl get events --field-selector involvedObject.name=gregor-0"), "Liveness"), "a liveness probe of pod 0 has failed")
+
+	c.sh("helm uninstall gregor; kubectl wait --for=delete --timeout=2m pod --selector app.kubernetes.io/name=gregor")
+	c.install(chartPath, "")
+	c.settle(3)
+	v.do(finishCommand)
+}
+
+func fullDisks(c *cluster) {
+	c.install(chartPath, "persistence: {storageClass: small}")
+	c.settle(3)
+	c.gregor("topics create unwanted")
+	v := c.startVerifier()
+	pods := []string{"gregor-0", "gregor-1", "gregor-2"}
+	for _, pod := range pods {
+		contains(c.fails("kubectl exec "+pod+" -- dd if=/dev/zero of=/var/lib/kafka/data/other bs=1M"), "No space left")
+	}
+	for _, pod := range pods {
+		c.await("kubectl exec "+pod+" -- wget -qO- http://localhost:9644/health/rejoined", "is full")
+	}
+	c.sh("kubectl delete pod gregor-1; kubectl rollout status statefulset/gregor") // takes longer than three failed probes
+	ready := c.sh("kubectl get endpointslices --selector kubernetes.io/service-name=gregor -o jsonpath={..endpoints[*].conditions.ready}")
+	require(ready == "true true true", "the Service's endpoints are ready: %s", ready)
+	v.do(readCommand)
+	c.sh("kubectl exec client -- gregor topics delete unwanted --yes -b %s", c.bootstrapServer())
+
+	before := c.identities(strings.Join(pods, " "))
+	c.follow("Enlarge the volumes")
+	for _, pod := range pods {
+		c.growVolume(c.sh("kubectl get pvc data-%s -o jsonpath={.spec.volumeName}", pod))
+	}
+	c.settle(3)
+	contains(c.sh("kubectl get statefulset/gregor pvc/data-gregor-2 -o jsonpath={..resources.requests.storage}"), "40Gi 40Gi")
+	require(c.identities(strings.Join(pods, " ")) == before, "enlarging the volumes has restarted pods")
+	v.do(finishCommand)
+}
+
+func badInputs(c *cluster) {
+	exits := func(values, message string) {
+		c.install(chartPath, "replicas: 1\npersistence: {enabled: false}\n"+values)
+		c.await("kubectl get pod gregor-0 -o jsonpath={..terminated.message}", message)
+		c.sh("helm uninstall gregor; kubectl wait --for=delete --timeout=2m pod gregor-0")
+	}
+	const auth = "auth: {secretName: gregor-users}"
+	c.setUsers(map[string]string{"admin": "a"})
+	exits(auth, "has no key node")
+	c.setUsers(map[string]string{"admin": "a", "node": "b", "app": ""})
+	exits(auth, "the password of app")
+	exits("rack: {podLabel: zone}", "rack.podLabel")
+}
