@@ -21,7 +21,7 @@ func badUpgrade(c *cluster) {
 	require(c.sh("kubectl get statefulset gregor -o jsonpath={.metadata.generation}") == revision, "a failed upgrade has changed the StatefulSet")
 
 	c.upgrade(wrong + " --no-hooks")
-	c.await("kubectl logs gregor-2", `"7d"`)
+	c.await("kubectl logs gregor-2", "log.retention.hours=7d: want a whole number")
 	v.do(progressCommand)
 	require(c.identities("gregor-0 gregor-1") == before, "the bad upgrade has reached a second pod")
 

@@ -50,6 +50,7 @@ type verifier struct {
 	acknowledged [partitions]int
 	last         [partitions]time.Time
 	gap          time.Duration
+	gapBegan     time.Time
 	failed       error
 }
 
@@ -110,8 +111,8 @@ func (v *verifier) acknowledge(r *kgo.Record, err error) {
 		v.failed = cmp.Or(v.failed, err)
 		return
 	}
-	if v.acknowledged[r.Partition] > 0 {
-		v.gap = max(v.gap, time.Since(v.last[r.Partition]))
+	if last := v.last[r.Partition]; !last.IsZero() && time.Since(last) > v.gap {
+		v.gap, v.gapBegan = time.Since(last), last
 	}
 	v.acknowledged[r.Partition]++
 	v.last[r.Partition] = time.Now()
@@ -143,7 +144,7 @@ func (v *verifier) takeGap() string {
 	defer v.mu.Unlock()
 	gap := v.gap
 	v.gap = 0
-	return gap.Round(10 * time.Millisecond).String()
+	return fmt.Sprintf("%v, from %s", gap.Round(10*time.Millisecond), v.gapBegan.Format("15:04:05.000"))
 }
 
 func (v *verifier) transact() string {

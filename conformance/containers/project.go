@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"syscall"
+	"time"
 
 	"github.com/gregor-kafka/gregor/conformance/sandbox"
 )
@@ -177,7 +178,11 @@ func (p *project) stop(ctx context.Context, name string) error {
 			return err
 		}
 	}
+	began := time.Now()
 	code, err := stop(ctx)
+	if want != 0 {
+		fmt.Fprintf(os.Stderr, "a container under a module's start script has stopped in %v\n", time.Since(began).Round(time.Millisecond))
+	}
 	switch {
 	case err != nil:
 		return err
