@@ -154,7 +154,8 @@ func settledTree(t *testing.T, dir string) map[string]int64 {
 	for ctx := testContext(t); ; {
 		files, err := walk(dir)
 		_, begun := files[filepath.Join(dir, "__cluster_metadata-0", "leader-epoch-checkpoint")]
-		if err == nil && begun && !slices.ContainsFunc(slices.Collect(maps.Keys(files)), func(path string) bool { return strings.HasSuffix(path, ".tmp") }) {
+		_, applied := files[filepath.Join(dir, "gregor-applied-metadata")]
+		if err == nil && begun && applied && !slices.ContainsFunc(slices.Collect(maps.Keys(files)), func(path string) bool { return strings.HasSuffix(path, ".tmp") }) {
 			return files
 		}
 		if ctx.Err() != nil {
