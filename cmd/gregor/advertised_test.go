@@ -20,6 +20,7 @@ func TestCommandsStayInTheNamedCluster(t *testing.T) {
 	}
 	expect(t, "topics delete orders --tunnel -b "+named, 1, "UNKNOWN_TOPIC")
 	mustRun(t, "", "topics create refunds --tunnel -b "+named)
+	expect(t, "topics list --tunnel -b 127.0.0.1:1,"+named, 2, "--tunnel needs one address")
 	if topics := mustRun(t, "", "topics list -b "+other); strings.TrimSpace(topics) != "orders" {
 		t.Errorf("the other cluster has the topics %q", topics)
 	}

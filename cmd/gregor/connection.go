@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"os"
 
 	"github.com/spf13/cobra"
@@ -63,6 +64,9 @@ func brokersOf(cmd *cobra.Command) (b admin.Brokers, err error) {
 		b.Addresses = []string{defaultListen}
 	}
 	b.Addresses, err = admin.ParseAddresses(b.Addresses...)
+	if err == nil && b.Tunnel && len(b.Addresses) > 1 {
+		err = fmt.Errorf("--tunnel needs one address, but --broker has %d", len(b.Addresses))
+	}
 	return b, err
 }
 

@@ -41,7 +41,7 @@ type Brokers struct {
 	// Timeout, if positive, limits the wait for the first response and tells brokers how long they may work on a request.
 	Timeout time.Duration
 
-	// Tunnel sends all connections to the only address, instead of the advertised one. The cluster must have one broker.
+	// Tunnel sends all connections to the first address, instead of the advertised one. The cluster must have one broker.
 	Tunnel bool
 
 	// Diagnosing lets Open succeed although no advertised address works, for the operations that examine such a cluster.
@@ -105,9 +105,6 @@ func (b Brokers) Open(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error)
 			return nil, err
 		}
 		auth = append(auth, kgo.SASL(mechanism))
-	}
-	if b.Tunnel && len(b.Addresses) != 1 {
-		return nil, fmt.Errorf("--tunnel needs one address, but --broker has %d", len(b.Addresses))
 	}
 	checked, err := advertised.Checked(b.Addresses, b.Tunnel, auth)
 	if err != nil {
