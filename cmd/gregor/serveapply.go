@@ -93,7 +93,7 @@ func (f *startupFile) apply(ctx context.Context) error {
 		return fmt.Errorf("%w\nthe node connects to its inter-broker listener, with the client properties file that GREGOR_COMMAND_CONFIG names", err)
 	}
 	defer client.Close()
-	plan, err := manifest.NewPlan(ctx, client, file, manifest.Options{})
+	plan, err := manifest.NewPlan(ctx, client, file, manifest.Options{KeepPartitions: true})
 	if err != nil {
 		return err
 	}
@@ -103,10 +103,14 @@ func (f *startupFile) apply(ctx context.Context) error {
 			f.logger.Info("applied a change", "file", f.path, "action", c.Action, "kind", c.Kind, "name", c.Name, "detail", c.Detail)
 		}
 	}
-	if err == nil {
-		f.logger.Info("the cluster has everything that the file lists", "file", f.path)
+	if err != nil {
+		return err
 	}
-	return err
+	f.logger.Info("applied the file", "file", f.path, "changes", len(plan.Changes))
+	for _, warning := range plan.Warnings {
+		f.logger.Warn(warning, "file", f.path)
+	}
+	return nil
 }
 
 // brokers returns how to reach the cluster. It ignores GREGOR_BROKER and profiles, which may name another one.

@@ -230,3 +230,6 @@ func (x *Index) allowsSome(c *security.Caller, op Operation, t ResourceType) boo
 func MatchesHost(host string, addr netip.Addr) bool {
 	return host == Wildcard || blockOf(host).Contains(addr.WithZone(""))
 }
+
+// CanMatch reports whether the host of an ACL matches any address. As in Kafka, a host name matches none.
+func CanMatch(host string) bool { return host == Wildcard || blockOf(host).IsValid() }

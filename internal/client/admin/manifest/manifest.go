@@ -13,9 +13,11 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/probetopic"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // A Kind is a part of a cluster's state. Each kind except Configs is a section of the file.
@@ -93,8 +95,14 @@ type quotaSpec struct {
 	limits []admin.QuotaValue
 }
 
-// isManaged reports whether a file may list a topic. Names that start with two underscores belong to the brokers.
-func isManaged(topic string) bool { return !strings.HasPrefix(topic, "__") }
+// isManaged reports whether a file may list a topic. The others belong to the brokers or to a health probe.
+func isManaged(name string) bool {
+	return !topic.IsBrokerState(name) && name != topic.ClusterMetadata && !strings.HasPrefix(name, probetopic.Prefix)
+}
+
+// isPrunable reports whether a topic is deleted if the file does not list it. By convention, names that start with two
+// underscores hold the state of some program, which the file's author may not know of.
+func isPrunable(name string) bool { return !strings.HasPrefix(name, "__") }
 
 // mistakesMax limits the mistakes that one error lists.
 const mistakesMax = 20

@@ -63,7 +63,7 @@ func TestMistakesOfTheFileAlone(t *testing.T) {
 	f("topic: {}", "1: did you mean topics")
 	f("topics:\n  - name: a", "1: want a mapping")
 	f("topics:\n  a:\n    partition: 3\n  b:\n    replicas: 0\n  a: {}", "3: did you mean partitions", "5: want a number from 1", "6: already on line 2")
-	f("topics:\n  a b:\n  __x:\n  c.d:\n  c_d:", "2: a b", "3: reserved", "5: collides with c.d on line 4")
+	f("topics:\n  a b:\n  __consumer_offsets:\n  c.d:\n  c_d:", "2: a b", "3: reserved", "5: collides with c.d on line 4")
 	f("topics:\n  a:\n    configs:\n      retention.ms:\n      leader.replication.throttled.replicas: '*'", "4: want a single value", "5: --throttle")
 	f("users:\n  a:\n    password: hunter2", "3: use passwordFile or passwordEnv")
 	f("users:\n  a: hunter2", "2: want a mapping")
@@ -204,6 +204,21 @@ func TestApplyChangesOnlyDifferences(t *testing.T) {
 kept although not in the file: 2 credentials (see --prune)
 `)
 		f.apply(changed, Options{KeepPasswords: true}, matches+"kept although not in the file: 2 credentials (see --prune)\n")
+	})
+}
+
+func TestUnusualEntries(t *testing.T) {
+	withCluster(t, 1, true, func(f *fixture) {
+		f.apply("topics: {__heartbeat: {partitions: 2}}", Options{}, "+ topic __heartbeat: 2 partitions, 1 replica\n")
+		if text := f.export(); !strings.Contains(text, "__heartbeat") {
+			f.Errorf("the export lacks the topic:\n%s", text)
+		}
+		f.apply("topics: {__heartbeat: {partitions: 1}}", Options{KeepPartitions: true},
+			matches+"warning: topic __heartbeat keeps its 2 partitions, although the file has 1\n")
+		plan, err := f.plan("acls: [{user: a, operations: read, resource: cluster, host: example.org, deny: true}]", Options{})
+		if err != nil || !strings.Contains(plan.Text(), "applies to no client") {
+			f.Errorf("got %+v, %v", plan, err)
+		}
 	})
 }
 

@@ -115,7 +115,7 @@ func (p *parser) topic(e entry) {
 	if err := topic.ValidateName(t.name); err != nil {
 		p.add(e.line, err)
 	} else if !isManaged(t.name) {
-		p.addf(e.line, "topic %s: names that start with two underscores are reserved for the brokers", t.name)
+		p.addf(e.line, "topic %s: the name is reserved for the brokers", t.name)
 	}
 	for key, field := range p.fields(e, "partitions", "replicas", "configs") {
 		switch key {

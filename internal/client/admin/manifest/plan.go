@@ -14,6 +14,9 @@ import (
 type Options struct {
 	Prune         []Kind // delete what the file does not list; ignored for a section that the file lacks
 	KeepPasswords bool   // set a password only for a credential that is new or changes
+
+	// KeepPartitions makes it only a warning if a topic has more partitions than the file says.
+	KeepPartitions bool
 }
 
 // An Action is what happens to a resource.

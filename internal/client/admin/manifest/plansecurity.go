@@ -88,6 +88,9 @@ func (p *planner) acls(ctx context.Context) error {
 	for _, a := range p.manifest.acls {
 		if !exists[a.Binding] && !listed[a.Binding] {
 			added, changes = append(added, a.Binding), append(changes, &Change{Action: Create, Kind: ACLs, Name: a.Binding.String()})
+			if !acl.CanMatch(a.Host) {
+				p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("the ACL for the host %q applies to no client, because that is not an IP address or CIDR block", a.Host))
+			}
 		}
 		listed[a.Binding] = true
 	}

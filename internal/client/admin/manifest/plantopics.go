@@ -93,14 +93,18 @@ func (p *planner) topics(ctx context.Context) error {
 			return err
 		}
 	}
+	maps.DeleteFunc(unlisted, func(name string, _ admin.TopicOutline) bool { return !isPrunable(name) })
 	return p.pruneTopics(ctx, unlisted)
 }
 
 // differences returns the changes that an existing topic needs.
 func (p *planner) differences(t *topicSpec, is admin.TopicOutline, overrides map[string]*string) (o admin.AlterOptions) {
-	if t.partitions > is.Partitions {
+	switch fewer := t.partitions > 0 && t.partitions < is.Partitions; {
+	case t.partitions > is.Partitions:
 		o.Partitions = t.partitions
-	} else if t.partitions > 0 && t.partitions < is.Partitions {
+	case fewer && p.options.KeepPartitions:
+		p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf("topic %s keeps its %d partitions, although the file has %d", t.name, is.Partitions, t.partitions))
+	case fewer:
 		p.addf(t.lines["partitions"], "topic %s has %d partitions, and their number cannot be reduced to %d", t.name, is.Partitions, t.partitions)
 	}
 	if t.replicas != is.ReplicationFactor {
