@@ -144,6 +144,8 @@ func (c *cluster) upgrade(flags string) { must(c.run(upgradeCommand(flags))) }
 // settle waits until all pods are updated and ready, and the cluster is healthy and has no warning.
 func (c *cluster) settle(brokers int) {
 	c.sh("kubectl rollout status statefulset/gregor")
+	// After a rollback, that command can return while pods still have the other revision.
+	c.await("kubectl get statefulset gregor -o jsonpath='{.status.updatedReplicas} {.status.readyReplicas}'", fmt.Sprintf("%d %[1]d", brokers))
 	c.await("kubectl exec gregor-0 -- gregor cluster health >health.txt; cat health.txt; ! grep -q warning health.txt",
 		fmt.Sprintf("%s, %s", human.Count(brokers, "broker"), human.Count(min(brokers, 3), "voter")))
 }

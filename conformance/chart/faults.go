@@ -16,7 +16,11 @@ func badUpgrade(c *cluster) {
 	v := c.startVerifier()
 	before, revision := c.identities("gregor-0 gregor-1"), c.sh("kubectl get statefulset gregor -o jsonpath={.metadata.generation}")
 	contains(c.fails(upgradeCommand(wrong)), "node 0 would not start", "log.retention.hours")
-	contains(c.fails(upgradeCommand(other+" --set persistence.size=40Gi")), "Enlarge the volumes")
+	contains(c.fails("helm rollback gregor 2"), "node 0 would not start")
+	c.sh("helm rollback gregor 1")
+	contains(c.fails(upgradeCommand(other+" --set persistence.size=1Ti")), "Enlarge the volumes")
+	contains(c.fails(upgradeCommand("--set clusterId=MkU3OEVBNTcwNTJENDM2Qk")), "whose ID cannot change")
+	must(c.run(upgradeCommand("--set persistence.size=20480Mi --dry-run=server")))
 	contains(c.fails(upgradeCommand(other+" --set persistence.storageClass=other")), "Forbidden")
 	require(c.sh("kubectl get statefulset gregor -o jsonpath={.metadata.generation}") == revision, "a failed upgrade has changed the StatefulSet")
 
@@ -39,8 +43,36 @@ func badUpgrade(c *cluster) {
 	v.do(finishCommand)
 }
 
+// lastPodFails has an upgrade that breaks only pod 0, and then deletes all pods together. Neither may cost the quorum.
+func lastPodFails(c *cluster) {
+	c.install(chartPath, "")
+	c.settle(3)
+	v := c.startVerifier()
+	c.sh("timeout 40m kubectl get pods --selector app.kubernetes.io/name=gregor --watch --output-watch-events --no-headers " +
+		"-o 'custom-columns=:.type,:.object.metadata.name,:.object.status.containerStatuses[0].ready' >watched 2>/dev/null </dev/null &")
+	c.upgrade(`--set 'nodeConfig.0.metadata\.log\.dir=/read-only'`)
+	c.await("kubectl get pod gregor-0 -o jsonpath={..terminated.message}", "/read-only")
+	c.follow("Undo a bad upgrade")
+	c.settle(3)
+	v.reportGap("while all pods are deleted together", func() {
+		c.sh("kubectl delete pod gregor-0 gregor-1 gregor-2")
+		c.settle(3)
+	})
+	v.do(finishCommand)
+
+	ready := map[string]bool{"gregor-0": true, "gregor-1": true, "gregor-2": true}
+	events := c.sh("cat watched")
+	for line := range strings.Lines(events) {
+		event := strings.Fields(line)
+		ready[event[1]] = event[2] == "true" && event[0] != "DELETED"
+		require(ready["gregor-0"] && (ready["gregor-1"] || ready["gregor-2"]) || ready["gregor-1"] && ready["gregor-2"], "two pods were down at once:\n%s", events)
+	}
+	require(strings.Count(events, "DELETED") >= 9, "some restarts were not watched:\n%s", events)
+}
+
 // resize changes the number of pods behind the chart's back, and waits until the others are gone.
 func (c *cluster) resize(pods int) {
+	c.sh("for id in $(seq %d 2); do kubectl exec gregor-$id -- touch /run/gregor/stop-now || true; done", pods)
 	c.sh("kubectl scale statefulset gregor --replicas %d", pods)
 	c.await("echo pods: $(kubectl get pods --selector app.kubernetes.io/name=gregor -o name | wc -l).", "pods: "+strconv.Itoa(pods)+".")
 }

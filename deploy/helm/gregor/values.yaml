@@ -25,7 +25,7 @@ config: {}
 nodeConfig: {}
 #  "2": {num.replica.fetchers: 4}
 
-# A Job checks the configuration with the new image and Secrets before "helm upgrade" changes anything.
+# A Job checks the configuration with the new image and Secrets before an upgrade or a rollback changes anything.
 checkBeforeUpgrade: true
 
 # The text of a file for "gregor apply", with topics, users, ACLs and quotas. A Job applies it after each installation and

@@ -4,11 +4,12 @@
 #   pod.sh serve FLAG...         runs this pod's node
 #   pod.sh await_stop SECONDS    waits until the node can be stopped
 #   pod.sh check COUNT           checks the configuration of that many nodes
+#   pod.sh check_file FILE       checks a file for "gregor apply" against the running cluster
 #   pod.sh apply COUNT FILE      waits for that many nodes, and applies the file
 #
 # They write the files that the configuration refers to into memory. No password becomes part of a command line.
 set -euo pipefail
-config=/etc/gregor/config users=/etc/gregor/users out=/run/gregor
+config=/etc/gregor/config users=/etc/gregor/users out=/run/gregor turn_port=9645
 
 fail() {
   echo "gregor: $*" >&2
@@ -112,29 +113,54 @@ serve() {
   exec gregor serve "$out/server.properties" "$@"
 }
 
-# must_wait succeeds, and prints why, if stopping the node now would cause an outage that waiting can avoid.
-must_wait() {
-  [ ! -e "$out/stop-now" ] || return 1
-  gregor health --http localhost:9644 &>/dev/null || return 1        # the restart may be the remedy
-  [[ $(look_up "$CHART_DOMAIN") != *NXDOMAIN* ]] || return 1         # the release is being uninstalled
-  [[ $(gregor cluster --help) == *can-stop* ]] || return 1           # an earlier image lacks the command
-  [ ! -d "$users" ] || (jaas scram.ScramLoginModule admin >"$out/admin.jaas") # the password may have changed
-  ! gregor cluster can-stop "${POD_NAME##*-}" --timeout 10s 2>&1
+# worth_keeping fails if nothing is gained by delaying the shutdown.
+worth_keeping() {
+  [ ! -e "$out/stop-now" ] &&
+    gregor health --http localhost:9644 &>/dev/null && # otherwise the restart may be the remedy
+    wget -qO /dev/null -T 5 http://localhost:9644/health/rejoined 2>/dev/null &&
+    [[ $(look_up "$CHART_DOMAIN") != *NXDOMAIN* ]] && # otherwise the release is being uninstalled
+    [[ $(gregor cluster --help) == *can-stop* ]]      # an earlier image lacks the command
 }
 
+# take_turn succeeds if no other pod is about to stop. can-stop alone would allow two pods to stop at once. A pod announces
+# its intention on a port before it asks the others, so at least one of two sees the other. On success the port stays open
+# until the container ends.
+take_turn() {
+  local host asking=() result=0
+  busybox nc -ll -p $turn_port -e echo stopping </dev/null &>/dev/null &
+  announcer=$!
+  until is_stopping localhost; do kill -0 $announcer 2>/dev/null || break; done
+  for host in $(gregor cluster describe --json --timeout 5s 2>/dev/null | sed -n 's/.*"address": "\([^:]*\):.*/\1/p'); do
+    [ "$host" != "$POD_NAME.$CHART_DOMAIN" ] || continue
+    is_stopping "$host" &
+    asking+=($!)
+  done
+  for host in "${asking[@]}"; do ! wait "$host" || result=1; done
+  return $result
+}
+
+is_stopping() { [ "$(timeout 2 bash -c "head -n 1 </dev/tcp/$1/$turn_port" 2>/dev/null)" = stopping ]; }
+
 await_stop() {
-  local why told=
-  while why=$(must_wait); do
-    if [ $SECONDS -ge "$1" ]; then
-      log WARN "stopping after $1 seconds (canStopTimeoutSeconds), although: $why"
+  local why told='' code answered=0
+  while worth_keeping; do
+    [ ! -d "$users" ] || (jaas scram.ScramLoginModule admin >"$out/admin.jaas") || true # the password may have changed
+    code=1 why="another pod is about to stop"
+    if take_turn; then
+      why=$(gregor cluster can-stop "${POD_NAME##*-}" --timeout 10s 2>&1) && return
+      code=$?
+    fi
+    [ $code -ne 1 ] || answered=$SECONDS
+    # An error that lasts for a minute usually comes from the settings of this pod's client, so it would not end.
+    if [ $SECONDS -ge "$1" ] || [ $((SECONDS - answered)) -ge 60 ]; then
+      log WARN "stopping after $SECONDS seconds, although: $why"
       return
     fi
+    { kill $announcer && wait $announcer; } 2>/dev/null || true
     [ "$why" = "$told" ] || log INFO "delaying the shutdown until the file $out/stop-now exists, or this changes: $why"
     told=$why
-    sleep 1
+    sleep $((1 + RANDOM % 3)).$((RANDOM % 10))
   done
-  # Meanwhile the Service stops sending clients here, and pods that were deleted together finish their own checks.
-  sleep 2
 }
 
 check() {
@@ -146,19 +172,27 @@ check() {
   done
 }
 
-# apply repeats the command while the cluster gives no answer, as during a rolling update.
-apply() {
-  local id code=2
+# check_file fails only if the file has a mistake, so that it does not prevent the upgrade of a cluster that is down.
+check_file() {
   write_credentials
-  for ((id = 0; id < $1 && SECONDS < 150; id++)); do
-    gregor health --broker "$CHART_NAME-$id.$CHART_DOMAIN:9092" --wait --timeout $((151 - SECONDS))s >/dev/null || true
+  gregor apply --file "$1" --dry-run --timeout 20s || [ $? -eq 2 ]
+}
+
+# apply tries for an hour, because the cluster may be starting, or be waiting for a restart with new security settings.
+apply() {
+  local id report told=''
+  trap 'exit 1' TERM INT
+  write_credentials
+  for ((id = 0; id < $1 && SECONDS < 150; id++)); do # so that new topics are spread over all brokers
+    gregor health --broker "$CHART_NAME-$id.$CHART_DOMAIN:9092" --wait --timeout $((151 - SECONDS))s &>/dev/null || true
   done
-  while [ $code -eq 2 ] && [ $SECONDS -lt 210 ]; do
-    code=0
-    gregor apply --file "$2" --timeout 20s || code=$?
-    [ $code -ne 2 ] || sleep 2
+  until report=$(gregor apply --file "$2" 2>&1); do
+    [ "$report" = "$told" ] || echo "$report"
+    [ $SECONDS -lt 3600 ] || fail "the file has not been applied"
+    told=$report
+    sleep 5
   done
-  return $code
+  echo "$report"
 }
 
 "$@"

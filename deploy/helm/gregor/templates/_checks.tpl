@@ -20,15 +20,30 @@
 {{- end -}}
 {{- end }}
 
-{{/* Explains a change that Kubernetes would reject with an obscure error. It compares only whole numbers of one unit. */}}
-{{- define "gregor.checkVolumeSize" -}}
-{{- $installed := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gregor.name" .) -}}
-{{- range dig "spec" "volumeClaimTemplates" list $installed -}}
+{{/* Rejects the changes to a running release that Kubernetes would reject with an obscure error, or that no node survives. */}}
+{{- define "gregor.checkUpgrade" -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (include "gregor.name" .) -}}
+{{- range dig "spec" "volumeClaimTemplates" list $running -}}
 {{- $old := .spec.resources.requests.storage }}{{ $new := $.Values.persistence.size -}}
-{{- if and (ne $old $new) (eq (regexReplaceAll "^[1-9][0-9]*" $old "") (regexReplaceAll "^[1-9][0-9]*" $new "")) -}}
+{{- if ne (include "gregor.bytes" $old) (include "gregor.bytes" $new) -}}
 {{- fail (printf "persistence.size: a StatefulSet's volume size cannot change from %s to %s in an upgrade; follow \"Enlarge the volumes\" in docs/kubernetes.md" $old $new) -}}
 {{- end -}}
+{{- $argument := printf "--cluster-id=%s" (include "gregor.clusterId" $) -}}
+{{- range (first $running.spec.template.spec.containers).args -}}
+{{- if and (hasPrefix "--cluster-id=" .) (ne . $argument) -}}
+{{- fail (printf "clusterId: the volumes belong to the cluster %s, whose ID cannot change" (trimPrefix "--cluster-id=" .)) -}}
 {{- end -}}
+{{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/* A size as a number of six significant digits. Kubernetes stores 1024Gi as 1Ti, and a fraction of a byte with the unit m. */}}
+{{- define "gregor.bytes" -}}
+{{- $unit := regexReplaceAll "^[0-9.]+" . "" }}{{ $bytes := trimSuffix $unit . | float64 -}}
+{{- range until (get (dict "k" 1 "K" 1 "M" 2 "G" 3 "T" 4 "P" 5 "E" 6) (trunc 1 $unit) | int) -}}
+{{- $bytes = mulf $bytes (hasSuffix "i" $unit | ternary 1024 1000) -}}
+{{- end -}}
+{{- printf "%.5e" (divf $bytes (eq $unit "m" | ternary 1000 1)) -}}
 {{- end }}
 
 {{/* Rejects an entry of config or nodeConfig. The argument is (list ROOT KEY VALUE FIXED-CONFIGS). */}}

@@ -129,12 +129,19 @@ sasl.enabled.mechanisms: SCRAM-SHA-512,SCRAM-SHA-256
 {{- include "gregor.properties" $config -}}
 {{- end }}
 
+{{/* The SCRAM mechanism that the listener CLIENT offers. */}}
+{{- define "gregor.clientMechanism" -}}
+{{- $config := .Values.config | default dict -}}
+{{- $enabled := coalesce (get $config "listener.name.client.sasl.enabled.mechanisms") (get $config "sasl.enabled.mechanisms") "" | toString -}}
+SCRAM-SHA-{{ and (contains "SCRAM-SHA-256" $enabled) (not (contains "SCRAM-SHA-512" $enabled)) | ternary 256 512 }}
+{{- end }}
+
 {{/* The client properties of the command line in a pod. */}}
 {{- define "gregor.adminProperties" -}}
 {{- $config := include "gregor.sharedConfig" . | fromYaml -}}
 {{- $_ := set $config "security.protocol" (include "gregor.protocol" .) -}}
 {{- if .Values.auth.secretName -}}
-{{- $_ := set $config "sasl.mechanism" "SCRAM-SHA-512" -}}
+{{- $_ := set $config "sasl.mechanism" (include "gregor.clientMechanism" .) -}}
 {{- $_ := set $config "sasl.jaas.config" "${dir:/run/gregor:admin.jaas}" -}}
 {{- end -}}
 {{- include "gregor.properties" $config -}}

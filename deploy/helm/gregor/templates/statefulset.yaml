@@ -1,5 +1,5 @@
 {{- include "gregor.checkValues" . -}}
-{{- include "gregor.checkVolumeSize" . -}}
+{{- include "gregor.checkUpgrade" . -}}
 {{- $name := include "gregor.name" . -}}
 {{- /* helm upgrade --reuse-values does not add the defaults of values that the installed chart lacked. */ -}}
 {{- $stopTimeout := hasKey .Values "canStopTimeoutSeconds" | ternary .Values.canStopTimeoutSeconds 600 | int -}}
@@ -9,6 +9,9 @@ metadata:
   name: {{ $name | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "gregor.labels" . | nindent 4 }}
+  {{- with .Values.apply }}
+  annotations: {gregor.config/apply-checksum: {{ sha256sum . | quote }}}
+  {{- end }}
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-headless
