@@ -155,6 +155,11 @@ func (c *cluster) gregor(args string) string {
 	return must(c.run("kubectl exec gregor-0 -- gregor " + args))
 }
 
+// awaitGregor repeats a query in pod 0 until it prints a text. Queries give up on a broker that is slow for a few seconds.
+func (c *cluster) awaitGregor(args, text string) {
+	c.await("kubectl exec gregor-0 -- gregor "+args, text)
+}
+
 // identities returns a text that changes if one of the pods or its container is restarted.
 func (c *cluster) identities(pods string) string {
 	return c.sh("kubectl get pods %s --no-headers -o custom-columns=UID:.metadata.uid,RESTARTS:.status.containerStatuses[0].restartCount", pods)

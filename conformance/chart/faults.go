@@ -35,7 +35,7 @@ func badUpgrade(c *cluster) {
 	v.do(progressCommand)
 	c.sh("kubectl exec gregor-0 -- touch /run/gregor/stop-now")
 	c.await("kubectl get pod gregor-0 -o jsonpath='deleted={.metadata.deletionTimestamp} ready={.status.containerStatuses[0].ready}'", "deleted= ready=true")
-	contains(c.gregor("configs get broker:0 log.retention.hours"), " 168 ")
+	c.awaitGregor("configs get broker:0 log.retention.hours", " 168 ")
 	v.do(progressCommand)
 
 	c.sh("helm rollback gregor 1")
