@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -41,6 +42,30 @@ func badUpgrade(c *cluster) {
 	c.sh("helm rollback gregor 1")
 	c.settle(3)
 	v.do(finishCommand)
+}
+
+// abandonedFile leaves a revision with a short retention behind while the node is down. Its file must never be applied.
+func abandonedFile(c *cluster) {
+	file := func(partitions, retention int) string {
+		c.write("kafka.yaml", fmt.Sprintf("topics: {t: {partitions: %d, configs: {retention.ms: %d}}}", partitions, retention))
+		return " --set-file apply=kafka.yaml"
+	}
+	const applied = "kubectl rollout status deployment/gregor-apply"
+	c.install(chartPath, "replicas: 1", file(1, 604800000))
+	c.sh(applied)
+	c.resize(0)
+	c.fails(upgradeCommand("--set resources.requests.cpu=1000 --wait --timeout 5s --no-hooks" + file(1, 1000)))
+	c.upgrade("--no-hooks" + file(2, 86400000))
+	c.await("echo pods: $(kubectl get pods --selector app.kubernetes.io/name=gregor-apply -o yaml | grep -c 'retention.ms: 1000}').", "pods: 0.")
+	c.sh("kubectl delete pod gregor-0 --ignore-not-found; " + applied)
+	c.awaitGregor("configs get topic:t retention.ms", " 86400000 ")
+
+	c.sh("helm rollback gregor 1; " + applied) // although the topic has more partitions now
+	c.awaitGregor("configs get topic:t retention.ms", " 604800000 ")
+	before := c.identities("--selector app.kubernetes.io/name=gregor-apply")
+	c.upgrade("--set replicas=3")
+	c.settle(3)
+	require(c.identities("--selector app.kubernetes.io/name=gregor-apply") == before, "scaling has applied the file again")
 }
 
 // lastPodFails has an upgrade that breaks only pod 0, and then deletes all pods together. Neither may cost the quorum.

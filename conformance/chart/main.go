@@ -89,6 +89,7 @@ func allChecks(o options, current, older *kubernetes) []check {
 		check{"the manual's procedures replace one lost volume, and two", current.in("lost-volumes", lostVolumes)},
 		check{"the manual's procedure replaces the CA", current.in("new-ca", newCA)},
 		check{"a rollback of pod 0 and the deletion of all pods keep the quorum", current.in("last-pod", lastPodFails)},
+		check{"the file of an abandoned revision is never applied", current.in("abandoned-file", abandonedFile)},
 		check{"five pods survive a rolling update", current.in("five", fivePods)},
 		check{"a restart of all pods turns on security, and changes the password of the nodes", current.in("security", securityChanges)},
 		check{"the Service keeps its pod without a quorum, and a new release uses the old volumes", current.in("reinstall", lostQuorumAndReinstall)},

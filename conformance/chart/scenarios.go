@@ -20,7 +20,7 @@ func rollingUpdate(c *cluster) {
 	c.createSecrets()
 	c.install(chartPath, securedValues+applied+"replicas: 4\nrack: {names: [east, west]}")
 	c.settle(4)
-	c.sh("kubectl wait --for=condition=Complete --timeout=%v job --selector app.kubernetes.io/component=apply", patience)
+	c.sh("kubectl rollout status deployment/gregor-apply")
 	c.awaitGregor("configs get broker:3 broker.rack", "west")
 	v := c.startVerifierOfTopic()
 	c.write("kafka.yaml", "topics: {orders: {}, payments: {}}")
@@ -32,7 +32,7 @@ func rollingUpdate(c *cluster) {
 	v.do(finishCommand)
 
 	before := c.identities("gregor-0 gregor-3")
-	c.write("kafka.yaml", "topics:\n  refunds: {}\n  orders:\n    partitions: 2")
+	c.write("kafka.yaml", "topics:\n  refunds: {}\n  orders:\n    configs: {retension.ms: 1}")
 	contains(c.fails(upgradeCommand("--set-file apply=kafka.yaml")), "apply.yaml:4: ")
 	require(!strings.Contains(c.gregor("topics list"), "refunds"), "a file with a mistake was applied in part")
 	require(c.identities("gregor-0 gregor-3") == before, "a new file has restarted pods")

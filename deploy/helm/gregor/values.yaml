@@ -28,8 +28,8 @@ nodeConfig: {}
 # A Job checks the configuration with the new image and Secrets before an upgrade or a rollback changes anything.
 checkBeforeUpgrade: true
 
-# The text of a file for "gregor apply", with topics, users, ACLs and quotas. A Job applies it after each installation and
-# upgrade, and deletes nothing. Set it with --set-file apply=kafka.yaml.
+# The text of a file for "gregor apply", with topics, users, ACLs and quotas. A pod applies it whenever it changes, and deletes
+# nothing. Set it with --set-file apply=kafka.yaml.
 apply: ""
 
 log:

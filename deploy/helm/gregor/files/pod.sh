@@ -4,8 +4,8 @@
 #   pod.sh serve FLAG...         runs this pod's node
 #   pod.sh await_stop SECONDS    waits until the node can be stopped
 #   pod.sh check COUNT           checks the configuration of that many nodes
-#   pod.sh check_file FILE       checks a file for "gregor apply" against the running cluster
-#   pod.sh apply COUNT FILE      waits for that many nodes, and applies the file
+#   pod.sh check_file            checks apply.yaml against the running cluster
+#   pod.sh apply                 applies apply.yaml, and then idles
 #
 # They write the files that the configuration refers to into memory. No password becomes part of a command line.
 set -euo pipefail
@@ -27,6 +27,8 @@ log() {
 
 # look_up NAME asks the cluster's DNS, and not /etc/hosts.
 look_up() { timeout 2 nslookup "$1." 2>&1 || true; }
+
+broker_hosts() { gregor cluster describe --json --timeout 5s 2>/dev/null | sed -n 's/.*"address": "\([^:]*\):.*/\1/p'; }
 
 # read_password USER sets the variable password. Line ends after it are dropped, because editors and echo add them.
 read_password() {
@@ -130,7 +132,7 @@ take_turn() {
   busybox nc -ll -p $turn_port -e echo stopping </dev/null &>/dev/null &
   announcer=$!
   until is_stopping localhost; do kill -0 $announcer 2>/dev/null || break; done
-  for host in $(gregor cluster describe --json --timeout 5s 2>/dev/null | sed -n 's/.*"address": "\([^:]*\):.*/\1/p'); do
+  for host in $(broker_hosts); do
     [ "$host" != "$POD_NAME.$CHART_DOMAIN" ] || continue
     is_stopping "$host" &
     asking+=($!)
@@ -145,7 +147,7 @@ await_stop() {
   local why told='' code answered=0
   while worth_keeping; do
     [ ! -d "$users" ] || (jaas scram.ScramLoginModule admin >"$out/admin.jaas") || true # the password may have changed
-    code=1 why="another pod is about to stop"
+    code=1 why=${told:-another pod is about to stop}
     if take_turn; then
       why=$(gregor cluster can-stop "${POD_NAME##*-}" --timeout 10s 2>&1) && return
       code=$?
@@ -172,27 +174,47 @@ check() {
   done
 }
 
+# A partition cannot be removed, so an earlier file must still apply after a rollback. The pod can restart at any time, and
+# must not change a password then.
+apply_file() { gregor apply --file "$config/apply.yaml" --keep-partitions --keep-passwords "$@"; }
+
 # check_file fails only if the file has a mistake, so that it does not prevent the upgrade of a cluster that is down.
 check_file() {
   write_credentials
-  gregor apply --file "$1" --dry-run --timeout 20s || [ $? -eq 2 ]
+  apply_file --dry-run --timeout 20s || [ $? -eq 2 ]
 }
 
-# apply tries for an hour, because the cluster may be starting, or be waiting for a restart with new security settings.
+# await_brokers waits for a while until the broker of each pod is online, so that new topics are spread over all of them.
+await_brokers() {
+  local pods brokers
+  while [ $SECONDS -lt 150 ]; do
+    pods=$(look_up "$CHART_DOMAIN" | grep -c '^Address: ') || true
+    brokers=$(broker_hosts | wc -l) || true
+    [ "$pods" -eq 0 ] || [ "$brokers" -lt "$pods" ] || return 0
+    sleep 2
+  done
+}
+
+# apply never gives up, because the cluster may be starting, or be waiting for a restart with new security settings.
 apply() {
-  local id report told=''
-  trap 'exit 1' TERM INT
-  write_credentials
-  for ((id = 0; id < $1 && SECONDS < 150; id++)); do # so that new topics are spread over all brokers
-    gregor health --broker "$CHART_NAME-$id.$CHART_DOMAIN:9092" --wait --timeout $((151 - SECONDS))s &>/dev/null || true
+  local report told=''
+  trap 'exit 0' TERM INT
+  if [ ! -e "$out/applied" ]; then
+    write_credentials
+    await_brokers
+    until report=$(apply_file 2>&1); do
+      [ "$report" = "$told" ] || echo "$report"
+      told=$report
+      sleep 5
+      write_credentials
+    done
+    echo "$report"
+    touch "$out/applied"
+  fi
+  while true; do
+    sleep 86400 &
+    wait $!
   done
-  until report=$(gregor apply --file "$2" 2>&1); do
-    [ "$report" = "$told" ] || echo "$report"
-    [ $SECONDS -lt 3600 ] || fail "the file has not been applied"
-    told=$report
-    sleep 5
-  done
-  echo "$report"
 }
 
 "$@"

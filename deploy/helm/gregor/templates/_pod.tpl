@@ -1,8 +1,9 @@
-{{/* What the pods of the nodes and of the Jobs have in common. */}}
+{{/* What the pods of the nodes and of the commands have in common. */}}
 
+{{/* The argument is (list ROOT FILES), with the files of /etc/gregor/config by name. */}}
 {{- define "gregor.podAnnotations" -}}
-{{- $annotations := .Values.podAnnotations | default dict | deepCopy -}}
-{{- range $file, $text := include "gregor.files" . | fromJson -}}
+{{- $annotations := (index . 0).Values.podAnnotations | default dict | deepCopy -}}
+{{- range $file, $text := index . 1 -}}
 {{- $_ := set $annotations (printf "gregor.config/%s" $file) $text -}}
 {{- end -}}
 {{- toYaml $annotations -}}
@@ -38,7 +39,6 @@ securityContext: {{- toYaml . | nindent 2 }}
   valueFrom: {fieldRef: {fieldPath: status.podIP}}
 - name: HOST_IP
   valueFrom: {fieldRef: {fieldPath: status.hostIP}}
-- {name: CHART_NAME, value: {{ include "gregor.name" $root | quote }}}
 - {name: CHART_DOMAIN, value: {{ include "gregor.domain" $root | quote }}}
 - {name: CHART_LOG_FORMAT, value: {{ $root.Values.log.format }}}
 # These two let "kubectl exec POD -- gregor ..." connect as the administrator.
@@ -60,23 +60,74 @@ securityContext: {{- toYaml . | nindent 2 }}
 {{- with .Values.extraVolumeMounts }}{{ toYaml . | nindent 0 }}{{ end }}
 {{- end }}
 
-{{/* All volumes but data. */}}
+{{/* All volumes but data. The argument is (list ROOT FILES). */}}
 {{- define "gregor.volumes" -}}
+{{- $values := (index . 0).Values -}}
 - name: config
   downwardAPI:
     items:
-      {{- range $file, $_ := include "gregor.files" . | fromJson }}
+      {{- range $file, $_ := index . 1 }}
       - {path: {{ $file }}, fieldRef: {fieldPath: "metadata.annotations['gregor.config/{{ $file }}']"}}
       {{- end }}
 - name: credentials
   emptyDir: {medium: Memory, sizeLimit: 4Mi}
-{{- with .Values.tls.secretName }}
+{{- with $values.tls.secretName }}
 - name: tls
   secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
 {{- end }}
-{{- with .Values.auth.secretName }}
+{{- with $values.auth.secretName }}
 - name: users
   secret: {secretName: {{ quote . }}, defaultMode: 288} # 0440
 {{- end }}
-{{- with .Values.extraVolumes }}{{ toYaml . | nindent 0 }}{{ end }}
+{{- with $values.extraVolumes }}{{ toYaml . | nindent 0 }}{{ end }}
+{{- end }}
+
+{{/*
+The template of a pod that runs a command of pod.sh instead of a node. The argument is
+(list ROOT COMPONENT FILES ARGUMENTS RESTART-POLICY).
+*/}}
+{{- define "gregor.commandPod" -}}
+{{- $root := index . 0 }}{{ $values := $root.Values }}{{ $files := index . 2 -}}
+metadata:
+  labels:
+    {{- include "gregor.commandLabels" . | nindent 4 }}
+    {{- with $values.podLabels }}{{ toYaml . | nindent 4 }}{{ end }}
+  annotations: {{- include "gregor.podAnnotations" (list $root $files) | nindent 4 }}
+spec:
+  {{- include "gregor.podSettings" $root | nindent 2 }}
+  restartPolicy: {{ index . 4 }}
+  terminationGracePeriodSeconds: 2
+  {{- with ($values.affinity | default dict).nodeAffinity }}
+  affinity: {{- dict "nodeAffinity" . | toYaml | nindent 4 }}
+  {{- end }}
+  containers:
+    - name: gregor
+      {{- include "gregor.containerSettings" $root | nindent 6 }}
+      args: {{ toJson (index . 3) }}
+      env:
+        {{- if $values.rack.podLabel }}
+        - {name: RACK, value: any}
+        {{- end }}
+        {{- include "gregor.env" (list $root (printf "%s.%s.svc.%s:9092" (include "gregor.name" $root) $root.Release.Namespace $values.clusterDomain)) | nindent 8 }}
+      {{- if eq (index . 1) "apply" }}
+      readinessProbe:
+        exec: {command: [test, -e, /run/gregor/applied]}
+        periodSeconds: 5
+        timeoutSeconds: 5
+      {{- end }}
+      resources:
+        requests: {cpu: 10m, memory: 32Mi}
+        {{- with ($values.resources | default dict).limits }}
+        limits: {{- toYaml . | nindent 10 }}
+        {{- end }}
+      volumeMounts: {{- include "gregor.volumeMounts" $root | nindent 8 }}
+  volumes:
+    - {name: data, emptyDir: {}}
+    {{- include "gregor.volumes" (list $root $files) | nindent 4 }}
+{{- end }}
+
+{{/* The Services and the disruption budget must not select these labels. The argument is (list ROOT COMPONENT ...). */}}
+{{- define "gregor.commandLabels" -}}
+app.kubernetes.io/name: {{ (index . 0).Chart.Name }}-{{ index . 1 }}
+app.kubernetes.io/instance: {{ (index . 0).Release.Name | quote }}
 {{- end }}

@@ -1,6 +1,6 @@
 {{- include "gregor.checkValues" . -}}
 {{- include "gregor.checkUpgrade" . -}}
-{{- $name := include "gregor.name" . -}}
+{{- $name := include "gregor.name" . }}{{ $files := include "gregor.files" . | fromJson -}}
 {{- /* helm upgrade --reuse-values does not add the defaults of values that the installed chart lacked. */ -}}
 {{- $stopTimeout := hasKey .Values "canStopTimeoutSeconds" | ternary .Values.canStopTimeoutSeconds 600 | int -}}
 apiVersion: apps/v1
@@ -9,9 +9,6 @@ metadata:
   name: {{ $name | quote }}
   namespace: {{ .Release.Namespace | quote }}
   labels: {{- include "gregor.labels" . | nindent 4 }}
-  {{- with .Values.apply }}
-  annotations: {gregor.config/apply-checksum: {{ sha256sum . | quote }}}
-  {{- end }}
 spec:
   replicas: {{ int .Values.replicas }}
   serviceName: {{ $name }}-headless
@@ -27,7 +24,7 @@ spec:
       labels:
         {{- include "gregor.selectorLabels" . | nindent 8 }}
         {{- with .Values.podLabels }}{{ toYaml . | nindent 8 }}{{ end }}
-      annotations: {{- include "gregor.podAnnotations" . | nindent 8 }}
+      annotations: {{- include "gregor.podAnnotations" (list . $files) | nindent 8 }}
     spec:
       {{- include "gregor.podSettings" . | nindent 6 }}
       terminationGracePeriodSeconds: {{ add .Values.terminationGracePeriodSeconds $stopTimeout }}
@@ -97,7 +94,7 @@ spec:
         {{- if not .Values.persistence.enabled }}
         - {name: data, emptyDir: {}}
         {{- end }}
-        {{- include "gregor.volumes" . | nindent 8 }}
+        {{- include "gregor.volumes" (list . $files) | nindent 8 }}
   {{- if .Values.persistence.enabled }}
   volumeClaimTemplates:
     - apiVersion: v1
