@@ -6,6 +6,7 @@ CONSOLE_KEYS=(authorizer.class.name=org.apache.kafka.metadata.authorizer.Standar
 
 # start_console ADDRESS [FLAGS...] sets LINK and CONSOLE_PID.
 start_console() {
+  : >"$WORK/console-link" # the background process may not have emptied it when the wait begins
   "$GREGOR" console --listen 127.0.0.1:0 -b "$@" >"$WORK/console-link" 2>>"$LOG" &
   CONSOLE_PID=$!
   PIDS+=($!)
