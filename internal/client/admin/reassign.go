@@ -258,7 +258,7 @@ func poll(ctx context.Context, o ReassignOptions, check func(reported bool) (Rea
 			return nil
 		case err == nil:
 			answered = time.Now()
-		case !passing(err) || ctx.Err() != nil || time.Since(answered) > pollOutageMax:
+		case !isTransient(err) || ctx.Err() != nil || time.Since(answered) > pollOutageMax:
 			return err
 		}
 		if reported && err == nil {
@@ -275,8 +275,8 @@ func poll(ctx context.Context, o ReassignOptions, check func(reported bool) (Rea
 // or controller, because their throttles would otherwise stay.
 const pollOutageMax = time.Minute
 
-// passing reports whether a failover can cause the error of a query.
-func passing(err error) bool {
+// isTransient reports whether a failover can cause the error of a query.
+func isTransient(err error) bool {
 	return Unanswered(err) && !unauthorized(err) || errors.Is(err, kerr.NotController) || kgo.IsRetryableBrokerErr(err)
 }
 
