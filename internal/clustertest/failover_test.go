@@ -199,7 +199,7 @@ func TestUncleanElection(t *testing.T) {
 		c.awaitLeader(3, "t", -1, time.Minute)
 		c.wantCode("enabling unclean election", c.alterConfig(3, 9092, kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true"), nil)
 		for _, node := range []int{2, 3} { // a client may get its metadata from either node
-			c.awaitLeader(node, "t", 2, time.Second)
+			c.awaitLeader(node, "t", 2, 200*time.Millisecond) // much less than the interval of the controller's periodic tasks
 		}
 		c.wantValues("t", "a")
 		c.produce("t", "d")

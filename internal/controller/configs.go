@@ -83,7 +83,7 @@ func configuredPartitions(img *metadata.Image, configs []metadata.Record, rules 
 	topics, all := map[string]bool{}, false
 	for _, r := range configs {
 		switch c := r.(*metadata.ConfigRecord); {
-		case c.Name != minISRKey && c.Name != "unclean.leader.election.enable":
+		case c.Name != minISRKey && c.Name != uncleanElectionKey:
 		case c.ResourceType == metadata.ResourceTopic:
 			topics[c.ResourceName] = true
 		default:
@@ -104,6 +104,16 @@ func configuredPartitions(img *metadata.Image, configs []metadata.Record, rules 
 		}
 		return changes.of(t, p)
 	}), nil
+}
+
+const uncleanElectionKey = "unclean.leader.election.enable"
+
+// changesUncleanElection reports whether records set or remove unclean.leader.election.enable.
+func changesUncleanElection(records []metadata.Record) bool {
+	return slices.ContainsFunc(records, func(r metadata.Record) bool {
+		c, ok := r.(*metadata.ConfigRecord)
+		return ok && c.Name == uncleanElectionKey
+	})
 }
 
 // validate calls ValidateConfigs. Its errors become INVALID_CONFIG unless they already have a Kind.

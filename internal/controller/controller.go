@@ -127,9 +127,10 @@ func (s *seed) get() [32]byte {
 type Controller struct {
 	opts     Options
 	events   chan func() // queued decisions
-	sessions *sessions   // this and the next two fields belong to the goroutine
+	sessions *sessions   // this and the next three fields belong to the goroutine
 	tasks    []*periodicTask
 	unfenced bool // a decision has unfenced a broker since the last upkeep
+	unclean  bool // a decision has changed unclean.leader.election.enable, so elections may be due
 	tokens   tokenIndex
 
 	survey *logSurvey // belongs to the goroutine; see surveyAt
@@ -196,6 +197,10 @@ func (c *Controller) run() {
 			if c.unfenced {
 				c.unfenced = false
 				c.upkeep()
+			}
+			if c.unclean {
+				c.unclean = false
+				c.electBestLogs()
 			}
 		case <-tick:
 			c.runPeriodicTasks()
@@ -280,6 +285,7 @@ func propose[A any](ctx context.Context, c *Controller, validateOnly bool, d dec
 		}
 		if v.wait, v.err = c.opts.Quorum.Propose(ctx, tail, records); !errors.Is(v.err, quorum.ErrStale) {
 			c.unfenced = c.unfenced || v.err == nil && unfences(records)
+			c.unclean = c.unclean || v.err == nil && changesUncleanElection(records)
 			if account != nil && v.err == nil && v.rejection == nil {
 				account.Mutated(g.mutations.used, g.mutations.exceeded)
 			}
