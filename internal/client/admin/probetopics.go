@@ -35,7 +35,7 @@ func (p *brokerProbe) create(ctx context.Context) error {
 		return errFenced
 	}
 	name := probetopic.Name(p.id, time.Now(), rand.Uint64())
-	if err := cmp.Or(p.checkDeletable(ctx, name), ctx.Err()); err != nil {
+	if err := cmp.Or(checkDeletable(ctx, p.broker, "the probe", name, p.shared.deadline), ctx.Err()); err != nil {
 		return err
 	}
 	t := kmsg.NewCreateTopicsRequestTopic()
@@ -66,18 +66,18 @@ func (p *brokerProbe) create(ctx context.Context) error {
 	}
 	p.topic = probeTopicRef{name, resp.Topics[0].TopicID}
 	return retryOn(ctx, func() error {
-		t, err := p.describe(ctx, name)
+		t, err := describeTopicAccess(ctx, p.broker, name)
 		return cmp.Or(err, kerr.ErrorForCode(t.ErrorCode))
 	}, kerr.UnknownTopicOrPartition, kerr.LeaderNotAvailable)
 }
 
 func millisUntil(deadline time.Time) int32 { return int32(max(time.Until(deadline).Milliseconds(), 1)) }
 
-// describe returns the broker's metadata for a topic, and the operations that the user may do on it. It creates no topic.
-func (p *brokerProbe) describe(ctx context.Context, name string) (t kmsg.MetadataResponseTopic, _ error) {
+// describeTopicAccess returns a broker's metadata for a topic, and the operations that the user may do on it. It creates no topic.
+func describeTopicAccess(ctx context.Context, broker kmsg.Requestor, name string) (t kmsg.MetadataResponseTopic, _ error) {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &name}}, true
-	resp, err := req.RequestWith(ctx, p.broker)
+	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return t, err
 	}
@@ -87,22 +87,28 @@ func (p *brokerProbe) describe(ctx context.Context, name string) (t kmsg.Metadat
 	return resp.Topics[0], nil
 }
 
-// checkDeletable returns an error if the probe could create a topic but not delete it. Each probe would then add a topic.
-func (p *brokerProbe) checkDeletable(ctx context.Context, name string) error {
-	t, err := p.describe(ctx, name)
+// CheckDeletable returns an error if the cluster is known to refuse the deletion of a topic, which need not exist yet. command
+// names the caller in the error.
+func (c *Client) CheckDeletable(ctx context.Context, command, name string) error {
+	return checkDeletable(ctx, c.kafka, command, name, time.Now().Add(connectTimeout))
+}
+
+// checkDeletable returns an error if a command could create a temporary topic but not delete it. Each run would then add a topic.
+func checkDeletable(ctx context.Context, broker kmsg.Requestor, command, name string, deadline time.Time) error {
+	t, err := describeTopicAccess(ctx, broker, name)
 	if err != nil {
 		return err
 	}
 	known := t.AuthorizedOperations != math.MinInt32
 	if t.ErrorCode == kerr.TopicAuthorizationFailed.Code || known && t.AuthorizedOperations&(1<<kmsg.ACLOperationDelete) == 0 {
-		return withMessage(kerr.TopicAuthorizationFailed, "the probe creates no topic that this user may not delete")
+		return withMessage(kerr.TopicAuthorizationFailed, command+" creates no topic that this user may not delete")
 	}
 	// Only the controller knows its delete.topic.enable, and it checks that key before it looks for the topic.
 	req := kmsg.NewPtrDeleteTopicsRequest()
-	req.Topics, req.TimeoutMillis = []kmsg.DeleteTopicsRequestTopic{{TopicID: noTopicID}}, millisUntil(p.shared.deadline)
-	resp, err := req.RequestWith(ctx, p.broker)
+	req.Topics, req.TimeoutMillis = []kmsg.DeleteTopicsRequestTopic{{TopicID: noTopicID}}, millisUntil(deadline)
+	resp, err := req.RequestWith(ctx, broker)
 	if err == nil && len(resp.Topics) > 0 && resp.Topics[0].ErrorCode == kerr.TopicDeletionDisabled.Code {
-		return withMessage(kerr.TopicDeletionDisabled, "the probe creates no topic that it cannot delete")
+		return withMessage(kerr.TopicDeletionDisabled, command+" creates no topic that it cannot delete")
 	}
 	return err
 }

@@ -232,7 +232,7 @@ func (o ProduceOptions) clientOptions() ([]kgo.Opt, error) {
 	if o.BatchSize < 0 || o.BatchSize > recordSizeMax {
 		return nil, fmt.Errorf("batch size %d: want 0 to %d bytes", o.BatchSize, recordSizeMax)
 	}
-	codec, err := compressionCodec(o.Compression)
+	codec, err := CompressionCodec(o.Compression)
 	if err != nil {
 		return nil, err
 	}
@@ -256,7 +256,8 @@ func (o ProduceOptions) clientOptions() ([]kgo.Opt, error) {
 	return slices.Clip(opts), nil
 }
 
-func compressionCodec(name string) (kgo.CompressionCodec, error) {
+// CompressionCodec returns the codec with one of the names that compression.type accepts for a producer.
+func CompressionCodec(name string) (kgo.CompressionCodec, error) {
 	switch name {
 	case "none", "":
 		return kgo.NoCompression(), nil
