@@ -36,6 +36,9 @@ type Option struct {
 	help     string
 	metavar  string // "" if the option takes no value
 	bits     int    // size of an integer value; 0 for text
+	double   bool   // the value is a floating-point number
+	choices  []string
+	several  bool // each occurrence has one or more values
 	required bool
 	final    bool // the rest of the command line is not parsed
 	group    *group
@@ -79,6 +82,13 @@ func (p *Parser) Int(bits int, help string, flags ...string) *Option {
 	return o
 }
 
+// Double adds an option whose value is a floating-point number.
+func (p *Parser) Double(help string, flags ...string) *Option {
+	o := p.String(help, flags...)
+	o.double = true
+	return o
+}
+
 // Exclusive allows at most one of the options. If required is set, one must be given.
 func (p *Parser) Exclusive(required bool, options ...*Option) {
 	g := &group{options, required}
@@ -98,6 +108,18 @@ func (o *Option) Required() *Option {
 // such as --version.
 func (o *Option) Final() *Option {
 	o.final = true
+	return o
+}
+
+// Choices restricts the value to a list.
+func (o *Option) Choices(values ...string) *Option {
+	o.choices = values
+	return o
+}
+
+// Several makes the option take all arguments up to the next option. (argparse4j: nargs("+").)
+func (o *Option) Several() *Option {
+	o.several = true
 	return o
 }
 
@@ -136,6 +158,12 @@ func (o *Option) Int(fallback int64) int64 {
 		return fallback
 	}
 	return n
+}
+
+// Double returns the value of a floating-point option, or 0 if the option was not given.
+func (o *Option) Double() float64 {
+	v, _ := strconv.ParseFloat(o.Value(), 64) // Parse has validated it
+	return v
 }
 
 // name returns all flags of the option, as error messages show them.

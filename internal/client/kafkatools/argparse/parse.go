@@ -161,7 +161,9 @@ func (s *scanner) store(p *Parser, o *Option, value string, joined bool) *Error 
 		if err := s.expand(p); err != nil {
 			return err
 		}
-		if len(s.args) == 0 || s.atOption() {
+		if missing := len(s.args) == 0 || s.atOption(); missing && o.several {
+			return p.optionError(o, "expected 1 argument(s)")
+		} else if missing {
 			return p.optionError(o, "expected one argument")
 		}
 		value = s.take()
@@ -169,7 +171,16 @@ func (s *scanner) store(p *Parser, o *Option, value string, joined bool) *Error 
 	if problem := checkInt(value, o.bits); problem != "" {
 		return p.optionError(o, "could not convert '%s' to %s", value, problem)
 	}
+	if _, err := strconv.ParseFloat(value, 64); o.double && err != nil {
+		return p.optionError(o, `could not convert '%s' to Double (For input string: "%[1]s")`, value)
+	}
+	if o.choices != nil && !slices.Contains(o.choices, value) {
+		return p.optionError(o, "invalid choice: '%s' (choose from {%s})", value, strings.Join(o.choices, ","))
+	}
 	o.values, s.final = append(o.values, value), o.final
+	for o.several && !joined && len(s.args) > 0 && !s.atOption() {
+		o.values = append(o.values, s.take())
+	}
 	return nil
 }
 

@@ -72,7 +72,12 @@ func (p *Parser) syntax(onlyRequired bool) (words []string) {
 	return words
 }
 
-func (o *Option) syntax(flag string) string { return strings.TrimSpace(flag + " " + o.metavar) }
+func (o *Option) syntax(flag string) string {
+	if o.several {
+		return flag + " " + o.metavar + " [" + o.metavar + " ...]"
+	}
+	return strings.TrimSpace(flag + " " + o.metavar)
+}
 
 // description returns the part of the help that follows the usage line.
 func (p *Parser) description() string {
