@@ -59,6 +59,8 @@ var drawsFromProcess = map[string]string{
 	"conformance/login.newKey":                    "for tests",
 	"internal/uuid.New":                           "for tests",
 	"internal/offline/offlinetest.NewFixture":     "for tests",
+
+	"internal/client/admin/loadgen.topicName": "the name only tells the topics of concurrent benchmarks apart",
 }
 
 const (
