@@ -278,7 +278,7 @@ func TestStructuredOutputParses(t *testing.T) {
 	instead := map[string]string{
 		"check": dir, "dump": dir, "consume": "orders --from beginning -e", "topics create": "new --if-not-exists", "profiles add": "new -b x --replace",
 		"explain": "orders --http " + httpAddress, "topics clean": "compacted --http " + httpAddress,
-		"users add": "bob --password-file " + password, "config check": "-",
+		"users add": "bob --password-file " + password, "config check": "-", "bench": "--records 10",
 		"tier check": tier, "tier keys": tier, "tier restore": tier, // the examples name a bucket in the cloud
 	}
 	exitCodes := map[string]int{

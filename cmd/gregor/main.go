@@ -53,6 +53,7 @@ func rootCommand() *cobra.Command {
 		produceCommand(),
 		consumeCommand(),
 		consoleCommand(),
+		benchCommand(),
 		clusterCommand(),
 		configsCommand(),
 		featuresCommand(),

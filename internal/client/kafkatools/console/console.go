@@ -1,4 +1,5 @@
-// Package console implements kafka-console-producer, kafka-console-consumer and kafka-console-share-consumer.
+// Package console implements the tools that produce and consume: kafka-console-producer, kafka-console-consumer,
+// kafka-console-share-consumer, kafka-producer-perf-test and kafka-consumer-perf-test.
 package console
 
 import (
@@ -89,6 +90,13 @@ func (l *logger) error(message string, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.env.Log("ERROR", "%s\n%s", message, tool.Trace(err))
+}
+
+// trace is Throwable.printStackTrace.
+func (l *logger) trace(err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.env.Errorln(tool.Trace(err))
 }
 
 // warn logs a problem that may pass, at most once in ten seconds for each subject.
@@ -199,19 +207,6 @@ func topicError(topic string, err error) error {
 		return tool.ErrorForCode(kerr.InvalidTopicException.Code, new("Invalid topics: ["+topic+"]"))
 	}
 	return err
-}
-
-// outlive returns a context that ends shutdownTimeout after ctx does.
-func outlive(ctx context.Context) (context.Context, context.CancelFunc) {
-	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	stop := context.AfterFunc(ctx, func() {
-		_ = backoff.Sleep(later, shutdownTimeout) // fails if the work is done
-		cancel()
-	})
-	return later, func() {
-		stop()
-		cancel()
-	}
 }
 
 // exitCode returns 0, or the code with which a JVM exits after the signal that ended ctx.

@@ -109,27 +109,11 @@ func (o *consumerOptions) startOffset() (int64, error) {
 }
 
 // open converts the consumer properties and creates the client of a session.
-func (o *consumerOptions) open(ctx context.Context, s *session, p *settings) (err error) {
-	s.committed = p.oneOf("isolation.level", "read_uncommitted", "read_committed", "read_uncommitted") == "read_committed"
-	s.reset = resetPolicy(p, o.fromBeginning.Has())
-	s.createTopic = p.boolean("allow.auto.create.topics", true)
-	if p.boolean("enable.auto.commit", p.has("group.id")) && !o.partition.Has() {
-		s.commitInterval = max(p.millis("auto.commit.interval.ms", 5000), 10*time.Millisecond)
-	}
-	s.group = p.word("group.id", newGroup())
-	opts := append(p.clientOptions(s.log, "console-consumer"), s.fetchOptions(p)...)
-	protocol := strings.ToLower(p.word("group.protocol", "classic"))
-	switch {
-	case protocol != "classic" && protocol != "consumer":
-		p.invalid("group.protocol", "String must be one of (case insensitive): CONSUMER, CLASSIC")
-	case o.partition.Has():
+func (o *consumerOptions) open(ctx context.Context, s *session, p *settings) error {
+	if o.partition.Has() {
 		s.partition = new(o.partition.Int())
-	case s.group == "":
-		p.fail(&tool.Exception{Class: tool.KafkaException, Message: "Failed to construct kafka consumer",
-			Cause: tool.Throw(tool.KafkaErrors+"InvalidGroupIdException", "The configured group.id should not be an empty string or whitespace.")})
-	default:
-		opts = append(opts, s.groupOptions(p, protocol == "consumer")...)
 	}
+	opts, protocol := s.configure(p, "console-consumer", o.fromBeginning.Has())
 	if p.err != nil {
 		return p.err
 	}
@@ -137,37 +121,69 @@ func (o *consumerOptions) open(ctx context.Context, s *session, p *settings) (er
 		s.env.Errorln("The consumer rebalance protocol (KIP-848) is production-ready! Set group.protocol=consumer to try it out. " +
 			"See https://kafka.apache.org/documentation/#consumer_rebalance_protocol")
 	}
-	subscription, err := o.subscription(p)
+	topics, err := subscription(p, o.topic, o.pattern())
 	if err != nil {
 		return err
 	}
+	return s.connect(ctx, o.target(), append(opts, topics...))
+}
+
+// configure applies the consumer properties to a session, and returns the options of its client and its group protocol.
+func (s *session) configure(p *settings, clientID string, fromBeginning bool) (opts []kgo.Opt, protocol string) {
+	s.committed = p.oneOf("isolation.level", "read_uncommitted", "read_committed", "read_uncommitted") == "read_committed"
+	s.reset = resetPolicy(p, fromBeginning)
+	s.createTopic = p.boolean("allow.auto.create.topics", true)
+	if p.boolean("enable.auto.commit", p.has("group.id")) && s.partition == nil {
+		s.commitInterval = max(p.millis("auto.commit.interval.ms", 5000), 10*time.Millisecond)
+	}
+	s.group = p.word("group.id", newGroup("console-consumer-"))
+	opts = append(p.clientOptions(s.log, clientID), s.fetchOptions(p)...)
+	protocol = strings.ToLower(p.word("group.protocol", "classic"))
+	switch {
+	case protocol != "classic" && protocol != "consumer":
+		p.invalid("group.protocol", "String must be one of (case insensitive): CONSUMER, CLASSIC")
+	case s.partition != nil:
+	case s.group == "":
+		p.fail(&tool.Exception{Class: tool.KafkaException, Message: "Failed to construct kafka consumer",
+			Cause: tool.Throw(tool.KafkaErrors+"InvalidGroupIdException", "The configured group.id should not be an empty string or whitespace.")})
+	default:
+		opts = append(opts, s.groupOptions(p, protocol == "consumer")...)
+	}
+	return opts, protocol
+}
+
+func (s *session) connect(ctx context.Context, target tool.Target, opts []kgo.Opt) (err error) {
 	s.ready, s.positions = make(chan struct{}), map[tool.Partition]kgo.EpochOffset{}
 	defer close(s.ready)
-	s.client, err = connect(ctx, s.env, "kafka consumer", o.target(), append(opts, subscription...))
+	s.client, err = connect(ctx, s.env, "kafka consumer", target, opts)
 	return err
 }
 
 // newGroup returns a name for the group of a consumer that was given none.
-func newGroup() string { return fmt.Sprint("console-consumer-", rand.IntN(100_000)) }
+func newGroup(prefix string) string { return fmt.Sprint(prefix, rand.IntN(100_000)) }
 
 const emptyTopic = "Topic collection to subscribe to cannot contain null or empty topic"
 
 // subscription returns the options for --include. A session adds a single topic once that topic exists.
-func (o *consumerOptions) subscription(p *settings) ([]kgo.Opt, error) {
+func subscription(p *settings, topic, pattern *jopt.Option) ([]kgo.Opt, error) {
 	switch {
-	case o.topic.Has() && strings.TrimSpace(o.topic.Value()) == "":
+	case topic.Has() && strings.TrimSpace(topic.Value()) == "":
 		return nil, tool.IllegalArgument(emptyTopic)
-	case o.topic.Has():
+	case topic.Has():
 		return nil, nil
 	case !p.boolean("exclude.internal.topics", true):
 		return nil, &unsupportedError{"exclude.internal.topics=false with --include", "read an internal topic with --topic"}
 	}
-	re, err := tool.Pattern(o.pattern().Value())
+	re, err := tool.Pattern(pattern.Value())
 	if err != nil {
-		return nil, tool.Throw("java.util.regex.PatternSyntaxException", "%v (gregor uses RE2, which has no lookaround and no backreferences)", err)
+		return nil, patternError(err)
 	}
 	// An exclusion makes the client match the names under both group protocols, as Kafka's tool does.
 	return []kgo.Opt{kgo.ConsumeRegex(), kgo.ConsumeTopics(re.String()), kgo.ConsumeExcludeTopics("^$")}, p.err
+}
+
+func patternError(err error) error {
+	return tool.Throw("java.util.regex.PatternSyntaxException", "%v (gregor uses RE2, which has no lookaround and no backreferences)", err)
 }
 
 // noReset is the reset policy "none".

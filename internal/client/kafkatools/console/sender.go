@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/client/admin/loadgen"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
 
@@ -55,7 +56,7 @@ func (s *sender) run(ctx context.Context, format *lineFormat) error {
 	if isTerminal(s.env.Stdin) && isTerminal(s.env.Stdout) {
 		prompt = func() { s.env.Printf(">") }
 	}
-	sending, cancel := outlive(ctx)
+	sending, cancel := loadgen.Outlive(ctx, shutdownTimeout)
 	defer cancel()
 	in := newInput(max(min(s.memory/2, readAheadMax), 1))
 	go in.read(sending, s.env.Stdin, max(2*s.requestSize, 32<<20), format, prompt)
@@ -106,13 +107,15 @@ func (s *sender) closeClients() {
 }
 
 // batchSize is Kafka's upper bound for the size of a batch that has only r.
-func batchSize(r *kgo.Record) int {
+func batchSize(r *kgo.Record) int { return batchSizeOf(len(r.Key), len(r.Value), r.Headers) }
+
+func batchSizeOf(keySize, valueSize int, headers []kgo.RecordHeader) int {
 	const batchHeader, recordHeader = 61, 21
 	var scratch [binary.MaxVarintLen64]byte
 	varint := func(n int) int { return binary.PutVarint(scratch[:], int64(n)) }
 	field := func(n int) int { return varint(n) + n }
-	size := batchHeader + recordHeader + field(len(r.Key)) + field(len(r.Value)) + varint(len(r.Headers))
-	for _, h := range r.Headers {
+	size := batchHeader + recordHeader + field(keySize) + field(valueSize) + varint(len(headers))
+	for _, h := range headers {
 		size += field(len(h.Key)) + field(len(h.Value))
 	}
 	return size
@@ -139,7 +142,7 @@ func (s *sender) send(ctx context.Context, records []*kgo.Record) error {
 		failures := make([]error, n)
 		if unavailable != nil {
 			failures = slices.Repeat([]error{unavailable}, n)
-		} else if failures[0] = s.checkSize(records[0]); failures[0] == nil {
+		} else if failures[0] = checkSize(batchSize(records[0]), s.requestSize, s.memory); failures[0] == nil {
 			unavailable = s.deliver(ctx, records[:n], failures)
 		}
 		for i, err := range failures {
@@ -171,23 +174,34 @@ func (s *sender) findTopic(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, s.blockTimeout)
-	defer cancel()
-	if _, err = awaitTopic(ctx, c, s.log, s.topic, true); err != nil && ctx.Err() != nil {
-		s.timedOut = true
-		return tool.Throw(tool.KafkaErrors+"TimeoutException", "Topic %s not present in metadata after %d ms.", s.topic, s.blockTimeout.Milliseconds())
-	}
-	s.topicFound = err == nil
+	err = findTopic(ctx, c, s.log, s.topic, s.blockTimeout)
+	s.topicFound, s.timedOut = err == nil, s.timedOut || isTimeout(err)
 	return err
 }
 
-func (s *sender) checkSize(r *kgo.Record) error {
+// findTopic waits for a topic's metadata as Kafka's producer does.
+func findTopic(ctx context.Context, c *tool.Client, log *logger, topic string, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	_, err := awaitTopic(ctx, c, log, topic, true)
+	if err != nil && ctx.Err() != nil {
+		return tool.Throw(tool.KafkaErrors+"TimeoutException", "Topic %s not present in metadata after %d ms.", topic, limit.Milliseconds())
+	}
+	return err
+}
+
+func isTimeout(err error) bool {
+	return err != nil && tool.AsException(err).Class == tool.KafkaErrors+"TimeoutException"
+}
+
+// checkSize rejects a batch of one record that exceeds max.request.size or buffer.memory.
+func checkSize(size, requestSize, memory int) error {
 	const class = tool.KafkaErrors + "RecordTooLargeException"
-	switch size := batchSize(r); {
-	case size > s.requestSize:
+	switch {
+	case size > requestSize:
 		return tool.Throw(class, "The message is %d bytes when serialized which is larger than %d, "+
-			"which is the value of the max.request.size configuration.", size, s.requestSize)
-	case size > s.memory:
+			"which is the value of the max.request.size configuration.", size, requestSize)
+	case size > memory:
 		return tool.Throw(class, "The message is %d bytes when serialized which is larger than the total memory buffer "+
 			"you have configured with the buffer.memory configuration.", size)
 	}

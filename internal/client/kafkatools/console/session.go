@@ -19,7 +19,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
 )
 
-// A session is one run of the console consumer or the console share consumer.
+// A session is one run of the console consumer, the console share consumer or the consumer performance test.
 type session struct {
 	env    *tool.Env
 	log    *logger
@@ -34,7 +34,8 @@ type session struct {
 	ack       kgo.AckStatus // in a share group: the acknowledgement of a printed record; otherwise 0
 
 	format                             formatter
-	limit, count                       int64 // limit is -1 for no limit
+	onRecords                          func() // optional; called after each poll that has returned records
+	limit, count                       int64  // limit is -1 for no limit
 	idleTimeout, commitInterval        time.Duration
 	committed, createTopic, skipErrors bool
 
@@ -106,6 +107,9 @@ func (s *session) consume(ctx context.Context) error {
 		case err != nil:
 			return err
 		case s.count > before:
+			if s.onRecords != nil {
+				s.onRecords()
+			}
 			deadline = time.Now().Add(s.idleTimeout)
 		case !time.Now().Before(deadline):
 			return idle

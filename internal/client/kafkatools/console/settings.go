@@ -2,7 +2,9 @@ package console
 
 import (
 	"cmp"
+	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/jopt"
 	"github.com/gregor-kafka/gregor/internal/client/kafkatools/tool"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/properties"
 	"github.com/gregor-kafka/gregor/internal/textfile"
 )
@@ -19,22 +22,27 @@ import (
 // settings are the properties of a client, a reader or a formatter. The getters record the first invalid value in err.
 type settings struct {
 	values map[string]string
+	read   map[string]bool // the keys that a getter was called for
 	err    error
 }
 
 // loadSettings reads the properties file that an option names, if the option is present.
 func loadSettings(file *jopt.Option) (*settings, error) {
-	s := &settings{values: map[string]string{}}
-	if !file.Has() {
+	return readSettings(file.Value(), file.Has())
+}
+
+func readSettings(file string, given bool) (*settings, error) {
+	s := &settings{values: map[string]string{}, read: map[string]bool{}}
+	if !given {
 		return s, nil
 	}
-	text, err := textfile.ReadFile(file.Value())
+	text, err := textfile.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
 	for p, err := range properties.ParseText(string(text)) {
 		if err != nil {
-			return nil, tool.IllegalArgument("%s: %v", file.Value(), err)
+			return nil, tool.IllegalArgument("%s: %v", file, err)
 		}
 		s.values[p.Key] = p.Value
 	}
@@ -63,6 +71,9 @@ func (s *settings) has(key string) bool {
 
 // text returns a value as it was written.
 func (s *settings) text(key, otherwise string) string {
+	if s.read != nil {
+		s.read[key] = true
+	}
 	if value, ok := s.values[key]; ok {
 		return value
 	}
@@ -134,6 +145,16 @@ func (s *settings) longMillis(key string, otherwise int64) time.Duration {
 func (s *settings) reject(key, advice string) {
 	if s.word(key, "") != "" {
 		s.fail(&unsupportedError{key + "=" + s.word(key, ""), advice})
+	}
+}
+
+// warnUnread names the client properties that neither a getter nor tool.Connect has read, because a measurement that ignores
+// a setting would mislead.
+func (s *settings) warnUnread(env *tool.Env) {
+	connection := regexp.MustCompile(`^(bootstrap\.servers$|(ssl|sasl|security|config\.providers)\b)`)
+	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(s.values)), func(key string) bool { return s.read[key] || connection.MatchString(key) })
+	if len(unread) > 0 {
+		env.Log("WARN", "These properties have no effect in gregor's tool: %s", human.Printable(strings.Join(unread, ", ")))
 	}
 }
 
