@@ -379,7 +379,7 @@ func (r *run) addWarnings(result *Result, waited time.Duration) {
 	if result.Unacknowledged > 0 {
 		warn("the figures leave out %s without an acknowledgement", human.Count(result.Unacknowledged, "record"))
 	} else if result.RateReached != nil && !*result.RateReached {
-		warn("the rate of %.6g records/s was not reached, so the latencies include a backlog and grow with the length of the run", r.o.Rate)
+		warn("the rate of %.9g records/s was not reached, so the latencies include a backlog and grow with the length of the run", r.o.Rate)
 	}
 	if waited.Seconds() > result.Produced.Seconds/100 {
 		warn("the producers waited %s for the consumers; add --consumers, or measure the producers alone with --consumers 0", human.Duration(waited))

@@ -31,7 +31,7 @@ func BenchProgress(p loadgen.Progress) string {
 func Bench(r *loadgen.Result) string {
 	rate := "the maximum rate"
 	if r.Rate != nil {
-		rate = fmt.Sprintf("%.6g records/s", *r.Rate)
+		rate = fmt.Sprintf("%.9g records/s", *r.Rate)
 	}
 	head := fmt.Sprintf("Topic: %s\nLoad:  %s, %s of %s each, compression %s, acks=%s, %s, %s\n\n", BenchSetup(r.Setup), rate,
 		human.Bytes(r.RecordSize), r.Payload, r.Compression, r.Acks, human.Count(r.Producers, "producer"), human.Count(r.Consumers, "consumer"))
