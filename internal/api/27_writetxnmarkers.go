@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -48,6 +49,9 @@ func (s *Server) writeTxnMarkers(ctx context.Context, _ *Request, req *kmsg.Writ
 // markerCode returns the error code for a marker, restricted to the codes that Kafka's transaction coordinators can
 // handle.
 func markerCode(err error) int16 {
+	if errors.Is(err, coordinator.ErrBatchTooLarge) { // of a group's change, with which the marker was rolled back
+		return kerr.NotLeaderForPartition.Code
+	}
 	switch c := errcode.Of(err); kerr.TypedErrorForCode(c) {
 	case kerr.CoordinatorLoadInProgress, kerr.CoordinatorNotAvailable, kerr.NotCoordinator, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch:
 		return kerr.NotLeaderForPartition.Code

@@ -30,12 +30,12 @@ type offsetsLog struct {
 	err error
 }
 
-func (l *offsetsLog) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (int64, error) {
+func (l *offsetsLog) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (coordinator.Appended, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	first := l.end
 	l.end += int64(record.Batch(batch).Count())
-	return first, l.err
+	return coordinator.Appended{First: first}, l.err
 }
 
 func (l *offsetsLog) AwaitCommitted(context.Context, topic.Partition) error { return nil }

@@ -27,7 +27,7 @@
 // no rollback, and no reply is sent before its records are committed.
 //
 // Steps that are queued while an append is in flight share the next batch. The records of one write are never split
-// across batches.
+// across batches. Writes that need several batches are appended together, and committed with one round trip.
 //
 // # Rules
 //

@@ -13,12 +13,12 @@ import (
 // Methods are called concurrently for different partitions, and one at a time for each partition.
 type Log interface {
 	// Append writes one batch as the leader of p in the given leader epoch, validated as a coordinator write
-	// (record.Coordinator). It returns the offset of the first record once the batch is committed (acks=all). Append
-	// takes ownership of batch.
+	// (record.Coordinator). It does not wait for the followers, so that several batches can be committed together.
+	// Append takes ownership of batch.
 	//
 	// An error that matches ErrUncertain means that the batch may be in the log, now or later. Any other error means
 	// that it is not and never will be.
-	Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, o AppendOptions) (int64, error)
+	Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, o AppendOptions) (Appended, error)
 
 	// AwaitCommitted waits until everything that was in the log of p at the time of the call is committed. A new leader
 	// needs this because it does not yet know which records the previous leader acknowledged, and clients must not see
@@ -29,6 +29,15 @@ type Log interface {
 	// high watermark at the time of the call. A batch is valid only during its visit. Replay stops at the first error
 	// from visit or from reading. It continues after corrupt or lost offsets, and then returns an *IncompleteError.
 	Replay(ctx context.Context, p topic.Partition, visit func(record.Batch) error) error
+}
+
+// Appended describes a batch that is in the leader's log.
+type Appended struct {
+	First int64 // the offset of its first record
+
+	// Wait returns once the batch is committed (acks=all). After an error, the batch may still be committed. Wait is nil if
+	// the batch is committed already.
+	Wait func() error
 }
 
 // A FailoverLog is a Log whose partitions can move to this broker. A client may learn of that a moment before Lead is
@@ -44,7 +53,7 @@ type AppendOptions struct {
 	TransactionVersion int16
 }
 
-// ErrUncertain matches an error from Log.Append that leaves it unknown whether the batch will be committed, because
+// ErrUncertain matches an error that leaves it unknown whether a batch will be committed, because
 // replication timed out or the write failed partway. The shard then discards its state and reloads it from the log.
 var ErrUncertain = errors.New("the outcome of the append is unknown")
 

@@ -20,12 +20,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
+// errSlow makes the wait for a batch fail instead of its append.
+var errSlow = errors.New("slow")
+
 // memLog keeps batches in memory.
 type memLog struct {
 	mu      sync.Mutex
 	batches map[int32][][]byte
 	end     map[int32]int64
-	delay   time.Duration // duration of each append
+	delay   time.Duration // until a batch is committed
 	fail    error         // returned by the next append
 	failing error         // returned by every replay
 	gate    chan struct{} // if not nil, replays block until it is closed
@@ -37,28 +40,31 @@ func newMemLog() *memLog {
 	return &memLog{batches: make(map[int32][][]byte), end: make(map[int32]int64)}
 }
 
-func (l *memLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, _ AppendOptions) (int64, error) {
-	select {
-	case <-time.After(l.delay):
-	case <-ctx.Done():
-		return -1, fmt.Errorf("%w: %w", ErrUncertain, ctx.Err())
-	}
+func (l *memLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, _ AppendOptions) (Appended, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	fail := l.fail
 	l.fail = nil
-	if fail != nil && !errors.Is(fail, ErrUncertain) {
-		return -1, fail
+	if fail != nil && fail != errSlow {
+		return Appended{}, fail
 	}
 	b := record.Batch(batch)
 	b.SetBaseOffset(l.end[p.Partition])
 	b.SetLeaderEpoch(epoch)
 	if err := b.Verify(); err != nil {
-		return -1, err
+		return Appended{}, err
 	}
 	l.batches[p.Partition] = append(l.batches[p.Partition], b)
 	l.end[p.Partition] = b.NextOffset()
-	return b.BaseOffset(), fail
+	committed := time.After(l.delay)
+	return Appended{First: b.BaseOffset(), Wait: func() error {
+		select {
+		case <-committed:
+			return fail
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}}, nil
 }
 
 func (l *memLog) AwaitCommitted(ctx context.Context, p topic.Partition) error {
@@ -282,8 +288,8 @@ func TestRuntimeAppendFails(t *testing.T) {
 			t.Errorf("got %q", got)
 		}
 		// After an append with an unknown outcome, the shard reloads its state from the log.
-		log.fail = fmt.Errorf("%w: slow", ErrUncertain)
-		mustWrite(t, r, 0, "d", "the outcome of the append is unknown: slow")
+		log.fail = errSlow
+		mustWrite(t, r, 0, "d", "the outcome of the append is unknown\nslow")
 		synctest.Wait()
 		if got := values(t, r, 0); got != "a c d" {
 			t.Errorf("after reload: got %q", got)
@@ -598,5 +604,39 @@ func TestRollBack(t *testing.T) {
 		if got, want := strings.Join(events, ", "), "a, b, undo b, undo a, a rejected, b rejected, exclusive, exclusive <nil>"; got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
+	})
+}
+
+// Writes that need a batch each are committed with one round trip. If the first one's outcome is unknown, so is the others'.
+func TestBatchesShareARoundTrip(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		log := newMemLog()
+		log.delay = time.Second
+		r := newRuntime(t, log)
+		r.Lead(0, 1)
+		f := func(want error) {
+			t.Helper()
+			synctest.Wait()
+			began, before := time.Now(), log.countBatches(0)
+			errs, err := Call(t.Context(), r, 0, Shared, func(_ *valueList, step *Step, reply func([]error)) {
+				var errs []error
+				for id := range int64(5) {
+					step.Writes = append(step.Writes, Write{Marker: &Marker{ProducerID: id}, Done: func(_ *Step, _ int64, err error) {
+						if errs = append(errs, err); len(errs) == 5 {
+							reply(errs)
+						}
+					}})
+				}
+			})
+			if err != nil || slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, want) }) {
+				t.Errorf("got %v and %v, want %v for each write", err, errs, want)
+			}
+			if took, batches := time.Since(began), log.countBatches(0)-before; took != log.delay || batches != 5 {
+				t.Errorf("%d batches took %v, want 5 in %v", batches, took, log.delay)
+			}
+		}
+		f(nil)
+		log.fail = errSlow
+		f(ErrUncertain)
 	})
 }

@@ -241,18 +241,38 @@ func (s *shard[M]) startTasks(tasks []BackgroundTask) {
 	}
 }
 
-// commit appends writes in as few batches as possible, and calls the Done function of each.
+// A pendingBatch is the result of appending the batch of one or more writes, which may not be committed yet.
+type pendingBatch struct {
+	Appended
+	writes int
+	at     time.Time
+	err    error
+}
+
+// commit appends writes in as few batches as possible, and calls the Done function of each. It appends all batches before
+// it waits for the first, because each transactional write and each marker needs a batch of its own.
 func (s *shard[M]) commit(writes []Write) {
+	pending := make([]pendingBatch, 0, 1) // for the leading writes
 	for len(writes) > 0 {
-		maxBatch := s.rt.o.MaxBatch()
-		n := countThatFits(writes, maxBatch)
-		step := &Step{Now: s.rt.o.Now()}
-		first, err := s.append(writes[:n], maxBatch, step.NowMs())
-		if err != nil {
-			n = RollBack(writes, n)
+		if len(pending) == 0 {
+			pending = s.appendAll(pending, writes)
+		}
+		b := pending[0]
+		pending = pending[1:]
+		if b.err == nil && b.Wait != nil {
+			if err := b.Wait(); err != nil {
+				b.err = errors.Join(ErrUncertain, err)
+			}
+		}
+		if errors.Is(b.err, ErrUncertain) {
+			s.uncertain = b.err
+		}
+		n, first, step := b.writes, b.First, &Step{Now: b.at}
+		if b.err != nil {
+			n, first, pending = RollBack(writes, n), -1, nil // batches follow only an uncertain one, and fail with its error
 		}
 		for _, w := range writes[:n] {
-			w.Done(step, first, err)
+			w.Done(step, first, b.err)
 			first += int64(len(w.Records))
 		}
 		s.startTasks(step.Tasks)
@@ -260,20 +280,31 @@ func (s *shard[M]) commit(writes []Write) {
 	}
 }
 
-func (s *shard[M]) append(writes []Write, maxBatch int, nowMs int64) (int64, error) {
+// appendAll appends the batches of writes to the log, and their results to pending. It stops after the first error, because
+// later writes may have to be undone.
+func (s *shard[M]) appendAll(pending []pendingBatch, writes []Write) []pendingBatch {
+	maxBatch, now := s.rt.o.MaxBatch(), s.rt.o.Now()
+	for len(writes) > 0 {
+		b := pendingBatch{writes: countThatFits(writes, maxBatch), at: now}
+		b.Appended, b.err = s.append(writes[:b.writes], maxBatch, now.UnixMilli())
+		pending, writes = append(pending, b), writes[b.writes:]
+		if b.err != nil {
+			break
+		}
+	}
+	return pending
+}
+
+func (s *shard[M]) append(writes []Write, maxBatch int, nowMs int64) (Appended, error) {
 	if s.uncertain != nil {
-		return -1, s.uncertain
+		return Appended{}, s.uncertain
 	}
 	batch, o, err := encode(writes, s.rt.o.Codec, nowMs)
 	if err != nil || batch == nil {
-		return -1, err
+		return Appended{First: -1}, err
 	}
 	if len(batch) > maxBatch {
-		return -1, TooLargeError(s.partition.Topic, maxBatch)
+		return Appended{}, TooLargeError(s.partition.Topic, maxBatch)
 	}
-	first, err := s.rt.o.Log.Append(s.rt.ctx, s.partition, s.epoch, batch, o)
-	if errors.Is(err, ErrUncertain) {
-		s.uncertain = err
-	}
-	return first, err
+	return s.rt.o.Log.Append(s.rt.ctx, s.partition, s.epoch, batch, o)
 }

@@ -15,13 +15,24 @@ const (
 	PerPool = 64 // for all concurrent calls on one Pool
 )
 
+// The limits of a wide Pool, whose items wait for replication and use no thread meanwhile.
+const (
+	widePerCall = 1024
+	widePerPool = 4096
+)
+
 // A Pool limits the goroutines that its callers start. It has no goroutines while it is not in use.
 type Pool struct {
+	perCall int
 	running chan struct{} // holds one token for each goroutine
 }
 
 // NewPool returns an idle Pool.
-func NewPool() *Pool { return &Pool{running: make(chan struct{}, PerPool)} }
+func NewPool() *Pool { return &Pool{PerCall, make(chan struct{}, PerPool)} }
+
+// NewWidePool returns an idle Pool for items that a coordinator commits together. Another broker sends hundreds of them in
+// one request, and each round of items takes a round trip to the followers.
+func NewWidePool() *Pool { return &Pool{widePerCall, make(chan struct{}, widePerPool)} }
 
 // Each calls do with each index from 0 to n-1 and returns when all calls have returned. Indexes are handed out in ascending
 // order. The calling goroutine takes part in the work, so Each never waits for the Pool to have room.
@@ -34,7 +45,7 @@ func (p *Pool) Each(n int, do func(i int)) {
 	}
 	var started sync.WaitGroup
 	defer started.Wait()
-	for range min(n-1, PerCall) {
+	for range min(n-1, p.perCall) {
 		select {
 		case p.running <- struct{}{}:
 			started.Go(func() {

@@ -25,28 +25,28 @@ type coordinatorLog struct {
 	loads      *memlimit.Budget     // shared by the load buffers of all coordinators
 }
 
-func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, o coordinator.AppendOptions) (int64, error) {
+func (l *coordinatorLog) Append(ctx context.Context, p topic.Partition, epoch int32, batch []byte, o coordinator.AppendOptions) (a coordinator.Appended, _ error) {
 	partition, err := l.replicas.Partition(p)
 	if err != nil {
-		return -1, err
+		return a, err
 	}
 	if isSuperseded(l.replicas.Image(), p, epoch) {
-		return -1, replica.ErrFencedLeaderEpoch
+		return a, replica.ErrFencedLeaderEpoch
 	}
 	tenure := partition.Tenure()
 	info, err := partition.Append(batch, replica.AppendOptions{
 		Origin: record.Coordinator, AllInSync: true, LeaderEpoch: epoch, Guard: o.Guard, TransactionVersion: o.TransactionVersion,
 	})
 	if err != nil {
-		return -1, uncertain(err)
+		return a, uncertain(err)
 	}
-	if done, err := partition.Committed(tenure, info.LastOffset+1); done && err == nil {
-		return info.FirstOffset, nil // without followers and syncs, which saves computing the deadline
+	end := info.LastOffset + 1
+	a.First = info.FirstOffset
+	if done, err := partition.Committed(tenure, end); !done || err != nil { // it is done at once without followers and syncs
+		deadline := time.Now().Add(l.timeout())
+		a.Wait = func() error { return partition.AwaitCommitted(ctx, tenure, end, deadline) }
 	}
-	if err := partition.AwaitCommitted(ctx, tenure, info.LastOffset+1, time.Now().Add(l.timeout())); err != nil {
-		return -1, errors.Join(coordinator.ErrUncertain, err)
-	}
-	return info.FirstOffset, nil
+	return a, nil
 }
 
 // isSuperseded reports whether the metadata has a later leader epoch for p. Requests see new metadata before the partitions do.

@@ -246,7 +246,7 @@ func (c *Coordinator) Commit(ctx context.Context, r *CommitRequest) ([]error, er
 // WriteMarker ends a transaction in a partition of __consumer_offsets. If the log rejects the marker, the error is not
 // wrapped in an AppendError.
 func (c *Coordinator) WriteMarker(ctx context.Context, partition int32, m coordinator.Marker) error {
-	rejection, err := call(ctx, c, partition, coordinator.Exclusive, func(s *Shard, step *coordinator.Step, reply func(error)) { s.WriteMarker(step, m, reply) })
+	rejection, err := call(ctx, c, partition, coordinator.Shared, func(s *Shard, step *coordinator.Step, reply func(error)) { s.WriteMarker(step, m, reply) })
 	return errors.Join(err, rejection)
 }
 

@@ -22,12 +22,12 @@ type emptyLog struct {
 	end int64
 }
 
-func (l *emptyLog) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (int64, error) {
+func (l *emptyLog) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (coordinator.Appended, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	base := l.end
 	l.end += int64(record.Batch(batch).Count())
-	return base, nil
+	return coordinator.Appended{First: base}, nil
 }
 
 func (l *emptyLog) AwaitCommitted(context.Context, topic.Partition) error { return nil }

@@ -25,8 +25,8 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 // A goldenLog serves partition files that a Kafka broker wrote. It rejects appends.
 type goldenLog string
 
-func (l goldenLog) Append(context.Context, topic.Partition, int32, []byte, coordinator.AppendOptions) (int64, error) {
-	return -1, errors.New("read only")
+func (l goldenLog) Append(context.Context, topic.Partition, int32, []byte, coordinator.AppendOptions) (coordinator.Appended, error) {
+	return coordinator.Appended{}, errors.New("read only")
 }
 
 func (l goldenLog) AwaitCommitted(context.Context, topic.Partition) error { return nil }

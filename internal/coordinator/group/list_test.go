@@ -16,9 +16,9 @@ import (
 // A stuckLog blocks each append for two minutes, long enough for leadership to move, and then fails it.
 type stuckLog struct{ emptyLog }
 
-func (*stuckLog) Append(_ context.Context, _ topic.Partition, _ int32, _ []byte, _ coordinator.AppendOptions) (int64, error) {
+func (*stuckLog) Append(_ context.Context, _ topic.Partition, _ int32, _ []byte, _ coordinator.AppendOptions) (coordinator.Appended, error) {
 	time.Sleep(2 * time.Minute)
-	return -1, coordinator.ErrUncertain
+	return coordinator.Appended{}, coordinator.ErrUncertain
 }
 
 // Java's admin client does not retry ListGroups after NOT_COORDINATOR.

@@ -71,13 +71,13 @@ func (f *shareFixture) apply(records ...metadata.Record) {
 	synctest.Wait()
 }
 
-func (f *shareFixture) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (_ int64, err error) {
+func (f *shareFixture) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (_ coordinator.Appended, err error) {
 	f.locked(func() {
 		if err = f.appendErr; err == nil {
 			f.batches = append(f.batches, slices.Clone(batch))
 		}
 	})
-	return 0, err
+	return coordinator.Appended{}, err
 }
 
 func (f *shareFixture) AwaitCommitted(context.Context, topic.Partition) error { return nil }

@@ -32,7 +32,7 @@ func NewWriter(replicas *replica.Manager, groups *group.Coordinator, now func() 
 	if now == nil {
 		now = time.Now
 	}
-	return &Writer{replicas: replicas, groups: groups, now: now, timeout: timeout, pool: parallel.NewPool()}
+	return &Writer{replicas: replicas, groups: groups, now: now, timeout: timeout, pool: parallel.NewWidePool()}
 }
 
 // An Entry is a marker and the partition to append it to.
@@ -46,7 +46,7 @@ type Entry struct {
 func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 	deadline := time.Now().Add(w.timeout)
 	waits, errs := make([]func() error, len(entries)), make([]error, len(entries))
-	active := 0 // waits that append, and so gain from running concurrently
+	var active []int // the waits that append, and so must run concurrently
 	var encoded, batch []byte
 	for i, e := range entries {
 		if i == 0 || e.Marker != entries[i-1].Marker {
@@ -55,15 +55,17 @@ func (w *Writer) Write(ctx context.Context, entries []Entry) []error {
 		batch = append(batch[:0], encoded...) // an append modifies the batch
 		var isActive bool
 		if waits[i], isActive = w.begin(ctx, e, batch, deadline); isActive {
-			active++
+			active = append(active, i)
 		}
 	}
-	if active > 1 {
-		w.pool.Each(len(waits), func(i int) { errs[i] = waits[i]() })
-		return errs
-	}
+	w.pool.Each(len(active), func(n int) {
+		i := active[n]
+		errs[i], waits[i] = waits[i](), nil
+	})
 	for i, wait := range waits {
-		errs[i] = wait()
+		if wait != nil {
+			errs[i] = wait()
+		}
 	}
 	return errs
 }

@@ -94,13 +94,13 @@ func (h *harness) onAppend(f func() error) {
 	h.appendErr = f
 }
 
-func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (int64, error) {
+func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (coordinator.Appended, error) {
 	h.mu.Lock()
 	f := h.appendErr
 	h.mu.Unlock()
 	if f != nil {
 		if err := f(); err != nil {
-			return -1, err
+			return coordinator.Appended{}, err
 		}
 	}
 	h.mu.Lock()
@@ -111,7 +111,7 @@ func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []
 	if !h.discard {
 		h.batches = append(h.batches, b)
 	}
-	return b.BaseOffset(), nil
+	return coordinator.Appended{First: b.BaseOffset()}, nil
 }
 
 func (h *harness) AwaitCommitted(context.Context, topic.Partition) error { return nil }

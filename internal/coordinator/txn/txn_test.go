@@ -70,14 +70,14 @@ func (h *harness) newID(context.Context) (int64, error) {
 	return h.lastID, nil
 }
 
-func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (int64, error) {
+func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []byte, _ coordinator.AppendOptions) (coordinator.Appended, error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if len(h.appendErrs) > 0 {
 		err := h.appendErrs[0]
 		h.appendErrs = h.appendErrs[1:]
 		if err != nil {
-			return -1, err
+			return coordinator.Appended{}, err
 		}
 	}
 	fault := -1
@@ -87,7 +87,7 @@ func (h *harness) Append(_ context.Context, _ topic.Partition, _ int32, batch []
 	if fault != 0 && fault != 1 {
 		h.batches = append(h.batches, batch)
 	}
-	return 0, map[int]error{0: errors.New("rejected"), 1: coordinator.ErrUncertain, 2: coordinator.ErrUncertain}[fault]
+	return coordinator.Appended{}, map[int]error{0: errors.New("rejected"), 1: coordinator.ErrUncertain, 2: coordinator.ErrUncertain}[fault]
 }
 
 // failAppends sets the results of the next appends.
