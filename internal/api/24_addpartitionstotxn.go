@@ -19,7 +19,7 @@ func (s *Server) addPartitionsToTxn(ctx context.Context, r *Request, req *kmsg.A
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
 	if r.Version >= 4 {
 		resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
-		s.pool.Each(len(req.Transactions), func(i int) { resp.Transactions[i] = s.addToOne(ctx, r, &req.Transactions[i]) }) // each waits for a commit
+		s.widePool.Each(len(req.Transactions), func(i int) { resp.Transactions[i] = s.addToOne(ctx, r, &req.Transactions[i]) }) // each waits for a commit
 		return resp, nil
 	}
 	one := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, ProducerEpoch: req.ProducerEpoch}

@@ -159,6 +159,7 @@ type Server struct {
 	conversions *conversions
 	listings    listingCache
 	pool        *parallel.Pool // runs the items of one request concurrently
+	widePool    *parallel.Pool // the same for the transactions that another broker verifies
 	unserved    unserved
 	disabled    unserved // see logDisabled
 
@@ -196,7 +197,8 @@ func newServer(d Deps, forControllers bool) *Server {
 	if d.Telemetry == nil {
 		d.Telemetry = telemetry.NewReceiver(telemetry.LimitsOf(d.Config()), d.Metadata, d.Now, d.Logger)
 	}
-	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(d.ConversionMemory), pool: parallel.NewPool()}
+	s := &Server{Deps: d, forControllers: forControllers, fetchMaxBytes: d.Config().Int("fetch.max.bytes"), conversions: newConversions(d.ConversionMemory)}
+	s.pool, s.widePool = parallel.NewPool(), parallel.NewWidePool()
 	s.RequestMemoryMax = cmp.Or(d.RequestMemoryMax, DefaultRequestMemoryMax)
 	s.largeMembers.turn = memlimit.NewBudget(1)
 	s.groupListers, s.transactionListers = memlimit.NewBudget(listersMax), memlimit.NewBudget(listersMax)

@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/peer"
 )
 
-// A ControllerChannel holds the connections to one controller at a time. It has one connection per API, so that a
+// A ControllerChannel holds the connections to one controller at a time. Each API has its own connections, so that a
 // heartbeat never queues behind a forwarded client request. (Kafka class NodeToControllerChannelManager.)
 type ControllerChannel struct {
 	Dial     func(ctx context.Context, address string) (net.Conn, error)
@@ -28,7 +28,7 @@ type ControllerChannel struct {
 	mu struct {
 		sync.Mutex
 		target  controllerTarget
-		clients map[int16]*peer.Client
+		clients map[int16]*peer.Pool
 	}
 }
 
@@ -48,29 +48,38 @@ func (c *ControllerChannel) Request(ctx context.Context, address string, req kms
 	return c.client(controllerTarget{address: address}, req.Key()).Request(ctx, req, max)
 }
 
-func (c *ControllerChannel) client(target controllerTarget, key int16) *peer.Client {
+func (c *ControllerChannel) client(target controllerTarget, key int16) *peer.Pool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.mu.target != target {
 		c.switchLocked(target)
 	}
 	if c.mu.clients[key] == nil {
-		c.mu.clients[key] = peer.New(peer.Options{
+		c.mu.clients[key] = peer.NewPool(peer.Options{
 			Dial:     func(ctx context.Context) (net.Conn, error) { return c.Dial(ctx, target.address) },
 			Expect:   target.expect,
 			Verify:   c.Verify,
 			ClientID: c.ClientID, Timeout: c.Timeout, Traffic: &c.Traffic,
 			Serves: func(list []kmsg.ApiVersionsResponseApiKey) { c.served.Store(&list) },
-		})
+		}, controllerConnections(key))
 	}
 	return c.mu.clients[key]
+}
+
+// controllerConnections returns how many requests of an API may be in flight. Those on behalf of clients are independent of
+// each other, and the controller commits concurrent ones together. The others are sent in order.
+func controllerConnections(key int16) int {
+	if k := kmsg.Key(key); k == kmsg.Envelope || k == kmsg.CreateTopics {
+		return connectionsPerAPI
+	}
+	return 1
 }
 
 func (c *ControllerChannel) switchLocked(target controllerTarget) {
 	for _, client := range c.mu.clients {
 		client.Close()
 	}
-	c.mu.target, c.mu.clients = target, map[int16]*peer.Client{}
+	c.mu.target, c.mu.clients = target, map[int16]*peer.Pool{}
 }
 
 // Close closes all connections and cancels the requests in flight. A later request connects again.

@@ -17,7 +17,8 @@
 //	to a given controller     MetadataSource       the metadata log and its snapshots, voter changes
 //
 // Peers holds the connections for transactions and share groups, and ControllerChannel those to controllers; a Leader and
-// EndOffsets have their own. Each connection is a peer.Client.
+// EndOffsets have their own. Each connection is a peer.Client. Concurrent verifications, markers and share state calls share
+// requests through a batcher.
 //
 // # Rules
 //

@@ -39,9 +39,8 @@ type BrokerClient interface {
 	Request(ctx context.Context, broker int32, req kmsg.Request, max int16) (kmsg.Response, error)
 }
 
-// A MarkerSender delivers the commit and abort markers of this broker's transaction coordinator to partition leaders. Send
-// may be called concurrently. (Kafka class TransactionMarkerChannelManager.)
-type MarkerSender struct {
+// MarkerOptions configure a MarkerSender.
+type MarkerOptions struct {
 	NodeID   int32
 	Local    MarkerWriter
 	Remote   BrokerClient
@@ -49,6 +48,32 @@ type MarkerSender struct {
 	Changed  func() <-chan struct{} // if set, returns a channel that is closed when Metadata has changed
 	Logger   *slog.Logger
 }
+
+// A MarkerSender delivers the commit and abort markers of this broker's transaction coordinator to partition leaders. Send
+// may be called concurrently, and such calls share requests. (Kafka class TransactionMarkerChannelManager.)
+type MarkerSender struct {
+	MarkerOptions
+	batches *batcher[int32, markerCall, markerCodes]
+}
+
+// A markerCall is a marker for the partitions of one leader.
+type markerCall struct {
+	coordinator.Marker
+	partitions []topic.Partition
+}
+
+// markerCodes has the error code for each partition of a markerCall.
+type markerCodes = map[topic.Partition]int16
+
+// NewMarkerSender returns a MarkerSender. It has no goroutine while no call is in progress.
+func NewMarkerSender(o MarkerOptions) *MarkerSender {
+	s := &MarkerSender{MarkerOptions: o}
+	s.batches = newBatcher(s.writeRemote, distinct(func(c markerCall) (int64, int) { return c.ProducerID, len(c.partitions) }))
+	return s
+}
+
+// Close waits for the sender's goroutines. It must be called after the last Send has returned.
+func (s *MarkerSender) Close() { s.batches.close() }
 
 // Send delivers a marker to the leader of each partition. It retries until every partition that still exists has committed
 // the marker or has rejected it permanently, or until ctx is done.
@@ -126,11 +151,11 @@ func (s *MarkerSender) sendToLeaders(ctx context.Context, img *metadata.Image, m
 // sendToLeader makes one attempt with one leader. It returns the partitions to retry, and the first error. A partition that
 // is missing from the response is retried.
 func (s *MarkerSender) sendToLeader(ctx context.Context, leader int32, m coordinator.Marker, partitions []topic.Partition) (retry []topic.Partition, firstErr error) {
-	var codes map[topic.Partition]int16
+	var codes markerCodes
 	if leader == s.NodeID {
 		codes = s.writeLocal(ctx, m, partitions)
 	} else {
-		codes, firstErr = s.writeRemote(ctx, leader, m, partitions)
+		codes, firstErr = s.batches.do(ctx, leader, markerCall{m, partitions})
 	}
 	for _, p := range partitions {
 		code, ok := codes[p]
@@ -145,41 +170,51 @@ func (s *MarkerSender) sendToLeader(ctx context.Context, leader int32, m coordin
 }
 
 // writeLocal writes the marker to partitions that this broker leads, and returns the error code of each one.
-func (s *MarkerSender) writeLocal(ctx context.Context, m coordinator.Marker, partitions []topic.Partition) map[topic.Partition]int16 {
+func (s *MarkerSender) writeLocal(ctx context.Context, m coordinator.Marker, partitions []topic.Partition) markerCodes {
 	entries := make([]marker.Entry, len(partitions))
 	for i, p := range partitions {
 		entries[i] = marker.Entry{Partition: p, Marker: m}
 	}
-	codes := make(map[topic.Partition]int16, len(partitions))
+	codes := make(markerCodes, len(partitions))
 	for i, err := range s.Local.Write(ctx, entries) {
 		codes[partitions[i]] = errcode.Of(err)
 	}
 	return codes
 }
 
-// writeRemote sends one WriteTxnMarkers request, and returns the error code of each partition in the response.
-func (s *MarkerSender) writeRemote(ctx context.Context, leader int32, m coordinator.Marker, partitions []topic.Partition) (map[topic.Partition]int16, error) {
-	resp, err := s.Remote.Request(ctx, leader, markerRequest(m, partitions), 2)
+// writeRemote sends one WriteTxnMarkers request for calls with distinct producers. Kafka's response has them in any order.
+func (s *MarkerSender) writeRemote(ctx context.Context, leader int32, calls []markerCall) ([]markerCodes, error) {
+	req := &kmsg.WriteTxnMarkersRequest{}
+	for _, c := range calls {
+		req.Markers = append(req.Markers, c.requestMarker())
+	}
+	resp, err := s.Remote.Request(ctx, leader, req, 2)
 	if err != nil {
 		return nil, err
 	}
-	codes := make(map[topic.Partition]int16, len(partitions))
+	byProducer := make(map[int64]markerCodes, len(calls))
 	for _, result := range resp.(*kmsg.WriteTxnMarkersResponse).Markers {
+		codes := markerCodes{}
 		for _, t := range result.Topics {
 			for _, p := range t.Partitions {
 				codes[topic.Partition{Topic: t.Topic, Partition: p.Partition}] = p.ErrorCode
 			}
 		}
+		byProducer[result.ProducerID] = codes
 	}
-	return codes, nil
+	results := make([]markerCodes, len(calls))
+	for i, c := range calls {
+		results[i] = byProducer[c.ProducerID]
+	}
+	return results, nil
 }
 
-func markerRequest(m coordinator.Marker, partitions []topic.Partition) *kmsg.WriteTxnMarkersRequest {
-	entry := kmsg.WriteTxnMarkersRequestMarker{
-		ProducerID: m.ProducerID, ProducerEpoch: m.ProducerEpoch, Committed: m.Commit, CoordinatorEpoch: m.CoordinatorEpoch, TransactionVersion: int8(m.TransactionVersion),
+func (c markerCall) requestMarker() kmsg.WriteTxnMarkersRequestMarker {
+	m := kmsg.WriteTxnMarkersRequestMarker{
+		ProducerID: c.ProducerID, ProducerEpoch: c.ProducerEpoch, Committed: c.Commit, CoordinatorEpoch: c.CoordinatorEpoch, TransactionVersion: int8(c.TransactionVersion),
 	}
-	for name, numbers := range txn.ByTopic(partitions) {
-		entry.Topics = append(entry.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: name, Partitions: numbers})
+	for name, numbers := range txn.ByTopic(c.partitions) {
+		m.Topics = append(m.Topics, kmsg.WriteTxnMarkersRequestMarkerTopic{Topic: name, Partitions: numbers})
 	}
-	return &kmsg.WriteTxnMarkersRequest{Markers: []kmsg.WriteTxnMarkersRequestMarker{entry}}
+	return m
 }

@@ -97,11 +97,12 @@ func TestMarkerSenderRetries(t *testing.T) {
 			5: {net.ErrClosed},
 		}}
 		images := []*metadata.Image{clusterImage(t, nil, 1, 1, 1, 2, 2, 3), clusterImage(t, nil, 1, 2, 1, 2, 2, 1)}
-		sender := &MarkerSender{NodeID: 1, Local: leaders, Remote: leaders, Logger: slog.New(slog.DiscardHandler), Metadata: func() *metadata.Image {
+		sender := NewMarkerSender(MarkerOptions{NodeID: 1, Local: leaders, Remote: leaders, Logger: slog.New(slog.DiscardHandler), Metadata: func() *metadata.Image {
 			img := images[0]
 			images[0] = images[1]
 			return img
-		}}
+		}})
+		defer sender.Close()
 		var partitions []topic.Partition
 		for i := range int32(7) { // the last one does not exist
 			partitions = append(partitions, topic.Partition{Topic: "t", Partition: i})

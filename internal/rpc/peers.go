@@ -13,17 +13,18 @@ import (
 
 // connectionsPerAPI is the most connections that Peers opens to one broker for one API key. Each API has its own
 // connections, because a verification may have to wait until a marker has been written.
-const connectionsPerAPI = 8
+const connectionsPerAPI = 16
 
 // Peers sends the requests of transactions and share groups to other brokers, over connections that it opens on demand. Its methods may be called
 // concurrently.
 type Peers struct {
-	options func(broker int32) peer.Options
+	options       func(broker int32) peer.Options
+	verifications *batcher[int32, verification, verificationResult]
 
 	// mu is not held while a connection is in use.
 	//
-	// Invariant: each broker in unfenced is unfenced in image, with the broker epoch of its period. A period's idle and
-	// all change only under mu, and only while the period is in unfenced.
+	// Invariant: each broker in unfenced is unfenced in image, with the broker epoch of its period. A period's pools
+	// change only under mu, and only while the period is in unfenced.
 	mu struct {
 		sync.Mutex
 		image    *metadata.Image
@@ -38,14 +39,14 @@ type Peers struct {
 type unfencedPeriod struct {
 	ctx   context.Context
 	end   context.CancelFunc
-	epoch int64                       // the broker epoch
-	idle  map[int16]chan *peer.Client // by API key
-	all   []*peer.Client
+	epoch int64                // the broker epoch
+	pools map[int16]*peer.Pool // by API key
 }
 
 // NewPeers returns a Peers that connects to each broker with the given options. Requests fail until SetImage is called.
 func NewPeers(options func(broker int32) peer.Options) *Peers {
 	p := &Peers{options: options}
+	p.verifications = newBatcher(p.sendVerifications, distinct(describeVerification))
 	p.mu.unfenced = map[int32]*unfencedPeriod{}
 	return p
 }
@@ -67,8 +68,8 @@ func (p *Peers) SetImage(img *metadata.Image) {
 		period.end()
 		delete(p.mu.unfenced, id)
 		p.closing.Go(func() {
-			for _, c := range period.all {
-				c.Close()
+			for _, pool := range period.pools {
+				pool.Close()
 			}
 		})
 	}
@@ -94,24 +95,18 @@ func isUnfenced(img *metadata.Image, id int32) bool {
 
 // Request sends req to a broker once, in the highest version up to max that the broker supports.
 func (p *Peers) Request(ctx context.Context, broker int32, req kmsg.Request, max int16) (kmsg.Response, error) {
-	idle, unfenced, err := p.pool(broker, req.Key())
+	pool, unfenced, err := p.pool(broker, req.Key())
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(unfenced, cancel)()
-	select {
-	case c := <-idle:
-		defer func() { idle <- c }()
-		return c.Request(ctx, req, max)
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
+	return pool.Request(ctx, req, max)
 }
 
-// pool returns the idle clients for a broker and an API key, and a context that is canceled when the broker is fenced.
-func (p *Peers) pool(broker int32, api int16) (idle chan *peer.Client, unfenced context.Context, err error) {
+// pool returns the connections for a broker and an API key, and a context that is canceled when the broker is fenced.
+func (p *Peers) pool(broker int32, api int16) (_ *peer.Pool, unfenced context.Context, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !isUnfenced(p.mu.image, broker) {
@@ -119,41 +114,19 @@ func (p *Peers) pool(broker int32, api int16) (idle chan *peer.Client, unfenced 
 	}
 	period := p.mu.unfenced[broker]
 	if period == nil {
-		period = &unfencedPeriod{epoch: p.mu.image.Broker(broker).Epoch, idle: map[int16]chan *peer.Client{}}
+		period = &unfencedPeriod{epoch: p.mu.image.Broker(broker).Epoch, pools: map[int16]*peer.Pool{}}
 		period.ctx, period.end = context.WithCancel(context.Background())
 		p.mu.unfenced[broker] = period
 	}
-	if period.idle[api] == nil {
-		period.idle[api] = make(chan *peer.Client, connectionsPerAPI)
-		for range connectionsPerAPI {
-			c := peer.New(p.options(broker))
-			period.idle[api] <- c
-			period.all = append(period.all, c)
-		}
+	if period.pools[api] == nil {
+		period.pools[api] = peer.NewPool(p.options(broker), connectionsPerAPI)
 	}
-	return period.idle[api], period.ctx, nil
+	return period.pools[api], period.ctx, nil
 }
 
 // Close closes all connections. It must be called after the last request.
 func (p *Peers) Close() {
 	p.SetImage(nil)
+	p.verifications.close()
 	p.closing.Wait()
-}
-
-// AddPartitionsVersion is the version of AddPartitionsToTxn that a partition leader sends to a transaction coordinator.
-const AddPartitionsVersion = 5
-
-// AddPartitionsToTxn asks the transaction coordinator on another broker to add partitions to a transaction, or to verify
-// that they are part of it (KIP-890). It returns the result for each partition. (Kafka class AddPartitionsToTxnManager.)
-func (p *Peers) AddPartitionsToTxn(ctx context.Context, coordinator int32, x kmsg.AddPartitionsToTxnRequestTransaction) ([]kmsg.AddPartitionsToTxnResponseTransactionTopic, error) {
-	req := &kmsg.AddPartitionsToTxnRequest{Transactions: []kmsg.AddPartitionsToTxnRequestTransaction{x}}
-	resp, err := p.Request(ctx, coordinator, req, AddPartitionsVersion)
-	if err != nil {
-		return nil, err
-	}
-	results := resp.(*kmsg.AddPartitionsToTxnResponse).Transactions
-	if len(results) != 1 {
-		return nil, errUnexpectedResponse
-	}
-	return results[0].Topics, nil
 }

@@ -1,7 +1,6 @@
 package rpc
 
 import (
-	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,24 +10,17 @@ import (
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-// exchange sends requests of one operation and group, for distinct share partitions, in one message. It returns their results.
-func (s *ShareStates) exchange(ctx context.Context, broker int32, requests []sharestate.Request) []sharestate.Result {
-	resp, err := s.o.Remote.Request(ctx, broker, shareStateMessage(requests), 1)
-	missing := errUnexpectedResponse
-	if err != nil {
-		missing = unreachable{fmt.Errorf("broker %d: %w", broker, err)}
-	}
+// shareResults returns the result for each request from a response.
+func shareResults(resp kmsg.Response, requests []sharestate.Request) []sharestate.Result {
 	received := map[sharestate.Key]sharestate.Result{}
-	if err == nil {
-		visitShareResults(resp, func(id uuid.UUID, partition int32, state sharestate.State, err error) {
-			received[sharestate.Key{TopicID: id, Partition: partition}] = sharestate.Result{State: state, Err: err}
-		})
-	}
+	visitShareResults(resp, func(id uuid.UUID, partition int32, state sharestate.State, err error) {
+		received[sharestate.Key{TopicID: id, Partition: partition}] = sharestate.Result{State: state, Err: err}
+	})
 	results := make([]sharestate.Result, len(requests))
 	for i, r := range requests {
 		var ok bool
 		if results[i], ok = received[sharestate.Key{TopicID: r.Key.TopicID, Partition: r.Key.Partition}]; !ok {
-			results[i].Err = missing
+			results[i].Err = errUnexpectedResponse
 		}
 	}
 	return results

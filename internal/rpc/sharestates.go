@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,31 +50,18 @@ type ShareStates struct {
 	sharestate.RepairLog // of all users of this client
 
 	o       ShareStatesOptions
-	life    context.Context // canceled by Close
-	end     context.CancelFunc
-	senders sync.WaitGroup
-
-	mu struct {
-		sync.Mutex
-		lanes map[shareLaneKey]*shareLane // only those with a request in flight
-	}
+	batches *batcher[shareLane, sharestate.Request, sharestate.Result]
 }
 
 // NewShareStates returns a client. It has no goroutine while no call is in progress.
 func NewShareStates(o ShareStatesOptions) *ShareStates {
 	s := &ShareStates{o: o}
-	s.life, s.end = context.WithCancel(context.Background())
-	s.mu.lanes = map[shareLaneKey]*shareLane{}
+	s.batches = newBatcher(s.exchange, newShareFilter)
 	return s
 }
 
 // Close ends the retries and queued requests of all calls, and waits for the client's goroutines.
-func (s *ShareStates) Close() {
-	s.mu.Lock()
-	s.end()
-	s.mu.Unlock()
-	s.senders.Wait()
-}
+func (s *ShareStates) Close() { s.batches.close() }
 
 // Initialize creates or resets the state of a share partition. A start offset of -1 leaves the choice to the partition's leader.
 func (s *ShareStates) Initialize(ctx context.Context, k sharestate.Key, stateEpoch int32, startOffset int64) error {
@@ -131,7 +117,7 @@ func (s *ShareStates) do(ctx context.Context, r sharestate.Request) (sharestate.
 		case deadline.IsZero():
 			deadline = time.Now().Add(s.o.RetryFor)
 		}
-		if s.life.Err() != nil || errors.Is(err, coordinator.ErrClosed) || !time.Now().Before(deadline) {
+		if s.batches.life.Err() != nil || errors.Is(err, coordinator.ErrClosed) || !time.Now().Before(deadline) {
 			return state, fmt.Errorf("%w: %v", sharestate.ErrCoordinatorNotAvailable, err)
 		}
 		changed := s.o.Changed()

@@ -72,7 +72,7 @@ func TestShareStatesBatchWrites(t *testing.T) {
 			})
 			synctest.Wait()
 		}
-		for range shareRequestsInFlight {
+		for range requestsAtOnce {
 			write(t.Context(), 0, 0, 0, nil)
 		}
 		ctx, cancel := context.WithCancel(t.Context())
@@ -83,7 +83,7 @@ func TestShareStatesBatchWrites(t *testing.T) {
 		write(t.Context(), 0, 0, 4, nil)
 		cancel()
 		var got [][4]int // partition, start offset, count and batches
-		for range shareRequestsInFlight + 2 {
+		for range requestsAtOnce + 2 {
 			synctest.Wait()
 			for _, p := range (<-requests).Topics[0].Partitions {
 				got = append(got, [4]int{int(p.Partition), int(p.StartOffset), int(p.DeliveryCompleteCount), len(p.StateBatches)})
@@ -91,8 +91,8 @@ func TestShareStatesBatchWrites(t *testing.T) {
 		}
 		wg.Wait()
 		synctest.Wait()
-		if want := [][4]int{{0, 5, 5, 2}, {1, 1, 1, 1}, {0, 7, 7, 1}}; !slices.Equal(got[shareRequestsInFlight:], want) || len(s.mu.lanes) > 0 {
-			t.Errorf("got %v and %d lanes, want %v after the first requests and no lane", got, len(s.mu.lanes), want)
+		if want := [][4]int{{0, 5, 5, 2}, {1, 1, 1, 1}, {0, 7, 7, 1}}; !slices.Equal(got[requestsAtOnce:], want) || len(s.batches.mu.lanes) > 0 {
+			t.Errorf("got %v and %d lanes, want %v after the first requests and no lane", got, len(s.batches.mu.lanes), want)
 		}
 	})
 }

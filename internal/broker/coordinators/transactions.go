@@ -20,7 +20,9 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 	cs.ProducerIDs = &rpc.ProducerIDAllocator{
 		NodeID: cs.opts.NodeID, Controller: cs.opts.ProducerIDs, Metadata: cs.opts.Image, Timeout: rpc.ControllerWait(cs.opts.Mode.Clustered()), Logger: cs.opts.Logger,
 	}
-	sender := &rpc.MarkerSender{NodeID: cs.opts.NodeID, Local: cs.Markers, Remote: cs.opts.Peers, Metadata: cs.opts.Quorum.Image, Changed: cs.opts.Peers.Changed, Logger: cs.opts.Logger}
+	sender := rpc.NewMarkerSender(rpc.MarkerOptions{
+		NodeID: cs.opts.NodeID, Local: cs.Markers, Remote: cs.opts.Peers, Metadata: cs.opts.Quorum.Image, Changed: cs.opts.Peers.Changed, Logger: cs.opts.Logger,
+	})
 	cs.Transactions = txn.New(txn.Options{
 		Log: &coordinatorLog{
 			replicas: cs.opts.Replicas,
@@ -44,6 +46,7 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 	})
 	cs.opts.Started.OnStop("transaction coordinator", func(context.Context) error {
 		cs.Transactions.Close()
+		sender.Close()
 		return nil
 	})
 }
