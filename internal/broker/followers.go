@@ -36,6 +36,8 @@ func (b *Broker) followOptions(c *config.Broker) replica.FollowOptions {
 		MaxBytes:          c.Int("replica.fetch.response.max.bytes"),
 		PartitionMaxBytes: c.Int("replica.fetch.max.bytes"),
 		Backoff:           c.Milliseconds("replica.fetch.backoff.ms"),
+		GrowsMax:          !c.IsSet("replica.fetch.response.max.bytes"),
+		GrowsPartitionMax: !c.IsSet("replica.fetch.max.bytes"),
 	}
 }
 

@@ -34,6 +34,9 @@ type FollowOptions struct {
 	MaxBytes          int           // replica.fetch.response.max.bytes
 	PartitionMaxBytes int           // replica.fetch.max.bytes
 	Backoff           time.Duration // replica.fetch.backoff.ms
+
+	// These let a fetcher exceed MaxBytes and PartitionMaxBytes on a link with a long round trip; see fetchSize.
+	GrowsMax, GrowsPartitionMax bool
 }
 
 // A fetcher replicates a set of partitions from one leader, for as long as the set is not empty. Its loop sends the fetches
@@ -64,6 +67,7 @@ type fetcher struct {
 	followed  map[PartitionID]*followedPartition
 	session   clientSession
 	request   LeaderFetch
+	size      fetchSize
 	requested []RequestedPartition
 	forgotten []PartitionID
 	touched   []*followedPartition // have had a step since the last fetch
@@ -106,6 +110,7 @@ func newFetcher(m *Manager, key fetcherKey) *fetcher {
 	f := &fetcher{m: m, key: key, wake: make(chan struct{}, 1), stopped: make(chan struct{}), followed: map[PartitionID]*followedPartition{}}
 	connect := func() Leader { return m.o.Follow.Leader(key.leader, key.index) }
 	f.conn, f.leader = connect(), newSharedLeader(connect)
+	f.size = newFetchSize(&m.o.Follow)
 	f.steps.init(f)
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
@@ -226,11 +231,13 @@ func (f *fetcher) fetch(round context.Context) {
 		return
 	}
 	sent := f.session.known // kept, because the response may restart the session
+	began := time.Now()
 	a, err := f.conn.Fetch(round, &f.request)
 	f.request.AfterSync, f.request.KeepRecords = false, false
 	switch {
 	case err != nil:
 		f.session.failed()
+		f.size = newFetchSize(&f.m.o.Follow)
 		if round.Err() == nil && f.failingSince.IsZero() {
 			f.m.Suspect(f.key.leader)
 		}
@@ -243,6 +250,7 @@ func (f *fetcher) fetch(round context.Context) {
 		return
 	}
 	f.loggedAt, f.failingSince = time.Time{}, time.Time{}
+	f.size.observe(a, f.request.MaxBytes, time.Since(began))
 	for i := range a.Partitions {
 		f.handleResponse(&a.Partitions[i], sent)
 	}
@@ -279,7 +287,7 @@ func (w *followedPartition) toRequest() RequestedPartition {
 func (f *fetcher) prepare() bool {
 	o, q := &f.m.o.Follow, &f.request
 	q.Follower = f.self()
-	q.MaxWait, q.MinBytes, q.MaxBytes, q.PartitionMax = o.MaxWait, o.MinBytes, o.MaxBytes, o.PartitionMaxBytes
+	q.MaxWait, q.MinBytes, q.MaxBytes, q.PartitionMax = o.MaxWait, o.MinBytes, f.size.response, f.size.partition
 	if f.steps.busy > 0 {
 		q.MaxWait, q.AfterSync = min(q.MaxWait, f.steps.pollInterval()), true
 	} else {
