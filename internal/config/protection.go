@@ -45,6 +45,7 @@ var (
 		{key: tieredKey, safe: "false", harm: "moves records to where the brokers cannot load them"},
 		{key: "max.message.bytes", safe: "1048588", accepts: atLeast(1_000_000), harm: rejectsWrites}, // the default of old releases
 		{key: "max.decompressed.message.bytes", safe: "2147483639", harm: rejectsWrites},
+		{key: compressedValidationKey, safe: "records", harm: "accepts records that the brokers cannot load"},
 		{key: "message.timestamp.before.max.ms", safe: "9223372036854775807", harm: rejectsWrites},
 		{key: "message.timestamp.after.max.ms", safe: "3600000", accepts: noLowerLimit, harm: rejectsWrites},
 		{key: "message.format.version", safe: "3.0-IV1", accepts: sameFormat, harm: rejectsWrites},

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 )
 
@@ -104,7 +105,37 @@ func (t Topic) checkCombinations() error {
 	if t.String("gregor.compaction.strategy") == "header" && t.String("gregor.compaction.strategy.header") == "" {
 		return errors.New("gregor.compaction.strategy=header: want the name of the header in gregor.compaction.strategy.header")
 	}
+	if reader := t.readsRecords(); reader != "" && t.String(compressedValidationKey) == "header" {
+		return fmt.Errorf("%s=header: not possible with %s, which makes the broker read the records", compressedValidationKey, reader)
+	}
 	return t.checkTiering()
+}
+
+const compressedValidationKey = "gregor.compressed.validation"
+
+// TrustsCompressed reports whether the leader checks only the header and the checksum of compressed batches. It is false
+// despite the topic's override if a broker default has since changed so that the records must be read.
+func (t Topic) TrustsCompressed() bool {
+	return t.String(compressedValidationKey) == "header" && t.readsRecords() == ""
+}
+
+// readsRecords returns a setting with which the leader must decompress batches, or "" if there is none.
+func (t Topic) readsRecords() string {
+	var key string
+	switch {
+	case slices.Contains(t.List("cleanup.policy"), "compact"):
+		key = "cleanup.policy"
+	case t.String("compression.type") != "producer":
+		key = "compression.type"
+	case t.Int("max.decompressed.message.bytes") < math.MaxInt32-8:
+		key = "max.decompressed.message.bytes"
+	case MessageFormat(t.String("message.format.version")) < 2:
+		key = "message.format.version"
+	default:
+		return ""
+	}
+	value, _ := t.Get(key)
+	return key + "=" + value
 }
 
 // Get returns the text of a topic key; ok is false when it has no value.

@@ -89,6 +89,7 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 		MaxMessageBytes: c.MaxMessageBytes,
 		MaxDecompressed: record.Unlimited,
 		MaxRecordBytes:  c.MaxDecompressedMessageBytes,
+		TrustCompressed: c.TrustCompressed,
 	}
 	v, err := record.Validate(set, &vo)
 	if err != nil {

@@ -45,6 +45,7 @@ type Config struct {
 	DownConversion              bool                 // message.downconversion.enable
 	MaxMessageBytes             int                  // max.message.bytes: size limit of a batch, header included
 	MaxDecompressedMessageBytes int                  // max.decompressed.message.bytes
+	TrustCompressed             bool                 // gregor.compressed.validation is header
 	Compression                 record.Codec         // compression.type; record.AsProduced for producer
 	GzipLevel                   int                  // compression.gzip.level
 	LZ4Level                    int                  // compression.lz4.level

@@ -87,6 +87,7 @@ func LogConfig(t config.Topic) commitlog.Config {
 		DownConversion:              t.Bool("message.downconversion.enable"),
 		MaxMessageBytes:             t.Int("max.message.bytes"),
 		MaxDecompressedMessageBytes: t.Int("max.decompressed.message.bytes"),
+		TrustCompressed:             t.TrustsCompressed(),
 		Compression:                 codecs[t.String("compression.type")],
 		GzipLevel:                   t.Int("compression.gzip.level"),
 		LZ4Level:                    t.Int("compression.lz4.level"),

@@ -37,6 +37,10 @@ type ValidateOptions struct {
 	MaxMessageBytes int  // limit for a batch with its header, both before and after rebuilding; 0 is no limit
 	MaxDecompressed int  // of all records of a compressed batch; 0 is DefaultMaxDecompressed
 	MaxRecordBytes  int  // of one record of a compressed batch (max.decompressed.message.bytes); 0 is no limit
+
+	// TrustCompressed checks only the header and the checksum of a client's compressed batch, unless it has to be rebuilt
+	// or Compacted is set. MaxDecompressed and MaxRecordBytes then do not apply.
+	TrustCompressed bool
 }
 
 // reading returns the limits for decompression. If l is nil, the stream takes a lease of its own.
@@ -226,13 +230,17 @@ type validation struct {
 
 // checkInPlace checks the records of a v2 batch and sets its timestamp type and maximum timestamp.
 func (v *validation) checkInPlace(b Batch) error {
-	var c cursor
-	o := v.o.reading(nil)
-	c.open(b, &o)
-	err := v.checkRecords(b, &c)
-	c.close()
-	if err != nil {
-		return err
+	if v.trustsRecords(b) {
+		v.maxTimestamp = b.MaxTimestamp()
+	} else {
+		var c cursor
+		o := v.o.reading(nil)
+		c.open(b, &o)
+		err := v.checkRecords(b, &c)
+		c.close()
+		if err != nil {
+			return err
+		}
 	}
 	if v.o.TimestampType == LogAppendTime {
 		b.SetMaxTimestamp(LogAppendTime, v.o.Now)
