@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/silentnode"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -52,6 +53,10 @@ type produceWork struct {
 	tagsMark    int               // the position of the response's final tag section
 	waits       []produceWait     // what must complete before the response is sent
 
+	client *silentnode.Client // nil if the connection gets no prompts
+	number uint64             // see silentnode.Client.BeginProduce
+	silent []int32            // the brokers in leader that the client must not connect to
+
 	admissions map[topic.Partition]admission // the results of transaction verification
 	denied     error                         // set if the transactional ID is not authorized
 }
@@ -70,7 +75,12 @@ type produceWait struct {
 	mark   int // the position of the error code in the response
 	p      *replica.Partition
 	end    int64 // the offset after the records
-	moved  bool  // the wait has failed because this broker is no longer the leader
+
+	promptable bool
+	producer   record.Producer // set if promptable
+
+	moved    bool // the wait has failed because this broker is no longer the leader
+	prompted bool // the wait has succeeded, but the partition fails with errPrompt
 }
 
 var producePool = sync.Pool{New: func() any { return new(produceWork) }}
@@ -79,6 +89,8 @@ func (s *Server) produce(ctx context.Context, r *Request, w *wire.Response) erro
 	p := producePool.Get().(*produceWork)
 	p.s, p.version, p.flexible, p.listener = s, r.Version, r.Flexible(), r.Listener
 	p.ctx, p.r, p.internal, p.received = ctx, r, r.ClientID == adminClientID, r.Received
+	p.client = promptedClient(r)
+	p.number = p.client.BeginProduce(p.version)
 	body, err := p.check(r.Body)
 	if err == nil && p.transactional {
 		r.Account.Waiting(true)
@@ -215,7 +227,7 @@ func (p *produceWork) run(d *wire.Decoder, w *wire.Response) {
 	}
 	if p.flexible {
 		p.tagsMark = w.Mark()
-		w.Buf = p.s.appendNodeEndpoints(w.Buf, p.leader, p.listener)
+		w.Buf = p.s.appendNodeEndpoints(w.Buf, p.leader, p.silent, p.listener)
 	}
 }
 
@@ -285,19 +297,21 @@ func (p *produceWork) partition(i int32, set []byte, w *wire.Response) {
 	case p.version >= 8:
 		w.Buf = append(w.Buf, 0, 0, 0, 0, 0xff, 0xff)
 	}
-	p.maybeWait(mark, to, info)
+	p.maybeWait(mark, to, info, set)
 }
 
 // maybeWait records that an append cannot be acknowledged yet. With acks=all it must be committed, which includes any
 // sync that flush.messages requires. With acks=1 it must only be synced.
-func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendInfo) {
+func (p *produceWork) maybeWait(mark int, to appendedTo, info commitlog.AppendInfo, set []byte) {
 	waits := p.acks == 1 && info.FlushTo > 0
 	if p.acks == -1 {
 		done, err := to.partition.Committed(to.tenure, info.LastOffset+1)
 		waits = !done || err != nil
 	}
 	if waits {
-		p.waits = append(p.waits, produceWait{mark: mark, p: to.partition, tenure: to.tenure, end: info.LastOffset + 1})
+		wait := produceWait{mark: mark, p: to.partition, tenure: to.tenure, end: info.LastOffset + 1}
+		wait.producer, wait.promptable = p.promptable(set)
+		p.waits = append(p.waits, wait)
 	}
 }
 
@@ -329,6 +343,11 @@ func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (
 	}
 	if !first && p.isLate() {
 		return info, to, errTimedOutBeforeAppend
+	}
+	if producer, ok := p.promptable(set); ok {
+		if err := p.promptBeforeAppend(partition, producer); err != nil {
+			return info, to, err
+		}
 	}
 	to = appendedTo{partition, partition.Tenure()}
 	info, err = partition.Append(set, replica.AppendOptions{
@@ -449,8 +468,8 @@ func (p *produceWork) writeError(w *wire.Response, i int32, err error) {
 	}
 	switch {
 	case !p.flexible:
-	case p.version >= 10 && errors.Is(err, replica.ErrNotLeaderOrFollower):
-		p.writeLeader(w, i)
+	case p.version >= 10 && (err == errPrompt || errors.Is(err, replica.ErrNotLeaderOrFollower)):
+		p.writeLeader(w, i, err == errPrompt)
 	default:
 		w.Buf = append(w.Buf, 0)
 	}
@@ -505,14 +524,13 @@ func (p *produceWork) writeRecordErrors(w *wire.Response, err error) {
 	w.Buf = wire.AppendNullableString(w.Buf, errcode.Message(err), p.flexible)
 }
 
-// writeLeader writes the CurrentLeader tagged field (KIP-951) for a partition that another broker leads.
-func (p *produceWork) writeLeader(w *wire.Response, i int32) {
-	leader, epoch := p.s.leaderOf(p.topic.name, p.topic.id, i)
+// writeLeader writes the CurrentLeader tagged field (KIP-951) for a partition that has moved or is prompted.
+func (p *produceWork) writeLeader(w *wire.Response, i int32, prompted bool) {
+	leader, epoch := p.leaderHint(p.topic.name, p.topic.id, i, prompted)
 	if leader < 0 {
 		w.Buf = append(w.Buf, 0)
 		return
 	}
-	p.leader = append(p.leader, leader)
 	w.Buf = append(w.Buf, 1) // one tag
 	w.Buf = appendLeaderTag(w.Buf, 0, leader, epoch)
 }
@@ -521,21 +539,28 @@ func (p *produceWork) writeLeader(w *wire.Response, i int32) {
 // stay in the log either way.
 func (p *produceWork) Finish(ctx context.Context, w *wire.Response) error {
 	defer p.release()
-	deadline, moved := p.s.Now().Add(p.limitedTimeout()), false
+	deadline, hints := p.s.Now().Add(p.limitedTimeout()), false
 	for i := range p.waits {
-		if err := p.await(ctx, &p.waits[i], deadline); err != nil {
-			if err = p.waitError(&p.waits[i], err); err == errIsolated {
-				return err
-			}
-			moved = moved || p.waits[i].moved
+		wait := &p.waits[i]
+		err := p.await(ctx, wait, deadline)
+		if err != nil {
+			err = p.waitError(wait, err)
+		} else if wait.prompted = p.promptAfterWait(wait); wait.prompted {
+			err = errPrompt
+		}
+		if err == errIsolated {
+			return err
+		}
+		if err != nil {
+			hints = hints || wait.moved || wait.prompted
 			c := p.code(err)
 			p.stats().countError(c)
-			result := w.At(p.waits[i].mark)
+			result := w.At(wait.mark)
 			binary.BigEndian.PutUint16(result, uint16(c))
 			binary.BigEndian.PutUint64(result[2:], 1<<64-1)
 		}
 	}
-	if moved && p.version >= 10 {
+	if hints && p.version >= 10 {
 		p.insertLeaders(w)
 	}
 	p.stats().times.observe(p.received.Elapsed(), p.worked)

@@ -42,23 +42,23 @@ func (p *produceWork) waitError(wait *produceWait, err error) error {
 // response. In between are three 64-bit fields, the empty list of record errors and the null message.
 const appendedTagsAt = 2 + 3*8 + 1 + 1
 
-// insertLeaders adds the current leader (KIP-951) to each partition that has moved while the request was waiting, and
-// rewrites the list of endpoints at the end of the response.
+// insertLeaders adds the current leader (KIP-951) to each partition that has moved or was prompted while the request was
+// waiting, and rewrites the list of endpoints at the end of the response.
 func (p *produceWork) insertLeaders(w *wire.Response) {
 	old, copied := slices.Clone(w.At(0)[:p.tagsMark]), 0
 	w.Rewind(0)
 	for _, wait := range p.waits {
-		if !wait.moved {
+		if !wait.moved && !wait.prompted {
 			continue
 		}
-		leader, epoch := p.s.leaderOf(nil, wait.p.TopicID(), wait.p.ID().Partition)
+		leader, epoch := p.leaderHint(nil, wait.p.TopicID(), wait.p.ID().Partition, wait.prompted)
 		if leader < 0 {
 			continue
 		}
 		at := wait.mark + appendedTagsAt
 		w.Buf = append(append(w.Buf, old[copied:at]...), 1) // one tag
 		w.Buf = appendLeaderTag(w.Buf, 0, leader, epoch)
-		p.leader, copied = append(p.leader, leader), at+1
+		copied = at + 1
 	}
-	w.Buf = p.s.appendNodeEndpoints(append(w.Buf, old[copied:]...), p.leader, p.listener)
+	w.Buf = p.s.appendNodeEndpoints(append(w.Buf, old[copied:]...), p.leader, p.silent, p.listener)
 }

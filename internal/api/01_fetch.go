@@ -85,6 +85,10 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	defer f.close()
 	f.limit()
 	f.req.Output = &f.output
+	client := promptedClient(r)
+	if client != nil && f.follower.ID < 0 && f.version >= 4 {
+		f.req.Interrupt = client
+	}
 	if err := f.fetch(ctx); err != nil {
 		return err
 	}
@@ -94,6 +98,8 @@ func (s *Server) fetch(ctx context.Context, r *Request, w *wire.Response) error 
 	}
 	if f.throttle(r) {
 		f.withhold()
+	} else if f.req.Interrupt != nil {
+		f.prompt(client)
 	}
 	f.write(w)
 	if f.version < 4 {

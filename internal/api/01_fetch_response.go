@@ -52,7 +52,7 @@ func (f *fetchWork) write(w *wire.Response) {
 		list = list[n:]
 	}
 	if f.flexible {
-		w.Buf = f.s.appendNodeEndpoints(w.Buf, f.leaders, f.listener)
+		w.Buf = f.s.appendNodeEndpoints(w.Buf, f.leaders, nil, f.listener)
 	}
 }
 

@@ -30,6 +30,9 @@ func (s *Server) apiVersions(_ context.Context, r *Request, req *kmsg.ApiVersion
 			return resp, nil
 		}
 		r.Conn.SetSoftware(wire.Software{Name: req.ClientSoftwareName, Version: req.ClientSoftwareVersion})
+		if client := s.SilentNodes.NewClient(req.ClientSoftwareName, req.ClientSoftwareVersion); client != nil {
+			r.Conn.SetState(client)
+		}
 	}
 	resp.ApiKeys = s.advertised()
 	s.addFeatures(resp, r.Version)

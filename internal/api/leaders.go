@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
@@ -12,10 +13,19 @@ import (
 // fenced. It finds the topic by ID unless that is zero.
 func (s *Server) leaderOf(name []byte, id uuid.UUID, partition int32) (leader, epoch int32) {
 	img := s.Metadata()
-	t := img.TopicByID(id)
+	return partitionLeader(img, topicIn(img, name, id), partition)
+}
+
+// topicIn finds a topic by ID unless that is zero. It returns nil if there is none.
+func topicIn(img *metadata.Image, name []byte, id uuid.UUID) *metadata.Topic {
 	if id.IsZero() {
-		t = img.Topic(string(name))
+		return img.Topic(string(name))
 	}
+	return img.TopicByID(id)
+}
+
+// partitionLeader is leaderOf for a topic of img, which may be nil.
+func partitionLeader(img *metadata.Image, t *metadata.Topic, partition int32) (leader, epoch int32) {
 	if t == nil || partition < 0 || int(partition) >= len(t.Partitions) {
 		return -1, -1
 	}
@@ -35,12 +45,12 @@ func appendLeaderTag(b []byte, tag byte, leader, epoch int32) []byte {
 }
 
 // appendNodeEndpoints appends the final tag section of a Produce or Fetch response. If the response refers to any
-// leaders, tag 0 lists their endpoints (KIP-951).
-func (s *Server) appendNodeEndpoints(b []byte, leaders []int32, listener string) []byte {
+// leaders, tag 0 lists their endpoints (KIP-951). Those that are also in silent get the port -1.
+func (s *Server) appendNodeEndpoints(b []byte, leaders, silent []int32, listener string) []byte {
 	if len(leaders) == 0 {
 		return append(b, 0)
 	}
-	nodes, n := s.nodeEndpoints(leaders, listener)
+	nodes, n := s.nodeEndpoints(leaders, silent, listener)
 	if n == 0 {
 		return append(b, 0)
 	}
@@ -51,7 +61,7 @@ func (s *Server) appendNodeEndpoints(b []byte, leaders []int32, listener string)
 }
 
 // nodeEndpoints encodes the endpoints of those leaders that have the listener, and returns their number.
-func (s *Server) nodeEndpoints(leaders []int32, listener string) (nodes []byte, n int) {
+func (s *Server) nodeEndpoints(leaders, silent []int32, listener string) (nodes []byte, n int) {
 	slices.Sort(leaders)
 	img := s.Metadata()
 	for _, id := range slices.Compact(leaders) {
@@ -61,6 +71,9 @@ func (s *Server) nodeEndpoints(leaders []int32, listener string) (nodes []byte, 
 		}
 		if host, port, ok := endpoint(b, listener); ok {
 			n++
+			if slices.Contains(silent, id) {
+				port = -1
+			}
 			nodes = binary.BigEndian.AppendUint32(nodes, uint32(id))
 			nodes = wire.AppendString(nodes, host, true)
 			nodes = binary.BigEndian.AppendUint32(nodes, uint32(port))

@@ -38,6 +38,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/share"
+	"github.com/gregor-kafka/gregor/internal/silentnode"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -65,6 +66,7 @@ type Deps struct {
 	Replicas     *replica.Manager
 	Sessions     *replica.Sessions   // fetch sessions
 	Contacts     *liveness.Contacts  // records the followers that fetch; may be nil
+	SilentNodes  *silentnode.Watch   // prompts clients to leave a silent broker; may be nil
 	Telemetry    *telemetry.Receiver // keeps the metrics that clients push; nil means a new one
 	Groups       *group.Coordinator
 	Transactions *txn.Coordinator

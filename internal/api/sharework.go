@@ -256,7 +256,7 @@ func (q *shareWork) writeTopics(writePartition func(*shareResult)) {
 		}
 		w.Buf, list = append(w.Buf, 0), list[n:]
 	}
-	nodes, n := q.s.nodeEndpoints(q.leaders, q.r.Listener)
+	nodes, n := q.s.nodeEndpoints(q.leaders, nil, q.r.Listener)
 	w.Buf = append(append(wire.AppendArrayLen(w.Buf, n, true), nodes...), 0)
 }
 

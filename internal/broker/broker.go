@@ -40,6 +40,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/silentnode"
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -124,6 +125,7 @@ type Broker struct {
 	directories     *disks.DirectoryReports
 	links           *links.Links
 	peers           *rpc.Peers
+	silentNodes     *silentnode.Watch // nil if clients get no prompts
 
 	// Partitions and clients.
 	replicas     *replica.Manager

@@ -73,6 +73,7 @@ func (b *Broker) newAPI() *api.Server {
 		ShareCoordinator: b.coordinators.ShareCoordinator, Shares: b.coordinators.Shares, Inspector: b.newInspector(), Explainer: b.newExplainer(), RebuildTier: b.tier.Rebuild,
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest,
 		EndOffsets:   b.links.NewEndOffsets("share"),
+		SilentNodes:  b.silentNodes,
 		NodeProblems: b.recovery.Agent.NodeProblems,
 		Problems:     func() []problem.Problem { return b.health().Problems }, Service: b.service,
 		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),

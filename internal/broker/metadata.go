@@ -11,13 +11,17 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/silentnode"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // followMetadata applies the current image and subscribes to later changes. It then starts replication and the
 // background tasks of the logs.
-func (b *Broker) followMetadata(context.Context, *config.Broker) error {
+func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
+	if b.timings.Fast && c.Bool("gregor.fast.failover.clients.enable") {
+		b.silentNodes = silentnode.NewWatch(silentnode.Options{Image: b.image, IsSilent: b.contacts.IsSilent, Logger: b.logger})
+	}
 	b.configureReplication()
 	b.tier.ConfigureReads()
 	b.applier.Follow(b.quorum, b.applyUnlessReplaced, b.onStall)
@@ -52,11 +56,15 @@ func (b *Broker) apply(d *metadata.Delta) {
 	if b.tier != nil {
 		b.tier.Apply(d)
 	}
+	silenced := b.silentNodes.Apply(d)
 	switch err := b.replicas.Apply(d); {
 	case errors.Is(err, logdir.ErrClosed):
 		b.logger.Info("shutdown interrupted the creation of partitions; the next startup creates them")
 	case err != nil:
 		b.logger.Error("partitions are offline because their logs could not be created or deleted", "err", err)
+	}
+	if silenced {
+		b.replicas.WakeFetches()
 	}
 	b.rewind.Record(d)
 	problems.LogInternalTopics(b.settings.Now(), d, b.logger)

@@ -94,6 +94,12 @@ func (c *Contacts) record(broker int32, lost bool) {
 	}
 }
 
+// IsSilent reports whether this broker has neither heard from another one lately nor lost a connection to it. A broker that
+// has just crashed is not silent, even if the loss of its connections has not been noticed yet.
+func (c *Contacts) IsSilent(broker int32) bool {
+	return !slices.ContainsFunc(c.Recent(), func(k Contact) bool { return k.Broker == broker && (k.Age == Lost || k.Age < SilenceLimit/2) })
+}
+
 // Recent returns the contacts within SilenceLimit and the lost ones, sorted by broker, and forgets the older ones.
 func (c *Contacts) Recent() (list []Contact) {
 	if c == nil {

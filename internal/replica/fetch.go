@@ -29,6 +29,9 @@ type FetchRequest struct {
 	// Output, if not nil, is flushed once before the fetch waits. An error ends the fetch.
 	Output interface{ Flush() error }
 
+	// Interrupt, if not nil, ends the wait once it is due. WakeFetches makes waiting fetches check it.
+	Interrupt interface{ Due() bool }
+
 	// Gate, if not nil, can reject a partition with an error, whether or not the partition is hosted here.
 	Gate interface{ Admit(*FetchPartition) error }
 
@@ -45,6 +48,11 @@ type FetchRequest struct {
 
 // Reset clears the request for reuse, but keeps its cached topic.
 func (r *FetchRequest) Reset() { *r = FetchRequest{last: r.last} }
+
+func (r *FetchRequest) isInterrupted() bool { return r.Interrupt != nil && r.Interrupt.Due() }
+
+// WakeFetches makes all waiting fetches read their partitions and check their Interrupt.
+func (m *Manager) WakeFetches() { m.Partitions(func(p *Partition) { p.fetches.WakeAll() }) }
 
 // A Follower is a broker that fetches.
 type Follower struct {
@@ -145,7 +153,7 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 	unfencings := m.unfencings.Load()
 	bytes, respond := read(req, parts, true)
 	wait := m.waitOf(req, bytes)
-	if respond || req.hasEnough(bytes) || wait <= 0 || len(parts) == 0 && req.wakeups == nil {
+	if respond || req.hasEnough(bytes) || req.isInterrupted() || wait <= 0 || len(parts) == 0 && req.wakeups == nil {
 		return nil
 	}
 	if req.Output != nil {
@@ -176,7 +184,7 @@ func (m *Manager) fetch(ctx context.Context, req *FetchRequest, parts []*FetchPa
 		if req.awaitsRemote && reason == purgatory.Expired {
 			m.o.RemoteReader.Stats.ExpiredFetches.Add(1)
 		}
-		if respond || req.hasEnough(bytes) || reason != purgatory.Signalled || req.wakeups.any() {
+		if respond || req.hasEnough(bytes) || req.isInterrupted() || reason != purgatory.Signalled || req.wakeups.any() {
 			return nil
 		}
 		if req.Follower != nil && m.unfencings.Load() != unfencings {

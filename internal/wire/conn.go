@@ -21,7 +21,7 @@ const deferredMax = 64
 // queuedUnchargedMax is the size of the largest queued response that does not count against Config.ResponseBytes.
 const queuedUnchargedMax = 4 << 10
 
-// A Conn is a client connection. Its exported methods are safe for concurrent use.
+// A Conn is a client connection. Its exported methods are safe for concurrent use, unless they say otherwise.
 type Conn struct {
 	server   *Server
 	listener string
@@ -48,6 +48,7 @@ type Conn struct {
 	out         Response
 	req         Request
 	reserved    reservation
+	state       any    // see SetState
 	client      string // the last client ID, cached to avoid an allocation per request
 	unpipelined int    // consecutive requests that the client did not pipeline
 
@@ -87,6 +88,12 @@ func (c *Conn) Software() Software {
 	}
 	return Software{}
 }
+
+// SetState stores the Handler's state of the connection. Like State, it may be called only from Handler.Handle.
+func (c *Conn) SetState(state any) { c.state = state }
+
+// State returns the value of the last SetState, or nil.
+func (c *Conn) State() any { return c.state }
 
 // serve runs until the connection ends.
 func (c *Conn) serve() {

@@ -34,7 +34,7 @@ var order = [][]string{
 	{"internal/envconfig"},
 	{"internal/metadata"},
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
-	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/offline/files", "internal/offline/text"},
+	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/silentnode", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
 	{"internal/ownership", "internal/quorum/rebuilder", "internal/liveness"},
 	{"internal/controller"},
