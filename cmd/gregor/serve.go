@@ -164,7 +164,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 		return notStarted(err)
 	}
 	if !cmd.Flags().Changed("cluster") {
-		launch.Prepare(o)
+		launch.Prepare(ctx, o)
 		b, err := launch.Start(ctx, o)
 		if (s.env.read || process.supervisor != nil) && ctx.Err() != nil && errors.Is(err, context.Canceled) {
 			return nil // a container or service that was told to stop has not failed
@@ -183,7 +183,7 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err != nil {
 		return usageError{err}
 	}
-	launch.Prepare(o)
+	launch.Prepare(ctx, o)
 	if keys := perNodeKeys(gregor.Options{ConfigFile: o.ConfigFile}); keys != nil {
 		o.Logger.Warn("these keys of the configuration file have no effect, because --cluster gives each node its own value", "keys", keys, "file", o.ConfigFile)
 	}

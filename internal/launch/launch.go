@@ -17,9 +17,10 @@ import (
 // interruptTimeout limits the wait for a startup that has been interrupted.
 const interruptTimeout = 10 * time.Second
 
-// Prepare sets up the process for the nodes that it will run. o must have a logger.
-func Prepare(o gregor.Options) {
+// Prepare sets up the process for the nodes that it will run until ctx ends. o must have a logger.
+func Prepare(ctx context.Context, o gregor.Options) {
 	memlimit.Apply()
+	go memlimit.ReleaseUnused(ctx)
 	if os.Getenv("INVOCATION_ID") != "" { // set by systemd
 		warnOfSandbox(o, writable)
 	}

@@ -36,7 +36,7 @@ type LeaderFetch struct {
 
 	// These fields are not sent to the leader.
 	AfterSync   bool // the follower has waited for its disk since its previous fetch
-	KeepRecords bool // the records of the previous response are still in use, so their buffer must not be reused
+	KeepRecords bool // the buffer of the previous response must not be reused, because its records are in use or it is too large
 }
 
 // A RequestedPartition is one partition of a LeaderFetch.

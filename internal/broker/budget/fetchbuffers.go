@@ -4,6 +4,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/gregor-kafka/gregor/internal/replica"
 )
@@ -44,6 +45,7 @@ func (f *FetchBuffers) Add(leader replica.Leader) replica.Leader {
 type budgetedLeader struct {
 	replica.Leader
 	buffers *FetchBuffers
+	needed  time.Time // when a response last filled a good part of the buffer; owned by the caller of Fetch
 
 	mu struct {
 		sync.Mutex
@@ -52,9 +54,12 @@ type budgetedLeader struct {
 	}
 }
 
-// Fetch implements replica.Leader. It may lower q.MaxBytes.
+// Fetch implements replica.Leader. It may lower q.MaxBytes, and set q.KeepRecords.
 func (l *budgetedLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*replica.LeaderResponse, error) {
 	q.MaxBytes = min(q.MaxBytes, max(l.buffers.maxBytes(q.MaxBytes), q.MinBytes))
+	if l.dropsBuffer() {
+		q.KeepRecords = true
+	}
 	resp, err := l.Leader.Fetch(ctx, q)
 	if err != nil {
 		return nil, err
@@ -69,7 +74,25 @@ func (l *budgetedLeader) Fetch(ctx context.Context, q *replica.LeaderFetch) (*re
 		l.buffers.used.Add(size - l.mu.largest)
 		l.mu.largest = size
 	}
+	if size > fetchBytesMin && size > l.mu.largest/4 {
+		l.needed = time.Now()
+	}
 	return resp, nil
+}
+
+// bufferIdleMax is how long a connection keeps a large buffer that its responses do not need.
+const bufferIdleMax = 10 * time.Second
+
+// dropsBuffer reports whether the connection must give up its buffer, and then no longer counts it.
+func (l *budgetedLeader) dropsBuffer() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.largest <= fetchBytesMin || l.mu.closed || time.Since(l.needed) < bufferIdleMax {
+		return false
+	}
+	l.buffers.used.Add(-l.mu.largest)
+	l.mu.largest = 0
+	return true
 }
 
 // Close implements replica.Leader.

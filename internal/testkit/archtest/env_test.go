@@ -43,6 +43,7 @@ var takesFromProcess = map[string]string{
 	"internal/memlimit.Threads":               defaultEnv,
 	"internal/memlimit.AddOffHeap":            "memory outside the heap counts against the limit of the whole process",
 	"internal/memlimit.Apply":                 "called by the program that runs a broker, never by the broker",
+	"internal/memlimit.ReleaseUnused":         "called by the program that runs a broker, never by the broker",
 	"internal/storage/record.lease":           "frees the memory of the process, whose budget it draws on, before a very large allocation",
 	"vfs.osFS":                                defaultEnv,
 	"vfs.osLock":                              defaultEnv,

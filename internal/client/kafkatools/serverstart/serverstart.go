@@ -50,7 +50,7 @@ func Main(ctx context.Context, env *tool.Env, args []string) int {
 	if envconfig.OmitsSecrets(o.ConfigFile) { // the scripts of the container image write such files
 		o.Environment = os.Environ()
 	}
-	launch.Prepare(o)
+	launch.Prepare(ctx, o)
 	o.Process = &broker.Process{Console: console.InBroker}
 	supervisor := launch.Supervise(ctx, o.Process, env.Getenv, logger)
 	b, err := launch.Start(ctx, o)
