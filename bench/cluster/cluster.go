@@ -23,6 +23,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
+	"github.com/gregor-kafka/gregor/bench/internal/slowlink"
 	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -36,7 +37,11 @@ type cluster struct {
 	report    func(figure, unit string, value float64)
 	endTurn   func() // lets the other servers run a round of the same measurement
 	dir       string
-	more      string // additional lines for server.properties
+	more      string    // additional lines for server.properties
+	own       [4]string // further lines for each node
+	wiring    wiring
+	caFile    string         // set with wiring.tls
+	link      *slowlink.Link // set with wiring.link
 	processes [4]*exec.Cmd
 	clients   [4]*peer.Client
 	cleanups  []func() error // run after the processes have ended
@@ -80,6 +85,9 @@ func (c *cluster) start(prepare func(*cluster) string) {
 	if prepare != nil {
 		c.more = prepare(c)
 	}
+	if c.wiring != (wiring{}) {
+		c.wire(c.wiring)
+	}
 	c.run()
 }
 
@@ -88,7 +96,7 @@ func (c *cluster) run() {
 	voters := strings.Join([]string{"1@" + address(11), "2@" + address(12), "3@" + address(13)}[:c.size], ",")
 	for id := int32(1); id <= c.size; id++ {
 		data := filepath.Join(c.dir, fmt.Sprint(id))
-		c.must(os.WriteFile(data+".properties", fmt.Appendf(nil, properties+"%s", id, data, address(id), address(10+id), voters, min(c.size, 2), c.more), 0o644))
+		c.must(os.WriteFile(data+".properties", fmt.Appendf(nil, properties+"%s", id, data, address(id), address(controllerPorts+id), voters, min(c.size, 2), c.more+c.own[id]), 0o644))
 		cmd := exec.Command(c.command[0], slices.Concat(c.command[1:], []string{data + ".properties"})...)
 		cmd.Stderr = os.Stderr
 		c.must(cmd.Start())
@@ -230,9 +238,27 @@ func (c *cluster) reportMemory(figure string, bytes int64) {
 }
 
 func (c *cluster) call(node int32, req kmsg.Request, version int16) kmsg.Response {
-	resp, err := c.clients[node].Request(context.Background(), req, version)
+	return c.callOn(c.clients[node], req, version)
+}
+
+func (c *cluster) callOn(conn *peer.Client, req kmsg.Request, version int16) kmsg.Response {
+	resp, err := conn.Request(context.Background(), req, version)
 	c.must(err)
 	return resp
+}
+
+func (c *cluster) awaitBrokers() {
+	c.await("all brokers to be unfenced", func() bool { return len(c.metadata(1).Brokers) == int(c.size) })
+}
+
+// awaitInSync waits until every node knows a topic, and all its replicas are in sync.
+func (c *cluster) awaitInSync(name string) {
+	for node := int32(1); node <= c.size; node++ {
+		c.await("the replicas of "+name, func() bool {
+			t := c.metadata(node, name).Topics[0]
+			return t.ErrorCode == 0 && !slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < len(p.Replicas) })
+		})
+	}
 }
 
 func (c *cluster) metadata(node int32, topics ...string) *kmsg.MetadataResponse {

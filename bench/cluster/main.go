@@ -21,6 +21,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 var (
@@ -48,9 +49,9 @@ type server struct {
 // ofFloor lists the measurements that the replication floor can serve.
 var ofFloor = []string{"copy", "latency"}
 
-// notOfKafka lists the measurements that bench/kafka.sh cannot serve: Kafka has no S3 plugin, and its heap exceeds the
-// limit of agedlimit.
-var notOfKafka = []string{"tiers3", "tierlatency", "agedlimit"}
+// notOfKafka lists the measurements that bench/kafka.sh cannot serve: Kafka has no S3 plugin, its heap exceeds the
+// limit of agedlimit, and it does not prompt clients to refresh their metadata.
+var notOfKafka = []string{"tiers3", "tierlatency", "agedlimit", "refresh"}
 
 // charted lists the measurements of -chart.replication.
 var charted = []string{"copy", "latency", "outage", "failover", "shutdown"}
@@ -104,6 +105,9 @@ func main() {
 	}
 	if *tierMB < 300 || *tierRounds < 1 || *tierTime <= 0 || *s3Parallel < 1 {
 		log.Fatal("-tier.mb must be at least 300, and -tier.rounds, -tier.time and -s3.parallel must be positive")
+	}
+	if *productionRate < 2 || *productionTime < time.Second || *outageRate < outagePartitions {
+		log.Fatalf("-production.rate must be at least 2, -production.time at least 1s, and -outage.rate at least %d", outagePartitions)
 	}
 	if err := checkAgedFlags(); err != nil {
 		log.Fatal(err)
@@ -181,9 +185,12 @@ func measure(name string, c *cluster) {
 	if run == nil {
 		c.size, run = 1, ofOneNode[name]
 	}
-	if name == "outage" {
-		c.more = outageProperties
-	} else if strings.HasPrefix(name, "share") {
+	switch {
+	case name == "outage":
+		c.more, c.wiring = outageProperties, wiring{tls: *outageTLS}
+	case name == "production", name == "distant":
+		c.more, c.wiring = replicatedProperties, wiring{tls: name == "production", link: true}
+	case strings.HasPrefix(name, "share"):
 		c.more = shareProperties
 	}
 	c.start(tiers[name])

@@ -17,7 +17,7 @@ var ofOneNode = map[string]func(*cluster){
 	"node":   singleNode,
 	"commit": commits, "groups": manyGroups, "rebalance": rebalance, "offsets": manyOffsets, "transactions": transactions,
 	"tls": bytesOfTLS, "guarded": guardedProduce, "logins": logins, "crowd": crowd, "hostile": hostile,
-	"changes": smallChanges, "basics": basics,
+	"changes": smallChanges, "basics": basics, "compressed": compressed,
 	"share": shareThroughput, "sharelatency": shareLatency, "shareidle": shareIdle,
 	"tierfolder": tierFolder, "tiers3": tierS3, "tierlatency": tierLatency,
 	"uploadfolder": tierUpload("a folder"), "uploads3": tierUpload("S3"),

@@ -3,19 +3,23 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
 	"log"
 	"maps"
+	"math"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/bench/internal/probe"
@@ -24,20 +28,29 @@ import (
 
 var (
 	outageSignals = flag.String("outage.signals", "kill,term,stop", "what -what outage does to a node: kill, term (a clean shutdown) or stop (a frozen process)")
-	outageClients = flag.String("outage.clients", "franz-go", "the libraries that -what outage runs in addition to its eager producer: franz-go, java (needs Kafka's jars in CLASSPATH), librdkafka (needs the Python package confluent-kafka), or an empty list")
+	outageClients = flag.String("outage.clients", "franz-go", "the libraries that -what outage runs in addition to its eager producer: franz-go, sarama, java, librdkafka, librdkafka-idempotent, kafkajs, or an empty list")
+	outageRate    = flag.Int("outage.rate", 120, "records per second that each library of -what outage produces and consumes")
+	outageTLS     = flag.Bool("outage.tls", false, "the libraries of -what outage use TLS")
 	outageRounds  = flag.Int("outage.rounds", 1, "how often -what outage repeats each fault; the node is the group coordinator in odd rounds, and the worst round is reported")
 )
 
 // outagePartitions gives each topic one partition for each order of the three replicas.
 const outagePartitions = 6
 
-// outageProperties restores Kafka's defaults for groups. One partition of __consumer_offsets gives all groups the same
-// coordinator.
-const outageProperties = `offsets.topic.replication.factor=3
-offsets.topic.num.partitions=1
-group.consumer.min.heartbeat.interval.ms=5000
-group.consumer.heartbeat.interval.ms=5000
-`
+// outageProperties has one partition of __consumer_offsets, which gives all groups the same coordinator.
+const outageProperties = replicatedProperties + "offsets.topic.num.partitions=1\n"
+
+// The topics of the two eager producers, which have no timeouts and no backoff.
+const (
+	eager = "eager" // shows the outage of the cluster itself
+	feed  = "feed"  // the consumers' figures are for this topic, so that they do not include the delays of a library's producer
+)
+
+// The times between two records of a partition of those topics, which are also the resolution of the figures.
+const (
+	eagerInterval = 10 * time.Millisecond
+	feedInterval  = 50 * time.Millisecond
+)
 
 type nodeFault struct {
 	signal syscall.Signal
@@ -58,7 +71,7 @@ type stream struct {
 
 // An outageRun is a cluster with running clients.
 type outageRun struct {
-	*cluster
+	*clientSite
 	topics  []string
 	streams []stream
 	grouped bool // whether there are consumers
@@ -71,26 +84,68 @@ func outage(c *cluster) {
 	if len(signals) == 0 || *outageRounds < 1 {
 		c.must(fmt.Errorf("-what outage needs at least one of -outage.signals and of -outage.rounds"))
 	}
-	r := &outageRun{cluster: c, topics: append([]string{eager, feed}, clients...), grouped: len(clients) > 0}
+	r := &outageRun{clientSite: newClientSite(c), topics: append([]string{eager, feed}, clients...), grouped: len(clients) > 0}
 	r.createTopics()
-	defer r.startClients(clients)()
+	r.startClients(clients)
 	for _, signal := range signals {
 		for _, active := range []bool{false, true} {
-			f, worst := nodeFaults[signal], make([]time.Duration, len(r.streams))
+			f, worst := nodeFaults[signal], make([]outageGaps, len(r.streams))
 			title := "a node " + f.effect
 			if active {
 				title = "the active controller " + f.effect
 			}
 			for round := range *outageRounds {
-				for i, gap := range r.trial(title, f, active, round%2 == 0) {
-					worst[i] = max(worst[i], gap)
+				for i, g := range r.trial(title, f, active, round%2 == 0) {
+					worst[i] = outageGaps{max(worst[i].all, g.all), max(worst[i].others, g.others)}
 				}
 			}
 			for i, s := range r.streams {
-				c.reportTime(title+": "+s.name, worst[i])
+				c.reportTime(title+": "+s.name, worst[i].all)
+				if s.name != eagerStream {
+					c.reportTime(title+": "+s.name+", partitions of the other nodes", worst[i].others)
+				}
 			}
 		}
 	}
+	r.close()
+	for _, name := range clients {
+		r.checkOrder(name)
+	}
+}
+
+// outageGaps are the longest gaps of a stream.
+type outageGaps struct {
+	all    time.Duration
+	others time.Duration // among the partitions that the failed node did not lead
+}
+
+// checkOrder reads the topic of a library, and reports the records that were stored twice or out of order.
+func (r *outageRun) checkOrder(name string) {
+	consumer := r.connectFranz(kgo.ConsumeTopics(name))
+	defer consumer.Close()
+	ends, err := kadm.NewClient(consumer).ListEndOffsets(context.Background(), name)
+	r.must(cmp.Or(err, ends.Error()))
+	var left, duplicated, reordered int64
+	ends.Each(func(end kadm.ListedOffset) { left += end.Offset })
+	seen, latest := map[time.Time]bool{}, [outagePartitions]time.Time{}
+	for left > 0 {
+		fetches := consumer.PollFetches(context.Background())
+		r.must(fetches.Err())
+		for record := range fetches.RecordsAll() {
+			switch due := dueOf(record.Value); {
+			case seen[due]:
+				duplicated++
+			case due.Before(latest[record.Partition]):
+				seen[due] = true
+				reordered++
+			default:
+				seen[due], latest[record.Partition] = true, due
+			}
+			left--
+		}
+	}
+	r.report(name+" producer: records stored twice", "count", float64(duplicated))
+	r.report(name+" producer: records stored out of order", "count", float64(reordered))
 }
 
 // chosen splits the value of a flag, and checks that its elements are keys of known.
@@ -105,7 +160,7 @@ func chosen[V any](c *cluster, name, value string, known map[string]V) []string 
 }
 
 func (r *outageRun) createTopics() {
-	r.await("three unfenced brokers", func() bool { return len(r.metadata(1).Brokers) == 3 })
+	r.awaitBrokers()
 	for _, name := range r.topics {
 		t := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: -1, ReplicationFactor: -1}
 		for p, replicas := range [outagePartitions][]int32{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}, {2, 3, 1}, {3, 1, 2}, {3, 2, 1}} {
@@ -117,31 +172,46 @@ func (r *outageRun) createTopics() {
 	r.topics = append(r.topics, topic.ConsumerOffsets)
 }
 
-// startClients starts the eager producer and the named libraries. It returns the function that stops them.
-func (r *outageRun) startClients(names []string) (stop func()) {
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
+const eagerStream = "eager producer"
+
+// startClients starts the eager producer and the named libraries. Each library has a topic and a group of its name.
+func (r *outageRun) startClients(names []string) {
 	add := func(name string) *probe.Gaps {
 		r.streams = append(r.streams, stream{name, probe.NewGaps(outagePartitions)})
 		return r.streams[len(r.streams)-1].Gaps
 	}
-	acknowledged := add("eager producer")
-	running.Go(func() { runEager(ctx, eager, eagerInterval, acknowledged) })
+	r.startEager(eager, eagerInterval, add(eagerStream))
 	if r.grouped {
-		running.Go(func() { runEager(ctx, feed, libraryInterval, probe.NewGaps(outagePartitions)) })
+		r.startEager(feed, feedInterval, probe.NewGaps(outagePartitions))
 	}
 	for _, name := range names {
 		produced, consumed := add(name+" producer"), add(name+" consumer")
-		running.Go(func() { r.must(libraries[name](ctx, r.cluster, name, produced, consumed)) })
-	}
-	return func() {
-		cancel()
-		running.Wait()
+		c := r.start(name, observer{
+			produced: func(_ string, partition int32, _ time.Duration) { produced.Mark(partition, time.Now()) },
+			consumed: func(topic string, partition int32, _ time.Duration) {
+				if topic == feed {
+					consumed.Mark(partition, time.Now())
+				}
+			},
+		})
+		c.consume(name, feed, name)
+		c.produce(order{name, outagePartitions, *outageRate, math.MaxInt32, []string{"default"}})
 	}
 }
 
-// trial applies a fault to one node, and returns the longest gap of each stream. It then restarts the node.
-func (r *outageRun) trial(title string, f nodeFault, active, coordinator bool) (gaps []time.Duration) {
+func (r *outageRun) startEager(name string, interval time.Duration, produced *probe.Gaps) {
+	p := probe.Producer{
+		Nodes: []int32{1, 2, 3}, Topic: name, Partitions: outagePartitions, Interval: interval, Value: eventValue(time.Now(), r.events[0]),
+		Dial: func(ctx context.Context, node int32) (net.Conn, error) {
+			return new(net.Dialer).DialContext(ctx, "tcp", address(node))
+		},
+		Acknowledged: func(partition int32, _ time.Duration) { produced.Mark(partition, time.Now()) },
+	}
+	r.running.Go(func() { p.Run(r.ctx) })
+}
+
+// trial applies a fault to one node, and returns the longest gaps of each stream. It then restarts the node.
+func (r *outageRun) trial(title string, f nodeFault, active, coordinator bool) (gaps []outageGaps) {
 	victim := r.prepareVictim(active, coordinator)
 	for _, s := range r.streams {
 		s.Take()
@@ -152,8 +222,10 @@ func (r *outageRun) trial(title string, f nodeFault, active, coordinator bool) (
 	line := fmt.Sprintf("%s (node %d, coordinator: %v): fenced after %v", title, victim, coordinator, time.Since(began).Round(time.Millisecond))
 	r.awaitStreams()
 	for _, s := range r.streams {
-		gaps = append(gaps, s.Take())
-		line += fmt.Sprintf(", %s %v", s.name, gaps[len(gaps)-1].Round(time.Millisecond))
+		each := s.TakeEach()
+		all := slices.Max(each)
+		gaps = append(gaps, outageGaps{all, slices.Max(slices.Delete(each, int(2*victim-2), int(2*victim)))}) // see createTopics
+		line += fmt.Sprintf(", %s %v", s.name, all.Round(time.Millisecond))
 	}
 	log.Print(line)
 	if f.signal != syscall.SIGTERM {
@@ -226,14 +298,5 @@ func (r *outageRun) awaitStreams() {
 	}
 	for _, s := range r.streams {
 		r.await("the "+s.name, func() bool { return s.AllAfter(since) })
-	}
-}
-
-func (r *outageRun) await(what string, done func() bool) {
-	const limit = 3 * time.Minute
-	for began := time.Now(); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Since(began) > limit {
-			r.must(fmt.Errorf("waited %v for %s", limit, what))
-		}
 	}
 }

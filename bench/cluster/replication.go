@@ -19,6 +19,7 @@ import (
 // ofThreeNodes lists the measurements that run on a cluster of three nodes.
 var ofThreeNodes = map[string]func(*cluster){
 	"copy": copying, "wide": wide, "catchup": catchUp, "idle": idle, "topics": topics,
+	"production": production, "distant": distant, "refresh": refresh,
 	"durable":      durable,
 	"coordinators": coordinatorFailover,
 	"outage":       outage,

@@ -50,7 +50,7 @@ func startLoad(ctx context.Context, c *cluster) (*load, error) {
 		gaps := probe.NewGaps(partitions)
 		l.gaps = append(l.gaps, gaps)
 		p := &probe.Producer{
-			Nodes: []int32{1, 2, 3}, Topic: name, Partitions: partitions, Interval: 100 * time.Millisecond,
+			Nodes: []int32{1, 2, 3}, Topic: name, Partitions: partitions, Interval: 100 * time.Millisecond, Value: make([]byte, 100),
 			Dial: func(ctx context.Context, id int32) (net.Conn, error) { return c.nodes[id-1].dial(ctx) },
 			Acknowledged: func(partition int32, latency time.Duration) {
 				gaps.Mark(partition, time.Now())

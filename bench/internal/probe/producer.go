@@ -21,6 +21,7 @@ type Producer struct {
 	Dial       func(ctx context.Context, node int32) (net.Conn, error)
 	Topic      string
 	Partitions int32
+	Value      []byte // of every record
 	// Interval is the time between two records of a partition, and between two Metadata requests to a node.
 	Interval time.Duration
 	// Acknowledged is called for each acknowledged record, concurrently for different partitions.
@@ -100,7 +101,7 @@ func (p *Producer) produce(ctx context.Context, partition int32) {
 // send reports whether one record was acknowledged.
 func (p *Producer) send(ctx context.Context, client *peer.Client, partition int32) bool {
 	b := record.NewBuilder(record.BuilderOptions{})
-	if err := b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: make([]byte, 100)}); err != nil {
+	if err := b.Append(record.Record{Timestamp: time.Now().UnixMilli(), Value: p.Value}); err != nil {
 		panic("BUG: " + err.Error())
 	}
 	resp, err := client.Request(ctx, &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{{
