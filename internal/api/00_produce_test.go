@@ -18,7 +18,7 @@ func TestProduceWaitsForFlush(t *testing.T) {
 	f := func(acks int16, flushTo int64, want int) {
 		t.Helper()
 		p := &produceWork{acks: acks}
-		p.maybeWait(0, appendedTo{}, commitlog.AppendInfo{FlushTo: flushTo})
+		p.maybeWait(0, appendedTo{}, commitlog.AppendInfo{FlushTo: flushTo}, nil)
 		if len(p.waits) != want {
 			t.Errorf("acks %d, to be flushed below %d: %d waits, want %d", acks, flushTo, len(p.waits), want)
 		}
@@ -41,7 +41,7 @@ func TestProduceWaitsForTheLastRecord(t *testing.T) {
 	f := func(acks int16, last, want int64) {
 		t.Helper()
 		p := &produceWork{acks: acks}
-		p.maybeWait(0, appendedTo{partition: partition}, commitlog.AppendInfo{LastOffset: last})
+		p.maybeWait(0, appendedTo{partition: partition}, commitlog.AppendInfo{LastOffset: last}, nil)
 		got := int64(0)
 		if len(p.waits) == 1 {
 			got = p.waits[0].end

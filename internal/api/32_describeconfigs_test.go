@@ -34,7 +34,7 @@ func describeOne(t *testing.T, s *Server, kind int8, name string, keys ...string
 }
 
 // topicKeys is the number of topic configs: 37 from Kafka and 2 of gregor's own.
-const topicKeys = 39
+const topicKeys = 40
 
 func TestDescribeConfigs(t *testing.T) {
 	s := imageServer(t, "num.partitions=3", configuredCluster()...)
