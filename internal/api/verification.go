@@ -104,25 +104,37 @@ func (s *Server) verify(ctx context.Context, v *verification) {
 }
 
 // queryCoordinator returns the coordinator's result for each unverified partition, or nil if the coordinator cannot be
-// reached. It follows a failover of the coordinator, because a producer would back off for longer.
+// reached. It follows a failover of the coordinator, and waits for the end of the previous transaction, because a producer
+// would back off for longer.
 func (s *Server) queryCoordinator(ctx context.Context, v *verification) (results []kmsg.AddPartitionsToTxnResponseTransactionTopic) {
 	x := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: v.id, ProducerID: v.producer.ID, ProducerEpoch: v.producer.Epoch, VerifyOnly: !v.adds}
 	for name, partitions := range txn.ByTopic(v.unverified) {
 		x.Topics = append(x.Topics, kmsg.AddPartitionsToTxnRequestTransactionTopic{Topic: name, Partitions: partitions})
 	}
-	var giveUp time.Time
+	var failingSince time.Time
 	_ = backoff.Retry(ctx, backoff.Exponential(rerouteBackoffMin, rerouteBackoffMax), func() bool { // ends with ctx
 		var moving bool
-		if results, moving = s.queryCoordinatorOnce(ctx, &x); !moving || !s.Replicas.FastFailover() {
+		var limit time.Duration
+		switch results, moving = s.queryCoordinatorOnce(ctx, &x); {
+		case moving && s.Replicas.FastFailover():
+			limit = replica.FailoverWait
+		case v.adds && firstCode(results) == kerr.ConcurrentTransactions.Code && !s.Config().IsSet("add.partitions.to.txn.retry.backoff.max.ms"):
+			limit = previousTransactionWait
+		default:
 			return true
 		}
-		giveUp = cmp.Or(giveUp, time.Now().Add(replica.FailoverWait))
-		return time.Now().After(giveUp)
+		failingSince = cmp.Or(failingSince, time.Now())
+		return time.Since(failingSince) > limit
 	})
 	return results
 }
 
-// Retries of a verification during a failover back off exponentially between these limits.
+// previousTransactionWait is how long a Produce request waits for the markers of its producer's previous transaction. They
+// take several round trips between brokers, and franz-go waits five seconds after CONCURRENT_TRANSACTIONS. The coordinator
+// itself waits only briefly, because other verifications share its response.
+const previousTransactionWait = 2 * time.Second
+
+// Retries of a verification back off exponentially between these limits.
 const (
 	rerouteBackoffMin = 2 * time.Millisecond
 	rerouteBackoffMax = 20 * time.Millisecond
@@ -143,7 +155,15 @@ func (s *Server) queryCoordinatorOnce(ctx context.Context, x *kmsg.AddPartitions
 		s.Logger.Debug("transaction verification request to the coordinator failed", "id", x.TransactionalID, "broker", leader, "err", err)
 		return nil, leader >= 0
 	}
-	return results, len(results) > 0 && len(results[0].Partitions) > 0 && results[0].Partitions[0].ErrorCode == kerr.NotCoordinator.Code
+	return results, firstCode(results) == kerr.NotCoordinator.Code
+}
+
+// firstCode returns the error code of the first partition, or 0 if there is none.
+func firstCode(results []kmsg.AddPartitionsToTxnResponseTransactionTopic) int16 {
+	if len(results) == 0 || len(results[0].Partitions) == 0 {
+		return 0
+	}
+	return results[0].Partitions[0].ErrorCode
 }
 
 // producerError translates the coordinator's error into the one that the producer receives.

@@ -63,19 +63,14 @@ func (x *transactor) newStage(n int) *pipelineStage {
 	return s
 }
 
-// call repeats a request while the previous transaction is still ending.
+// call sends a request once. It must succeed even while the markers of the previous transaction are on their way.
 func (s *pipelineStage) call(node int, version int16, req kmsg.Request, code func(kmsg.Response) int16) {
-	for {
-		resp, err := s.conns[node].Request(s.x.Context(), req, version)
-		if err == nil {
-			err = kerr.ErrorForCode(code(resp))
-		}
-		if err != kerr.ConcurrentTransactions {
-			if err != nil {
-				s.x.Errorf("%s of %s: %v", kmsg.NameForKey(req.Key()), s.name, err)
-			}
-			return
-		}
+	resp, err := s.conns[node].Request(s.x.Context(), req, version)
+	if err == nil {
+		err = kerr.ErrorForCode(code(resp))
+	}
+	if err != nil {
+		s.x.Errorf("%s of %s: %v", kmsg.NameForKey(req.Key()), s.name, err)
 	}
 }
 
