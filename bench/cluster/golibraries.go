@@ -5,6 +5,7 @@ package main
 import (
 	"context"
 	"log"
+	"slices"
 	"time"
 
 	"github.com/IBM/sarama"
@@ -29,10 +30,15 @@ func (g goClient) pace(o order, send func(partition int32, due time.Time, value 
 	}
 }
 
-type franzClient struct{ goClient }
+type franzClient struct {
+	goClient
+	opts []kgo.Opt
+}
 
-func newFranzClient(ctx context.Context, s *clientSite, o observer) client {
-	return franzClient{goClient{ctx, s, o}}
+func franzWith(opts ...kgo.Opt) library {
+	return func(ctx context.Context, s *clientSite, o observer) client {
+		return franzClient{goClient{ctx, s, o}, slices.Clip(opts)}
+	}
 }
 
 func (s *clientSite) connectFranz(opts ...kgo.Opt) *kgo.Client {
@@ -45,7 +51,7 @@ func (s *clientSite) connectFranz(opts ...kgo.Opt) *kgo.Client {
 }
 
 func (f franzClient) produce(o order) {
-	producer := f.site.connectFranz(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	producer := f.site.connectFranz(append(f.opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)
 	f.site.running.Go(func() {
 		defer producer.Close()
 		f.pace(o, func(partition int32, due time.Time, value []byte) {
@@ -62,7 +68,7 @@ func (f franzClient) produce(o order) {
 }
 
 func (f franzClient) consume(group string, topics ...string) {
-	consumer := f.site.connectFranz(kgo.ConsumerGroup(group), kgo.ConsumeTopics(topics...), kgo.WithContext(f.ctx))
+	consumer := f.site.connectFranz(append(f.opts, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topics...), kgo.WithContext(f.ctx))...)
 	f.site.running.Go(func() {
 		defer consumer.Close()
 		for f.ctx.Err() == nil {
@@ -71,16 +77,24 @@ func (f franzClient) consume(group string, topics ...string) {
 	})
 }
 
-type saramaClient struct{ goClient }
+type saramaClient struct {
+	goClient
+	timeout time.Duration // for connecting and reading; 0 leaves the defaults
+}
 
-func newSaramaClient(ctx context.Context, s *clientSite, o observer) client {
-	return saramaClient{goClient{ctx, s, o}}
+func saramaWith(timeout time.Duration) library {
+	return func(ctx context.Context, s *clientSite, o observer) client {
+		return saramaClient{goClient{ctx, s, o}, timeout}
+	}
 }
 
 func (s saramaClient) config() *sarama.Config {
 	c := sarama.NewConfig()
 	c.Net.TLS.Enable, c.Net.TLS.Config = s.site.tls != nil, s.site.tls
 	c.Producer.Partitioner, c.Producer.Return.Successes, c.Producer.Return.Errors = sarama.NewManualPartitioner, true, false
+	if s.timeout > 0 {
+		c.Net.DialTimeout, c.Net.ReadTimeout, c.Net.WriteTimeout = s.timeout, s.timeout, s.timeout
+	}
 	return c
 }
 

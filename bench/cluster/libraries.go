@@ -14,9 +14,11 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// A client is a producer and a group consumer of one library, with its default settings. Its methods do not wait.
+// A client is a producer and a group consumer of one library. Its methods do not wait.
 type client interface {
 	produce(order)
 	consume(group string, topics ...string)
@@ -39,16 +41,26 @@ type observer struct {
 // A library starts a client that runs until ctx ends.
 type library func(ctx context.Context, s *clientSite, o observer) client
 
-const needsConfluent = "the Python package confluent-kafka"
+// The JVM's options keep it from competing with the brokers for the CPU.
+var (
+	javaProgram       = programSource{"java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC", "Load.java", "Kafka's jars in CLASSPATH"}
+	librdkafkaProgram = programSource{"python3", "load.py", "the Python package confluent-kafka"}
+	kafkaJSProgram    = programSource{"node", "load.cjs", "kafkajs in NODE_PATH"}
+)
 
-// libraries are the clients that a measurement can run. The JVM's options keep it from competing with the brokers for the CPU.
+// libraries are the clients that a measurement can run. The tuned ones have the timeouts that docs/failover.md suggests.
 var libraries = map[string]library{
-	"java":                  programLibrary("java -XX:TieredStopAtLevel=1 -XX:+UseSerialGC", "Load.java", "Kafka's jars in CLASSPATH"),
-	"librdkafka":            programLibrary("python3", "load.py", needsConfluent),
-	"librdkafka-idempotent": programLibrary("python3", "load.py", needsConfluent, "enable.idempotence=true"),
-	"kafkajs":               programLibrary("node", "load.cjs", "kafkajs in NODE_PATH"),
-	"franz-go":              newFranzClient,
-	"sarama":                newSaramaClient,
+	"java":                  javaProgram.with(),
+	"java-tuned":            javaProgram.with("request.timeout.ms=4000", "socket.connection.setup.timeout.ms=2000", "socket.connection.setup.timeout.max.ms=2000"),
+	"librdkafka":            librdkafkaProgram.with(),
+	"librdkafka-idempotent": librdkafkaProgram.with("enable.idempotence=true"),
+	"librdkafka-tuned":      librdkafkaProgram.with("socket.timeout.ms=4000", "socket.connection.setup.timeout.ms=2000"),
+	"kafkajs":               kafkaJSProgram.with(),
+	"kafkajs-tuned":         kafkaJSProgram.with("requestTimeout=6000"),
+	"franz-go":              franzWith(),
+	"franz-go-tuned":        franzWith(kgo.ProduceRequestTimeout(3*time.Second), kgo.RequestTimeoutOverhead(time.Second), kgo.FetchMaxWait(time.Second), kgo.DialTimeout(time.Second)),
+	"sarama":                saramaWith(0),
+	"sarama-tuned":          saramaWith(4 * time.Second),
 }
 
 // A clientSite has what the clients of one cluster share.

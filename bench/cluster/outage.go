@@ -28,7 +28,7 @@ import (
 
 var (
 	outageSignals = flag.String("outage.signals", "kill,term,stop", "what -what outage does to a node: kill, term (a clean shutdown) or stop (a frozen process)")
-	outageClients = flag.String("outage.clients", "franz-go", "the libraries that -what outage runs in addition to its eager producer: franz-go, sarama, java, librdkafka, librdkafka-idempotent, kafkajs, or an empty list")
+	outageClients = flag.String("outage.clients", "franz-go", "the libraries that -what outage runs in addition to its eager producer: "+strings.Join(slices.Sorted(maps.Keys(libraries)), ", ")+", or an empty list")
 	outageRate    = flag.Int("outage.rate", 120, "records per second that each library of -what outage produces and consumes")
 	outageTLS     = flag.Bool("outage.tls", false, "the libraries of -what outage use TLS")
 	outageRounds  = flag.Int("outage.rounds", 1, "how often -what outage repeats each fault; the node is the group coordinator in odd rounds, and the worst round is reported")

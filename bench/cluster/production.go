@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	productionRate   = flag.Int("production.rate", 1000, "records per second of -what production, half from each library")
+	productionRate   = flag.Int("production.rate", 200, "records per second of -what production, half from each library")
 	productionCodecs = flag.String("production.codecs", "none,gzip,snappy,lz4,zstd", "the codecs of -what production; each library runs one producer for each")
 	productionWarmUp = flag.Duration("production.warmup", time.Minute, "how long -what production runs before it measures")
 	productionTime   = flag.Duration("production.time", 20*time.Second, "how long -what production measures at each round-trip time")

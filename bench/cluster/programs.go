@@ -37,16 +37,19 @@ type program struct {
 	commands io.Writer
 }
 
-// programLibrary returns a library that runs file with an interpreter. needs names what the interpreter must find.
-func programLibrary(interpreter, file, needs string, settings ...string) library {
+// A programSource is one of clientPrograms. needs names what its interpreter must find.
+type programSource struct{ interpreter, file, needs string }
+
+// with returns a library that runs the program with client settings in the form KEY=VALUE.
+func (p programSource) with(settings ...string) library {
 	return func(ctx context.Context, s *clientSite, o observer) client {
-		source, err := clientPrograms.ReadFile("clients/" + file)
+		source, err := clientPrograms.ReadFile("clients/" + p.file)
 		s.must(err)
 		dir, err := os.MkdirTemp(s.dir, "client")
 		s.must(err)
-		path := filepath.Join(dir, file)
+		path := filepath.Join(dir, p.file)
 		s.must(os.WriteFile(path, source, 0o644))
-		command := slices.Concat(strings.Fields(interpreter), []string{path, strings.Join(s.servers, ","), s.caFile, s.eventsFile}, settings)
+		command := slices.Concat(strings.Fields(p.interpreter), []string{path, strings.Join(s.servers, ","), s.caFile, s.eventsFile}, settings)
 		cmd := exec.CommandContext(ctx, command[0], command[1:]...)
 		cmd.Stderr = os.Stderr
 		in, err := cmd.StdinPipe()
@@ -56,10 +59,10 @@ func programLibrary(interpreter, file, needs string, settings ...string) library
 		s.must(err)
 		s.must(cmd.Start())
 		s.running.Go(func() {
-			readReports(file, out, o)
+			readReports(p.file, out, o)
 			err := cmd.Wait()
 			if ctx.Err() == nil {
-				s.must(fmt.Errorf("%s has exited (%v); it needs %s", file, err, needs))
+				s.must(fmt.Errorf("%s has exited (%v); it needs %s", p.file, err, p.needs))
 			}
 		})
 		return program{s, in}

@@ -39,6 +39,9 @@ public class Load {
         if (!args[1].isEmpty()) {
             CONFIG.putAll(Map.of("security.protocol", "SSL", "ssl.truststore.type", "PEM", "ssl.truststore.location", args[1]));
         }
+        for (int i = 3; i < args.length; i++) {
+            CONFIG.put(args[i].split("=")[0], args[i].split("=")[1]);
+        }
         List<String> events = Files.readAllLines(Path.of(args[2]));
         var producing = Executors.newSingleThreadExecutor();
         new BufferedReader(new InputStreamReader(System.in, StandardCharsets.UTF_8)).lines().map(line -> line.split(" ")).forEach(words -> {

@@ -6,9 +6,10 @@ const { setTimeout: sleep } = require("node:timers/promises");
 // The module is found through NODE_PATH, so its types are unknown here.
 const { Kafka, logLevel } = module.require("kafkajs");
 
-const [servers, ca, eventsFile] = process.argv.slice(2);
+const [servers, ca, eventsFile, ...settings] = process.argv.slice(2);
 const events = readFileSync(eventsFile, "utf8").trimEnd().split("\n");
-const kafka = new Kafka({ brokers: servers.split(","), ssl: ca ? { ca: readFileSync(ca) } : false, logLevel: logLevel.NOTHING });
+const numbers = Object.fromEntries(settings.map((s) => [s.split("=")[0], Number(s.split("=")[1])]));
+const kafka = new Kafka({ ...numbers, brokers: servers.split(","), ssl: ca ? { ca: readFileSync(ca) } : false, logLevel: logLevel.NOTHING });
 
 /** @returns {number} */
 function micros() {
