@@ -5,15 +5,20 @@ package main
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"runtime"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/snappy/xerial"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sys/unix"
 
+	"github.com/gregor-kafka/gregor/internal/peer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
 
@@ -38,8 +43,16 @@ func compressed(c *cluster) {
 		}
 		return quantile(costs, 0.5) / 1000
 	}
-	cost("warm-up", "none")
-	for _, codec := range []string{"none", "lz4", "snappy", "zstd", "gzip"} {
+	codecs := []string{"none", "lz4", "snappy", "zstd", "gzip"}
+	c.create("small", 16, 1)
+	together(16, func(i int, _ *peer.Client) { c.produceBatches("small", int32(i), 100, 10_000) }) // lets the JVM compile the request path
+	c.create("warm-up", partitions, 1)
+	for _, codec := range codecs {
+		producer.produce(order{topic: "warm-up", count: records, codecs: []string{codec}})
+	}
+	c.await("the warm-up", func() bool { return produced.count() == len(codecs)*records })
+	produced.take()
+	for _, codec := range codecs {
 		full := cost(codec, codec)
 		c.report(codec+": CPU time", "µs per record", full)
 		if codec == "none" {
@@ -53,8 +66,8 @@ func compressed(c *cluster) {
 	}
 }
 
-// leastCost returns the CPU time per record that this process needs to decompress the batches of a partition with franz-go's
-// codecs, and to write them to a file. It has no socket, and never waits, so the processor's caches stay warm.
+// leastCost returns the CPU time per record that this process needs to decompress the batches of a partition with gregor's
+// libraries, and to write them to a file. It has no socket, and never waits, so the processor's caches stay warm.
 func (c *cluster) leastCost(name string) (micros float64) {
 	const records = 20_000
 	var stored bytes.Buffer
@@ -69,10 +82,10 @@ func (c *cluster) leastCost(name string) (micros float64) {
 		c.must(unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t))
 		return time.Duration(t.Nano())
 	}
-	decompressor, count, began := kgo.DefaultDecompressor(), 0, now()
+	decompress, count, began := c.newDecompressor(), 0, now()
 	for b, err := range record.Batches(stored.Bytes()) {
 		c.must(err)
-		if _, err = decompressor.Decompress(b[record.HeaderSize:], kgo.CompressionCodecType(b.Codec())); err != nil {
+		if err := decompress(b.Codec(), b[record.HeaderSize:]); err != nil {
 			c.must(fmt.Errorf("batch %d of %s: %w", b.BaseOffset(), name, err))
 		}
 		_, err = f.Write(b)
@@ -80,4 +93,27 @@ func (c *cluster) leastCost(name string) (micros float64) {
 		count += int(b.Count())
 	}
 	return float64((now() - began).Microseconds()) / float64(count)
+}
+
+// newDecompressor returns a function that decompresses the records of a batch from Java's producer, and discards them.
+func (c *cluster) newDecompressor() func(record.Codec, []byte) error {
+	zstdDecoder, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1))
+	c.must(err)
+	gzipReader, lz4Reader, buf := new(gzip.Reader), lz4.NewReader(nil), make([]byte, 1<<20)
+	return func(codec record.Codec, data []byte) (err error) {
+		switch codec {
+		case record.Zstd:
+			_, err = zstdDecoder.DecodeAll(data, buf[:0])
+		case record.Snappy:
+			_, err = xerial.DecodeInto(buf[:0], data)
+		case record.LZ4:
+			lz4Reader.Reset(bytes.NewReader(data))
+			_, err = io.CopyBuffer(struct{ io.Writer }{io.Discard}, struct{ io.Reader }{lz4Reader}, buf)
+		case record.Gzip:
+			if err = gzipReader.Reset(bytes.NewReader(data)); err == nil {
+				_, err = gzipReader.WriteTo(io.Discard)
+			}
+		}
+		return err
+	}
 }
