@@ -113,6 +113,9 @@ func appendProbes() map[string]*probe {
 		"message.timestamp.before.max.ms": {value: "1000", scenario: code(plain, -5000)},
 		"message.timestamp.type":          {value: "LogAppendTime", scenario: code(plain, 24*time.Hour.Milliseconds())},
 		"message.format.version":          {value: "0.10.2", scenario: size},
+		"gregor.compressed.validation": {value: "header", static: []string{"log.message.timestamp.before.max.ms=1000"}, scenario: func(l *probeRun) any {
+			return l.send(record.BuilderOptions{Codec: record.Gzip}, record.Record{}, record.Record{Offset: 1, Timestamp: -5000}) // the header does not show the old one
+		}},
 		"message.downconversion.enable": {value: "false", scenario: func(l *probeRun) any {
 			l.write(1, 1)
 			return call[*kmsg.FetchResponse](l.wire(), 1, fetchRequest("t", 0, 1000)).Topics[0].Partitions[0].ErrorCode

@@ -3,8 +3,9 @@ const { readFileSync } = require("node:fs");
 const { createInterface } = require("node:readline");
 const { setTimeout: sleep } = require("node:timers/promises");
 
-// The module is found through NODE_PATH, so its types are unknown here.
-const { Kafka, logLevel } = module.require("kafkajs");
+// The module is found through NODE_PATH. The variable keeps the type checker from looking for it.
+const kafkaJS = "kafkajs";
+const { Kafka, logLevel } = require(kafkaJS);
 
 const [servers, ca, eventsFile, ...settings] = process.argv.slice(2);
 const events = readFileSync(eventsFile, "utf8").trimEnd().split("\n");
