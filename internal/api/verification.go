@@ -114,8 +114,9 @@ func (s *Server) queryCoordinator(ctx context.Context, v *verification) (results
 	var failingSince time.Time
 	_ = backoff.Retry(ctx, backoff.Exponential(rerouteBackoffMin, rerouteBackoffMax), func() bool { // ends with ctx
 		var moving bool
+		results, moving = s.queryCoordinatorOnce(ctx, &x)
 		var limit time.Duration
-		switch results, moving = s.queryCoordinatorOnce(ctx, &x); {
+		switch {
 		case moving && s.Replicas.FastFailover():
 			limit = replica.FailoverWait
 		case v.adds && firstCode(results) == kerr.ConcurrentTransactions.Code && !s.Config().IsSet("add.partitions.to.txn.retry.backoff.max.ms"):
