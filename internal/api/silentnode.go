@@ -15,8 +15,8 @@ import (
 
 // This file puts the prompts of package silentnode into Fetch and Produce responses.
 
-// Neither error matches replica.ErrNotLeaderOrFollower, so the response does not name the partition's leader. That would
-// save the client the Metadata request which the error is meant to cause.
+// Neither error matches replica.ErrNotLeaderOrFollower, which would add the partition's leader to the response. A client that
+// knows the leader sends no Metadata request. Only franz-go's producers get a leader; see leaderHint.
 var (
 	errPrompt = errcode.New(kerr.NotLeaderForPartition, "another broker has stopped responding; refresh the metadata and retry")
 	errHeld   = errcode.New(kerr.NotLeaderForPartition, "an earlier batch for this partition was rejected; retry that one first")

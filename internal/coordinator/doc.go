@@ -38,6 +38,6 @@
 //     does (docs/decisions/0024). Or it can apply the change immediately and provide Write.Undo, as consumer groups do
 //     (docs/decisions/0025).
 //   - A shard has a goroutine only while it has work. Deadlines use timers, so an idle shard costs only its memory.
-//   - The queue holds one event per waiting request, and each connection has one request in progress at a time. The
-//     connection limit therefore limits the queue.
+//   - The queue holds one event per waiting request, or per transaction in another broker's request. Each connection
+//     has one request in progress at a time, so the connection limit and package parallel limit the queue.
 package coordinator
