@@ -126,8 +126,8 @@ func signalNodes(signal syscall.Signal, nodes ...*node) {
 	}
 }
 
-// mountSmallDisk puts the log directory on a tmpfs of its own. The metadata log stays on the normal disk, because a node
-// exits if it cannot write it.
+// mountSmallDisk puts the log directory on a tmpfs of its own. The metadata log stays on the large file system, because a
+// node exits if it cannot write it.
 func (n *node) mountSmallDisk() error {
 	if err := os.MkdirAll(n.logDir(), 0o755); err != nil {
 		return err

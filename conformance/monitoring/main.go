@@ -51,6 +51,10 @@ func run(gregor, deploy, work string, parts []string) (err error) {
 	if err := errors.Join(os.RemoveAll(work), os.MkdirAll(work, 0o755)); err != nil {
 		return err
 	}
+	// GregorDiskAlmostFull would fire for every node if the machine's own disk were more than 90% full.
+	if err := syscall.Mount("tmpfs", work, "tmpfs", 0, "size=4g"); err != nil {
+		return fmt.Errorf("mounting %s: %w", work, err)
+	}
 	s := &suite{work: work, long: os.Getenv("LONG") != ""}
 	if s.panels, err = readPanels(filepath.Join(deploy, "dashboard.json")); err != nil {
 		return err
