@@ -7,7 +7,8 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/klauspost/compress/snappy"
+	"github.com/golang/snappy"
+	fastsnappy "github.com/klauspost/compress/snappy"
 )
 
 // The xerial framing that Kafka's clients put around Snappy blocks: a header, followed by blocks that are each prefixed
@@ -31,11 +32,11 @@ func appendXerialBlocks(dst, src []byte) []byte {
 		src = src[len(block):]
 		lengthAt := len(dst)
 		dst = append(dst, 0, 0, 0, 0)
-		room := snappy.MaxEncodedLen(len(block))
+		room := fastsnappy.MaxEncodedLen(len(block))
 		if cap(dst)-len(dst) < room {
 			dst = append(make([]byte, 0, 2*cap(dst)+room), dst...)
 		}
-		n := len(snappy.Encode(dst[len(dst):len(dst)+room], block))
+		n := len(fastsnappy.Encode(dst[len(dst):len(dst)+room], block))
 		dst = dst[:len(dst)+n]
 		binary.BigEndian.PutUint32(dst[lengthAt:], uint32(n))
 	}
@@ -94,7 +95,9 @@ func (s *stream) decodeSnappyBlock(block []byte) error {
 	case size > wholeBlockMax:
 		return s.beginSnappyStream(block)
 	}
-	if _, err := snappy.DecodeStrict(s.room(size), block); err != nil {
+	// The fast decoder of klauspost/compress accepts an extension that Kafka's consumers reject, and its strict one takes
+	// about 1.5 times as long as this one.
+	if _, err := snappy.Decode(s.room(size), block); err != nil {
 		return err
 	}
 	s.extend(size)

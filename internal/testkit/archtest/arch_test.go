@@ -100,6 +100,7 @@ var storage = []string{
 }
 
 var storageLibraries = []string{
+	"github.com/golang/snappy",
 	"github.com/klauspost/compress",
 	"github.com/pierrec/lz4/v4",
 	"golang.org/x/sys",
@@ -168,7 +169,7 @@ func TestCheck(t *testing.T) {
 	f("internal/storage/segment", module+"/internal/util", "internal/util is missing from the order in arch_test.go")
 	f("internal/broker", module, ". is not below internal/broker")
 	f("internal/metadata", module+"/internal/storage/record", "internal/metadata imports only [internal/uuid internal/topic]")
-	f("internal/storage/segment", "github.com/klauspost/compressor", "a storage package imports only [github.com/klauspost/compress github.com/pierrec/lz4/v4 golang.org/x/sys]")
+	f("internal/storage/segment", "github.com/klauspost/compressor", "a storage package imports only [github.com/golang/snappy github.com/klauspost/compress github.com/pierrec/lz4/v4 golang.org/x/sys]")
 	f("internal/controller", "github.com/twmb/franz-go/pkg/kmsg/x", "only packages of "+join(speaksKafka)+" import github.com/twmb/franz-go/pkg/kmsg")
 }
 
