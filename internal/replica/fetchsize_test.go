@@ -51,4 +51,12 @@ func TestFetchSize(t *testing.T) {
 	fetch(&s, far, fast, plenty, 1, plenty)
 	fetch(&s, far, 5*mib, plenty, 1, plenty)
 	want("the link has become congested", s, 10, 1)
+
+	// A throttled partition gets no records until the leader has paid for its last response.
+	s = newFetchSize(&defaults)
+	for range 20 {
+		s.observe(&LeaderResponse{Partitions: []ResponsePartition{{Records: records[:s.partition]}}}, s.response, far)
+		s.observe(&LeaderResponse{}, s.response, 3*far)
+	}
+	want("a replication throttle", s, 10, 1)
 }
