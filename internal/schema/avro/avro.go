@@ -1,0 +1,115 @@
+// Package avro implements Avro schemas for the registry. Parsing, printing and compatibility follow Apache Avro's Java
+// library 1.12 (classes Schema and SchemaCompatibility), because Confluent's registry uses it.
+package avro
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+)
+
+// A kind is a type of the specification.
+type kind uint8
+
+const (
+	null kind = iota
+	boolean
+	integer
+	long
+	float
+	double
+	bytes
+	text
+	fixed
+	enum
+	record
+	array
+	dictionary
+	union
+	undefined // a name that is used before its definition
+)
+
+var kindNames = [...]string{"null", "boolean", "int", "long", "float", "double", "bytes", "string", "fixed", "enum", "record", "array", "map", "union"}
+
+func (k kind) String() string { return kindNames[k] }
+
+func (k kind) isNamed() bool { return k == fixed || k == enum || k == record }
+
+func primitive(name string) (_ kind, ok bool) {
+	i := slices.Index(kindNames[:fixed], name)
+	return kind(i), i >= 0
+}
+
+// A fullName is a name with its namespace.
+type fullName struct{ space, name string }
+
+// qualify resolves a name that may lack a namespace.
+func qualify(name, space string) fullName {
+	if i := strings.LastIndexByte(name, '.'); i >= 0 {
+		return fullName{name[:i], name[i+1:]}
+	}
+	return fullName{space, name}
+}
+
+func (n fullName) String() string {
+	if n.space == "" {
+		return n.name
+	}
+	return n.space + "." + n.name
+}
+
+// A node is a type. The uses of a named type share one node, so a recursive schema is a cyclic graph.
+type node struct {
+	kind  kind
+	props *jsontree.Value // the attributes that the specification does not reserve, such as logicalType
+
+	// Of named types.
+	fullName
+	aliases  []fullName
+	doc      *jsontree.Value
+	imported bool // a reference defines it
+	isError  bool
+
+	size     int
+	symbols  []string
+	fallback *jsontree.Value // an enum's default symbol
+	fields   []*field
+	position map[string]int // of each symbol or field
+	types    []*node        // a union's branches, or the one element type of an array or map
+}
+
+type field struct {
+	name         string
+	typ          *node
+	doc, initial *jsontree.Value // initial is the default value
+	order        string
+	aliases      []string
+	props        *jsontree.Value
+}
+
+// label returns the name by which a union knows the type.
+func (n *node) label() string {
+	if n.kind.isNamed() {
+		return n.fullName.String()
+	}
+	return n.kind.String()
+}
+
+// String describes the type for a message.
+func (n *node) String() string {
+	if n.kind != union {
+		return n.label()
+	}
+	labels := make([]string, len(n.types))
+	for i, branch := range n.types {
+		labels[i] = branch.label()
+	}
+	return "[" + strings.Join(labels, ", ") + "]"
+}
+
+// A Schema is a compiled Avro schema. It implements schema.Compiled.
+type Schema struct{ root *node }
+
+// RecordName implements schema.Compiled.
+func (s *Schema) RecordName([]int) string { return s.root.fullName.String() }

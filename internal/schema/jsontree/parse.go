@@ -1,0 +1,270 @@
+package jsontree
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"github.com/gregor-kafka/gregor/internal/schema"
+)
+
+// valuesMax limits the nodes of a tree, each of which takes about 100 bytes.
+const valuesMax = 500_000
+
+// Parse parses one JSON value. If an object repeats a name, the last value counts. Strings of the result may share memory
+// with text. An error names the line and the column.
+func Parse(text string) (*Value, error) { return (&parser{text: text}).document() }
+
+// ParseWithComments is like Parse, but skips the comments that Java's Avro library allows.
+func ParseWithComments(text string) (*Value, error) {
+	return (&parser{text: text, comments: true}).document()
+}
+
+type parser struct {
+	text     string
+	at       int
+	comments bool
+	values   int
+	scratch  []byte // for strings with escapes
+}
+
+func (p *parser) document() (*Value, error) {
+	if !utf8.ValidString(p.text) {
+		return nil, errors.New("invalid JSON: the text is not UTF-8")
+	}
+	p.accept("\uFEFF")
+	v, err := p.value(0)
+	p.skipSpace()
+	if err == nil && p.at < len(p.text) {
+		err = p.want("the end of the text")
+	}
+	if err == nil {
+		return v, nil
+	}
+	before := p.text[:p.at]
+	line, column := strings.Count(before, "\n")+1, utf8.RuneCountInString(before[strings.LastIndexByte(before, '\n')+1:])+1
+	return nil, fmt.Errorf("invalid JSON at line %d, column %d: %w", line, column, err)
+}
+
+func (p *parser) want(what string) error {
+	if p.at >= len(p.text) {
+		return fmt.Errorf("want %s, but the text ends", what)
+	}
+	r, _ := utf8.DecodeRuneInString(p.text[p.at:])
+	return fmt.Errorf("want %s, not %q", what, r)
+}
+
+func (p *parser) accept(prefix string) bool {
+	found := strings.HasPrefix(p.text[p.at:], prefix)
+	if found {
+		p.at += len(prefix)
+	}
+	return found
+}
+
+// token skips white space, and then c if it is next.
+func (p *parser) token(c byte) bool {
+	p.skipSpace()
+	found := p.at < len(p.text) && p.text[p.at] == c
+	if found {
+		p.at++
+	}
+	return found
+}
+
+func (p *parser) skipSpace() {
+	for p.at < len(p.text) {
+		switch c := p.text[p.at]; {
+		case c == ' ' || c == '\n' || c == '\t' || c == '\r':
+			p.at++
+		case c != '/' || !p.comments || !p.skipComment():
+			return
+		}
+	}
+}
+
+func (p *parser) skipComment() bool {
+	rest := p.text[p.at:]
+	if strings.HasPrefix(rest, "//") {
+		line, _, _ := strings.Cut(rest, "\n")
+		p.at += len(line)
+		return true
+	}
+	body, opened := strings.CutPrefix(rest, "/*")
+	body, _, closed := strings.Cut(body, "*/")
+	if opened && closed {
+		p.at += len(body) + 4
+	}
+	return opened && closed
+}
+
+func (p *parser) value(depth int) (*Value, error) {
+	p.values++
+	switch {
+	case depth > schema.NestingMax:
+		return nil, fmt.Errorf("%w: more than %d levels of nesting", schema.ErrLimit, schema.NestingMax)
+	case p.values > valuesMax:
+		return nil, fmt.Errorf("%w: more than %d values", schema.ErrLimit, valuesMax)
+	case p.token('"'):
+		s, err := p.string()
+		return NewString(s), err
+	case p.token('{'):
+		return p.object(depth)
+	case p.token('['):
+		return p.array(depth)
+	case p.accept("null"):
+		return &Value{kind: Null}, nil
+	case p.accept("true"):
+		return NewBool(true), nil
+	case p.accept("false"):
+		return NewBool(false), nil
+	}
+	return p.number()
+}
+
+func (p *parser) object(depth int) (*Value, error) {
+	v := NewObject()
+	if p.token('}') {
+		return v, nil
+	}
+	v.keys, v.items = make([]string, 0, 4), make([]*Value, 0, 4)
+	for {
+		if !p.token('"') {
+			return nil, p.want("a name in quotes")
+		}
+		key, err := p.string()
+		if err != nil {
+			return nil, err
+		}
+		if !p.token(':') {
+			return nil, p.want("a colon")
+		}
+		member, err := p.value(depth + 1)
+		if err != nil {
+			return nil, err
+		}
+		v.Set(key, member)
+		if p.token('}') {
+			return v, nil
+		}
+		if !p.token(',') {
+			return nil, p.want("a comma or }")
+		}
+	}
+}
+
+func (p *parser) array(depth int) (*Value, error) {
+	v := NewArray()
+	if p.token(']') {
+		return v, nil
+	}
+	for {
+		item, err := p.value(depth + 1)
+		if err != nil {
+			return nil, err
+		}
+		v.items = append(v.items, item)
+		if p.token(']') {
+			return v, nil
+		}
+		if !p.token(',') {
+			return nil, p.want("a comma or ]")
+		}
+	}
+}
+
+func (p *parser) digits() bool {
+	start := p.at
+	for p.at < len(p.text) && '0' <= p.text[p.at] && p.text[p.at] <= '9' {
+		p.at++
+	}
+	return p.at > start
+}
+
+func (p *parser) number() (*Value, error) {
+	start := p.at
+	p.accept("-")
+	if !p.accept("0") && !p.digits() {
+		return nil, p.want("a value")
+	}
+	if p.accept(".") && !p.digits() {
+		return nil, p.want("a digit")
+	}
+	if p.accept("e") || p.accept("E") {
+		_ = p.accept("+") || p.accept("-")
+		if !p.digits() {
+			return nil, p.want("a digit")
+		}
+	}
+	return NewNumber(p.text[start:p.at]), nil
+}
+
+// string reads the rest of a string after its opening quote.
+func (p *parser) string() (string, error) {
+	text, start, content := p.text, p.at, p.scratch[:0]
+	for i := start; i < len(text); {
+		switch c := text[i]; {
+		case c == '"' && len(content) == 0:
+			p.at = i + 1
+			return text[start:i], nil
+		case c == '"':
+			p.at, p.scratch = i+1, append(content, text[start:i]...)
+			return string(p.scratch), nil
+		case c == '\\':
+			p.at = i + 1
+			r, ok := p.escape()
+			if !ok {
+				return "", p.want("an escape sequence")
+			}
+			content = utf8.AppendRune(append(content, text[start:i]...), r)
+			i, start = p.at, p.at
+		case c < ' ':
+			p.at = i
+			return "", p.want("an escape sequence for a control character")
+		default:
+			i++
+		}
+	}
+	p.at = len(text)
+	return "", p.want("a closing quote")
+}
+
+// escape reads an escape sequence after its backslash. Half of a surrogate pair becomes U+FFFD when it is appended.
+func (p *parser) escape() (r rune, ok bool) {
+	if p.at >= len(p.text) {
+		return 0, false
+	}
+	c := p.text[p.at]
+	if c == '"' || c == '/' {
+		p.at++
+		return rune(c), true
+	}
+	if short := strings.IndexByte(shortEscapes, c); short >= 0 {
+		p.at++
+		return rune(shortEscaped[short]), true
+	}
+	r, ok = p.codeUnit("u")
+	before := p.at
+	if ok && utf16.IsSurrogate(r) {
+		low, _ := p.codeUnit(`\u`)
+		if r = utf16.DecodeRune(r, low); r == utf8.RuneError {
+			p.at = before
+		}
+	}
+	return r, ok
+}
+
+func (p *parser) codeUnit(prefix string) (rune, bool) {
+	if !p.accept(prefix) || len(p.text)-p.at < 4 {
+		return 0, false
+	}
+	n, err := strconv.ParseUint(p.text[p.at:p.at+4], 16, 16)
+	if err != nil {
+		return 0, false
+	}
+	p.at += 4
+	return rune(n), true
+}
