@@ -31,6 +31,9 @@ type AppendOptions struct {
 
 	// At, if above 0, makes the append fail with ErrUnexpectedOffset unless the log ends at that offset.
 	At int64
+
+	// Checker, if not nil, can reject records.
+	Checker record.Checker
 }
 
 // An AppendInfo describes the result of an append.
@@ -64,6 +67,9 @@ type stampedSet struct {
 	commits      bool
 }
 
+// SchemaRules returns Config.Schemas. The caller of AppendAsLeader applies them with AppendOptions.Checker.
+func (l *Log) SchemaRules() record.SchemaRules { return l.config.Load().Schemas }
+
 // AppendAsLeader validates a set of batches, assigns offsets and the leader epoch in place, and appends it. An error
 // leaves the log unchanged, unless it is a *StorageError. An error that does not match ErrStorage means that the set is
 // invalid. The log does not keep a reference to set.
@@ -91,7 +97,7 @@ func (l *Log) AppendAsLeader(set []byte, leaderEpoch int32, o AppendOptions) (Ap
 		MaxRecordBytes:  c.MaxDecompressedMessageBytes,
 		TrustCompressed: c.TrustCompressed,
 	}
-	v, err := record.Validate(set, &vo)
+	v, err := record.ValidateWith(set, &vo, o.Checker)
 	if err != nil {
 		return AppendInfo{}, err
 	}

@@ -46,6 +46,7 @@ type Config struct {
 	MaxMessageBytes             int                  // max.message.bytes: size limit of a batch, header included
 	MaxDecompressedMessageBytes int                  // max.decompressed.message.bytes
 	TrustCompressed             bool                 // gregor.compressed.validation is header
+	Schemas                     record.SchemaRules   // confluent.value.schema.validation and its relatives
 	Compression                 record.Codec         // compression.type; record.AsProduced for producer
 	GzipLevel                   int                  // compression.gzip.level
 	LZ4Level                    int                  // compression.lz4.level

@@ -38,6 +38,16 @@ func (f Field) each(replay int, visit func([]byte)) {
 	}
 }
 
+// Head returns at most cap(buffer) bytes from the start of the field. It uses the empty buffer only if the field is not in memory.
+func (f Field) Head(buffer []byte) []byte {
+	if f.s == nil {
+		return f.data[:min(len(f.data), cap(buffer))]
+	}
+	head := buffer
+	f.s.replay(0, f.at).mustRead(int64(min(f.Len(), cap(buffer))), func(piece []byte) { head = append(head, piece...) })
+	return head
+}
+
 // Bytes returns the whole field, nil for null. It allocates Len bytes if the field is not in memory.
 func (f Field) Bytes() []byte {
 	if f.s == nil || f.IsNull() {
@@ -156,29 +166,40 @@ func (r *Reader) position() int64 {
 // Int64Header returns the value of the last header with a name as a big-endian number. It reports false if there is no
 // such header or its value does not have 8 bytes.
 func (r *Reader) Int64Header(name string) (value int64, ok bool) {
+	var buffer [9]byte
+	data, _ := r.AppendHeader(buffer[:0], name)
+	if len(data) != 8 {
+		return 0, false
+	}
+	return int64(binary.BigEndian.Uint64(data)), true
+}
+
+// AppendHeader appends as much of the value of the last header with a name as the capacity of dst allows.
+func (r *Reader) AppendHeader(dst []byte, name string) (_ []byte, found bool) {
 	count, encoded := r.headers()
-	if encoded.s == nil {
-		data, _ := r.cursor.header(name)
-		if len(data) != 8 {
-			return 0, false
-		}
-		return int64(binary.BigEndian.Uint64(data)), true
+	switch {
+	case count == 0:
+		return dst, false
+	case encoded.s == nil:
+		data, found := r.cursor.header(name)
+		return appendWithin(dst, data), found
 	}
 	k := skimmer{s: encoded.s.replay(0, encoded.at), start: encoded.at, size: encoded.size}
-	var start []byte // prefix of a field, long enough to compare it with name or to recognize an 8-byte value
-	keep := func(piece []byte) { start = append(start, piece[:min(len(piece), len(name)+9-len(start))]...) }
+	key, value := make([]byte, 0, len(name)+1), make([]byte, 0, cap(dst)-len(dst))
 	for range count {
-		start = start[:0]
-		k.field(keep)
-		if string(start) != name {
+		key = key[:0]
+		k.field(func(piece []byte) { key = appendWithin(key, piece) })
+		if string(key) != name {
 			k.field(nil)
 			continue
 		}
-		start = start[:0]
-		k.field(keep)
-		if value, ok = 0, len(start) == 8; ok {
-			value = int64(binary.BigEndian.Uint64(start))
-		}
+		value, found = value[:0], true
+		k.field(func(piece []byte) { value = appendWithin(value, piece) })
 	}
-	return value, ok
+	return append(dst, value...), found
+}
+
+// appendWithin appends as much of data as fits into the capacity of dst.
+func appendWithin(dst, data []byte) []byte {
+	return append(dst, data[:min(len(data), cap(dst)-len(dst))]...)
 }

@@ -75,7 +75,10 @@ type Validated struct {
 // A batch that already has the log's format and the topic's codec is used in place, without any allocation if it is an
 // uncompressed v2 batch. Any other set is rebuilt in the log's format: as one v2 batch, one message per record, or one
 // wrapper.
-func Validate(set []byte, o *ValidateOptions) (Validated, error) {
+func Validate(set []byte, o *ValidateOptions) (Validated, error) { return ValidateWith(set, o, nil) }
+
+// ValidateWith is Validate with a Checker, which may be nil. A Checker sees each record, even with o.TrustCompressed.
+func ValidateWith(set []byte, o *ValidateOptions, checker Checker) (Validated, error) {
 	first, sourceCodec, set, err := scanSet(set, o)
 	if err != nil {
 		return Validated{}, err
@@ -84,17 +87,21 @@ func Validate(set []byte, o *ValidateOptions) (Validated, error) {
 	if target == AsProduced {
 		target = sourceCodec
 	}
-	v := validation{o: *o, maxTimestamp: -1}
+	v := validation{o: *o, checker: checker, maxTimestamp: -1}
+	inPlace := o.Magic == 2 && !first.isMessage() && (sourceCodec == target || sourceCodec == None && first.IsControl())
+	if checker != nil && !inPlace {
+		if err := v.checkRebuilt(set); err != nil {
+			return Validated{}, err
+		}
+	}
 	if o.Magic < 2 {
 		return v.validateMessages(set, first, sourceCodec, target)
 	}
 	var b Batch
-	rebuilt := true
 	switch {
 	case first.isMessage():
 		b, err = v.rebuildBatch(set, v.builderOptions(target))
-	case sourceCodec == target || sourceCodec == None && first.IsControl():
-		rebuilt = false
+	case inPlace:
 		b, err = first, v.checkInPlace(first)
 	default:
 		b, err = v.rebuildBatch(set, v.builderOptions(target).withIdentityOf(first))
@@ -105,7 +112,7 @@ func Validate(set []byte, o *ValidateOptions) (Validated, error) {
 	return Validated{
 		Set:             b,
 		Magic:           2,
-		Rebuilt:         rebuilt,
+		Rebuilt:         !inPlace,
 		Converted:       first.isMessage(),
 		SourceCodec:     sourceCodec,
 		Count:           int(b.Count()),
@@ -222,6 +229,7 @@ const recordErrorsMax = 1000
 
 // A validation accumulates the results of checking records.
 type validation struct {
+	checker      Checker         // may be nil
 	o            ValidateOptions // a copy, so that the caller's options do not escape to the heap
 	maxTimestamp int64
 	walked       int64               // number of records that walk has processed
@@ -230,17 +238,21 @@ type validation struct {
 
 // checkInPlace checks the records of a v2 batch and sets its timestamp type and maximum timestamp.
 func (v *validation) checkInPlace(b Batch) error {
-	if v.trustsRecords(b) {
+	var err error
+	switch {
+	case v.checker != nil:
+		err = v.checkEach(b)
+	case v.trustsRecords(b):
 		v.maxTimestamp = b.MaxTimestamp()
-	} else {
+	default:
 		var c cursor
 		o := v.o.reading(nil)
 		c.open(b, &o)
-		err := v.checkRecords(b, &c)
+		err = v.checkRecords(b, &c)
 		c.close()
-		if err != nil {
-			return err
-		}
+	}
+	if err != nil {
+		return err
 	}
 	if v.o.TimestampType == LogAppendTime {
 		b.SetMaxTimestamp(LogAppendTime, v.o.Now)
@@ -250,7 +262,7 @@ func (v *validation) checkInPlace(b Batch) error {
 	return nil
 }
 
-// checkRecords checks the records of a v2 batch. Their offset deltas must be 0, 1, 2 and so on.
+// checkRecords checks the records of a v2 batch.
 func (v *validation) checkRecords(b Batch, c *cursor) error {
 	declared, baseTimestamp := b.TimestampType(), b.BaseTimestamp()
 	for fast := declared == CreateTime; ; {
@@ -258,17 +270,25 @@ func (v *validation) checkRecords(b Batch, c *cursor) error {
 		if !c.next() {
 			break
 		}
-		index := c.read - 1
-		if c.offsetDelta != index {
-			return invalid("record %d has offset delta %d, but offset deltas must be consecutive from 0", index, c.offsetDelta)
+		if err := v.checkCurrent(b, c); err != nil {
+			return err
 		}
-		// Use the record's own timestamp even if the batch declares LogAppendTime, because that is what the log stores.
-		v.checkRecord(index, !c.key.isNull(), baseTimestamp+c.timestampDelta, declared)
 	}
 	if c.err != nil {
 		return c.err
 	}
 	return v.result()
+}
+
+// checkCurrent checks the record at a cursor. The offset deltas of a batch must be 0, 1, 2 and so on.
+func (v *validation) checkCurrent(b Batch, c *cursor) error {
+	index := c.read - 1
+	if c.offsetDelta != index {
+		return invalid("record %d has offset delta %d, but offset deltas must be consecutive from 0", index, c.offsetDelta)
+	}
+	// Use the record's own timestamp even if the batch declares LogAppendTime, because that is what the log stores.
+	v.checkRecord(index, !c.key.isNull(), b.BaseTimestamp()+c.timestampDelta, b.TimestampType())
+	return nil
 }
 
 // checkRecord checks the key and the timestamp of one record.
