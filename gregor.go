@@ -89,8 +89,8 @@ type Options struct {
 	// safe for concurrent use and never fail.
 	Random func(purpose string) io.Reader
 
-	// Process is reserved for the gregor command, which adds the web console and systemd notifications through it. Its
-	// type is internal, so other programs leave it nil.
+	// Process is reserved for the gregor command and the package schemaregistry, which add the web console, systemd
+	// notifications and the registry through it. Its type is internal, so other programs do not set it.
 	Process *broker.Process
 }
 
@@ -213,6 +213,9 @@ func (b *Broker) HTTPAddr() string { return b.b.HTTPAddr() }
 // HTTPURL returns [Broker.HTTPAddr] as a URL, or "" if there is no HTTP port. The scheme is https if gregor.http.tls is
 // set, and http otherwise.
 func (b *Broker) HTTPURL() string { return b.b.HTTPURL() }
+
+// RegistryURL returns the address of the broker's schema registry, or "" if it serves none. Package schemaregistry adds one.
+func (b *Broker) RegistryURL() string { return b.b.RegistryURL() }
 
 // TierURL returns the store of tiered storage as s3://BUCKET/PREFIX or file:///PATH, or "" if the node uses none.
 func (b *Broker) TierURL() string { return b.b.TierURL() }

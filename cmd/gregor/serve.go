@@ -28,7 +28,7 @@ type serveFlags struct {
 	env                 envFlags
 	apply               startupFile
 	level, format, join string
-	jaasFile            string
+	jaasFile, registry  string
 	nodes               int
 	nodeID              int32
 }
@@ -59,6 +59,9 @@ Without --node-id, the broker picks a random ID and keeps it across restarts.
 --http serves metrics, health checks and the web console (docs/console.md). Users of the console sign in with
 their Kafka credentials. If the broker has no authentication, the banner has a link that signs in one browser.
 
+--registry serves a schema registry for Avro, Protobuf and JSON Schema, whose state is the topic _schemas
+(docs/schema-registry.md). Its users and permissions are the broker's.
+
 --tier turns on tiered storage. Topics with remote.storage.enable=true then move their older segments to an S3
 bucket or a folder (docs/tiered-storage.md). The credentials of a bucket come from AWS's usual variables and
 files. Its URL takes these parameters, after ? and separated by &:
@@ -81,6 +84,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 		Example: `  gregor serve
   gregor serve --data /var/lib/gregor --listen 0.0.0.0:9092 --advertise broker.example:9092
   gregor serve server.properties --override num.partitions=4 --log-format json
+  gregor serve --registry 127.0.0.1:8081
   gregor serve --tier file:///var/lib/gregor-tier
   gregor serve --tier 's3://logs/prod?endpoint=http://127.0.0.1:9000'
   gregor serve --cluster 3
@@ -105,6 +109,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	cmd.MarkFlagsMutuallyExclusive("cluster", "node-id")
 	cmd.MarkFlagsMutuallyExclusive("add-scram", "join")
 	f.StringVar(&o.HTTP, "http", "", "serve /metrics, /health and the web console on this `host:port`; sets gregor.http.listener")
+	f.StringVar(&s.registry, "registry", "", "serve a schema registry with Confluent's API on this `host:port`; sets "+config.RegistryListenerKey)
 	f.StringVar(&o.Tier, "tier", "", "store of tiered storage, as a `URL`: s3://BUCKET/PREFIX or file:///PATH; sets "+config.TierKey)
 	f.BoolVar(&o.TakeOverAsOnlyVoter, "take-over-as-only-voter", false, "make this node the only voter of the controller quorum; the other voters must never start again with their old data")
 	f.BoolVar(&o.AcceptMetadataLoss, "accept-metadata-loss", false, "start with an incomplete metadata log; partitions that it does not list stay on disk but are not loaded")
@@ -224,7 +229,7 @@ func (s *serveFlags) options(cmd *cobra.Command, args []string) (o gregor.Option
 	if o.Logger, err = launch.NewLogger(cmd.ErrOrStderr(), s.env.logLevel(cmd, s.level), s.format); err != nil {
 		return o, err
 	}
-	for _, name := range []string{"config", "join", "jaas-file", "cluster-id", "tier", "apply"} { // usually an unset shell variable
+	for _, name := range []string{"config", "join", "jaas-file", "cluster-id", "tier", "apply", "registry"} { // usually an unset shell variable
 		if f := cmd.Flag(name); f.Changed && f.Value.String() == "" {
 			return o, fmt.Errorf("--%s is empty: give a value, or leave the flag out", name)
 		}
@@ -250,6 +255,9 @@ func (s *serveFlags) options(cmd *cobra.Command, args []string) (o gregor.Option
 	}
 	if s.jaasFile != "" {
 		o.Set = append(o.Set, sasl.JAASFileKey+"="+s.jaasFile)
+	}
+	if s.registry != "" {
+		o.Set = append(o.Set, config.RegistryListenerKey+"="+s.registry)
 	}
 	implied := map[string]string{} // by a flag
 	if cmd.Flags().Changed("node-id") {

@@ -26,13 +26,13 @@ func banner(out io.Writer, b *gregor.Broker, consoleLine string, took time.Durat
 	if b.ControllerAddr() != "" {
 		text += fmt.Sprintf("  quorum   %s   (controller listener, for --join)\n", b.ControllerAddr())
 	}
-	fmt.Fprint(out, text, tierLine(b), metricsLine(b), consoleLine, suggestions(b, consoleLine == ""))
+	fmt.Fprint(out, text, tierLine(b), registryLine(b), metricsLine(b), consoleLine, suggestions(b, consoleLine == ""))
 }
 
 func clusterBanner(out io.Writer, brokers []*gregor.Broker, consoleLine string, took time.Duration) {
 	fmt.Fprintf(out, "gregor %s: %d brokers in one process are ready (%d ms), for testing only\n", version(), len(brokers), took.Milliseconds())
 	for _, b := range brokers {
-		fmt.Fprintf(out, "  node %d   %s   (controller %s, data %s)\n%s", b.NodeID(), b.AdvertisedAddr(), b.ControllerAddr(), strings.Join(b.DataDirs(), ", "), metricsLine(b))
+		fmt.Fprintf(out, "  node %d   %s   (controller %s, data %s)\n%s", b.NodeID(), b.AdvertisedAddr(), b.ControllerAddr(), strings.Join(b.DataDirs(), ", "), registryLine(b)+metricsLine(b))
 	}
 	fmt.Fprint(out, tierLine(brokers[0]), consoleLine, suggestions(brokers[0], consoleLine == ""))
 	next, last := len(brokers)+1, brokers[len(brokers)-1]
@@ -69,6 +69,14 @@ func tierLine(b *gregor.Broker) string {
 		return ""
 	}
 	return fmt.Sprintf("  tier     %s   (for topics with remote.storage.enable=true)\n", b.TierURL())
+}
+
+// registryLine returns the banner line with the URL of the schema registry, or "" if the node serves none.
+func registryLine(b *gregor.Broker) string {
+	if b.RegistryURL() == "" {
+		return ""
+	}
+	return fmt.Sprintf("  schemas  %s   (schema registry)\n", b.RegistryURL())
 }
 
 // metricsLine returns the banner line with the metrics URL, or "" if there is no HTTP listener.

@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/launch"
 )
 
@@ -56,6 +57,12 @@ func clusterOptions(o gregor.Options, n int) ([]gregor.Options, error) {
 		list[i].Set = append(list[i].Set, o.Set...)
 		if list[i].HTTP, err = offsetPort(o.HTTP, i); err != nil {
 			return nil, err
+		}
+		if registry := launch.WrittenSettings(o)[config.RegistryListenerKey]; registry != "" {
+			if registry, err = offsetPort(registry, i); err != nil {
+				return nil, err
+			}
+			list[i].Set = append(list[i].Set, config.RegistryListenerKey+"="+registry)
 		}
 		if o.Logger != nil {
 			list[i].Logger = o.Logger.With("node", i+1)

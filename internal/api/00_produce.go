@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -350,9 +351,12 @@ func (p *produceWork) append(t *produceTopic, i int32, set []byte, first bool) (
 		}
 	}
 	to = appendedTo{partition, partition.Tenure()}
-	info, err = partition.Append(set, replica.AppendOptions{
-		Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch, Guard: a.guard,
-	})
+	o := replica.AppendOptions{Origin: record.Client, AllInSync: p.acks == -1, LeaderEpoch: replica.NoEpoch, Guard: a.guard}
+	if rules := partition.SchemaRules(); rules.IsSet() {
+		info, err = p.appendValidated(partition, set, o, rules)
+	} else {
+		info, err = partition.Append(set, o)
+	}
 	return info, to, err
 }
 
@@ -374,7 +378,8 @@ func (p *produceWork) admit(t *produceTopic, i int32, set []byte) (*replica.Part
 	if err := p.checkSet(set); err != nil {
 		return partition, err
 	}
-	return partition, p.checkRemoteLogMetadata(partition.ID().Topic, set)
+	name := partition.ID().Topic
+	return partition, cmp.Or(p.checkRemoteLogMetadata(name, set), p.checkSchemaRecords(name, set))
 }
 
 // isLate reports whether the request's timeout has passed. Kafka appends the records regardless, but the client then

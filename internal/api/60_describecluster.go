@@ -27,6 +27,10 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 	if order, ok := extension.Find(&req.UnknownTags, extension.TierRebuildTag); ok {
 		return resp, s.serveTierRebuild(ctx, r, order, resp)
 	}
+	if request, ok := extension.Find(&req.UnknownTags, extension.RegistryTag); ok {
+		s.serveRegistry(ctx, r, request, resp)
+		return resp, nil
+	}
 	if err := s.addDiagnostics(ctx, r, req, resp); err != nil {
 		return nil, err
 	}

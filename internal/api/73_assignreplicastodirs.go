@@ -24,6 +24,11 @@ func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg
 		resp.UnknownTags.Set(extension.LogPositionsTag, nil)
 		return resp, nil
 	}
+	if w, found := extension.Find(&req.UnknownTags, extension.RegistryWitnessTag); found && len(req.Directories) == 0 {
+		resp.ErrorCode = s.storeRegistryWitness(ctx, w)
+		resp.UnknownTags.Set(extension.RegistryWitnessTag, nil)
+		return resp, nil
+	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))
 	resp.ErrorCode = errcode.Of(err)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // NewTopic returns the settings for auto-creating a topic. Internal topics have their own partition counts, replication
 // factors and configs.
 func NewTopic(c *config.Broker, img *metadata.Image, name string) controller.NewTopic {
-	internal := config.InternalTopicNamed(name)
+	internal := c.InternalTopic(name)
 	if internal == nil {
 		return controller.NewTopic{Name: name, Partitions: -1, ReplicationFactor: -1}
 	}

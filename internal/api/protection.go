@@ -92,7 +92,7 @@ func (s *Server) protectFromDeletion(r *Request, req *kmsg.DeleteTopicsRequest) 
 		if !c.Protects(d.Name) || !s.allowedOnTopicOrCluster(r, acl.Delete, d.Name) {
 			return false
 		}
-		d.Err = errcode.New(kerr.PolicyViolation, config.InternalTopicNamed(d.Name).Rejection("its deletion cannot be undone").Error())
+		d.Err = errcode.New(kerr.PolicyViolation, c.InternalTopic(d.Name).Rejection("its deletion cannot be undone").Error())
 		if !slices.ContainsFunc(rejected, func(t kmsg.DeleteTopicsResponseTopic) bool { return *t.Topic == d.Name && t.TopicID == d.ID }) {
 			rejected = append(rejected, deletedTopic(d))
 		}
@@ -117,7 +117,7 @@ func (s *Server) protectFromDeletion(r *Request, req *kmsg.DeleteTopicsRequest) 
 // checkInternalCreation rejects an internal topic with harmful configs, and a topic whose name would prevent the
 // creation of an internal topic.
 func (s *Server) checkInternalCreation(r *Request, t *kmsg.CreateTopicsRequestTopic) error {
-	internal := config.InternalTopicNamed(strings.ReplaceAll(t.Topic, ".", "_"))
+	internal := s.Config().InternalTopic(strings.ReplaceAll(t.Topic, ".", "_"))
 	if internal == nil || s.Metadata().Topic(internal.Name) != nil || !s.allowedOnTopicOrCluster(r, acl.Create, t.Topic) {
 		return nil
 	}
@@ -133,7 +133,7 @@ func (s *Server) checkInternalCreation(r *Request, t *kmsg.CreateTopicsRequestTo
 
 // addMissingOverrides shields a new internal topic from this node's defaults. It reports whether it has added a config.
 func (s *Server) addMissingOverrides(t *kmsg.CreateTopicsRequestTopic) bool {
-	if config.InternalTopicNamed(t.Topic) == nil {
+	if s.Config().InternalTopic(t.Topic) == nil {
 		return false
 	}
 	missing := s.Config().MissingOverrides(t.Topic, requestedConfigs(t))
@@ -157,7 +157,7 @@ func requestedConfigs(t *kmsg.CreateTopicsRequestTopic) map[string]string {
 }
 
 func (s *Server) checkInternalWidening(r *Request, name string) error {
-	internal := config.InternalTopicNamed(name)
+	internal := s.Config().InternalTopic(name)
 	switch {
 	case internal == nil || !s.authorizeSilently(r, acl.Alter, acl.Topic, name):
 	case name == topic.RemoteLogMetadata: // even if it is unprotected, because Kafka's brokers would fail at startup

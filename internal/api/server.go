@@ -34,6 +34,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/quota"
 	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -81,6 +82,8 @@ type Deps struct {
 	ShareCoordinator *sharestate.Coordinator
 	Shares           *share.Manager // share sessions and share partitions
 
+	Registry host.Registry // nil if the program does not include one
+
 	Inspector *inspect.Inspector // describes partitions for the console and gregor explain; may be nil
 
 	RequestMemoryMax int64 // gregor.request.max.memory.bytes; 0 means DefaultRequestMemoryMax
@@ -117,6 +120,7 @@ type Controller interface {
 	CreatePartitions(ctx context.Context, topics []controller.PartitionsIncrease, validateOnly bool) ([]error, error)
 	ElectLeaders(ctx context.Context, kind controller.ElectionType, partitions []topic.Partition) ([]controller.ElectedLeader, error)
 	ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error
+	StoreRegistryWitness(context.Context, extension.RegistryWitness) error
 	PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)

@@ -25,6 +25,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/links"
 	"github.com/gregor-kafka/gregor/internal/broker/member"
 	"github.com/gregor-kafka/gregor/internal/broker/quorumrecovery"
+	"github.com/gregor-kafka/gregor/internal/broker/registrynode"
 	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/broker/sampler"
 	"github.com/gregor-kafka/gregor/internal/broker/settings"
@@ -137,6 +138,7 @@ type Broker struct {
 	server       atomic.Pointer[wire.Server] // Invariant: nil until api is set, and then gate.server
 	limiter      atomic.Pointer[connlimit.Limiter]
 	quotas       *quota.Manager
+	registry     *registrynode.Node // nil if the program includes no registry, and on a dedicated controller
 
 	// Monitoring.
 	http    net.Listener // nil if gregor.http.listener is not set
@@ -180,8 +182,8 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps,
-			b.makeLinks, b.makeTier, b.makeReplicas, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
-			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.serve, b.tier.StartBackup,
+			b.makeLinks, b.makeTier, b.makeReplicas, b.makeRegistry, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
+			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.serve, b.serveRegistry, b.tier.StartBackup,
 		)
 	} else {
 		steps = append(steps, b.watchSetAside, b.runAsController)
@@ -282,3 +284,6 @@ func (b *Broker) NodeID() int32 { return b.logs.NodeID() }
 
 // TierURL returns the store of tiered storage as a URL without secrets, or "" if the node uses none.
 func (b *Broker) TierURL() string { return b.tier.URL() }
+
+// RegistryURL returns the address of this node's schema registry, or "" if it has no listener for one.
+func (b *Broker) RegistryURL() string { return b.registry.URL() }

@@ -74,6 +74,7 @@ func (b *Broker) newAPI() *api.Server {
 		Quotas: b.quotas, LookupNetIP: b.env.Network.LookupNetIP, RequestMemoryMax: b.pools.Limits(b.settings.Now()).OneRequest,
 		EndOffsets:   b.links.NewEndOffsets("share"),
 		SilentNodes:  b.silentNodes,
+		Registry:     b.registry.Registry(),
 		NodeProblems: b.recovery.Agent.NodeProblems,
 		Problems:     func() []problem.Problem { return b.health().Problems }, Service: b.service,
 		ConversionMemory: budget.ConversionShare.Of(b.env.Memory()),

@@ -63,6 +63,9 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	h.Add(problem.Warning, problem.SetAside, problems.SetAside(b.logs, b.replicas == nil)...)
 	h.Add(problem.Warning, problem.OtherCluster, b.quorum.SplitProblems()...)
 	h.Add(problem.Warning, problem.Security, b.channels.Problems()...)
+	registry := b.registry.Status()
+	h.Add(problem.Warning, problem.SchemaRegistry, registry.Warnings...)
+	h.Add(problem.Notice, problem.SchemaRegistry, registry.Notices...)
 	if !b.metadataCurrent() && h.Ready() { // otherwise the cause is already listed
 		h.Add(problem.Warning, problem.Membership, problem.New("this node's metadata may be outdated, because it has lost contact with the active controller",
 			lifecycle.QuorumRemedy))

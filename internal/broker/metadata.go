@@ -3,7 +3,6 @@ package broker
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/broker/connlimit"
 	"github.com/gregor-kafka/gregor/internal/broker/disks"
@@ -42,7 +41,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 // apply applies one metadata delta to the broker's components. The applier calls it for each delta, in order.
 func (b *Broker) apply(d *metadata.Delta) {
 	b.dirs.DeleteOutdatedLogs(b.logs, d.After)
-	if slices.ContainsFunc(d.Configs, b.settings.Concerns) {
+	if b.settings.ChangedBy(d) {
 		b.reconfigure(d.After)
 	}
 	for _, r := range d.Configs {
@@ -70,6 +69,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	problems.LogInternalTopics(b.settings.Now(), d, b.logger)
 	b.directories.Compare(d, b.logs)
 	b.coordinators.Apply(d)
+	b.registry.Apply(d)
 	if b.lifecycle != nil {
 		b.lifecycle.ReportFencing(d)
 	}
@@ -84,6 +84,9 @@ func (b *Broker) reconfigure(img *metadata.Image) {
 		for t := range img.Topics() {
 			b.settings.ConfigureTopic(img, t)
 		}
+	}
+	if before.InternalTopic(topic.Schemas) != now.InternalTopic(topic.Schemas) {
+		b.settings.ConfigureTopic(img, img.Topic(topic.Schemas))
 	}
 	b.configureReplication()
 	b.tier.ConfigureReads()

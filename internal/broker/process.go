@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -20,6 +21,9 @@ type Process struct {
 	// Console makes the node serve a console on gregor.http.listener, unless it has no broker role or
 	// gregor.console.enable is false. It is a function so that programs without a console do not link one.
 	Console ConsoleMaker
+
+	// Registry makes the schema registry of a broker. It is a function so that programs without a registry do not link one.
+	Registry host.Maker
 
 	// Observe is called when /health/live is first served. It receives a function that returns the node's status at any
 	// later time. That function does the work of /health/live, so it blocks if a liveness probe would.

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/coordinators"
 	"github.com/gregor-kafka/gregor/internal/broker/dircheck"
 	"github.com/gregor-kafka/gregor/internal/broker/hostenv"
+	"github.com/gregor-kafka/gregor/internal/broker/registrynode"
 	"github.com/gregor-kafka/gregor/internal/broker/reports"
 	"github.com/gregor-kafka/gregor/internal/broker/rewind"
 	"github.com/gregor-kafka/gregor/internal/broker/rolelog"
@@ -58,6 +59,9 @@ func (b *Broker) bind(ctx context.Context, c *config.Broker) error {
 		hostenv.CloseAll(b.listeners) // already closed if the server was started
 		return nil
 	})
+	if b.registry, err = registrynode.Bind(ctx, c, b.process.Registry, b.env.Network, b.logger, &b.started); err != nil {
+		return err
+	}
 	return b.bindWeb(ctx, c)
 }
 
@@ -141,6 +145,17 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 	return nil
 }
 
+// makeRegistry creates the schema registry, if the program includes one. It starts when the cluster needs it.
+func (b *Broker) makeRegistry(_ context.Context, c *config.Broker) error {
+	b.registry.Make(c, registrynode.Options{
+		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Quorum: b.quorum, Settings: b.settings, Replicas: b.replicas, Peers: b.peers,
+		Groups: b.coordinators.Groups, TopicCreator: b.topicCreator, Controller: b.controller, Channels: b.channels, Web: b.web,
+		Current: b.metadataCurrent, WentBack: b.rewind.MetadataOutdated, Connections: b.pools.Descriptors.Registry, Now: b.env.Now,
+	})
+	b.tier.BackUpSchemas(b.registry.Snapshot)
+	return nil
+}
+
 func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 	b.setState(web.Recovery)
 	img := b.quorum.Image()
@@ -202,13 +217,18 @@ func (b *Broker) serve(_ context.Context, c *config.Broker) error {
 	return nil
 }
 
+func (b *Broker) serveRegistry(_ context.Context, c *config.Broker) error {
+	b.registry.Serve(c)
+	return nil
+}
+
 // runAsController is the last startup step of a dedicated controller, which has no partitions and no clients.
 func (b *Broker) runAsController(context.Context, *config.Broker) error {
 	b.listeners = b.member.Sockets
 	b.startLimiter(b.member.Server)
 	caughtUp := false
 	b.quorum.Subscribe(func(img *metadata.Image, d *metadata.Delta) {
-		if slices.ContainsFunc(d.Configs, b.settings.Concerns) {
+		if b.settings.ChangedBy(d) {
 			b.settings.Load(img)
 			b.limiter.Load().Set(b.limitsConfig())
 		}

@@ -32,7 +32,8 @@ type Broker struct {
 	cluster map[string]string // dynamic values for all brokers
 	node    map[string]string // dynamic values for this broker
 
-	restored Defaults // see Restored
+	restored    Defaults // see Restored
+	ownsSchemas bool     // see WithRegistry
 
 	// topic holds the value of each topic key for topics that do not set it.
 	topic map[string]string
@@ -59,7 +60,7 @@ func Default() *Broker {
 // of b.
 func (b *Broker) With(cluster, node map[string]string) (*Broker, []error) {
 	var rejected []error
-	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, cluster: keepValid(cluster, &rejected), node: keepValid(node, &rejected)}
+	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: keepValid(cluster, &rejected), node: keepValid(node, &rejected)}
 	next.resolveTopics()
 	if err := next.checkCombinations(); err != nil {
 		return b.withRestored(cluster[RestoredDefaultsKey]), append(rejected, err)

@@ -94,7 +94,9 @@ func TestDescribeTopic(t *testing.T) {
 	if got := find(entries, "internal.segment.bytes"); got != "internal.segment.bytes is missing" {
 		t.Error(got)
 	}
-	ours := len(slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool { return !strings.HasPrefix(e.Name, "gregor.") }))
+	ours := len(slices.DeleteFunc(slices.Clone(entries), func(e Entry) bool {
+		return !strings.HasPrefix(e.Name, "gregor.") && !strings.HasPrefix(e.Name, "confluent.")
+	}))
 	if got := len(entries) - ours; got != 37 {
 		t.Errorf("%d entries for Kafka's keys, want 37", got)
 	}

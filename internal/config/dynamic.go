@@ -33,7 +33,7 @@ func (b *Broker) ValidateDynamic(values map[string]string, node bool) error {
 			return err
 		}
 	}
-	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, cluster: b.cluster, node: values}
+	next := &Broker{static: b.static, tier: b.tier, tierErr: b.tierErr, ownsSchemas: b.ownsSchemas, cluster: b.cluster, node: values}
 	if !node {
 		next.cluster, next.node = values, b.node
 	}

@@ -80,8 +80,10 @@ func (b *Broker) NewInternalTopic(t *InternalTopic, brokers int) (spec TopicSpec
 	if t.Name == topic.RemoteLogMetadata {
 		spec = b.tierMetadata().NewTopic(brokers)
 	} else {
-		spec = TopicSpec{b.Int(t.PartitionsKey), b.InternalTopicFactor(t.FactorKey, brokers), maps.Clone(t.created)}
-		spec.Configs["segment.bytes"] = strconv.Itoa(b.Int(t.segmentBytesKey))
+		spec = TopicSpec{1, b.InternalTopicFactor(t.FactorKey, brokers), maps.Clone(t.created)}
+		if t.PartitionsKey != "" {
+			spec.Partitions, spec.Configs["segment.bytes"] = b.Int(t.PartitionsKey), strconv.Itoa(b.Int(t.segmentBytesKey))
+		}
 		if t.MinISRKey != "" {
 			spec.Configs["min.insync.replicas"] = strconv.Itoa(b.InternalTopicFactor(t.MinISRKey, brokers))
 		}

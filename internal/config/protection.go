@@ -46,6 +46,8 @@ var (
 		{key: "max.message.bytes", safe: "1048588", accepts: atLeast(1_000_000), harm: rejectsWrites}, // the default of old releases
 		{key: "max.decompressed.message.bytes", safe: "2147483639", harm: rejectsWrites},
 		{key: compressedValidationKey, safe: "records", harm: "accepts records that the brokers cannot load"},
+		{key: keyValidationKey, safe: "false", harm: rejectsWrites},
+		{key: valueValidationKey, safe: "false", harm: rejectsWrites},
 		{key: "message.timestamp.before.max.ms", safe: "9223372036854775807", harm: rejectsWrites},
 		{key: "message.timestamp.after.max.ms", safe: "3600000", accepts: noLowerLimit, harm: rejectsWrites},
 		{key: "message.format.version", safe: "3.0-IV1", accepts: sameFormat, harm: rejectsWrites},
@@ -82,7 +84,7 @@ type Harm struct {
 // Harms returns the harmful values that a topic would get from its overrides and the broker's defaults. It returns nil
 // unless the topic is internal.
 func (b *Broker) Harms(name string, overrides map[string]string) (list []Harm) {
-	internal := InternalTopicNamed(name)
+	internal := b.InternalTopic(name)
 	if internal == nil {
 		return nil
 	}
@@ -103,7 +105,7 @@ func (b *Broker) Harms(name string, overrides map[string]string) (list []Harm) {
 
 // Protects reports whether a topic is internal and UnprotectedKey does not list it.
 func (b *Broker) Protects(name string) bool {
-	return InternalTopicNamed(name) != nil && !slices.Contains(b.List(UnprotectedKey), name)
+	return b.InternalTopic(name) != nil && !slices.Contains(b.List(UnprotectedKey), name)
 }
 
 // TopicNamed resolves the configuration that is in effect for a topic. An internal topic never inherits a harmful
@@ -140,7 +142,7 @@ func (b *Broker) CheckProtectedChange(name string, before, after map[string]stri
 	if !b.Protects(name) {
 		return nil
 	}
-	t, known := InternalTopicNamed(name), b.Harms(name, before)
+	t, known := b.InternalTopic(name), b.Harms(name, before)
 	for _, h := range b.Harms(name, after) {
 		wasHarmful := slices.ContainsFunc(known, func(k Harm) bool { return k.Key == h.Key })
 		switch {

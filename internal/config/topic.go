@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -108,7 +109,7 @@ func (t Topic) checkCombinations() error {
 	if reader := t.readsRecords(); reader != "" && t.String(compressedValidationKey) == "header" {
 		return fmt.Errorf("%s=header: not possible with %s, which makes the broker read the records", compressedValidationKey, reader)
 	}
-	return t.checkTiering()
+	return cmp.Or(t.checkSchemaValidation(), t.checkTiering())
 }
 
 const compressedValidationKey = "gregor.compressed.validation"
@@ -131,6 +132,8 @@ func (t Topic) readsRecords() string {
 		key = "max.decompressed.message.bytes"
 	case MessageFormat(t.String("message.format.version")) < 2:
 		key = "message.format.version"
+	case SchemaValidationKey(t.overrides) != "":
+		key = SchemaValidationKey(t.overrides)
 	default:
 		return ""
 	}

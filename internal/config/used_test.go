@@ -22,6 +22,8 @@ var readHere = []string{
 	"node.id", "broker.id", "process.roles", "log.dirs", "log.dir", "cordoned.log.dirs", "gregor.http.listener",
 	"max.connections.per.ip.overrides", "controller.quorum.voters", "controller.quorum.auto.join.enable", "group.consumer.assignors",
 	"client.quota.callback.class", UnprotectedKey, RestoredDefaultsKey,
+	RegistryListenerKey, keyValidationKey, valueValidationKey, payloadValidationKey,
+	"confluent.key.subject.name.strategy", "confluent.value.subject.name.strategy",
 	TierKey, tierEnableKey, storageClassKey, storagePrefixKey, catalogClassKey, catalogPrefixKey,
 	"group.streams.assignors", "group.streams.assignor.name", "group.streams.topology.description.plugin.class",
 	"group.streams.min.assignment.interval.ms", "group.streams.min.heartbeat.interval.ms", "group.streams.min.session.timeout.ms",
@@ -47,7 +49,7 @@ func usedKeys(t *testing.T) map[string]bool {
 	for _, name := range readHere {
 		used[name] = true
 	}
-	for _, internal := range InternalTopics {
+	for _, internal := range append(slices.Clone(InternalTopics), SchemasTopic) {
 		for _, name := range []string{internal.PartitionsKey, internal.FactorKey, internal.MinISRKey, internal.segmentBytesKey} {
 			used[name] = true
 		}

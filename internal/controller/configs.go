@@ -126,14 +126,14 @@ func (o *Rules) validate(r metadata.ConfigResource, configs map[string]string) e
 }
 
 // checkTopicChange enforces the rules that depend on a topic's previous configs.
-func checkTopicChange(r metadata.ConfigResource, before, after map[string]string) error {
+func checkTopicChange(img *metadata.Image, r metadata.ConfigResource, before, after map[string]string) error {
 	if r.Type != metadata.ResourceTopic {
 		return nil
 	}
 	if err := config.ValidateTopicChange(before, after); err != nil {
 		return reject(InvalidConfig, "%v", err)
 	}
-	return nil
+	return checkSchemaValidation(img, before, after)
 }
 
 // CheckConfig returns the configs that a resource would have after a change, or the error with which a controller with
@@ -168,7 +168,7 @@ func alterConfig(img *metadata.Image, r AlterConfig, rules *Rules) ([]metadata.R
 		}
 	}
 	if err := cmp.Or(keepRepairState(r, before, after), checkCordonSupported(img, r.Resource, after, touched), checkCordoned(r, before, after),
-		rules.validate(r.Resource, after), checkTopicChange(r.Resource, before, after), checkMinISR(img, r.Resource, after)); err != nil {
+		rules.validate(r.Resource, after), checkTopicChange(img, r.Resource, before, after), checkMinISR(img, r.Resource, after)); err != nil {
 		return nil, err
 	}
 	if r.Replace {

@@ -71,7 +71,7 @@ func createTopics(img *metadata.Image, topics []NewTopic, g decisionContext) ([]
 			t.Partitions = orDefault(t.Partitions, defaultPartitions)
 			t.ReplicationFactor = orDefault(t.ReplicationFactor, defaultFactor)
 		}
-		created, result, err := createTopic(t, uuid.From(source), place, &g.Rules)
+		created, result, err := createTopic(img, t, uuid.From(source), place, &g.Rules)
 		if err == nil {
 			err = g.checkRoom(t.Name, len(records)+int(result.Partitions))
 		}
@@ -175,8 +175,11 @@ func (n topicNames) check(img *metadata.Image, name string) error {
 }
 
 // createTopic returns the records for one topic whose name has been validated.
-func createTopic(t NewTopic, id uuid.UUID, place *placer, rules *Rules) ([]metadata.Record, CreatedTopic, error) {
+func createTopic(img *metadata.Image, t NewTopic, id uuid.UUID, place *placer, rules *Rules) ([]metadata.Record, CreatedTopic, error) {
 	configs, err := newTopicConfigs(t, rules)
+	if err == nil {
+		err = checkSchemaValidation(img, nil, configs)
+	}
 	if err != nil {
 		return nil, CreatedTopic{}, err
 	}

@@ -9,6 +9,8 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/registry/witness"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // An internal topic that was created in a small cluster has fewer replicas than Kafka's defaults specify. The
@@ -22,10 +24,13 @@ type internalSetting struct {
 	limit int // Kafka's default; the controller raises nothing beyond it
 }
 
+// internalTopics includes _schemas, which the rules ignore unless the cluster has used the built-in registry.
+var internalTopics = append(slices.Clone(config.InternalTopics), config.SchemasTopic)
+
 var internalFactors, internalMinISRs = internalSettings()
 
 func internalSettings() (factors, minISRs []internalSetting) {
-	for _, t := range config.InternalTopics {
+	for _, t := range internalTopics {
 		factors = append(factors, internalSetting{t.Name, t.FactorKey, config.InternalReplicas})
 		if t.MinISRKey != "" {
 			minISRs = append(minISRs, internalSetting{t.Name, t.MinISRKey, config.InternalMinISR})
@@ -51,7 +56,7 @@ func manualSettings(img *metadata.Image, rules *Rules) []string {
 // wanted returns the value that the controller raises a setting to: the lowest that any registered broker is configured with,
 // or 0 if the operator manages the setting.
 func (s internalSetting) wanted(img *metadata.Image, rules *Rules) int {
-	if slices.Contains(manualSettings(img, rules), s.key) {
+	if slices.Contains(manualSettings(img, rules), s.key) || s.topic == topic.Schemas && !witness.Exists(img) {
 		return 0
 	}
 	value := s.limit
@@ -100,7 +105,7 @@ func addMissingOverrides(img *metadata.Image, rules *Rules) (records []metadata.
 		return nil
 	}
 	missingOf := rules.MissingOverrides(img)
-	for _, t := range config.InternalTopics {
+	for _, t := range internalTopics {
 		if img.Topic(t.Name) == nil {
 			continue
 		}
@@ -117,7 +122,7 @@ func addMissingOverrides(img *metadata.Image, rules *Rules) (records []metadata.
 func withMissingOverrides(img *metadata.Image, configs []metadata.Record, rules *Rules) ([]metadata.Record, error) {
 	matters := func(r metadata.Record) bool {
 		c := r.(*metadata.ConfigRecord)
-		return c.ResourceType == metadata.ResourceBroker || config.InternalTopicNamed(c.ResourceName) != nil
+		return c.ResourceType == metadata.ResourceBroker || slices.ContainsFunc(internalTopics, func(t *config.InternalTopic) bool { return t.Name == c.ResourceName })
 	}
 	if !slices.ContainsFunc(configs, matters) {
 		return configs, nil
@@ -178,6 +183,11 @@ func (m *manualChoices) add(s internalSetting, name string, value int) {
 
 // records returns the record that adds the collected settings to manualKey, or nil if it has them all.
 func (m manualChoices) records(img *metadata.Image, rules *Rules) []metadata.Record {
+	if !witness.Exists(img) {
+		m = slices.DeleteFunc(m, func(key string) bool {
+			return key == config.SchemasTopic.FactorKey || key == config.SchemasTopic.MinISRKey
+		})
+	}
 	if len(m) == 0 {
 		return nil
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
+	"github.com/gregor-kafka/gregor/internal/registry"
 )
 
 // interruptTimeout limits the wait for a startup that has been interrupted.
@@ -44,7 +45,7 @@ func Start(ctx context.Context, o gregor.Options) (*gregor.Broker, error) {
 	if o.Process != nil {
 		process = *o.Process
 	}
-	process.LimitShutdown, process.Profile, o.Process = true, writeProfile, &process
+	process.LimitShutdown, process.Profile, process.Registry, o.Process = true, writeProfile, registry.New, &process
 	started := make(chan result, 1)
 	go func() {
 		b, err := gregor.Start(ctx, o)

@@ -46,11 +46,12 @@ const (
 	SetAside        Kind = "set-aside"
 	TieredStorage   Kind = "tiered-storage"
 	Security        Kind = "security"
+	SchemaRegistry  Kind = "schema-registry"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security}
+	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry}
 }
 
 // New returns a problem that is not yet classified.

@@ -175,6 +175,7 @@ type AppendOptions struct {
 	AllInSync          bool                         // acks=all: reject if the ISR is below min.insync.replicas
 	LeaderEpoch        int32                        // reject in any other leader epoch, unless NoEpoch
 	At                 int64                        // if above 0, reject unless the log ends at this offset
+	Checker            record.Checker               // may be nil
 }
 
 // Append appends a record set as the leader. It modifies set in place and does not keep it.
@@ -214,7 +215,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	if err := s.CheckAppend(o.LeaderEpoch, o.AllInSync, minISR); err != nil {
 		return info, false, false, err
 	}
-	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At}
+	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At, Checker: o.Checker}
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
 		return info, false, false, err
 	}
@@ -227,6 +228,14 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 		moved = ao.Commits && !info.Duplicate
 	}
 	return info, moved || s.leadership != nil, moved, nil // followers can read up to the log end
+}
+
+// SchemaRules returns the rules that a client's records must satisfy.
+func (p *Partition) SchemaRules() record.SchemaRules {
+	if log := p.log.Load(); log != nil {
+		return log.SchemaRules()
+	}
+	return record.SchemaRules{}
 }
 
 // Guard calls commitlog.Log.Guard if this broker is the leader.

@@ -25,6 +25,9 @@ const (
 // write it as ordinary clients.
 const RemoteLogMetadata = "__remote_log_metadata"
 
+// Schemas is the topic of a schema registry. It belongs to the brokers only in a cluster that uses the built-in one.
+const Schemas = "_schemas"
+
 // A Partition names one partition of a topic.
 type Partition struct {
 	Topic     string

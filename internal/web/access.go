@@ -51,9 +51,9 @@ func ClientAccess(address, file string, readFile func(string) ([]byte, error)) (
 	return a, err
 }
 
-// listener wraps l with TLS, if it is configured. It must be the outermost wrapper, because net/http applies its
+// Listener wraps l with TLS, if it is configured. It must be the outermost wrapper, because net/http applies its
 // handshake timeout only if it sees the *tls.Conn.
-func (a Access) listener(l net.Listener) net.Listener {
+func (a Access) Listener(l net.Listener) net.Listener {
 	if a.TLS == nil {
 		return l
 	}

@@ -13,7 +13,8 @@ type limitListener struct {
 	closeOnce sync.Once
 }
 
-func limit(l net.Listener, connections int) net.Listener {
+// Limit returns a listener that has at most so many open connections. Further ones wait in the kernel's accept queue.
+func Limit(l net.Listener, connections int) net.Listener {
 	return &limitListener{Listener: l, slots: make(chan struct{}, connections), done: make(chan struct{})}
 }
 

@@ -109,7 +109,7 @@ func (s *Server) newServer(h http.Handler) *http.Server {
 func (s *Server) serveLocked(l net.Listener, server *http.Server, a Access) {
 	s.mu.servers = append(s.mu.servers, server)
 	s.serving.Go(func() {
-		if err := server.Serve(a.listener(limit(l, s.connections))); !errors.Is(err, http.ErrServerClosed) {
+		if err := server.Serve(a.Listener(Limit(l, s.connections))); !errors.Is(err, http.ErrServerClosed) {
 			s.logger.Error("HTTP listener failed; metrics and health checks are unavailable on it until the node restarts", "address", l.Addr(), "err", err)
 		}
 	})

@@ -262,7 +262,7 @@ func TestConnectionLimit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := limit(inner, 1)
+	l := Limit(inner, 1)
 	defer l.Close()
 	accepted := make(chan net.Conn)
 	go func() {

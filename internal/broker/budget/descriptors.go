@@ -7,6 +7,7 @@ type DescriptorShares struct {
 	Reserve     int // checkpoints, snapshots, metadata log, locks, listeners, the runtime
 	Segments    int // .log files that are cached, or held by responses
 	Web         int // HTTP connections, for each of the two transports
+	Registry    int // connections to the schema registry
 	Connections int // client connections
 }
 
@@ -17,10 +18,18 @@ const (
 	reserveOfOneDir = 2
 	reserveMax      = 256
 	webMax          = 64
+	registryMax     = 1024
 	fewConnections  = 100 // a warning is logged if fewer connections fit
 	segmentsPerSlot = 3   // see segment.FileCache
 	slotsMax        = 1 << 16
 )
+
+// withRegistry gives a part of the client connections to the schema registry, whose clients rarely keep one open.
+func (s DescriptorShares) withRegistry() DescriptorShares {
+	s.Registry = min(max(s.Connections/4, 1), registryMax)
+	s.Connections = max(s.Connections-s.Registry, connectionsMin)
+	return s
+}
 
 // shareDescriptors divides limit descriptors for a broker with dirs log directories.
 func shareDescriptors(limit, dirs int) DescriptorShares {

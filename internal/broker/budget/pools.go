@@ -33,6 +33,9 @@ func New(c *config.Broker, env hostenv.Env, logger *slog.Logger) (*Pools, error)
 		return nil, err
 	}
 	p := &Pools{Descriptors: shareDescriptors(limit, len(c.LogDirs())), Caches: segment.NewCaches(), heap: env.Memory(), logger: logger}
+	if c.String(config.RegistryListenerKey) != "" {
+		p.Descriptors = p.Descriptors.withRegistry()
+	}
 	p.divideMemory(c)
 	s := &p.Descriptors
 	p.Caches.Files.SetMax(s.Segments / segmentsPerSlot)

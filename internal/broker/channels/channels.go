@@ -98,6 +98,9 @@ func (cs *Set) SetUp(ctx context.Context, c *config.Broker) error {
 	if err := cs.SecureWeb(ctx, c); err != nil {
 		errs = append(errs, fmt.Errorf("gregor.http.tls: %w", err))
 	}
+	if err := cs.secureRegistry(ctx, c); err != nil {
+		errs = append(errs, fmt.Errorf("gregor.registry.tls: %w", err))
+	}
 	if errs != nil {
 		return errors.Join(errs...)
 	}

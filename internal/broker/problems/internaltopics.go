@@ -12,10 +12,10 @@ import (
 // LogInternalTopics logs harmful changes to internal topics. This broker cannot prevent those that were made while a
 // topic was unprotected, or through other software.
 func LogInternalTopics(c *config.Broker, d *metadata.Delta, logger *slog.Logger) {
-	for _, t := range config.InternalTopics {
+	for _, t := range append(slices.Clip(config.InternalTopics), config.SchemasTopic) {
 		before, after := d.Before.Topic(t.Name), d.After.Topic(t.Name)
 		switch {
-		case before == nil:
+		case before == nil || c.InternalTopic(t.Name) == nil:
 		case after == nil || after.ID != before.ID:
 			logger.Warn("an internal topic was deleted; see docs/internal-topics.md", "topic", t.Name, "held", t.Holds)
 		case len(after.Partitions) > len(before.Partitions):

@@ -15,8 +15,10 @@ import (
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quota"
+	"github.com/gregor-kafka/gregor/internal/registry/witness"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Settings holds the effective configuration: the static one, overridden by the dynamic values in the metadata.
@@ -60,7 +62,7 @@ func (s *Settings) NodeResource() metadata.ConfigResource {
 
 // Load applies the dynamic values of an image.
 func (s *Settings) Load(img *metadata.Image) {
-	next, rejected := s.Now().With(img.Configs(ClusterResource), img.Configs(s.NodeResource()))
+	next, rejected := s.Now().WithRegistry(witness.Exists(img)).With(img.Configs(ClusterResource), img.Configs(s.NodeResource()))
 	for _, err := range rejected {
 		s.logger.Warn("ignoring an invalid dynamic config", "err", err)
 	}
@@ -77,10 +79,15 @@ func (s *Settings) Concerns(r metadata.ConfigResource) bool {
 	return r == ClusterResource || r == s.NodeResource()
 }
 
+// ChangedBy reports whether Load must be called after a delta.
+func (s *Settings) ChangedBy(d *metadata.Delta) bool {
+	return slices.ContainsFunc(d.Configs, s.Concerns) || len(d.Configs) > 0 && witness.Exists(d.After) != (s.Now().InternalTopic(topic.Schemas) != nil)
+}
+
 // LogConfig returns the effective log configuration of a topic.
 func (s *Settings) LogConfig(img *metadata.Image, topicName string) commitlog.Config {
 	now, own := s.Now(), img.TopicConfigs(topicName)
-	if config.InternalTopicNamed(topicName) != nil {
+	if now.InternalTopic(topicName) != nil {
 		return logdir.LogConfig(now.TopicNamed(topicName, own))
 	}
 	last := s.lastLogConfig.Load()

@@ -16,6 +16,13 @@ import (
 // finalBackupTimeout limits the backup during a clean shutdown.
 const finalBackupTimeout = time.Second
 
+// BackUpSchemas adds the schema registry to the backup. It must be called before StartBackup.
+func (ts *Tier) BackUpSchemas(source backup.SchemaSource) {
+	if ts != nil {
+		ts.schemas = source
+	}
+}
+
 // StartBackup starts the backup of the metadata and group offsets, if the broker has a tier. It is the last step of the
 // startup, so that the final backup comes before the broker gives up its coordinators.
 func (ts *Tier) StartBackup(_ context.Context, c *config.Broker) error {
@@ -25,7 +32,7 @@ func (ts *Tier) StartBackup(_ context.Context, c *config.Broker) error {
 	}
 	w := backup.NewWriter(backup.Options{
 		Storage: ts.Storage, NodeID: ts.opts.Logs.NodeID(), Interval: interval, Now: ts.opts.Env.Now, Logger: ts.opts.Logger,
-		Image: ts.opts.Quorum.Image, Groups: ts.coordinators.Groups.Backup, Positions: ts.logPositions, Config: ts.opts.Settings.Now,
+		Image: ts.opts.Quorum.Image, Groups: ts.coordinators.Groups.Backup, Positions: ts.logPositions, Config: ts.opts.Settings.Now, Schemas: ts.schemas,
 		Permitted: ts.backupPermitted, Current: func() bool { return ts.opts.Standing().Current },
 		Moved: func(err error) bool {
 			return errors.Is(err, coordinator.ErrNotCoordinator) || errors.Is(err, coordinator.ErrLoading)

@@ -20,7 +20,8 @@ func (ts *Tier) makeCatalog(c *config.Broker) {
 	timeout := c.Milliseconds("request.timeout.ms")
 	peers := ts.opts.Peers
 	ts.catalogLog = &rpc.RemoteLogMetadata{
-		NodeID: ts.opts.Logs.NodeID(), Remote: peers, Metadata: ts.opts.Quorum.Image, Changed: peers.Changed, Timeout: timeout / 2,
+		TopicReader: rpc.TopicReader{Name: topic.RemoteLogMetadata, NodeID: ts.opts.Logs.NodeID(), Remote: peers, Timeout: timeout / 2},
+		Metadata:    ts.opts.Quorum.Image, Changed: peers.Changed,
 		CreateTopic: func(ctx context.Context) error {
 			return ts.opts.TopicCreator.Create(ctx, topic.RemoteLogMetadata, func() controller.NewTopic {
 				return api.NewTopic(ts.opts.Settings.Now(), ts.opts.Quorum.Image(), topic.RemoteLogMetadata)

@@ -67,6 +67,7 @@ type Tier struct {
 	Storage *remote.Storage // on the store of Gate
 	Manager *tier.Manager
 	backup  atomic.Pointer[backup.Writer] // nil until the startup has ended, and if the backup is disabled
+	schemas backup.SchemaSource
 
 	catalog    *catalog.Catalog
 	catalogLog *rpc.RemoteLogMetadata

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
@@ -140,7 +141,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 				p.warnf("the config %s was skipped, so that the new cluster protects its internal topics", r.Name)
 				continue
 			}
-			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" { // such as listeners and key stores
+			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" && r.Name != extension.RegistryWitnessKey { // such as listeners and key stores
 				p.warnf("the config %s of broker %s was skipped, because it may not fit the new node", r.Name, r.ResourceName)
 				continue
 			}
@@ -201,7 +202,7 @@ func (p *plan) planGroups() {
 func (p *plan) firstBackup() *backup.Backup {
 	b := &backup.Backup{
 		Source:   backup.Source{ClusterID: p.image.ClusterID, Generation: p.topics[topic.RemoteLogMetadata].id},
-		Metadata: backup.MetadataOf(p.image, p.o.tier().Storage.Encrypts()), Image: p.image, Time: p.now, Groups: p.groups,
+		Metadata: backup.MetadataOf(p.image, p.o.tier().Storage.Encrypts()), Image: p.image, Time: p.now, Groups: p.groups, Schemas: p.old.Schemas,
 	}
 	b.Brokers, b.Controllers, b.Deleted, b.Replaces = p.brokers, p.controllers, p.old.Deleted, p.survey.replaces
 	if p.defaultsKnown {

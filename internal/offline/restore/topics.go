@@ -89,6 +89,7 @@ func (p *plan) chooseTopics() error {
 		}
 	}
 	p.addCatalogTopic()
+	p.planSchemas()
 	return nil
 }
 

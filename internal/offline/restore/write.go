@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,12 +30,16 @@ import (
 const batchBytes = 256 << 10
 
 // contents holds the records of the partitions of the internal topics.
-type contents map[topic.Partition][]coordinator.Record
+type contents map[topic.Partition][]record.Record
 
 func (c contents) add(name string, index int32, records ...coordinator.Record) {
-	p := topic.Partition{Topic: name, Partition: index}
-	c[p] = append(c[p], records...)
+	for _, r := range records {
+		c.addRecord(topic.Partition{Topic: name, Partition: index}, record.Record{Key: r.Key, Value: r.Value})
+	}
 }
+
+// addRecord adds a record, whose timestamp may be 0 for the time of the restore.
+func (c contents) addRecord(p topic.Partition, r record.Record) { c[p] = append(c[p], r) }
 
 // write completes the new cluster's tier and writes the log directories.
 func (p *plan) write(ctx context.Context) error {
@@ -64,6 +69,7 @@ func (p *plan) write(ctx context.Context) error {
 	for _, g := range p.groups {
 		p.addGroup(records, g)
 	}
+	p.addSchemas(records)
 	if err := p.firstBackup().Save(ctx, tier.Storage); err != nil {
 		return fmt.Errorf("cannot store the backup of the new cluster in %s: %w", tier.Config.URL, err)
 	}
@@ -177,7 +183,7 @@ func (p *plan) writeNode(ctx context.Context, node Node, records contents) (err 
 }
 
 // writeLog starts a log after its remote segments, and appends its markers or the records of an internal topic.
-func (p *plan) writeLog(logs *logdir.Manager, log *commitlog.Log, planned *plannedPartition, records []coordinator.Record) (err error) {
+func (p *plan) writeLog(logs *logdir.Manager, log *commitlog.Log, planned *plannedPartition, records []record.Record) (err error) {
 	switch {
 	case len(planned.segments) > 0:
 		err = logs.RestartAfter(log.Partition(), commitlog.RemoteState{LogStart: planned.start, End: planned.end, Epochs: planned.epochs, Snapshot: planned.snapshot})
@@ -196,7 +202,7 @@ func (p *plan) writeLog(logs *logdir.Manager, log *commitlog.Log, planned *plann
 	for at := 0; at < len(records) && err == nil; {
 		b := record.NewBuilder(record.BuilderOptions{BaseOffset: int64(at), LeaderEpoch: &planned.leaderEpoch})
 		for ; at < len(records) && b.Size() < batchBytes && err == nil; at++ {
-			err = b.Append(record.Record{Offset: int64(at), Timestamp: p.now.UnixMilli(), Key: records[at].Key, Value: records[at].Value})
+			err = b.Append(record.Record{Offset: int64(at), Timestamp: cmp.Or(records[at].Timestamp, p.now.UnixMilli()), Key: records[at].Key, Value: records[at].Value})
 		}
 		appendBatch(b.Build())
 	}

@@ -34,16 +34,19 @@ type scramServer struct {
 	saltKey   security.Secret // derives the salts of unknown users and delegation tokens
 	nonce     func() string
 
-	// mu guards only the map. It is not held during key derivation.
+	deriving chan struct{} // holds a token while checkPassword derives a key
+
+	// mu guards only the maps. It is not held during key derivation.
 	mu struct {
 		sync.Mutex
-		derived map[string]scram.Credential // by token ID; users decides whether the token is still valid
+		derived  map[string]scram.Credential // by token ID; users decides whether the token is still valid
+		verified map[string]bool             // the fingerprints of passwords that checkPassword has accepted
 	}
 }
 
 func newScramServer(m scram.Mechanism, o Options) *scramServer {
-	s := &scramServer{mechanism: m, users: o.Users, tokenKey: o.TokenKey, saltKey: security.Hide(rand.Text()), nonce: rand.Text}
-	s.mu.derived = map[string]scram.Credential{}
+	s := &scramServer{mechanism: m, users: o.Users, tokenKey: o.TokenKey, saltKey: security.Hide(rand.Text()), nonce: rand.Text, deriving: make(chan struct{}, 1)}
+	s.mu.derived, s.mu.verified = map[string]scram.Credential{}, map[string]bool{}
 	return s
 }
 

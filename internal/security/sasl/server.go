@@ -52,6 +52,7 @@ type Server struct {
 	sessionMax map[string]time.Duration
 	validator  *oauth.Validator   // nil without OAUTHBEARER
 	acceptor   *kerberos.Acceptor // nil without GSSAPI
+	scrams     []*scramServer
 
 	passwords atomic.Pointer[passwords] // the only mutable field; a stored map is never modified
 }
@@ -108,7 +109,8 @@ func (s *Server) enable(ctx context.Context, mechanism string, o Options) (err e
 		}
 	default:
 		m, _ := scram.ParseMechanism(mechanism)
-		s.first[mechanism] = newScramServer(m, o).first
+		server := newScramServer(m, o)
+		s.first[mechanism], s.scrams = server.first, append(s.scrams, server)
 	}
 	return err
 }

@@ -88,6 +88,7 @@ func LogConfig(t config.Topic) commitlog.Config {
 		MaxMessageBytes:             t.Int("max.message.bytes"),
 		MaxDecompressedMessageBytes: t.Int("max.decompressed.message.bytes"),
 		TrustCompressed:             t.TrustsCompressed(),
+		Schemas:                     schemaRules(t),
 		Compression:                 codecs[t.String("compression.type")],
 		GzipLevel:                   t.Int("compression.gzip.level"),
 		LZ4Level:                    t.Int("compression.lz4.level"),
@@ -127,4 +128,12 @@ var compactionStrategies = map[string]commitlog.CompactionStrategy{
 	"offset":    commitlog.CompactByOffset,
 	"timestamp": commitlog.CompactByTimestamp,
 	"header":    commitlog.CompactByHeader,
+}
+
+func schemaRules(t config.Topic) record.SchemaRules {
+	strategies := map[string]record.SubjectStrategy{
+		"TopicNameStrategy": record.TopicName, "RecordNameStrategy": record.RecordName, "TopicRecordNameStrategy": record.TopicRecordName,
+	}
+	key, value := t.SubjectStrategies()
+	return record.SchemaRules{Key: strategies[key], Value: strategies[value], Payload: t.ValidatesPayloads()}
 }

@@ -12,7 +12,10 @@ const module = "github.com/gregor-kafka/gregor"
 // order lists the packages from the lowest layer up. A package may import only packages of lower layers. An unlisted
 // subdirectory of a listed package (vfs/vfstest, coordinator/group) belongs to that package's layer and may import it.
 var order = [][]string{
-	{"internal/problem"},
+	{"internal/problem", "internal/schema"},
+	{"internal/schema/jsontree"},
+	{"internal/schema/avro", "internal/schema/jsonschema", "internal/schema/protobuf"},
+	{"internal/schema/formats"},
 	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics", "internal/probetopic"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/testkit/machine"},
@@ -33,6 +36,8 @@ var order = [][]string{
 	{"internal/storage/logdir", "internal/storage/cleaner"},
 	{"internal/envconfig"},
 	{"internal/metadata"},
+	{"internal/registry/store", "internal/registry/witness"},
+	{"internal/registry/host", "internal/registry/model"},
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/silentnode", "internal/offline/files", "internal/offline/text"},
 	{"internal/offline/schema", "internal/offline/offlinetest"}, // only tests import offlinetest
@@ -49,18 +54,19 @@ var order = [][]string{
 	{"internal/errcode"},
 	{"internal/rpc"},
 	{"internal/api", "internal/lag"},
-	{"internal/web"},
+	{"internal/web", "internal/registry"},
 
 	// The parts of a node are below package broker, so none of them can reach the others through a Broker.
 	{"internal/broker/hostenv", "internal/broker/component", "internal/broker/applier", "internal/broker/lifecycle", "internal/broker/sampler"},
 	{"internal/broker/budget", "internal/broker/channels", "internal/broker/clientgate", "internal/broker/dircheck", "internal/broker/rolelog"},
 	{"internal/broker/settings", "internal/broker/links", "internal/broker/member"},
 	{"internal/broker/connlimit", "internal/broker/coordinators", "internal/broker/disks", "internal/broker/firstusers", "internal/broker/rewind"},
-	{"internal/broker/consolenode", "internal/broker/problems", "internal/broker/quorumrecovery", "internal/broker/reports", "internal/broker/tiering"},
+	{"internal/broker/consolenode", "internal/broker/problems", "internal/broker/quorumrecovery", "internal/broker/registrynode", "internal/broker/reports", "internal/broker/tiering"},
 	{"internal/broker"},
 	{"record"},          // public, on top of internal/storage/record
 	{"segment"},         // public, on top of internal/storage/segment
 	{".", "gregortest"}, // "." is the package gregor itself
+	{"schemaregistry"},
 
 	// The clients are above the broker and the public API, which therefore cannot import them.
 	{"internal/client/advertised", "internal/client/durability"},

@@ -12,6 +12,7 @@
 //	groups-N   the Groups of partition N of __consumer_offsets, written by their coordinator
 //	logs-N     the Positions of all replicas on broker N
 //	settings-N the Settings of broker N
+//	schemas    the Schemas of the built-in registry, written by the leader of _schemas
 //
 // An object is gzip-compressed JSON, and is encrypted if the tier is. DIGEST is the start of the SHA-256 of its content.
 //

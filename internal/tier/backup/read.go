@@ -44,6 +44,7 @@ type Backup struct {
 	Groups    Groups
 	Positions Positions
 	Settings  []Settings
+	Schemas   Schemas
 
 	// Skipped has an error for each copy that is corrupt or whose key is missing, and is newer than the copy in use.
 	Skipped []error
@@ -105,7 +106,7 @@ func parseName(name string) (s Source, series string, v version, ok bool) {
 	return Source{cluster, generation}, parts[2], v, ok && err == nil && clusterErr == nil
 }
 
-// Load reads the groups, positions and settings of a backup that Find has returned.
+// Load reads the groups, positions, settings and schemas of a backup that Find has returned.
 func (b *Backup) Load(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(b.series)) {
 		var groups Groups
@@ -119,6 +120,8 @@ func (b *Backup) Load(ctx context.Context) error {
 			content = &positions
 		case strings.HasPrefix(name, settingsSeries):
 			content = &settings
+		case name == schemasSeries:
+			content = &b.Schemas
 		default:
 			continue
 		}
@@ -188,6 +191,11 @@ func (b *Backup) Save(ctx context.Context, objects *remote.Storage) error {
 	}
 	for _, s := range b.Settings {
 		if err := write(settingsSeries+strconv.Itoa(int(s.Broker)), s); err != nil {
+			return err
+		}
+	}
+	if len(b.Schemas) > 0 {
+		if err := write(schemasSeries, b.Schemas); err != nil {
 			return err
 		}
 	}

@@ -29,9 +29,10 @@ const (
 	overtakeAfter = 15 * time.Second
 )
 
-// The names of the series. All but the first are followed by a number.
+// The names of the series. All but the first two are followed by a number.
 const (
 	metadataSeries = "metadata"
+	schemasSeries  = "schemas"
 	groupsSeries   = "groups-"
 	logsSeries     = "logs-"
 	settingsSeries = "settings-"

@@ -94,7 +94,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 // mayBeSecret reports whether a broker config is a password, or is unknown and could be one.
 func mayBeSecret(name string) bool {
 	k, known := config.Lookup(config.ScopeBroker, name)
-	return !known || k.Sensitive()
+	return !known && name != extension.RegistryWitnessKey || k.Sensitive()
 }
 
 // Image decodes the records.

@@ -30,7 +30,7 @@ func (w *Writer) audit(ctx context.Context) error {
 		prefix, v := path.Split(name)
 		newest[prefix] = max(newest[prefix], v)
 	}
-	all := []*series{&w.metadata, &w.settings, &w.logs}
+	all := []*series{&w.metadata, &w.settings, &w.logs, &w.schemas.series}
 	for _, s := range w.groups {
 		all = append(all, &s.series)
 	}

@@ -32,7 +32,7 @@ const (
 	concurrentWrites = 8
 )
 
-// Options configure a Writer. All fields must be set.
+// Options configure a Writer. All fields but Schemas must be set.
 type Options struct {
 	Storage  *remote.Storage
 	NodeID   int32
@@ -42,6 +42,7 @@ type Options struct {
 	Groups    func(ctx context.Context, partition int32) (Groups, error)
 	Positions iter.Seq[Position]
 	Config    func() *config.Broker
+	Schemas   SchemaSource
 
 	// Permitted returns an error while this broker must not write a backup. It is called before each round.
 	Permitted func(context.Context) error
@@ -63,6 +64,7 @@ type Writer struct {
 	metadata series
 	settings series
 	logs     series
+	schemas  schemaSeries
 	groups   map[int32]*shard // the coordinator partitions that this broker leads
 
 	image       *metadata.Image // the last one that was compared with the store
@@ -147,12 +149,12 @@ func (w *Writer) Run(ctx context.Context) {
 	}
 }
 
-// Write stores what has changed. Unless full is set, that is only the settings, the metadata and the log start offsets.
+// Write stores what has changed. Unless full is set, that is only the settings, the metadata, the schemas and the log start offsets.
 // complete is false if some part was not available yet or was skipped. Write must not run concurrently with itself or
 // with Run.
 func (w *Writer) Write(ctx context.Context, full bool) (complete bool, err error) {
 	complete, err = w.round(ctx, full)
-	if errors.Is(err, errSuperseded) || errors.Is(err, errNoGeneration) {
+	if errors.Is(err, errSuperseded) || errors.Is(err, errNoGeneration) || errors.Is(err, ErrLoading) {
 		w.skipped.Store(new(err))
 		return false, nil
 	}
@@ -199,10 +201,15 @@ func (w *Writer) round(ctx context.Context, full bool) (complete bool, err error
 	if err := w.writePositions(ctx, full, now); err != nil {
 		return false, fmt.Errorf("log start offsets: %w", err)
 	}
+	schemasErr := w.writeSchemas(ctx, img, now) // its failure must not hold up the groups
+	if schemasErr != nil {
+		schemasErr = fmt.Errorf("schemas: %w", schemasErr)
+	}
 	if !full {
-		return true, nil
+		return schemasErr == nil, schemasErr
 	}
 	complete, err = w.writeGroups(ctx, img, now)
+	complete, err = complete && schemasErr == nil, cmp.Or(err, schemasErr)
 	if err := w.reencrypt(ctx, img); err != nil {
 		return false, fmt.Errorf("encryption with the active key: %w", err)
 	}
@@ -217,6 +224,7 @@ func (w *Writer) begin(source Source) {
 	node := strconv.Itoa(int(w.o.NodeID))
 	w.source, w.groups, w.image, w.previous, w.audited, w.active = source, map[int32]*shard{}, nil, previous{}, time.Now(), nil
 	w.metadata, w.settings, w.logs = w.series(metadataSeries), w.series(settingsSeries+node), w.series(logsSeries+node)
+	w.schemas = schemaSeries{series: w.series(schemasSeries)}
 }
 
 func (w *Writer) series(name string) series {

@@ -1,0 +1,101 @@
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/netip"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/errcode"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/registry/host"
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/registry/witness"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// serveRegistry answers extension.RegistryTag. The response lacks the tag if the cluster has no registry.
+func (s *Server) serveRegistry(ctx context.Context, r *Request, encoded []byte, resp *kmsg.DescribeClusterResponse) {
+	var request extension.RegistryRequest
+	switch err := json.Unmarshal(encoded, &request); {
+	case s.Registry == nil || !witness.Enabled(s.Metadata()) && request.Principal == "":
+		return
+	case err != nil:
+		resp.ErrorCode = kerr.InvalidRequest.Code
+		return
+	case request.Principal != "" && !s.authorize(r, acl.ClusterAction, acl.Cluster, acl.ClusterName):
+		resp.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		return
+	}
+	caller := r.Caller
+	if request.Principal != "" {
+		address, _ := netip.ParseAddr(request.Address) // without one, only ACLs for all hosts match
+		caller = security.Caller{Principal: security.Principal(request.Principal), Addr: address}
+	}
+	r.Account.Waiting(true)
+	defer r.Account.Waiting(false)
+	encoded, _ = json.Marshal(s.Registry.Serve(ctx, caller, request)) // its types cannot fail
+	resp.UnknownTags.Set(extension.RegistryTag, encoded)
+}
+
+// storeRegistryWitness answers extension.RegistryWitnessTag with an error code.
+func (s *Server) storeRegistryWitness(ctx context.Context, encoded []byte) int16 {
+	var w extension.RegistryWitness
+	if json.Unmarshal(encoded, &w) != nil {
+		return kerr.InvalidRequest.Code
+	}
+	return errcode.Of(s.Controller.StoreRegistryWitness(ctx, w))
+}
+
+var errNoValidation = errcode.New(kerr.InvalidRecord, "the topic requires schema validation, but this broker is a Go program without the package schemaregistry")
+
+// appendValidated is Partition.Append for a topic with schema validation.
+func (p *produceWork) appendValidated(partition *replica.Partition, set []byte, o replica.AppendOptions, rules record.SchemaRules) (info commitlog.AppendInfo, err error) {
+	if p.s.Registry == nil {
+		return info, errNoValidation
+	}
+	err = p.s.Registry.Validate(p.ctx, partition.ID().Topic, rules, func(c record.Checker) (err error) {
+		o.Checker = c
+		info, err = partition.Append(set, o)
+		return err
+	})
+	if errors.Is(err, host.ErrNotCurrent) { // every producer retries after this code, as during the verification of a transaction
+		err = errcode.New(kerr.NotEnoughReplicas, err.Error())
+	}
+	return info, err
+}
+
+// checkSchemaRecords rejects a record set for _schemas that no registry would write. The topic cannot be closed to clients, because
+// other registries and restores write to it as ordinary producers.
+func (p *produceWork) checkSchemaRecords(name string, set []byte) error {
+	if name != topic.Schemas || p.internal || !p.s.Config().Protects(name) {
+		return nil
+	}
+	for b, err := range record.Batches(set) {
+		if err != nil {
+			break // the log rejects it
+		}
+		for r, err := range b.RecordsMax(schemaBatchMax) {
+			if err == nil {
+				err = store.CheckKey(r.Key)
+			}
+			if err != nil {
+				return errcode.New(kerr.InvalidRecord, config.SchemasTopic.Rejection(fmt.Sprintf("other registries cannot read this record (%v)", err)).Error())
+			}
+		}
+	}
+	return nil
+}
+
+// schemaBatchMax limits the decompressed size of a client's batch for _schemas.
+const schemaBatchMax = 16 << 20

@@ -1,0 +1,33 @@
+package controller
+
+import (
+	"context"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/registry/witness"
+)
+
+// StoreRegistryWitness records how far _schemas has been written. A late call of a former leader changes nothing.
+func (c *Controller) StoreRegistryWitness(ctx context.Context, w extension.RegistryWitness) error {
+	_, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, struct{}, error) {
+		return witness.Changes(img, w), struct{}{}, nil
+	})
+	return err
+}
+
+// checkSchemaValidation rejects a topic config that turns on schema validation while a broker would ignore it.
+func checkSchemaValidation(img *metadata.Image, before, after map[string]string) error {
+	key := config.SchemaValidationKey(after)
+	if key == "" || config.SchemaValidationKey(before) != "" {
+		return nil
+	}
+	for _, b := range img.Brokers() {
+		if !witness.HasRegistry(b) {
+			return reject(InvalidConfig, "%s=true: broker %d would not validate records, because it runs Apache Kafka, an earlier gregor, "+
+				"or a Go program without the package schemaregistry", key, b.ID)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,119 @@
+package registry
+
+import (
+	"encoding/json"
+	"errors"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/registry/model"
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+)
+
+// errNeedsWrite is the result of a route with readsFirst that must go to the leader.
+var errNeedsWrite = errors.New("the request needs a write")
+
+// A call is one request.
+type call struct {
+	service *Service
+	caller  security.Caller
+	route   *route
+
+	context string // from the prefix /contexts/NAME
+	subject string // qualified; the scope of context if the path has none
+	id      string
+	number  int32 // of the version, or 0
+	query   url.Values
+	body    *jsontree.Value
+
+	// Set for each run.
+	*model.Registry
+	change *store.Change // nil unless this broker is the leader
+	loss   string
+}
+
+func (c *call) run(r *model.Registry, change *store.Change) ([]byte, error) {
+	run := *c
+	run.Registry, run.change, r.MayRead = r, change, c.mayRead
+	if c.route.flags&ofAlias == 0 && c.route.needs != anyone {
+		if run.subject = r.Resolve(c.subject); run.subject != c.subject {
+			if err := run.authorize(); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return c.route.handle(&run)
+}
+
+// actionOn returns the permission for an operation on a subject or a scope. Kafka's ACLs have no type for subjects, so those of the
+// subject's topic apply.
+func actionOn(subject string, op acl.Operation) acl.Action {
+	if _, name := store.Split(subject); name == "" {
+		return acl.Action{Operation: op, Type: acl.Cluster, Name: acl.ClusterName}
+	}
+	return acl.Action{Operation: op, Type: acl.Topic, Name: schema.TopicOf(subject)}
+}
+
+func (c *call) mayRead(subject string) bool {
+	z := c.service.node.Authorizer
+	return z == nil || z.Allows(&c.caller, actionOn(subject, acl.Describe))
+}
+
+func (c *call) authorize() error {
+	if c.route.needs == anyone {
+		return nil
+	}
+	return c.require(actionOn(c.subject, c.route.needs))
+}
+
+func (c *call) require(a acl.Action) error {
+	z := c.service.node.Authorizer
+	if z == nil || z.Authorize(&c.caller, a, "schema registry: "+c.route.method+" "+c.route.pattern, new(acl.Memo)) {
+		return nil
+	}
+	if a.Type == acl.Cluster {
+		return model.Errorf(model.Forbidden, "%s needs the %v permission on the cluster.", c.caller.Principal, a.Operation)
+	}
+	return model.Errorf(model.Forbidden, "%s needs the %v permission on the topic %s.", c.caller.Principal, a.Operation, a.Name)
+}
+
+// flag returns a boolean of the query. Python writes "True".
+func (c *call) flag(name string) bool { return strings.EqualFold(c.query.Get(name), "true") }
+
+func (c *call) visibility() model.Visibility {
+	switch {
+	case c.flag("deletedOnly"):
+		return model.DeletedOnly
+	case c.flag("deleted"):
+		return model.All
+	}
+	return model.Live
+}
+
+// page applies the parameters offset and limit to a list.
+func page[T any](c *call, list []T) []T {
+	offset, _ := strconv.Atoi(c.query.Get("offset"))
+	list = list[min(max(offset, 0), len(list)):]
+	if limit, err := strconv.Atoi(c.query.Get("limit")); err == nil && limit >= 0 {
+		list = list[:min(limit, len(list))]
+	}
+	return list
+}
+
+// list returns a page of the items as a JSON array.
+func list[T, Item any](c *call, all []T, item func(T) Item) ([]byte, error) {
+	items := []Item{}
+	for _, element := range page(c, all) {
+		items = append(items, item(element))
+	}
+	return json.Marshal(items)
+}
+
+func itself[T any](v T) T { return v }
+
+func numberOf(v *store.Version) int32 { return v.Number }

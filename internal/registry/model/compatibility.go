@@ -1,0 +1,92 @@
+package model
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/schema"
+)
+
+// Check returns why a subject would not accept the submitted schema after one of its versions, or after all that count if number
+// is 0. The result is empty for a compatible schema.
+func (r *Registry) Check(subject string, number int32, s Submission) (messages []string, _ error) {
+	versions := Live.of(r.State.Versions(subject))
+	if number != 0 && (number != Latest || len(versions) > 0) {
+		v, err := r.Version(subject, number, Live)
+		if err != nil {
+			return nil, Errorf(VersionNotFound, "Version %d not found.", number)
+		}
+		versions = []*store.Version{v}
+	}
+	s.ID = 0
+	c, err := r.prepare(subject, s, false)
+	if err != nil {
+		return nil, err
+	}
+	if number == 0 && r.find(c, s, versions) != nil { // registering it would succeed
+		return nil, nil
+	}
+	if number != 0 {
+		r.compile(c, s.Normalize, false)
+	}
+	if c.invalid != nil {
+		return nil, c.invalid
+	}
+	return r.incompatibilities(c, versions, number != 0)
+}
+
+// incompatibilities compares a valid candidate with those of the versions that the subject's config selects, or with all of them
+// if they were named. It describes the newest one that is incompatible.
+func (r *Registry) incompatibilities(c *candidate, versions []*store.Version, named bool) (messages []string, _ error) {
+	config := r.Config(c.subject)
+	level := config.Get(levelMember).Str()
+	if group := config.Get("compatibilityGroup").Str(); group != "" && !named {
+		own := Property(&c.Content, group)
+		versions = slices.DeleteFunc(slices.Clone(versions), func(v *store.Version) bool { return own != "" && Property(&v.Content, group) != own })
+	}
+	if level == "NONE" || len(versions) == 0 {
+		return nil, nil
+	}
+	if !strings.HasSuffix(level, "_TRANSITIVE") {
+		versions = versions[len(versions)-1:]
+	}
+	for _, old := range slices.Backward(versions) {
+		found, err := r.compare(c, old, level, config.Get("compatibilityPolicy").Str() == "LENIENT")
+		if err != nil {
+			return nil, Errorf(InvalidSchema, "The schema cannot be compared with version %d: %v", old.Number, err)
+		}
+		for _, i := range found {
+			messages = append(messages, fmt.Sprintf("{errorType:'%s', description:'%s', additionalInfo:'To make it compatible, %s'}", i.Type, i.Description(), i.Remedy))
+		}
+		if len(messages) > 0 {
+			return append(messages, fmt.Sprintf("{oldSchemaVersion: %d}", old.Number), fmt.Sprintf("{compatibility: '%s'}", level)), nil
+		}
+	}
+	return nil, nil
+}
+
+func (r *Registry) compare(c *candidate, old *store.Version, level string, lenient bool) ([]schema.Incompatibility, error) {
+	const remedy = "use another subject, or set the compatibility of this one to NONE"
+	if old.Type != c.Type {
+		return []schema.Incompatibility{{Type: "SCHEMA_TYPE_CHANGED", Problem: fmt.Sprintf("the new schema is %s, and the old one is %s", c.Type, old.Type), Remedy: remedy}}, nil
+	}
+	stored, err := r.Compiler.Stored(r.State, old)
+	if err != nil {
+		return []schema.Incompatibility{{Type: "INVALID_OLD_SCHEMA", Problem: fmt.Sprintf("the old schema is invalid: %.500v", err), Remedy: remedy}}, nil
+	}
+	budget := schema.NewBudget(schema.StepsMax)
+	backward, forward := &schema.Comparison{Budget: &budget, Lenient: lenient}, &schema.Comparison{Budget: &budget, Lenient: lenient, Forward: true}
+	if !strings.HasPrefix(level, "FORWARD") {
+		c.compiled.Compare(stored, backward)
+	}
+	if !strings.HasPrefix(level, "BACKWARD") {
+		stored.Compare(c.compiled, forward)
+	}
+	return append(backward.Found, forward.Found...), budget.Err()
+}
+
+func incompatible(subject string, messages []string) error {
+	return Errorf(Incompatible, `Schema being registered is incompatible with an earlier schema for subject "%s", details: [%s]`, subject, strings.Join(messages, ", "))
+}

@@ -1,0 +1,141 @@
+package model
+
+import (
+	"math"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/schema"
+)
+
+// Register returns the live version of a subject that has the submitted schema, or adds one. If change is nil, it only looks for
+// one, and returns nil if the request would need a write.
+func (r *Registry) Register(change *store.Change, subject string, s Submission) (*store.Version, error) {
+	if err := CheckSubject(subject); err != nil {
+		return nil, err
+	}
+	mode := r.Mode(subject)
+	if mode == Import && s.ID > 0 {
+		return r.importVersion(change, subject, s)
+	}
+	id := s.ID
+	s.ID = 0
+	c, err := r.prepare(subject, s, false)
+	if err != nil {
+		return nil, err
+	}
+	all := r.State.Versions(subject)
+	live := Live.of(all)
+	existing := r.find(c, s, live)
+	switch {
+	case existing != nil && (id == 0 || id == existing.ID):
+		return existing, nil
+	case change == nil:
+		return nil, nil
+	case id > 0:
+		return nil, Errorf(NotPermitted, "Subject %s is not in import mode, so a request cannot choose the ID.", subject)
+	case mode == Import:
+		return nil, Errorf(NotPermitted, "Subject %s is in import mode, so a request needs an ID.", subject)
+	case mode != ReadWrite:
+		return nil, readOnly(subject)
+	case c.invalid != nil:
+		return nil, c.invalid
+	}
+	v := &store.Version{Subject: subject}
+	if v.Number, err = nextNumber(all); err != nil {
+		return nil, err
+	}
+	if s.Version > 0 && s.Version != v.Number {
+		return nil, Errorf(InvalidSchema, "The request names version %d, but the next version of subject '%s' is %d.", s.Version, subject, v.Number)
+	}
+	messages, err := r.incompatibilities(c, live, false)
+	if err != nil {
+		return nil, err
+	}
+	if len(messages) > 0 {
+		return nil, incompatible(subject, messages)
+	}
+	if v.Schema, err = r.schemaFor(store.ContextOf(subject), c.Content); err != nil {
+		return nil, err
+	}
+	change.Add(v)
+	for _, old := range all {
+		if old.Deleted && old.Schema == v.Schema && len(r.State.Referrers(old)) == 0 {
+			change.Remove(old)
+		}
+	}
+	return v, nil
+}
+
+func nextNumber(versions []*store.Version) (int32, error) {
+	if len(versions) == 0 {
+		return 1, nil
+	}
+	last := versions[len(versions)-1]
+	if last.Number == math.MaxInt32 {
+		return 0, Errorf(InvalidVersion, "Subject '%s' has reached the highest version number.", last.Subject)
+	}
+	return last.Number + 1, nil
+}
+
+// schemaFor returns the schema of a context that has a content, or a new one.
+func (r *Registry) schemaFor(context string, c store.Content) (*store.Schema, error) {
+	highest := r.HighestID(context)
+	created := store.NewSchema(highest+1, c)
+	known := r.State.WithGUID(context, created.GUID)
+	if i := slices.IndexFunc(known, func(s *store.Schema) bool { return s.Equal(&c) }); i >= 0 {
+		return known[i], nil
+	}
+	switch {
+	case len(c.Text) > schema.TextMax:
+		return nil, Errorf(TooLarge, "The canonical text of the schema has %d bytes; the limit is %d.", len(c.Text), schema.TextMax)
+	case highest == math.MaxInt32:
+		return nil, Errorf(NotPermitted, "The context '%s' has used its highest ID; use another context.", context)
+	}
+	return created, nil
+}
+
+// importVersion adds a version with the ID and the number that the request names.
+func (r *Registry) importVersion(change *store.Change, subject string, s Submission) (*store.Version, error) {
+	if change == nil {
+		return nil, nil
+	}
+	c, err := r.prepare(subject, s, true)
+	if err != nil {
+		return nil, err
+	}
+	if guid, ok := schema.ParseGUID(s.GUID); !ok || guid != c.Hash() || !slices.Contains([]schema.Type{schema.Avro, schema.Protobuf, schema.JSON}, c.Type) || c.Text == "" {
+		r.compile(c, s.Normalize, true)
+		if c.invalid != nil {
+			return nil, c.invalid
+		}
+	}
+	context, all := store.ContextOf(subject), r.State.Versions(subject)
+	v := &store.Version{Subject: subject, Number: s.Version, Schema: store.NewSchema(s.ID, c.Content)}
+	if holders := r.State.Holders(context, s.ID); len(holders) > 0 {
+		if !c.hasTextOf(holders[0]) && !r.means(c, holders[0]) {
+			return nil, Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: the ID belongs to another schema.", s.ID)
+		}
+		v.Schema = holders[0].Schema
+	} else if guid, retired := r.State.Retired(context, s.ID); retired && guid != v.GUID {
+		return nil, Errorf(NotPermitted, "The ID %d belonged to another schema, which records may still name; import into another context.", s.ID)
+	}
+	i := slices.IndexFunc(all, func(old *store.Version) bool {
+		return old.Number == v.Number || v.Number == 0 && old.Schema == v.Schema
+	})
+	switch {
+	case i >= 0 && all[i].Schema != v.Schema:
+		return nil, Errorf(NotPermitted, "Version %d of subject '%s' exists with the ID %d.", v.Number, subject, all[i].ID)
+	case i >= 0 && all[i].Deleted:
+		change.Undelete(all[i])
+		return all[i], nil
+	case i >= 0:
+		return all[i], nil
+	case v.Number == 0:
+		if v.Number, err = nextNumber(all); err != nil {
+			return nil, err
+		}
+	}
+	change.Add(v)
+	return v, nil
+}

@@ -1,0 +1,184 @@
+package registry
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+
+	"github.com/gregor-kafka/gregor/internal/registry/model"
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/avro"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
+)
+
+// This file has the routes below /schemas, and the JSON of a version.
+
+// schemasMax is the longest page of GET /schemas.
+const schemasMax = 1000
+
+// text returns a schema in the form that the parameter format selects.
+func (c *call) text(v *store.Version) (string, error) {
+	format := c.query.Get("format")
+	if (format != "serialized" || v.Type != schema.Protobuf) && (format != "resolved" || v.Type != schema.Avro) {
+		return v.Text, nil
+	}
+	compiled, err := c.Compiler.Stored(c.State, v)
+	if err != nil {
+		return "", model.Errorf(model.InvalidSchema, "The schema with the ID %d cannot be converted, because it is invalid: %.2000v", v.ID, err)
+	}
+	if s, ok := compiled.(*avro.Schema); ok {
+		return s.Resolved(), nil
+	}
+	return compiled.(*protobuf.Schema).Serialized(), nil
+}
+
+// appendEntry appends a version as a JSON object.
+func (c *call) appendEntry(b []byte, v *store.Version, withID bool) ([]byte, error) {
+	text, err := c.text(v)
+	if err != nil {
+		return nil, err
+	}
+	b = jsontree.AppendString(append(slices.Grow(b, len(text)*5/4+256), `{"subject":`...), v.Subject)
+	b = strconv.AppendInt(append(b, `,"version":`...), int64(v.Number), 10)
+	if withID {
+		b = strconv.AppendInt(append(b, `,"id":`...), int64(v.ID), 10)
+	}
+	b = v.AppendMembers(append(v.GUID.Append(append(b, `,"guid":"`...)), `",`...), text)
+	b = strconv.AppendInt(append(b, `,"ts":`...), v.Timestamp, 10)
+	return append(strconv.AppendBool(append(b, `,"deleted":`...), v.Deleted), '}'), nil
+}
+
+func (c *call) entry(v *store.Version, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	return c.appendEntry(nil, v, true)
+}
+
+// holders returns the versions with the ID in the path, and the subject that the query names.
+func (c *call) holders() (_ []*store.Version, subject string, _ error) {
+	id, err := strconv.ParseInt(c.id, 10, 32)
+	if err != nil {
+		return nil, "", model.Errorf(model.SchemaNotFound, "Schema %.100s not found", c.id)
+	}
+	subject = c.Resolve(store.Qualify(c.context, c.query.Get("subject")))
+	holders, err := c.Holders(int32(id), subject)
+	return holders, subject, err
+}
+
+func (c *call) schemaByID() ([]byte, error) {
+	holders, subject, err := c.holders()
+	if err != nil {
+		return nil, err
+	}
+	b, err := c.appendEntry(nil, model.Best(holders, subject), false)
+	if err == nil && c.flag("fetchMaxId") {
+		b = append(strconv.AppendInt(append(b[:len(b)-1], `,"maxId":`...), int64(c.HighestID(store.ContextOf(holders[0].Subject))), 10), '}')
+	}
+	return b, err
+}
+
+func (c *call) textByID() ([]byte, error) {
+	holders, _, err := c.holders()
+	if err != nil {
+		return nil, err
+	}
+	text, err := c.text(holders[0])
+	return []byte(text), err
+}
+
+// shownHolders is holders without the soft-deleted versions, unless the query asks for them.
+func (c *call) shownHolders() ([]*store.Version, error) {
+	holders, _, err := c.holders()
+	return slices.DeleteFunc(slices.Clone(holders), func(v *store.Version) bool { return v.Deleted && !c.flag("deleted") }), err
+}
+
+func (c *call) subjectsOfID() ([]byte, error) {
+	holders, err := c.shownHolders()
+	if err != nil {
+		return nil, err
+	}
+	var subjects []string
+	for _, v := range holders {
+		subjects = append(subjects, v.Subject)
+	}
+	slices.Sort(subjects)
+	return list(c, slices.Compact(subjects), itself)
+}
+
+func (c *call) versionsOfID() ([]byte, error) {
+	holders, err := c.shownHolders()
+	if err != nil {
+		return nil, err
+	}
+	return list(c, holders, func(v *store.Version) map[string]any {
+		return map[string]any{"subject": v.Subject, "version": v.Number}
+	})
+}
+
+func (c *call) schemaByGUID() ([]byte, error) {
+	holders, err := c.HoldersOfGUID(c.id)
+	if err != nil {
+		return nil, err
+	}
+	text, err := c.text(holders[0])
+	content := holders[0].Content
+	content.References = slices.Clone(content.References)
+	for i, r := range content.References { // the client does not learn the context otherwise
+		content.References[i].Subject = store.Qualify(store.ContextOf(holders[0].Subject), r.Subject)
+	}
+	return append(content.AppendMembers([]byte(`{"guid":"`+holders[0].GUID.String()+`",`), text), '}'), err
+}
+
+func (c *call) idsOfGUID() ([]byte, error) {
+	holders, err := c.HoldersOfGUID(c.id)
+	if err != nil {
+		return nil, err
+	}
+	holders = slices.CompactFunc(holders, func(a, b *store.Version) bool { return a.Schema == b.Schema })
+	return list(c, holders, func(v *store.Version) map[string]any {
+		return map[string]any{"context": store.ContextOf(v.Subject), "id": v.ID}
+	})
+}
+
+// subjectPrefix returns the prefix of a listing. Without one, it covers all contexts, unless the path names one.
+func (c *call) subjectPrefix() string {
+	prefix := c.query.Get("subjectPrefix")
+	if c.context == store.DefaultContext && !c.query.Has("subjectPrefix") {
+		return ":*:"
+	}
+	return store.Qualify(c.context, prefix)
+}
+
+func (c *call) listSchemas() ([]byte, error) {
+	var all []*store.Version
+	for _, subject := range c.Subjects(c.subjectPrefix(), model.All) {
+		versions, _ := c.Versions(subject, c.visibility()) // a subject may have none of those
+		if c.flag("latestOnly") {
+			versions = versions[max(len(versions)-1, 0):]
+		}
+		all = append(all, versions...)
+	}
+	all = page(c, all)
+	b := []byte{'['}
+	for i, v := range all[:min(len(all), schemasMax)] {
+		if i > 0 {
+			b = append(b, ',')
+		}
+		var err error
+		if b, err = c.appendEntry(b, v, true); err != nil {
+			return nil, err
+		}
+		if len(b) > responseMax {
+			return nil, model.Errorf(model.TooLarge, "The response would have more than %d bytes; use the parameters offset and limit.", responseMax)
+		}
+	}
+	return append(b, ']'), nil
+}
+
+func (c *call) clusterID() ([]byte, error) {
+	clusters := map[string]string{"kafka-cluster": c.service.node.ClusterID, "schema-registry-cluster": "schema-registry"}
+	return json.Marshal(map[string]any{"scope": map[string]any{"path": []string{}, "clusters": clusters}})
+}

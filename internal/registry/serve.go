@@ -1,0 +1,202 @@
+package registry
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net/http"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/registry/host"
+	"github.com/gregor-kafka/gregor/internal/registry/model"
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+const (
+	// readTimeout is how long a read waits for the leader. That covers the failover of a silent one.
+	readTimeout = 4 * time.Second
+
+	bodyMax     = 4 << 20 // a schema of the largest size, with escapes
+	responseMax = 32 << 20
+)
+
+// Serve implements host.Registry.
+func (s *Service) Serve(ctx context.Context, caller security.Caller, r extension.RegistryRequest) extension.RegistryResponse {
+	s.Start()
+	resp, err := s.serve(ctx, caller, r)
+	if err != nil {
+		resp = errorResponse(err)
+	}
+	if r.Principal == "" { // the forwarding broker counts it
+		s.count(resp.Status)
+	}
+	return resp
+}
+
+func (s *Service) count(status int) {
+	if 0 <= status && status < len(s.responses) {
+		s.responses[status].Add(1)
+	}
+}
+
+func errorResponse(err error) extension.RegistryResponse {
+	code := model.CodeOf(err)
+	body, _ := json.Marshal(struct { // old Java clients fail on a third member
+		Code    model.Code `json:"error_code"`
+		Message string     `json:"message"`
+	}{code, err.Error()})
+	return extension.RegistryResponse{Status: code.Status(), Body: body, Moved: errors.Is(err, errMoved)}
+}
+
+func success(body []byte) extension.RegistryResponse {
+	if body == nil {
+		return extension.RegistryResponse{Status: http.StatusNoContent}
+	}
+	return extension.RegistryResponse{Status: http.StatusOK, Body: body}
+}
+
+func (s *Service) serve(ctx context.Context, caller security.Caller, r extension.RegistryRequest) (resp extension.RegistryResponse, err error) {
+	c := &call{service: s, caller: caller}
+	if err := c.match(r.Method, r.Target); err != nil {
+		return resp, err
+	}
+	if len(r.Body) > bodyMax {
+		return resp, errBodyTooLarge
+	}
+	if err := c.authorize(); err != nil { // before the body is parsed
+		return resp, err
+	}
+	if r.Method == http.MethodPost || r.Method == http.MethodPut {
+		if c.body, err = jsontree.Parse(string(r.Body)); err != nil {
+			return resp, model.Errorf(model.BadRequest, "The request body is not valid: %v", err)
+		}
+		if c.body.Kind() != jsontree.Object {
+			return resp, model.Errorf(model.BadRequest, "The request body must be a JSON object.")
+		}
+	}
+	if c.route.flags&readsFirst != 0 && r.Principal == "" || c.route.flags&writes == 0 {
+		resp, err = s.read(ctx, c)
+		if !errors.Is(err, errNeedsWrite) {
+			return resp, err
+		}
+	}
+	return s.route(ctx, c, r)
+}
+
+// read runs a call on this broker's state. If the leader cannot confirm that the state is current, a result is marked as stale, and
+// an error may be due to that.
+func (s *Service) read(ctx context.Context, c *call) (resp extension.RegistryResponse, _ error) {
+	run := func(state *store.State) ([]byte, error) {
+		t, _ := s.node.Topic()
+		return c.run(&model.Registry{State: state, Compiler: s.compiler, Witness: t.Witness}, nil)
+	}
+	v := s.view.Load()
+	timeless := c.route.flags&timeless != 0
+	if v.served != nil && (timeless || v.failure != nil) {
+		if body, err := run(v.served); err == nil {
+			resp = success(body)
+			resp.Stale = !timeless
+			return resp, nil
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	current, t, syncErr := s.catchUp(ctx)
+	if v = s.view.Load(); v.served == nil {
+		return resp, unavailable(syncErr)
+	}
+	state, loss := v.served, ""
+	if syncErr == nil {
+		if loss = current.lossAt(t); loss == "" {
+			state = current.state
+		}
+	}
+	body, err := run(state)
+	switch code := model.CodeOf(err); {
+	case code.Status() != http.StatusNotFound && code != model.InvalidSchema:
+	case syncErr != nil:
+		err = unavailable(syncErr)
+	case loss != "":
+		err = lossError(loss)
+	}
+	resp = success(body)
+	resp.Stale = syncErr != nil || loss != ""
+	return resp, err
+}
+
+// route executes a write on the leader. It repeats the write after a failover, unless that could delete more than was asked for.
+func (s *Service) route(ctx context.Context, c *call, r extension.RegistryRequest) (resp extension.RegistryResponse, err error) {
+	if r.Principal != "" {
+		ctx, cancel := context.WithTimeout(ctx, writeTimeout-time.Second) // so that the other broker gets the reason
+		defer cancel()
+		return s.execute(ctx, c)
+	}
+	ctx, cancel := context.WithTimeout(ctx, writeTimeout)
+	defer cancel()
+	r.Principal, r.Address = string(c.caller.Principal), c.caller.Addr.String()
+	delay := backoff.Exponential(retryMin, retryMax)
+	for {
+		t, changed := s.node.Topic()
+		if t.Leader == s.node.ID || t.ID.IsZero() {
+			resp, err = s.execute(ctx, c)
+		} else {
+			resp, err = s.forward(ctx, r)
+		}
+		_, unknown := errors.AsType[unknownOutcome](err)
+		if !resp.Moved && !errors.Is(err, errMoved) && (!unknown || r.Method == http.MethodDelete) {
+			return resp, err
+		}
+		pause(ctx, changed, delay.Next())
+		if ctx.Err() != nil {
+			return resp, err
+		}
+	}
+}
+
+func (s *Service) execute(ctx context.Context, c *call) (extension.RegistryResponse, error) {
+	var body []byte
+	var changed bool
+	err := s.write(ctx, func(r *model.Registry, change *store.Change, loss string) (err error) {
+		c.loss = loss
+		body, err = c.run(r, change)
+		changed = !change.IsEmpty()
+		switch {
+		case c.route.flags&endsLoss != 0 || err == nil && !changed:
+		case loss != "":
+			return lossError(loss)
+		case s.node.WentBack():
+			return model.Errorf(model.StoreFailed, "The registry accepts no changes while the cluster's metadata has gone back; see gregor cluster health.")
+		}
+		return err
+	})
+	if err == nil && changed {
+		s.node.Logger.Info("changed the schema registry", "request", c.route.method+" "+c.route.pattern, "subject", c.subject, "by", c.caller.Principal)
+	}
+	return success(body), err
+}
+
+func (s *Service) forward(ctx context.Context, r extension.RegistryRequest) (resp extension.RegistryResponse, err error) {
+	_, t, err := s.catchUp(ctx) // a leader that does not respond to this has not seen the write
+	switch {
+	case err != nil:
+		return resp, unavailable(err)
+	case t.Leader == s.node.ID || t.ID.IsZero():
+		return resp, errMoved
+	}
+	resp, err = s.node.Forward(ctx, t.Leader, r)
+	switch {
+	case errors.Is(err, host.ErrNoRegistry):
+		return resp, model.Errorf(model.NoLeader, "The registry serves only reads, because broker %d leads %s, and %v.", t.Leader, topic.Schemas, err)
+	case err != nil:
+		return resp, unknownOutcome{err}
+	}
+	if now, _ := s.node.Topic(); resp.Status == http.StatusInternalServerError && now.Epoch != t.Epoch && r.Method != http.MethodDelete {
+		resp.Moved = true
+	}
+	return resp, nil
+}

@@ -1,0 +1,101 @@
+package registry
+
+import (
+	"encoding/json"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/registry/model"
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+)
+
+// This file has the routes for configs, modes, contexts and losses.
+
+func encoded(v *jsontree.Value, err error) ([]byte, error) { return v.Append(nil), err }
+
+func (c *call) config() ([]byte, error) {
+	if c.flag("defaultToGlobal") {
+		return encoded(c.Config(c.subject), nil)
+	}
+	return encoded(c.OwnConfig(c.subject))
+}
+
+func (c *call) setConfig() ([]byte, error) { return encoded(c.SetConfig(c.change, c.subject, c.body)) }
+
+func (c *call) deleteConfig() ([]byte, error) { return encoded(c.DeleteConfig(c.change, c.subject)) }
+
+func encodedMode(mode string, err error) ([]byte, error) {
+	return encoded(jsontree.NewObject().Set("mode", jsontree.NewString(mode)), err)
+}
+
+func (c *call) mode() ([]byte, error) {
+	if c.flag("defaultToGlobal") {
+		return encodedMode(c.Mode(c.subject), nil)
+	}
+	return encodedMode(c.OwnMode(c.subject))
+}
+
+func (c *call) setMode() ([]byte, error) {
+	mode := strings.ToUpper(c.body.Get("mode").Str())
+	if mode == model.Import { // an import chooses IDs, which all subjects share
+		if err := c.require(actionOn("", acl.AlterConfigs)); err != nil {
+			return nil, err
+		}
+	}
+	return encodedMode(mode, c.SetMode(c.change, c.subject, mode, c.flag("force")))
+}
+
+func (c *call) deleteMode() ([]byte, error) {
+	return encodedMode(c.DeleteMode(c.change, c.subject, c.flag("recursive")))
+}
+
+func (c *call) listContexts() ([]byte, error) {
+	contexts := c.State.Contexts()
+	if z := c.service.node.Authorizer; z != nil && !z.Allows(&c.caller, actionOn("", acl.Describe)) {
+		visible := map[string]bool{store.DefaultContext: true}
+		for _, subject := range c.Subjects(":*:", model.All) {
+			visible[store.ContextOf(subject)] = true
+		}
+		contexts = slices.DeleteFunc(contexts, func(context string) bool { return !visible[context] })
+	}
+	return list(c, contexts, itself)
+}
+
+func (c *call) deleteContext() ([]byte, error) {
+	return nil, c.DeleteContext(c.change, contextNamed(c.id))
+}
+
+// A lossReport is the response of acceptLoss.
+type lossReport struct {
+	Loss      string `json:"loss"`             // empty if there is none
+	HighestID int32  `json:"highestId"`        // that is known to have been given out, in any context
+	Certain   bool   `json:"certain"`          // no higher one was given out
+	NextID    int32  `json:"nextId,omitempty"` // missing if it is not certain, and the request names none
+	Accepted  bool   `json:"accepted"`
+}
+
+// acceptLoss describes the loss. With "execute": true it lets writes resume, with IDs from "nextId" on.
+func (c *call) acceptLoss() ([]byte, error) {
+	checkpoint, _ := c.State.Checkpoint()
+	w := c.Witness.Merge(c.State.Witness())
+	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Witness.Sequence > 0 && !checkpoint.Restored}
+	next, named := c.body.Get("nextId").Int(32)
+	switch {
+	case c.body.Get("nextId").IsSet() && (!named || next <= int64(r.HighestID)):
+		return nil, model.Errorf(model.NotPermitted, "The next ID must be an integer above %d, which has been given out.", r.HighestID)
+	case named:
+		r.NextID = int32(next)
+	case r.Certain:
+		r.NextID = r.HighestID + 1
+	}
+	if r.Accepted = c.body.Get("execute").IsTrue() && c.loss != ""; !r.Accepted {
+		return json.Marshal(r)
+	}
+	if r.NextID == 0 {
+		return nil, model.Errorf(model.NotPermitted, "IDs above %d may have been given out, so name the next one. Choose it above all that records can have.", r.HighestID)
+	}
+	c.change.AcceptLoss(c.Witness, r.NextID-1)
+	return json.Marshal(r)
+}

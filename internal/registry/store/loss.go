@@ -1,0 +1,95 @@
+package store
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+)
+
+// A Checkpoint lets a reader notice that records are missing. Compaction keeps the latest one.
+type Checkpoint struct {
+	Sequence int64 `json:"sequence"` // counts gregor's writes
+	Versions int   `json:"versions"` // that the state has after the write
+
+	// After an operator has accepted a loss, the IDs up to Floor are not given out, and Faults before the offset Accepted do not
+	// count. AcceptedIn is the Sequence of that write.
+	Floor      int32 `json:"floor,omitempty"`
+	Accepted   int64 `json:"accepted,omitempty"`
+	AcceptedIn int64 `json:"acceptedIn,omitempty"`
+
+	// Restored means that the state comes from a backup, which may lack the last schemas.
+	Restored bool `json:"restored,omitempty"`
+}
+
+// A Fault is a part of the topic that may hold a schema which the state lacks.
+type Fault struct {
+	Offset  int64
+	Problem string
+	key     key // of a skipped record; zero for offsets that cannot be read
+}
+
+// Skipped counts the records that were ignored although they cannot hold a schema.
+type Skipped struct {
+	Count int
+	Last  string // the offset and the reason
+}
+
+// SkipTo records that the offsets from Next up to next cannot be read, for the given reason.
+func (s *State) SkipTo(next int64, reason string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.faults[fmt.Sprint(s.next)] = Fault{Offset: next - 1, Problem: fmt.Sprintf("the offsets %d to %d %s", s.next, next-1, reason)}
+	s.next = next
+}
+
+// Skipped returns the records that were ignored.
+func (s *State) Skipped() Skipped {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.skipped
+}
+
+// Checkpoint returns the latest checkpoint, and whether no record follows it.
+func (s *State) Checkpoint() (c Checkpoint, isLast bool) {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.checkpoint, s.checkpointAt > 0 && s.checkpointAt == s.next
+}
+
+// Witness returns what the metadata log should record about the state.
+func (s *State) Witness() extension.RegistryWitness {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	w := extension.RegistryWitness{Sequence: s.checkpoint.Sequence, HighestID: s.ids(DefaultContext).highest}
+	for context, space := range s.spaces {
+		if context != DefaultContext {
+			w.HighestOtherID = max(w.HighestOtherID, space.highest)
+		}
+	}
+	return w
+}
+
+// Loss returns why the state may lack a schema or an ID that was given out, or "". The state must have reached an end of the topic
+// that was determined after w was read.
+func (s *State) Loss(w extension.RegistryWitness) string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	switch c := s.checkpoint; {
+	case len(s.faults) > 0:
+		first := slices.MinFunc(slices.Collect(maps.Values(s.faults)), func(a, b Fault) int { return cmp.Compare(a.Offset, b.Offset) })
+		if len(s.faults) > 1 {
+			return fmt.Sprintf("%s (and %d more faults)", first.Problem, len(s.faults)-1)
+		}
+		return first.Problem
+	case c.Restored:
+		return "it comes from a backup or an older disk, so it may lack the last schemas"
+	case c.Sequence < w.Sequence:
+		return fmt.Sprintf("it ends with write %d, but %d were acknowledged", c.Sequence, w.Sequence)
+	case s.checkpointAt == s.next && s.versions < c.Versions:
+		return fmt.Sprintf("it has %d versions, but %d were stored", s.versions, c.Versions)
+	}
+	return ""
+}

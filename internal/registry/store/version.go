@@ -1,0 +1,159 @@
+package store
+
+import (
+	"cmp"
+	"crypto/md5"
+	"encoding/binary"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
+)
+
+// A Content is what an ID stands for.
+type Content struct {
+	Type       schema.Type
+	Text       string
+	References []schema.Reference
+	Metadata   string // JSON, or empty
+	RuleSet    string // JSON, or empty
+}
+
+// Equal reports whether two contents are the same in every byte.
+func (c *Content) Equal(o *Content) bool {
+	return c.Type == o.Type && c.Text == o.Text && slices.Equal(c.References, o.References) && c.Metadata == o.Metadata && c.RuleSet == o.RuleSet
+}
+
+// Hash computes the GUID as Confluent's registry does. MD5 is not trusted to tell contents apart.
+func (c *Content) Hash() schema.GUID {
+	data := append(make([]byte, 0, len(c.Text)), c.Text...)
+	for _, r := range c.References {
+		data = binary.BigEndian.AppendUint32(append(append(data, r.Name...), r.Subject...), uint32(r.Version))
+	}
+	if c.Metadata != "" {
+		metadata, _ := jsontree.Parse(c.Metadata)
+		data = append(data, 1)
+		for _, member := range []string{"tags", "properties", "sensitive"} {
+			data = appendStrings(data, metadata.Get(member).Sorted())
+		}
+	}
+	if c.RuleSet != "" {
+		rules, _ := jsontree.Parse(c.RuleSet)
+		data = appendStrings(append(data, 1), rules)
+	}
+	return md5.Sum(data)
+}
+
+// appendStrings appends the names and the strings of a value.
+func appendStrings(data []byte, v *jsontree.Value) []byte {
+	for _, item := range v.Items() {
+		data = appendStrings(data, item)
+	}
+	for name, member := range v.Members() {
+		data = appendStrings(append(data, name...), member)
+	}
+	return append(data, v.Str()...)
+}
+
+// A Schema is a Content with its ID in one context.
+type Schema struct {
+	Content
+	GUID schema.GUID
+	ID   int32
+
+	// Guarded by State.mu.
+	holders  []*Version // never empty while the State has the Schema
+	sameGUID *Schema    // the previous Schema of the context with this GUID
+}
+
+// NewSchema returns a Schema that is not stored yet.
+func NewSchema(id int32, c Content) *Schema { return &Schema{Content: c, GUID: c.Hash(), ID: id} }
+
+// A Version is a schema's place in a subject.
+type Version struct {
+	*Schema
+	Subject   string
+	Number    int32
+	Deleted   bool
+	Timestamp int64 // of its record
+
+	unknown *jsontree.Value // the other members of its record, or nil
+}
+
+func (v *Version) key() key { return key{schemaKey, v.Subject, v.Number} }
+
+// value returns the value of the version's record.
+func (v *Version) value() []byte {
+	o := jsontree.NewObject().Set("subject", jsontree.NewString(v.Subject)).Set("version", jsontree.NewInt(v.Number)).Set("id", jsontree.NewInt(v.ID))
+	b := o.Append(nil)
+	b = v.AppendMembers(append(b[:len(b)-1], ','), v.Text)
+	for name, member := range v.unknown.Members() {
+		b = member.Append(append(jsontree.AppendString(append(b, ','), name), ':'))
+	}
+	return append(jsontree.NewBool(v.Deleted).Append(append(b, `,"deleted":`...)), '}')
+}
+
+// AppendMembers appends the content as members of a JSON object, with text in place of its own.
+func (c *Content) AppendMembers(b []byte, text string) []byte {
+	b = jsontree.AppendString(append(b, `"schemaType":`...), string(c.Type))
+	if len(c.References) > 0 {
+		items := make([]*jsontree.Value, len(c.References))
+		for i, r := range c.References {
+			items[i] = jsontree.NewObject().Set("name", jsontree.NewString(r.Name)).Set("subject", jsontree.NewString(r.Subject)).Set("version", jsontree.NewInt(r.Version))
+		}
+		b = jsontree.NewArray(items...).Append(append(b, `,"references":`...))
+	}
+	if c.Metadata != "" {
+		b = append(append(b, `,"metadata":`...), c.Metadata...)
+	}
+	if c.RuleSet != "" {
+		b = append(append(b, `,"ruleSet":`...), c.RuleSet...)
+	}
+	return jsontree.AppendString(append(b, `,"schema":`...), text)
+}
+
+// ParseContent reads the members that AppendMembers writes. The result shares no memory with v.
+func ParseContent(v *jsontree.Value) (c Content, _ error) {
+	c.Type, c.Text = schema.Type(cmp.Or(v.Get("schemaType").Str(), string(schema.Avro))), strings.Clone(v.Get("schema").Str())
+	known := []schema.Type{schema.Avro, schema.Protobuf, schema.JSON}
+	if i := slices.Index(known, c.Type); i >= 0 {
+		c.Type = known[i]
+	}
+	for _, r := range v.Get("references").Items() {
+		version, ok := r.Get("version").Int(32)
+		if !ok || r.Get("name").Str() == "" || r.Get("subject").Str() == "" {
+			return c, errors.New("a reference needs a name, a subject and a version")
+		}
+		c.References = append(c.References, schema.Reference{Name: strings.Clone(r.Get("name").Str()), Subject: strings.Clone(r.Get("subject").Str()), Version: int32(version)})
+	}
+	if m := v.Get("metadata"); m.IsSet() {
+		c.Metadata = m.String()
+	}
+	if r := v.Get("ruleSet"); r.IsSet() {
+		c.RuleSet = r.String()
+	}
+	return c, nil
+}
+
+var versionMembers = []string{"subject", "version", "id", "schemaType", "references", "metadata", "ruleSet", "schema", "deleted"}
+
+func parseVersion(k key, value *jsontree.Value, timestamp int64) (*Version, error) {
+	id, ok := value.Get("id").Int(32)
+	if !ok || id < 0 || k.subject == "" || k.version < 1 || value.Get("schema").Kind() != jsontree.String {
+		return nil, errors.New("it lacks a subject, a version, an ID or a schema")
+	}
+	c, err := ParseContent(value)
+	if err != nil {
+		return nil, err
+	}
+	v := &Version{Schema: NewSchema(int32(id), c), Subject: k.subject, Number: k.version, Deleted: value.Get("deleted").IsTrue(), Timestamp: timestamp}
+	for name := range value.Members() {
+		if !slices.Contains(versionMembers, name) {
+			v.unknown, _ = jsontree.Parse(value.Without(versionMembers...).String()) // a copy, which does not keep the record alive
+			break
+		}
+	}
+	return v, nil
+}

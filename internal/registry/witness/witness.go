@@ -1,0 +1,61 @@
+// Package witness reads and writes what the metadata log says about the schema registry.
+package witness
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+)
+
+var resource = metadata.ConfigResource{Type: metadata.ResourceBroker, Name: extension.HistoryIDBroker}
+
+// Exists reports whether the cluster has used the built-in registry, so that _schemas is one of its internal topics.
+func Exists(img *metadata.Image) bool {
+	return img.Configs(resource)[extension.RegistryWitnessKey] != ""
+}
+
+// Of returns the stored witness, or the zero value.
+func Of(img *metadata.Image) (w extension.RegistryWitness) {
+	_ = json.Unmarshal([]byte(img.Configs(resource)[extension.RegistryWitnessKey]), &w) // only Changes writes it
+	return w
+}
+
+// Changes returns the records that advance the stored witness to w.
+func Changes(img *metadata.Image, w extension.RegistryWitness) []metadata.Record {
+	stored := Of(img)
+	if w = w.Merge(stored); w == stored && Exists(img) {
+		return nil
+	}
+	text, _ := json.Marshal(w) // its types cannot fail
+	return []metadata.Record{&metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: extension.RegistryWitnessKey, Value: new(string(text))}}
+}
+
+// The levels of extension.RegistryFeature.
+const (
+	linked    = 1
+	listening = 2
+)
+
+// Announce returns the feature of a broker whose program includes the registry.
+func Announce(hasListener bool) metadata.BrokerFeature {
+	if hasListener {
+		return metadata.BrokerFeature{Name: extension.RegistryFeature, MaxSupportedVersion: listening}
+	}
+	return metadata.BrokerFeature{Name: extension.RegistryFeature, MaxSupportedVersion: linked}
+}
+
+func reaches(b *metadata.Broker, level int16) bool {
+	return slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool {
+		return f.Name == extension.RegistryFeature && f.MaxSupportedVersion >= level
+	})
+}
+
+// HasRegistry reports whether a broker can follow _schemas and validate records.
+func HasRegistry(b *metadata.Broker) bool { return reaches(b, linked) }
+
+// Enabled reports whether a broker of the cluster has a registry listener.
+func Enabled(img *metadata.Image) bool {
+	return slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return reaches(b, listening) })
+}

@@ -1,0 +1,207 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/registry/host"
+	"github.com/gregor-kafka/gregor/internal/registry/model"
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+const (
+	writeTimeout   = 10 * time.Second
+	upkeepInterval = 5 * time.Second
+
+	// compressFrom is the size from which a batch is compressed, so that it stays below max.message.bytes.
+	compressFrom = 512 << 10
+)
+
+// errMoved means that nothing was written, because this broker is not the leader.
+var errMoved = errors.New("the leader has changed")
+
+// A decision adds the records of a request to a change. loss is why the state may lack schemas, or "". It may be called more than
+// once.
+type decision func(r *model.Registry, change *store.Change, loss string) error
+
+// write executes a decision on the leader, and returns when its records are committed and witnessed.
+func (s *Service) write(ctx context.Context, decide decision) error {
+	select {
+	case s.writing <- struct{}{}:
+		defer func() { <-s.writing }()
+	case <-ctx.Done():
+		return model.Errorf(model.TimedOut, "The request has waited too long for other writes, and was not executed.")
+	}
+	delay := backoff.Exponential(retryMin, retryMax)
+	for {
+		err := s.writeOnce(ctx, decide)
+		if !errors.Is(err, host.ErrNotAppended) || delay.Wait(ctx) != nil {
+			return err
+		}
+	}
+}
+
+func (s *Service) writeOnce(ctx context.Context, decide decision) error {
+	v, t, err := s.catchUp(ctx)
+	if err != nil {
+		return unavailable(err)
+	}
+	if t.Leader != s.node.ID && !t.ID.IsZero() {
+		return errMoved
+	}
+	change := v.state.Begin()
+	if err := decide(&model.Registry{State: v.state, Compiler: s.compiler, Witness: t.Witness}, change, v.lossAt(t)); err != nil {
+		return err
+	}
+	if change.IsEmpty() {
+		return s.witness(ctx, t, v.state)
+	}
+	if err := s.checkWritable(ctx, t, v.state); err != nil {
+		return err
+	}
+	if change.At == 0 && !change.HasOnlyCheckpoint() { // Append cannot check this offset
+		if err := s.commit(ctx, t, v.state.Begin()); err != nil {
+			return err
+		}
+		return host.ErrNotAppended
+	}
+	return s.commit(ctx, t, change)
+}
+
+// checkWritable returns why the leader must not append.
+func (s *Service) checkWritable(ctx context.Context, t host.Topic, state *store.State) error {
+	switch {
+	case t.Unsuitable != nil:
+		return t.Unsuitable.Err()
+	case t.ID.IsZero():
+		return errors.Join(host.ErrNotAppended, s.node.CreateTopic(ctx))
+	case !t.Owned: // shows that the controller can store it
+		if err := s.witness(ctx, t, state); err != nil {
+			return err
+		}
+	}
+	group, members, err := s.node.OtherRegistries(ctx)
+	_, wroteLast := state.Checkpoint()
+	switch {
+	case err != nil && !wroteLast: // Confluent's registry writes a record when it starts
+		return fmt.Errorf("%w; cannot tell whether another registry is running, because the group %s is unavailable: %w", host.ErrNotAppended, group, err)
+	case members > 0:
+		p := problem.New(fmt.Sprintf("the schema registry serves only reads, because another one writes to %s: the group %s has members", topic.Schemas, group),
+			"stop the other registry to complete the takeover")
+		s.others.Store(&p)
+		return model.Errorf(model.NotPermitted, "%v", p)
+	}
+	s.others.Store(nil)
+	return nil
+}
+
+func (s *Service) commit(ctx context.Context, t host.Topic, change *store.Change) error {
+	records, size := change.Records(), 0
+	var o record.BuilderOptions
+	for _, r := range records {
+		size += len(r.Key) + len(r.Value)
+	}
+	if size >= compressFrom {
+		o.Codec = record.Gzip
+	}
+	b, now := record.NewBuilder(o), s.node.Now().UnixMilli()
+	for i, r := range records {
+		if err := b.Append(record.Record{Offset: int64(i), Timestamp: now, Key: r.Key, Value: r.Value}); err != nil {
+			return err
+		}
+	}
+	switch err := s.node.Append(ctx, t, change.At, b.Build()); {
+	case errors.Is(err, record.ErrTooLarge):
+		return model.Errorf(model.TooLarge, "The change does not fit into one batch of %s: %v", topic.Schemas, err)
+	case errors.Is(err, host.ErrNotAppended):
+		return err
+	case err != nil:
+		return unknownOutcome{err}
+	}
+	v, t, err := s.catchUp(ctx)
+	if err == nil {
+		err = s.witness(ctx, t, v.state)
+	}
+	if err != nil {
+		return unknownOutcome{err}
+	}
+	return nil
+}
+
+// An unknownOutcome is the error of a write that may have taken effect.
+type unknownOutcome struct{ error }
+
+func (e unknownOutcome) Error() string {
+	return fmt.Sprintf("The change may or may not have been stored; repeat the request: %v", e.error)
+}
+
+// witness stores the progress of the state in the metadata log, unless it is there.
+func (s *Service) witness(ctx context.Context, t host.Topic, state *store.State) error {
+	w := t.Witness.Merge(state.Witness())
+	if t.Owned && w == t.Witness {
+		return nil
+	}
+	if err := s.node.StoreWitness(ctx, w); err != nil {
+		return fmt.Errorf("the active controller has not recorded the highest schema ID: %w", err)
+	}
+	return nil
+}
+
+// keepUp lets the leader record what no request does: its first checkpoint, the IDs that another registry has given out or
+// retired, and that the metadata has gone back.
+func (s *Service) keepUp() {
+	for s.ctx.Err() == nil {
+		t, _ := s.node.Topic()
+		v := s.view.Load()
+		if !v.loaded {
+			pause(s.ctx, v.next, upkeepInterval)
+			continue
+		}
+		var err error
+		if t.Enabled && t.Leader == s.node.ID && !t.ID.IsZero() {
+			err = s.upkeep()
+		} else {
+			s.others.Store(nil)
+		}
+		s.unwritten.Store(s.unwritten.Load().followedBy(err))
+		pause(s.ctx, nil, upkeepInterval)
+	}
+}
+
+func (s *Service) upkeep() error {
+	ctx, cancel := context.WithTimeout(s.ctx, upkeepInterval)
+	defer cancel()
+	err := s.write(ctx, func(r *model.Registry, change *store.Change, loss string) error {
+		t, _ := s.node.Topic()
+		switch {
+		case loss != "":
+		case s.node.WentBack() && r.State.Next() > 0:
+			change.MarkRestored()
+		default:
+			change.Maintain()
+		}
+		if err := s.witness(ctx, t, r.State); err != nil || loss != "" {
+			return err
+		}
+		return s.checkWritable(ctx, t, r.State)
+	})
+	if errors.Is(err, errMoved) || model.CodeOf(err) == model.NotPermitted {
+		return nil
+	}
+	return err
+}
+
+func unavailable(err error) error {
+	if _, unsuitable := errors.AsType[*problem.Failure](err); unsuitable {
+		return model.Errorf(model.StoreFailed, "%v", err)
+	}
+	return model.Errorf(model.NoLeader, "This broker cannot confirm that it has the latest schemas; try again, or try another broker: %v", err)
+}
+
+func lossError(loss string) error { return model.Errorf(model.StoreFailed, "%v", lossProblem(loss)) }
