@@ -77,7 +77,8 @@ func (b *Broker) staticErrors() (errs []error) {
 		errs = append(errs, fmt.Errorf("offsets.commit.required.acks=%s: gregor acknowledges offsets when all in-sync replicas have them; want -1, or remove the key", acks))
 	}
 	_, httpErr := b.HTTPListener()
-	return slices.Concat(errs, b.listenerErrors(), []error{b.checkLogDirs(), httpErr, b.checkVoters(), b.checkAuthorizer(), b.checkSuperUsers()})
+	_, registryErr := b.RegistryListener()
+	return slices.Concat(errs, b.listenerErrors(), []error{b.checkLogDirs(), httpErr, registryErr, b.checkVoters(), b.checkAuthorizer(), b.checkSuperUsers()})
 }
 
 // listenerErrors checks the syntax of each key that defines listeners, and then how the keys fit together.

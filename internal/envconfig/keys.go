@@ -228,7 +228,7 @@ func (t *translation) listenerSuggestion(key string) string {
 // matchListenerKeys consumes the variables of single listeners. The naming rule turns the single underscores in
 // SASL_SSL or SCRAM_SHA_256 into periods, so the names of listeners and mechanisms are restored.
 func (t *translation) matchListenerKeys() {
-	listeners := t.listenerNames()
+	listeners := append(t.listenerNames(), t.httpsListenerNames()...)
 	slices.SortStableFunc(listeners, func(a, b string) int { return len(b) - len(a) })
 	dotted := strings.NewReplacer("_", ".", "-", ".")
 	for _, name := range t.names() {

@@ -68,6 +68,16 @@ func (t *translation) protocolOf(listener string) security.Protocol {
 	return security.Plaintext
 }
 
+// httpsListenerNames returns the names under which the HTTP listeners that use TLS read their ssl.* keys.
+func (t *translation) httpsListenerNames() (names []string) {
+	for _, service := range []string{"http", "registry"} {
+		if strings.EqualFold(t.value("gregor."+service+".tls"), "true") {
+			names = append(names, "gregor_"+service)
+		}
+	}
+	return names
+}
+
 func (t *translation) usesTLS() bool {
 	return slices.ContainsFunc(t.listenerNames(), func(name string) bool { return t.protocolOf(name).TLS() })
 }

@@ -37,6 +37,33 @@ func TestSecretsDir(t *testing.T) {
 	}})
 }
 
+func TestSchemaRegistry(t *testing.T) {
+	const listener, tls = "KAFKA_GREGOR_REGISTRY_LISTENER=:8081 | ", "KAFKA_GREGOR_REGISTRY_TLS=true | "
+	checkScenes(t, []scene{{
+		name: "off by default", keys: "gregor.registry.listener",
+	}, {
+		name: "an empty variable", env: "KAFKA_GREGOR_REGISTRY_LISTENER=", keys: "gregor.registry.listener",
+	}, {
+		name: "on", env: listener, keys: "gregor.registry.listener=:8081 | gregor.registry.tls",
+	}, {
+		name: "Bitnami's prefix", env: "KAFKA_CFG_GREGOR_REGISTRY_LISTENER=:8081", keys: "gregor.registry.listener=:8081",
+	}, {
+		name: "a port alone", env: "KAFKA_GREGOR_REGISTRY_LISTENER=8081", problems: []string{"error KAFKA_GREGOR_REGISTRY_LISTENER: "},
+	}, {
+		name: "the only listener with TLS", env: listener + tls + "KAFKA_SSL_KEYSTORE_FILENAME=k.jks", files: map[string]string{secretsDir + "/k.jks": ""},
+		keys: "ssl.keystore.location=/etc/kafka/secrets/k.jks",
+	}, {
+		name: "keys of the HTTP listeners",
+		env: listener + tls + `KAFKA_LISTENER_NAME_GREGOR__REGISTRY_SSL_CLIENT_AUTH=required | KAFKA_LISTENER_NAME_GREGOR_REGISTRY_SSL_KEYSTORE_LOCATION=/a
+			KAFKA_GREGOR_HTTP_LISTENER=:9404 | KAFKA_GREGOR_HTTP_TLS=true | KAFKA_LISTENER_NAME_GREGOR_HTTP_SSL_KEYSTORE_LOCATION=/b`,
+		keys: `listener.name.gregor_registry.ssl.client.auth=required | listener.name.gregor_registry.ssl.keystore.location=/a
+			listener.name.gregor_http.ssl.keystore.location=/b`,
+	}, {
+		name: "its keys without TLS", env: listener + "KAFKA_LISTENER_NAME_GREGOR_REGISTRY_SSL_CLIENT_AUTH=required",
+		problems: []string{"warning KAFKA_LISTENER_NAME_GREGOR_REGISTRY_SSL_CLIENT_AUTH: no effect"},
+	}})
+}
+
 func TestBitnamiTLS(t *testing.T) {
 	const tls, certs, mounted = "KAFKA_CFG_LISTENERS=SSL://:1 | ", bitnamiConfigDir + "/certs/", bitnamiMountedDir + "/certs/"
 	checkScenes(t, []scene{{

@@ -22,7 +22,7 @@ func (t *translation) readSecretsDir(own imageVariables) {
 		if own[name] == "" {
 			continue
 		}
-		if !t.usesTLS() {
+		if !t.usesTLS() && len(t.httpsListenerNames()) == 0 {
 			t.warn(name, "no effect, because no listener uses SSL or SASL_SSL")
 			continue
 		}
