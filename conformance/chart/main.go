@@ -79,6 +79,7 @@ func allChecks(o options, current, older *kubernetes) []check {
 		{"one pod serves an external listener, with the configs as they were written", current.in("single", singleNode)},
 		{"helm lint passes, and the manifests match the schemas of Kubernetes", chart.checkManifests},
 		{"misspelled and contradictory values are rejected", chart.checkRejections},
+		{"the schema registry is off by default, and has the TLS of the other listeners", chart.checkRegistry},
 		{"the cluster ID is stable, and pods restart only when their configuration changes", chart.checkUpgrades},
 	}
 	if !o.long {

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"os/exec"
 	"reflect"
@@ -24,6 +25,7 @@ config: {super.users: "User:ops", ssl.key.password: "${env:KEY}"}
 nodeConfig: {"4": {num.replica.fetchers: 4}}
 tls: {secretName: "true"}
 auth: {secretName: "1e3"}
+registry: {enabled: true}
 rack: {podLabel: topology.kubernetes.io/zone}
 service: {annotations: {note: "a: b # {{ c }}"}}
 external: {type: LoadBalancer, domain: example.org, sourceRanges: [192.0.2.0/24], annotations: {internal: "true"}}
@@ -50,6 +52,7 @@ replicas: 1
 config:
 nodeConfig:
 podLabels:
+registry:
 podAnnotations:
 affinity:
 resources:
@@ -108,6 +111,24 @@ func checkServices(list manifests) {
 	}
 }
 
+func (c chart) checkRegistry() {
+	off := must(c.template(""))
+	require(!strings.Contains(off, "8081") && !strings.Contains(off, "gregor.registry"), "the registry is on by default:\n%s", off)
+	require(must(c.template("registry: null")) == off, "values without the key registry, as after --reuse-values, change the manifests")
+
+	for values, encrypted := range map[string]bool{"": false, "tls: {secretName: a}": true} {
+		list := c.render("registry: {enabled: true}\n" + values)
+		pod := list.pod()
+		for _, file := range []string{"node-0.properties", "broker.properties"} {
+			contains(pod.Metadata.Annotations["gregor.config/"+file], "gregor.registry.listener=:8081\n", fmt.Sprintf("gregor.registry.tls=%t\n", encrypted))
+		}
+		for _, name := range []string{releaseName, releaseName + "-headless"} {
+			ports := list.find("Service", name).Spec.Ports
+			require(pod.Spec.Containers[0].port(ports[len(ports)-1].TargetPort) == 8081, "the Service %s does not lead to the registry", name)
+		}
+	}
+}
+
 func (c chart) checkRejections() {
 	for values, named := range map[string]string{
 		`replicaCount: 3`:                   "replicaCount",
@@ -127,6 +148,8 @@ func (c chart) checkRejections() {
 
 		`external: {type: NodePort, hosts: [a, b]}`:       "external.hosts has 2 entries",
 		`{replicas: 1, config: {min.insync.replicas: 2}}`: "min.insync.replicas=2 needs more brokers",
+		`config: {gregor.registry.listener: ":8081"}`:     "registry.enabled",
+		`registry: {enable: true}`:                        "enable",
 	} {
 		_, err := c.template(values)
 		require(err != nil, "%s was accepted", values)

@@ -47,6 +47,10 @@ auth:
   # With authentication, users other than admin and node may only do what ACLs allow.
   acls: true
 
+registry:
+  # Serves the schema registry on the port 8081 of each node and of the Service, with the TLS and the users of the Kafka listeners.
+  enabled: false
+
 # broker.rack. Set at most one of these.
 rack:
   names: []     # node i gets entry i, and the list repeats

@@ -50,6 +50,9 @@
 {{- define "gregor.checkConfig" -}}
 {{- $replicas := int (index . 0).Values.replicas }}{{ $key := index . 1 }}{{ $value := index . 2 -}}
 {{- $conflicting := list "broker.id" "log.dir" "controller.quorum.voters" "security.inter.broker.protocol" "gregor.http.tls" "gregor.http.token" -}}
+{{- if has $key (list "gregor.registry.listener" "gregor.registry.tls") -}}
+{{- fail (printf "config: %s cannot be set; use the values registry.enabled and tls.secretName" $key) -}}
+{{- end -}}
 {{- if or (hasKey (index . 3) $key) (has $key $conflicting) -}}
 {{- fail (printf "config: %s cannot be set, because the chart's listeners, probes or other values determine it" $key) -}}
 {{- end -}}

@@ -49,6 +49,10 @@ process.roles: broker{{ if $isController }},controller{{ end }}
 {{- /* The root of a volume can have a directory lost+found. */}}
 log.dirs: /var/lib/kafka/data/gregor
 gregor.http.listener: ":9644"
+{{- with include "gregor.registryScheme" $root }}
+gregor.registry.listener: ":8081"
+gregor.registry.tls: {{ eq . "https" }}
+{{- end }}
 listeners:
   - CLIENT://:9092
   - INTERNAL://:9094

@@ -43,6 +43,14 @@ a UUID, and their base64 has no character that the URL alphabet lacks.
 {{ if .Values.auth.secretName }}SASL_{{ end }}{{ if .Values.tls.secretName }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end }}
 
+{{/*
+The URL scheme of the schema registry, or nothing if it is off. The value can be missing, because helm upgrade --reuse-values
+does not add the defaults of a newer chart.
+*/}}
+{{- define "gregor.registryScheme" -}}
+{{ if (.Values.registry | default dict).enabled }}http{{ if .Values.tls.secretName }}s{{ end }}{{ end }}
+{{- end }}
+
 {{/* A host as it is written before a port. */}}
 {{- define "gregor.bracketed" -}}
 {{ if contains ":" . }}[{{ . }}]{{ else }}{{ . }}{{ end }}

@@ -17,6 +17,9 @@ spec:
     - {name: tcp-controller, port: 9093, targetPort: controller}
     - {name: tcp-internal, port: 9094, targetPort: internal}
     - {name: http, port: 9644, targetPort: http}
+    {{- with include "gregor.registryScheme" . }}
+    - {name: {{ . }}-registry, port: 8081, targetPort: registry}
+    {{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -33,3 +36,6 @@ spec:
   selector: {{- include "gregor.selectorLabels" . | nindent 4 }}
   ports:
     - {name: tcp-client, port: 9092, targetPort: client}
+    {{- with include "gregor.registryScheme" . }}
+    - {name: {{ . }}-registry, port: 8081, targetPort: registry}
+    {{- end }}

@@ -76,6 +76,9 @@ spec:
             - {name: external, containerPort: 9095}
             {{- end }}
             - {name: http, containerPort: 9644}
+            {{- if include "gregor.registryScheme" . }}
+            - {name: registry, containerPort: 8081}
+            {{- end }}
           {{- range $probe, $path := dict "startupProbe" "/health/live" "livenessProbe" "/health/live" "readinessProbe" "/health/rejoined" }}
           {{ $probe }}:
             httpGet: {path: {{ $path }}, port: http}
