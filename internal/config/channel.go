@@ -2,6 +2,7 @@ package config
 
 import (
 	"io"
+	"slices"
 	"strings"
 	"time"
 )
@@ -23,8 +24,33 @@ func (b *Broker) Channel(listener string) Channel {
 // ParseClient reads a Kafka client properties file, as given to --command-config. It validates the ssl.* and sasl.*
 // keys that brokers also have. Other keys, such as security.protocol, are available through Get.
 func ParseClient(text io.Reader, source string) (Channel, error) {
-	r, b := &Report{}, &Broker{static: map[string]string{}}
+	r := &Report{}
 	r.read(Input{Text: text, Source: source})
+	return r.client()
+}
+
+// ParseRegistryClient is ParseClient for the client of a schema registry. Keys may have the prefix "schema.registry.", as in
+// the file of a Kafka client. The ssl.* keys without it are then the Kafka client's, and do not count.
+func ParseRegistryClient(text io.Reader, source string) (Channel, error) {
+	r := &Report{}
+	r.read(Input{Text: text, Source: source})
+	var own settings
+	for _, s := range r.settings {
+		if name, ok := strings.CutPrefix(s.name, "schema.registry."); ok && name != "url" {
+			s.name = name
+			own = append(own, s)
+		}
+	}
+	if len(own) > 0 {
+		r.settings = append(slices.DeleteFunc(r.settings, func(s setting) bool {
+			return strings.HasPrefix(s.name, "ssl.") || own.find(s.name) != nil
+		}), own...)
+	}
+	return r.client()
+}
+
+func (r *Report) client() (Channel, error) {
+	b := &Broker{static: map[string]string{}}
 	protocol := strings.ToUpper(trim(r.settings.value("security.protocol")))
 	for i := range r.settings {
 		s := &r.settings[i]

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/avro"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/textfile"
 )
 
@@ -172,7 +173,7 @@ func (f avroFile) decode(b *typed.Builder, data []byte) Result {
 	return built(b, "avro", f.name, data)
 }
 
-func (f avroFile) decodePayload(b *typed.Builder, id int32, data, payload []byte) Result {
+func (f avroFile) decodePayload(b *typed.Builder, id schema.Identifier, data, payload []byte) Result {
 	f.readPayload(b, payload)
 	return built(b, "avro", withSchemaID(f.name, id), data)
 }

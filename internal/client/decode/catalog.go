@@ -4,6 +4,10 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/client/schemas"
+	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
 // Sources says where schemas come from.
@@ -12,12 +16,19 @@ type Sources struct {
 	Files []string
 	// RegistryURL is the address of a Confluent-compatible schema registry. It may contain user:password.
 	RegistryURL string
+	// RegistryConfig is schemas.Remote.ConfigFile.
+	RegistryConfig string
+	// Context is the registry's context for schema IDs, such as ".staging". If it is empty, the registry looks for the one
+	// in which the topic's subject has the ID.
+	Context string
 }
 
 // Catalog holds schemas. It is safe for concurrent use. A nil *Catalog is valid and has no schemas.
 type Catalog struct {
 	schemas  map[string]fileSchema // by format name
 	registry *registry             // nil if there is none
+	remote   *schemas.Client       // nil without Sources.RegistryURL
+	context  string
 }
 
 // A fileSchema is an Avro type or a Protobuf message from a file.
@@ -30,13 +41,13 @@ type fileSchema struct {
 // Open reads and validates the schema files. Its errors name the file and, where possible, the line. Open starts no
 // goroutine and does not contact the registry.
 func Open(sources Sources) (*Catalog, error) {
-	c := &Catalog{schemas: map[string]fileSchema{}}
+	c := &Catalog{schemas: map[string]fileSchema{}, context: "." + strings.TrimPrefix(strings.Trim(sources.Context, ":"), ".")}
 	if sources.RegistryURL != "" {
-		client, err := newRegistryClient(sources.RegistryURL)
+		client, err := schemas.Remote{URL: sources.RegistryURL, ConfigFile: sources.RegistryConfig}.Open()
 		if err != nil {
 			return nil, err
 		}
-		c.registry = newRegistry(client.schema)
+		c.remote, c.registry = client, newRegistry(fetchFrom(client, c.context))
 	}
 	files, err := findSchemaFiles(sources.Files)
 	if err != nil {
@@ -54,11 +65,33 @@ func Open(sources Sources) (*Catalog, error) {
 	return c, nil
 }
 
+// WithBuiltIn returns c if it has a registry, and otherwise a Catalog that also uses a cluster's built-in one. That Catalog
+// has its own cache, because users may read different schemas. If the cluster has no registry, "auto" behaves as in c.
+func (c *Catalog) WithBuiltIn(client *schemas.Client) *Catalog {
+	with := Catalog{context: "."}
+	if c != nil {
+		with = *c
+	}
+	if with.registry != nil {
+		return c
+	}
+	with.registry = newRegistry(fetchFrom(client, with.context))
+	return &with
+}
+
+// Remote returns the client for Sources.RegistryURL, or nil.
+func (c *Catalog) Remote() *schemas.Client {
+	if c == nil {
+		return nil
+	}
+	return c.remote
+}
+
 // add names the formats of schemas. If files define a name differently, as versions of a schema do, each definition gets
 // the format NAME@FILE, and none gets the plain name.
-func (c *Catalog) add(schemas []fileSchema) {
+func (c *Catalog) add(found []fileSchema) {
 	byName := map[string][]fileSchema{}
-	for _, s := range schemas {
+	for _, s := range found {
 		name := s.format + ":" + s.name
 		if !slices.ContainsFunc(byName[name], func(other fileSchema) bool { return other.definition == s.definition }) {
 			byName[name] = append(byName[name], s)
@@ -82,9 +115,9 @@ func (c *Catalog) add(schemas []fileSchema) {
 }
 
 // withSchemaID returns the name of a schema together with its ID in a registry.
-func withSchemaID(name string, id int32) string {
+func withSchemaID(name string, id schema.Identifier) string {
 	if name == "" {
-		return fmt.Sprintf("ID %d", id)
+		return id.String()
 	}
-	return fmt.Sprintf("%s (ID %d)", name, id)
+	return fmt.Sprintf("%s (%v)", name, id)
 }

@@ -40,14 +40,8 @@ func (p Part) Of(r *kgo.Record) []byte {
 	return r.Value
 }
 
-// An origin says where data comes from.
-type origin struct {
-	topic string
-	part  Part
-}
-
 // A format decodes a key or value that is not null.
-type format func(ctx context.Context, b *typed.Builder, from origin, data []byte) Result
+type format func(ctx context.Context, b *typed.Builder, in input) Result
 
 type builtinFormat struct {
 	name   string
@@ -82,8 +76,8 @@ func (c *Catalog) Formats() []string {
 
 // Decoder returns a decoder for two of Formats. An empty format means "auto".
 //
-// "auto" uses the schemas of Kafka's internal topics, and the registry, if there is one, for data that starts with its
-// header. Other data is JSON if it is valid JSON, text if it is valid UTF-8, and otherwise bytes. "auto" never guesses a
+// "auto" uses the schemas of Kafka's internal topics, and the registry, if there is one, for data that has a
+// schema ID. Other data is JSON if it is valid JSON, text if it is valid UTF-8, and otherwise bytes. "auto" never guesses a
 // number format or a schema from a file, because most bytes are valid in several of them.
 func (c *Catalog) Decoder(keyFormat, valueFormat string) (*Decoder, error) {
 	if c == nil {
@@ -111,7 +105,7 @@ func (c *Catalog) format(name string) (format, error) {
 	}
 	for _, f := range builtinFormats() {
 		if f.name == name {
-			return func(_ context.Context, b *typed.Builder, _ origin, data []byte) Result { return f.decode(b, data) }, nil
+			return func(_ context.Context, b *typed.Builder, in input) Result { return f.decode(b, in.data) }, nil
 		}
 	}
 	if s, ok := c.schemas[name]; ok {
@@ -146,12 +140,12 @@ func (c *Catalog) unknownFormat(name string) error {
 // Decode decodes a part of a record with b, so the result is valid until b's next use. ctx limits the wait for the
 // registry.
 func (d *Decoder) Decode(ctx context.Context, b *typed.Builder, r *kgo.Record, part Part) Result {
-	data, from := part.Of(r), origin{r.Topic, part}
-	if data == nil {
+	in := inputOf(r, part)
+	if in.data == nil {
 		return Result{Format: "null"}
 	}
 	if d != nil && d.formats[part] != nil {
-		result := d.formats[part](ctx, b, from, data)
+		result := d.formats[part](ctx, b, in)
 		if result.Warning != "" && d.warning.Load() == nil {
 			d.warning.CompareAndSwap(nil, new(fmt.Sprintf("%s-%d offset %d: the %v may be wrong: %s", r.Topic, r.Partition, r.Offset, part, result.Warning)))
 		}
@@ -160,10 +154,12 @@ func (d *Decoder) Decode(ctx context.Context, b *typed.Builder, r *kgo.Record, p
 	if result, ok := decodeInternalTopic(b, r, part); ok {
 		return result
 	}
-	if d.hasSchemaID(data) {
-		return d.registry.decode(ctx, b, from, data)
+	if d.hasSchemaID(in) {
+		if result, exists := d.registry.tryDecode(ctx, b, in); exists {
+			return result
+		}
 	}
-	return decodeWithoutSchema(b, data)
+	return decodeWithoutSchema(b, in.data)
 }
 
 // Record decodes the key and the value of a record into new memory.
@@ -180,15 +176,18 @@ func (d *Decoder) Warning() string {
 	return *d.warning.Load()
 }
 
-func (d *Decoder) hasSchemaID(data []byte) bool {
-	_, _, framed := cutSchemaID(data)
-	return framed && d != nil && d.registry != nil
+func (d *Decoder) hasSchemaID(in input) bool {
+	if d == nil || d.registry == nil {
+		return false
+	}
+	_, _, framed := in.cutSchemaID()
+	return framed
 }
 
 // Converts reports whether Decode may do more with a part than recognize it as JSON, text or bytes. It parses nothing, so
 // that a search for text can skip most records without decoding them.
 func (d *Decoder) Converts(r *kgo.Record, part Part) bool {
-	data := part.Of(r)
-	return d != nil && d.formats[part] != nil || d.hasSchemaID(data) || mayBeConnectEnvelope(data) ||
+	in := inputOf(r, part)
+	return d != nil && d.formats[part] != nil || d.hasSchemaID(in) || mayBeConnectEnvelope(in.data) ||
 		strings.HasPrefix(r.Topic, "__") // as all internal topics do
 }

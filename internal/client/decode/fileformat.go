@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
 var errNoRegistry = errors.New("no schema registry is configured")
@@ -16,7 +18,7 @@ type fileDecoder interface {
 	decode(b *typed.Builder, data []byte) Result
 
 	// decodePayload decodes data that starts with a schema ID. payload is the data after the ID.
-	decodePayload(b *typed.Builder, id int32, data, payload []byte) Result
+	decodePayload(b *typed.Builder, id schema.Identifier, data, payload []byte) Result
 }
 
 // fileFormat returns the format of a schema from a file. r may be nil.
@@ -25,30 +27,34 @@ type fileDecoder interface {
 // without an error. Data with a schema ID is therefore read with the registry's schema. The file is only the fallback,
 // and its result has a warning. Avro without an ID can start like an ID, so it is tried before that fallback.
 func fileFormat(file fileDecoder, r *registry) format {
-	return func(ctx context.Context, b *typed.Builder, from origin, data []byte) Result {
-		id, payload, framed := cutSchemaID(data)
+	return func(ctx context.Context, b *typed.Builder, in input) Result {
+		data := in.data
+		id, payload, framed := in.cutSchemaID()
 		if !framed {
 			return file.decode(b, data)
 		}
-		var schema registrySchema
+		var writers registrySchema
 		err := errNoRegistry
 		if r != nil {
-			schema, err = r.schema(ctx, from, id)
+			writers, err = r.schema(ctx, schemaKey{id, in.origin})
+		}
+		if errors.Is(err, schemas.ErrNoRegistry) {
+			err = errNoRegistry
 		}
 		if err == nil {
-			if result := schema.decode(b, data, payload); result.Error == "" {
+			if result := writers.decode(b, data, payload); result.Error == "" {
 				return result
 			}
 		}
-		if result := file.decode(b, data); result.Error == "" {
+		if result := file.decode(b, data); result.Error == "" && in.header == nil {
 			return result
 		}
 		if err == nil {
-			return schema.decode(b, data, payload) // for its error, because the data does not match its writer's schema
+			return writers.decode(b, data, payload) // for its error, because the data does not match its writer's schema
 		}
 		result := file.decodePayload(b, id, data, payload)
 		if result.Error == "" {
-			result.Warning = fmt.Sprintf("it was read with a schema file instead of its writer's schema, ID %d: %v", id, err)
+			result.Warning = fmt.Sprintf("it was read with a schema file instead of its writer's schema, %v: %v", id, err)
 		}
 		return result
 	}

@@ -9,12 +9,12 @@ import (
 
 // withRegistry gives a catalog a registry without a network.
 func withRegistry(c *Catalog, documents map[int32]registryDocument) *Catalog {
-	c.registry = newRegistry(func(_ context.Context, id int32) (registrySchema, error) {
-		document, ok := documents[id]
+	c.registry = newRegistry(func(_ context.Context, key schemaKey) (registrySchema, error) {
+		document, ok := documents[key.id.ID]
 		if !ok {
 			return registrySchema{}, errors.New("HTTP 404 Not Found")
 		}
-		return (&registryBundle{id: id, root: &document}).compile()
+		return document.compile(key)
 	})
 	return c
 }

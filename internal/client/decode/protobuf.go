@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
 // A protoMessage is a message type with what its decoding needs.
@@ -22,8 +23,8 @@ func (m *protoMessage) decode(b *typed.Builder, data []byte) Result {
 
 // decodePayload decodes the message of m's file that the message indexes select. If they select none, the file is not
 // the writer's, and m is the best guess.
-func (m *protoMessage) decodePayload(b *typed.Builder, id int32, data, payload []byte) Result {
-	indexes, payload, err := cutMessageIndexes(payload)
+func (m *protoMessage) decodePayload(b *typed.Builder, id schema.Identifier, data, payload []byte) Result {
+	indexes, payload, err := schema.CutIndexes(nil, payload)
 	if err != nil {
 		return failed(b, data, fmt.Errorf("cannot decode as protobuf %s: %w", withSchemaID("", id), err))
 	}
@@ -38,7 +39,7 @@ func (m *protoMessage) decodePayload(b *typed.Builder, id int32, data, payload [
 }
 
 // selectMessage returns the message that the message indexes select, or nil.
-func (f *protoFile) selectMessage(indexes []int64) (selected protoreflect.MessageDescriptor) {
+func (f *protoFile) selectMessage(indexes []int) (selected protoreflect.MessageDescriptor) {
 	messages := f.Messages()
 	for _, index := range indexes {
 		if selected = f.messageAt(messages, index); selected == nil || selected.IsMapEntry() {
@@ -51,7 +52,7 @@ func (f *protoFile) selectMessage(indexes []int64) (selected protoreflect.Messag
 
 // messageAt returns the message with an index, or nil. Confluent's Java serializer counts the messages in the schema's
 // text (ProtobufSchema.toMessageIndexes). If that finds none, the generated map entries count too, as in a descriptor.
-func (f *protoFile) messageAt(messages protoreflect.MessageDescriptors, index int64) protoreflect.MessageDescriptor {
+func (f *protoFile) messageAt(messages protoreflect.MessageDescriptors, index int) protoreflect.MessageDescriptor {
 	skip := index
 	for i := range messages.Len() {
 		if m := messages.Get(i); !f.generated[m.FullName()] {
@@ -61,8 +62,8 @@ func (f *protoFile) messageAt(messages protoreflect.MessageDescriptors, index in
 			}
 		}
 	}
-	if index < int64(messages.Len()) {
-		return messages.Get(int(index))
+	if index < messages.Len() {
+		return messages.Get(index)
 	}
 	return nil
 }

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
 const (
@@ -30,8 +33,11 @@ var (
 	errTooManyLookups = errors.New("too many schema lookups have failed or are in progress; try again in a few seconds")
 )
 
-// An unavailableError is a failure of the registry as a whole, rather than of one schema.
-type unavailableError struct{ error }
+// A schemaKey is what a lookup asks for. An ID can mean another schema in another context, which the topic selects.
+type schemaKey struct {
+	id   schema.Identifier
+	from origin
+}
 
 // A payloadDecoder decodes data that starts with a schema ID. payload is the data after the ID.
 type payloadDecoder func(b *typed.Builder, data, payload []byte) Result
@@ -44,13 +50,13 @@ type registrySchema struct {
 
 // A registry decodes data by its schema ID. It caches schemas and failures, and evicts the least recently used.
 type registry struct {
-	fetch func(ctx context.Context, id int32) (registrySchema, error)
+	fetch func(context.Context, schemaKey) (registrySchema, error)
 
-	mu          sync.Mutex              // guards the fields below; not held during fetch
-	lookups     map[int32]*schemaLookup // running and finished; a lookup is in finished exactly if its element is set
-	finished    list.List               // of *schemaLookup, most recently used first
-	size        int                     // of the finished lookups
-	failures    map[origin]int          // since periodStart
+	mu          sync.Mutex                  // guards the fields below; not held during fetch
+	lookups     map[schemaKey]*schemaLookup // running and finished; a lookup is in finished exactly if its element is set
+	finished    list.List                   // of *schemaLookup, most recently used first
+	size        int                         // of the finished lookups
+	failures    map[origin]int              // since periodStart
 	periodStart time.Time
 	outage      *schemaLookup // the last lookup that found the registry unavailable
 }
@@ -58,8 +64,7 @@ type registry struct {
 // A schemaLookup is one request for a schema, which concurrent callers share. Its other fields are set before done is
 // closed.
 type schemaLookup struct {
-	id   int32
-	from origin // of the data that started the lookup
+	key  schemaKey
 	done chan struct{}
 
 	schema  registrySchema
@@ -68,28 +73,36 @@ type schemaLookup struct {
 	element *list.Element
 }
 
-func newRegistry(fetch func(context.Context, int32) (registrySchema, error)) *registry {
-	return &registry{fetch: fetch, lookups: map[int32]*schemaLookup{}}
+func newRegistry(fetch func(context.Context, schemaKey) (registrySchema, error)) *registry {
+	return &registry{fetch: fetch, lookups: map[schemaKey]*schemaLookup{}}
 }
 
-func (r *registry) decode(ctx context.Context, b *typed.Builder, from origin, data []byte) Result {
-	id, payload, framed := cutSchemaID(data)
+// decode is the format "registry".
+func (r *registry) decode(ctx context.Context, b *typed.Builder, in input) Result {
+	result, _ := r.tryDecode(ctx, b, in)
+	return result
+}
+
+// tryDecode is decode, and also reports whether there is a registry.
+func (r *registry) tryDecode(ctx context.Context, b *typed.Builder, in input) (_ Result, exists bool) {
+	id, payload, framed := in.cutSchemaID()
 	if !framed {
-		return failed(b, data, errNoSchemaID)
+		return failed(b, in.data, errNoSchemaID), true
 	}
-	schema, err := r.schema(ctx, from, id)
-	switch {
-	case err != nil && len(data) == 8:
-		return failed(b, data, fmt.Errorf("cannot get schema %d from the registry: %w; if the %v is a number, use the format int64", id, err, from.part))
-	case err != nil:
-		return failed(b, data, fmt.Errorf("cannot get schema %d from the registry: %w", id, err))
+	found, err := r.schema(ctx, schemaKey{id, in.origin})
+	if err == nil {
+		return found.decode(b, in.data, payload), true
 	}
-	return schema.decode(b, data, payload)
+	err = fmt.Errorf("cannot get schema %s from the registry: %w", strings.TrimPrefix(id.String(), "ID "), err)
+	if len(in.data) == 8 && in.header == nil {
+		err = fmt.Errorf("%w; if the %v is a number, use the format int64", err, in.part)
+	}
+	return failed(b, in.data, err), !errors.Is(err, schemas.ErrNoRegistry)
 }
 
 // schema waits for the schema until ctx ends. The lookup then continues for other callers.
-func (r *registry) schema(ctx context.Context, from origin, id int32) (registrySchema, error) {
-	lookup, finished, err := r.lookup(from, id)
+func (r *registry) schema(ctx context.Context, key schemaKey) (registrySchema, error) {
+	lookup, finished, err := r.lookup(key)
 	if err != nil {
 		return registrySchema{}, err
 	}
@@ -103,11 +116,11 @@ func (r *registry) schema(ctx context.Context, from origin, id int32) (registryS
 	return lookup.schema, lookup.err
 }
 
-// lookup returns the cached or running lookup for id, or starts one.
-func (r *registry) lookup(from origin, id int32) (lookup *schemaLookup, finished bool, err error) {
+// lookup returns the cached or running lookup for key, or starts one.
+func (r *registry) lookup(key schemaKey) (lookup *schemaLookup, finished bool, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	lookup = r.lookups[id]
+	lookup = r.lookups[key]
 	switch {
 	case lookup == nil:
 	case lookup.element == nil:
@@ -124,11 +137,11 @@ func (r *registry) lookup(from origin, id int32) (lookup *schemaLookup, finished
 	if time.Since(r.periodStart) >= registryRetry {
 		r.periodStart, r.failures = time.Now(), map[origin]int{}
 	}
-	if r.failures[from] >= registryFailuresMax || len(r.lookups)-r.finished.Len() >= registryLookupsMax {
+	if r.failures[key.from] >= registryFailuresMax || len(r.lookups)-r.finished.Len() >= registryLookupsMax {
 		return nil, false, errTooManyLookups
 	}
-	lookup = &schemaLookup{id: id, from: from, done: make(chan struct{})}
-	r.lookups[id] = lookup
+	lookup = &schemaLookup{key: key, done: make(chan struct{})}
+	r.lookups[key] = lookup
 	go r.run(lookup)
 	return lookup, false, nil
 }
@@ -136,20 +149,20 @@ func (r *registry) lookup(from origin, id int32) (lookup *schemaLookup, finished
 func (r *registry) run(lookup *schemaLookup) {
 	ctx, cancel := context.WithTimeout(context.Background(), registryTimeout)
 	defer cancel()
-	schema, err := r.fetch(ctx, lookup.id)
+	fetched, err := r.fetch(ctx, lookup.key)
 
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	defer close(lookup.done)
-	lookup.schema, lookup.err, lookup.time = schema, err, time.Now()
+	lookup.schema, lookup.err, lookup.time = fetched, err, time.Now()
 	if err != nil {
-		r.failures[lookup.from]++
+		r.failures[lookup.key.from]++
 	}
-	if errors.As(err, new(unavailableError)) {
+	if errors.As(err, new(schemas.UnavailableError)) {
 		r.outage = lookup
 	}
 	lookup.element = r.finished.PushFront(lookup)
-	r.size += schema.size
+	r.size += fetched.size
 	for r.finished.Len() > registryCacheEntries || r.size > registryCacheSize {
 		r.evict(r.finished.Back().Value.(*schemaLookup))
 	}
@@ -159,5 +172,5 @@ func (r *registry) run(lookup *schemaLookup) {
 func (r *registry) evict(lookup *schemaLookup) {
 	r.finished.Remove(lookup.element)
 	r.size -= lookup.schema.size
-	delete(r.lookups, lookup.id)
+	delete(r.lookups, lookup.key)
 }

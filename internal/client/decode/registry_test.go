@@ -16,8 +16,28 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 
+	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema"
 )
+
+type registryDocument struct {
+	Schema     string              `json:"schema"`
+	SchemaType string              `json:"schemaType"`
+	References []registryReference `json:"references"`
+}
+
+type registryReference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int    `json:"version"`
+}
+
+func (d registryDocument) compile(key schemaKey, dependencies ...schemas.Dependency) (registrySchema, error) {
+	return (&registryBundle{key.id, &schemas.Schema{Text: d.Schema, Type: schema.Type(d.SchemaType)}, dependencies}).compile()
+}
+
+func keyOf(id int32) schemaKey { return schemaKey{id: schema.Identifier{ID: id}} }
 
 const registryUser = "alice:s3cret%2F@"
 
@@ -119,7 +139,7 @@ func TestMisbehavingRegistry(t *testing.T) {
 		case "3":
 			http.Redirect(w, r, "/sr/schemas/ids/3", http.StatusFound)
 		case "4":
-			fmt.Fprint(w, strings.Repeat(" ", registryResponseMax+1))
+			fmt.Fprint(w, strings.Repeat(" ", schemas.ResponseMax+1))
 		case "5":
 			fmt.Fprint(w, "<html>s3cret")
 		case "6":
@@ -128,7 +148,7 @@ func TestMisbehavingRegistry(t *testing.T) {
 			<-r.Context().Done()
 		default:
 			document := registryDocument{Schema: `"int"`}
-			for i := range registryReferencesMax + 1 {
+			for i := range schema.ReferencesMax + 1 {
 				document.References = append(document.References, registryReference{"n", "s", i})
 			}
 			_ = json.NewEncoder(w).Encode(document)
@@ -148,12 +168,12 @@ func TestMisbehavingRegistry(t *testing.T) {
 	wantSafeFailure(c, 4, "larger than")
 	wantSafeFailure(c, 5, "not a schema")
 	wantSafeFailure(c, 6, "HTTP 500")
-	wantSafeFailure(c, 7, "more than 200 references")
+	wantSafeFailure(c, 7, "more than 1000 references")
 	wantSafeFailure(openRegistry(t, server, "alice:s3cret-old@"), 1, "HTTP 401 Unauthorized; check the user and password")
 
 	ctx, cancel := context.WithTimeout(t.Context(), time.Millisecond)
 	defer cancel()
-	if _, err := c.registry.fetch(ctx, 8); !errors.As(err, new(unavailableError)) || !strings.Contains(err.Error(), "did not respond in time") {
+	if _, err := c.registry.fetch(ctx, keyOf(8)); !errors.As(err, new(schemas.UnavailableError)) || !strings.Contains(err.Error(), "did not respond in time") {
 		t.Errorf("got %v", err)
 	}
 	broken, _ := mockRegistry(t, func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) })
@@ -174,9 +194,9 @@ func TestInvalidRegistryURLsAreNotQuoted(t *testing.T) {
 // countingRegistry returns a registry without a network, and the number of its fetches.
 func countingRegistry(fetch func(ctx context.Context, id int32) (registrySchema, error)) (*registry, *atomic.Int32) {
 	count := new(atomic.Int32)
-	return newRegistry(func(ctx context.Context, id int32) (registrySchema, error) {
+	return newRegistry(func(ctx context.Context, key schemaKey) (registrySchema, error) {
 		count.Add(1)
-		return fetch(ctx, id)
+		return fetch(ctx, key.id.ID)
 	}), count
 }
 
@@ -189,13 +209,13 @@ func TestConcurrentCallersShareOneLookup(t *testing.T) {
 		})
 		canceled, cancel := context.WithCancel(t.Context())
 		cancel()
-		if _, err := r.schema(canceled, origin{}, 1); !errors.Is(err, context.Canceled) {
+		if _, err := r.schema(canceled, keyOf(1)); !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v", err)
 		}
 		var callers sync.WaitGroup
 		for range 20 {
 			callers.Go(func() {
-				if s, err := r.schema(t.Context(), origin{}, 1); err != nil || s.size != 1 {
+				if s, err := r.schema(t.Context(), keyOf(1)); err != nil || s.size != 1 {
 					t.Errorf("got %+v, %v", s, err)
 				}
 			})
@@ -216,7 +236,7 @@ func TestFailedLookupsAreLimitedAndRetried(t *testing.T) {
 		wait    time.Duration
 	}{
 		"unknown IDs": {func(context.Context) error { return errors.New("404") }, registryFailuresMax, 0},
-		"no response": {func(ctx context.Context) error { <-ctx.Done(); return unavailableError{ctx.Err()} }, 1, registryTimeout},
+		"no response": {func(ctx context.Context) error { <-ctx.Done(); return schemas.UnavailableError{Err: ctx.Err()} }, 1, registryTimeout},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			healthy := false
@@ -228,7 +248,7 @@ func TestFailedLookupsAreLimitedAndRetried(t *testing.T) {
 			})
 			start := time.Now()
 			for id := range int32(5000) {
-				if _, err := r.schema(t.Context(), origin{}, id); err == nil {
+				if _, err := r.schema(t.Context(), keyOf(id)); err == nil {
 					t.Fatalf("%s: found %d", name, id)
 				}
 			}
@@ -237,7 +257,7 @@ func TestFailedLookupsAreLimitedAndRetried(t *testing.T) {
 			}
 			healthy = true
 			time.Sleep(registryRetry)
-			if _, err := r.schema(t.Context(), origin{}, 0); err != nil {
+			if _, err := r.schema(t.Context(), keyOf(0)); err != nil {
 				t.Errorf("%s: after recovery: %v", name, err)
 			}
 		})
@@ -251,7 +271,7 @@ func TestFailedLookupsSpoilOnlyTheirOrigin(t *testing.T) {
 			if id > 2 {
 				return registrySchema{}, errors.New("404")
 			}
-			return (&registryBundle{id: id, root: &registryDocument{Schema: `"int"`}}).compile()
+			return registryDocument{Schema: `"int"`}.compile(keyOf(id))
 		})
 		d := &Decoder{registry: r}
 		for id := range 2 * registryFailuresMax {
@@ -270,8 +290,8 @@ func TestRegistryCacheIsLimited(t *testing.T) {
 		r, count := countingRegistry(func(context.Context, int32) (registrySchema, error) { return registrySchema{size: size}, nil })
 		const ids = 2 * registryCacheEntries
 		for id := range int32(ids) {
-			_, _ = r.schema(t.Context(), origin{}, id)
-			_, _ = r.schema(t.Context(), origin{}, 0) // stays cached because it is in use
+			_, _ = r.schema(t.Context(), keyOf(id))
+			_, _ = r.schema(t.Context(), keyOf(0)) // stays cached because it is in use
 		}
 		if len(r.lookups) != want || count.Load() != ids {
 			t.Errorf("size %d: %d entries after %d fetches", size, len(r.lookups), count.Load())
@@ -285,12 +305,9 @@ func FuzzRegistrySchema(f *testing.F) {
 	f.Add("PROTOBUF", `edition = "2023"; message E { E e = 1 [features.message_encoding = DELIMITED]; }`, "", []byte{0, 1<<3 | 3, 1<<3 | 4})
 	f.Add("AVRO", readFile(f, "testdata/avro/order.avsc"), readFile(f, "testdata/avro/customer.avsc"), avroOrder())
 	f.Add("JSON", "{}", "", []byte("[1]"))
-	f.Fuzz(func(t *testing.T, kind, schema, reference string, payload []byte) {
-		b := registryBundle{
-			id: 1, root: &registryDocument{Schema: schema, SchemaType: kind},
-			references: []registryReference{{Name: "common/money.proto"}}, documents: []*registryDocument{{Schema: reference}},
-		}
-		if s, err := b.compile(); err == nil {
+	f.Fuzz(func(t *testing.T, kind, text, reference string, payload []byte) {
+		money := schemas.Dependency{Reference: schema.Reference{Name: "common/money.proto"}, Schema: &schemas.Schema{Text: reference}}
+		if s, err := (registryDocument{Schema: text, SchemaType: kind}).compile(keyOf(1), money); err == nil {
 			data := framed(1, payload)
 			checked(t, data, s.decode(new(typed.Builder), data, payload))
 		}

@@ -69,7 +69,7 @@ var order = [][]string{
 	{"schemaregistry"},
 
 	// The clients are above the broker and the public API, which therefore cannot import them.
-	{"internal/client/advertised", "internal/client/durability"},
+	{"internal/client/advertised", "internal/client/durability", "internal/client/schemas"},
 	{"internal/client/admin"},
 	{"internal/client/typed"},
 	{"internal/client/decode"},

@@ -1,0 +1,44 @@
+package decode
+
+import (
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/schema"
+)
+
+// An origin says where data comes from.
+type origin struct {
+	topic string
+	part  Part
+}
+
+// subject returns the subject of the default naming strategy.
+func (o origin) subject() string { return o.topic + "-" + o.part.String() }
+
+// An input is a key or a value to decode.
+type input struct {
+	origin
+	data   []byte
+	header []byte // the value of the record's header that names the schema, or nil
+}
+
+func inputOf(r *kgo.Record, part Part) input {
+	in := input{origin: origin{r.Topic, part}, data: part.Of(r)}
+	for _, h := range r.Headers { // the last one counts
+		if h.Key == [...]string{Key: schema.KeyHeader, Value: schema.ValueHeader}[part] {
+			in.header = h.Value
+		}
+	}
+	return in
+}
+
+// cutSchemaID returns the schema that the header or else the data names. For Protobuf, payload starts with the message indexes.
+func (in input) cutSchemaID() (id schema.Identifier, payload []byte, ok bool) {
+	if id, indexes, ok := schema.CutHeader(in.header); ok {
+		return id, slices.Concat(indexes, in.data), true
+	}
+	id.ID, payload, ok = schema.CutID(in.data)
+	return id, payload, ok
+}

@@ -1,0 +1,96 @@
+package schemas
+
+import (
+	"context"
+	"encoding/json"
+	"net/http"
+)
+
+// This file has the settings. Their scope is a subject, a context such as ":.staging:", or "" for the whole registry.
+
+// Levels are the compatibility levels.
+var Levels = []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}
+
+func atSetting(name, scope string) endpoint {
+	if scope == "" {
+		return at(name)
+	}
+	return at(name, scope)
+}
+
+// Level returns the compatibility level of a scope, and whether the scope sets it instead of inheriting it.
+func (c *Client) Level(ctx context.Context, scope string) (level string, own bool, _ error) {
+	type config struct {
+		Level string `json:"compatibilityLevel"`
+	}
+	got, err := call[config](ctx, c, http.MethodGet, atSetting("config", scope), nil)
+	if scope == "" || got.Level != "" || err != nil && !IsNotFound(err) {
+		return got.Level, true, err
+	}
+	got, err = call[config](ctx, c, http.MethodGet, atSetting("config", scope).flag("defaultToGlobal", true), nil)
+	return got.Level, false, err
+}
+
+// SetLevel sets the compatibility level of a scope.
+func (c *Client) SetLevel(ctx context.Context, scope, level string) error {
+	return c.setConfig(ctx, scope, map[string]any{"compatibility": level})
+}
+
+// config returns the scope's own config in the form that setConfig takes, or nil.
+func (c *Client) config(ctx context.Context, scope string) (map[string]any, error) {
+	config, err := call[map[string]any](ctx, c, http.MethodGet, atSetting("config", scope), nil)
+	if IsNotFound(err) {
+		return nil, nil
+	}
+	if level, ok := config["compatibilityLevel"]; ok {
+		config["compatibility"] = level
+		delete(config, "compatibilityLevel")
+	}
+	return config, err
+}
+
+func (c *Client) setConfig(ctx context.Context, scope string, config map[string]any) error {
+	_, err := call[json.RawMessage](ctx, c, http.MethodPut, atSetting("config", scope), config)
+	return err
+}
+
+type modeSetting struct {
+	Mode string `json:"mode"`
+}
+
+// mode returns the subject's own mode, or "".
+func (c *Client) mode(ctx context.Context, subject string) (string, error) {
+	got, err := call[modeSetting](ctx, c, http.MethodGet, at("mode", subject), nil)
+	if IsNotFound(err) {
+		return "", nil
+	}
+	return got.Mode, err
+}
+
+// setMode sets the subject's own mode, or with "" removes it.
+func (c *Client) setMode(ctx context.Context, subject, mode string) (err error) {
+	if mode != "" {
+		_, err = call[json.RawMessage](ctx, c, http.MethodPut, at("mode", subject).flag("force", true), modeSetting{mode})
+	} else if _, err = call[json.RawMessage](ctx, c, http.MethodDelete, at("mode", subject), nil); IsNotFound(err) {
+		return nil
+	}
+	return err
+}
+
+// A Loss describes records that the built-in registry's topic has lost.
+type Loss struct {
+	Loss      string `json:"loss"`      // empty if there is none
+	HighestID int32  `json:"highestId"` // that is known to have been given out
+	Certain   bool   `json:"certain"`   // no higher one was given out
+	NextID    int32  `json:"nextId,omitempty"`
+	Accepted  bool   `json:"accepted"`
+}
+
+// AcceptLoss describes the loss, and with execute lets writes resume. nextID is the first new ID, or 0 to let the registry choose.
+func (c *Client) AcceptLoss(ctx context.Context, nextID int32, execute bool) (Loss, error) {
+	body := map[string]any{"execute": execute}
+	if nextID != 0 {
+		body["nextId"] = nextID
+	}
+	return call[Loss](ctx, c, http.MethodPost, at("gregor", "accept-loss"), body)
+}
