@@ -24,9 +24,9 @@ type applyFlags struct {
 func applyCommand() *cobra.Command {
 	var o applyFlags
 	cmd := adminCommand(&cobra.Command{
-		Use: "apply -f FILE", Short: "Make the topics, users, ACLs and quotas of a cluster match a YAML file", Args: cobra.NoArgs,
-		Long: `Make the topics, users, ACLs and quotas of a cluster match a YAML file, and print the differences. "gregor export"
-writes such a file, and docs/apply.md describes it:
+		Use: "apply -f FILE", Short: "Make the topics, users, ACLs, quotas and schemas of a cluster match a YAML file", Args: cobra.NoArgs,
+		Long: `Make the topics, users, ACLs, quotas and schemas of a cluster match a YAML file, and print the differences.
+"gregor export" writes such a file, and docs/apply.md describes it:
 
   topics:
     orders: {partitions: 6, replicas: 3, configs: {retention.ms: 604800000}}
@@ -36,6 +36,8 @@ writes such a file, and docs/apply.md describes it:
     - {user: alice, operations: [read, write], resource: "topic:orders"}
   quotas:
     - {user: alice, limits: {producer_byte_rate: 10MB}}
+  schemas:
+    orders-value: {file: order.avsc, compatibility: FULL}
 
 The cluster validates the changes before the first one is made. A mistake is reported with its line, and
 then nothing is changed. What the file does not list is kept, unless --prune names its kind.`,
@@ -68,7 +70,7 @@ then nothing is changed. What the file does not list is kept, unless --prune nam
 }
 
 func readManifest(path string, stdin io.Reader) (_ *manifest.File, err error) {
-	source := manifest.Source{Name: path, Getenv: os.Getenv, ReadPassword: func(path string) (string, error) {
+	source := manifest.Source{Name: path, Getenv: os.Getenv, ReadFile: textfile.ReadFile, ReadPassword: func(path string) (string, error) {
 		in, err := os.Open(path)
 		if err != nil {
 			return "", err

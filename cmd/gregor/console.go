@@ -70,7 +70,7 @@ See docs/console.md.`,
 	f.BoolVar(&c.options.Changes, "allow-changes", false, "let users change topics, groups, broker configs, users, ACLs and quotas, and produce records")
 	f.StringSliceVar(&c.profiles, "profiles", nil, "comma-separated `names` of further profiles that the browser can switch to; empty for none")
 	f.StringArrayVar(&c.schemas.Files, "schema", nil, "Avro or Protobuf schema `file`, descriptor set, or folder of them; can be repeated")
-	f.StringVar(&c.schemas.RegistryURL, "schema-registry", "", "`URL` of a Confluent-compatible schema registry, which may contain user:password")
+	addRegistryFlags(cmd, &c.schemas.RegistryURL, &c.schemas.RegistryConfig)
 	f.StringArrayVar(&c.options.AllowedHosts, "allowed-host", nil, "host `name` that browsers may use, in addition to localhost and IP addresses; can be repeated")
 	f.BoolVar(&c.link, "link", false, "print a link to the console of a broker that runs on this machine with --http, and exit")
 	c.limit = addTimeoutFlag(cmd, defaultTimeout)
@@ -79,7 +79,6 @@ See docs/console.md.`,
 	for _, name := range []string{"broker", "command-config", "profile", "profiles", "listen", "allow-changes", "schema", "schema-registry", "allowed-host"} {
 		cmd.MarkFlagsMutuallyExclusive("link", name)
 	}
-	bindEnvironment(cmd, "schema-registry", "GREGOR_SCHEMA_REGISTRY")
 	setExitPolicy(cmd, oneIfFailed, "0 after SIGINT or SIGTERM, 1 if the console could not start, 2 for misuse.")
 	return cmd
 }

@@ -11,9 +11,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
 	"github.com/gregor-kafka/gregor/internal/client/decode"
 	"github.com/gregor-kafka/gregor/internal/client/filter"
+	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/client/search"
 	"github.com/gregor-kafka/gregor/internal/client/typed"
 	"github.com/gregor-kafka/gregor/internal/human"
@@ -23,8 +25,9 @@ const decodingHelp = `--filter takes a condition on key, value, headers, topic, 
 expr-lang.org. Numbers are exact, and a record without a field does not match. A record that cannot be decoded
 or compared is reported. --grep searches both the bytes and the decoded form.
 
---decode prints Avro, Protobuf, numbers and Kafka's internal topics as JSON. The flags for formats and schemas
-imply it; with --decode=false they apply only to --filter and --grep. On a terminal, or with --readable, dates,
+--decode prints Avro, Protobuf, numbers and Kafka's internal topics as JSON. Schemas come from the cluster's
+built-in registry, from --schema-registry or from files. The flags for formats and schemas
+imply --decode; with --decode=false they apply only to --filter and --grep. On a terminal, or with --readable, dates,
 times and Debezium's decimals appear as such. -o json has that form in keyReadable and valueReadable.`
 
 // decodingFlags are the flags of gregor consume that decode and filter records.
@@ -38,6 +41,7 @@ type decodingFlags struct {
 	ctx                   context.Context
 	decoder               *decode.Decoder
 	keyTree, valueTree    typed.Builder
+	release               func() // closes the connection to the built-in registry; may be nil
 	notify                func(string)
 	unfiltered, undecoded int64  // records that failed
 	warned                bool   // the decoder's warning has been printed
@@ -53,8 +57,8 @@ func (f *decodingFlags) add(cmd *cobra.Command) {
 	flags.StringVar(&f.keyFormat, "key-format", "auto", "`format` of the keys; see --value-format")
 	flags.StringVar(&f.valueFormat, "value-format", "auto", "`format` of the values: json, text, bytes, a number such as int64, uuid, avro:NAME or protobuf:NAME")
 	flags.StringArrayVar(&f.schemas.Files, "schema", nil, "Avro or Protobuf schema `file`, descriptor set, or folder of them; can be repeated")
-	flags.StringVar(&f.schemas.RegistryURL, "schema-registry", "", "`URL` of a Confluent-compatible schema registry, which may contain user:password")
-	bindEnvironment(cmd, "schema-registry", "GREGOR_SCHEMA_REGISTRY")
+	addRegistryFlags(cmd, &f.schemas.RegistryURL, &f.schemas.RegistryConfig)
+	flags.StringVar(&f.schemas.Context, "schema-context", "", "look up schema IDs in this `context` of the registry (default: the one in which the topic's subject has the ID)")
 	formats := (*decode.Catalog)(nil).Formats()
 	completeWords(cmd, "key-format", formats...)
 	completeWords(cmd, "value-format", formats...)
@@ -66,7 +70,7 @@ func (f *decodingFlags) open(cmd *cobra.Command, o *records.ConsumeOptions) erro
 	if changed("filter") && strings.TrimSpace(f.expression) == "" {
 		return errors.New("--filter is empty: give an expression, or leave the flag out")
 	}
-	hasFormat := slices.ContainsFunc([]string{"key-format", "value-format", "schema", "schema-registry"}, changed)
+	hasFormat := slices.ContainsFunc([]string{"key-format", "value-format", "schema", "schema-registry", "schema-context"}, changed)
 	if !changed("decode") {
 		f.decode = hasFormat || f.readable
 	}
@@ -74,19 +78,25 @@ func (f *decodingFlags) open(cmd *cobra.Command, o *records.ConsumeOptions) erro
 		f.readable = isTerminal(cmd.OutOrStdout())
 	}
 	f.ctx = context.WithoutCancel(cmd.Context())
+	if err := checkRegistryFlags(cmd, f.schemas.RegistryURL); err != nil {
+		return err
+	}
 	if f.decode || f.expression != "" || hasFormat && changed("grep") {
-		if err := f.openDecoder(changed); err != nil {
+		if err := f.openDecoder(changed, o.Brokers); err != nil {
 			return err
 		}
 	}
 	return f.openFilter(changed, o)
 }
 
-func (f *decodingFlags) openDecoder(changed func(string) bool) error {
+func (f *decodingFlags) openDecoder(changed func(string) bool, brokers admin.Brokers) error {
 	catalog, err := decode.Open(f.schemas)
 	if err != nil {
 		return err
 	}
+	var builtIn *schemas.Client
+	builtIn, f.release = brokers.Registry()
+	catalog = catalog.WithBuiltIn(builtIn)
 	if len(f.schemas.Files) > 0 && !changed("key-format") && !changed("value-format") {
 		names := slices.DeleteFunc(catalog.Formats(), func(name string) bool { return !strings.Contains(name, ":") })
 		if len(names) != 1 {
@@ -190,6 +200,9 @@ func (f *decodingFlags) json() records.Encoder {
 
 // finish reports the numbers of failures, and adds those of the filter to the command's error.
 func (f *decodingFlags) finish(cmd *cobra.Command, err error) error {
+	if f.release != nil {
+		f.release()
+	}
 	if f.undecoded > 0 {
 		fmt.Fprintf(cmd.ErrOrStderr(), "printed %s without decoding\n", human.Count(f.undecoded, "record"))
 	}

@@ -52,6 +52,7 @@ func rootCommand() *cobra.Command {
 		exportCommand(),
 		produceCommand(),
 		consumeCommand(),
+		schemasCommand(),
 		consoleCommand(),
 		benchCommand(),
 		clusterCommand(),

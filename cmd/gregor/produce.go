@@ -24,6 +24,7 @@ type produceFlags struct {
 	files, headers   []string
 	key, inputFormat string
 	asJSON, whole    bool
+	encoding         encodingFlags
 }
 
 func produceCommand() *cobra.Command {
@@ -44,12 +45,17 @@ With --json or --input-format json, each line describes a record, as "gregor con
 The two flags differ only for data without "keyEncoding" or "valueEncoding": it is base64 with --json,
 and text or JSON with --input-format json.
 
+With --value-schema or --key-schema, each value or key is JSON and is sent as Avro, Protobuf or checked JSON,
+with its schema ID, as Confluent's serializers write it. The schema comes from the cluster's built-in registry
+or from --schema-registry.
+
 --timeout limits the wait for a broker and for each acknowledgement, not the whole run. Only the broker
 limits the size of a record, up to 128 MiB. -o prints how many records were sent; as text it prints nothing.`,
 		Args: cobra.MinimumNArgs(1),
 		Example: `  echo hello | gregor produce orders
   gregor produce orders --key-separator : --header source=cli --rate 100 <orders.txt
   gregor produce orders --key alice --tombstone
+  echo '{"item":"tea"}' | gregor produce orders --value-schema orders-value
   echo '{"key":"alice","value":{"item":"tea"}}' | gregor produce orders --input-format json
   gregor consume orders --to-end -o json | gregor produce orders-copy --json`,
 	}
@@ -62,8 +68,11 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 		if limit.given {
 			o.Brokers.Timeout = o.Timeout
 		}
-		if err := errors.Join(checkProduceOptions(cmd, o), flags.prepare(cmd)); err != nil {
+		if err := errors.Join(checkProduceOptions(cmd, o), flags.prepare(cmd), flags.encoding.check(cmd)); err != nil {
 			return usageError{err}
+		}
+		if err := flags.encoding.open(cmd.Context(), o, &flags.parser); err != nil {
+			return err
 		}
 		result, err := produce(cmd, o, &flags)
 		if result == nil {
@@ -98,6 +107,7 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 	f.StringVarP(&o.Compression, "compression", "z", "none", "compression `codec`: none, gzip, snappy, lz4 or zstd")
 	f.StringVar(&o.Acks, "acks", "all", "acknowledgements to wait for: all, 1 or 0")
 	f.BoolVar(&o.Idempotent, "idempotent", true, "prevent duplicates when a request is retried; applies only with --acks all")
+	flags.encoding.add(cmd)
 	excludeFlags(cmd, "json", "input-format")
 	excludeFlags(cmd, "key", "key-separator")
 	excludeFlags(cmd, "whole", "delimiter", "key-separator", "tombstone")
@@ -170,7 +180,8 @@ func produce(cmd *cobra.Command, o records.ProduceOptions, f *produceFlags) (*re
 	o.OnAck, o.Notify, f.parser.Notify = status.count, status.notice, status.notice
 	input := func(yield func(*kgo.Record, error) bool) {
 		if f.readsNothing() {
-			yield(&kgo.Record{Key: f.parser.Key, Headers: f.parser.Headers}, nil)
+			r := &kgo.Record{Key: f.parser.Key, Headers: f.parser.Headers}
+			yield(r, f.encoding.key.encode(&r.Key))
 			return
 		}
 		if isTerminal(typed) {

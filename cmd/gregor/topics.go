@@ -175,8 +175,8 @@ func (o *alterFlags) alter(c *call) (err error) {
 		if c.args, err = c.client.ListTopics(c.ctx, o.internal); err != nil {
 			return err
 		}
-		if !o.internal { // Metadata responses do not mark __remote_log_metadata as internal
-			c.args = slices.DeleteFunc(c.args, topic.IsBrokerState)
+		if !o.internal { // Metadata responses do not mark __remote_log_metadata or _schemas as internal
+			c.args = slices.DeleteFunc(c.args, func(name string) bool { return topic.IsBrokerState(name) || name == topic.Schemas })
 		}
 	}
 	plan, err := c.client.PlanAlterTopics(c.ctx, o.AlterOptions, c.args...)

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/gregor-kafka/gregor/internal/client/schemas"
 )
 
 // A BrokerError is an error code together with the broker's explanation of it.
@@ -36,7 +38,7 @@ func unauthorized(err error) bool {
 }
 
 // Denied reports whether an error means that the user lacks a permission.
-func Denied(err error) bool { return unauthorized(err) }
+func Denied(err error) bool { return unauthorized(err) || schemas.Denied(err) }
 
 // NotFound reports whether an error means that a topic, a partition, a group or a transactional ID does not exist.
 func NotFound(err error) bool {
@@ -47,7 +49,7 @@ func NotFound(err error) bool {
 // not respond in time, or does not let this user ask.
 func Unanswered(err error) bool {
 	return errors.As(err, new(*ConnectError)) || errors.As(err, new(*net.OpError)) || unauthorized(err) ||
-		errors.As(err, new(*kgo.ErrFirstReadEOF)) || errors.As(err, new(unreachableError)) ||
+		errors.As(err, new(*kgo.ErrFirstReadEOF)) || errors.As(err, new(unreachableError)) || schemas.Unanswered(err) ||
 		isAny(err, context.DeadlineExceeded, context.Canceled, kerr.RequestTimedOut, io.ErrUnexpectedEOF)
 }
 

@@ -69,6 +69,25 @@ func StatusOf(err error) int {
 	return 0
 }
 
+const invalidSchema = 42201
+
+func codeOf(err error) int {
+	if e, ok := errors.AsType[*Error](err); ok {
+		return e.Code
+	}
+	return 0
+}
+
+// Denied reports whether the registry does not know the user, or does not let the user make the request.
+func Denied(err error) bool {
+	return StatusOf(err) == http.StatusUnauthorized || StatusOf(err) == http.StatusForbidden
+}
+
+// Unanswered reports whether an error says nothing about the request itself, because the registry has failed or denies it.
+func Unanswered(err error) bool {
+	return errors.As(err, new(UnavailableError)) || Denied(err) || StatusOf(err) >= http.StatusInternalServerError
+}
+
 // IsNotFound reports whether a subject, version, schema or setting does not exist.
 func IsNotFound(err error) bool { return StatusOf(err) == http.StatusNotFound }
 

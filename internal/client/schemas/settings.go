@@ -3,13 +3,25 @@ package schemas
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
+	"slices"
+	"strings"
 )
 
 // This file has the settings. Their scope is a subject, a context such as ":.staging:", or "" for the whole registry.
 
 // Levels are the compatibility levels.
 var Levels = []string{"BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE", "NONE"}
+
+// ParseLevel accepts one of Levels in any case.
+func ParseLevel(text string) (string, error) {
+	level := strings.ToUpper(text)
+	if !slices.Contains(Levels, level) {
+		return "", fmt.Errorf("unknown compatibility level %q: want one of %s", text, strings.Join(Levels, ", "))
+	}
+	return level, nil
+}
 
 func atSetting(name, scope string) endpoint {
 	if scope == "" {

@@ -149,6 +149,8 @@ func (c *Client) Check(ctx context.Context, s *Schema, normalize bool) ([]string
 	e := at("compatibility", "subjects", s.Subject, "versions").flag("verbose", true).flag("normalize", normalize)
 	v, err := call[verdict](ctx, c, http.MethodPost, e, s.content())
 	switch {
+	case codeOf(err) == invalidSchema:
+		return []string{err.Error()}, nil
 	case err != nil:
 		return nil, err
 	case v.Compatible == nil:
@@ -161,14 +163,14 @@ func (c *Client) Check(ctx context.Context, s *Schema, normalize bool) ([]string
 	return v.Messages, nil
 }
 
-// DeleteVersion soft-deletes a version, or with permanent removes one that is soft-deleted.
-func (c *Client) DeleteVersion(ctx context.Context, subject string, version int32, permanent bool) error {
+// deleteVersion soft-deletes a version, or with permanent removes one that is soft-deleted.
+func (c *Client) deleteVersion(ctx context.Context, subject string, version int32, permanent bool) error {
 	_, err := call[int32](ctx, c, http.MethodDelete, atVersion(subject, version).flag("permanent", permanent), nil)
 	return err
 }
 
-// DeleteSubject soft-deletes all versions of a subject, or with permanent removes a subject that is soft-deleted.
-func (c *Client) DeleteSubject(ctx context.Context, subject string, permanent bool) error {
+// deleteSubject soft-deletes all versions of a subject, or with permanent removes a subject that is soft-deleted.
+func (c *Client) deleteSubject(ctx context.Context, subject string, permanent bool) error {
 	_, err := call[[]int32](ctx, c, http.MethodDelete, at("subjects", subject).flag("permanent", permanent), nil)
 	return err
 }

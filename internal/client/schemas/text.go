@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
-	"path/filepath"
 	"strings"
 
 	"github.com/aymanbagabas/go-udiff"
@@ -34,30 +33,4 @@ func Diff(oldName string, old *Schema, newName string, new *Schema) string {
 		return b.String() + s.Indented()
 	}
 	return udiff.Unified(oldName, newName, lines(old), lines(new))
-}
-
-// ParseType accepts the name of a type in any case.
-func ParseType(name string) (schema.Type, error) {
-	switch t := schema.Type(strings.ToUpper(name)); t {
-	case schema.Avro, schema.Protobuf, schema.JSON:
-		return t, nil
-	}
-	return "", fmt.Errorf("unknown schema type %q: want avro, protobuf or json", name)
-}
-
-// TypeOfFile returns the type that the name of a file implies, or "". A .json file may hold Avro or a JSON Schema, and nearly any
-// Avro schema is also a valid JSON Schema, so it implies the latter only if it says so with "$schema".
-func TypeOfFile(path, text string) schema.Type {
-	var declared struct {
-		Dialect string `json:"$schema"`
-	}
-	switch extension := strings.ToLower(filepath.Ext(path)); {
-	case extension == ".avsc":
-		return schema.Avro
-	case extension == ".proto":
-		return schema.Protobuf
-	case json.Unmarshal([]byte(text), &declared) == nil && declared.Dialect != "":
-		return schema.JSON
-	}
-	return ""
 }

@@ -1,5 +1,5 @@
-// Package manifest implements gregor apply and gregor export: a YAML file that lists the topics, users, ACLs and quotas
-// that a cluster should have.
+// Package manifest implements gregor apply and gregor export: a YAML file that lists the topics, users, ACLs, quotas
+// and schemas that a cluster should have.
 //
 // Parse checks the file alone. NewPlan compares it with a cluster, and has the cluster validate each change. Only then does
 // Plan.Apply change anything, so a mistake in the file changes nothing.
@@ -30,9 +30,10 @@ const (
 	Users   Kind = "users"
 	ACLs    Kind = "acls"
 	Quotas  Kind = "quotas"
+	Schemas Kind = "schemas" // of the built-in registry; never exported or pruned
 )
 
-// Sections returns the sections of a file.
+// Sections returns the sections of a file that can be exported and pruned.
 func Sections() []Kind { return []Kind{Topics, Users, ACLs, Quotas} }
 
 // ParseKinds parses names from a list of kinds. The name "all" stands for the whole list.
@@ -65,6 +66,7 @@ type File struct {
 	users    []userSpec
 	acls     []aclSpec
 	quotas   []quotaSpec
+	schemas  []schemaSpec // each after those that it refers to
 }
 
 type topicSpec struct {
@@ -101,8 +103,8 @@ func isManaged(name string) bool {
 }
 
 // isPrunable reports whether a topic is deleted if the file does not list it. By convention, names that start with two
-// underscores hold the state of some program, which the file's author may not know of.
-func isPrunable(name string) bool { return !strings.HasPrefix(name, "__") }
+// underscores hold the state of some program, which the file's author may not know of. So does the topic of a schema registry.
+func isPrunable(name string) bool { return !strings.HasPrefix(name, "__") && name != topic.Schemas }
 
 // mistakesMax limits the mistakes that one error lists.
 const mistakesMax = 20

@@ -21,12 +21,13 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// A Source is the text of a manifest, with the places that its passwords come from.
+// A Source is the text of a manifest, with the places that its passwords and schemas come from.
 type Source struct {
-	Name string // the path, to which those of password files are relative
+	Name string // the path, to which those of other files are relative
 	Text []byte
 
 	ReadPassword func(path string) (string, error)
+	ReadFile     func(path string) ([]byte, error)
 	Getenv       func(name string) string
 }
 
@@ -37,7 +38,7 @@ func Parse(s Source) (*File, error) {
 		p.sections(entry{"the file", root.Line, root})
 	}
 	if len(p.file.sections) == 0 && len(p.list) == 0 {
-		p.addf(1, "the file has none of the sections %v", Sections())
+		p.addf(1, "the file has none of the sections %v", append(Sections(), Schemas))
 	}
 	if err := p.err(); err != nil {
 		return nil, err
@@ -96,9 +97,11 @@ func (p *parser) sections(root entry) {
 			each(p.items(e), p.acl)
 		case Quotas:
 			each(p.items(e), p.quota)
+		case Schemas:
+			each(p.entries(e), p.schema)
 		default:
 			if !strings.HasPrefix(e.key, "x-") { // as in Compose, these keys hold anchors
-				p.unknown(e, []string{string(Topics), string(Users), string(ACLs), string(Quotas)})
+				p.unknown(e, []string{string(Topics), string(Users), string(ACLs), string(Quotas), string(Schemas)})
 			}
 			continue
 		}
@@ -108,6 +111,7 @@ func (p *parser) sections(root entry) {
 	}
 	p.checkTopicNames()
 	p.checkQuotaEntities()
+	p.orderSchemas()
 }
 
 func (p *parser) topic(e entry) {

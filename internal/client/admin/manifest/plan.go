@@ -68,11 +68,12 @@ type planner struct {
 // file has, so the user needs no permissions for the others.
 func NewPlan(ctx context.Context, client *admin.Client, f *File, o Options) (*Plan, error) {
 	p := &planner{mistakes: mistakes{file: f.name}, client: client, manifest: f, options: o, plan: &Plan{Changes: []*Change{}, Unlisted: map[Kind]int{}}}
+	// Schemas are first, because some are checked only when they are registered.
 	// ACLs are last, because they can take away the permission for the other changes.
 	for _, section := range []struct {
 		kind Kind
 		plan func(context.Context) error
-	}{{Topics, p.topics}, {Users, p.users}, {Quotas, p.quotas}, {ACLs, p.acls}} {
+	}{{Schemas, p.schemas}, {Topics, p.topics}, {Users, p.users}, {Quotas, p.quotas}, {ACLs, p.acls}} {
 		if _, ok := f.sections[section.kind]; !ok {
 			continue
 		}
@@ -153,7 +154,7 @@ func (p *Plan) DoneText() string { return p.text(func(c *Change) bool { return c
 func (p *Plan) text(include func(*Change) bool) string {
 	var lines []string
 	signs := map[Action]string{Create: "+", Alter: "~", Delete: "-"}
-	nouns := map[Kind]string{Topics: "topic", Configs: "topic config", Users: "credential", ACLs: "ACL", Quotas: "quota"}
+	nouns := map[Kind]string{Topics: "topic", Configs: "topic config", Users: "credential", ACLs: "ACL", Quotas: "quota", Schemas: "subject"}
 	for _, c := range p.Changes {
 		if include(c) {
 			lines = append(lines, strings.TrimSuffix(fmt.Sprintf("%s %s %s: %s", signs[c.Action], nouns[c.Kind], c.Name, c.Detail), ": "))

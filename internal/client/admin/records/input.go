@@ -40,6 +40,9 @@ type Parser struct {
 	Headers       []kgo.RecordHeader // added to every record
 	Notify        func(string)       // optional; receives advice about input that is probably not meant as it is sent
 
+	// Encode, if set, replaces the key and the value of each record with their encoded form.
+	Encode func(*kgo.Record) error
+
 	order sourceOrder
 }
 
@@ -94,6 +97,9 @@ func (p *Parser) read(in io.Reader, path string, yield func(*kgo.Record, error) 
 		var r *kgo.Record
 		if err == nil {
 			r, err = p.parse(part)
+		}
+		if err == nil && r != nil && p.Encode != nil {
+			err = p.Encode(r)
 		}
 		if err != nil {
 			yield(nil, p.locate(err, cmp.Or(path, "input"), number))

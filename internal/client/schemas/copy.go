@@ -1,0 +1,203 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"reflect"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+)
+
+const importMode = "IMPORT"
+
+var errStale = errors.New("the registry cannot confirm that it has all recent changes")
+
+// A Copy is the plan to give a target registry all that a source has, with the same IDs and version numbers. It removes nothing
+// from the target, and a new plan continues an interrupted one.
+type Copy struct {
+	Subjects  int      `json:"subjects"`  // in the source
+	Present   int      `json:"present"`   // versions that the target has already
+	Versions  int      `json:"versions"`  // to import
+	Deletions int      `json:"deletions"` // versions to soft-delete, as in the source
+	Settings  int      `json:"settings"`  // configs and modes to set
+	Reserved  []int32  `json:"reserved"`  // permanently deleted IDs of the source that the target must skip
+	Conflicts []string `json:"conflicts"` // with any, the plan cannot be applied
+
+	source, target     *inventory
+	imports, deletions []*Schema
+	reservations       []*Schema
+	configs            []string        // scopes
+	touched            map[string]bool // subjects whose mode is set to IMPORT, and then to that of the source
+}
+
+// PlanCopy reads both registries, and changes neither.
+func PlanCopy(ctx context.Context, from, to *Client) (_ *Copy, err error) {
+	p := &Copy{touched: map[string]bool{}, Reserved: []int32{}, Conflicts: []string{}}
+	if p.source, err = from.inventory(ctx, nil); err != nil {
+		return nil, fmt.Errorf("the source: %w", err)
+	}
+	if p.target, err = to.inventory(ctx, p.source.scopes()); err != nil {
+		return nil, fmt.Errorf("the target: %w", err)
+	}
+	for _, s := range p.source.inReferenceOrder() {
+		p.planVersion(ctx, s)
+	}
+	slices.Reverse(p.deletions) // a version cannot be deleted while another refers to it
+	p.planSettings()
+	p.planReservations()
+	p.Subjects, p.Versions, p.Deletions = len(p.source.subjects), len(p.imports), len(p.deletions)
+	return p, ctx.Err()
+}
+
+func (p *Copy) planVersion(ctx context.Context, s *Schema) {
+	present, holder := p.target.versions[s.versionKey()], p.target.ids[s.idKey()]
+	switch {
+	case present != nil && present.ID != s.ID:
+		p.conflictf("version %d of subject %q has the ID %d in the source, but %d in the target", s.Version, s.Subject, s.ID, present.ID)
+		return
+	case holder != nil && !p.sameSchema(ctx, s, holder):
+		p.conflictf("the ID %d of subject %q means another schema in the target, where subject %q has it", s.ID, s.Subject, holder.Subject)
+		return
+	case present != nil:
+		p.Present++
+	default:
+		p.imports, p.touched[s.Subject] = append(p.imports, s), true
+	}
+	if s.Deleted && (present == nil || !present.Deleted) {
+		p.deletions, p.touched[s.Subject] = append(p.deletions, s), true
+	}
+}
+
+func (p *Copy) conflictf(format string, args ...any) {
+	p.Conflicts = append(p.Conflicts, fmt.Sprintf(format, args...))
+}
+
+// sameSchema compares a schema of the source with one of the target, which may have stored it in another layout.
+func (p *Copy) sameSchema(ctx context.Context, s, held *Schema) bool {
+	if s.Type != held.Type || !slices.Equal(s.QualifiedReferences(), held.QualifiedReferences()) {
+		return false
+	}
+	if s.Text == held.Text {
+		return true
+	}
+	a, errA := p.source.client.Compile(ctx, s)
+	b, errB := p.target.client.Compile(ctx, held)
+	return errA == nil && errB == nil && a.Canonical(true) == b.Canonical(true)
+}
+
+func (p *Copy) planSettings() {
+	for _, scope := range p.source.scopes() {
+		_, name := store.Split(scope)
+		for key, value := range p.source.configs[scope] {
+			if !reflect.DeepEqual(p.target.configs[scope][key], value) {
+				p.configs = append(p.configs, scope)
+				p.Settings++
+				if name != "" {
+					p.touched[scope] = true // it may be read-only
+				}
+				break
+			}
+		}
+		if p.source.modes[scope] != p.target.modes[scope] {
+			p.touched[scope] = true
+			p.Settings++
+		}
+	}
+}
+
+// reservationSubject holds a placeholder for a moment. A registry gives out IDs above all that it has ever had.
+const reservationSubject = "gregor-reserved-id"
+
+// planReservations keeps the target from giving out IDs that the source has deleted permanently, because records may have them.
+func (p *Copy) planReservations() {
+	for _, name := range slices.Sorted(maps.Keys(p.source.highest)) {
+		id := p.source.highest[name]
+		leftOver := p.target.ids[idKey{name, id}]
+		subject := store.Join(name, reservationSubject)
+		if p.source.ids[idKey{name, id}] == nil && (id > p.target.highest[name] || leftOver != nil && leftOver.Subject == subject) {
+			p.Reserved = append(p.Reserved, id)
+			p.reservations = append(p.reservations, &Schema{Subject: subject, ID: id, Text: fmt.Sprintf(`{"type":"fixed","name":"Reserved%d","size":1}`, id)})
+		}
+	}
+}
+
+// IsEmpty reports whether the target has everything.
+func (p *Copy) IsEmpty() bool {
+	return len(p.touched)+len(p.configs)+len(p.reservations)+len(p.Conflicts) == 0
+}
+
+// Apply makes the changes. It calls progress with the number of versions that have been imported.
+func (p *Copy) Apply(ctx context.Context, progress func(imported int)) error {
+	if len(p.Conflicts) > 0 {
+		return errors.New("the registries conflict; nothing was changed")
+	}
+	if err := p.apply(ctx, progress); err != nil {
+		return fmt.Errorf("%w\nthe copy is incomplete, and subjects of the target may be in the mode IMPORT; run the command again to continue", err)
+	}
+	return nil
+}
+
+func (p *Copy) apply(ctx context.Context, progress func(int)) error {
+	to, touched := p.target.client, slices.Sorted(maps.Keys(p.touched))
+	for _, s := range p.reservations { // first, so that other clients of the target get higher IDs
+		if err := to.reserve(ctx, s); err != nil {
+			return fmt.Errorf("reserve the ID %d: %w", s.ID, err)
+		}
+	}
+	for _, subject := range touched {
+		if err := to.setMode(ctx, subject, importMode); err != nil {
+			return fmt.Errorf("set the mode of subject %q: %w", subject, err)
+		}
+	}
+	for i, s := range p.imports {
+		if err := to.importVersion(ctx, s); err != nil {
+			return fmt.Errorf("import version %d of subject %q: %w", s.Version, s.Subject, err)
+		}
+		progress(i + 1)
+	}
+	for _, s := range p.deletions {
+		if err := to.deleteVersion(ctx, s.Subject, s.Version, false); err != nil {
+			return fmt.Errorf("soft-delete version %d of subject %q: %w", s.Version, s.Subject, err)
+		}
+	}
+	for _, scope := range p.configs {
+		if err := to.setConfig(ctx, scope, p.source.configs[scope]); err != nil {
+			return fmt.Errorf("set the config of %q: %w", scope, err)
+		}
+	}
+	for _, subject := range touched {
+		if err := to.setMode(ctx, subject, p.source.modes[subject]); err != nil {
+			return fmt.Errorf("set the mode of subject %q: %w", subject, err)
+		}
+	}
+	return nil
+}
+
+func (c *Client) importVersion(ctx context.Context, s *Schema) error {
+	body := s.content()
+	body.ID, body.Version, body.GUID = s.ID, s.Version, s.GUID
+	got, err := call[Schema](ctx, c, http.MethodPost, at("subjects", s.Subject, "versions"), body)
+	if err == nil && got.ID != s.ID {
+		return fmt.Errorf("the target gave it the ID %d instead of %d", got.ID, s.ID)
+	}
+	return err
+}
+
+func (c *Client) reserve(ctx context.Context, placeholder *Schema) error {
+	if err := c.setMode(ctx, placeholder.Subject, importMode); err != nil {
+		return err
+	}
+	if err := c.importVersion(ctx, placeholder); err != nil {
+		return err
+	}
+	for _, permanent := range []bool{false, true} {
+		if err := c.deleteSubject(ctx, placeholder.Subject, permanent); err != nil {
+			return err
+		}
+	}
+	return c.setMode(ctx, placeholder.Subject, "")
+}

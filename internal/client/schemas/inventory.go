@@ -1,0 +1,137 @@
+package schemas
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/registry/store"
+)
+
+// inventoryMax limits the text of all schemas that a copy holds in memory, for each registry.
+const inventoryMax = 2 << 30
+
+// An inventory is the whole content of a registry.
+type inventory struct {
+	client    *Client
+	subjects  []string
+	versions  map[versionKey]*Schema
+	ids       map[idKey]*Schema
+	highest   map[string]int32          // by context; it counts permanently deleted IDs, if the registry tells
+	configs   map[string]map[string]any // by scope
+	modes     map[string]string         // by subject
+	histories [][]*Schema               // for each subject
+}
+
+type versionKey struct {
+	subject string
+	version int32
+}
+
+type idKey struct {
+	context string
+	id      int32
+}
+
+func (s *Schema) versionKey() versionKey { return versionKey{s.Subject, s.Version} }
+func (s *Schema) idKey() idKey           { return idKey{store.ContextOf(s.Subject), s.ID} }
+
+// inventory reads all schemas. It reads the settings of their subjects and contexts, and of the further scopes.
+func (c *Client) inventory(ctx context.Context, further []string) (_ *inventory, err error) {
+	inv := &inventory{client: c, versions: map[versionKey]*Schema{}, ids: map[idKey]*Schema{}, highest: map[string]int32{}}
+	if inv.subjects, err = c.Subjects(ctx, true); err != nil {
+		return nil, err
+	}
+	inv.histories = make([][]*Schema, len(inv.subjects))
+	var size atomic.Int64
+	err = each(ctx, len(inv.subjects), func(ctx context.Context, i int) (err error) {
+		inv.histories[i], err = c.History(ctx, inv.subjects[i])
+		for _, s := range inv.histories[i] {
+			if size.Add(int64(len(s.Text))) > inventoryMax {
+				return fmt.Errorf("the schemas have more than %d bytes", int64(inventoryMax))
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range slices.Concat(inv.histories...) {
+		key := s.idKey()
+		inv.versions[s.versionKey()], inv.ids[key], inv.highest[key.context] = s, s, max(inv.highest[key.context], s.ID)
+	}
+	if err := inv.readHighestIDs(ctx); err != nil {
+		return nil, err
+	}
+	if err := inv.readSettings(ctx, further); err != nil {
+		return nil, err
+	}
+	if c.Stale() {
+		return nil, UnavailableError{errStale}
+	}
+	return inv, nil
+}
+
+func (inv *inventory) readHighestIDs(ctx context.Context) error {
+	type result struct {
+		Highest int32 `json:"maxId"`
+	}
+	for name, id := range inv.highest {
+		e := at("schemas", "ids", id).with("subject", store.Join(name, "")).flag("fetchMaxId", true)
+		got, err := call[result](ctx, inv.client, http.MethodGet, e, nil)
+		if err != nil && !IsNotFound(err) {
+			return err
+		}
+		inv.highest[name] = max(id, got.Highest)
+	}
+	return nil
+}
+
+// scopes returns "" for the whole registry, the contexts and the subjects.
+func (inv *inventory) scopes() []string {
+	scopes := append([]string{""}, inv.subjects...)
+	for name := range inv.highest {
+		scopes = append(scopes, store.Join(name, ""))
+	}
+	slices.Sort(scopes)
+	return slices.Compact(scopes)
+}
+
+func (inv *inventory) readSettings(ctx context.Context, further []string) error {
+	scopes := slices.Compact(slices.Sorted(slices.Values(append(inv.scopes(), further...))))
+	configs, modes := make([]map[string]any, len(scopes)), make([]string, len(scopes))
+	err := each(ctx, len(scopes), func(ctx context.Context, i int) (err error) {
+		configs[i], err = inv.client.config(ctx, scopes[i])
+		if _, name := store.Split(scopes[i]); err == nil && name != "" {
+			modes[i], err = inv.client.mode(ctx, scopes[i])
+		}
+		return err
+	})
+	inv.configs, inv.modes = map[string]map[string]any{}, map[string]string{}
+	for i, scope := range scopes {
+		inv.configs[scope], inv.modes[scope] = configs[i], modes[i]
+	}
+	return err
+}
+
+// inReferenceOrder returns all versions, each after those that it refers to.
+func (inv *inventory) inReferenceOrder() (ordered []*Schema) {
+	seen := map[*Schema]bool{nil: true} // the target reports a reference that does not exist
+	var visit func(*Schema)
+	visit = func(s *Schema) {
+		if seen[s] {
+			return
+		}
+		seen[s] = true
+		for _, r := range s.QualifiedReferences() {
+			visit(inv.versions[versionKey{r.Subject, r.Version}])
+		}
+		ordered = append(ordered, s)
+	}
+	for _, s := range slices.Concat(inv.histories...) {
+		visit(s)
+	}
+	return ordered
+}

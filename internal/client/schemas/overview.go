@@ -1,0 +1,93 @@
+package schemas
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/parallel"
+	"github.com/gregor-kafka/gregor/internal/schema"
+)
+
+// A Summary describes a subject by its last version.
+type Summary struct {
+	Subject       string      `json:"subject"`
+	Type          schema.Type `json:"schemaType"`
+	Version       int32       `json:"version"`
+	ID            int32       `json:"id"`
+	Compatibility string      `json:"compatibility"`
+	Deleted       bool        `json:"deleted"` // all versions are soft-deleted
+}
+
+// each calls do concurrently for the indexes below n. It stops at the first error.
+func each(ctx context.Context, n int, do func(ctx context.Context, i int) error) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	parallel.NewPool().Each(n, func(i int) {
+		if ctx.Err() != nil {
+			return
+		}
+		if err := do(ctx, i); err != nil {
+			cancel(err)
+		}
+	})
+	return context.Cause(ctx)
+}
+
+// Summaries describes subjects. It leaves out those that do not exist.
+func (c *Client) Summaries(ctx context.Context, subjects []string) ([]Summary, error) {
+	list := make([]Summary, len(subjects))
+	err := each(ctx, len(subjects), func(ctx context.Context, i int) error {
+		s, err := c.Last(ctx, subjects[i])
+		if IsNotFound(err) {
+			return nil
+		} else if err != nil {
+			return err
+		}
+		level, _, err := c.Level(ctx, subjects[i])
+		list[i] = Summary{subjects[i], s.Type, s.Version, s.ID, level, s.Deleted}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(list, func(s Summary) bool { return s.Subject == "" }), nil
+}
+
+// Last returns the latest version of a subject or, if all are soft-deleted, the last of those.
+func (c *Client) Last(ctx context.Context, subject string) (*Schema, error) {
+	s, err := c.Version(ctx, subject, Latest)
+	if !IsNotFound(err) {
+		return s, err
+	}
+	all, listErr := c.Versions(ctx, subject, true)
+	if listErr != nil || len(all) == 0 {
+		return nil, cmp.Or(listErr, err)
+	}
+	if s, err = c.Version(ctx, subject, all[len(all)-1]); err == nil {
+		s.Deleted = true
+	}
+	return s, err
+}
+
+// History returns all versions of a subject in ascending order, including the soft-deleted ones.
+func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error) {
+	all, err := c.Versions(ctx, subject, true)
+	if err != nil {
+		return nil, err
+	}
+	live, err := c.Versions(ctx, subject, false)
+	if err != nil && !IsNotFound(err) {
+		return nil, err
+	}
+	history := make([]*Schema, len(all))
+	for i, version := range all {
+		if history[i], err = c.Version(ctx, subject, version); err != nil {
+			return nil, fmt.Errorf("version %d of subject %q: %w", version, subject, err)
+		}
+		_, isLive := slices.BinarySearch(live, version)
+		history[i].Subject, history[i].Deleted = subject, !isLive
+	}
+	return history, nil
+}
