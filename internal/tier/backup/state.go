@@ -94,7 +94,10 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 // mayBeSecret reports whether a broker config is a password, or is unknown and could be one.
 func mayBeSecret(name string) bool {
 	k, known := config.Lookup(config.ScopeBroker, name)
-	return !known && name != extension.RegistryWitnessKey || k.Sensitive()
+	if !known {
+		return name != extension.RegistryWitnessKey
+	}
+	return k.Sensitive()
 }
 
 // Image decodes the records.
