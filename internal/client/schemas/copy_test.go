@@ -1,0 +1,126 @@
+package schemas
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/schemaregistry"
+)
+
+func startRegistry(t *testing.T) *Client {
+	t.Helper()
+	o := gregor.Options{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}
+	schemaregistry.Listen("127.0.0.1:0")(&o)
+	b, err := gregor.Start(context.Background(), o)
+	check(t, err)
+	t.Cleanup(func() { check(t, b.Close(context.Background())) })
+	c, err := Remote{URL: b.RegistryURL()}.Open()
+	check(t, err)
+	return c
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func register(t *testing.T, c *Client, subject, name, fieldType string, references ...schema.Reference) *Schema {
+	t.Helper()
+	text := fmt.Sprintf(`{"type":"record","name":%q,"fields":[{"name":"f","type":%q}]}`, name, fieldType)
+	s, err := c.Register(t.Context(), &Schema{Subject: subject, Text: text, References: references}, false)
+	check(t, err)
+	return s
+}
+
+// startSource returns a registry with everything that a copy must keep. Its highest ID, 6, is deleted permanently.
+func startSource(t *testing.T) *Client {
+	c, ctx := startRegistry(t), t.Context()
+	register(t, c, "z/base", "Base", "int")
+	register(t, c, "z/base", "Base", "long")
+	register(t, c, "a", "A", "Base", schema.Reference{Name: "Base", Subject: "z/base", Version: 2})
+	register(t, c, "same-as-a", "A", "Base", schema.Reference{Name: "Base", Subject: "z/base", Version: 2})
+	register(t, c, "old-base", "Old", "int")
+	register(t, c, "old", "User", "Old", schema.Reference{Name: "Old", Subject: "old-base", Version: 1})
+	register(t, c, "gone", "Gone", "int")
+	register(t, c, ":.staging:b", "B", "int")
+	register(t, c, ":.staging:a", "C", "B", schema.Reference{Name: "B", Subject: "b", Version: 1})
+	check(t, errors.Join(c.deleteVersion(ctx, "z/base", 1, false), c.deleteSubject(ctx, "old", false), c.deleteSubject(ctx, "old-base", false),
+		c.deleteSubject(ctx, "gone", false), c.deleteSubject(ctx, "gone", true),
+		c.SetLevel(ctx, "", "FULL"), c.SetLevel(ctx, ":.staging:", "NONE"), c.SetLevel(ctx, "a", "FORWARD"), c.setMode(ctx, "a", "READONLY")))
+	return c
+}
+
+func wantSameContent(t *testing.T, source, target *Client) {
+	t.Helper()
+	content := func(c *Client) []any {
+		inv, err := c.inventory(t.Context(), nil)
+		check(t, err)
+		return []any{inv.histories, inv.highest, inv.configs, inv.modes}
+	}
+	if diff := cmp.Diff(content(source), content(target)); diff != "" {
+		t.Errorf("-source +target:\n%s", diff)
+	}
+	again, err := PlanCopy(t.Context(), source, target)
+	check(t, err)
+	if !again.IsEmpty() || again.Present != 8 {
+		t.Errorf("a further copy would do %+v", again)
+	}
+}
+
+// Each attempt fails one write later than the one before, until the copy is complete.
+func TestCopyKeepsEverythingThroughInterruptions(t *testing.T) {
+	source, target := startSource(t), startRegistry(t)
+	attempts := 0
+	for ; ; attempts++ {
+		writes := 0
+		failing := New(func(ctx context.Context, r Request) (Response, error) {
+			if r.Method != http.MethodGet {
+				writes++
+				if writes > attempts {
+					return Response{}, errors.New("interrupted")
+				}
+			}
+			return target.send(ctx, r)
+		})
+		plan, err := PlanCopy(t.Context(), source, failing)
+		check(t, err)
+		if err = plan.Apply(t.Context(), func(int) {}); err == nil {
+			break
+		} else if !strings.Contains(err.Error(), "interrupted") {
+			t.Fatalf("attempt %d: %v", attempts, err)
+		}
+	}
+	if attempts < 10 {
+		t.Errorf("only %d interruptions", attempts)
+	}
+	wantSameContent(t, source, target)
+	if s := register(t, target, "new", "New", "int"); s.ID != 7 {
+		t.Errorf("the next ID is %d, but the source has given out 6", s.ID)
+	}
+}
+
+func TestCopyRefusesConflicts(t *testing.T) {
+	source, target := startSource(t), startRegistry(t)
+	register(t, target, "other", "Other", "int")
+	register(t, target, "a", "Another", "int")
+	plan, err := PlanCopy(t.Context(), source, target)
+	check(t, err)
+	conflicts := strings.Join(plan.Conflicts, "\n")
+	if !strings.Contains(conflicts, `the ID 1 of subject "z/base" means another schema`) || !strings.Contains(conflicts, `"a" has the ID 3 in the source, but 2`) {
+		t.Errorf("conflicts:\n%s", conflicts)
+	}
+	err = plan.Apply(t.Context(), nil)
+	if subjects, _ := target.Subjects(t.Context(), true); err == nil || len(subjects) != 2 {
+		t.Errorf("got %v and the subjects %q", err, subjects)
+	}
+}
