@@ -25,8 +25,8 @@ func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg
 		return resp, nil
 	}
 	if w, found := extension.Find(&req.UnknownTags, extension.RegistryWitnessTag); found && len(req.Directories) == 0 {
-		resp.ErrorCode = s.storeRegistryWitness(ctx, w)
-		resp.UnknownTags.Set(extension.RegistryWitnessTag, nil)
+		w, resp.ErrorCode = s.storeRegistryWitness(ctx, w)
+		resp.UnknownTags.Set(extension.RegistryWitnessTag, w)
 		return resp, nil
 	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))

@@ -48,13 +48,15 @@ func (s *Server) serveRegistry(ctx context.Context, r *Request, encoded []byte, 
 	resp.UnknownTags.Set(extension.RegistryTag, encoded)
 }
 
-// storeRegistryWitness answers extension.RegistryWitnessTag with an error code.
-func (s *Server) storeRegistryWitness(ctx context.Context, encoded []byte) int16 {
+// storeRegistryWitness answers extension.RegistryWitnessTag with the stored witness and an error code.
+func (s *Server) storeRegistryWitness(ctx context.Context, encoded []byte) ([]byte, int16) {
 	var w extension.RegistryWitness
 	if json.Unmarshal(encoded, &w) != nil {
-		return kerr.InvalidRequest.Code
+		return nil, kerr.InvalidRequest.Code
 	}
-	return errcode.Of(s.Controller.StoreRegistryWitness(ctx, w))
+	stored, err := s.Controller.StoreRegistryWitness(ctx, w)
+	encoded, _ = json.Marshal(stored) // its types cannot fail
+	return encoded, errcode.Of(err)
 }
 
 var errNoValidation = errcode.New(kerr.InvalidRecord, "the topic requires schema validation, but this broker is a Go program without the package schemaregistry")

@@ -41,6 +41,7 @@ func (b *Broker) startQuorum(_ context.Context, c *config.Broker) error {
 		Quorum: q, Now: b.env.Now, Random: b.env.Random("decisions"), Leads: q.Leads, SessionTimeout: b.timings.Session,
 		BalanceInterval: balanceInterval(c), UncleanInterval: c.Milliseconds("unclean.leader.election.interval.ms"),
 		Rules: rules, Logger: b.logger, Liveness: b.watchBrokers(c), Voters: q, DeletesTopics: c.Bool("delete.topic.enable"),
+		ConfirmLeadership: q.ConfirmLeadership,
 	})
 	b.failovers = control.FailoverTimes()
 	b.started.OnStop("controller", func(context.Context) error {

@@ -32,6 +32,9 @@ type Options struct {
 	Now    func() time.Time // time.Now when nil
 	Logger *slog.Logger     // nil discards log messages
 
+	// ConfirmLeadership returns an error unless this node is still the active controller. Nil means that it always is.
+	ConfirmLeadership func(context.Context) error
+
 	// Leads reports whether this is the active controller. If it is nil, the controller is always active.
 	Leads func() bool
 

@@ -9,12 +9,18 @@ import (
 	"github.com/gregor-kafka/gregor/internal/registry/witness"
 )
 
-// StoreRegistryWitness records how far _schemas has been written. A late call of a former leader changes nothing.
-func (c *Controller) StoreRegistryWitness(ctx context.Context, w extension.RegistryWitness) error {
-	_, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, struct{}, error) {
-		return witness.Changes(img, w), struct{}{}, nil
+// StoreRegistryWitness records how far _schemas has been written. A late call of a former leader changes nothing. The result is the
+// stored witness, which covers all writes that were acknowledged before the call.
+func (c *Controller) StoreRegistryWitness(ctx context.Context, w extension.RegistryWitness) (extension.RegistryWitness, error) {
+	var records []metadata.Record
+	stored, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, extension.RegistryWitness, error) {
+		records = witness.Changes(img, w)
+		return records, w.Merge(witness.Of(img)), nil
 	})
-	return err
+	if err == nil && len(records) == 0 && c.opts.ConfirmLeadership != nil { // a commit would have confirmed it
+		err = notController(c.opts.ConfirmLeadership(ctx))
+	}
+	return stored, err
 }
 
 // checkSchemaValidation rejects a topic config that turns on schema validation while a broker would ignore it.

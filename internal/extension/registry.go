@@ -16,7 +16,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: TaggedField, In: "AssignReplicasToDirs", Number: RegistryWitnessTag, Permission: clusterAction,
-		Codec:   "request: JSON (`extension.RegistryWitness`); response: empty",
+		Codec:   "request and response: JSON (`extension.RegistryWitness`)",
 		Purpose: "stores " + RegistryWitnessKey,
 	},
 	Entry{

@@ -18,6 +18,28 @@ func (q *Quorum) Leads() bool {
 	return q.mode == mode.Standalone || q.leads.Load() && !q.suspended.Load() && q.announcedLeader().Epoch <= q.state.Epoch()
 }
 
+// ConfirmLeadership returns ErrNotLeader unless a majority of the voters still follows this node. Leads does not show that, because
+// a leader that is cut off learns of its successor only later.
+func (q *Quorum) ConfirmLeadership(ctx context.Context) error {
+	if q.mode == mode.Standalone {
+		return nil
+	}
+	if !q.Leads() {
+		return ErrNotLeader
+	}
+	verified := make(chan error, 1)
+	go func() { verified <- q.raft.VerifyLeader().Error() }() // ends at the latest when this node resigns
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case err := <-verified:
+		if err != nil {
+			return ErrNotLeader
+		}
+		return nil
+	}
+}
+
 // Leader returns the leader and the newest epoch. The ID is -1 if no leader is known. Both values are safe to report to
 // other nodes. It does not wait for a write or sync, and keeps tracking the leader while this node's disk hangs.
 func (q *Quorum) Leader() LeaderAndEpoch {

@@ -12,7 +12,8 @@
 //     still ends where the state did when it decided.
 //   - A write is acknowledged after the metadata log has recorded it too (extension.RegistryWitness). A topic that is behind
 //     that record has lost writes, and no further one is accepted until an operator has agreed.
-//   - "Not found" is returned only by a broker that has caught up with the leader since the request arrived.
+//   - "Not found" is returned only by a broker that has caught up with the witness on the active controller since the request
+//     arrived.
 //
 // docs/decisions/0057-schema-registry.md has the reasons.
 package registry

@@ -108,7 +108,7 @@ func (f *follower) round(t host.Topic, changed <-chan struct{}) error {
 			return err
 		}
 	}
-	f.settle(f.state.Loss(t.Witness))
+	f.settle(f.lossAt(t))
 	return f.fetch(ctx, t, end)
 }
 
@@ -321,5 +321,16 @@ func (v *view) lossAt(t host.Topic) string {
 	if t.ID.IsZero() && t.Owned {
 		return lossDeleted
 	}
-	return v.state.Loss(t.Witness)
+	loss := v.state.Loss(t.Witness)
+	if loss == "" && isRecoveredSince(v.state, t) {
+		return "the cluster's metadata was recovered, and cannot show whether the topic has the last schemas"
+	}
+	return loss
+}
+
+// isRecoveredSince reports whether the metadata was recovered after gregor's last write. The topic and the witness may then have gone
+// back together.
+func isRecoveredSince(state *store.State, t host.Topic) bool {
+	c, _ := state.Checkpoint()
+	return c.Sequence > 0 && c.Recoveries < t.Recoveries
 }

@@ -80,7 +80,7 @@ func (s *Service) serve(ctx context.Context, caller security.Caller, r extension
 		}
 	}
 	if c.route.flags&readsFirst != 0 && r.Principal == "" || c.route.flags&writes == 0 {
-		resp, err = s.read(ctx, c)
+		resp, err = s.readConfirmed(ctx, c)
 		if !errors.Is(err, errNeedsWrite) {
 			return resp, err
 		}

@@ -81,6 +81,9 @@ func (c *call) acceptLoss() ([]byte, error) {
 	checkpoint, _ := c.State.Checkpoint()
 	w := c.Witness.Merge(c.State.Witness())
 	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Witness.Sequence > 0 && !checkpoint.Restored}
+	if t, _ := c.service.node.Topic(); isRecoveredSince(c.State, t) {
+		r.Certain = false
+	}
 	next, named := c.body.Get("nextId").Int(32)
 	switch {
 	case c.body.Get("nextId").IsSet() && (!named || next <= int64(r.HighestID)):

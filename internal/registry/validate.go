@@ -34,7 +34,7 @@ func (s *Service) Validate(ctx context.Context, topic string, rules record.Schem
 	}
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	v, t, err := s.catchUp(ctx)
+	v, t, err := s.catchUpConfirmed(ctx)
 	if err != nil {
 		return fmt.Errorf("%w: %v", host.ErrNotCurrent, err)
 	}

@@ -102,6 +102,7 @@ func (s *Service) checkWritable(ctx context.Context, t host.Topic, state *store.
 }
 
 func (s *Service) commit(ctx context.Context, t host.Topic, change *store.Change) error {
+	change.SetRecoveries(t.Recoveries)
 	records, size := change.Records(), 0
 	var o record.BuilderOptions
 	for _, r := range records {
@@ -147,7 +148,7 @@ func (s *Service) witness(ctx context.Context, t host.Topic, state *store.State)
 	if t.Owned && w == t.Witness {
 		return nil
 	}
-	if err := s.node.StoreWitness(ctx, w); err != nil {
+	if _, err := s.node.StoreWitness(ctx, w); err != nil {
 		return fmt.Errorf("the active controller has not recorded the highest schema ID: %w", err)
 	}
 	return nil

@@ -25,21 +25,27 @@ func SendDiskReport(ctx context.Context, active ActiveController, broker int32, 
 // sendReport sends a request that has no assignments and one tagged field. A controller that knows the field repeats its tag
 // in the response. For any other, sendReport returns unsupported.
 func sendReport(ctx context.Context, active ActiveController, req *kmsg.AssignReplicasToDirsRequest, unsupported error) error {
+	_, err := exchangeReport(ctx, active, req, unsupported)
+	return err
+}
+
+// exchangeReport is like sendReport, but also returns the response.
+func exchangeReport(ctx context.Context, active ActiveController, req *kmsg.AssignReplicasToDirsRequest, unsupported error) (*kmsg.AssignReplicasToDirsResponse, error) {
 	served := active.Served()
 	known := served == nil
 	for _, api := range served {
 		known = known || api.ApiKey == int16(kmsg.AssignReplicasToDirs)
 	}
 	if !known {
-		return unsupported
+		return nil, unsupported
 	}
 	received, err := active.Request(ctx, req, 0)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	resp := received.(*kmsg.AssignReplicasToDirsResponse)
 	if resp.UnknownTags.Len() == 0 && (resp.ErrorCode == 0 || resp.ErrorCode == kerr.UnsupportedVersion.Code) {
-		return unsupported
+		return nil, unsupported
 	}
-	return kerr.ErrorForCode(resp.ErrorCode)
+	return resp, kerr.ErrorForCode(resp.ErrorCode)
 }

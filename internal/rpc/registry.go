@@ -116,17 +116,21 @@ func (p *Peers) CountMembers(ctx context.Context, coordinator int32, group strin
 var errNoWitness = errors.New("it runs Apache Kafka or an earlier gregor release; upgrade the controllers")
 
 // StoreRegistryWitness sends a witness to the active controller. It retries until ctx is done while none responds.
-func (c *ClusterController) StoreRegistryWitness(ctx context.Context, w extension.RegistryWitness) (err error) {
+func (c *ClusterController) StoreRegistryWitness(ctx context.Context, w extension.RegistryWitness) (stored extension.RegistryWitness, err error) {
 	encoded, _ := json.Marshal(w)                                                                       // its types cannot fail
 	_ = backoff.Retry(ctx, backoff.Exponential(allocateBackoffMin, 5*allocateBackoffMax), func() bool { // err is more specific
 		if c.Active.Leads() {
-			err = c.Controller.StoreRegistryWitness(ctx, w)
+			stored, err = c.Controller.StoreRegistryWitness(ctx, w)
 			return controller.KindOf(err) != controller.NotController
 		}
 		req := assignmentRequest(c.NodeID, c.BrokerEpoch(), nil)
 		req.UnknownTags.Set(extension.RegistryWitnessTag, encoded)
-		err = sendReport(ctx, c.Active, req, errNoWitness)
+		var resp *kmsg.AssignReplicasToDirsResponse
+		if resp, err = exchangeReport(ctx, c.Active, req, errNoWitness); err == nil {
+			result, _ := extension.Find(&resp.UnknownTags, extension.RegistryWitnessTag)
+			err = json.Unmarshal(result, &stored)
+		}
 		return err == nil || err == errNoWitness || err == kerr.ClusterAuthorizationFailed
 	})
-	return err
+	return stored, err
 }

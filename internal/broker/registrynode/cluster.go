@@ -61,6 +61,7 @@ func describe(img *metadata.Image, c *config.Broker) host.Topic {
 		return t
 	}
 	t.ID, t.Leader, t.Epoch = found.ID, found.Partitions[0].Leader, found.Partitions[0].LeaderEpoch
+	t.Recoveries = t.Epoch / metadata.RecoveryEpoch(0)
 	switch policy := c.WithRegistry(t.Owned).TopicNamed(topic.Schemas, img.TopicConfigs(topic.Schemas)).List("cleanup.policy"); {
 	case len(found.Partitions) > 1:
 		t.Unsuitable = new(problem.New(fmt.Sprintf("the schema registry cannot use %s, because it has %d partitions", topic.Schemas, len(found.Partitions)),
@@ -86,7 +87,7 @@ func (c *cluster) CreateTopic(ctx context.Context) error {
 }
 
 // StoreWitness implements host.Cluster.
-func (c *cluster) StoreWitness(ctx context.Context, w extension.RegistryWitness) error {
+func (c *cluster) StoreWitness(ctx context.Context, w extension.RegistryWitness) (extension.RegistryWitness, error) {
 	return c.o.Controller.StoreRegistryWitness(ctx, w)
 }
 

@@ -62,7 +62,7 @@ type Options struct {
 	Groups       *group.Coordinator
 	TopicCreator *rpc.TopicCreator
 	Controller   interface {
-		StoreRegistryWitness(context.Context, extension.RegistryWitness) error
+		StoreRegistryWitness(context.Context, extension.RegistryWitness) (extension.RegistryWitness, error)
 	}
 	Channels    *channels.Set
 	Web         *web.Server

@@ -133,6 +133,9 @@ func (c *Change) Maintain() {
 	c.forced = c.forced || c.checkpoint.Sequence == 1 || len(c.s.unsavedRecords()) > 0
 }
 
+// SetRecoveries records how many recoveries of the metadata have preceded the write.
+func (c *Change) SetRecoveries(n int32) { c.checkpoint.Recoveries = n }
+
 // MarkRestored makes writes stop until an operator has accepted that the last schemas may be missing.
 func (c *Change) MarkRestored() {
 	c.forced, c.checkpoint.Restored = c.forced || !c.checkpoint.Restored, true

@@ -22,6 +22,9 @@ type Checkpoint struct {
 
 	// Restored means that the state comes from a backup, which may lack the last schemas.
 	Restored bool `json:"restored,omitempty"`
+
+	// Recoveries counts the recoveries of the cluster's metadata before the write.
+	Recoveries int32 `json:"recoveries,omitempty"`
 }
 
 // A Fault is a part of the topic that may hold a schema which the state lacks.
