@@ -114,8 +114,8 @@ func (c *comparison) field(f *field, writer *node) {
 	found := -1
 	for _, name := range append([]string{f.name}, f.aliases...) {
 		i, ok := writer.position[name]
-		if ok && found >= 0 && i != found {
-			c.Report("NAME_MISMATCH", "remove the alias or one of the fields", "the name and the aliases of the field in {reader} match several fields of {writer}")
+		if ok && found >= 0 { // Java also rejects an alias that is the field's own name
+			c.Report("NAME_MISMATCH", c.Either(fmt.Sprintf("remove the alias %q", name), fmt.Sprintf("first register a version without the alias %q", name)), "the name and the aliases of the field in {reader} have more than one match in {writer}")
 			return
 		}
 		if ok {

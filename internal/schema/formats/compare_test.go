@@ -85,6 +85,8 @@ func TestAvroChanges(t *testing.T) {
 	}
 	f(inner(``), inner(`{"name":"b","type":"int"}`), "READER_FIELD_MISSING_DEFAULT_VALUE at a.b")
 	f(inner(`{"name":"b","type":"int"}`), inner(`{"name":"c","type":"long","aliases":["b"]}`), "")
+	f(`{"name":"a","type":"int"}`, `{"name":"a","type":"int","aliases":["a"]}`, "NAME_MISMATCH at a")
+	f(`{"name":"a","type":"int"},{"name":"b","type":"int"}`, `{"name":"a","type":"int","aliases":["b"]}`, "NAME_MISMATCH at a")
 	f(`{"name":"a","type":["null","R"]}`, `{"name":"a","type":["null","R","int"]}`, "")
 	f(`{"name":"a","type":["null","int"]}`, `{"name":"a","type":["null","string"]}`, "MISSING_UNION_BRANCH at a")
 	f(`{"name":"a","type":{"type":"fixed","name":"F","size":1}}`, `{"name":"a","type":{"type":"fixed","name":"F","size":2}}`, "FIXED_SIZE_MISMATCH at a")
