@@ -69,7 +69,7 @@ func TestDescriptorKeepsEverything(t *testing.T) {
 		}
 	}
 	text := mustCompile(t, schema.Protobuf, s.Serialized()).Canonical(false)
-	for _, part := range []string{`tags : "PII"`, `json_name = "S"`, "default = -inf", "group G = 5", "option map_entry = true", "(stream .p.M)"} {
+	for _, part := range []string{`tags : "PII"`, `json_name = "S"`, "default = -inf", "group G = 5", "map<int64, .p.M> children = 8;", "(stream .p.M)"} {
 		if !strings.Contains(text, part) {
 			t.Errorf("%s is missing in\n%s", part, text)
 		}

@@ -23,7 +23,7 @@ func (s *Schema) Canonical(normalize bool) string {
 type printer struct {
 	normalize      bool
 	linked         linker.File // resolves names for normalize
-	fromDescriptor bool        // the input is not validated, and its map entries are written out
+	fromDescriptor bool        // the input is not validated
 	proto3         bool
 }
 
@@ -195,11 +195,21 @@ func (p *printer) field(s *scope, f *descriptorpb.FieldDescriptorProto, labeled 
 	case linked != nil && linked.IsMap() && len(nested.Field) == 2:
 		s.inlined[nested] = true
 		return fmt.Sprintf("map<%s, %s> %s%s;\n", linked.MapKey().Kind(), typeName(nested.Field[1], linked.MapValue()), f.GetName(), number)
-	case !p.fromDescriptor && isGenerated(nested) && f.GetTypeName() == entryName(f.GetName()):
+	case p.isMap(s, f, nested):
 		s.inlined[nested] = true
 		return fmt.Sprintf("map<%s, %s> %s%s;\n", typeName(nested.Field[0], nil), typeName(nested.Field[1], nil), f.GetName(), number)
 	}
 	return label + typeName(f, linked) + " " + f.GetName() + number + ";\n"
+}
+
+// isMap reports whether a field is a map, and nested the message that was generated for it.
+func (p *printer) isMap(s *scope, f *descriptorpb.FieldDescriptorProto, nested *descriptorpb.DescriptorProto) bool {
+	if !p.fromDescriptor {
+		return isGenerated(nested) && f.GetTypeName() == entryName(f.GetName())
+	}
+	refersToNested := f.GetTypeName() == nested.GetName() || f.GetTypeName() == "."+string(s.name)+"."+nested.GetName()
+	return isGenerated(nested) && refersToNested && f.GetLabel() == descriptorpb.FieldDescriptorProto_LABEL_REPEATED &&
+		len(nested.Field) == 2 && nested.Field[0].GetNumber() == 1 && nested.Field[1].GetNumber() == 2
 }
 
 // typeName returns a field's type as it was written, or fully qualified if linked is not nil.

@@ -4,8 +4,9 @@
 // # Message indexes
 //
 // A record selects its message by position in the schema's text. A map field in a text has no position, whereas the entry
-// message that stands for it in a descriptor has one. So a schema that arrives as a descriptor is stored with its entry
-// messages written out, and the descriptor of a schema that arrived as text has its entry messages last.
+// message that stands for it in a descriptor has one. So the descriptor that is made from a text has its entry messages last.
+// A schema that arrives as a descriptor is stored with map fields too, because protoc and the parser of Confluent's Go
+// client reject an entry message that is written out.
 package protobuf
 
 import (
