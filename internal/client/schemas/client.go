@@ -103,6 +103,9 @@ func New(send Transport) *Client { return &Client{send: send} }
 // Stale reports whether any response so far came from a server that may lack recent changes.
 func (c *Client) Stale() bool { return c.stale.Load() }
 
+// Fresh returns a Client for the same registry whose Stale covers only its own responses.
+func (c *Client) Fresh() *Client { return New(c.send) }
+
 // An endpoint is a path with its query.
 type endpoint struct {
 	path  string
