@@ -20,14 +20,15 @@ browser_tools() {
 # start_shop starts three nodes with data and traffic, and sets LINK to the console of the first.
 start_shop() {
   local port key settings=()
-  port=$(free_port 12) && port=${port%% *}
+  port=$(free_port 15) && port=${port%% *}
   for key in "${CONSOLE_KEYS[@]}"; do settings+=(--set "$key"); done
   rm -rf "$WORK/console-data"
   "$GREGOR" serve --cluster 3 --data "$WORK/console-data" --listen "127.0.0.1:$port" --http "127.0.0.1:$((port + 8))" "${settings[@]}" \
-    --set gregor.console.changes.enable=true --set group.initial.rebalance.delay.ms=0 >>"$LOG" 2>&1 &
+    --registry "127.0.0.1:$((port + 12))" --set gregor.console.changes.enable=true --set group.initial.rebalance.delay.ms=0 >>"$LOG" 2>&1 &
   SHOP_PID=$!
   PIDS+=($!)
-  await 60 "$GREGOR" cluster health -b "127.0.0.1:$port" && "$WORK/console" seed "127.0.0.1:$port" || return 1
+  await 60 "$GREGOR" cluster health -b "127.0.0.1:$port" && "$WORK/console" seed "127.0.0.1:$port" &&
+    "$WORK/console" schemas "127.0.0.1:$port" || return 1
   "$WORK/console" traffic "127.0.0.1:$port" >>"$LOG" 2>&1 &
   TRAFFIC_PID=$!
   PIDS+=($!)

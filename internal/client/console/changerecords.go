@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -42,6 +41,8 @@ func produceForm(r *request, _ changeInput) (*changeForm, error) {
 		row(&changeField{Name: "key", Label: "Key", Hint: "Empty text is a null key."},
 			&changeField{Name: "partition", Label: "Partition", Numeric: true, Placeholder: "By key", Hint: fmt.Sprintf("0 to %d", t.Partitions-1)}).
 		row(&changeField{Name: "value", Label: "Value", Lines: 7, Hint: "Text is sent as UTF-8, with LF as the line end. Use base64 for other bytes."}).
+		row(schemaFields(t.Name, "value", "Value")...).
+		row(schemaFields(t.Name, "key", "Key")...).
 		row(&changeField{Name: "headers", Label: "Headers", Lines: 3, Hint: "One name=value per line. A name alone has a null value."}).
 		row(&changeField{Name: "key-encoding", Label: "Key encoding", Options: produceEncodings()},
 			&changeField{Name: "value-encoding", Label: "Value encoding", Options: produceValueEncodings()},
@@ -103,16 +104,26 @@ func planProduce(r *request, in changeInput, earlier any) (*changePlan, error) {
 		return nil, err
 	}
 	record.Partition = int32(partition)
-	plan, err := planRecord(r, t, &record, earlier)
-	if err == nil && text {
-		plan.Command = produceCommand(r, &record)
+	registry, entered := r.registry(), record
+	encoding, err := encodeRecord(registry, in, &record)
+	if err != nil {
+		return nil, err
 	}
-	return plan, err
+	plan, err := planRecord(r, t, &record, earlier)
+	if err != nil {
+		return nil, err
+	}
+	plan.Facts, plan.Warnings = append(encoding.facts, plan.Facts...), append(plan.Warnings, encoding.warnings...)
+	if text && (encoding.flags == nil || !registry.external) { // the URL of a registry may contain a password
+		entered.Topic, entered.Partition = record.Topic, record.Partition
+		plan.Command = produceCommand(r, &entered, encoding.flags)
+	}
+	return plan, nil
 }
 
 // produceCommand returns the command that produces a record of text, or "" if there is none.
-func produceCommand(r *request, record *kgo.Record) string {
-	flags := []string{"--partition", strconv.Itoa(int(record.Partition))}
+func produceCommand(r *request, record *kgo.Record, schemaFlags []string) string {
+	flags := append([]string{"--partition", strconv.Itoa(int(record.Partition))}, schemaFlags...)
 	if record.Key != nil {
 		flags = append(flags, "--key", string(record.Key))
 	}
@@ -150,9 +161,7 @@ func planRecord(r *request, t admin.TopicOutline, record *kgo.Record, earlier an
 		identity: []any{t.ID, t.Partitions, recordSum(record)}, pinned: record.Partition,
 		apply: func(ctx context.Context) (changeResult, error) {
 			offset, err := r.client.ProduceOne(ctx, *record)
-			if errors.Is(err, kerr.InvalidRecord) && record.Key == nil { // the client library drops the broker's message
-				err = fieldErrorf("key", "%w\na compacted topic accepts only records with a key", err)
-			}
+			err = explainInvalidRecord(r, record, err)
 			return changeResult{
 				fmt.Sprintf("Wrote the record to %v at offset %d.", p, offset),
 				urlOf("record", "topic", p.Topic, "partition", p.Partition, "offset", offset), "Open the record",

@@ -33,7 +33,7 @@ type Options struct {
 
 	Changes bool            // lets users change the cluster
 	Logger  *slog.Logger    // receives the audit lines
-	Schemas *decode.Catalog // nil for none
+	Schemas *decode.Catalog // nil for none; without a registry in it, the console uses the cluster's built-in one
 }
 
 // A Console is an http.Handler for the paths below the console's prefix, which the caller removes.

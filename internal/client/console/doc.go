@@ -1,7 +1,7 @@
 // Package console is gregor's web console, for gregor and for any Kafka cluster.
 //
 // The console is a Kafka client. Each signed-in user has a session with its own connections, so the brokers' ACLs decide
-// what a page shows. All data comes from packages admin and search.
+// what a page shows. All data comes from packages admin, schemas and search.
 //
 // # Rules
 //

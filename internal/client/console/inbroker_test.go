@@ -20,6 +20,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/registry"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
@@ -47,6 +48,9 @@ func withBrokerConsole(t *testing.T, nodes int, protocol, settings string, test 
 			return nil, err
 		}
 		var process broker.Process
+		if c.String(config.RegistryListenerKey) != "" {
+			process.Registry = registry.New
+		}
 		if env.ID == 1 {
 			process.Console = func(node web.ConsoleNode) (web.Console, error) {
 				made, err := InBroker(node)

@@ -57,7 +57,7 @@ func (r *request) recall(topic string) {
 	own, _ := r.memory(topic)
 	for _, name := range rememberedParameters() {
 		value := own.Get(name)
-		valid := slices.Contains(r.console.options.Schemas.Formats(), value)
+		valid := slices.Contains(r.catalog().Formats(), value)
 		if name == "columns" {
 			fields, _ := parseColumns(value)
 			valid = len(fields) > 0

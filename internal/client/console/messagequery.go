@@ -62,7 +62,7 @@ func (r *request) messageForm() (*messageForm, error) {
 	if q := f.query; q.From != nil && q.To != nil && q.To.Before(*q.From) {
 		f.reject("to", errorf(http.StatusBadRequest, "the end of the range, %q, is before its start, %q", f.To, f.From))
 	}
-	schemas := r.console.options.Schemas
+	schemas := r.catalog()
 	f.Key = formatChoice{cmp.Or(r.param("key-format"), "auto"), schemas.Formats()}
 	f.Value = formatChoice{cmp.Or(r.param("value-format"), "auto"), f.Key.Formats}
 	if f.decoder, err = schemas.Decoder(f.Key.Chosen, f.Value.Chosen); err != nil {

@@ -36,7 +36,7 @@ func (r route) methods() string {
 func routeTable() map[string]route {
 	table := map[string]route{}
 	for _, r := range slices.Concat(assetRoutes(), accessRoutes(), clusterRoutes(), topicRoutes(), groupRoutes(), securityRoutes(),
-		messageRoutes(), partitionRoutes(), changeRoutes()) {
+		messageRoutes(), partitionRoutes(), schemaRoutes(), changeRoutes()) {
 		table[r.path] = r
 	}
 	return table
@@ -52,7 +52,8 @@ type link struct {
 // navigation returns the groups of entries in the side bar.
 func navigation(section string) [][]link {
 	groups := [][]link{
-		{{Label: "Cluster", URL: "./"}, {Label: "Topics", URL: "topics"}, {Label: "Groups", URL: "groups"}, {Label: "Transactions", URL: "transactions"}},
+		{{Label: "Cluster", URL: "./"}, {Label: "Topics", URL: "topics"}, {Label: "Schemas", URL: "schemas"}, {Label: "Groups", URL: "groups"},
+			{Label: "Transactions", URL: "transactions"}},
 		{{Label: "Disks", URL: "disks"}, {Label: "Reassignments", URL: "reassignments"}},
 		{{Label: "ACLs", URL: "acls"}, {Label: "Users", URL: "users"}, {Label: "Quotas", URL: "quotas"}},
 	}
@@ -69,6 +70,7 @@ func topicTabs(topic, current string) []link {
 		{Label: "Messages", URL: urlOf("messages", "topic", topic)},
 		{Label: "Live tail", URL: urlOf("tail", "topic", topic)},
 		{Label: "Configs", URL: urlOf("topic-configs", "name", topic)},
+		{Label: "Schemas", URL: urlOf("topic-schemas", "name", topic)},
 	}, current)
 }
 

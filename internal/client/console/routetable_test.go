@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/schema"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/security/scram"
@@ -44,6 +45,9 @@ func routeProbes() map[string][]routeProbe {
 		"topics":        {{markers: "topic"}},
 		"topic":         {{query: "name=orders", markers: "group", formats: "html events"}},
 		"topic-configs": {{query: "name=orders", markers: "config"}},
+		"topic-schemas": {{query: "name=orders", markers: "context"}},
+		"schemas":       {{markers: "topic"}},
+		"subject":       {{query: "name=private-value", markers: "schema"}},
 		"groups":        {{markers: "group"}},
 		"group":         {{query: "id=readers", markers: "client topic"}},
 		"transactions":  {{markers: "transaction"}},
@@ -118,7 +122,7 @@ func forEachRoute(t *testing.T, test func(route, routeProbe)) {
 // withMarkers runs a test against a broker with an authorizer, whose data contains markers.
 func withMarkers(t *testing.T, settings string, test func(*brokerFixture)) {
 	t.Helper()
-	withBrokerConsole(t, 1, "SASL_PLAINTEXT", "log.dirs=/hidden-dir gregor.console.allowed.hosts=hidden-host "+settings, func(f *brokerFixture) {
+	withBrokerConsole(t, 1, "SASL_PLAINTEXT", registrySetting+" log.dirs=/hidden-dir gregor.console.allowed.hosts=hidden-host "+settings, func(f *brokerFixture) {
 		f.plantMarkers()
 		test(f)
 	})
@@ -137,6 +141,9 @@ func (f *brokerFixture) plantMarkers() {
 	f.addTopic("hidden-topic", 1, nil)
 	f.addTopic("full", 1, nil)
 	f.setPassword("retired", "password")
+	f.register("hidden-topic-value", schema.Avro, orderV1)
+	f.register(":.hidden-context:orders-value", schema.Avro, orderV1)
+	f.register("private-value", schema.JSON, `{"description":"hidden-schema"}`)
 	f.produce(markedRecord("orders"), markedRecord("hidden-topic"), markedRecord("full"))
 	for _, group := range []string{"hidden-group", "stopped", "obsolete"} {
 		var offsets kadm.Offsets
