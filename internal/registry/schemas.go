@@ -73,11 +73,40 @@ func (c *call) schemaByID() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	b, err := c.appendEntry(nil, model.Best(holders, subject), false)
+	v := model.Best(holders, subject)
+	if !c.query.Has("format") && !c.flag("fetchMaxId") && len(v.Text) <= lookupTextMax {
+		return c.cachedEntry(v)
+	}
+	b, err := c.appendEntry(nil, v, false)
 	if err == nil && c.flag("fetchMaxId") {
 		b = append(strconv.AppendInt(append(b[:len(b)-1], `,"maxId":`...), int64(c.HighestID(store.ContextOf(holders[0].Subject))), 10), '}')
 	}
 	return b, err
+}
+
+// Limits of the responses that are kept for lookups by ID, because escaping a schema's text costs more than the rest of a request.
+const (
+	lookupsMax    = 256
+	lookupTextMax = 32 << 10
+)
+
+// A cachedLookup is the response for a version. Both are immutable.
+type cachedLookup struct {
+	version *store.Version
+	body    []byte
+}
+
+// cachedEntry returns the JSON of a version without its ID. The caller must not modify it.
+func (c *call) cachedEntry(v *store.Version) ([]byte, error) {
+	slot := &c.service.lookups[v.ID%lookupsMax]
+	if cached := slot.Load(); cached != nil && cached.version == v {
+		return cached.body, nil
+	}
+	body, err := c.appendEntry(nil, v, false)
+	if err == nil {
+		slot.Store(&cachedLookup{v, body})
+	}
+	return body, err
 }
 
 func (c *call) textByID() ([]byte, error) {
