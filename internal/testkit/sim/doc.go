@@ -5,6 +5,7 @@
 //	make sim COUNT=10000 TIERED=1
 //	make sim COUNT=10000 FOCUSED=1
 //	make sim COUNT=3000 OPERATOR=1
+//	make sim COUNT=2000 REGISTRY=1
 //	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
 //	go test ./internal/testkit/sim -run TestStatusSeeds -seeds 1000
 //	go test ./internal/testkit/sim -run TestPlanted -planted -timeout 0

@@ -106,6 +106,15 @@ func TestPlantedWithOperator(t *testing.T) {
 	planted.Find(t, operatorPlants, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestOperatorSeeds", "-seeds=300")
 }
 
+func TestPlantedInRegistry(t *testing.T) {
+	faults := []planted.Fault{
+		{Name: "loss ignored", Changes: [][3]string{{"../../registry/follower.go", "loss := v.state.Loss(t.Witness)", `loss := ""`}}},
+		{Name: "recovery ignored", Changes: [][3]string{{"../../registry/follower.go", "c.Recoveries < t.Recoveries", "false"}}},
+		{Name: "replaced leader trusted", Changes: [][3]string{{"../../registry/serve.go", "s.readConfirmed(ctx, c)", "s.read(ctx, c)"}}},
+	}
+	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-registry")
+}
+
 func TestPlantedInSchedules(t *testing.T) {
 	fault := planted.Fault{Name: "early fencing lets one replica commit", Changes: [][3]string{{"../../controller/earlyfencing.go", "len(p.ISR) == 2", "false"}}}
 	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`seed \d+: .* only with fast failover`), "-run=TestFastFailoverLosesNoMore", "-seeds=300")

@@ -59,6 +59,9 @@ type Options struct {
 
 	// Operator runs a seed of package operator instead. Of the other options, only Tiered applies then.
 	Operator bool
+
+	// Registry runs a seed of package operator with the schema registry. No other option applies then.
+	Registry bool
 }
 
 // A simulation is one run. Only the goroutine of Run uses its fields, unless a comment says otherwise.
@@ -110,9 +113,11 @@ type timer struct {
 // Run simulates one seed. It writes the brokers' logs and the injected faults to history. It must be called in a
 // testing/synctest bubble.
 func Run(seed uint64, o Options, history *slog.Logger) Result {
-	if o.Operator {
+	if o.Operator || o.Registry {
 		run := operator.Run
-		if o.Tiered {
+		if o.Registry {
+			run = operator.RunRegistry
+		} else if o.Tiered {
 			run = operator.RunTiered
 		}
 		r := run(seed, history)

@@ -24,6 +24,7 @@ var (
 	tiered       = flag.Bool("tiered", false, "use tiered storage in all seeds")
 	focused      = flag.Bool("focused", false, "use tiered storage in all seeds, and only the clients and phases that concern it")
 	withOperator = flag.Bool("operator", false, "run seeds with an operator who makes mistakes")
+	withRegistry = flag.Bool("registry", false, "run seeds with an operator and the schema registry")
 	maxFailures  = flag.Int("failures", 1, "number of failed seeds after which to stop")
 )
 
@@ -37,6 +38,21 @@ func TestOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true}) }
 
 func TestTieredOperatorSeeds(t *testing.T) { testSeeds(t, Options{Operator: true, Tiered: true}) }
 
+// TestRegistry runs seeds with a leader of _schemas that is cut off, with damage to all its replicas, and with a recovery from an
+// outdated node. TestSeeds runs others with the flag -registry.
+func TestRegistry(t *testing.T) {
+	defer tuneCollector()()
+	for _, c := range []struct {
+		seed   uint64
+		action string
+	}{{6, "disturb the registry"}, {8, "schemas accept-loss"}, {61, "schemas accept-loss"}} {
+		r := runSeed(t, c.seed, Options{Registry: true}, nil)
+		if r.Violation != "" || r.Faults[c.action] == 0 {
+			t.Errorf("seed %d: got violation %q after %v, want none after %q", c.seed, r.Violation, r.Faults, c.action)
+		}
+	}
+}
+
 // In this seed, all controllers and one broker lose their disks, and form an empty cluster beside the surviving brokers.
 func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 	r := runSeed(t, 1197, Options{Operator: true}, nil)
@@ -46,7 +62,7 @@ func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 }
 
 func flagOptions() Options {
-	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator}
+	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator, Registry: *withRegistry}
 }
 
 func seedCount() uint64 {
@@ -140,7 +156,7 @@ func (s *totals) report(t *testing.T, o Options) {
 	if o.Status && s.Faults[statusChecked] == 0 {
 		t.Error("no fault caused an outage")
 	}
-	if o.Operator || o.Status {
+	if o.Operator || o.Registry || o.Status {
 		fmt.Fprintf(t.Output(), "%s%v of virtual time, %d records acknowledged\n%s\n", &b, s.Virtual.Round(time.Second), s.Acknowledged, s.progress())
 		return
 	}

@@ -169,7 +169,8 @@ func (w *worker) start() error {
 		return err
 	}
 	defer output.Close()
-	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", fmt.Sprint("-tiered=", *tiered), fmt.Sprint("-focused=", *focused), fmt.Sprint("-operator=", *withOperator))
+	process := exec.Command(os.Args[0], "-test.run=^TestSweep$", "-test.timeout=0", "-worker", fmt.Sprint("-tiered=", *tiered), fmt.Sprint("-focused=", *focused), fmt.Sprint("-operator=", *withOperator),
+		fmt.Sprint("-registry=", *withRegistry))
 	process.Env, process.Stderr = append(os.Environ(), "GOMAXPROCS=1"), output
 	seeds, errIn := process.StdinPipe()
 	results, errOut := process.StdoutPipe()

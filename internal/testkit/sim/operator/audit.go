@@ -123,6 +123,7 @@ func (r *run) audit() {
 		r.result.Counts[outcome] += count
 	}
 	r.result.Lost = destroyed + len(missing)
+	r.auditRegistry()
 	clear(r.ledger.noBestLog)
 	for _, c := range owed {
 		r.ledger.waived[c.value] = slices.Contains(missing, c) // what is served must stay served

@@ -177,7 +177,7 @@ func (r *run) consume() map[value]int64 {
 	read := map[value]int64{}
 	leaders, _ := r.leaders() // without metadata, nothing is readable
 	for p, host := range leaders {
-		if host != "" && p.Topic != remoteMetadata {
+		if host != "" && p.Topic != remoteMetadata && p != schemasPartition {
 			r.consumePartition(host, p, read)
 		}
 	}

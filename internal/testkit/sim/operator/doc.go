@@ -16,5 +16,9 @@
 // incidents concern the tier's place (tierplace.go), keys (tierkeys.go) and metadata (tiermetadata.go), and other histories
 // of the cluster (tierrivals.go).
 //
+// RunRegistry (registry.go; make sim REGISTRY=1) adds the schema registry, and incidents that concern _schemas. Clients register
+// and delete schemas on all brokers (registryclients.go). No ID may be reused or unreadable, and a loss must stop writes and be
+// reported (registryaudit.go).
+//
 // RunSchedule applies one timed schedule of faults with fast failover on or off (schedule.go).
 package operator

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -84,7 +85,9 @@ func suggests(err error, flag string) bool { return err != nil && strings.Contai
 
 // works returns nil if all nodes are ready, and the health check reports nothing but data that is set aside or lost.
 func (r *run) works() error {
-	unexpected := func(p admin.Problem) bool { return !isSetAside(p) && !(r.allowed.deletion && isLostRange(p)) }
+	unexpected := func(p admin.Problem) bool {
+		return !isSetAside(p) && !isSchemaLoss(p) && !(r.allowed.deletion && isLostRange(p))
+	}
 	h, err := r.health()
 	if err == nil && (h.Voters != r.plan.voters || slices.ContainsFunc(h.Problems, unexpected)) {
 		err = fmt.Errorf("%d voters, problems %v", h.Voters, h.Problems)
@@ -253,6 +256,9 @@ func (r *run) removeSetAside() {
 		}
 		if r.allowed.deletion && slices.ContainsFunc(h.Problems, isLostRange) {
 			r.deleteRecords()
+			if slices.ContainsFunc(h.Problems, func(p admin.Problem) bool { return isLostRange(p) && strings.Contains(p.Message, topic.Schemas) }) {
+				r.acceptLostOffsets()
+			}
 		}
 		r.command("set-aside remove", func(ctx context.Context, c *admin.Client) error {
 			list, err := c.ListSetAside(ctx)

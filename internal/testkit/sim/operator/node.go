@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/registry"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -158,6 +159,9 @@ func (n *node) serve(ctx context.Context, settings []string) error {
 	c, _, err := config.Parse(nil, "", settings)
 	must(err)
 	o := broker.Options{Config: c, ClusterID: broker.ClusterID{ID: clusterID}}
+	if n.r.plan.registry {
+		o.Process.Registry = registry.New
+	}
 	o.Env.Random = func(purpose string) io.Reader { return n.r.streams.Stream(n.host + " " + purpose) }
 	n.whileSupervised(ctx, func() {
 		p := n.mu.machine.NewProcess()

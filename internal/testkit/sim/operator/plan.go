@@ -24,6 +24,9 @@ type plan struct {
 
 	tiered, encrypted bool
 	folder            bool // the tier is a folder, and not in S3
+
+	registry bool
+	compacts bool // _schemas is compacted within seconds
 }
 
 const voterCount = 3
@@ -108,6 +111,9 @@ func (p plan) settings(id int32, host string) []string {
 	}
 	if p.tiered {
 		list = append(list, p.tierSettings()...)
+	}
+	if p.registry && (id > voterCount || !p.dedicated) {
+		list = append(list, p.registrySettings(host)...)
 	}
 	if p.durable {
 		list = append(list, "log.flush.interval.messages=1")

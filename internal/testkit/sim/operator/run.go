@@ -43,6 +43,7 @@ type run struct {
 	rival     string    // for a second cluster on the same tier, its kind
 
 	ledger       *ledger
+	schemas      *schemaLedger // nil without the registry
 	partitions   []topic.Partition
 	unreplicated []topic.Partition // those with one replica
 	damaged      bool              // a disk may have corruption that no broker has read yet, and that outlasts the other copies
@@ -54,12 +55,19 @@ type run struct {
 // testing/synctest bubble.
 func Run(seed uint64, history *slog.Logger) Result {
 	r := newRun(seed, history)
-	list := drawIncidents(r.rng, incidents)
+	return r.runIncidents(seed, drawIncidents(r.rng, incidents))
+}
+
+// runIncidents forms a cluster, and audits it after each incident.
+func (r *run) runIncidents(seed uint64, list []incident) Result {
 	return r.execute(func() {
 		if slices.ContainsFunc(list, func(i incident) bool { return i.name == earlierVolumes }) {
 			r.runEarlierCluster()
 		}
 		r.form()
+		if r.plan.registry {
+			r.startRegistryClients()
+		}
 		for i, next := range list {
 			r.rng = rand.New(rand.NewPCG(seed, uint64(2+i))) // independent of how the previous incident went
 			r.incident, r.allowed = next.name, remedies{deletion: r.damaged}

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -34,6 +35,12 @@ func scan(nodes ...*node) inventory {
 				continue
 			}
 			for _, v := range values(readFile(disk, file)) {
+				if strings.Contains(dir, topic.Schemas) {
+					v = value(schemaName.FindString(string(v)))
+				}
+				if v == "" {
+					continue
+				}
 				c := found[v]
 				if strings.HasSuffix(dir, "-stray") {
 					c.setAside = append(c.setAside, n)
