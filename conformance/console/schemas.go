@@ -34,7 +34,11 @@ func seedSchemas(ctx context.Context, address string) error {
 			return fmt.Errorf("subject %q: %w", s.Subject, err)
 		}
 	}
-	if err := registry.DeleteSubject(ctx, "shipments-key", false); err != nil {
+	deletion, err := registry.PlanDeletion(ctx, "shipments-key", false)
+	if err != nil {
+		return err
+	}
+	if err := registry.Delete(ctx, deletion); err != nil {
 		return err
 	}
 	if _, err := client.CreateTopics(ctx, admin.CreateOptions{Partitions: 1, ReplicationFactor: -1}, "shipments"); err != nil {

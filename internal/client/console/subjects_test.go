@@ -43,6 +43,14 @@ func (f *fixture) register(subject string, t schema.Type, text string, reference
 	return s
 }
 
+// softDelete deletes SUBJECT or SUBJECT@VERSION.
+func (f *fixture) softDelete(name string) {
+	f.Helper()
+	plan, err := f.admin.Registry().PlanDeletion(f.Context(), name, false)
+	f.must(err)
+	f.must(f.admin.Registry().Delete(f.Context(), plan))
+}
+
 func (r response) linksTo(targets ...string) response {
 	r.f.Helper()
 	for _, target := range targets {
@@ -63,7 +71,7 @@ func TestSubjectList(t *testing.T) {
 		f.register("orders-eu-value", schema.Avro, orderV1)
 		f.register(":.staging:orders-value", schema.Avro, orderV1)
 		f.must(f.admin.Registry().SetLevel(f.Context(), "orders-value", "FULL"))
-		f.must(f.admin.Registry().DeleteSubject(f.Context(), "orders-key", false))
+		f.softDelete("orders-key")
 
 		f.page("schemas").shows("orders-value default Avro 2 2 FULL :.staging:orders-value .staging Avro 1 1 BACKWARD inherited",
 			"orders-key soft-deleted default JSON Schema 1 3", "orders-shop.Refund default Protobuf 1 4", "built-in").hides("unknown", "out of date")
@@ -89,7 +97,7 @@ func TestSubjectPage(t *testing.T) {
 		f.must(f.admin.Registry().SetLevel(f.Context(), "orders-value", "NONE"))
 		f.register("orders-value", schema.Avro, `{"type":"record","name":"Order","fields":[{"name":"total","type":"Money"}]}`,
 			schema.Reference{Name: "Money", Subject: "money", Version: 1})
-		f.must(f.admin.Registry().DeleteVersion(f.Context(), "orders-value", 3, false))
+		f.softDelete("orders-value@3")
 
 		const page = "subject?name=orders-value"
 		f.page(page).shows("Version 2 latest Schema ID 3 Type Avro Compatibility NONE", `"name": "note"`, "3 soft-deleted 4 Avro", "orders · values").
@@ -109,7 +117,7 @@ func TestSubjectPage(t *testing.T) {
 		f.get(page + "&compare=9").hasStatus(http.StatusNotFound).shows("version 9")
 		f.get(page + "&version=0").hasStatus(http.StatusBadRequest)
 		f.get("subject?name=missing").hasStatus(http.StatusNotFound)
-		f.must(f.admin.Registry().DeleteSubject(f.Context(), "orders-value", false))
+		f.softDelete("orders-value")
 		f.page(page).shows("Version 3 soft-deleted")
 	})
 }
