@@ -45,7 +45,7 @@ func (c *Client) Summaries(ctx context.Context, subjects []string) ([]Summary, e
 		} else if err != nil {
 			return err
 		}
-		level, _, err := c.Level(ctx, subjects[i])
+		level, err := c.effectiveLevel(ctx, subjects[i])
 		list[i] = Summary{subjects[i], s.Type, s.Version, s.ID, level, s.Deleted}
 		return err
 	})

@@ -32,15 +32,23 @@ func atSetting(name, scope string) endpoint {
 
 // Level returns the compatibility level of a scope, and whether the scope sets it instead of inheriting it.
 func (c *Client) Level(ctx context.Context, scope string) (level string, own bool, _ error) {
-	type config struct {
-		Level string `json:"compatibilityLevel"`
-	}
-	got, err := call[config](ctx, c, http.MethodGet, atSetting("config", scope), nil)
+	got, err := call[levelConfig](ctx, c, http.MethodGet, atSetting("config", scope), nil)
 	if scope == "" || got.Level != "" || err != nil && !IsNotFound(err) {
 		return got.Level, true, err
 	}
-	got, err = call[config](ctx, c, http.MethodGet, atSetting("config", scope).flag("defaultToGlobal", true), nil)
-	return got.Level, false, err
+	level, err = c.effectiveLevel(ctx, scope)
+	return level, false, err
+}
+
+type levelConfig struct {
+	Level string `json:"compatibilityLevel"`
+}
+
+// effectiveLevel returns the level that applies to a scope. Unlike Level, it also works while the built-in registry cannot confirm
+// that the scope has no config, as after a loss.
+func (c *Client) effectiveLevel(ctx context.Context, scope string) (string, error) {
+	got, err := call[levelConfig](ctx, c, http.MethodGet, atSetting("config", scope).flag("defaultToGlobal", true), nil)
+	return got.Level, err
 }
 
 // SetLevel sets the compatibility level of a scope.
