@@ -111,6 +111,9 @@ func (c *call) match(method, target string) (err error) {
 	if len(segments) > 2 && segments[0] == "contexts" {
 		c.context, segments = contextNamed(segments[1]), segments[2:]
 	}
+	if strings.Contains(c.context, ":") { // it would end the context within a qualified subject
+		return model.Errorf(model.InvalidSubject, "The context '%.100s' is not valid, because it contains a colon.", c.context)
+	}
 	if method == "HEAD" {
 		method = "GET"
 	}

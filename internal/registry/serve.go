@@ -89,18 +89,21 @@ func (s *Service) serve(ctx context.Context, caller security.Caller, r extension
 }
 
 // read runs a call on this broker's state. If the leader cannot confirm that the state is current, a result is marked as stale, and
-// an error may be due to that.
+// an error may be due to that. So may a schema of another context, which is then not returned, because clients cache it.
 func (s *Service) read(ctx context.Context, c *call) (resp extension.RegistryResponse, _ error) {
-	run := func(state *store.State) ([]byte, error) {
+	run := func(state *store.State) ([]byte, model.Guess, error) {
 		t, _ := s.node.Topic()
-		return c.run(&model.Registry{State: state, Compiler: s.compiler, Witness: t.Witness}, nil)
+		r := &model.Registry{State: state, Compiler: s.compiler, Witness: t.Witness}
+		body, err := c.run(r, nil)
+		return body, r.Guess, err
 	}
 	v := s.view.Load()
 	timeless := c.route.flags&timeless != 0
 	if v.served != nil && (timeless || v.failure != nil) {
-		if body, err := run(v.served); err == nil {
+		body, guess, err := run(v.served)
+		if final := timeless && guess == model.NoGuess; err == nil && (final || v.failure != nil && guess != model.GuessedOther) {
 			resp = success(body)
-			resp.Stale = !timeless
+			resp.Stale = !final
 			return resp, nil
 		}
 	}
@@ -116,9 +119,9 @@ func (s *Service) read(ctx context.Context, c *call) (resp extension.RegistryRes
 			state = current.state
 		}
 	}
-	body, err := run(state)
+	body, guess, err := run(state)
 	switch code := model.CodeOf(err); {
-	case code.Status() != http.StatusNotFound && code != model.InvalidSchema:
+	case code.Status() != http.StatusNotFound && code != model.InvalidSchema && guess != model.GuessedOther:
 	case syncErr != nil:
 		err = unavailable(syncErr)
 	case loss != "":

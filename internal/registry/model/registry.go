@@ -28,7 +28,20 @@ type Registry struct {
 
 	// MayRead reports whether the client may see a subject.
 	MayRead func(subject string) bool
+
+	// Guess is set by Holders.
+	Guess Guess
 }
+
+// A Guess says whether the context of an ID was chosen by a search, whose result a newer state may change.
+type Guess int8
+
+// The guesses.
+const (
+	NoGuess        Guess = iota
+	GuessedDefault       // no context has the ID under the subject's name
+	GuessedOther         // the default context does not have it, but another one does
+)
 
 // CheckSubject returns an error unless a subject may be created.
 func CheckSubject(subject string) error {
@@ -113,9 +126,10 @@ func (r *Registry) Holders(id int32, subject string) ([]*store.Version, error) {
 	}
 	holders := r.State.Holders(context, id)
 	if name != "" && name == subject && !slices.ContainsFunc(holders, named) {
+		r.Guess = GuessedDefault
 		for _, other := range r.State.Contexts() {
 			if found := r.State.Holders(other, id); slices.ContainsFunc(found, named) {
-				holders = found
+				holders, r.Guess = found, GuessedOther
 				break
 			}
 		}
