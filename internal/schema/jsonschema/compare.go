@@ -41,6 +41,7 @@ func (c *comparison) shapes(r, w shape) {
 		return
 	}
 	c.compared.Once(c.Comparison, r, w, func() {
+		c.Spend(4) // a new pair takes several keyword lookups and an entry in the memo
 		switch {
 		case r.isSum() && w.isSum():
 			c.sums(r, w)
