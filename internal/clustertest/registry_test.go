@@ -1,0 +1,416 @@
+package clustertest
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
+	"github.com/gregor-kafka/gregor/internal/testkit/registrytest"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/schemaregistry"
+)
+
+// The tests of the schema registry that need only one node are in the package schemaregistry.
+
+const registryListener = " gregor.registry.listener=n{id}:8081"
+
+// A registryCluster has nodes that include the schema registry.
+type registryCluster struct {
+	*testCluster
+	without int // a node whose program lacks the registry, or 0
+}
+
+// withRegistry runs a test on three nodes that serve the registry.
+func withRegistry(t *testing.T, settings string, test func(*registryCluster)) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := &registryCluster{testCluster: new(testCluster)}
+		c.Cluster = cluster.New(t, func(ctx context.Context, env cluster.Env) (cluster.Broker, error) {
+			o := gregor.Options{Set: env.Settings, FS: env.FS, TierFS: env.TierFS, Network: env.Network, Logger: env.Logger}
+			if env.ID != c.without {
+				schemaregistry.Listen("")(&o)
+			}
+			return gregor.Start(ctx, o)
+		})
+		c.Must(c.tryStart(threeVoters+registryListener+" offsets.topic.num.partitions=1 group.initial.rebalance.delay.ms=0 "+settings, 1, 2, 3))
+		c.awaitSchemasInSync()
+		test(c)
+	})
+}
+
+func (c *registryCluster) awaitSchemasInSync() {
+	c.Helper()
+	c.awaitTopic(topic.Schemas, 1, 2, 3)
+	for node := 1; node <= 3; node++ {
+		c.awaitISR(node, topic.Schemas, 3, time.Minute)
+	}
+}
+
+func (c *registryCluster) registry(node int) registrytest.Client {
+	return registrytest.New(c.TB, fmt.Sprintf("http://n%d:8081", node), c.Dial)
+}
+
+// roles returns the leader of _schemas and the other two nodes, as a node knows them.
+func (c *registryCluster) roles(node int) (leader, second, third int) {
+	leader = int(c.partition(node, topic.Schemas).Leader)
+	return leader, leader%3 + 1, (leader+1)%3 + 1
+}
+
+// register registers the Numbered schema n under a subject of its own, and checks its ID.
+func (c *registryCluster) register(node, n, id int) {
+	c.Helper()
+	c.registry(node).WantID(fmt.Sprint("s", n), registrytest.Numbered(n), id)
+}
+
+// wantSchema checks that an ID stands for the Numbered schema n on each of the nodes.
+func (c *registryCluster) wantSchema(id, n int, nodes ...int) {
+	c.Helper()
+	for _, node := range nodes {
+		c.registry(node).Want(fmt.Sprint("GET /schemas/ids/", id), "", registrytest.Numbered(n))
+	}
+}
+
+// The links are slow, so the other nodes have not replayed a write when it is acknowledged.
+func TestSchemaIsReadableOnAllNodesAtOnce(t *testing.T) {
+	withRegistry(t, "", func(c *registryCluster) {
+		leader, second, third := c.roles(1)
+		c.Link(leader, third).SetDelay(func() time.Duration { return 100 * time.Millisecond })
+		for i, node := range []int{leader, second, third} {
+			id := i + 1
+			c.register(node, id, id)
+			c.wantSchema(id, id, third, second, leader)
+			c.registry(node).Must(fmt.Sprint("DELETE /subjects/s", id), "")
+			c.registry(third).Want("GET /subjects", "", "[]")
+		}
+		c.wantHealth(1, true, "")
+	})
+}
+
+// With a subject that names no context, an ID may be that of another context. A node must not choose that one only because it has
+// not replayed the default context's schema yet.
+func TestSchemaIDIsNotConfusedWithOtherContext(t *testing.T) {
+	withRegistry(t, "", func(c *registryCluster) {
+		leader, second, late := c.roles(1)
+		c.Must(c.reassign(1, topic.Schemas, []int32{int32(leader), int32(second)})) // so that writes do not wait for the third node
+		c.awaitReassigned(1, time.Minute)
+		r := c.registry(leader)
+		r.WantID(":.staging:s", registrytest.Numbered(1), 1)
+		r.WantID(":.staging:t", registrytest.Numbered(2), 2)
+		c.registry(late).Want("GET /schemas/ids/2?subject=t", "", registrytest.Numbered(2))
+		c.Link(leader, late).SetDelay(func() time.Duration { return 200 * time.Millisecond })
+		r.WantID("s", registrytest.Numbered(3), 1)
+		c.registry(late).Want("GET /schemas/ids/1?subject=s", "", registrytest.Numbered(3))
+
+		for _, other := range []int{leader, second} {
+			c.Link(other, late).Cut()
+		}
+		r.WantID("t", registrytest.Numbered(4), 2)
+		c.registry(late).WantError("GET /schemas/ids/2?subject=t", "", 50004)
+		c.registry(late).Want("GET /schemas/ids/1?subject=unrelated", "", registrytest.Numbered(3))
+		c.Network.Heal()
+	})
+}
+
+// Compaction empties the first segments, and a new replica that copies the rest becomes the leader. That is no loss, and the
+// deleted ID stays retired.
+func TestCompactedSchemasMoveToNewLeader(t *testing.T) {
+	withRegistry(t, "log.roll.ms=500 log.cleaner.delete.retention.ms=1000 log.cleaner.min.cleanable.ratio=0.001 log.cleaner.backoff.ms=500", func(c *registryCluster) {
+		leader, second, _ := c.roles(1)
+		r := c.registry(leader)
+		r.WantID(":.c:s", registrytest.Numbered(1), 1)
+		c.register(leader, 1, 1)
+		time.Sleep(time.Second)
+		for _, path := range []string{"/subjects/s1", "/subjects/s1?permanent=true", "/subjects/:.c:s", "/subjects/:.c:s?permanent=true", "/contexts/.c"} {
+			r.Must("DELETE "+path, "")
+		}
+		c.Poll(time.Second, time.Minute, func() error {
+			r.Must("PUT /config", `{"compatibility":"NONE"}`) // rolls the segment
+			if batches := c.batches(leader, topic.Partition{Topic: topic.Schemas}); strings.Contains(fmt.Sprintf("%s", batches), `"SCHEMA"`) {
+				return errors.New("the topic still has a record of a deleted version")
+			}
+			return nil
+		})
+		c.Must(c.tryStart(threeVoters+brokerOnly+registryListener, 4))
+		c.awaitFenced(1, 4, false, time.Minute)
+		c.Must(c.reassign(1, topic.Schemas, []int32{4, int32(second)}))
+		c.awaitLeader(4, topic.Schemas, 4, time.Minute)
+		c.register(4, 2, 2)
+		c.registry(4).WantID(":.c:s", registrytest.Numbered(2), 2)
+	})
+}
+
+// Writers on all nodes continue while the leader fails. An acknowledged ID must keep its schema.
+func TestSchemaIDsAreUniqueAcrossFailover(t *testing.T) {
+	for name, fail := range map[string]func(c *registryCluster, node int) (repair func()){
+		"power loss": func(c *registryCluster, node int) func() {
+			c.Node(node).Crash(nil)
+			return func() { c.Start(node) }
+		},
+		"partition": func(c *registryCluster, node int) func() {
+			for _, other := range []int{node%3 + 1, (node+1)%3 + 1} { // clients still reach the old leader
+				c.Link(node, other).Cut()
+				c.Link(other, node).Cut()
+			}
+			return c.Network.Heal
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withRegistry(t, "", func(c *registryCluster) { c.registerDuring(fail) })
+		})
+	}
+}
+
+func (c *registryCluster) registerDuring(fail func(c *registryCluster, node int) (repair func())) {
+	var mu sync.Mutex
+	acknowledged := map[int]int{} // schemas by ID
+	ctx, stop := context.WithCancel(c.Context())
+	var writers sync.WaitGroup
+	defer writers.Wait()
+	defer stop()
+	for node := 1; node <= 3; node++ {
+		writers.Go(func() {
+			for n := node; ctx.Err() == nil; n += 3 {
+				if resp, err := c.registry(node).Try(fmt.Sprintf("POST /subjects/s%d/versions", n), registrytest.Numbered(n)); err == nil && resp.Status == http.StatusOK {
+					mu.Lock()
+					if other, taken := acknowledged[resp.ID()]; taken {
+						c.Errorf("the schemas %d and %d both got the ID %d", other, n, resp.ID())
+					}
+					acknowledged[resp.ID()] = n
+					mu.Unlock()
+				}
+				time.Sleep(500 * time.Millisecond)
+			}
+		})
+	}
+	count := func() int {
+		mu.Lock()
+		defer mu.Unlock()
+		return len(acknowledged)
+	}
+	awaitProgress := func() {
+		c.Helper()
+		want := count() + 6
+		c.Await(time.Minute, func() error {
+			if got := count(); got < want {
+				return fmt.Errorf("%d schemas are registered, want %d", got, want)
+			}
+			return nil
+		})
+	}
+	awaitProgress()
+	leader, second, third := c.roles(1)
+	for _, other := range []int{second, third} { // so that writes are in flight when the leader fails
+		c.Link(leader, other).SetDelay(func() time.Duration { return 50 * time.Millisecond })
+	}
+	awaitProgress()
+	repair := fail(c, leader)
+	awaitProgress()
+	repair()
+	c.awaitSchemasInSync()
+	awaitProgress()
+	stop()
+	writers.Wait()
+	for id, n := range acknowledged {
+		c.wantSchema(id, n, 1, 2, 3)
+	}
+}
+
+// A node that cannot reach the leader serves what it has, and never claims that a schema does not exist.
+func TestIsolatedRegistryIsStale(t *testing.T) {
+	withRegistry(t, "", func(c *registryCluster) {
+		leader, second, isolated := c.roles(1)
+		c.register(leader, 1, 1)
+		c.wantSchema(1, 1, isolated)
+		for _, other := range []int{leader, second} {
+			c.Link(isolated, other).Cut()
+			c.Link(other, isolated).Cut()
+		}
+		c.awaitISR(leader, topic.Schemas, 2, time.Minute)
+		c.register(second, 2, 2)
+
+		r := c.registry(isolated)
+		c.wantSchema(1, 1, isolated)
+		r.WantError("GET /schemas/ids/2", "", 50004)
+		r.WantError("POST /subjects/s3/versions", registrytest.Numbered(3), 50004)
+		stale := r.Must("GET /subjects", "")
+		c.want("isolated", []string{stale.Body, stale.Header.Get("Gregor-Stale")}, `[["s1"] true]`)
+
+		c.Network.Heal()
+		c.awaitSchemasInSync()
+		c.wantSchema(2, 2, isolated)
+		c.register(isolated, 3, 3)
+	})
+}
+
+// All replicas lose the topic, and the nodes restart, so that only the metadata knows the highest ID.
+func TestDeletedSchemasTopicStopsAllNodes(t *testing.T) {
+	withRegistry(t, "", func(c *registryCluster) {
+		c.register(1, 1, 1)
+		c.register(2, 2, 2)
+		c.wantSchema(2, 2, 1, 2, 3)
+		c.unprotectTopics(topic.Schemas)
+		c.wantCode("DeleteTopics", request[*kmsg.DeleteTopicsResponse](c.testCluster, 1, 9092, 3, &kmsg.DeleteTopicsRequest{TimeoutMillis: 5000, TopicNames: []string{topic.Schemas}}).Topics[0].ErrorCode, nil)
+		c.unprotectTopics("")
+		c.wantSchema(2, 2, 1, 2, 3)
+		c.Stop(3)
+		c.Start(3)
+		for node := 1; node <= 3; node++ {
+			c.registry(node).WantError("POST /subjects/s3/versions", registrytest.Numbered(3), 50001, "it was deleted", "accept-loss")
+		}
+		c.wantHealth(1, false, "it was deleted")
+
+		c.registry(3).Want("POST /gregor/accept-loss", `{"execute":true}`, `{"accepted":true,"certain":true,"highestId":2,"nextId":3}`)
+		c.awaitSchemasInSync()
+		c.register(1, 3, 3)
+		for node := 1; node <= 3; node++ {
+			c.registry(node).Want("GET /subjects", "", `["s3"]`)
+		}
+		c.wantHealth(1, true, "")
+	})
+}
+
+// A corrupt batch on the leader is repaired from another replica, and the registry continues without an operator.
+func TestRegistryContinuesAfterRepair(t *testing.T) {
+	withRegistry(t, "", func(c *registryCluster) {
+		for n := 1; n <= 3; n++ {
+			c.register(1, n, n)
+		}
+		leader, second, _ := c.roles(1)
+		c.Stop(leader)
+		c.corruptSecondBatch(leader, topic.Schemas)
+		c.Start(leader)
+		c.awaitSchemasInSync()
+		c.Must(c.electPreferred(second, topic.Schemas))
+		c.awaitLeader(leader, topic.Schemas, int32(leader), time.Minute)
+		c.Await(2*time.Minute, func() error {
+			if resp := c.registry(leader).Do("POST /subjects/s4/versions", registrytest.Numbered(4)); resp.ID() != 4 {
+				return fmt.Errorf("got %s, want the ID 4", resp.Body)
+			}
+			return nil
+		})
+		for n := 1; n <= 4; n++ {
+			c.wantSchema(n, n, 1, 2, 3)
+		}
+	})
+}
+
+func TestRestoreIncludesSchemas(t *testing.T) {
+	const settings = restoreSettings + threeVoters + registryListener
+	withRegistry(t, settings+" gregor.tier=file:///old", func(c *registryCluster) {
+		r := c.registry(1)
+		c.createTopic("t", 1)
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "remote.storage.enable", "true") // backups begin with the first tiered topic
+		for n := 1; n <= 3; n++ {
+			c.register(n, n, n)
+		}
+		r.WantID(":.staging:s", registrytest.Numbered(7), 1)
+		r.Must("PUT /config/s1", `{"compatibility":"FULL"}`)
+		r.Must("DELETE /subjects/s2", "")
+		r.Must("DELETE /subjects/s3", "")
+		r.Must("DELETE /subjects/s3?permanent=true", "")
+		before := r.Must("GET /schemas?deleted=true", "").Body
+		time.Sleep(11 * time.Second) // two backup intervals
+		for node := 1; node <= 3; node++ {
+			c.Node(node).ReplaceDisk()
+		}
+
+		c.restoreFrom("file:///old", "file:///new")
+		c.Must(c.tryStart(settings+" log.dirs=/restored/{id} gregor.tier=file:///new", 1, 2, 3))
+		c.awaitSchemasInSync()
+		for node := 1; node <= 3; node++ {
+			c.registry(node).Want("GET /schemas?deleted=true", "", before)
+		}
+		r.Want("GET /config/s1", "", `{"compatibilityLevel":"FULL"}`)
+		r.WantError("POST /subjects/s4/versions", registrytest.Numbered(4), 50001, "comes from a backup")
+		c.wantHealth(1, false, "comes from a backup")
+
+		// The old cluster may have given out IDs after its last backup, so the operator must name the next one.
+		r.WantError("POST /gregor/accept-loss", `{"execute":true}`, 42205, "name the next one")
+		r.WantError("POST /gregor/accept-loss", `{"execute":true,"nextId":3}`, 42205, "above 3")
+		r.Want("POST /gregor/accept-loss", `{"execute":true,"nextId":100}`, `{"accepted":true,"certain":false}`)
+		c.register(2, 4, 100)
+		r.WantID(":.staging:t", registrytest.Numbered(8), 100)
+		c.wantSchema(1, 1, 1, 2, 3)
+	})
+}
+
+// The leader applies the ACLs of the client, not those of the broker that forwards the write.
+func TestForwardedWriteKeepsItsPrincipal(t *testing.T) {
+	const settings = "listeners=PLAINTEXT://n{id}:9092,C://n{id}:9093,USERS://n{id}:9094 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT,USERS:SASL_PLAINTEXT " +
+		"sasl.enabled.mechanisms=PLAIN authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer super.users=User:ANONYMOUS " +
+		`listener.name.users.plain.sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule/**/required/**/user_alice="secret";`
+	withRegistry(t, settings, func(c *registryCluster) {
+		bindings, err := admin.ParseBindings("alice", "write", "topic:orders")
+		c.Must(err)
+		bindings[0].Permission, bindings[0].Host = acl.Allow, acl.Wildcard
+		c.Must(c.operator(1).AddACL(c.Context(), bindings[0]))
+		time.Sleep(time.Second)
+		leader, second, _ := c.roles(1)
+		alice := c.registry(second).With("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte("alice:secret")))
+		alice.WantID("orders-value", registrytest.Numbered(1), 1)
+		c.registry(leader).WantError("GET /schemas/ids/1", "", 40101)
+
+		reference := `"references":[{"name":"X","subject":"payments-value","version":1}]`
+		alice.WantError("POST /subjects/orders-key/versions", registrytest.Numbered(2, reference), 40301, "payments-value")
+	})
+}
+
+// A producer may use an ID on any leader as soon as it has it, even on a broker without a registry listener.
+func TestValidationOnAnotherBroker(t *testing.T) {
+	withRegistry(t, "", func(c *registryCluster) {
+		c.Must(c.tryStart(threeVoters+brokerOnly, 4))
+		c.awaitFenced(1, 4, false, time.Minute)
+		c.createTopic("t", 4)
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "confluent.value.schema.validation", "true")
+		leader, _, _ := c.roles(1)
+		client := c.client(kgo.DefaultProduceTopic("t"))
+		produce := func(id byte) error {
+			return client.ProduceSync(c.Context(), kgo.SliceRecord([]byte{0, 0, 0, 0, id, 'x'})).FirstErr()
+		}
+		c.want("an unknown ID", strings.HasPrefix(fmt.Sprint(produce(1)), kerr.InvalidRecord.Message), true)
+		c.Link(leader, 4).SetDelay(func() time.Duration { return 200 * time.Millisecond })
+		c.registry(leader).WantID("t-value", registrytest.Numbered(1), 1)
+		c.Must(produce(1))
+	})
+}
+
+// A broker without the registry can neither validate records nor execute writes.
+func TestBrokerWithoutRegistry(t *testing.T) {
+	withRegistry(t, "", func(c *registryCluster) {
+		c.register(1, 1, 1)
+		c.without = 4
+		c.Must(c.tryStart(threeVoters+brokerOnly, 4))
+		c.awaitFenced(1, 4, false, time.Minute)
+		c.createTopic("t", 1)
+		c.wantCode("validation", c.alterConfig(1, 9092, kmsg.ConfigResourceTypeTopic, "t", "confluent.value.schema.validation", "true"), kerr.InvalidConfig)
+
+		c.Must(c.reassign(1, topic.Schemas, []int32{4, 1, 2}))
+		c.awaitReassigned(1, time.Minute)
+		if c.partition(1, topic.Schemas).Leader != 4 {
+			c.Must(c.electPreferred(1, topic.Schemas))
+		}
+		c.awaitLeader(3, topic.Schemas, 4, time.Minute)
+		c.registry(3).Want("GET /subjects", "", `["s1"]`)
+		c.register(3, 1, 1)
+		c.registry(3).WantError("POST /subjects/s2/versions", registrytest.Numbered(2), 50004, "broker 4 leads")
+
+		c.Stop(4)
+		c.awaitISR(3, topic.Schemas, 2, time.Minute)
+		c.register(3, 2, 2)
+	})
+}
