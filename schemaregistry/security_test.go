@@ -247,6 +247,10 @@ func (n *node) checkACLs(root, alice registrytest.Client) {
 	if body := alice.Must("GET /schemas/ids/1?subject=secret-key", "").Body; strings.Contains(body, "secret") {
 		n.Errorf("the response names a hidden subject: %s", body)
 	}
+
+	// A topic's ACLs apply in every context.
+	alice.WantID(":.own:orders-value", numbered(1), 1)
+	alice.WantError("DELETE /subjects/:.hidden:secret-value", "", 40301, "on the topic secret.")
 }
 
 func TestOnlyBrokersNameAnotherPrincipal(t *testing.T) {

@@ -175,6 +175,31 @@ func TestLossStopsWrites(t *testing.T) {
 	}
 }
 
+func TestDeletedRecordsAreNoticedWithoutRestart(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.WantID("s1", numbered(1), 1)
+		n.WantID("s2", numbered(2), 2)
+		n.unprotected(func() {
+			offset := n.offsetOf("s2")
+			n.check(n.tryAlter(schemasTopic, "cleanup.policy=compact,delete"))
+			n.check(n.tryDeleteRecords(offset))
+			n.check(n.tryAlter(schemasTopic, "cleanup.policy=compact"))
+		})
+		n.awaitHealth(false, "were deleted")
+		n.WantError("POST /subjects/s3/versions", numbered(3), 50001, "were deleted")
+		n.Want("GET /subjects", "", `["s1","s2"]`) // so that they can be saved
+		n.Must("POST /gregor/accept-loss", `{"execute":true}`)
+		n.WantID("s3", numbered(3), 3)
+		n.Want("GET /subjects", "", `["s2","s3"]`)
+
+		// The registry cannot tell whether an import has the lost schema or another one.
+		n.Must("PUT /mode/s1", `{"mode":"IMPORT"}`)
+		imported := `{"id":1,` + numbered(1)[1:]
+		n.WantError("POST /subjects/s1/versions", imported, 42205, "restoreLost=true")
+		n.Want("POST /subjects/s1/versions?restoreLost=true", imported, `{"id":1}`)
+	})
+}
+
 func TestTopicIsProtected(t *testing.T) {
 	withNode(t, func(n *node) {
 		n.Register("s", numbered(1))

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -38,6 +39,7 @@ subjects of the source.`,
 	cmd.Flags().StringVar(&to.URL, "to", "", "copy to the registry at this `URL`")
 	cmd.Flags().StringVar(&from.ConfigFile, "from-config", "", "properties `file` for --from, like --schema-registry-config")
 	cmd.Flags().StringVar(&to.ConfigFile, "to-config", "", "properties `file` for --to, like --schema-registry-config")
+	cmd.Flags().Bool("restore-lost", false, "confirm that the source has the schemas that the target has lost, under the same IDs")
 	cmd.MarkFlagsOneRequired("from", "to")
 	excludeFlags(cmd, "from", "to")
 	excludeFlags(cmd, "from", "to-config")
@@ -47,7 +49,7 @@ subjects of the source.`,
 
 func copySchemas(c *call, source, target *schemas.Client) error {
 	c.unlimited("the schema registries")
-	plan, err := schemas.PlanCopy(c.ctx, source, target)
+	plan, err := schemas.PlanCopy(c.ctx, source, target, isSet(c.cmd, "restore-lost"))
 	if err != nil {
 		return err
 	}
@@ -63,11 +65,15 @@ func copySchemas(c *call, source, target *schemas.Client) error {
 			c.progress(fmt.Sprintf("copied %d of %d versions", imported, plan.Versions))
 		}
 	}
-	return plannedChange[*schemas.Copy]{
+	err = plannedChange[*schemas.Copy]{
 		plan:     func(*call) (*schemas.Copy, error) { return plan, nil },
 		apply:    func(c *call, p *schemas.Copy) error { return p.Apply(c.ctx, progress) },
 		planText: render.SchemaCopy("copy"), doneText: render.SchemaCopy("copied"), empty: (*schemas.Copy).IsEmpty,
 	}.run(c)
+	if err == nil && plan.Stale {
+		return incompleteError{errors.New("the source cannot confirm that it has all recent changes, so the copy may lack schemas, and has no settings")}
+	}
+	return err
 }
 
 func (f *schemasFamily) addAcceptLoss() {

@@ -33,6 +33,7 @@ type follower struct {
 	*Service
 	view          // the next one to publish
 	corrupt int64 // the first offset that was skipped because it is corrupt, or -1
+	start   int64 // the highest log start offset since the state was loaded
 }
 
 func (s *Service) follow() {
@@ -70,7 +71,7 @@ func (f *follower) publish() {
 
 // reload begins with an empty state. Reads continue on the old one meanwhile.
 func (f *follower) reload(t host.Topic) {
-	f.topicID, f.state, f.loaded, f.corrupt = t.ID, store.New(), false, -1
+	f.topicID, f.state, f.loaded, f.corrupt, f.start = t.ID, store.New(), false, -1, 0
 	f.publish()
 }
 
@@ -97,9 +98,11 @@ func (f *follower) round(t host.Topic, changed <-chan struct{}) error {
 	if err != nil {
 		return err
 	}
-	if end < f.state.Next() || f.isRepaired(ctx, t) {
+	deletedSince := start > f.start && f.state.Next() > 0 // this broker would hide the loss until it restarts
+	if end < f.state.Next() || deletedSince || f.isRepaired(ctx, t) {
 		f.reload(t)
 	}
+	f.start = max(f.start, start)
 	if f.state.Next() < start {
 		f.state.SkipTo(start, "were deleted")
 	}

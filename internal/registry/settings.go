@@ -67,6 +67,12 @@ func (c *call) deleteContext() ([]byte, error) {
 	return nil, c.DeleteContext(c.change, contextNamed(c.id))
 }
 
+// lostIDs returns the highest ID that a schema may have had whose loss was accepted, or 0.
+func (c *call) lostIDs() ([]byte, error) {
+	checkpoint, _ := c.State.Checkpoint()
+	return json.Marshal(map[string]int32{"upTo": checkpoint.Floor})
+}
+
 // A lossReport is the response of acceptLoss.
 type lossReport struct {
 	Loss      string `json:"loss"`             // empty if there is none

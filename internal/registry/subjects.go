@@ -72,7 +72,7 @@ func (c *call) referencedBy() ([]byte, error) {
 
 func (c *call) submission() (model.Submission, error) {
 	s, err := model.ParseSubmission(c.body)
-	s.Normalize = c.flag("normalize")
+	s.Normalize, s.RestoreLost = c.flag("normalize"), c.flag("restoreLost")
 	return s, err
 }
 

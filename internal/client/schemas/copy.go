@@ -14,7 +14,7 @@ import (
 
 const importMode = "IMPORT"
 
-var errStale = errors.New("the registry cannot confirm that it has all recent changes")
+var errStale = errors.New("the target cannot confirm that it has all recent changes")
 
 // A Copy is the plan to give a target registry all that a source has, with the same IDs and version numbers. It removes nothing
 // from the target, and a new plan continues an interrupted one.
@@ -27,6 +27,11 @@ type Copy struct {
 	Reserved  []int32  `json:"reserved"`  // permanently deleted IDs of the source that the target must skip
 	Conflicts []string `json:"conflicts"` // with any, the plan cannot be applied
 
+	// Stale means that the source may lack recent changes, as after a loss. Its settings are then not copied.
+	Stale bool `json:"stale"`
+
+	restoreLost        bool
+	lostUpTo           int32 // see highestLostID
 	source, target     *inventory
 	imports, deletions []*Schema
 	reservations       []*Schema
@@ -34,15 +39,23 @@ type Copy struct {
 	touched            map[string]bool // subjects whose mode is set to IMPORT, and then to that of the source
 }
 
-// PlanCopy reads both registries, and changes neither.
-func PlanCopy(ctx context.Context, from, to *Client) (_ *Copy, err error) {
-	p := &Copy{touched: map[string]bool{}, Reserved: []int32{}, Conflicts: []string{}}
+// PlanCopy reads both registries, and changes neither. restoreLost confirms that the source has the schemas that the target
+// has lost, under their IDs.
+func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy, err error) {
+	p := &Copy{restoreLost: restoreLost, touched: map[string]bool{}, Reserved: []int32{}, Conflicts: []string{}}
 	if p.source, err = from.inventory(ctx, nil); err != nil {
 		return nil, fmt.Errorf("the source: %w", err)
 	}
 	if p.target, err = to.inventory(ctx, p.source.scopes()); err != nil {
 		return nil, fmt.Errorf("the target: %w", err)
 	}
+	if p.lostUpTo, err = to.highestLostID(ctx); err != nil {
+		return nil, fmt.Errorf("the target: %w", err)
+	}
+	if to.Stale() {
+		return nil, UnavailableError{errStale}
+	}
+	p.Stale = from.Stale()
 	for _, s := range p.source.inReferenceOrder() {
 		p.planVersion(ctx, s)
 	}
@@ -61,6 +74,9 @@ func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 		return
 	case holder != nil && !p.sameSchema(ctx, s, holder):
 		p.conflictf("the ID %d of subject %q means another schema in the target, where subject %q has it", s.ID, s.Subject, holder.Subject)
+		return
+	case holder == nil && s.ID <= p.lostUpTo && !p.restoreLost:
+		p.conflictf("the target may have lost a schema with the ID %d; if it is that of subject %q, add --restore-lost", s.ID, s.Subject)
 		return
 	case present != nil:
 		p.Present++
@@ -90,6 +106,10 @@ func (p *Copy) sameSchema(ctx context.Context, s, held *Schema) bool {
 }
 
 func (p *Copy) planSettings() {
+	if p.Stale {
+		p.source.modes = maps.Clone(p.target.modes)
+		maps.DeleteFunc(p.source.modes, func(_, mode string) bool { return mode == importMode })
+	}
 	for _, scope := range p.source.scopes() {
 		_, name := store.Split(scope)
 		for key, value := range p.source.configs[scope] {
@@ -118,7 +138,7 @@ func (p *Copy) planReservations() {
 		id := p.source.highest[name]
 		leftOver := p.target.ids[idKey{name, id}]
 		subject := store.Join(name, reservationSubject)
-		if p.source.ids[idKey{name, id}] == nil && (id > p.target.highest[name] || leftOver != nil && leftOver.Subject == subject) {
+		if p.source.ids[idKey{name, id}] == nil && (id > max(p.target.highest[name], p.lostUpTo) || leftOver != nil && leftOver.Subject == subject) {
 			p.Reserved = append(p.Reserved, id)
 			p.reservations = append(p.reservations, &Schema{Subject: subject, ID: id, Text: fmt.Sprintf(`{"type":"fixed","name":"Reserved%d","size":1}`, id)})
 		}
@@ -154,7 +174,7 @@ func (p *Copy) apply(ctx context.Context, progress func(int)) error {
 		}
 	}
 	for i, s := range p.imports {
-		if err := to.importVersion(ctx, s); err != nil {
+		if err := to.importVersion(ctx, s, p.restoreLost); err != nil {
 			return fmt.Errorf("import version %d of subject %q: %w", s.Version, s.Subject, err)
 		}
 		progress(i + 1)
@@ -177,10 +197,10 @@ func (p *Copy) apply(ctx context.Context, progress func(int)) error {
 	return nil
 }
 
-func (c *Client) importVersion(ctx context.Context, s *Schema) error {
+func (c *Client) importVersion(ctx context.Context, s *Schema, restoreLost bool) error {
 	body := s.content()
 	body.ID, body.Version, body.GUID = s.ID, s.Version, s.GUID
-	got, err := call[Schema](ctx, c, http.MethodPost, at("subjects", s.Subject, "versions"), body)
+	got, err := call[Schema](ctx, c, http.MethodPost, at("subjects", s.Subject, "versions").flag("restoreLost", restoreLost), body)
 	if err == nil && got.ID != s.ID {
 		return fmt.Errorf("the target gave it the ID %d instead of %d", got.ID, s.ID)
 	}
@@ -191,7 +211,7 @@ func (c *Client) reserve(ctx context.Context, placeholder *Schema) error {
 	if err := c.setMode(ctx, placeholder.Subject, importMode); err != nil {
 		return err
 	}
-	if err := c.importVersion(ctx, placeholder); err != nil {
+	if err := c.importVersion(ctx, placeholder, false); err != nil {
 		return err
 	}
 	for _, permanent := range []bool{false, true} {

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/schema"
@@ -16,15 +18,20 @@ import (
 )
 
 func startRegistry(t *testing.T) *Client {
+	_, c := startBroker(t)
+	return c
+}
+
+func startBroker(t *testing.T, settings ...string) (*gregor.Broker, *Client) {
 	t.Helper()
-	o := gregor.Options{DataDir: t.TempDir(), Listen: "127.0.0.1:0"}
+	o := gregor.Options{DataDir: t.TempDir(), Listen: "127.0.0.1:0", Set: settings}
 	schemaregistry.Listen("127.0.0.1:0")(&o)
 	b, err := gregor.Start(context.Background(), o)
 	check(t, err)
 	t.Cleanup(func() { check(t, b.Close(context.Background())) })
 	c, err := Remote{URL: b.RegistryURL()}.Open()
 	check(t, err)
-	return c
+	return b, c
 }
 
 func check(t *testing.T, err error) {
@@ -70,7 +77,7 @@ func wantSameContent(t *testing.T, source, target *Client) {
 	if diff := cmp.Diff(content(source), content(target)); diff != "" {
 		t.Errorf("-source +target:\n%s", diff)
 	}
-	again, err := PlanCopy(t.Context(), source, target)
+	again, err := PlanCopy(t.Context(), source, target, false)
 	check(t, err)
 	if !again.IsEmpty() || again.Present != 8 {
 		t.Errorf("a further copy would do %+v", again)
@@ -92,7 +99,7 @@ func TestCopyKeepsEverythingThroughInterruptions(t *testing.T) {
 			}
 			return target.send(ctx, r)
 		})
-		plan, err := PlanCopy(t.Context(), source, failing)
+		plan, err := PlanCopy(t.Context(), source, failing, false)
 		check(t, err)
 		if err = plan.Apply(t.Context(), func(int) {}); err == nil {
 			break
@@ -109,11 +116,48 @@ func TestCopyKeepsEverythingThroughInterruptions(t *testing.T) {
 	}
 }
 
+func TestCopySavesAndRestoresLostSchemas(t *testing.T) {
+	b, lossy := startBroker(t, "gregor.internal.topics.unprotected=_schemas")
+	ctx, spare := t.Context(), startRegistry(t)
+	register(t, lossy, "a", "A", "int")
+	register(t, lossy, "b", "B", "int")
+	check(t, lossy.deleteSubject(ctx, "b", false))
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
+	check(t, err)
+	defer kafka.Close()
+	_, err = kadm.NewClient(kafka).DeleteTopic(ctx, "_schemas")
+	check(t, err)
+	for !lossy.Stale() {
+		_, err = lossy.Subjects(ctx, false)
+		check(t, err)
+	}
+	copyAll := func(from, to *Client, restoreLost bool) (*Copy, error) {
+		plan, err := PlanCopy(ctx, from.Fresh(), to.Fresh(), restoreLost)
+		check(t, err)
+		return plan, plan.Apply(ctx, func(int) {})
+	}
+	if plan, err := copyAll(lossy, spare, false); err != nil || !plan.Stale || plan.Versions != 2 || plan.Deletions != 1 {
+		t.Fatalf("saving: %+v, %v", plan, err)
+	}
+	_, err = lossy.AcceptLoss(ctx, 0, true)
+	check(t, err)
+	if plan, err := copyAll(spare, lossy, false); err == nil || len(plan.Conflicts) != 2 {
+		t.Fatalf("without a confirmation: %+v, %v", plan, err)
+	}
+	_, err = copyAll(spare, lossy, true)
+	check(t, err)
+	s, err := lossy.Find(ctx, schema.Identifier{ID: 2}, "")
+	check(t, err)
+	if s.Subject != "b" || !s.Deleted {
+		t.Errorf("got %+v", s)
+	}
+}
+
 func TestCopyRefusesConflicts(t *testing.T) {
 	source, target := startSource(t), startRegistry(t)
 	register(t, target, "other", "Other", "int")
 	register(t, target, "a", "Another", "int")
-	plan, err := PlanCopy(t.Context(), source, target)
+	plan, err := PlanCopy(t.Context(), source, target, false)
 	check(t, err)
 	conflicts := strings.Join(plan.Conflicts, "\n")
 	if !strings.Contains(conflicts, `the ID 1 of subject "z/base" means another schema`) || !strings.Contains(conflicts, `"a" has the ID 3 in the source, but 2`) {

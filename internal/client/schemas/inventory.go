@@ -38,7 +38,8 @@ type idKey struct {
 func (s *Schema) versionKey() versionKey { return versionKey{s.Subject, s.Version} }
 func (s *Schema) idKey() idKey           { return idKey{store.ContextOf(s.Subject), s.ID} }
 
-// inventory reads all schemas. It reads the settings of their subjects and contexts, and of the further scopes.
+// inventory reads all schemas. It reads the settings of their subjects and contexts, and of the further scopes,
+// unless the registry is stale, because it then cannot say that a setting does not exist.
 func (c *Client) inventory(ctx context.Context, further []string) (_ *inventory, err error) {
 	inv := &inventory{client: c, versions: map[versionKey]*Schema{}, ids: map[idKey]*Schema{}, highest: map[string]int32{}}
 	if inv.subjects, err = c.Subjects(ctx, true); err != nil {
@@ -65,11 +66,11 @@ func (c *Client) inventory(ctx context.Context, further []string) (_ *inventory,
 	if err := inv.readHighestIDs(ctx); err != nil {
 		return nil, err
 	}
-	if err := inv.readSettings(ctx, further); err != nil {
+	if err := inv.readSettings(ctx, further); err != nil && !c.Stale() {
 		return nil, err
 	}
 	if c.Stale() {
-		return nil, UnavailableError{errStale}
+		inv.configs, inv.modes = nil, nil
 	}
 	return inv, nil
 }

@@ -78,16 +78,17 @@ func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error)
 		return nil, err
 	}
 	live, err := c.Versions(ctx, subject, false)
-	if err != nil && !IsNotFound(err) {
+	if err != nil && !IsNotFound(err) && !c.Stale() {
 		return nil, err
 	}
+	listed := err == nil || IsNotFound(err) // a stale registry never says "not found", but its versions have the field Deleted
 	history := make([]*Schema, len(all))
 	for i, version := range all {
 		if history[i], err = c.Version(ctx, subject, version); err != nil {
 			return nil, fmt.Errorf("version %d of subject %q: %w", version, subject, err)
 		}
 		_, isLive := slices.BinarySearch(live, version)
-		history[i].Subject, history[i].Deleted = subject, !isLive
+		history[i].Subject, history[i].Deleted = subject, history[i].Deleted || listed && !isLive
 	}
 	return history, nil
 }

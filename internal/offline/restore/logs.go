@@ -54,7 +54,7 @@ func (p *plan) planLogs(ctx context.Context) error {
 		switch old := positions[backup.PartitionID{TopicID: log.id.TopicID, Index: log.id.Index}]; {
 		case p.topics[log.id.Topic].tiered():
 			err = p.planTiered(ctx, log, old)
-		case !isInternal(log.id.Topic):
+		case !isInternal(log.id.Topic) && !p.restoresSchemasTo(log.id.Topic):
 			log.lacks(old.LogStart, old.HighWatermark-1, notTiered)
 		}
 		log.leaderEpoch += epochMargin

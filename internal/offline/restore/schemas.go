@@ -23,6 +23,11 @@ func (p *plan) planSchemas() {
 	p.warnf("the schema registry accepts no changes until you run gregor schemas accept-loss, because the backup may lack its last schemas")
 }
 
+// restoresSchemasTo reports whether a topic gets the records of the built-in registry.
+func (p *plan) restoresSchemasTo(name string) bool {
+	return name == topic.Schemas && witness.Exists(p.old.Image)
+}
+
 func (p *plan) addSchemas(records contents) {
 	for _, r := range p.old.Schemas {
 		records.addRecord(topic.Partition{Topic: topic.Schemas}, record.Record{Timestamp: r.Timestamp, Key: []byte(r.Key), Value: []byte(r.Value)})

@@ -17,6 +17,9 @@ type Submission struct {
 	// An import sets these. If GUID is that of the Content, its text is stored unchanged.
 	ID, Version int32
 	GUID        string
+
+	// RestoreLost confirms that an import has the schema that its ID had before a loss.
+	RestoreLost bool
 }
 
 // ParseSubmission reads the body of a request.

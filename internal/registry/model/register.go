@@ -119,6 +119,8 @@ func (r *Registry) importVersion(change *store.Change, subject string, s Submiss
 		v.Schema = holders[0].Schema
 	} else if guid, retired := r.State.Retired(context, s.ID); retired && guid != v.GUID {
 		return nil, Errorf(NotPermitted, "The ID %d belonged to another schema, which records may still name; import into another context.", s.ID)
+	} else if checkpoint, _ := r.State.Checkpoint(); !retired && s.ID <= checkpoint.Floor && !s.RestoreLost {
+		return nil, Errorf(NotPermitted, "The ID %d may have belonged to a lost schema, which records may still name. If this is that schema, add restoreLost=true.", s.ID)
 	}
 	i := slices.IndexFunc(all, func(old *store.Version) bool {
 		return old.Number == v.Number || v.Number == 0 && old.Schema == v.Schema

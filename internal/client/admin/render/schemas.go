@@ -77,7 +77,8 @@ func SchemaLoss(l schemas.Loss) string {
 	case l.Accepted:
 		return fmt.Sprintf("accepted the loss; writes resume, and the next ID is %d\n", l.NextID)
 	case l.NextID == 0:
-		return fmt.Sprintf("%s\nIDs above %d may have been given out; choose a --next-id above all that records can have\n", l.Loss, l.HighestID)
+		return fmt.Sprintf("the topic _schemas may lack schemas: %s\nIDs above %d may have been given out; choose a --next-id above all that records can have\n", l.Loss, l.HighestID)
 	}
-	return fmt.Sprintf("%s\nif the loss is accepted, records with the ID of a lost schema cannot be decoded until it is imported again; the next ID will be %d\n", l.Loss, l.NextID)
+	return fmt.Sprintf("the topic _schemas may lack schemas: %s\nonce the loss is accepted, records with the ID of a lost schema cannot be decoded "+
+		"until it is imported again, and the next ID is %d\n", l.Loss, l.NextID)
 }
