@@ -20,6 +20,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/gregortest"
 	"github.com/gregor-kafka/gregor/internal/testkit/golden"
+	"github.com/gregor-kafka/gregor/schemaregistry"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -240,8 +241,10 @@ func TestUnresponsiveBrokerEndsEveryCommand(t *testing.T) {
 // enterExampleDir changes to a new directory with the files that the examples name.
 func enterExampleDir(t *testing.T) {
 	t.Chdir(t.TempDir())
-	if err := os.WriteFile("kafka.yaml", []byte("topics: {invoices: {}}"), 0o600); err != nil {
-		t.Fatal(err)
+	for name, text := range map[string]string{"kafka.yaml": "topics: {invoices: {}}", "order.avsc": `"double"`} {
+		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
 	}
 }
 
@@ -249,7 +252,7 @@ func enterExampleDir(t *testing.T) {
 // path of a password file, and the address of the HTTP listener.
 func exampleCluster(t *testing.T) (password, httpAddress string) {
 	broker := gregortest.NewBroker(t, gregortest.Set("offsets.topic.num.partitions=1"), gregortest.Set("transaction.state.log.num.partitions=1"),
-		gregortest.Set("gregor.http.listener=127.0.0.1:0"),
+		gregortest.Set("gregor.http.listener=127.0.0.1:0"), schemaregistry.Listen("127.0.0.1:0"),
 		gregortest.Set("authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer"), gregortest.Set("super.users=User:ANONYMOUS"))
 	password = filepath.Join(t.TempDir(), "password")
 	if err := os.WriteFile(password, []byte("pencil"), 0o600); err != nil {
@@ -265,6 +268,10 @@ func exampleCluster(t *testing.T) (password, httpAddress string) {
 	} {
 		mustRun(t, "line\n", line)
 	}
+	for _, text := range []string{`"int"`, `"long"`, `"float"`} {
+		mustRun(t, text, "schemas register orders-value - --type avro")
+	}
+	t.Setenv("EXAMPLE_REGISTRY", broker.RegistryURL())
 	return password, broker.HTTPAddr()
 }
 
@@ -280,6 +287,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"explain": "orders --http " + httpAddress, "topics clean": "compacted --http " + httpAddress,
 		"users add": "bob --password-file " + password, "config check": "-", "bench": "--records 10",
 		"tier check": tier, "tier keys": tier, "tier restore": tier, // the examples name a bucket in the cloud
+		"schemas copy": "--from " + os.Getenv("EXAMPLE_REGISTRY"),
 	}
 	exitCodes := map[string]int{
 		"tier rebuild":   1, // its output lists the broker without a tier as a problem

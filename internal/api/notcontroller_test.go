@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/controller"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/rpc"
@@ -42,6 +43,10 @@ func (e *inactiveController) AlterConfigs(context.Context, []controller.AlterCon
 
 func (e *inactiveController) AlterClientQuotas(context.Context, []controller.QuotaChange, bool) ([]error, error) {
 	return nil, e.reject()
+}
+
+func (e *inactiveController) StoreRegistryWitness(context.Context, extension.RegistryWitness) (extension.RegistryWitness, error) {
+	return extension.RegistryWitness{}, e.reject()
 }
 
 func (e *inactiveController) ReportLogs(context.Context, int32, int64, []bestlog.Report) error {

@@ -33,6 +33,7 @@ type probe struct {
 	topic    []string                       // additional configs of topic t
 	replicas []int32                        // of topic t; with any, three brokers run and node 1 is the controller
 	alone    bool                           // with replicas: the scenario starts nodes 2 and 3
+	registry bool                           // the brokers include the schema registry
 	more     string                         // name of another topic with these replicas
 	protocol string                         // of listener L; default PLAINTEXT
 	prefix   string                         // of the key
@@ -52,7 +53,7 @@ func (p *probe) run(t *testing.T, test func(*probeRun)) {
 	record.ForgetZstd()
 	defer record.ForgetZstd()
 	runSecured(t, func(f *securedCluster) {
-		f.probing, f.LogLevel = true, slog.LevelWarn
+		f.probing, f.withRegistry, f.LogLevel = true, p.registry, slog.LevelWarn
 		l, count := &probeRun{securedCluster: f, probe: p}, 1
 		if p.files != nil {
 			p.files(f)

@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/random"
+	"github.com/gregor-kafka/gregor/internal/registry"
 	"github.com/gregor-kafka/gregor/internal/security/certs"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 )
@@ -36,7 +37,8 @@ type securedCluster struct {
 	// probing makes the nodes' randomness repeatable and tolerates configuration warnings, for TestDynamicKeys.
 	probing bool
 
-	tierStore objectstore.Store // if not nil, replaces the store of tiered storage
+	withRegistry bool              // the nodes include the schema registry
+	tierStore    objectstore.Store // if not nil, replaces the store of tiered storage
 }
 
 const plainEntry = `org.apache.kafka.common.security.plain.PlainLoginModule required username="admin" password="pw-of-admin" user_admin="pw-of-admin" user_bob="pw-of-bob";`
@@ -59,6 +61,9 @@ func (f *securedCluster) launch(ctx context.Context, env cluster.Env) (cluster.B
 	o := Options{Config: c, Logger: env.Logger, Env: Env{FS: env.FS, Network: env.Network, ReadFile: f.readFile, TierStore: f.tierStore}}
 	if f.probing {
 		o.Env.Random = random.NewSeeded(uint64(env.ID)).Stream
+	}
+	if f.withRegistry {
+		o.Process.Registry = registry.New
 	}
 	return Start(ctx, o)
 }
