@@ -239,3 +239,19 @@ func TestConflictingRecordStopsWrites(t *testing.T) {
 		n.WantID("s", numbered(3), 10)
 	})
 }
+
+func TestReuseByAnotherRegistryStopsWrites(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.WantID("old", numbered(1), 1)
+		n.Must("DELETE /subjects/old", "")
+		n.Must("DELETE /subjects/old?permanent=true", "")
+		n.writeAsOther(versionRecord("new", 1, 1, numbered(2)))
+		n.awaitHealth(false, "gives the ID 1 of a deleted schema to another one")
+		n.start()
+		n.WantError("POST /subjects/s/versions", numbered(3), 50001, "deleted schema")
+		n.Want("POST /gregor/accept-loss", `{"execute":true}`, `{"accepted":true}`)
+		n.start()
+		n.Want("GET /schemas/ids/1", "", numbered(2))
+		n.WantID("s", numbered(3), 2)
+	})
+}

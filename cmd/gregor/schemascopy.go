@@ -18,8 +18,9 @@ func (f *schemasFamily) addCopy() {
 		Use: "copy", Short: "Copy all schemas from or to another registry, with their IDs", Args: cobra.NoArgs,
 		Long: `Copy all schemas from or to another registry, with their IDs, versions, references, soft deletions, configs and
 subjects' modes. The source is only read, and nothing is removed from the target. If an ID or a version means
-another schema in the target, nothing is copied. Run the command again to copy what has been added since, or to
-continue after an interruption. The target must support the mode IMPORT, and the user must be able to see all
+another schema in the target, nothing is copied. An ID that the target has permanently deleted stops the copy
+only when it is reached. Run the command again to copy what has been added since, or to continue after an
+interruption. The target must support the mode IMPORT, and the user must be able to see all
 subjects of the source.`,
 		Example: "  gregor schemas copy --from http://old-registry:8081 --dry-run\n  gregor schemas copy --to http://standby:8081",
 	}, func(c *call) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor"
+	"github.com/gregor-kafka/gregor/internal/offline/restore"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -24,6 +25,8 @@ type testCluster struct {
 	*cluster.Cluster
 	random  func(purpose string) io.Reader // nil for the system's randomness
 	brokers []string                       // settings of the brokers that addBroker starts
+
+	adjustRestore func(*restore.Options) // may be nil
 }
 
 // Settings that many tests use.

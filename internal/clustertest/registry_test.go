@@ -17,6 +17,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/offline/restore"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
@@ -329,7 +330,9 @@ func TestRestoreIncludesSchemas(t *testing.T) {
 			c.Node(node).ReplaceDisk()
 		}
 
-		c.restoreFrom("file:///old", "file:///new")
+		if report := c.restoreFrom("file:///old", "file:///new"); len(report.Missing) > 0 {
+			c.Errorf("reported as missing: %+v", report.Missing)
+		}
 		c.Must(c.tryStart(settings+" log.dirs=/restored/{id} gregor.tier=file:///new", 1, 2, 3))
 		c.awaitSchemasInSync()
 		for node := 1; node <= 3; node++ {
@@ -346,6 +349,63 @@ func TestRestoreIncludesSchemas(t *testing.T) {
 		c.register(2, 4, 100)
 		r.WantID(":.staging:t", registrytest.Numbered(8), 100)
 		c.wantSchema(1, 1, 1, 2, 3)
+	})
+}
+
+// withBackedUpSchema runs a test on a cluster whose tier has a backup with one schema.
+func withBackedUpSchema(t *testing.T, test func(c *registryCluster, settings string)) {
+	const settings = restoreSettings + threeVoters + registryListener
+	withRegistry(t, settings+" gregor.tier=file:///old", func(c *registryCluster) {
+		c.createTopic("t", 1)
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "remote.storage.enable", "true")
+		c.setConfig(kmsg.ConfigResourceTypeTopic, "t", "segment.ms", "1000")
+		c.register(1, 1, 1)
+		for range 3 {
+			c.produce("t", "v")
+			time.Sleep(20 * time.Second)
+		}
+		test(c, settings)
+	})
+}
+
+func TestRestoreWithoutSchemasStopsWrites(t *testing.T) {
+	t.Parallel()
+	for name, adjust := range map[string]func(*restore.Options){
+		"excluded":       func(o *restore.Options) { o.Exclude = []string{topic.Schemas} },
+		"without backup": func(o *restore.Options) { o.WithoutBackup = true },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBackedUpSchema(t, func(c *registryCluster, settings string) {
+				for node := 1; node <= 3; node++ {
+					c.Node(node).ReplaceDisk()
+				}
+				c.adjustRestore = adjust
+				c.restoreFrom("file:///old", "file:///new", 1, 2, 3)
+				c.Must(c.tryStart(settings+" log.dirs=/restored/{id} gregor.tier=file:///new", 1, 2, 3))
+				c.awaitSchemasInSync()
+				r := c.registry(1)
+				r.Want("GET /subjects", "", "[]")
+				r.WantError("POST /subjects/s2/versions", registrytest.Numbered(2), 50001, "comes from a backup")
+				r.WantError("POST /gregor/accept-loss", `{"execute":true}`, 42205, "name the next one")
+			})
+		})
+	}
+}
+
+func TestRollbackThatTheTierShowsStopsWrites(t *testing.T) {
+	withBackedUpSchema(t, func(c *registryCluster, settings string) {
+		c.Stop(1, 2, 3)
+		rollBack := c.backUp(1, 2, 3)
+		c.Start(1, 2, 3)
+		c.awaitSchemasInSync()
+		c.register(1, 2, 2)
+		time.Sleep(time.Minute)
+		c.Kill(1, 2, 3)
+		rollBack()
+		c.Start(1, 2, 3)
+		time.Sleep(time.Minute)
+		c.wantHealth(1, false, "rolled back to a snapshot")
+		c.registry(1).WantError("POST /subjects/s3/versions", registrytest.Numbered(3), 50001, "older disk")
 	})
 }
 

@@ -62,6 +62,9 @@ func (c *testCluster) restoreTier(env broker.Env, from, to *config.Tier, nodes .
 	if to != nil {
 		o.Target = open(to)
 	}
+	if c.adjustRestore != nil {
+		c.adjustRestore(&o)
+	}
 	report, err := restore.Run(c.Context(), o)
 	c.Must(err)
 	for _, node := range report.Nodes {

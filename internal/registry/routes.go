@@ -74,7 +74,7 @@ var routes = withSegments([]route{
 	{method: "GET", pattern: "/", flags: timeless, handle: constant(`{}`)},
 	{method: "GET", pattern: "/v1/metadata/id", flags: timeless, handle: (*call).clusterID},
 	{method: "GET", pattern: "/associations/resources/{id}/{id}", flags: timeless, handle: constant(`[]`)},
-	{method: "GET", pattern: "/gregor/lost-ids", handle: (*call).lostIDs},
+	{method: "GET", pattern: "/gregor/ids", handle: (*call).usedIDs},
 	{method: "POST", pattern: "/gregor/accept-loss", needs: acl.Alter, flags: writes | endsLoss, handle: (*call).acceptLoss},
 })
 

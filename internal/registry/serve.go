@@ -173,7 +173,7 @@ func (s *Service) execute(ctx context.Context, c *call) (extension.RegistryRespo
 		case loss != "":
 			return lossError(loss)
 		case s.node.WentBack():
-			return model.Errorf(model.StoreFailed, "The registry accepts no changes while the cluster's metadata has gone back; see gregor cluster health.")
+			return model.Errorf(model.StoreFailed, "The registry accepts no changes while the cluster appears to be rolled back or a copy; see gregor cluster health.")
 		}
 		return err
 	})

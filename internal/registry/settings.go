@@ -51,7 +51,9 @@ func (c *call) deleteMode() ([]byte, error) {
 	return encodedMode(c.DeleteMode(c.change, c.subject, c.flag("recursive")))
 }
 
-func (c *call) listContexts() ([]byte, error) {
+func (c *call) listContexts() ([]byte, error) { return list(c, c.visibleContexts(), itself) }
+
+func (c *call) visibleContexts() []string {
 	contexts := c.State.Contexts()
 	if z := c.service.node.Authorizer; z != nil && !z.Allows(&c.caller, actionOn("", acl.Describe)) {
 		visible := map[string]bool{store.DefaultContext: true}
@@ -60,17 +62,22 @@ func (c *call) listContexts() ([]byte, error) {
 		}
 		contexts = slices.DeleteFunc(contexts, func(context string) bool { return !visible[context] })
 	}
-	return list(c, contexts, itself)
+	return contexts
 }
 
 func (c *call) deleteContext() ([]byte, error) {
 	return nil, c.DeleteContext(c.change, contextNamed(c.id))
 }
 
-// lostIDs returns the highest ID that a schema may have had whose loss was accepted, or 0.
-func (c *call) lostIDs() ([]byte, error) {
+// usedIDs tells a copy what the other routes cannot: the highest ID that a schema may have had whose loss was accepted, and the
+// highest ID of each context, even of one without versions.
+func (c *call) usedIDs() ([]byte, error) {
 	checkpoint, _ := c.State.Checkpoint()
-	return json.Marshal(map[string]int32{"upTo": checkpoint.Floor})
+	highest := map[string]int32{}
+	for _, context := range c.visibleContexts() {
+		highest[context] = c.HighestID(context)
+	}
+	return json.Marshal(map[string]any{"lostUpTo": checkpoint.Floor, "highest": highest})
 }
 
 // A lossReport is the response of acceptLoss.

@@ -23,6 +23,11 @@ func (ts *Tier) BackUpSchemas(source backup.SchemaSource) {
 	}
 }
 
+// IsContested reports whether the tier shows that the cluster was rolled back, copied or replaced.
+func (ts *Tier) IsContested() bool {
+	return ts != nil && owner.IsContested(ts.Gate.Permits(owner.Upload))
+}
+
 // StartBackup starts the backup of the metadata and group offsets, if the broker has a tier. It is the last step of the
 // startup, so that the final backup comes before the broker gives up its coordinators.
 func (ts *Tier) StartBackup(_ context.Context, c *config.Broker) error {

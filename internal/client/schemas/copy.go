@@ -31,7 +31,6 @@ type Copy struct {
 	Stale bool `json:"stale"`
 
 	restoreLost        bool
-	lostUpTo           int32 // see highestLostID
 	source, target     *inventory
 	imports, deletions []*Schema
 	reservations       []*Schema
@@ -47,9 +46,6 @@ func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy,
 		return nil, fmt.Errorf("the source: %w", err)
 	}
 	if p.target, err = to.inventory(ctx, p.source.scopes()); err != nil {
-		return nil, fmt.Errorf("the target: %w", err)
-	}
-	if p.lostUpTo, err = to.highestLostID(ctx); err != nil {
 		return nil, fmt.Errorf("the target: %w", err)
 	}
 	if to.Stale() {
@@ -70,12 +66,13 @@ func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 	present, holder := p.target.versions[s.versionKey()], p.target.ids[s.idKey()]
 	switch {
 	case present != nil && present.ID != s.ID:
-		p.conflictf("version %d of subject %q has the ID %d in the source, but %d in the target", s.Version, s.Subject, s.ID, present.ID)
+		p.conflictf("version %d of subject %q has the ID %d in the source, but %d in the target; "+
+			"if the source has replaced that version, delete it permanently in the target", s.Version, s.Subject, s.ID, present.ID)
 		return
 	case holder != nil && !p.sameSchema(ctx, s, holder):
 		p.conflictf("the ID %d of subject %q means another schema in the target, where subject %q has it", s.ID, s.Subject, holder.Subject)
 		return
-	case holder == nil && s.ID <= p.lostUpTo && !p.restoreLost:
+	case holder == nil && s.ID <= p.target.lostUpTo && !p.restoreLost:
 		p.conflictf("the target may have lost a schema with the ID %d; if it is that of subject %q, add --restore-lost", s.ID, s.Subject)
 		return
 	case present != nil:
@@ -138,9 +135,9 @@ func (p *Copy) planReservations() {
 		id := p.source.highest[name]
 		leftOver := p.target.ids[idKey{name, id}]
 		subject := store.Join(name, reservationSubject)
-		if p.source.ids[idKey{name, id}] == nil && (id > max(p.target.highest[name], p.lostUpTo) || leftOver != nil && leftOver.Subject == subject) {
+		if p.source.ids[idKey{name, id}] == nil && (id > max(p.target.highest[name], p.target.lostUpTo) || leftOver != nil && leftOver.Subject == subject) {
 			p.Reserved = append(p.Reserved, id)
-			p.reservations = append(p.reservations, &Schema{Subject: subject, ID: id, Text: fmt.Sprintf(`{"type":"fixed","name":"Reserved%d","size":1}`, id)})
+			p.reservations = append(p.reservations, &Schema{Subject: subject, ID: id, Text: store.Placeholder(id).Text})
 		}
 	}
 }
@@ -155,8 +152,22 @@ func (p *Copy) Apply(ctx context.Context, progress func(imported int)) error {
 	if len(p.Conflicts) > 0 {
 		return errors.New("the registries conflict; nothing was changed")
 	}
-	if err := p.apply(ctx, progress); err != nil {
+	err := p.apply(ctx, progress)
+	if StatusOf(err)/100 == 4 && p.resetModes(ctx) == nil {
+		return fmt.Errorf("%w\nthe target has refused this, so the copy is incomplete; what was copied before it remains", err)
+	}
+	if err != nil {
 		return fmt.Errorf("%w\nthe copy is incomplete, and subjects of the target may be in the mode IMPORT; run the command again to continue", err)
+	}
+	return nil
+}
+
+// resetModes gives the subjects the modes that they had in the target.
+func (p *Copy) resetModes(ctx context.Context) error {
+	for subject := range p.touched {
+		if err := p.target.client.setMode(ctx, subject, p.target.modes[subject]); err != nil {
+			return err
+		}
 	}
 	return nil
 }

@@ -153,6 +153,38 @@ func TestCopySavesAndRestoresLostSchemas(t *testing.T) {
 	}
 }
 
+func TestCopyOntoDeletedIDs(t *testing.T) {
+	source, target, ctx := startRegistry(t), startRegistry(t), t.Context()
+	remove := func(c *Client, subject string) {
+		check(t, errors.Join(c.deleteSubject(ctx, subject, false), c.deleteSubject(ctx, subject, true)))
+	}
+	copyAll := func(restoreLost bool) error {
+		plan, err := PlanCopy(ctx, source, target, restoreLost)
+		check(t, err)
+		return plan.Apply(ctx, func(int) {})
+	}
+	deleted := register(t, source, ":.x:a", "A", "int")
+	remove(source, ":.x:a")
+	check(t, copyAll(false))
+	if s := register(t, target, ":.x:b", "B", "int"); s.ID != 2 {
+		t.Errorf("the context without versions continues with the ID %d", s.ID)
+	}
+
+	// The reserved ID can get its schema back, but an ID that had another schema cannot.
+	check(t, errors.Join(source.setMode(ctx, deleted.Subject, importMode), source.importVersion(ctx, deleted, false), source.setMode(ctx, deleted.Subject, "")))
+	if err := copyAll(false); !strings.Contains(fmt.Sprint(err), "--restore-lost") {
+		t.Errorf("got %v", err)
+	}
+	check(t, copyAll(true))
+	register(t, source, "c", "C", "int")
+	register(t, target, "test", "Test", "int")
+	remove(target, "test")
+	if err := copyAll(true); !strings.Contains(fmt.Sprint(err), "belonged to another schema") {
+		t.Errorf("got %v", err)
+	}
+	register(t, target, "c", "D", "int") // the subject is not left in the mode IMPORT
+}
+
 func TestCopyRefusesConflicts(t *testing.T) {
 	source, target := startSource(t), startRegistry(t)
 	register(t, target, "other", "Other", "int")

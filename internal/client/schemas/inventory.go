@@ -3,6 +3,7 @@ package schemas
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"sync/atomic"
@@ -20,6 +21,7 @@ type inventory struct {
 	versions  map[versionKey]*Schema
 	ids       map[idKey]*Schema
 	highest   map[string]int32          // by context; it counts permanently deleted IDs, if the registry tells
+	lostUpTo  int32                     // the highest ID that a lost schema may have had
 	configs   map[string]map[string]any // by scope
 	modes     map[string]string         // by subject
 	histories [][]*Schema               // for each subject
@@ -76,6 +78,18 @@ func (c *Client) inventory(ctx context.Context, further []string) (_ *inventory,
 }
 
 func (inv *inventory) readHighestIDs(ctx context.Context) error {
+	type used struct {
+		LostUpTo int32
+		Highest  map[string]int32
+	}
+	switch got, err := call[used](ctx, inv.client, http.MethodGet, at("gregor", "ids"), nil); {
+	case err == nil:
+		inv.lostUpTo = got.LostUpTo
+		maps.Copy(inv.highest, got.Highest)
+		return nil
+	case StatusOf(err)/100 != 4: // only gregor has that route
+		return err
+	}
 	type result struct {
 		Highest int32 `json:"maxId"`
 	}

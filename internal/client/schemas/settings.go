@@ -97,15 +97,6 @@ func (c *Client) setMode(ctx context.Context, subject, mode string) (err error) 
 	return err
 }
 
-// highestLostID returns the highest ID that a lost schema may have had. It is 0 for other registries than gregor's.
-func (c *Client) highestLostID(ctx context.Context) (int32, error) {
-	got, err := call[struct{ UpTo int32 }](ctx, c, http.MethodGet, at("gregor", "lost-ids"), nil)
-	if StatusOf(err)/100 == 4 {
-		return 0, nil
-	}
-	return got.UpTo, err
-}
-
 // A Loss describes records that the built-in registry's topic has lost.
 type Loss struct {
 	Loss      string `json:"loss"`      // empty if there is none

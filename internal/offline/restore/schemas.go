@@ -6,16 +6,26 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // planSchemas chooses the records of _schemas. Their checkpoint keeps the registry from giving out IDs until an operator has said
-// where they continue, because the last schemas may not have reached the backup.
+// where they continue, because the last schemas may not have reached the backup. The topic therefore exists even if it is
+// excluded or its backup is unusable.
 func (p *plan) planSchemas() {
-	if !witness.Exists(p.old.Image) || p.topics[topic.Schemas] == nil {
+	if !witness.Exists(p.old.Image) && len(p.old.Schemas) == 0 && !p.survey.hasUnusedSchemas {
 		return
 	}
+	if p.topics[topic.Schemas] == nil {
+		if p.old.Image.Topic(topic.Schemas) != nil {
+			p.old.Schemas = nil // it is excluded
+		}
+		t := &plannedTopic{name: topic.Schemas, id: uuid.From(p.o.Random), configs: map[string]string{"cleanup.policy": "compact"}}
+		t.grow(1, defaultFactor)
+		p.topics[t.name] = t
+	}
 	if len(p.old.Schemas) == 0 {
-		p.warnf("the backup has no readable copy of the schema registry, so %s is empty", topic.Schemas)
+		p.warnf("the schema registry is empty, because %s is excluded or has no usable backup", topic.Schemas)
 		for _, r := range store.New().Snapshot() {
 			p.old.Schemas = append(p.old.Schemas, backup.SchemaRecord{Key: string(r.Key), Value: string(r.Value)})
 		}
@@ -25,7 +35,7 @@ func (p *plan) planSchemas() {
 
 // restoresSchemasTo reports whether a topic gets the records of the built-in registry.
 func (p *plan) restoresSchemasTo(name string) bool {
-	return name == topic.Schemas && witness.Exists(p.old.Image)
+	return name == topic.Schemas && len(p.old.Schemas) > 0
 }
 
 func (p *plan) addSchemas(records contents) {

@@ -26,6 +26,8 @@ type survey struct {
 	others []*backup.Backup // of other clusters, and of the clusters that backup replaces
 	topics map[uuid.UUID]*foundTopic
 
+	hasUnusedSchemas bool // backup is nil, but a cluster has stored the state of its schema registry
+
 	// replaces lists the generations that the new cluster supersedes in its tier.
 	replaces []backup.ID
 
@@ -51,6 +53,12 @@ func newSurvey(ctx context.Context, o *Options) (*survey, error) {
 	s := &survey{storage: o.Source.Storage, unreadableEnd: map[remote.Partition]int64{}, topics: map[uuid.UUID]*foundTopic{}}
 	if err := s.chooseBackup(ctx, o); err != nil {
 		return nil, err
+	}
+	if s.backup == nil {
+		var err error
+		if s.hasUnusedSchemas, err = backup.HasSchemas(ctx, s.storage); err != nil {
+			return nil, err
+		}
 	}
 	var list []remote.Listed
 	incomplete := 0

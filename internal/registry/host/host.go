@@ -96,7 +96,7 @@ type Cluster interface {
 	Topic() (Topic, <-chan struct{})
 	// Current reports whether this broker is known to have the latest metadata.
 	Current() bool
-	// WentBack reports whether the metadata was restored to an earlier state.
+	// WentBack reports whether the metadata was restored to an earlier state, or another cluster continues its history.
 	WentBack() bool
 	CreateTopic(context.Context) error
 

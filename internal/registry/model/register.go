@@ -117,10 +117,8 @@ func (r *Registry) importVersion(change *store.Change, subject string, s Submiss
 			return nil, Errorf(NotPermitted, "Overwrite new schema with id %d is not permitted: the ID belongs to another schema.", s.ID)
 		}
 		v.Schema = holders[0].Schema
-	} else if guid, retired := r.State.Retired(context, s.ID); retired && guid != v.GUID {
-		return nil, Errorf(NotPermitted, "The ID %d belonged to another schema, which records may still name; import into another context.", s.ID)
-	} else if checkpoint, _ := r.State.Checkpoint(); !retired && s.ID <= checkpoint.Floor && !s.RestoreLost {
-		return nil, Errorf(NotPermitted, "The ID %d may have belonged to a lost schema, which records may still name. If this is that schema, add restoreLost=true.", s.ID)
+	} else if err := r.checkUnusedID(context, v.Schema, s.RestoreLost); err != nil {
+		return nil, err
 	}
 	i := slices.IndexFunc(all, func(old *store.Version) bool {
 		return old.Number == v.Number || v.Number == 0 && old.Schema == v.Schema
@@ -140,4 +138,20 @@ func (r *Registry) importVersion(change *store.Change, subject string, s Submiss
 	}
 	change.Add(v)
 	return v, nil
+}
+
+// checkUnusedID returns an error if the ID of an imported schema, which no version has, may have meant another schema.
+func (r *Registry) checkUnusedID(context string, s *store.Schema, restoreLost bool) error {
+	guid, retired := r.State.Retired(context, s.ID)
+	checkpoint, _ := r.State.Checkpoint()
+	placeholder := store.Placeholder(s.ID)
+	switch {
+	case retired && guid == s.GUID, !retired && s.ID > checkpoint.Floor:
+	case retired && guid != placeholder.Hash():
+		return Errorf(NotPermitted, "The ID %d belonged to another schema, which records may still name; import into another context.", s.ID)
+	case !restoreLost:
+		return Errorf(NotPermitted, "The ID %d may have belonged to a lost schema, which records may still name. "+
+			"If this is that schema, add restoreLost=true, or --restore-lost to gregor schemas copy.", s.ID)
+	}
+	return nil
 }

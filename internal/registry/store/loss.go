@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
 // A Checkpoint lets a reader notice that records are missing. Compaction keeps the latest one.
@@ -95,4 +96,9 @@ func (s *State) Loss(w extension.RegistryWitness) string {
 		return fmt.Sprintf("it has %d versions, but %d were stored", s.versions, c.Versions)
 	}
 	return ""
+}
+
+// Placeholder returns the schema with which a copy reserves an ID whose own schema is unknown. Its text is canonical.
+func Placeholder(id int32) Content {
+	return Content{Type: schema.Avro, Text: fmt.Sprintf(`{"type":"fixed","name":"GregorReserved%d","size":1}`, id)}
 }

@@ -85,7 +85,7 @@ func (s *State) dispatchLocked(k key, value *jsontree.Value, r Record) error {
 	}
 	switch k.kind {
 	case schemaKey:
-		return s.applyVersionLocked(k, value, r.Timestamp)
+		return s.applyVersionLocked(k, value, r)
 	case deleteSubjectKey:
 		last, _ := value.Get("version").Int(32)
 		s.deleteSubjectLocked(k.subject, int32(last))
@@ -122,12 +122,12 @@ func (s *State) spaceLocked(context string) *idSpace {
 	return s.spaces[context]
 }
 
-func (s *State) applyVersionLocked(k key, value *jsontree.Value, timestamp int64) error {
+func (s *State) applyVersionLocked(k key, value *jsontree.Value, r Record) error {
 	if value == nil {
 		s.removeLocked(k)
 		return nil
 	}
-	v, err := parseVersion(k, value, timestamp)
+	v, err := parseVersion(k, value, r.Timestamp)
 	if err != nil {
 		return err
 	}
@@ -138,9 +138,22 @@ func (s *State) applyVersionLocked(k key, value *jsontree.Value, timestamp int64
 			return fmt.Errorf("it gives the ID %d another schema than version %d of subject %.200q has", v.ID, known.holders[0].Number, known.holders[0].Subject)
 		}
 		v.Schema = known
+	} else if s.reusesIDLocked(space, v) { // the other registry serves the new schema, so the record is not skipped
+		s.faults[fmt.Sprint(r.Offset)] = Fault{Offset: r.Offset, Problem: fmt.Sprintf("the record at offset %d gives the ID %d of a deleted schema to another one", r.Offset, v.ID)}
 	}
 	s.putLocked(v)
 	return nil
+}
+
+// reusesIDLocked reports whether another registry has given a retired ID to another schema. What it did before gregor's first write
+// does not count, because deleting everything and importing other schemas is a common way to set one up.
+func (s *State) reusesIDLocked(space *idSpace, v *Version) bool {
+	guid, retired := space.retired[v.ID]
+	if !retired || guid == v.GUID || s.checkpointAt == 0 && space.unsaved[v.ID] {
+		return false
+	}
+	placeholder := Placeholder(v.ID)
+	return guid != placeholder.Hash()
 }
 
 // sameJSON reports whether two contents differ only in the layout of their JSON, as when Karapace has rewritten a record.

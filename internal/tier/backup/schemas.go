@@ -3,9 +3,12 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -26,6 +29,18 @@ type SchemaSource func(unchanged int64) (_ Schemas, offset int64, _ error)
 
 // ErrLoading is an error of a SchemaSource.
 var ErrLoading = errors.New("the schema registry is loading")
+
+// HasSchemas reports whether any backup in a bucket has schemas. It reads no object, so it needs no key.
+func HasSchemas(ctx context.Context, objects *remote.Storage) (bool, error) {
+	names, err := objects.ListState(ctx, "")
+	if err != nil {
+		return false, fmt.Errorf("cannot list the backups: %w", err)
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		_, series, _, ok := parseName(name)
+		return ok && series == schemasSeries
+	}), nil
+}
 
 // A schemaSeries is written by the leader of _schemas.
 type schemaSeries struct {
