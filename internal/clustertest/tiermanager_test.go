@@ -90,7 +90,8 @@ func TestTieringThroughOutageAndElection(t *testing.T) {
 		c.awaitBody(2, "/health", "object store is down")
 		c.wantHealth(1, false, "broker 2: object store file:///tier has been failing")
 		c.want("failing", c.metric(2, "gregor_tier_store_failing"), 1)
-		c.want("copy lag", c.metric(2, `kafka_server_brokertopicmetrics_remotecopylagsegments{topic="t"}`), 1)
+		// Another request can meet the outage before the segment is rolled.
+		c.awaitBody(2, "/metrics", "\n"+`kafka_server_brokertopicmetrics_remotecopylagsegments{topic="t"} 1`+"\n")
 		c.want("has upload lag", c.metric(2, `gregor_tier_upload_lag_seconds{topic="t"}`) > 0, true)
 
 		c.Stop(2)
