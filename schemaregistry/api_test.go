@@ -420,3 +420,16 @@ func (n *node) textOf(object string) string {
 	n.check(json.Unmarshal([]byte(object), &o))
 	return o.Schema
 }
+
+func TestDeletionDoesNotFollowAnAlias(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.WantID("mine", numbered(1), 1)
+		n.WantID("other", numbered(2), 2)
+		n.Must("PUT /config/mine", `{"alias":"other"}`)
+		n.Want("GET /subjects/mine/versions/1", "", `{"id":2}`)
+		n.Want("GET /subjects/mine/versions/1?ignoreAlias=true", "", `{"id":1}`)
+		n.Must("DELETE /subjects/mine/versions/1", "")
+		n.Must("DELETE /subjects/mine?permanent=true", "")
+		n.Want("GET /subjects", "", `["other"]`)
+	})
+}

@@ -257,3 +257,15 @@ func TestProgramWithoutThePackage(t *testing.T) {
 		n.wantText(n.produce("validated", record.None, record.Record{Value: framed(1, "x")}), kerr.InvalidRecord.Message, "without the package schemaregistry")
 	})
 }
+
+func TestSecondLossKeepsTheNextID(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.WantID("s", numbered(1), 1)
+		for _, request := range []string{`{"execute":true,"nextId":100}`, `{"execute":true}`} {
+			n.unprotected(func() { n.check(n.tryDeleteTopic()) })
+			n.awaitHealth(false, "it was deleted")
+			n.Want("POST /gregor/accept-loss", request, `{"nextId":100,"accepted":true}`)
+		}
+		n.WantID("s", numbered(2), 100)
+	})
+}

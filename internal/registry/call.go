@@ -40,7 +40,7 @@ type call struct {
 func (c *call) run(r *model.Registry, change *store.Change) ([]byte, error) {
 	run := *c
 	run.Registry, run.change, r.MayRead = r, change, c.mayRead
-	if c.route.flags&ofAlias == 0 && c.route.needs != anyone {
+	if c.route.flags&ofAlias == 0 && c.route.needs != anyone && !c.flag("ignoreAlias") {
 		if run.subject = r.Resolve(c.subject); run.subject != c.subject {
 			if err := run.authorize(); err != nil {
 				return nil, err

@@ -84,6 +84,7 @@ func (s *Service) withBody(w http.ResponseWriter, r *http.Request, use func([]by
 		return model.Errorf(model.UnsupportedMediaType, "The request needs the header Content-Type: %s or %s.", responseTypes[0], responseTypes[2])
 	}
 	if r.ContentLength > bodyMax {
+		_, _ = io.CopyN(io.Discard, r.Body, 4*bodyMax) // a client that is still writing would see a broken pipe instead of the error
 		return errBodyTooLarge
 	}
 	if r.ContentLength < 0 || r.ContentLength > largeBody {

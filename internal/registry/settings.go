@@ -69,15 +69,16 @@ func (c *call) deleteContext() ([]byte, error) {
 	return nil, c.DeleteContext(c.change, contextNamed(c.id))
 }
 
-// usedIDs tells a copy what the other routes cannot: the highest ID that a schema may have had whose loss was accepted, and the
-// highest ID of each context, even of one without versions.
+// usedIDs tells a copy what the other routes cannot: the highest ID that a schema may have had whose loss was accepted, the
+// highest ID of each context, even of one without versions, and the scopes that have settings.
 func (c *call) usedIDs() ([]byte, error) {
 	checkpoint, _ := c.State.Checkpoint()
 	highest := map[string]int32{}
 	for _, context := range c.visibleContexts() {
 		highest[context] = c.HighestID(context)
 	}
-	return json.Marshal(map[string]any{"lostUpTo": checkpoint.Floor, "highest": highest})
+	scopes := slices.DeleteFunc(append(c.State.ConfigScopes(), c.State.ModeScopes()...), func(scope string) bool { return !c.mayRead(scope) })
+	return json.Marshal(map[string]any{"lostUpTo": checkpoint.Floor, "highest": highest, "scopes": scopes})
 }
 
 // A lossReport is the response of acceptLoss.

@@ -106,6 +106,22 @@ func (c *Client) Stale() bool { return c.stale.Load() }
 // Fresh returns a Client for the same registry whose Stale covers only its own responses.
 func (c *Client) Fresh() *Client { return New(c.send) }
 
+// withoutAliases returns a Client for which gregor's registry takes each subject as itself, even if it is an alias.
+func (c *Client) withoutAliases() *Client {
+	return New(func(ctx context.Context, r Request) (Response, error) {
+		if strings.Contains(r.Target, "?") {
+			r.Target += "&ignoreAlias=true"
+		} else {
+			r.Target += "?ignoreAlias=true"
+		}
+		response, err := c.send(ctx, r)
+		if response.Stale {
+			c.stale.Store(true)
+		}
+		return response, err
+	})
+}
+
 // An endpoint is a path with its query.
 type endpoint struct {
 	path  string

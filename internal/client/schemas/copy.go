@@ -39,9 +39,10 @@ type Copy struct {
 }
 
 // PlanCopy reads both registries, and changes neither. restoreLost confirms that the source has the schemas that the target
-// has lost, under their IDs.
+// has lost, under their IDs. The target then keeps its settings.
 func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy, err error) {
 	p := &Copy{restoreLost: restoreLost, touched: map[string]bool{}, Reserved: []int32{}, Conflicts: []string{}}
+	from, to = from.withoutAliases(), to.withoutAliases()
 	if p.source, err = from.inventory(ctx, nil); err != nil {
 		return nil, fmt.Errorf("the source: %w", err)
 	}
@@ -65,12 +66,17 @@ func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy,
 func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 	present, holder := p.target.versions[s.versionKey()], p.target.ids[s.idKey()]
 	switch {
-	case present != nil && present.ID != s.ID:
+	case present != nil && present.ID != s.ID && (!p.restoreLost || p.source.isReferenced(s)):
 		p.conflictf("version %d of subject %q has the ID %d in the source, but %d in the target; "+
-			"if the source has replaced that version, delete it permanently in the target", s.Version, s.Subject, s.ID, present.ID)
+			"if no record has the latter, delete that version permanently in the target", s.Version, s.Subject, s.ID, present.ID)
 		return
 	case holder != nil && !p.sameSchema(ctx, s, holder):
 		p.conflictf("the ID %d of subject %q means another schema in the target, where subject %q has it", s.ID, s.Subject, holder.Subject)
+		return
+	case present != nil && present.ID != s.ID:
+		if holder == nil {
+			p.planRenumbered(s)
+		}
 		return
 	case holder == nil && s.ID <= p.target.lostUpTo && !p.restoreLost:
 		p.conflictf("the target may have lost a schema with the ID %d; if it is that of subject %q, add --restore-lost", s.ID, s.Subject)
@@ -83,6 +89,21 @@ func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 	if s.Deleted && (present == nil || !present.Deleted) {
 		p.deletions, p.touched[s.Subject] = append(p.deletions, s), true
 	}
+}
+
+// planRenumbered restores the ID of a lost version whose number a client has used again. It becomes a soft-deleted version with
+// a free number, so that the subject's latest version stays the same.
+func (p *Copy) planRenumbered(s *Schema) {
+	moved := *s
+	for _, versions := range []map[versionKey]*Schema{p.source.versions, p.target.versions} {
+		for key := range versions {
+			if key.subject == s.Subject {
+				moved.Version = max(moved.Version, key.version+1)
+			}
+		}
+	}
+	p.target.versions[moved.versionKey()] = &moved
+	p.imports, p.deletions, p.touched[s.Subject] = append(p.imports, &moved), append(p.deletions, &moved), true
 }
 
 func (p *Copy) conflictf(format string, args ...any) {
@@ -103,8 +124,8 @@ func (p *Copy) sameSchema(ctx context.Context, s, held *Schema) bool {
 }
 
 func (p *Copy) planSettings() {
-	if p.Stale {
-		p.source.modes = maps.Clone(p.target.modes)
+	if p.Stale || p.restoreLost {
+		p.source.configs, p.source.modes = nil, maps.Clone(p.target.modes)
 		maps.DeleteFunc(p.source.modes, func(_, mode string) bool { return mode == importMode })
 	}
 	for _, scope := range p.source.scopes() {

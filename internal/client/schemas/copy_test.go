@@ -63,6 +63,7 @@ func startSource(t *testing.T) *Client {
 	register(t, c, ":.staging:a", "C", "B", schema.Reference{Name: "B", Subject: "b", Version: 1})
 	check(t, errors.Join(c.deleteVersion(ctx, "z/base", 1, false), c.deleteSubject(ctx, "old", false), c.deleteSubject(ctx, "old-base", false),
 		c.deleteSubject(ctx, "gone", false), c.deleteSubject(ctx, "gone", true),
+		c.setConfig(ctx, "same-as-a", map[string]any{"alias": "z/base"}), c.setConfig(ctx, "only-alias", map[string]any{"alias": "a"}),
 		c.SetLevel(ctx, "", "FULL"), c.SetLevel(ctx, ":.staging:", "NONE"), c.SetLevel(ctx, "a", "FORWARD"), c.setMode(ctx, "a", "READONLY")))
 	return c
 }
@@ -70,7 +71,7 @@ func startSource(t *testing.T) *Client {
 func wantSameContent(t *testing.T, source, target *Client) {
 	t.Helper()
 	content := func(c *Client) []any {
-		inv, err := c.inventory(t.Context(), nil)
+		inv, err := c.withoutAliases().inventory(t.Context(), nil)
 		check(t, err)
 		return []any{inv.histories, inv.highest, inv.configs, inv.modes}
 	}
@@ -144,8 +145,15 @@ func TestCopySavesAndRestoresLostSchemas(t *testing.T) {
 	if plan, err := copyAll(spare, lossy, false); err == nil || len(plan.Conflicts) != 2 {
 		t.Fatalf("without a confirmation: %+v, %v", plan, err)
 	}
+	check(t, lossy.SetLevel(ctx, "", "FULL"))
+	register(t, lossy, "a", "A", "int") // as a running producer does
 	_, err = copyAll(spare, lossy, true)
 	check(t, err)
+	history, err := lossy.History(ctx, "a")
+	check(t, err)
+	if level, _, _ := lossy.Level(ctx, ""); level != "FULL" || len(history) != 2 || history[0].ID != 3 || history[1].ID != 1 || !history[1].Deleted {
+		t.Errorf("got the level %s and the versions %+v", level, history)
+	}
 	s, err := lossy.Find(ctx, schema.Identifier{ID: 2}, "")
 	check(t, err)
 	if s.Subject != "b" || !s.Deleted {

@@ -23,6 +23,7 @@ func (c *Client) PlanDeletion(ctx context.Context, name string, permanent bool) 
 	if err != nil {
 		return nil, err
 	}
+	c = c.withoutAliases()
 	d := &Deletion{Subject: subject, Permanent: permanent, whole: subject == name}
 	history, err := c.History(ctx, subject)
 	if err != nil {

@@ -16,15 +16,16 @@ const inventoryMax = 2 << 30
 
 // An inventory is the whole content of a registry.
 type inventory struct {
-	client    *Client
-	subjects  []string
-	versions  map[versionKey]*Schema
-	ids       map[idKey]*Schema
-	highest   map[string]int32          // by context; it counts permanently deleted IDs, if the registry tells
-	lostUpTo  int32                     // the highest ID that a lost schema may have had
-	configs   map[string]map[string]any // by scope
-	modes     map[string]string         // by subject
-	histories [][]*Schema               // for each subject
+	client       *Client
+	subjects     []string
+	versions     map[versionKey]*Schema
+	ids          map[idKey]*Schema
+	highest      map[string]int32          // by context; it counts permanently deleted IDs, if the registry tells
+	lostUpTo     int32                     // the highest ID that a lost schema may have had
+	configs      map[string]map[string]any // by scope
+	modes        map[string]string         // by subject
+	withSettings []string                  // scopes, which may have no versions; only gregor lists them
+	histories    [][]*Schema               // for each subject
 }
 
 type versionKey struct {
@@ -81,10 +82,11 @@ func (inv *inventory) readHighestIDs(ctx context.Context) error {
 	type used struct {
 		LostUpTo int32
 		Highest  map[string]int32
+		Scopes   []string
 	}
 	switch got, err := call[used](ctx, inv.client, http.MethodGet, at("gregor", "ids"), nil); {
 	case err == nil:
-		inv.lostUpTo = got.LostUpTo
+		inv.lostUpTo, inv.withSettings = got.LostUpTo, got.Scopes
 		maps.Copy(inv.highest, got.Highest)
 		return nil
 	case StatusOf(err)/100 != 4: // only gregor has that route
@@ -106,7 +108,7 @@ func (inv *inventory) readHighestIDs(ctx context.Context) error {
 
 // scopes returns "" for the whole registry, the contexts and the subjects.
 func (inv *inventory) scopes() []string {
-	scopes := append([]string{""}, inv.subjects...)
+	scopes := slices.Concat([]string{""}, inv.subjects, inv.withSettings)
 	for name := range inv.highest {
 		scopes = append(scopes, store.Join(name, ""))
 	}
@@ -129,6 +131,17 @@ func (inv *inventory) readSettings(ctx context.Context, further []string) error 
 		inv.configs[scope], inv.modes[scope] = configs[i], modes[i]
 	}
 	return err
+}
+
+func (inv *inventory) isReferenced(target *Schema) bool {
+	for _, s := range inv.versions {
+		for _, r := range s.QualifiedReferences() {
+			if r.Subject == target.Subject && r.Version == target.Version {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // inReferenceOrder returns all versions, each after those that it refers to.

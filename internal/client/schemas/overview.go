@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/parallel"
+	"github.com/gregor-kafka/gregor/internal/registry/store"
 	"github.com/gregor-kafka/gregor/internal/schema"
 )
 
@@ -37,7 +38,7 @@ func each(ctx context.Context, n int, do func(ctx context.Context, i int) error)
 
 // Summaries describes subjects. It leaves out those that do not exist.
 func (c *Client) Summaries(ctx context.Context, subjects []string) ([]Summary, error) {
-	list := make([]Summary, len(subjects))
+	list, c := make([]Summary, len(subjects)), c.withoutAliases()
 	err := each(ctx, len(subjects), func(ctx context.Context, i int) error {
 		s, err := c.Last(ctx, subjects[i])
 		if IsNotFound(err) {
@@ -86,6 +87,10 @@ func (c *Client) History(ctx context.Context, subject string) ([]*Schema, error)
 	for i, version := range all {
 		if history[i], err = c.Version(ctx, subject, version); err != nil {
 			return nil, fmt.Errorf("version %d of subject %q: %w", version, subject, err)
+		}
+		_, asked := store.Split(subject)
+		if _, got := store.Split(history[i].Subject); got != asked {
+			return nil, fmt.Errorf("subject %q is an alias of %q", subject, history[i].Subject)
 		}
 		_, isLive := slices.BinarySearch(live, version)
 		history[i].Subject, history[i].Deleted = subject, history[i].Deleted || listed && !isLive

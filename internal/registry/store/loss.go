@@ -67,7 +67,7 @@ func (s *State) Checkpoint() (c Checkpoint, isLast bool) {
 func (s *State) Witness() extension.RegistryWitness {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	w := extension.RegistryWitness{Sequence: s.checkpoint.Sequence, HighestID: s.ids(DefaultContext).highest}
+	w := extension.RegistryWitness{Sequence: s.checkpoint.Sequence, HighestID: max(s.ids(DefaultContext).highest, s.checkpoint.Floor)}
 	for context, space := range s.spaces {
 		if context != DefaultContext {
 			w.HighestOtherID = max(w.HighestOtherID, space.highest)

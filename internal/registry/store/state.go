@@ -153,6 +153,13 @@ func (s *State) Mode(scope string) string {
 	return s.modes[scope]
 }
 
+// ConfigScopes returns the scopes that have a config, sorted.
+func (s *State) ConfigScopes() []string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return slices.Sorted(maps.Keys(s.configs))
+}
+
 // ModeScopes returns the scopes that have a mode, sorted.
 func (s *State) ModeScopes() []string {
 	s.mu.RLock()
