@@ -27,7 +27,7 @@ var views = []string{
 var mayDiffer = regexp.MustCompile(strings.Join([]string{
 	`\.(free|lagSeconds)$`, // change with time
 	`\.leaderEpoch$|\.quorum\.(epoch|highWatermark|members\[\d+\]\.logEnd)$`, // change with each restart
-	`\.(history|forecast|repair|log)\.|\[gregor\.`,                           // only gregor has them
+	`\.(history|forecast|repair|log)\.|\[(gregor|confluent)\.`,               // only gregor has them
 	`\[(super\.users|allow\.everyone\.if\.no\.acl\.found)\]`,                 // Kafka hides the configs of plugins
 }, "|"))
 
