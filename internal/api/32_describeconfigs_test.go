@@ -33,8 +33,8 @@ func describeOne(t *testing.T, s *Server, kind int8, name string, keys ...string
 	return roundTrip[kmsg.DescribeConfigsResponse](t, s, 4, req).Resources[0]
 }
 
-// topicKeys is the number of topic configs: 37 from Kafka and 2 of gregor's own.
-const topicKeys = 40
+// topicKeys is the number of topic configs: 37 from Kafka, 4 from Confluent and 4 of gregor's own.
+const topicKeys = 45
 
 func TestDescribeConfigs(t *testing.T) {
 	s := imageServer(t, "num.partitions=3", configuredCluster()...)

@@ -87,9 +87,6 @@ func Advice(err error) string {
 	switch {
 	case unauthorized(err):
 		return `the user lacks a permission; an administrator can look it up with "gregor acls explain" and grant it with "gregor acls add"`
-	case errors.Is(err, kerr.InvalidRecord):
-		return "one invalid record fails its whole batch; a compacted topic needs keys, and a topic with schema validation needs " +
-			"a schema of its subject, as with --value-schema TOPIC-value"
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return `"gregor topics list" shows the topics that exist`
 	case isAny(err, ErrNoGroup, kerr.GroupIDNotFound):
