@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin/records"
@@ -76,7 +75,7 @@ limits the size of a record, up to 128 MiB. -o prints how many records were sent
 			return err
 		}
 		result, err := produce(cmd, o, &flags)
-		if errors.Is(err, kerr.InvalidRecord) { // the client library drops the broker's reason
+		if records.IsInvalid(err) { // the client library drops the broker's reason
 			err = fmt.Errorf("%w\na compacted topic needs keys, and a topic with schema validation needs --value-schema or --key-schema", err)
 		}
 		if result == nil {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
@@ -272,3 +273,6 @@ func CompressionCodec(name string) (kgo.CompressionCodec, error) {
 	}
 	return kgo.NoCompression(), fmt.Errorf("compression %q: want none, gzip, snappy, lz4 or zstd", name)
 }
+
+// IsInvalid reports whether an error of Produce means that the broker has rejected a record as invalid.
+func IsInvalid(err error) bool { return errors.Is(err, kerr.InvalidRecord) }
