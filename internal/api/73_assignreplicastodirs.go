@@ -24,9 +24,9 @@ func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg
 		resp.UnknownTags.Set(extension.LogPositionsTag, nil)
 		return resp, nil
 	}
-	if w, found := extension.Find(&req.UnknownTags, extension.RegistryWitnessTag); found && len(req.Directories) == 0 {
-		w, resp.ErrorCode = s.storeRegistryWitness(ctx, w)
-		resp.UnknownTags.Set(extension.RegistryWitnessTag, w)
+	if w, found := extension.Find(&req.UnknownTags, extension.RegistryProgressTag); found && len(req.Directories) == 0 {
+		w, resp.ErrorCode = s.storeRegistryProgress(ctx, w)
+		resp.UnknownTags.Set(extension.RegistryProgressTag, w)
 		return resp, nil
 	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))

@@ -45,8 +45,8 @@ func (e *inactiveController) AlterClientQuotas(context.Context, []controller.Quo
 	return nil, e.reject()
 }
 
-func (e *inactiveController) StoreRegistryWitness(context.Context, extension.RegistryWitness) (extension.RegistryWitness, error) {
-	return extension.RegistryWitness{}, e.reject()
+func (e *inactiveController) StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error) {
+	return extension.RegistryProgress{}, e.reject()
 }
 
 func (e *inactiveController) ReportLogs(context.Context, int32, int64, []bestlog.Report) error {

@@ -14,8 +14,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/errcode"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/registry/store"
-	"github.com/gregor-kafka/gregor/internal/registry/witness"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
@@ -28,7 +28,7 @@ import (
 func (s *Server) serveRegistry(ctx context.Context, r *Request, encoded []byte, resp *kmsg.DescribeClusterResponse) {
 	var request extension.RegistryRequest
 	switch err := json.Unmarshal(encoded, &request); {
-	case s.Registry == nil || !witness.Enabled(s.Metadata()) && request.Principal == "":
+	case s.Registry == nil || !progress.Enabled(s.Metadata()) && request.Principal == "":
 		return
 	case err != nil:
 		resp.ErrorCode = kerr.InvalidRequest.Code
@@ -48,13 +48,13 @@ func (s *Server) serveRegistry(ctx context.Context, r *Request, encoded []byte, 
 	resp.UnknownTags.Set(extension.RegistryTag, encoded)
 }
 
-// storeRegistryWitness answers extension.RegistryWitnessTag with the stored witness and an error code.
-func (s *Server) storeRegistryWitness(ctx context.Context, encoded []byte) ([]byte, int16) {
-	var w extension.RegistryWitness
+// storeRegistryProgress answers extension.RegistryProgressTag with the stored progress and an error code.
+func (s *Server) storeRegistryProgress(ctx context.Context, encoded []byte) ([]byte, int16) {
+	var w extension.RegistryProgress
 	if json.Unmarshal(encoded, &w) != nil {
 		return nil, kerr.InvalidRequest.Code
 	}
-	stored, err := s.Controller.StoreRegistryWitness(ctx, w)
+	stored, err := s.Controller.StoreRegistryProgress(ctx, w)
 	encoded, _ = json.Marshal(stored) // its types cannot fail
 	return encoded, errcode.Of(err)
 }

@@ -120,7 +120,7 @@ type Controller interface {
 	CreatePartitions(ctx context.Context, topics []controller.PartitionsIncrease, validateOnly bool) ([]error, error)
 	ElectLeaders(ctx context.Context, kind controller.ElectionType, partitions []topic.Partition) ([]controller.ElectedLeader, error)
 	ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error
-	StoreRegistryWitness(context.Context, extension.RegistryWitness) (extension.RegistryWitness, error)
+	StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error)
 	PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)

@@ -6,16 +6,16 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/registry/witness"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
 )
 
-// StoreRegistryWitness records how far _schemas has been written. A late call of a former leader changes nothing. The result is the
-// stored witness, which covers all writes that were acknowledged before the call.
-func (c *Controller) StoreRegistryWitness(ctx context.Context, w extension.RegistryWitness) (extension.RegistryWitness, error) {
+// StoreRegistryProgress records how far _schemas has been written. A late call of a former leader changes nothing. The result is the
+// stored progress, which covers all writes that were acknowledged before the call.
+func (c *Controller) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
 	var records []metadata.Record
-	stored, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, extension.RegistryWitness, error) {
-		records = witness.Changes(img, w)
-		return records, w.Merge(witness.Of(img)), nil
+	stored, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, extension.RegistryProgress, error) {
+		records = progress.Changes(img, w)
+		return records, w.Merge(progress.Of(img)), nil
 	})
 	if err == nil && len(records) == 0 && c.opts.ConfirmLeadership != nil { // a commit would have confirmed it
 		err = notController(c.opts.ConfirmLeadership(ctx))
@@ -30,7 +30,7 @@ func checkSchemaValidation(img *metadata.Image, before, after map[string]string)
 		return nil
 	}
 	for _, b := range img.Brokers() {
-		if !witness.HasRegistry(b) {
+		if !progress.HasRegistry(b) {
 			return reject(InvalidConfig, "%s=true: broker %d would not validate records, because it runs Apache Kafka, an earlier gregor, "+
 				"or a Go program without the package schemaregistry", key, b.ID)
 		}

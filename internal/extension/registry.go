@@ -2,10 +2,10 @@ package extension
 
 // What the schema registry adds.
 const (
-	RegistryTag        = 10_400
-	RegistryWitnessTag = 10_401
-	RegistryWitnessKey = "gregor.registry.witness"
-	RegistryFeature    = "gregor.registry"
+	RegistryTag         = 10_400
+	RegistryProgressTag = 10_401
+	RegistryProgressKey = "gregor.registry.progress"
+	RegistryFeature     = "gregor.registry"
 )
 
 var _ = declare(
@@ -15,13 +15,13 @@ var _ = declare(
 		Purpose: "a request to the schema registry, from a command, the console or a broker that forwards a write",
 	},
 	Entry{
-		Kind: TaggedField, In: "AssignReplicasToDirs", Number: RegistryWitnessTag, Permission: clusterAction,
-		Codec:   "request and response: JSON (`extension.RegistryWitness`)",
-		Purpose: "stores " + RegistryWitnessKey,
+		Kind: TaggedField, In: "AssignReplicasToDirs", Number: RegistryProgressTag, Permission: clusterAction,
+		Codec:   "request and response: JSON (`extension.RegistryProgress`)",
+		Purpose: "stores " + RegistryProgressKey,
 	},
 	Entry{
-		Kind: StoredConfig, In: "ConfigRecord of broker " + HistoryIDBroker, Name: RegistryWitnessKey,
-		Codec:   "JSON (`extension.RegistryWitness`)",
+		Kind: StoredConfig, In: "ConfigRecord of broker " + HistoryIDBroker, Name: RegistryProgressKey,
+		Codec:   "JSON (`extension.RegistryProgress`)",
 		Purpose: "how far `_schemas` has been written, so that a loss of its records is noticed; it also makes that topic an internal one",
 	},
 	Entry{
@@ -50,8 +50,8 @@ type RegistryResponse struct {
 	Moved  bool   `json:"moved,omitempty"` // a forwarded write was not executed, because the broker is not the leader
 }
 
-// A RegistryWitness is what the metadata log records about _schemas. Each of its fields only grows.
-type RegistryWitness struct {
+// A RegistryProgress is what the metadata log records about _schemas. Each of its fields only grows.
+type RegistryProgress struct {
 	Sequence int64 `json:"sequence"` // of the last acknowledged write
 
 	// The highest schema IDs, of the default context and of all other contexts.
@@ -60,6 +60,6 @@ type RegistryWitness struct {
 }
 
 // Merge returns the higher value of each field.
-func (w RegistryWitness) Merge(o RegistryWitness) RegistryWitness {
-	return RegistryWitness{max(w.Sequence, o.Sequence), max(w.HighestID, o.HighestID), max(w.HighestOtherID, o.HighestOtherID)}
+func (w RegistryProgress) Merge(o RegistryProgress) RegistryProgress {
+	return RegistryProgress{max(w.Sequence, o.Sequence), max(w.HighestID, o.HighestID), max(w.HighestOtherID, o.HighestOtherID)}
 }

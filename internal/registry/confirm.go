@@ -14,12 +14,12 @@ import (
 )
 
 // readConfirmed is like read, but involves the active controller in two cases. "Not found" must account for all acknowledged writes,
-// because clients do not retry after it. And the witness must cover an ID before a client can learn it.
+// because clients do not retry after it. And the progress must cover an ID before a client can learn it.
 func (s *Service) readConfirmed(ctx context.Context, c *call) (extension.RegistryResponse, error) {
 	before := s.view.Load().sequence()
 	resp, err := s.read(ctx, c)
 	missed := model.CodeOf(err).Status() == http.StatusNotFound
-	if !missed && (err != nil || resp.Stale || c.route.flags&timeless != 0 || s.isWitnessed()) {
+	if !missed && (err != nil || resp.Stale || c.route.flags&timeless != 0 || s.isRecorded()) {
 		return resp, err
 	}
 	limited, cancel := context.WithTimeout(ctx, readTimeout)
@@ -41,22 +41,22 @@ func (v *view) sequence() int64 {
 	return c.Sequence
 }
 
-// isWitnessed reports whether this broker's metadata covers all writes that it has read.
-func (s *Service) isWitnessed() bool {
+// isRecorded reports whether this broker's metadata covers all writes that it has read.
+func (s *Service) isRecorded() bool {
 	t, _ := s.node.Topic()
-	return s.view.Load().sequence() <= t.Witness.Sequence
+	return s.view.Load().sequence() <= t.Progress.Sequence
 }
 
 var errReplaced = errors.New("the leader of " + topic.Schemas + " that this broker knows lacks the last writes")
 
-// catchUpConfirmed is like catchUp, but also works if the leader does not know yet that it has been replaced. It brings the witness
+// catchUpConfirmed is like catchUp, but also works if the leader does not know yet that it has been replaced. It brings the progress
 // up to date too.
 func (s *Service) catchUpConfirmed(ctx context.Context) (*view, host.Topic, error) {
 	v, t, err := s.catchUp(ctx)
 	if err != nil || !t.Owned || v.lossAt(t) != "" {
 		return v, t, err
 	}
-	stored, err := s.node.StoreWitness(ctx, v.state.Witness())
+	stored, err := s.node.StoreProgress(ctx, v.state.Progress())
 	if err != nil {
 		return nil, t, fmt.Errorf("the active controller is unavailable: %w", err)
 	}

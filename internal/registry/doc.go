@@ -4,15 +4,15 @@
 //	   |
 //	 routes --reads--> model --> store.State <-- follower <-- _schemas-0
 //	   |                                                         ^
-//	   +----writes--> the partition's leader: model, then one batch, then the witness
+//	   +----writes--> the partition's leader: model, then one batch, then the progress
 //
 // # Rules
 //
 //   - Every broker replays the committed records. Only the partition's leader writes, one request at a time, and only if the log
 //     still ends where the state did when it decided.
-//   - A write is acknowledged after the metadata log has recorded it too (extension.RegistryWitness). A topic that is behind
+//   - A write is acknowledged after the metadata log has recorded it too (extension.RegistryProgress). A topic that is behind
 //     that record has lost writes, and no further one is accepted until an operator has agreed.
-//   - "Not found" is returned only by a broker that has caught up with the witness on the active controller since the request
+//   - "Not found" is returned only by a broker that has caught up with the progress on the active controller since the request
 //     arrived.
 //
 // docs/decisions/0057-schema-registry.md has the reasons.

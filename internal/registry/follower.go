@@ -324,14 +324,14 @@ func (v *view) lossAt(t host.Topic) string {
 	if t.ID.IsZero() && t.Owned {
 		return lossDeleted
 	}
-	loss := v.state.Loss(t.Witness)
+	loss := v.state.Loss(t.Progress)
 	if loss == "" && isRecoveredSince(v.state, t) {
 		return "the cluster's metadata was recovered, and cannot show whether the topic has the last schemas"
 	}
 	return loss
 }
 
-// isRecoveredSince reports whether the metadata was recovered after gregor's last write. The topic and the witness may then have gone
+// isRecoveredSince reports whether the metadata was recovered after gregor's last write. The topic and the progress may then have gone
 // back together.
 func isRecoveredSince(state *store.State, t host.Topic) bool {
 	c, _ := state.Checkpoint()

@@ -93,7 +93,7 @@ func (s *Service) serve(ctx context.Context, caller security.Caller, r extension
 func (s *Service) read(ctx context.Context, c *call) (resp extension.RegistryResponse, _ error) {
 	run := func(state *store.State) ([]byte, model.Guess, error) {
 		t, _ := s.node.Topic()
-		r := &model.Registry{State: state, Compiler: s.compiler, Witness: t.Witness}
+		r := &model.Registry{State: state, Compiler: s.compiler, Progress: t.Progress}
 		body, err := c.run(r, nil)
 		return body, r.Guess, err
 	}

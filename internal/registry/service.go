@@ -154,7 +154,7 @@ func (s *Service) Snapshot(unchanged int64) (_ []store.Record, offset int64, _ e
 		return nil, offset, nil
 	case v.loss != "":
 		return nil, 0, errors.New("the previous copy is kept, because the topic may have lost schemas")
-	case checkpoint.Sequence < t.Witness.Sequence:
+	case checkpoint.Sequence < t.Progress.Sequence:
 		return nil, 0, host.ErrNotCurrent
 	}
 	return v.state.Snapshot(), offset, nil

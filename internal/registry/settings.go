@@ -93,8 +93,8 @@ type lossReport struct {
 // acceptLoss describes the loss. With "execute": true it lets writes resume, with IDs from "nextId" on.
 func (c *call) acceptLoss() ([]byte, error) {
 	checkpoint, _ := c.State.Checkpoint()
-	w := c.Witness.Merge(c.State.Witness())
-	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Witness.Sequence > 0 && !checkpoint.Restored}
+	w := c.Progress.Merge(c.State.Progress())
+	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Progress.Sequence > 0 && !checkpoint.Restored}
 	if t, _ := c.service.node.Topic(); isRecoveredSince(c.State, t) {
 		r.Certain = false
 	}
@@ -113,6 +113,6 @@ func (c *call) acceptLoss() ([]byte, error) {
 	if r.NextID == 0 {
 		return nil, model.Errorf(model.NotPermitted, "IDs above %d may have been given out, so name the next one. Choose it above all that records can have.", r.HighestID)
 	}
-	c.change.AcceptLoss(c.Witness, r.NextID-1)
+	c.change.AcceptLoss(c.Progress, r.NextID-1)
 	return json.Marshal(r)
 }

@@ -91,7 +91,7 @@ func (c *call) register() ([]byte, error) {
 	}
 	v, err := c.Register(c.change, c.subject, s)
 	switch {
-	case c.change == nil && (v == nil || !c.isWitnessed(v)):
+	case c.change == nil && (v == nil || !c.isRecorded(v)):
 		return nil, errNeedsWrite
 	case err != nil:
 		return nil, err
@@ -100,10 +100,10 @@ func (c *call) register() ([]byte, error) {
 	return append(v.AppendMembers(fmt.Appendf(nil, `{"id":%d,"version":%d,"guid":"%v",`, v.ID, v.Number, v.GUID), text), '}'), err
 }
 
-// isWitnessed reports whether the metadata log protects a version's ID, or another registry is responsible for that.
-func (c *call) isWitnessed(v *store.Version) bool {
+// isRecorded reports whether the metadata log protects a version's ID, or another registry is responsible for that.
+func (c *call) isRecorded(v *store.Version) bool {
 	checkpoint, _ := c.State.Checkpoint()
-	return checkpoint.Sequence <= c.Witness.Sequence || store.ContextOf(v.Subject) == store.DefaultContext && v.ID <= c.Witness.HighestID
+	return checkpoint.Sequence <= c.Progress.Sequence || store.ContextOf(v.Subject) == store.DefaultContext && v.ID <= c.Progress.HighestID
 }
 
 func (c *call) checkCompatibility() ([]byte, error) {

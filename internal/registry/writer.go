@@ -30,7 +30,7 @@ var errMoved = errors.New("the leader has changed")
 // once.
 type decision func(r *model.Registry, change *store.Change, loss string) error
 
-// write executes a decision on the leader, and returns when its records are committed and witnessed.
+// write executes a decision on the leader, and returns when its records are committed and the metadata log has its progress.
 func (s *Service) write(ctx context.Context, decide decision) error {
 	select {
 	case s.writing <- struct{}{}:
@@ -56,11 +56,11 @@ func (s *Service) writeOnce(ctx context.Context, decide decision) error {
 		return errMoved
 	}
 	change := v.state.Begin()
-	if err := decide(&model.Registry{State: v.state, Compiler: s.compiler, Witness: t.Witness}, change, v.lossAt(t)); err != nil {
+	if err := decide(&model.Registry{State: v.state, Compiler: s.compiler, Progress: t.Progress}, change, v.lossAt(t)); err != nil {
 		return err
 	}
 	if change.IsEmpty() {
-		return s.witness(ctx, t, v.state)
+		return s.storeProgress(ctx, t, v.state)
 	}
 	if err := s.checkWritable(ctx, t, v.state); err != nil {
 		return err
@@ -82,7 +82,7 @@ func (s *Service) checkWritable(ctx context.Context, t host.Topic, state *store.
 	case t.ID.IsZero():
 		return errors.Join(host.ErrNotAppended, s.node.CreateTopic(ctx))
 	case !t.Owned: // shows that the controller can store it
-		if err := s.witness(ctx, t, state); err != nil {
+		if err := s.storeProgress(ctx, t, state); err != nil {
 			return err
 		}
 	}
@@ -127,7 +127,7 @@ func (s *Service) commit(ctx context.Context, t host.Topic, change *store.Change
 	}
 	v, t, err := s.catchUp(ctx)
 	if err == nil {
-		err = s.witness(ctx, t, v.state)
+		err = s.storeProgress(ctx, t, v.state)
 	}
 	if err != nil {
 		return unknownOutcome{err}
@@ -142,13 +142,13 @@ func (e unknownOutcome) Error() string {
 	return fmt.Sprintf("The change may or may not have been stored; repeat the request: %v", e.error)
 }
 
-// witness stores the progress of the state in the metadata log, unless it is there.
-func (s *Service) witness(ctx context.Context, t host.Topic, state *store.State) error {
-	w := t.Witness.Merge(state.Witness())
-	if t.Owned && w == t.Witness {
+// storeProgress stores the progress of the state in the metadata log, unless it is there.
+func (s *Service) storeProgress(ctx context.Context, t host.Topic, state *store.State) error {
+	w := t.Progress.Merge(state.Progress())
+	if t.Owned && w == t.Progress {
 		return nil
 	}
-	if _, err := s.node.StoreWitness(ctx, w); err != nil {
+	if _, err := s.node.StoreProgress(ctx, w); err != nil {
 		return fmt.Errorf("the active controller has not recorded the highest schema ID: %w", err)
 	}
 	return nil
@@ -187,7 +187,7 @@ func (s *Service) upkeep() error {
 		default:
 			change.Maintain()
 		}
-		if err := s.witness(ctx, t, r.State); err != nil || loss != "" {
+		if err := s.storeProgress(ctx, t, r.State); err != nil || loss != "" {
 			return err
 		}
 		return s.checkWritable(ctx, t, r.State)

@@ -15,7 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
-	"github.com/gregor-kafka/gregor/internal/registry/witness"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
@@ -55,7 +55,7 @@ func (c *cluster) Topic() (host.Topic, <-chan struct{}) {
 }
 
 func describe(img *metadata.Image, c *config.Broker) host.Topic {
-	t := host.Topic{Leader: metadata.NoLeader, Enabled: witness.Enabled(img), Owned: witness.Exists(img), Witness: witness.Of(img)}
+	t := host.Topic{Leader: metadata.NoLeader, Enabled: progress.Enabled(img), Owned: progress.Exists(img), Progress: progress.Of(img)}
 	found := img.Topic(topic.Schemas)
 	if found == nil {
 		return t
@@ -86,9 +86,9 @@ func (c *cluster) CreateTopic(ctx context.Context) error {
 	})
 }
 
-// StoreWitness implements host.Cluster.
-func (c *cluster) StoreWitness(ctx context.Context, w extension.RegistryWitness) (extension.RegistryWitness, error) {
-	return c.o.Controller.StoreRegistryWitness(ctx, w)
+// StoreProgress implements host.Cluster.
+func (c *cluster) StoreProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
+	return c.o.Controller.StoreRegistryProgress(ctx, w)
 }
 
 // Forward implements host.Cluster.

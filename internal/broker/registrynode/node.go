@@ -22,7 +22,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
-	"github.com/gregor-kafka/gregor/internal/registry/witness"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
@@ -62,7 +62,7 @@ type Options struct {
 	Groups       *group.Coordinator
 	TopicCreator *rpc.TopicCreator
 	Controller   interface {
-		StoreRegistryWitness(context.Context, extension.RegistryWitness) (extension.RegistryWitness, error)
+		StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error)
 	}
 	Channels    *channels.Set
 	Web         *web.Server
@@ -130,19 +130,19 @@ func (n *Node) Features() []metadata.BrokerFeature {
 	if n == nil {
 		return nil
 	}
-	return []metadata.BrokerFeature{witness.Announce(n.listener != nil)}
+	return []metadata.BrokerFeature{progress.Announce(n.listener != nil)}
 }
 
 // Apply starts the registry once any broker has a listener, because this one may become the leader of its topic.
 func (n *Node) Apply(d *metadata.Delta) {
-	if n != nil && len(d.Brokers) > 0 && witness.Enabled(d.After) {
+	if n != nil && len(d.Brokers) > 0 && progress.Enabled(d.After) {
 		n.registry.Start()
 	}
 }
 
 // Serve begins to answer requests on the listener.
 func (n *Node) Serve(c *config.Broker) {
-	if n != nil && witness.Enabled(n.o.Quorum.Image()) {
+	if n != nil && progress.Enabled(n.o.Quorum.Image()) {
 		n.registry.Start()
 	}
 	if n == nil || n.listener == nil {
@@ -207,7 +207,7 @@ func (n *Node) Status() host.Status {
 
 // Snapshot implements backup.SchemaSource.
 func (n *Node) Snapshot(unchanged int64) (schemas backup.Schemas, offset int64, _ error) {
-	if n == nil || !witness.Exists(n.o.Quorum.Image()) {
+	if n == nil || !progress.Exists(n.o.Quorum.Image()) {
 		return nil, -1, nil
 	}
 	n.registry.Start()

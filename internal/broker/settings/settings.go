@@ -15,7 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quota"
-	"github.com/gregor-kafka/gregor/internal/registry/witness"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -62,7 +62,7 @@ func (s *Settings) NodeResource() metadata.ConfigResource {
 
 // Load applies the dynamic values of an image.
 func (s *Settings) Load(img *metadata.Image) {
-	next, rejected := s.Now().WithRegistry(witness.Exists(img)).With(img.Configs(ClusterResource), img.Configs(s.NodeResource()))
+	next, rejected := s.Now().WithRegistry(progress.Exists(img)).With(img.Configs(ClusterResource), img.Configs(s.NodeResource()))
 	for _, err := range rejected {
 		s.logger.Warn("ignoring an invalid dynamic config", "err", err)
 	}
@@ -81,7 +81,7 @@ func (s *Settings) Concerns(r metadata.ConfigResource) bool {
 
 // ChangedBy reports whether Load must be called after a delta.
 func (s *Settings) ChangedBy(d *metadata.Delta) bool {
-	return slices.ContainsFunc(d.Configs, s.Concerns) || len(d.Configs) > 0 && witness.Exists(d.After) != (s.Now().InternalTopic(topic.Schemas) != nil)
+	return slices.ContainsFunc(d.Configs, s.Concerns) || len(d.Configs) > 0 && progress.Exists(d.After) != (s.Now().InternalTopic(topic.Schemas) != nil)
 }
 
 // LogConfig returns the effective log configuration of a topic.

@@ -39,7 +39,7 @@ func withoutSecrets(value []byte, sure bool) []byte {
 		r.Salt, r.StoredKey, r.ServerKey = []byte(hiddenBytes), []byte(hiddenBytes), []byte(hiddenBytes)
 		return metadata.Append(nil, r, 0)
 	case *metadata.ConfigRecord: // an unknown key is treated as a password, as in DescribeConfigs
-		if r.Name == extension.HistoryIDKey || r.Name == extension.RegistryWitnessKey || suspension.IsKey(r.Name) {
+		if r.Name == extension.HistoryIDKey || r.Name == extension.RegistryProgressKey || suspension.IsKey(r.Name) {
 			return value
 		}
 		if k, known := config.Lookup(config.ScopeBroker, r.Name); r.ResourceType == metadata.ResourceBroker && r.Value != nil && (!known || k.Sensitive()) {

@@ -141,7 +141,7 @@ func (p *plan) buildImage() (*metadata.Image, error) {
 				p.warnf("the config %s was skipped, so that the new cluster protects its internal topics", r.Name)
 				continue
 			}
-			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" && r.Name != extension.RegistryWitnessKey { // such as listeners and key stores
+			if r.ResourceType == metadata.ResourceBroker && r.ResourceName != "" && r.Name != extension.RegistryProgressKey { // such as listeners and key stores
 				p.warnf("the config %s of broker %s was skipped, because it may not fit the new node", r.Name, r.ResourceName)
 				continue
 			}

@@ -74,12 +74,12 @@ type Topic struct {
 	Leader, Epoch int32
 	Unsuitable    *problem.Problem // why the topic cannot hold the registry's state, or nil
 
-	// Recoveries grows with each recovery of the cluster's metadata, after which Witness may be outdated.
+	// Recoveries grows with each recovery of the cluster's metadata, after which Progress may be outdated.
 	Recoveries int32
 
-	Enabled bool // some broker has a registry listener
-	Owned   bool // the metadata has a Witness
-	Witness extension.RegistryWitness
+	Enabled  bool // some broker has a registry listener
+	Owned    bool // the metadata has a Progress
+	Progress extension.RegistryProgress
 }
 
 // Errors of a Cluster.
@@ -109,8 +109,8 @@ type Cluster interface {
 	// checked. Unless the error matches ErrNotAppended or record.ErrTooLarge, the batch may have been appended.
 	Append(ctx context.Context, t Topic, at int64, batch []byte) error
 
-	// StoreWitness advances the witness and returns it. The result covers all writes that were acknowledged before the call.
-	StoreWitness(context.Context, extension.RegistryWitness) (extension.RegistryWitness, error)
+	// StoreProgress advances the progress and returns it. The result covers all writes that were acknowledged before the call.
+	StoreProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error)
 	Forward(ctx context.Context, broker int32, r extension.RegistryRequest) (extension.RegistryResponse, error)
 	// OtherRegistries returns the group in which Confluent's registry and Karapace elect their writer, and its size.
 	OtherRegistries(context.Context) (group string, members int, _ error)

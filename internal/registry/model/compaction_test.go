@@ -88,7 +88,7 @@ func TestCompactionKeepsStateAndIDs(t *testing.T) {
 					t.Fatalf("seed %d, step %d: -before +after the restart:\n%s", seed, step, diff)
 				}
 			}
-			if loss := r.State.Loss(extension.RegistryWitness{}); loss != "" {
+			if loss := r.State.Loss(extension.RegistryProgress{}); loss != "" {
 				t.Fatalf("seed %d, step %d: %s", seed, step, loss)
 			}
 			for _, v := range r.versionsIn(store.GlobalScope) {

@@ -24,7 +24,7 @@ const (
 type Registry struct {
 	State    *store.State
 	Compiler *Compiler
-	Witness  extension.RegistryWitness
+	Progress extension.RegistryProgress
 
 	// MayRead reports whether the client may see a subject.
 	MayRead func(subject string) bool
@@ -188,7 +188,7 @@ func (r *Registry) HoldersOfGUID(text string) ([]*store.Version, error) {
 // HighestID returns the highest ID that a context may have given out.
 func (r *Registry) HighestID(context string) int32 {
 	if context == store.DefaultContext { // another registry may have deleted it, and compaction may have removed all traces
-		return max(r.State.HighestID(context), r.Witness.HighestID)
+		return max(r.State.HighestID(context), r.Progress.HighestID)
 	}
 	return r.State.HighestID(context)
 }

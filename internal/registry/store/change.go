@@ -143,7 +143,7 @@ func (c *Change) MarkRestored() {
 
 // AcceptLoss lets writes resume with IDs above floor. It supersedes each skipped record, because compaction could otherwise make
 // it the first one with its ID.
-func (c *Change) AcceptLoss(w extension.RegistryWitness, floor int32) {
+func (c *Change) AcceptLoss(w extension.RegistryProgress, floor int32) {
 	k := &c.checkpoint
 	k.Sequence = max(k.Sequence, w.Sequence+1)
 	c.forced, k.Floor, k.Accepted, k.AcceptedIn, k.Restored = true, max(k.Floor, floor), c.At, k.Sequence, false

@@ -63,11 +63,11 @@ func (s *State) Checkpoint() (c Checkpoint, isLast bool) {
 	return s.checkpoint, s.checkpointAt > 0 && s.checkpointAt == s.next
 }
 
-// Witness returns what the metadata log should record about the state.
-func (s *State) Witness() extension.RegistryWitness {
+// Progress returns what the metadata log should record about the state.
+func (s *State) Progress() extension.RegistryProgress {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	w := extension.RegistryWitness{Sequence: s.checkpoint.Sequence, HighestID: max(s.ids(DefaultContext).highest, s.checkpoint.Floor)}
+	w := extension.RegistryProgress{Sequence: s.checkpoint.Sequence, HighestID: max(s.ids(DefaultContext).highest, s.checkpoint.Floor)}
 	for context, space := range s.spaces {
 		if context != DefaultContext {
 			w.HighestOtherID = max(w.HighestOtherID, space.highest)
@@ -78,7 +78,7 @@ func (s *State) Witness() extension.RegistryWitness {
 
 // Loss returns why the state may lack a schema or an ID that was given out, or "". The state must have reached an end of the topic
 // that was determined after w was read.
-func (s *State) Loss(w extension.RegistryWitness) string {
+func (s *State) Loss(w extension.RegistryProgress) string {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	switch c := s.checkpoint; {

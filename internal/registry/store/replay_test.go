@@ -105,7 +105,7 @@ func TestReplay(t *testing.T) {
 		if diff := cmp.Diff(c.want, describe(t, s)); diff != "" {
 			t.Errorf("%s: -want +got:\n%s", name, diff)
 		}
-		if loss := s.Loss(extension.RegistryWitness{}); !strings.HasPrefix(loss, c.loss) || (loss == "") != (c.loss == "") {
+		if loss := s.Loss(extension.RegistryProgress{}); !strings.HasPrefix(loss, c.loss) || (loss == "") != (c.loss == "") {
 			t.Errorf("%s: got the loss %q, want %q", name, loss, c.loss)
 		}
 	}
@@ -114,7 +114,7 @@ func TestReplay(t *testing.T) {
 // A gap in a compacted topic looks like compaction, so only the checkpoint's count shows that a version is missing.
 func TestMissingVersionIsALoss(t *testing.T) {
 	s := replay(version("s", 1, 1, "a", ""), `{"keytype":"NOOP","subject":"__gregor","magic":0}`+"\t"+`{"sequence":2,"versions":2}`)
-	if got, want := s.Loss(extension.RegistryWitness{Sequence: 2}), "it has 1 versions, but 2 were stored"; got != want {
+	if got, want := s.Loss(extension.RegistryProgress{Sequence: 2}), "it has 1 versions, but 2 were stored"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
@@ -141,9 +141,9 @@ func FuzzReplay(f *testing.F) {
 			t.Errorf("-state +snapshot:\n%s", diff)
 		}
 		change := s.Begin()
-		change.AcceptLoss(extension.RegistryWitness{}, 0)
+		change.AcceptLoss(extension.RegistryProgress{}, 0)
 		apply(s, change.Records())
-		if loss := s.Loss(extension.RegistryWitness{}); loss != "" {
+		if loss := s.Loss(extension.RegistryProgress{}); loss != "" {
 			t.Errorf("a loss remains after it was accepted: %s", loss)
 		}
 		if diff := cmp.Diff(want, describe(t, s)); diff != "" {

@@ -36,7 +36,7 @@ var order = [][]string{
 	{"internal/storage/logdir", "internal/storage/cleaner"},
 	{"internal/envconfig"},
 	{"internal/metadata"},
-	{"internal/registry/store", "internal/registry/witness"},
+	{"internal/registry/store", "internal/registry/progress"},
 	{"internal/registry/host", "internal/registry/model"},
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/silentnode", "internal/offline/files", "internal/offline/text"},

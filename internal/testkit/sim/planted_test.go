@@ -108,7 +108,7 @@ func TestPlantedWithOperator(t *testing.T) {
 
 func TestPlantedInRegistry(t *testing.T) {
 	faults := []planted.Fault{
-		{Name: "loss ignored", Changes: [][3]string{{"../../registry/follower.go", "loss := v.state.Loss(t.Witness)", `loss := ""`}}},
+		{Name: "loss ignored", Changes: [][3]string{{"../../registry/follower.go", "loss := v.state.Loss(t.Progress)", `loss := ""`}}},
 		{Name: "recovery ignored", Changes: [][3]string{{"../../registry/follower.go", "c.Recoveries < t.Recoveries", "false"}}},
 		{Name: "replaced leader trusted", Changes: [][3]string{{"../../registry/serve.go", "s.readConfirmed(ctx, c)", "s.read(ctx, c)"}}},
 	}

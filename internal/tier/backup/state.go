@@ -95,7 +95,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 func mayBeSecret(name string) bool {
 	k, known := config.Lookup(config.ScopeBroker, name)
 	if !known {
-		return name != extension.RegistryWitnessKey
+		return name != extension.RegistryProgressKey
 	}
 	return k.Sensitive()
 }

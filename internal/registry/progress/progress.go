@@ -1,5 +1,5 @@
-// Package witness reads and writes what the metadata log says about the schema registry.
-package witness
+// Package progress reads and writes what the metadata log says about the schema registry.
+package progress
 
 import (
 	"encoding/json"
@@ -13,23 +13,23 @@ var resource = metadata.ConfigResource{Type: metadata.ResourceBroker, Name: exte
 
 // Exists reports whether the cluster has used the built-in registry, so that _schemas is one of its internal topics.
 func Exists(img *metadata.Image) bool {
-	return img.Configs(resource)[extension.RegistryWitnessKey] != ""
+	return img.Configs(resource)[extension.RegistryProgressKey] != ""
 }
 
-// Of returns the stored witness, or the zero value.
-func Of(img *metadata.Image) (w extension.RegistryWitness) {
-	_ = json.Unmarshal([]byte(img.Configs(resource)[extension.RegistryWitnessKey]), &w) // only Changes writes it
+// Of returns the stored progress, or the zero value.
+func Of(img *metadata.Image) (w extension.RegistryProgress) {
+	_ = json.Unmarshal([]byte(img.Configs(resource)[extension.RegistryProgressKey]), &w) // only Changes writes it
 	return w
 }
 
-// Changes returns the records that advance the stored witness to w.
-func Changes(img *metadata.Image, w extension.RegistryWitness) []metadata.Record {
+// Changes returns the records that advance the stored progress to w.
+func Changes(img *metadata.Image, w extension.RegistryProgress) []metadata.Record {
 	stored := Of(img)
 	if w = w.Merge(stored); w == stored && Exists(img) {
 		return nil
 	}
 	text, _ := json.Marshal(w) // its types cannot fail
-	return []metadata.Record{&metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: extension.RegistryWitnessKey, Value: new(string(text))}}
+	return []metadata.Record{&metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: extension.RegistryProgressKey, Value: new(string(text))}}
 }
 
 // The levels of extension.RegistryFeature.
