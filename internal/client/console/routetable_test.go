@@ -45,8 +45,8 @@ func routeProbes() map[string][]routeProbe {
 		"topics":        {{markers: "topic"}},
 		"topic":         {{query: "name=orders", markers: "group", formats: "html events"}},
 		"topic-configs": {{query: "name=orders", markers: "config"}},
-		"topic-schemas": {{query: "name=orders", markers: "context"}},
-		"schemas":       {{markers: "topic"}},
+		"topic-schemas": {{query: "name=orders"}}, // whoever may describe a topic may read its subjects
+		"schemas":       {{markers: "topic context"}},
 		"subject":       {{query: "name=private-value", markers: "schema"}},
 		"groups":        {{markers: "group"}},
 		"group":         {{query: "id=readers", markers: "client topic"}},
@@ -142,7 +142,8 @@ func (f *brokerFixture) plantMarkers() {
 	f.addTopic("full", 1, nil)
 	f.setPassword("retired", "password")
 	f.register("hidden-topic-value", schema.Avro, orderV1)
-	f.register(":.hidden-context:orders-value", schema.Avro, orderV1)
+	f.register("orders-value", schema.Avro, orderV1)
+	f.register(":.hidden-context:private-value", schema.Avro, orderV1)
 	f.register("private-value", schema.JSON, `{"description":"hidden-schema"}`)
 	f.produce(markedRecord("orders"), markedRecord("hidden-topic"), markedRecord("full"))
 	for _, group := range []string{"hidden-group", "stopped", "obsolete"} {
