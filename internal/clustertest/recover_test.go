@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
+	"github.com/gregor-kafka/gregor/schemaregistry"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -36,7 +37,9 @@ func supervise(_ context.Context, env cluster.Env) (cluster.Broker, error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	s := &supervised{cancel: cancel, ended: make(chan struct{})}
 	run := func() error {
-		b, err := gregor.Start(ctx, gregor.Options{Set: env.Settings, FS: env.FS, TierFS: env.TierFS, Network: env.Network, Logger: env.Logger})
+		o := gregor.Options{Set: env.Settings, FS: env.FS, TierFS: env.TierFS, Network: env.Network, Logger: env.Logger}
+		schemaregistry.Listen("")(&o) // it runs only with gregor.registry.listener
+		b, err := gregor.Start(ctx, o)
 		if err != nil {
 			return err
 		}

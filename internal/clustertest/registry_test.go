@@ -409,6 +409,28 @@ func TestRollbackThatTheTierShowsStopsWrites(t *testing.T) {
 	})
 }
 
+// The voters with old disks cannot notice the loss until the intact node returns.
+func TestNodeWithNewerMetadataStopsWrites(t *testing.T) {
+	runSupervised(t, func(nodes *testCluster) {
+		c := &registryCluster{testCluster: nodes}
+		c.start(threeVoters+registryListener, 1, 2, 3)
+		time.Sleep(time.Minute)
+		c.register(1, 1, 1)
+		rollBack := c.backUp(1, 2)
+		time.Sleep(time.Minute)
+		c.register(1, 2, 2)
+		time.Sleep(time.Minute)
+		c.Kill(1, 2, 3)
+		rollBack()
+		c.Start(1, 2)
+		time.Sleep(time.Minute)
+		c.Start(3)
+		time.Sleep(time.Minute)
+		c.wantHealth(1, false, "stopped until a recovery")
+		c.registry(1).WantError("POST /subjects/s3/versions", registrytest.Numbered(3), 50001)
+	})
+}
+
 // The leader applies the ACLs of the client, not those of the broker that forwards the write.
 func TestForwardedWriteKeepsItsPrincipal(t *testing.T) {
 	const settings = "listeners=PLAINTEXT://n{id}:9092,C://n{id}:9093,USERS://n{id}:9094 listener.security.protocol.map=PLAINTEXT:PLAINTEXT,C:PLAINTEXT,USERS:SASL_PLAINTEXT " +

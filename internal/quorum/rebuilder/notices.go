@@ -94,6 +94,11 @@ func (a *Agent) NodeProblems() (list []extension.NodeProblem) {
 	return list
 }
 
+// AnyNodeIsAhead reports whether a node has recently told this controller that it has metadata which the quorum has lost.
+func (a *Agent) AnyNodeIsAhead() bool {
+	return slices.ContainsFunc(a.NodeProblems(), func(p extension.NodeProblem) bool { return strings.HasPrefix(p.Text, extension.StoppedProblem) })
+}
+
 // Announce keeps sending this node's problems, while it has any, until ctx ends. One empty notice ends them. They go to all
 // controllers, so that a new leader already has them: those at the given addresses, and those that this node or a
 // responding controller knows.
