@@ -219,12 +219,16 @@ func (n *node) checkACLs(root, alice registrytest.Client) {
 		}},
 		{"write", "topic:orders", [][2]string{{"POST /subjects/orders-key/versions", numbered(2)}}},
 		{"delete", "topic:orders", [][2]string{{"DELETE /subjects/orders-key/versions/1"}, {"DELETE /subjects/orders-key?permanent=true"}}},
-		{"alterconfigs", "topic:orders", [][2]string{{"PUT /config/orders-key", `{"alias":"secret-value"}`}, {"PUT /mode/orders", `{"mode":"READONLY"}`}}},
-		{"alterconfigs", "cluster", [][2]string{{"PUT /config", `{"compatibility":"FULL"}`}, {"PUT /mode/orders", `{"mode":"IMPORT"}`}, {"DELETE /mode"}}},
+		{"alterconfigs", "topic:orders", [][2]string{{"PUT /config/orders-key", `{"alias":"orders-value"}`}, {"PUT /mode/orders-key", `{"mode":"READONLY"}`}}},
+		{"alterconfigs", "cluster", [][2]string{{"PUT /config", `{"compatibility":"FULL"}`}, {"PUT /mode/orders-key", `{"mode":"IMPORT"}`}, {"DELETE /mode"}}},
 		{"alter", "cluster", [][2]string{{"POST /gregor/accept-loss", "{}"}}},
 	} {
 		if c.operation == "alter" { // it implies Describe on the cluster
 			alice.Want("GET /contexts", "", `["."]`)
+			alice.Must("GET /config", "")
+			for _, path := range []string{"/config/:.hidden:", "/contexts/.hidden/config", "/contexts/.hidden/mode"} {
+				alice.WantError("GET "+path, "", 40301, "on the cluster")
+			}
 		}
 		for _, r := range c.requests {
 			alice.WantError(r[0], r[1], 40301, "permission")
@@ -235,6 +239,8 @@ func (n *node) checkACLs(root, alice registrytest.Client) {
 		}
 	}
 
+	alice.WantError("PUT /config/orders-key", `{"alias":"secret-value"}`, 40301, "Write permission on the topic secret.")
+	root.Must("PUT /config/orders-key", `{"alias":"secret-value"}`)
 	alice.Want("GET /subjects?deleted=true", "", `["orders-value"]`)
 	alice.Want("GET /schemas", "", `[{"subject":"orders-value"}]`)
 	for _, path := range []string{"/schemas/ids/2", "/schemas/ids/2/schema", "/schemas/guids/" + guidOf(`"string"`), "/subjects/secret-value/versions/1", "/subjects/orders-key/versions/1"} {
@@ -247,6 +253,16 @@ func (n *node) checkACLs(root, alice registrytest.Client) {
 	if body := alice.Must("GET /schemas/ids/1?subject=secret-key", "").Body; strings.Contains(body, "secret") {
 		n.Errorf("the response names a hidden subject: %s", body)
 	}
+
+	// References reveal nothing of a hidden subject, in either direction.
+	root.WantID("secret", schema(`{"type":"fixed","name":"Hidden","size":1}`), 4)
+	root.WantID("orders", schema(`["null","Hidden"]`, refersTo("Hidden", "secret", 1)), 5)
+	alice.Must("GET /schemas/ids/5", "")
+	alice.WantError("GET /schemas/ids/5?format=resolved", "", 40301)
+	root.Must("GET /schemas/ids/5?format=resolved", "")
+	root.WantID("other", schema(`["null","F"]`, refersTo("F", "orders-value", 1)), 6)
+	root.Want("GET /subjects/orders-value/versions/1/referencedby", "", `[6]`)
+	alice.Want("GET /subjects/orders-value/versions/1/referencedby", "", `[]`)
 
 	// A topic's ACLs apply in every context.
 	alice.WantID(":.own:orders-value", numbered(1), 1)

@@ -65,7 +65,8 @@ func (c *call) mayRead(subject string) bool {
 }
 
 func (c *call) authorize() error {
-	if c.route.needs == anyone {
+	readsDefaults := c.subject == "" && c.route.needs == acl.Describe // they apply to every client's subjects
+	if c.route.needs == anyone || readsDefaults {
 		return nil
 	}
 	return c.require(actionOn(c.subject, c.route.needs))

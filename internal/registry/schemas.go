@@ -29,6 +29,9 @@ func (c *call) text(v *store.Version) (string, error) {
 		return "", model.Errorf(model.InvalidSchema, "The schema with the ID %d cannot be converted, because it is invalid: %.2000v", v.ID, err)
 	}
 	if s, ok := compiled.(*avro.Schema); ok {
+		if !c.MayReadReferences(v) {
+			return "", model.Errorf(model.Forbidden, "Resolving this schema needs the Describe permission on the topics of all subjects that it refers to.")
+		}
 		return s.Resolved(), nil
 	}
 	return compiled.(*protobuf.Schema).Serialized(), nil

@@ -22,7 +22,14 @@ func (c *call) config() ([]byte, error) {
 	return encoded(c.OwnConfig(c.subject))
 }
 
-func (c *call) setConfig() ([]byte, error) { return encoded(c.SetConfig(c.change, c.subject, c.body)) }
+func (c *call) setConfig() ([]byte, error) {
+	if alias := c.body.Get("alias").Str(); alias != "" { // it redirects the registrations of other clients
+		if err := c.require(actionOn(store.Qualify(store.ContextOf(c.subject), alias), acl.Write)); err != nil {
+			return nil, err
+		}
+	}
+	return encoded(c.SetConfig(c.change, c.subject, c.body))
+}
 
 func (c *call) deleteConfig() ([]byte, error) { return encoded(c.DeleteConfig(c.change, c.subject)) }
 
@@ -70,7 +77,7 @@ func (c *call) deleteContext() ([]byte, error) {
 }
 
 // usedIDs tells a copy what the other routes cannot: the highest ID that a schema may have had whose loss was accepted, the
-// highest ID of each context, even of one without versions, and the scopes that have settings.
+// highest ID of each context, even of one without versions, the scopes that have settings, and whether ACLs hide a subject.
 func (c *call) usedIDs() ([]byte, error) {
 	checkpoint, _ := c.State.Checkpoint()
 	highest := map[string]int32{}
@@ -78,7 +85,8 @@ func (c *call) usedIDs() ([]byte, error) {
 		highest[context] = c.HighestID(context)
 	}
 	scopes := slices.DeleteFunc(append(c.State.ConfigScopes(), c.State.ModeScopes()...), func(scope string) bool { return !c.mayRead(scope) })
-	return json.Marshal(map[string]any{"lostUpTo": checkpoint.Floor, "highest": highest, "scopes": scopes})
+	hidden := slices.ContainsFunc(c.State.Subjects(), func(subject string) bool { return !c.mayRead(subject) })
+	return json.Marshal(map[string]any{"lostUpTo": checkpoint.Floor, "highest": highest, "scopes": scopes, "hidden": hidden})
 }
 
 // A lossReport is the response of acceptLoss.

@@ -62,7 +62,7 @@ func (c *call) referencedBy() ([]byte, error) {
 	}
 	var ids []int32
 	for _, referrer := range c.State.Referrers(v) {
-		if !referrer.Deleted || c.flag("deleted") {
+		if (!referrer.Deleted || c.flag("deleted")) && c.mayRead(referrer.Subject) {
 			ids = append(ids, referrer.ID)
 		}
 	}

@@ -14,7 +14,10 @@ import (
 
 const importMode = "IMPORT"
 
-var errStale = errors.New("the target cannot confirm that it has all recent changes")
+var (
+	errStale  = errors.New("the target cannot confirm that it has all recent changes")
+	errHidden = errors.New("the source has subjects that this user may not read, so a copy would be incomplete; use one with the Describe permission on all topics")
+)
 
 // A Copy is the plan to give a target registry all that a source has, with the same IDs and version numbers. It removes nothing
 // from the target, and a new plan continues an interrupted one.
@@ -45,6 +48,9 @@ func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy,
 	from, to = from.withoutAliases(), to.withoutAliases()
 	if p.source, err = from.inventory(ctx, nil); err != nil {
 		return nil, fmt.Errorf("the source: %w", err)
+	}
+	if p.source.incomplete {
+		return nil, errHidden
 	}
 	if p.target, err = to.inventory(ctx, p.source.scopes()); err != nil {
 		return nil, fmt.Errorf("the target: %w", err)

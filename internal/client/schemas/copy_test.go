@@ -193,6 +193,28 @@ func TestCopyOntoDeletedIDs(t *testing.T) {
 	register(t, target, "c", "D", "int") // the subject is not left in the mode IMPORT
 }
 
+func TestCopyRefusesSourceWithHiddenSubjects(t *testing.T) {
+	b, source := startBroker(t, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
+	target := startRegistry(t)
+	register(t, source, "open-value", "A", "int")
+	register(t, source, "secret-value", "B", "int")
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
+	check(t, err)
+	defer kafka.Close()
+	created, err := kadm.NewClient(kafka).CreateACLs(t.Context(), kadm.NewACLs().Topics("secret").Allow("User:other").AllowHosts("*").
+		Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral))
+	check(t, err)
+	check(t, created[0].Err)
+	for visible := 2; visible == 2; { // the broker applies the ACL after its response
+		subjects, err := source.Subjects(t.Context(), false)
+		check(t, err)
+		visible = len(subjects)
+	}
+	if _, err := PlanCopy(t.Context(), source, target, false); !errors.Is(err, errHidden) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestCopyRefusesConflicts(t *testing.T) {
 	source, target := startSource(t), startRegistry(t)
 	register(t, target, "other", "Other", "int")

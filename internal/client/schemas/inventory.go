@@ -26,6 +26,7 @@ type inventory struct {
 	modes        map[string]string         // by subject
 	withSettings []string                  // scopes, which may have no versions; only gregor lists them
 	histories    [][]*Schema               // for each subject
+	incomplete   bool                      // ACLs hide subjects from the client; only gregor reports that
 }
 
 type versionKey struct {
@@ -83,10 +84,11 @@ func (inv *inventory) readHighestIDs(ctx context.Context) error {
 		LostUpTo int32
 		Highest  map[string]int32
 		Scopes   []string
+		Hidden   bool
 	}
 	switch got, err := call[used](ctx, inv.client, http.MethodGet, at("gregor", "ids"), nil); {
 	case err == nil:
-		inv.lostUpTo, inv.withSettings = got.LostUpTo, got.Scopes
+		inv.lostUpTo, inv.withSettings, inv.incomplete = got.LostUpTo, got.Scopes, got.Hidden
 		maps.Copy(inv.highest, got.Highest)
 		return nil
 	case StatusOf(err)/100 != 4: // only gregor has that route

@@ -151,6 +151,23 @@ func (r *Registry) visible(holders []*store.Version) ([]*store.Version, error) {
 	return holders, nil
 }
 
+// MayReadReferences reports whether the client may see all versions to which v refers, directly or indirectly.
+func (r *Registry) MayReadReferences(v *store.Version) bool {
+	seen := map[*store.Version]bool{nil: true}
+	for pending := []*store.Version{v}; len(pending) > 0; pending = pending[1:] {
+		for _, reference := range pending[0].References {
+			subject := store.Qualify(store.ContextOf(pending[0].Subject), reference.Subject)
+			if !r.MayRead(subject) {
+				return false
+			}
+			if target := r.State.Version(subject, reference.Version); !seen[target] {
+				seen[target], pending = true, append(pending, target)
+			}
+		}
+	}
+	return true
+}
+
 // Best returns the holder that describes a schema: that of the given subject, or else a live one.
 func Best(holders []*store.Version, subject string) *store.Version {
 	best, rank := holders[0], -1
