@@ -176,7 +176,8 @@ func (w *world) arm(left int) {
 			return nil
 		}
 		w.crashedAt = op.String()
-		w.crash.clone = w.fsys.CrashClone(rand.New(rand.NewPCG(seed, 11)))
+		// Another goroutine may be past this hook with an operation that the clone will lack. Kill makes that one fail too.
+		w.crash.clone = w.fsys.Kill().CrashClone(rand.New(rand.NewPCG(seed, 11)))
 		return errCrashed
 	})
 }
