@@ -64,7 +64,15 @@ func TestValidationOfIDs(t *testing.T) {
 		n.wantRejected("t", withGUID(`"string"`, "", "x"), "not registered under the subject t-value")
 		n.wantRejected("t", withGUID(`"long"`, "", "x"), guidOf(`"long"`), "not in the registry")
 
+		// An admitted ID does not carry over to another ID, or to a record whose header names another schema.
+		good, overridden := valued(1, "a payload of some length"), withGUID(`"string"`, "", "")
+		overridden.Value = good.Value
+		err := n.produce("t", record.None, good, good, valued(2, "a payload of some length"), good, good, overridden, good)
+		n.wantText(err, "[2] the value names", "[5] the value names")
+
 		n.check(n.tryAlter("t", validateKeys))
+		err = n.produce("t", record.None, good, record.Record{Key: framed(1, ""), Value: good.Value}, good)
+		n.wantText(err, "[1] the key names")
 		n.wantAccepted("t", record.Record{Key: framed(2, ""), Value: framed(1, "")})
 		n.wantRejected("t", record.Record{Key: framed(1, ""), Value: framed(1, "")}, "the key names", "t-key")
 

@@ -93,6 +93,15 @@ func (c *checker) Check(r *record.Reader) error {
 	return nil
 }
 
+// Accepts implements record.Checker. If only the value's ID decides, the ID that was admitted last is admitted again.
+func (c *checker) Accepts() []byte {
+	last := c.last[values.index].id.ID
+	if last == 0 || c.rules != (record.SchemaRules{Value: record.TopicName}) {
+		return nil
+	}
+	return schema.AppendID(c.scratch[:0], last)
+}
+
 func (c *checker) check(r *record.Reader, p *part, field record.Field, strategy record.SubjectStrategy) (err error) {
 	var id schema.Identifier
 	prefix, inHeader := r.AppendHeader(c.scratch[:0], p.header)

@@ -24,6 +24,10 @@ const (
 type Checker interface {
 	// Check returns why the current record of r is rejected, or nil. It must not block, or move or keep r.
 	Check(r *Reader) error
+
+	// Accepts returns a prefix such that Check would accept every record that has no headers and whose value starts with
+	// it, or nil. Check may not be called for such records.
+	Accepts() []byte
 }
 
 // checkEach is checkRecords for a validation with a Checker.
@@ -31,11 +35,14 @@ func (v *validation) checkEach(b Batch) error {
 	r, o := new(Reader), v.o.reading(nil)
 	r.open(b, &o)
 	defer r.Close()
-	for c := &r.cursor; r.Next(); {
+	for c, fast := &r.cursor, b.TimestampType() == CreateTime; r.Next(); {
 		if err := v.checkCurrent(b, c); err != nil {
 			return err
 		}
 		v.applyChecker(r, c.read-1)
+		if prefix := v.checker.Accepts(); prefix != nil && fast {
+			fast = v.passOrdinary(c, b.BaseTimestamp(), prefix)
+		}
 	}
 	if r.Err() != nil {
 		return r.Err()

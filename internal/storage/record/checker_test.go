@@ -4,12 +4,20 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math/rand/v2"
+	"reflect"
 	"slices"
+	"strings"
 	"testing"
 )
 
 // A noting checker describes each record that it sees, and rejects those whose value starts with "bad".
-type noting struct{ seen []string }
+type noting struct {
+	seen    []string
+	accepts []byte
+}
+
+func (c *noting) Accepts() []byte { return c.accepts }
 
 func (c *noting) Check(r *Reader) error {
 	header, found := r.AppendHeader(make([]byte, 0, 4), "h")
@@ -61,6 +69,45 @@ func TestValidateWith(t *testing.T) {
 				}
 			}
 		}
+	}
+}
+
+// The checker sees every record that its prefix does not cover, and the result is the same as without the prefix.
+func TestCheckerWithPrefix(t *testing.T) {
+	rng, skipped := rand.New(rand.NewPCG(1, 1)), 0
+	for round := range 600 {
+		values := make([]string, 1+rng.IntN(200))
+		for i := range values {
+			values[i] = "good" + strings.Repeat("x", []int{0, 20, 20, 20, 100, 9000}[rng.IntN(6)])
+			if rng.IntN(20) == 0 {
+				values[i] = []string{"", "g", "goo", "bad", "badd" + values[i][4:], "gooD" + values[i][4:]}[rng.IntN(6)]
+			}
+		}
+		records := numberedRecords(values...)
+		for i := range records {
+			switch records[i].Timestamp += rng.Int64N(1000); rng.IntN(40) {
+			case 0:
+				records[i].Headers = []Header{{"h", []byte("v")}}
+			case 1:
+				records[i].Value = nil
+			}
+		}
+		batch := build(BuilderOptions{Codec: []Codec{None, LZ4, Zstd}[round%3]}, records...)
+		all, some := new(noting), &noting{accepts: []byte("good")}
+		want, wantErr := ValidateWith(bytes.Clone(batch), options(), all)
+		got, err := ValidateWith(batch, options(), some)
+		if !reflect.DeepEqual(got, want) || !reflect.DeepEqual(err, wantErr) {
+			t.Fatalf("round %d: got %v, want %v, or the results differ", round, err, wantErr)
+		}
+		for i, r := range records {
+			if covered := bytes.HasPrefix(r.Value, some.accepts) && r.Headers == nil; !covered && !slices.Contains(some.seen, all.seen[i]) {
+				t.Fatalf("round %d: the record %q was not checked", round, all.seen[i])
+			}
+		}
+		skipped += len(all.seen) - len(some.seen)
+	}
+	if skipped == 0 {
+		t.Error("no record was skipped")
 	}
 }
 

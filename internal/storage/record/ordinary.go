@@ -1,6 +1,7 @@
 package record
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 )
@@ -17,8 +18,9 @@ type ordinaryRun struct {
 
 // skipOrdinary checks the records of p from the given position and index on, and stops before index count. It also stops
 // at the first record that is invalid, incomplete, larger than sizeMax, has a varint of more than three bytes or an
-// offset delta other than its index, or lacks a key although needKey is set.
-func skipOrdinary(p []byte, at int, index, count int32, sizeMax int, needKey bool) ordinaryRun {
+// offset delta other than its index, or lacks a key although needKey is set. With a prefix, it passes only records
+// without headers whose value starts with it.
+func skipOrdinary(p []byte, at int, index, count int32, sizeMax int, needKey bool, prefix []byte) ordinaryRun {
 	least, most := int64(math.MaxInt64), int64(math.MinInt64)
 	for ; index < count && at <= len(p)-len(window{}); index++ {
 		head := (*window)(p[at:])
@@ -39,9 +41,12 @@ func skipOrdinary(p []byte, at int, index, count int32, sizeMax int, needKey boo
 		if lengthMask == 0 && (valueAt >= size || !valueAndHeaders(r, valueAt)) {
 			break
 		}
+		if prefix != nil && !valueStartsWith(r, valueAt, lengthMask, prefix) {
+			break
+		}
 		delta := int64(timestamp>>1) ^ -int64(timestamp&1)
 		least, most = min(least, delta), max(most, delta)
-		if next := at + size; lengthMask != 0 && keyAt <= 8 && next < len(p) && p[next] == head[0] {
+		if next := at + size; prefix == nil && lengthMask != 0 && keyAt <= 8 && next < len(p) && p[next] == head[0] {
 			// The first byte of the offset delta has room for the rest of 64 records.
 			n := countAlike(p[at:], size, offsetAt, keyAt, valueAt, lengthMask, min(63-index&63, count-index-1))
 			at, index = at+int(n)*size, index+n
@@ -66,6 +71,12 @@ func plainValue(r []byte, i int) (lengthMask uint16) {
 		return 0
 	}
 	return lengthMask
+}
+
+// valueStartsWith reports whether plainValue has accepted the value at r[i:], and whether that starts with prefix.
+func valueStartsWith(r []byte, i int, lengthMask uint16, prefix []byte) bool {
+	lengthSize := 1 + int(lengthMask>>15)
+	return lengthMask != 0 && bytes.HasPrefix(r[i+lengthSize:len(r)-1], prefix)
 }
 
 // countAlike counts the records, up to limit, that follow the valid record at the start of p and differ from it only in
@@ -107,9 +118,9 @@ func (w *window) uvarint(i int) (v, next int) {
 
 // passOrdinary moves the cursor past the ordinary records at its position. It returns false, and does not move the
 // cursor, if one of their timestamps needs the checks of checkRecord.
-func (v *validation) passOrdinary(c *cursor, baseTimestamp int64) bool {
+func (v *validation) passOrdinary(c *cursor, baseTimestamp int64, prefix []byte) bool {
 	o := &v.o
-	run := skipOrdinary(c.records, c.pos, c.read, c.count, c.maxRecord, o.Compacted)
+	run := skipOrdinary(c.records, c.pos, c.read, c.count, c.maxRecord, o.Compacted, prefix)
 	if run.next == c.read {
 		return true
 	}

@@ -106,7 +106,7 @@ func TestFastValidationAgreesWithCursor(t *testing.T) {
 
 func TestFastValidationCoversUsualRecords(t *testing.T) {
 	b := plain(BuilderOptions{}, 9000, 100)
-	if run := skipOrdinary(b[HeaderSize:], 0, 0, b.Count(), Unlimited, false); run.next != b.Count() {
+	if run := skipOrdinary(b[HeaderSize:], 0, 0, b.Count(), Unlimited, false, nil); run.next != b.Count() {
 		t.Errorf("the fast path stopped at record %d of %d", run.next, b.Count())
 	}
 }

@@ -77,7 +77,7 @@ type Validated struct {
 // wrapper.
 func Validate(set []byte, o *ValidateOptions) (Validated, error) { return ValidateWith(set, o, nil) }
 
-// ValidateWith is Validate with a Checker, which may be nil. A Checker sees each record, even with o.TrustCompressed.
+// ValidateWith is Validate with a Checker, which may be nil. A Checker applies even with o.TrustCompressed.
 func ValidateWith(set []byte, o *ValidateOptions, checker Checker) (Validated, error) {
 	first, sourceCodec, set, err := scanSet(set, o)
 	if err != nil {
@@ -266,7 +266,7 @@ func (v *validation) checkInPlace(b Batch) error {
 func (v *validation) checkRecords(b Batch, c *cursor) error {
 	declared, baseTimestamp := b.TimestampType(), b.BaseTimestamp()
 	for fast := declared == CreateTime; ; {
-		fast = fast && v.passOrdinary(c, baseTimestamp)
+		fast = fast && v.passOrdinary(c, baseTimestamp, nil)
 		if !c.next() {
 			break
 		}
