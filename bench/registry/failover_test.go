@@ -18,7 +18,12 @@ import (
 	"github.com/gregor-kafka/gregor/schemaregistry"
 )
 
-const clusterSize = 3
+const (
+	clusterSize = 3
+
+	// settling is how long the cluster runs before the kill. A node that dies in its first milliseconds is found only by its silence.
+	settling = 2 * time.Second
+)
 
 // BenchmarkFailover measures the time from the kill of the leader of _schemas until another node has registered a new schema. The
 // clock is real, and the disks and the network are in memory.
@@ -44,6 +49,7 @@ func failover(b *testing.B) time.Duration {
 		register(node, fmt.Sprint("Before", node))
 	}
 	leader := awaitReplication(b, c)
+	time.Sleep(settling)
 	var killing sync.WaitGroup
 	began := time.Now()
 	killing.Go(c.Node(leader).Kill) // it returns only when the broker's goroutines have ended
