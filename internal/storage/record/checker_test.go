@@ -85,7 +85,8 @@ func TestCheckerWithPrefix(t *testing.T) {
 		}
 		records := numberedRecords(values...)
 		for i := range records {
-			switch records[i].Timestamp += rng.Int64N(1000); rng.IntN(40) {
+			records[i].Timestamp += rng.Int64N(1000)
+			switch rng.IntN(40) {
 			case 0:
 				records[i].Headers = []Header{{"h", []byte("v")}}
 			case 1:
