@@ -1,14 +1,12 @@
 package decode
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/bufbuild/protocompile/parser"
-	"github.com/bufbuild/protocompile/reporter"
 	"github.com/bufbuild/protocompile/walk"
 	"google.golang.org/protobuf/encoding/prototext"
 	"google.golang.org/protobuf/proto"
@@ -16,6 +14,7 @@ import (
 	"google.golang.org/protobuf/types/descriptorpb"
 
 	"github.com/gregor-kafka/gregor/internal/client/typed"
+	"github.com/gregor-kafka/gregor/internal/schema/protobuf"
 )
 
 // A protoSource is a Protobuf file whose imports and type names are not yet resolved.
@@ -35,29 +34,12 @@ type protoSource struct {
 }
 
 // parseProtoSource parses the text of a .proto file.
-func parseProtoSource(origin string, text []byte) (s *protoSource, err error) {
-	defer func() {
-		// protocompile's compiler also recovers around the parser, which can panic on malformed input.
-		if p := recover(); p != nil {
-			s, err = nil, fmt.Errorf("%s: cannot parse the file: %v", origin, p)
-		}
-	}()
-	tree, err := parser.Parse(origin, bytes.NewReader(text), reporter.NewHandler(nil))
+func parseProtoSource(origin string, text []byte) (*protoSource, error) {
+	parsed, err := protobuf.ParseFile(origin, string(text))
 	if err != nil {
 		return nil, err
 	}
-	// protoc rejects a handwritten map entry, but Confluent's serializer registers map fields in that form.
-	allowMapEntry := reporter.NewReporter(func(err reporter.ErrorWithPos) error {
-		if strings.Contains(err.Error(), "map_entry option should not be set explicitly") {
-			return nil
-		}
-		return err
-	}, nil)
-	parsed, err := parser.ResultFromAST(tree, true, reporter.NewHandler(allowMapEntry))
-	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
-		return nil, err
-	}
-	s = &protoSource{origin: origin, file: parsed.FileDescriptorProto(), parsed: parsed, generated: map[protoreflect.FullName]bool{}}
+	s := &protoSource{origin: origin, file: parsed.FileDescriptorProto(), parsed: parsed, generated: map[protoreflect.FullName]bool{}}
 	if err := s.interpretOptions(s.file); err != nil {
 		return nil, err
 	}

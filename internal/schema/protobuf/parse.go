@@ -20,26 +20,18 @@ import (
 // nameMax limits an identifier, because the linker copies it into the full name of everything that it encloses.
 const nameMax = 255
 
-// parse returns the unlinked descriptor of a .proto file.
-func parse(name, text string) (_ *descriptorpb.FileDescriptorProto, err error) {
-	if err := checkSize(text); err != nil {
-		return nil, err
-	}
+// ParseFile parses the text of a .proto file without linking it. A syntax error starts with name.
+func ParseFile(name, text string) (_ parser.Result, err error) {
 	defer func() {
 		if p := recover(); p != nil { // protocompile's compiler also guards against panics of its parser
-			err = fmt.Errorf("the text cannot be parsed: %v", p)
-		}
-		if err != nil && name == rootName {
-			err = errors.New(strings.Replace(err.Error(), rootName+":", "line ", 1))
+			err = fmt.Errorf("cannot parse %s: %v", name, p)
 		}
 	}()
 	tree, err := parser.Parse(name, strings.NewReader(text), reporter.NewHandler(nil))
 	if err != nil {
 		return nil, err
 	}
-	if tree.Edition != nil {
-		return nil, errors.New(`editions are not supported; use syntax = "proto3" or "proto2"`)
-	}
+	// protoc rejects a handwritten map entry, but Confluent's serializer registers map fields in that form.
 	allowMapEntry := reporter.NewReporter(func(err reporter.ErrorWithPos) error {
 		if strings.Contains(err.Error(), "map_entry option should not be set explicitly") {
 			return nil
@@ -50,9 +42,26 @@ func parse(name, text string) (_ *descriptorpb.FileDescriptorProto, err error) {
 	if err != nil && !errors.Is(err, reporter.ErrInvalidSource) {
 		return nil, err
 	}
+	return parsed, nil
+}
+
+// parse returns the unlinked descriptor of a .proto file that is within the registry's limits.
+func parse(name, text string) (*descriptorpb.FileDescriptorProto, error) {
+	if err := checkSize(text); err != nil {
+		return nil, err
+	}
+	parsed, err := ParseFile(name, text)
+	switch {
+	case err != nil && name == rootName:
+		return nil, errors.New(strings.Replace(err.Error(), rootName+":", "line ", 1))
+	case err != nil:
+		return nil, err
+	case parsed.AST().Edition != nil:
+		return nil, errors.New(`editions are not supported; use syntax = "proto3" or "proto2"`)
+	}
 	file := parsed.FileDescriptorProto()
-	if tree.Syntax != nil {
-		file.Syntax = new(tree.Syntax.Syntax.AsString())
+	if syntax := parsed.AST().Syntax; syntax != nil {
+		file.Syntax = new(syntax.Syntax.AsString())
 	}
 	return file, nil
 }
