@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/schema"
+	"github.com/gregor-kafka/gregor/internal/schema/jsontree"
 )
 
 // FromText returns the schema with a text that a user has written. path names its file, and typeName may be empty if the file
@@ -23,6 +24,9 @@ func FromText(subject, path, text, typeName string) (*Schema, error) {
 	case strings.TrimSpace(text) == "":
 		return nil, fmt.Errorf("%s is empty", path)
 	case s.Type == "":
+		if _, err := jsontree.Parse(text); err != nil && strings.EqualFold(filepath.Ext(path), ".json") {
+			return nil, fmt.Errorf("%s: %w", path, err)
+		}
 		return nil, fmt.Errorf("%s: name the type of the schema: avro, protobuf or json", path)
 	case s.Type != schema.Avro && s.Type != schema.Protobuf && s.Type != schema.JSON:
 		return nil, fmt.Errorf("unknown schema type %q: want avro, protobuf or json", typeName)
