@@ -8,10 +8,16 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/quorum/suspension"
 )
+
+// isOwnKey reports whether a config holds gregor's own state instead of a user's setting.
+func isOwnKey(key string) bool {
+	return suspension.IsKey(key) || lineage.IsDeletionKey(key) || key == extension.RegistryProgressKey
+}
 
 // lostConfigs names the configs that other sets and that kept lacks or sets differently.
 func lostConfigs(kept, other *metadata.Image) (list []string) {
@@ -21,7 +27,7 @@ func lostConfigs(kept, other *metadata.Image) (list []string) {
 		}
 		for key, value := range values {
 			own, ok := kept.Configs(r)[key]
-			if (!ok || own != value) && !suspension.IsKey(key) && !lineage.IsDeletionKey(key) {
+			if (!ok || own != value) && !isOwnKey(key) {
 				list = append(list, describeConfig(kept, other, r, key))
 			}
 		}
@@ -39,7 +45,7 @@ func extraConfigs(kept, other *metadata.Image) (deleting, harmless []string) {
 		for key, value := range values {
 			_, shared := other.Configs(r)[key]
 			switch {
-			case shared, suspension.IsKey(key), lineage.IsDeletionKey(key):
+			case shared, isOwnKey(key):
 			case canDelete(key, value):
 				deleting = append(deleting, describeConfig(kept, other, r, key))
 			default:

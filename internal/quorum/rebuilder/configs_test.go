@@ -4,8 +4,30 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
 )
+
+func TestLossesOfSchemas(t *testing.T) {
+	with := func(w extension.RegistryProgress) *metadata.Image {
+		img := new(metadata.Image)
+		img, _, err := img.Apply(progress.Changes(img, w), 1, 1)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return img
+	}
+	older, newer := with(extension.RegistryProgress{Sequence: 2, RolledBackAt: 3}), with(extension.RegistryProgress{Sequence: 4})
+	if loses, _ := losses(older, []*metadata.Image{newer}); strings.Join(loses, "") != "2 changes of the schema registry" {
+		t.Errorf("the older branch loses %q", loses)
+	}
+	for _, other := range []*metadata.Image{older, new(metadata.Image)} {
+		if loses, sets := losses(newer, []*metadata.Image{other}); len(loses)+len(sets) > 0 {
+			t.Errorf("the newer branch loses %q and sets %q", loses, sets)
+		}
+	}
+}
 
 func TestLossesOfConfigs(t *testing.T) {
 	f := func(key, value, wantLoses, wantSets string) {

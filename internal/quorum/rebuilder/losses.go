@@ -6,7 +6,9 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
 )
 
 // lossesMax limits the items that a plan names for one branch.
@@ -58,6 +60,8 @@ func lostSettings(kept, other *metadata.Image) (list []string) {
 			list = append(list, fmt.Sprintf(format, args...))
 		}
 	}
+	changes := progress.Of(other).Sequence - progress.Of(kept).Sequence
+	add(changes > 0, "%s of the schema registry", human.Count(changes, "change"))
 	for r := range other.ACLs() {
 		add(kept.ACL(r.ID) == nil, "an ACL of %s on %q", r.Principal, r.ResourceName)
 	}
