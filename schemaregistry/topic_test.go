@@ -59,6 +59,18 @@ func (n *node) compact() {
 	})
 }
 
+// corrupt stops the node, and damages the first batch of a subject.
+func (n *node) corrupt(subject string) {
+	n.cluster.Stop(1)
+	disk := n.cluster.Node(1).Disk
+	data, err := vfs.ReadFile(disk, firstSegment, 1<<20)
+	n.check(err)
+	f, err := disk.OpenFile(firstSegment, os.O_RDWR, 0)
+	n.check(err)
+	_, err = f.WriteAt([]byte("rot"), int64(bytes.Index(data, []byte(`"`+subject+`"`))))
+	n.check(errors.Join(err, f.Close()))
+}
+
 func (n *node) tryDeleteTopic() error {
 	return n.withAdmin(func(a *kadm.Client) error {
 		_, err := a.DeleteTopic(n.Context(), schemasTopic)
@@ -123,16 +135,7 @@ func TestLossStopsWrites(t *testing.T) {
 				n.check(n.tryAlter(schemasTopic, "cleanup.policy=compact"))
 			})
 		}, "were deleted", `["s2","s3"]`},
-		"corrupt batch": {func(n *node) {
-			n.cluster.Stop(1)
-			disk := n.cluster.Node(1).Disk
-			data, err := vfs.ReadFile(disk, firstSegment, 1<<20)
-			n.check(err)
-			f, err := disk.OpenFile(firstSegment, os.O_RDWR, 0)
-			n.check(err)
-			_, err = f.WriteAt([]byte("rot"), int64(bytes.Index(data, []byte(`"s2"`))))
-			n.check(errors.Join(err, f.Close()))
-		}, "corrupt or lost", `["s1","s3"]`},
+		"corrupt batch": {func(n *node) { n.corrupt("s2") }, "corrupt or lost", `["s1","s3"]`},
 		"end missing": {func(n *node) {
 			n.cluster.Stop(1)
 			disk := n.cluster.Node(1).Disk
@@ -267,5 +270,45 @@ func TestSecondLossKeepsTheNextID(t *testing.T) {
 			n.Want("POST /gregor/accept-loss", request, `{"nextId":100,"accepted":true}`)
 		}
 		n.WantID("s", numbered(2), 100)
+	})
+}
+
+// Another schema in the place of a lost reference would change the meaning of the referrer's ID.
+func TestLostReferenceKeepsItsNumber(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.WantID("base", numbered(1), 1)
+		n.WantID("user", schema(`["null","F"]`, refersTo("F", "base", 1)), 2)
+		n.corrupt("base")
+		n.start()
+		n.Want("POST /gregor/accept-loss", `{"execute":true}`, `{"accepted":true}`)
+		n.Want("POST /subjects/base/versions", numbered(2), `{"id":3,"version":2}`)
+		n.WantError("GET /schemas/ids/2?format=resolved", "", 42201, "does not exist")
+
+		n.Must("PUT /mode/base?force=true", `{"mode":"IMPORT"}`)
+		n.WantError("POST /subjects/base/versions", numbered(3, `"id":9,"version":1`), 42205, "other schemas refer to it")
+		n.Must("POST /subjects/base/versions?restoreLost=true", numbered(1, `"id":1,"version":1`))
+		n.wantText(n.Must("GET /schemas/ids/2?format=resolved", "").Body, `\"size\":1`)
+	})
+}
+
+func TestOnlyImportsDuringRestore(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.WantID("s", numbered(1), 1)
+		n.unprotected(func() { n.check(n.tryDeleteTopic()) })
+		n.awaitHealth(false, "it was deleted")
+		n.Want("POST /gregor/accept-loss", `{"execute":true,"importsOnly":true}`, `{"accepted":true,"importsOnly":true}`)
+		n.start()
+		n.WantError("POST /subjects/s/versions", numbered(1), 50001, "only imports")
+		n.awaitHealth(false, "only imports")
+
+		n.Must("PUT /mode/s", `{"mode":"IMPORT"}`)
+		n.Must("POST /subjects/s/versions?restoreLost=true", numbered(1, `"id":1,"version":1`))
+		n.Must("DELETE /mode/s", "")
+		n.WantID("s", numbered(1), 1)
+		n.WantError("POST /subjects/new/versions", numbered(2), 50001, "only imports")
+
+		n.Want("POST /gregor/accept-loss", `{"execute":true}`, `{"accepted":true,"importsOnly":false}`)
+		n.WantID("new", numbered(2), 2)
+		n.Want("POST /gregor/accept-loss", `{}`, `{"loss":""}`)
 	})
 }

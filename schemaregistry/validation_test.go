@@ -78,8 +78,13 @@ func TestValidationOfIDs(t *testing.T) {
 
 		n.Must("DELETE /subjects/t-value", "")
 		n.wantRejected("t", valued(1, ""), "deleted from the subject t-value")
-		if got := len(n.stored("t")); got != 4 {
-			n.Errorf("the topic has %d records, want the 4 accepted ones", got)
+
+		// A deleted ID passes while the subject has the same schema under another one.
+		n.Must("PUT /mode/t-value", `{"mode":"IMPORT"}`)
+		n.Must("POST /subjects/t-value/versions", schema(`"int"`, `"id":9`))
+		n.wantAccepted("t", valued(1, ""))
+		if got := len(n.stored("t")); got != 5 {
+			n.Errorf("the topic has %d records, want the 5 accepted ones", got)
 		}
 	})
 }

@@ -72,13 +72,13 @@ func copySchemas(c *call, source, target *schemas.Client) error {
 		planText: render.SchemaCopy("copy"), doneText: render.SchemaCopy("copied"), empty: (*schemas.Copy).IsEmpty,
 	}.run(c)
 	if err == nil && plan.Stale {
-		return incompleteError{errors.New("the source cannot confirm that it has all recent changes, so the copy may lack schemas, and has no settings")}
+		return incompleteError{errors.New("the source cannot confirm that it has all recent changes, so the copy may lack schemas and settings")}
 	}
 	return err
 }
 
 func (f *schemasFamily) addAcceptLoss() {
-	var nextID int32
+	var a schemas.Acceptance
 	cmd := f.add(&cobra.Command{
 		Use: "accept-loss", Short: "Let the built-in registry accept writes again after it has lost schemas", Args: cobra.NoArgs,
 		Long: `Let the built-in registry accept writes again after its topic _schemas has lost records. Until then it refuses
@@ -86,7 +86,7 @@ writes, so that no ID gets a second meaning. First try to bring back the replica
 docs/schema-registry.md explains how. Without --execute the command only describes the loss.`,
 		Example: "  gregor schemas accept-loss\n  gregor schemas accept-loss --next-id 100000 --execute",
 	}, func(c *call) error {
-		loss, err := f.registry.AcceptLoss(c.ctx, nextID, false)
+		loss, err := f.registry.AcceptLoss(c.ctx, a)
 		if err != nil {
 			return err
 		}
@@ -96,8 +96,10 @@ docs/schema-registry.md explains how. Without --execute the command only describ
 		if ok, err := approvePlan(c, render.SchemaLoss, loss); !ok {
 			return err
 		}
-		return show(render.SchemaLoss, func(c *call) (schemas.Loss, error) { return f.registry.AcceptLoss(c.ctx, nextID, true) })(c)
+		a.Execute = true
+		return show(render.SchemaLoss, func(c *call) (schemas.Loss, error) { return f.registry.AcceptLoss(c.ctx, a) })(c)
 	})
-	cmd.Flags().Int32Var(&nextID, "next-id", 0, "give out IDs from this `ID` on; needed if the highest ID so far is not certain")
+	cmd.Flags().Int32Var(&a.NextID, "next-id", 0, "give out IDs from this `ID` on; needed if the highest ID so far is not certain")
+	cmd.Flags().BoolVar(&a.ImportsOnly, "imports-only", false, "keep rejecting clients' new schemas until this command runs again, so that the lost ones can be restored first")
 	addExecuteFlags("accept the loss", cmd)
 }

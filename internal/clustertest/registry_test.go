@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/offline/restore"
+	"github.com/gregor-kafka/gregor/internal/quorum/rebuild"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
@@ -409,7 +410,8 @@ func TestRollbackThatTheTierShowsStopsWrites(t *testing.T) {
 	})
 }
 
-// The voters with old disks cannot notice the loss until the intact node returns.
+// The voters with old disks cannot notice the loss until the intact node returns. Their restarts raise the leader epochs, so any
+// record that the registry wrote would make their log win against the intact one.
 func TestNodeWithNewerMetadataStopsWrites(t *testing.T) {
 	runSupervised(t, func(nodes *testCluster) {
 		c := &registryCluster{testCluster: nodes}
@@ -422,12 +424,30 @@ func TestNodeWithNewerMetadataStopsWrites(t *testing.T) {
 		time.Sleep(time.Minute)
 		c.Kill(1, 2, 3)
 		rollBack()
+		for range 4 {
+			c.Start(1, 2)
+			time.Sleep(time.Minute)
+			c.Stop(1)
+			time.Sleep(time.Minute)
+			c.Stop(2)
+		}
 		c.Start(1, 2)
 		time.Sleep(time.Minute)
 		c.Start(3)
 		time.Sleep(time.Minute)
 		c.wantHealth(1, false, "stopped until a recovery")
-		c.registry(1).WantError("POST /subjects/s3/versions", registrytest.Numbered(3), 50001)
+		c.registry(1).WantError("POST /subjects/s3/versions", registrytest.Numbered(3), 50001, "older disk")
+		c.registry(1).WantError("POST /gregor/accept-loss", `{"execute":true,"nextId":100}`, 50001, "rolled back")
+		began := time.Now()
+		if _, err := c.registry(3).Try("GET /subjects", ""); err == nil || time.Since(began) > time.Second {
+			c.Errorf("the stopped node: got %v after %v, want an error at once", err, time.Since(began))
+		}
+
+		c.want("source", c.wantRecovery(1, rebuild.Request{Execute: true}, "").Source, 3)
+		time.Sleep(2 * time.Minute)
+		c.wantSchema(2, 2, 1, 2, 3)
+		c.registry(1).Want("POST /gregor/accept-loss", `{"execute":true,"nextId":100}`, `{"accepted":true}`)
+		c.register(3, 3, 100)
 	})
 }
 

@@ -57,9 +57,12 @@ type RegistryProgress struct {
 	// The highest schema IDs, of the default context and of all other contexts.
 	HighestID      int32 `json:"highestId"`
 	HighestOtherID int32 `json:"highestOtherId"`
+
+	// RolledBackAt is the Sequence of the next write at the time when a rollback of the cluster was last noticed, or 0.
+	RolledBackAt int64 `json:"rolledBackAt,omitempty"`
 }
 
 // Merge returns the higher value of each field.
 func (w RegistryProgress) Merge(o RegistryProgress) RegistryProgress {
-	return RegistryProgress{max(w.Sequence, o.Sequence), max(w.HighestID, o.HighestID), max(w.HighestOtherID, o.HighestOtherID)}
+	return RegistryProgress{max(w.Sequence, o.Sequence), max(w.HighestID, o.HighestID), max(w.HighestOtherID, o.HighestOtherID), max(w.RolledBackAt, o.RolledBackAt)}
 }

@@ -169,8 +169,8 @@ func (s *Service) execute(ctx context.Context, c *call) (extension.RegistryRespo
 		body, err = c.run(r, change)
 		changed = !change.IsEmpty()
 		switch {
-		case c.route.flags&endsLoss != 0 || err == nil && !changed:
-		case loss != "":
+		case !changed && (err == nil || c.route.flags&endsLoss != 0):
+		case loss != "" && c.route.flags&endsLoss == 0:
 			return lossError(loss)
 		case s.node.WentBack():
 			return model.Errorf(model.StoreFailed, "The registry accepts no changes while the cluster appears to be rolled back or a copy; see gregor cluster health.")

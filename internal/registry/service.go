@@ -131,6 +131,10 @@ func (s *Service) Status() host.Status {
 	case unwritten.lasts():
 		status.Warnings = append(status.Warnings, problem.New(fmt.Sprintf("the schema registry cannot store changes: %v", unwritten.err), "run gregor cluster health"))
 	}
+	if checkpoint, _ := v.state.Checkpoint(); checkpoint.ImportsOnly && v.loss == "" {
+		status.Warnings = append(status.Warnings, problem.New("the schema registry accepts only imports, until its lost schemas are restored",
+			"restore them, and run gregor schemas accept-loss --execute (docs/schema-registry.md#lost-schemas)"))
+	}
 	if others := s.others.Load(); others != nil {
 		status.Notices = append(status.Notices, *others)
 	}
@@ -150,7 +154,7 @@ func (s *Service) Snapshot(unchanged int64) (_ []store.Record, offset int64, _ e
 	switch {
 	case !v.loaded || v.topicID != t.ID:
 		return nil, 0, host.ErrNotCurrent
-	case offset == unchanged, v.loss != "" && checkpoint.Restored: // the backup has at least as much
+	case offset == unchanged, v.loss != "" && checkpoint.IsFromOlderState(t.Progress): // the backup has at least as much
 		return nil, offset, nil
 	case v.loss != "":
 		return nil, 0, errors.New("the previous copy is kept, because the topic may have lost schemas")

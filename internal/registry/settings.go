@@ -84,7 +84,7 @@ func (c *call) usedIDs() ([]byte, error) {
 	for _, context := range c.visibleContexts() {
 		highest[context] = c.HighestID(context)
 	}
-	scopes := slices.DeleteFunc(append(c.State.ConfigScopes(), c.State.ModeScopes()...), func(scope string) bool { return !c.mayRead(scope) })
+	scopes := slices.DeleteFunc(append(append([]string{}, c.State.ConfigScopes()...), c.State.ModeScopes()...), func(scope string) bool { return !c.mayRead(scope) })
 	hidden := slices.ContainsFunc(c.State.Subjects(), func(subject string) bool { return !c.mayRead(subject) })
 	return json.Marshal(map[string]any{"lostUpTo": checkpoint.Floor, "highest": highest, "scopes": scopes, "hidden": hidden})
 }
@@ -96,13 +96,20 @@ type lossReport struct {
 	Certain   bool   `json:"certain"`          // no higher one was given out
 	NextID    int32  `json:"nextId,omitempty"` // missing if it is not certain, and the request names none
 	Accepted  bool   `json:"accepted"`
+
+	ImportsOnly bool `json:"importsOnly"` // after this request
 }
 
-// acceptLoss describes the loss. With "execute": true it lets writes resume, with IDs from "nextId" on.
+// acceptLoss describes the loss. With "execute": true it lets writes resume, with IDs from "nextId" on. With
+// "importsOnly": true, other registrations wait for a second such request.
 func (c *call) acceptLoss() ([]byte, error) {
 	checkpoint, _ := c.State.Checkpoint()
 	w := c.Progress.Merge(c.State.Progress())
-	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Progress.Sequence > 0 && !checkpoint.Restored}
+	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Progress.Sequence > 0 && !checkpoint.IsFromOlderState(c.Progress)}
+	r.ImportsOnly = checkpoint.ImportsOnly
+	if r.ImportsOnly && r.Loss == "" {
+		r.Loss = "the restore of its lost schemas has not been declared complete"
+	}
 	if t, _ := c.service.node.Topic(); isRecoveredSince(c.State, t) {
 		r.Certain = false
 	}
@@ -115,12 +122,13 @@ func (c *call) acceptLoss() ([]byte, error) {
 	case r.Certain:
 		r.NextID = r.HighestID + 1
 	}
-	if r.Accepted = c.body.Get("execute").IsTrue() && c.loss != ""; !r.Accepted {
+	if r.Accepted = c.body.Get("execute").IsTrue() && r.Loss != ""; !r.Accepted {
 		return json.Marshal(r)
 	}
 	if r.NextID == 0 {
 		return nil, model.Errorf(model.NotPermitted, "IDs above %d may have been given out, so name the next one. Choose it above all that records can have.", r.HighestID)
 	}
-	c.change.AcceptLoss(c.Progress, r.NextID-1)
+	r.ImportsOnly = c.body.Get("importsOnly").IsTrue()
+	c.change.AcceptLoss(c.Progress, r.NextID-1, r.ImportsOnly)
 	return json.Marshal(r)
 }

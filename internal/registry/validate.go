@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/model"
@@ -213,9 +214,17 @@ func (c *checker) checkSubject(holders []*store.Version, subject string) error {
 		}
 		deleted = deleted || v.Subject == subject
 	}
+	if deleted && c.hasLiveTwin(subject, holders[0]) {
+		return nil
+	}
 	c.missed = true
 	if deleted {
 		return fmt.Errorf("which was deleted from the subject %.300s", subject)
 	}
 	return fmt.Errorf("which is not registered under the subject %.300s", subject)
+}
+
+// hasLiveTwin reports whether a subject has the schema of v under another ID, as after it was lost, registered again and restored.
+func (c *checker) hasLiveTwin(subject string, v *store.Version) bool {
+	return slices.ContainsFunc(c.registry.State.Versions(subject), func(other *store.Version) bool { return !other.Deleted && other.Equal(&v.Content) })
 }

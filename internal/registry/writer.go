@@ -154,6 +154,18 @@ func (s *Service) storeProgress(ctx context.Context, t host.Topic, state *store.
 	return nil
 }
 
+// storeRollback makes writes stop until an operator has accepted that the last schemas may be missing. It appends nothing to the
+// topic, because a record in a new leader epoch would make this log win an election against an intact one.
+func (s *Service) storeRollback(ctx context.Context, t host.Topic, state *store.State) error {
+	w := t.Progress.Merge(state.Progress())
+	w.RolledBackAt = w.Sequence + 1
+	if w == t.Progress {
+		return nil
+	}
+	_, err := s.node.StoreProgress(ctx, w)
+	return err
+}
+
 // keepUp lets the leader record what no request does: its first checkpoint, the IDs that another registry has given out or
 // retired, and that the metadata has gone back.
 func (s *Service) keepUp() {
@@ -180,11 +192,10 @@ func (s *Service) upkeep() error {
 	defer cancel()
 	err := s.write(ctx, func(r *model.Registry, change *store.Change, loss string) error {
 		t, _ := s.node.Topic()
-		switch {
-		case loss != "":
-		case s.node.WentBack() && r.State.Next() > 0:
-			change.MarkRestored()
-		default:
+		if s.node.WentBack() {
+			return s.storeRollback(ctx, t, r.State)
+		}
+		if loss == "" {
 			change.Maintain()
 		}
 		if err := s.storeProgress(ctx, t, r.State); err != nil || loss != "" {

@@ -30,19 +30,20 @@ type Copy struct {
 	Reserved  []int32  `json:"reserved"`  // permanently deleted IDs of the source that the target must skip
 	Conflicts []string `json:"conflicts"` // with any, the plan cannot be applied
 
-	// Stale means that the source may lack recent changes, as after a loss. Its settings are then not copied.
+	// Stale means that the source may lack recent changes, as after a loss. It then replaces no setting, and reserves no ID.
 	Stale bool `json:"stale"`
 
 	restoreLost        bool
 	source, target     *inventory
 	imports, deletions []*Schema
 	reservations       []*Schema
-	configs            []string        // scopes
-	touched            map[string]bool // subjects whose mode is set to IMPORT, and then to that of the source
+	firstSinceLoss     map[string]int32 // see inventory.firstSinceLoss
+	configs            []string         // scopes
+	touched            map[string]bool  // subjects whose mode is set to IMPORT, and then to that of the source
 }
 
 // PlanCopy reads both registries, and changes neither. restoreLost confirms that the source has the schemas that the target
-// has lost, under their IDs. The target then keeps its settings.
+// has lost, under their IDs. The target then keeps the settings that it has.
 func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy, err error) {
 	p := &Copy{restoreLost: restoreLost, touched: map[string]bool{}, Reserved: []int32{}, Conflicts: []string{}}
 	from, to = from.withoutAliases(), to.withoutAliases()
@@ -58,13 +59,15 @@ func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy,
 	if to.Stale() {
 		return nil, UnavailableError{errStale}
 	}
-	p.Stale = from.Stale()
+	p.Stale, p.firstSinceLoss = from.Stale(), p.target.firstSinceLoss()
 	for _, s := range p.source.inReferenceOrder() {
 		p.planVersion(ctx, s)
 	}
 	slices.Reverse(p.deletions) // a version cannot be deleted while another refers to it
 	p.planSettings()
-	p.planReservations()
+	if !p.Stale { // another broker of the source may still have the schemas of these IDs
+		p.planReservations()
+	}
 	p.Subjects, p.Versions, p.Deletions = len(p.source.subjects), len(p.imports), len(p.deletions)
 	return p, ctx.Err()
 }
@@ -72,7 +75,7 @@ func PlanCopy(ctx context.Context, from, to *Client, restoreLost bool) (_ *Copy,
 func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 	present, holder := p.target.versions[s.versionKey()], p.target.ids[s.idKey()]
 	switch {
-	case present != nil && present.ID != s.ID && (!p.restoreLost || p.source.isReferenced(s)):
+	case present != nil && present.ID != s.ID && (!p.restoreLost || p.source.isReferenced(s) && !p.sameSchema(ctx, s, present)):
 		p.conflictf("version %d of subject %q has the ID %d in the source, but %d in the target; "+
 			"if no record has the latter, delete that version permanently in the target", s.Version, s.Subject, s.ID, present.ID)
 		return
@@ -92,9 +95,16 @@ func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 	default:
 		p.imports, p.touched[s.Subject] = append(p.imports, s), true
 	}
-	if s.Deleted && (present == nil || !present.Deleted) {
+	if s.Deleted && (present == nil || !present.Deleted) || present == nil && p.wouldDisplaceNewer(s) {
 		p.deletions, p.touched[s.Subject] = append(p.deletions, s), true
 	}
+}
+
+// wouldDisplaceNewer reports whether a restored version would come after a live one that a client has registered since the loss,
+// and can be soft-deleted instead.
+func (p *Copy) wouldDisplaceNewer(s *Schema) bool {
+	first, registered := p.firstSinceLoss[s.Subject]
+	return p.restoreLost && s.ID <= p.target.lostUpTo && registered && first < s.Version && !p.source.isReferenced(s)
 }
 
 // planRenumbered restores the ID of a lost version whose number a client has used again. It becomes a soft-deleted version with
@@ -131,8 +141,7 @@ func (p *Copy) sameSchema(ctx context.Context, s, held *Schema) bool {
 
 func (p *Copy) planSettings() {
 	if p.Stale || p.restoreLost {
-		p.source.configs, p.source.modes = nil, maps.Clone(p.target.modes)
-		maps.DeleteFunc(p.source.modes, func(_, mode string) bool { return mode == importMode })
+		p.keepSettingsOfTarget()
 	}
 	for _, scope := range p.source.scopes() {
 		_, name := store.Split(scope)
@@ -149,6 +158,17 @@ func (p *Copy) planSettings() {
 		if p.source.modes[scope] != p.target.modes[scope] {
 			p.touched[scope] = true
 			p.Settings++
+		}
+	}
+}
+
+// keepSettingsOfTarget leaves the source only the settings of the scopes for which the target has none.
+func (p *Copy) keepSettingsOfTarget() {
+	maps.DeleteFunc(p.source.configs, func(scope string, _ map[string]any) bool { return p.target.storesConfig(scope) })
+	maps.DeleteFunc(p.source.modes, func(_, mode string) bool { return mode == importMode })
+	for scope, mode := range p.target.modes {
+		if mode != "" && mode != importMode {
+			p.source.modes[scope] = mode
 		}
 	}
 }

@@ -117,21 +117,74 @@ func TestCopyKeepsEverythingThroughInterruptions(t *testing.T) {
 	}
 }
 
+// loseSchemas deletes the topic of a broker that allows it. The broker keeps the schemas in memory.
+func loseSchemas(t *testing.T, b *gregor.Broker, c *Client) {
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
+	check(t, err)
+	defer kafka.Close()
+	_, err = kadm.NewClient(kafka).DeleteTopic(t.Context(), "_schemas")
+	check(t, err)
+	for !c.Stale() {
+		_, err = c.Subjects(t.Context(), false)
+		check(t, err)
+	}
+}
+
+// Clients register schemas between the acceptance of a loss and the restore.
+func TestRestoreBesideNewVersions(t *testing.T) {
+	b, lossy := startBroker(t, "gregor.internal.topics.unprotected=_schemas")
+	ctx, spare := t.Context(), startRegistry(t)
+	copyAll := func(from, to *Client, restoreLost bool) *Copy {
+		plan, err := PlanCopy(ctx, from.Fresh(), to.Fresh(), restoreLost)
+		check(t, err)
+		check(t, plan.Apply(ctx, func(int) {}))
+		return plan
+	}
+	registerPair := func() {
+		register(t, lossy, "base", "Base", "int")
+		register(t, lossy, "user", "User", "Base", schema.Reference{Name: "Base", Subject: "base", Version: 1})
+	}
+	registerPair()
+	register(t, lossy, "grown", "G", "int")
+	register(t, lossy, "grown", "G", "long")
+	register(t, lossy, "gone", "Gone", "int")
+	check(t, errors.Join(lossy.deleteSubject(ctx, "gone", false), lossy.deleteSubject(ctx, "gone", true), lossy.SetLevel(ctx, "", "BACKWARD_TRANSITIVE"),
+		lossy.setConfig(ctx, "old", map[string]any{"alias": "base"}), lossy.setMode(ctx, "frozen", "READONLY")))
+	loseSchemas(t, b, lossy)
+	if plan := copyAll(lossy, spare, false); len(plan.Reserved) > 0 { // another broker might have their schemas
+		t.Errorf("a stale source has reserved the IDs %v", plan.Reserved)
+	}
+	_, err := lossy.AcceptLoss(ctx, Acceptance{Execute: true})
+	check(t, err)
+	registerPair()
+	newest := register(t, lossy, "grown", "G", "double")
+	copyAll(spare, lossy, true)
+
+	for id := range int32(4) {
+		_, err := lossy.Find(ctx, schema.Identifier{ID: id + 1}, "")
+		check(t, err)
+	}
+	latest, err := lossy.Version(ctx, "grown", Latest)
+	check(t, err)
+	level, _, errLevel := lossy.Level(ctx, "")
+	config, errConfig := lossy.config(ctx, "old")
+	mode, errMode := lossy.mode(ctx, "frozen")
+	check(t, errors.Join(errLevel, errConfig, errMode))
+	if latest.ID != newest.ID || level != "BACKWARD_TRANSITIVE" || config["alias"] != "base" || mode != "READONLY" {
+		t.Errorf("got the latest ID %d instead of %d, the level %s, the config %v and the mode %q", latest.ID, newest.ID, level, config, mode)
+	}
+	if plan := copyAll(spare, lossy, true); !plan.IsEmpty() {
+		t.Errorf("a second restore: %+v", plan)
+	}
+}
+
 func TestCopySavesAndRestoresLostSchemas(t *testing.T) {
 	b, lossy := startBroker(t, "gregor.internal.topics.unprotected=_schemas")
 	ctx, spare := t.Context(), startRegistry(t)
 	register(t, lossy, "a", "A", "int")
 	register(t, lossy, "b", "B", "int")
 	check(t, lossy.deleteSubject(ctx, "b", false))
-	kafka, err := kgo.NewClient(kgo.SeedBrokers(b.Addr()))
-	check(t, err)
-	defer kafka.Close()
-	_, err = kadm.NewClient(kafka).DeleteTopic(ctx, "_schemas")
-	check(t, err)
-	for !lossy.Stale() {
-		_, err = lossy.Subjects(ctx, false)
-		check(t, err)
-	}
+	loseSchemas(t, b, lossy)
 	copyAll := func(from, to *Client, restoreLost bool) (*Copy, error) {
 		plan, err := PlanCopy(ctx, from.Fresh(), to.Fresh(), restoreLost)
 		check(t, err)
@@ -140,7 +193,7 @@ func TestCopySavesAndRestoresLostSchemas(t *testing.T) {
 	if plan, err := copyAll(lossy, spare, false); err != nil || !plan.Stale || plan.Versions != 2 || plan.Deletions != 1 {
 		t.Fatalf("saving: %+v, %v", plan, err)
 	}
-	_, err = lossy.AcceptLoss(ctx, 0, true)
+	_, err := lossy.AcceptLoss(ctx, Acceptance{Execute: true})
 	check(t, err)
 	if plan, err := copyAll(spare, lossy, false); err == nil || len(plan.Conflicts) != 2 {
 		t.Fatalf("without a confirmation: %+v, %v", plan, err)

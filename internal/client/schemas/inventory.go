@@ -42,8 +42,7 @@ type idKey struct {
 func (s *Schema) versionKey() versionKey { return versionKey{s.Subject, s.Version} }
 func (s *Schema) idKey() idKey           { return idKey{store.ContextOf(s.Subject), s.ID} }
 
-// inventory reads all schemas. It reads the settings of their subjects and contexts, and of the further scopes,
-// unless the registry is stale, because it then cannot say that a setting does not exist.
+// inventory reads all schemas, and the settings of their subjects and contexts and of the further scopes.
 func (c *Client) inventory(ctx context.Context, further []string) (_ *inventory, err error) {
 	inv := &inventory{client: c, versions: map[versionKey]*Schema{}, ids: map[idKey]*Schema{}, highest: map[string]int32{}}
 	if inv.subjects, err = c.Subjects(ctx, true); err != nil {
@@ -70,13 +69,7 @@ func (c *Client) inventory(ctx context.Context, further []string) (_ *inventory,
 	if err := inv.readHighestIDs(ctx); err != nil {
 		return nil, err
 	}
-	if err := inv.readSettings(ctx, further); err != nil && !c.Stale() {
-		return nil, err
-	}
-	if c.Stale() {
-		inv.configs, inv.modes = nil, nil
-	}
-	return inv, nil
+	return inv, inv.readSettings(ctx, further)
 }
 
 func (inv *inventory) readHighestIDs(ctx context.Context) error {
@@ -118,21 +111,49 @@ func (inv *inventory) scopes() []string {
 	return slices.Compact(scopes)
 }
 
+// readSettings asks a stale registry only for the scopes that it has listed, because it fails instead of saying that a setting does
+// not exist.
 func (inv *inventory) readSettings(ctx context.Context, further []string) error {
-	scopes := slices.Compact(slices.Sorted(slices.Values(append(inv.scopes(), further...))))
+	scopes := append(inv.scopes(), further...)
+	if inv.client.Stale() {
+		scopes = inv.withSettings
+	}
+	scopes = slices.Compact(slices.Sorted(slices.Values(scopes)))
+	unlessUnknown := func(err error) error {
+		if inv.client.Stale() && StatusOf(err) == http.StatusInternalServerError {
+			return nil
+		}
+		return err
+	}
 	configs, modes := make([]map[string]any, len(scopes)), make([]string, len(scopes))
 	err := each(ctx, len(scopes), func(ctx context.Context, i int) (err error) {
 		configs[i], err = inv.client.config(ctx, scopes[i])
-		if _, name := store.Split(scopes[i]); err == nil && name != "" {
+		if _, name := store.Split(scopes[i]); unlessUnknown(err) == nil && name != "" {
 			modes[i], err = inv.client.mode(ctx, scopes[i])
 		}
-		return err
+		return unlessUnknown(err)
 	})
 	inv.configs, inv.modes = map[string]map[string]any{}, map[string]string{}
 	for i, scope := range scopes {
 		inv.configs[scope], inv.modes[scope] = configs[i], modes[i]
 	}
 	return err
+}
+
+// storesConfig reports whether a scope has a config of its own. A registry returns one for "" in any case.
+func (inv *inventory) storesConfig(scope string) bool {
+	return inv.configs[scope] != nil && (scope != "" || inv.withSettings == nil || slices.Contains(inv.withSettings, ""))
+}
+
+// firstSinceLoss returns the lowest number of a live version with an ID above lostUpTo, for the subjects that have one.
+func (inv *inventory) firstSinceLoss() map[string]int32 {
+	first := map[string]int32{}
+	for _, s := range inv.versions {
+		if lowest, found := first[s.Subject]; s.ID > inv.lostUpTo && !s.Deleted && (!found || s.Version < lowest) {
+			first[s.Subject] = s.Version
+		}
+	}
+	return first
 }
 
 func (inv *inventory) isReferenced(target *Schema) bool {

@@ -104,13 +104,18 @@ type Loss struct {
 	Certain   bool   `json:"certain"`   // no higher one was given out
 	NextID    int32  `json:"nextId,omitempty"`
 	Accepted  bool   `json:"accepted"`
+
+	ImportsOnly bool `json:"importsOnly"` // other registrations fail until the loss is accepted again
 }
 
-// AcceptLoss describes the loss, and with execute lets writes resume. nextID is the first new ID, or 0 to let the registry choose.
-func (c *Client) AcceptLoss(ctx context.Context, nextID int32, execute bool) (Loss, error) {
-	body := map[string]any{"execute": execute}
-	if nextID != 0 {
-		body["nextId"] = nextID
-	}
-	return call[Loss](ctx, c, http.MethodPost, at("gregor", "accept-loss"), body)
+// An Acceptance says how writes resume after a loss.
+type Acceptance struct {
+	Execute     bool  `json:"execute"`          // without it, the loss is only described
+	NextID      int32 `json:"nextId,omitempty"` // 0 lets the registry choose
+	ImportsOnly bool  `json:"importsOnly"`
+}
+
+// AcceptLoss describes the loss, and may let writes resume.
+func (c *Client) AcceptLoss(ctx context.Context, a Acceptance) (Loss, error) {
+	return call[Loss](ctx, c, http.MethodPost, at("gregor", "accept-loss"), a)
 }

@@ -27,11 +27,14 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 	all := r.State.Versions(subject)
 	live := Live.of(all)
 	existing := r.find(c, s, live)
+	checkpoint, _ := r.State.Checkpoint()
 	switch {
 	case existing != nil && (id == 0 || id == existing.ID):
 		return existing, nil
 	case change == nil:
 		return nil, nil
+	case checkpoint.ImportsOnly:
+		return nil, Errorf(StoreFailed, "The registry accepts only imports while an operator restores lost schemas; try again later.")
 	case id > 0:
 		return nil, Errorf(NotPermitted, "Subject %s is not in import mode, so a request cannot choose the ID.", subject)
 	case mode == Import:
@@ -42,7 +45,7 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 		return nil, c.invalid
 	}
 	v := &store.Version{Subject: subject}
-	if v.Number, err = nextNumber(all); err != nil {
+	if v.Number, err = r.nextNumber(subject); err != nil {
 		return nil, err
 	}
 	if s.Version > 0 && s.Version != v.Number {
@@ -67,15 +70,18 @@ func (r *Registry) Register(change *store.Change, subject string, s Submission) 
 	return v, nil
 }
 
-func nextNumber(versions []*store.Version) (int32, error) {
-	if len(versions) == 0 {
-		return 1, nil
+// nextNumber skips the numbers of missing versions that are still referenced, because the referrers would get another meaning.
+func (r *Registry) nextNumber(subject string) (int32, error) {
+	last := int32(0)
+	if versions := r.State.Versions(subject); len(versions) > 0 {
+		last = versions[len(versions)-1].Number
 	}
-	last := versions[len(versions)-1]
-	if last.Number == math.MaxInt32 {
-		return 0, Errorf(InvalidVersion, "Subject '%s' has reached the highest version number.", last.Subject)
+	for ; last < math.MaxInt32; last++ {
+		if !r.State.IsReferenced(subject, last+1) {
+			return last + 1, nil
+		}
 	}
-	return last.Number + 1, nil
+	return 0, Errorf(InvalidVersion, "Subject '%s' has reached the highest version number.", subject)
 }
 
 // schemaFor returns the schema of a context that has a content, or a new one.
@@ -94,6 +100,8 @@ func (r *Registry) schemaFor(context string, c store.Content) (*store.Schema, er
 	}
 	return created, nil
 }
+
+const confirmRestore = "If this is that schema, add restoreLost=true, or --restore-lost to gregor schemas copy."
 
 // importVersion adds a version with the ID and the number that the request names.
 func (r *Registry) importVersion(change *store.Change, subject string, s Submission) (*store.Version, error) {
@@ -120,6 +128,7 @@ func (r *Registry) importVersion(change *store.Change, subject string, s Submiss
 	} else if err := r.checkUnusedID(context, v.Schema, s.RestoreLost); err != nil {
 		return nil, err
 	}
+	checkpoint, _ := r.State.Checkpoint()
 	i := slices.IndexFunc(all, func(old *store.Version) bool {
 		return old.Number == v.Number || v.Number == 0 && old.Schema == v.Schema
 	})
@@ -131,8 +140,10 @@ func (r *Registry) importVersion(change *store.Change, subject string, s Submiss
 		return all[i], nil
 	case i >= 0:
 		return all[i], nil
+	case checkpoint.Floor > 0 && !s.RestoreLost && r.State.IsReferenced(subject, v.Number):
+		return nil, Errorf(NotPermitted, "Version %d of subject '%s' was lost, and other schemas refer to it. "+confirmRestore, v.Number, subject)
 	case v.Number == 0:
-		if v.Number, err = nextNumber(all); err != nil {
+		if v.Number, err = r.nextNumber(subject); err != nil {
 			return nil, err
 		}
 	}
@@ -150,8 +161,7 @@ func (r *Registry) checkUnusedID(context string, s *store.Schema, restoreLost bo
 	case retired && guid != placeholder.Hash():
 		return Errorf(NotPermitted, "The ID %d belonged to another schema, which records may still name; import into another context.", s.ID)
 	case !restoreLost:
-		return Errorf(NotPermitted, "The ID %d may have belonged to a lost schema, which records may still name. "+
-			"If this is that schema, add restoreLost=true, or --restore-lost to gregor schemas copy.", s.ID)
+		return Errorf(NotPermitted, "The ID %d may have belonged to a lost schema, which records may still name. "+confirmRestore, s.ID)
 	}
 	return nil
 }

@@ -136,16 +136,11 @@ func (c *Change) Maintain() {
 // SetRecoveries records how many recoveries of the metadata have preceded the write.
 func (c *Change) SetRecoveries(n int32) { c.checkpoint.Recoveries = n }
 
-// MarkRestored makes writes stop until an operator has accepted that the last schemas may be missing.
-func (c *Change) MarkRestored() {
-	c.forced, c.checkpoint.Restored = c.forced || !c.checkpoint.Restored, true
-}
-
 // AcceptLoss lets writes resume with IDs above floor. It supersedes each skipped record, because compaction could otherwise make
 // it the first one with its ID.
-func (c *Change) AcceptLoss(w extension.RegistryProgress, floor int32) {
+func (c *Change) AcceptLoss(w extension.RegistryProgress, floor int32, importsOnly bool) {
 	k := &c.checkpoint
-	k.Sequence = max(k.Sequence, w.Sequence+1)
+	k.Sequence, k.ImportsOnly = max(k.Sequence, w.Sequence+1), importsOnly
 	c.forced, k.Floor, k.Accepted, k.AcceptedIn, k.Restored = true, max(k.Floor, floor), c.At, k.Sequence, false
 	c.s.mu.RLock()
 	faults := maps.Clone(c.s.faults)

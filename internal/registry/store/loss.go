@@ -21,11 +21,19 @@ type Checkpoint struct {
 	Accepted   int64 `json:"accepted,omitempty"`
 	AcceptedIn int64 `json:"acceptedIn,omitempty"`
 
+	// ImportsOnly keeps clients from taking the version numbers of lost schemas while an operator restores those.
+	ImportsOnly bool `json:"importsOnly,omitempty"`
+
 	// Restored means that the state comes from a backup, which may lack the last schemas.
 	Restored bool `json:"restored,omitempty"`
 
 	// Recoveries counts the recoveries of the cluster's metadata before the write.
 	Recoveries int32 `json:"recoveries,omitempty"`
+}
+
+// IsFromOlderState reports whether the topic and the progress w may have gone back together, and no operator has accepted that.
+func (c Checkpoint) IsFromOlderState(w extension.RegistryProgress) bool {
+	return c.Restored || c.AcceptedIn < w.RolledBackAt
 }
 
 // A Fault is a part of the topic that may hold a schema which the state lacks.
@@ -88,7 +96,7 @@ func (s *State) Loss(w extension.RegistryProgress) string {
 			return fmt.Sprintf("%s (and %d more faults)", first.Problem, len(s.faults)-1)
 		}
 		return first.Problem
-	case c.Restored:
+	case c.IsFromOlderState(w):
 		return "it comes from a backup or an older disk, so it may lack the last schemas"
 	case c.Sequence < w.Sequence:
 		return fmt.Sprintf("it ends with write %d, but %d were acknowledged", c.Sequence, w.Sequence)

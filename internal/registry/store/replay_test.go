@@ -141,7 +141,7 @@ func FuzzReplay(f *testing.F) {
 			t.Errorf("-state +snapshot:\n%s", diff)
 		}
 		change := s.Begin()
-		change.AcceptLoss(extension.RegistryProgress{}, 0)
+		change.AcceptLoss(extension.RegistryProgress{}, 0, false)
 		apply(s, change.Records())
 		if loss := s.Loss(extension.RegistryProgress{}); loss != "" {
 			t.Errorf("a loss remains after it was accepted: %s", loss)

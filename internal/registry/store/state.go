@@ -139,6 +139,13 @@ func (s *State) Referrers(v *Version) []*Version {
 	return slices.Clip(s.referrers[v.key()])
 }
 
+// IsReferenced reports whether a version refers to a number of a subject, even if no version has that number.
+func (s *State) IsReferenced(subject string, number int32) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return len(s.referrers[key{schemaKey, subject, number}]) > 0
+}
+
 // Config returns the config that is stored for a scope, or nil. The scope "" is the default context.
 func (s *State) Config(scope string) *jsontree.Value {
 	s.mu.RLock()

@@ -74,6 +74,8 @@ func SchemaLoss(l schemas.Loss) string {
 	switch {
 	case l.Loss == "":
 		return "the registry has lost nothing\n"
+	case l.Accepted && l.ImportsOnly:
+		return "accepted the loss; restore the lost schemas, and then run this command without --imports-only to let clients register again\n"
 	case l.Accepted:
 		return fmt.Sprintf("accepted the loss; writes resume, and the next ID is %d\n", l.NextID)
 	case l.NextID == 0:
