@@ -1,6 +1,7 @@
 package clustertest
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"errors"
@@ -25,6 +26,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/registrytest"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/schemaregistry"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // The tests of the schema registry that need only one node are in the package schemaregistry.
@@ -448,6 +450,41 @@ func TestNodeWithNewerMetadataStopsWrites(t *testing.T) {
 		c.wantSchema(2, 2, 1, 2, 3)
 		c.registry(1).Want("POST /gregor/accept-loss", `{"execute":true,"nextId":100}`, `{"accepted":true}`)
 		c.register(3, 3, 100)
+	})
+}
+
+// The topic's only replica is on the intact node, so it has no leader while that node reports the rollback.
+func TestRollbackIsRememberedWithoutLeader(t *testing.T) {
+	runSupervised(t, func(nodes *testCluster) {
+		c := &registryCluster{testCluster: nodes}
+		c.start(threeVoters+registryListener+" gregor.registry.topic.replication.factor=1 gregor.registry.topic.min.isr=1", 1, 2, 3)
+		time.Sleep(time.Minute)
+		c.register(1, 1, 1)
+		intact, second, third := c.roles(1)
+		rollBack := c.backUp(second, third)
+		time.Sleep(time.Minute)
+		c.register(intact, 2, 2)
+		time.Sleep(time.Minute)
+		c.Kill(1, 2, 3)
+		rollBack()
+		c.Start(second, third)
+		time.Sleep(time.Minute)
+		c.Start(intact)
+		time.Sleep(time.Minute)
+		c.wantHealth(second, false, "stopped until a recovery")
+		c.Stop(intact, second, third)
+		const metadataDir = "/data/__cluster_metadata-0"
+		stored, err := c.Node(second).Disk.ReadDir(metadataDir)
+		c.Must(err)
+		found := false
+		for _, file := range stored {
+			data, err := vfs.ReadFile(c.Node(second).Disk, metadataDir+"/"+file.Name(), 1<<26)
+			c.Must(err)
+			found = found || bytes.Contains(data, []byte(`"rolledBackAt"`))
+		}
+		if !found {
+			c.Error("the metadata does not record the rollback")
+		}
 	})
 }
 

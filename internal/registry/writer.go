@@ -154,32 +154,37 @@ func (s *Service) storeProgress(ctx context.Context, t host.Topic, state *store.
 	return nil
 }
 
-// storeRollback makes writes stop until an operator has accepted that the last schemas may be missing. It appends nothing to the
-// topic, because a record in a new leader epoch would make this log win an election against an intact one.
-func (s *Service) storeRollback(ctx context.Context, t host.Topic, state *store.State) error {
+// storeRollback makes writes stop until an operator has accepted that the last schemas may be missing. Every broker does that,
+// because the topic may have no leader. Nothing is appended, because a record in a new leader epoch would make an outdated log win
+// an election against an intact one.
+func (s *Service) storeRollback(t host.Topic, state *store.State) error {
 	w := t.Progress.Merge(state.Progress())
 	w.RolledBackAt = w.Sequence + 1
 	if w == t.Progress {
 		return nil
 	}
+	ctx, cancel := context.WithTimeout(s.ctx, upkeepInterval)
+	defer cancel()
 	_, err := s.node.StoreProgress(ctx, w)
 	return err
 }
 
-// keepUp lets the leader record what no request does: its first checkpoint, the IDs that another registry has given out or
-// retired, and that the metadata has gone back.
+// keepUp records what no request does: that the cluster has gone back, and on the leader its first checkpoint and the IDs that
+// another registry has given out or retired.
 func (s *Service) keepUp() {
 	for s.ctx.Err() == nil {
 		t, _ := s.node.Topic()
 		v := s.view.Load()
-		if !v.loaded {
+		var err error
+		switch inUse := t.Enabled && !t.ID.IsZero(); {
+		case inUse && s.node.WentBack():
+			err = s.storeRollback(t, v.state)
+		case !v.loaded:
 			pause(s.ctx, v.next, upkeepInterval)
 			continue
-		}
-		var err error
-		if t.Enabled && t.Leader == s.node.ID && !t.ID.IsZero() {
+		case inUse && t.Leader == s.node.ID:
 			err = s.upkeep()
-		} else {
+		default:
 			s.others.Store(nil)
 		}
 		s.unwritten.Store(s.unwritten.Load().followedBy(err))
@@ -192,10 +197,7 @@ func (s *Service) upkeep() error {
 	defer cancel()
 	err := s.write(ctx, func(r *model.Registry, change *store.Change, loss string) error {
 		t, _ := s.node.Topic()
-		if s.node.WentBack() {
-			return s.storeRollback(ctx, t, r.State)
-		}
-		if loss == "" {
+		if loss == "" && !s.node.WentBack() {
 			change.Maintain()
 		}
 		if err := s.storeProgress(ctx, t, r.State); err != nil || loss != "" {
