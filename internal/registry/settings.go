@@ -97,7 +97,8 @@ type lossReport struct {
 	NextID    int32  `json:"nextId,omitempty"` // missing if it is not certain, and the request names none
 	Accepted  bool   `json:"accepted"`
 
-	ImportsOnly bool `json:"importsOnly"` // after this request
+	ImportsOnly bool     `json:"importsOnly"`         // after this request
+	Importing   []string `json:"importing,omitempty"` // the scopes in the mode IMPORT, as an interrupted copy leaves them
 }
 
 // acceptLoss describes the loss. With "execute": true it lets writes resume, with IDs from "nextId" on. With
@@ -107,6 +108,7 @@ func (c *call) acceptLoss() ([]byte, error) {
 	w := c.Progress.Merge(c.State.Progress())
 	r := lossReport{Loss: c.loss, HighestID: max(w.HighestID, w.HighestOtherID, checkpoint.Floor), Certain: c.Progress.Sequence > 0 && !checkpoint.IsFromOlderState(c.Progress)}
 	r.ImportsOnly = checkpoint.ImportsOnly
+	r.Importing = slices.DeleteFunc(c.State.ModeScopes(), func(scope string) bool { return c.State.Mode(scope) != model.Import || !c.mayRead(scope) })
 	if r.ImportsOnly && r.Loss == "" {
 		r.Loss = "the restore of its lost schemas has not been declared complete"
 	}

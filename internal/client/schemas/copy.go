@@ -86,12 +86,14 @@ func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 		if holder == nil {
 			p.planRenumbered(s)
 		}
+		p.resumeDeletion(s)
 		return
 	case holder == nil && s.ID <= p.target.lostUpTo && !p.restoreLost:
 		p.conflictf("the target may have lost a schema with the ID %d; if it is that of subject %q, add --restore-lost", s.ID, s.Subject)
 		return
 	case present != nil:
 		p.Present++
+		p.resumeDeletion(s)
 	default:
 		p.imports, p.touched[s.Subject] = append(p.imports, s), true
 	}
@@ -105,6 +107,19 @@ func (p *Copy) planVersion(ctx context.Context, s *Schema) {
 func (p *Copy) wouldDisplaceNewer(s *Schema) bool {
 	first, registered := p.firstSinceLoss[s.Subject]
 	return p.restoreLost && s.ID <= p.target.lostUpTo && registered && first < s.Version && !p.source.isReferenced(s)
+}
+
+// resumeDeletion soft-deletes the version of s that an interrupted restore has imported behind a client's newer one.
+func (p *Copy) resumeDeletion(s *Schema) {
+	if !p.restoreLost || p.target.modes[s.Subject] != importMode {
+		return
+	}
+	for _, t := range p.target.historyOf(s.Subject) {
+		alreadyPlanned := s.Deleted && t.Version == s.Version
+		if t.ID == s.ID && !t.Deleted && !alreadyPlanned && p.wouldDisplaceNewer(t) {
+			p.deletions, p.touched[s.Subject] = append(p.deletions, t), true
+		}
+	}
 }
 
 // planRenumbered restores the ID of a lost version whose number a client has used again. It becomes a soft-deleted version with

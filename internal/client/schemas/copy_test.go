@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
@@ -132,6 +133,11 @@ func loseSchemas(t *testing.T, b *gregor.Broker, c *Client) {
 
 // Clients register schemas between the acceptance of a loss and the restore.
 func TestRestoreBesideNewVersions(t *testing.T) {
+	t.Run("at once", func(t *testing.T) { restoreBesideNewVersions(t, false) })
+	t.Run("interrupted", func(t *testing.T) { restoreBesideNewVersions(t, true) })
+}
+
+func restoreBesideNewVersions(t *testing.T, interrupt bool) {
 	b, lossy := startBroker(t, "gregor.internal.topics.unprotected=_schemas")
 	ctx, spare := t.Context(), startRegistry(t)
 	copyAll := func(from, to *Client, restoreLost bool) *Copy {
@@ -158,6 +164,21 @@ func TestRestoreBesideNewVersions(t *testing.T) {
 	check(t, err)
 	registerPair()
 	newest := register(t, lossy, "grown", "G", "double")
+	interrupted, err := PlanCopy(ctx, spare.Fresh(), lossy.Fresh(), true)
+	check(t, err)
+	if interrupt {
+		stopping, stop := context.WithCancel(ctx)
+		defer stop()
+		err := interrupted.Apply(stopping, func(imported int) {
+			if imported == interrupted.Versions {
+				stop()
+			}
+		})
+		loss, errLoss := lossy.AcceptLoss(ctx, Acceptance{})
+		if err == nil || errLoss != nil || !slices.Contains(loss.Importing, "grown") {
+			t.Fatalf("got %v, and the report %+v, %v", err, loss, errLoss)
+		}
+	}
 	copyAll(spare, lossy, true)
 
 	for id := range int32(4) {

@@ -145,6 +145,13 @@ func (inv *inventory) storesConfig(scope string) bool {
 	return inv.configs[scope] != nil && (scope != "" || inv.withSettings == nil || slices.Contains(inv.withSettings, ""))
 }
 
+func (inv *inventory) historyOf(subject string) []*Schema {
+	if i := slices.Index(inv.subjects, subject); i >= 0 {
+		return inv.histories[i]
+	}
+	return nil
+}
+
 // firstSinceLoss returns the lowest number of a live version with an ID above lostUpTo, for the subjects that have one.
 func (inv *inventory) firstSinceLoss() map[string]int32 {
 	first := map[string]int32{}

@@ -105,7 +105,8 @@ type Loss struct {
 	NextID    int32  `json:"nextId,omitempty"`
 	Accepted  bool   `json:"accepted"`
 
-	ImportsOnly bool `json:"importsOnly"` // other registrations fail until the loss is accepted again
+	ImportsOnly bool     `json:"importsOnly"`         // other registrations fail until the loss is accepted again
+	Importing   []string `json:"importing,omitempty"` // the scopes that are in the mode IMPORT
 }
 
 // An Acceptance says how writes resume after a loss.

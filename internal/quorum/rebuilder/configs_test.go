@@ -19,7 +19,7 @@ func TestLossesOfSchemas(t *testing.T) {
 		return img
 	}
 	older, newer := with(extension.RegistryProgress{Sequence: 2, RolledBackAt: 3}), with(extension.RegistryProgress{Sequence: 4})
-	if loses, _ := losses(older, []*metadata.Image{newer}); strings.Join(loses, "") != "2 changes of the schema registry" {
+	if loses, _ := losses(older, []*metadata.Image{newer}); strings.Join(loses, "") != "at least 2 changes of the schema registry" {
 		t.Errorf("the older branch loses %q", loses)
 	}
 	for _, other := range []*metadata.Image{older, new(metadata.Image)} {

@@ -61,7 +61,7 @@ func lostSettings(kept, other *metadata.Image) (list []string) {
 		}
 	}
 	changes := progress.Of(other).Sequence - progress.Of(kept).Sequence
-	add(changes > 0, "%s of the schema registry", human.Count(changes, "change"))
+	add(changes > 0, "at least %s of the schema registry", human.Count(changes, "change"))
 	for r := range other.ACLs() {
 		add(kept.ACL(r.ID) == nil, "an ACL of %s on %q", r.Principal, r.ResourceName)
 	}

@@ -71,6 +71,14 @@ func SchemaCopy(verb string) func(*schemas.Copy) string {
 
 // SchemaLoss describes a loss, and what accepting it means.
 func SchemaLoss(l schemas.Loss) string {
+	if len(l.Importing) == 0 {
+		return schemaLoss(l)
+	}
+	return schemaLoss(l) + fmt.Sprintf("in the mode IMPORT, which rejects clients' new schemas: %s, such as %q; if a copy was interrupted, run it again\n",
+		human.Count(len(l.Importing), "subject"), l.Importing[0])
+}
+
+func schemaLoss(l schemas.Loss) string {
 	switch {
 	case l.Loss == "":
 		return "the registry has lost nothing\n"
