@@ -433,3 +433,16 @@ func TestDeletionDoesNotFollowAnAlias(t *testing.T) {
 		n.Want("GET /subjects", "", `["other"]`)
 	})
 }
+
+func TestGlobalOverrideStopsAllContexts(t *testing.T) {
+	withNode(t, func(n *node) {
+		n.Must("PUT /mode/own", `{"mode":"READWRITE"}`)
+		n.Must("PUT /mode", `{"mode":"READONLY"}`)
+		n.WantID(":.c:s", numbered(1), 1)
+		n.WantID("own", numbered(1), 1)
+		n.Must("PUT /mode/:.__GLOBAL:", `{"mode":"READONLY_OVERRIDE"}`)
+		for _, subject := range []string{"own", "new", ":.c:s", ":.new:s"} {
+			n.WantError("POST /subjects/"+subject+"/versions", numbered(2), 42205, "read-only")
+		}
+	})
+}
