@@ -226,6 +226,7 @@ func (n *node) checkACLs(root, alice registrytest.Client) {
 		if c.operation == "alter" { // it implies Describe on the cluster
 			alice.Want("GET /contexts", "", `["."]`)
 			alice.Must("GET /config", "")
+			alice.WantError("POST /compatibility/subjects/:.:/versions", numbered(1), 40301)
 			for _, path := range []string{"/config/:.hidden:", "/contexts/.hidden/config", "/contexts/.hidden/mode"} {
 				alice.WantError("GET "+path, "", 40301, "on the cluster")
 			}

@@ -65,7 +65,8 @@ func (c *call) mayRead(subject string) bool {
 }
 
 func (c *call) authorize() error {
-	readsDefaults := c.subject == "" && c.route.needs == acl.Describe // they apply to every client's subjects
+	// Any client may read the config and the mode of the default context, because they apply to its own subjects.
+	readsDefaults := c.subject == "" && c.route.needs == acl.Describe && c.route.flags&ofAlias != 0
 	if c.route.needs == anyone || readsDefaults {
 		return nil
 	}
