@@ -84,7 +84,8 @@ func (c *call) usedIDs() ([]byte, error) {
 	for _, context := range c.visibleContexts() {
 		highest[context] = c.HighestID(context)
 	}
-	scopes := slices.DeleteFunc(append(append([]string{}, c.State.ConfigScopes()...), c.State.ModeScopes()...), func(scope string) bool { return !c.mayRead(scope) })
+	scopes := append([]string{}, c.State.ConfigScopes()...) // never null, because a client takes that for another registry
+	scopes = slices.DeleteFunc(append(scopes, c.State.ModeScopes()...), func(scope string) bool { return !c.mayRead(scope) })
 	hidden := slices.ContainsFunc(c.State.Subjects(), func(subject string) bool { return !c.mayRead(subject) })
 	return json.Marshal(map[string]any{"lostUpTo": checkpoint.Floor, "highest": highest, "scopes": scopes, "hidden": hidden})
 }
@@ -110,7 +111,7 @@ func (c *call) acceptLoss() ([]byte, error) {
 	r.ImportsOnly = checkpoint.ImportsOnly
 	r.Importing = slices.DeleteFunc(c.State.ModeScopes(), func(scope string) bool { return c.State.Mode(scope) != model.Import || !c.mayRead(scope) })
 	if r.ImportsOnly && r.Loss == "" {
-		r.Loss = "the restore of its lost schemas has not been declared complete"
+		r.Loss = "the loss was accepted for imports only"
 	}
 	if t, _ := c.service.node.Topic(); isRecoveredSince(c.State, t) {
 		r.Certain = false

@@ -214,7 +214,7 @@ func (c *checker) checkSubject(holders []*store.Version, subject string) error {
 		}
 		deleted = deleted || v.Subject == subject
 	}
-	if deleted && c.hasLiveTwin(subject, holders[0]) {
+	if deleted && c.hasLiveEquivalent(subject, holders[0]) {
 		return nil
 	}
 	c.missed = true
@@ -224,7 +224,7 @@ func (c *checker) checkSubject(holders []*store.Version, subject string) error {
 	return fmt.Errorf("which is not registered under the subject %.300s", subject)
 }
 
-// hasLiveTwin reports whether a subject has the schema of v under another ID, as after it was lost, registered again and restored.
-func (c *checker) hasLiveTwin(subject string, v *store.Version) bool {
+// hasLiveEquivalent reports whether a subject has the schema of v under another ID, as after it was lost, registered again and restored.
+func (c *checker) hasLiveEquivalent(subject string, v *store.Version) bool {
 	return slices.ContainsFunc(c.registry.State.Versions(subject), func(other *store.Version) bool { return !other.Deleted && other.Equal(&v.Content) })
 }

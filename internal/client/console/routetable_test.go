@@ -45,7 +45,7 @@ func routeProbes() map[string][]routeProbe {
 		"topics":        {{markers: "topic"}},
 		"topic":         {{query: "name=orders", markers: "group", formats: "html events"}},
 		"topic-configs": {{query: "name=orders", markers: "config"}},
-		"topic-schemas": {{query: "name=orders"}}, // whoever may describe a topic may read its subjects
+		"topic-schemas": {{query: "name=orders"}}, // no marker, because Describe on a topic also covers its subjects
 		"schemas":       {{markers: "topic context"}},
 		"subject":       {{query: "name=private-value", markers: "schema"}},
 		"groups":        {{markers: "group"}},
