@@ -146,3 +146,25 @@ func TestRenameDirDuringRetention(t *testing.T) {
 	<-renamed
 	must(t, renameErr)
 }
+
+// Compaction leaves the replaced files under their own base offset for a minute. They do not explain a missing segment.
+func TestMissingSegmentAfterCompaction(t *testing.T) {
+	for _, clean := range []bool{true, false} {
+		l, o := hourlyLog(t, 0, 1, 2)
+		o.Config.Compact, o.Clean = true, clean
+		must(t, l.Close())
+		if clean {
+			var err error
+			o.CleanState, err = l.CleanState()
+			must(t, err)
+		}
+		for _, kind := range []segment.Kind{segment.LogFile, segment.IndexFile, segment.TimeIndexFile} {
+			must(t, putFile(o.FS, o.Dir+"/"+segment.Name(0, kind, segment.DeletedSuffix), nil))
+		}
+		must(t, o.FS.Remove(o.Dir+"/"+segment.Name(0, segment.LogFile, "")))
+		l = openLog(t, o)
+		if start, lost := l.Offsets().LogStart, l.Quarantine(); start != 0 || len(lost) != 1 {
+			t.Errorf("clean %v: log start offset %d and lost ranges %+v, want 0 and one range", clean, start, lost)
+		}
+	}
+}

@@ -129,6 +129,11 @@ func (l *listing) inTransition(base int64) bool {
 	return slices.ContainsFunc(slices.Concat(l.deleted, l.cleaned, l.swaps), func(name string) bool { return baseOf(name) == base })
 }
 
+// wasReplaced reports whether the segment at base has both an index and a deleted one, as compaction leaves it.
+func (l *listing) wasReplaced(base int64) bool {
+	return l.has(base, segment.IndexFile) && contains(l.deleted, segment.Name(base, segment.IndexFile, segment.DeletedSuffix))
+}
+
 // lacksIndex reports whether the segment at base has a .log file but, for no known reason, no .index file.
 func (l *listing) lacksIndex(base int64) bool {
 	return contains(l.bases, base) && !l.has(base, segment.IndexFile) && !l.inTransition(base)

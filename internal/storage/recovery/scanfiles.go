@@ -69,8 +69,9 @@ func (s *scanner) listMissing() {
 	}
 	slices.Sort(bases)
 	for _, base := range slices.Compact(bases) {
-		if dir := s.original; !dir.inTransition(base) {
-			_, certain := o.SizesAtShutdown[base]
+		_, certain := o.SizesAtShutdown[base]
+		// The .deleted files of a segment that existed at the shutdown are those that compaction had replaced.
+		if dir := s.original; !dir.inTransition(base) || certain && len(dir.swaps) == 0 {
 			s.missing = append(s.missing, missingFile{base, certain, dir.has(base, segment.IndexFile) && dir.has(base, segment.TimeIndexFile)})
 		}
 	}
