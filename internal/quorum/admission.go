@@ -137,7 +137,8 @@ func (q *Quorum) heldBack() error {
 			q.opts.Dir, s.Address, s.Claim.History), foreignRemedy).Err()
 	}
 	cause := fmt.Sprintf("the metadata log in %s is outdated: the controller at %s has committed up to offset %d in epoch %d; "+
-		"this node waits for a leader that has that metadata", q.opts.Dir, s.Address, s.Claim.Committed.Offset, s.Claim.Committed.Epoch)
+		"this node (directory ID %v) waits for a leader that has that metadata",
+		q.opts.Dir, s.Address, s.Claim.Committed.Offset, s.Claim.Committed.Epoch, q.identity().DirectoryID)
 	return problem.New(cause, `see "Outdated or copied controller" in docs/recovery.md`).Err()
 }
 
