@@ -4,11 +4,15 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -94,6 +98,9 @@ func (r *run) clone() {
 		n := r.newNode(original.id, fmt.Sprint(original, "-clone", r.result.Counts[action]))
 		n.attach(copyOf(pick(r.rng, []*vfs.Mem{original.disk(), pick(r.rng, original.snapshots)})))
 		clones = append(clones, n)
+		if id := n.directoryID(); id != original.directoryID() {
+			r.allowed.clonedDirs = append(r.allowed.clonedDirs, id)
+		}
 	}
 	start(clones...)
 	for range 1 + r.rng.IntN(4) {
@@ -107,4 +114,16 @@ func (r *run) clone() {
 	r.await("running beside the clones", patience, r.works)
 	r.awaitWrites(patience)
 	r.takeDown(clones...)
+	r.allowed.clonedDirs = nil
+}
+
+// directoryID returns the ID of the node's log directory, or zero for an empty disk.
+func (n *node) directoryID() uuid.UUID {
+	meta, _ := checkpoint.ReadMetaProperties(n.disk(), path.Join(logDir, "meta.properties"))
+	return meta.DirectoryID
+}
+
+// isAboutClone reports whether a problem names the directory of a running clone.
+func (r *run) isAboutClone(p admin.Problem) bool {
+	return slices.ContainsFunc(r.allowed.clonedDirs, func(id uuid.UUID) bool { return strings.Contains(p.Message, "directory ID "+id.String()) })
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
-	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -43,6 +43,9 @@ type remedies struct {
 
 	// emptied are the nodes whose disks the incident has emptied. Only these may be emptied again.
 	emptied []*node
+
+	// clonedDirs are the directory IDs that running clones have and their originals do not.
+	clonedDirs []uuid.UUID
 
 	// rewound is when the operator gave the quorum metadata that may be outdated, or zero.
 	rewound time.Time
@@ -86,7 +89,7 @@ func suggests(err error, flag string) bool { return err != nil && strings.Contai
 // works returns nil if all nodes are ready, and the health check reports nothing but data that is set aside or lost.
 func (r *run) works() error {
 	unexpected := func(p admin.Problem) bool {
-		return !isSetAside(p) && !isSchemaLoss(p) && !(r.allowed.deletion && isLostRange(p))
+		return !isSetAside(p) && !isSchemaLoss(p) && !(r.allowed.deletion && isLostRange(p)) && !r.isAboutClone(p)
 	}
 	h, err := r.health()
 	if err == nil && (h.Voters != r.plan.voters || slices.ContainsFunc(h.Problems, unexpected)) {
@@ -249,6 +252,9 @@ func (r *run) removeSetAside() {
 	for _, n := range without(r.voters, r.brokers...) {
 		r.moveSetAsideAway(n)
 	}
+	if r.allowed.deletion && r.plan.registry {
+		r.clearLostOffsets()
+	}
 	r.await("removing what is set aside", 2*patience, func() error {
 		h, err := r.health()
 		if err != nil || h.Healthy() {
@@ -256,9 +262,6 @@ func (r *run) removeSetAside() {
 		}
 		if r.allowed.deletion && slices.ContainsFunc(h.Problems, isLostRange) {
 			r.deleteRecords()
-			if slices.ContainsFunc(h.Problems, func(p admin.Problem) bool { return isLostRange(p) && strings.Contains(p.Message, topic.Schemas) }) {
-				r.acceptLostOffsets()
-			}
 		}
 		r.command("set-aside remove", func(ctx context.Context, c *admin.Client) error {
 			list, err := c.ListSetAside(ctx)

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
@@ -9,11 +10,17 @@ import (
 	"strings"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-const registryPort = 8081
+const (
+	registryPort = 8081
+
+	// gapAdoption is how long the other replicas may take to adopt a gap, according to the manual.
+	gapAdoption = 10 * time.Minute
+)
 
 var registryIncidents = []incident{
 	{"failovers of the registry", 8, (*run).disturbRegistry},
@@ -103,6 +110,17 @@ func (r *run) damageSchemas() {
 	})
 }
 
+// clearLostOffsets follows "Offsets that no replica has" until the health check reports no lost range of _schemas.
+func (r *run) clearLostOffsets() {
+	for range remedyRounds {
+		h, err := r.health()
+		if err != nil || !slices.ContainsFunc(h.Problems, isLostRangeOfSchemas) {
+			return
+		}
+		r.acceptLostOffsets()
+	}
+}
+
 // acceptLostOffsets takes the next step of "Offsets that no replica has", for _schemas. It rebuilds a follower's replica instead of
 // adding one, because there may be no spare broker.
 func (r *run) acceptLostOffsets() {
@@ -133,6 +151,19 @@ func (r *run) acceptLostOffsets() {
 	start(n)
 	r.await("restarting", 2*patience, func() error { return ready(n) })
 	time.Sleep(5 * time.Second)
+	if remove == losses {
+		r.await("adopting the gap in _schemas", gapAdoption, func() error {
+			h, err := r.health()
+			if err == nil && slices.ContainsFunc(h.Problems, isLostRangeOfSchemas) {
+				err = fmt.Errorf("the health check reports %v", h.Problems)
+			}
+			return err
+		})
+	}
+}
+
+func isLostRangeOfSchemas(p admin.Problem) bool {
+	return isLostRange(p) && strings.Contains(p.Message, topic.Schemas)
 }
 
 // deleteSchemas deletes _schemas. The operator may first turn off the protection that prevents it.

@@ -49,6 +49,11 @@ func (r *run) auditRegistry() {
 	for _, g := range missing {
 		l.givenUp[g.name] = true
 	}
+	for _, g := range l.registrations() {
+		if r.mayBeUnaware() && g.sent.Before(r.allowed.rewound) && (slices.Contains(missing, g) || l.isPurged(g)) {
+			l.ambiguous[g.id] = true // the registry may reach this ID only after the audit
+		}
+	}
 	l.acceptedAt, l.damaged = time.Time{}, false
 	r.result.Counts["schemas registered"] = len(l.registrations())
 }

@@ -56,7 +56,7 @@ type finding struct {
 type schemaLedger struct {
 	// Only the operator's goroutine uses these fields.
 	givenUp    map[value]bool // the schema is lost, and the operator has accepted that or has removed all evidence of it
-	ambiguous  map[int32]bool // the ID was reused while the cluster could not know of its first use
+	ambiguous  map[int32]bool // the cluster cannot know of the ID's first use, and may reuse it
 	acceptedAt time.Time      // when the operator first accepted a loss since the last audit, or zero
 	damaged    bool           // the operator has damaged all replicas of _schemas since the last audit
 
