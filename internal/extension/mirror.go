@@ -1,0 +1,50 @@
+package extension
+
+// What mirroring adds.
+const (
+	MirrorTag       = 10_800
+	MirrorChangeTag = 10_801
+	MirrorFeature   = "gregor.mirror"
+
+	MirrorBroker       = "-26483" // no request can change its configs; Kafka requires a number
+	MirrorClusterKey   = "gregor.mirror.cluster"
+	MirrorKey          = "gregor.mirror.name."      // followed by the mirror's name
+	MirrorTopicKey     = "gregor.mirror.topic."     // followed by the topic ID
+	MirrorPartitionKey = "gregor.mirror.partition." // followed by the topic ID, a dot and the partition number
+)
+
+const inMirrorConfigs = "ConfigRecord of broker " + MirrorBroker
+
+var _ = declare(
+	Entry{
+		Kind: TaggedField, In: "DescribeCluster", Number: MirrorTag,
+		Permission: describeCluster + " to list and describe; " + clusterAction + " between brokers; otherwise " + alterCluster,
+		Codec:      "request: JSON (`mirroring.Request`); response: JSON (`mirroring.Response`)",
+		Purpose:    "the commands of `gregor mirror`, and the questions that brokers ask each other for them",
+	},
+	Entry{
+		Kind: TaggedField, In: "AssignReplicasToDirs", Number: MirrorChangeTag, Permission: clusterAction,
+		Codec:   "request: JSON (`state.Change` of package `mirror/state`); response: JSON (`state.Result`)",
+		Purpose: "changes a mirror, its topics or its partitions",
+	},
+	Entry{
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorClusterKey, Codec: "JSON (`state.Cluster`)",
+		Purpose: "the producer IDs that the cluster has skipped, and the highest epochs of deleted topics",
+	},
+	Entry{
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorKey, Codec: "JSON (`state.Mirror`); the key ends with the mirror's name",
+		Purpose: "a mirror's source and selection",
+	},
+	Entry{
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorTopicKey, Codec: "JSON (`state.Topic`); the key ends with the topic ID",
+		Purpose: "makes a topic a read-only copy, and records its promotion",
+	},
+	Entry{
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorPartitionKey, Codec: "JSON (`state.Partition`); the key ends with the topic ID and the partition",
+		Purpose: "why a mirrored partition has failed, what it has missed, and when it last had all records",
+	},
+	Entry{
+		Kind: Feature, In: "RegisterBrokerRecord", Name: MirrorFeature, Codec: "the highest supported level is 1",
+		Purpose: "the broker keeps mirrored topics read-only",
+	},
+)

@@ -1,0 +1,104 @@
+package mirroring
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+)
+
+// A Definition says what a mirror copies, and from where.
+type Definition struct {
+	Bootstrap []string `json:"bootstrap"` // of the source, as host:port
+
+	// Properties are the client properties for the source: security.protocol, ssl.* and sasl.*. A secret is a reference to a
+	// file on the brokers.
+	Properties map[string]string `json:"properties,omitempty"`
+
+	// These regular expressions must match a whole name.
+	Topics  string `json:"topics"`
+	Exclude string `json:"exclude,omitempty"` // topics
+	Groups  string `json:"groups,omitempty"`  // empty for all groups
+
+	ACLs   bool `json:"acls,omitempty"`
+	Quotas bool `json:"quotas,omitempty"`
+
+	// LocalRetention applies each topic's retention to the copy, instead of following the source's log start offset.
+	LocalRetention bool `json:"localRetention,omitempty"`
+
+	// Failback lets the mirror take over local topics that have the topic IDs of the source's.
+	Failback bool `json:"failback,omitempty"`
+
+	ReplicationFactor int16 `json:"replicationFactor,omitempty"` // 0 for the cluster's default
+	BytesPerSecond    int64 `json:"bytesPerSecond,omitempty"`    // for each broker; 0 for no limit
+	MemoryBytes       int64 `json:"memoryBytes,omitempty"`       // for fetch responses on each broker; 0 for DefaultMemoryBytes
+}
+
+// The default and the lowest value of Definition.MemoryBytes.
+const (
+	DefaultMemoryBytes = 64 << 20
+	MemoryBytesMin     = 1 << 20
+)
+
+var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
+
+// CheckName returns an error unless name can be the name of a mirror.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("mirror name %.80q: want 1 to 64 letters, digits, dots, underscores or hyphens, starting with a letter or digit", name)
+	}
+	return nil
+}
+
+// Check returns an error for an invalid field. It does not examine Properties.
+func (d *Definition) Check() error {
+	switch {
+	case len(d.Bootstrap) == 0:
+		return errors.New("the source has no address")
+	case d.Topics == "":
+		return errors.New("the pattern of topics is empty; use .* for all topics")
+	case d.ReplicationFactor < 0:
+		return fmt.Errorf("replication factor %d: want at least 1", d.ReplicationFactor)
+	case d.BytesPerSecond < 0:
+		return fmt.Errorf("bandwidth limit %d: want a positive number of bytes per second", d.BytesPerSecond)
+	case d.MemoryBytes != 0 && d.MemoryBytes < MemoryBytesMin:
+		return fmt.Errorf("memory limit %d: want at least %d bytes", d.MemoryBytes, MemoryBytesMin)
+	}
+	for _, address := range d.Bootstrap {
+		host, port, err := net.SplitHostPort(address)
+		if err != nil || host == "" || port == "" {
+			return fmt.Errorf("address %.300q of the source: want HOST:PORT", address)
+		}
+	}
+	_, err := d.Selection()
+	return err
+}
+
+// A Selection holds the compiled patterns of a Definition.
+type Selection struct{ topics, exclude, groups *regexp.Regexp }
+
+// Selection compiles the patterns.
+func (d *Definition) Selection() (Selection, error) {
+	topics, errTopics := Pattern(d.Topics)
+	exclude, errExclude := Pattern(d.Exclude)
+	groups, errGroups := Pattern(cmp.Or(d.Groups, "(?s).*"))
+	return Selection{topics, exclude, groups}, cmp.Or(errTopics, errExclude, errGroups)
+}
+
+// Topic reports whether the patterns select a topic.
+func (s Selection) Topic(name string) bool {
+	return s.topics.MatchString(name) && !s.exclude.MatchString(name)
+}
+
+// Group reports whether the patterns select a group.
+func (s Selection) Group(name string) bool { return s.groups.MatchString(name) }
+
+// Pattern compiles a regular expression that must match a whole name.
+func Pattern(expression string) (*regexp.Regexp, error) {
+	_, err := regexp.Compile(expression) // the error then quotes only the user's text
+	if err != nil {
+		return nil, fmt.Errorf("pattern %.200q: %w", expression, err)
+	}
+	return regexp.Compile(`^(?:` + expression + `)$`)
+}

@@ -1,0 +1,141 @@
+package mirroring
+
+// An Action is what a Request asks for.
+type Action string
+
+// The actions of the commands. The comments name the fields of the Response that they set.
+const (
+	List     Action = "list"     // Mirrors, without their topics
+	Describe Action = "describe" // Mirrors, with one element
+	Create   Action = "create"   // Plan
+	Alter    Action = "alter"    // Plan; it replaces the whole Definition
+	Pause    Action = "pause"
+	Resume   Action = "resume"
+	Verify   Action = "verify"   // Comparisons
+	Recover  Action = "recover"  // Recoveries
+	Promote  Action = "promote"  // Promotion
+	Failover Action = "failover" // Promotion
+	Delete   Action = "delete"   // Deletion
+)
+
+// Reads reports whether the action needs only the Describe permission on the cluster.
+func (a Action) Reads() bool { return a == List || a == Describe }
+
+// A Request is a command for the mirrors of a cluster. Any broker accepts it.
+type Request struct {
+	Action     Action      `json:"action"`
+	Name       string      `json:"name,omitempty"`
+	Definition *Definition `json:"definition,omitempty"`
+
+	// Topics limits Describe, Verify, Recover, Promote and Failover to the mirror's topics that match it. Empty means all.
+	Topics string `json:"topics,omitempty"`
+
+	// Without Execute, the actions Create, Alter, Recover, Promote, Failover and Delete change nothing.
+	Execute bool `json:"execute,omitempty"`
+
+	// DeleteTopics lets Delete remove the topics that are not promoted.
+	DeleteTopics bool `json:"deleteTopics,omitempty"`
+
+	// From continues a Verify. It has the Next of each Comparison that was not complete.
+	From []Position `json:"from,omitempty"`
+
+	// Local asks only about the receiver's own partitions and groups. Brokers send it to each other.
+	Local *Query `json:"local,omitempty"`
+}
+
+// A Query is one broker's question to another. Request.Action selects the answer, unless a field here does.
+type Query struct {
+	SyncGroups bool       `json:"syncGroups,omitempty"` // copy the offsets of groups now, and report the result
+	Positions  []Position `json:"positions,omitempty"`  // see Response.Positions
+}
+
+// A Position is an offset in a partition.
+type Position struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	Offset      int64  `json:"offset"`
+	LeaderEpoch int32  `json:"leaderEpoch,omitempty"`
+}
+
+// A Response is the result of a Request. With an Error, the other fields may still explain it.
+type Response struct {
+	Error    string `json:"error,omitempty"`
+	NotFound bool   `json:"notFound,omitempty"` // the error is that no mirror has the name
+
+	Mirrors     []Mirror     `json:"mirrors,omitempty"`
+	Plan        *Plan        `json:"plan,omitempty"`
+	Comparisons []Comparison `json:"comparisons,omitempty"`
+	Recoveries  []Recovery   `json:"recoveries,omitempty"`
+	Promotion   *Promotion   `json:"promotion,omitempty"`
+	Deletion    *Deletion    `json:"deletion,omitempty"`
+
+	// Positions are those of the Query, each lowered to the high watermark and with the leader epoch of the preceding record.
+	// The offset is -1 if the broker cannot tell.
+	Positions []Position `json:"positions,omitempty"`
+}
+
+// A Plan says what a mirror would copy, and what is in its way.
+type Plan struct {
+	SourceClusterID string         `json:"sourceClusterId"`
+	SourceBrokers   int            `json:"sourceBrokers"`
+	Topics          []PlannedTopic `json:"topics"`
+	Groups          *int           `json:"groups"`
+
+	Problems []string `json:"problems,omitempty"` // with any of these, Execute fails
+	Warnings []string `json:"warnings,omitempty"`
+}
+
+// A PlannedTopic is a selected topic of the source.
+type PlannedTopic struct {
+	Name       string `json:"name"`
+	Partitions int    `json:"partitions"`
+	Records    *int64 `json:"records"` // the difference of the offsets
+	Bytes      *int64 `json:"bytes"`   // of one replica
+
+	Existing       bool     `json:"existing,omitempty"` // the local topic is or becomes the copy
+	SkippedConfigs []string `json:"skippedConfigs,omitempty"`
+}
+
+// A Comparison is the result of reading one partition on both sides.
+type Comparison struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+
+	// The offsets [First, Next) were compared. Unless Complete, a further Verify continues at Next.
+	First    int64 `json:"first"`
+	Next     int64 `json:"next"`
+	Complete bool  `json:"complete"`
+
+	Batches   int64 `json:"batches"`             // that are equal
+	Compacted int64 `json:"compacted,omitempty"` // batches that compaction has changed or removed on one side
+
+	Difference string `json:"difference,omitempty"` // the first one
+	Error      string `json:"error,omitempty"`      // why the comparison could not be made
+}
+
+// A Recovery says how a failed partition continues. The offsets [Keep, End) are set aside.
+type Recovery struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Failure   string `json:"failure"`
+	Keep      int64  `json:"keep"`
+	End       int64  `json:"end"`
+	Whole     bool   `json:"whole,omitempty"` // the whole log is set aside and copied again
+	Error     string `json:"error,omitempty"` // why there is no plan
+}
+
+// A Promotion says what making the topics writable means.
+type Promotion struct {
+	Topics []Topic `json:"topics"`
+	Groups Groups  `json:"groups"`
+
+	Obstacles []string `json:"obstacles,omitempty"` // with any of these, Promote does not execute
+	Warnings  []string `json:"warnings,omitempty"`
+	Done      bool     `json:"done"` // all of Topics are writable
+}
+
+// A Deletion lists what happens to the topics of a mirror that is deleted.
+type Deletion struct {
+	Kept    []string `json:"kept,omitempty"`    // they are promoted
+	Deleted []string `json:"deleted,omitempty"` // they need Request.DeleteTopics
+}

@@ -1,0 +1,156 @@
+package mirroring
+
+import "slices"
+
+// A State is the stage of a mirror, a topic or a partition.
+type State string
+
+// The states.
+const (
+	Mirroring State = "mirroring"
+	Paused    State = "paused"
+	Failed    State = "failed" // the copy is kept and can be read, but does not follow the source
+	Promoting State = "promoting"
+	Promoted  State = "promoted"
+)
+
+// States returns all states. The state of a whole is the first of these that one of its parts has.
+func States() []State { return []State{Failed, Promoting, Paused, Mirroring, Promoted} }
+
+// Combine returns the state of a whole with two parts. An empty state stands for no part.
+func (s State) Combine(other State) State {
+	if s == "" || other != "" && slices.Index(States(), other) < slices.Index(States(), s) {
+		return other
+	}
+	return s
+}
+
+// A Lag says how far a copy is behind its source. Records counts offsets.
+type Lag struct {
+	Records *int64   `json:"records"`
+	Seconds *float64 `json:"seconds"`
+}
+
+// NoLag returns the lag of a copy that has everything.
+func NoLag() Lag { return Lag{new(int64(0)), new(0.0)} }
+
+// Add returns the lag of two parts together. A figure is unknown if it is unknown for either part.
+func (l Lag) Add(other Lag) (sum Lag) {
+	if l.Records != nil && other.Records != nil {
+		sum.Records = new(*l.Records + *other.Records)
+	}
+	if l.Seconds != nil && other.Seconds != nil {
+		sum.Seconds = new(max(*l.Seconds, *other.Seconds))
+	}
+	return sum
+}
+
+// A Mirror is the status of a mirror.
+type Mirror struct {
+	Name            string     `json:"name"`
+	Definition      Definition `json:"definition"`
+	SourceClusterID string     `json:"sourceClusterId"`
+	Created         int64      `json:"created"`
+	State           State      `json:"state"`
+
+	LastContact int64 `json:"lastContact"` // of any broker with the source
+
+	NumTopics     int `json:"numTopics"`
+	NumPartitions int `json:"numPartitions"`
+	Progress
+
+	Topics []Topic `json:"topics,omitempty"`
+	Groups Groups  `json:"groups"`
+
+	Problems []string `json:"problems,omitempty"` // these fail the health check
+	Notices  []string `json:"notices,omitempty"`
+}
+
+// Progress is how much of the source a copy has. Promoted partitions do not count.
+type Progress struct {
+	Lag Lag `json:"lag"`
+
+	// Records is the number of offsets in the copy. With Lag.Records it gives the progress of the first copy.
+	Records int64 `json:"records"`
+	// RemainingSeconds estimates when the lag will be zero, from its recent decrease. It is nil if the lag is not decreasing.
+	RemainingSeconds *float64 `json:"remainingSeconds"`
+}
+
+// Add returns the progress of two parts together.
+func (p Progress) Add(other Progress) Progress {
+	sum := Progress{Lag: p.Lag.Add(other.Lag), Records: p.Records + other.Records}
+	if p.RemainingSeconds != nil && other.RemainingSeconds != nil {
+		sum.RemainingSeconds = new(max(*p.RemainingSeconds, *other.RemainingSeconds))
+	}
+	return sum
+}
+
+// NoProgress returns the progress of no partitions.
+func NoProgress() Progress { return Progress{Lag: NoLag(), RemainingSeconds: new(0.0)} }
+
+// A Topic is the status of a mirrored topic.
+type Topic struct {
+	Name  string `json:"name"`
+	State State  `json:"state"`
+	Progress
+
+	Partitions []Partition `json:"partitions"`
+
+	OverriddenConfigs []string `json:"overriddenConfigs,omitempty"` // set locally, so they do not follow the source
+}
+
+// A Partition is the status of a mirrored partition, as its leader reports it.
+type Partition struct {
+	Partition int32  `json:"partition"`
+	Leader    int32  `json:"leader"`
+	State     State  `json:"state"`
+	Reason    string `json:"reason,omitempty"` // why it has failed, or why it does not advance
+	Progress
+
+	// The offsets are -1 if they are unknown. SourceEnd is the last known high watermark of the source, as of LastContact.
+	LogStart      int64 `json:"logStart"`
+	HighWatermark int64 `json:"highWatermark"`
+	LogEnd        int64 `json:"logEnd"`
+	SourceEnd     int64 `json:"sourceEnd"`
+	LastContact   int64 `json:"lastContact"`
+
+	// Verified means that the copy is being fetched, and was found to be a prefix of the source's log.
+	Verified bool `json:"verified"`
+
+	// Missed are the offsets that the source had deleted before they were copied.
+	Missed *Missed `json:"missed,omitempty"`
+
+	// Transactions are open, or were aborted by the promotion.
+	Transactions []Transaction `json:"transactions,omitempty"`
+
+	// PromotedAt is the first offset that was not copied. Expiring is how many records local retention will delete after the
+	// promotion; only a Promotion has it.
+	PromotedAt *int64 `json:"promotedAt,omitempty"`
+	Expiring   int64  `json:"expiring,omitempty"`
+}
+
+// Missed describes the ranges that a copy lacks. The latest one is [First, End).
+type Missed struct {
+	First   int64 `json:"first"`
+	End     int64 `json:"end"`
+	Time    int64 `json:"time"`
+	Records int64 `json:"records"` // of all ranges
+}
+
+// A Transaction is a producer's transaction in one partition.
+type Transaction struct {
+	ProducerID  int64 `json:"producerId"`
+	FirstOffset int64 `json:"firstOffset"`
+}
+
+// Groups is the status of the copy of group offsets.
+type Groups struct {
+	Copied int `json:"copied"`
+
+	// TakenOver are the groups that a client has used on this cluster. Their offsets are no longer copied.
+	TakenOver []string `json:"takenOver,omitempty"`
+
+	// Synced is when all brokers last copied the offsets. Error is why one of them could not, at its last attempt.
+	Synced int64  `json:"synced"`
+	Error  string `json:"error,omitempty"`
+}

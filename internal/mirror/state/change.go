@@ -1,0 +1,91 @@
+package state
+
+import (
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A Change asks the controller to change one mirror. It sets one of the fields after Created. Repeating a Change is harmless.
+type Change struct {
+	Mirror string `json:"mirror"`
+	// Created is that of the mirror. It keeps a late Change from applying to a new mirror with the same name.
+	Created int64 `json:"created"`
+
+	Create *Mirror               `json:"create,omitempty"`
+	Alter  *mirroring.Definition `json:"alter,omitempty"`
+	Pause  *bool                 `json:"pause,omitempty"`
+	Delete *Deletion             `json:"delete,omitempty"`
+
+	Sync       []SourceTopic     `json:"sync,omitempty"`
+	Promote    *Promotion        `json:"promote,omitempty"`
+	Partitions []PartitionChange `json:"partitions,omitempty"`
+
+	ValidateOnly bool `json:"validateOnly,omitempty"`
+}
+
+// A Deletion removes a mirror.
+type Deletion struct {
+	Topics bool `json:"topics,omitempty"` // also delete its topics that are not promoted
+}
+
+// A SourceTopic is a topic of the source. The controller creates its copy or brings it up to date.
+type SourceTopic struct {
+	Name    string            `json:"name"`
+	ID      uuid.UUID         `json:"id"`      // zero if the source has no topic IDs
+	Epochs  []int32           `json:"epochs"`  // the leader epoch of each partition, or -1
+	Configs map[string]string `json:"configs"` // the effective values of the configs that are copied
+}
+
+// A Promotion ends the copying of topics.
+type Promotion struct {
+	Topics  []uuid.UUID `json:"topics"`
+	Planned bool        `json:"planned,omitempty"`
+	Close   bool        `json:"close,omitempty"` // see Mirror.Closed
+}
+
+// A PartitionChange changes a Partition. Except for Recover, only the leader in LeaderEpoch may ask for it.
+type PartitionChange struct {
+	TopicID     uuid.UUID `json:"topicId"`
+	Partition   int32     `json:"partition"`
+	LeaderEpoch int32     `json:"leaderEpoch"`
+
+	Fail      string `json:"fail,omitempty"`
+	Recover   bool   `json:"recover,omitempty"`
+	Recovered bool   `json:"recovered,omitempty"`
+
+	CaughtUp   int64                   `json:"caughtUp,omitempty"`
+	Missed     *mirroring.Missed       `json:"missed,omitempty"` // one range
+	Aborted    []mirroring.Transaction `json:"aborted,omitempty"`
+	PromotedAt *int64                  `json:"promotedAt,omitempty"`
+}
+
+// A Result is the controller's response to a Change.
+type Result struct {
+	Error string `json:"error,omitempty"` // the whole Change was rejected
+
+	// Rejected has the reason for each element of Sync or Partitions that was not applied, by its index.
+	Rejected map[int]string `json:"rejected,omitempty"`
+
+	// Offset is an offset of the metadata log that includes the Change.
+	Offset int64 `json:"offset"`
+}
+
+// EpochFor returns the leader epoch that a mirrored partition needs when it has epoch own, and its source has epoch source.
+// It is raised well before the leader has to wait for that.
+func EpochFor(own, source int32) int32 {
+	if int64(own)-int64(source) >= (EpochMargin+EpochMarginMin)/2 {
+		return own
+	}
+	return max(source, 0) + EpochMargin
+}
+
+// ConfigKeys returns the topic configs that a mirror copies. The others concern placement, replication, throttles, tiered storage
+// or validation, which depend on the cluster.
+func ConfigKeys() []string {
+	return []string{
+		"cleanup.policy", "compression.type", "delete.retention.ms", "gregor.compaction.strategy", "gregor.compaction.strategy.header",
+		"max.compaction.lag.ms", "max.message.bytes", "message.timestamp.after.max.ms", "message.timestamp.before.max.ms",
+		"message.timestamp.type", "min.cleanable.dirty.ratio", "min.compaction.lag.ms", "retention.bytes", "retention.ms", "segment.bytes",
+		"segment.ms",
+	}
+}
