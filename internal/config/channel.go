@@ -2,6 +2,7 @@ package config
 
 import (
 	"io"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -26,6 +27,17 @@ func (b *Broker) Channel(listener string) Channel {
 func ParseClient(text io.Reader, source string) (Channel, error) {
 	r := &Report{}
 	r.read(Input{Text: text, Source: source})
+	return r.client()
+}
+
+// NewClient is ParseClient for properties that are already parsed. It applies no config providers, so the values may come from
+// a request. source names them in errors.
+func NewClient(values map[string]string, source string) (Channel, error) {
+	r := &Report{}
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		value := values[name]
+		r.settings = append(r.settings, setting{name: name, readings: readings{value, value}, raw: value, source: source})
+	}
 	return r.client()
 }
 

@@ -84,7 +84,7 @@ func (l *Leader) Lookup(ctx context.Context, topic string, index, epoch int32, t
 		return none, fmt.Errorf("%w: ListOffsets of %s-%d", ErrMalformed, topic, index)
 	}
 	result := &topics[0].Partitions[0]
-	return segment.TimestampOffset{Timestamp: result.Timestamp, Offset: result.Offset, LeaderEpoch: result.LeaderEpoch}, leaderError(result.ErrorCode)
+	return segment.TimestampOffset{Timestamp: result.Timestamp, Offset: result.Offset, LeaderEpoch: result.LeaderEpoch}, LeaderError(result.ErrorCode)
 }
 
 // EpochEnd implements replica.Leader.
@@ -103,11 +103,11 @@ func (l *Leader) EpochEnd(ctx context.Context, topic string, index, epoch, reque
 		return replica.EpochEnd{}, fmt.Errorf("%w: OffsetForLeaderEpoch of %s-%d", ErrMalformed, topic, index)
 	}
 	result := &topics[0].Partitions[0]
-	return replica.EpochEnd{Epoch: result.LeaderEpoch, End: result.EndOffset}, leaderError(result.ErrorCode)
+	return replica.EpochEnd{Epoch: result.LeaderEpoch, End: result.EndOffset}, LeaderError(result.ErrorCode)
 }
 
-// leaderError translates an error code in a leader's response into a Go error. It returns nil for 0.
-func leaderError(code int16) error {
+// LeaderError translates an error code in a leader's response into a Go error. It returns nil for 0.
+func LeaderError(code int16) error {
 	if code == 0 {
 		return nil
 	}

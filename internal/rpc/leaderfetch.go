@@ -173,7 +173,7 @@ func (r *fetchResponse) ReadFrom(body []byte) error {
 	}
 	d := wire.NewDecoder(body)
 	d.Int32() // throttle time
-	r.result.Err = leaderError(d.Int16())
+	r.result.Err = LeaderError(d.Int16())
 	r.result.SessionID = d.Int32()
 	for range d.ArrayLen(true, topicBytes) {
 		var id uuid.UUID
@@ -198,7 +198,7 @@ func (r *fetchResponse) ReadFrom(body []byte) error {
 
 func readPartition(d *wire.Decoder, topic uuid.UUID) replica.ResponsePartition {
 	p := replica.ResponsePartition{PartitionID: replica.PartitionID{TopicID: topic, Index: d.Int32()}}
-	p.Err = leaderError(d.Int16())
+	p.Err = LeaderError(d.Int16())
 	p.HighWatermark = d.Int64()
 	d.Int64() // last stable offset; the follower computes its own
 	p.LogStart = d.Int64()

@@ -145,7 +145,7 @@ func FuzzFetchResponse(f *testing.F) {
 func TestLeaderErrors(t *testing.T) {
 	f := func(code int16, want error) {
 		t.Helper()
-		if err := leaderError(code); !errors.Is(err, want) {
+		if err := LeaderError(code); !errors.Is(err, want) {
 			t.Errorf("code %d: got %v, want %v", code, err, want)
 		}
 	}
@@ -162,7 +162,7 @@ func TestLeaderErrors(t *testing.T) {
 	f(100, replica.ErrUnknownTopicID)
 	f(103, replica.ErrInconsistentTopicID)
 	f(106, replica.ErrSessionTopicID)
-	if leaderError(math.MaxInt16) == nil {
+	if LeaderError(math.MaxInt16) == nil {
 		t.Error("got nil for an unknown error code, want an error")
 	}
 }

@@ -21,9 +21,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/client/advertised"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/clientauth"
 	"github.com/gregor-kafka/gregor/internal/security/sasl"
 	"github.com/gregor-kafka/gregor/internal/security/sasl/jaas"
-	"github.com/gregor-kafka/gregor/internal/security/tlsconf"
 	"github.com/gregor-kafka/gregor/internal/textfile"
 )
 
@@ -194,28 +194,27 @@ func withHints(err error, hints []string) error {
 
 func securityOptions(c config.Channel, p security.Protocol) (opts []kgo.Opt, _ error) {
 	dialer := &net.Dialer{Timeout: dialTimeout}
+	env := sasl.Env{ReadFile: textfile.ReadFileBytes, Dial: dialer.DialContext, Java: jaas.NewRuntime(os.Getenv(jaas.OptionsVariable))}
 	if id, ok := c.Get("client.id"); ok {
 		opts = append(opts, kgo.ClientID(strings.TrimSpace(id)))
 	}
 	if p.TLS() {
-		stores, err := tlsconf.Load(tlsconf.Options{Config: c, ReadFile: textfile.ReadFileBytes, ClientOnly: true})
+		dial, err := clientauth.TLSDialer(c, env)
 		if err != nil {
 			return nil, err
 		}
 		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			host, _, _ := net.SplitHostPort(address)
-			return (&tls.Dialer{NetDialer: dialer, Config: stores.Client(host)}).DialContext(ctx, network, address)
+			ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+			defer cancel()
+			return dial(ctx, network, address)
 		}))
 	}
 	if p.SASL() {
-		name, ok := c.Get("sasl.mechanism")
-		if !ok && c.IsSet("sasl.kerberos.service.name") {
-			name = "GSSAPI" // Kafka's default
-		} else if !ok {
+		name, ok := clientauth.MechanismName(c)
+		if !ok {
 			return nil, errors.New("sasl.mechanism is not set: want PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or GSSAPI")
 		}
-		env := sasl.Env{ReadFile: textfile.ReadFileBytes, Dial: dialer.DialContext, Java: jaas.NewRuntime(os.Getenv(jaas.OptionsVariable))}
-		mechanism, err := sasl.NewClient(c, strings.TrimSpace(name), env)
+		mechanism, err := sasl.NewClient(c, name, env)
 		if err != nil {
 			return nil, err
 		}
@@ -259,10 +258,9 @@ func (b Brokers) connectError(p security.Protocol, hints []string, err error) er
 // ClientOptions returns the security protocol of a client's properties, and the options that implement it together
 // with ssl.*, sasl.* and client.id.
 func ClientOptions(c config.Channel) (security.Protocol, []kgo.Opt, error) {
-	name, _ := c.Get("security.protocol")
-	p, ok := security.ParseProtocol(strings.ToUpper(cmp.Or(strings.TrimSpace(name), "PLAINTEXT")))
-	if !ok {
-		return p, nil, fmt.Errorf("security.protocol=%s: want PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", name)
+	p, err := clientauth.Protocol(c)
+	if err != nil {
+		return p, nil, err
 	}
 	opts, err := securityOptions(c, p)
 	if err != nil {

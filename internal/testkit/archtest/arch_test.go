@@ -27,6 +27,7 @@ var order = [][]string{
 	{"internal/objectstore/connect"},
 	{"internal/security/tlsconf"},
 	{"internal/security/sasl"},
+	{"internal/security/clientauth"},
 	{"internal/storage/segment", "internal/testkit/logtest"}, // only tests import logtest
 	{"internal/storage/discard", "internal/storage/epoch", "internal/storage/producer"},
 	{"internal/storage/txnindex"},
