@@ -4,6 +4,7 @@ package extension
 const (
 	MirrorTag       = 10_800
 	MirrorChangeTag = 10_801
+	MirrorOffsetTag = 10_810
 	MirrorFeature   = "gregor.mirror"
 
 	MirrorBroker       = "-26483" // no request can change its configs; Kafka requires a number
@@ -26,6 +27,11 @@ var _ = declare(
 		Kind: TaggedField, In: "AssignReplicasToDirs", Number: MirrorChangeTag, Permission: clusterAction,
 		Codec:   "request: JSON (`state.Change` of package `mirror/state`); response: JSON (`state.Result`)",
 		Purpose: "changes a mirror, its topics or its partitions",
+	},
+	Entry{
+		Kind: StoredTag, In: "OffsetCommitValue", Number: MirrorOffsetTag,
+		Codec:   "int8: 1 if the offset follows the source's, 2 if it has stopped doing so",
+		Purpose: "tells the group offsets that a mirror has copied from those that clients have committed",
 	},
 	Entry{
 		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorClusterKey, Codec: "JSON (`state.Cluster`)",

@@ -46,12 +46,14 @@ func (s *Shard) Commit(step *coordinator.Step, r *CommitRequest, reply func(errs
 	errs := make([]error, len(r.Offsets))
 	values := make([]*offset, len(r.Offsets)) // nil for rejected offsets
 	var records []coordinator.Record
+	g := s.groups[r.Group]
 	for i, c := range r.Offsets {
 		if len(c.Metadata) > s.cfg.OffsetMetadataMax {
 			errs[i] = ErrOffsetMetadataTooLarge
 			continue
 		}
 		values[i] = c.value(step.NowMs(), r.RetentionMs)
+		g.keepCommitOrder(c.Topic, c.Partition, values[i])
 		records = append(records, offsetRecord(r.Group, c.Topic, c.Partition, values[i]))
 	}
 	if len(records) == 0 {

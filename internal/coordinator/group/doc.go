@@ -45,6 +45,8 @@
 // Offsets committed in a transaction are pending until the producer's marker. A commit marker applies them, unless a
 // later offset has been committed outside the transaction. An abort marker discards them.
 //
+// An offset that a mirror has copied from another cluster has a tagged field; see takeover.go.
+//
 // # Membership
 //
 //   - The coordinator generates the ID of a dynamic member from the client ID, a dash and a UUID. From JoinGroup version 4

@@ -18,9 +18,11 @@ func (s *Shard) tombstonesPerWrite(g *group) int {
 
 // expire deletes expired offsets, and empty groups that have no offsets left.
 func (s *Shard) expire(step *coordinator.Step) {
+	mirrored := mirroredTopics(s.o.Metadata())
 	for _, id := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[id]
-		expired := s.expired(g, step.NowMs())
+		s.releaseCopies(step, g, mirrored)
+		expired := s.expired(g, step.NowMs(), mirrored)
 		if n := len(expired); n > 0 {
 			s.log.Info("deleting expired offsets", "group", id, "count", n)
 		}
@@ -57,8 +59,9 @@ type partition struct {
 	index int32
 }
 
-// expired returns the sorted partitions of a group whose offsets have expired.
-func (s *Shard) expired(g *group, nowMs int64) []partition {
+// expired returns the sorted partitions of a group whose offsets have expired. The offsets of a topic that is being
+// mirrored never do, because the mirror may have the last copy of them, and because they record a takeover.
+func (s *Shard) expired(g *group, nowMs int64, mirrored mirrorLookup) []partition {
 	since, ok := g.expiryBase()
 	if !ok {
 		return nil
@@ -69,11 +72,16 @@ func (s *Shard) expired(g *group, nowMs int64) []partition {
 	}
 	var list []partition
 	for name, partitions := range g.offsets.sortedTopics() {
-		if g.isSubscribed(name) {
+		if g.isSubscribed(name) || mirrored(name) != nil {
 			continue
 		}
 		for _, p := range partitions {
-			if since(g.offsets.get(name, p)).isExpired(nowMs, retentionMs) && !s.isPending(g, name, p) {
+			o := g.offsets.get(name, p)
+			a := since(o)
+			if o.mark == released { // the group may have been empty since long before the mirror existed
+				a.sinceMs = max(a.sinceMs, o.committedMs)
+			}
+			if o.mark != copied && a.isExpired(nowMs, retentionMs) && !s.isPending(g, name, p) {
 				list = append(list, partition{name, p})
 			}
 		}

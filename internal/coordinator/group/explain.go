@@ -56,12 +56,14 @@ func rebalanceReason(id, action, why string) string {
 func (s *Shard) recordRebalanceStart(step *coordinator.Step, g *group, epoch int32, reason string) {
 	reason = fmt.Sprintf("%.400s", reason)
 	s.log.Info("group started a rebalance", "group", g.id, "epoch", epoch, "reason", reason)
+	s.scheduleTakeover(step, g)
 	g.rebalanceCount++
 	g.rebalances = append(g.rebalances[max(0, len(g.rebalances)+1-rebalancesKept):], Rebalance{Began: step.Now, Epoch: epoch, Reason: reason})
 	g.rebalanceStart = cmp.Or(g.rebalanceStart, step.Now)
 }
 
 func (s *Shard) recordRebalanceEnd(step *coordinator.Step, g *group) {
+	s.scheduleTakeover(step, g)
 	if g.rebalanceStart.IsZero() {
 		return
 	}

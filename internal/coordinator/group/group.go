@@ -37,8 +37,9 @@ type group struct {
 	membership
 	classic // Empty unless this is a classic group, or its conversion to another type is not committed yet
 
-	offsets offsets
-	pending int // number of this group's offsets in Shard.transactions
+	offsets   offsets
+	pending   int  // number of this group's offsets in Shard.transactions
+	hasCopies bool // a mirror has written one of the offsets at some time; it is never reset
 
 	rebalances     []Rebalance
 	rebalanceCount int

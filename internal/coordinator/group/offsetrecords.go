@@ -1,6 +1,10 @@
 package group
 
-import "github.com/twmb/franz-go/pkg/kbin"
+import (
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+)
 
 // A coordinator decodes millions of offset commit records during a failover. The decoders of kmsg take several times as long
 // as those in this file, and allocate.
@@ -43,8 +47,11 @@ func (o *offset) decode(value []byte) error {
 	}
 	for n := b.Uvarint(); n > 0 && b.Ok(); n-- {
 		tag := b.Uvarint()
-		if field := b.Span(int(b.Uvarint())); tag == topicIDTag && copy(o.topicID[:], field) < len(o.topicID) {
+		switch field := b.Span(int(b.Uvarint())); {
+		case tag == topicIDTag && copy(o.topicID[:], field) < len(o.topicID):
 			return kbin.ErrNotEnoughData
+		case tag == extension.MirrorOffsetTag && len(field) > 0:
+			o.mark = copyMark(field[0])
 		}
 	}
 	return b.Complete()

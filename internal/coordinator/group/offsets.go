@@ -25,6 +25,7 @@ type offset struct {
 	committedMs int64
 	expiresMs   int64 // requested by an old client, or noExpiry
 	position    int64 // offset of its record in __consumer_offsets; the later record wins
+	mark        copyMark
 }
 
 // isOf reports whether the offset may belong to the topic with the given ID. A zero ID is unknown and matches any

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/extension"
 )
 
 // A keyType is the number at the start of a record key in __consumer_offsets.
@@ -49,6 +50,9 @@ func offsetRecord(group, topic string, partition int32, o *offset) coordinator.R
 	v := kmsg.OffsetCommitValue{
 		Version: offsetVersion, Offset: o.offset, LeaderEpoch: o.leaderEpoch, Metadata: o.metadata,
 		CommitTimestamp: o.committedMs, TopicID: o.topicID,
+	}
+	if o.mark != unmarked {
+		v.UnknownTags.Set(extension.MirrorOffsetTag, []byte{byte(o.mark)})
 	}
 	if o.expiresMs != noExpiry {
 		v.Version, v.ExpireTimestamp = offsetVersionExpiry, o.expiresMs

@@ -75,6 +75,7 @@ func (s *Shard) replayOffset(r coordinator.Replayed) error {
 	if g == nil {
 		g = s.groupFor(string(id))
 	}
+	g.hasCopies = g.hasCopies || o.mark != unmarked
 	if r.ProducerID >= 0 {
 		s.putPending(r.ProducerID, g, topic, partition, new(o))
 	} else if old := g.offsets.get(topic, partition); old != nil {

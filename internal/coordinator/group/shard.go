@@ -38,11 +38,12 @@ type timerKey struct {
 type timerKind int8
 
 const (
-	timerExpiry  timerKind = iota // periodic expiration of offsets; one per shard
-	timerStale                    // periodic removal of the offsets of deleted topics; one per shard
-	timerJoin                     // end of a group's join phase, or of its initial delay
-	timerSync                     // end of the wait for SyncGroup
-	timerSession                  // session of a classic member or a pending member ID
+	timerExpiry   timerKind = iota // periodic expiration of offsets; one per shard
+	timerStale                     // periodic removal of the offsets of deleted topics; one per shard
+	timerTakeOver                  // a group with copied offsets has changed its members or subscriptions
+	timerJoin                      // end of a group's join phase, or of its initial delay
+	timerSync                      // end of the wait for SyncGroup
+	timerSession                   // session of a classic member or a pending member ID
 
 	timerMemberSession   // session of a member of a consumer, share or streams group
 	timerMemberRebalance // deadline to revoke partitions or tasks or, for a classic member, to join or sync
@@ -86,6 +87,8 @@ func (s *Shard) Tick(step *coordinator.Step) {
 			s.timers.Set(key, step.Now.Add(s.cfg.ExpiryInterval))
 		case key.kind == timerStale:
 			s.dropStale(step)
+		case g != nil && key.kind == timerTakeOver:
+			s.recordTakeover(step, g, mirroredTopics(s.o.Metadata()), s.retryOnError(key))
 		case g != nil && g.timerDue(s, step, g, key):
 			return // the next Tick sees the converted group
 		}

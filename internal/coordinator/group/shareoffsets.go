@@ -119,6 +119,17 @@ type ShareReset struct {
 // AlterShareOffsets handles AlterShareGroupOffsets, and creates the group if necessary. A partition must not be in
 // resets twice. It returns one error per partition, or one error for the whole request.
 func (c *Coordinator) AlterShareOffsets(ctx context.Context, id string, resets []ShareReset) ([]error, error) {
+	return c.alterShareOffsets(ctx, id, resets, func(change shareChange) bool {
+		mirrored := mirroredTopics(c.o.Metadata())
+		if slices.ContainsFunc(resets, func(r ShareReset) bool { return mirrored(r.Topic.Name) != nil }) {
+			change.MarkUsed("an operator has reset the offsets of a mirrored topic")
+		}
+		return true
+	})
+}
+
+// alterShareOffsets changes nothing if admit, which runs in the group's shard, returns false.
+func (c *Coordinator) alterShareOffsets(ctx context.Context, id string, resets []ShareReset, admit func(shareChange) bool) ([]error, error) {
 	var epoch int32
 	errs := make([]error, len(resets))
 	successful := func(keep func(uuid.UUID) bool) (list []sharegroup.Partitions) {
@@ -141,6 +152,9 @@ func (c *Coordinator) AlterShareOffsets(ctx context.Context, id string, resets [
 	err := c.runShareOperation(ctx, id, shareOperation{
 		creates: true,
 		begin: func(change shareChange) {
+			if !admit(change) {
+				return
+			}
 			epoch = change.sg.Epoch
 			change.BeginInitialize(successful(func(uuid.UUID) bool { return true }))
 		},

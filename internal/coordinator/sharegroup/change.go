@@ -103,6 +103,16 @@ func (c *Change) bump(reason string) {
 	}
 }
 
+// Used reports whether the group has ever had a member, or MarkUsed was called.
+func (g *Group) Used() bool { return g.Epoch > NewGroup(g.id).Epoch }
+
+// MarkUsed makes Group.Used true, by bumping the group epoch if necessary.
+func (c *Change) MarkUsed(reason string) {
+	if !c.g.Used() {
+		c.bump(reason)
+	}
+}
+
 func (c *Change) setTargetEpoch(timeMs int64) {
 	c.g.TargetEpoch, c.g.targetMs = c.g.Epoch, timeMs
 	c.write(keyTargetEpoch.of(c.g.id), c.g.targetEpochValue())

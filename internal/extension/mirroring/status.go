@@ -153,4 +153,8 @@ type Groups struct {
 	// Synced is when all brokers last copied the offsets. Error is why one of them could not, at its last attempt.
 	Synced int64  `json:"synced"`
 	Error  string `json:"error,omitempty"`
+
+	// Unserved is set only in the status of one broker. It lists the partitions of __consumer_offsets that have selected
+	// groups, and that the broker has left to others. A partition that all brokers list has not been copied.
+	Unserved []int32 `json:"unserved,omitempty"`
 }
