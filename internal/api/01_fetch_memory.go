@@ -51,8 +51,8 @@ func (f *fetchWork) isReplication() bool {
 	if f.replication == nil {
 		r := f.output.r
 		if f.version >= 15 { // the replica ID is in the tagged fields at the end
-			d, untagged := wire.NewDecoder(r.Body), schema{fields: f.s.apis[kmsg.Fetch].schema(f.version).fields}
-			untagged.entriesCost(&d, f.flexible, 0)
+			d := wire.NewDecoder(r.Body)
+			f.s.apis[kmsg.Fetch].schema(f.version).Untagged().Count(&d, f.flexible)
 			f.readTags(&d)
 		}
 		id := f.follower.ID

@@ -47,7 +47,7 @@ const (
 
 // entryCost is the memory for one entry of an array. names is the length of the names that it belongs to, such as its
 // group and topic, because keys, records and error messages repeat them for each entry.
-func entryCost(names int) int64 { return entryBytes + 2*int64(names) }
+func entryCost(names int) int64 { return entriesCost(wire.Count{Entries: 1, Names: int64(names)}) }
 
 // reserveOwn adds n to the request's own cost and waits until that much memory is free. It fails immediately if the
 // cost exceeds the limit.
@@ -77,7 +77,7 @@ func (s *Server) reserveBody(a *api, r *Request) error {
 		return nil
 	}
 	d := wire.NewDecoder(r.Body)
-	cost := a.schema(r.Version).entriesCost(&d, r.Flexible(), 0) + byteCost*int64(len(r.Body))
+	cost := entriesCost(a.schema(r.Version).Count(&d, r.Flexible())) + byteCost*int64(len(r.Body))
 	if d.Bad() {
 		return errMalformed
 	}

@@ -37,9 +37,13 @@ func fillRandomly(v reflect.Value, rng *rand.Rand) {
 		for i := range v.NumField() {
 			fillRandomly(v.Field(i), rng)
 		}
+	case reflect.Array:
+		fillRandomly(v.Index(0), rng)
+	case reflect.Bool:
+		v.SetBool(rng.IntN(2) == 0)
 	default:
 		if rng.IntN(2) == 0 {
-			changeFixed(v)
+			v.Set(reflect.ValueOf(1).Convert(v.Type()))
 		}
 	}
 }
@@ -62,7 +66,7 @@ func TestSchemaReadsWhatKmsgWrites(t *testing.T) {
 			fillRandomly(reflect.ValueOf(req).Elem(), rng)
 			req.SetVersion(version)
 			d := wire.NewDecoder(req.AppendTo(nil))
-			l.entriesCost(&d, req.IsFlexible(), 0)
+			l.Count(&d, req.IsFlexible())
 			if d.Bad() || d.Len() > 0 {
 				t.Fatalf("%s version %d: bad: %v, %d bytes are left", kmsg.NameForKey(key), version, d.Bad(), d.Len())
 			}
@@ -77,7 +81,7 @@ func TestEntriesCost(t *testing.T) {
 	req.UnknownTags.Set(7, nil)
 	d := wire.NewDecoder(req.AppendTo(nil))
 	want := entryCost(len("group")) + 10*entryCost(len("groupabc")) + entryCost(0)
-	if got := schemaOf(req.Key(), 8).entriesCost(&d, true, 0); got != want {
+	if got := entriesCost(schemaOf(req.Key(), 8).Count(&d, true)); got != want {
 		t.Errorf("got %d, want %d", got, want)
 	}
 }

@@ -177,7 +177,7 @@ type Server struct {
 type api struct {
 	spec
 	stats   *requestStats
-	schemas []atomic.Pointer[schema] // by version; each is derived on first use
+	schemas []atomic.Pointer[wire.Schema] // by version; each is derived on first use
 }
 
 // A Request is a request as package wire has read it: API key, version, caller and body.
@@ -218,7 +218,7 @@ func newServer(d Deps, forControllers bool) *Server {
 			panic(fmt.Sprintf("BUG: two rows for %s on one listener", row.key.Name()))
 		}
 		s.apis[row.key] = &api{
-			spec: row, stats: &requestStats{versions: make([]atomic.Int64, row.max+1)}, schemas: make([]atomic.Pointer[schema], row.max+1),
+			spec: row, stats: &requestStats{versions: make([]atomic.Int64, row.max+1)}, schemas: make([]atomic.Pointer[wire.Schema], row.max+1),
 		}
 	}
 	return s

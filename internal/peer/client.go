@@ -41,6 +41,9 @@ type Options struct {
 	// list.
 	Serves func([]kmsg.ApiVersionsResponseApiKey)
 
+	// CheckResponse, if set, is called before body is decoded into resp. An error fails the request.
+	CheckResponse func(resp kmsg.Response, body []byte) error
+
 	Traffic *metrics.Traffic // if set, counts the requests and responses after authentication
 }
 
@@ -214,7 +217,13 @@ func (c *Client) exchange(req kmsg.Request) (kmsg.Response, error) {
 			return nil, err
 		}
 	}
-	if err := resp.ReadFrom(body); err != nil {
+	if c.o.CheckResponse != nil {
+		err = c.o.CheckResponse(resp, body)
+	}
+	if err == nil {
+		err = resp.ReadFrom(body)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("cannot parse the response to %s version %d: %w", kmsg.NameForKey(req.Key()), req.GetVersion(), err)
 	}
 	return resp, nil

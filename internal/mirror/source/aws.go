@@ -77,7 +77,7 @@ var mskHost = regexp.MustCompile(`^[a-z0-9.-]+\.kafka(-serverless)?\.[a-z]{2}(-[
 
 func checkMSK(address string) error {
 	host, _, _ := net.SplitHostPort(address)
-	if host = strings.ToLower(host); !mskHost.MatchString(host) || strings.Contains(host, ".s3-") {
+	if host = strings.ToLower(host); !mskHost.MatchString(host) {
 		return fmt.Errorf("the broker's AWS credentials are only for Amazon MSK, and %.300q is not one of its addresses; %s", address, awsRemedy)
 	}
 	return nil

@@ -41,6 +41,7 @@ type Cluster struct {
 	o        Options
 	life     context.Context // canceled by Close
 	end      context.CancelFunc
+	checker  responseChecker
 	settings atomic.Pointer[settings] // of the latest connection
 	view     atomic.Pointer[view]     // stored with mu held
 
@@ -188,6 +189,6 @@ func (c *Cluster) endpoint(address string) (*endpoint, error) {
 func (c *Cluster) peerOptions(address string) peer.Options {
 	return peer.Options{
 		Dial:     func(ctx context.Context) (net.Conn, error) { return c.dial(ctx, address) },
-		ClientID: c.o.ClientID, Timeout: requestTimeout,
+		ClientID: c.o.ClientID, Timeout: requestTimeout, CheckResponse: c.checker.check,
 	}
 }

@@ -1,6 +1,7 @@
 package source
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -36,6 +37,9 @@ func (c *Cluster) Mirrors(ctx context.Context, q mirroring.Request) (*mirroring.
 	body, found := extension.Find(&resp.UnknownTags, extension.MirrorTag)
 	if !found {
 		return nil, nil
+	}
+	if bytes.Count(body, []byte(",")) > entriesMax {
+		return nil, errTooManyEntries
 	}
 	result := new(mirroring.Response)
 	if err := json.Unmarshal(body, result); err != nil {
