@@ -24,7 +24,7 @@ func completionCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use: "completion bash|zsh|fish|powershell", Short: "Print the completion script for a shell",
 		Long: `Print the completion script for a shell. It completes commands, flags, configuration keys, profiles, and
-the names of topics and groups. If the cluster does not respond within 300 ms, it offers no names.`,
+the names of topics, groups and mirrors. If the cluster does not respond within 300 ms, it offers no names.`,
 		Example:   "  gregor completion bash >~/.local/share/bash-completion/completions/gregor\n  gregor completion fish >~/.config/fish/completions/gregor.fish",
 		ValidArgs: shells, Args: cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -49,8 +49,8 @@ the names of topics and groups. If the cluster does not respond within 300 ms, i
 	return cmd
 }
 
-// addCompletion completes the arguments that Use calls TOPIC, GROUP or PROFILE, and the flags that many commands share. It
-// keeps the completion that a command has chosen itself.
+// addCompletion completes the arguments that Use calls TOPIC, GROUP, MIRROR or PROFILE, and the flags that many commands share.
+// It keeps the completion that a command has chosen itself.
 func addCompletion(cmd *cobra.Command) {
 	if cmd.ValidArgsFunction == nil && cmd.ValidArgs == nil {
 		cmd.ValidArgsFunction = completeArgument
@@ -83,6 +83,8 @@ func completeArgument(cmd *cobra.Command, args []string, prefix string) ([]strin
 		return completeTopics(cmd, args, prefix)
 	case strings.HasPrefix(word, "GROUP"):
 		return completeGroups(cmd, args, prefix)
+	case word == "MIRROR":
+		return completeMirrors(cmd, args, prefix)
 	case strings.HasPrefix(word, "PROFILE"):
 		return completeProfiles(cmd, args, prefix)
 	}
@@ -112,6 +114,16 @@ func completeGroupsOf(groupType string) cobra.CompletionFunc {
 			return names, err
 		})
 	}
+}
+
+func completeMirrors(cmd *cobra.Command, _ []string, prefix string) ([]string, cobra.ShellCompDirective) {
+	return completeFromCluster(cmd, prefix, func(ctx context.Context, c *admin.Client) (names []string, _ error) {
+		mirrors, err := c.ListMirrors(ctx)
+		for _, m := range mirrors {
+			names = append(names, m.Name)
+		}
+		return names, err
+	})
 }
 
 // completeFromCluster offers the names that list returns within completionTimeout. It reports no error.

@@ -220,7 +220,8 @@ func TestUnresponsiveBrokerEndsEveryCommand(t *testing.T) {
 				}
 				got := runCommand(ctx, false, "line\n", append(exampleArgs(cmd), "-b", address, "--timeout", "200ms")...)
 				if nameOf(cmd) == "health" { // a node that does not respond is its result
-					want, got.stdout, got.stderr = 1, got.stderr, got.stdout
+					notice := "waiting for a response from the node at " + address + "\n" // appears on a busy machine
+					want, got.stdout, got.stderr = 1, strings.TrimPrefix(got.stderr, notice), got.stdout
 				}
 				explained := regexp.MustCompile(`(?s)200ms|in time|cannot connect`).MatchString(got.stderr) && strings.Contains(got.stderr, address)
 				if got.code != want || got.stdout != "" || !explained || ctx.Err() != nil {
@@ -287,7 +288,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"explain": "orders --http " + httpAddress, "topics clean": "compacted --http " + httpAddress,
 		"users add": "bob --password-file " + password, "config check": "-", "bench": "--records 10",
 		"tier check": tier, "tier keys": tier, "tier restore": tier, // the examples name a bucket in the cloud
-		"schemas copy": "--from " + os.Getenv("EXAMPLE_REGISTRY"),
+		"schemas copy": "--from " + os.Getenv("EXAMPLE_REGISTRY"), "mirror create": "old --from 127.0.0.1:1 --topics (",
 	}
 	exitCodes := map[string]int{
 		"tier rebuild":   1, // its output lists the broker without a tier as a problem
@@ -298,6 +299,8 @@ func TestStructuredOutputParses(t *testing.T) {
 		"cluster add-voter", "cluster drain", "cluster dynamic-voters", "cluster remove-voter", "tokens create", "tokens expire", "tokens list",
 		"tokens renew", "topics decide", "transactions abort", "transactions describe", "cluster unregister", "log-dirs move",
 		"cluster repair status", "cluster repair cancel", "cluster repair resume",
+		"mirror alter", "mirror create", "mirror delete", "mirror describe", "mirror failover", "mirror list", "mirror pause", "mirror promote",
+		"mirror recover", "mirror resume", "mirror verify",
 	}
 	for _, cmd := range leafCommands() {
 		name := nameOf(cmd)

@@ -61,6 +61,7 @@ func rootCommand() *cobra.Command {
 		logDirsCommand(),
 		setAsideCommand(),
 		tierCommand(),
+		mirrorCommand(),
 		groupsCommand(),
 		transactionsCommand(),
 		healthCommand(),

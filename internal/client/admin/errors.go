@@ -40,9 +40,9 @@ func unauthorized(err error) bool {
 // Denied reports whether an error means that the user lacks a permission.
 func Denied(err error) bool { return unauthorized(err) || schemas.Denied(err) }
 
-// NotFound reports whether an error means that a topic, a partition, a group or a transactional ID does not exist.
+// NotFound reports whether an error means that a topic, a partition, a group, a transactional ID or a mirror does not exist.
 func NotFound(err error) bool {
-	return isAny(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, ErrNoGroup, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound)
+	return isAny(err, kerr.UnknownTopicOrPartition, kerr.InvalidTopicException, ErrNoGroup, kerr.GroupIDNotFound, kerr.TransactionalIDNotFound, ErrNoMirror)
 }
 
 // Unanswered reports whether an error says nothing about the request itself, because the cluster could not be reached, did
@@ -91,6 +91,8 @@ func Advice(err error) string {
 		return `"gregor topics list" shows the topics that exist`
 	case isAny(err, ErrNoGroup, kerr.GroupIDNotFound):
 		return `"gregor groups list" shows the groups that exist`
+	case errors.Is(err, ErrNoMirror):
+		return `"gregor mirror list" shows the mirrors that exist`
 	case isAny(err, kerr.RequestTimedOut, kerr.LeaderNotAvailable, kerr.NotEnoughReplicas, kerr.CoordinatorNotAvailable, kerr.NotController):
 		return `"gregor cluster health" shows whether brokers or controllers are down`
 	}

@@ -1,0 +1,200 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+)
+
+// The errors of the mirror operations that callers distinguish.
+var (
+	ErrNoMirroring = errors.New("the cluster does not support mirroring: its brokers run Apache Kafka or an earlier release of gregor")
+	ErrNoMirror    = errors.New("no such mirror")
+)
+
+const (
+	// mirrorResponseTimeout is twice the time for which a broker works on a request.
+	mirrorResponseTimeout = 2 * time.Minute
+
+	// promotionBackoff separates the requests for a promotion that has not finished.
+	promotionBackoff = time.Second
+)
+
+// A mirrorError is the reason for which a broker has rejected a request.
+type mirrorError struct {
+	message  string
+	notFound bool
+}
+
+func (e mirrorError) Error() string        { return e.message }
+func (e mirrorError) Is(target error) bool { return e.notFound && target == ErrNoMirror }
+
+// callMirrors sends a request once. If the broker rejects it, the response may still explain the error.
+func (c *Client) callMirrors(ctx context.Context, r mirroring.Request) (response mirroring.Response, err error) {
+	view := *c
+	if !r.Action.Reads() { // franz-go would give up after ten seconds, and the request would delay the others on its connection
+		if view.kafka, err = c.newKafkaClient(ctx, kgo.RequestTimeoutOverhead(mirrorResponseTimeout)); err != nil {
+			return response, err
+		}
+		defer view.Close()
+	}
+	to, _, err := view.responsiveBroker(ctx)
+	if err != nil {
+		return response, err
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	encoded, _ := json.Marshal(r) // its types cannot fail
+	req.UnknownTags.Set(extension.MirrorTag, encoded)
+	resp, err := req.RequestWith(ctx, to.broker)
+	switch {
+	case err != nil && ctx.Err() == nil && lacksRequest(ctx, to, kmsg.DescribeCluster):
+		return response, ErrNoMirroring
+	case err != nil && r.Execute:
+		return response, WithUnknownOutcome(err)
+	case err != nil:
+		return response, err
+	case resp.ErrorCode != 0:
+		return response, kerr.ErrorForCode(resp.ErrorCode)
+	}
+	encoded, found := extension.Find(&resp.UnknownTags, extension.MirrorTag)
+	if !found {
+		return response, ErrNoMirroring
+	}
+	if err := json.Unmarshal(encoded, &response); err != nil {
+		return mirroring.Response{}, fmt.Errorf("the broker's response about mirrors is not valid: %w", err)
+	}
+	if response.Error != "" {
+		return response, mirrorError{response.Error, response.NotFound}
+	}
+	return response, nil
+}
+
+// required returns the part of a response that an action must set, and an error if it is missing without a reason.
+func required[T any](part *T, err error) (*T, error) {
+	if part == nil && err == nil {
+		err = errors.New("the broker's response about mirrors has no result")
+	}
+	return part, err
+}
+
+// ListMirrors returns the status of all mirrors, without their topics.
+func (c *Client) ListMirrors(ctx context.Context) ([]mirroring.Mirror, error) {
+	resp, err := c.callMirrors(ctx, mirroring.Request{Action: mirroring.List})
+	return resp.Mirrors, err
+}
+
+// DescribeMirror returns the status of a mirror, with the topics that match a pattern. An empty pattern selects all.
+func (c *Client) DescribeMirror(ctx context.Context, name, topics string) (m *mirroring.Mirror, _ error) {
+	resp, err := c.callMirrors(ctx, mirroring.Request{Action: mirroring.Describe, Name: name, Topics: topics})
+	if len(resp.Mirrors) > 0 {
+		m = &resp.Mirrors[0]
+	}
+	return required(m, err)
+}
+
+// A MirrorPlan is the result of DefineMirror.
+type MirrorPlan struct {
+	Name       string               `json:"name"`
+	Definition mirroring.Definition `json:"definition"`
+	mirroring.Plan
+	Executed bool `json:"executed"`
+}
+
+// DefineMirror creates or alters a mirror, as action says. Without execute it only plans that. The plan may come with an error.
+func (c *Client) DefineMirror(ctx context.Context, action mirroring.Action, name string, d mirroring.Definition, execute bool) (*MirrorPlan, error) {
+	resp, err := c.callMirrors(ctx, mirroring.Request{Action: action, Name: name, Definition: &d, Execute: execute})
+	plan, err := required(resp.Plan, err)
+	if plan == nil {
+		return nil, err
+	}
+	return &MirrorPlan{name, d, *plan, execute && err == nil && len(plan.Problems) == 0}, err
+}
+
+// PauseMirror pauses or resumes a mirror.
+func (c *Client) PauseMirror(ctx context.Context, name string, paused bool) error {
+	r := mirroring.Request{Action: mirroring.Resume, Name: name, Execute: true}
+	if paused {
+		r.Action = mirroring.Pause
+	}
+	_, err := c.callMirrors(ctx, r)
+	return err
+}
+
+// A MirrorRecovery is the result of RecoverMirror.
+type MirrorRecovery struct {
+	Name       string               `json:"name"`
+	Partitions []mirroring.Recovery `json:"partitions"`
+	Executed   bool                 `json:"executed"`
+}
+
+// RecoverMirror lets the failed partitions of a mirror follow the source again. Without execute it only plans that.
+func (c *Client) RecoverMirror(ctx context.Context, name, topics string, execute bool) (*MirrorRecovery, error) {
+	resp, err := c.callMirrors(ctx, mirroring.Request{Action: mirroring.Recover, Name: name, Topics: topics, Execute: execute})
+	if err != nil && resp.Recoveries == nil {
+		return nil, err
+	}
+	return &MirrorRecovery{name, append([]mirroring.Recovery{}, resp.Recoveries...), execute && err == nil}, err
+}
+
+// A MirrorPromotion is the result of PlanPromotion and Promote.
+type MirrorPromotion struct {
+	Name     string `json:"name"`
+	Failover bool   `json:"failover"`
+	mirroring.Promotion
+}
+
+func (c *Client) callPromotion(ctx context.Context, r mirroring.Request) (*MirrorPromotion, error) {
+	resp, err := c.callMirrors(ctx, r)
+	p, err := required(resp.Promotion, err)
+	if p == nil {
+		return nil, err
+	}
+	return &MirrorPromotion{r.Name, r.Action == mirroring.Failover, *p}, err
+}
+
+// PlanPromotion returns what Promote would do.
+func (c *Client) PlanPromotion(ctx context.Context, action mirroring.Action, name, topics string) (*MirrorPromotion, error) {
+	return c.callPromotion(ctx, mirroring.Request{Action: action, Name: name, Topics: topics})
+}
+
+// Promote makes the topics of a mirror writable. The action is mirroring.Promote or mirroring.Failover. It returns when the topics
+// are writable or the broker reports obstacles, and calls unfinished after each other response.
+func (c *Client) Promote(ctx context.Context, action mirroring.Action, name, topics string, unfinished func(*MirrorPromotion)) (*MirrorPromotion, error) {
+	for {
+		p, err := c.callPromotion(ctx, mirroring.Request{Action: action, Name: name, Topics: topics, Execute: true})
+		if err != nil || p.Done || len(p.Obstacles) > 0 && !p.Failover {
+			return p, err
+		}
+		unfinished(p)
+		if err := backoff.Sleep(ctx, promotionBackoff); err != nil {
+			return p, err
+		}
+	}
+}
+
+// A MirrorDeletion is the result of DeleteMirror.
+type MirrorDeletion struct {
+	Name string `json:"name"`
+	mirroring.Deletion
+	Executed bool `json:"executed"`
+}
+
+// DeleteMirror deletes a mirror. It fails if a topic is not promoted, unless deleteTopics is set. Without execute it only plans that.
+func (c *Client) DeleteMirror(ctx context.Context, name string, deleteTopics, execute bool) (*MirrorDeletion, error) {
+	resp, err := c.callMirrors(ctx, mirroring.Request{Action: mirroring.Delete, Name: name, DeleteTopics: deleteTopics, Execute: execute})
+	d, err := required(resp.Deletion, err)
+	if err != nil {
+		return nil, err
+	}
+	return &MirrorDeletion{name, *d, execute}, nil
+}
