@@ -318,7 +318,8 @@ func TestCheckerReadsWhatKmsgWrites(t *testing.T) {
 			fill(reflect.ValueOf(resp).Elem())
 			resp.SetVersion(version)
 			d := wire.NewDecoder(resp.AppendTo(nil))
-			if checker.schema(key, version).Count(&d, resp.IsFlexible()); d.Bad() || d.Len() > 0 {
+			checker.schema(key, version).Count(&d, resp.IsFlexible())
+			if d.Bad() || d.Len() > 0 {
 				t.Errorf("%s version %d: bad: %v, %d bytes are left", kmsg.NameForKey(key), version, d.Bad(), d.Len())
 			}
 		}

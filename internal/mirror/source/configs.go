@@ -80,7 +80,8 @@ func (c *Configs) translateTimestampLimit() {
 	overridden := slices.Contains(c.Overrides, old)
 	for _, key := range []string{"message.timestamp.before.max.ms", "message.timestamp.after.max.ms"} {
 		if value, ok := c.Values[key]; !ok || value == strconv.FormatInt(math.MaxInt64, 10) {
-			if c.Values[key] = limit; overridden {
+			c.Values[key] = limit
+			if overridden {
 				c.Overrides = append(c.Overrides, key)
 			}
 		}

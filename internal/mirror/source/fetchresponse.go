@@ -79,7 +79,8 @@ func (r *fetchResponse) ReadFrom(body []byte) error {
 		}
 		r.skipTags(&d)
 	}
-	if r.skipTags(&d); d.Bad() || d.Len() > 0 {
+	r.skipTags(&d)
+	if d.Bad() || d.Len() > 0 {
 		return rpc.ErrMalformed
 	}
 	return nil

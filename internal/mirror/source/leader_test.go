@@ -137,7 +137,8 @@ func TestRecordsAreKeptOnRequest(t *testing.T) {
 		second := mustFetch(t, l, fetchOf(2, sharedID, 22, 0)).Partitions[0].Records
 		keeping := fetchOf(3, sharedID, 33, 0)
 		keeping.KeepRecords = true
-		if mustFetch(t, l, keeping); &first[0] != &second[0] || string(second) != "22" {
+		mustFetch(t, l, keeping)
+		if &first[0] != &second[0] || string(second) != "22" {
 			t.Errorf("got %q, buffer reused: %v; want 22 and true", second, &first[0] == &second[0])
 		}
 	})

@@ -66,7 +66,8 @@ func topicOf(from *kmsg.MetadataResponseTopic) *Topic {
 		}
 		partitions[p.Partition], seen[p.Partition] = Partition{Leader: max(p.Leader, -1), Epoch: max(p.LeaderEpoch, -1)}, true
 	}
-	if t.Partitions = partitions; len(partitions) == 0 {
+	t.Partitions = partitions
+	if len(partitions) == 0 {
 		t.Err = omitted("the partitions")
 	}
 	return t
@@ -105,7 +106,8 @@ func newMetadataRequest(names []string) metadataRequest {
 
 // SetVersion implements kmsg.Request. An old version requests all topics instead of the named ones.
 func (r metadataRequest) SetVersion(version int16) {
-	if r.Version = version; version < autoCreationFlagVersion && len(r.Topics) > 0 {
+	r.Version = version
+	if version < autoCreationFlagVersion && len(r.Topics) > 0 {
 		r.Topics = nil
 	}
 }

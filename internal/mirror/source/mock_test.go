@@ -144,7 +144,8 @@ func (m *mockSource) serve(host string, nc net.Conn) {
 		req := kmsg.RequestForKey(d.Int16())
 		req.SetVersion(d.Int16())
 		out := int32To(make([]byte, 4), d.Int32())
-		if d.String(false); req.IsFlexible() {
+		d.String(false)
+		if req.IsFlexible() {
 			d.SkipTags()
 			out = append(out, 0)
 		}

@@ -43,7 +43,8 @@ func (c *Cluster) Offsets(ctx context.Context, md *Metadata, partitions []topic.
 			continue
 		}
 		p, err := md.partition(tp.Topic, tp.Partition)
-		if all[tp] = (Offset{-1, err}); err == nil {
+		all[tp] = Offset{-1, err}
+		if err == nil {
 			byLeader[p.Leader] = append(byLeader[p.Leader], tp)
 		}
 	}

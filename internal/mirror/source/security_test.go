@@ -204,7 +204,8 @@ func TestAWSIAM(t *testing.T) {
 	rejected := func(words, host string) {
 		t.Helper()
 		o := newMockSource(t, 0).options(parseProperties(words))
-		if o.Bootstrap = []string{host + ":9098"}; Check(o) == nil {
+		o.Bootstrap = []string{host + ":9098"}
+		if Check(o) == nil {
 			t.Errorf("%s: the broker's credentials would go to %s", words, host)
 		}
 	}
