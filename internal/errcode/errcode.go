@@ -61,6 +61,9 @@ var codes = []struct {
 	{catalog.ErrNotReady, kerr.ReplicaNotAvailable, nil},
 	{replica.ErrTimedOut, kerr.RequestTimedOut, kerr.CoordinatorNotAvailable},
 	{replica.ErrPolicyViolation, kerr.PolicyViolation, nil},
+	{replica.ErrMirrored, kerr.PolicyViolation, nil},
+	{replica.ErrPromoting, kerr.NotEnoughReplicas, nil},                // every producer retries after this code
+	{replica.ErrMirroredMarker, kerr.UnsupportedForMessageFormat, nil}, // a coordinator skips the partition after this code
 	{replica.ErrSessionNotFound, kerr.FetchSessionIDNotFound, nil},
 	{replica.ErrSessionEpoch, kerr.InvalidFetchSessionEpoch, nil},
 	{replica.ErrSessionTopicID, kerr.FetchSessionTopicIDError, nil},

@@ -33,7 +33,7 @@ func (f *follower) follow(d *Delta) {
 			f.Topics[id] = map[int32]string{-1: c.New.Name}
 		}
 		for n, p := range c.Partitions() {
-			f.Topics[id][n] = string(Append(nil, p.New.record(c.New.ID, n), LevelCurrent))
+			f.Topics[id][n] = string(Append(nil, p.New.Record(c.New.ID, n), LevelCurrent))
 		}
 	}
 	for _, r := range d.Configs {

@@ -84,7 +84,7 @@ func (i *Image) topicRecords() iter.Seq[Record] {
 				return
 			}
 			for n, p := range t.Partitions {
-				if !yield(p.record(t.ID, int32(n))) {
+				if !yield(p.Record(t.ID, int32(n))) {
 					return
 				}
 			}
@@ -92,7 +92,8 @@ func (i *Image) topicRecords() iter.Seq[Record] {
 	}
 }
 
-func (p *Partition) record(id uuid.UUID, n int32) *PartitionRecord {
+// Record returns the record that gives partition n of a topic the state p.
+func (p *Partition) Record(id uuid.UUID, n int32) *PartitionRecord {
 	return &PartitionRecord{
 		TopicID: id, PartitionID: n,
 		Replicas: p.Replicas, Directories: p.Directories, ISR: p.ISR, RemovingReplicas: p.RemovingReplicas, AddingReplicas: p.AddingReplicas,

@@ -78,6 +78,7 @@ func (p *Partition) truncate(log *commitlog.Log, t discard.Truncation) error {
 	if log.Size() == 0 {
 		t.Reason = discard.Derived
 	}
+	defer p.enterEpoch(log, p.State()) // a truncation drops the epoch of a mirror's leader
 	return p.topic.manager.o.Logs.Truncate(p.ID(), t)
 }
 

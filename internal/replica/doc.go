@@ -33,6 +33,8 @@
 // The scripts in testdata/fetcher show the decisions of a fetcher. Before a follower outside the ISR starts to fetch,
 // planRejoin decides whether its log is kept, repaired, truncated or copied again, for example after a power loss.
 //
+// The leader of a mirrored partition uses a fetcher too, for the partition's leader in another cluster (mirror.go).
+//
 // # Rules
 //
 //   - Leadership does not change during an append. An append holds Partition.mu for reading, and a state change holds

@@ -5,10 +5,12 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/throttle"
 )
 
 // FollowOptions configure how followers fetch.
@@ -45,12 +47,17 @@ type FollowOptions struct {
 type fetcher struct {
 	m       *Manager
 	key     fetcherKey
+	source  *Source // nil for a leader in this cluster
+	o       *FollowOptions
+	quota   *throttle.Throttler
 	conn    Leader        // for the fetches of the loop
 	leader  *sharedLeader // for the requests of steps
 	stopped chan struct{} // closed when the loop and all steps have ended
 	ctx     context.Context
 	cancel  context.CancelFunc
 	wake    chan struct{} // capacity 1; signals pending changes
+
+	contact atomic.Pointer[sourceContact] // only with a source
 
 	// mu guards the changes that the loop has not applied yet.
 	mu struct {
@@ -108,9 +115,14 @@ type followedPartition struct {
 
 func newFetcher(m *Manager, key fetcherKey) *fetcher {
 	f := &fetcher{m: m, key: key, wake: make(chan struct{}, 1), stopped: make(chan struct{}), followed: map[PartitionID]*followedPartition{}}
-	connect := func() Leader { return m.o.Follow.Leader(key.leader, key.index) }
+	f.source, f.o, f.quota = key.source, &m.o.Follow, &m.followerQuota
+	if f.source != nil {
+		f.o, f.quota = &f.source.Follow, &f.source.Quota
+		f.contact.Store(&sourceContact{})
+	}
+	connect := func() Leader { return f.o.Leader(key.leader, key.index) }
 	f.conn, f.leader = connect(), newSharedLeader(connect)
-	f.size = newFetchSize(&m.o.Follow)
+	f.size = newFetchSize(f.o)
 	f.steps.init(f)
 	f.ctx, f.cancel = context.WithCancel(context.Background())
 	return f
@@ -118,11 +130,11 @@ func newFetcher(m *Manager, key fetcherKey) *fetcher {
 
 // change passes a change to the loop. After a leader election, acks=all producers wait for this follower, so a
 // fetch that is waiting at the leader without the partition is canceled. Canceling costs the connection and the fetch
-// session, so it is not done for a newly created partition.
+// session, so it is not done for a newly created partition, nor for a source.
 func (f *fetcher) change(c followChange) {
 	f.mu.Lock()
 	f.mu.changes = append(f.mu.changes, c)
-	if !c.remove && c.epoch > 0 && f.mu.cancelRound != nil {
+	if !c.remove && c.epoch > 0 && f.mu.cancelRound != nil && f.source == nil {
 		f.mu.cancelRound()
 	}
 	f.mu.Unlock()
@@ -222,7 +234,15 @@ func (f *fetcher) start(w *followedPartition) error {
 
 // self returns this broker's identity in a fetch request.
 func (f *fetcher) self() Follower {
-	return Follower{ID: f.m.o.NodeID, BrokerEpoch: f.m.o.Follow.BrokerEpoch()}
+	if f.source != nil {
+		return Follower{ID: -1, BrokerEpoch: NoBrokerEpoch}
+	}
+	return Follower{ID: f.m.o.NodeID, BrokerEpoch: f.o.BrokerEpoch()}
+}
+
+// throttles reports whether the fetcher's quota applies to a partition.
+func (f *fetcher) throttles(w *followedPartition) bool {
+	return f.source != nil || w.p.throttlesOwnFetch()
 }
 
 // fetch sends one fetch request and queues the steps for its response, or waits if no partition is ready.
@@ -237,8 +257,10 @@ func (f *fetcher) fetch(round context.Context) {
 	switch {
 	case err != nil:
 		f.session.failed()
-		f.size = newFetchSize(&f.m.o.Follow)
-		if round.Err() == nil && f.failingSince.IsZero() {
+		f.size = newFetchSize(f.o)
+		if f.source != nil {
+			f.lostSource(err, round.Err() != nil)
+		} else if round.Err() == nil && f.failingSince.IsZero() {
 			f.m.Suspect(f.key.leader)
 		}
 		f.backOff(round, err, leaderAbsenceMax)
@@ -250,6 +272,9 @@ func (f *fetcher) fetch(round context.Context) {
 		return
 	}
 	f.loggedAt, f.failingSince = time.Time{}, time.Time{}
+	if f.source != nil {
+		f.contact.Store(&sourceContact{sent: began.UnixMilli()})
+	}
 	f.size.observe(a, f.request.MaxBytes, time.Since(began))
 	for i := range a.Partitions {
 		f.handleResponse(&a.Partitions[i], sent)
@@ -259,12 +284,12 @@ func (f *fetcher) fetch(round context.Context) {
 // collect returns the partitions to fetch now, the number of busy ones, and the time at which another one becomes ready.
 func (f *fetcher) collect(nowMs int64) (requested []RequestedPartition, busy int, nextMs int64) {
 	requested, nextMs = f.requested[:0], nowMs+time.Hour.Milliseconds()
-	debt := min(f.m.followerQuota.Debt(), throttleRecheck).Milliseconds()
+	debt := min(f.quota.Debt(), throttleRecheck).Milliseconds()
 	for _, w := range f.followed {
 		switch {
 		case w.pace.busy:
 			busy++
-		case debt > 0 && w.p.throttlesOwnFetch():
+		case debt > 0 && f.throttles(w):
 			nextMs = min(nextMs, nowMs+debt)
 		case w.isReady(nowMs):
 			requested = append(requested, w.toRequest())
@@ -285,7 +310,7 @@ func (w *followedPartition) toRequest() RequestedPartition {
 
 // prepare builds the next request. If no partition is ready, it waits and returns false.
 func (f *fetcher) prepare() bool {
-	o, q := &f.m.o.Follow, &f.request
+	o, q := f.o, &f.request
 	q.Follower = f.self()
 	q.MaxWait, q.MinBytes, q.MaxBytes, q.PartitionMax = o.MaxWait, o.MinBytes, f.size.response, f.size.partition
 	if f.steps.busy > 0 {
@@ -293,7 +318,7 @@ func (f *fetcher) prepare() bool {
 	} else {
 		f.leader.Close()
 	}
-	amended := f.steady && f.session.epoch != InitialEpoch && f.m.followerQuota.Debt() <= 0 && f.amendSession()
+	amended := f.steady && f.session.epoch != InitialEpoch && f.quota.Debt() <= 0 && f.amendSession()
 	clear(f.touched)
 	f.touched = f.touched[:0]
 	if amended {
@@ -351,12 +376,13 @@ const leaderAbsenceMax = 10 * time.Second
 const failureLogInterval = time.Minute
 
 // backOff waits after a failed fetch request, and logs the error once fetches have failed for the time tolerated.
+// Package mirror reports the errors of a source.
 func (f *fetcher) backOff(round context.Context, err error, tolerated time.Duration) {
 	if round.Err() != nil {
 		return
 	}
 	f.failingSince = cmp.Or(f.failingSince, time.Now())
-	if err != nil && time.Since(f.loggedAt) >= failureLogInterval && time.Since(f.failingSince) >= tolerated {
+	if err != nil && f.source == nil && time.Since(f.loggedAt) >= failureLogInterval && time.Since(f.failingSince) >= tolerated {
 		f.loggedAt = time.Now()
 		f.m.o.Logger.Warn("replica fetch from the leader failed; retrying", "leader", f.key.leader, "fetcher", f.key.index, "err", err)
 	}
@@ -370,7 +396,7 @@ const backoffMin = 10 * time.Millisecond
 // replica.fetch.backoff.ms. Kafka waits that long from the first failure on, but usually the leader just learns of its
 // election a moment later than this broker, and acks=all producers are blocked meanwhile.
 func (f *fetcher) retryDelay(failing time.Duration) time.Duration {
-	return min(max(failing, backoffMin), f.m.o.Follow.Backoff)
+	return min(max(failing, backoffMin), f.o.Backoff)
 }
 
 // handleResponse queues the step for one partition of a response.
@@ -381,11 +407,14 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 		return
 	}
 	kind := w.stepFor(req.LeaderEpoch, req.Offset, a.Err, a.Diverging != nil)
+	if f.source != nil {
+		kind = w.mirrorStep(req, a)
+	}
 	switch {
-	case kind == stepRestart && f.skipsUploaded(w):
+	case kind == stepRestart && f.source == nil && f.skipsUploaded(w):
 		kind = stepTieredStart
-	case kind == stepAppend && w.p.throttlesOwnFetch():
-		f.m.followerQuota.Charge(len(a.Records))
+	case kind == stepAppend && f.throttles(w):
+		f.quota.Charge(len(a.Records))
 	case kind == stepTruncate:
 		f.session.failed() // the leader will not resend watermarks that we could not use yet
 	}
@@ -394,6 +423,10 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 
 // do runs a step. It may run concurrently with the loop and with the steps of other partitions.
 func (f *fetcher) do(s *step) {
+	if f.source != nil {
+		f.doMirrored(s)
+		return
+	}
 	w, a := s.w, &s.response
 	switch s.kind {
 	case stepStart:
@@ -457,7 +490,7 @@ func (f *fetcher) recordResult(w *followedPartition, err error) {
 		failing /= 8 // the leader is about to learn of its election, and its producers then wait for this follower
 	}
 	w.reset(f.m.nowMs() + f.retryDelay(failing).Milliseconds())
-	if f.ctx.Err() == nil && w.shouldLog(err, now) {
+	if f.ctx.Err() == nil && f.source == nil && w.shouldLog(err, now) {
 		f.m.o.Logger.Warn("cannot replicate the partition from its leader; retrying, but it may become under-replicated", "partition", w.p.ID(), "leader", f.key.leader, "leader epoch", w.LeaderEpoch, "err", err)
 	}
 }

@@ -11,6 +11,7 @@ import (
 type fetcherKey struct {
 	leader int32
 	index  int
+	source *Source // nil for a leader in this cluster
 }
 
 // fetchers is the set of running fetchers. (Kafka class ReplicaFetcherManager.)
@@ -41,19 +42,30 @@ type runningFetcher struct {
 
 // follow assigns a partition to the fetcher that its state calls for, or to none.
 func (fs *fetchers) follow(p *Partition) {
-	if fs.m.o.Follow.Leader == nil {
-		return
-	}
-	s := p.State()
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	shouldFetch := !s.Removed && !s.Leading && s.Leader >= 0 && s.Leader != fs.m.o.NodeID && !fs.mu.closed && !fs.isLeaving(s) && !s.withdrawn(fs.m.o.NodeID)
-	if old := p.fetcher; old != nil && (!shouldFetch || old.key != fs.keyOf(p, s)) {
+	key, epoch, shouldFetch := fs.wantedLocked(p)
+	if old := p.fetcher; old != nil && (!shouldFetch || old.key != key) {
 		fs.leaveLocked(p, old)
 	}
 	if shouldFetch {
-		fs.joinLocked(p, s)
+		fs.joinLocked(p, key, epoch)
 	}
+}
+
+// wantedLocked returns the fetcher that a partition needs, and the epoch of the leader from which it fetches.
+func (fs *fetchers) wantedLocked(p *Partition) (key fetcherKey, epoch int32, ok bool) {
+	s, self := p.State(), fs.m.o.NodeID
+	order := p.mirrorOrder(s)
+	switch {
+	case fs.mu.closed:
+		return key, 0, false
+	case order != nil:
+		return fetcherKey{leader: order.Broker, source: order.Source}, order.Epoch, true
+	case fs.m.o.Follow.Leader == nil || s.Removed || s.Leading || s.Leader < 0 || s.Leader == self || fs.isLeaving(s) || s.withdrawn(self):
+		return key, 0, false
+	}
+	return fs.keyOf(p, s), s.LeaderEpoch, true
 }
 
 // isLeaving reports whether this broker is in controlled shutdown and outside the partition's ISR. It cannot rejoin the
@@ -67,6 +79,7 @@ func (fs *fetchers) isLeaving(s *PartitionState) bool {
 func (fs *fetchers) leaveLocked(p *Partition, f *runningFetcher) {
 	p.fetcher = nil
 	p.assignment.Add(1)
+	p.mirror.Load().unassign()
 	f.partitions--
 	if f.partitions == 0 {
 		f.cancel()
@@ -76,15 +89,17 @@ func (fs *fetchers) leaveLocked(p *Partition, f *runningFetcher) {
 	f.change(followChange{p: p, remove: true})
 }
 
-func (fs *fetchers) joinLocked(p *Partition, s *PartitionState) {
+func (fs *fetchers) joinLocked(p *Partition, key fetcherKey, epoch int32) {
 	if p.fetcher == nil {
-		p.fetcher = fs.fetcherLocked(fs.keyOf(p, s))
+		p.fetcher = fs.fetcherLocked(key)
 		p.fetcher.partitions++
-	} else if p.followedIn == s.LeaderEpoch {
+	} else if p.followedIn == epoch {
 		return // only the ISR has changed
 	}
-	p.followedIn = s.LeaderEpoch
-	p.fetcher.change(followChange{p: p, epoch: s.LeaderEpoch, assignment: p.assignment.Add(1)})
+	p.followedIn = epoch
+	assignment := p.assignment.Add(1)
+	p.mirror.Load().unassign()
+	p.fetcher.change(followChange{p: p, epoch: epoch, assignment: assignment})
 }
 
 // fetcherLocked returns the fetcher for key, and starts it if necessary.
@@ -108,7 +123,7 @@ func (fs *fetchers) keyOf(p *Partition, s *PartitionState) fetcherKey {
 		hash = 31*hash + int32(c)
 	}
 	hash = 31*hash + p.index
-	return fetcherKey{s.Leader, int(uint32(hash)&0x7fffffff) % max(cmp.Or(fs.mu.perLeader, fs.m.o.Follow.FetchersPerLeader), 1)}
+	return fetcherKey{leader: s.Leader, index: int(uint32(hash)&0x7fffffff) % max(cmp.Or(fs.mu.perLeader, fs.m.o.Follow.FetchersPerLeader), 1)}
 }
 
 // background runs task on a goroutine that close waits for. It returns false and does nothing after close.
@@ -144,7 +159,7 @@ func (m *Manager) SetFetchers(count int) {
 	fs.mu.perLeader = count
 	var moved []*Partition
 	m.Partitions(func(p *Partition) {
-		if p.fetcher != nil {
+		if p.fetcher != nil && p.fetcher.source == nil {
 			fs.leaveLocked(p, p.fetcher)
 			moved = append(moved, p)
 		}

@@ -36,6 +36,8 @@ type fetchState struct {
 	LastEpoch   int32 // leader epoch of the record before Offset, or -1 if unknown
 	WaitUntilMs int64 // the partition is not fetched before this time
 
+	comparing bool // Offset is that of the log's last record, which is to be compared with a source's
+
 	responded        bool  // a response has been applied
 	firstLeaderStart int64 // the log start offset in the first one
 }

@@ -118,7 +118,7 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 		}
 		err := recordSkipped(log, a, f.LeaderEpoch)
 		if err == nil {
-			err = p.appendFetched(log, a.Records, f)
+			err = p.appendFetched(log, a.Records, f.LeaderEpoch, log.AppendAsFollower)
 		}
 		if err == nil && a.CorruptEnd > 0 {
 			err = log.Flush() // see maybeAppendAfterGap
@@ -154,19 +154,22 @@ func recordSkipped(log *commitlog.Log, a *ResponsePartition, leaderEpoch int32) 
 	return log.SkipLost(min(a.CorruptEnd, b.BaseOffset()), leaderEpoch)
 }
 
+// An appender is commitlog.Log.AppendAsFollower or AppendMirrored.
+type appender func(set []byte, maxEpoch int32) (commitlog.AppendInfo, error)
+
 // appendFetched appends fetched batches unchanged, at most one segment's worth at a time. It stops at a partial batch,
-// and at the first batch whose leader epoch is later than that of the fetch (KAFKA-18723).
-func (p *Partition) appendFetched(log *commitlog.Log, records []byte, f *fetchState) error {
-	if b, err := record.First(records); err == nil && b.LeaderEpoch() > f.LeaderEpoch {
+// and at the first batch whose leader epoch is above maxEpoch, for a follower that of the fetch (KAFKA-18723).
+func (p *Partition) appendFetched(log *commitlog.Log, records []byte, maxEpoch int32, appendTo appender) error {
+	if b, err := record.First(records); err == nil && b.LeaderEpoch() > maxEpoch {
 		return fmt.Errorf("%w: offset %d has leader epoch %d", errLaterEpoch, b.BaseOffset(), b.LeaderEpoch())
 	}
 	maxBytes := log.Config().SegmentBytes
 	for {
-		n, err := wholeBatches(records, maxBytes, f.LeaderEpoch)
+		n, err := wholeBatches(records, maxBytes, maxEpoch)
 		if err != nil || n == 0 {
 			return err
 		}
-		if err := p.appendSet(log, records[:n], f); err != nil {
+		if err := p.appendSet(log, records[:n], maxEpoch, appendTo); err != nil {
 			return err
 		}
 		records = records[n:]
@@ -193,8 +196,8 @@ func wholeBatches(set []byte, maxBytes int, maxEpoch int32) (size int, err error
 
 // appendSet appends one record set. The leader's log start offset can lie inside a batch, so an empty log that starts
 // inside the set is reset to the set's first offset.
-func (p *Partition) appendSet(log *commitlog.Log, set []byte, f *fetchState) error {
-	_, err := log.AppendAsFollower(set, f.LeaderEpoch)
+func (p *Partition) appendSet(log *commitlog.Log, set []byte, maxEpoch int32, appendTo appender) error {
+	_, err := appendTo(set, maxEpoch)
 	var unexpected *commitlog.UnexpectedOffsetError
 	if !errors.As(err, &unexpected) {
 		return err
@@ -206,6 +209,6 @@ func (p *Partition) appendSet(log *commitlog.Log, set []byte, f *fetchState) err
 	if err := p.truncate(log, discard.Truncation{Offset: unexpected.FirstOffset, Fully: true, Reason: discard.Retention}); err != nil {
 		return err
 	}
-	_, err = log.AppendAsFollower(set, f.LeaderEpoch)
+	_, err = appendTo(set, maxEpoch)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 )
 
@@ -45,6 +46,9 @@ func (p *Partition) LookupContext(ctx context.Context, q Lookup) (segment.Timest
 	}
 	if q.Timestamp == commitlog.Latest && s.Leading {
 		t.LeaderEpoch = s.LeaderEpoch // even if the epoch has no records yet
+	}
+	if t.LeaderEpoch == s.LeaderEpoch && p.topic.mirror.Load().ReadOnly() {
+		t.LeaderEpoch = log.LastRecordEpoch() // the next records have the source's epoch, which is lower
 	}
 	return t, nil
 }
@@ -87,6 +91,9 @@ func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 	if err != nil {
 		return -1, err
 	}
+	if err := p.checkWritable(record.Client); err != nil {
+		return -1, err
+	}
 	if !log.Config().Delete {
 		return -1, fmt.Errorf("%w: deleting records requires cleanup.policy to include \"delete\"", ErrPolicyViolation)
 	}
@@ -97,14 +104,22 @@ func (p *Partition) BeginDeleteRecords(offset int64) (int64, error) {
 	if offset < 0 || offset > hw {
 		return -1, fmt.Errorf("%w: offset %d is not between 0 and the high watermark %d", commitlog.ErrOffsetOutOfRange, offset, hw)
 	}
-	if err := log.IncrementLogStart(offset); err != nil {
+	if err := p.raiseLogStart(log, offset); err != nil {
 		return -1, err
+	}
+	return offset, nil
+}
+
+// raiseLogStart raises the leader's log start offset, and wakes the followers' fetches.
+func (p *Partition) raiseLogStart(log *commitlog.Log, offset int64) error {
+	if err := log.IncrementLogStart(offset); err != nil {
+		return err
 	}
 	p.mu.RLock()
 	p.wakeIdle()
 	p.mu.RUnlock()
 	p.fetches.WakeAll()
-	return offset, nil
+	return nil
 }
 
 // AwaitDeleted waits until all live replicas start at offset or later, and returns the low watermark: the smallest of their log

@@ -245,6 +245,7 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	gone := m.deleteTopics(d.DeletedTopics)
 	m.expireFormerReplicas(d.DeletedTopics)
 	m.image.Store(d.After)
+	m.applyMirrors(d)
 	m.countElections(d)
 	errs := []error{m.deleteLogs(gone)}
 	var changed []*Partition

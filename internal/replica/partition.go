@@ -37,6 +37,8 @@ type Partition struct {
 	deferred *deferredLog
 	// ahead is set while the replica is stopped because its log is ahead of the metadata.
 	ahead atomic.Pointer[aheadError]
+	// mirror is nil unless this broker leads a mirrored partition.
+	mirror atomic.Pointer[mirrorCopy]
 	// scan is the read that a worker repeats for the waiting fetches, or nil.
 	scan atomic.Pointer[scan]
 
@@ -49,7 +51,8 @@ type Partition struct {
 	// follows is held during each follower step, such as a truncation, and during state changes. So a fetcher never
 	// truncates a log that has become the leader's. It is locked before all other mutexes.
 	follows sync.Mutex
-	// fetcher replicates the partition in the leader epoch followedIn. It is nil unless the partition is following.
+	// fetcher replicates the partition in the leader epoch followedIn. It is nil unless the partition is following, or
+	// is being copied from the source of a mirror.
 	// Both fields are guarded by fetchers.mu.
 	fetcher    *runningFetcher
 	followedIn int32
@@ -212,7 +215,7 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 		return info, false, false, err
 	}
 	minISR := log.MinInsyncReplicas()
-	if err := s.CheckAppend(o.LeaderEpoch, o.AllInSync, minISR); err != nil {
+	if err := p.checkAppend(s, o, minISR); err != nil {
 		return info, false, false, err
 	}
 	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At, Checker: o.Checker}
@@ -228,6 +231,14 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 		moved = ao.Commits && !info.Duplicate
 	}
 	return info, moved || s.leadership != nil, moved, nil // followers can read up to the log end
+}
+
+// checkAppend decides who may write. A client that must not is told so even while too few replicas are in sync.
+func (p *Partition) checkAppend(s *PartitionState, o AppendOptions, minISR int) error {
+	if err := p.checkWritable(o.Origin); err != nil && s.Leading {
+		return err
+	}
+	return s.CheckAppend(o.LeaderEpoch, o.AllInSync, minISR)
 }
 
 // SchemaRules returns the rules that a client's records must satisfy.
@@ -249,7 +260,7 @@ func (p *Partition) Guard(producer record.Producer, ownEpoch bool) (*commitlog.V
 	if err != nil {
 		return nil, err
 	}
-	if err := s.CheckAppend(NoEpoch, false, 0); err != nil {
+	if err := p.checkAppend(s, AppendOptions{Origin: record.Client, LeaderEpoch: NoEpoch}, 0); err != nil {
 		return nil, err
 	}
 	return log.Guard(producer, ownEpoch)
@@ -418,6 +429,7 @@ func (p *Partition) recordLeaderChange(old, s *PartitionState) {
 	switch events := &p.topic.manager.events; {
 	case !s.Leading:
 		p.tenure.Add(1)
+		p.mirror.Store(nil)
 	case len(s.ISR) < len(old.ISR):
 		events[ISRShrinks].Add(1)
 	case len(s.ISR) > len(old.ISR):

@@ -12,8 +12,14 @@ import (
 
 // mayHaveReusedEpochs reports whether the follower's log is from before a recovery and has not been in sync since. While
 // the metadata was outdated, two leaders may have written different records in the same leader epoch.
+// So may the source of a mirror, before and after a restore, but the leader notices that for committed records.
 func (f *fetcher) mayHaveReusedEpochs(w *followedPartition) bool {
-	return w.LastEpoch >= 0 && recoveredSince(w.LeaderEpoch, w.LastEpoch) && !slices.Contains(w.p.State().ISR, f.m.o.NodeID)
+	log := w.p.log.Load()
+	return w.LastEpoch >= 0 && (f.isFromBeforeRecovery(w) || w.p.topic.mirror.Load() != nil && log != nil && w.Offset > log.Offsets().HighWatermark)
+}
+
+func (f *fetcher) isFromBeforeRecovery(w *followedPartition) bool {
+	return recoveredSince(w.LeaderEpoch, w.LastEpoch) && !slices.Contains(w.p.State().ISR, f.m.o.NodeID)
 }
 
 // compareWithLeader compares the last batch that, by their leader epochs, both logs have in common. If it differs, the
@@ -24,9 +30,11 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 	if err != nil || common.Epoch != w.LastEpoch || common.End < w.Offset {
 		return err // the follower truncates first, and then compares again
 	}
-	emptied, err := f.compareStarts(w)
-	if emptied || err != nil {
-		return err
+	if f.isFromBeforeRecovery(w) {
+		emptied, err := f.compareStarts(w)
+		if emptied || err != nil {
+			return err
+		}
 	}
 	offset := w.Offset - 1
 	sent := RequestedPartition{PartitionID: w.p.PartitionID(), Offset: offset, LogStart: w.p.logStart(), LeaderEpoch: w.LeaderEpoch, LastEpoch: -1}
@@ -45,7 +53,7 @@ func (f *fetcher) compareWithLeader(w *followedPartition) error {
 		}
 		w.setPosition(0, -1)
 		return w.p.truncate(log, discard.Truncation{Fully: true, Reason: discard.Diverged,
-			Detail: fmt.Sprintf("the leader has another record at offset %d, because leader epochs were reused before a recovery", offset)})
+			Detail: fmt.Sprintf("the leader has another record at offset %d, because leader epochs were reused before a recovery or a restore", offset)})
 	})
 }
 

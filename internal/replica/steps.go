@@ -43,6 +43,7 @@ type step struct {
 // A pace is what the loop knows about the steps of a partition. Only the loop uses it.
 type pace struct {
 	busy                 bool
+	outdated             bool          // see fetcher.lostSource
 	slowAppend, slowSync bool          // the last such step was slow
 	activeUntil          time.Duration // on stepRunner.clock
 }
@@ -63,7 +64,7 @@ func (s *step) writesMetadata() bool {
 	case stepAppend:
 		a := &s.response
 		first := len(a.Records) > 0 && s.w.LastEpoch < 0 && s.w.pace.activeUntil == 0
-		return first || a.CorruptEnd > 0 || a.LogStart > s.w.p.logStart()
+		return first || a.CorruptEnd > 0 || a.LogStart > s.w.p.logStart() && s.w.p.mirror.Load() == nil
 	}
 	return false
 }
@@ -263,6 +264,7 @@ func (r *stepRunner) settle(s *step, now time.Duration, last bool) {
 		}
 		return
 	}
+	f.resetOutdated(w)
 	w.pace.busy = false
 	r.busy--
 	f.steady = f.steady && w.phase == phaseFetching

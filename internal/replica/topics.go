@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -19,6 +20,8 @@ type Topic struct {
 
 	manager    *Manager
 	partitions atomic.Pointer[[]*Partition] // by number; nil for partitions not hosted here
+
+	mirror atomic.Pointer[state.Topic] // nil unless the topic belongs to a mirror
 
 	leaderThrottled, followerThrottled atomic.Pointer[throttledReplicas] // cached parses of the topic's configuration
 }

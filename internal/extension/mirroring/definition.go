@@ -27,7 +27,7 @@ type Definition struct {
 	// LocalRetention applies each topic's retention to the copy, instead of following the source's log start offset.
 	LocalRetention bool `json:"localRetention,omitempty"`
 
-	// Failback lets the mirror take over local topics that have the topic IDs of the source's.
+	// Failback lets the commands that create and alter the mirror take over local topics that have the topic IDs of the source's.
 	Failback bool `json:"failback,omitempty"`
 
 	ReplicationFactor int16 `json:"replicationFactor,omitempty"` // 0 for the cluster's default

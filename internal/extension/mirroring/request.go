@@ -45,6 +45,8 @@ type Request struct {
 
 // A Query is one broker's question to another. Request.Action selects the answer, unless a field here does.
 type Query struct {
+	Offset int64 `json:"offset"` // of the metadata that the receiver must have applied
+
 	SyncGroups bool       `json:"syncGroups,omitempty"` // copy the offsets of groups now, and report the result
 	Positions  []Position `json:"positions,omitempty"`  // see Response.Positions
 }

@@ -137,6 +137,19 @@ type Missed struct {
 	Records int64 `json:"records"` // of all ranges
 }
 
+// After returns the description of one range together with the earlier ones, which may be nil. A repeated report of a range
+// replaces it.
+func (m Missed) After(earlier *Missed) *Missed {
+	m.Records = m.End - m.First
+	if earlier != nil {
+		m.Records += earlier.Records
+	}
+	if earlier != nil && earlier.First == m.First {
+		m.Records -= earlier.End - earlier.First
+	}
+	return &m
+}
+
 // A Transaction is a producer's transaction in one partition.
 type Transaction struct {
 	ProducerID  int64 `json:"producerId"`

@@ -5,7 +5,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
-// A Change asks the controller to change one mirror. It sets one of the fields after Created. Repeating a Change is harmless.
+// A Change asks the controller to change one mirror. It sets one of the fields from Create to Partitions. Repeating a Change is harmless.
 type Change struct {
 	Mirror string `json:"mirror"`
 	// Created is that of the mirror. It keeps a late Change from applying to a new mirror with the same name.
@@ -20,6 +20,8 @@ type Change struct {
 	Promote    *Promotion        `json:"promote,omitempty"`
 	Partitions []PartitionChange `json:"partitions,omitempty"`
 
+	// Adopt lets Sync take over local topics with the same topic IDs. Only a command sets it, because that stops their producers.
+	Adopt        bool `json:"adopt,omitempty"`
 	ValidateOnly bool `json:"validateOnly,omitempty"`
 }
 
@@ -50,6 +52,7 @@ type PartitionChange struct {
 	LeaderEpoch int32     `json:"leaderEpoch"`
 
 	Fail      string `json:"fail,omitempty"`
+	CopyAgain bool   `json:"copyAgain,omitempty"` // with Fail
 	Recover   bool   `json:"recover,omitempty"`
 	Recovered bool   `json:"recovered,omitempty"`
 

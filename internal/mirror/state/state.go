@@ -13,8 +13,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/probetopic"
-	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -65,6 +63,7 @@ func (t *Topic) ReadOnly() bool { return t != nil && t.State != mirroring.Promot
 // A Partition is what is stored about a partition of a Topic. The zero value is not stored.
 type Partition struct {
 	Failure    string `json:"failure,omitempty"`
+	CopyAgain  bool   `json:"copyAgain,omitempty"`  // no part of the log can be kept
 	Recovering bool   `json:"recovering,omitempty"` // the leader is to set aside what the source lacks
 
 	// CaughtUp is a time at which the copy had all of the source's records, or none. It is kept only for compacted topics, and
@@ -237,19 +236,4 @@ func Record(key string, value any) *metadata.ConfigRecord {
 		r.Value = new(string(text))
 	}
 	return r
-}
-
-// Copyable reports whether a mirror may copy a topic. The others describe the cluster that has them.
-func Copyable(name string) bool {
-	return !topic.IsBrokerState(name) && name != topic.ClusterMetadata && !probetopic.Named(name)
-}
-
-// Announce returns the feature of a broker that can hold mirrored topics.
-func Announce() metadata.BrokerFeature {
-	return metadata.BrokerFeature{Name: extension.MirrorFeature, MaxSupportedVersion: 1}
-}
-
-// Supports reports whether the features of a broker include that of Announce.
-func Supports(features []metadata.BrokerFeature) bool {
-	return slices.ContainsFunc(features, func(f metadata.BrokerFeature) bool { return f.Name == extension.MirrorFeature })
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 
+	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
@@ -65,6 +66,7 @@ type stampedSet struct {
 	count        int
 	hasProducer  bool
 	commits      bool
+	mirrored     bool // see AppendMirrored
 }
 
 // SchemaRules returns Config.Schemas. The caller of AppendAsLeader applies them with AppendOptions.Checker.
@@ -228,10 +230,24 @@ func (l *Log) duplicateLocked(b producer.BatchInfo, c *Config) AppendInfo {
 // fetch (KAFKA-18723). A set that starts below the log end is rejected with an *UnexpectedOffsetError. An empty set
 // does nothing.
 func (l *Log) AppendAsFollower(set []byte, maxEpoch int32) (AppendInfo, error) {
+	return l.appendUnchanged(set, maxEpoch, followerUse(l.partition.Topic, set, maxEpoch), false)
+}
+
+// AppendMirrored is AppendAsFollower for the leader of a mirrored partition. The batches have the lower leader epochs of another
+// cluster, and the epoch of EnterEpoch continues to start at the log end.
+func (l *Log) AppendMirrored(set []byte, maxEpoch int32) (AppendInfo, error) {
+	use := diskspace.NewRecords
+	if first, err := record.First(set); err == nil && first.IsControl() && first.LeaderEpoch() == maxEpoch {
+		use = diskspace.Completion // the markers of a promotion
+	}
+	return l.appendUnchanged(set, maxEpoch, use, true)
+}
+
+func (l *Log) appendUnchanged(set []byte, maxEpoch int32, use diskspace.Use, mirrored bool) (AppendInfo, error) {
 	if err := l.prepare(); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := l.takeSpace(followerUse(l.partition.Topic, set, maxEpoch), len(set)); err != nil {
+	if err := l.takeSpace(use, len(set)); err != nil {
 		return AppendInfo{}, err
 	}
 	defer l.spaceDone(len(set))
@@ -243,6 +259,7 @@ func (l *Log) AppendAsFollower(set []byte, maxEpoch int32) (AppendInfo, error) {
 		o := l.offsets.Load()
 		return AppendInfo{FirstOffset: -1, LastOffset: o.End - 1, MaxTimestamp: -1, LogAppendTime: -1, LogStartOffset: o.LogStart}, nil
 	}
+	s.mirrored = mirrored
 	l.mu.Lock()
 	_, followed := l.epochs.Latest()
 	info, err := l.appendFetchedLocked(&s)
@@ -305,7 +322,7 @@ func (l *Log) appendFetchedLocked(s *stampedSet) (AppendInfo, error) {
 	if len(s.bytes) > c.SegmentBytes {
 		return AppendInfo{}, fmt.Errorf("%w: %d bytes, limit %d", ErrRecordListTooLarge, len(s.bytes), c.SegmentBytes)
 	}
-	l.assignEpochs(s.bytes)
+	l.assignEpochs(s.bytes, s.mirrored)
 	info, err := l.writeLocked(s, c)
 	info.LogAppendTime = -1
 	return info, err
@@ -313,11 +330,14 @@ func (l *Log) appendFetchedLocked(s *stampedSet) (AppendInfo, error) {
 
 // assignEpochs adds the leader epochs of the batches to the cache. Messages of format v0 and v1 have no epoch, so they
 // clear the cache, which would be wrong for them.
-func (l *Log) assignEpochs(set []byte) {
+func (l *Log) assignEpochs(set []byte, mirrored bool) {
 	for b := range record.Batches(set) {
-		if b.Magic() < 2 {
+		switch {
+		case b.Magic() < 2:
 			l.epochs.Clear()
-		} else {
+		case mirrored:
+			l.epochs.AssignMirrored(b.LeaderEpoch(), b.BaseOffset())
+		default:
 			l.epochs.Assign(b.LeaderEpoch(), b.BaseOffset())
 		}
 	}

@@ -125,11 +125,16 @@ func (c *Cache) Sync() error {
 // Assign records that epoch starts at offset start. It drops the entries that contradict this: those of the same or a
 // later epoch, and those that start at or after start.
 func (c *Cache) Assign(epoch int32, start int64) {
+	if epoch >= 0 && start >= 0 && c.entered.Load() > epoch {
+		c.entered.Store(-1)
+	}
+	c.AssignMirrored(epoch, start)
+}
+
+// AssignMirrored is like Assign, but the current leader's epoch stays after the new entry.
+func (c *Cache) AssignMirrored(epoch int32, start int64) {
 	if epoch < 0 || start < 0 {
 		return
-	}
-	if c.entered.Load() > epoch {
-		c.entered.Store(-1)
 	}
 	entries := c.Entries()
 	n := len(entries)

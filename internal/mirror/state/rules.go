@@ -1,0 +1,79 @@
+package state
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/probetopic"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// Copyable reports whether a mirror may copy a topic. The others describe the cluster that has them.
+func Copyable(name string) bool {
+	return !topic.IsBrokerState(name) && name != topic.ClusterMetadata && !probetopic.Named(name)
+}
+
+// Selecting returns the name of a mirror that would copy a new topic of the source, or "".
+func Selecting(img *metadata.Image, topic string) string {
+	for _, name := range Names(img) {
+		m := MirrorOf(img, name)
+		selection, err := m.Selection()
+		if err == nil && !m.Closed && Copyable(topic) && selection.Topic(topic) {
+			return name
+		}
+	}
+	return ""
+}
+
+// Conflict returns why a mirror cannot copy a topic of its source, or nil. With adopt, it may take over a local topic that has
+// the same ID.
+func Conflict(img *metadata.Image, mirror string, t *SourceTopic, adopt bool) error {
+	local := img.Topic(t.Name)
+	own := TopicOf(img, local)
+	ours := own != nil && own.Mirror == mirror
+	switch {
+	case local == nil && img.TopicByID(t.ID) != nil:
+		return fmt.Errorf("the local topic %s has the same topic ID", img.TopicByID(t.ID).Name)
+	case local == nil && !t.ID.IsZero() && t.ID.IsReserved():
+		return fmt.Errorf("its topic ID %v is reserved", t.ID)
+	case local == nil, ours && (own.OwnID || local.ID == t.ID):
+		return nil
+	case ours:
+		return errors.New("the source has deleted it and created it again; promote or delete the local copy of the earlier topic")
+	case own.ReadOnly():
+		return fmt.Errorf("the local topic belongs to mirror %s", own.Mirror)
+	case local.ID != t.ID:
+		return errors.New("an unrelated local topic has the same name; delete that one, or use --exclude")
+	case !adopt:
+		return errors.New("the local topic has the same topic ID, and accepts writes; use --failback to make it a read-only copy, or use --exclude")
+	case len(local.Partitions) > len(t.Epochs):
+		return fmt.Errorf("the local topic has %d partitions, and the source's only %d; add partitions at the source", len(local.Partitions), len(t.Epochs))
+	case strings.EqualFold(strings.TrimSpace(img.TopicConfigs(t.Name)["remote.storage.enable"]), "true"):
+		return errors.New("the local topic uses tiered storage, which a mirrored topic cannot")
+	}
+	return nil
+}
+
+// Announce returns the feature of a broker that can hold mirrored topics.
+func Announce() metadata.BrokerFeature {
+	return metadata.BrokerFeature{Name: extension.MirrorFeature, MaxSupportedVersion: 1}
+}
+
+// Supports reports whether the features of a broker include that of Announce.
+func Supports(features []metadata.BrokerFeature) bool {
+	return slices.ContainsFunc(features, func(f metadata.BrokerFeature) bool { return f.Name == extension.MirrorFeature })
+}
+
+// CheckBrokers returns an error if a broker would accept writes to a mirrored topic.
+func CheckBrokers(img *metadata.Image) error {
+	for _, b := range img.Brokers() {
+		if !Supports(b.Features) {
+			return fmt.Errorf("broker %d runs Apache Kafka or a gregor release without mirroring; upgrade or unregister it", b.ID)
+		}
+	}
+	return nil
+}

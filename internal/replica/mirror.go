@@ -1,0 +1,187 @@
+package replica
+
+import (
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/throttle"
+)
+
+// The leader of a mirrored partition follows the partition's leader in another cluster, with the same fetchers that followers
+// use. This file has what package mirror tells a partition and learns from it. mirrorfetch.go has the steps that differ from a
+// follower's, and mirrorend.go has recovery and promotion. See docs/decisions/0058-mirroring.md.
+
+// A Source is the other cluster of a mirror.
+type Source struct {
+	// Follow configures the fetchers. Its Leader connects to a broker of the source, as a consumer.
+	Follow FollowOptions
+	Quota  throttle.Throttler
+
+	// Changed must not block. It is called when a partition has failed, and after errors that new metadata of the source may end.
+	Changed func()
+	// Skip is called before a partition continues after the offsets [first, end), which the source has deleted. It must confirm
+	// that the source's topic is still the same, and store the range. A *MirrorFailure fails the partition.
+	Skip func(p *Partition, first, end int64) error
+}
+
+// A MirrorOrder tells a leader from where to copy.
+type MirrorOrder struct {
+	Source        *Source
+	Broker, Epoch int32 // the partition's leader at the source, and its leader epoch or NoEpoch
+
+	// TombstonesKept is the source's delete.retention.ms, and CaughtUp is a lower limit for MirrorStatus.CaughtUp.
+	TombstonesKept time.Duration
+	CaughtUp       int64
+}
+
+// A MirrorStatus is what a leader knows about its copy. Times are Unix milliseconds.
+type MirrorStatus struct {
+	// Verified means that the partition is being fetched, and that its log is a prefix of the source's.
+	Verified bool
+
+	// The source's log start offset and high watermark at the time Contact, which is 0 if they are unknown.
+	SourceStart, SourceEnd, Contact int64
+
+	CaughtUp      int64 // when the log last had all of the source's records, or none
+	Current       int64 // when it last had all of them, or 0
+	LastTimestamp int64 // of the last batch that this leader has copied, or 0
+
+	Err     error          // why the last fetch has failed; it is retried
+	Failure *MirrorFailure // why the partition must not continue
+}
+
+// A MirrorFailure is an error after which a mirrored partition needs an operator.
+type MirrorFailure struct {
+	Reason    string
+	CopyAgain bool // no part of the log can be kept
+}
+
+func (f *MirrorFailure) Error() string { return f.Reason }
+
+// A mirrorCopy is the state of a mirrored partition while this broker leads it.
+type mirrorCopy struct {
+	order atomic.Pointer[MirrorOrder] // nil while the partition is not to be fetched
+
+	// mu is never held during another call.
+	mu struct {
+		sync.Mutex
+		MirrorStatus
+		fetcher *fetcher // that has last run a step for the partition
+	}
+}
+
+// A sourceContact is the outcome of a fetcher's last request to a source.
+type sourceContact struct {
+	sent int64 // of the last request that has succeeded
+	err  error
+}
+
+// Mirror makes the leader of a mirrored partition copy as o says. With nil it stops. Calls for one partition must not be
+// concurrent. It never waits for a disk.
+func (p *Partition) Mirror(o *MirrorOrder) {
+	c := p.mirror.Load()
+	if c == nil && o == nil {
+		return
+	}
+	if c == nil {
+		c = new(mirrorCopy)
+		p.mirror.Store(c)
+	}
+	old := c.order.Swap(o)
+	if o != nil {
+		c.update(func(s *MirrorStatus) { s.CaughtUp = max(s.CaughtUp, o.CaughtUp) })
+	}
+	if (old == nil) != (o == nil) || o != nil && *old != *o {
+		p.topic.manager.fetchers.follow(p)
+	}
+}
+
+// mirrorOrder returns nil unless a partition in state s must be fetched from a source.
+func (p *Partition) mirrorOrder(s *PartitionState) *MirrorOrder {
+	c, t := p.mirror.Load(), p.topic.mirror.Load()
+	if c == nil || t == nil || t.State != mirroring.Mirroring || !s.Leading {
+		return nil
+	}
+	return c.order.Load()
+}
+
+// MirrorStatus never waits for a disk.
+func (p *Partition) MirrorStatus() MirrorStatus {
+	c, log := p.mirror.Load(), p.log.Load()
+	if c == nil || log == nil {
+		return MirrorStatus{}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := &c.mu.MirrorStatus
+	if f := c.mu.fetcher; f != nil {
+		contact := f.contact.Load()
+		if s.Verified { // a fetch session omits the partitions that have not changed
+			s.Contact = max(s.Contact, contact.sent)
+		}
+		if s.Verified && log.Offsets().End >= s.SourceEnd {
+			s.CaughtUp, s.Current = max(s.CaughtUp, s.Contact), s.Contact
+		}
+		if contact.err != nil {
+			s.Verified, s.Err = false, contact.err
+		}
+	}
+	return *s
+}
+
+// update does nothing if c is nil.
+func (c *mirrorCopy) update(change func(*MirrorStatus)) {
+	if c != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		change(&c.mu.MirrorStatus)
+	}
+}
+
+// unassign records that the partition has left its fetcher or has another source epoch.
+func (c *mirrorCopy) unassign() {
+	if c != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.mu.fetcher, c.mu.Verified, c.mu.Err = nil, false, nil
+	}
+}
+
+// applyMirrors updates which of the hosted topics are mirrored. It runs before the partitions change, so a topic is read-only
+// when the leader epoch of a failback begins, and is no longer fetched when that of a promotion does.
+func (m *Manager) applyMirrors(d *metadata.Delta) {
+	for _, changed := range state.ChangedTopics(d) {
+		if t := m.topics.findID(changed.ID); t != nil {
+			t.setMirror(state.TopicOf(d.After, changed))
+		}
+	}
+}
+
+func (t *Topic) setMirror(s *state.Topic) {
+	t.mirror.Store(s)
+	if !s.ReadOnly() {
+		for p := range t.Partitions {
+			p.mirror.Store(nil)
+		}
+	}
+}
+
+// checkWritable decides whether clients and coordinators may change the partition.
+func (p *Partition) checkWritable(origin record.Origin) error {
+	t := p.topic.mirror.Load()
+	switch {
+	case !t.ReadOnly():
+		return nil
+	case origin == record.Coordinator:
+		return ErrMirroredMarker
+	case t.State == mirroring.Promoting:
+		return ErrPromoting
+	}
+	return fmt.Errorf("%w; promote it with: gregor mirror promote %s", ErrMirrored, t.Mirror)
+}

@@ -1,0 +1,141 @@
+package replica
+
+import (
+	"context"
+	"math"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// This file has what a leader does to a mirrored partition that is not being fetched: recovery and promotion.
+
+// asIdleMirror calls f if this broker leads the partition in the given epoch, clients cannot write to it, and it is not being
+// fetched. That does not change until f returns.
+func (p *Partition) asIdleMirror(epoch int32, f func(*commitlog.Log, *PartitionState) error) error {
+	p.follows.Lock()
+	defer p.follows.Unlock()
+	log, s, err := p.leading(epoch)
+	if err != nil {
+		return err
+	}
+	if !p.topic.mirror.Load().ReadOnly() || p.mirrorOrder(s) != nil {
+		return errNotFollowing
+	}
+	return f(log, s)
+}
+
+// SetAsideMirrored sets aside the records from offset on, or the whole log. It returns the followers that may still have some
+// of them. The caller must repeat it until there are none, because leader epochs may not tell those records from the next ones.
+func (p *Partition) SetAsideMirrored(epoch int32, offset int64, whole bool, why string) (waitingFor []int32, _ error) {
+	err := p.asIdleMirror(epoch, func(log *commitlog.Log, s *PartitionState) (err error) {
+		if whole {
+			offset = 0
+		}
+		truncates := log.Offsets().End > offset
+		if truncates {
+			err = p.truncate(log, discard.Truncation{Offset: offset, Fully: whole, Reason: discard.Diverged, Detail: "gregor mirror recover: " + why})
+		}
+		p.mirror.Load().update(func(m *MirrorStatus) { *m = MirrorStatus{} })
+		waitingFor = p.followersBeyond(s, log.Offsets().End, truncates)
+		p.wakeAll()
+		return err
+	})
+	return waitingFor, err
+}
+
+// followersBeyond returns the followers whose logs may reach beyond end. With forget, only their next fetches count.
+func (p *Partition) followersBeyond(s *PartitionState, end int64, forget bool) (list []int32) {
+	if s.leadership == nil {
+		return nil
+	}
+	p.followers.Lock()
+	defer p.followers.Unlock()
+	p.wakeIdleLocked()
+	for i := range s.leadership.followers {
+		r := &s.leadership.followers[i]
+		if forget {
+			r.LogEnd = -1
+		}
+		if r.LogEnd < 0 || r.LogEnd > end {
+			list = append(list, r.ID)
+		}
+	}
+	return list
+}
+
+// openTransactions lists the transactions that have no marker yet.
+func openTransactions(log *commitlog.Log) (list []mirroring.Transaction) {
+	for _, p := range log.Producers() {
+		if p.TxnStartOffset >= 0 {
+			list = append(list, mirroring.Transaction{ProducerID: p.ProducerID, FirstOffset: p.TxnStartOffset})
+		}
+	}
+	return list
+}
+
+// OpenTransactions lists the transactions of the partition that have no marker yet. It waits for the log only if there may be any.
+func (p *Partition) OpenTransactions() []mirroring.Transaction {
+	log := p.log.Load()
+	if log == nil || log.Offsets().Limit(commitlog.ReadCommitted) == log.Offsets().End {
+		return nil
+	}
+	return openTransactions(log)
+}
+
+// EndCopiedProducers is a leader's part of a promotion. It aborts the open transactions, and clears the state of the producers
+// whose IDs this cluster may use too. It returns when that is committed, with the first offset that was not copied.
+func (p *Partition) EndCopiedProducers(ctx context.Context, epoch int32, mayIssue func(id int64) bool) (promotedAt int64, _ error) {
+	var end int64
+	tenure := p.Tenure()
+	err := p.asIdleMirror(epoch, func(log *commitlog.Log, s *PartitionState) (err error) {
+		t := p.topic.mirror.Load()
+		if t.State != mirroring.Promoting || s.LeaderEpoch < t.Epoch {
+			return errNotFollowing
+		}
+		_, promotedAt = log.EpochEndOffset(t.Epoch - 1)
+		markers := endingMarkers(log.Producers(), mayIssue, log.Offsets().End, s.LeaderEpoch, time.Now().UnixMilli())
+		if len(markers) > 0 {
+			err = p.appendFetched(log, markers, s.LeaderEpoch, log.AppendMirrored)
+			p.publishMirrored(log, s, 0, 0)
+		}
+		end = log.Offsets().End
+		if err == nil && s.leadership == nil {
+			err = log.FlushTo(end) // no other replica has the markers
+		}
+		return err
+	})
+	if err != nil {
+		return -1, err
+	}
+	return promotedAt, p.AwaitCommitted(ctx, tenure, end, time.Now().Add(promotionCommitTimeout))
+}
+
+// promotionCommitTimeout is how long one attempt waits for the followers.
+const promotionCommitTimeout = 5 * time.Second
+
+// endingMarkers returns the abort markers of a promotion, from an offset on. A replica forgets a producer's batches when a marker
+// changes its epoch, and accepts any epoch from its leader. So a marker in epoch 0 after one in another epoch clears a producer.
+func endingMarkers(producers []commitlog.ProducerInfo, mayIssue func(int64) bool, offset int64, leaderEpoch int32, now int64) (set []byte) {
+	add := func(id int64, epoch int16, coordinatorEpoch int32) {
+		set = append(set, record.EndTxnMarker(record.EndTxn{
+			Type: record.ControlAbort, ProducerID: id, ProducerEpoch: epoch, CoordinatorEpoch: coordinatorEpoch,
+			Timestamp: now, BaseOffset: offset, LeaderEpoch: &leaderEpoch,
+		})...)
+		offset++
+	}
+	for _, p := range producers {
+		open := p.TxnStartOffset >= 0
+		clears := mayIssue(p.ProducerID) && (open || p.ProducerEpoch != 0 || p.LastSequence >= 0 || p.CoordinatorEpoch > 0)
+		if open || clears && p.ProducerEpoch == 0 {
+			add(p.ProducerID, min(p.ProducerEpoch, math.MaxInt16-1)+1, max(p.CoordinatorEpoch, 0))
+		}
+		if clears {
+			add(p.ProducerID, 0, 0)
+		}
+	}
+	return set
+}

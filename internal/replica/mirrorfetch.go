@@ -1,0 +1,373 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/discard"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// This file has the steps of a fetcher whose leader is in another cluster. The first fetch after each error starts at the log's
+// last record, so that its batch can be compared. A source's log cannot change below its high watermark while the connection and
+// the leader epoch last, so later fetches need no check. No step truncates the log, except to follow the source's log start.
+
+// mirrorStep returns what to do with a response of a source.
+func (f *fetchState) mirrorStep(sent RequestedPartition, a *ResponsePartition) followStep {
+	switch {
+	case f.stepFor(sent.LeaderEpoch, sent.Offset, nil, false) == stepIgnore:
+		return stepIgnore
+	case errors.Is(a.Err, commitlog.ErrOffsetOutOfRange):
+		return stepRestart
+	case a.Err != nil:
+		return stepWait
+	case f.comparing && len(a.Records) == 0 && a.HighWatermark <= f.Offset: // the source may end just before the last record
+		return stepRestart
+	}
+	return stepAppend
+}
+
+// doMirrored is fetcher.do for a source.
+func (f *fetcher) doMirrored(s *step) {
+	w := s.w
+	var err error
+	switch s.kind {
+	case stepStart:
+		err = f.startMirrored(w)
+	case stepAppend:
+		err = f.appendMirrored(w, &s.response)
+	case stepRestart:
+		err = f.restartMirrored(w)
+	case stepSync:
+		err = w.sync()
+	case stepWait:
+		err = s.response.Err
+	}
+	switch failure, failed := errors.AsType[*MirrorFailure](err); {
+	case errors.Is(err, errNotFollowing):
+		w.fail()
+	case failed:
+		w.fail()
+		f.report(w, func(s *MirrorStatus) { s.Verified, s.Err, s.Failure = false, nil, failure })
+		f.source.Changed()
+	case err != nil:
+		f.report(w, func(s *MirrorStatus) { s.Verified, s.Err = false, err })
+		f.source.Changed()
+		f.recordResult(w, err)
+	case s.kind == stepAppend && !w.comparing:
+		f.recordResult(w, nil)
+	}
+}
+
+// report changes the status of a partition, unless it has left this fetcher.
+func (f *fetcher) report(w *followedPartition, change func(*MirrorStatus)) {
+	c := w.p.mirror.Load()
+	if c == nil {
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if w.assignment == w.p.assignment.Load() {
+		c.mu.fetcher = f
+		change(&c.mu.MirrorStatus)
+	}
+}
+
+// lostSource makes each partition compare its last batch again, because the next connection may reach another log.
+func (f *fetcher) lostSource(err error, canceled bool) {
+	if !canceled {
+		f.contact.Store(&sourceContact{sent: f.contact.Load().sent, err: err})
+		f.source.Changed()
+	}
+	f.steady = false
+	for _, w := range f.followed {
+		w.pace.outdated = true
+		if !w.pace.busy {
+			f.resetOutdated(w)
+		}
+	}
+}
+
+// resetOutdated resets a partition whose connection has failed since it was verified.
+func (f *fetcher) resetOutdated(w *followedPartition) {
+	if w.pace.outdated && w.phase == phaseFetching && !w.comparing {
+		w.reset(0)
+		f.report(w, func(s *MirrorStatus) { s.Verified = false })
+	}
+	w.pace.outdated = false
+}
+
+// asMirror calls f if the partition is still to be fetched in the given assignment. Its state does not change until f returns.
+func (p *Partition) asMirror(in *fetchState, f func(*commitlog.Log, *PartitionState, *MirrorOrder) error) error {
+	p.follows.Lock()
+	defer p.follows.Unlock()
+	log, s, err := p.hosted()
+	order := p.mirrorOrder(s)
+	switch {
+	case order == nil || p.assignment.Load() != in.assignment:
+		return errNotFollowing
+	case err != nil:
+		return err
+	}
+	return f(log, s, order)
+}
+
+func (f *fetcher) startMirrored(w *followedPartition) error {
+	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, _ *PartitionState, _ *MirrorOrder) error {
+		f.report(w, func(*MirrorStatus) {})
+		if w.p.MirrorStatus().Failure != nil {
+			return errNotFollowing
+		}
+		o := log.Offsets()
+		w.phase, w.comparing = phaseFetching, o.End > o.LogStart
+		w.setPosition(o.End, -1)
+		if w.comparing {
+			w.Offset--
+		}
+		return nil
+	})
+}
+
+func diverged(format string, args ...any) error {
+	return &MirrorFailure{Reason: fmt.Sprintf(format, args...)}
+}
+
+func incomplete(format string, args ...any) error {
+	return &MirrorFailure{Reason: fmt.Sprintf(format, args...), CopyAgain: true}
+}
+
+// A likeness is the result of comparing a batch of the copy with the source's.
+type likeness int8
+
+const (
+	different likeness = iota
+	equal
+	rewritten // compaction has changed or removed it on one side
+)
+
+// compareBatches compares what both sides return for an offset: the batch that contains it, the next one, or nil.
+func compareBatches(ours, theirs record.Batch, offset int64, compacted bool) likeness {
+	switch {
+	case ours == nil || theirs == nil || firstOffset(ours) > offset || firstOffset(theirs) > offset:
+		if compacted {
+			return rewritten
+		}
+		return different
+	case !isSameBatch(ours, theirs, compacted), theirs.LeaderEpoch() > ours.LeaderEpoch(): // see stampEpochs
+		return different
+	case ours.CRC() != theirs.CRC():
+		return rewritten
+	}
+	return equal
+}
+
+// firstOffset is record.Batch.FirstOffset for batches that may be malformed.
+func firstOffset(b record.Batch) int64 {
+	first, err := b.FirstOffset()
+	if err != nil {
+		return b.BaseOffset()
+	}
+	return first
+}
+
+// compareLast checks the first batch of a response against the log's last one, and returns the batches after it.
+func (f *fetcher) compareLast(w *followedPartition, records []byte) ([]byte, error) {
+	theirs, err := record.First(records)
+	if errors.Is(err, record.ErrShort) || len(records) == 0 {
+		return nil, nil // other partitions have filled the response
+	}
+	if err == nil {
+		err = theirs.Verify()
+	}
+	log, errLog := w.p.Log()
+	if err != nil || errLog != nil {
+		return nil, errors.Join(err, errLog)
+	}
+	ours, err := batchAt(log, w.Offset, commitlog.ReadLogEnd, nil)
+	if ignoreUnavailable(err) != nil {
+		return nil, err
+	}
+	last, reachesBack := w.Offset, firstOffset(theirs) <= w.Offset
+	switch likeness := compareBatches(ours, theirs, last, log.Config().Compact); {
+	case likeness == equal:
+	case likeness == different && ours != nil, reachesBack && theirs.LastOffset() != last:
+		return nil, diverged("the source has another record at offset %d, so it was truncated or restored", last)
+	default:
+		if err := f.compareEpochs(w, log); err != nil {
+			return nil, err
+		}
+	}
+	w.comparing, w.Offset = false, last+1
+	if reachesBack {
+		records = records[theirs.Size():]
+	}
+	return records, nil
+}
+
+// compareEpochs checks that the source's log has the leader epoch of the last record up to that record, if the source can tell.
+func (f *fetcher) compareEpochs(w *followedPartition, log *commitlog.Log) error {
+	id, epoch, end := w.p.ID(), log.LastRecordEpoch(), log.Offsets().End
+	if epoch < 0 || w.LeaderEpoch < 0 {
+		return nil
+	}
+	if epoch > w.LeaderEpoch {
+		return diverged("the source is in leader epoch %d, but offset %d has epoch %d here, so the source was restored", w.LeaderEpoch, end-1, epoch)
+	}
+	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
+	if err == nil && theirs.End >= 0 && theirs.End < end {
+		return diverged("leader epoch %d ends at offset %d at the source, and at %d here, so the source was truncated", epoch, theirs.End, end)
+	}
+	return err
+}
+
+// appendMirrored appends the batches of a response, and follows the source's log start offset.
+func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition) (err error) {
+	records := a.Records
+	if w.comparing {
+		records, err = f.compareLast(w, records)
+	}
+	if err != nil || w.comparing {
+		return err
+	}
+	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, order *MirrorOrder) error {
+		before, now := log.Offsets(), time.Now().UnixMilli()
+		caughtUp := w.p.MirrorStatus().CaughtUp
+		if before.LogStart == before.End {
+			caughtUp = now
+		}
+		if gap, ok := firstGap(records, w.Offset); ok && now-caughtUp > order.TombstonesKept.Milliseconds() {
+			return incomplete("the copy was behind for longer than the source's delete.retention.ms (%v), and the source has removed offset %d, "+
+				"so tombstones or transaction markers may be missing", order.TombstonesKept, gap)
+		}
+		lastTimestamp := stampEpochs(records, log.LastRecordEpoch())
+		err := w.p.appendFetched(log, records, s.LeaderEpoch-state.EpochMarginMin, log.AppendMirrored)
+		after := log.Offsets()
+		if after.End != before.End {
+			w.Offset = after.End
+			w.p.publishMirrored(log, s, int(after.End-max(before.End, after.LogStart)), len(records))
+		}
+		if errors.Is(err, errLaterEpoch) {
+			err = errAwaitsEpoch
+		}
+		f.report(w, func(m *MirrorStatus) {
+			m.Verified, m.Err, m.CaughtUp = err == nil, nil, max(m.CaughtUp, caughtUp)
+			m.SourceStart, m.SourceEnd, m.Contact = a.LogStart, max(a.HighWatermark, after.End), f.contact.Load().sent
+			if lastTimestamp > 0 {
+				m.LastTimestamp = lastTimestamp
+			}
+		})
+		return err
+	})
+}
+
+var errAwaitsEpoch = errors.New("waiting for the controller to raise the leader epoch above the source's")
+
+// firstGap returns the first offset from next on that compaction has removed from a set of batches. In the old message formats,
+// it notices only the gaps between batches.
+func firstGap(set []byte, next int64) (offset int64, found bool) {
+	for b, err := range record.Batches(set) {
+		if err != nil {
+			break
+		}
+		if firstOffset(b) > next || b.Magic() >= 2 && b.Count() <= b.LastOffsetDelta() {
+			return next, true
+		}
+		next = b.NextOffset()
+	}
+	return 0, false
+}
+
+// stampEpochs gives each batch whose leader epoch is missing or has decreased the previous epoch. It returns the timestamp of the
+// last batch.
+func stampEpochs(set []byte, previous int32) (lastTimestamp int64) {
+	previous = max(previous, 0)
+	for b, err := range record.Batches(set) {
+		if err != nil {
+			break
+		}
+		if b.Magic() >= 2 && b.LeaderEpoch() < previous {
+			b.SetLeaderEpoch(previous)
+		}
+		previous, lastTimestamp = max(previous, b.LeaderEpoch()), b.MaxTimestamp()
+	}
+	return lastTimestamp
+}
+
+// publishMirrored does for a change of the leader's log what Append does for a client's records. The caller must hold p.follows.
+func (p *Partition) publishMirrored(log *commitlog.Log, s *PartitionState, offsets, bytes int) {
+	p.Stats().Add(MessagesIn, offsets)
+	p.Stats().Add(BytesIn, bytes)
+	p.mu.RLock()
+	p.advance(log, s)
+	p.mu.RUnlock()
+	p.wakeAll()
+}
+
+// restartMirrored handles a source that does not have the fetch offset.
+func (f *fetcher) restartMirrored(w *followedPartition) error {
+	id := w.p.ID()
+	log, err := w.p.Log()
+	if err != nil {
+		return err
+	}
+	start, end, err := f.leader.LogOffsets(f.ctx, id.Topic, id.Partition, w.LeaderEpoch)
+	switch ours := log.Offsets().End; {
+	case err != nil:
+		return err
+	case start < 0 || end < start:
+		return commitlog.ErrOffsetOutOfRange
+	case end < ours:
+		return diverged("the source ends at offset %d, and this copy at %d, so the source was truncated or restored", end, ours)
+	case start > ours:
+		return f.skipDeleted(w, log, start)
+	case start < ours || !w.comparing:
+		return commitlog.ErrOffsetOutOfRange // the source has changed meanwhile
+	}
+	if err := f.compareEpochs(w, log); err != nil {
+		return err
+	}
+	w.comparing, w.Offset = false, start
+	return nil
+}
+
+// skipDeleted continues at the source's log start offset, which is above the log end.
+func (f *fetcher) skipDeleted(w *followedPartition, log *commitlog.Log, start int64) error {
+	o := log.Offsets()
+	t := w.p.topic.mirror.Load()
+	keeps := t != nil && t.LocalRetention && o.LogStart < o.End
+	if keeps && (log.Config().Compact || len(openTransactions(log)) > 0) {
+		return incomplete("the source has deleted the offsets %d to %d before they were copied, and they may have had tombstones or transaction "+
+			"markers for earlier records", o.End, start-1)
+	}
+	if o.End > 0 {
+		if err := f.source.Skip(w.p, o.End, start); err != nil {
+			return err
+		}
+	}
+	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, _ *MirrorOrder) (err error) {
+		if !keeps {
+			err = w.p.truncate(log, discard.Truncation{Offset: start, Fully: true, Reason: discard.Retention})
+			w.p.publishMirrored(log, s, 0, 0)
+		}
+		w.comparing, w.Offset = false, start
+		return err
+	})
+}
+
+// FollowSourceStart raises the log start offset of a mirrored partition to the source's, as far as the records are committed.
+// The caller must repeat it, because the high watermark can advance without a response from the source.
+func (p *Partition) FollowSourceStart() error {
+	log, s, err := p.leading(NoEpoch)
+	t, status := p.topic.mirror.Load(), p.MirrorStatus()
+	if err != nil || p.mirrorOrder(s) == nil || t.LocalRetention || !status.Verified {
+		return nil
+	}
+	o := log.Offsets()
+	if start := min(status.SourceStart, o.HighWatermark); start > o.LogStart {
+		return p.raiseLogStart(log, start)
+	}
+	return nil
+}
