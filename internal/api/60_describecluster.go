@@ -31,6 +31,10 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 		s.serveRegistry(ctx, r, request, resp)
 		return resp, nil
 	}
+	if request, ok := extension.Find(&req.UnknownTags, extension.MirrorTag); ok && s.Mirrors != nil {
+		s.serveMirror(ctx, r, request, resp)
+		return resp, nil
+	}
 	if err := s.addDiagnostics(ctx, r, req, resp); err != nil {
 		return nil, err
 	}

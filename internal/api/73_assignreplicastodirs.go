@@ -29,6 +29,11 @@ func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg
 		resp.UnknownTags.Set(extension.RegistryProgressTag, w)
 		return resp, nil
 	}
+	if change, found := extension.Find(&req.UnknownTags, extension.MirrorChangeTag); found && len(req.Directories) == 0 {
+		change, resp.ErrorCode = s.changeMirror(ctx, change)
+		resp.UnknownTags.Set(extension.MirrorChangeTag, change)
+		return resp, nil
+	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))
 	resp.ErrorCode = errcode.Of(err)
 	if err != nil {

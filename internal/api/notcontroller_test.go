@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -43,6 +44,10 @@ func (e *inactiveController) AlterConfigs(context.Context, []controller.AlterCon
 
 func (e *inactiveController) AlterClientQuotas(context.Context, []controller.QuotaChange, bool) ([]error, error) {
 	return nil, e.reject()
+}
+
+func (e *inactiveController) ChangeMirror(context.Context, state.Change) (state.Result, error) {
+	return state.Result{}, e.reject()
 }
 
 func (e *inactiveController) StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error) {

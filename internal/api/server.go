@@ -24,10 +24,12 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/extension/history"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/quorum"
@@ -108,6 +110,9 @@ type Deps struct {
 	// Diagnose returns an item of `gregor support-bundle` in gzip format. It may be nil.
 	Diagnose func(context.Context, extension.DiagnosticsQuery) ([]byte, error)
 
+	// Mirrors serves the commands of gregor mirror. It may be nil.
+	Mirrors func(context.Context, mirroring.Request) mirroring.Response
+
 	// RebuildTier starts or polls a step of gregor tier rebuild. It may be nil.
 	RebuildTier func(context.Context, extension.RebuildOrder) extension.RebuildReport
 }
@@ -121,6 +126,7 @@ type Controller interface {
 	ElectLeaders(ctx context.Context, kind controller.ElectionType, partitions []topic.Partition) ([]controller.ElectedLeader, error)
 	ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error
 	StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error)
+	ChangeMirror(context.Context, state.Change) (state.Result, error)
 	PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)

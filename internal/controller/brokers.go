@@ -170,6 +170,9 @@ func (s *partitionChanges) afterStandaloneRestart(t *metadata.Topic, p *metadata
 }
 
 func checkRegistration(img *metadata.Image, r Registration) error {
+	if err := checkMirrorSupport(img, r); err != nil {
+		return err
+	}
 	switch {
 	case r.ID < 0:
 		return reject(InvalidRegistration, "broker id %d: want at least 0", r.ID)

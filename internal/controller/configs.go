@@ -133,7 +133,7 @@ func checkTopicChange(img *metadata.Image, r metadata.ConfigResource, before, af
 	if err := config.ValidateTopicChange(before, after); err != nil {
 		return reject(InvalidConfig, "%v", err)
 	}
-	return checkSchemaValidation(img, before, after)
+	return cmp.Or(checkSchemaValidation(img, before, after), checkMirrorTiering(img, r.Name, after))
 }
 
 // CheckConfig returns the configs that a resource would have after a change, or the error with which a controller with

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"math/rand/v2"
@@ -63,7 +64,7 @@ func createTopics(img *metadata.Image, topics []NewTopic, g decisionContext) ([]
 	for i := range topics {
 		t := topics[i]
 		results[i].Name = t.Name
-		if err := names.check(img, t.Name); err != nil {
+		if err := cmp.Or(names.check(img, t.Name), checkNotSelected(img, &t)); err != nil {
 			results[i].Err = err
 			continue
 		}

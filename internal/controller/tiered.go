@@ -17,7 +17,7 @@ func topicSets(img *metadata.Image, name, key string) bool {
 func recordTieredDeletions(img *metadata.Image, results []DeletedTopic, limit int) []metadata.Record {
 	var ids []uuid.UUID
 	for _, t := range results {
-		if t.Err == nil && (topicSets(img, t.Name, "remote.storage.enable") || topicSets(img, t.Name, "remote.log.delete.on.disable")) {
+		if t.Err == nil && (topicSets(img, t.Name, tieredKey) || topicSets(img, t.Name, "remote.log.delete.on.disable")) {
 			ids = append(ids, t.ID)
 		}
 	}
@@ -27,7 +27,7 @@ func recordTieredDeletions(img *metadata.Image, results []DeletedTopic, limit in
 // giveUpLostDisk lets a requested unclean election choose the only replica of a tiered partition although its broker runs
 // without the replica's disk. The broker creates the log in another directory, and continues after the tier.
 func (c *partitionChange) giveUpLostDisk(t *metadata.Topic) {
-	if len(c.replicas) != 1 || slices.ContainsFunc(c.replicas, c.mayLead) || !topicSets(c.set.img, t.Name, "remote.storage.enable") {
+	if len(c.replicas) != 1 || slices.ContainsFunc(c.replicas, c.mayLead) || !topicSets(c.set.img, t.Name, tieredKey) {
 		return
 	}
 	b := c.set.broker(c.replicas[0])
@@ -40,7 +40,7 @@ func (c *partitionChange) giveUpLostDisk(t *metadata.Topic) {
 // Its broker has crashed or has returned to a snapshot. With ELR, the unclean election that follows has the same effect.
 func (c *partitionChange) verifyOnlyReplica(t *metadata.Topic) {
 	b := c.set.broker(c.lost)
-	if !c.set.elr && len(c.replicas) == 1 && reportsLogs(b) && b.Serves(c.directory(b.ID)) && topicSets(c.set.img, t.Name, "remote.storage.enable") {
+	if !c.set.elr && len(c.replicas) == 1 && reportsLogs(b) && b.Serves(c.directory(b.ID)) && topicSets(c.set.img, t.Name, tieredKey) {
 		c.recovery = metadata.Recovering
 	}
 }

@@ -30,6 +30,7 @@ func (c *Controller) DeleteTopics(ctx context.Context, topics []TopicRef) ([]Del
 
 func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]metadata.Record, []DeletedTopic, error) {
 	var records []metadata.Record
+	var deleted []*metadata.Topic
 	results := make([]DeletedTopic, len(topics))
 	count := map[uuid.UUID]int{}
 	found := make([]*metadata.Topic, len(topics))
@@ -49,10 +50,11 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 			results[i].Err = reject(InvalidRequest, "duplicate topic id")
 		default:
 			if results[i].Err = g.mutations.use(len(t.Partitions)); results[i].Err == nil {
-				records = append(records, &metadata.RemoveTopicRecord{TopicID: t.ID})
+				records, deleted = append(forgetMirrored(records, img, t), &metadata.RemoveTopicRecord{TopicID: t.ID}), append(deleted, t)
 			}
 		}
 	}
+	records = rememberEpochs(records, img, deleted)
 	return append(records, recordTieredDeletions(img, results, recordsMax-len(records))...), results, nil
 }
 
@@ -107,6 +109,9 @@ func createPartitions(img *metadata.Image, topics []PartitionsIncrease, g decisi
 			continue
 		}
 		added, err := addPartitions(img, t, place)
+		if err == nil {
+			err = checkNotMirrored(img, img.Topic(t.Topic), PolicyViolation, "add partitions")
+		}
 		if err == nil {
 			err = g.checkRoom(t.Topic, len(records)+len(added))
 		}

@@ -46,6 +46,13 @@ func (a *ProducerIDAllocator) Next(ctx context.Context) (int64, error) {
 	return id, nil
 }
 
+// Discard gives up the unused IDs of the current block.
+func (a *ProducerIDAllocator) Discard() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.next = a.end
+}
+
 // await returns the next ID. When the block is used up, one caller requests a new block and the others wait for it.
 func (a *ProducerIDAllocator) await(ctx context.Context) (int64, error) {
 	for {

@@ -1,0 +1,239 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+)
+
+// ChangeMirror changes a mirror, its topics or its partitions. A rejection is part of the result, so an error means that the
+// outcome is unknown.
+func (c *Controller) ChangeMirror(ctx context.Context, change state.Change) (state.Result, error) {
+	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, state.Result, error) {
+		d := mirrorDecision{img: img, g: &g, name: change.Mirror, mirror: state.MirrorOf(img, change.Mirror), rejected: map[int]string{}}
+		err := d.decide(&change)
+		if err != nil {
+			return nil, state.Result{Error: err.Error(), Offset: img.Offset}, nil
+		}
+		result := state.Result{Rejected: d.rejected, Offset: img.Offset}
+		if len(d.records) > 0 && !change.ValidateOnly {
+			result.Offset = g.nextOffset + int64(len(d.records)) - 1
+		}
+		return d.records, result, nil
+	})
+}
+
+// A mirrorDecision collects the records for one state.Change.
+type mirrorDecision struct {
+	img    *metadata.Image
+	g      *decisionContext
+	name   string
+	mirror *state.Mirror // nil if it does not exist
+
+	records  []metadata.Record
+	rejected map[int]string
+}
+
+func (d *mirrorDecision) decide(c *state.Change) error {
+	exists := d.mirror != nil && d.mirror.Created == c.Created
+	switch {
+	case c.Create != nil && exists, c.Delete != nil && d.mirror == nil:
+		return nil // a retry
+	case c.Create != nil:
+		return d.create(c.Create)
+	case !exists:
+		return fmt.Errorf("mirror %.80q does not exist", d.name)
+	case c.Alter != nil:
+		return d.alter(c.Alter)
+	case c.Pause != nil:
+		d.mirror.Paused = *c.Pause
+		d.store(state.MirrorKey(d.name), d.mirror)
+	case c.Delete != nil:
+		return d.delete(c.Delete.Topics)
+	case c.Promote != nil:
+		return d.promote(c.Promote)
+	case c.Sync != nil:
+		return d.sync(c.Sync, c.Adopt)
+	case c.Partitions != nil:
+		d.changePartitions(c.Partitions)
+	default:
+		return fmt.Errorf("the active controller does not know this change of mirror %s; upgrade it", d.name)
+	}
+	return nil
+}
+
+// store adds the record for a value, unless the image has it already. A nil value removes the key.
+func (d *mirrorDecision) store(key string, value any) {
+	d.records = appendMirrorRecord(d.records, d.img, key, value)
+}
+
+func appendMirrorRecord(records []metadata.Record, img *metadata.Image, key string, value any) []metadata.Record {
+	r, stored := state.Record(key, value), img.Configs(state.Resource)[key]
+	if r.Value == nil && stored == "" || r.Value != nil && *r.Value == stored {
+		return records
+	}
+	return append(records, r)
+}
+
+// storeMirror validates and stores d.mirror.
+func (d *mirrorDecision) storeMirror() error {
+	if err := d.mirror.Check(); err != nil {
+		return err
+	}
+	if size := len(*state.Record("", d.mirror).Value); size > state.ValueMax {
+		return fmt.Errorf("the mirror's settings have %d bytes, and at most %d can be stored; refer to files for certificates", size, state.ValueMax)
+	}
+	d.store(state.MirrorKey(d.name), d.mirror)
+	return nil
+}
+
+// A new mirror skips at least skippedIDsMin producer IDs, and a random number below skippedIDsRange more, unless the next one is
+// above skippedIDsEnd. The source has probably used the low IDs, and may be a copy of this cluster.
+const (
+	skippedIDsMin    = 1 << 40
+	skippedIDsRange  = 1 << 50
+	skippedIDsEnd    = 1 << 61
+	skippedRangesMax = 500 // keeps state.Cluster below state.ValueMax
+)
+
+func (d *mirrorDecision) create(m *state.Mirror) error {
+	if err := mirroring.CheckName(d.name); err != nil {
+		return err
+	}
+	if d.mirror != nil {
+		return fmt.Errorf("mirror %s already exists", d.name)
+	}
+	if err := state.CheckBrokers(d.img); err != nil {
+		return err
+	}
+	d.mirror = m
+	if first := d.img.NextProducerID; first < skippedIDsEnd {
+		next := first + skippedIDsMin + rand.New(d.g.source()).Int64N(skippedIDsRange)
+		cluster := state.ClusterOf(d.img)
+		cluster.SkippedIDs = append(cluster.SkippedIDs, [2]int64{first, next})
+		if len(cluster.SkippedIDs) > skippedRangesMax { // a forgotten range only costs markers at a promotion
+			cluster.SkippedIDs = slices.Delete(cluster.SkippedIDs, 1, 2)
+		}
+		d.store(extension.MirrorClusterKey, cluster)
+		d.records = append(d.records, &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next})
+	}
+	return d.storeMirror()
+}
+
+func (d *mirrorDecision) alter(definition *mirroring.Definition) error {
+	d.mirror.Definition = *definition
+	for t, s := range state.Topics(d.img) {
+		if s.Mirror == d.name && s.ReadOnly() {
+			s.LocalRetention = definition.LocalRetention
+			d.store(state.TopicKey(t.ID), s)
+		}
+	}
+	return d.storeMirror()
+}
+
+func (d *mirrorDecision) delete(withTopics bool) error {
+	var own, readOnly []*metadata.Topic
+	for t, s := range state.Topics(d.img) {
+		if s.Mirror == d.name {
+			own = append(own, t)
+		}
+		if s.Mirror == d.name && s.ReadOnly() {
+			readOnly = append(readOnly, t)
+		}
+	}
+	if len(readOnly) > 0 && !withTopics {
+		return fmt.Errorf("%d topics of mirror %s are not promoted, the first is %s; keep them with gregor mirror promote or failover, "+
+			"or delete them with --delete-topics", len(readOnly), d.name, readOnly[0].Name)
+	}
+	d.store(state.MirrorKey(d.name), nil)
+	for _, t := range own {
+		d.records = forgetMirrored(d.records, d.img, t)
+	}
+	for _, t := range readOnly {
+		d.records = append(d.records, &metadata.RemoveTopicRecord{TopicID: t.ID})
+	}
+	d.records = rememberEpochs(d.records, d.img, readOnly)
+	return nil
+}
+
+// forgetMirrored adds the records that remove a topic from its mirror, if it has one.
+func forgetMirrored(records []metadata.Record, img *metadata.Image, t *metadata.Topic) []metadata.Record {
+	if state.TopicOf(img, t) == nil {
+		return records
+	}
+	return appendMirrorRecord(forgetPartitions(records, img, t), img, state.TopicKey(t.ID), nil)
+}
+
+func forgetPartitions(records []metadata.Record, img *metadata.Image, t *metadata.Topic) []metadata.Record {
+	for n := range t.Partitions {
+		records = appendMirrorRecord(records, img, state.PartitionKey(t.ID, int32(n)), nil)
+	}
+	return records
+}
+
+// rememberEpochs adds the record that stores the highest epochs of deleted topics, if a mirror may have created them.
+func rememberEpochs(records []metadata.Record, img *metadata.Image, deleted []*metadata.Topic) []metadata.Record {
+	if !state.Used(img) {
+		return records
+	}
+	cluster := state.ClusterOf(img)
+	for _, t := range deleted {
+		for _, p := range t.Partitions {
+			if p.LeaderEpoch >= state.EpochMargin {
+				cluster.LeaderEpoch, cluster.PartitionEpoch = max(cluster.LeaderEpoch, p.LeaderEpoch+1), max(cluster.PartitionEpoch, p.PartitionEpoch+1)
+			}
+		}
+	}
+	return appendMirrorRecord(records, img, extension.MirrorClusterKey, cluster)
+}
+
+// checkNotMirrored rejects an operation on a topic that is a read-only copy.
+func checkNotMirrored(img *metadata.Image, t *metadata.Topic, kind Kind, operation string) error {
+	if s := state.TopicOf(img, t); s.ReadOnly() {
+		return reject(kind, "cannot %s: topic %s is a read-only copy in mirror %s until it is promoted", operation, t.Name, s.Mirror)
+	}
+	return nil
+}
+
+// checkMirrorTiering rejects tiered storage for a mirrored topic. See docs/decisions/0058-mirroring.md.
+func checkMirrorTiering(img *metadata.Image, name string, configs map[string]string) error {
+	if !strings.EqualFold(strings.TrimSpace(configs[tieredKey]), "true") {
+		return nil
+	}
+	return checkNotMirrored(img, img.Topic(name), InvalidConfig, "enable tiered storage")
+}
+
+const tieredKey = "remote.storage.enable"
+
+// checkNotSelected rejects the automatic creation of a topic that a mirror would copy, because the two would conflict.
+func checkNotSelected(img *metadata.Image, t *NewTopic) error {
+	if t.ByClient || !state.Used(img) {
+		return nil
+	}
+	if name := state.Selecting(img, t.Name); name != "" {
+		return reject(PolicyViolation, "topic %s is not created automatically, because mirror %s selects it; create it at the source, "+
+			"or exclude it from the mirror", t.Name, name)
+	}
+	return nil
+}
+
+// checkMirrorSupport rejects a broker that would accept writes to mirrored topics.
+func checkMirrorSupport(img *metadata.Image, r Registration) error {
+	if state.Supports(r.Features) {
+		return nil
+	}
+	for t, s := range state.Topics(img) {
+		if s.ReadOnly() {
+			return reject(UnsupportedVersion, "broker %d runs Apache Kafka or an earlier gregor release, which would accept writes to the "+
+				"mirrored topic %s; upgrade it, or promote mirror %s first", r.ID, t.Name, s.Mirror)
+		}
+	}
+	return nil
+}

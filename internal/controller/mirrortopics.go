@@ -1,0 +1,300 @@
+package controller
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A topicSync brings the copies of a mirror's topics up to date.
+type topicSync struct {
+	*mirrorDecision
+	cluster state.Cluster
+	names   topicNames
+	ids     map[uuid.UUID]bool // of the topics created so far
+	random  *rand.ChaCha8
+	place   *placer
+}
+
+func (d *mirrorDecision) sync(topics []state.SourceTopic, adopt bool) error {
+	if d.mirror.Closed {
+		return fmt.Errorf("mirror %s is promoted", d.name)
+	}
+	if err := state.CheckBrokers(d.img); err != nil {
+		return err
+	}
+	s := topicSync{mirrorDecision: d, cluster: state.ClusterOf(d.img), names: newTopicNames(nil), ids: map[uuid.UUID]bool{}, random: d.g.source()}
+	s.place = newPlacer(d.img, rand.New(s.random), d.g.sessions.unwritable()...)
+	if d.g.IgnoresCase {
+		s.names.foldCase(d.img)
+	}
+	for i := range topics {
+		t, kept := &topics[i], len(d.records)
+		s.names.count[t.Name]++
+		if err := s.topic(t, adopt); err != nil {
+			d.records, d.rejected[i] = d.records[:kept], err.Error()
+		}
+	}
+	return nil
+}
+
+// sourceEpochMax leaves room for the margin and for elections.
+const sourceEpochMax = math.MaxInt32 - 10_000_000
+
+func (s *topicSync) topic(t *state.SourceTopic, adopt bool) error {
+	local := s.img.Topic(t.Name)
+	switch {
+	case len(t.Epochs) == 0 || len(t.Epochs) > recordsMax:
+		return fmt.Errorf("it has %d partitions: want 1 to %d", len(t.Epochs), recordsMax)
+	case slices.Max(t.Epochs) > sourceEpochMax:
+		return fmt.Errorf("its leader epoch %d is too high", slices.Max(t.Epochs))
+	case s.names.count[t.Name] > 1 || s.ids[t.ID] || !state.Copyable(t.Name):
+		return errors.New("it is listed twice, or describes the source itself")
+	}
+	if err := state.Conflict(s.img, s.name, t, adopt); err != nil {
+		return err
+	}
+	if local == nil {
+		return s.create(t)
+	}
+	own := state.TopicOf(s.img, local)
+	if own != nil && own.Mirror == s.name && own.State != mirroring.Mirroring {
+		return nil
+	}
+	adopts := !own.ReadOnly()
+	if adopts {
+		own = &state.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), LocalRetention: s.mirror.LocalRetention}
+		own.Configs = s.img.TopicConfigs(t.Name) // so that none counts as an override
+		s.records = forgetPartitions(s.records, s.img, local)
+	}
+	before := s.img.TopicConfigs(t.Name)
+	after, touched := s.followedConfigs(t, before, own.Configs), map[string]bool{}
+	for key, value := range after {
+		if before[key] != value {
+			touched[key] = true
+		}
+	}
+	s.records = append(s.records, configRecords(topicResource(t.Name), before, after, touched)...)
+	own.Configs = t.Configs
+	s.store(state.TopicKey(local.ID), own)
+	for n, p := range local.Partitions[:min(len(local.Partitions), len(t.Epochs))] {
+		epoch := state.EpochFor(p.LeaderEpoch, t.Epochs[n])
+		if adopts { // a new epoch ends the writes that are in progress
+			epoch = max(epoch, p.LeaderEpoch+1)
+		}
+		s.raiseEpoch(local, int32(n), epoch)
+	}
+	if len(t.Epochs) <= len(local.Partitions) {
+		return nil
+	}
+	added, err := addPartitions(s.img, PartitionsIncrease{Topic: t.Name, Count: int32(len(t.Epochs))}, s.place)
+	if err != nil {
+		return err
+	}
+	return s.addNew(t, added)
+}
+
+func topicResource(name string) metadata.ConfigResource {
+	return metadata.ConfigResource{Type: metadata.ResourceTopic, Name: name}
+}
+
+func (s *topicSync) create(t *state.SourceTopic) error {
+	if err := s.names.check(s.img, t.Name); err != nil {
+		return err
+	}
+	id := t.ID
+	if id.IsZero() {
+		id = uuid.From(s.random)
+	}
+	_, factor := s.g.TopicDefaults()
+	if s.mirror.ReplicationFactor > 0 {
+		factor = s.mirror.ReplicationFactor
+	}
+	configs := map[string]*string{}
+	for key, value := range s.followedConfigs(t, nil, nil) {
+		configs[key] = &value
+	}
+	created := NewTopic{Name: t.Name, Partitions: int32(len(t.Epochs)), ReplicationFactor: factor, Configs: configs}
+	records, _, err := createTopic(s.img, created, id, s.place, &s.g.Rules)
+	if err == nil {
+		err = s.addNew(t, records)
+	}
+	if err != nil {
+		return err
+	}
+	s.store(state.TopicKey(id), state.Topic{
+		Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), OwnID: t.ID.IsZero(), LocalRetention: s.mirror.LocalRetention,
+		Configs: t.Configs,
+	})
+	s.names.add(t.Name)
+	s.ids[id] = true
+	return nil
+}
+
+// addNew adds the records of new partitions, with the epochs of a mirror.
+func (s *topicSync) addNew(t *state.SourceTopic, records []metadata.Record) error {
+	for _, r := range records {
+		if p, ok := r.(*metadata.PartitionRecord); ok {
+			p.LeaderEpoch = max(state.EpochFor(0, t.Epochs[p.PartitionID]), s.cluster.LeaderEpoch)
+			p.PartitionEpoch = s.cluster.PartitionEpoch
+		}
+	}
+	s.records = append(s.records, records...)
+	return s.g.checkRoom(t.Name, len(s.records))
+}
+
+// followedConfigs returns a topic's configs with the source's values, except for those that this cluster rejects. A local value
+// that differs from the source's previous one stays.
+func (s *topicSync) followedConfigs(t *state.SourceTopic, local, previous map[string]string) map[string]string {
+	changes := map[string]string{}
+	for _, key := range state.ConfigKeys() {
+		value, copied := t.Configs[key]
+		own, set := local[key]
+		if copied && own != value && (!set || own == previous[key]) {
+			changes[key] = value
+		}
+	}
+	with := func(base, more map[string]string) (merged map[string]string, valid bool) {
+		merged = map[string]string{}
+		maps.Copy(merged, base)
+		maps.Copy(merged, more)
+		return merged, len(more) == 0 || s.g.validate(topicResource(t.Name), merged) == nil
+	}
+	if all, valid := with(local, changes); valid {
+		return all
+	}
+	for _, key := range slices.Sorted(maps.Keys(changes)) {
+		if next, valid := with(local, map[string]string{key: changes[key]}); valid {
+			local = next
+		}
+	}
+	return local
+}
+
+// raiseEpoch gives a partition a higher leader epoch. That takes a PartitionRecord, because a PartitionChangeRecord can only add one.
+func (d *mirrorDecision) raiseEpoch(t *metadata.Topic, n, epoch int32) {
+	p := t.Partitions[n]
+	if epoch <= p.LeaderEpoch {
+		return
+	}
+	r := p.Record(t.ID, n)
+	r.LeaderEpoch, r.PartitionEpoch = epoch, p.PartitionEpoch+1
+	if len(p.Replicas) > 1 && p.RecoveryState == metadata.Recovered {
+		r.CleanEpochs += epoch - p.LeaderEpoch
+	}
+	d.records = append(d.records, r)
+}
+
+// ownTopic returns a topic of the mirror with its state, or nil.
+func (d *mirrorDecision) ownTopic(id uuid.UUID) (*metadata.Topic, *state.Topic) {
+	t := d.img.TopicByID(id)
+	if s := state.TopicOf(d.img, t); s != nil && s.Mirror == d.name {
+		return t, s
+	}
+	return nil, nil
+}
+
+// promote ends the copying of topics in a new leader epoch. Their leaders then write markers, and report PromotedAt.
+func (d *mirrorDecision) promote(p *state.Promotion) error {
+	for _, id := range slices.Compact(slices.SortedFunc(slices.Values(p.Topics), uuid.Compare)) {
+		t, s := d.ownTopic(id)
+		if s == nil || s.State != mirroring.Mirroring {
+			continue
+		}
+		s.State, s.Planned = mirroring.Promoting, p.Planned
+		for _, partition := range t.Partitions {
+			s.Epoch = max(s.Epoch, partition.LeaderEpoch+1)
+		}
+		d.store(state.TopicKey(id), s)
+		for n := range t.Partitions {
+			d.raiseEpoch(t, int32(n), s.Epoch)
+		}
+	}
+	if p.Close {
+		d.mirror.Closed = true
+		d.store(state.MirrorKey(d.name), d.mirror)
+	}
+	return nil
+}
+
+// changePartitions applies what leaders report, and completes the promotion of a topic when all its partitions are ready.
+func (d *mirrorDecision) changePartitions(changes []state.PartitionChange) {
+	changed := map[string]state.Partition{}
+	var promoted []uuid.UUID
+	for i := range changes {
+		c := &changes[i]
+		key := state.PartitionKey(c.TopicID, c.Partition)
+		_, repeated := changed[key]
+		p, err := d.changePartition(c, repeated)
+		if err != nil {
+			d.rejected[i] = err.Error()
+			continue
+		}
+		changed[key] = p
+		d.store(key, p)
+		if c.PromotedAt != nil && !slices.Contains(promoted, c.TopicID) {
+			promoted = append(promoted, c.TopicID)
+		}
+	}
+	for _, id := range promoted {
+		t, s := d.ownTopic(id)
+		ready := true
+		for n := int32(0); ready && int(n) < len(t.Partitions); n++ {
+			ready = changed[state.PartitionKey(id, n)].PromotedAt != nil || state.PartitionOf(d.img, id, n).PromotedAt != nil
+		}
+		if ready {
+			s.State, s.Configs = mirroring.Promoted, nil
+			d.store(state.TopicKey(id), s)
+		}
+	}
+}
+
+// failureMax limits the stored reason of a failure.
+const failureMax = 1000
+
+func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool) (p state.Partition, _ error) {
+	t, s := d.ownTopic(c.TopicID)
+	promotes := c.PromotedAt != nil || c.Aborted != nil
+	switch {
+	case s == nil || c.Partition < 0 || int(c.Partition) >= len(t.Partitions) || repeated:
+		return p, errors.New("the mirror has no such partition, or it is listed twice")
+	case !c.Recover && c.LeaderEpoch != t.Partitions[c.Partition].LeaderEpoch:
+		return p, errors.New("the partition has another leader epoch")
+	case promotes && s.State != mirroring.Promoting, !promotes && s.State != mirroring.Mirroring:
+		return p, fmt.Errorf("the topic's state is %s", s.State)
+	}
+	p = state.PartitionOf(d.img, t.ID, c.Partition)
+	switch {
+	case promotes:
+		for _, txn := range c.Aborted {
+			if len(p.Aborted) < state.AbortedMax && !slices.Contains(p.Aborted, txn) {
+				p.Aborted = append(p.Aborted, txn)
+			}
+		}
+		if c.PromotedAt != nil {
+			p.PromotedAt = c.PromotedAt
+		}
+	case c.Recover:
+		p.Recovering = p.Failure != ""
+	case c.Recovered && p.Recovering:
+		p = state.Partition{CaughtUp: d.g.now.UnixMilli(), Missed: p.Missed}
+		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions
+	case p.Failure != "":
+		return p, errors.New("the partition has failed")
+	case c.Fail != "":
+		p.Failure, p.CopyAgain = c.Fail[:min(len(c.Fail), failureMax)], c.CopyAgain
+	case c.Missed != nil:
+		p.Missed = c.Missed.After(p.Missed)
+	default:
+		p.CaughtUp = max(p.CaughtUp, c.CaughtUp)
+	}
+	return p, nil
+}
