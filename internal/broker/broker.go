@@ -35,6 +35,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/loglevel"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quorum/mode"
 	"github.com/gregor-kafka/gregor/internal/quota"
@@ -130,6 +131,7 @@ type Broker struct {
 
 	// Partitions and clients.
 	replicas     *replica.Manager
+	mirrors      *mirror.Manager // nil on a dedicated controller
 	coordinators *coordinators.Set
 	channels     *channels.Set
 	listeners    []hostenv.Listener
@@ -182,7 +184,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps,
-			b.makeLinks, b.makeTier, b.makeReplicas, b.makeRegistry, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
+			b.makeLinks, b.makeTier, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
 			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.serve, b.serveRegistry, b.tier.StartBackup,
 		)
 	} else {

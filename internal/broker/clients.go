@@ -89,6 +89,9 @@ func (b *Broker) newAPI() *api.Server {
 			BytesMax: b.pools.Limits(b.settings.Now()).Sessions,
 		}),
 	}
+	if b.mirrors != nil {
+		d.Mirrors = b.mirrors.Serve
+	}
 	if b.mode.Clustered() {
 		d.Mode, d.Active, d.Rules = b.mode, rpc.Forwarder{ActiveController: b.member.Active}, b.settings.Rules()
 	}

@@ -71,6 +71,7 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 			lifecycle.QuorumRemedy))
 	}
 	if b.replicas != nil {
+		h.Problems = append(h.Problems, b.mirrors.Problems()...)
 		led := problems.Leaderships{Logs: b.logs, Replicas: b.replicas}
 		h.Add(problem.Warning, problem.CorruptData, led.Unrepaired()...)
 		h.Add(problem.Warning, problem.Replication, led.Uncommitted()...)

@@ -26,6 +26,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 	b.applier.Follow(b.quorum, b.applyUnlessReplaced, b.onStall)
 	b.replicas.Start()
 	b.started.OnStop("replica fetchers", func(context.Context) error {
+		b.mirrors.Close()
 		b.replicas.Close()
 		return nil
 	})
@@ -49,6 +50,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 			b.settings.ConfigureTopic(d.After, d.After.Topic(r.Name))
 		}
 	}
+	b.configureMirrored(d)
 	if len(d.Configs)+len(d.Brokers) > 0 {
 		b.rewind.LoadReports(d.After)
 	}
@@ -70,6 +72,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	b.directories.Compare(d, b.logs)
 	b.coordinators.Apply(d)
 	b.registry.Apply(d)
+	b.mirrors.Apply(d)
 	if b.lifecycle != nil {
 		b.lifecycle.ReportFencing(d)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
@@ -30,6 +31,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 		r.Features = append(r.Features, controller.AnnouncedTierSettings(t.Metadata.ReplicationFactor(math.MaxInt), t.Metadata.MinISR(math.MaxInt))...)
 	}
 	r.Features = append(r.Features, b.registry.Features()...)
+	r.Features = append(r.Features, state.Announce())
 	if b.timings.DetectsSilence {
 		r.Features = append(r.Features, liveness.Announce(b.timings.HeartbeatInterval))
 	}

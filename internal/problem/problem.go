@@ -47,11 +47,12 @@ const (
 	TieredStorage   Kind = "tiered-storage"
 	Security        Kind = "security"
 	SchemaRegistry  Kind = "schema-registry"
+	Mirror          Kind = "mirror"
 )
 
 // Kinds returns all kinds.
 func Kinds() []Kind {
-	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry}
+	return []Kind{Startup, Membership, Metadata, OtherCluster, Disk, OfflineReplicas, Replication, CorruptData, SetAside, TieredStorage, Security, SchemaRegistry, Mirror}
 }
 
 // New returns a problem that is not yet classified.

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/broker/channels"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/ownership"
 	"github.com/gregor-kafka/gregor/internal/quorum"
 	"github.com/gregor-kafka/gregor/internal/quota"
@@ -85,7 +86,17 @@ func (s *Settings) ChangedBy(d *metadata.Delta) bool {
 }
 
 // LogConfig returns the effective log configuration of a topic.
+// A mirrored topic follows its source's log start offset instead of its own retention, so that it does not expire while the
+// source is down.
 func (s *Settings) LogConfig(img *metadata.Image, topicName string) commitlog.Config {
+	c := s.configured(img, topicName)
+	if mirrored := state.TopicOf(img, img.Topic(topicName)); mirrored.ReadOnly() && !mirrored.LocalRetention {
+		c.RetentionMs, c.RetentionBytes = -1, -1
+	}
+	return c
+}
+
+func (s *Settings) configured(img *metadata.Image, topicName string) commitlog.Config {
 	now, own := s.Now(), img.TopicConfigs(topicName)
 	if now.InternalTopic(topicName) != nil {
 		return logdir.LogConfig(now.TopicNamed(topicName, own))

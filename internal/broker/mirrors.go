@@ -1,0 +1,49 @@
+package broker
+
+import (
+	"context"
+	"errors"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// makeMirrors creates the manager of mirrors. It does nothing until the cluster has one.
+func (b *Broker) makeMirrors(_ context.Context, c *config.Broker) error {
+	b.mirrors = mirror.NewManager(mirror.Options{
+		NodeID: b.logs.NodeID(), Replicas: b.replicas, Groups: b.coordinators.Groups, Controller: b.controller,
+		Peers: b.links.NewPeers("mirrors", "connections for mirrors"), Budget: b.pools.ReplicaFetches.Add,
+		Source: source.Options{
+			Dial: b.env.Network.Dial, ReadFile: b.env.ReadFile, SecretDirs: c.MirrorSecretDirs(),
+			ResponseMax: sourceFetchMax + c.Int("socket.request.max.bytes"), // one batch may exceed the requested size
+		},
+		EnsureOffsetsTopic: b.ensureOffsetsTopic, Now: b.env.Now, Logger: b.logger,
+	})
+	return nil
+}
+
+// sourceFetchMax is the largest size to which a fetcher grows its requests.
+const sourceFetchMax = 32 << 20
+
+// ensureOffsetsTopic creates __consumer_offsets, as the first client of a group would.
+func (b *Broker) ensureOffsetsTopic(ctx context.Context) error {
+	if b.server.Load() == nil {
+		return errors.New("the broker is starting")
+	}
+	return b.api.EnsureTopic(ctx, topic.ConsumerOffsets)
+}
+
+// configureMirrored applies the start and the end of mirroring to the retention of topics. After a new mirror has moved the
+// next producer ID, the broker stops using the earlier ones, which the source may have issued too.
+func (b *Broker) configureMirrored(d *metadata.Delta) {
+	for _, t := range state.ChangedTopics(d) {
+		b.settings.ConfigureTopic(d.After, t)
+	}
+	if d.ProducerIDs && state.Changed(d) {
+		b.coordinators.ProducerIDs.Discard()
+	}
+}

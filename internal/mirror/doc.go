@@ -1,0 +1,20 @@
+// Package mirror keeps read-only copies of another cluster's topics, with equal offsets. docs/decisions/0058-mirroring.md explains
+// the design.
+//
+//	state    what the metadata log stores, and the changes that the controller applies
+//	source   the client for the other cluster
+//	groups   copies the offsets of groups
+//	replica  fetches the batches and appends them (internal/replica/mirror.go)
+//
+// Every broker has a Manager, with one link for each mirror. A link has these tasks, each on its own goroutine:
+//
+//	poll      reads the source's metadata for the partitions that this broker leads, so that the Manager can assign them
+//	report    sends failures and progress to the controller, and follows the source's log start offsets
+//	promote   writes the markers of a promotion
+//	recover   sets aside what the source lacks
+//	groups    copies the offsets of the groups that this broker coordinates
+//	discover  creates topics and partitions, and copies configs; only on the mirror's coordinator
+//
+// The tasks act on the stored state alone, so each operation resumes after a crash or a leader change. A command may reach any
+// broker, which asks the others about their partitions.
+package mirror

@@ -1,0 +1,115 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// This file has a leader's part of a promotion and of a recovery.
+
+// waits holds why the promotion or the recovery of a partition is not complete. It is safe for concurrent use.
+type waits struct{ reasons sync.Map }
+
+func (w *waits) set(id topic.Partition, err error) {
+	if err == nil {
+		w.reasons.Delete(id)
+	} else {
+		w.reasons.Store(id, err.Error())
+	}
+}
+
+func (w *waits) of(id topic.Partition) string {
+	reason, _ := w.reasons.Load(id)
+	text, _ := reason.(string)
+	return text
+}
+
+// changeEach calls do for the led partitions that need it, and commits the changes of those that succeed. It reports whether all have.
+func (l *link) changeEach(v *mirrorView, needs func(partitionView) bool, do func(partitionView, *replica.Partition, *state.PartitionChange) error) bool {
+	partitions := slices.DeleteFunc(slices.Clone(v.led), func(p partitionView) bool { return !needs(p) })
+	results := make([]*state.PartitionChange, len(partitions))
+	l.m.pool.Each(len(partitions), func(i int) {
+		p, hosted, change := partitions[i], l.hosted(partitions[i]), partitions[i].change()
+		err := replica.ErrOffline
+		if hosted != nil {
+			err = do(p, hosted, &change)
+		}
+		l.waiting.set(p.id(), err)
+		if err == nil {
+			results[i] = &change
+		}
+	})
+	var changes []state.PartitionChange
+	for _, c := range results {
+		if c != nil {
+			changes = append(changes, *c)
+		}
+	}
+	all, _ := l.commitPartitions(l.ctx, changes) // the caller retries
+	return all && len(changes) == len(partitions)
+}
+
+// promoteLed ends the copied transactions and producers of the partitions that are being promoted. It stores the list of the
+// transactions first, so that a crash cannot lose it.
+func (l *link) promoteLed() (done bool) {
+	img, _, _ := l.m.current()
+	v, cluster := l.view.Load(), state.ClusterOf(img)
+	promoting := func(p partitionView) bool { return p.state.State == mirroring.Promoting && p.own().PromotedAt == nil }
+	unlisted := func(p partitionView) bool {
+		hosted := l.hosted(p)
+		return promoting(p) && hosted != nil && len(hosted.OpenTransactions()) > 0
+	}
+	listed := l.changeEach(v, unlisted, func(p partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+		open := hosted.OpenTransactions()
+		c.Aborted = open[:min(len(open), state.AbortedMax)]
+		l.logger.Warn("the promotion aborts open transactions", "partition", p.id(), "transactions", open)
+		return nil
+	})
+	return listed && l.changeEach(v, promoting, func(_ partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+		at, err := hosted.EndCopiedProducers(l.ctx, c.LeaderEpoch, func(id int64) bool { return cluster.MayIssue(id, img.NextProducerID) })
+		c.PromotedAt = &at
+		if err != nil {
+			return fmt.Errorf("the log is not committed yet: %w", err)
+		}
+		return nil
+	})
+}
+
+// recoverLed sets aside what the source lacks, in the partitions for which an operator has asked for that.
+func (l *link) recoverLed() (done bool) {
+	v := l.view.Load()
+	recovering := func(p partitionView) bool { return p.state.State == mirroring.Mirroring && p.own().Recovering }
+	readers := l.newReaders()
+	defer readers.close()
+	return l.changeEach(v, recovering, func(p partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
+		keep, whole, err := l.planRecovery(l.ctx, readers, v, p)
+		if err != nil {
+			return err
+		}
+		waitingFor, err := hosted.SetAsideMirrored(c.LeaderEpoch, keep, whole, p.own().Failure)
+		if err == nil && len(waitingFor) > 0 {
+			return fmt.Errorf("waiting for the brokers %v to truncate their replicas; start them, or reassign the partition", waitingFor)
+		}
+		c.Recovered = true
+		return err
+	})
+}
+
+// planRecovery returns how much of a failed partition can be kept.
+func (l *link) planRecovery(ctx context.Context, r *readers, v *mirrorView, p partitionView) (keep int64, whole bool, _ error) {
+	err := r.read(v, p, func(s replica.SourcePartition) (err error) {
+		keep, whole, err = s.PlanRecovery(ctx)
+		return err
+	})
+	if p.own().CopyAgain {
+		return 0, true, err
+	}
+	return keep, whole, err
+}

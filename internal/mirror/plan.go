@@ -1,0 +1,251 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/groups"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A planner examines a source for the commands that create and alter a mirror. It changes nothing.
+type planner struct {
+	m         *Manager
+	c         command
+	img       *metadata.Image
+	selection mirroring.Selection
+	cluster   *source.Cluster
+	md        *source.Metadata
+	topics    []*source.Topic // the selected ones that the source has described
+
+	mu   sync.Mutex // guards the lists of plan; each check sets its own fields of the topics
+	plan mirroring.Plan
+}
+
+func (m *Manager) plan(ctx context.Context, c command, existing *link) (*mirroring.Plan, error) {
+	p := &planner{m: m, c: c, cluster: source.New(m.sourceOptions(c.Name, c.Definition))}
+	defer p.cluster.Close()
+	p.img, _, _ = m.current()
+	p.selection, _ = c.Definition.Selection() // the controller has checked it
+	first, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	md, err := p.cluster.Metadata(first, nil)
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("broker %d cannot reach the source at %s: %w", m.o.NodeID, strings.Join(c.Definition.Bootstrap, ","), err)
+	case isCluster(p.img, md):
+		return nil, errors.New("the source is this cluster")
+	case existing != nil && existing.view.Load().checkCluster(md) != nil:
+		return nil, existing.view.Load().checkCluster(md)
+	}
+	p.md, p.plan.SourceClusterID, p.plan.SourceBrokers = md, md.ClusterID, len(md.Brokers)
+	p.listTopics()
+	ctx, cancel = context.WithTimeout(ctx, planTimeout+statusTimeout)
+	defer cancel()
+	checks := []func(context.Context){p.checkBrokers, p.checkConfigs, p.checkReads, p.checkCycle, p.countRecords, p.countBytes, p.countGroups}
+	m.pool.Each(len(checks), func(i int) { checks[i](ctx) })
+	p.plan.Problems, p.plan.Warnings = distinct(p.plan.Problems), distinct(p.plan.Warnings)
+	return &p.plan, nil
+}
+
+// isCluster reports whether md describes the cluster of img. The cluster ID is not enough, because images have a default one.
+func isCluster(img *metadata.Image, md *source.Metadata) bool {
+	return md.ClusterID == img.ClusterID && slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool {
+		return slices.ContainsFunc(b.Endpoints, func(e metadata.BrokerEndpoint) bool {
+			return md.Brokers[b.ID] == net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
+		})
+	})
+}
+
+func (p *planner) problem(format string, args ...any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.plan.Problems = append(p.plan.Problems, fmt.Sprintf(format, args...))
+}
+
+func (p *planner) warn(format string, args ...any) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(format, args...))
+}
+
+// adopts reports whether the mirror would take over a local topic.
+func (p *planner) adopts(t *source.Topic) bool {
+	local := p.img.Topic(t.Name)
+	own := state.TopicOf(p.img, local)
+	return local != nil && !own.ReadOnly() && (own == nil || own.Mirror != p.c.Name)
+}
+
+// listTopics lists the selected topics, and their conflicts with this cluster.
+func (p *planner) listTopics() {
+	adopted := 0
+	for _, t := range selected(p.md, p.selection) {
+		if t.Err != nil {
+			p.problem("topic %.249q: %v", t.Name, t.Err)
+			continue
+		}
+		err := errors.Join(topic.ValidateName(t.Name), state.Conflict(p.img, p.c.Name, new(sourceTopic(t, nil)), p.c.Definition.Failback))
+		if own := state.TopicOf(p.img, p.img.Topic(t.Name)); err != nil && own != nil && own.Mirror == p.c.Name {
+			p.warn("topic %.249q: %v", t.Name, err)
+		} else if err != nil {
+			p.problem("topic %.249q: %v", t.Name, err)
+		} else if p.adopts(t) {
+			adopted++
+		}
+		p.topics = append(p.topics, t)
+		p.plan.Topics = append(p.plan.Topics, mirroring.PlannedTopic{Name: t.Name, Partitions: len(t.Partitions), Existing: err == nil && p.img.Topic(t.Name) != nil})
+	}
+	if len(p.topics) == 0 {
+		p.warn("no topic of the source matches %.200q; the source also omits the topics on which the mirror has no rights", p.c.Definition.Topics)
+	}
+	if adopted > 0 {
+		p.warn("%d local topics become read-only; a partition that has records which the source lacks fails until gregor mirror recover sets them aside", adopted)
+	}
+	if factor, brokers := int(p.c.Definition.ReplicationFactor), len(activeBrokers(p.img)); factor > brokers {
+		p.problem("the replication factor is %d, but this cluster has %d running brokers", factor, brokers)
+	}
+}
+
+// checkBrokers has each broker try the source.
+func (p *planner) checkBrokers(ctx context.Context) {
+	for _, a := range p.m.askAll(ctx, mirroring.Request{Action: mirroring.Create, Name: p.c.Name, Definition: p.c.Definition}, mirroring.Query{}) {
+		if a.err != nil {
+			p.problem("broker %d: %v", a.broker, a.err)
+		}
+	}
+}
+
+func (p *planner) checkConfigs(ctx context.Context) {
+	configs, err := p.cluster.Configs(ctx, namesOf(p.topics))
+	if err != nil {
+		p.problem("cannot read the configs of the topics: %v", err)
+		return
+	}
+	for i, t := range p.topics {
+		c := configs[t.Name]
+		if c.Err != nil {
+			p.problem("topic %.249q: %v", t.Name, c.Err)
+		}
+		p.plan.Topics[i].SkippedConfigs = slices.DeleteFunc(slices.Sorted(slices.Values(c.Overrides)), func(key string) bool {
+			return slices.Contains(state.ConfigKeys(), key)
+		})
+	}
+}
+
+// checkReads fetches from one partition of each topic, because no other request shows the right to read.
+func (p *planner) checkReads(ctx context.Context) {
+	byLeader, names := map[int32][]replica.RequestedPartition{}, map[uuid.UUID]string{}
+	for i, t := range p.topics {
+		n := slices.IndexFunc(t.Partitions, func(p source.Partition) bool { return p.Leader >= 0 })
+		if n < 0 {
+			p.warn("topic %.249q has no leader at the source", t.Name)
+			continue
+		}
+		id := t.ID
+		if id.IsZero() {
+			copy(id[:], strconv.Itoa(i))
+		}
+		names[id] = t.Name
+		at := t.Partitions[n]
+		byLeader[at.Leader] = append(byLeader[at.Leader], replica.RequestedPartition{PartitionID: replica.PartitionID{TopicID: id, Index: int32(n)}, LeaderEpoch: at.Epoch})
+	}
+	leaders := slices.Collect(maps.Keys(byLeader))
+	p.m.pool.Each(len(leaders), func(i int) {
+		leader := p.cluster.Leader(leaders[i], func(id uuid.UUID) (string, bool) { return names[id], p.md.Topics[names[id]].ID != id })
+		defer leader.Close()
+		resp, err := leader.Fetch(ctx, &replica.LeaderFetch{MaxBytes: 1, PartitionMax: 1, SessionEpoch: replica.FinalEpoch, Partitions: byLeader[leaders[i]]})
+		if err != nil {
+			p.problem("cannot fetch from broker %d of the source: %v", leaders[i], err)
+			return
+		}
+		for _, r := range resp.Partitions {
+			if errors.Is(r.Err, source.ErrDenied) {
+				p.problem("topic %.249q: %v", names[r.TopicID], r.Err)
+			}
+		}
+	})
+}
+
+// checkCycle rejects a failback from topics that are still read-only copies, because then neither side would accept writes.
+func (p *planner) checkCycle(ctx context.Context) {
+	if !p.c.Definition.Failback || !slices.ContainsFunc(p.topics, p.adopts) {
+		return
+	}
+	ask := func(r mirroring.Request) []mirroring.Mirror {
+		resp, err := p.cluster.Mirrors(ctx, r)
+		if err == nil && resp != nil && resp.Error != "" {
+			err = errors.New(resp.Error)
+		}
+		if err != nil {
+			p.problem("cannot check that the source has promoted its topics: %v", err)
+		}
+		if err != nil || resp == nil {
+			return nil
+		}
+		return resp.Mirrors
+	}
+	for _, listed := range ask(mirroring.Request{Action: mirroring.List}) {
+		for _, m := range ask(mirroring.Request{Action: mirroring.Describe, Name: listed.Name}) {
+			for _, t := range m.Topics {
+				if s := p.md.Topics[t.Name]; t.State != mirroring.Promoted && slices.Contains(p.topics, s) && p.adopts(s) {
+					p.problem("topic %.249q is a read-only copy at the source, in its mirror %.80q; promote it there first", t.Name, m.Name)
+				}
+			}
+		}
+	}
+}
+
+func (p *planner) countRecords(ctx context.Context) {
+	var partitions []topic.Partition
+	for _, t := range p.topics {
+		for n := range t.Partitions {
+			partitions = append(partitions, topic.Partition{Topic: t.Name, Partition: int32(n)})
+		}
+	}
+	starts, ends := p.cluster.Offsets(ctx, p.md, partitions, source.Start), p.cluster.Offsets(ctx, p.md, partitions, source.HighWatermark)
+	for i, t := range p.topics {
+		records := new(int64)
+		for n := 0; n < len(t.Partitions) && records != nil; n++ {
+			id := topic.Partition{Topic: t.Name, Partition: int32(n)}
+			*records += ends[id].Offset - starts[id].Offset
+			if starts[id].Err != nil || ends[id].Err != nil {
+				records = nil
+			}
+		}
+		p.plan.Topics[i].Records = records
+	}
+}
+
+func (p *planner) countBytes(ctx context.Context) {
+	sizes, err := p.cluster.Sizes(ctx, p.md, namesOf(p.topics))
+	if err != nil {
+		p.warn("the sizes of the topics are unknown: %v", err)
+	}
+	for i, t := range p.topics {
+		if size, ok := sizes[t.Name]; ok {
+			p.plan.Topics[i].Bytes = &size
+		}
+	}
+}
+
+func (p *planner) countGroups(ctx context.Context) {
+	n, err := groups.Count(ctx, p.cluster, p.selection.Group)
+	if err != nil {
+		p.warn("cannot list the groups of the source: %v", err)
+		return
+	}
+	p.plan.Groups = &n
+}

@@ -1,0 +1,129 @@
+package mirror
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+const (
+	// stallMax is how long a partition or a task may fail before that is a problem. Elections take less.
+	stallMax = 30 * time.Second
+	// missedWarnsFor is how long a range that the copy has missed fails the health check.
+	missedWarnsFor = time.Hour
+
+	manual = "docs/mirroring.md"
+)
+
+func recoverRemedy(name string) string {
+	return fmt.Sprintf("run gregor mirror describe %[1]s; gregor mirror recover %[1]s follows the source again, and gregor mirror failover %[1]s "+
+		"makes this copy writable (%s)", name, manual)
+}
+
+// Problems returns the classified problems of this broker's part of all mirrors. It never waits for a disk or for another node.
+func (m *Manager) Problems() (list []problem.Problem) {
+	for _, l := range m.sortedLinks() {
+		list = append(list, l.problems(new(l.local(nil, false)))...)
+	}
+	return list
+}
+
+// A finding collects the partitions that have one kind of problem.
+type finding struct {
+	severity       problem.Severity
+	cause, remedy  string
+	example        string
+	partitionNames []string
+}
+
+func (f *finding) add(id topic.Partition, detail string) {
+	if f.partitionNames == nil {
+		f.example = fmt.Sprintf("%v: %s", id, detail)
+	}
+	f.partitionNames = append(f.partitionNames, id.String())
+}
+
+// problems judges the result of link.local.
+func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
+	add := func(severity problem.Severity, p problem.Problem) {
+		p.Cause = fmt.Sprintf("mirror %s: %s", l.name, p.Cause)
+		list = append(list, problem.Classify(severity, problem.Mirror, p)...)
+	}
+	for _, f := range l.partitionFindings(s) {
+		if n := len(f.partitionNames); n > 0 {
+			add(f.severity, problem.New(fmt.Sprintf("%s: %d, the first is %s", f.cause, n, f.example), f.remedy).Affecting(f.partitionNames))
+		}
+	}
+	v, d := l.view.Load(), l.discovery.result()
+	if v.Paused && !v.Closed && v.coordinator == l.m.o.NodeID {
+		add(problem.Notice, problem.New("it is paused", "run gregor mirror resume "+l.name))
+	}
+	if l.coordinates(v) && d.err != nil && time.Since(d.failingSince) > stallMax {
+		add(problem.Warning, problem.New(fmt.Sprintf("cannot look for new topics: %v", d.err), "check the source and the connection to it ("+manual+")"))
+	}
+	if names := slices.Sorted(maps.Keys(d.skipped)); l.coordinates(v) && len(names) > 0 {
+		cause := fmt.Sprintf("topics that it cannot follow: %d, the first is %.249q: %s", len(names), names[0], d.skipped[names[0]])
+		add(problem.Warning, problem.New(cause, "remove the cause, or exclude them with gregor mirror alter "+l.name+" --exclude"))
+	}
+	if since := max(s.Groups.Synced, l.started.UnixMilli()); s.Groups.Error != "" && !v.Paused && !v.Closed && time.Since(time.UnixMilli(since)) > stallMax {
+		add(problem.Warning, problem.New("cannot copy the offsets of groups: "+s.Groups.Error, "check the source and the mirror's rights ("+manual+")"))
+	}
+	return list
+}
+
+func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {
+	describe := "run gregor mirror describe " + l.name + " (" + manual + ")"
+	failed := &finding{severity: problem.Warning, cause: "partitions that have failed and keep their records", remedy: recoverRemedy(l.name)}
+	stalled := &finding{severity: problem.Warning, cause: "partitions that are not being copied", remedy: describe}
+	late := &finding{severity: problem.Warning, cause: "compacted partitions that may miss tombstones",
+		remedy: "let the mirror catch up, or raise delete.retention.ms at the source; otherwise they must be copied again"}
+	missed := &finding{severity: problem.Warning, cause: "partitions that have missed records", remedy: "raise the retention at the source, or the mirror's bandwidth limit"}
+	written := &finding{severity: problem.Warning, cause: "promoted partitions that the source has written to",
+		remedy: "move the remaining producers, and copy those records yourself; gregor mirror delete " + l.name + " ends this check"}
+	promoting := &finding{severity: problem.Warning, cause: "partitions whose promotion is not complete", remedy: describe}
+	v, now := l.view.Load(), time.Now()
+	for _, t := range s.Topics {
+		for _, status := range t.Partitions {
+			id := topic.Partition{Topic: t.Name, Partition: status.Partition}
+			p, ok := v.find(id)
+			switch advanced := l.trends.of(id).advanced; {
+			case !ok:
+				continue
+			case status.State == mirroring.Failed:
+				failed.add(id, status.Reason)
+			case status.State == mirroring.Mirroring && !advanced.IsZero() && now.Sub(advanced) > stallMax:
+				stalled.add(id, status.Reason)
+			case status.State == mirroring.Promoting && status.Reason != "":
+				promoting.add(id, status.Reason)
+			case p.state.Planned && status.PromotedAt != nil && status.SourceEnd > *status.PromotedAt:
+				written.add(id, fmt.Sprintf("it ends at offset %d there, and was promoted at %d", status.SourceEnd, *status.PromotedAt))
+			}
+			if behind := l.behindFor(p, now); status.State != mirroring.Failed && behind > p.tombstonesKept()/2 {
+				late.add(id, fmt.Sprintf("it last had all records %v ago, and the source keeps tombstones for %v", behind.Round(time.Second), p.tombstonesKept()))
+			}
+			if m := status.Missed; m != nil && now.Sub(time.UnixMilli(m.Time)) < missedWarnsFor {
+				missed.add(id, fmt.Sprintf("the source deleted the offsets %d to %d before they were copied", m.First, m.End-1))
+			}
+		}
+	}
+	return []*finding{failed, stalled, late, missed, written, promoting}
+}
+
+// behindFor returns how long a compacted partition has not had all of the source's records. It is 0 for other partitions, and for
+// times in which a partition merely waits for its next fetch.
+func (l *link) behindFor(p partitionView, now time.Time) time.Duration {
+	hosted := l.hosted(p)
+	if hosted == nil || p.state.State != mirroring.Mirroring || !strings.Contains(p.state.Configs["cleanup.policy"], "compact") {
+		return 0
+	}
+	if behind := now.Sub(time.UnixMilli(max(hosted.MirrorStatus().CaughtUp, p.caughtUp()))); behind > pollInterval {
+		return behind
+	}
+	return 0
+}

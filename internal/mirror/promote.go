@@ -1,0 +1,292 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// The times of a planned promotion.
+const (
+	quietFor      = time.Second      // the source's ends must not move
+	catchUpMax    = 10 * time.Second // the copy may need to reach them
+	catchUpPause  = 100 * time.Millisecond
+	completionMax = 20 * time.Second // after which the command returns, and the promotion continues
+	obstaclesMax  = 20
+)
+
+// promote serves the actions Promote and Failover.
+func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, error) {
+	p := new(mirroring.Promotion)
+	planned := c.Action == mirroring.Promote
+	if planned && len(pending(l.view.Load(), c)) > 0 {
+		l.checkPromotion(ctx, c, p)
+	} else {
+		s := l.describe(ctx, c, mirroring.Promote)
+		p.Topics, p.Groups, p.Warnings = s.Topics, s.Groups, s.Problems
+	}
+	if more := len(p.Obstacles) - obstaclesMax; more > 0 {
+		p.Obstacles = append(p.Obstacles[:obstaclesMax], fmt.Sprintf("and %d more", more))
+	}
+	switch {
+	case !c.Execute:
+		p.Done = isPromoted(l.view.Load(), p.Topics)
+		return p, nil
+	case len(p.Obstacles) > 0:
+		return p, fmt.Errorf("nothing was promoted: %s", p.Obstacles[0])
+	}
+	if err := l.beginPromotion(ctx, c, p.Topics); err != nil {
+		return p, err
+	}
+	l.logger.Info("promoting mirrored topics", "topics", len(p.Topics), "planned", planned)
+	p.Done = l.awaitView(ctx, func(v *mirrorView) bool { return isPromoted(v, p.Topics) })
+	l.addOutcome(ctx, c, p)
+	return p, nil
+}
+
+// pending returns the selected topics that are still being mirrored.
+func pending(v *mirrorView, c command) []*topicView {
+	return slices.DeleteFunc(v.matching(c.pattern), func(t *topicView) bool { return t.state.State != mirroring.Mirroring })
+}
+
+// checkPromotion finds what would make a promotion lose or repeat records. With Execute, it first copies the configs and the offsets
+// of groups once more.
+func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promotion) {
+	obstacle := func(format string, args ...any) { p.Obstacles = append(p.Obstacles, fmt.Sprintf(format, args...)) }
+	if v := l.view.Load(); v.Paused {
+		obstacle("the mirror is paused; run gregor mirror resume %s", l.name)
+	} else if c.Execute && !v.Closed {
+		l.syncForPromotion(ctx, c, p)
+	}
+	began := time.Now()
+	before, err := l.sourceEnds(ctx, c)
+	if err != nil {
+		obstacle("%v; if the source is lost, use gregor mirror failover", err)
+	}
+	s := l.describe(ctx, c, mirroring.Promote)
+	for len(p.Obstacles) == 0 && mayCatchUp(&s, before) && time.Since(began) < catchUpMax && backoff.Sleep(ctx, catchUpPause) == nil {
+		s = l.describe(ctx, c, mirroring.Promote)
+	}
+	p.Topics, p.Groups = s.Topics, s.Groups
+	if len(p.Obstacles) > 0 {
+		return
+	}
+	p.Obstacles = partitionObstacles(&s, before)
+	if c.Execute && len(p.Obstacles) == 0 {
+		p.Groups = l.syncAllGroups(ctx)
+	}
+	if p.Groups.Error != "" {
+		obstacle("the offsets of groups cannot be copied: %s", p.Groups.Error)
+	}
+	_ = backoff.Sleep(ctx, quietFor-time.Since(began)) // the next request fails if ctx has ended
+	after, err := l.sourceEnds(ctx, c)
+	if err != nil {
+		obstacle("%v", err)
+		return
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(after), topic.Partition.Compare) {
+		if end, known := before[id]; !known || end != after[id] {
+			p.Obstacles = slices.Insert(p.Obstacles, 0, fmt.Sprintf("the source is still being written to, for example %v; stop its producers", id))
+			break
+		}
+	}
+}
+
+// syncForPromotion copies new topics, partitions and configs.
+func (l *link) syncForPromotion(ctx context.Context, c command, p *mirroring.Promotion) {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	d := l.discover(ctx, discoverOptions{allConfigs: true})
+	if d.err != nil {
+		p.Obstacles = append(p.Obstacles, fmt.Sprintf("cannot read the source's topics: %v; if the source is lost, use gregor mirror failover", d.err))
+	}
+	for _, name := range slices.Sorted(maps.Keys(d.skipped)) {
+		if d.err == nil && (c.pattern == nil || c.pattern.MatchString(name)) {
+			p.Obstacles = append(p.Obstacles, fmt.Sprintf("topic %.249q is selected, but not copied: %s", name, d.skipped[name]))
+		}
+	}
+}
+
+// sourceEnds returns the high watermarks of all partitions that the source has of the pending topics.
+func (l *link) sourceEnds(ctx context.Context, c command) (map[topic.Partition]int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	v := l.view.Load()
+	topics, names := pending(v, c), []string{}
+	for _, t := range topics {
+		names = append(names, t.Name)
+	}
+	md, err := l.cluster.Metadata(ctx, names)
+	if err != nil {
+		return nil, fmt.Errorf("cannot reach the source: %w", err)
+	}
+	var partitions []topic.Partition
+	for _, t := range topics {
+		for n := range max(len(t.Partitions), len(md.Topics[t.Name].Partitions)) {
+			p := partitionView{t, int32(n)}
+			if _, err := (&remote{md: md}).locate(v, p); err != nil {
+				return nil, fmt.Errorf("%v: %w", p.id(), err)
+			}
+			partitions = append(partitions, p.id())
+		}
+	}
+	ends := map[topic.Partition]int64{}
+	for id, o := range l.cluster.Offsets(ctx, md, partitions, source.HighWatermark) {
+		if o.Err != nil {
+			return nil, fmt.Errorf("cannot read the end of %v at the source: %w", id, o.Err)
+		}
+		ends[id] = o.Offset
+	}
+	return ends, nil
+}
+
+// mayCatchUp reports whether waiting may remove the obstacles of the partitions.
+func mayCatchUp(s *mirroring.Mirror, ends map[topic.Partition]int64) (behind bool) {
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			end, pending := ends[topic.Partition{Topic: t.Name, Partition: p.Partition}]
+			if p.State == mirroring.Failed {
+				return false
+			}
+			behind = behind || pending && (!p.Verified || p.HighWatermark < end)
+		}
+	}
+	return behind
+}
+
+// partitionObstacles lists the partitions that are not complete copies of the source's, which had the given ends.
+func partitionObstacles(s *mirroring.Mirror, ends map[topic.Partition]int64) (list []string) {
+	missing := maps.Clone(ends)
+	for _, t := range s.Topics {
+		for _, p := range t.Partitions {
+			id := topic.Partition{Topic: t.Name, Partition: p.Partition}
+			delete(missing, id)
+			switch {
+			case p.State == mirroring.Promoting || p.State == mirroring.Promoted:
+			case !p.Verified:
+				list = append(list, fmt.Sprintf("%v is not being copied: %s", id, p.Reason))
+			case p.HighWatermark < ends[id]:
+				list = append(list, fmt.Sprintf("%v lacks %d records", id, ends[id]-p.HighWatermark))
+			case len(p.Transactions) > 0:
+				list = append(list, fmt.Sprintf("%v has an open transaction of producer %d since offset %d; let it end, or time out at the source",
+					id, p.Transactions[0].ProducerID, p.Transactions[0].FirstOffset))
+			}
+		}
+	}
+	for _, id := range slices.SortedFunc(maps.Keys(missing), topic.Partition.Compare) {
+		list = append(list, fmt.Sprintf("%v has no copy yet", id))
+	}
+	return list
+}
+
+// syncAllGroups has each broker copy the offsets of its groups.
+func (l *link) syncAllGroups(ctx context.Context) mirroring.Groups {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	var parts []mirroring.Groups
+	for _, a := range l.m.askAll(ctx, mirroring.Request{Name: l.name}, mirroring.Query{SyncGroups: true}) {
+		if a.err != nil || len(a.Mirrors) != 1 {
+			parts = append(parts, mirroring.Groups{Error: fmt.Sprintf("broker %d: %v", a.broker, a.err)})
+		} else {
+			parts = append(parts, a.Mirrors[0].Groups)
+		}
+	}
+	return mergeGroups(parts)
+}
+
+// beginPromotion stores the promotion of the topics that were examined. Without a pattern, it also closes the mirror.
+func (l *link) beginPromotion(ctx context.Context, c command, examined []mirroring.Topic) error {
+	v, planned := l.view.Load(), c.Action == mirroring.Promote
+	topics := slices.DeleteFunc(pending(v, c), func(t *topicView) bool {
+		_, found := slices.BinarySearchFunc(examined, t.Name, func(t mirroring.Topic, name string) int { return strings.Compare(t.Name, name) })
+		return !found
+	})
+	if len(topics) < len(pending(v, c)) {
+		return errors.New("nothing was promoted, because the mirror has just found new topics; run the command again")
+	}
+	for done := false; !done; {
+		var ids []uuid.UUID
+		for partitions := 0; len(topics) > 0 && partitions < changesMax; topics = topics[1:] {
+			ids, partitions = append(ids, topics[0].ID), partitions+len(topics[0].Partitions)
+		}
+		done = len(topics) == 0
+		_, err := l.commit(ctx, state.Change{Promote: &state.Promotion{Topics: ids, Planned: planned, Close: done && c.pattern == nil}})
+		if err != nil {
+			return fmt.Errorf("the promotion may have begun; run the command again: %w", err)
+		}
+	}
+	return nil
+}
+
+func isPromoted(v *mirrorView, topics []mirroring.Topic) bool {
+	return !slices.ContainsFunc(topics, func(t mirroring.Topic) bool { return v.byName[t.Name] != nil && v.byName[t.Name].state.ReadOnly() })
+}
+
+// awaitView reports whether the mirror reaches a condition within completionMax.
+func (l *link) awaitView(ctx context.Context, reached func(*mirrorView) bool) bool {
+	timeout := time.After(completionMax)
+	for {
+		_, _, viewed := l.m.current()
+		if reached(l.view.Load()) {
+			return true
+		}
+		select {
+		case <-viewed:
+		case <-timeout:
+			return false
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+// addOutcome updates the topics of a promotion that was executed. It keeps what was known about the source.
+func (l *link) addOutcome(ctx context.Context, c command, p *mirroring.Promotion) {
+	after := map[string]mirroring.Topic{}
+	for _, t := range l.describe(ctx, c, mirroring.Describe).Topics {
+		after[t.Name] = t
+	}
+	for i := range p.Topics {
+		t, now := &p.Topics[i], after[p.Topics[i].Name]
+		t.State = now.State
+		for n := range min(len(t.Partitions), len(now.Partitions)) {
+			before, done := &t.Partitions[n], now.Partitions[n]
+			before.State, before.Reason, before.Transactions, before.PromotedAt = done.State, done.Reason, done.Transactions, done.PromotedAt
+			if done.PromotedAt != nil {
+				before.LogEnd = *done.PromotedAt
+			}
+		}
+	}
+}
+
+// expiring returns how many records of a mirrored partition are older than its retention.ms.
+func expiring(p *replica.Partition, configs map[string]string) int64 {
+	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
+	log, _, errLog := p.LeaderLog()
+	if err != nil || errLog != nil || ms < 0 || !log.Config().Delete {
+		return 0
+	}
+	o := log.Offsets()
+	kept, found, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(time.Now().UnixMilli()-ms, 0), Isolation: commitlog.ReadLogEnd})
+	switch {
+	case err != nil:
+		return 0
+	case !found:
+		return o.End - o.LogStart
+	}
+	return max(kept.Offset-o.LogStart, 0)
+}

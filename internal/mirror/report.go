@@ -1,0 +1,139 @@
+package mirror
+
+import (
+	"sync"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// caughtUpSteps is how often state.Partition.CaughtUp is stored in one delete.retention.ms.
+const caughtUpSteps = 8
+
+// report stores what the partitions that this broker leads have found, and follows the source's log start offsets.
+func (l *link) report() {
+	v, now := l.view.Load(), time.Now()
+	var changes []state.PartitionChange
+	var behind []*replica.Partition
+	l.trends.begin()
+	for _, p := range v.led {
+		hosted := l.hosted(p)
+		if hosted == nil || p.state.State != mirroring.Mirroring || p.own().Failure != "" {
+			continue
+		}
+		s, change := hosted.MirrorStatus(), p.change()
+		start, highWatermark, _ := hosted.Range(replica.NoEpoch) // -1 after an error
+		l.trends.observe(p.id(), s.SourceEnd-highWatermark, v.Paused || l.advances(s, now), now)
+		switch {
+		case s.Failure != nil:
+			change.Fail, change.CopyAgain = s.Failure.Reason, s.Failure.CopyAgain
+			changes = append(changes, change)
+		case s.CaughtUp-p.caughtUp() > p.tombstonesKept().Milliseconds()/caughtUpSteps:
+			change.CaughtUp = s.CaughtUp
+			changes = append(changes, change)
+		}
+		if start < s.SourceStart && !v.LocalRetention {
+			behind = append(behind, hosted)
+		}
+	}
+	l.trends.end()
+	l.commitReports(changes)
+	for _, hosted := range behind {
+		if err := hosted.FollowSourceStart(); err != nil {
+			l.logger.Debug("cannot follow the source's log start offset; retrying", "partition", hosted.ID(), "err", err)
+		}
+	}
+}
+
+// advances reports whether a partition receives what the source has, as far as the bandwidth limit allows.
+func (l *link) advances(s replica.MirrorStatus, now time.Time) bool {
+	return isFetched(s, now.UnixMilli()) || s.Err == nil && s.Failure == nil && l.source.Quota.Debt() > 0
+}
+
+func (l *link) commitReports(changes []state.PartitionChange) {
+	_, err := l.commitPartitions(l.ctx, changes)
+	if err != nil {
+		return // the next round repeats them, and the status shows a failure meanwhile
+	}
+	for _, c := range changes {
+		if c.Fail != "" {
+			id := topic.Partition{Topic: l.nameOf(c.TopicID).name, Partition: c.Partition}
+			l.logger.Error("a mirrored partition has failed, and keeps its records", "partition", id, "reason", c.Fail, "remedy", recoverRemedy(l.name))
+		}
+	}
+}
+
+// trends has the recent history of the partitions that are being mirrored. It is safe for concurrent use.
+type trends struct {
+	mu      sync.Mutex
+	round   int
+	entries map[topic.Partition]*trend
+}
+
+// A trend is the recent history of one partition.
+type trend struct {
+	round    int
+	advanced time.Time // when it last did, or this broker began to lead it
+
+	// The lag at the start of the current window, and how fast it fell in the previous one.
+	lag       int64
+	since     time.Time
+	perSecond float64
+}
+
+// trendWindow is the time over which the decrease of the lag is measured.
+const trendWindow = 5 * time.Second
+
+// begin starts a round. end forgets the partitions that it has not observed.
+func (t *trends) begin() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.round++
+	if t.entries == nil {
+		t.entries = map[topic.Partition]*trend{}
+	}
+}
+
+func (t *trends) end() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, e := range t.entries {
+		if e.round != t.round {
+			delete(t.entries, id)
+		}
+	}
+}
+
+func (t *trends) observe(id topic.Partition, lag int64, advances bool, now time.Time) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	e := t.entries[id]
+	if e == nil {
+		e = &trend{advanced: now}
+		t.entries[id] = e
+	}
+	e.round = t.round
+	switch window := now.Sub(e.since); {
+	case !advances:
+		e.since, e.perSecond = time.Time{}, 0
+		return
+	case e.since.IsZero() || e.lag <= 0:
+		e.lag, e.since = lag, now
+	case window >= trendWindow:
+		e.perSecond, e.lag, e.since = float64(e.lag-lag)/window.Seconds(), lag, now
+	}
+	e.advanced = now
+}
+
+// of returns the zero value for a partition that is not being mirrored.
+func (t *trends) of(id topic.Partition) trend {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if e := t.entries[id]; e != nil {
+		return *e
+	}
+	return trend{}
+}

@@ -1,0 +1,245 @@
+package mirror
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/replica"
+)
+
+// Local returns the status of each mirror, limited to the partitions that this broker leads and the groups that it coordinates.
+// It never waits for a disk or for another node.
+func (m *Manager) Local() (list []mirroring.Mirror) {
+	for _, l := range m.sortedLinks() {
+		list = append(list, l.local(nil, false))
+	}
+	return list
+}
+
+// header returns the status of a mirror without any topic.
+func (v *mirrorView) header() mirroring.Mirror {
+	s := mirroring.Mirror{Name: v.name, Definition: v.Definition, SourceClusterID: v.SourceClusterID, Created: v.Created, Progress: mirroring.NoProgress()}
+	switch {
+	case v.Closed:
+		s.State = mirroring.Promoted
+	case v.Paused:
+		s.State = mirroring.Paused
+	default:
+		s.State = mirroring.Mirroring
+	}
+	return s
+}
+
+// addTopic adds a topic with its partitions to the status of a mirror, and sums them up.
+func addTopic(s *mirroring.Mirror, t *topicView, partitions []mirroring.Partition) {
+	status := mirroring.Topic{Name: t.Name, Progress: mirroring.NoProgress(), Partitions: partitions}
+	for _, p := range partitions {
+		status.State, status.Progress = status.State.Combine(p.State), status.Progress.Add(p.Progress)
+		s.LastContact = max(s.LastContact, p.LastContact)
+	}
+	for _, key := range state.ConfigKeys() {
+		if value, copied := t.state.Configs[key]; copied && t.configs[key] != value {
+			status.OverriddenConfigs = append(status.OverriddenConfigs, key)
+		}
+	}
+	s.Topics, s.State, s.Progress = append(s.Topics, status), s.State.Combine(status.State), s.Progress.Add(status.Progress)
+	s.NumTopics, s.NumPartitions = s.NumTopics+1, s.NumPartitions+len(partitions)
+}
+
+// local returns this broker's part of the status of the topics that match. With details, it may wait for a disk.
+func (l *link) local(pattern *regexp.Regexp, details bool) mirroring.Mirror {
+	v, r, now := l.view.Load(), l.remote.Load(), time.Now()
+	s := v.header()
+	s.LastContact, s.Groups = max(r.contact, l.discovery.result().contact), l.groups.Status()
+	var partitions []mirroring.Partition
+	for i, p := range v.led {
+		if !p.matches(pattern) {
+			continue
+		}
+		partitions = append(partitions, l.partitionStatus(v, r, p, now))
+		if details {
+			l.addDetails(p, &partitions[len(partitions)-1])
+		}
+		if i+1 == len(v.led) || v.led[i+1].topicView != p.topicView {
+			addTopic(&s, p.topicView, partitions)
+			partitions = nil
+		}
+	}
+	return s
+}
+
+// storedStatus returns what the metadata says about a partition.
+func storedStatus(v *mirrorView, p partitionView) mirroring.Partition {
+	own := p.own()
+	s := mirroring.Partition{
+		Partition: p.index, Leader: p.Partitions[p.index].Leader, State: p.state.State, LogStart: -1, HighWatermark: -1, LogEnd: -1, SourceEnd: -1,
+		Missed: own.Missed, Transactions: own.Aborted, PromotedAt: own.PromotedAt,
+	}
+	switch {
+	case s.State != mirroring.Mirroring:
+		s.Progress = mirroring.NoProgress()
+	case own.Failure != "":
+		s.State, s.Reason = mirroring.Failed, own.Failure
+	case v.Paused:
+		s.State = mirroring.Paused
+	}
+	return s
+}
+
+// partitionStatus returns the status of a partition that this broker leads.
+func (l *link) partitionStatus(v *mirrorView, r *remote, p partitionView, now time.Time) mirroring.Partition {
+	s, hosted := storedStatus(v, p), l.hosted(p)
+	if hosted == nil {
+		s.Reason = cmp.Or(s.Reason, "the leader has not opened its log yet")
+		return s
+	}
+	log, _, err := hosted.LeaderLog()
+	if err != nil {
+		s.Reason = cmp.Or(s.Reason, fmt.Sprintf("the local log is unavailable: %v", err))
+		return s
+	}
+	o, copied := log.Offsets(), hosted.MirrorStatus()
+	s.LogStart, s.HighWatermark, s.LogEnd = o.LogStart, o.HighWatermark, o.End
+	end := r.ends[p.id()]
+	if copied.Contact >= end.at {
+		end = sourceEnd{copied.SourceEnd, copied.Contact}
+	}
+	if end.at > 0 {
+		s.SourceEnd, s.LastContact = end.offset, end.at
+	}
+	if p.state.State != mirroring.Mirroring {
+		s.Reason = l.waiting.of(p.id())
+		return s
+	}
+	s.Records, s.Verified = o.HighWatermark-o.LogStart, isFetched(copied, now.UnixMilli())
+	l.explain(v, r, p, copied, &s)
+	if s.State == mirroring.Failed || !isRecent(end.at, now.UnixMilli()) || !s.Verified && (r.err != nil || s.SourceEnd < s.LogEnd) {
+		return s // the lag is unknown
+	}
+	s.Lag = lagOf(&s, copied, now)
+	perSecond := l.trends.of(p.id()).perSecond
+	if *s.Lag.Records == 0 {
+		s.RemainingSeconds = new(0.0)
+	} else if perSecond > 0 {
+		s.RemainingSeconds = new(float64(*s.Lag.Records) / perSecond)
+	}
+	return s
+}
+
+// lagOf returns the lag of a partition whose source end is known. The oldest record that is missing is newer than the last one that
+// was copied, and was written after the copy last had everything.
+func lagOf(s *mirroring.Partition, copied replica.MirrorStatus, now time.Time) mirroring.Lag {
+	records := s.SourceEnd - max(s.HighWatermark, copied.SourceStart)
+	if records <= 0 {
+		return mirroring.NoLag()
+	}
+	lag := mirroring.Lag{Records: &records}
+	if since := max(copied.Current, copied.LastTimestamp); since > 0 {
+		lag.Seconds = new(float64(max(now.UnixMilli()-since, 0)) / 1000)
+	}
+	return lag
+}
+
+// explain sets the reason why a partition that should be copied is not, and its state if that is a failure.
+func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica.MirrorStatus, s *mirroring.Partition) {
+	_, err := r.locate(v, p)
+	_, isReplaced := errors.AsType[replacedError](err)
+	switch {
+	case p.own().Recovering:
+		s.Reason = "recovering: " + cmp.Or(l.waiting.of(p.id()), s.Reason)
+	case s.State == mirroring.Failed, s.Verified:
+	case copied.Failure != nil:
+		s.State, s.Reason = mirroring.Failed, copied.Failure.Reason
+	case isReplaced:
+		s.State, s.Reason = mirroring.Failed, err.Error()
+	case r.err != nil:
+		s.Reason = fmt.Sprintf("cannot reach the source: %v", r.err)
+	case s.State == mirroring.Paused:
+	case err != nil:
+		s.Reason = err.Error()
+	case copied.Err != nil:
+		s.Reason = copied.Err.Error()
+	case l.source.Quota.Debt() > 0:
+		s.Reason = "waiting for the bandwidth limit"
+	default:
+		s.Reason = "waiting for the source's leader"
+	}
+}
+
+// addDetails adds the open transactions, and what retention would delete.
+func (l *link) addDetails(p partitionView, s *mirroring.Partition) {
+	hosted := l.hosted(p)
+	if hosted == nil || p.state.State != mirroring.Mirroring {
+		return
+	}
+	s.Transactions, s.Expiring = hosted.OpenTransactions(), expiring(hosted, p.configs)
+}
+
+// merge combines the brokers' parts of a mirror's status. A partition that no broker has reported has an unknown lag.
+func merge(v *mirrorView, pattern *regexp.Regexp, parts []answer) mirroring.Mirror {
+	s := v.header()
+	type key struct {
+		topic             string
+		partition, leader int32
+	}
+	reported := map[key]mirroring.Partition{}
+	var groups []mirroring.Groups
+	for _, a := range parts {
+		if a.err != nil || len(a.Mirrors) != 1 {
+			s.Problems = append(s.Problems, fmt.Sprintf("broker %d does not report its part of the mirror: %v", a.broker, a.err))
+			groups = append(groups, mirroring.Groups{Error: fmt.Sprintf("broker %d does not respond", a.broker)})
+			continue
+		}
+		part := &a.Mirrors[0]
+		for _, t := range part.Topics {
+			for _, p := range t.Partitions {
+				reported[key{t.Name, p.Partition, a.broker}] = p
+			}
+		}
+		s.LastContact, groups = max(s.LastContact, part.LastContact), append(groups, part.Groups)
+		s.Problems, s.Notices = append(s.Problems, part.Problems...), append(s.Notices, part.Notices...)
+	}
+	for _, t := range v.matching(pattern) {
+		partitions := make([]mirroring.Partition, len(t.Partitions))
+		for i, p := range t.Partitions {
+			status, ok := reported[key{t.Name, int32(i), p.Leader}]
+			if !ok {
+				status = storedStatus(v, partitionView{t, int32(i)})
+				status.Reason = cmp.Or(status.Reason, unreported(p.Leader))
+			}
+			partitions[i] = status
+		}
+		addTopic(&s, t, partitions)
+	}
+	s.Groups, s.Problems, s.Notices = mergeGroups(groups), distinct(s.Problems), distinct(s.Notices)
+	return s
+}
+
+func unreported(leader int32) string {
+	if leader < 0 {
+		return "the partition has no leader in this cluster"
+	}
+	return fmt.Sprintf("its leader, broker %d, has not reported it", leader)
+}
+
+func distinct(list []string) []string {
+	slices.Sort(list)
+	return slices.Compact(list)
+}
+
+func mergeGroups(parts []mirroring.Groups) (sum mirroring.Groups) {
+	for i, g := range parts {
+		sum.Copied, sum.TakenOver, sum.Error = sum.Copied+g.Copied, append(sum.TakenOver, g.TakenOver...), cmp.Or(sum.Error, g.Error)
+		if i == 0 || g.Synced < sum.Synced {
+			sum.Synced = g.Synced
+		}
+	}
+	sum.TakenOver = distinct(sum.TakenOver)
+	return sum
+}

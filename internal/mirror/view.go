@@ -1,0 +1,121 @@
+package mirror
+
+import (
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// A view is the parsed state of all mirrors in one metadata image. It is immutable.
+type view struct {
+	img     *metadata.Image
+	mirrors map[string]*mirrorView
+}
+
+// A mirrorView is one mirror of a view.
+type mirrorView struct {
+	*state.Mirror
+	name        string
+	selection   mirroring.Selection
+	coordinator int32        // the broker that does the work for the whole mirror, or -1
+	topics      []*topicView // sorted by name
+	byName      map[string]*topicView
+	led         []partitionView // by this broker
+}
+
+// A topicView is a mirrored topic.
+type topicView struct {
+	*metadata.Topic
+	state   *state.Topic
+	configs map[string]string // the local ones
+	stored  []state.Partition
+}
+
+// A partitionView is a partition of a mirrored topic.
+type partitionView struct {
+	*topicView
+	index int32
+}
+
+func newView(img *metadata.Image, self int32) *view {
+	v := &view{img: img, mirrors: map[string]*mirrorView{}}
+	for _, name := range state.Names(img) {
+		m := &mirrorView{Mirror: state.MirrorOf(img, name), name: name, coordinator: coordinatorOf(img, name), byName: map[string]*topicView{}}
+		m.selection, _ = m.Selection() // the controller has checked it
+		v.mirrors[name] = m
+	}
+	for t, s := range state.Topics(img) {
+		m := v.mirrors[s.Mirror]
+		if m == nil {
+			continue
+		}
+		tv := &topicView{Topic: t, state: s, configs: img.TopicConfigs(t.Name), stored: make([]state.Partition, len(t.Partitions))}
+		for i, p := range t.Partitions {
+			tv.stored[i] = state.PartitionOf(img, t.ID, int32(i))
+			if p.Leader == self {
+				m.led = append(m.led, partitionView{tv, int32(i)})
+			}
+		}
+		m.topics, m.byName[t.Name] = append(m.topics, tv), tv
+	}
+	return v
+}
+
+// activeBrokers returns the brokers that may lead partitions, sorted.
+func activeBrokers(img *metadata.Image) (ids []int32) {
+	for _, b := range img.Brokers() {
+		if !b.Fenced {
+			ids = append(ids, b.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+// coordinatorOf chooses a broker for a mirror. Two brokers may briefly disagree, which only repeats some work.
+func coordinatorOf(img *metadata.Image, name string) int32 {
+	ids := activeBrokers(img)
+	if len(ids) == 0 {
+		return -1
+	}
+	return ids[topic.PartitionFor(name, int32(len(ids)))]
+}
+
+// matching returns the topics whose names match a pattern. nil matches all.
+func (m *mirrorView) matching(pattern *regexp.Regexp) []*topicView {
+	return slices.DeleteFunc(slices.Clone(m.topics), func(t *topicView) bool { return !t.matches(pattern) })
+}
+
+func (t *topicView) matches(pattern *regexp.Regexp) bool {
+	return pattern == nil || pattern.MatchString(t.Name)
+}
+
+// tombstonesKept returns the source's delete.retention.ms.
+func (t *topicView) tombstonesKept() time.Duration {
+	ms, err := strconv.ParseInt(t.state.Configs["delete.retention.ms"], 10, 64)
+	if err != nil {
+		return 24 * time.Hour // Kafka's default
+	}
+	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
+}
+
+func (p partitionView) id() topic.Partition {
+	return topic.Partition{Topic: p.Name, Partition: p.index}
+}
+
+func (p partitionView) own() *state.Partition { return &p.stored[p.index] }
+
+// caughtUp returns the stored time at which the partition had all of the source's records, or none.
+func (p partitionView) caughtUp() int64 { return max(p.own().CaughtUp, p.state.Since) }
+
+// change returns a change of the partition by its leader, without its content.
+func (p partitionView) change() state.PartitionChange {
+	return state.PartitionChange{TopicID: p.ID, Partition: p.index, LeaderEpoch: p.Partitions[p.index].LeaderEpoch}
+}
