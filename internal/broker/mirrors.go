@@ -16,7 +16,7 @@ import (
 func (b *Broker) makeMirrors(_ context.Context, c *config.Broker) error {
 	b.mirrors = mirror.NewManager(mirror.Options{
 		NodeID: b.logs.NodeID(), Replicas: b.replicas, Groups: b.coordinators.Groups, Controller: b.controller,
-		Peers: b.links.NewPeers("mirrors", "connections for mirrors"), Budget: b.pools.ReplicaFetches.Add,
+		Peers: b.links.NewQueryPeers("mirrors", "connections for mirrors"), Budget: b.pools.ReplicaFetches.Add,
 		Source: source.Options{
 			Dial: b.env.Network.Dial, ReadFile: b.env.ReadFile, SecretDirs: c.MirrorSecretDirs(),
 			ResponseMax: sourceFetchMax + c.Int("socket.request.max.bytes"), // one batch may exceed the requested size

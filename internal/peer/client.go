@@ -37,6 +37,10 @@ type Options struct {
 	// until the next request.
 	Reuse bool
 
+	// Repeatable means that all requests may be sent twice. Request then repeats one that fails on a connection that was already
+	// open, because the remote node closes idle connections.
+	Repeatable bool
+
 	// Serves, if set, is called with the remote node's API versions after each new connection. It must not modify the
 	// list.
 	Serves func([]kmsg.ApiVersionsResponseApiKey)
@@ -103,6 +107,16 @@ func (c *Client) Request(ctx context.Context, req kmsg.Request, max int16) (kmsg
 		return nil, net.ErrClosed
 	}
 	c.unwatch()
+	reused := c.isConnected(time.Now())
+	resp, err := c.send(ctx, req, max)
+	if err != nil && reused && c.nc == nil && c.o.Repeatable && ctx.Err() == nil {
+		return c.send(ctx, req, max)
+	}
+	return resp, err
+}
+
+// send connects if necessary, and makes one attempt.
+func (c *Client) send(ctx context.Context, req kmsg.Request, max int16) (kmsg.Response, error) {
 	if err := c.connect(ctx); err != nil {
 		return nil, err
 	}

@@ -38,10 +38,17 @@ type Links struct {
 }
 
 // NewPeers returns connections to the other brokers, whose client ID ends with purpose. name identifies them at shutdown.
-func (k *Links) NewPeers(purpose, name string) *rpc.Peers {
+func (k *Links) NewPeers(purpose, name string) *rpc.Peers { return k.newPeers(purpose, name, false) }
+
+// NewQueryPeers is NewPeers for requests that may be sent twice.
+func (k *Links) NewQueryPeers(purpose, name string) *rpc.Peers {
+	return k.newPeers(purpose, name, true)
+}
+
+func (k *Links) newPeers(purpose, name string, repeatable bool) *rpc.Peers {
 	peers := rpc.NewPeers(func(id int32) peer.Options {
 		return peer.Options{
-			Dial: k.dialBroker(id), Expect: peer.Identity{ClusterID: k.ClusterID, NodeID: id}, Verify: k.Verify,
+			Dial: k.dialBroker(id), Expect: peer.Identity{ClusterID: k.ClusterID, NodeID: id}, Verify: k.Verify, Repeatable: repeatable,
 			ClientID: fmt.Sprintf("broker-%d-%s", k.NodeID, purpose), Timeout: k.Config.Milliseconds("request.timeout.ms"),
 		}
 	})

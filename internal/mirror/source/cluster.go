@@ -180,7 +180,9 @@ func (c *Cluster) endpoint(address string) (*endpoint, error) {
 	}
 	e := c.mu.endpoints[address]
 	if e == nil {
-		e = &endpoint{pool: peer.NewPool(c.peerOptions(address), connectionsMax)}
+		o := c.peerOptions(address)
+		o.Repeatable = true // never for a fetch, whose caller must learn of each new connection
+		e = &endpoint{pool: peer.NewPool(o, connectionsMax)}
 		c.mu.endpoints[address] = e
 	}
 	return e, nil
