@@ -21,7 +21,7 @@ import (
 // transact writes values to partition 0 in one transaction. It leaves the transaction open if end is nil.
 func (s *site) transact(id, name string, end *kgo.TransactionEndTry, values ...string) *kgo.Client {
 	s.Helper()
-	client := s.kafka(kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute))
+	client := s.kafka(kgo.TransactionalID(id), kgo.TransactionTimeout(3*time.Minute))
 	s.Must(client.BeginTransaction())
 	s.Must(writeWith(s.Context(), client, name, values...))
 	if end != nil {
@@ -58,7 +58,8 @@ func TestMirrorCopiesExactly(t *testing.T) {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			withSites(t, nodes, nodes, func(source, target *site) {
 				source.create("t", 3)
-				for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+				// zstd's pooled decoders have channels, which cannot be shared between bubbles.
+				for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression()} {
 					r := &kgo.Record{Topic: "t", Partition: int32(i % 3), Value: make([]byte, 1000)}
 					source.Must(source.kafka(kgo.ProducerBatchCompression(codec)).ProduceSync(source.Context(), r, new(*r), new(*r)).FirstErr())
 				}
@@ -66,7 +67,7 @@ func TestMirrorCopiesExactly(t *testing.T) {
 				source.transact("b", "t", new(kgo.TryAbort), "aborted")
 				source.Must(source.deleteBefore("t", 1)) // inside a batch
 				plan := target.mirrorFrom(source, nil)
-				target.want("plan", []any{len(plan.Topics), *plan.Topics[0].Records, plan.Problems, plan.Warnings}, "[1 18 [] []]")
+				target.want("plan", []any{len(plan.Topics), *plan.Topics[0].Records, plan.Problems, plan.Warnings}, "[1 15 [] []]")
 				target.awaitCaughtUp()
 				target.wantCopyOf(source, "t")
 
@@ -267,5 +268,19 @@ func TestMirrorCreatedAgain(t *testing.T) {
 
 		target.want("error", target.tryMirror(mirroring.Request{Action: mirroring.Delete, Execute: true, DeleteTopics: true}).Error, "")
 		target.wantCode("topic", target.topic(1, "t").ErrorCode, kerr.UnknownTopicOrPartition)
+	})
+}
+
+func TestMirrorAfterIdleConnectionsAreClosed(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		source, target := c.startSite(11, 1, "connections.max.idle.ms=3000"), c.startSite(1, 3, "connections.max.idle.ms=3000")
+		source.create("t", 3)
+		target.mirrorFrom(source, nil)
+		time.Sleep(9 * time.Second)
+		c.want("problems", target.status().Problems, "[]")
+		time.Sleep(5 * time.Second)
+		target.mirror(mirroring.Promote)
 	})
 }

@@ -74,6 +74,8 @@ func (l *link) discoverIfCoordinator() {
 type discoverOptions struct {
 	allConfigs bool // read the configs even if that is not due
 	adopt      bool // see state.Change.Adopt
+
+	retry map[string]string // the topics that the previous round has skipped
 }
 
 // discover creates or updates the copies of the selected topics.
@@ -92,10 +94,7 @@ func (l *link) discover(ctx context.Context, o discoverOptions) discovered {
 		err = l.view.Load().checkCluster(md)
 	}
 	if err == nil {
-		r.contact, r.skipped = began.UnixMilli(), maps.Clone(r.skipped)
-		if o.allConfigs || r.skipped == nil {
-			r.skipped = map[string]string{}
-		}
+		o.retry, r.contact, r.skipped = r.skipped, began.UnixMilli(), map[string]string{}
 		err = l.syncTopics(ctx, md, o, r.skipped)
 	}
 	r.err = err
@@ -167,7 +166,7 @@ func (l *link) candidates(md *source.Metadata, o discoverOptions, skipped map[st
 		switch {
 		case t.Err != nil, local == nil && !(state.Copyable(name) && v.selection.Topic(name)):
 		case local != nil && local.state.State != mirroring.Mirroring:
-		case local == nil || o.allConfigs || local.isBehind(t):
+		case local == nil || o.allConfigs || o.retry[name] != "" || local.isBehind(t):
 			err := state.Conflict(img, l.name, new(sourceTopic(t, nil)), o.adopt)
 			if err == nil {
 				list = append(list, t)
@@ -190,7 +189,6 @@ func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOp
 	}
 	var changed []state.SourceTopic
 	for _, t := range candidates {
-		delete(skipped, t.Name)
 		local, c := l.view.Load().byName[t.Name], configs[t.Name]
 		if c.Err != nil && !errors.Is(c.Err, source.ErrUnknownTopic) {
 			skipped[t.Name] = fmt.Sprintf("cannot read its configs: %v", c.Err)

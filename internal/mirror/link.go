@@ -147,7 +147,7 @@ func (l *link) setView(v *mirrorView) {
 	l.outdated.Store(true)
 	l.promotions.notify()
 	l.recoveries.notify()
-	if old == nil || old.Paused != v.Paused || old.coordinator != v.coordinator {
+	if old != nil && (old.Paused != v.Paused || old.coordinator != v.coordinator) { // the command that creates a mirror runs the first round
 		l.discoveries.notify()
 	}
 }
