@@ -15,7 +15,7 @@ import (
 // makeMirrors creates the manager of mirrors. It does nothing until the cluster has one.
 func (b *Broker) makeMirrors(_ context.Context, c *config.Broker) error {
 	b.mirrors = mirror.NewManager(mirror.Options{
-		NodeID: b.logs.NodeID(), Replicas: b.replicas, Groups: b.coordinators.Groups, Controller: b.controller,
+		NodeID: b.logs.NodeID(), Replicas: b.replicas, Groups: b.coordinators.Groups, Authorizer: b.channels.Authorizer, Controller: b.controller,
 		Peers: b.links.NewQueryPeers("mirrors", "connections for mirrors"), Budget: b.pools.ReplicaFetches.Add,
 		Source: source.Options{
 			Dial: b.env.Network.Dial, ReadFile: b.env.ReadFile, SecretDirs: c.MirrorSecretDirs(),

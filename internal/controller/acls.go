@@ -19,6 +19,13 @@ func BindingOf(r *metadata.AccessControlEntryRecord) acl.Binding {
 	}
 }
 
+func aclRecord(id uuid.UUID, b acl.Binding) *metadata.AccessControlEntryRecord {
+	return &metadata.AccessControlEntryRecord{
+		ID: id, ResourceType: int8(b.Type), ResourceName: b.Name, PatternType: int8(b.Kind),
+		Principal: string(b.Principal), Host: b.Host, Operation: int8(b.Operation), PermissionType: int8(b.Permission),
+	}
+}
+
 // An ACLResult is the result of creating one ACL.
 type ACLResult struct {
 	Created bool // false if it already existed
@@ -50,10 +57,7 @@ func createACLs(img *metadata.Image, list []acl.Binding, g decisionContext) (rec
 		case missing[b]:
 			delete(missing, b)
 			results[i].Created = true
-			records = append(records, &metadata.AccessControlEntryRecord{
-				ID: uuid.From(source), ResourceType: int8(b.Type), ResourceName: b.Name, PatternType: int8(b.Kind),
-				Principal: string(b.Principal), Host: b.Host, Operation: int8(b.Operation), PermissionType: int8(b.Permission),
-			})
+			records = append(records, aclRecord(uuid.From(source), b))
 		}
 	}
 	if len(records) > recordsMax {

@@ -61,6 +61,8 @@ func (d *mirrorDecision) decide(c *state.Change) error {
 		return d.promote(c.Promote)
 	case c.Sync != nil:
 		return d.sync(c.Sync, c.Adopt)
+	case c.Access != nil:
+		return d.changeAccess(c.Access)
 	case c.Partitions != nil:
 		d.changePartitions(c.Partitions)
 	default:
@@ -153,11 +155,13 @@ func (d *mirrorDecision) delete(withTopics bool) error {
 			"or delete them with --delete-topics", len(readOnly), d.name, readOnly[0].Name)
 	}
 	d.store(state.MirrorKey(d.name), nil)
+	d.forgetQuotas()
 	for _, t := range own {
 		d.records = forgetMirrored(d.records, d.img, t)
 	}
 	for _, t := range readOnly {
 		d.records = append(d.records, &metadata.RemoveTopicRecord{TopicID: t.ID})
+		d.forgetSchemas(t)
 	}
 	d.records = rememberEpochs(d.records, d.img, readOnly)
 	return nil

@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -61,6 +62,9 @@ func (s *topicSync) topic(t *state.SourceTopic, adopt bool) error {
 	}
 	if err := state.Conflict(s.img, s.name, t, adopt); err != nil {
 		return err
+	}
+	if t.Name == topic.Schemas && (local == nil || local.ID != t.ID && state.IsUnusedSchemas(s.img, local)) {
+		return s.createSchemas(t, local)
 	}
 	if local == nil {
 		return s.create(t)
@@ -214,6 +218,7 @@ func (d *mirrorDecision) promote(p *state.Promotion) error {
 			s.Epoch = max(s.Epoch, partition.LeaderEpoch+1)
 		}
 		d.store(state.TopicKey(id), s)
+		d.recordSchemasFailover(t, s)
 		for n := range t.Partitions {
 			d.raiseEpoch(t, int32(n), s.Epoch)
 		}

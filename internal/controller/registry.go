@@ -6,7 +6,9 @@ import (
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // StoreRegistryProgress records how far _schemas has been written. A late call of a former leader changes nothing. The result is the
@@ -14,6 +16,9 @@ import (
 func (c *Controller) StoreRegistryProgress(ctx context.Context, w extension.RegistryProgress) (extension.RegistryProgress, error) {
 	var records []metadata.Record
 	stored, err := decide(ctx, c, false, func(img *metadata.Image, _ decisionContext) ([]metadata.Record, extension.RegistryProgress, error) {
+		if state.TopicOf(img, img.Topic(topic.Schemas)).ReadOnly() {
+			w.Sequence = 0 // a late call about the writes before the mirror
+		}
 		records = progress.Changes(img, w)
 		return records, w.Merge(progress.Of(img)), nil
 	})

@@ -11,6 +11,7 @@ const (
 	MirrorClusterKey   = "gregor.mirror.cluster"
 	MirrorKey          = "gregor.mirror.name."      // followed by the mirror's name
 	MirrorTopicKey     = "gregor.mirror.topic."     // followed by the topic ID
+	MirrorQuotaKey     = "gregor.mirror.quota."     // followed by a hash of the mirror and the entity
 	MirrorPartitionKey = "gregor.mirror.partition." // followed by the topic ID, a dot and the partition number
 )
 
@@ -35,7 +36,7 @@ var _ = declare(
 	},
 	Entry{
 		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorClusterKey, Codec: "JSON (`state.Cluster`)",
-		Purpose: "the producer IDs that the cluster has skipped, and the highest epochs of deleted topics",
+		Purpose: "the producer IDs that the cluster has skipped, the highest epochs of deleted topics, and the last failover of `_schemas`",
 	},
 	Entry{
 		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorKey, Codec: "JSON (`state.Mirror`); the key ends with the mirror's name",
@@ -48,6 +49,10 @@ var _ = declare(
 	Entry{
 		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorPartitionKey, Codec: "JSON (`state.Partition`); the key ends with the topic ID and the partition",
 		Purpose: "why a mirrored partition has failed, what it has missed, and when it last had all records",
+	},
+	Entry{
+		Kind: StoredConfig, In: inMirrorConfigs, Name: MirrorQuotaKey, Codec: "JSON (`state.Quota`); the key ends with a hash of the mirror and the entity",
+		Purpose: "the client quotas that a mirror has set, and may therefore change or remove",
 	},
 	Entry{
 		Kind: Feature, In: "RegisterBrokerRecord", Name: MirrorFeature, Codec: "the highest supported level is 1",

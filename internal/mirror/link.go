@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/access"
 	"github.com/gregor-kafka/gregor/internal/mirror/groups"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
@@ -35,6 +36,7 @@ type link struct {
 	cluster *source.Cluster
 	source  replica.Source
 	groups  *groups.Syncer
+	access  *access.Syncer
 
 	view     atomic.Pointer[mirrorView]
 	names    sync.Map               // a topicName for each topic ID; entries stay, because fetch sessions may name deleted topics
@@ -42,7 +44,7 @@ type link struct {
 	outdated atomic.Bool            // view or remote has changed since the last assign
 	brokers  atomic.Int32           // of the source
 
-	polls, reports, promotions, recoveries, discoveries signal
+	polls, reports, promotions, recoveries, discoveries, accessSyncs signal
 
 	discovery discovery
 	trends    trends
@@ -68,11 +70,13 @@ func (m *Manager) startLink(v *mirrorView) *link {
 		Source: l.cluster, Groups: m.o.Groups, Selects: v.selection.Group, Topics: l.groupTopics, Positions: l.positions,
 		EnsureOffsetsTopic: m.o.EnsureOffsetsTopic, Now: m.o.Now, Logger: l.logger,
 	})
+	l.access, l.accessSyncs = access.New(m.accessOptions(v.name, l.cluster)), newSignal()
 	l.setView(v)
 	m.tasks.Go(l.pollLoop)
 	l.every(reportInterval, l.reports, l.report)
 	l.every(pollInterval, l.discoveries, l.discoverIfCoordinator)
 	l.every(pollInterval, nil, l.syncGroups)
+	l.every(accessInterval, l.accessSyncs, l.syncAccessIfCoordinator)
 	l.whileNeeded(l.promotions, l.promoteLed)
 	l.whileNeeded(l.recoveries, l.recoverLed)
 	m.tasks.Go(func() {
@@ -149,6 +153,7 @@ func (l *link) setView(v *mirrorView) {
 	l.recoveries.notify()
 	if old != nil && (old.Paused != v.Paused || old.coordinator != v.coordinator) { // the command that creates a mirror runs the first round
 		l.discoveries.notify()
+		l.accessSyncs.notify()
 	}
 }
 

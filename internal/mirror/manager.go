@@ -18,6 +18,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/parallel"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // Options are the components that a Manager uses. All fields are required.
@@ -25,6 +26,7 @@ type Options struct {
 	NodeID     int32
 	Replicas   *replica.Manager
 	Groups     *group.Coordinator
+	Authorizer *acl.Authorizer // nil if the broker has none
 	Controller interface {
 		ChangeMirror(context.Context, state.Change) (state.Result, error)
 	}

@@ -55,7 +55,7 @@ func (m *Manager) plan(ctx context.Context, c command, existing *link) (*mirrori
 	p.listTopics()
 	ctx, cancel = context.WithTimeout(ctx, planTimeout+statusTimeout)
 	defer cancel()
-	checks := []func(context.Context){p.checkBrokers, p.checkConfigs, p.checkReads, p.checkCycle, p.countRecords, p.countBytes, p.countGroups}
+	checks := []func(context.Context){p.checkBrokers, p.checkConfigs, p.checkReads, p.checkCycle, p.countRecords, p.countBytes, p.countGroups, p.checkAccess}
 	m.pool.Each(len(checks), func(i int) { checks[i](ctx) })
 	p.plan.Problems, p.plan.Warnings = distinct(p.plan.Problems), distinct(p.plan.Warnings)
 	return &p.plan, nil
@@ -86,7 +86,13 @@ func (p *planner) warn(format string, args ...any) {
 func (p *planner) adopts(t *source.Topic) bool {
 	local := p.img.Topic(t.Name)
 	own := state.TopicOf(p.img, local)
-	return local != nil && !own.ReadOnly() && (own == nil || own.Mirror != p.c.Name)
+	return local != nil && !p.replaces(t) && !own.ReadOnly() && (own == nil || own.Mirror != p.c.Name)
+}
+
+// replaces reports whether the mirror would delete a local topic to make room for its copy.
+func (p *planner) replaces(t *source.Topic) bool {
+	local := p.img.Topic(t.Name)
+	return state.IsUnusedSchemas(p.img, local) && local.ID != t.ID
 }
 
 // listTopics lists the selected topics, and their conflicts with this cluster.
@@ -104,9 +110,11 @@ func (p *planner) listTopics() {
 			p.problem("topic %.249q: %v", t.Name, err)
 		} else if p.adopts(t) {
 			adopted++
+		} else if p.replaces(t) {
+			p.warn("the local topic %s has no schemas, and is replaced by the copy; the schema registry is read-only until the promotion", t.Name)
 		}
 		p.topics = append(p.topics, t)
-		p.plan.Topics = append(p.plan.Topics, mirroring.PlannedTopic{Name: t.Name, Partitions: len(t.Partitions), Existing: err == nil && p.img.Topic(t.Name) != nil})
+		p.plan.Topics = append(p.plan.Topics, mirroring.PlannedTopic{Name: t.Name, Partitions: len(t.Partitions), Existing: err == nil && p.img.Topic(t.Name) != nil && !p.replaces(t)})
 	}
 	if len(p.topics) == 0 {
 		p.warn("no topic of the source matches %.200q; the source also omits the topics on which the mirror has no rights", p.c.Definition.Topics)

@@ -71,6 +71,7 @@ func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
 		cause := fmt.Sprintf("topics that it cannot follow: %d, the first is %.249q: %s", len(names), names[0], d.skipped[names[0]])
 		add(problem.Warning, problem.New(cause, "remove the cause, or exclude them with gregor mirror alter "+l.name+" --exclude"))
 	}
+	l.accessProblems(add)
 	if since := max(s.Groups.Synced, l.started.UnixMilli()); s.Groups.Error != "" && !v.Paused && !v.Closed && time.Since(time.UnixMilli(since)) > stallMax {
 		add(problem.Warning, problem.New("cannot copy the offsets of groups: "+s.Groups.Error, "check the source and the mirror's rights ("+manual+")"))
 	}

@@ -71,6 +71,9 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 		obstacle("the mirror is paused; run gregor mirror resume %s", l.name)
 	} else if c.Execute && !v.Closed {
 		l.syncForPromotion(ctx, c, p)
+		if len(p.Obstacles) == 0 {
+			l.syncAccessForPromotion(ctx, p)
+		}
 	}
 	began := time.Now()
 	before, err := l.sourceEnds(ctx, c)

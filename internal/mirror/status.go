@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // Local returns the status of each mirror, limited to the partitions that this broker leads and the groups that it coordinates.
@@ -241,5 +242,21 @@ func mergeGroups(parts []mirroring.Groups) (sum mirroring.Groups) {
 		}
 	}
 	sum.TakenOver = distinct(sum.TakenOver)
+	if shard, found := unserved(parts); found && sum.Error == "" {
+		sum.Error = fmt.Sprintf("no broker has copied the groups of %s-%d, because its leader was changing", topic.ConsumerOffsets, shard)
+	}
 	return sum
+}
+
+// unserved returns a partition of __consumer_offsets whose groups each broker has left to the others.
+func unserved(parts []mirroring.Groups) (shard int32, found bool) {
+	if len(parts) == 0 {
+		return 0, false
+	}
+	for _, shard := range parts[0].Unserved {
+		if !slices.ContainsFunc(parts, func(g mirroring.Groups) bool { return !slices.Contains(g.Unserved, shard) }) {
+			return shard, true
+		}
+	}
+	return 0, false
 }

@@ -16,6 +16,7 @@ import (
 // readConfirmed is like read, but involves the active controller in two cases. "Not found" must account for all acknowledged writes,
 // because clients do not retry after it. And the progress must cover an ID before a client can learn it.
 func (s *Service) readConfirmed(ctx context.Context, c *call) (extension.RegistryResponse, error) {
+	s.awaitCopy(ctx, c)
 	before := s.view.Load().sequence()
 	resp, err := s.read(ctx, c)
 	missed := model.CodeOf(err).Status() == http.StatusNotFound
@@ -41,10 +42,10 @@ func (v *view) sequence() int64 {
 	return c.Sequence
 }
 
-// isRecorded reports whether this broker's metadata covers all writes that it has read.
+// isRecorded reports whether this broker's metadata covers all writes that it has read. It need not cover those of a mirror.
 func (s *Service) isRecorded() bool {
 	t, _ := s.node.Topic()
-	return s.view.Load().sequence() <= t.Progress.Sequence
+	return t.Mirror != "" || s.view.Load().sequence() <= t.Progress.Sequence
 }
 
 var errReplaced = errors.New("the leader of " + topic.Schemas + " that this broker knows lacks the last writes")
@@ -56,7 +57,7 @@ func (s *Service) catchUpConfirmed(ctx context.Context) (*view, host.Topic, erro
 	if err != nil || !t.Owned || v.lossAt(t) != "" {
 		return v, t, err
 	}
-	stored, err := s.node.StoreProgress(ctx, v.state.Progress())
+	stored, err := s.node.StoreProgress(ctx, progressOf(t, v.state))
 	if err != nil {
 		return nil, t, fmt.Errorf("the active controller is unavailable: %w", err)
 	}

@@ -14,6 +14,7 @@
 //     that record has lost writes, and no further one is accepted until an operator has agreed.
 //   - "Not found" is returned only by a broker that has caught up with the progress on the active controller since the request
 //     arrived.
+//   - While a mirror copies the topic, the registry only reads it. See mirror.go.
 //
 // docs/decisions/0057-schema-registry.md has the reasons.
 package registry

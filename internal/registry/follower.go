@@ -119,12 +119,12 @@ func (f *follower) withoutTopic(t host.Topic, changed <-chan struct{}) error {
 	switch {
 	case t.Owned:
 		f.settle(lossDeleted)
-	case t.Enabled:
+	case t.Enabled && t.Mirror == "":
 		if err := f.node.CreateTopic(f.ctx); err != nil {
 			return fmt.Errorf("cannot create the topic: %w", err)
 		}
 		return errCreating
-	default: // only topics with validation use the registry
+	default: // only topics with validation use the registry, or a mirror will create the topic
 		f.settle("")
 	}
 	pause(f.ctx, changed, time.Hour)
@@ -288,7 +288,7 @@ func (s *Service) catchUpOnce(ctx context.Context, t host.Topic) (v *view, err e
 		return nil, t.Unsuitable.Err()
 	case !s.node.Current():
 		return nil, errOutdated
-	case t.ID.IsZero() && t.Enabled && !t.Owned:
+	case t.ID.IsZero() && t.Enabled && !t.Owned && t.Mirror == "":
 		return nil, v.failure.or(errCreating)
 	case t.ID.IsZero():
 	case t.Leader < 0:

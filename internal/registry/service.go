@@ -135,7 +135,9 @@ func (s *Service) Status() host.Status {
 		status.Warnings = append(status.Warnings, problem.New("the schema registry accepts only imports, until its lost schemas are restored",
 			"restore them, and run gregor schemas accept-loss --execute (docs/schema-registry.md#lost-schemas)"))
 	}
-	if others := s.others.Load(); others != nil {
+	if t.Mirror != "" {
+		status.Notices = append(status.Notices, mirrorProblem(t))
+	} else if others := s.others.Load(); others != nil {
 		status.Notices = append(status.Notices, *others)
 	}
 	if skipped := v.state.Skipped(); skipped.Count > 0 {

@@ -55,6 +55,9 @@ func (s *Service) writeOnce(ctx context.Context, decide decision) error {
 	if t.Leader != s.node.ID && !t.ID.IsZero() {
 		return errMoved
 	}
+	if err := s.skipIDsAfterFailover(ctx, t, v); err != nil {
+		return err
+	}
 	change := v.state.Begin()
 	if err := decide(&model.Registry{State: v.state, Compiler: s.compiler, Progress: t.Progress}, change, v.lossAt(t)); err != nil {
 		return err
@@ -77,6 +80,8 @@ func (s *Service) writeOnce(ctx context.Context, decide decision) error {
 // checkWritable returns why the leader must not append.
 func (s *Service) checkWritable(ctx context.Context, t host.Topic, state *store.State) error {
 	switch {
+	case t.Mirror != "":
+		return model.Errorf(model.NotPermitted, "%v", mirrorProblem(t))
 	case t.Unsuitable != nil:
 		return t.Unsuitable.Err()
 	case t.ID.IsZero():
@@ -144,8 +149,8 @@ func (e unknownOutcome) Error() string {
 
 // storeProgress stores the progress of the state in the metadata log, unless it is there.
 func (s *Service) storeProgress(ctx context.Context, t host.Topic, state *store.State) error {
-	w := t.Progress.Merge(state.Progress())
-	if t.Owned && w == t.Progress {
+	w := t.Progress.Merge(progressOf(t, state))
+	if t.Owned && w == t.Progress || t.Mirror != "" && t.ID.IsZero() {
 		return nil
 	}
 	if _, err := s.node.StoreProgress(ctx, w); err != nil {
@@ -158,7 +163,7 @@ func (s *Service) storeProgress(ctx context.Context, t host.Topic, state *store.
 // because the topic may have no leader. Nothing is appended, because a record in a new leader epoch would make an outdated log win
 // an election against an intact one.
 func (s *Service) storeRollback(t host.Topic, state *store.State) error {
-	w := t.Progress.Merge(state.Progress())
+	w := t.Progress.Merge(progressOf(t, state))
 	w.RolledBackAt = w.Sequence + 1
 	if w == t.Progress {
 		return nil

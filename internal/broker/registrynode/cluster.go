@@ -13,6 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/registry/host"
 	"github.com/gregor-kafka/gregor/internal/registry/progress"
@@ -56,12 +57,15 @@ func (c *cluster) Topic() (host.Topic, <-chan struct{}) {
 
 func describe(img *metadata.Image, c *config.Broker) host.Topic {
 	t := host.Topic{Leader: metadata.NoLeader, Enabled: progress.Enabled(img), Owned: progress.Exists(img), Progress: progress.Of(img)}
+	t.Mirror, t.Failover = state.SchemasMirror(img), state.ClusterOf(img).SchemasFailover
 	found := img.Topic(topic.Schemas)
 	if found == nil {
 		return t
 	}
 	t.ID, t.Leader, t.Epoch = found.ID, found.Partitions[0].Leader, found.Partitions[0].LeaderEpoch
-	t.Recoveries = t.Epoch / metadata.RecoveryEpoch(0)
+	if t.Mirror == "" { // a copy gets its last schemas from the source
+		t.Recoveries = t.Epoch / metadata.RecoveryEpoch(0)
+	}
 	switch policy := c.WithRegistry(t.Owned).TopicNamed(topic.Schemas, img.TopicConfigs(topic.Schemas)).List("cleanup.policy"); {
 	case len(found.Partitions) > 1:
 		t.Unsuitable = new(problem.New(fmt.Sprintf("the schema registry cannot use %s, because it has %d partitions", topic.Schemas, len(found.Partitions)),

@@ -210,7 +210,7 @@ func (r *round) lower(ctx context.Context, groups []*groupState) {
 		for _, c := range g.changes {
 			p := positions[index[c.position()]]
 			if p.Offset < 0 {
-				r.failGroup(g, fmt.Errorf("the high watermark of %s-%d on this cluster is unknown", c.Topic, c.Partition))
+				r.skipUnknown(g, c.GroupPartition)
 				continue
 			}
 			c.Offset, c.epoch = p.Offset, p.LeaderEpoch
@@ -219,6 +219,14 @@ func (r *round) lower(ctx context.Context, groups []*groupState) {
 			}
 		}
 		g.changes = kept
+	}
+}
+
+// skipUnknown handles an offset whose position is unknown. That is no error in a failed partition, which reports its own state,
+// and must not block the promotion of other topics.
+func (r *round) skipUnknown(g *groupState, p source.GroupPartition) {
+	if !g.failed && state.PartitionOf(r.o.Groups.Metadata(), r.topics[p.Topic].ID, p.Partition).Failure == "" {
+		r.failGroup(g, fmt.Errorf("partition %s-%d has no leader on this cluster, or is not being copied", p.Topic, p.Partition))
 	}
 }
 

@@ -18,6 +18,7 @@ type Change struct {
 
 	Sync       []SourceTopic     `json:"sync,omitempty"`
 	Promote    *Promotion        `json:"promote,omitempty"`
+	Access     *Access           `json:"access,omitempty"`
 	Partitions []PartitionChange `json:"partitions,omitempty"`
 
 	// Adopt lets Sync take over local topics with the same topic IDs. Only a command sets it, because that stops their producers.
@@ -66,7 +67,7 @@ type PartitionChange struct {
 type Result struct {
 	Error string `json:"error,omitempty"` // the whole Change was rejected
 
-	// Rejected has the reason for each element of Sync or Partitions that was not applied, by its index.
+	// Rejected has the reason for each element of Sync, Access.Quotas or Partitions that was not applied, by its index.
 	Rejected map[int]string `json:"rejected,omitempty"`
 
 	// Offset is an offset of the metadata log that includes the Change.

@@ -36,6 +36,8 @@ func Conflict(img *metadata.Image, mirror string, t *SourceTopic, adopt bool) er
 	own := TopicOf(img, local)
 	ours := own != nil && own.Mirror == mirror
 	switch {
+	case IsUnusedSchemas(img, local) && img.TopicByID(t.ID) == nil && (t.ID.IsZero() || !t.ID.IsReserved()):
+		return nil // the copy replaces it
 	case local == nil && img.TopicByID(t.ID) != nil:
 		return fmt.Errorf("the local topic %s has the same topic ID", img.TopicByID(t.ID).Name)
 	case local == nil && !t.ID.IsZero() && t.ID.IsReserved():
@@ -46,6 +48,9 @@ func Conflict(img *metadata.Image, mirror string, t *SourceTopic, adopt bool) er
 		return errors.New("the source has deleted it and created it again; promote or delete the local copy of the earlier topic")
 	case own.ReadOnly():
 		return fmt.Errorf("the local topic belongs to mirror %s", own.Mirror)
+	case local.ID != t.ID && t.Name == topic.Schemas:
+		return errors.New("a schema registry on this cluster has used its own topic of that name; keep it with --exclude _schemas, " +
+			"or delete it together with its schemas (docs/internal-topics.md)")
 	case local.ID != t.ID:
 		return errors.New("an unrelated local topic has the same name; delete that one, or use --exclude")
 	case !adopt:

@@ -86,6 +86,9 @@ type Cluster struct {
 	// SkippedIDs are the ranges [first, end) of producer IDs that this cluster never issues.
 	SkippedIDs [][2]int64 `json:"skippedIds,omitempty"`
 
+	// SchemasFailover is the leader epoch in which a failover has last promoted _schemas.
+	SchemasFailover int32 `json:"schemasFailover,omitempty"`
+
 	// The highest epochs of deleted topics. A mirror can create such a topic again with the same ID, and a broker that has
 	// missed the deletion must see higher epochs.
 	LeaderEpoch    int32 `json:"leaderEpoch,omitempty"`

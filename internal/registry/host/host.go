@@ -77,6 +77,11 @@ type Topic struct {
 	// Recoveries grows with each recovery of the cluster's metadata, after which Progress may be outdated.
 	Recoveries int32
 
+	// Mirror names the mirror that copies the topic, or would if its source had one. The registry is then read-only.
+	Mirror string
+	// Failover is the leader epoch in which a failover has last ended such a copy, or 0.
+	Failover int32
+
 	Enabled  bool // some broker has a registry listener
 	Owned    bool // the metadata has a Progress
 	Progress extension.RegistryProgress

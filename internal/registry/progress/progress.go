@@ -28,8 +28,28 @@ func Changes(img *metadata.Image, w extension.RegistryProgress) []metadata.Recor
 	if w = w.Merge(stored); w == stored && Exists(img) {
 		return nil
 	}
-	text, _ := json.Marshal(w) // its types cannot fail
-	return []metadata.Record{&metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: extension.RegistryProgressKey, Value: new(string(text))}}
+	return records(&w)
+}
+
+// Reset returns the records that replace the stored progress, if there is one. The zero value removes it.
+func Reset(img *metadata.Image, w extension.RegistryProgress) []metadata.Record {
+	switch {
+	case !Exists(img):
+		return nil
+	case w == extension.RegistryProgress{}:
+		return records(nil)
+	}
+	return records(&w)
+}
+
+// records returns the record that stores w, or that removes the progress if w is nil.
+func records(w *extension.RegistryProgress) []metadata.Record {
+	r := &metadata.ConfigRecord{ResourceType: resource.Type, ResourceName: resource.Name, Name: extension.RegistryProgressKey}
+	if w != nil {
+		text, _ := json.Marshal(w) // its types cannot fail
+		r.Value = new(string(text))
+	}
+	return []metadata.Record{r}
 }
 
 // The levels of extension.RegistryFeature.

@@ -136,6 +136,11 @@ func (c *Change) Maintain() {
 // SetRecoveries records how many recoveries of the metadata have preceded the write.
 func (c *Change) SetRecoveries(n int32) { c.checkpoint.Recoveries = n }
 
+// SkipIDs keeps the IDs up to floor from being given out, because of the failover in a leader epoch.
+func (c *Change) SkipIDs(floor, failover int32) {
+	c.forced, c.checkpoint.Floor, c.checkpoint.Failover = true, max(c.checkpoint.Floor, floor), failover
+}
+
 // AcceptLoss lets writes resume with IDs above floor. It supersedes each skipped record, because compaction could otherwise make
 // it the first one with its ID.
 func (c *Change) AcceptLoss(w extension.RegistryProgress, floor int32, importsOnly bool) {
@@ -195,7 +200,7 @@ func (s *State) unsavedRecords() (records []Record) {
 func (s *State) Snapshot() []Record {
 	s.mu.RLock()
 	subjects, configs, modes, declared := maps.Clone(s.subjects), maps.Clone(s.configs), maps.Clone(s.modes), maps.Clone(s.declared)
-	checkpoint := Checkpoint{Sequence: s.checkpoint.Sequence, Versions: s.versions, Floor: s.checkpoint.Floor, Restored: true}
+	checkpoint := Checkpoint{Sequence: s.checkpoint.Sequence, Versions: s.versions, Floor: s.checkpoint.Floor, Failover: s.checkpoint.Failover, Restored: true}
 	c := &Change{s: New()}
 	for _, context := range slices.Sorted(maps.Keys(s.spaces)) {
 		retired := s.spaces[context].retired

@@ -29,6 +29,9 @@ type Checkpoint struct {
 
 	// Recoveries counts the recoveries of the cluster's metadata before the write.
 	Recoveries int32 `json:"recoveries,omitempty"`
+
+	// Failover is the leader epoch of the last failover of a mirror for which Floor has been raised.
+	Failover int32 `json:"failover,omitempty"`
 }
 
 // IsFromOlderState reports whether the topic and the progress w may have gone back together, and no operator has accepted that.

@@ -37,7 +37,8 @@ var order = [][]string{
 	{"internal/storage/logdir", "internal/storage/cleaner"},
 	{"internal/envconfig"},
 	{"internal/metadata"},
-	{"internal/registry/store", "internal/registry/progress", "internal/mirror/state"},
+	{"internal/registry/store", "internal/registry/progress"},
+	{"internal/mirror/state"},
 	{"internal/registry/host", "internal/registry/model"},
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/silentnode", "internal/offline/files", "internal/offline/text"},

@@ -1,0 +1,121 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+)
+
+// Options configure a Syncer.
+type Options struct {
+	Name       string // of the mirror
+	Source     *source.Cluster
+	Image      func() *metadata.Image
+	Authorizer *acl.Authorizer // of this broker; nil if it has none
+
+	// Change sends a change to the active controller, and waits until this broker's metadata has it.
+	Change func(context.Context, state.Change) (state.Result, error)
+	Logger *slog.Logger // nil disables logging
+}
+
+// A Status is the result of a round.
+type Status struct {
+	Problems []string // why the copy may be outdated
+	Notices  []string // what is not copied
+	Repeated bool     // the previous round had Problems too
+}
+
+// A Syncer copies the ACLs and quotas of one mirror. Its methods may be called concurrently.
+type Syncer struct {
+	o      Options
+	turn   chan struct{} // holds a token during a round
+	status atomic.Pointer[Status]
+}
+
+// New returns a Syncer. It does nothing until Sync is called.
+func New(o Options) *Syncer {
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	s := &Syncer{o: o, turn: make(chan struct{}, 1)}
+	s.status.Store(new(Status))
+	return s
+}
+
+// Status returns the result of the last round. The caller must not modify its lists.
+func (s *Syncer) Status() Status { return *s.status.Load() }
+
+// Sync runs one round, after the current one has ended. It does nothing while the mirror is paused, or after its promotion.
+func (s *Syncer) Sync(ctx context.Context) Status {
+	select {
+	case s.turn <- struct{}{}:
+		defer func() { <-s.turn }()
+	case <-ctx.Done():
+		return Status{Problems: []string{"the previous copy of ACLs and quotas has not ended: " + ctx.Err().Error()}}
+	}
+	r := round{Options: s.o, mirror: state.MirrorOf(s.o.Image(), s.o.Name)}
+	if m := r.mirror; m != nil && !m.Paused && !m.Closed {
+		if m.ACLs {
+			r.report("ACLs", r.copyACLs(ctx))
+		}
+		if m.Quotas {
+			r.report("quotas", r.copyQuotas(ctx))
+		}
+	}
+	before := s.status.Load()
+	r.Repeated = len(r.Problems) > 0 && len(before.Problems) > 0
+	s.status.Store(&r.Status)
+	for _, notice := range r.Notices {
+		if !slices.Contains(before.Notices, notice) {
+			s.o.Logger.Info("the mirror does not copy all ACLs and quotas", "reason", notice)
+		}
+	}
+	if len(r.Problems) > 0 && !r.Repeated && ctx.Err() == nil {
+		s.o.Logger.Warn("failed to copy ACLs or quotas; retrying", "err", r.Problems[0])
+	}
+	return r.Status
+}
+
+// A round is one call of Sync, or a dry run.
+type round struct {
+	Options
+	Status
+	mirror *state.Mirror
+}
+
+var errNoLocalAuthorizer = errors.New("this cluster has no authorizer, so it allows everything; set authorizer.class.name")
+
+// report adds the outcome of copying ACLs or quotas to the status.
+func (r *round) report(what string, err error) {
+	switch {
+	case err == nil:
+	case errors.Is(err, source.ErrNoAuthorizer), errors.Is(err, source.ErrCannotList), errors.Is(err, errNoLocalAuthorizer):
+		r.notice("%s are not copied, because %v", what, err)
+	default:
+		r.Problems = append(r.Problems, fmt.Sprintf("cannot copy %s: %v", what, err))
+	}
+}
+
+func (r *round) notice(format string, args ...any) {
+	r.Notices = append(r.Notices, fmt.Sprintf(format, args...))
+}
+
+// changesMax is the number of ACLs or quota entities in one change. It keeps a batch below the controller's limit.
+const changesMax = 1000
+
+// change sends one change, and returns the reasons for its rejected quotas.
+func (r *round) change(ctx context.Context, a state.Access) (rejected map[int]string, _ error) {
+	result, err := r.Change(ctx, state.Change{Mirror: r.Name, Created: r.mirror.Created, Access: &a})
+	if err == nil && result.Error != "" {
+		err = errors.New(result.Error)
+	}
+	return result.Rejected, err
+}

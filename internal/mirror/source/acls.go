@@ -1,0 +1,102 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+)
+
+// Errors that describe the source, and not a failure.
+var (
+	ErrNoAuthorizer = errors.New("the source has no authorizer")
+	ErrCannotList   = errors.New("the source's version cannot list them")
+)
+
+// ACLs returns all ACLs of the source, which may include types that this release does not know.
+func (c *Cluster) ACLs(ctx context.Context) ([]acl.Binding, error) {
+	return c.describeACLs(ctx, kmsg.ACLResourceTypeAny)
+}
+
+func (c *Cluster) describeACLs(ctx context.Context, of kmsg.ACLResourceType) (list []acl.Binding, _ error) {
+	req := kmsg.NewPtrDescribeACLsRequest()
+	req.ResourceType, req.ResourcePatternType = of, kmsg.ACLResourcePatternTypeAny
+	req.Operation, req.PermissionType = kmsg.ACLOperationAny, kmsg.ACLPermissionTypeAny
+	r, err := c.requestListing(ctx, req, 3)
+	if err != nil {
+		return nil, err
+	}
+	resp := r.(*kmsg.DescribeACLsResponse)
+	if resp.ErrorCode == kerr.SecurityDisabled.Code {
+		return nil, ErrNoAuthorizer
+	}
+	if err := listingError(resp.ErrorCode, describeClusterRight); err != nil {
+		return nil, err
+	}
+	for _, resource := range resp.Resources {
+		p := acl.Pattern{Type: acl.ResourceType(resource.ResourceType), Kind: acl.PatternType(resource.ResourcePatternType), Name: resource.ResourceName}
+		for _, a := range resource.ACLs {
+			list = append(list, acl.Binding{
+				Pattern: p, Principal: security.Principal(a.Principal), Host: a.Host,
+				Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.PermissionType),
+			})
+		}
+	}
+	return list, nil
+}
+
+// requestListing sends a request that older sources and managed services may lack.
+func (c *Cluster) requestListing(ctx context.Context, req kmsg.Request, maxVersion int16) (kmsg.Response, error) {
+	resp, err := c.Request(ctx, AnyBroker, req, maxVersion)
+	if isUnsupported(err) {
+		return nil, ErrCannotList
+	}
+	return resp, err
+}
+
+// listingError returns the error of a code in the response to a listing that needs a right, or nil.
+func listingError(code int16, right string) error {
+	switch {
+	case isDenial(code):
+		return denied(right)
+	case code == kerr.UnsupportedVersion.Code:
+		return ErrCannotList
+	}
+	return kerr.ErrorForCode(code)
+}
+
+// usersTimeout limits ScramUsers.
+const usersTimeout = 5 * time.Second
+
+// ScramUsers returns the sorted names of the users that have SCRAM credentials.
+func (c *Cluster) ScramUsers(ctx context.Context) (users []string, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, usersTimeout)
+	defer cancel()
+	// Kafka does not respond to an unauthorized request for all users. DescribeAcls needs the same right, and does respond.
+	if _, err := c.describeACLs(ctx, kmsg.ACLResourceTypeCluster); errors.Is(err, ErrDenied) {
+		return nil, err
+	}
+	r, err := c.requestListing(ctx, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest(), 0)
+	if err != nil {
+		return nil, err
+	}
+	resp := r.(*kmsg.DescribeUserSCRAMCredentialsResponse)
+	if err := listingError(resp.ErrorCode, describeClusterRight); err != nil {
+		return nil, err
+	}
+	for _, result := range resp.Results {
+		if err := listingError(result.ErrorCode, describeClusterRight); err != nil {
+			return nil, fmt.Errorf("user %.200q: %w", result.User, err)
+		}
+		users = append(users, result.User)
+	}
+	slices.Sort(users)
+	return users, nil
+}

@@ -1,0 +1,34 @@
+package state
+
+import (
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/registry/progress"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// IsUnusedSchemas reports whether t is a _schemas that holds only the first checkpoint of this cluster's registry. The registry
+// creates that topic when it starts, usually before any mirror exists, so a mirror may replace it. t may be nil.
+func IsUnusedSchemas(img *metadata.Image, t *metadata.Topic) bool {
+	if t == nil || t.Name != topic.Schemas || TopicOf(img, t) != nil {
+		return false
+	}
+	// The progress describes the topic only while its leader runs the registry.
+	followed := progress.Enabled(img) && !slices.ContainsFunc(img.Brokers(), func(b *metadata.Broker) bool { return !progress.HasRegistry(b) })
+	return followed && progress.Of(img) == extension.RegistryProgress{Sequence: 1}
+}
+
+// SchemasMirror returns the name of the mirror that copies _schemas, or that would if its source had that topic. The registry
+// must then neither create the topic nor write to it.
+func SchemasMirror(img *metadata.Image) string {
+	t := img.Topic(topic.Schemas)
+	switch own := TopicOf(img, t); {
+	case own.ReadOnly():
+		return own.Mirror
+	case Used(img) && (t == nil || IsUnusedSchemas(img, t)):
+		return Selecting(img, topic.Schemas)
+	}
+	return ""
+}
