@@ -4,13 +4,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
 )
 
-// checkBusyCluster puts load on three combined nodes that share a folder as their tier. It checks that every panel has
-// data, and then fills a disk and shuts a node down.
+// checkBusyCluster puts load on three combined nodes that share a folder as their tier, and that mirror a topic of
+// the healthy cluster. It checks that every panel has data, and then fills a disk and shuts a node down.
 func (s *suite) checkBusyCluster(ctx context.Context, c *cluster) error {
 	for _, n := range c.nodes {
 		if err := n.mountSmallDisk(); err != nil {
@@ -38,6 +39,12 @@ func (s *suite) checkBusyCluster(ctx context.Context, c *cluster) error {
 	}
 	defer stopLoad()
 
+	source, target := s.bystander.nodes[0], c.nodes[0]
+	if err := errors.Join(source.command(ctx, "topics", "create", "copied"),
+		target.command(ctx, "mirror", "create", "old", "--from", source.address(), "--topics", "copied")); err != nil {
+		return err
+	}
+
 	for _, panel := range s.panels {
 		report("the panel "+panel.Title+" has data", eventually(func() error { return panel.hasData(s.prometheus, c) }))
 	}
@@ -45,6 +52,9 @@ func (s *suite) checkBusyCluster(ctx context.Context, c *cluster) error {
 		report(name, eventually(func() error { return s.wantAlerts(c, want, allowed...) }))
 	}
 	firing("no alert fires for a healthy cluster", nil)
+	if err := target.command(ctx, "mirror", "delete", "old", "--delete-topics"); err != nil {
+		return err
+	}
 
 	filler, err := c.nodes[2].fillDisk()
 	if err != nil {

@@ -113,6 +113,14 @@ func startNodes(ctx context.Context, nodes []*node) (err error) {
 	return nil
 }
 
+// command runs a gregor command against the node.
+func (n *node) command(ctx context.Context, args ...string) error {
+	if out, err := exec.CommandContext(ctx, n.gregor, append(args, "--broker", n.address())...).CombinedOutput(); err != nil {
+		return fmt.Errorf("gregor %s: %w: %s", strings.Join(args, " "), err, out)
+	}
+	return nil
+}
+
 // signalNodes sends a signal to all nodes at once. It waits for the processes if the signal ends them.
 func signalNodes(signal syscall.Signal, nodes ...*node) {
 	for _, n := range nodes {

@@ -907,3 +907,90 @@ tests:
               summary: "Fetch requests to node 1 have failed for an unexpected reason."
               runbook: docs/runbook.md#gregorunknownservererrors
       - {alertname: GregorUnknownServerErrors, eval_time: 59m, exp_alerts: []}
+  - name: GregorMirrorFailed
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_mirror_partitions{job="j", instance="a", mirror="m", topic="t", state="failed"}'
+        values: _x20 1x19 stale
+      - series: 'gregor_mirror_partitions{job="j", instance="a", mirror="m", topic="t", state="mirroring"}'
+        values: 3x60
+    alert_rule_test:
+      - {alertname: GregorMirrorFailed, eval_time: 20m, exp_alerts: []}
+      - alertname: GregorMirrorFailed
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster_id: c, mirror: m}
+            exp_annotations:
+              summary: "Partitions of mirror m have failed, and no longer follow the source."
+              runbook: docs/runbook.md#gregormirrorfailed
+      - {alertname: GregorMirrorFailed, eval_time: 59m, exp_alerts: []}
+  - name: GregorMirrorLagUnknown
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_mirror_lag_unknown_partitions{job="j", instance="a", mirror="m", topic="t"}'
+        values: 0x19 2x19 0x20
+    alert_rule_test:
+      - {alertname: GregorMirrorLagUnknown, eval_time: 24m, exp_alerts: []}
+      - alertname: GregorMirrorLagUnknown
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: c, mirror: m}
+            exp_annotations:
+              summary: "The lag of mirror m is unknown, so records may not be copied."
+              runbook: docs/runbook.md#gregormirrorlagunknown
+      - {alertname: GregorMirrorLagUnknown, eval_time: 59m, exp_alerts: []}
+  - name: GregorMirrorBehind
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_mirror_lag_seconds{job="j", instance="a", mirror="m", topic="t"}'
+        values: 1x19 600x19 1x20
+    alert_rule_test:
+      - {alertname: GregorMirrorBehind, eval_time: 29m, exp_alerts: []}
+      - alertname: GregorMirrorBehind
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: c, mirror: m}
+            exp_annotations:
+              summary: "Mirror m is 10m 0s behind its source."
+              runbook: docs/runbook.md#gregormirrorbehind
+      - {alertname: GregorMirrorBehind, eval_time: 59m, exp_alerts: []}
+  - name: GregorMirrorMissedRecords
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x173
+      - series: 'gregor_mirror_missed_records{job="j", instance="a", mirror="m", topic="t"}'
+        values: 0x19 7x80 stale _x9 7x70
+    alert_rule_test:
+      - {alertname: GregorMirrorMissedRecords, eval_time: 19m, exp_alerts: []}
+      - alertname: GregorMirrorMissedRecords
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: critical, cluster_id: c, mirror: m}
+            exp_annotations:
+              summary: "The source of mirror m has deleted records before they were copied."
+              runbook: docs/runbook.md#gregormirrormissedrecords
+      - {alertname: GregorMirrorMissedRecords, eval_time: 172m, exp_alerts: []}
+  - name: GregorMirrorGroupsNotCopied
+    interval: 1m
+    input_series:
+      - series: 'gregor_info{job="j", instance="a", cluster_id="c", node_id="1"}'
+        values: 1x60
+      - series: 'gregor_mirror_groups_sync_failing{job="j", instance="a", mirror="m"}'
+        values: 0x19 1x19 0x20
+    alert_rule_test:
+      - {alertname: GregorMirrorGroupsNotCopied, eval_time: 29m, exp_alerts: []}
+      - alertname: GregorMirrorGroupsNotCopied
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: warning, cluster_id: c, mirror: m}
+            exp_annotations:
+              summary: "Mirror m cannot copy the offsets of groups."
+              runbook: docs/runbook.md#gregormirrorgroupsnotcopied
+      - {alertname: GregorMirrorGroupsNotCopied, eval_time: 59m, exp_alerts: []}

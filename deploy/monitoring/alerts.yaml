@@ -409,3 +409,61 @@ groups:
         annotations:
           summary: "{{ $labels.request }} requests to node {{ $labels.node_id }} have failed for an unexpected reason."
           runbook: docs/runbook.md#gregorunknownservererrors
+  - name: gregor-mirroring
+    rules:
+      - alert: GregorMirrorFailed
+        expr: |
+          sum by (cluster_id, mirror) (
+            gregor_mirror_partitions{state="failed"} * on (job, instance) group_left (cluster_id) gregor_info
+          ) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions of mirror {{ $labels.mirror }} have failed, and no longer follow the source."
+          runbook: docs/runbook.md#gregormirrorfailed
+      - alert: GregorMirrorLagUnknown
+        expr: |
+          sum by (cluster_id, mirror) (
+            gregor_mirror_lag_unknown_partitions * on (job, instance) group_left (cluster_id) gregor_info
+          ) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The lag of mirror {{ $labels.mirror }} is unknown, so records may not be copied."
+          runbook: docs/runbook.md#gregormirrorlagunknown
+      - alert: GregorMirrorBehind
+        expr: |
+          max by (cluster_id, mirror) (
+            gregor_mirror_lag_seconds * on (job, instance) group_left (cluster_id) gregor_info
+          ) > 300
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source."
+          runbook: docs/runbook.md#gregormirrorbehind
+      # A partition's number moves with its leader, and is absent while it has none. The rule therefore compares the sum of
+      # all nodes with the largest sum of the day that ended an hour ago.
+      - alert: GregorMirrorMissedRecords
+        expr: |
+          sum by (cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)
+          > (
+            max_over_time(
+              sum by (cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)[1d:5m]
+              offset 1h
+            )
+            or 0 * group by (cluster_id, mirror) (gregor_mirror_missed_records * on (job, instance) group_left (cluster_id) gregor_info)
+          )
+        labels: {severity: critical}
+        annotations:
+          summary: "The source of mirror {{ $labels.mirror }} has deleted records before they were copied."
+          runbook: docs/runbook.md#gregormirrormissedrecords
+      - alert: GregorMirrorGroupsNotCopied
+        expr: |
+          max by (cluster_id, mirror) (
+            gregor_mirror_groups_sync_failing * on (job, instance) group_left (cluster_id) gregor_info
+          ) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} cannot copy the offsets of groups."
+          runbook: docs/runbook.md#gregormirrorgroupsnotcopied

@@ -85,7 +85,7 @@ func (b *Broker) collect() {
 		web.Replicas(b.replicas, b.api.Sessions, b.seriesLimits, b.metadataCurrent), web.Requests(b.api), web.Connections(b.server.Load()),
 		web.ShareCoordinator(b.coordinators.ShareCoordinator, b.metadataCurrent), web.DeadLetters(b.coordinators.DeadLetters),
 		web.Transactions(b.coordinators.Transactions, b.metadataCurrent), web.Cleaner(b.cleaner), web.Telemetry(b.api.Telemetry),
-		web.Shares(b.coordinators.Shares, b.seriesLimits, b.metadataCurrent),
+		web.Shares(b.coordinators.Shares, b.seriesLimits, b.metadataCurrent), web.Mirrors(b.mirrors.Local, b.metadataCurrent),
 	)
 }
 
