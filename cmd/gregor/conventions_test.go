@@ -299,7 +299,7 @@ func TestStructuredOutputParses(t *testing.T) {
 		"cluster add-voter", "cluster drain", "cluster dynamic-voters", "cluster remove-voter", "tokens create", "tokens expire", "tokens list",
 		"tokens renew", "topics decide", "transactions abort", "transactions describe", "cluster unregister", "log-dirs move",
 		"cluster repair status", "cluster repair cancel", "cluster repair resume",
-		"mirror alter", "mirror create", "mirror delete", "mirror describe", "mirror failover", "mirror list", "mirror pause", "mirror promote",
+		"mirror alter", "mirror create", "mirror delete", "mirror describe", "mirror failover", "mirror pause", "mirror promote",
 		"mirror recover", "mirror resume", "mirror verify",
 	}
 	for _, cmd := range leafCommands() {

@@ -16,7 +16,7 @@ func mirrorCommand() *cobra.Command {
 	f.Long = `Copy topics and group offsets from another cluster, with equal offsets. The source can be any cluster that speaks
 Kafka's protocol, and is only read. A copy is read-only until promote or failover makes it writable.
 
-All commands go to the cluster that holds the copy; --broker never names the source.`
+All commands go to the cluster that holds the copy; --broker never names the source. docs/mirroring.md has the details.`
 	addMirrorCreate(f)
 	addMirrorAlter(f)
 	addMirrorStatus(f)
@@ -141,7 +141,7 @@ If the copy is right and the source is wrong, use failover instead.`,
 		case slices.ContainsFunc(r.Partitions, func(p mirroring.Recovery) bool { return p.Error != "" }):
 			return finding("some partitions cannot be recovered")
 		case r.Executed:
-			return c.say("the recovery has started; `gregor mirror describe " + r.Name + "` shows its progress")
+			return c.say("the partitions follow the source again; `gregor set-aside list` shows what was set aside")
 		}
 		return c.say(notExecuted)
 	})

@@ -69,12 +69,12 @@ func reportPromotion(c *call, p *admin.MirrorPromotion, err error) error {
 	if p == nil {
 		return err
 	}
+	if len(p.Obstacles) > 0 && !p.Failover { // the broker's error repeats the first one
+		err = finding("nothing was promoted; remove the obstacles and repeat the command")
+	}
 	err = errors.Join(err, write(c, render.MirrorPromotion, p))
-	switch {
-	case err != nil || p.Done:
+	if err != nil || p.Done {
 		return err
-	case len(p.Obstacles) > 0 && !p.Failover:
-		return finding("the topics cannot be promoted yet; remove the obstacles and repeat the command")
 	}
 	return c.say(notExecuted)
 }

@@ -73,7 +73,7 @@ SIZE counts each partition once, and ON DISK counts all replicas. Sizes need Des
 }
 
 func addTopicsDescribe(f *adminFamily) {
-	var o admin.DescribeOptions
+	o := admin.DescribeOptions{Mirrors: true}
 	flags := f.add(&cobra.Command{
 		Use: "describe [TOPIC...]", Short: "Show the leader, ISR, offsets, size and status of each partition, and config overrides",
 		Long: `Show the config overrides of topics, and the leader, ISR, offsets, size and status of each partition.

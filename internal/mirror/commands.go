@@ -51,6 +51,9 @@ func (m *Manager) serve(ctx context.Context, r mirroring.Request, resp *mirrorin
 	case r.Action == mirroring.List:
 		resp.Mirrors = m.list(ctx)
 		return nil
+	case r.Action == mirroring.Copies:
+		resp.Copies = readOnlyTopics(links)
+		return nil
 	case r.Action == mirroring.Create && r.Local != nil:
 		return m.checkSource(ctx, r.Name, r.Definition)
 	case r.Action == mirroring.Create:
@@ -177,6 +180,19 @@ func (m *Manager) list(ctx context.Context) []mirroring.Mirror {
 		list[i].Topics = nil
 	})
 	return list
+}
+
+// readOnlyTopics returns mirroring.Response.Copies.
+func readOnlyTopics(links map[string]*link) map[string]string {
+	copies := map[string]string{}
+	for name, l := range links {
+		for _, t := range l.view.Load().topics {
+			if t.state.ReadOnly() {
+				copies[t.Name] = name
+			}
+		}
+	}
+	return copies
 }
 
 // awaitBrokers waits briefly until all brokers have applied what this one has, so that the next command sees it on any of them.

@@ -70,7 +70,7 @@ func (c *Client) settingWarnings(ctx context.Context, s *clusterState) []string 
 }
 
 func (s *clusterState) problems() []Problem {
-	ofNodes := []ProblemKind{Unresponsive, StorageFailure, SetAsideData, SecurityFailure}
+	ofNodes := []ProblemKind{Unresponsive, StorageFailure, SetAsideData, SecurityFailure, MirrorFailure}
 	if s.quorumErr == nil || unauthorized(s.quorumErr) { // otherwise all brokers repeat that there is no controller
 		ofNodes = append(ofNodes, DetachedNode)
 	}

@@ -102,6 +102,27 @@ func (c *Client) DescribeMirror(ctx context.Context, name, topics string) (m *mi
 	return required(m, err)
 }
 
+// mirroredTopics returns the mirror of each read-only topic. It waits only briefly.
+func (c *Client) mirroredTopics(ctx context.Context) (map[string]string, error) {
+	ctx, cancel := c.step(ctx, promptTimeout)
+	defer cancel()
+	resp, err := c.callMirrors(ctx, mirroring.Request{Action: mirroring.Copies})
+	return resp.Copies, err
+}
+
+// ExplainPolicyViolation adds the reason to a producer's POLICY_VIOLATION if the topic is a read-only copy, because franz-go drops
+// the broker's message. If the user may not look at the mirrors, it names that reason as a possible one.
+func (c *Client) ExplainPolicyViolation(ctx context.Context, topic string, violation error) error {
+	copies, err := c.mirroredTopics(ctx)
+	switch name := copies[topic]; {
+	case name != "":
+		return &BrokerError{kerr.PolicyViolation, fmt.Sprintf("the topic is a read-only copy in mirror %s; write to the source, or make it writable with \"gregor mirror promote %[1]s\"", name)}
+	case err != nil && !errors.Is(err, ErrNoMirroring):
+		return fmt.Errorf("%w\nthe topic may be a read-only copy in a mirror", violation)
+	}
+	return violation
+}
+
 // A MirrorPlan is the result of DefineMirror.
 type MirrorPlan struct {
 	Name       string               `json:"name"`

@@ -29,6 +29,7 @@ const (
 	DetachedNode          ProblemKind = "detached-node" // it runs, but is not a current member of the cluster
 	StorageFailure        ProblemKind = "storage"
 	SecurityFailure       ProblemKind = "security"
+	MirrorFailure         ProblemKind = "mirror"
 	OfflineBroker         ProblemKind = "offline-broker"
 	WaitingElection       ProblemKind = "waiting-election"
 	Offline               ProblemKind = "offline-partitions"
@@ -79,6 +80,8 @@ func reportedProblem(node string, p problem.Problem) Problem {
 		kind = UnavailablePartitions
 	case problem.Security:
 		kind = SecurityFailure
+	case problem.Mirror:
+		kind = MirrorFailure
 	}
 	return Problem{Kind: kind, Message: node + ": " + p.String(), Cause: node + ": " + p.Cause, Remedy: p.Remedy}
 }

@@ -82,6 +82,7 @@ type Topic struct {
 	ReplicationFactor int               `json:"replicationFactor"`
 	Configs           map[string]string `json:"configs,omitempty"` // only those set on the topic itself
 	Partitions        []Partition       `json:"partitions"`
+	Mirror            string            `json:"mirror,omitempty"` // of which it is a read-only copy; see DescribeOptions.Mirrors
 }
 
 // A Partition is the description of one partition of a topic.
@@ -109,6 +110,7 @@ func (c *Client) DescribeTopics(ctx context.Context, names ...string) ([]Topic, 
 type DescribeOptions struct {
 	Internal  bool // without names, include the internal topics
 	Unhealthy bool // only partitions whose status is not StatusOK; implies Internal
+	Mirrors   bool // set Topic.Mirror, if the user has Describe on the cluster
 }
 
 // DescribeTopicsWith is DescribeTopics with options.
@@ -134,10 +136,14 @@ func (c *Client) DescribeTopicsWith(ctx context.Context, o DescribeOptions, name
 	if err != nil {
 		return nil, err
 	}
+	var copies map[string]string
+	if o.Mirrors {
+		copies, _ = c.mirroredTopics(ctx) // the description is useful without them
+	}
 	reports, starts, sizes := c.surveyPartitions(ctx, m)
 	for _, t := range m.Topics {
 		described := Topic{Name: *t.Topic, ID: uuid.UUID(t.TopicID).String(), ReplicationFactor: replicationFactor(&t), Configs: settings[*t.Topic].overrides}
-		described.PartitionCount = len(t.Partitions)
+		described.PartitionCount, described.Mirror = len(t.Partitions), copies[*t.Topic]
 		for _, p := range t.Partitions {
 			status, reason := reports.status(*t.Topic, &p, settings[*t.Topic].minISR)
 			if o.Unhealthy && status == StatusOK {

@@ -18,6 +18,7 @@ func clusterRoutes() []route {
 		{path: "broker", section: "./", get: brokerPage, live: true},
 		{path: "disks", section: "disks", get: disksPage, live: true},
 		{path: "reassignments", section: "reassignments", get: reassignmentsPage, live: true},
+		{path: "mirrors", section: "mirrors", get: mirrorsPage, live: true},
 	}
 }
 
@@ -110,6 +111,8 @@ func clusterNotices(o *admin.Overview) (list []clusterNotice) {
 			n.Class, n.Label = "", "Limited view"
 		case admin.StorageFailure:
 			n.Link = link{Label: "Disks", URL: "disks"}
+		case admin.MirrorFailure:
+			n.Link = link{Label: "Mirrors", URL: "mirrors"}
 		case admin.Offline, admin.UnavailablePartitions, admin.UnderReplicated:
 			n.Link = link{Label: "Topics", URL: "topics"}
 		}

@@ -42,6 +42,7 @@ func routeProbes() map[string][]routeProbe {
 		"broker":        {{query: "id=1", markers: "dir"}, {query: "id=1", markers: "host", formats: "html json"}},
 		"disks":         {{markers: "dir"}},
 		"reassignments": {{}},
+		"mirrors":       {{}}, // TestMirrorsPage has the second cluster that markers need
 		"topics":        {{markers: "topic"}},
 		"topic":         {{query: "name=orders", markers: "group", formats: "html events"}},
 		"topic-configs": {{query: "name=orders", markers: "config"}},

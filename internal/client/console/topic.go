@@ -66,7 +66,7 @@ func topicPage(r *request) (*page, error) {
 	if err != nil {
 		return nil, err
 	}
-	topics, err := r.client.DescribeTopics(r.ctx, name)
+	topics, err := r.client.DescribeTopicsWith(r.ctx, admin.DescribeOptions{Mirrors: true}, name)
 	if len(topics) == 0 {
 		return nil, cmp.Or(err, errorf(http.StatusNotFound, "topic %q does not exist", name))
 	}

@@ -7,6 +7,7 @@ type Action string
 const (
 	List     Action = "list"     // Mirrors, without their topics
 	Describe Action = "describe" // Mirrors, with one element
+	Copies   Action = "copies"   // Copies
 	Create   Action = "create"   // Plan
 	Alter    Action = "alter"    // Plan; it replaces the whole Definition
 	Pause    Action = "pause"
@@ -19,7 +20,7 @@ const (
 )
 
 // Reads reports whether the action needs only the Describe permission on the cluster.
-func (a Action) Reads() bool { return a == List || a == Describe }
+func (a Action) Reads() bool { return a == List || a == Describe || a == Copies }
 
 // A Request is a command for the mirrors of a cluster. Any broker accepts it.
 type Request struct {
@@ -70,6 +71,9 @@ type Response struct {
 	Recoveries  []Recovery   `json:"recoveries,omitempty"`
 	Promotion   *Promotion   `json:"promotion,omitempty"`
 	Deletion    *Deletion    `json:"deletion,omitempty"`
+
+	// Copies has the name of the mirror for each read-only topic. The receiver takes it from its metadata, and asks no other broker.
+	Copies map[string]string `json:"copies,omitempty"`
 
 	// Positions are those of the Query, each lowered to the high watermark and with the leader epoch of the preceding record.
 	// The offset is -1 if the broker cannot tell.

@@ -83,6 +83,9 @@ func Produce(ctx context.Context, o ProduceOptions, records iter.Seq2[*kgo.Recor
 	err = s.supervise(ctx, finished)
 	result, rejection := s.ledger.close()
 	result.Topic = o.Topic
+	if errors.Is(rejection, kerr.PolicyViolation) && ctx.Err() == nil {
+		rejection = admin.NewClient(s.client).ExplainPolicyViolation(ctx, o.Topic, rejection)
+	}
 	if rejection != nil {
 		rejection = fmt.Errorf("topic %s did not accept %s: %w", o.Topic, human.Count(result.Rejected, "record"), rejection)
 	}

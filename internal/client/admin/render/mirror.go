@@ -56,6 +56,14 @@ func labelled(label string, list []string) string {
 	return lines(list, func(text string) string { return label + ": " + human.Printable(text) })
 }
 
+// withoutMirrorName removes the prefix that the messages of a mirror have for the health check.
+func withoutMirrorName(name string, messages []string) (list []string) {
+	for _, text := range messages {
+		list = append(list, strings.TrimPrefix(text, "mirror "+name+": "))
+	}
+	return list
+}
+
 func commaList(list []string) string { return human.Printable(strings.Join(list, ", ")) }
 
 // A mirroredPartition is a partition together with its name.
@@ -111,7 +119,7 @@ func Mirrors(list []mirroring.Mirror) string {
 			progressCells(m.State, m.Progress), []any{timeSince(m.LastContact)})
 	})
 	for _, m := range list {
-		text += labelled("problem: "+m.Name, m.Problems)
+		text += labelled("problem: "+m.Name, withoutMirrorName(m.Name, m.Problems))
 	}
 	return text
 }
@@ -154,8 +162,8 @@ func mirrorSummary(m *mirroring.Mirror) string {
 			rows = append(rows, []string{"progress:", fmt.Sprintf("%s of %s copied, remaining time %s", MirrorFiguresOf(m.State, m.Progress).Copied,
 				human.Count(m.Records+*m.Lag.Records, "record"), known(m.RemainingSeconds, seconds))})
 		}
+		rows = append(rows, []string{"group offsets:", groupSync(m.Groups)})
 	}
-	rows = append(rows, []string{"group offsets:", groupSync(m.Groups)})
 	return fmt.Sprintf("mirror %s: %s, %s, %s\n", m.Name, m.State, human.Count(m.NumTopics, "topic"), human.Count(m.NumPartitions, "partition")) + indent(align(rows))
 }
 
@@ -216,7 +224,10 @@ func mirrorRemarks(m *mirroring.Mirror) string {
 			text += fmt.Sprintf("%s: local configs that do not follow the source: %s\n", t.Name, commaList(t.OverriddenConfigs))
 		}
 	}
-	text += groupRemarks(m.Groups) + labelled("notice", m.Notices) + labelled("problem", m.Problems)
+	if m.State != mirroring.Promoted {
+		text += groupRemarks(m.Groups)
+	}
+	text += labelled("notice", withoutMirrorName(m.Name, m.Notices)) + labelled("problem", withoutMirrorName(m.Name, m.Problems))
 	if text == "" {
 		return ""
 	}

@@ -18,10 +18,10 @@ func MirrorPlan(p *admin.MirrorPlan) string {
 	}
 	text := align(append([][]string{{"source:", human.Printable(source)}}, definitionRows(p.Definition)...))
 	if len(p.Topics) > 0 {
-		text += "\n" + table("TOPIC,PARTITIONS,RECORDS,SIZE,LOCAL-TOPIC,SKIPPED-CONFIGS", p.Topics, func(t mirroring.PlannedTopic) []any {
-			local := "new"
+		text += "\n" + table("TOPIC,PARTITIONS,RECORDS,SIZE,REUSES-LOCAL-TOPIC,SKIPPED-CONFIGS", p.Topics, func(t mirroring.PlannedTopic) []any {
+			local := "no"
 			if t.Existing {
-				local = "exists"
+				local = "yes"
 			}
 			return []any{t.Name, t.Partitions, known(t.Records, integer), known(t.Bytes, human.Bytes), local, strings.Join(t.SkippedConfigs, ",")}
 		}) + "\n" + plannedTotal(p)

@@ -2,6 +2,8 @@ package render
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
@@ -21,7 +23,11 @@ func MirrorPromotion(p *admin.MirrorPromotion) string {
 	}
 	text += partitionRemarks(p.Topics) + promotionTransactions(p, partitions) + expiringRecords(p.Topics)
 	text += "group offsets: " + groupSync(p.Groups) + "\n" + groupRemarks(p.Groups)
-	return text + labelled("warning", p.Warnings) + labelled("obstacle", p.Obstacles) + promotionSteps(p)
+	warnings := p.Warnings
+	if p.Done { // the promotion has ended the mirror's problems, so their remedies would mislead
+		warnings = slices.DeleteFunc(slices.Clone(warnings), func(w string) bool { return strings.HasPrefix(w, "mirror "+p.Name+": ") })
+	}
+	return text + labelled("warning", withoutMirrorName(p.Name, warnings)) + labelled("obstacle", p.Obstacles) + promotionSteps(p)
 }
 
 // copiedEnd returns the end of the copied records, which excludes the markers and records that follow a promotion.

@@ -135,6 +135,9 @@ func Topics(list []admin.Topic) string {
 	var b strings.Builder
 	for _, t := range list {
 		fmt.Fprintf(&b, "%s  id %s, %s, replication factor %d", t.Name, t.ID, human.Count(t.PartitionCount, "partition"), t.ReplicationFactor)
+		if t.Mirror != "" {
+			b.WriteString(", read-only copy in mirror " + t.Mirror)
+		}
 		var configs []string
 		for key, value := range t.Configs {
 			configs = append(configs, key+"="+value)
