@@ -28,7 +28,9 @@ var (
 	pageHost    = regexp.MustCompile(`(\w+)\.example\.org`)
 	// Commands that report on the cluster are repeated until they succeed, because replication and the metadata of
 	// other nodes catch up asynchronously. A person at a terminal is too slow to notice that.
-	repeatable = regexp.MustCompile(`^gregor (cluster (health|describe)|tier status)\b`)
+	repeatable = regexp.MustCompile(`^gregor (cluster (health|describe)|tier status|mirror (list|describe))\b`)
+	// A command prints this line if it takes longer than noticeDelay, which any command may on a busy machine.
+	waitNotice = regexp.MustCompile(`(?m)^waiting for .*\n`)
 )
 
 // A manualSession is the terminal of a reader who follows one page. It runs the gregor executable that TestMain puts
@@ -154,7 +156,7 @@ func (s *manualSession) run(step manualStep) {
 // directive carries out a step that the page describes in prose:
 //
 //	stop [TEXT]                    shut down the brokers whose command contains TEXT
-//	kill                           kill -9 all brokers
+//	kill [TEXT]                    kill -9 those brokers
 //	reset                          start again without brokers and data
 //	copy FROM TO KEY=VALUE...      copy a properties file of the page, and change some keys
 //	corrupt FILE TEXT              flip a bit of TEXT in FILE
@@ -164,7 +166,7 @@ func (s *manualSession) directive(words []string) {
 	case "stop":
 		s.signal(syscall.SIGTERM, strings.Join(args, " "))
 	case "kill":
-		s.signal(syscall.SIGKILL, "")
+		s.signal(syscall.SIGKILL, strings.Join(args, " "))
 	case "reset":
 		s.reset()
 	case "copy":
@@ -197,7 +199,7 @@ func (s *manualSession) execute(step manualStep) {
 	for ctx.Err() == nil {
 		cmd := s.shell(ctx, step.command)
 		output, err := cmd.CombinedOutput()
-		if strconv.Itoa(cmd.ProcessState.ExitCode()) == step.status && outputMatches(step.text, string(output)) {
+		if strconv.Itoa(cmd.ProcessState.ExitCode()) == step.status && outputMatches(step.text, waitNotice.ReplaceAllString(string(output), "")) {
 			return
 		}
 		if failure == "" || ctx.Err() == nil {
