@@ -76,7 +76,7 @@ func (s *topicSync) topic(t *state.SourceTopic, adopt bool) error {
 	adopts := !own.ReadOnly()
 	if adopts {
 		own = &state.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), LocalRetention: s.mirror.LocalRetention}
-		own.Configs = s.img.TopicConfigs(t.Name) // so that none counts as an override
+		own.Adopted, own.Configs = true, s.img.TopicConfigs(t.Name) // so that none counts as an override
 		s.records = forgetPartitions(s.records, s.img, local)
 	}
 	before := s.img.TopicConfigs(t.Name)

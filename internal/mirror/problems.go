@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -123,7 +124,7 @@ func (l *link) behindFor(p partitionView, now time.Time) time.Duration {
 	if hosted == nil || p.state.State != mirroring.Mirroring || !strings.Contains(p.state.Configs["cleanup.policy"], "compact") {
 		return 0
 	}
-	if behind := now.Sub(time.UnixMilli(max(hosted.MirrorStatus().CaughtUp, p.caughtUp()))); behind > pollInterval {
+	if behind := now.Sub(time.UnixMilli(cmp.Or(max(hosted.MirrorStatus().CaughtUp, p.caughtUp()), p.state.Since))); behind > pollInterval {
 		return behind
 	}
 	return 0

@@ -112,8 +112,14 @@ func (p partitionView) id() topic.Partition {
 
 func (p partitionView) own() *state.Partition { return &p.stored[p.index] }
 
-// caughtUp returns the stored time at which the partition had all of the source's records, or none.
-func (p partitionView) caughtUp() int64 { return max(p.own().CaughtUp, p.state.Since) }
+// caughtUp returns the stored time at which the partition had all of the source's records, or none. It is 0 if only the log can
+// tell.
+func (p partitionView) caughtUp() int64 {
+	if p.state.Adopted {
+		return p.own().CaughtUp
+	}
+	return max(p.own().CaughtUp, p.state.Since)
+}
 
 // change returns a change of the partition by its leader, without its content.
 func (p partitionView) change() state.PartitionChange {

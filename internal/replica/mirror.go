@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/throttle"
 )
@@ -117,6 +118,7 @@ func (p *Partition) MirrorStatus() MirrorStatus {
 	if c == nil || log == nil {
 		return MirrorStatus{}
 	}
+	corruption := p.beyondRepair(log)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := &c.mu.MirrorStatus
@@ -132,7 +134,25 @@ func (p *Partition) MirrorStatus() MirrorStatus {
 			s.Verified, s.Err = false, contact.err
 		}
 	}
-	return *s
+	status := *s
+	if status.Failure == nil && corruption != nil {
+		status.Verified, status.Failure = false, corruption
+	}
+	return status
+}
+
+// beyondRepair returns a failure if the log has a corrupt range, and no other replica from which to repair it.
+func (p *Partition) beyondRepair(log *commitlog.Log) *MirrorFailure {
+	if s := p.state.Load(); !s.Leading || s.leadership != nil {
+		return nil
+	}
+	for _, q := range log.Quarantine() {
+		if q.End > max(q.First, log.Offsets().LogStart) {
+			reason := fmt.Sprintf("the offsets %d to %d are corrupt in the only replica, for example after a power loss", q.First, q.End-1)
+			return &MirrorFailure{Reason: reason, CopyAgain: true}
+		}
+	}
+	return nil
 }
 
 // update does nothing if c is nil.

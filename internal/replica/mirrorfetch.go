@@ -127,8 +127,22 @@ func (f *fetcher) startMirrored(w *followedPartition) error {
 		if w.comparing {
 			w.Offset--
 		}
+		if w.comparing && w.p.MirrorStatus().CaughtUp == 0 {
+			written := lastWritten(log)
+			f.report(w, func(s *MirrorStatus) { s.CaughtUp = max(s.CaughtUp, written) })
+		}
 		return nil
 	})
+}
+
+// lastWritten returns the timestamp of a log's last batch, or the earliest time if it has none. If the log is a prefix of the
+// source's, all further records of the source are newer.
+func lastWritten(log *commitlog.Log) int64 {
+	last, _ := batchAt(log, log.Offsets().End-1, commitlog.ReadLogEnd, nil) // nil after an error
+	if last == nil {
+		return 1
+	}
+	return min(max(last.MaxTimestamp(), 1), time.Now().UnixMilli())
 }
 
 func diverged(format string, args ...any) error {

@@ -45,6 +45,8 @@ type Topic struct {
 	State  mirroring.State `json:"state"` // Mirroring, Promoting or Promoted
 	Since  int64           `json:"since"` // when the mirror created the topic or took it over
 
+	// Adopted means that the mirror took the topic over with its records, so Since says nothing about how current they are.
+	Adopted bool `json:"adopted,omitempty"`
 	// OwnID means that the source has no topic IDs, so the topic's ID was generated here.
 	OwnID bool `json:"ownId,omitempty"`
 	// LocalRetention is that of the mirror.

@@ -1,0 +1,57 @@
+package clustertest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+)
+
+// This file has the cases that the simulator has found (make sim MIRROR=1).
+
+// The former source has been behind since the promotion, and not only since the failback began.
+func TestLateFailbackMissesTombstone(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		a, b := c.startSite(11, 1, ""), c.startSite(1, 1, "log.cleaner.backoff.ms=1000")
+		for name, kept := range map[string]string{"late": "10000", "timely": "3600000"} {
+			a.create(name, 1, "cleanup.policy=compact", "delete.retention.ms="+kept, "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+			a.write(name, "deleted=1", "kept=1")
+		}
+		b.mirrorFrom(a, nil)
+		b.awaitCaughtUp()
+		b.mirror(mirroring.Promote)
+		for _, value := range []string{"deleted=", "twice=1", "twice=2", "c=1", "d=1", "e=1"} {
+			b.write("late", value)
+			b.write("timely", value)
+			time.Sleep(6 * time.Second)
+		}
+		a.mirrorFrom(b, func(d *mirroring.Definition) { d.Failback = true })
+		a.awaitFailure("tombstones or transaction markers may be missing")
+		recoveries := a.mirror(mirroring.Recover).Recoveries
+		a.want("recoveries", fmt.Sprint(len(recoveries), recoveries[0].Topic, recoveries[0].Whole), fmt.Sprint(1, "late", true))
+		a.awaitCaughtUp()
+		a.want("the new copy", a.committed("late"), "kept=1 twice=2 c=1 d=1 e=1")
+	})
+}
+
+func TestMirrorWithCorruptOnlyReplica(t *testing.T) {
+	withSites(t, 1, 1, func(source, target *site) {
+		source.create("t", 1)
+		source.write("t", "a", "b", "c", "d")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.Kill(1)
+		target.corruptSecondBatch(1, "t")
+		target.Start(1)
+		target.awaitFailure("offsets 1 to 1 are corrupt")
+		target.want("promotion", strings.Contains(target.promotionError(), "corrupt"), true)
+		target.mirror(mirroring.Recover)
+		target.awaitCaughtUp()
+		target.wantCopyOf(source, "t")
+	})
+}
