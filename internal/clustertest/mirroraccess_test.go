@@ -115,7 +115,7 @@ func TestMirrorKeepsACLsAfterFailedListing(t *testing.T) {
 		time.Sleep(30 * time.Second)
 		target.wantACLs(reader)
 		target.wantProblem("cannot copy ACLs: the source denied access: the mirror's principal needs Describe on the cluster")
-		target.wantPromotionError("cannot copy ACLs")
+		target.wantObstacle("cannot copy ACLs")
 		d := mirroring.Definition{Bootstrap: source.addresses(), Topics: "none", Quotas: true}
 		began := time.Now()
 		plan := target.tryMirror(mirroring.Request{Action: mirroring.Create, Name: "second", Definition: &d}).Plan

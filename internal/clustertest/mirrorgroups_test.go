@@ -251,19 +251,11 @@ func TestPromotionWaitsForTransactionalOffsets(t *testing.T) {
 		commit := source.holdOffset("g", "t", 2)
 		target.mirrorFrom(source, nil)
 		target.wantStored("g", "t-0:1")
-		target.wantPromotionError("an open transaction is committing offsets")
+		target.wantObstacle("an open transaction is committing offsets")
 		commit()
 		target.mirror(mirroring.Promote)
 		target.wantStored("g", "t-0:2")
 	})
-}
-
-// wantPromotionError checks that a promotion is rejected for a reason.
-func (s *site) wantPromotionError(text string) {
-	s.Helper()
-	if resp := s.tryMirror(mirroring.Request{Action: mirroring.Promote, Execute: true}); !strings.Contains(resp.Error, text) {
-		s.Fatalf("promote: got the error %q, want %q", resp.Error, text)
-	}
 }
 
 // KAFKA-17232 and KAFKA-17233.
@@ -308,7 +300,7 @@ func TestPromotionNoticesUnavailableGroups(t *testing.T) {
 		i := slices.IndexFunc(partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == topic.PartitionFor("g", 3) })
 		source.Stop(int(partitions[i].Leader))
 		target.awaitCaughtUp()
-		target.wantPromotionError(`group "g"`)
+		target.wantObstacle(`group "g"`)
 		target.wantStored("g", "t-0:1")
 		source.Start(int(partitions[i].Leader))
 		target.awaitCaughtUp()

@@ -117,7 +117,8 @@ func (c *Coordinator) Copy(ctx context.Context, shard int32, requests []CopyRequ
 			}
 			s.writeMarked(step, r.Group, list, func(_ *coordinator.Step, err error) {
 				results[i].Err = cmp.Or(results[i].Err, err)
-				if open--; open == 0 {
+				open--
+				if open == 0 {
 					reply(results)
 				}
 			})

@@ -70,7 +70,8 @@ func (r *round) copyChanges(ctx context.Context) {
 	r.write(ctx, groups)
 	checked := make(map[string]*leaderEpochs, len(groups))
 	for _, g := range groups {
-		if checked[g.id] = r.epochs; g.failed {
+		checked[g.id] = r.epochs
+		if g.failed {
 			checked[g.id] = r.checked[g.id]
 		}
 	}

@@ -45,7 +45,8 @@ type groupState struct {
 }
 
 func (r *round) fail(err error) {
-	if r.failures++; r.failure == nil {
+	r.failures++
+	if r.failure == nil {
 		r.failure = err
 	}
 }
@@ -90,7 +91,8 @@ func (r *round) ensureShards(ctx context.Context, listed []source.Group) bool {
 	}
 	needed := false
 	for i, found := range r.o.Source.GroupOffsets(ctx, listed, r.wants) {
-		if needed = needed || len(found.Offsets) > 0; found.Err != nil {
+		needed = needed || len(found.Offsets) > 0
+		if found.Err != nil {
 			r.fail(groupError(listed[i].ID, found.Err))
 		}
 	}
