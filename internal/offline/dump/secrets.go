@@ -39,7 +39,7 @@ func withoutSecrets(value []byte, sure bool) []byte {
 		r.Salt, r.StoredKey, r.ServerKey = []byte(hiddenBytes), []byte(hiddenBytes), []byte(hiddenBytes)
 		return metadata.Append(nil, r, 0)
 	case *metadata.ConfigRecord: // an unknown key is treated as a password, as in DescribeConfigs
-		if r.Name == extension.HistoryIDKey || r.Name == extension.RegistryProgressKey || suspension.IsKey(r.Name) {
+		if r.Name == extension.HistoryIDKey || r.Name == extension.RegistryProgressKey || suspension.IsKey(r.Name) || isMirrorState(r) {
 			return value
 		}
 		if k, known := config.Lookup(config.ScopeBroker, r.Name); r.ResourceType == metadata.ResourceBroker && r.Value != nil && (!known || k.Sensitive()) {
@@ -58,4 +58,9 @@ func (l *logDump) hide(r *record.Record) {
 	if l.hides && r.Key == nil {
 		r.Value = withoutSecrets(r.Value, l.ofMetadata)
 	}
+}
+
+// isMirrorState reports whether a record is about a mirror. Those have references instead of secrets.
+func isMirrorState(r *metadata.ConfigRecord) bool {
+	return r.ResourceType == metadata.ResourceBroker && r.ResourceName == extension.MirrorBroker
 }

@@ -79,6 +79,9 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 			if v.ResourceType == metadata.ResourceBroker && (v.Name == selfrepair.StateKey || v.Name == extension.HistoryIDKey || suspension.IsKey(v.Name) || lineage.IsDeletionKey(v.Name)) {
 				continue
 			}
+			if v.ResourceType == metadata.ResourceBroker && v.ResourceName == extension.MirrorBroker { // the tier has no mirrored records
+				continue
+			}
 			if !withSecrets && v.ResourceType == metadata.ResourceBroker && mayBeSecret(v.Name) {
 				m.Omitted = append(m.Omitted, "the broker config "+v.Name)
 				continue
