@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // This file tests what a mirror copies. mirrorfaults_test.go has accidents at the source, and mirrorpromote_test.go has promotions.
@@ -282,5 +284,51 @@ func TestMirrorAfterIdleConnectionsAreClosed(t *testing.T) {
 		c.want("problems", target.status().Problems, "[]")
 		time.Sleep(5 * time.Second)
 		target.mirror(mirroring.Promote)
+	})
+}
+
+func TestMirrorPermissions(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		target := newCluster(t).startSite(1, 1, "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer allow.everyone.if.no.acl.found=true")
+		allowed := func() (list []bool) {
+			for _, body := range []string{`{"action":"list"}`, `{"action":"failover"}`, `{"action":"list","local":{}}`} {
+				req := kmsg.NewPtrDescribeClusterRequest()
+				req.UnknownTags.Set(extension.MirrorTag, []byte(body))
+				list = append(list, request[*kmsg.DescribeClusterResponse](target.testCluster, 1, 9092, 1, req).ErrorCode == 0)
+			}
+			return list
+		}
+		target.want("without ACLs", allowed(), "[true true true]")
+		only := func(acls *kadm.ACLBuilder) {
+			target.admin(func(a *kadm.Client) {
+				_, err := a.CreateACLs(t.Context(), acls.Clusters().ResourcePatternType(kadm.ACLPatternLiteral))
+				target.Must(err)
+			})
+		}
+		only(kadm.NewACLs().Allow("User:ANONYMOUS").AllowHosts("*").Operations(kadm.OpAlter))
+		target.want("with Alter", allowed(), "[true true false]")
+		only(kadm.NewACLs().Deny("User:ANONYMOUS").DenyHosts("*").Operations(kadm.OpAlter))
+		target.want("with Describe", allowed(), "[true false false]")
+	})
+}
+
+// Such messages have no leader epochs.
+func TestMirrorCopiesOldMessageFormat(t *testing.T) {
+	withSites(t, 1, 3, func(source, target *site) {
+		source.create("t", 1, "message.format.version=0.10.2")
+		client := source.kafka(kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.GzipCompression()))
+		target.mirrorFrom(source, nil)
+		for _, node := range target.nodes {
+			r := kgo.Record{Topic: "t", Value: make([]byte, 500)}
+			source.Must(client.ProduceSync(source.Context(), new(r), new(r)).FirstErr())
+			target.leadWith("t", int32(node))
+			target.awaitCaughtUp()
+			target.wantCopyOf(source, "t")
+		}
+		target.mirror(mirroring.Promote)
+		target.write("t", "new")
+		_, batches, _ := target.fetch(topic.Partition{Topic: "t"}, 0)
+		target.want("formats and end", []any{batches[0].Magic(), batches[len(batches)-1].Magic(), batches[len(batches)-1].NextOffset()}, "[1 2 7]")
 	})
 }

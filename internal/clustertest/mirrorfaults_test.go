@@ -277,6 +277,50 @@ func TestMirrorMissesTombstone(t *testing.T) {
 	})
 }
 
+// The last batches are equal, so only reading both logs shows the difference.
+func TestVerifyFindsEarlierDifference(t *testing.T) {
+	withSites(t, 1, 1, func(source, target *site) {
+		source.create("t", 1)
+		at := time.Now()
+		write := func(values ...string) {
+			client := source.kafka(kgo.DisableIdempotentWrite())
+			for _, v := range values {
+				source.Must(client.ProduceSync(source.Context(), &kgo.Record{Topic: "t", Value: []byte(v), Timestamp: at}).FirstErr())
+			}
+		}
+		write("a")
+		restore := source.snapshot()
+		write("b", "c")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.mirror(mirroring.Pause)
+		restore()
+		write("x", "c")
+		time.Sleep(6 * time.Second)
+		found := target.mirror(mirroring.Verify).Comparisons[0]
+		target.want("comparison", []any{found.Batches, found.Difference}, "[1 the batches at offset 1 differ]")
+	})
+}
+
+func TestMirrorWithHangingSourceBroker(t *testing.T) {
+	withSites(t, 3, 1, func(source, target *site) {
+		for i, name := range []string{"hangs", "works"} {
+			source.create(name, 1)
+			source.leadWith(name, int32(11+i))
+		}
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.Link(1, 11).Cut()
+		for i := range 40 {
+			source.write("works", "v")
+			time.Sleep(time.Second)
+			target.want("end", target.logEnd("works", 1), i+1)
+		}
+		m := target.status()
+		target.want("lags", []string{show(m.Topics[0].Lag.Records), show(m.Topics[1].Lag.Records), show(m.Lag.Records)}, "[unknown 0 unknown]")
+	})
+}
+
 // Redpanda pull request 28309: responses are under way while the leaders change on both sides.
 func TestMirrorThroughElections(t *testing.T) {
 	withSites(t, 3, 3, func(source, target *site) {

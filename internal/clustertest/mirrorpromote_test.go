@@ -194,7 +194,7 @@ func TestFailback(t *testing.T) {
 					from.mirrorFrom(to, func(d *mirroring.Definition) { d.Failback = true })
 					from.want("Produce", errors.Is(writeWith(from.Context(), from.kafka(), "t", "x"), kerr.PolicyViolation), true)
 					if tail {
-						from.awaitFailure("truncated or restored")
+						from.awaitFailure("records from before the failback")
 						r := from.mirror(mirroring.Recover).Recoveries[0]
 						from.want("set aside", []any{r.Keep, r.End}, []any{before[len(before)-1].BaseOffset(), before[len(before)-1].NextOffset()})
 						time.Sleep(200 * time.Second) // the open transaction times out
@@ -208,4 +208,24 @@ func TestFailback(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A failback and a promotion raise the epoch of a third cluster's source by more than the margin (review of KIP-1279).
+func TestMirrorRaisesItsEpoch(t *testing.T) {
+	withSites(t, 1, 1, func(a, b *site) {
+		third := a.startSite(21, 3, "")
+		a.create("t", 1)
+		a.write("t", "first")
+		third.mirrorFrom(a, nil)
+		b.mirrorFrom(a, nil)
+		b.mirror(mirroring.Promote)
+		b.write("t", "second")
+		a.mirrorFrom(b, func(d *mirroring.Definition) { d.Failback = true })
+		a.mirror(mirroring.Promote)
+		a.write("t", "third")
+		third.awaitCaughtUp()
+		third.wantCopyOf(a, "t")
+		third.want("margin", third.partition(21, "t").LeaderEpoch-a.partition(11, "t").LeaderEpoch >= 7500, true)
+		third.want("directories set aside", third.setAside(), 0)
+	})
 }

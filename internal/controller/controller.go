@@ -53,7 +53,7 @@ type Options struct {
 	// (unclean.leader.election.interval.ms). If it is 0, they are tried only when the partition changes.
 	UncleanInterval time.Duration
 
-	// DeletesTopics allows the controller to delete the topics that probes have abandoned (delete.topic.enable).
+	// DeletesTopics allows the controller to delete the topics of a mirror, and those that probes have abandoned (delete.topic.enable).
 	DeletesTopics bool
 }
 

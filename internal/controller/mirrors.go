@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -18,6 +19,7 @@ import (
 func (c *Controller) ChangeMirror(ctx context.Context, change state.Change) (state.Result, error) {
 	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, state.Result, error) {
 		d := mirrorDecision{img: img, g: &g, name: change.Mirror, mirror: state.MirrorOf(img, change.Mirror), rejected: map[int]string{}}
+		d.deletesTopics = c.opts.DeletesTopics
 		err := d.decide(&change)
 		if err != nil {
 			return nil, state.Result{Error: err.Error(), Offset: img.Offset}, nil
@@ -36,6 +38,8 @@ type mirrorDecision struct {
 	g      *decisionContext
 	name   string
 	mirror *state.Mirror // nil if it does not exist
+
+	deletesTopics bool // delete.topic.enable
 
 	records  []metadata.Record
 	rejected map[int]string
@@ -153,6 +157,9 @@ func (d *mirrorDecision) delete(withTopics bool) error {
 	if len(readOnly) > 0 && !withTopics {
 		return fmt.Errorf("%d topics of mirror %s are not promoted, the first is %s; keep them with gregor mirror promote or failover, "+
 			"or delete them with --delete-topics", len(readOnly), d.name, readOnly[0].Name)
+	}
+	if len(readOnly) > 0 && !d.deletesTopics {
+		return errors.New("the mirror's topics cannot be deleted, because delete.topic.enable is false")
 	}
 	d.store(state.MirrorKey(d.name), nil)
 	d.forgetQuotas()

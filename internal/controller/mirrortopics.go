@@ -75,8 +75,8 @@ func (s *topicSync) topic(t *state.SourceTopic, adopt bool) error {
 	}
 	adopts := !own.ReadOnly()
 	if adopts {
-		own = &state.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), LocalRetention: s.mirror.LocalRetention}
-		own.Adopted, own.Configs = true, s.img.TopicConfigs(t.Name) // so that none counts as an override
+		own = &state.Topic{Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), Adopted: true, LocalRetention: s.mirror.LocalRetention}
+		own.Configs = s.img.TopicConfigs(t.Name) // so that none counts as an override
 		s.records = forgetPartitions(s.records, s.img, local)
 	}
 	before := s.img.TopicConfigs(t.Name)
@@ -290,7 +290,7 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 	case c.Recover:
 		p.Recovering = p.Failure != ""
 	case c.Recovered && p.Recovering:
-		p = state.Partition{CaughtUp: d.g.now.UnixMilli(), Missed: p.Missed}
+		p = state.Partition{Missed: p.Missed}
 		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions
 	case p.Failure != "":
 		return p, errors.New("the partition has failed")
@@ -298,8 +298,8 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 		p.Failure, p.CopyAgain = c.Fail[:min(len(c.Fail), failureMax)], c.CopyAgain
 	case c.Missed != nil:
 		p.Missed = c.Missed.After(p.Missed)
-	default:
-		p.CaughtUp = max(p.CaughtUp, c.CaughtUp)
+	case c.CaughtUp.Time > p.CaughtUp.Time:
+		p.CaughtUp = c.CaughtUp
 	}
 	return p, nil
 }

@@ -230,7 +230,7 @@ func (l *link) assign() {
 			hosted.Mirror(nil)
 			continue
 		}
-		hosted.Mirror(&replica.MirrorOrder{Source: &l.source, Broker: at.Leader, Epoch: at.Epoch, TombstonesKept: p.tombstonesKept(), CaughtUp: p.caughtUp()})
+		hosted.Mirror(&replica.MirrorOrder{Source: &l.source, Broker: at.Leader, Epoch: at.Epoch, TombstonesKept: p.tombstonesKept(), CaughtUp: p.own().CaughtUp})
 	}
 }
 

@@ -124,7 +124,8 @@ func (l *link) behindFor(p partitionView, now time.Time) time.Duration {
 	if hosted == nil || p.state.State != mirroring.Mirroring || !strings.Contains(p.state.Configs["cleanup.policy"], "compact") {
 		return 0
 	}
-	if behind := now.Sub(time.UnixMilli(cmp.Or(max(hosted.MirrorStatus().CaughtUp, p.caughtUp()), p.state.Since))); behind > pollInterval {
+	caughtUp := max(hosted.MirrorStatus().CaughtUp, p.caughtUp(offsetsOf(hosted).End))
+	if behind := now.Sub(time.UnixMilli(cmp.Or(caughtUp, p.state.Since))); behind > pollInterval {
 		return behind
 	}
 	return 0

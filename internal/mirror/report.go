@@ -7,6 +7,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -24,18 +25,17 @@ func (l *link) report() {
 		if hosted == nil || p.state.State != mirroring.Mirroring || p.own().Failure != "" {
 			continue
 		}
-		s, change := hosted.MirrorStatus(), p.change()
-		start, highWatermark, _ := hosted.Range(replica.NoEpoch) // -1 after an error
-		l.trends.observe(p.id(), s.SourceEnd-highWatermark, v.Paused || l.advances(s, now), now)
+		s, change, o := hosted.MirrorStatus(), p.change(), offsetsOf(hosted)
+		l.trends.observe(p.id(), s.SourceEnd-o.HighWatermark, v.Paused || l.advances(s, now), now)
 		switch {
 		case s.Failure != nil:
 			change.Fail, change.CopyAgain = s.Failure.Reason, s.Failure.CopyAgain
 			changes = append(changes, change)
-		case s.CaughtUp-p.caughtUp() > p.tombstonesKept().Milliseconds()/caughtUpSteps:
-			change.CaughtUp = s.CaughtUp
+		case o.End >= 0 && s.CaughtUp-p.caughtUp(o.End) > p.tombstonesKept().Milliseconds()/caughtUpSteps:
+			change.CaughtUp = state.CaughtUp{Time: s.CaughtUp, End: o.End}
 			changes = append(changes, change)
 		}
-		if start < s.SourceStart && !v.LocalRetention {
+		if o.LogStart < s.SourceStart && !v.LocalRetention {
 			behind = append(behind, hosted)
 		}
 	}
@@ -46,6 +46,15 @@ func (l *link) report() {
 			l.logger.Debug("cannot follow the source's log start offset; retrying", "partition", hosted.ID(), "err", err)
 		}
 	}
+}
+
+// offsetsOf returns the offsets of a leader's log. They are -1 if it is unavailable.
+func offsetsOf(p *replica.Partition) *commitlog.Offsets {
+	log, _, err := p.LeaderLog()
+	if err != nil {
+		return &commitlog.Offsets{LogStart: -1, HighWatermark: -1, End: -1}
+	}
+	return log.Offsets()
 }
 
 // advances reports whether a partition receives what the source has, as far as the bandwidth limit allows.

@@ -112,14 +112,8 @@ func (p partitionView) id() topic.Partition {
 
 func (p partitionView) own() *state.Partition { return &p.stored[p.index] }
 
-// caughtUp returns the stored time at which the partition had all of the source's records, or none. It is 0 if only the log can
-// tell.
-func (p partitionView) caughtUp() int64 {
-	if p.state.Adopted {
-		return p.own().CaughtUp
-	}
-	return max(p.own().CaughtUp, p.state.Since)
-}
+// caughtUp is state.Topic.CaughtUpTime.
+func (p partitionView) caughtUp(end int64) int64 { return p.state.CaughtUpTime(p.own().CaughtUp, end) }
 
 // change returns a change of the partition by its leader, without its content.
 func (p partitionView) change() state.PartitionChange {

@@ -36,9 +36,8 @@ type MirrorOrder struct {
 	Source        *Source
 	Broker, Epoch int32 // the partition's leader at the source, and its leader epoch or NoEpoch
 
-	// TombstonesKept is the source's delete.retention.ms, and CaughtUp is a lower limit for MirrorStatus.CaughtUp.
-	TombstonesKept time.Duration
-	CaughtUp       int64
+	TombstonesKept time.Duration  // the source's delete.retention.ms
+	CaughtUp       state.CaughtUp // as stored
 }
 
 // A MirrorStatus is what a leader knows about its copy. Times are Unix milliseconds.
@@ -49,7 +48,7 @@ type MirrorStatus struct {
 	// The source's log start offset and high watermark at the time Contact, which is 0 if they are unknown.
 	SourceStart, SourceEnd, Contact int64
 
-	CaughtUp      int64 // when the log last had all of the source's records, or none
+	CaughtUp      int64 // when this leader's log last had all of the source's records or none, or 0
 	Current       int64 // when it last had all of them, or 0
 	LastTimestamp int64 // of the last batch that this leader has copied, or 0
 
@@ -95,9 +94,6 @@ func (p *Partition) Mirror(o *MirrorOrder) {
 		p.mirror.Store(c)
 	}
 	old := c.order.Swap(o)
-	if o != nil {
-		c.update(func(s *MirrorStatus) { s.CaughtUp = max(s.CaughtUp, o.CaughtUp) })
-	}
 	if (old == nil) != (o == nil) || o != nil && *old != *o {
 		p.topic.manager.fetchers.follow(p)
 	}

@@ -51,7 +51,7 @@ func (f *fetcher) doMirrored(s *step) {
 		w.fail()
 	case failed:
 		w.fail()
-		f.report(w, func(s *MirrorStatus) { s.Verified, s.Err, s.Failure = false, nil, failure })
+		f.report(w, func(s *MirrorStatus) { s.Verified, s.Err, s.Failure = false, nil, w.p.withCause(failure) })
 		f.source.Changed()
 	case err != nil:
 		f.report(w, func(s *MirrorStatus) { s.Verified, s.Err = false, err })
@@ -116,7 +116,7 @@ func (p *Partition) asMirror(in *fetchState, f func(*commitlog.Log, *PartitionSt
 }
 
 func (f *fetcher) startMirrored(w *followedPartition) error {
-	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, _ *PartitionState, _ *MirrorOrder) error {
+	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, _ *PartitionState, order *MirrorOrder) error {
 		f.report(w, func(*MirrorStatus) {})
 		if w.p.MirrorStatus().Failure != nil {
 			return errNotFollowing
@@ -127,12 +127,17 @@ func (f *fetcher) startMirrored(w *followedPartition) error {
 		if w.comparing {
 			w.Offset--
 		}
-		if w.comparing && w.p.MirrorStatus().CaughtUp == 0 {
+		if w.comparing && w.p.caughtUp(order, o.End) == 0 { // after a failback
 			written := lastWritten(log)
 			f.report(w, func(s *MirrorStatus) { s.CaughtUp = max(s.CaughtUp, written) })
 		}
 		return nil
 	})
+}
+
+// caughtUp returns when a log with the given end last had all of the source's records or none, or 0.
+func (p *Partition) caughtUp(order *MirrorOrder, end int64) int64 {
+	return max(p.MirrorStatus().CaughtUp, p.topic.mirror.Load().CaughtUpTime(order.CaughtUp, end))
 }
 
 // lastWritten returns the timestamp of a log's last batch, or the earliest time if it has none. If the log is a prefix of the
@@ -147,6 +152,17 @@ func lastWritten(log *commitlog.Log) int64 {
 
 func diverged(format string, args ...any) error {
 	return &MirrorFailure{Reason: fmt.Sprintf(format, args...)}
+}
+
+// withCause adds the probable cause to the failure of a log that differs from the source's.
+func (p *Partition) withCause(f *MirrorFailure) *MirrorFailure {
+	switch t := p.topic.mirror.Load(); {
+	case f.CopyAgain:
+		return f
+	case t != nil && t.Adopted:
+		return &MirrorFailure{Reason: f.Reason + ", so this cluster has records from before the failback that the source lacks, or the source was truncated or restored"}
+	}
+	return &MirrorFailure{Reason: f.Reason + ", so the source was truncated or restored"}
 }
 
 func incomplete(format string, args ...any) error {
@@ -208,7 +224,7 @@ func (f *fetcher) compareLast(w *followedPartition, records []byte) ([]byte, err
 	switch likeness := compareBatches(ours, theirs, last, log.Config().Compact); {
 	case likeness == equal:
 	case likeness == different && ours != nil, reachesBack && theirs.LastOffset() != last:
-		return nil, diverged("the source has another record at offset %d, so it was truncated or restored", last)
+		return nil, diverged("the source has another record at offset %d", last)
 	default:
 		if err := f.compareEpochs(w, log); err != nil {
 			return nil, err
@@ -228,11 +244,11 @@ func (f *fetcher) compareEpochs(w *followedPartition, log *commitlog.Log) error 
 		return nil
 	}
 	if epoch > w.LeaderEpoch {
-		return diverged("the source is in leader epoch %d, but offset %d has epoch %d here, so the source was restored", w.LeaderEpoch, end-1, epoch)
+		return diverged("the source is in leader epoch %d, but offset %d has epoch %d here", w.LeaderEpoch, end-1, epoch)
 	}
 	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
 	if err == nil && theirs.End >= 0 && theirs.End < end {
-		return diverged("leader epoch %d ends at offset %d at the source, and at %d here, so the source was truncated", epoch, theirs.End, end)
+		return diverged("leader epoch %d ends at offset %d at the source, and at %d here", epoch, theirs.End, end)
 	}
 	return err
 }
@@ -248,7 +264,7 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition) (er
 	}
 	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, order *MirrorOrder) error {
 		before, now := log.Offsets(), time.Now().UnixMilli()
-		caughtUp := w.p.MirrorStatus().CaughtUp
+		caughtUp := w.p.caughtUp(order, before.End)
 		if before.LogStart == before.End {
 			caughtUp = now
 		}
@@ -334,7 +350,7 @@ func (f *fetcher) restartMirrored(w *followedPartition) error {
 	case start < 0 || end < start:
 		return commitlog.ErrOffsetOutOfRange
 	case end < ours:
-		return diverged("the source ends at offset %d, and this copy at %d, so the source was truncated or restored", end, ours)
+		return diverged("the source ends at offset %d, and this copy at %d", end, ours)
 	case start > ours:
 		return f.skipDeleted(w, log, start)
 	case start < ours || !w.comparing:

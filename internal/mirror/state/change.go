@@ -57,7 +57,7 @@ type PartitionChange struct {
 	Recover   bool   `json:"recover,omitempty"`
 	Recovered bool   `json:"recovered,omitempty"`
 
-	CaughtUp   int64                   `json:"caughtUp,omitempty"`
+	CaughtUp   CaughtUp                `json:"caughtUp,omitzero"`
 	Missed     *mirroring.Missed       `json:"missed,omitempty"` // one range
 	Aborted    []mirroring.Transaction `json:"aborted,omitempty"`
 	PromotedAt *int64                  `json:"promotedAt,omitempty"`

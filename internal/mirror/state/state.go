@@ -62,15 +62,24 @@ type Topic struct {
 // ReadOnly reports whether clients must not write to the topic. t may be nil.
 func (t *Topic) ReadOnly() bool { return t != nil && t.State != mirroring.Promoted }
 
+// CaughtUpTime returns the latest known time at which a log with the given end had all of the source's records or none, or 0.
+func (t *Topic) CaughtUpTime(stored CaughtUp, end int64) (latest int64) {
+	if t != nil && !t.Adopted {
+		latest = t.Since
+	}
+	if end >= stored.End {
+		latest = max(latest, stored.Time)
+	}
+	return latest
+}
+
 // A Partition is what is stored about a partition of a Topic. The zero value is not stored.
 type Partition struct {
 	Failure    string `json:"failure,omitempty"`
 	CopyAgain  bool   `json:"copyAgain,omitempty"`  // no part of the log can be kept
 	Recovering bool   `json:"recovering,omitempty"` // the leader is to set aside what the source lacks
 
-	// CaughtUp is a time at which the copy had all of the source's records, or none. It is kept only for compacted topics, and
-	// may be hours older than the latest such time.
-	CaughtUp int64 `json:"caughtUp,omitempty"`
+	CaughtUp CaughtUp `json:"caughtUp,omitzero"` // it may be hours older than the latest one
 
 	Missed *mirroring.Missed `json:"missed,omitempty"`
 
@@ -78,6 +87,13 @@ type Partition struct {
 	Aborted []mirroring.Transaction `json:"aborted,omitempty"`
 	// PromotedAt is set once the promotion's markers are committed. It is the first offset that was not copied.
 	PromotedAt *int64 `json:"promotedAt,omitempty"`
+}
+
+// A CaughtUp is a time at which a copy had all of the source's records, or none. It holds only for a log that reaches End, and
+// not for one from an old disk.
+type CaughtUp struct {
+	Time int64 `json:"time"`
+	End  int64 `json:"end"`
 }
 
 // AbortedMax keeps a Partition below ValueMax.
