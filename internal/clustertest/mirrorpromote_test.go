@@ -229,3 +229,17 @@ func TestMirrorRaisesItsEpoch(t *testing.T) {
 		third.want("directories set aside", third.setAside(), 0)
 	})
 }
+
+func TestPromotionWarnsAboutRunningGroups(t *testing.T) {
+	withSites(t, 1, 1, func(source, target *site) {
+		source.create("t", 1)
+		source.write("t", "a")
+		source.storeOffset("stopped", "t", 0, 1)
+		member := source.kafka(kgo.ConsumerGroup("running"), kgo.ConsumeTopics("t"))
+		source.Must(member.CommitRecords(source.Context(), member.PollFetches(source.Context()).Records()...))
+		target.mirrorFrom(source, nil)
+		warnings := strings.Join(target.mirror(mirroring.Promote).Promotion.Warnings, "\n")
+		target.want(warnings, strings.Contains(warnings, `members at the source: 1, the first is "running"`), true)
+		member.Close()
+	})
+}

@@ -62,10 +62,11 @@ func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
 		}
 	}
 	v, d := l.view.Load(), l.discovery.result()
+	reported := len(list) > 0 && l.remote.Load().err != nil // all tasks fail while the source is unreachable
 	if v.Paused && !v.Closed && v.coordinator == l.m.o.NodeID {
 		add(problem.Notice, problem.New("it is paused", "run gregor mirror resume "+l.name))
 	}
-	if l.coordinates(v) && d.err != nil && time.Since(d.failingSince) > stallMax {
+	if !reported && l.coordinates(v) && d.err != nil && time.Since(d.failingSince) > stallMax {
 		add(problem.Warning, problem.New(fmt.Sprintf("cannot look for new topics: %v", d.err), "check the source and the connection to it ("+manual+")"))
 	}
 	if names := slices.Sorted(maps.Keys(d.skipped)); l.coordinates(v) && len(names) > 0 {
@@ -73,7 +74,7 @@ func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
 		add(problem.Warning, problem.New(cause, "remove the cause, or exclude them with gregor mirror alter "+l.name+" --exclude"))
 	}
 	l.accessProblems(add)
-	if since := max(s.Groups.Synced, l.started.UnixMilli()); s.Groups.Error != "" && !v.Paused && !v.Closed && time.Since(time.UnixMilli(since)) > stallMax {
+	if since := max(s.Groups.Synced, l.started.UnixMilli()); !reported && s.Groups.Error != "" && !v.Paused && !v.Closed && time.Since(time.UnixMilli(since)) > stallMax {
 		add(problem.Warning, problem.New("cannot copy the offsets of groups: "+s.Groups.Error, "check the source and the mirror's rights ("+manual+")"))
 	}
 	return list

@@ -95,6 +95,10 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 	if p.Groups.Error != "" {
 		obstacle("the offsets of groups cannot be copied: %s", p.Groups.Error)
 	}
+	if running := p.Groups.Running; len(running) > 0 {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("groups that still have members at the source: %d, the first is %.255q; "+
+			"what they read there after the promotion, they will read again here", len(running), running[0]))
+	}
 	_ = backoff.Sleep(ctx, quietFor-time.Since(began)) // the next request fails if ctx has ended
 	after, err := l.sourceEnds(ctx, c)
 	if err != nil {

@@ -237,11 +237,12 @@ func distinct(list []string) []string {
 func mergeGroups(parts []mirroring.Groups) (sum mirroring.Groups) {
 	for i, g := range parts {
 		sum.Copied, sum.TakenOver, sum.Error = sum.Copied+g.Copied, append(sum.TakenOver, g.TakenOver...), cmp.Or(sum.Error, g.Error)
+		sum.Running = append(sum.Running, g.Running...)
 		if i == 0 || g.Synced < sum.Synced {
 			sum.Synced = g.Synced
 		}
 	}
-	sum.TakenOver = distinct(sum.TakenOver)
+	sum.TakenOver, sum.Running = distinct(sum.TakenOver), distinct(sum.Running)
 	if shard, found := unserved(parts); found && sum.Error == "" {
 		sum.Error = fmt.Sprintf("no broker has copied the groups of %s-%d, because its leader was changing", topic.ConsumerOffsets, shard)
 	}

@@ -163,6 +163,9 @@ type Groups struct {
 	// TakenOver are the groups that a client has used on this cluster. Their offsets are no longer copied.
 	TakenOver []string `json:"takenOver,omitempty"`
 
+	// Running are the copied groups that have members at the source. A source before Kafka 2.6 does not tell.
+	Running []string `json:"running,omitempty"`
+
 	// Synced is when all brokers last copied the offsets. Error is why one of them could not, at its last attempt.
 	Synced int64  `json:"synced"`
 	Error  string `json:"error,omitempty"`

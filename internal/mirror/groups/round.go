@@ -31,11 +31,11 @@ type round struct {
 
 // A groupState is what a round knows about a group of this broker.
 type groupState struct {
-	id     string
-	shard  int32
-	local  group.Copies
-	listed bool // by the source
-	share  bool // at the source
+	id             string
+	shard          int32
+	local          group.Copies
+	listed         bool // by the source
+	share, running bool // at the source
 
 	offsets []source.GroupOffset // the source's, without those of topics that are taken over
 	changes []change
@@ -146,7 +146,8 @@ func (r *round) ownGroups(listed []source.Group, complete bool) (own []source.Gr
 		if r.groups[l.ID] == nil {
 			r.groups[l.ID] = &groupState{id: l.ID, shard: shard}
 		}
-		r.groups[l.ID].listed, r.groups[l.ID].share = true, l.Share
+		g := r.groups[l.ID]
+		g.listed, g.share, g.running = true, l.Share, l.Running
 		own = append(own, l)
 	}
 	maps.DeleteFunc(r.gone, func(id string, _ bool) bool { return r.groups[id] == nil })
@@ -201,6 +202,9 @@ func (r *round) result(before mirroring.Groups) mirroring.Groups {
 	for _, g := range r.sortedGroups() {
 		if g.copied || len(g.local.Offsets) > 0 {
 			status.Copied++
+		}
+		if g.running && len(g.offsets) > 0 {
+			status.Running = append(status.Running, g.id)
 		}
 		// A group that exists only on this cluster was not taken over from anybody.
 		_, reported := slices.BinarySearch(before.TakenOver, g.id)

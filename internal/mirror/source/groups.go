@@ -18,6 +18,7 @@ type Group struct {
 	ID          string
 	Coordinator int32
 	Share       bool
+	Running     bool // it is known to have members
 }
 
 // groupsPerRequest limits the size of a request about groups, and of its response.
@@ -56,7 +57,7 @@ func (c *Cluster) listGroupsOf(ctx context.Context, broker int32) (list []Group,
 	}
 	resp := r.(*kmsg.ListGroupsResponse)
 	for _, g := range resp.Groups {
-		list = append(list, Group{g.Group, broker, g.ProtocolType == "share"})
+		list = append(list, Group{g.Group, broker, g.ProtocolType == "share", !slices.Contains([]string{"", "Empty", "Dead"}, g.GroupState)})
 	}
 	return list, groupError(resp.ErrorCode)
 }
