@@ -230,6 +230,18 @@ func TestMirrorRaisesItsEpoch(t *testing.T) {
 	})
 }
 
+func TestPromotionInParts(t *testing.T) {
+	withSites(t, 1, 1, func(source, target *site) {
+		source.create("t", 1)
+		target.mirrorFrom(source, nil)
+		target.want("done", target.tryMirror(mirroring.Request{Action: mirroring.Promote, Topics: "t", Execute: true}).Promotion.Done, true)
+		source.create("u", 1)
+		source.write("u", "new")
+		target.mirror(mirroring.Promote)
+		target.want("a topic that was not found yet", target.committed("u"), "new")
+	})
+}
+
 func TestPromotionWarnsAboutRunningGroups(t *testing.T) {
 	withSites(t, 1, 1, func(source, target *site) {
 		source.create("t", 1)

@@ -33,7 +33,7 @@ const (
 func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, error) {
 	p := new(mirroring.Promotion)
 	planned := c.Action == mirroring.Promote
-	if planned && len(pending(l.view.Load(), c)) > 0 {
+	if v := l.view.Load(); planned && (len(pending(v, c)) > 0 || c.pattern == nil && !v.Closed) {
 		l.checkPromotion(ctx, c, p)
 	} else {
 		s := l.describe(ctx, c, mirroring.Promote)
