@@ -55,3 +55,25 @@ func TestMirrorWithCorruptOnlyReplica(t *testing.T) {
 		target.wantCopyOf(source, "t")
 	})
 }
+
+// The fetches of other partitions succeed while one finds out where the source's log starts. That one is not current meanwhile.
+func TestMirrorIsNotCurrentWhileItSkips(t *testing.T) {
+	withSites(t, 1, 1, func(source, target *site) {
+		source.create("t", 2)
+		source.write("t", "a")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.Link(1, 11).Cut()
+		time.Sleep(time.Second) // the source responds to the last fetch
+		source.write("t", "b", "c", "d")
+		source.Must(source.deleteBefore("t", 3))
+		target.Link(1, 11).Heal()
+		target.Link(1, 11).SetDelay(func() time.Duration { return time.Second })
+		time.Sleep(time.Second / 2)
+		p := target.status().Topics[0].Partitions[0]
+		target.want("verified, and the log end", []any{p.Verified, p.LogEnd}, "[false 1]")
+		target.Link(1, 11).SetDelay(nil)
+		target.awaitCaughtUp()
+		target.wantCopyOf(source, "t")
+	})
+}

@@ -38,8 +38,11 @@ func (f *fetcher) doMirrored(s *step) {
 	case stepStart:
 		err = f.startMirrored(w)
 	case stepAppend:
+		// The fetcher's contact with the source continues during a slow step, and must not make the partition look current.
+		f.report(w, func(m *MirrorStatus) { m.SourceEnd = max(m.SourceEnd, s.response.HighWatermark) })
 		err = f.appendMirrored(w, &s.response)
 	case stepRestart:
+		f.report(w, func(m *MirrorStatus) { m.Verified = false })
 		err = f.restartMirrored(w)
 	case stepSync:
 		err = w.sync()
