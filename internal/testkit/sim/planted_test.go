@@ -115,6 +115,18 @@ func TestPlantedInRegistry(t *testing.T) {
 	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-registry")
 }
 
+func TestPlantedInMirror(t *testing.T) {
+	const fetch, end = "../../replica/mirrorfetch.go", "../../replica/mirrorend.go"
+	faults := []planted.Fault{
+		{Name: "last batch not compared", Changes: [][3]string{{fetch, "case likeness == equal:", "case true:"}}},
+		{Name: "missed tombstones ignored", Changes: [][3]string{{fetch, "now-caughtUp > order.TombstonesKept.Milliseconds()", "false"}}},
+		{Name: "colliding producers kept", Changes: [][3]string{{end, "mayIssue(p.ProducerID) &&", "false &&"}}},
+		{Name: "promotion ignores lag", Changes: [][3]string{{"../../mirror/promote.go", "p.Obstacles = partitionObstacles(&s, before)", ""}}},
+		{Name: "outdated lag reported", Changes: [][3]string{{"../../mirror/status.go", "return s // the lag is unknown", ""}}},
+	}
+	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-mirror")
+}
+
 func TestPlantedInSchedules(t *testing.T) {
 	fault := planted.Fault{Name: "early fencing lets one replica commit", Changes: [][3]string{{"../../controller/earlyfencing.go", "len(p.ISR) == 2", "false"}}}
 	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`seed \d+: .* only with fast failover`), "-run=TestFastFailoverLosesNoMore", "-seeds=300")

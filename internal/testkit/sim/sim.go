@@ -62,6 +62,9 @@ type Options struct {
 
 	// Registry runs a seed of package operator with the schema registry. No other option applies then.
 	Registry bool
+
+	// Mirror runs a seed of package operator with two clusters and a mirror. No other option applies then.
+	Mirror bool
 }
 
 // A simulation is one run. Only the goroutine of Run uses its fields, unless a comment says otherwise.
@@ -113,11 +116,14 @@ type timer struct {
 // Run simulates one seed. It writes the brokers' logs and the injected faults to history. It must be called in a
 // testing/synctest bubble.
 func Run(seed uint64, o Options, history *slog.Logger) Result {
-	if o.Operator || o.Registry {
+	if o.Operator || o.Registry || o.Mirror {
 		run := operator.Run
-		if o.Registry {
+		switch {
+		case o.Mirror:
+			run = operator.RunMirror
+		case o.Registry:
 			run = operator.RunRegistry
-		} else if o.Tiered {
+		case o.Tiered:
 			run = operator.RunTiered
 		}
 		r := run(seed, history)

@@ -25,6 +25,7 @@ var (
 	focused      = flag.Bool("focused", false, "use tiered storage in all seeds, and only the clients and phases that concern it")
 	withOperator = flag.Bool("operator", false, "run seeds with an operator who makes mistakes")
 	withRegistry = flag.Bool("registry", false, "run seeds with an operator and the schema registry")
+	withMirror   = flag.Bool("mirror", false, "run seeds with an operator, two clusters and a mirror")
 	maxFailures  = flag.Int("failures", 1, "number of failed seeds after which to stop")
 )
 
@@ -53,6 +54,17 @@ func TestRegistry(t *testing.T) {
 	}
 }
 
+// TestMirrorSeeds runs few seeds, because each has two clusters. TestSeeds runs more with the flag -mirror.
+func TestMirrorSeeds(t *testing.T) {
+	defer tuneCollector()()
+	for seed := range min(seedCount(), 6) {
+		r := runSeed(t, *first+seed, Options{Mirror: true}, nil)
+		if r.Violation != "" || r.Acknowledged == 0 {
+			t.Errorf("seed %d: got violation %q and %d records, want no violation and some records", *first+seed, r.Violation, r.Acknowledged)
+		}
+	}
+}
+
 // In this seed, all controllers and one broker lose their disks, and form an empty cluster beside the surviving brokers.
 func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 	r := runSeed(t, 1197, Options{Operator: true}, nil)
@@ -62,7 +74,7 @@ func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 }
 
 func flagOptions() Options {
-	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator, Registry: *withRegistry}
+	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator, Registry: *withRegistry, Mirror: *withMirror}
 }
 
 func seedCount() uint64 {
@@ -156,7 +168,7 @@ func (s *totals) report(t *testing.T, o Options) {
 	if o.Status && s.Faults[statusChecked] == 0 {
 		t.Error("no fault caused an outage")
 	}
-	if o.Operator || o.Registry || o.Status {
+	if o.Operator || o.Registry || o.Mirror || o.Status {
 		fmt.Fprintf(t.Output(), "%s%v of virtual time, %d records acknowledged\n%s\n", &b, s.Virtual.Round(time.Second), s.Acknowledged, s.progress())
 		return
 	}

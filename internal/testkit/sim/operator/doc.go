@@ -20,5 +20,9 @@
 // and delete schemas on all brokers (registryclients.go). No ID may be reused or unreadable, and a loss must stop writes and be
 // reported (registryaudit.go).
 //
+// RunMirror (mirror.go; make sim MIRROR=1) runs two clusters. Clients write to one (mirrorclients.go), and the operator copies
+// it to the other (mirrorcommands.go), through faults (mirrorfaults.go) and mistakes (mirrormistakes.go), until a promotion
+// (mirrorpromote.go). The checks (mirrorwatch.go, mirroraudit.go) use what consumers and disks show (mirrorlogs.go).
+//
 // RunSchedule applies one timed schedule of faults with fast failover on or off (schedule.go).
 package operator

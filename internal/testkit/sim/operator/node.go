@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ const (
 	clientPort     = 9092
 	controllerPort = 9093
 
-	// clusterID is the ID of every cluster, as with a Helm chart that derives it from the name of the release.
+	// clusterID is the ID of every cluster whose plan has none, as with a Helm chart that derives it from the name of the release.
 	clusterID = "b3BlcmF0b3Itc2ltdWxhdA"
 
 	linkDelay       = 2 * time.Millisecond // at most
@@ -66,7 +67,7 @@ type node struct {
 
 func (r *run) newNode(id int32, host string) *node {
 	n := &node{r: r, id: id, host: host}
-	n.mu.machine, n.mu.state = machine.New(&r.network, host), errDown
+	n.mu.machine, n.mu.state = machine.New(r.network, host), errDown
 	if r.plan.tiered {
 		n.mounted.Store(r.bucket.objects)
 	}
@@ -158,7 +159,7 @@ func (n *node) whileSupervised(supervisor context.Context, f func()) {
 func (n *node) serve(ctx context.Context, settings []string) error {
 	c, _, err := config.Parse(nil, "", settings)
 	must(err)
-	o := broker.Options{Config: c, ClusterID: broker.ClusterID{ID: clusterID}}
+	o := broker.Options{Config: c, ClusterID: broker.ClusterID{ID: cmp.Or(n.r.plan.clusterID, clusterID)}}
 	if n.r.plan.registry {
 		o.Process.Registry = registry.New
 	}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -27,7 +28,13 @@ type plan struct {
 
 	registry bool
 	compacts bool // _schemas is compacted within seconds
+
+	// These are set for the two clusters of a mirror.
+	site      string // the prefix of the host names
+	clusterID string
 }
+
+func (p plan) host(id int32) string { return fmt.Sprint(cmp.Or(p.site, "n"), id) }
 
 const voterCount = 3
 
@@ -105,7 +112,11 @@ func (p plan) settings(id int32, host string) []string {
 		list = append(list, "process.roles=broker,controller", "listeners="+clients+","+controllers)
 	}
 	if p.static {
-		list = append(list, "controller.quorum.voters="+strings.Join([]string{"1@n1:9093", "2@n2:9093", "3@n3:9093"}[:p.voters], ","))
+		var voters []string
+		for i := range int32(p.voters) {
+			voters = append(voters, fmt.Sprint(i+1, "@", address(p.host(i+1), controllerPort)))
+		}
+		list = append(list, "controller.quorum.voters="+strings.Join(voters, ","))
 	} else {
 		list = append(list, "controller.quorum.bootstrap.servers=n1:9093,n2:9093,n3:9093", fmt.Sprint("controller.quorum.auto.join.enable=", p.autoJoin))
 	}
@@ -114,6 +125,9 @@ func (p plan) settings(id int32, host string) []string {
 	}
 	if p.registry && (id > voterCount || !p.dedicated) {
 		list = append(list, p.registrySettings(host)...)
+	}
+	if p.site != "" {
+		list = append(list, p.siteSettings()...)
 	}
 	if p.durable {
 		list = append(list, "log.flush.interval.messages=1")

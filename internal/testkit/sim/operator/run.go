@@ -30,7 +30,7 @@ type run struct {
 	rng     *rand.Rand
 	streams *random.Seeded
 	logger  *slog.Logger
-	network memnet.Network
+	network *memnet.Network
 	clients *memnet.Host
 	ctx     context.Context // ends when the run does
 	running sync.WaitGroup  // all goroutines
@@ -83,6 +83,7 @@ func (r *run) runIncidents(seed uint64, list []incident) Result {
 
 func newRun(seed uint64, history *slog.Logger) *run {
 	r := &run{rng: rand.New(rand.NewPCG(seed, 1)), streams: random.NewSeeded(seed), logger: history, ledger: newLedger(), incident: "startup"}
+	r.network = new(memnet.Network)
 	r.plan, r.clients, r.result.Counts = drawPlan(r.rng), r.network.AddHost("clients"), map[string]int{}
 	return r
 }
@@ -102,7 +103,7 @@ func (r *run) execute(script func()) Result {
 
 func (r *run) addNodes() {
 	for id := range int32(r.plan.voters + r.plan.observers) {
-		r.nodes = append(r.nodes, r.newNode(id+1, fmt.Sprint("n", id+1)))
+		r.nodes = append(r.nodes, r.newNode(id+1, r.plan.host(id+1)))
 	}
 	r.voters, r.brokers = r.nodes[:r.plan.voters], r.nodes
 	if r.plan.dedicated {

@@ -54,9 +54,22 @@ func scan(nodes ...*node) inventory {
 	return found
 }
 
-// values yields the offsets and values of the records in the intact batches of a set, also after corrupt bytes.
+// values yields the offsets and values of the records in the intact batches of a set.
 func values(set []byte) iter.Seq2[int64, value] {
 	return func(yield func(int64, value) bool) {
+		for b := range intactBatches(set) {
+			for r, err := range b.Records() {
+				if err == nil && !yield(r.Offset, value(r.Value)) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// intactBatches yields the batches of a set that have a valid checksum, also after corrupt bytes.
+func intactBatches(set []byte) iter.Seq[record.Batch] {
+	return func(yield func(record.Batch) bool) {
 		for rest := set; len(rest) > 0; {
 			b, err := record.First(rest)
 			if err != nil || b.Verify() != nil {
@@ -64,10 +77,8 @@ func values(set []byte) iter.Seq2[int64, value] {
 				continue
 			}
 			rest = rest[len(b):]
-			for r, err := range b.Records() {
-				if err == nil && !yield(r.Offset, value(r.Value)) {
-					return
-				}
+			if !yield(b) {
+				return
 			}
 		}
 	}
