@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
@@ -75,5 +77,65 @@ func TestMirrorIsNotCurrentWhileItSkips(t *testing.T) {
 		target.Link(1, 11).SetDelay(nil)
 		target.awaitCaughtUp()
 		target.wantCopyOf(source, "t")
+	})
+}
+
+// A leader that is cut off from its cluster has a shorter log and old metadata. That is no truncation of the source.
+func TestMirrorReachesDeposedLeader(t *testing.T) {
+	withSites(t, 3, 1, func(source, target *site) {
+		source.create("t", 1)
+		source.leadWith("t", 13)
+		source.write("t", "a")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.Stop(1)
+		for _, other := range []int{11, 12} {
+			source.Link(13, other).Cut()
+			source.Link(other, 13).Cut()
+		}
+		time.Sleep(10 * time.Second)
+		majority := &site{source.testCluster, []int{11, 12}}
+		majority.write("t", "b", "c")
+		target.Link(1, 13).SetRefusing(true)
+		target.Start(1)
+		target.awaitStatus(func(m mirroring.Mirror) bool { return m.Records == 3 })
+		target.Stop(1)
+		for _, node := range source.nodes {
+			target.Link(1, node).SetRefusing(node != 13)
+		}
+		target.Start(1)
+		time.Sleep(10 * time.Second)
+		m := target.status()
+		target.want("state, and an unknown lag", []any{m.State, m.Lag.Records == nil}, "[mirroring true]")
+		target.Link(1, 11).SetRefusing(false)
+		target.Link(1, 12).SetRefusing(false)
+		majority.write("t", "d")
+		target.awaitStatus(func(m mirroring.Mirror) bool { return m.Records == 4 })
+		target.Network.Heal()
+	})
+}
+
+// The source may be lost right after a recovery, so the groups must not wait for the next periodic copy.
+func TestMirrorRecoveryMovesGroupsBack(t *testing.T) {
+	withSites(t, 1, 1, func(source, target *site) {
+		source.create("t", 1)
+		source.write("t", "a")
+		restore := source.snapshot()
+		source.write("t", "b", "c")
+		var offsets kadm.Offsets
+		offsets.AddOffset("t", 0, 3, -1)
+		source.admin(func(a *kadm.Client) { source.Must(a.CommitAllOffsets(source.Context(), "g", offsets)) })
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		restore()
+		target.awaitFailure("truncated or restored")
+		target.mirror(mirroring.Recover)
+		source.Kill(11)
+		target.mirror(mirroring.Failover)
+		target.admin(func(a *kadm.Client) {
+			fetched, err := a.FetchOffsets(target.Context(), "g")
+			target.Must(err)
+			target.want("offset", fetched["t"][0].At, 1)
+		})
 	})
 }

@@ -115,6 +115,9 @@ func (l *link) poll() (complete bool) {
 	}
 	began := time.Now()
 	md, err := l.cluster.Metadata(l.ctx, slices.Compact(names))
+	if err == nil && l.precedesCopy(v, md) {
+		md, err = l.confirm(v, md)
+	}
 	next.err = err
 	if err == nil {
 		next.md = md

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
@@ -179,9 +180,18 @@ func (l *link) awaitRecoveries(ctx context.Context, c command) error {
 	}
 	if l.awaitView(ctx, func(v *mirrorView) bool { return !slices.ContainsFunc(pending(v, c), isRecovering) }) {
 		l.m.awaitBrokers(ctx, l.name)
+		l.moveGroupsBack(ctx)
 		return nil
 	}
 	return fmt.Errorf("the recovery has begun, but is not complete; gregor mirror describe %s shows what it waits for", l.name)
+}
+
+// moveGroupsBack copies the offsets of groups at once, because they may be past the end of a recovered log, and a failover cannot
+// correct them. That is possible when the partitions are being fetched again. After a timeout, the periodic copy does it.
+func (l *link) moveGroupsBack(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	_ = backoff.Retry(ctx, backoff.Exponential(catchUpPause, time.Second), func() bool { return l.view.Load().Paused || l.syncAllGroups(ctx).Error == "" })
 }
 
 // planRecoveries returns the plans for the failed partitions that this broker leads.

@@ -41,6 +41,19 @@ func (c *Cluster) Metadata(ctx context.Context, names []string) (*Metadata, erro
 	if err != nil {
 		return nil, err
 	}
+	return metadataOf(resp, names), nil
+}
+
+// MetadataFrom is like Metadata, but returns the view of one broker.
+func (c *Cluster) MetadataFrom(ctx context.Context, broker int32, names []string) (*Metadata, error) {
+	resp, err := c.Request(ctx, broker, newMetadataRequest(names), metadataVersion)
+	if err != nil {
+		return nil, err
+	}
+	return metadataOf(resp.(*kmsg.MetadataResponse), names), nil
+}
+
+func metadataOf(resp *kmsg.MetadataResponse, names []string) *Metadata {
 	md := &Metadata{ClusterID: text(resp.ClusterID), Brokers: brokersOf(resp), Topics: map[string]*Topic{}}
 	for _, name := range names {
 		md.Topics[name] = &Topic{Name: name, Err: omitted("the topic")}
@@ -50,7 +63,7 @@ func (c *Cluster) Metadata(ctx context.Context, names []string) (*Metadata, erro
 			md.Topics[name] = topicOf(&resp.Topics[i])
 		}
 	}
-	return md, nil
+	return md
 }
 
 func topicOf(from *kmsg.MetadataResponseTopic) *Topic {

@@ -1,0 +1,58 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+)
+
+// A broker that is cut off from the source's controller keeps its old metadata, and may still call itself a leader. Its log then
+// looks truncated. This file tells such a broker from a source that was restored.
+
+// precedesCopy reports whether md has a leader epoch below that of a record that was copied.
+func (l *link) precedesCopy(v *mirrorView, md *source.Metadata) bool {
+	return slices.ContainsFunc(v.led, func(p partitionView) bool {
+		hosted := l.hosted(p)
+		at, err := (&remote{md: md}).locate(v, p)
+		if err != nil || hosted == nil || at.Epoch < 0 || p.state.State != mirroring.Mirroring || p.own().Failure != "" {
+			return false
+		}
+		log, _, err := hosted.LeaderLog()
+		return err == nil && at.Epoch < log.LastRecordEpoch()
+	})
+}
+
+var errUnconfirmed = errors.New("a broker has leader epochs below those of the copy, and no other broker responds to confirm that")
+
+// confirm replaces metadata that precedes the copy with that of a broker which is up to date. If there is none, it keeps md,
+// provided that two brokers agree or the source has only one.
+func (l *link) confirm(v *mirrorView, md *source.Metadata) (*source.Metadata, error) {
+	ctx, cancel := context.WithTimeout(l.ctx, planTimeout)
+	defer cancel()
+	brokers, names := slices.Sorted(maps.Keys(md.Brokers)), slices.Sorted(maps.Keys(md.Topics))
+	views := make([]*source.Metadata, len(brokers))
+	l.m.pool.Each(len(brokers), func(i int) {
+		other, err := l.cluster.MetadataFrom(ctx, brokers[i], names)
+		if err != nil {
+			return
+		}
+		views[i] = other
+		if !l.precedesCopy(v, other) {
+			cancel()
+		}
+	})
+	views = slices.DeleteFunc(views, func(other *source.Metadata) bool { return other == nil })
+	for _, other := range views {
+		if !l.precedesCopy(v, other) {
+			return other, nil
+		}
+	}
+	if len(brokers) > 1 && len(views) < 2 {
+		return nil, errUnconfirmed
+	}
+	return md, nil
+}
