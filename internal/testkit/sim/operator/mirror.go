@@ -62,6 +62,9 @@ type mirrorRun struct {
 
 	histories map[topic.Partition]*histories
 	deleted   map[topic.Partition][]deletion
+
+	disputedKeys []string // of tableTopic; see recordLostTombstones
+
 	leg
 }
 

@@ -203,7 +203,7 @@ func (m *mirrorRun) compareCommitted(p topic.Partition) error {
 			records = slices.Collect(maps.Values(tableOf(records)))
 		}
 		for _, r := range records {
-			if r.Offset >= m.deletedBefore(p) {
+			if r.Offset >= m.deletedBefore(p) && !slices.Contains(m.disputedKeys, string(r.Key)) {
 				list = append(list, fmt.Sprintf("%s=%s at %d", r.Key, r.Value, r.Offset))
 			}
 		}

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -52,6 +53,9 @@ func (m *mirrorRun) electUnclean() {
 	m.pass(2 * time.Second)
 	kill(current)
 	m.rewind()
+	if name == tableTopic {
+		m.recordLostTombstones(current, outdated)
+	}
 	start(outdated)
 	s.await("starting the outdated replica", time.Minute, func() error { return ready(outdated) })
 	s.await("electing the outdated replica", time.Minute, func() error {
@@ -65,6 +69,18 @@ func (m *mirrorRun) electUnclean() {
 	s.settle()
 	s.setMinISR(name, s.plan.minISR)
 	s.reassign(name, order)
+}
+
+// recordLostTombstones records the keys whose tombstones an unclean election removes. The former leader may have compacted such a
+// key away already, so the replicas of the source itself disagree about it.
+func (m *mirrorRun) recordLostTombstones(current, outdated *node) {
+	logs := m.source.scanLogs(tablePartition)
+	kept := cmp.Or(logs[outdated.host], new(logView))
+	for _, e := range cmp.Or(logs[current.host], new(logView)).entries {
+		if e.kind == plainEntry && e.value == "" && e.offset >= kept.end {
+			m.disputedKeys = append(m.disputedKeys, e.key)
+		}
+	}
 }
 
 func (s *site) setMinISR(name string, n int) {

@@ -141,8 +141,8 @@ func (m *mirrorRun) failOver() {
 	m.pass(pick(m.rng, []time.Duration{0, time.Second, 3 * time.Second, 6 * time.Second}))
 	asked := time.Now()
 	resp, err := m.riskyCommand(mirroring.Request{Action: mirroring.Failover}, 0)
-	report := resp.Promotion
-	if err != nil || !report.Done {
+	report, repeated := resp.Promotion, err != nil || !resp.Promotion.Done // a partition that is promoted already has no lag
+	if repeated {
 		report = m.complete(mirroring.Failover)
 	}
 	m.load.stop()
@@ -153,7 +153,7 @@ func (m *mirrorRun) failOver() {
 			m.violate("%v was promoted at offset %d; the report says that the source ended at %d, but it had acknowledged offset %d", p, ends[p], s.SourceEnd, known-1)
 		}
 		old := m.load.endBefore(p, asked.Add(-zeroLagMax))
-		if ends[p] < old && s.LastContact > 0 && s.Lag.Records != nil && *s.Lag.Records == 0 && s.SourceEnd <= ends[p] {
+		if ends[p] < old && !repeated && s.Lag.Records != nil && *s.Lag.Records == 0 {
 			m.violate("%v was promoted at offset %d with a lag of zero, but the source had acknowledged offset %d long before", p, ends[p], old-1)
 		}
 	}
