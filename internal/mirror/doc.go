@@ -4,6 +4,7 @@
 //	state    what the metadata log stores, and the changes that the controller applies
 //	source   the client for the other cluster
 //	groups   copies the offsets of groups
+//	access   copies ACLs and quotas
 //	replica  fetches the batches and appends them (internal/replica/mirror.go)
 //
 // Every broker has a Manager, with one link for each mirror. A link has these tasks, each on its own goroutine:
