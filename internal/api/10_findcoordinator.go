@@ -112,13 +112,6 @@ func (s *Server) ensureShard(ctx context.Context, name, key string) (topic.Parti
 	return shardOf(s.Metadata(), name, key)
 }
 
-// EnsureTopic creates an internal topic unless it exists.
-func (s *Server) EnsureTopic(ctx context.Context, name string) error {
-	s.ensureTopic(ctx, name)
-	_, err := shardOf(s.Metadata(), name, "")
-	return err
-}
-
 func (s *Server) ensureTopic(ctx context.Context, name string) {
 	if s.Metadata().Topic(name) == nil {
 		s.autoCreate(ctx, []string{name})

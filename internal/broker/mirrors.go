@@ -2,9 +2,10 @@ package broker
 
 import (
 	"context"
-	"errors"
 
+	"github.com/gregor-kafka/gregor/internal/api"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
@@ -31,10 +32,9 @@ const sourceFetchMax = 32 << 20
 
 // ensureOffsetsTopic creates __consumer_offsets, as the first client of a group would.
 func (b *Broker) ensureOffsetsTopic(ctx context.Context) error {
-	if b.server.Load() == nil {
-		return errors.New("the broker is starting")
-	}
-	return b.api.EnsureTopic(ctx, topic.ConsumerOffsets)
+	return b.topicCreator.Create(ctx, topic.ConsumerOffsets, func() controller.NewTopic {
+		return api.NewTopic(b.settings.Now(), b.quorum.Image(), topic.ConsumerOffsets)
+	})
 }
 
 // configureMirrored applies the start and the end of mirroring to the retention of topics. After a new mirror has moved the

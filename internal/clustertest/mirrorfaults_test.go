@@ -205,7 +205,7 @@ func TestSourceStartPassesMirror(t *testing.T) {
 					target.awaitCaughtUp()
 					target.want("records", target.committed("t"), map[bool]string{false: "f", true: "a b e f"}[local])
 				}
-				target.want("directories set aside", target.setAside(), 0)
+				target.want("directories set aside", target.setAside(), map[bool]int{false: 1, true: 0}[local])
 			})
 		})
 	}
@@ -274,6 +274,93 @@ func TestMirrorMissesTombstone(t *testing.T) {
 		for _, found := range target.mirror(mirroring.Verify).Comparisons {
 			c.want("comparison", found.Difference+found.Error, "")
 		}
+	})
+}
+
+func withCompactingSource(t *testing.T, test func(source, target *site)) {
+	withSettings(t, "log.cleaner.backoff.ms=1000", "", func(source, target *site) {
+		source.create("t", 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+		test(source, target)
+	})
+}
+
+// writeSlowly gives each value its own segment, and the cleaner time for it.
+func (s *site) writeSlowly(name string, values ...string) {
+	client := s.kafka()
+	for _, v := range values {
+		s.Must(writeWith(s.Context(), client, name, v))
+		time.Sleep(3 * time.Second)
+	}
+}
+
+func TestMirrorNoticesLoweredTombstoneRetention(t *testing.T) {
+	withCompactingSource(t, func(source, target *site) {
+		source.write("t", "deleted=1", "kept=1")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.mirror(mirroring.Pause)
+		source.setTopicConfig("t", "delete.retention.ms", "1000")
+		source.writeSlowly("t", "deleted=", "a=1", "b=1", "c=1", "d=1")
+		target.mirror(mirroring.Resume)
+		target.awaitFailure("tombstones")
+	})
+}
+
+// The restored source has compacted the offset at which the copy ends.
+func TestMirrorOfRestoredCompactedSource(t *testing.T) {
+	withCompactingSource(t, func(source, target *site) {
+		source.write("t", "base=1")
+		restore := source.snapshot()
+		source.write("t", "lost=1", "lost2=1")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.mirror(mirroring.Pause)
+		restore()
+		source.writeSlowly("t", "other=1", "k=1", "k=2", "k=3", "k=4")
+		target.mirror(mirroring.Resume)
+		target.awaitFailure("offset 1 differ")
+	})
+}
+
+// The source has deleted all of its records, first while the copy was empty and then after its end.
+func TestMirrorMissesAllRecords(t *testing.T) {
+	withSites(t, 1, 1, func(source, target *site) {
+		source.create("t", 1)
+		target.mirrorFrom(source, func(d *mirroring.Definition) { d.LocalRetention = true })
+		for _, end := range []int64{2, 5} {
+			target.awaitCaughtUp()
+			target.mirror(mirroring.Pause)
+			source.write("t", "missed", "missed")
+			source.Must(source.deleteBefore("t", end))
+			target.Stop(1)
+			target.Start(1)
+			target.mirror(mirroring.Resume)
+			target.awaitCaughtUp()
+			target.wantProblem(fmt.Sprintf("deleted the offsets %d to %d", end-2, end-1))
+			if end == 2 {
+				source.write("t", "copied")
+			}
+		}
+		target.mirror(mirroring.Promote)
+		time.Sleep(10 * time.Second)
+		target.want("problems", len(target.status().Problems), 1)
+	})
+}
+
+func TestFollowerOfCopyFallsBehindTheStart(t *testing.T) {
+	withSites(t, 1, 3, func(source, target *site) {
+		source.create("t", 1)
+		source.write("t", "a")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.Stop(3)
+		source.write("t", "b", "c")
+		target.awaitCaughtUp()
+		source.Must(source.deleteBefore("t", 2))
+		target.awaitCaughtUp()
+		target.Start(3)
+		target.awaitISR(1, "t", 3, time.Minute)
+		target.want("directories set aside", target.setAside(), 0)
 	})
 }
 

@@ -134,6 +134,8 @@ func TestFailoverAbortsOpenTransactions(t *testing.T) {
 			"[promoted 3 4 true 1 1]")
 		target.write("t", "new")
 		target.want("records", target.committed("t"), "a new")
+		p = target.tryMirror(mirroring.Request{Action: mirroring.Failover}).Promotion.Topics[0].Partitions[0]
+		target.want("a later report", []any{p.LogEnd, p.SourceEnd, show(p.Lag.Records)}, "[3 -1 unknown]")
 		target.wantHealth(1, true, "")
 	})
 }
@@ -180,7 +182,7 @@ func TestFailback(t *testing.T) {
 				for round, from, to := 0, a, b; round < 3; round, from, to = round+1, to, from {
 					heal := to.cutFrom(from)
 					if tail {
-						from.transact("y", "t", nil, "lost")
+						from.write("t", "lost")
 					}
 					to.mirror(mirroring.Failover)
 					to.mirror(mirroring.Delete)
@@ -197,7 +199,6 @@ func TestFailback(t *testing.T) {
 						from.awaitFailure("records from before the failback")
 						r := from.mirror(mirroring.Recover).Recoveries[0]
 						from.want("set aside", []any{r.Keep, r.End}, []any{before[len(before)-1].BaseOffset(), before[len(before)-1].NextOffset()})
-						time.Sleep(200 * time.Second) // the open transaction times out
 					}
 					from.awaitCaughtUp()
 					from.wantCopyOf(to, "t")

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -290,7 +291,7 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 	case c.Recover:
 		p.Recovering = p.Failure != ""
 	case c.Recovered && p.Recovering:
-		p = state.Partition{Missed: p.Missed}
+		p = state.Partition{Missed: p.Missed, Kept: cmp.Or(c.Kept, p.Kept)}
 		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions
 	case p.Failure != "":
 		return p, errors.New("the partition has failed")

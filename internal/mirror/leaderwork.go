@@ -98,6 +98,9 @@ func (l *link) recoverLed() (done bool) {
 			return fmt.Errorf("waiting for the brokers %v to truncate their replicas; start them, or reassign the partition", waitingFor)
 		}
 		c.Recovered = true
+		if !p.own().CopyAgain || p.state.Adopted { // otherwise the same records are copied again
+			c.Kept = &keep
+		}
 		return err
 	})
 }

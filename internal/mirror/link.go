@@ -46,9 +46,10 @@ type link struct {
 
 	polls, reports, promotions, recoveries, discoveries, accessSyncs signal
 
-	discovery discovery
-	trends    trends
-	waiting   waits
+	discovery  discovery
+	trends     trends
+	retentions sync.Map // a retention for each topic name
+	waiting    waits
 }
 
 // A topicName is how the source knows a topic.
@@ -97,7 +98,7 @@ const (
 
 func (l *link) configureFetchers(d *mirroring.Definition) {
 	l.source.Quota.SetRate(float64(d.BytesPerSecond))
-	l.source.Skip = l.skip
+	l.source.Skip, l.source.TombstonesKept = l.skip, l.tombstonesKept
 	l.source.Changed = func() {
 		l.polls.notify()
 		l.reports.notify()
@@ -151,8 +152,11 @@ func (l *link) setView(v *mirrorView) {
 	l.outdated.Store(true)
 	l.promotions.notify()
 	l.recoveries.notify()
-	if old != nil && (old.Paused != v.Paused || old.coordinator != v.coordinator) { // the command that creates a mirror runs the first round
+	changed := old != nil && (old.Paused != v.Paused || old.coordinator != v.coordinator)
+	if changed { // the command that creates a mirror runs the first discovery
 		l.discoveries.notify()
+	}
+	if changed || old == nil {
 		l.accessSyncs.notify()
 	}
 }
@@ -230,7 +234,7 @@ func (l *link) assign() {
 			hosted.Mirror(nil)
 			continue
 		}
-		hosted.Mirror(&replica.MirrorOrder{Source: &l.source, Broker: at.Leader, Epoch: at.Epoch, TombstonesKept: p.tombstonesKept(), CaughtUp: p.own().CaughtUp})
+		hosted.Mirror(&replica.MirrorOrder{Source: &l.source, Broker: at.Leader, Epoch: at.Epoch, CaughtUp: p.own().CaughtUp})
 	}
 }
 

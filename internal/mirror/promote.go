@@ -38,6 +38,7 @@ func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, er
 	} else {
 		s := l.describe(ctx, c, mirroring.Promote)
 		p.Topics, p.Groups, p.Warnings = s.Topics, s.Groups, s.Problems
+		showEarlierPromotions(p.Topics)
 	}
 	if more := len(p.Obstacles) - obstaclesMax; more > 0 {
 		p.Obstacles = append(p.Obstacles[:obstaclesMax], fmt.Sprintf("and %d more", more))
@@ -56,6 +57,21 @@ func (l *link) promote(ctx context.Context, c command) (*mirroring.Promotion, er
 	p.Done = l.awaitView(ctx, func(v *mirrorView) bool { return isPromoted(v, p.Topics) })
 	l.addOutcome(ctx, c, p)
 	return p, nil
+}
+
+// showEarlierPromotions describes the partitions of an earlier failover as they were then. What they lack is no longer known.
+func showEarlierPromotions(topics []mirroring.Topic) {
+	for i := range topics {
+		for n := range topics[i].Partitions {
+			p := &topics[i].Partitions[n]
+			if p.PromotedAt != nil {
+				p.LogEnd = *p.PromotedAt
+			}
+			if p.State == mirroring.Promoting || p.State == mirroring.Promoted {
+				p.Lag, topics[i].Lag = mirroring.Lag{}, mirroring.Lag{}
+			}
+		}
+	}
 }
 
 // pending returns the selected topics that are still being mirrored.
@@ -161,6 +177,14 @@ func (l *link) sourceEnds(ctx context.Context, c command) (map[topic.Partition]i
 	return ends, nil
 }
 
+// copiedUpTo returns the offset below which the source has no record that a partition lacks.
+func copiedUpTo(p mirroring.Partition) int64 {
+	if p.Missed != nil && p.Missed.First == p.HighWatermark {
+		return p.Missed.End
+	}
+	return p.HighWatermark
+}
+
 // mayCatchUp reports whether waiting may remove the obstacles of the partitions.
 func mayCatchUp(s *mirroring.Mirror, ends map[topic.Partition]int64) (behind bool) {
 	for _, t := range s.Topics {
@@ -169,7 +193,7 @@ func mayCatchUp(s *mirroring.Mirror, ends map[topic.Partition]int64) (behind boo
 			if p.State == mirroring.Failed {
 				return false
 			}
-			behind = behind || pending && (!p.Verified || p.HighWatermark < end)
+			behind = behind || pending && (!p.Verified || copiedUpTo(p) < end)
 		}
 	}
 	return behind
@@ -186,8 +210,8 @@ func partitionObstacles(s *mirroring.Mirror, ends map[topic.Partition]int64) (li
 			case p.State == mirroring.Promoting || p.State == mirroring.Promoted:
 			case !p.Verified:
 				list = append(list, fmt.Sprintf("%v is not being copied: %s", id, p.Reason))
-			case p.HighWatermark < ends[id]:
-				list = append(list, fmt.Sprintf("%v lacks %d records", id, ends[id]-p.HighWatermark))
+			case copiedUpTo(p) < ends[id]:
+				list = append(list, fmt.Sprintf("%v lacks %d records", id, ends[id]-copiedUpTo(p)))
 			case len(p.Transactions) > 0:
 				list = append(list, fmt.Sprintf("%v has an open transaction of producer %d since offset %d; let it end, or time out at the source",
 					id, p.Transactions[0].ProducerID, p.Transactions[0].FirstOffset))

@@ -31,7 +31,8 @@ func (l *link) report() {
 		case s.Failure != nil:
 			change.Fail, change.CopyAgain = s.Failure.Reason, s.Failure.CopyAgain
 			changes = append(changes, change)
-		case o.End >= 0 && s.CaughtUp-p.caughtUp(o.End) > p.tombstonesKept().Milliseconds()/caughtUpSteps:
+		case !s.Verified || o.End < 0:
+		case p.own().CaughtUp.Time == 0, s.CaughtUp-p.caughtUp(o.End) > p.tombstonesKept().Milliseconds()/caughtUpSteps:
 			change.CaughtUp = state.CaughtUp{Time: s.CaughtUp, End: o.End}
 			changes = append(changes, change)
 		}

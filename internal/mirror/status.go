@@ -111,7 +111,7 @@ func (l *link) partitionStatus(v *mirrorView, r *remote, p partitionView, now ti
 	if copied.Contact >= end.at {
 		end = sourceEnd{copied.SourceEnd, copied.Contact}
 	}
-	if end.at > 0 {
+	if end.at > 0 && watches(p) {
 		s.SourceEnd, s.LastContact = end.offset, end.at
 	}
 	if p.state.State != mirroring.Mirroring {

@@ -1,11 +1,8 @@
 package mirror
 
 import (
-	"math"
 	"regexp"
 	"slices"
-	"strconv"
-	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
@@ -95,15 +92,6 @@ func (m *mirrorView) matching(pattern *regexp.Regexp) []*topicView {
 
 func (t *topicView) matches(pattern *regexp.Regexp) bool {
 	return pattern == nil || pattern.MatchString(t.Name)
-}
-
-// tombstonesKept returns the source's delete.retention.ms.
-func (t *topicView) tombstonesKept() time.Duration {
-	ms, err := strconv.ParseInt(t.state.Configs["delete.retention.ms"], 10, 64)
-	if err != nil {
-		return 24 * time.Hour // Kafka's default
-	}
-	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
 func (p partitionView) id() topic.Partition {

@@ -54,6 +54,9 @@ func (p *Partition) setAsideUnverified(log *commitlog.Log, f *fetchState, leader
 	if v.LogStart >= min(v.End, leaderStart) || slices.Contains(mp.ISR, m.o.NodeID) || mp.CleanSince(log.LastRecordEpoch()) && !outdated {
 		return false, nil
 	}
+	if t := p.topic.mirror.Load(); t.ReadOnly() && !t.Adopted && !outdated {
+		return false, nil // all replicas have the source's history, whatever the elections were
+	}
 	if c.Delete && c.RetentionMs >= 0 && !outdated {
 		_, retained, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-c.RetentionMs), Isolation: commitlog.ReadLogEnd})
 		if err == nil && !retained {

@@ -16,7 +16,8 @@ import (
 
 // The leader of a mirrored partition follows the partition's leader in another cluster, with the same fetchers that followers
 // use. This file has what package mirror tells a partition and learns from it. mirrorfetch.go has the steps that differ from a
-// follower's, and mirrorend.go has recovery and promotion. See docs/decisions/0058-mirroring.md.
+// follower's, mirrorcompare.go compares the two logs, and mirrorend.go has recovery and promotion.
+// See docs/decisions/0058-mirroring.md.
 
 // A Source is the other cluster of a mirror.
 type Source struct {
@@ -29,6 +30,9 @@ type Source struct {
 	// Skip is called before a partition continues after the offsets [first, end), which the source has deleted. It must confirm
 	// that the source's topic is still the same, and store the range. A *MirrorFailure fails the partition.
 	Skip func(p *Partition, first, end int64) error
+	// TombstonesKept returns the topic's delete.retention.ms at the source. It may have been lowered while the copy was behind, so the
+	// value must be recent.
+	TombstonesKept func(p *Partition) (time.Duration, error)
 }
 
 // A MirrorOrder tells a leader from where to copy.
@@ -36,8 +40,7 @@ type MirrorOrder struct {
 	Source        *Source
 	Broker, Epoch int32 // the partition's leader at the source, and its leader epoch or NoEpoch
 
-	TombstonesKept time.Duration  // the source's delete.retention.ms
-	CaughtUp       state.CaughtUp // as stored
+	CaughtUp state.CaughtUp // as stored
 }
 
 // A MirrorStatus is what a leader knows about its copy. Times are Unix milliseconds.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,110 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 )
+
+// This file compares a mirrored partition with its source.
+
+// A likeness is the result of comparing a batch of the copy with the source's.
+type likeness int8
+
+const (
+	different likeness = iota
+	equal
+	rewritten // compaction has changed or removed it on one side
+)
+
+// compareBatches compares what both sides return for an offset: the batch that contains it, the next one, or nil.
+func compareBatches(ours, theirs record.Batch, offset int64, compacted bool) likeness {
+	switch {
+	case ours == nil || theirs == nil || firstOffset(ours) > offset || firstOffset(theirs) > offset:
+		if compacted {
+			return rewritten
+		}
+		return different
+	case !isSameBatch(ours, theirs, compacted), theirs.LeaderEpoch() > ours.LeaderEpoch(): // see stampEpochs
+		return different
+	case ours.CRC() != theirs.CRC():
+		return rewritten
+	}
+	return equal
+}
+
+// firstOffset is record.Batch.FirstOffset for batches that may be malformed.
+func firstOffset(b record.Batch) int64 {
+	first, err := b.FirstOffset()
+	if err != nil {
+		return b.BaseOffset()
+	}
+	return first
+}
+
+// compareLast checks the first batch of a response against the log's last one, and returns the batches after it.
+func (f *fetcher) compareLast(w *followedPartition, records []byte) ([]byte, error) {
+	theirs, err := record.First(records)
+	if errors.Is(err, record.ErrShort) || len(records) == 0 {
+		return nil, nil // other partitions have filled the response
+	}
+	if err == nil {
+		err = theirs.Verify()
+	}
+	log, errLog := w.p.Log()
+	if err != nil || errLog != nil {
+		return nil, errors.Join(err, errLog)
+	}
+	ours, err := batchAt(log, w.Offset, commitlog.ReadLogEnd, nil)
+	if ignoreUnavailable(err) != nil {
+		return nil, err
+	}
+	last, reachesBack := w.Offset, firstOffset(theirs) <= w.Offset
+	switch likeness := compareBatches(ours, theirs, last, log.Config().Compact); {
+	case likeness == equal:
+	case likeness == different && ours != nil, reachesBack && theirs.LastOffset() != last:
+		return nil, diverged("the source has another record at offset %d", last)
+	default:
+		if err := cmp.Or(f.compareEpochs(w, log), f.compareTail(w, last)); err != nil {
+			return nil, err
+		}
+	}
+	w.comparing, w.Offset = false, last+1
+	if reachesBack {
+		records = records[theirs.Size():]
+	}
+	return records, nil
+}
+
+// compareTail reads this many of the last offsets, for at most this long.
+const (
+	tailOffsets = 1000
+	tailTime    = 2 * time.Second
+)
+
+// compareTail compares the batches before an offset that compaction has removed. A source that was restored has reused its leader
+// epochs, so they cannot show a difference.
+func (f *fetcher) compareTail(w *followedPartition, last int64) error {
+	c := mirroring.Comparison{Next: last - tailOffsets}
+	source := SourcePartition{Local: w.p, Leader: f.leader, Epoch: w.LeaderEpoch}
+	err := source.Compare(f.ctx, &c, time.Now().Add(tailTime), func(bytes int) error { f.quota.Charge(bytes); return nil })
+	if c.Difference != "" {
+		return diverged("%s", c.Difference)
+	}
+	return ignoreUnavailable(err)
+}
+
+// compareEpochs checks that the source's log has the leader epoch of the last record up to that record, if the source can tell.
+func (f *fetcher) compareEpochs(w *followedPartition, log *commitlog.Log) error {
+	id, epoch, end := w.p.ID(), log.LastRecordEpoch(), log.Offsets().End
+	if epoch < 0 || w.LeaderEpoch < 0 {
+		return nil
+	}
+	if epoch > w.LeaderEpoch {
+		return diverged("the source is in leader epoch %d, but offset %d has epoch %d here", w.LeaderEpoch, end-1, epoch)
+	}
+	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
+	if err == nil && theirs.End >= 0 && theirs.End < end {
+		return diverged("leader epoch %d ends at offset %d at the source, and at %d here", epoch, theirs.End, end)
+	}
+	return err
+}
 
 // A SourcePartition reads a mirrored partition at its source, outside the fetchers.
 type SourcePartition struct {

@@ -1,8 +1,10 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"strconv"
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
@@ -172,90 +174,6 @@ func incomplete(format string, args ...any) error {
 	return &MirrorFailure{Reason: fmt.Sprintf(format, args...), CopyAgain: true}
 }
 
-// A likeness is the result of comparing a batch of the copy with the source's.
-type likeness int8
-
-const (
-	different likeness = iota
-	equal
-	rewritten // compaction has changed or removed it on one side
-)
-
-// compareBatches compares what both sides return for an offset: the batch that contains it, the next one, or nil.
-func compareBatches(ours, theirs record.Batch, offset int64, compacted bool) likeness {
-	switch {
-	case ours == nil || theirs == nil || firstOffset(ours) > offset || firstOffset(theirs) > offset:
-		if compacted {
-			return rewritten
-		}
-		return different
-	case !isSameBatch(ours, theirs, compacted), theirs.LeaderEpoch() > ours.LeaderEpoch(): // see stampEpochs
-		return different
-	case ours.CRC() != theirs.CRC():
-		return rewritten
-	}
-	return equal
-}
-
-// firstOffset is record.Batch.FirstOffset for batches that may be malformed.
-func firstOffset(b record.Batch) int64 {
-	first, err := b.FirstOffset()
-	if err != nil {
-		return b.BaseOffset()
-	}
-	return first
-}
-
-// compareLast checks the first batch of a response against the log's last one, and returns the batches after it.
-func (f *fetcher) compareLast(w *followedPartition, records []byte) ([]byte, error) {
-	theirs, err := record.First(records)
-	if errors.Is(err, record.ErrShort) || len(records) == 0 {
-		return nil, nil // other partitions have filled the response
-	}
-	if err == nil {
-		err = theirs.Verify()
-	}
-	log, errLog := w.p.Log()
-	if err != nil || errLog != nil {
-		return nil, errors.Join(err, errLog)
-	}
-	ours, err := batchAt(log, w.Offset, commitlog.ReadLogEnd, nil)
-	if ignoreUnavailable(err) != nil {
-		return nil, err
-	}
-	last, reachesBack := w.Offset, firstOffset(theirs) <= w.Offset
-	switch likeness := compareBatches(ours, theirs, last, log.Config().Compact); {
-	case likeness == equal:
-	case likeness == different && ours != nil, reachesBack && theirs.LastOffset() != last:
-		return nil, diverged("the source has another record at offset %d", last)
-	default:
-		if err := f.compareEpochs(w, log); err != nil {
-			return nil, err
-		}
-	}
-	w.comparing, w.Offset = false, last+1
-	if reachesBack {
-		records = records[theirs.Size():]
-	}
-	return records, nil
-}
-
-// compareEpochs checks that the source's log has the leader epoch of the last record up to that record, if the source can tell.
-func (f *fetcher) compareEpochs(w *followedPartition, log *commitlog.Log) error {
-	id, epoch, end := w.p.ID(), log.LastRecordEpoch(), log.Offsets().End
-	if epoch < 0 || w.LeaderEpoch < 0 {
-		return nil
-	}
-	if epoch > w.LeaderEpoch {
-		return diverged("the source is in leader epoch %d, but offset %d has epoch %d here", w.LeaderEpoch, end-1, epoch)
-	}
-	theirs, err := f.leader.EpochEnd(f.ctx, id.Topic, id.Partition, w.LeaderEpoch, epoch)
-	if err == nil && theirs.End >= 0 && theirs.End < end {
-		return diverged("leader epoch %d ends at offset %d at the source, and at %d here", epoch, theirs.End, end)
-	}
-	return err
-}
-
 // appendMirrored appends the batches of a response, and follows the source's log start offset.
 func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition) (err error) {
 	records := a.Records
@@ -265,16 +183,12 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition) (er
 	if err != nil || w.comparing {
 		return err
 	}
-	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, order *MirrorOrder) error {
-		before, now := log.Offsets(), time.Now().UnixMilli()
-		caughtUp := w.p.caughtUp(order, before.End)
-		if before.LogStart == before.End {
-			caughtUp = now
-		}
-		if gap, ok := firstGap(records, w.Offset); ok && now-caughtUp > order.TombstonesKept.Milliseconds() {
-			return incomplete("the copy was behind for longer than the source's delete.retention.ms (%v), and the source has removed offset %d, "+
-				"so tombstones or transaction markers may be missing", order.TombstonesKept, gap)
-		}
+	caughtUp, err := f.checkComplete(w, records, a.LogStart)
+	if err != nil {
+		return err
+	}
+	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, _ *MirrorOrder) error {
+		before := log.Offsets()
 		lastTimestamp := stampEpochs(records, log.LastRecordEpoch())
 		err := w.p.appendFetched(log, records, s.LeaderEpoch-state.EpochMarginMin, log.AppendMirrored)
 		after := log.Offsets()
@@ -295,6 +209,42 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition) (er
 		return err
 	})
 }
+
+// checkComplete returns an error if records cannot continue the log, because tombstones or markers between them may be gone. It
+// also returns the new MirrorStatus.CaughtUp.
+func (f *fetcher) checkComplete(w *followedPartition, records []byte, sourceStart int64) (caughtUp int64, _ error) {
+	log, s, err := w.p.hosted()
+	order, now := w.p.mirrorOrder(s), time.Now().UnixMilli()
+	if err != nil || order == nil {
+		return 0, cmp.Or(err, errNotFollowing)
+	}
+	o := log.Offsets()
+	if o.LogStart == o.End {
+		if sourceStart < o.End && w.p.isUnproven(order) { // the source may have other records below the log end
+			return 0, errUnproven
+		}
+		return now, nil
+	}
+	caughtUp = w.p.caughtUp(order, o.End)
+	gap, found := firstGap(records, w.Offset)
+	if !found {
+		return caughtUp, nil
+	}
+	kept, err := f.source.TombstonesKept(w.p)
+	if err == nil && now-caughtUp > kept.Milliseconds() {
+		err = incomplete("the copy was behind for longer than the source's delete.retention.ms (%v), and the source has removed offset %d, "+
+			"so tombstones or transaction markers may be missing", kept, gap)
+	}
+	return caughtUp, err
+}
+
+// isUnproven reports whether a failback has taken over the log, and nothing has shown yet that it is a prefix of the source's.
+func (p *Partition) isUnproven(order *MirrorOrder) bool {
+	t := p.topic.mirror.Load()
+	return t != nil && t.Adopted && order != nil && order.CaughtUp.Time == 0 && p.MirrorStatus().Contact == 0
+}
+
+var errUnproven = incomplete("this log is from before the failback, and the source's has no record in common with it by which to compare them")
 
 var errAwaitsEpoch = errors.New("waiting for the controller to raise the leader epoch above the source's")
 
@@ -354,6 +304,8 @@ func (f *fetcher) restartMirrored(w *followedPartition) error {
 		return commitlog.ErrOffsetOutOfRange
 	case end < ours:
 		return diverged("the source ends at offset %d, and this copy at %d", end, ours)
+	case start >= ours && log.Offsets().LogStart < ours && w.p.isUnproven(w.p.mirrorOrder(w.p.State())):
+		return errUnproven
 	case start > ours:
 		return f.skipDeleted(w, log, start)
 	case start < ours || !w.comparing:
@@ -375,19 +327,40 @@ func (f *fetcher) skipDeleted(w *followedPartition, log *commitlog.Log, start in
 		return incomplete("the source has deleted the offsets %d to %d before they were copied, and they may have had tombstones or transaction "+
 			"markers for earlier records", o.End, start-1)
 	}
-	if o.End > 0 {
+	order := w.p.mirrorOrder(w.p.State())
+	if began := w.p.MirrorStatus().Contact > 0 || order != nil && order.CaughtUp.Time > 0; began || o.LogStart < o.End {
 		if err := f.source.Skip(w.p, o.End, start); err != nil {
 			return err
 		}
 	}
 	return w.p.asMirror(&w.fetchState, func(log *commitlog.Log, s *PartitionState, _ *MirrorOrder) (err error) {
 		if !keeps {
-			err = w.p.truncate(log, discard.Truncation{Offset: start, Fully: true, Reason: discard.Retention})
+			err = w.p.truncate(log, skipping(log, t, start, w.comparing))
 			w.p.publishMirrored(log, s, 0, 0)
 		}
 		w.comparing, w.Offset = false, start
 		return err
 	})
+}
+
+// skipping returns the truncation that empties a log, because the source starts after its end. unverified means that the two have
+// not been compared on this connection. The source may then have been restored, so records within their retention are set aside.
+func skipping(log *commitlog.Log, t *state.Topic, start int64, unverified bool) discard.Truncation {
+	if unverified && t != nil && isRetained(log, t.Configs) {
+		return discard.Truncation{Offset: start, Fully: true, Reason: discard.Diverged,
+			Detail: fmt.Sprintf("the mirror's source starts at offset %d, after these records, and may have lost them instead of deleting them", start)}
+	}
+	return discard.Truncation{Offset: start, Fully: true, Reason: discard.Retention}
+}
+
+// isRetained reports whether a log may have a record that is newer than the retention.ms of configs.
+func isRetained(log *commitlog.Log, configs map[string]string) bool {
+	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
+	if err != nil || ms < 0 {
+		return true
+	}
+	_, found, err := log.Lookup(commitlog.LookupRequest{Timestamp: max(0, time.Now().UnixMilli()-ms), Isolation: commitlog.ReadLogEnd})
+	return found || err != nil
 }
 
 // FollowSourceStart raises the log start offset of a mirrored partition to the source's, as far as the records are committed.

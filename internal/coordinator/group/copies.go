@@ -22,7 +22,7 @@ func (c *Coordinator) Shards() []int32 { return c.runtime.Partitions() }
 
 // Copies is the state of one group in the topics of a mirror.
 type Copies struct {
-	// Offsets are the copied offsets by topic, sorted by partition. Topics that are taken over have none.
+	// Offsets are the copied offsets and those from before a failback, by topic and sorted by partition. Topics that are taken over have none.
 	Offsets map[string][]PartitionOffset
 	// TakenOver is the set of topics that a client has used in this group on this cluster.
 	TakenOver map[string]bool
@@ -72,7 +72,7 @@ func (s *Shard) copies(g *group, topics []string, mirrored mirrorLookup) Copies 
 		case offsets != nil:
 			valid, list := ofTopic(s.o.Metadata(), topic, uuid.Zero), make([]PartitionOffset, 0, len(offsets))
 			for _, o := range offsets {
-				if o.mark == copied && valid(o) {
+				if valid(o) {
 					list = append(list, PartitionOffset{o.partition, o.offset, o.leaderEpoch, o.metadata, nil})
 				}
 			}

@@ -17,7 +17,8 @@ import (
 //   - The mirror writes offsets with the mark copied.
 //   - Any other offset that was committed since the mirror has had the topic means that the topic is taken over. Older ones
 //     are from the time before a failback, and the mirror replaces them.
-//   - If a member subscribes to the topic before it commits, the coordinator writes the offsets again as released.
+//   - If a member subscribes to the topic before it commits, the coordinator writes the offsets again as released. After a
+//     failback only commits count, because the members may be those from before the outage.
 //
 // Deleting the group, or its offsets of the topic, therefore lets the mirror copy them again.
 
@@ -85,7 +86,7 @@ func (g *group) consumes(topic string) bool {
 // isTakenOver reports whether a client has used, or is using, the group's offsets of a mirrored topic.
 func (s *Shard) isTakenOver(g *group, topic string, t *state.Topic) bool {
 	local := s.localOffsets(topic, t)
-	if !g.storesOffsets() || slices.ContainsFunc(g.offsets[topic], local) || g.consumes(topic) {
+	if !g.storesOffsets() || slices.ContainsFunc(g.offsets[topic], local) || g.consumes(topic) && !t.Adopted {
 		return true
 	}
 	if g.pending > 0 {
@@ -110,7 +111,7 @@ func (s *Shard) scheduleTakeover(step *coordinator.Step, g *group) {
 func (s *Shard) recordTakeover(step *coordinator.Step, g *group, mirrored mirrorLookup, done writeCallback) {
 	var list []topicOffset
 	for _, topic := range slices.Sorted(maps.Keys(g.offsets)) {
-		if t := mirrored(topic); t != nil && !slices.ContainsFunc(g.offsets[topic], s.localOffsets(topic, t)) && g.consumes(topic) {
+		if t := mirrored(topic); t != nil && !t.Adopted && !slices.ContainsFunc(g.offsets[topic], s.localOffsets(topic, t)) && g.consumes(topic) {
 			list = s.appendReleased(list, g, topic, max(step.NowMs(), t.Since), func(*offset) bool { return true })
 		}
 	}

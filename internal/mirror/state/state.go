@@ -82,6 +82,8 @@ type Partition struct {
 	CaughtUp CaughtUp `json:"caughtUp,omitzero"` // it may be hours older than the latest one
 
 	Missed *mirroring.Missed `json:"missed,omitempty"`
+	// Kept is the offset from which the last recovery has replaced records with others.
+	Kept *int64 `json:"kept,omitempty"`
 
 	// Aborted are the first AbortedMax transactions that the promotion aborts.
 	Aborted []mirroring.Transaction `json:"aborted,omitempty"`
