@@ -168,7 +168,7 @@ func isRecent(at, now int64) bool { return now-at <= contactMax.Milliseconds() }
 
 // isFetched reports whether a partition's fetcher keeps its status up to date.
 func isFetched(s replica.MirrorStatus, now int64) bool {
-	return s.Verified && now-s.Contact <= pollInterval.Milliseconds()
+	return s.Verified && now-s.Fetched <= pollInterval.Milliseconds()
 }
 
 // endsTimeout keeps a broker of the source that hangs from delaying the next poll.

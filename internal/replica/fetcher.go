@@ -418,7 +418,11 @@ func (f *fetcher) handleResponse(a *ResponsePartition, sent map[PartitionID]Requ
 	case kind == stepTruncate:
 		f.session.failed() // the leader will not resend watermarks that we could not use yet
 	}
-	f.steps.queue(step{w: w, kind: kind, response: *a})
+	s := step{w: w, kind: kind, response: *a}
+	if f.source != nil {
+		s.sent = f.contact.Load().sent
+	}
+	f.steps.queue(s)
 }
 
 // do runs a step. It may run concurrently with the loop and with the steps of other partitions.

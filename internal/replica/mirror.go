@@ -50,6 +50,8 @@ type MirrorStatus struct {
 
 	// The source's log start offset and high watermark at the time Contact, which is 0 if they are unknown.
 	SourceStart, SourceEnd, Contact int64
+	// Fetched is when the partition's fetcher last reached the source. That request may have been for other partitions.
+	Fetched int64
 
 	CaughtUp      int64 // when this leader's log last had all of the source's records or none, or 0
 	Current       int64 // when it last had all of them, or 0
@@ -123,10 +125,9 @@ func (p *Partition) MirrorStatus() MirrorStatus {
 	s := &c.mu.MirrorStatus
 	if f := c.mu.fetcher; f != nil {
 		contact := f.contact.Load()
-		if s.Verified { // a fetch session omits the partitions that have not changed
+		s.Fetched = contact.sent
+		if s.Verified && log.Offsets().End >= s.SourceEnd { // a fetch session omits the partitions that have not changed
 			s.Contact = max(s.Contact, contact.sent)
-		}
-		if s.Verified && log.Offsets().End >= s.SourceEnd {
 			s.CaughtUp, s.Current = max(s.CaughtUp, s.Contact), s.Contact
 		}
 		if contact.err != nil {

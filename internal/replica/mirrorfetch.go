@@ -42,7 +42,7 @@ func (f *fetcher) doMirrored(s *step) {
 	case stepAppend:
 		// The fetcher's contact with the source continues during a slow step, and must not make the partition look current.
 		f.report(w, func(m *MirrorStatus) { m.SourceEnd = max(m.SourceEnd, s.response.HighWatermark) })
-		err = f.appendMirrored(w, &s.response)
+		err = f.appendMirrored(w, &s.response, s.sent)
 	case stepRestart:
 		f.report(w, func(m *MirrorStatus) { m.Verified = false })
 		err = f.restartMirrored(w)
@@ -174,8 +174,8 @@ func incomplete(format string, args ...any) error {
 	return &MirrorFailure{Reason: fmt.Sprintf(format, args...), CopyAgain: true}
 }
 
-// appendMirrored appends the batches of a response, and follows the source's log start offset.
-func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition) (err error) {
+// appendMirrored appends the batches of a response, whose request was sent at the given time.
+func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition, sent int64) (err error) {
 	records := a.Records
 	if w.comparing {
 		records, err = f.compareLast(w, records)
@@ -201,7 +201,7 @@ func (f *fetcher) appendMirrored(w *followedPartition, a *ResponsePartition) (er
 		}
 		f.report(w, func(m *MirrorStatus) {
 			m.Verified, m.Err, m.CaughtUp = err == nil, nil, max(m.CaughtUp, caughtUp)
-			m.SourceStart, m.SourceEnd, m.Contact = a.LogStart, max(a.HighWatermark, after.End), f.contact.Load().sent
+			m.SourceStart, m.SourceEnd, m.Contact = a.LogStart, max(a.HighWatermark, after.End), sent
 			if lastTimestamp > 0 {
 				m.LastTimestamp = lastTimestamp
 			}

@@ -33,6 +33,7 @@ type step struct {
 	w        *followedPartition
 	kind     followStep
 	response ResponsePartition // if the step follows from one
+	sent     int64             // when the request for a source's response was sent
 
 	pool      *stepPool // nil unless the step was given to workers
 	awaitedIn int       // the batch that waits for the step, or 0
