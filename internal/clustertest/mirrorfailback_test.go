@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
@@ -60,6 +61,21 @@ func TestFailbackWaitsForOpenTransactions(t *testing.T) {
 	})
 }
 
+func TestFailbackKeepsLongerRetention(t *testing.T) {
+	withSites(t, 1, 1, func(a, b *site) {
+		failOver(a, b, func() { b.setTopicConfig("t", "retention.ms", "3600000") })
+		back := mirroring.Request{Action: mirroring.Create, Execute: true, Definition: &mirroring.Definition{Bootstrap: b.addresses(), Topics: ".*", Failback: true}}
+		a.want("rejected", strings.Contains(a.tryMirror(back).Error, "would delete older records"), true)
+		b.setTopicConfig("t", "retention.ms", a.topicConfig("t", "retention.ms"))
+		a.want("error", a.tryMirror(back).Error, "")
+
+		a.mirror(mirroring.Promote)
+		a.transact("x", "t", nil, "open")
+		back.Action = mirroring.Alter
+		a.want("error of alter, with a transaction on a promoted topic", a.tryMirror(back).Error, "")
+	})
+}
+
 // One group exists only on the former source, and another still has a member there.
 func TestFailbackCorrectsEarlierGroups(t *testing.T) {
 	withSites(t, 1, 1, func(a, b *site) {
@@ -78,5 +94,14 @@ func TestFailbackCorrectsEarlierGroups(t *testing.T) {
 		a.awaitCaughtUp()
 		a.want("offsets", []int64{a.storedOffsets("only")[0].At, a.storedOffsets("member")[0].At}, "[1 5]")
 		member.Close()
+
+		b.admin(func(client *kadm.Client) {
+			_, err := client.DeleteGroup(b.Context(), "member")
+			b.Must(err)
+		})
+		a.Node(11).Kill()
+		a.Start(11)
+		a.awaitCaughtUp()
+		a.want("an offset from after the recovery", a.storedOffsets("member")[0].At, 5)
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
 )
 
 // This file tests that no accident at the source erases a copy or mixes two histories in it.
@@ -341,9 +342,25 @@ func TestMirrorMissesAllRecords(t *testing.T) {
 				source.write("t", "copied")
 			}
 		}
+		target.wantObstacle("would use the offsets 3 to 4 again")
+		source.write("t", "next")
 		target.mirror(mirroring.Promote)
-		time.Sleep(10 * time.Second)
-		target.want("problems", len(target.status().Problems), 1)
+	})
+}
+
+func TestMirrorWithLostDirectory(t *testing.T) {
+	withSites(t, 1, 1, func(source, target *site) {
+		source.create("t", 1)
+		source.write("t", "a", "b")
+		target.mirrorFrom(source, nil)
+		target.awaitCaughtUp()
+		target.Stop(1)
+		target.Must(vfs.RemoveAll(target.Node(1).Disk, "/data/t-0"))
+		target.Start(1)
+		target.awaitFailure("missing at startup")
+		target.mirror(mirroring.Recover)
+		target.awaitCaughtUp()
+		target.wantCopyOf(source, "t")
 	})
 }
 

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -291,7 +290,10 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 	case c.Recover:
 		p.Recovering = p.Failure != ""
 	case c.Recovered && p.Recovering:
-		p = state.Partition{Missed: p.Missed, Kept: cmp.Or(c.Kept, p.Kept)}
+		p = state.Partition{Missed: p.Missed, Replaced: p.Replaced}
+		if c.Kept != nil {
+			p.Replaced = state.Replacement{Offset: *c.Kept, Time: d.g.now.UnixMilli()}
+		}
 		d.raiseEpoch(t, c.Partition, c.LeaderEpoch+1) // so that consumers check their positions
 	case p.Failure != "":
 		return p, errors.New("the partition has failed")

@@ -35,7 +35,7 @@ func TestSnapshotELR(t *testing.T) {
 		change := NewPartitionChangeRecord()
 		change.TopicID, change.PartitionID, change.EligibleLeaderReplicas, change.LastKnownELR = id(1), 0, elr, lastKnown
 		after, _ := mustApply(t, img, change)
-		r := after.Topic("a").Partitions[0].record(id(1), 0)
+		r := after.Topic("a").Partitions[0].Record(id(1), 0)
 		same := func(a, b []int32) bool { return (a == nil) == (b == nil) && slices.Equal(a, b) }
 		if !same(r.EligibleLeaderReplicas, wantELR) || !same(r.LastKnownELR, wantLastKnown) {
 			t.Errorf("ELR %v, last known %v: got %v and %v", elr, lastKnown, r.EligibleLeaderReplicas, r.LastKnownELR)

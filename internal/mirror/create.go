@@ -1,7 +1,6 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,31 +96,7 @@ func (m *Manager) checkSource(ctx context.Context, name string, d *mirroring.Def
 		}
 	})
 	if d.Failback {
-		errs = append(errs, m.checkTransactions(ctx, cluster, d))
+		errs = append(errs, m.checkFailback(ctx, cluster, name, d))
 	}
 	return errors.Join(errs...)
-}
-
-// checkTransactions rejects a failback onto a partition of this broker that has an open transaction. Its producer could still
-// commit, although the source decides what becomes of its records.
-func (m *Manager) checkTransactions(ctx context.Context, cluster *source.Cluster, d *mirroring.Definition) error {
-	selection, errSelection := d.Selection()
-	md, err := cluster.Metadata(ctx, nil)
-	if err := cmp.Or(errSelection, err); err != nil {
-		return err
-	}
-	img, _, _ := m.current()
-	for _, t := range selected(md, selection) {
-		hosted := m.o.Replicas.TopicByID(t.ID)
-		if hosted == nil || state.TopicOf(img, img.TopicByID(t.ID)).ReadOnly() {
-			continue
-		}
-		for p := range hosted.Partitions {
-			if open := p.OpenTransactions(); p.State().Leading && len(open) > 0 {
-				return fmt.Errorf("%v has an open transaction of producer %d on this cluster; stop that producer, and wait until the transaction "+
-					"times out (gregor transactions list)", p.ID(), open[0].ProducerID)
-			}
-		}
-	}
-	return nil
 }

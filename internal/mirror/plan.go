@@ -82,12 +82,7 @@ func (p *planner) warn(format string, args ...any) {
 	p.plan.Warnings = append(p.plan.Warnings, fmt.Sprintf(format, args...))
 }
 
-// adopts reports whether the mirror would take over a local topic.
-func (p *planner) adopts(t *source.Topic) bool {
-	local := p.img.Topic(t.Name)
-	own := state.TopicOf(p.img, local)
-	return local != nil && !p.replaces(t) && !own.ReadOnly() && (own == nil || own.Mirror != p.c.Name)
-}
+func (p *planner) adopts(t *source.Topic) bool { return wouldAdopt(p.img, p.c.Name, t) }
 
 // replaces reports whether the mirror would delete a local topic to make room for its copy.
 func (p *planner) replaces(t *source.Topic) bool {
@@ -121,6 +116,9 @@ func (p *planner) listTopics() {
 	}
 	if adopted > 0 {
 		p.warn("%d local topics become read-only; a partition that has records which the source lacks fails until gregor mirror recover sets them aside", adopted)
+	}
+	if adopted > 0 && p.c.Definition.ACLs {
+		p.warn("this cluster's own ACLs stay, also those that were removed at the source since the failover; compare both lists")
 	}
 	if factor, brokers := int(p.c.Definition.ReplicationFactor), len(activeBrokers(p.img)); factor > brokers {
 		p.problem("the replication factor is %d, but this cluster has %d running brokers", factor, brokers)

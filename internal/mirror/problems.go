@@ -104,7 +104,7 @@ func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {
 				stalled.add(id, status.Reason)
 			case status.State == mirroring.Promoting && status.Reason != "":
 				promoting.add(id, status.Reason)
-			case p.state.Planned && status.PromotedAt != nil && status.SourceEnd > copiedUpTo(mirroring.Partition{HighWatermark: *status.PromotedAt, Missed: status.Missed}):
+			case p.state.Planned && status.PromotedAt != nil && status.SourceEnd > *status.PromotedAt:
 				written.add(id, fmt.Sprintf("it ends at offset %d there, and was promoted at %d", status.SourceEnd, *status.PromotedAt))
 			}
 			if behind := l.behindFor(p, now); status.State != mirroring.Failed && behind > p.tombstonesKept()/2 {

@@ -177,12 +177,9 @@ func (l *link) sourceEnds(ctx context.Context, c command) (map[topic.Partition]i
 	return ends, nil
 }
 
-// copiedUpTo returns the offset below which the source has no record that a partition lacks.
-func copiedUpTo(p mirroring.Partition) int64 {
-	if p.Missed != nil && p.Missed.First == p.HighWatermark {
-		return p.Missed.End
-	}
-	return p.HighWatermark
+// endsAtGap reports whether a partition ends before offsets that the source has deleted. It advances with the source's next record.
+func endsAtGap(p mirroring.Partition, end int64) bool {
+	return p.Missed != nil && p.Missed.First == p.HighWatermark && p.Missed.End == end
 }
 
 // mayCatchUp reports whether waiting may remove the obstacles of the partitions.
@@ -193,7 +190,7 @@ func mayCatchUp(s *mirroring.Mirror, ends map[topic.Partition]int64) (behind boo
 			if p.State == mirroring.Failed {
 				return false
 			}
-			behind = behind || pending && (!p.Verified || copiedUpTo(p) < end)
+			behind = behind || pending && (!p.Verified || p.HighWatermark < end && !endsAtGap(p, end))
 		}
 	}
 	return behind
@@ -210,8 +207,11 @@ func partitionObstacles(s *mirroring.Mirror, ends map[topic.Partition]int64) (li
 			case p.State == mirroring.Promoting || p.State == mirroring.Promoted:
 			case !p.Verified:
 				list = append(list, fmt.Sprintf("%v is not being copied: %s", id, p.Reason))
-			case copiedUpTo(p) < ends[id]:
-				list = append(list, fmt.Sprintf("%v lacks %d records", id, ends[id]-copiedUpTo(p)))
+			case endsAtGap(p, ends[id]):
+				list = append(list, fmt.Sprintf("%v would use the offsets %d to %d again, which the source deleted before they were copied; "+
+					"write a record to it at the source, or use gregor mirror failover", id, p.Missed.First, p.Missed.End-1))
+			case p.HighWatermark < ends[id]:
+				list = append(list, fmt.Sprintf("%v lacks %d records", id, ends[id]-p.HighWatermark))
 			case len(p.Transactions) > 0:
 				list = append(list, fmt.Sprintf("%v has an open transaction of producer %d since offset %d; let it end, or time out at the source",
 					id, p.Transactions[0].ProducerID, p.Transactions[0].FirstOffset))

@@ -24,6 +24,8 @@ func (c *Coordinator) Shards() []int32 { return c.runtime.Partitions() }
 type Copies struct {
 	// Offsets are the copied offsets and those from before a failback, by topic and sorted by partition. Topics that are taken over have none.
 	Offsets map[string][]PartitionOffset
+	// Committed has the commit time of each element of Offsets.
+	Committed map[string][]int64
 	// TakenOver is the set of topics that a client has used in this group on this cluster.
 	TakenOver map[string]bool
 	// Marked means that a mirror has written offsets of the group.
@@ -55,7 +57,7 @@ func (c *Coordinator) Copies(ctx context.Context, shard int32, topics []string, 
 
 func (s *Shard) copies(g *group, topics []string, mirrored mirrorLookup) Copies {
 	sg := membershipOf[*shareGroup](g)
-	c := Copies{Offsets: map[string][]PartitionOffset{}, TakenOver: map[string]bool{}, Marked: g.hasCopies, Share: sg != nil}
+	c := Copies{Offsets: map[string][]PartitionOffset{}, Committed: map[string][]int64{}, TakenOver: map[string]bool{}, Marked: g.hasCopies, Share: sg != nil}
 	if sg != nil && !sg.Used() {
 		return c
 	}
@@ -74,6 +76,7 @@ func (s *Shard) copies(g *group, topics []string, mirrored mirrorLookup) Copies 
 			for _, o := range offsets {
 				if valid(o) {
 					list = append(list, PartitionOffset{o.partition, o.offset, o.leaderEpoch, o.metadata, nil})
+					c.Committed[topic] = append(c.Committed[topic], o.committedMs)
 				}
 			}
 			if len(list) > 0 {

@@ -124,8 +124,8 @@ func (r *round) recheckOrphans(g *groupState, checked *leaderEpochs) {
 		for i, o := range g.local.Offsets[name] {
 			if p := (source.GroupPartition{Topic: name, Partition: o.Partition}); !listed[p] && !checked.agree(r.epochs, name, o.Partition) {
 				own := source.GroupOffset{GroupPartition: p, Offset: o.Offset, Metadata: o.Metadata}
-				if kept := state.PartitionOf(r.o.Groups.Metadata(), r.topics[name].ID, o.Partition).Kept; kept != nil {
-					own.Offset = min(own.Offset, *kept) // the log may have grown past it again, with other records
+				if replaced := state.PartitionOf(r.o.Groups.Metadata(), r.topics[name].ID, o.Partition).Replaced; g.local.Committed[name][i] < replaced.Time {
+					own.Offset = min(own.Offset, replaced.Offset) // the log may have grown past it again, with other records
 				}
 				g.changes = append(g.changes, change{GroupOffset: own, stored: &g.local.Offsets[name][i], orphan: true})
 			}

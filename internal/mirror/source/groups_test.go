@@ -25,7 +25,7 @@ func TestPartialListingOfGroupsIsAnError(t *testing.T) {
 			return resp
 		}
 		list, err := m.connect(m.options(nil)).ListGroups(t.Context())
-		if fmt.Sprint(list) != "[{g 1 false}]" || !errors.Is(err, kerr.CoordinatorLoadInProgress) {
+		if fmt.Sprint(list) != "[{g 1 false false}]" || !errors.Is(err, kerr.CoordinatorLoadInProgress) {
 			t.Errorf("got %v and %v, want the group of broker 1 and the error of broker 2", list, err)
 		}
 	})

@@ -56,7 +56,7 @@ type PartitionChange struct {
 	CopyAgain bool   `json:"copyAgain,omitempty"` // with Fail
 	Recover   bool   `json:"recover,omitempty"`
 	Recovered bool   `json:"recovered,omitempty"`
-	Kept      *int64 `json:"kept,omitempty"` // with Recovered
+	Kept      *int64 `json:"kept,omitempty"` // with Recovered; see Replacement
 
 	CaughtUp   CaughtUp                `json:"caughtUp,omitzero"`
 	Missed     *mirroring.Missed       `json:"missed,omitempty"` // one range

@@ -82,8 +82,8 @@ type Partition struct {
 	CaughtUp CaughtUp `json:"caughtUp,omitzero"` // it may be hours older than the latest one
 
 	Missed *mirroring.Missed `json:"missed,omitempty"`
-	// Kept is the offset from which the last recovery has replaced records with others.
-	Kept *int64 `json:"kept,omitempty"`
+	// Replaced says from which offset on, and when, the last recovery has replaced records with others.
+	Replaced Replacement `json:"replaced,omitzero"`
 
 	// Aborted are the first AbortedMax transactions that the promotion aborts.
 	Aborted []mirroring.Transaction `json:"aborted,omitempty"`
@@ -96,6 +96,12 @@ type Partition struct {
 type CaughtUp struct {
 	Time int64 `json:"time"`
 	End  int64 `json:"end"`
+}
+
+// A Replacement makes the group offsets above Offset invalid, if they were committed before Time.
+type Replacement struct {
+	Offset int64 `json:"offset"`
+	Time   int64 `json:"time"`
 }
 
 // AbortedMax keeps a Partition below ValueMax.
