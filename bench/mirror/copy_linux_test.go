@@ -13,7 +13,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/cputime"
 )
 
-var copyMiB = flag.Int64("mib", 512, "size of the topic that is copied, after compression")
+var copyMiB = flag.Int64("mib", 128, "size of the topic that is copied, after compression")
 
 const copyPartitions = 8
 
