@@ -1,8 +1,10 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -55,4 +57,24 @@ func (l *link) confirm(v *mirrorView, md *source.Metadata) (*source.Metadata, er
 		return nil, errUnconfirmed
 	}
 	return md, nil
+}
+
+// checkAgreement returns an error unless all brokers of the source name the same leaders as md. A former leader would report an end
+// that its successor has passed.
+func (l *link) checkAgreement(ctx context.Context, md *source.Metadata) error {
+	brokers, names := slices.Sorted(maps.Keys(md.Brokers)), slices.Sorted(maps.Keys(md.Topics))
+	errs := make([]error, len(brokers))
+	l.m.pool.Each(len(brokers), func(i int) {
+		other, err := l.cluster.MetadataFrom(ctx, brokers[i], append([]string{}, names...)) // nil would ask for all topics
+		if err != nil {
+			errs[i] = fmt.Errorf("cannot reach broker %d of the source: %w", brokers[i], err)
+			return
+		}
+		for _, name := range names {
+			if !slices.Equal(other.Topics[name].Partitions, md.Topics[name].Partitions) {
+				errs[i] = fmt.Errorf("the source's brokers disagree about the leaders of topic %s; try again when the source is healthy", name)
+			}
+		}
+	})
+	return cmp.Or(errs...)
 }

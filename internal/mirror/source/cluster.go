@@ -121,7 +121,7 @@ func (c *Cluster) Request(ctx context.Context, broker int32, req kmsg.Request, m
 
 func onlyReads(req kmsg.Request) bool {
 	switch req.(type) {
-	case *kmsg.ApiVersionsRequest, *kmsg.FindCoordinatorRequest, *kmsg.OffsetFetchRequest, *kmsg.OffsetForLeaderEpochRequest, *kmsg.FetchRequest:
+	case metadataRequest, *kmsg.ApiVersionsRequest, *kmsg.FindCoordinatorRequest, *kmsg.OffsetFetchRequest, *kmsg.OffsetForLeaderEpochRequest, *kmsg.FetchRequest:
 		return true
 	}
 	name := kmsg.NameForKey(req.Key())
