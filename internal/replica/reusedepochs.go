@@ -12,7 +12,9 @@ import (
 
 // mayHaveReusedEpochs reports whether the follower's log is from before a recovery and has not been in sync since. While
 // the metadata was outdated, two leaders may have written different records in the same leader epoch.
-// So may the source of a mirror, before and after a restore, but the leader notices that for committed records.
+//
+// It also reports true for a mirrored partition with uncommitted records, because a restored source reuses leader epochs too.
+// The mirror's leader checks the committed records.
 func (f *fetcher) mayHaveReusedEpochs(w *followedPartition) bool {
 	log := w.p.log.Load()
 	return w.LastEpoch >= 0 && (f.isFromBeforeRecovery(w) || w.p.topic.mirror.Load() != nil && log != nil && w.Offset > log.Offsets().HighWatermark)
