@@ -324,6 +324,9 @@ func (l *Log) appendFetchedLocked(s *stampedSet) (AppendInfo, error) {
 	}
 	l.assignEpochs(s.bytes, s.mirrored)
 	info, err := l.writeLocked(s, c)
+	if err != nil {
+		l.epochs.DropFrom(l.offsets.Load().End) // recovery would take an epoch beyond the end as proof of lost records
+	}
 	info.LogAppendTime = -1
 	return info, err
 }

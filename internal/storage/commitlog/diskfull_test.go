@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -91,6 +92,36 @@ func TestDiskFullAtEveryStep(t *testing.T) {
 			}
 			return
 		}
+	}
+}
+
+// The leader epochs of batches that a full disk has rejected must not look like lost records after a crash.
+func TestFailedFollowerAppendLeavesNoEpoch(t *testing.T) {
+	batch := func(offset int64, epoch int32) []byte {
+		b := record.Batch(spec{}.build(t))
+		b.SetBaseOffset(offset)
+		b.SetLeaderEpoch(epoch)
+		return b
+	}
+	mem := vfs.NewMem()
+	o := testOptions(mem)
+	l := openLog(t, o)
+	must(t, second(l.AppendAsFollower(batch(0, 0), 2)))
+	mem.SetHook(func(op vfs.Op) error {
+		if needsRoom(op) {
+			return syscall.ENOSPC
+		}
+		return nil
+	})
+	_, err := l.AppendAsFollower(slices.Concat(batch(1, 0), batch(2, 2)), 2)
+	if !errors.Is(err, ErrStorage) {
+		t.Fatalf("append to a full disk: got %v", err)
+	}
+	mem.SetHook(nil)
+	l.SyncEpochs()
+	again := openLog(t, o)
+	if again.Offsets().End != 1 || len(again.Quarantine()) > 0 {
+		t.Errorf("after a crash: got the end %d and the corrupt ranges %v, want 1 and none", again.Offsets().End, again.Quarantine())
 	}
 }
 

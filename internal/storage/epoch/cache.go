@@ -237,6 +237,11 @@ func (c *Cache) EpochFor(offset, logEnd int64) (int32, bool) {
 // TruncateFromEnd drops the epochs that start at or after end, including the leader's idle epoch.
 func (c *Cache) TruncateFromEnd(end int64) {
 	c.entered.Store(-1)
+	c.DropFrom(end)
+}
+
+// DropFrom is like TruncateFromEnd, but keeps the leader's idle epoch.
+func (c *Cache) DropFrom(end int64) {
 	entries := c.Entries()
 	if i, _ := searchStart(entries, end); i < len(entries) {
 		c.store(slices.Clone(entries[:i]))
