@@ -86,7 +86,7 @@ func (m *mirrorRun) mayDisappear(p topic.Partition, e entry, v *logView) bool {
 		return false
 	}
 	if e.kind == txnEntry { // its key is unique
-		return !m.histories[p].keep(e) || v.marker(e).kind == abortMarker
+		return !m.histories[p].keep(e) || v.marker(e).kind == abortMarker || m.copyOf(p).servedMarker(e).kind == abortMarker
 	}
 	// All other keys are deleted soon, and tombstones and markers expire.
 	var n int64
@@ -139,6 +139,7 @@ func (m *mirrorRun) checkCause(p topic.Partition, reason string) {
 		{"deleted the topic", slices.Contains(m.recreated, p.Topic)},
 		{"delete.retention.ms", p == tablePartition && m.hasStalled()},
 		{"before they were copied", m.localRetention && m.deletedBefore(p) > 0},
+		{"no record in common", m.name != firstMirror && m.deletedBefore(p) > 0},
 		{"was truncated", m.rewound},
 		{"was restored", m.rewound},
 		{"are corrupt", m.corrupt},

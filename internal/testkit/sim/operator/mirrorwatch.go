@@ -1,8 +1,11 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -24,7 +27,8 @@ const (
 type watchedCopy struct {
 	served   map[entry]bool // since the last audit, and in it
 	next     int64          // negative to continue at the log start
-	advanced time.Time
+	watched  time.Time
+	advanced time.Time     // the earliest time at which the last new record may have arrived
 	stalled  time.Duration // the longest time without a new record, since the mirror last caught up
 }
 
@@ -41,9 +45,18 @@ func (c *watchedCopy) add(v *logView) {
 	}
 	c.stalled = max(c.stalled, time.Since(c.advanced))
 	if v.end > c.next && c.next >= 0 {
-		c.advanced = time.Now()
+		c.advanced = c.watched
 	}
-	c.next = v.end
+	if len(v.entries) > 0 {
+		c.advanced = slices.MaxFunc([]time.Time{c.advanced, time.UnixMilli(v.entries[len(v.entries)-1].time)}, time.Time.Compare)
+	}
+	c.next, c.watched = v.end, time.Now()
+}
+
+// servedMarker returns the served marker that has ended the transaction of e. Compaction may since have removed both.
+func (c *watchedCopy) servedMarker(e entry) entry {
+	entries := slices.SortedFunc(maps.Keys(c.served), func(a, b entry) int { return cmp.Compare(a.offset, b.offset) })
+	return (&logView{entries: entries}).marker(e)
 }
 
 // pass lets time pass, while a consumer and the operator watch the target.
