@@ -115,6 +115,43 @@ func TestPromotionWithEqualProducerIDs(t *testing.T) {
 	})
 }
 
+// A replica that was added after the source had deleted a producer's records does not know that producer. The others still do.
+func TestPromotionByReplicaWithFewerProducers(t *testing.T) {
+	for _, open := range []bool{false, true} { // an open transaction makes the promotion write a marker
+		t.Run(fmt.Sprint("marker=", open), func(t *testing.T) {
+			withSites(t, 1, 3, func(source, target *site) {
+				source.create("t", 1)
+				early, copied := target.kafka(), source.kafka()
+				earlyID, _, err := early.ProducerID(target.Context())
+				target.Must(err)
+				source.Must(writeWith(source.Context(), copied, "t", "deleted", "deleted"))
+				copiedID, _, err := copied.ProducerID(source.Context())
+				source.Must(err)
+				target.want("producer ID", earlyID, copiedID)
+				source.write("t", "kept")
+				target.mirrorFrom(source, func(d *mirroring.Definition) { d.Topics = "t" })
+				target.awaitCaughtUp()
+				source.Must(source.deleteBefore("t", 2))
+				if open {
+					source.transact("x", "t", nil, "aborted")
+				}
+				target.awaitCaughtUp()
+				for _, replicas := range [][]int32{{1, 2}, {1, 2, 3}} {
+					target.Must(target.reassign(1, "t", replicas))
+					target.awaitReassigned(1, time.Minute)
+				}
+				target.leadWith("t", 3)
+				target.awaitCaughtUp()
+				target.mirror(mirroring.Failover)
+				target.mirror(mirroring.Delete)
+				target.leadWith("t", 1)
+				target.Must(writeWith(target.Context(), early, "t", "early"))
+				target.want("records", target.committed("t"), "kept early")
+			})
+		})
+	}
+}
+
 // Transaction a commits after b has begun, so a truncation to the last stable offset would reopen it.
 func TestFailoverAbortsOpenTransactions(t *testing.T) {
 	withSites(t, 1, 3, func(source, target *site) {

@@ -117,6 +117,9 @@ func (p *Partition) applyResponse(f *fetchState, a *ResponsePartition) error {
 			}
 		}
 		err := recordSkipped(log, a, f.LeaderEpoch)
+		if err == nil && p.topic.promotion.Load() > 0 {
+			err = p.forgetCopiedProducers(log, lastEpoch(a.Records))
+		}
 		if err == nil {
 			err = p.appendFetched(log, a.Records, f.LeaderEpoch, log.AppendAsFollower)
 		}

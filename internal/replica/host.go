@@ -57,7 +57,7 @@ func (m *Manager) topicChange(c metadata.TopicChange) topicChange {
 	change := topicChange{TopicChange: c, topic: m.topics.findID(c.New.ID)}
 	if change.isNew = change.topic == nil; change.isNew {
 		change.topic = newTopic(c.New.Name, c.New.ID, m)
-		change.topic.mirror.Store(state.TopicOf(m.Image(), c.New))
+		change.topic.setMirror(state.TopicOf(m.Image(), c.New))
 	}
 	for i, p := range c.Partitions() {
 		if slices.Contains(p.New.Replicas, m.o.NodeID) && change.topic.Partition(i) == nil {

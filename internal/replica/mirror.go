@@ -184,6 +184,9 @@ func (m *Manager) applyMirrors(d *metadata.Delta) {
 }
 
 func (t *Topic) setMirror(s *state.Topic) {
+	if s != nil {
+		t.promotion.Store(s.Epoch)
+	}
 	t.mirror.Store(s)
 	if !s.ReadOnly() {
 		for p := range t.Partitions {

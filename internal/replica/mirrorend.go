@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -112,6 +113,30 @@ func (p *Partition) EndCopiedProducers(ctx context.Context, epoch int32, mayIssu
 		return -1, err
 	}
 	return promotedAt, p.AwaitCommitted(ctx, tenure, end, time.Now().Add(promotionCommitTimeout))
+}
+
+// forgetCopiedProducers must be called before batches up to the given leader epoch are appended, except by EndCopiedProducers.
+// The markers of a promotion clear only the producers that its leader knows. Another replica may know more, because it once had
+// records below the log start offset, so each replica forgets them when its log passes the promotion.
+func (p *Partition) forgetCopiedProducers(log *commitlog.Log, epoch int32) error {
+	promotion := p.topic.promotion.Load()
+	if promotion == 0 || epoch < promotion || log.HasWrittenSince(promotion) {
+		return nil
+	}
+	img := p.topic.manager.Image()
+	cluster := state.ClusterOf(img)
+	return log.ForgetProducers(promotion, func(id int64) bool { return cluster.MayIssue(id, img.NextProducerID) })
+}
+
+// lastEpoch returns the leader epoch of the last whole batch of a set, or NoEpoch.
+func lastEpoch(set []byte) int32 {
+	epoch := int32(NoEpoch)
+	for b, err := range record.Batches(set) {
+		if err == nil {
+			epoch = b.LeaderEpoch()
+		}
+	}
+	return epoch
 }
 
 // promotionCommitTimeout is how long one attempt waits for the followers.

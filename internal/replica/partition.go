@@ -218,6 +218,9 @@ func (p *Partition) append(set []byte, o AppendOptions) (info commitlog.AppendIn
 	if err := p.checkAppend(s, o, minISR); err != nil {
 		return info, false, false, err
 	}
+	if err := p.forgetCopiedProducers(log, s.LeaderEpoch); err != nil {
+		return info, false, false, err
+	}
 	ao := commitlog.AppendOptions{Origin: o.Origin, TransactionVersion: o.TransactionVersion, Guard: o.Guard, Commits: s.Commits(minISR), Replicated: s.leadership != nil, At: o.At, Checker: o.Checker}
 	if info, err = log.AppendAsLeader(set, s.LeaderEpoch, ao); err != nil {
 		return info, false, false, err

@@ -21,7 +21,8 @@ type Topic struct {
 	manager    *Manager
 	partitions atomic.Pointer[[]*Partition] // by number; nil for partitions not hosted here
 
-	mirror atomic.Pointer[state.Topic] // nil unless the topic belongs to a mirror
+	mirror    atomic.Pointer[state.Topic] // nil unless the topic belongs to a mirror
+	promotion atomic.Int32                // state.Topic.Epoch, which is kept here when the mirror is deleted
 
 	leaderThrottled, followerThrottled atomic.Pointer[throttledReplicas] // cached parses of the topic's configuration
 }

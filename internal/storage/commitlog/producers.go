@@ -106,6 +106,26 @@ func (l *Log) ExpireProducers(now time.Time) int {
 	return l.mu.producers.Expire(l.expiryCutoff(now))
 }
 
+// HasWrittenSince reports whether the log has or had a batch of the given leader epoch or a later one.
+func (l *Log) HasWrittenSince(epoch int32) bool {
+	latest, ok := l.epochs.Latest()
+	return ok && latest.Epoch >= epoch
+}
+
+// ForgetProducers removes the matching producers that have no open transaction. It does nothing once HasWrittenSince(epoch) is true.
+func (l *Log) ForgetProducers(epoch int32, match func(id int64) bool) error {
+	err := l.prepare()
+	if err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.HasWrittenSince(epoch) {
+		l.mu.producers.Forget(match)
+	}
+	return nil
+}
+
 // SetProducerIDExpiration changes Options.ProducerIDExpiration.
 func (l *Log) SetProducerIDExpiration(d time.Duration) {
 	if d <= 0 {

@@ -307,6 +307,15 @@ func (s *State) Expire(cutoff int64) (count int) {
 	return count
 }
 
+// Forget removes the matching producers that have no open transaction.
+func (s *State) Forget(match func(id int64) bool) {
+	for id, p := range s.producers {
+		if p.txn.Offset < 0 && match(id) {
+			delete(s.producers, id)
+		}
+	}
+}
+
 // Infos lists the producers by ID.
 func (s *State) Infos() []Info {
 	list := make([]Info, 0, len(s.producers))
