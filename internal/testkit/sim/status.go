@@ -96,7 +96,7 @@ func (s *simulation) judgeOutage(began time.Time) {
 		s.faults[statusChecked]++
 		for _, v := range views {
 			if v.ok[p] {
-				s.checker.violate("partition %d has accepted no record for %v, but %s finds nothing wrong", p, outageMin, v.name)
+				s.checker.violate("partition %d has accepted no record for %v, but %s finds nothing wrong: %+v", p, outageMin, v.name, v.detail)
 			}
 		}
 	}
