@@ -241,6 +241,15 @@ func TestMirrorOfMirror(t *testing.T) {
 		third.awaitCaughtUp()
 		third.wantCopyOf(source, "t")
 		third.want("leader epoch", third.partition(21, "t").LeaderEpoch, 20_000)
+
+		target.mirror(mirroring.Pause)
+		source.write("t", "late")
+		time.Sleep(10 * time.Second)
+		third.wantObstacle("is itself a copy at the source")
+		target.mirror(mirroring.Resume)
+		target.awaitCaughtUp()
+		third.mirror(mirroring.Promote)
+		third.want("records", third.committed("t"), "committed late")
 	})
 }
 

@@ -102,6 +102,39 @@ func TestMirrorCopiesACLs(t *testing.T) {
 	})
 }
 
+func TestLaterMirrorsFollowCopiedAccess(t *testing.T) {
+	withSettings(t, withSuperUser, withSuperUser, func(primary, standby *site) {
+		const first, second, third, added = "Allow a Read Topic t", "Allow b Read Topic t", "Allow c Read Topic t", "Allow d Read Topic t"
+		failback := func(d *mirroring.Definition) { d.ACLs, d.Quotas, d.Failback = true, true, true }
+		primary.changeACLs(true, first, second, third)
+		primary.setQuota("a", "producer", 100)
+		standby.mirrorFrom(primary, copyAccess)
+		standby.wantACLs(first, second, third)
+		another := mirroring.Request{Action: mirroring.Create, Name: "another", Definition: &mirroring.Definition{Bootstrap: primary.addresses(), Topics: "none", ACLs: true}}
+		standby.wantOne(standby.tryMirror(another).Plan.Problems, "already copies all ACLs")
+		standby.mirror(mirroring.Delete)
+		primary.changeACLs(false, first)
+		standby.mirrorFrom(primary, copyAccess)
+		standby.wantACLs(second, third)
+
+		standby.mirror(mirroring.Failover)
+		standby.mirror(mirroring.Delete)
+		standby.changeACLs(true, added)
+		standby.changeACLs(false, third)
+		primary.wantOne(primary.mirrorFrom(standby, failback).Warnings, "this cluster has and the source lacks: 1")
+		primary.wantACLs(second, third, added)
+		primary.mirror(mirroring.Promote)
+		primary.mirror(mirroring.Delete)
+
+		standby.mirrorFrom(primary, failback)
+		standby.wantACLs(second, third, added)
+		primary.changeACLs(false, second, added)
+		primary.setQuota("a", "producer", 200)
+		standby.wantACLs(third)
+		standby.wantQuotas("a.producer=200")
+	})
+}
+
 // The source without an authorizer is KAFKA-14781.
 func TestMirrorKeepsACLsAfterFailedListing(t *testing.T) {
 	withSettings(t, withSuperUser, withSuperUser, func(source, target *site) {

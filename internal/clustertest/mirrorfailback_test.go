@@ -76,6 +76,27 @@ func TestFailbackKeepsLongerRetention(t *testing.T) {
 	})
 }
 
+func TestFailbackKeepsRecordsThatTheSourceRemoves(t *testing.T) {
+	withSites(t, 1, 1, func(a, b *site) {
+		failOver(a, b, func() { a.write("t", "second") })
+		back := mirroring.Request{Action: mirroring.Create, Execute: true, Definition: &mirroring.Definition{Bootstrap: b.addresses(), Topics: ".*", Failback: true}}
+		wantRejected := func(text string) { a.wantOne([]string{a.tryMirror(back).Error}, text) }
+		b.setTopicConfig("t", "cleanup.policy", "compact")
+		wantRejected("cleanup.policy=compact at the source")
+		b.setTopicConfig("t", "cleanup.policy", "delete")
+		a.setTopicConfig("t", "cleanup.policy", "compact")
+		wantRejected("cleanup.policy=delete at the source")
+		a.setTopicConfig("t", "cleanup.policy", "delete")
+
+		b.Must(b.deleteBefore("t", 1))
+		wantRejected("the source has deleted the offsets 0 to 0")
+		back.Definition.LocalRetention = true
+		a.want("error with local retention", a.tryMirror(back).Error, "")
+		time.Sleep(time.Minute)
+		a.want("records", a.committed("t"), "common second")
+	})
+}
+
 // One group exists only on the former source, and another still has a member there.
 func TestFailbackCorrectsEarlierGroups(t *testing.T) {
 	withSites(t, 1, 1, func(a, b *site) {

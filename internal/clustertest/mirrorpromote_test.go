@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -68,6 +69,12 @@ func TestPlannedPromotion(t *testing.T) {
 		source.create("later", 1)
 		time.Sleep(3 * time.Minute)
 		target.wantProblem("promoted partitions that the source has written to: 1")
+		source.admin(func(a *kadm.Client) {
+			_, err := a.CreatePartitions(source.Context(), 1, "new")
+			source.Must(err)
+		})
+		time.Sleep(10 * time.Second)
+		target.wantOne(target.status().Problems, "new-2: the source has added it since the promotion")
 		target.want("topics", target.status().NumTopics, 2)
 		target.want("records after retention.ms", target.committed("t"), "")
 		target.mirror(mirroring.Delete)

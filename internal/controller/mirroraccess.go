@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 // changeAccess changes the ACLs and quotas that a mirror copies. It rejects single quotas, by their indexes, but only all ACLs
@@ -41,21 +42,25 @@ func (d *mirrorDecision) changeACLs(changes []state.ACLChange) error {
 	if len(changes) == 0 {
 		return nil
 	}
-	exists, seen := map[acl.Binding]bool{}, map[acl.Binding]bool{}
+	existing, seen := map[acl.Binding]uuid.UUID{}, map[acl.Binding]bool{}
 	for r := range d.img.ACLs() {
-		exists[BindingOf(r)] = true
+		existing[BindingOf(r)] = r.ID
 	}
 	for _, c := range changes {
 		b := c.Binding
-		switch id := state.ACLID(d.name, d.mirror.Created, b); {
+		id := d.mirror.ACLID(b)
+		local, exists := existing[b]
+		switch {
 		case seen[b]:
 		case c.Remove && d.img.ACL(id) != nil:
 			d.records = append(d.records, &metadata.RemoveAccessControlEntryRecord{ID: id})
-		case c.Remove || exists[b]:
+		case c.Remove, exists && (local == id || !d.mirror.Failback):
 		case !state.CopyableACL(b):
 			return fmt.Errorf("a mirror cannot copy the ACL %.500s", b)
 		case b.HasBlock() && d.img.Feature(metadata.MetadataVersion) < metadata.Level4_4IV1:
 			return fmt.Errorf("the ACL %.500s has a CIDR block, which needs metadata version 4.4-IV1 or higher on this cluster", b)
+		case exists: // Kafka rejects a second record with the same ACL, so the removal comes first
+			d.records = append(d.records, &metadata.RemoveAccessControlEntryRecord{ID: local}, aclRecord(id, b))
 		default:
 			d.records = append(d.records, aclRecord(id, b))
 		}

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 // wouldAdopt reports whether a mirror would take over a local topic.
@@ -34,16 +36,44 @@ func (m *Manager) checkFailback(ctx context.Context, cluster *source.Cluster, na
 	if err != nil {
 		return err
 	}
+	var led []*replica.Partition
+	var ids []topic.Partition
 	for _, t := range topics {
 		hosted := m.o.Replicas.TopicByID(t.ID)
 		if hosted == nil {
 			continue
 		}
 		for p := range hosted.Partitions {
-			if err := checkAdoption(p, configs[t.Name].Values); err != nil {
-				return err
+			if p.State().Leading && int(p.ID().Partition) < len(t.Partitions) {
+				led, ids = append(led, p), append(ids, p.ID())
 			}
 		}
+	}
+	starts := cluster.Offsets(ctx, md, ids, source.Start)
+	for _, p := range led {
+		theirs := configs[p.ID().Topic].Values
+		err := checkAdoption(p, theirs)
+		if err == nil && !d.LocalRetention {
+			err = checkSourceStart(p, starts[p.ID()], theirs)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSourceStart rejects a partition that would lose records within their retention by following the source's log start offset.
+// One that has no offset in common with the source fails later, and keeps its records.
+func checkSourceStart(p *replica.Partition, start source.Offset, configs map[string]string) error {
+	if start.Err != nil {
+		return fmt.Errorf("cannot read the log start offset of %v at the source: %w", p.ID(), start.Err)
+	}
+	o := offsetsOf(p)
+	retained := o.LogStart + expiring(p, configs)
+	if retained < start.Offset && start.Offset < o.End {
+		return fmt.Errorf("the source has deleted the offsets %d to %d of %v, so the failback would delete them here; "+
+			"use --retention local to keep them, or delete them here first", retained, start.Offset-1, p.ID())
 	}
 	return nil
 }
@@ -59,7 +89,11 @@ func checkAdoption(p *replica.Partition, configs map[string]string) error {
 		return fmt.Errorf("%v has an open transaction of producer %d on this cluster; stop that producer, and wait until the transaction "+
 			"times out (gregor transactions list)", p.ID(), open[0].ProducerID)
 	}
-	c := log.Config()
+	c, policy := log.Config(), configs["cleanup.policy"]
+	if strings.Contains(policy, "delete") && !c.Delete || strings.Contains(policy, "compact") && !c.Compact {
+		return fmt.Errorf("topic %s has cleanup.policy=%.40s at the source, so the failback would delete records that this cluster keeps; "+
+			"make the two policies equal", p.ID().Topic, policy)
+	}
 	for i, key := range []string{"retention.ms", "retention.bytes"} {
 		own := []int64{c.RetentionMs, c.RetentionBytes}[i]
 		theirs, err := strconv.ParseInt(configs[key], 10, 64)

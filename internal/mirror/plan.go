@@ -117,8 +117,11 @@ func (p *planner) listTopics() {
 	if adopted > 0 {
 		p.warn("%d local topics become read-only; a partition that has records which the source lacks fails until gregor mirror recover sets them aside", adopted)
 	}
-	if adopted > 0 && p.c.Definition.ACLs {
-		p.warn("this cluster's own ACLs stay, also those that were removed at the source since the failover; compare both lists")
+	for _, name := range state.Names(p.img) {
+		other := state.MirrorOf(p.img, name)
+		if p.c.Definition.ACLs && name != p.c.Name && other.ACLs && !other.Closed && other.SourceClusterID == p.md.ClusterID {
+			p.problem("mirror %s already copies all ACLs of a cluster with the ID %.100q; leave out --acls", name, p.md.ClusterID)
+		}
 	}
 	if factor, brokers := int(p.c.Definition.ReplicationFactor), len(activeBrokers(p.img)); factor > brokers {
 		p.problem("the replication factor is %d, but this cluster has %d running brokers", factor, brokers)
@@ -190,26 +193,14 @@ func (p *planner) checkCycle(ctx context.Context) {
 	if !p.c.Definition.Failback || !slices.ContainsFunc(p.topics, p.adopts) {
 		return
 	}
-	ask := func(r mirroring.Request) []mirroring.Mirror {
-		resp, err := p.cluster.Mirrors(ctx, r)
-		if err == nil && resp != nil && resp.Error != "" {
-			err = errors.New(resp.Error)
-		}
-		if err != nil {
-			p.problem("cannot check that the source has promoted its topics: %v", err)
-		}
-		if err != nil || resp == nil {
-			return nil
-		}
-		return resp.Mirrors
+	copies, err := p.cluster.Copies(ctx)
+	if err != nil {
+		p.problem("cannot check that the source has promoted its topics: %v", err)
 	}
-	for _, listed := range ask(mirroring.Request{Action: mirroring.List}) {
-		for _, m := range ask(mirroring.Request{Action: mirroring.Describe, Name: listed.Name}) {
-			for _, t := range m.Topics {
-				if s := p.md.Topics[t.Name]; t.State != mirroring.Promoted && slices.Contains(p.topics, s) && p.adopts(s) {
-					p.problem("topic %.249q is a read-only copy at the source, in its mirror %.80q; promote it there first", t.Name, m.Name)
-				}
-			}
+	for _, t := range p.topics {
+		c, isCopy := copies[t.Name]
+		if isCopy && p.adopts(t) {
+			p.problem("topic %.249q is a read-only copy at the source, in its mirror %.80q; promote it there first", t.Name, c.Mirror)
 		}
 	}
 }

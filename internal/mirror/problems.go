@@ -92,6 +92,10 @@ func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {
 	promoting := &finding{severity: problem.Warning, cause: "partitions whose promotion is not complete", remedy: describe}
 	v, now := l.view.Load(), time.Now()
 	for _, t := range s.Topics {
+		id, added := l.addedAfterPromotion(v, t)
+		if added {
+			written.add(id, "the source has added it since the promotion")
+		}
 		for _, status := range t.Partitions {
 			id := topic.Partition{Topic: t.Name, Partition: status.Partition}
 			p, ok := v.find(id)
@@ -116,6 +120,21 @@ func (l *link) partitionFindings(s *mirroring.Mirror) []*finding {
 		}
 	}
 	return []*finding{failed, stalled, late, missed, written, promoting}
+}
+
+// addedAfterPromotion returns a partition that the source has and that a planned promotion did not include. Only the leader of
+// the first partition reports it.
+func (l *link) addedAfterPromotion(v *mirrorView, status mirroring.Topic) (_ topic.Partition, found bool) {
+	t, r := v.byName[status.Name], l.remote.Load()
+	if t == nil || !t.state.Planned || t.state.ReadOnly() || status.Partitions[0].Partition != 0 {
+		return topic.Partition{}, false
+	}
+	next := partitionView{t, 0}
+	for int(next.index) < len(t.Partitions) && next.own().PromotedAt != nil {
+		next.index++
+	}
+	_, err := r.locate(v, next)
+	return next.id(), err == nil
 }
 
 // behindFor returns how long a compacted partition has not had all of the source's records. It is 0 for other partitions, and for

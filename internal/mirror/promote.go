@@ -105,6 +105,7 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 		return
 	}
 	p.Obstacles = partitionObstacles(&s, before)
+	l.checkChain(ctx, c, p)
 	if c.Execute && len(p.Obstacles) == 0 {
 		p.Groups = l.syncAllGroups(ctx)
 	}
@@ -125,6 +126,22 @@ func (l *link) checkPromotion(ctx context.Context, c command, p *mirroring.Promo
 		if end, known := before[id]; !known || end != after[id] {
 			p.Obstacles = slices.Insert(p.Obstacles, 0, fmt.Sprintf("the source is still being written to, for example %v; stop its producers", id))
 			break
+		}
+	}
+}
+
+// checkChain examines the topics that the source itself copies from a third cluster. Its end is not their end.
+func (l *link) checkChain(ctx context.Context, c command, p *mirroring.Promotion) {
+	ctx, cancel := context.WithTimeout(ctx, planTimeout)
+	defer cancel()
+	copies, err := l.cluster.Copies(ctx)
+	if err != nil {
+		p.Warnings = append(p.Warnings, fmt.Sprintf("cannot check whether the source's topics are copies of another cluster's: %v", err))
+	}
+	for _, t := range pending(l.view.Load(), c) {
+		theirs, isCopy := copies[t.Name]
+		if isCopy && (theirs.Lag.Records == nil || *theirs.Lag.Records > 0) {
+			p.Obstacles = append(p.Obstacles, fmt.Sprintf("topic %s is itself a copy at the source, and its mirror %.80q there has not caught up", t.Name, theirs.Mirror))
 		}
 	}
 }

@@ -19,7 +19,7 @@ func (r *round) copyACLs(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	changes := aclChanges(r.Image(), r.Name, r.mirror.Created, wanted)
+	changes := aclChanges(r.Image(), r.mirror, wanted)
 	for chunk := range slices.Chunk(changes, changesMax) {
 		if _, err := r.change(ctx, state.Access{ACLs: chunk}); err != nil {
 			return err
@@ -91,15 +91,16 @@ func locksOut(b acl.Binding, brokers []security.Principal) bool {
 }
 
 // aclChanges returns the changes after which the cluster has the wanted ACLs, and no others that the mirror has added.
-func aclChanges(img *metadata.Image, mirror string, created int64, wanted []acl.Binding) (changes []state.ACLChange) {
+func aclChanges(img *metadata.Image, m *state.Mirror, wanted []acl.Binding) (changes []state.ACLChange) {
 	local, isWanted := map[acl.Binding]bool{}, make(map[acl.Binding]bool, len(wanted))
 	for _, b := range wanted {
 		isWanted[b] = true
 	}
 	for record := range img.ACLs() {
 		b := controller.BindingOf(record)
-		local[b] = true
-		if !isWanted[b] && record.ID == state.ACLID(mirror, created, b) {
+		copied := record.ID == m.ACLID(b)
+		local[b] = local[b] || copied || !m.Failback
+		if !isWanted[b] && copied {
 			changes = append(changes, state.ACLChange{Binding: b, Remove: true})
 		}
 	}

@@ -7,8 +7,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
 )
 
 // Check is the dry run for a definition. It changes nothing, and uses only Source, Image and Authorizer of the options. The
@@ -16,8 +19,11 @@ import (
 func Check(ctx context.Context, o Options, d *mirroring.Definition) Status {
 	r := round{Options: o}
 	if d.ACLs {
-		_, err := r.wantedACLs(ctx)
+		wanted, err := r.wantedACLs(ctx)
 		r.report("ACLs", err)
+		if err == nil && d.Failback {
+			r.checkRemoved(wanted)
+		}
 	}
 	if d.Quotas {
 		_, err := r.wantedQuotas(ctx)
@@ -25,6 +31,22 @@ func Check(ctx context.Context, o Options, d *mirroring.Definition) Status {
 	}
 	r.checkUsers(ctx)
 	return r.Status
+}
+
+// checkRemoved names the local ACLs that the source of a failback lacks. wanted is sorted.
+func (r *round) checkRemoved(wanted []acl.Binding) {
+	var extra []acl.Binding
+	for record := range r.Image().ACLs() {
+		b := controller.BindingOf(record)
+		_, found := slices.BinarySearchFunc(wanted, b, acl.Binding.Compare)
+		if !found && state.CopyableACL(b) {
+			extra = append(extra, b)
+		}
+	}
+	if len(extra) > 0 {
+		r.notice("ACLs that this cluster has and the source lacks: %d, such as %.500s; those that were created here stay until you remove them",
+			len(extra), slices.MinFunc(extra, acl.Binding.Compare))
+	}
 }
 
 // namedUsersMax limits the names in a notice.

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -12,6 +13,43 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/rpc"
 )
+
+// A Copy is a topic of the source that is itself a read-only copy of another cluster's.
+type Copy struct {
+	Mirror string
+	Lag    mirroring.Lag
+}
+
+// Copies returns the source's read-only copies by their names.
+func (c *Cluster) Copies(ctx context.Context) (map[string]Copy, error) {
+	listed, err := c.mirrorsFor(ctx, mirroring.Request{Action: mirroring.List})
+	copies := map[string]Copy{}
+	for _, l := range listed {
+		described, err := c.mirrorsFor(ctx, mirroring.Request{Action: mirroring.Describe, Name: l.Name})
+		if err != nil {
+			return nil, err
+		}
+		for _, m := range described {
+			for _, t := range m.Topics {
+				if t.State != mirroring.Promoted {
+					copies[t.Name] = Copy{m.Name, t.Lag}
+				}
+			}
+		}
+	}
+	return copies, err
+}
+
+func (c *Cluster) mirrorsFor(ctx context.Context, q mirroring.Request) ([]mirroring.Mirror, error) {
+	resp, err := c.Mirrors(ctx, q)
+	switch {
+	case err != nil || resp == nil:
+		return nil, err
+	case resp.Error != "":
+		return nil, errors.New(resp.Error)
+	}
+	return resp.Mirrors, nil
+}
 
 // Mirrors lists or describes the source's own mirrors. It returns nil and no error if the source has no such feature.
 func (c *Cluster) Mirrors(ctx context.Context, q mirroring.Request) (*mirroring.Response, error) {

@@ -19,7 +19,8 @@ type Access struct {
 	Quotas []Quota     `json:"quotas,omitempty"` // each has all the source's limits of an entity, or none
 }
 
-// An ACLChange adds an ACL unless the cluster has it, or removes it if the mirror has added it.
+// An ACLChange adds an ACL unless the cluster has it, or removes it if a mirror of the same source has added it. A failback takes
+// over an ACL that the cluster has.
 type ACLChange struct {
 	acl.Binding
 	Remove bool `json:"remove,omitempty"`
@@ -40,9 +41,9 @@ func derivedID(mirror string, created int64, text string) (id uuid.UUID) {
 }
 
 // ACLID returns the ID of the record with which a mirror adds an ACL. Other ACLs have random IDs, so the ID shows that the mirror
-// may remove it. created is that of the Mirror.
-func ACLID(mirror string, created int64, b acl.Binding) uuid.UUID {
-	return derivedID(mirror, created, fmt.Sprintf("%d %d %q %q %q %d %d", b.Type, b.Kind, b.Name, b.Principal, b.Host, b.Operation, b.Permission))
+// may remove it. A later mirror of the same source may do so too.
+func (m *Mirror) ACLID(b acl.Binding) uuid.UUID {
+	return derivedID(m.SourceClusterID, 0, fmt.Sprintf("%d %d %q %q %q %d %d", b.Type, b.Kind, b.Name, b.Principal, b.Host, b.Operation, b.Permission))
 }
 
 // CopyableACL reports whether a mirror may copy an ACL. Rights on the cluster, on users and on their delegation tokens would let
@@ -80,7 +81,8 @@ type QuotaUpdate struct {
 	Changes       bool               // the limits or the stored Quota
 }
 
-// FollowQuota returns the update for the source's limits of an entity. A local limit stays unless the mirror has set that value.
+// FollowQuota returns the update for the source's limits of an entity. A local limit stays unless the mirror has set that value,
+// or it equals the source's.
 func FollowQuota(img *metadata.Image, mirror string, created int64, source Quota) QuotaUpdate {
 	u := QuotaUpdate{After: map[string]float64{}, Copied: map[string]float64{}}
 	if local := img.ClientQuota(metadata.QuotaKeyOf(source.Entity)); local != nil {
@@ -93,7 +95,8 @@ func FollowQuota(img *metadata.Image, mirror string, created int64, source Quota
 		}
 	}
 	for key, value := range source.Limits {
-		if _, local := u.After[key]; !local {
+		own, local := u.After[key]
+		if !local || own == value {
 			u.After[key], u.Copied[key] = value, value
 		}
 	}

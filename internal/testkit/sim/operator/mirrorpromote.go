@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -286,7 +288,20 @@ func (m *mirrorRun) prepareFailback(diverged bool) {
 	m.watchCopies()
 	time.Sleep(pick(m.rng, []time.Duration{0, 2 * time.Second, 14 * time.Second}))
 	m.recordHistories(m.target)
+	m.alignLogStarts()
 	for _, c := range m.copies {
 		c.stalled = time.Hour // the former source has been behind since the promotion
+	}
+}
+
+// alignLogStarts deletes the records that the new source has deleted, because a failback does not do that by itself. The former
+// source has them again after a restore.
+func (m *mirrorRun) alignLogStarts() {
+	for p, source := range m.readSource() {
+		for _, v := range m.target.scanLogs(p) {
+			if !m.localRetention && 0 < source.start && source.start < v.end {
+				adminRequest(m.target, deleteRecordsRequest(p, source.start), 2, deleteRecordsCode, kerr.OffsetOutOfRange, kerr.PolicyViolation)
+			}
+		}
 	}
 }
