@@ -48,7 +48,7 @@ func CheckRestored(fsys vfs.FS, dir, tier string) error {
 	case n == nil:
 		return err
 	case !n.Complete:
-		return fmt.Errorf("the restore of %s was interrupted; run gregor tier restore again", dir)
+		return fmt.Errorf("the restore of %s was interrupted; run gregor backup restore or gregor tier restore again", dir)
 	case tier != "" && n.Source == tier:
 		return fmt.Errorf("the configured tier is %s, from which %s was restored without --take-over; this cluster's tier is %s", tier, dir, n.Tier)
 	}

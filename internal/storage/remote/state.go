@@ -30,15 +30,10 @@ func (s *Storage) stateKey(name string) string { return s.options.Prefix + State
 // PutState stores a state object. The caller is responsible for a checksum.
 func (s *Storage) PutState(ctx context.Context, name string, data []byte) error {
 	if id := s.options.EncryptWith; id != "" {
-		e, c, err := newEncryption(id, s.options.Keys[id])
-		if err != nil {
+		var err error
+		if data, err = Seal(nil, data, id, s.options.Keys[id]); err != nil {
 			return err
 		}
-		header, err := json.Marshal(e)
-		if err != nil {
-			return err
-		}
-		data = fmt.Appendf(nil, "%s%s\n%s", stateMagic, header, c.seal(0, data))
 	}
 	return s.store.Put(ctx, s.stateKey(name), bytes.NewReader(data), int64(len(data)))
 }
@@ -56,23 +51,46 @@ func (s *Storage) GetState(ctx context.Context, name string) ([]byte, error) {
 	}
 	defer body.Close()
 	data, err := io.ReadAll(io.LimitReader(body, stateSizeMax))
-	rest, encrypted := bytes.CutPrefix(data, []byte(stateMagic))
-	if err != nil || !encrypted {
+	if err != nil || !IsSealed(data) {
 		return data, err
 	}
-	var e encryption
-	header, sealed, _ := bytes.Cut(rest, []byte("\n"))
-	if err := json.Unmarshal(header, &e); err != nil {
+	data, err = Unseal(data, s.options.Keys)
+	if err != nil && !errors.Is(err, ErrNoKey) {
 		return nil, corrupt(err)
 	}
-	c, err := e.unwrap(s.options.Keys)
+	return data, err
+}
+
+// Seal encrypts data with a new key, which the key pair with the given ID wraps, and appends the result to dst.
+func Seal(dst, data []byte, id string, pair KeyPair) ([]byte, error) {
+	e, c, err := newEncryption(id, pair)
 	if err != nil {
 		return nil, err
 	}
-	if data, err = c.open(sealed); err != nil {
-		return nil, corrupt(err)
+	header, err := json.Marshal(e)
+	if err != nil {
+		return nil, err
 	}
-	return data, nil
+	nonce := make([]byte, nonceSize) // the key encrypts nothing else
+	return c.aead.Seal(fmt.Appendf(dst, "%s%s\n%s", stateMagic, header, nonce), nonce, data, c.aad), nil
+}
+
+// IsSealed reports whether data starts like a result of Seal.
+func IsSealed(data []byte) bool { return bytes.HasPrefix(data, []byte(stateMagic)) }
+
+// Unseal decrypts a result of Seal in place. The error matches ErrNoKey if keys lacks its key pair. Any other error
+// means that data is corrupt.
+func Unseal(data []byte, keys map[string]KeyPair) ([]byte, error) {
+	var e encryption
+	header, sealed, _ := bytes.Cut(bytes.TrimPrefix(data, []byte(stateMagic)), []byte("\n"))
+	if err := json.Unmarshal(header, &e); err != nil {
+		return nil, err
+	}
+	c, err := e.unwrap(keys)
+	if err != nil {
+		return nil, err
+	}
+	return c.open(sealed)
 }
 
 // ListState returns the names of the state objects that begin with prefix, in any order.

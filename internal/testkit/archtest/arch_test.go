@@ -35,7 +35,7 @@ var order = [][]string{
 	{"internal/storage/commitlog"},
 	{"internal/storage/compaction"},
 	{"internal/storage/logdir", "internal/storage/cleaner"},
-	{"internal/envconfig"},
+	{"internal/envconfig", "internal/backup/archive"},
 	{"internal/metadata"},
 	{"internal/registry/store", "internal/registry/progress"},
 	{"internal/mirror/state"},

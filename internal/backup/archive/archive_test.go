@@ -1,0 +1,170 @@
+package archive
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+func TestEveryFlipAndLossIsNamed(t *testing.T) {
+	for _, keys := range [][]string{nil, {newKeyFile(t)}} {
+		store := storetest.New()
+		r, log := open(t, store, keys...), logOf(1, 2)
+		write(t, r, 5, map[string]*testLog{"orders": log})
+		if got := must(contents(t, r, Selection{})); !bytes.Equal(got, log.bytes) {
+			t.Fatal("the batches have changed")
+		}
+		for _, key := range store.Keys("") {
+			check := func(fault string) {
+				v := must(r.Verify(t.Context(), "", nil))
+				if len(v.Problems) != 1 || v.Problems[0].Object != "s3://bucket/"+key {
+					t.Fatalf("%s in %s: verify found %v", fault, key, v.Problems)
+				}
+				_, err := contents(t, r, Selection{})
+				said := fmt.Sprint(err)
+				if strings.HasSuffix(key, summarySuffix) {
+					said = fmt.Sprint(must(r.Choose(t.Context(), Selection{})).Warnings)
+				}
+				if !strings.Contains(said, key) || v.Backups[0].Restorable != (err == nil) {
+					t.Fatalf("%s in %s: the restore says %s, and verify says %v", fault, key, said, v.Backups)
+				}
+			}
+			intact, _ := store.Bytes(key)
+			for i := 0; i < len(intact); i += 1 + 96*len(keys) {
+				flipped := bytes.Clone(intact)
+				flipped[i] ^= 1 << (i % 8)
+				store.Set(key, flipped)
+				check(fmt.Sprint("a flip at byte ", i))
+			}
+			store.Set(key, append(bytes.Clone(intact), 0))
+			check("an added byte")
+			store.Remove(key)
+			check("a loss")
+			store.Set(key, intact)
+		}
+	}
+}
+
+func TestEncryption(t *testing.T) {
+	store, key := storetest.New(), newKeyFile(t)
+	write(t, open(t, store, key), 5, map[string]*testLog{"orders": logOf(1)})
+	for _, key := range store.Keys("") {
+		data, _ := store.Bytes(key)
+		if bytes.Contains(data, []byte("private value")) || bytes.Contains(data, []byte("readers")) {
+			t.Errorf("%s has plain text", key)
+		}
+	}
+	keyless := open(t, store)
+	if list := must(keyless.List(t.Context())); len(list) != 1 || list[0].State != Complete || list[0].KeyID == "" {
+		t.Errorf("list without the key: %+v", list)
+	}
+	_, restoreErr := keyless.Choose(t.Context(), Selection{})
+	_, beginErr := keyless.Begin(t.Context(), "cluster", time.Now())
+	_, pruneErr := keyless.Prune(t.Context(), Policy{Keep: 1}, false)
+	_, verifyErr := keyless.Verify(t.Context(), "", nil)
+	for i, err := range []error{restoreErr, beginErr, pruneErr, verifyErr} {
+		if !errors.Is(err, ErrNoKey) {
+			t.Errorf("operation %d without the key: %v", i, err)
+		}
+	}
+}
+
+func TestHostileManifests(t *testing.T) {
+	f := func(want string, change func(*Topic)) {
+		t.Helper()
+		r := open(t, storetest.New())
+		m := write(t, r, 5, map[string]*testLog{"orders": logOf(1)})
+		change(m.Topics[0])
+		r.putDocument(t.Context(), keyOf(m.ID, manifestSuffix), m, true)
+		_, err := r.Choose(t.Context(), Selection{})
+		if !errors.Is(err, ErrCorrupt) || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+	f("illegal character", func(t *Topic) { t.Name = "../../etc" })
+	f("cannot be", func(t *Topic) { t.Name = ".." })
+	f("internal topic", func(t *Topic) { t.Name = "__cluster_metadata" })
+	f("invalid ID", func(t *Topic) { t.ID = "../x" })
+	f("not the key", func(t *Topic) { t.Partitions[0].Objects[0].Key = "data/../../secret" })
+	f("invalid size", func(t *Topic) { t.Partitions[0].Objects[0].Size = 1 << 40 })
+	f("null", func(t *Topic) { t.Partitions[0] = nil })
+	f("invalid replicas", func(t *Topic) { t.Partitions[0].Replicas = []int32{1, 1} })
+}
+
+func TestBeginLeavesOtherDataAlone(t *testing.T) {
+	tier, other := storetest.New(), storetest.New()
+	tier.Set("p/gregor-state/owner", []byte("x"))
+	write(t, open(t, other), 5, map[string]*testLog{"orders": logOf(1)})
+	for want, store := range map[string]*storetest.Store{"is not empty": tier, "backups of cluster": other} {
+		before := store.Keys("")
+		_, err := open(t, store).Begin(t.Context(), "mine", time.Now())
+		if !strings.Contains(fmt.Sprint(err), want) || !cmp.Equal(before, store.Keys("")) {
+			t.Errorf("got %v and objects %v, want %q and no change", err, store.Keys(""), want)
+		}
+	}
+}
+
+func TestRestoreToTime(t *testing.T) {
+	r := open(t, storetest.New())
+	write(t, r, 25, map[string]*testLog{"kept": logOf(10, 20), "deleted": logOf(10, 20), "recreated": logOf(10)})
+	write(t, r, 55, map[string]*testLog{"kept": logOf(10, 20, 30, 40, 50)})
+	f := func(atMs int64, want string) {
+		t.Helper()
+		s, got := must(r.Choose(t.Context(), Selection{Time: time.UnixMilli(atMs)})), ""
+		for _, o := range s.Groups[0].Offsets {
+			got += fmt.Sprintf("%s:%d,%d ", o.Topic, s.Partition(o.Topic, 0).End, o.Offset)
+		}
+		if got != want {
+			t.Errorf("at %d: got ends and group offsets %q, want %q", atMs, got, want)
+		}
+	}
+	f(5, "deleted:0,0 kept:0,0 recreated:0,0 ")
+	f(10, "deleted:1,1 kept:1,1 recreated:1,1 ")
+	f(35, "deleted:2,2 kept:3,3 recreated:1,1 ")
+	f(99, "kept:5,5 ")
+}
+
+func TestRestoreToTimeKeepsTransactionsWhole(t *testing.T) {
+	for _, step := range []int16{0, 1} { // by which each transaction raises the epoch
+		r, a, b := open(t, storetest.New()), new(testLog), new(testLog)
+		for i := range int16(3) {
+			producer, at := &record.Producer{ID: 7, Epoch: i * step}, 100*int64(i)
+			a.add(at+10, producer).commit(at+30, 7, producer.Epoch+step)
+			b.add(at+20, producer).commit(at+40, 7, producer.Epoch+step)
+		}
+		write(t, r, 999, map[string]*testLog{"a": a, "b": b})
+		for at := int64(5); at < 300; at += 10 {
+			s := must(r.Choose(t.Context(), Selection{Time: time.UnixMilli(at)}))
+			want := (at + 60) / 100
+			if inA, inB := s.Partition("a", 0).End/2, s.Partition("b", 0).End/2; inA != want || inB != want {
+				t.Errorf("step %d, time %d: %d and %d commits, want %d", step, at, inA, inB, want)
+			}
+		}
+	}
+}
+
+func TestConsent(t *testing.T) {
+	topic := write(t, open(t, storetest.New()), 5, map[string]*testLog{"orders": logOf(1)}).Topics[0]
+	topic.Configs = map[string]string{"retention.ms": "7200000", "cleanup.policy": "delete", "min.insync.replicas": "2", "preallocate": "false", "vendor.key": "x"}
+	f := func(c Consent, age time.Duration, wantRetention string, wantErr error) {
+		t.Helper()
+		configs, _ := topic.RestoredConfigs(1)
+		list, _ := c.Apply(topic, configs, time.UnixMilli(0).Add(age))
+		want := map[string]string{"retention.ms": wantRetention, "retention.bytes": "-1", "cleanup.policy": "delete", "min.insync.replicas": "1"}
+		if err := c.Check(list); !errors.Is(err, wantErr) || !cmp.Equal(configs, want) {
+			t.Errorf("%+v after %v: got %v and %v", c, age, configs, err)
+		}
+	}
+	f(Consent{}, time.Minute, "7200000", nil)
+	f(Consent{}, 90*time.Minute, "7200000", ErrNoConsent)
+	f(Consent{AllowExpiry: true}, 90*time.Minute, "7200000", nil)
+	f(Consent{KeepAll: true}, 90*time.Minute, "-1", nil)
+}

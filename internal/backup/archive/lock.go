@@ -1,0 +1,119 @@
+package archive
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/objectstore"
+)
+
+// The ages, by the store's clock, at which the lock of a prune and the pending object of a backup are taken to belong to
+// a process that has ended.
+const (
+	lockLife    = 2 * time.Minute
+	pendingLife = time.Hour
+)
+
+// modified returns the time of an object, which is the store's clock if the object was just written.
+func (r *Repository) modified(ctx context.Context, key string) (at time.Time, _ error) {
+	err := r.list(ctx, key, func(o objectstore.Object) error {
+		at = o.Modified
+		return nil
+	})
+	if err == nil && at.IsZero() {
+		err = r.objectError(key, errors.New("the store does not list the object that was just written"))
+	}
+	return at, err
+}
+
+// awaitPrunes calls write, which stores the object key, until no prune is running afterwards.
+func (r *Repository) awaitPrunes(ctx context.Context, key string, write func() error) error {
+	for wait := backoff.Exponential(200*time.Millisecond, 10*time.Second); ; {
+		if err := write(); err != nil {
+			return err
+		}
+		var newest time.Time
+		err := r.list(ctx, locksDir, func(o objectstore.Object) error {
+			if lockKey.MatchString(o.Key) && o.Modified.After(newest) {
+				newest = o.Modified
+			}
+			return nil
+		})
+		if err != nil || newest.IsZero() {
+			return err
+		}
+		now, err := r.modified(ctx, key)
+		if err != nil || now.Sub(newest).Abs() > lockLife {
+			return err
+		}
+		if err := wait.Wait(ctx); err != nil {
+			return fmt.Errorf("waiting for a prune of %s to end: %w", r.URL(), err)
+		}
+	}
+}
+
+// A lock keeps backups from finishing while a prune runs.
+type lock struct {
+	r       *Repository
+	key     string
+	renewed time.Time // when the last successful write began; without a monotonic reading, so that a suspension counts
+}
+
+// renew writes the lock if that is due. It fails if the lock may have expired, because a backup can have finished then.
+func (l *lock) renew(ctx context.Context) error {
+	now := time.Now().Round(0)
+	if !l.renewed.IsZero() && now.Sub(l.renewed) < lockLife/8 {
+		return nil
+	}
+	if err := l.r.put(ctx, l.key, []byte("gregor backup prune is running\n")); err != nil {
+		return err
+	}
+	if !l.renewed.IsZero() && time.Since(l.renewed) > lockLife*3/4 {
+		return errors.New("the prune was too slow to keep its lock; run it again")
+	}
+	l.renewed = now
+	return nil
+}
+
+// delete deletes objects while the lock is valid.
+func (l *lock) delete(ctx context.Context, keys ...string) error {
+	if err := l.renew(ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, lockLife/2)
+	defer cancel()
+	return l.r.delete(ctx, keys...)
+}
+
+// acquire writes the lock, and returns the store's time. It fails if another prune is running, and deletes expired locks.
+func (l *lock) acquire(ctx context.Context) (time.Time, error) {
+	if err := l.renew(ctx); err != nil {
+		return time.Time{}, err
+	}
+	now, err := l.r.modified(ctx, l.key)
+	if err != nil {
+		return now, err
+	}
+	var expired []string
+	running := false
+	err = l.r.list(ctx, locksDir, func(o objectstore.Object) error {
+		switch {
+		case o.Key == l.key || !lockKey.MatchString(o.Key):
+		case now.Sub(o.Modified).Abs() > lockLife:
+			expired = append(expired, o.Key)
+		default:
+			running = true
+		}
+		return nil
+	})
+	if err == nil && running {
+		err = fmt.Errorf("another prune of %s is running, or was killed less than %v ago; try again later", l.r.URL(), lockLife)
+	}
+	if err == nil && expired != nil {
+		err = l.delete(ctx, expired...)
+	}
+	return now, err
+}

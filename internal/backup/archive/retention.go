@@ -1,0 +1,140 @@
+package archive
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+)
+
+const (
+	retentionMsKey    = "retention.ms"
+	retentionBytesKey = "retention.bytes"
+	cleanupPolicyKey  = "cleanup.policy"
+	minISRKey         = "min.insync.replicas"
+
+	// expiryMargin is how long restored records must survive retention for a restore to need no consent.
+	expiryMargin = time.Hour
+)
+
+// Compacted reports whether the topic is known to be compacted.
+func (t *Topic) Compacted() bool { return strings.Contains(t.Configs[cleanupPolicyKey], "compact") }
+
+// RestoredConfigs returns the configs to set on a restored topic with the given number of replicas: the topic's own, those
+// whose effective value was not gregor's default, and those that delete records. The new brokers' defaults therefore
+// never delete more. A topic with unknown configs gets unlimited retention. The warnings name what was changed.
+func (t *Topic) RestoredConfigs(replicas int) (configs map[string]string, warnings []string) {
+	if t.Configs == nil {
+		return map[string]string{retentionMsKey: "-1", retentionBytesKey: "-1", cleanupPolicyKey: "delete"},
+			[]string{fmt.Sprintf("topic %s has unlimited retention and no compaction, because its configs are unknown", t.Name)}
+	}
+	configs = map[string]string{}
+	for _, key := range slices.Sorted(maps.Keys(t.Configs)) {
+		value, own := t.Configs[key], slices.Contains(t.Overrides, key)
+		deletes := key == retentionMsKey || key == retentionBytesKey || key == cleanupPolicyKey
+		_, known := config.Lookup(config.ScopeTopic, key)
+		switch {
+		case strings.HasSuffix(key, ".replication.throttled.replicas"):
+		case strings.HasPrefix(key, "remote.") || strings.HasPrefix(key, "local.retention."):
+			if key == "remote.storage.enable" && value == "true" {
+				warnings = append(warnings, fmt.Sprintf("topic %s is restored to the brokers' disks; set remote.storage.enable=true to use tiered storage again", t.Name))
+			}
+		case !own && !deletes && (!known || isDefault(key, value)):
+		case checkConfig(key, value) == nil:
+			configs[key] = value
+		case own || deletes:
+			warnings = append(warnings, fmt.Sprintf("the config %.100s of topic %s was skipped: %v", key, t.Name, checkConfig(key, value)))
+		}
+	}
+	for _, key := range []string{retentionMsKey, retentionBytesKey} {
+		if configs[key] == "" {
+			configs[key] = "-1"
+		}
+	}
+	minISR, _ := strconv.Atoi(configs[minISRKey])
+	if replicas > 0 && minISR > replicas {
+		configs[minISRKey] = strconv.Itoa(replicas)
+		warnings = append(warnings, fmt.Sprintf("topic %s has %s=%d instead of %d, because it has no more replicas", t.Name, minISRKey, replicas, minISR))
+	}
+	return configs, warnings
+}
+
+func isDefault(key, value string) bool {
+	builtIn, _ := config.Default().Topic(nil).Get(key)
+	return value == builtIn
+}
+
+func checkConfig(key, value string) error { return config.ValidateTopic(map[string]string{key: value}) }
+
+// Expiring is a range of restored offsets that retention deletes as soon as the new cluster runs.
+type Expiring struct {
+	Topic       string `json:"topic"`
+	Partition   int32  `json:"partition"`
+	FirstOffset int64  `json:"firstOffset"`
+	LastOffset  int64  `json:"lastOffset"`
+	Segments    int    `json:"segments"`
+	Bytes       int64  `json:"bytes"`
+	Setting     string `json:"setting"` // as key=value
+}
+
+// Consent is the user's choice for restored records that retention would delete. At most one field is set.
+type Consent struct {
+	KeepAll     bool // give the topics that have records unlimited retention
+	AllowExpiry bool // keep the retention, and let it delete them
+}
+
+// ErrNoConsent rejects a restore whose records would expire.
+var ErrNoConsent = errors.New("add --keep-all to restore with unlimited retention, or --allow-expiry to let the records expire")
+
+// Apply changes the restored configs of a topic as the user has chosen. It returns the objects with records that
+// retention may still delete within an hour from now. Pass those of all topics to Check before writing anything.
+func (c Consent) Apply(t *Topic, configs map[string]string, now time.Time) (list []Expiring, warnings []string) {
+	effective := config.Default().Topic(configs)
+	if !slices.Contains(effective.List(cleanupPolicyKey), "delete") || !slices.ContainsFunc(t.Partitions, func(p *Partition) bool { return p.End > p.Start }) {
+		return nil, nil
+	}
+	if c.KeepAll {
+		for _, key := range []string{retentionMsKey, retentionBytesKey} {
+			if effective.Long(key) >= 0 {
+				warnings = append(warnings, fmt.Sprintf("topic %s has %s=-1 instead of %d, because --keep-all was given; set the limit again after checking the topic", t.Name, key, effective.Long(key)))
+			}
+			configs[key] = "-1"
+		}
+		return nil, warnings
+	}
+	limitMs, limitBytes := effective.Long(retentionMsKey), effective.Long(retentionBytesKey)
+	for i, p := range t.Partitions {
+		e, size := Expiring{Topic: t.Name, Partition: int32(i), FirstOffset: p.Start}, p.Bytes()
+		for _, o := range p.Needed() {
+			if limitMs >= 0 && o.MinTimestamp >= 0 && now.Add(expiryMargin).UnixMilli()-o.MinTimestamp > limitMs {
+				e.Setting = fmt.Sprintf("%s=%d", retentionMsKey, limitMs)
+			} else if limitBytes >= 0 && size-e.Bytes > limitBytes {
+				e.Setting = fmt.Sprintf("%s=%d", retentionBytesKey, limitBytes)
+			} else {
+				break
+			}
+			e.LastOffset, e.Segments, e.Bytes = min(o.Last, p.End-1), e.Segments+1, e.Bytes+o.Size
+		}
+		if e.Segments > 0 {
+			list = append(list, e)
+		}
+	}
+	return list, nil
+}
+
+// Check returns an error that matches ErrNoConsent if records would expire and the user has not allowed that.
+func (c Consent) Check(list []Expiring) error {
+	if len(list) == 0 || c.AllowExpiry {
+		return nil
+	}
+	e, others := list[0], ""
+	if len(list) > 1 {
+		others = fmt.Sprintf(" and of %d more partitions, which --dry-run lists", len(list)-1)
+	}
+	return fmt.Errorf("within an hour, retention (%s) can delete restored records of %s-%d%s; %w", e.Setting, e.Topic, e.Partition, others, ErrNoConsent)
+}
