@@ -34,7 +34,9 @@ func (p *Partition) recordFetch(log *commitlog.Log, s *PartitionState, f Followe
 	v := p.view(s, log, log.Offsets())
 	before := s.LowWatermark(&v)
 	v.End, v.Suspended = end, p.suspended()
+	p.progress.Lock()
 	changed, err = s.Fetched(f, &v)
+	p.progress.Unlock()
 	if err != nil {
 		return false, false, nil, err
 	}

@@ -59,7 +59,9 @@ func (p *Partition) followersBeyond(s *PartitionState, end int64, forget bool) (
 	for i := range s.leadership.followers {
 		r := &s.leadership.followers[i]
 		if forget {
+			p.progress.Lock()
 			r.LogEnd = -1
+			p.progress.Unlock()
 		}
 		if r.LogEnd < 0 || r.LogEnd > end {
 			list = append(list, r.ID)

@@ -9,8 +9,12 @@ import (
 // exceeds idleMax, because the leader records the progress of an idle follower only that often.
 const commitDelayMax = idleMax + 2*time.Second
 
+// firstFetchDelayMax replaces commitDelayMax until a follower has fetched from a new leader. Such a follower cannot be idle,
+// and writes may already have failed for some time before the election.
+const firstFetchDelayMax = 2 * time.Second
+
 // CommitObstacle says why this leader does not commit new records now, or returns "". It is also "" if the partition has
-// another leader, or no log. It never waits.
+// another leader, or no log. It never waits for the disk.
 func (p *Partition) CommitObstacle() string {
 	log, s := p.log.Load(), p.State()
 	if log == nil || !s.Leading || p.resigned(s) {
@@ -20,16 +24,21 @@ func (p *Partition) CommitObstacle() string {
 	if !s.EnoughInSync(minISR) {
 		return fmt.Sprintf("the ISR is smaller than min.insync.replicas=%d", minISR)
 	}
-	// The lock is held for long only behind a disk that hangs, which is reported elsewhere.
-	if o.HighWatermark == o.End || !p.followers.TryLock() {
+	if o.HighWatermark == o.End {
 		return ""
 	}
-	defer p.followers.Unlock()
 	v := p.fullView(log, o)
 	v.LagTimeMaxMs = commitDelayMax.Milliseconds()
+	p.progress.Lock()
+	defer p.progress.Unlock()
 	for _, id := range s.ISR {
-		if r := s.follower(id); r != nil && !r.caughtUp(&v) {
+		r := s.follower(id)
+		switch {
+		case r == nil:
+		case !r.caughtUp(&v):
 			return fmt.Sprintf("the in-sync replica on broker %d lags by more than %v", id, commitDelayMax)
+		case r.LogEnd < 0 && v.NowMs-r.CaughtUpMs > firstFetchDelayMax.Milliseconds():
+			return fmt.Sprintf("the in-sync replica on broker %d has not fetched from the new leader within %v", id, firstFetchDelayMax)
 		}
 	}
 	return ""

@@ -71,6 +71,9 @@ type Partition struct {
 	// followers guards the follower positions in state, and proposals of ISR changes. It is locked after mu and before
 	// the log's mutex.
 	followers sync.Mutex
+	// progress is held in addition to followers while a follower's LogEnd or CaughtUpMs changes, so either lock suffices to
+	// read them. Unlike followers, it is never held during a wait for the disk. It is locked last.
+	progress sync.Mutex
 
 	fetches  purgatory.List // woken when readers can see more records
 	produces purgatory.List // woken when the high or low watermark advances
