@@ -70,7 +70,7 @@ func (s *topicSync) topic(t *state.SourceTopic, adopt bool) error {
 		return s.create(t)
 	}
 	own := state.TopicOf(s.img, local)
-	if own != nil && own.Mirror == s.name && own.State != mirroring.Mirroring {
+	if own != nil && own.Mirror == s.name && (own.State != mirroring.Mirroring || s.mirror.Backup != "") {
 		return nil
 	}
 	adopts := !own.ReadOnly()
@@ -122,8 +122,11 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 	if s.mirror.ReplicationFactor > 0 {
 		factor = s.mirror.ReplicationFactor
 	}
-	configs := map[string]*string{}
-	for key, value := range s.followedConfigs(t, nil, nil) {
+	configs, initial, followed := map[string]*string{}, s.followedConfigs(t, nil, nil), t.Configs
+	if s.mirror.Backup != "" {
+		initial, followed = t.Configs, nil
+	}
+	for key, value := range initial {
 		configs[key] = &value
 	}
 	created := NewTopic{Name: t.Name, Partitions: int32(len(t.Epochs)), ReplicationFactor: factor, Configs: configs}
@@ -136,7 +139,7 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 	}
 	s.store(state.TopicKey(id), state.Topic{
 		Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), OwnID: t.ID.IsZero(), LocalRetention: s.mirror.LocalRetention,
-		Configs: t.Configs,
+		Configs: followed,
 	})
 	s.names.add(t.Name)
 	s.ids[id] = true

@@ -56,6 +56,8 @@ func (m *Manager) serve(ctx context.Context, r mirroring.Request, resp *mirrorin
 		return nil
 	case r.Action == mirroring.Create && r.Local != nil:
 		return m.checkSource(ctx, r.Name, r.Definition)
+	case r.Action == mirroring.Create && r.Definition != nil && r.Definition.Backup != "":
+		return m.beginRestore(ctx, c, l, resp)
 	case r.Action == mirroring.Create:
 		return m.create(ctx, c, nil, resp)
 	case l == nil:
@@ -82,7 +84,13 @@ func (m *Manager) catchUp(ctx context.Context, r mirroring.Request) error {
 }
 
 func (l *link) execute(ctx context.Context, c command, resp *mirroring.Response) (err error) {
+	err = l.checkAction(c.Action)
+	if err != nil {
+		return err
+	}
 	switch c.Action {
+	case mirroring.Append:
+		resp.Appended, err = l.appendRestored(ctx, c.Batches)
 	case mirroring.Describe:
 		resp.Mirrors = []mirroring.Mirror{l.describe(ctx, c, mirroring.Describe)}
 	case mirroring.Alter:

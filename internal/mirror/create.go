@@ -19,8 +19,8 @@ const planTimeout = 12 * time.Second
 
 // create plans a new mirror or a change of an existing one, and carries that out if the command says so.
 func (m *Manager) create(ctx context.Context, c command, existing *link, resp *mirroring.Response) error {
-	if c.Definition == nil {
-		return errors.New("the request has no definition of the mirror")
+	if c.Definition == nil || c.Definition.Backup != "" {
+		return errors.New("the request has no definition of the mirror's source")
 	}
 	change := state.Change{Mirror: c.Name, Created: m.o.Now().UnixMilli(), ValidateOnly: true}
 	if existing == nil {

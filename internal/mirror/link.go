@@ -73,13 +73,15 @@ func (m *Manager) startLink(v *mirrorView) *link {
 	})
 	l.access, l.accessSyncs = access.New(m.accessOptions(v.name, l.cluster)), newSignal()
 	l.setView(v)
-	m.tasks.Go(l.pollLoop)
-	l.every(reportInterval, l.reports, l.report)
-	l.every(pollInterval, l.discoveries, l.discoverIfCoordinator)
-	l.every(pollInterval, nil, l.syncGroups)
-	l.every(accessInterval, l.accessSyncs, l.syncAccessIfCoordinator)
 	l.whileNeeded(l.promotions, l.promoteLed)
-	l.whileNeeded(l.recoveries, l.recoverLed)
+	if !v.restores() {
+		m.tasks.Go(l.pollLoop)
+		l.every(reportInterval, l.reports, l.report)
+		l.every(pollInterval, l.discoveries, l.discoverIfCoordinator)
+		l.every(pollInterval, nil, l.syncGroups)
+		l.every(accessInterval, l.accessSyncs, l.syncAccessIfCoordinator)
+		l.whileNeeded(l.recoveries, l.recoverLed)
+	}
 	m.tasks.Go(func() {
 		<-l.ctx.Done()
 		l.cluster.Close()

@@ -52,6 +52,10 @@ func (f *finding) add(id topic.Partition, detail string) {
 
 // problems judges the result of link.local.
 func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
+	v, d := l.view.Load(), l.discovery.result()
+	if v.restores() {
+		return l.restoreProblems(v)
+	}
 	add := func(severity problem.Severity, p problem.Problem) {
 		p.Cause = fmt.Sprintf("mirror %s: %s", l.name, p.Cause)
 		list = append(list, problem.Classify(severity, problem.Mirror, p)...)
@@ -61,7 +65,6 @@ func (l *link) problems(s *mirroring.Mirror) (list []problem.Problem) {
 			add(f.severity, problem.New(fmt.Sprintf("%s: %d, the first is %s", f.cause, n, f.example), f.remedy).Affecting(f.partitionNames))
 		}
 	}
-	v, d := l.view.Load(), l.discovery.result()
 	reported := len(list) > 0 && l.remote.Load().err != nil // all tasks fail while the source is unreachable
 	if v.Paused && !v.Closed && v.coordinator == l.m.o.NodeID {
 		add(problem.Notice, problem.New("it is paused", "run gregor mirror resume "+l.name))

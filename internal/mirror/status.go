@@ -153,6 +153,8 @@ func (l *link) explain(v *mirrorView, r *remote, p partitionView, copied replica
 	_, err := r.locate(v, p)
 	_, isReplaced := errors.AsType[replacedError](err)
 	switch {
+	case v.restores():
+		s.Reason = "gregor backup restore sends its records"
 	case p.own().Recovering:
 		s.Reason = "recovering: " + cmp.Or(l.waiting.of(p.id()), s.Reason)
 	case s.State == mirroring.Failed, s.Verified:

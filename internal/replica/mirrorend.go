@@ -114,7 +114,7 @@ func (p *Partition) EndCopiedProducers(ctx context.Context, epoch int32, mayIssu
 	if err != nil {
 		return -1, err
 	}
-	return promotedAt, p.AwaitCommitted(ctx, tenure, end, time.Now().Add(promotionCommitTimeout))
+	return promotedAt, p.AwaitCommitted(ctx, tenure, end, time.Now().Add(mirrorCommitTimeout))
 }
 
 // forgetCopiedProducers must be called before batches up to the given leader epoch are appended, except by EndCopiedProducers.
@@ -141,8 +141,8 @@ func lastEpoch(set []byte) int32 {
 	return epoch
 }
 
-// promotionCommitTimeout is how long one attempt waits for the followers.
-const promotionCommitTimeout = 5 * time.Second
+// mirrorCommitTimeout is how long one attempt of a promotion or a restore waits for the followers.
+const mirrorCommitTimeout = 5 * time.Second
 
 // endingMarkers returns the abort markers of a promotion, from an offset on. A replica forgets a producer's batches when a marker
 // changes its epoch, and accepts any epoch from its leader. So a marker in epoch 0 after one in another epoch clears a producer.

@@ -52,6 +52,10 @@ func (c *Client) callMirrors(ctx context.Context, r mirroring.Request) (response
 	if err != nil {
 		return response, err
 	}
+	return sendToMirrors(ctx, to, r)
+}
+
+func sendToMirrors(ctx context.Context, to promptBroker, r mirroring.Request) (response mirroring.Response, _ error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	encoded, _ := json.Marshal(r) // its types cannot fail
 	req.UnknownTags.Set(extension.MirrorTag, encoded)

@@ -6,11 +6,15 @@ import (
 	"fmt"
 	"net"
 	"regexp"
+	"strings"
 )
 
 // A Definition says what a mirror copies, and from where.
 type Definition struct {
 	Bootstrap []string `json:"bootstrap"` // of the source, as host:port
+
+	// Backup is the ID of the backup that a restore reads. Such a mirror has no source cluster; see RestoredTopic.
+	Backup string `json:"backup,omitempty"`
 
 	// Properties are the client properties for the source: security.protocol, ssl.* and sasl.*. A secret is a reference to a
 	// file on the brokers.
@@ -54,9 +58,11 @@ func CheckName(name string) error {
 // Check returns an error for an invalid field. It does not examine Properties.
 func (d *Definition) Check() error {
 	switch {
-	case len(d.Bootstrap) == 0:
+	case d.Backup != "" && (len(d.Bootstrap) > 0 || d.Topics != "" || d.LocalRetention || d.Failback || d.ACLs || d.Quotas):
+		return errors.New("the mirror of a restore has only a backup and a replication factor")
+	case d.Backup == "" && len(d.Bootstrap) == 0:
 		return errors.New("the source has no address")
-	case d.Topics == "":
+	case d.Backup == "" && d.Topics == "":
 		return errors.New("the pattern of topics is empty; use .* for all topics")
 	case d.ReplicationFactor < 0:
 		return fmt.Errorf("replication factor %d: want at least 1", d.ReplicationFactor)
@@ -74,6 +80,9 @@ func (d *Definition) Check() error {
 	_, err := d.Selection()
 	return err
 }
+
+// Origin returns the addresses of the source, or the backup.
+func (d Definition) Origin() string { return cmp.Or(d.Backup, strings.Join(d.Bootstrap, ",")) }
 
 // A Selection holds the compiled patterns of a Definition.
 type Selection struct{ topics, exclude, groups *regexp.Regexp }

@@ -17,6 +17,7 @@ const (
 	Promote  Action = "promote"  // Promotion
 	Failover Action = "failover" // Promotion
 	Delete   Action = "delete"   // Deletion
+	Append   Action = "append"   // Appended; only the partition's leader accepts it
 )
 
 // Reads reports whether the action needs only the Describe permission on the cluster.
@@ -39,6 +40,9 @@ type Request struct {
 
 	// From continues a Verify. It has the Next of each Comparison that was not complete.
 	From []Position `json:"from,omitempty"`
+
+	Restored []RestoredTopic `json:"restored,omitempty"` // for Create with Definition.Backup
+	Batches  *Batches        `json:"batches,omitempty"`  // for Append
 
 	// Local asks only about the receiver's own partitions and groups. Brokers send it to each other.
 	Local *Query `json:"local,omitempty"`
@@ -71,6 +75,7 @@ type Response struct {
 	Recoveries  []Recovery   `json:"recoveries,omitempty"`
 	Promotion   *Promotion   `json:"promotion,omitempty"`
 	Deletion    *Deletion    `json:"deletion,omitempty"`
+	Appended    *Appended    `json:"appended,omitempty"`
 
 	// Copies has the name of the mirror for each read-only topic. The receiver takes it from its metadata, and asks no other broker.
 	Copies map[string]string `json:"copies,omitempty"`

@@ -115,7 +115,7 @@ func progressCells(state mirroring.State, p mirroring.Progress) []any {
 // Mirrors returns a table of mirrors, followed by their problems.
 func Mirrors(list []mirroring.Mirror) string {
 	text := table("MIRROR,STATE,SOURCE,TOPICS,PARTITIONS,LAG,LAG-TIME,COPIED,REMAINING,LAST-CONTACT", list, func(m mirroring.Mirror) []any {
-		return slices.Concat([]any{m.Name, string(m.State), strings.Join(m.Definition.Bootstrap, ","), m.NumTopics, m.NumPartitions},
+		return slices.Concat([]any{m.Name, string(m.State), m.Definition.Origin(), m.NumTopics, m.NumPartitions},
 			progressCells(m.State, m.Progress), []any{timeSince(m.LastContact)})
 	})
 	for _, m := range list {
@@ -149,10 +149,12 @@ func MirrorPartitions(m *mirroring.Mirror) string {
 }
 
 func mirrorSummary(m *mirroring.Mirror) string {
-	rows := [][]string{{"source:", human.Printable(fmt.Sprintf("%s (cluster %s)", strings.Join(m.Definition.Bootstrap, ","), m.SourceClusterID))}}
+	rows := [][]string{{"source:", human.Printable(fmt.Sprintf("%s (cluster %s)", m.Definition.Origin(), m.SourceClusterID))}}
 	rows = append(rows, definitionRows(m.Definition)...)
 	rows = append(rows, []string{"last contact:", timeSince(m.LastContact)})
-	if m.State != mirroring.Promoted {
+	if m.Definition.Backup != "" {
+		rows = [][]string{{"restores backup:", human.Printable(m.Definition.Backup)}}
+	} else if m.State != mirroring.Promoted {
 		lag := known(m.Lag.Records, func(n int64) string { return human.Count(n, "record") })
 		if m.Lag.Seconds != nil {
 			lag += ", " + seconds(*m.Lag.Seconds)

@@ -1,0 +1,214 @@
+package admin
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+)
+
+// A TopicRestore says which topics of a backup to create in a running cluster.
+type TopicRestore struct {
+	Repository *archive.Repository
+	Snapshot   *archive.Snapshot
+	Consent    archive.Consent
+
+	Suffix            string // is appended to the name of each topic
+	ReplicationFactor int16  // 0 for the cluster's default
+}
+
+// RestoredTopics is the result of RestoreTopics.
+type RestoredTopics struct {
+	Backup   string             `json:"backup"`
+	Time     time.Time          `json:"time"` // of the backup
+	Topics   []RestoredTopic    `json:"topics"`
+	Groups   []string           `json:"groups"` // whose offsets are restored
+	Expiring []archive.Expiring `json:"expiring,omitempty"`
+	Problems []string           `json:"problems,omitempty"`
+	Warnings []string           `json:"warnings,omitempty"`
+	Executed bool               `json:"executed"`
+}
+
+// A RestoredTopic is one topic of RestoredTopics.
+type RestoredTopic struct {
+	Name       string `json:"name"`
+	From       string `json:"from"` // its name in the backup
+	Partitions int    `json:"partitions"`
+	Offsets    int64  `json:"offsets"`
+	Bytes      int64  `json:"bytes"`
+	Resumed    bool   `json:"resumed,omitempty"` // an earlier run has created it
+}
+
+// A topicRestorer is one call of RestoreTopics.
+type topicRestorer struct {
+	TopicRestore
+	c      *Client
+	create mirroring.Request
+	result RestoredTopics
+}
+
+// RestoreTopics creates topics with the records, offsets and group offsets of a backup. It changes no existing topic, and the new
+// ones are read-only until all are complete. After an interruption, the same call continues. Without execute it only plans that.
+// The result may come with an error.
+func (c *Client) RestoreTopics(ctx context.Context, o TopicRestore, execute bool) (*RestoredTopics, error) {
+	if len(o.Snapshot.Topics) == 0 {
+		return nil, fmt.Errorf("backup %s has none of the selected topics", o.Snapshot.ID)
+	}
+	r := &topicRestorer{TopicRestore: o, c: c}
+	r.plan()
+	refusal := r.Consent.Check(r.result.Expiring)
+	if refusal != nil && execute {
+		return nil, refusal
+	}
+	err := r.begin(ctx, execute)
+	if err != nil && r.result.Problems == nil {
+		return nil, err
+	}
+	if err != nil || !execute {
+		return &r.result, err
+	}
+	err = r.complete(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%w\nthe restore is not complete; run it again with --backup %s to continue, or remove its topics with: "+
+			"gregor mirror delete %s --delete-topics", err, r.Snapshot.ID, r.create.Name)
+	}
+	r.result.Executed = true
+	return &r.result, nil
+}
+
+// plan builds the request that creates the topics. The mirror's name covers all that the user has chosen, so only a run with the
+// same choices continues an interrupted one.
+func (r *topicRestorer) plan() {
+	s, choices := r.Snapshot, sha256.New()
+	r.result = RestoredTopics{Backup: s.ID, Time: s.Time, Groups: []string{}, Warnings: slices.Clone(s.Warnings)}
+	r.create = mirroring.Request{Action: mirroring.Create, Definition: &mirroring.Definition{Backup: s.ID, ReplicationFactor: r.ReplicationFactor}}
+	fmt.Fprintf(choices, "%q %q %q %d", s.ClusterID, s.ID, r.Suffix, r.ReplicationFactor)
+	for _, t := range s.Topics {
+		configs, changed := t.RestoredConfigs(int(r.ReplicationFactor))
+		expiring, kept := r.Consent.Apply(t, configs, time.Now())
+		r.result.Expiring, r.result.Warnings = append(r.result.Expiring, expiring...), slices.Concat(r.result.Warnings, changed, kept)
+		fmt.Fprintf(choices, "%q %q", t.Name, configs)
+		wanted := mirroring.RestoredTopic{Name: t.Name + r.Suffix, Configs: configs}
+		listed := RestoredTopic{Name: wanted.Name, From: t.Name, Partitions: len(t.Partitions)}
+		for _, p := range t.Partitions {
+			fmt.Fprintln(choices, p.Start, p.End)
+			wanted.Epochs, listed.Offsets, listed.Bytes = append(wanted.Epochs, p.LeaderEpoch), listed.Offsets+p.End-p.Start, listed.Bytes+p.Bytes()
+		}
+		r.create.Restored, r.result.Topics = append(r.create.Restored, wanted), append(r.result.Topics, listed)
+	}
+	for _, g := range s.Groups {
+		r.result.Groups = append(r.result.Groups, g.ID)
+	}
+	r.create.Name = fmt.Sprintf("restore-%x", choices.Sum(nil)[:8])
+}
+
+func (r *topicRestorer) begin(ctx context.Context, execute bool) error {
+	r.create.Execute = execute
+	resp, err := r.c.callMirrors(ctx, r.create)
+	plan, err := required(resp.Plan, err)
+	if errors.Is(err, ErrNoMirroring) {
+		return errors.New("the brokers run Apache Kafka or an earlier release of gregor, and cannot restore topics; use --data to build a new cluster")
+	}
+	if err != nil {
+		return err
+	}
+	for i, t := range plan.Topics[:min(len(plan.Topics), len(r.result.Topics))] {
+		r.result.Topics[i].Resumed = t.Existing
+	}
+	r.result.Problems = plan.Problems
+	if len(plan.Problems) > 0 {
+		return fmt.Errorf("the topics cannot be restored: %s", plan.Problems[0])
+	}
+	return nil
+}
+
+func (r *topicRestorer) complete(ctx context.Context) error {
+	before, err := r.c.PlanPromotion(ctx, mirroring.Failover, r.create.Name, "")
+	if err != nil {
+		return err
+	}
+	promoted := func(t mirroring.Topic) bool { return t.State == mirroring.Promoting || t.State == mirroring.Promoted }
+	if slices.ContainsFunc(before.Topics, promoted) { // the interrupted run has committed the offsets, and clients may have moved them
+		r.result.Groups = []string{}
+		err = r.checkEnds(before.Topics)
+	} else {
+		err = r.sendPartitions(ctx)
+		if err == nil {
+			err = r.restoreGroups(ctx)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	after, err := r.c.Promote(ctx, mirroring.Failover, r.create.Name, "", func(*MirrorPromotion) {})
+	if err == nil {
+		err = r.checkEnds(after.Topics)
+	}
+	if err == nil {
+		_, err = r.c.DeleteMirror(ctx, r.create.Name, false, true)
+	}
+	return err
+}
+
+// checkEnds returns an error unless the status of a promotion shows that all partitions are complete.
+func (r *topicRestorer) checkEnds(promoted []mirroring.Topic) error {
+	byName := map[string][]mirroring.Partition{}
+	for _, t := range promoted {
+		byName[t.Name] = t.Partitions
+	}
+	for _, t := range r.Snapshot.Topics {
+		name := t.Name + r.Suffix
+		for n, p := range t.Partitions {
+			if n >= len(byName[name]) || byName[name][n].LogEnd < p.End {
+				return fmt.Errorf("%s-%d is not known to reach offset %d: it has no leader, or was deleted or made writable too early", name, n, p.End)
+			}
+		}
+	}
+	return nil
+}
+
+// restoreGroups commits the offsets of the groups. A group that has members keeps its own.
+func (r *topicRestorer) restoreGroups(ctx context.Context) error {
+	r.result.Groups = []string{}
+	skipped := map[string][]string{}
+	for _, g := range r.Snapshot.Groups {
+		err := r.restoreGroup(ctx, g)
+		rejection, rejected := errors.AsType[*kerr.Error](err)
+		switch {
+		case err == nil:
+			r.result.Groups = append(r.result.Groups, g.ID)
+		case rejection == kerr.UnknownMemberID, rejection == kerr.IllegalGeneration, rejection == kerr.NonEmptyGroup:
+			skipped["they have members"] = append(skipped["they have members"], g.ID)
+		case rejected && !rejection.Retriable:
+			skipped["of "+rejection.Message] = append(skipped["of "+rejection.Message], g.ID)
+		default:
+			return fmt.Errorf("cannot commit the offsets of group %.255q: %w", g.ID, err)
+		}
+	}
+	for _, reason := range slices.Sorted(maps.Keys(skipped)) {
+		r.result.Warnings = append(r.result.Warnings, fmt.Sprintf("the offsets of these groups are not restored, because %s: %s", reason, strings.Join(skipped[reason], ", ")))
+	}
+	return nil
+}
+
+func (r *topicRestorer) restoreGroup(ctx context.Context, g archive.Group) error {
+	offsets, shared := kadm.Offsets{}, &ResetPlan{Group: g.ID}
+	for _, o := range g.Offsets {
+		offsets.Add(kadm.Offset{Topic: o.Topic + r.Suffix, Partition: o.Partition, At: o.Offset, LeaderEpoch: -1, Metadata: string(o.Metadata)})
+		shared.Changes = append(shared.Changes, OffsetChange{Topic: o.Topic + r.Suffix, Partition: o.Partition, To: o.Offset})
+	}
+	if g.Share {
+		return r.c.alterShareOffsets(ctx, shared)
+	}
+	return r.c.adm().CommitAllOffsets(ctx, g.ID, offsets)
+}
