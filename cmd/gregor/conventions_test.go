@@ -282,12 +282,15 @@ func TestStructuredOutputParses(t *testing.T) {
 	golden.UnpackIf(t, vfs.OS, buckets, golden.AivenSet, func(name string) bool { return strings.Contains(name, "zstd/") })
 	tier := "--tier file:///" + strings.TrimPrefix(filepath.ToSlash(buckets), "/") + "/zstd"
 	enterExampleDir(t)
+	const backups = "backups"
+	mustRun(t, "", "backup create "+backups)
 	// These replace the examples that need something else than one broker without authentication.
 	instead := map[string]string{
 		"check": dir, "dump": dir, "consume": "orders --from beginning -e", "topics create": "new --if-not-exists", "profiles add": "new -b x --replace",
 		"explain": "orders --http " + httpAddress, "topics clean": "compacted --http " + httpAddress,
 		"users add": "bob --password-file " + password, "config check": "-", "bench": "--records 10",
 		"tier check": tier, "tier keys": tier, "tier restore": tier, // the examples name a bucket in the cloud
+		"backup create": backups, "backup list": backups, "backup verify": backups, "backup prune": backups + " --keep 1", "backup restore": backups + " --dry-run",
 		"schemas copy": "--from " + os.Getenv("EXAMPLE_REGISTRY"), "mirror create": "old --from 127.0.0.1:1 --topics (",
 	}
 	exitCodes := map[string]int{

@@ -61,6 +61,7 @@ func rootCommand() *cobra.Command {
 		logDirsCommand(),
 		setAsideCommand(),
 		tierCommand(),
+		backupCommand(),
 		mirrorCommand(),
 		groupsCommand(),
 		transactionsCommand(),

@@ -14,7 +14,7 @@ var taskPages = []string{
 	"README.md", "docs/getting-started.md", "docs/configuration.md", "docs/environment.md", "docs/cluster.md", "docs/operations.md",
 	"docs/recovery.md", "docs/security.md", "docs/groups.md", "docs/records.md", "docs/kafka-tools.md",
 	"docs/share-groups.md", "docs/tiered-storage.md", "docs/tier-recovery.md", "docs/apply.md", "docs/benchmarking.md",
-	"docs/schema-registry.md", "docs/moving-to-gregor.md", "docs/disaster-recovery.md",
+	"docs/schema-registry.md", "docs/moving-to-gregor.md", "docs/disaster-recovery.md", "docs/backup.md",
 }
 
 // TestManual runs the examples of each task page from top to bottom, so that a page cannot go stale.

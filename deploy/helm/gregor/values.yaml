@@ -80,6 +80,16 @@ resources:
   requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
+# Runs "gregor backup create" and "gregor backup prune" as a CronJob.
+backup:
+  schedule: ""       # in cron syntax, such as "0 3 * * *"; empty for no backups
+  url: ""            # s3://BUCKET/PREFIX, or a folder below /backups/ with claimName
+  keep: 7            # the number of backups to keep; 0 keeps all
+  args: []           # further flags of "gregor backup create", such as [--throttle, 50MiB]
+  envSecretName: ""  # a Secret with variables such as AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY
+  keySecretName: ""  # a Secret whose key.pem encrypts the backups
+  claimName: ""      # an existing PersistentVolumeClaim, which is mounted at /backups
+
 serviceMonitor:
   enabled: false  # needs the Prometheus Operator
   interval: 30s

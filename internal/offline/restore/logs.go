@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/producer"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -19,6 +20,8 @@ type plannedPartition struct {
 	id          remote.Partition
 	replicas    []int32
 	leaderEpoch int32
+
+	archived *archive.Partition // its records, if the source is an archive
 
 	start, end int64 // the log start offset, and the offset after the last record in the tier
 	epochs     history

@@ -36,7 +36,7 @@ const (
 // A plan is the whole state of the new cluster.
 type plan struct {
 	o      *Options
-	survey *survey
+	survey *survey        // nil if the source is an archive
 	old    *backup.Backup // has the records of a new cluster if the bucket has no backup
 	now    time.Time
 
@@ -78,15 +78,20 @@ func newPlan(ctx context.Context, o *Options, s *survey) (_ *plan, err error) {
 	if err := p.planRetention(ctx); err != nil {
 		return nil, err
 	}
+	return p, p.planMetadata()
+}
+
+// planMetadata builds the metadata and the groups for the planned topics.
+func (p *plan) planMetadata() (err error) {
 	if p.image, err = p.buildImage(); err != nil {
-		return nil, fmt.Errorf("cannot build the metadata of the new cluster: %w", err)
+		return fmt.Errorf("cannot build the metadata of the new cluster: %w", err)
 	}
 	p.planGroups()
 	p.report.ClusterID, p.report.Topics, p.report.Groups = p.image.ClusterID, countTopics(p.image), len(p.groups)
 	for range p.image.ACLs() {
 		p.report.ACLs++
 	}
-	return p, nil
+	return nil
 }
 
 func (p *plan) warnf(format string, args ...any) {
@@ -187,7 +192,7 @@ func (p *plan) planGroups() {
 			}
 			log := p.topics[t.Name].partitions[o.Partition]
 			if to := min(max(o.Offset, log.start), log.end); to != o.Offset && o.Offset >= 0 {
-				p.report.MovedOffsets = append(p.report.MovedOffsets, MovedOffset{g.ID, t.Name, o.Partition, o.Offset, to})
+				p.report.MovedOffsets = append(p.report.MovedOffsets, MovedOffset{Group: g.ID, Topic: t.Name, Partition: o.Partition, From: o.Offset, To: to})
 				o.Offset = to
 			}
 			restored.Offsets = append(restored.Offsets, o)

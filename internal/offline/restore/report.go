@@ -1,23 +1,29 @@
 package restore
 
-import "time"
+import (
+	"time"
 
-// A Report says what a restore has restored and what is missing. It is the output of gregor tier restore.
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+)
+
+// A Report says what a restore has restored and what is missing. It is the output of gregor tier restore and
+// gregor backup restore.
 type Report struct {
 	DryRun    bool   `json:"dryRun"`
 	Source    string `json:"source"`
-	Tier      string `json:"tier"` // of the new cluster
+	Tier      string `json:"tier"` // of the new cluster; empty for gregor backup restore
 	ClusterID string `json:"clusterId"`
 
-	// Backup is the generation of the backup, and BackupTime the last change of its metadata. Both are empty without one.
+	// Backup is the ID or generation of the backup, and BackupTime the last change of its metadata. Both are empty without one.
 	Backup     string    `json:"backup,omitempty"`
 	BackupTime time.Time `json:"backupTime,omitzero"`
 
 	Nodes        []Node        `json:"nodes"`
 	Topics       int           `json:"topics"` // without internal topics
 	ACLs         int           `json:"acls"`
+	Quotas       int           `json:"quotas,omitempty"`
 	Groups       int           `json:"groups"`
-	Partitions   []Partition   `json:"partitions"` // of the tiered topics
+	Partitions   []Partition   `json:"partitions"` // of the topics whose records are restored
 	Missing      []Missing     `json:"missing"`
 	MovedOffsets []MovedOffset `json:"movedOffsets"`
 	Warnings     []string      `json:"warnings"`
@@ -28,15 +34,7 @@ type Report struct {
 }
 
 // Expiring is a range of restored offsets that retention deletes as soon as the new cluster runs.
-type Expiring struct {
-	Topic       string `json:"topic"`
-	Partition   int32  `json:"partition"`
-	FirstOffset int64  `json:"firstOffset"`
-	LastOffset  int64  `json:"lastOffset"`
-	Segments    int    `json:"segments"`
-	Bytes       int64  `json:"bytes"`
-	Setting     string `json:"setting"` // as key=value
-}
+type Expiring = archive.Expiring
 
 // A Node is a node of the new cluster.
 type Node struct {
@@ -44,7 +42,7 @@ type Node struct {
 	Dir string `json:"dir"`
 }
 
-// A Partition is a restored partition of a tiered topic.
+// A Partition is a restored partition.
 type Partition struct {
 	Topic     string `json:"topic"`
 	TopicID   string `json:"topicId"`
@@ -78,10 +76,4 @@ const (
 )
 
 // A MovedOffset is a group's offset that was outside the restored log.
-type MovedOffset struct {
-	Group     string `json:"group"`
-	Topic     string `json:"topic"`
-	Partition int32  `json:"partition"`
-	From      int64  `json:"from"`
-	To        int64  `json:"to"`
-}
+type MovedOffset = archive.MovedOffset

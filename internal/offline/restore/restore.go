@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
 	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -22,8 +23,13 @@ type Bucket struct {
 	Storage *remote.Storage
 }
 
-// Options configure a restore. Source, FS, Random and Now must be set.
+// Options configure a restore. FS, Random, Now and either Source or Archive must be set.
 type Options struct {
+	// Archive is the repository of gregor backup. Time and AllowExpiry apply only to it.
+	Archive     *archive.Repository
+	Time        time.Time // if not zero, later records are left out
+	AllowExpiry bool      // restore although retention will delete restored records
+
 	Source Bucket
 	// Target is the tier of the new cluster, to which the segments are copied. If it is nil, the new cluster takes over
 	// the source.
@@ -36,7 +42,7 @@ type Options struct {
 	// Brokers and Controllers are the node IDs of the new cluster. Without Brokers, those of the backup are used.
 	Brokers, Controllers []int32
 
-	Backup    string   // the generation or cluster ID of the backup to use, if the bucket has several
+	Backup    string   // the ID of a backup in Archive, or the generation or cluster ID of one in Source
 	ClusterID string   // of the new cluster; "" keeps that of the backup
 	Exclude   []string // names or IDs of topics to leave out
 	DryRun    bool
@@ -56,6 +62,9 @@ type Options struct {
 
 // Run restores a cluster, or with DryRun only reports what it would restore.
 func Run(ctx context.Context, o Options) (*Report, error) {
+	if o.Archive != nil {
+		return runArchive(ctx, &o)
+	}
 	if o.Target != nil && overlap(o.Source.Config, o.Target.Config) {
 		return nil, fmt.Errorf("the new tier %s overlaps with the source %s; choose a separate prefix, or take the source over", o.Target.Config.URL, o.Source.Config.URL)
 	}

@@ -30,8 +30,10 @@ func (p *plan) planSchemas() {
 			p.old.Schemas = append(p.old.Schemas, backup.SchemaRecord{Key: string(r.Key), Value: string(r.Value)})
 		}
 	}
-	p.warnf("the schema registry accepts no changes until you run gregor schemas accept-loss, because the backup may lack its last schemas")
+	p.warnf(registryWarning)
 }
+
+const registryWarning = "the schema registry accepts no changes until you run gregor schemas accept-loss, because the backup may lack its last schemas"
 
 // restoresSchemasTo reports whether a topic gets the records of the built-in registry.
 func (p *plan) restoresSchemasTo(name string) bool {

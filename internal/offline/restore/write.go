@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/config"
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/coordinator/group"
 	"github.com/gregor-kafka/gregor/internal/coordinator/sharegroup"
@@ -19,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/tier/backup"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
@@ -73,14 +76,17 @@ func (p *plan) write(ctx context.Context) error {
 	if err := p.firstBackup().Save(ctx, tier.Storage); err != nil {
 		return fmt.Errorf("cannot store the backup of the new cluster in %s: %w", tier.Config.URL, err)
 	}
-	nodes := p.report.Nodes
-	err := p.o.each(ctx, "writing log directories", len(nodes), 1, func(ctx context.Context, i int) error {
-		return p.writeNode(ctx, nodes[i], records)
-	})
 	done := checkpoint.RestoreNote{Complete: true, Tier: tier.Config.URL}
 	if p.o.Target != nil {
 		done.Source = p.o.Source.Config.Location()
 	}
+	return p.writeDirs(ctx, records, done)
+}
+
+// writeDirs writes the log directories below the prepared directory, and then replaces their notes with done.
+func (p *plan) writeDirs(ctx context.Context, records contents, done checkpoint.RestoreNote) error {
+	fsys, nodes := p.o.FS, p.report.Nodes
+	err := p.writeNodes(ctx, records)
 	for _, node := range nodes {
 		if err == nil {
 			err = checkpoint.WriteRestoreNote(fsys, node.Dir, done)
@@ -143,43 +149,76 @@ func (p *plan) addGroup(records contents, g backup.Group) {
 	}
 }
 
-// writeNode writes a log directory, and leaves it as a clean shutdown does.
-func (p *plan) writeNode(ctx context.Context, node Node, records contents) (err error) {
-	if err := prepareDir(p.o.FS, node.Dir); err != nil {
-		return err
-	}
-	c := logdir.DefaultConfig()
-	c.FS, c.Dirs, c.NodeID, c.ClusterID, c.Random, c.Now, c.DiskReserve = p.o.FS, []string{node.Dir}, node.ID, p.image.ClusterID, p.o.Random, p.o.Now, 0
-	logs, err := logdir.Open(c)
-	if err != nil {
-		return err
-	}
-	logs.SetBrokerEpoch(brokerEpoch)
-	defer func() { err = errors.Join(err, logs.Close(ctx)) }()
-	if err := metalog.WriteRestored(p.o.FS, node.Dir, p.image, p.now.UnixMilli()); err != nil {
-		return err
-	}
-	if err := logs.Load(ctx, logdir.LoadOptions{}); err != nil {
-		return err
-	}
-	for _, t := range p.sortedTopics() {
-		settings := commitlog.DefaultConfig()
-		settings.Tiered = t.tiered()
-		for i, planned := range t.partitions {
-			if !slices.Contains(planned.replicas, node.ID) {
-				continue
-			}
-			id := topic.Partition{Topic: t.name, Partition: int32(i)}
-			log, err := logs.Create(id, t.id, settings, uuid.Zero, true)
-			if err == nil {
-				err = p.writeLog(logs, log, planned, records[id])
-			}
-			if err = errors.Join(err, ctx.Err()); err != nil {
-				return fmt.Errorf("cannot write %v in %s: %w", id, node.Dir, err)
-			}
+// writeNodes writes the log directories, and leaves them as a clean shutdown does. It writes all replicas of a partition at
+// once, so that their records are downloaded once.
+func (p *plan) writeNodes(ctx context.Context, records contents) (err error) {
+	nodes, caches := map[int32]*logdir.Manager{}, segment.NewCaches()
+	defer func() {
+		for _, id := range slices.Sorted(maps.Keys(nodes)) {
+			err = errors.Join(err, nodes[id].Close(ctx))
+		}
+	}()
+	for _, node := range p.report.Nodes {
+		if err := prepareDir(p.o.FS, node.Dir); err != nil {
+			return err
+		}
+		c := logdir.DefaultConfig()
+		c.FS, c.Dirs, c.NodeID, c.ClusterID, c.Random, c.Now, c.DiskReserve = p.o.FS, []string{node.Dir}, node.ID, p.image.ClusterID, p.o.Random, p.o.Now, 0
+		c.Caches = caches
+		logs, err := logdir.Open(c)
+		if err != nil {
+			return err
+		}
+		nodes[node.ID] = logs
+		logs.SetBrokerEpoch(brokerEpoch)
+		if err := metalog.WriteRestored(p.o.FS, node.Dir, p.image, p.now.UnixMilli()); err != nil {
+			return err
+		}
+		if err := logs.Load(ctx, logdir.LoadOptions{}); err != nil {
+			return err
 		}
 	}
-	return nil
+	var all []topic.Partition
+	for _, t := range p.sortedTopics() {
+		for i := range t.partitions {
+			all = append(all, topic.Partition{Topic: t.name, Partition: int32(i)})
+		}
+	}
+	workers := 1
+	if p.o.Archive != nil {
+		workers = concurrentPartitions
+	}
+	return p.o.each(ctx, "writing partitions", len(all), workers, func(ctx context.Context, i int) error {
+		if err := errors.Join(p.writePartition(ctx, nodes, all[i], records[all[i]]), ctx.Err()); err != nil {
+			return fmt.Errorf("cannot write %v in %s: %w", all[i], p.o.Dir, err)
+		}
+		return nil
+	})
+}
+
+func (p *plan) writePartition(ctx context.Context, nodes map[int32]*logdir.Manager, id topic.Partition, records []record.Record) error {
+	t := p.topics[id.Topic]
+	planned, settings := t.partitions[id.Partition], commitlog.DefaultConfig()
+	settings.Tiered = t.tiered()
+	if planned.archived != nil {
+		own := logdir.LogConfig(config.Default().Topic(t.configs))
+		settings.SegmentBytes, settings.SegmentMs, settings.Compact = own.SegmentBytes, own.SegmentMs, own.Compact
+	}
+	var replicas []replicaLog
+	for _, node := range planned.replicas {
+		log, err := nodes[node].Create(id, t.id, settings, uuid.Zero, true)
+		if err == nil && planned.archived == nil {
+			err = p.writeLog(nodes[node], log, planned, records)
+		}
+		if err != nil {
+			return err
+		}
+		replicas = append(replicas, replicaLog{nodes[node], log})
+	}
+	if planned.archived == nil {
+		return nil
+	}
+	return p.writeArchived(ctx, id, replicas)
 }
 
 // writeLog starts a log after its remote segments, and appends its markers or the records of an internal topic.

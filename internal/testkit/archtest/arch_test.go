@@ -56,7 +56,7 @@ var order = [][]string{
 	{"internal/errcode"},
 	{"internal/rpc"},
 	{"internal/mirror/source"},
-	{"internal/mirror/groups", "internal/mirror/access"},
+	{"internal/mirror/groups", "internal/mirror/access", "internal/backup/create"},
 	{"internal/mirror"},
 	{"internal/api", "internal/lag"},
 	{"internal/web", "internal/registry"},
@@ -132,7 +132,7 @@ var knowsCodes = []string{"internal/errcode", "internal/api", "internal/rpc", "i
 
 // speaksKafka lists the packages that may use the protocol's request and response structs.
 var speaksKafka = []string{
-	"internal/peer", "internal/rpc", "internal/mirror/source", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
+	"internal/peer", "internal/rpc", "internal/mirror/source", "internal/backup/create", "internal/replica", "internal/wire", "internal/coordinator", "internal/api", "internal/web", "internal/broker/links", "internal/broker",
 	"internal/client/admin", "internal/client/advertised", "internal/client/search", "internal/client/kafkatools", "internal/testkit/faultdir", "internal/testkit/sim", "internal/testkit/cluster", ".", "gregortest", "cmd", "conformance", "bench",
 }
 

@@ -1,0 +1,224 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/human"
+)
+
+func backupCommand() *cobra.Command {
+	cmd := &cobra.Command{Use: "backup", Short: "Back up a running cluster to a folder or S3, and restore it"}
+	cmd.AddCommand(backupCreateCommand(), backupListCommand(), backupVerifyCommand(), backupPruneCommand(), backupRestoreCommand())
+	return cmd
+}
+
+// backupKeys is the value of --key.
+type backupKeys struct{ files []string }
+
+func addBackupKeyFlag(cmd *cobra.Command) *backupKeys {
+	k := new(backupKeys)
+	cmd.Flags().StringArrayVar(&k.files, "key", nil, "PEM `file` with the RSA private key of encrypted backups; can be repeated, and the first one encrypts")
+	return k
+}
+
+// open returns the repository at a URL. The caller must close it.
+func (k *backupKeys) open(url string) (*archive.Repository, error) {
+	r, err := archive.Open(archive.Options{URL: url, KeyFiles: k.files, Dial: new(net.Dialer).DialContext})
+	if err != nil {
+		return nil, usageError{err}
+	}
+	return r, nil
+}
+
+// onRepository makes cmd open the repository of its first argument, and print the result of do. If do returns an error
+// with a result, the result is printed too.
+func onRepository[T any](cmd *cobra.Command, keys *backupKeys, text func(*T) string, do func(context.Context, *archive.Repository, *deadline) (*T, error)) {
+	chosen, limit := addOutputFlags(cmd), addTimeoutFlag(cmd, 0)
+	cmd.Args = cobra.ExactArgs(1)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		r, err := keys.open(args[0])
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		ctx, deadline := limit.start(cmd, r.URL())
+		result, err := do(ctx, r, deadline)
+		err = deadline.finish(err)
+		if result == nil {
+			return err
+		}
+		if err := render.Write(cmd.OutOrStdout(), chosen.format, *result, func(T) string { return text(result) }); err != nil {
+			return err
+		}
+		return err
+	}
+}
+
+func backupListCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "list URL", Short: "List the backups in a folder or bucket",
+		Long: `List the backups in a folder or bucket, the oldest first. The command needs no key and reads no records; use
+"gregor backup verify" to check those.
+
+A backup is complete, partial if it lacks something that could not be read, unfinished if it is running or was
+interrupted, or unreadable if its manifest is lost. ADDED is the part of SIZE that no earlier backup had.`,
+		Example: "  gregor backup list /mnt/backups\n  gregor backup list s3://backups/prod -o json",
+	}
+	onRepository(cmd, addBackupKeyFlag(cmd), backupListText, func(ctx context.Context, r *archive.Repository, _ *deadline) (*[]*archive.Entry, error) {
+		list, err := r.List(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if len(list) == 0 {
+			return nil, fmt.Errorf("%s has no backup", r.URL())
+		}
+		for _, e := range list {
+			if e.Problem != "" {
+				err = reportedError{finding(e.Problem)}
+			}
+		}
+		return &list, err
+	})
+	setExitCodes(cmd, "0 on success, 1 if there is no backup or one cannot be read, 2 for misuse or a timeout.")
+	return cmd
+}
+
+func backupListText(list *[]*archive.Entry) string {
+	var b, problems strings.Builder
+	w := tabwriter.NewWriter(&b, 0, 0, 2, ' ', 0)
+	fmt.Fprintln(w, "ID\tTIME\tSTATE\tTOPICS\tGROUPS\tSIZE\tADDED\tKEY")
+	for _, e := range *list {
+		totals := "-\t-\t-\t-\t-"
+		if e.State == archive.Complete || e.State == archive.Partial {
+			key := human.Printable(e.KeyID)
+			if key == "" {
+				key = "none"
+			}
+			totals = fmt.Sprintf("%d\t%d\t%s\t%s\t%s", e.Topics, e.Groups, human.Bytes(e.Bytes), human.Bytes(e.AddedBytes), key)
+		}
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", e.ID, e.Time.UTC().Format(time.RFC3339), e.State, totals)
+		if e.Problem != "" {
+			fmt.Fprintf(&problems, "problem: %s\n", human.Printable(e.Problem))
+		}
+	}
+	w.Flush()
+	return b.String() + problems.String()
+}
+
+func backupVerifyCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "verify URL", Short: "Read every object of the backups, and name those that are missing or corrupt",
+		Long: `Read every object of all finished backups, or of one, and name those that are missing or corrupt. An object that
+several backups share is read once. The command checks the checksums of the objects and of their batches, and
+never writes.
+
+After a finding, take a new backup with "gregor backup create --full", because an incremental one would share
+the corrupt objects.`,
+		Example: "  gregor backup verify /mnt/backups\n  gregor backup verify s3://backups/prod --backup 20260131T120000Z-3fa85f64 --key backup.pem",
+	}
+	id := cmd.Flags().String("backup", "", "verify only the backup with this `ID`")
+	onRepository(cmd, addBackupKeyFlag(cmd), backupVerifyText, func(ctx context.Context, r *archive.Repository, d *deadline) (*archive.Verification, error) {
+		d.quiet()
+		progress, clearProgress := progressLine(cmd)
+		defer clearProgress()
+		v, err := r.Verify(ctx, *id, func(objects int, bytes int64) {
+			progress("read %s (%s)", human.Count(objects, "object"), human.Bytes(bytes))
+		})
+		if err == nil && len(v.Problems) > 0 {
+			err = reportedError{finding("objects are missing or corrupt")}
+		}
+		return v, err
+	})
+	setExitCodes(cmd, "0 if every object is intact, 1 if one is missing or corrupt, 2 for misuse or if the check could not be completed.")
+	cmd.Annotations[exitPolicyKey] = string(oneIfFound)
+	return cmd
+}
+
+func backupVerifyText(v *archive.Verification) string {
+	var b strings.Builder
+	for _, p := range v.Problems {
+		fmt.Fprintf(&b, "%s: %s\n", human.Printable(p.Object), human.Printable(p.Problem))
+	}
+	for _, c := range v.Backups {
+		switch {
+		case !c.Restorable:
+			fmt.Fprintf(&b, "backup %s cannot be restored completely\n", c.ID)
+		case len(c.Gaps) > 0:
+			fmt.Fprintf(&b, "backup %s can be restored, but is partial\n", c.ID)
+		default:
+			fmt.Fprintf(&b, "backup %s can be restored\n", c.ID)
+		}
+		writeLines(&b, "  not read: ", c.Gaps)
+	}
+	fmt.Fprintf(&b, "read %s (%s), and found %s\n", human.Count(v.Objects, "data object"), human.Bytes(v.Bytes), human.Count(len(v.Problems), "problem"))
+	return b.String()
+}
+
+// writeLines writes a line for each of the first items.
+func writeLines[T any](b *strings.Builder, prefix string, items []T) {
+	for _, item := range items[:min(len(items), restoreLinesMax)] {
+		b.WriteString(prefix + human.Printable(fmt.Sprint(item)) + "\n")
+	}
+	if len(items) > restoreLinesMax {
+		fmt.Fprintf(b, "and %d more, which -o json lists\n", len(items)-restoreLinesMax)
+	}
+}
+
+func backupPruneCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "prune URL", Short: "Delete old backups, and the objects that no other backup uses",
+		Long: `Delete old backups, and the objects that no other backup uses. A backup stays if --keep or --keep-within keeps
+it. The newest complete backup always stays.
+
+The command deletes nothing unless it has read the manifest of every backup that stays. It may run during a
+backup, and can be repeated after an interruption.`,
+		Example: "  gregor backup prune /mnt/backups --keep 7\n  gregor backup prune s3://backups/prod --keep-within 720h --dry-run",
+	}
+	var policy archive.Policy
+	f := cmd.Flags()
+	f.IntVar(&policy.Keep, "keep", 0, "keep this `number` of the newest backups")
+	f.DurationVar(&policy.KeepWithin, "keep-within", 0, "keep the backups that are at most this much older than the newest one")
+	f.StringSliceVar(&policy.Delete, "delete", nil, "delete the backups with these `IDs`")
+	cmd.MarkFlagsOneRequired("keep", "keep-within", "delete")
+	addChangeFlags(cmd)
+	onRepository(cmd, addBackupKeyFlag(cmd), backupPruneText, func(ctx context.Context, r *archive.Repository, d *deadline) (*archive.Pruning, error) {
+		if f.Changed("keep") && policy.Keep < 1 || f.Changed("keep-within") && policy.KeepWithin <= 0 {
+			return nil, usagef("--keep and --keep-within must be above 0")
+		}
+		a := approval{cmd, d}
+		if a.interactive() && !a.dryRun() {
+			plan, err := r.Prune(ctx, policy, true)
+			if err == nil {
+				err = a.confirm(backupPruneText(plan))
+			}
+			if err != nil {
+				return nil, err
+			}
+			policy = archive.Policy{Delete: plan.Deleted} // a backup may have finished meanwhile
+		}
+		return r.Prune(ctx, policy, a.dryRun())
+	})
+	setExitCodes(cmd, "0 on success, 1 if the prune was rejected or failed, 2 for misuse or a timeout.")
+	return cmd
+}
+
+func backupPruneText(p *archive.Pruning) string {
+	var b strings.Builder
+	verb := "deleted"
+	if p.DryRun {
+		verb = "would delete"
+	}
+	writeLines(&b, verb+" backup ", p.Deleted)
+	fmt.Fprintf(&b, "%s %s and %s (%s), keeping %s\n", verb, human.Count(len(p.Deleted), "backup"), human.Count(p.Objects, "data object"),
+		human.Bytes(p.Bytes), human.Count(len(p.Kept), "backup"))
+	return b.String()
+}

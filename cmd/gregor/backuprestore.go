@@ -1,0 +1,73 @@
+package main
+
+import (
+	"context"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-kafka/gregor/internal/offline/restore"
+)
+
+// backupRestoreFlags are the flags of gregor backup restore.
+type backupRestoreFlags struct {
+	*restoreFlags
+	keys *backupKeys
+	time string
+}
+
+func backupRestoreCommand() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "restore URL", Short: "Build the data directories of a new cluster from a backup", Args: cobra.ExactArgs(1),
+		Long: `Build the data directories of a new cluster from the newest backup, another one, or up to a time. The records
+keep their offsets, and groups resume where they were. gregor and Apache Kafka can open the directories.
+
+With several nodes, each gets a subdirectory of --data, as for "gregor serve --cluster". Move each one to its
+node. --data must be empty. If the command is interrupted, run it again; no node starts on an incomplete directory.
+
+If retention would delete restored records within an hour, the command needs --keep-all or --allow-expiry.
+See docs/backup.md.`,
+		Example: `  gregor backup restore /mnt/backups --dry-run
+  gregor backup restore /mnt/backups --data restored --nodes 1
+  gregor backup restore s3://backups/prod --data restored --time 2026-01-31T09:00:00Z --keep-all`,
+	}
+	r, f := &backupRestoreFlags{restoreFlags: addRestoreFlags(cmd), keys: addBackupKeyFlag(cmd)}, cmd.Flags()
+	f.StringVar(&r.Backup, "backup", "", "`ID` of the backup (default: the newest, or the first after --time)")
+	f.StringVar(&r.time, "time", "", "leave out the records after this `time` (RFC 3339)")
+	f.BoolVar(&r.AllowExpiry, "allow-expiry", false, "restore even if retention will delete restored records")
+	cmd.MarkFlagsMutuallyExclusive("keep-all", "allow-expiry")
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if err := r.checkSelection(cmd); err != nil {
+			return err
+		}
+		if r.Archive, err = r.keys.open(args[0]); err != nil {
+			return err
+		}
+		defer r.Archive.Close()
+		return r.toDirectory(cmd)
+	}
+	setExitCodes(cmd, "0 if the backup was restored, even a partial one; 1 if the restore was rejected or failed; 2 for misuse or a timeout.")
+	return cmd
+}
+
+// checkSelection checks the flags that apply to every target, and sets r.Time.
+func (r *backupRestoreFlags) checkSelection(cmd *cobra.Command) (err error) {
+	if err := rejectEmptyFlags(cmd, "data", "backup", "cluster-id", "time"); err != nil || r.time == "" {
+		return err
+	}
+	if r.Time, err = time.Parse(time.RFC3339, r.time); err != nil || r.Time.UnixMilli() < 0 {
+		return usagef("--time %q: want a time such as 2026-01-31T12:00:00Z", r.time)
+	}
+	return nil
+}
+
+// toDirectory builds a new cluster in --data.
+func (r *backupRestoreFlags) toDirectory(cmd *cobra.Command) error {
+	if r.Dir == "" && !r.DryRun {
+		return usagef("missing flag: want --data or --dry-run")
+	}
+	if err := r.checkNodes(); err != nil {
+		return err
+	}
+	return r.runAndReport(cmd, func(ctx context.Context) (*restore.Report, error) { return restore.Run(ctx, r.Options) })
+}

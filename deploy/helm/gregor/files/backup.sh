@@ -1,0 +1,16 @@
+#!/bin/bash
+# backup.sh URL KEEP FLAG... takes a backup. If that is complete and KEEP is not 0, it then deletes all but KEEP backups.
+set -euo pipefail
+key=()
+[ ! -d /etc/gregor/backup ] || key=(--key /etc/gregor/backup/key.pem)
+bash /etc/gregor/config/pod.sh write_credentials
+
+# run passes on the signal that process 1 gets, so that an interrupted backup records its progress.
+run() {
+  gregor backup "$@" "${key[@]}" &
+  trap 'kill $! && wait $!; exit 1' TERM INT
+  wait $!
+}
+
+run create "$1" "${@:3}"
+[ "$2" -eq 0 ] || run prune "$1" --keep "$2"

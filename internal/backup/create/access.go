@@ -1,0 +1,80 @@
+package create
+
+import (
+	"context"
+	"errors"
+	"math"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+)
+
+func (r *run) addGap(what string, reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.gaps = append(r.gaps, newGap("", what, reason))
+}
+
+func (r *run) addNote(note string) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.notes = append(r.notes, note)
+}
+
+// readACLs also records the names of the SCRAM users, whose credentials no client can read.
+func (r *run) readACLs(ctx context.Context) (list []archive.ACL) {
+	if r.SkipACLs {
+		r.addNote("the backup has no ACLs, because it was taken with --skip acls")
+		return nil
+	}
+	var bindings []acl.Binding
+	err := r.retry(ctx, func() (err error) {
+		bindings, err = r.Cluster.ACLs(ctx)
+		return err
+	})
+	if err != nil && !errors.Is(err, source.ErrNoAuthorizer) {
+		r.addGap("the ACLs", err)
+		return nil
+	}
+	slices.SortFunc(bindings, acl.Binding.Compare)
+	for _, b := range bindings {
+		list = append(list, archive.ACL{
+			ResourceType: int8(b.Type), ResourceName: b.Name, PatternType: int8(b.Kind),
+			Principal: string(b.Principal), Host: b.Host, Operation: int8(b.Operation), Permission: int8(b.Permission),
+		})
+	}
+	users, _ := r.Cluster.ScramUsers(ctx) // the manual says that no backup has credentials
+	if len(users) > 0 {
+		r.addNote("a backup has no passwords; after a restore, create the SCRAM users again: " + abbreviate(users))
+	}
+	return list
+}
+
+func (r *run) readQuotas(ctx context.Context) (list []archive.Quota) {
+	if r.SkipQuotas {
+		r.addNote("the backup has no quotas, because it was taken with --skip quotas")
+		return nil
+	}
+	err := r.retry(ctx, func() error {
+		quotas, err := r.Cluster.Quotas(ctx)
+		for _, q := range quotas {
+			copied := archive.Quota{Entity: map[string]*string{}, Limits: map[string]float64{}}
+			for _, part := range q.Entity {
+				copied.Entity[part.EntityType] = part.EntityName
+			}
+			for key, limit := range q.Limits {
+				if !math.IsNaN(limit) && !math.IsInf(limit, 0) { // these limit nothing, and JSON cannot hold them
+					copied.Limits[key] = limit
+				}
+			}
+			list = append(list, copied)
+		}
+		return err
+	})
+	if err != nil {
+		r.addGap("the quotas", err)
+	}
+	return list
+}

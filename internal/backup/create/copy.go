@@ -1,0 +1,229 @@
+package create
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+const (
+	// restartsMax limits how often the copy of a partition starts over without progress of the log start offset.
+	restartsMax = 3
+	// lostMax limits the corrupt ranges of a partition.
+	lostMax = 100
+)
+
+var (
+	errNoPrefix = errors.New("the log keeps changing while it is read")
+	errExpired  = errors.New("retention has deleted the next records")
+)
+
+// copyAll extends each partition to its offset in ends.
+func (r *run) copyAll(ctx context.Context, list []*partition, ends offsets) error {
+	return r.each(ctx, list, func(ctx context.Context, f *fetcher, p *partition) error {
+		end, found := ends[p]
+		if !found || p.err != nil {
+			return nil
+		}
+		return f.copy(ctx, p, end)
+	})
+}
+
+// copy extends the objects of a partition to end. It starts over if they are no prefix of the log.
+func (f *fetcher) copy(ctx context.Context, p *partition, end int64) error {
+	p.sawGaps = false
+	for restarts, keep := 0, true; ; keep = false {
+		start, err := f.logStart(ctx, p)
+		if err != nil {
+			return err
+		}
+		f.r.moveStart(p, start, keep)
+		c := &copier{fetcher: f, p: p, next: p.next(), began: time.Now()}
+		err = c.extend(ctx, end)
+		switch {
+		case errors.Is(err, errNoPrefix) && restarts == restartsMax:
+			return readError{err}
+		case errors.Is(err, errNoPrefix):
+			restarts++
+		case !errors.Is(err, errExpired):
+			p.readAt = c.began
+			return err
+		}
+	}
+}
+
+// moveStart sets the log start offset, and drops the objects before it. Unless keep is set, it drops all of them.
+func (r *run) moveStart(p *partition, start int64, keep bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	log := &p.log
+	log.Objects = slices.DeleteFunc(log.Objects, func(o archive.Object) bool { return !keep || start < log.Start || o.Last < start })
+	log.Start = start
+	if len(log.Objects) == 0 {
+		log.End, log.FirstLost, p.lost = start, nil, nil
+	}
+}
+
+// A copier makes one attempt to extend a partition.
+type copier struct {
+	*fetcher
+	p     *partition
+	began time.Time
+	out   *archive.Appender
+
+	next   int64  // the offset to fetch
+	last   int64  // the last offset of the last batch
+	digest string // of that batch; "" if there is none
+	epoch  int32  // the highest one in the batches
+}
+
+func (c *copier) extend(ctx context.Context, end int64) error {
+	p, r := c.p, c.r
+	c.out = r.writer.Append(p.id.Topic, p.id.Partition, c.stored)
+	defer c.out.Close()
+	hadObjects := len(p.log.Objects) > 0
+	if hadObjects {
+		o := p.log.Objects[len(p.log.Objects)-1]
+		c.last, c.digest = o.Last, o.LastBatch
+	}
+	for c.failed = true; c.next < end || c.failed; {
+		if c.failed {
+			if err := c.checkPrefix(ctx); err != nil {
+				return err
+			}
+			continue
+		}
+		set, err := c.fetch(ctx, p, c.next, end, fetchSize)
+		switch {
+		case errors.Is(err, commitlog.ErrOffsetOutOfRange):
+			err = c.outOfRange(ctx)
+		case isCorruption(err):
+			err = c.skipCorruption(ctx, end)
+		case err == nil && !c.failed:
+			err = c.add(ctx, set, end)
+		}
+		if errors.As(err, new(readError)) {
+			if err := c.out.Flush(ctx); err != nil {
+				return err
+			}
+		}
+		if err != nil {
+			return err
+		}
+		if p.sawGaps && hadObjects && time.Since(p.readAt) >= p.tombstonesKept {
+			return errNoPrefix // a tombstone or a marker for the earlier objects may be gone
+		}
+	}
+	return c.out.Flush(ctx)
+}
+
+// checkPrefix returns errNoPrefix unless the leader has the last batch that was copied.
+func (c *copier) checkPrefix(ctx context.Context) error {
+	if c.digest == "" {
+		c.failed = false
+		return nil
+	}
+	set, err := c.fetch(ctx, c.p, c.last, 0, 1)
+	if err == nil && len(set) == 0 { // the log is shorter, unless the read was throttled or remote
+		set, err = c.fetch(ctx, c.p, c.last, c.highWatermark(ctx), 1)
+	}
+	c.failed = false
+	if err != nil && !errors.Is(err, commitlog.ErrOffsetOutOfRange) && !isCorruption(err) {
+		return err
+	}
+	first, invalid := record.First(set)
+	if err != nil || invalid != nil || archive.Digest(first) != c.digest {
+		return errNoPrefix
+	}
+	return nil
+}
+
+// highWatermark returns the end of the log, or 0 if the request fails.
+func (c *copier) highWatermark(ctx context.Context) int64 {
+	l, err := c.leader(c.p)
+	if err != nil {
+		return 0
+	}
+	_, end, _ := l.LogOffsets(ctx, c.p.id.Topic, c.p.id.Partition, -1)
+	return end
+}
+
+func (c *copier) outOfRange(ctx context.Context) error {
+	start, err := c.logStart(ctx, c.p)
+	switch {
+	case err != nil:
+		return err
+	case start > c.next:
+		return errExpired
+	}
+	return readError{errors.New("the log was truncated during the backup")}
+}
+
+// add copies the batches that start before end.
+func (c *copier) add(ctx context.Context, set []byte, end int64) error {
+	var last record.Batch
+	for b := range record.Batches(set) {
+		first, err := b.FirstOffset()
+		if err != nil {
+			return readError{fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)}
+		}
+		if c.next >= end {
+			break
+		}
+		c.p.sawGaps = c.p.sawGaps || hasGap(b, c.next)
+		if first >= end {
+			c.next = end
+			break
+		}
+		if c.digest != "" && last == nil && first <= c.last {
+			return errNoPrefix
+		}
+		if err := c.out.Add(ctx, b); err != nil {
+			return err
+		}
+		last, c.next, c.epoch = b, b.NextOffset(), max(c.epoch, b.LeaderEpoch())
+	}
+	if last != nil {
+		c.last, c.digest = last.LastOffset(), archive.Digest(last)
+	}
+	return nil
+}
+
+func (c *copier) skipCorruption(ctx context.Context, end int64) error {
+	p := c.p
+	if len(p.lost) == lostMax {
+		return readError{errors.New("the log has too many corrupt ranges")}
+	}
+	next, err := c.afterCorruption(ctx, p, c.next, end)
+	if err == nil {
+		err = c.out.Flush(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	c.r.mu.Lock()
+	defer c.r.mu.Unlock()
+	if p.log.FirstLost == nil {
+		p.log.FirstLost = new(c.next)
+	}
+	p.lost = slices.DeleteFunc(p.lost, func(lost [2]int64) bool { return lost[0] == c.next })
+	p.lost, c.next = append(p.lost, [2]int64{c.next, next - 1}), next
+	return nil
+}
+
+func (c *copier) stored(o archive.Object) {
+	c.r.mu.Lock()
+	defer c.r.mu.Unlock()
+	log := &c.p.log
+	log.Objects, log.End, log.LeaderEpoch = append(log.Objects, o), o.Last+1, max(log.LeaderEpoch, c.epoch)
+	total := c.r.written.Add(o.Size)
+	if c.r.Progress != nil {
+		c.r.Progress(total)
+	}
+}

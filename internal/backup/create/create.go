@@ -1,0 +1,245 @@
+package create
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/throttle"
+)
+
+const (
+	defaultPatience = 30 * time.Second
+
+	// checkpointInterval is the shortest time between two checkpoints. A large manifest makes it longer.
+	checkpointInterval = 2 * time.Second
+)
+
+// Options configure a backup. Cluster and Repository must be set.
+type Options struct {
+	Cluster    *source.Cluster
+	Repository *archive.Repository
+
+	Topics, Exclude []string // patterns of path.Match; without Topics, all topics are selected
+	SkipGroups      bool
+	SkipACLs        bool
+	SkipQuotas      bool
+
+	Full           bool          // use no objects of earlier backups
+	BytesPerSecond int64         // limits the fetches; 0 means no limit
+	Patience       time.Duration // how long a failing request is retried; 0 means 30 seconds
+
+	Progress func(bytes int64) // gets the bytes that were written so far; may be nil; not called concurrently
+}
+
+// A Result describes a finished backup.
+type Result struct {
+	archive.Entry
+	URL      string        `json:"url"`
+	Written  int64         `json:"writtenBytes"` // by this run, including objects that it has abandoned
+	Unread   []archive.Gap `json:"unread"`
+	Warnings []string      `json:"warnings"`
+}
+
+// A run is one backup.
+type run struct {
+	Options
+	clusterID string
+	writer    *archive.Writer
+	throttle  *throttle.Throttler
+	written   atomic.Int64
+	impatient atomic.Bool // a partition has used up the patience, so others without a leader are given up sooner
+
+	// mu guards the following fields, and the archive.Partition of each partition.
+	mu       sync.Mutex
+	metadata *source.Metadata
+	topics   map[string]*topicCopy
+	gaps     []archive.Gap // except those of topics
+	notes    []string
+}
+
+// Run takes a backup. After an error, the next backup continues with the objects that this one has written.
+func Run(ctx context.Context, o Options) (*Result, error) {
+	r := &run{Options: o, topics: map[string]*topicCopy{}}
+	r.Patience = cmp.Or(o.Patience, defaultPatience)
+	if o.BytesPerSecond > 0 {
+		r.throttle = throttle.New(float64(o.BytesPerSecond))
+	}
+	md, err := r.refresh(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.checkPatterns(md); err != nil {
+		return nil, err
+	}
+	if r.writer, err = o.Repository.Begin(ctx, md.ClusterID, time.Now()); err != nil {
+		return nil, err
+	}
+	if o.Full {
+		r.writer.Earlier = nil
+	}
+	if err := r.discover(ctx); err != nil {
+		return nil, err
+	}
+	var m *archive.Manifest
+	err = r.withCheckpoints(ctx, func(ctx context.Context) (err error) {
+		m, err = r.read(ctx)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	result := &Result{URL: o.Repository.URL(), Written: r.written.Load(), Unread: append([]archive.Gap{}, m.Gaps...), Warnings: append([]string{}, m.Notes...)}
+	if result.Summary, err = r.writer.Commit(ctx, m); err != nil {
+		return nil, err
+	}
+	result.State, result.Warnings = archive.Complete, append(result.Warnings, r.writer.Warnings...)
+	if len(m.Gaps) > 0 {
+		result.State = archive.Partial
+	}
+	return result, nil
+}
+
+// read copies the cluster and returns the manifest.
+func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
+	compacted := r.partitions(isCompacted)
+	ends, err := r.offsets(ctx, compacted, source.HighWatermark)
+	if err == nil {
+		err = r.copyAll(ctx, compacted, ends)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c, err := r.chooseCut(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.copyAll(ctx, r.partitions(func(p *partition) bool { return !p.compacted }), c.ends); err != nil {
+		return nil, err
+	}
+	acls, quotas := r.readACLs(ctx), r.readQuotas(ctx)
+	m := r.manifest(c.ends)
+	m.Time, m.Groups, m.ACLs, m.Quotas = c.time.UTC(), c.groups.list(m), acls, quotas
+	m.Gaps, m.Notes = append(m.Gaps, c.groups.gaps...), append(m.Notes, c.notes...)
+	return m, ctx.Err()
+}
+
+// withCheckpoints runs work, and records the progress meanwhile and after a failure.
+func (r *run) withCheckpoints(ctx context.Context, work func(context.Context) error) error {
+	working, stop := context.WithCancel(ctx)
+	checkpoint := func(ctx context.Context) {
+		m := r.manifest(nil)
+		m.Time = time.Now().UTC()
+		r.writer.Checkpoint(ctx, m) // a failure only loses progress, and Commit reports one that lasts
+	}
+	var running sync.WaitGroup
+	running.Go(func() {
+		for interval := checkpointInterval; backoff.Sleep(working, interval) == nil; {
+			began := time.Now()
+			checkpoint(ctx)
+			interval = min(max(checkpointInterval, 50*time.Since(began)), 5*time.Minute)
+		}
+	})
+	err := work(ctx)
+	stop()
+	running.Wait()
+	if err != nil {
+		last, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
+		defer cancel()
+		checkpoint(last)
+	}
+	return err
+}
+
+// manifest returns a copy of the topics' state. Each partition ends at its entry in ends, as far as it was copied.
+func (r *run) manifest(ends offsets) *archive.Manifest {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	m := &archive.Manifest{Brokers: slices.Collect(maps.Keys(r.metadata.Brokers)), Gaps: slices.Clone(r.gaps), Notes: slices.Clone(r.notes)}
+	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
+		t := r.topics[name]
+		copied := t.Topic
+		m.Gaps = append(m.Gaps, t.gaps...)
+		for _, p := range t.partitions {
+			log := p.log
+			log.Objects = slices.Clone(log.Objects)
+			end, isCut := ends[p]
+			if isCut && p.err == nil {
+				log.End = end
+			} else if isCut {
+				log.End = min(log.End, end)
+			}
+			log.End = max(log.End, log.Start)
+			copied.Partitions, m.Brokers, m.Gaps = append(copied.Partitions, &log), append(m.Brokers, log.Replicas...), append(m.Gaps, p.gaps(log.End)...)
+		}
+		if len(copied.Partitions) > 0 {
+			m.Topics = append(m.Topics, &copied)
+		}
+	}
+	m.Brokers = slices.Compact(slices.Sorted(slices.Values(m.Brokers)))
+	return m
+}
+
+func newGap(topic, what string, reason error) archive.Gap {
+	return archive.Gap{Topic: topic, What: what, Reason: strings.ReplaceAll(reason.Error(), "the mirror's principal", "the backup's principal")}
+}
+
+// retry calls attempt until it succeeds, fails for good, or the patience has passed.
+func (r *run) retry(ctx context.Context, attempt func() error) error {
+	began, wait := time.Now(), backoff.Exponential(50*time.Millisecond, time.Second)
+	for {
+		err := attempt()
+		if err == nil || isFinal(err) || time.Since(began) > r.Patience || wait.Wait(ctx) != nil {
+			return cmp.Or(ctx.Err(), err)
+		}
+	}
+}
+
+var errOtherCluster = errors.New("the brokers now belong to another cluster")
+
+func isFinal(err error) bool {
+	return errors.Is(err, source.ErrDenied) || errors.Is(err, source.ErrNoAuthorizer) || errors.Is(err, source.ErrCannotList) || errors.Is(err, errOtherCluster)
+}
+
+// refresh reads the metadata. An error means that the whole cluster is unavailable.
+func (r *run) refresh(ctx context.Context) (md *source.Metadata, _ error) {
+	err := r.retry(ctx, func() (err error) {
+		if md, err = r.Cluster.Metadata(ctx, nil); err != nil {
+			return err
+		}
+		return r.adopt(md)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the cluster's metadata: %w", err)
+	}
+	return md, nil
+}
+
+func (r *run) adopt(md *source.Metadata) error {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.metadata == nil {
+		r.clusterID = md.ClusterID
+	}
+	if md.ClusterID != r.clusterID {
+		return errOtherCluster
+	}
+	r.metadata = md
+	return nil
+}
+
+func (r *run) latest() *source.Metadata {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.metadata
+}

@@ -1,0 +1,272 @@
+package create
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/probetopic"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// A topicCopy is a topic that is being copied.
+type topicCopy struct {
+	archive.Topic // without partitions
+	partitions    []*partition
+	gaps          []archive.Gap
+}
+
+// A partition is a partition that is read. Only one goroutine works on it at a time.
+type partition struct {
+	id        topic.Partition
+	topicID   uuid.UUID // zero if the cluster has none
+	compacted bool
+	// tombstonesKept is the topic's delete.retention.ms.
+	tombstonesKept time.Duration
+
+	// These fields are changed with run.mu held.
+	log  archive.Partition // its End is after the last object, or that of the earlier backup
+	err  error             // why the partition was given up
+	lost [][2]int64        // the first and last offsets of corrupt ranges
+
+	readAt    time.Time // when the latest copy began; zero if the objects are from an earlier backup
+	sawGaps   bool      // the latest copy found offsets that compaction has removed
+	groupsLog bool      // it belongs to __consumer_offsets, and is not stored
+
+	// The transactions that are open at the offset scanned, so that a long one is read only once.
+	transactions archive.Transactions
+	scanned      int64
+}
+
+func isCompacted(p *partition) bool { return p.compacted }
+
+func (p *partition) gaps(end int64) (list []archive.Gap) {
+	for _, lost := range p.lost {
+		list = append(list, newGap(p.id.Topic, fmt.Sprintf("offsets %d to %d of %v", lost[0], lost[1], p.id),
+			errors.New("they are corrupt in the cluster; transactions that overlap them may be incomplete")))
+	}
+	if p.err != nil {
+		list = append(list, newGap(p.id.Topic, fmt.Sprintf("the records of %v from offset %d", p.id, end), p.err))
+	}
+	return list
+}
+
+// partitions returns the matching partitions that have not been given up.
+func (r *run) partitions(matches func(*partition) bool) (list []*partition) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(r.topics)) {
+		for _, p := range r.topics[name].partitions {
+			if p.err == nil && matches(p) {
+				list = append(list, p)
+			}
+		}
+	}
+	return list
+}
+
+func (r *run) giveUp(p *partition, reason error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	p.err = reason
+}
+
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		matched, _ := path.Match(pattern, name) // checkPatterns reports the error
+		return matched
+	})
+}
+
+func (o *Options) selects(name string) bool {
+	isData := !topic.IsBrokerState(name) && name != topic.ClusterMetadata && !probetopic.Named(name)
+	return isData && (len(o.Topics) == 0 || matchesAny(o.Topics, name)) && !matchesAny(o.Exclude, name)
+}
+
+// checkPatterns rejects a malformed pattern, and one in Topics that matches nothing.
+func (o *Options) checkPatterns(md *source.Metadata) error {
+	for _, pattern := range slices.Concat(o.Topics, o.Exclude) {
+		if _, err := path.Match(pattern, ""); err != nil {
+			return fmt.Errorf("topic pattern %q: %w", pattern, err)
+		}
+	}
+	for _, pattern := range o.Topics {
+		one := Options{Topics: []string{pattern}}
+		if !slices.ContainsFunc(slices.Collect(maps.Keys(md.Topics)), one.selects) {
+			return fmt.Errorf("--topics %s: the cluster has no such topic, or the backup's principal may not describe it", pattern)
+		}
+	}
+	return nil
+}
+
+// discover updates the list of topics and partitions, and reads the configs of new topics.
+func (r *run) discover(ctx context.Context) error {
+	var md *source.Metadata
+	var replicas map[topic.Partition][]int32
+	err := r.retry(ctx, func() (err error) {
+		if md, replicas, err = r.Cluster.Placement(ctx); err != nil {
+			return err
+		}
+		return r.adopt(md)
+	})
+	if err != nil {
+		return fmt.Errorf("cannot read the cluster's metadata: %w", err)
+	}
+	var added []string
+	for name, t := range md.Topics {
+		known := r.topics[name]
+		if r.selects(name) && (known == nil || len(known.partitions) == 0 || t.Err == nil && known.UUID() != t.ID) {
+			added = append(added, name)
+		}
+	}
+	configs := r.readConfigs(ctx, added)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, name := range added {
+		r.topics[name] = newTopicCopy(md.Topics[name], configs[name])
+	}
+	for name, t := range r.topics {
+		found := md.Topics[name]
+		for i := 0; found != nil && topic.ValidateName(name) == nil && i < len(found.Partitions); i++ {
+			if i == len(t.partitions) {
+				t.partitions = append(t.partitions, r.newPartition(t, int32(i)))
+			}
+			log := &t.partitions[i].log
+			log.LeaderEpoch = max(log.LeaderEpoch, found.Partitions[i].Epoch)
+			log.Replicas = slices.DeleteFunc(slices.Clone(replicas[t.partitions[i].id]), func(id int32) bool { return id < 0 })
+		}
+	}
+	return ctx.Err()
+}
+
+// readConfigs returns an entry for each topic.
+func (r *run) readConfigs(ctx context.Context, names []string) map[string]source.Configs {
+	all, left := map[string]source.Configs{}, slices.Clone(names)
+	r.retry(ctx, func() (failure error) {
+		found, err := r.Cluster.Configs(ctx, left)
+		left = slices.DeleteFunc(left, func(name string) bool {
+			c := found[name]
+			c.Err = cmp.Or(err, c.Err)
+			all[name] = c
+			if c.Err == nil || isFinal(c.Err) {
+				return true
+			}
+			failure = c.Err
+			return false
+		})
+		return failure
+	})
+	return all
+}
+
+func newTopicCopy(from *source.Topic, c source.Configs) *topicCopy {
+	t := &topicCopy{Topic: archive.Topic{Name: from.Name, Configs: c.Values, Overrides: c.Overrides}}
+	if !from.ID.IsReserved() {
+		t.ID = from.ID.String()
+	}
+	err := cmp.Or(from.Err, topic.ValidateName(from.Name))
+	if err != nil {
+		t.gaps = append(t.gaps, newGap(t.Name, "topic "+t.Name, err))
+	} else if c.Err != nil {
+		t.gaps = append(t.gaps, newGap(t.Name, "the configs of topic "+t.Name, c.Err))
+	}
+	return t
+}
+
+// newPartition returns a partition with the objects of the newest earlier backup that has any.
+func (r *run) newPartition(t *topicCopy, index int32) *partition {
+	p := &partition{id: topic.Partition{Topic: t.Name, Partition: index}, topicID: t.UUID(), compacted: t.Compacted() || t.Configs == nil}
+	p.log.LeaderEpoch = -1
+	p.tombstonesKept, _ = time.ParseDuration(t.Configs["delete.retention.ms"] + "ms") // 0, the safe value, if it is unknown
+	for _, m := range r.writer.Earlier {
+		old := m.Partition(t.Name, index)
+		if old == nil || len(old.Objects) == 0 || m.Topic(t.Name).ID != t.ID {
+			continue
+		}
+		p.log = *old
+		p.log.Objects = slices.DeleteFunc(slices.Clone(old.Objects), func(o archive.Object) bool { return old.FirstLost != nil && o.Last >= *old.FirstLost })
+		p.log.FirstLost, p.log.End = nil, min(old.End, p.next())
+		break
+	}
+	return p
+}
+
+// next returns the offset after the partition's objects.
+func (p *partition) next() int64 {
+	if len(p.log.Objects) == 0 {
+		return p.log.Start
+	}
+	return p.log.Objects[len(p.log.Objects)-1].Last + 1
+}
+
+var errDeleted = errors.New("the topic was deleted during the backup")
+
+// checkExists returns errDeleted if the metadata lacks the topic, or has another one of its name.
+func (p *partition) checkExists(md *source.Metadata) error {
+	t := md.Topics[p.id.Topic]
+	if t == nil || t.Err == nil && (!p.topicID.IsZero() && t.ID != p.topicID || int(p.id.Partition) >= len(t.Partitions)) {
+		return errDeleted
+	}
+	return nil
+}
+
+// offsets holds one offset of each partition.
+type offsets map[*partition]int64
+
+// query requests offsets once. It returns the errors of the partitions that have none.
+func (r *run) query(ctx context.Context, list []*partition, which source.Bound) (offsets, map[*partition]error) {
+	ids := make([]topic.Partition, len(list))
+	for i, p := range list {
+		ids[i] = p.id
+	}
+	md, found, failed := r.latest(), make(offsets, len(list)), map[*partition]error{}
+	results := r.Cluster.Offsets(ctx, md, ids, which)
+	for _, p := range list {
+		err := cmp.Or(p.checkExists(md), results[p.id].Err)
+		if err != nil {
+			failed[p] = err
+		} else {
+			found[p] = results[p.id].Offset
+		}
+	}
+	return found, failed
+}
+
+// offsets is like query, but retries. It gives up the partitions that keep failing.
+func (r *run) offsets(ctx context.Context, list []*partition, which source.Bound) (offsets, error) {
+	all, failed := offsets{}, map[*partition]error{}
+	var fatal error
+	r.retry(ctx, func() (failure error) {
+		found, errs := r.query(ctx, list, which)
+		maps.Copy(all, found)
+		maps.Copy(failed, errs)
+		list = nil
+		for p, err := range errs {
+			if !isFinal(err) {
+				list, failure = append(list, p), err
+			}
+		}
+		if failure != nil {
+			_, fatal = r.refresh(ctx)
+		}
+		if fatal != nil || !slices.ContainsFunc(list, func(p *partition) bool { return errs[p] != errDeleted || p.checkExists(r.latest()) == nil }) {
+			return nil
+		}
+		return failure
+	})
+	for p, err := range failed {
+		_, found := all[p]
+		if !found && fatal == nil && ctx.Err() == nil {
+			r.giveUp(p, err)
+		}
+	}
+	return all, cmp.Or(ctx.Err(), fatal)
+}

@@ -1,0 +1,215 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/security"
+	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
+	"github.com/gregor-kafka/gregor/internal/tier/backup"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// concurrentPartitions limits the partitions that are copied from an archive at once. Each holds one object in memory.
+const concurrentPartitions = 4
+
+// runArchive is Run for the archive of gregor backup.
+func runArchive(ctx context.Context, o *Options) (*Report, error) {
+	if err := checkSeparate(o.Dir, o.Archive.Folder()); err != nil {
+		return nil, err
+	}
+	if err := checkEmpty(o.FS, o.Dir); err != nil {
+		return nil, err
+	}
+	p, err := newArchivePlan(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if !o.DryRun {
+		if err := p.writeFromArchive(ctx); err != nil {
+			return nil, err
+		}
+	}
+	for _, t := range p.sortedTopics() {
+		for _, log := range t.partitions {
+			if log.archived != nil {
+				s := log.summary()
+				s.Segments, s.Bytes = len(log.archived.Needed()), log.archived.Bytes()
+				p.report.Partitions, p.report.Warnings = append(p.report.Partitions, s), append(p.report.Warnings, log.warnings...)
+			}
+		}
+	}
+	return p.report, nil
+}
+
+// checkSeparate rejects a data directory that contains the folder of the backups or is inside it.
+func checkSeparate(dir, folder string) error {
+	if dir == "" || folder == "" {
+		return nil
+	}
+	a, _ := filepath.Abs(dir) // if this fails, so does every access
+	b, _ := filepath.Abs(folder)
+	for _, pair := range [][2]string{{a, b}, {b, a}} {
+		below, err := filepath.Rel(pair[0], pair[1])
+		if err == nil && filepath.IsLocal(below) {
+			return fmt.Errorf("%s overlaps with the backups in %s; choose a separate directory", dir, folder)
+		}
+	}
+	return nil
+}
+
+func newArchivePlan(ctx context.Context, o *Options) (*plan, error) {
+	matched := map[string]bool{}
+	s, err := o.Archive.Choose(ctx, archive.Selection{Backup: o.Backup, Time: o.Time, Topics: func(name, id string) bool {
+		matched[name], matched[id] = true, true
+		return !slices.Contains(o.Exclude, name) && (id == "" || !slices.Contains(o.Exclude, id))
+	}})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range o.Exclude {
+		if !matched[name] {
+			return nil, fmt.Errorf("--exclude %s: backup %s has no such topic", name, s.ID)
+		}
+	}
+	p := &plan{o: o, now: o.Now(), topics: map[string]*plannedTopic{}, old: &backup.Backup{}}
+	p.report = &Report{
+		DryRun: o.DryRun, Source: o.Archive.URL(), Backup: s.ID, BackupTime: s.Time.UTC(), Quotas: len(s.Quotas), Expiring: []Expiring{},
+		Partitions: []Partition{}, Missing: []Missing{}, MovedOffsets: append([]MovedOffset{}, s.Moved...), Warnings: append([]string{}, s.Warnings...),
+	}
+	p.old.ClusterID, p.old.Brokers = s.ClusterID, slices.Compact(slices.Sorted(slices.Values(s.Brokers)))
+	if s.ClusterID == "" || config.CheckClusterID(s.ClusterID) != nil {
+		p.old.ClusterID = uuid.From(o.Random).String()
+	}
+	if p.old.Image, _, err = metadata.NewImage(p.old.ClusterID).Apply(quorum.DefaultRecords(p.accessRecords(s)...), 0, 0); err != nil {
+		return nil, fmt.Errorf("the ACLs or quotas of backup %s are invalid: %w", s.ID, err)
+	}
+	p.chooseNodes()
+	for _, t := range s.Topics {
+		p.addArchived(t)
+	}
+	p.addArchivedGroups(s.Groups)
+	p.place()
+	consent := archive.Consent{KeepAll: o.KeepAll, AllowExpiry: o.AllowExpiry || o.DryRun}
+	for _, t := range s.Topics {
+		planned := p.topics[t.Name]
+		configs, changed := t.RestoredConfigs(len(planned.partitions[0].replicas))
+		expiring, kept := consent.Apply(t, configs, p.now)
+		planned.configs, p.report.Expiring, p.report.Warnings = configs, append(p.report.Expiring, expiring...), slices.Concat(p.report.Warnings, changed, kept)
+	}
+	if err := consent.Check(p.report.Expiring); err != nil {
+		return nil, err
+	}
+	return p, p.planMetadata()
+}
+
+// accessRecords returns the ACLs and quotas of a snapshot.
+func (p *plan) accessRecords(s *archive.Snapshot) (records []metadata.Record) {
+	for _, a := range s.ACLs {
+		b := acl.Binding{
+			Pattern:   acl.Pattern{Type: acl.ResourceType(a.ResourceType), Kind: acl.PatternType(a.PatternType), Name: a.ResourceName},
+			Principal: security.Principal(a.Principal), Host: a.Host, Operation: acl.Operation(a.Operation), Permission: acl.Permission(a.Permission),
+		}
+		if err := b.Check(); err != nil {
+			p.warnf("the ACL %v was skipped: %v", b, err)
+			continue
+		}
+		records = append(records, &metadata.AccessControlEntryRecord{
+			ID: uuid.From(p.o.Random), ResourceType: a.ResourceType, ResourceName: a.ResourceName, PatternType: a.PatternType,
+			Principal: a.Principal, Host: a.Host, Operation: a.Operation, PermissionType: a.Permission,
+		})
+	}
+	if records != nil {
+		p.warnf("the restored ACLs apply only if the new brokers have authorizer.class.name")
+	}
+	for _, q := range s.Quotas {
+		var entity []metadata.EntityData
+		for _, kind := range slices.Sorted(maps.Keys(q.Entity)) {
+			entity = append(entity, metadata.EntityData{EntityType: kind, EntityName: q.Entity[kind]})
+		}
+		for _, key := range slices.Sorted(maps.Keys(q.Limits)) {
+			records = append(records, &metadata.ClientQuotaRecord{Entity: entity, Key: key, Value: q.Limits[key]})
+		}
+	}
+	return records
+}
+
+func (p *plan) addArchived(from *archive.Topic) {
+	t := &plannedTopic{name: from.Name, id: from.UUID()}
+	if t.id.IsZero() {
+		t.id = uuid.From(p.o.Random)
+	}
+	for i, log := range from.Partitions {
+		planned := &plannedPartition{
+			id: remote.Partition{Topic: t.name, TopicID: t.id, Index: int32(i)}, archived: log,
+			replicas: log.Replicas, leaderEpoch: log.LeaderEpoch + epochMargin, start: log.Start, end: log.End,
+		}
+		for _, o := range log.Objects {
+			if o.ProducerIDMax < math.MaxInt64/2 { // a higher ID was invented by a client, and no cluster will reach it
+				planned.producerIDMax = max(planned.producerIDMax, o.ProducerIDMax)
+			}
+		}
+		t.partitions = append(t.partitions, planned)
+	}
+	p.topics[t.name] = t
+}
+
+// addArchivedGroups adds the groups, and the internal topics that they need.
+func (p *plan) addArchivedGroups(groups []archive.Group) {
+	for _, from := range groups {
+		g := backup.Group{ID: from.ID, Share: from.Share}
+		for _, o := range from.Offsets {
+			g.Offsets = append(g.Offsets, backup.Offset{TopicID: backup.ID(p.topics[o.Topic].id), Partition: o.Partition, Offset: o.Offset, Metadata: o.Metadata})
+		}
+		p.old.Groups = append(p.old.Groups, g)
+		p.addInternal(topic.ConsumerOffsets)
+		if g.Share {
+			p.addInternal(topic.ShareGroupState)
+		}
+	}
+}
+
+func (p *plan) addInternal(name string) {
+	if p.topics[name] != nil {
+		return
+	}
+	spec := config.Default().NewInternalTopic(config.InternalTopicNamed(name), len(p.brokers))
+	t := &plannedTopic{name: name, id: uuid.From(p.o.Random), configs: spec.Configs}
+	t.grow(spec.Partitions, spec.ReplicationFactor)
+	p.topics[name] = t
+}
+
+func (p *plan) writeFromArchive(ctx context.Context) error {
+	if err := prepareDir(p.o.FS, p.o.Dir); err != nil {
+		return err
+	}
+	var needed int64
+	for _, t := range p.topics {
+		for _, log := range t.partitions {
+			if log.archived != nil {
+				needed += log.archived.Bytes() * int64(len(log.replicas))
+			}
+		}
+	}
+	_, free, err := p.o.FS.Space(p.o.Dir)
+	if err == nil && free < needed {
+		return fmt.Errorf("%s has %s free, but the replicas need %s; free some space, or use --nodes or --exclude", p.o.Dir, human.Bytes(free), human.Bytes(needed))
+	}
+	records := contents{}
+	for _, g := range p.groups {
+		p.addGroup(records, g)
+	}
+	return p.writeDirs(ctx, records, checkpoint.RestoreNote{Complete: true})
+}
