@@ -43,7 +43,7 @@ func TestArchiveKeepsOffsetsAndProducerIDs(t *testing.T) {
 	if len(report.MovedOffsets) != 1 || report.MovedOffsets[0].To != 20 || report.Partitions[0].AbortedTransactions != 1 {
 		t.Errorf("report: %+v", report)
 	}
-	segment, err := vfs.ReadFile(o.FS, "/data/orders-0/00000000000000000005.log", 1<<20)
+	segment, err := vfs.ReadFile(o.FS, "/data/orders-0/00000000000000000007.log", 1<<20) // segment.ms has rolled the first one
 	must(t, err)
 	var last record.Batch
 	for b := range record.Batches(segment) {
