@@ -27,6 +27,7 @@ type serveFlags struct {
 	process             processFlags
 	env                 envFlags
 	apply               startupFile
+	readOnly            readOnlyFlags
 	level, format, join string
 	jaasFile, registry  string
 	nodes               int
@@ -48,6 +49,10 @@ Startup is rejected, before anything is written, if the directory belongs to a c
 configuration does not match, or if metadata has been lost. The error message explains the cause and
 names the flag that overrides the check: --take-over-as-only-voter, --accept-metadata-loss or
 --rename-strays. Read docs/recovery.md before you use one of them.
+
+--read-only serves the data directories of stopped brokers, or snapshots of them, and changes no byte in them. It
+needs no quorum and no metadata log. With the directories of several brokers, it serves the best replica of each
+partition (docs/read-only.md).
 
 --cluster N runs a new cluster of N nodes in this process, for testing. Node i keeps its data in the
 subdirectory i of the data directory. The nodes listen on consecutive ports. To add nodes to an existing
@@ -87,6 +92,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
   gregor serve --registry 127.0.0.1:8081
   gregor serve --tier file:///var/lib/gregor-tier
   gregor serve --tier 's3://logs/prod?endpoint=http://127.0.0.1:9000'
+  gregor serve --read-only --data /mnt/broker1 --data /mnt/broker2
   gregor serve --cluster 3
   gregor serve --ephemeral --ready-file ready.json
   gregor serve --join 127.0.0.1:9095 --node-id 4 --listen 127.0.0.1:9098 --data gregor-data/4`,
@@ -96,7 +102,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	f.StringVarP(&o.ConfigFile, "config", "c", "", "configuration `file`, in the format of Kafka's server.properties")
 	f.StringArrayVarP(&o.Set, "set", "s", nil, "broker config, as `key=value`; overrides --config and can be repeated (also --override)")
 	addFlagAliases(cmd, "set", "override")
-	f.StringVarP(&o.DataDir, "data", "d", "", "data `directory`; sets log.dirs (default: ./gregor-data)")
+	f.VarP(dataFlag{&o.DataDir, &s.readOnly.dirs}, "data", "d", "data `directory`; sets log.dirs, and can be repeated with --read-only (default: ./gregor-data)")
 	f.StringVarP(&o.Listen, "listen", "l", "", "`host:port` to listen on, where port 0 picks a free port; sets listeners (default: 127.0.0.1:9092)")
 	f.StringVarP(&o.Advertise, "advertise", "a", "", "`host:port` that clients connect to; sets advertised.listeners")
 	f.Int32Var(&s.nodeID, "node-id", 0, "`ID` of this node; sets node.id")
@@ -121,6 +127,7 @@ its address (docs/testing-with-gregor.md). Under systemd, use Type=notify (docs/
 	bindEnvironment(cmd, "apply", "GREGOR_APPLY")
 	s.process.register(cmd)
 	s.env.register(cmd)
+	s.readOnly.register(cmd)
 	bindEnvironment(cmd, "log-level", launch.LogLevelVariable)
 	bindEnvironment(cmd, "log-format", launch.LogFormatVariable)
 	setExitPolicy(cmd, oneIfFailed, "0 after a clean shutdown, 1 if the startup or the node failed, 2 for misuse.")
@@ -160,6 +167,9 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 	if err := s.apply.prepare(o.Process, o.Logger); err != nil {
 		return notStarted(err)
 	}
+	if err := s.readOnly.prepare(o, s.process.readyFile); err != nil {
+		return usageError{err}
+	}
 	var process servingProcess
 	ctx, err := process.begin(cmd, s.process, &o)
 	defer func() { err = process.end(err) }()
@@ -167,6 +177,25 @@ func (s *serveFlags) run(cmd *cobra.Command, args []string) (err error) {
 		return err
 	} else if err != nil {
 		return notStarted(err)
+	}
+	if s.readOnly.enabled {
+		view, err := s.readOnly.open(ctx, &o)
+		if err != nil {
+			return notStarted(err)
+		}
+		defer view.Close()
+		launch.Prepare(ctx, o)
+		b, err := launch.Start(ctx, o)
+		if err != nil {
+			return notStarted(err)
+		}
+		link, _ := consoles.link(b)
+		readOnlyBanner(out, b, view, link, time.Since(began))
+		if s.env.read {
+			launch.Announce(announcements, s.format, b)
+		}
+		process.ready(b)
+		return alreadyLogged(launch.Wait(ctx, b, o))
 	}
 	if !cmd.Flags().Changed("cluster") {
 		launch.Prepare(ctx, o)
@@ -241,6 +270,9 @@ func (s *serveFlags) options(cmd *cobra.Command, args []string) (o gregor.Option
 		if value := cmd.Flag(name).Value.String(); value != "" && !strings.Contains(value, ":") {
 			return o, fmt.Errorf("--%s %s: want host:port, such as %s", name, value, defaultListen)
 		}
+	}
+	if s.readOnly.verify && !s.readOnly.enabled {
+		return o, errors.New("--verify-replicas needs --read-only")
 	}
 	if len(args) > 0 {
 		if o.ConfigFile != "" || args[0] == "" {

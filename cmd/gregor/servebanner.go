@@ -42,9 +42,9 @@ func clusterBanner(out io.Writer, brokers []*gregor.Broker, consoleLine string, 
 	}
 }
 
-// suggestions returns commands that work with a broker's first listener.
-func suggestions(b *gregor.Broker, withConsole bool) string {
-	heading, flags := "try", ""
+// clientFlags returns the flags with which a command reaches a broker's first listener, and a heading for such commands.
+func clientFlags(b *gregor.Broker) (heading, flags string) {
+	heading = "try"
 	if b.AdvertisedAddr() != defaultListen {
 		flags = " -b " + shellWord(b.AdvertisedAddr())
 	}
@@ -52,6 +52,12 @@ func suggestions(b *gregor.Broker, withConsole bool) string {
 		heading = fmt.Sprintf("try, with a client.properties that has security.protocol=%s and your credentials (docs/security.md)", protocol)
 		flags += " --command-config client.properties"
 	}
+	return heading, flags
+}
+
+// suggestions returns commands that work with a broker's first listener.
+func suggestions(b *gregor.Broker, withConsole bool) string {
+	heading, flags := clientFlags(b)
 	text := fmt.Sprintf(`%s
   %[2]s topics create greetings%[3]s
   echo hello | %[2]s produce greetings%[3]s

@@ -28,20 +28,29 @@ func (all *brokerConsoles) add(node web.ConsoleNode) (web.Console, error) {
 	return c, err
 }
 
-// line returns the banner line with the link to a broker's console, or "" if it has none. The link has a token only if
+// link returns the banner line with the link to a broker's console, or "" if it has none. The link has a token only if
 // no listener authenticates its clients, because more people may read a log than reach an unauthenticated listener.
-func (all *brokerConsoles) line(b *gregor.Broker) string {
+func (all *brokerConsoles) link(b *gregor.Broker) (line string, hasToken bool) {
 	found, ok := all.byAddress.Load(b.HTTPAddr())
 	if !ok {
-		return ""
+		return "", false
 	}
 	c := found.(servedConsole)
 	if _, open := c.node.Anonymous(); !open {
-		return fmt.Sprintf("  console  %s%s\n", c.node.URL(), web.ConsolePath)
+		return fmt.Sprintf("  console  %s%s\n", c.node.URL(), web.ConsolePath), false
+	}
+	return fmt.Sprintf("  console  %s\n", c.NewLink(c.node.URL()).URL), true
+}
+
+// line returns the line of link, and says how to get another token.
+func (all *brokerConsoles) line(b *gregor.Broker) string {
+	line, hasToken := all.link(b)
+	if !hasToken {
+		return line
 	}
 	data := ""
 	if dir := b.DataDirs()[0]; !sameFile(dir, gregor.DefaultDataDir) {
 		data = " --data " + shellWord(dir)
 	}
-	return fmt.Sprintf("  console  %s\n           (%s; for another: %s console --link%s)\n", c.NewLink(c.node.URL()).URL, linkTerms(), invocation(), data)
+	return fmt.Sprintf("%s           (%s; for another: %s console --link%s)\n", line, linkTerms(), invocation(), data)
 }

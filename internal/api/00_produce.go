@@ -242,6 +242,8 @@ func (p *produceWork) readTopic(d *wire.Decoder) {
 		t.hosted = p.s.Replicas.Topic(t.name)
 	}
 	switch {
+	case p.s.ReadOnly:
+		t.denied = errReadOnly
 	case p.s.Authorizer == nil:
 	case p.denied != nil:
 		t.denied = p.denied

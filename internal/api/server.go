@@ -55,6 +55,8 @@ type Deps struct {
 	Config    func() *config.Broker  // the current static and dynamic configuration
 	Metadata  func() *metadata.Image // this node's current metadata
 
+	ReadOnly bool // records and administrative changes are rejected
+
 	Authorizer   *acl.Authorizer // nil allows everything
 	Controller   Controller
 	Mode         mode.Mode        // the part that the configuration gives this node in the quorum
@@ -334,13 +336,9 @@ func (s *Server) serveDecoded(ctx context.Context, a *api, r *Request, w *wire.R
 	if r.Account != nil && a.waits {
 		r.Account.Waiting(true)
 	}
-	complete := s.protectInternalTopics(r, req)
-	resp, err := s.callAuthorized(ctx, a, r, req)
+	resp, err := s.callPermitted(ctx, a, r, req)
 	if err != nil {
 		return err
-	}
-	if complete != nil {
-		complete(resp)
 	}
 	if err := s.checkSendable(ctx, resp, a.codes); err != nil {
 		return err
@@ -353,4 +351,19 @@ func (s *Server) serveDecoded(ctx context.Context, a *api, r *Request, w *wire.R
 	}
 	w.Buf = resp.AppendTo(w.Buf)
 	return nil
+}
+
+// callPermitted calls the handler with the part of a request that this broker's mode, the protection of internal topics and
+// the ACLs permit.
+func (s *Server) callPermitted(ctx context.Context, a *api, r *Request, req kmsg.Request) (kmsg.Response, error) {
+	if s.ReadOnly && a.isChange(req) {
+		s.logDisabled(r, errReadOnly)
+		return a.rejectChange(req), nil
+	}
+	complete := s.protectInternalTopics(r, req)
+	resp, err := s.callAuthorized(ctx, a, r, req)
+	if err == nil && complete != nil {
+		complete(resp)
+	}
+	return resp, err
 }

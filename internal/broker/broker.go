@@ -171,7 +171,12 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	b.channels = channels.New(b.env, b.logger, &b.started)
 	b.setState(web.Starting)
 	o.Config = withNodeID(o.Config, b.env)
-	if b.tier, o.Config, err = tiering.Connect(ctx, o.Config, b.env, b.logger, &b.started); err != nil {
+	if b.isReadOnly() {
+		b.tier, err = tiering.ConnectReadOnly(o.Config, b.env, &b.started)
+	} else {
+		b.tier, o.Config, err = tiering.Connect(ctx, o.Config, b.env, b.logger, &b.started)
+	}
+	if err != nil {
 		return nil, err
 	}
 	b.mode, b.timings = o.Config.Mode(), lifecycle.TimingsOf(o.Config)

@@ -13,7 +13,7 @@ import (
 func (b *Broker) makeCleaner(c *config.Broker) {
 	b.cleaner = cleaner.NewManager(cleaner.ManagerOptions{
 		FS: b.fs, Config: b.pools.CleanerConfig(c), Random: b.env.Random("keys of the cleaner"), Logger: b.logger,
-		OutOfSync: b.outOfSync, Suspended: b.rewind.MetadataOutdated,
+		OutOfSync: b.outOfSync, Suspended: b.retentionSuspended,
 	})
 }
 
@@ -28,6 +28,9 @@ func (b *Broker) outOfSync(p topic.Partition) []int32 {
 }
 
 func (b *Broker) startCleaner() {
+	if b.isReadOnly() {
+		return
+	}
 	b.cleaner.Reconfigure(b.pools.CleanerConfig(b.settings.Now()))
 	b.cleaner.Start(b.logs)
 	b.started.OnStop("cleaner", func(context.Context) error {

@@ -92,6 +92,9 @@ func (b *Broker) newAPI() *api.Server {
 	if b.mirrors != nil {
 		d.Mirrors = b.mirrors.Serve
 	}
+	if b.isReadOnly() {
+		b.rejectChanges(&d)
+	}
 	if b.mode.Clustered() {
 		d.Mode, d.Active, d.Rules = b.mode, rpc.Forwarder{ActiveController: b.member.Active}, b.settings.Rules()
 	}

@@ -63,6 +63,9 @@ func (b *Broker) addRunningProblems(h *web.Health) {
 	h.Add(problem.Warning, problem.SetAside, problems.SetAside(b.logs, b.replicas == nil)...)
 	h.Add(problem.Warning, problem.OtherCluster, b.quorum.SplitProblems()...)
 	h.Add(problem.Warning, problem.Security, b.channels.Problems()...)
+	if b.isReadOnly() {
+		h.Problems = append(h.Problems, b.process.ReadOnly.Problems...)
+	}
 	registry := b.registry.Status()
 	h.Add(problem.Warning, problem.SchemaRegistry, registry.Warnings...)
 	h.Add(problem.Notice, problem.SchemaRegistry, registry.Notices...)

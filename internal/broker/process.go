@@ -40,6 +40,9 @@ type Process struct {
 
 	// LimitShutdown makes Close limit the shutdown by the number of the broker's replicas, to at most StopTimeoutMax.
 	LimitShutdown bool
+
+	// ReadOnly is set for gregor serve --read-only.
+	ReadOnly *ReadOnly
 }
 
 // A Contact says how a client in a broker's process reaches the cluster.

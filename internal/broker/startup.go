@@ -75,7 +75,10 @@ func (b *Broker) openLogDirs(ctx context.Context, c *config.Broker) error {
 	}
 	lc.OnMoved = func(p topic.Partition, topicID, dirID uuid.UUID) { b.directories.Assigned(p, topicID, dirID) }
 	b.makeCleaner(c)
-	lc.Cleaner, lc.RetentionSuspended = b.cleaner, b.rewind.MetadataOutdated
+	lc.Cleaner, lc.RetentionSuspended = b.cleaner, b.retentionSuspended
+	if b.isReadOnly() {
+		lc.RetentionInterval, lc.ScrubInterval = 0, 0
+	}
 	if order := b.recovery.Order(); order != nil {
 		lc.ClusterID = order.ClusterID
 	}
@@ -132,7 +135,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		RemoteReader: b.tier.MakeReader(c),
 		FastFailover: b.timings.Fast,
 
-		LeadersAwaitTier: b.tier != nil,
+		LeadersAwaitTier: b.tier != nil && !b.isReadOnly(),
 		AlterPartition:   b.alterPartition(),
 	})
 	b.peers = b.links.NewPeers("transactions", "connections to coordinators")
@@ -140,6 +143,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 		NodeID: b.logs.NodeID(), Mode: b.mode, Env: b.env, Settings: b.settings, Quorum: b.quorum, Image: b.image,
 		Replicas: b.replicas, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
 		ProducerIDs: rewind.UnusedProducerIDs{Tracker: &b.rewind, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
+		ReadOnly:    b.isReadOnly(),
 	})
 	b.tier.Attach(b.replicas, b.coordinators)
 	return nil
@@ -150,7 +154,7 @@ func (b *Broker) makeRegistry(_ context.Context, c *config.Broker) error {
 	b.registry.Make(c, registrynode.Options{
 		NodeID: b.logs.NodeID(), ClusterID: b.logs.ClusterID(), Quorum: b.quorum, Settings: b.settings, Replicas: b.replicas, Peers: b.peers,
 		Groups: b.coordinators.Groups, TopicCreator: b.topicCreator, Controller: b.controller, Channels: b.channels, Web: b.web,
-		Current: b.metadataCurrent, Connections: b.pools.Descriptors.Registry, Now: b.env.Now,
+		Current: b.metadataCurrent, Connections: b.pools.Descriptors.Registry, Now: b.env.Now, ReadOnly: b.isReadOnly(),
 		WentBack: func() bool {
 			return b.rewind.MetadataOutdated() || b.tier.IsContested() || b.recovery.Agent.AnyNodeIsAhead()
 		},

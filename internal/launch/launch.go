@@ -22,7 +22,7 @@ const interruptTimeout = 10 * time.Second
 func Prepare(ctx context.Context, o gregor.Options) {
 	memlimit.Apply()
 	go memlimit.ReleaseUnused(ctx)
-	if os.Getenv("INVOCATION_ID") != "" { // set by systemd
+	if os.Getenv("INVOCATION_ID") != "" && (o.Process == nil || o.Process.ReadOnly == nil) { // set by systemd
 		warnOfSandbox(o, writable)
 	}
 	reapOrphans()

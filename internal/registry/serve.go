@@ -85,6 +85,9 @@ func (s *Service) serve(ctx context.Context, caller security.Caller, r extension
 			return resp, err
 		}
 	}
+	if s.node.ReadOnly {
+		return resp, model.Errorf(model.NotPermitted, "This broker is read-only (gregor serve --read-only).")
+	}
 	return s.route(ctx, c, r)
 }
 

@@ -26,15 +26,21 @@ func (m *Manager) LeaderlessLogs() []bestlog.Report {
 			reports[i].Offline = true
 			return
 		}
-		position := logPosition(log.Offsets(), log.Epochs(), log.Quarantine(), log.RestartIncomplete())
-		position.Damaged = position.Damaged || log.Recreated()
-		position.Durable = log.Config().FlushMessages == 1
+		position := PositionOf(log)
 		if epoch := reports[i].LeaderEpoch; recoveredSince(epoch, epoch-1) {
 			position.SetStart(log.Offsets().LogStart)
 		}
 		reports[i].Position = position
 	})
 	return reports
+}
+
+// PositionOf describes a log for the comparison with other replicas. It may read from disk.
+func PositionOf(log *commitlog.Log) bestlog.Position {
+	position := logPosition(log.Offsets(), log.Epochs(), log.Quarantine(), log.RestartIncomplete())
+	position.Damaged = position.Damaged || log.Recreated()
+	position.Durable = log.Config().FlushMessages == 1
+	return position
 }
 
 // logPosition finds the last readable record of a log. A log that retention has emptied keeps its position, because it still

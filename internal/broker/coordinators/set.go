@@ -38,6 +38,7 @@ type Options struct {
 	Pools        *budget.Pools
 	Logger       *slog.Logger
 	Started      *component.Stack
+	ReadOnly     bool // no transaction is ended
 }
 
 // A Set is the coordinators of one broker. Its fields are read-only after New.

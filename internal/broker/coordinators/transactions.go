@@ -42,6 +42,7 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 		OverdueDelay:   c.Milliseconds("transaction.abort.timed.out.transaction.cleanup.interval.ms") / 10,
 		ConcurrentWait: c.Milliseconds("add.partitions.to.txn.retry.backoff.max.ms"),
 		MaxBatch:       cs.maxMessageBytes(topic.TransactionState),
+		Frozen:         cs.opts.ReadOnly,
 		Logger:         cs.opts.Logger,
 	})
 	cs.opts.Started.OnStop("transaction coordinator", func(context.Context) error {

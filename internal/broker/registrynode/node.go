@@ -67,6 +67,7 @@ type Options struct {
 	Channels    *channels.Set
 	Web         *web.Server
 	Connections int
+	ReadOnly    bool // see host.Node
 	Now         func() time.Time
 
 	Current, WentBack func() bool // see host.Cluster
@@ -110,7 +111,7 @@ func (n *Node) Make(c *config.Broker, o Options) {
 		return
 	}
 	n.o = o
-	n.registry = n.maker(host.Node{Cluster: newCluster(c, o), ID: o.NodeID, ClusterID: o.ClusterID, Authorizer: o.Channels.Authorizer, Now: o.Now, Logger: n.logger})
+	n.registry = n.maker(host.Node{Cluster: newCluster(c, o), ID: o.NodeID, ClusterID: o.ClusterID, Authorizer: o.Channels.Authorizer, Now: o.Now, Logger: n.logger, ReadOnly: o.ReadOnly})
 	o.Web.Collect(web.Registry(n.registry.Status))
 	n.started.OnStop("schema registry", func(context.Context) error {
 		n.registry.Close()

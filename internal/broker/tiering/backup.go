@@ -32,7 +32,7 @@ func (ts *Tier) IsContested() bool {
 // startup, so that the final backup comes before the broker gives up its coordinators.
 func (ts *Tier) StartBackup(_ context.Context, c *config.Broker) error {
 	interval := c.Milliseconds("gregor.tier.backup.interval.ms")
-	if ts == nil || interval == 0 {
+	if ts == nil || ts.readOnly || interval == 0 {
 		return nil
 	}
 	w := backup.NewWriter(backup.Options{

@@ -40,6 +40,8 @@ func (ts *Tier) RunCatalog(context.Context, *config.Broker) error {
 		ts.catalogLog.Local = ts.replicas
 		ts.opts.Web.Collect(web.RemoteLogMetadata(ts.catalog))
 		ts.opts.Started.Background("remote log metadata", ts.catalog.Run)
+	}
+	if ts != nil && !ts.readOnly {
 		ts.keepCatalog()
 	}
 	return nil

@@ -29,7 +29,7 @@ func (ts *Tier) makeManager(c *config.Broker) {
 
 // StartManager starts the uploads and deletions, and serves their state.
 func (ts *Tier) StartManager(context.Context, *config.Broker) error {
-	if ts == nil {
+	if ts == nil || ts.readOnly {
 		return nil
 	}
 	m := ts.Manager

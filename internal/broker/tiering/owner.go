@@ -27,7 +27,7 @@ func (ts *Tier) makeGate(c *config.Broker, ungated *remote.Storage) {
 
 // RunGate starts to verify the tier in the background. The gate stops after the uploads and the final backup.
 func (ts *Tier) RunGate(context.Context, *config.Broker) error {
-	if ts == nil {
+	if ts == nil || ts.readOnly {
 		return nil
 	}
 	ts.opts.Quorum.Subscribe(func(_ *metadata.Image, d *metadata.Delta) {

@@ -57,6 +57,7 @@ type Options struct {
 type Tier struct {
 	url          string
 	objects      objectstore.Store
+	readOnly     bool // see ConnectReadOnly
 	opts         Options
 	replicas     *replica.Manager
 	coordinators *coordinators.Set

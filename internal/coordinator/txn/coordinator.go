@@ -32,6 +32,7 @@ type Options struct {
 	OverdueDelay   time.Duration // delay before acting on a timeout or expiration that passed before the shard loaded
 	ConcurrentWait time.Duration // how long a request waits for pending writes and markers of its ID before ErrConcurrent
 	MaxBatch       func() int    // current max.message.bytes of the topic
+	Frozen         bool          // loaded transactions keep their state: no marker is written, and nothing times out or expires
 	Logger         *slog.Logger
 }
 

@@ -65,6 +65,9 @@ func (s *shard) Replay(r coordinator.Replayed) error {
 func (s *shard) EndTransaction(int64, bool) {}
 
 func (s *shard) Loaded(step *coordinator.Step) {
+	if s.o.Frozen {
+		return
+	}
 	for _, e := range s.ids {
 		s.schedule(step, e, s.o.OverdueDelay)
 	}

@@ -66,6 +66,7 @@ type Node struct {
 	Authorizer *acl.Authorizer // nil allows everything
 	Now        func() time.Time
 	Logger     *slog.Logger
+	ReadOnly   bool // every change is rejected
 }
 
 // A Topic is what the metadata says about _schemas.

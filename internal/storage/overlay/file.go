@@ -15,7 +15,7 @@ type file struct {
 	n        *node
 	store    *pageStore
 	name     string
-	base     vfs.File // nil if no byte comes from the base
+	base     vfs.File // nil if the base has no bytes, or they are cached
 	writable bool
 	closed   bool
 }
@@ -36,14 +36,34 @@ func (o *FS) open(n *node, name string, flag int) (_ vfs.File, err error) {
 	if flag&os.O_TRUNC != 0 {
 		err = f.truncateLocked(0)
 	}
-	if err == nil && n.baseSize > 0 { // a named pipe has no size, so it is never opened and cannot block
-		f.base, err = o.base.OpenFile(n.basePath, os.O_RDONLY, 0)
+	if err == nil && n.baseSize > 0 && n.cached == nil { // a named pipe has no size, so it is never opened and cannot block
+		f.base, err = o.openBaseLocked(n)
 	}
 	if err != nil {
 		return nil, fromBase(err)
 	}
 	n.handles++
 	return f, nil
+}
+
+// Limits of the cache for small files. A startup reads the checkpoints and snapshots of each partition several times.
+const (
+	cachedFileMax  = 512
+	cachedBytesMax = 16 << 20
+)
+
+// openBaseLocked opens the file of the base. It returns nil if it has cached the contents instead.
+func (o *FS) openBaseLocked(n *node) (vfs.File, error) {
+	f, err := o.base.OpenFile(n.basePath, os.O_RDONLY, 0)
+	if err != nil || n.baseSize > cachedFileMax || o.cachedBytes.Add(n.baseSize) > cachedBytesMax {
+		return f, err
+	}
+	data := make([]byte, n.baseSize)
+	if _, err := f.ReadAt(data, 0); err != nil {
+		return f, nil // a read reports it
+	}
+	n.cached = data
+	return nil, f.Close()
 }
 
 func (f *file) Name() string { return f.name }
@@ -118,6 +138,10 @@ func (f *file) readPartLocked(b []byte, position int64) error {
 	inBase := max(0, min(int64(len(b)), f.n.baseSize-position))
 	clear(b[inBase:])
 	if inBase == 0 {
+		return nil
+	}
+	if f.n.cached != nil {
+		copy(b[:inBase], f.n.cached[position:])
 		return nil
 	}
 	_, err := f.base.ReadAt(b[:inBase], position)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -27,8 +28,9 @@ type Options struct {
 
 // An FS is a copy-on-write view of another file system.
 type FS struct {
-	base  vfs.FS
-	pages pageStore
+	base        vfs.FS
+	pages       pageStore
+	cachedBytes atomic.Int64 // read into node.cached so far
 
 	roots sync.Map // of *node, by volume and leading separator
 	locks sync.Map // the paths that Lock holds
@@ -134,7 +136,7 @@ func (o *FS) create(path string, mode fs.FileMode) (_ *node, created bool, _ err
 		return n, false, err
 	}
 	n = &node{isDir: mode.IsDir(), mode: mode, modTime: time.Now(), described: true, listed: true}
-	dir.setChildLocked(name, n)
+	dir.changeChildLocked(name, n)
 	return n, true, nil
 }
 
@@ -174,7 +176,7 @@ func (o *FS) remove(path string, withContents bool) error {
 	if err != nil {
 		return err
 	}
-	dir.setChildLocked(name, nil)
+	dir.changeChildLocked(name, nil)
 	n.unlink(&o.pages)
 	return nil
 }
@@ -225,8 +227,8 @@ func (o *FS) rename(oldPath, newPath string) error {
 	default:
 		replaced.unlink(&o.pages)
 	}
-	from.setChildLocked(oldName, nil)
-	to.setChildLocked(newName, n)
+	from.changeChildLocked(oldName, nil)
+	to.changeChildLocked(newName, n)
 	return nil
 }
 

@@ -22,6 +22,7 @@ type node struct {
 	described bool // mode, modTime and the sizes are set
 	mode      fs.FileMode
 	modTime   time.Time
+	changed   bool // an entry of the directory has changed, so the time of the base no longer applies
 
 	// Of a directory. A nil child hides a name of the base. Invariant: once listed is set, children has all names.
 	children map[string]*node
@@ -31,6 +32,7 @@ type node struct {
 	// Invariant: baseSize <= size, and no page has a byte other than zero at or after size.
 	size, baseSize int64
 	pages          map[int64]*page
+	cached         []byte // all bytes of a small file of the base, once they were read
 	handles        int
 	unlinked       bool
 }
@@ -57,6 +59,13 @@ func (n *node) childLocked(base vfs.FS, name string) (*node, error) {
 	return child, nil
 }
 
+// changeChildLocked adds, replaces or removes an entry. It advances the directory's modification time, on which the state of
+// a clean shutdown relies.
+func (n *node) changeChildLocked(name string, child *node) {
+	n.changed, n.modTime = true, time.Now()
+	n.setChildLocked(name, child)
+}
+
 func (n *node) setChildLocked(name string, child *node) {
 	switch {
 	case child == nil && n.listed:
@@ -69,7 +78,10 @@ func (n *node) setChildLocked(name string, child *node) {
 }
 
 func (n *node) setInfo(info fs.FileInfo) {
-	n.described, n.mode, n.modTime, n.size, n.baseSize = true, info.Mode(), info.ModTime(), info.Size(), info.Size()
+	n.described, n.mode, n.size, n.baseSize = true, info.Mode(), info.Size(), info.Size()
+	if !n.changed {
+		n.modTime = info.ModTime()
+	}
 }
 
 // describeLocked reads the attributes from the base, if that has not happened yet.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/gregor-kafka/gregor/vfs"
 	"github.com/gregor-kafka/gregor/vfs/vfstest"
@@ -52,7 +53,7 @@ func TestConformance(t *testing.T) {
 func TestRandomChanges(t *testing.T) {
 	for seed := range uint64(20) {
 		rng, source := rand.New(rand.NewPCG(seed, 0)), rand.NewChaCha8([32]byte{byte(seed)})
-		want := make([]byte, rng.IntN(5*pageSize))
+		want := make([]byte, rng.IntN(5*pageSize)>>(seed%2*8)) // half of the files are small enough to be cached
 		source.Read(want)
 		o, _, temp := newOverlay(t, 2*pageSize, map[string][]byte{"/d/f": want})
 		f, err := o.OpenFile("/d/f", os.O_RDWR, 0)
@@ -95,7 +96,11 @@ func TestNamesOfTheBase(t *testing.T) {
 			t.Errorf("%s: got %q, %v; want %q", name, got, err, want)
 		}
 	}
-	must(t, o.Hide("/d/moved"))
+	past := time.Unix(1, 0)
+	must(t, errors.Join(o.SetModTime("/d", past), o.Hide("/d/moved")))
+	if info, err := o.Stat("/d"); err != nil || !info.ModTime().After(past) {
+		t.Errorf("got %v, %v; want a new modification time", info, err)
+	}
 	if left, err := o.ReadDir("/d"); err != nil || len(left) != 1 || left[0].Name() != "sub" {
 		t.Errorf("got %v, %v; want only sub", left, err)
 	}

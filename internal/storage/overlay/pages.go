@@ -6,8 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"sync"
+	"time"
 
-	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -100,7 +100,7 @@ func (s *pageStore) openLocked() error {
 	if s.mu.file != nil {
 		return nil
 	}
-	path := filepath.Join(s.dir, fmt.Sprintf("gregor-overlay-%016x", random.Uint64(random.Host("overlay"))))
+	path := filepath.Join(s.dir, fmt.Sprintf("gregor-overlay-%x", time.Now().UnixNano()))
 	f, err := s.fs.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

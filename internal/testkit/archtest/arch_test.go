@@ -18,7 +18,7 @@ var order = [][]string{
 	{"internal/schema/formats"},
 	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics", "internal/probetopic"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
-	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/testkit/machine"},
+	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
 	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble", "internal/testkit/registrytest"}, // only tests import them
 	{"internal/testkit/cluster"},
@@ -82,7 +82,7 @@ var order = [][]string{
 	{"internal/client/search"},
 	{"internal/client/console"},
 	{"internal/testkit/faultdir", "internal/testkit/sim"}, // only tests run them
-	{"internal/launch"},
+	{"internal/launch", "internal/readonly"},
 	{"internal/client/kafkatools"},
 	{"cmd", "conformance", "bench", "examples", "internal/clustertest", "internal/testkit/tooltest"},
 }
