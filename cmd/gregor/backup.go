@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"net"
+	"runtime/debug"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -19,6 +20,13 @@ func backupCommand() *cobra.Command {
 	cmd := &cobra.Command{Use: "backup", Short: "Back up a running cluster to a folder or S3, and restore it"}
 	cmd.AddCommand(backupCreateCommand(), backupListCommand(), backupVerifyCommand(), backupPruneCommand(), backupRestoreCommand())
 	return cmd
+}
+
+// collectEarly makes the garbage collector run before the heap has doubled, until the returned function is called. Most of
+// the heap of a backup or restore is a few large buffers, which cost a collection nothing.
+func collectEarly() (undo func()) {
+	before := debug.SetGCPercent(20)
+	return func() { debug.SetGCPercent(before) }
 }
 
 // backupKeys is the value of --key.

@@ -59,6 +59,7 @@ If it cannot read something, it lists that, and the backup is partial. See docs/
 		defer o.Repository.Close()
 		o.Cluster = source.New(source.Options{Bootstrap: c.client.Seeds(), ClientID: "gregor-backup", Dial: c.client.Dial, ResponseMax: backupResponseMax})
 		defer o.Cluster.Close()
+		defer collectEarly()()
 		c.unlimited("the backup to complete")
 		if isTerminal(cmd.ErrOrStderr()) {
 			o.Progress = func(bytes int64) { c.progress("written: " + human.Bytes(bytes)) }

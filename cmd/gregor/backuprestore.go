@@ -69,5 +69,6 @@ func (r *backupRestoreFlags) toDirectory(cmd *cobra.Command) error {
 	if err := r.checkNodes(); err != nil {
 		return err
 	}
+	defer collectEarly()()
 	return r.runAndReport(cmd, func(ctx context.Context) (*restore.Report, error) { return restore.Run(ctx, r.Options) })
 }

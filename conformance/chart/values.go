@@ -26,6 +26,7 @@ nodeConfig: {"4": {num.replica.fetchers: 4}}
 tls: {secretName: "true"}
 auth: {secretName: "1e3"}
 registry: {enabled: true}
+backup: {schedule: "@daily", url: /backups/a, args: [--throttle, "1000"], envSecretName: "1", keySecretName: "no", claimName: "2"}
 rack: {podLabel: topology.kubernetes.io/zone}
 service: {annotations: {note: "a: b # {{ c }}"}}
 external: {type: LoadBalancer, domain: example.org, sourceRanges: [192.0.2.0/24], annotations: {internal: "true"}}
@@ -53,6 +54,7 @@ config:
 nodeConfig:
 podLabels:
 registry:
+backup:
 podAnnotations:
 affinity:
 resources:
