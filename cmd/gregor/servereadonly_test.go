@@ -59,6 +59,7 @@ func TestMirrorFromReadOnlyBroker(t *testing.T) {
 	}
 	expect(t, "topics describe "+topics, 0, `retention.ms\W+-1`)
 
+	expect(t, "explain "+topics+" -b "+source, 0, topics)
 	expect(t, "topics create new -b "+source, 1, "read-only")
 	expect(t, "mirror create back -b "+source+" --topics .* --from "+os.Getenv("GREGOR_BROKER"), 1, "read-only")
 	expect(t, "cluster health -b "+source, 1, "no metadata log")

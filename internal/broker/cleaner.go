@@ -28,15 +28,15 @@ func (b *Broker) outOfSync(p topic.Partition) []int32 {
 }
 
 func (b *Broker) startCleaner() {
-	if b.isReadOnly() {
-		return
-	}
 	b.cleaner.Reconfigure(b.pools.CleanerConfig(b.settings.Now()))
 	b.cleaner.Start(b.logs)
 	b.started.OnStop("cleaner", func(context.Context) error {
 		b.cleaner.Close()
 		return nil
 	})
+	if b.isReadOnly() { // the cleaner stays suspended, and these routes change logs
+		return
+	}
 	b.web.HandleCompaction(b.cleaner)
 	b.web.HandleTransactions(b.logs.Place)
 }
