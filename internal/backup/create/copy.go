@@ -79,7 +79,8 @@ type copier struct {
 
 	next   int64  // the offset to fetch
 	last   int64  // the last offset of the last batch
-	digest string // of that batch; "" if there is none
+	digest string // of that batch, if it is in an earlier object
+	header string // of that batch otherwise; it includes the checksum, and costs less than a digest of each fetch
 	epoch  int32  // the highest one in the batches
 }
 
@@ -125,7 +126,7 @@ func (c *copier) extend(ctx context.Context, end int64) error {
 
 // checkPrefix returns errNoPrefix unless the leader has the last batch that was copied.
 func (c *copier) checkPrefix(ctx context.Context) error {
-	if c.digest == "" {
+	if c.digest == "" && c.header == "" {
 		c.failed = false
 		return nil
 	}
@@ -138,11 +139,13 @@ func (c *copier) checkPrefix(ctx context.Context) error {
 		return err
 	}
 	first, invalid := record.First(set)
-	if err != nil || invalid != nil || archive.Digest(first) != c.digest {
+	if err != nil || invalid != nil || headerOf(first) != c.header && archive.Digest(first) != c.digest {
 		return errNoPrefix
 	}
 	return nil
 }
+
+func headerOf(b record.Batch) string { return string(b[:min(len(b), record.HeaderSize)]) }
 
 // highWatermark returns the end of the log, or 0 if the request fails.
 func (c *copier) highWatermark(ctx context.Context) int64 {
@@ -181,7 +184,7 @@ func (c *copier) add(ctx context.Context, set []byte, end int64) error {
 			c.next = end
 			break
 		}
-		if c.digest != "" && last == nil && first <= c.last {
+		if (c.digest != "" || c.header != "") && last == nil && first <= c.last {
 			return errNoPrefix
 		}
 		if err := c.out.Add(ctx, b); err != nil {
@@ -190,7 +193,7 @@ func (c *copier) add(ctx context.Context, set []byte, end int64) error {
 		last, c.next, c.epoch = b, b.NextOffset(), max(c.epoch, b.LeaderEpoch())
 	}
 	if last != nil {
-		c.last, c.digest = last.LastOffset(), archive.Digest(last)
+		c.last, c.digest, c.header = last.LastOffset(), "", headerOf(last)
 	}
 	return nil
 }
