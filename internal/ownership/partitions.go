@@ -79,6 +79,13 @@ func newPartitions(e *Inputs, renameUnknown bool) *partitions {
 	return p
 }
 
+// Offline returns the decisions that a node makes about its partition directories before it has reached a quorum.
+func Offline(image *metadata.Image, node int32, dirs []logdir.FoundDir) func(logdir.FoundPartition) logdir.Decision {
+	e := Inputs{Image: image}
+	e.Logs.NodeID, e.Logs.Dirs = node, dirs
+	return newPartitions(&e, false).decide
+}
+
 // decide returns the decision for one partition directory.
 func (p *partitions) decide(at logdir.FoundPartition) logdir.Decision {
 	d := p.byMetadata(at)

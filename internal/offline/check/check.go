@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -55,6 +56,9 @@ type Report struct {
 	Partitions int
 	Bytes      int64 // bytes of batches that were read
 	Elapsed    time.Duration
+
+	// Images has the cluster metadata of the log directories for which a metadata log could be replayed.
+	Images map[string]*metadata.Image
 }
 
 // Damaged returns the number of findings with severity Damage.
@@ -89,8 +93,11 @@ func Dirs(ctx context.Context, dirs []string, o Options) (*Report, error) {
 	if err := c.readLogDirs(ctx, all); err != nil {
 		return &Report{}, err
 	}
-	report := &Report{}
+	report := &Report{Images: map[string]*metadata.Image{}}
 	for _, d := range all {
+		if d.info.topics.image != nil {
+			report.Images[d.path] = d.info.topics.image
+		}
 		err = errors.Join(err, c.run(ctx, d), c.checkTiered(ctx, d, all))
 		report.Findings = append(report.Findings, d.take(d.path)...)
 		for _, p := range d.partitions {

@@ -111,6 +111,8 @@ func (p *partition) list() error {
 			p.logs = append(p.logs, base)
 		case kind == files.KRaftSnapshot:
 			p.snapshotTimes[base] = unknown
+		case filepath.Ext(e.Name()) == filepath.Ext(checkpoint.AsideFiles):
+			p.note(filepath.Join(p.dir, e.Name()), -1, -1, "bytes that were set aside; no broker reads or deletes the file")
 		case kind == files.OwnFile:
 			checkOwnFile(p.fs, filepath.Join(p.dir, e.Name()), p.collector)
 		case kind == files.Leftover:

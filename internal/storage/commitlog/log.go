@@ -46,6 +46,8 @@ type Options struct {
 	Clean bool
 	// CleanState, if not nil, is the summary that the log gave when it was closed.
 	CleanState *CleanState
+	// SizesAtShutdown has the size of each .log file at a clean shutdown, for a caller that has no CleanState.
+	SizesAtShutdown map[int64]int64
 
 	ProducerIDExpiration time.Duration // producer.id.expiration.ms; 0 is never
 	Now                  func() time.Time
@@ -62,6 +64,8 @@ type Options struct {
 
 	// Recovery, if not nil, receives the progress of recovery.
 	Recovery *RecoveryMeter
+	// OnRecovery, if not nil, is called before each action of the recovery plan.
+	OnRecovery func(recovery.Action)
 
 	// Disk is the state shared with the other logs of the log directory. If it is nil, the disk is never marked full.
 	Disk *Disk

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"iter"
 	"math"
 	"os"
 	"path/filepath"
@@ -26,6 +27,24 @@ var ErrGap = fmt.Errorf("%w: it lacks these offsets too", ErrNotRepaired)
 // The new segments replace the old one atomically, like the output of compaction, so the cleaner must not run at the same
 // time. beforeSwap lets the caller durably discard what it has derived from the corrupt segment.
 func (l *Log) Repair(base int64, source RepairSource, beforeSwap ...func() error) error {
+	return l.repair(base, segmentRepair{source: source}, beforeSwap)
+}
+
+// A Filling is what the caller of Rewrite puts in the place of the offsets [First, End).
+type Filling struct {
+	First, End int64
+	Batch      record.Batch // nil for a gap
+	Lost       bool         // the gap is a loss, and not the result of compaction
+	Replayed   bool         // the producer state already has the effect of Batch
+}
+
+// Rewrite is Repair for an offline tool, which decides what replaces each corrupt range. fill must cover the given
+// offsets in order. The corrupt bytes leave the segment even if nothing replaces them, so the caller must save them first.
+func (l *Log) Rewrite(base int64, fill func(first, end int64) iter.Seq2[Filling, error]) error {
+	return l.repair(base, segmentRepair{fillings: fill}, nil)
+}
+
+func (l *Log) repair(base int64, m segmentRepair, beforeSwap []func() error) error {
 	if l.Offsets().active().BaseOffset() == base {
 		if err := l.Roll(); err != nil {
 			return err
@@ -38,16 +57,19 @@ func (l *Log) Repair(base int64, source RepairSource, beforeSwap ...func() error
 		return ErrSegmentsChanged
 	}
 	old := v.Segments[i]
-	m := segmentRepair{log: l, source: source, logStart: v.LogStart, compacted: l.Config().Compact}
-	if err := source.probe(old.CorruptRanges(), m.logStart, m.compacted); err != nil {
-		return err
+	m.log, m.logStart, m.compacted = l, v.LogStart, l.Config().Compact
+	if m.source != nil {
+		err := m.source.probe(old.CorruptRanges(), m.logStart, m.compacted)
+		if err != nil {
+			return err
+		}
 	}
 	if _, err := old.Scrub(nil); err != nil {
 		return err
 	}
 	err := m.copy(old.Segment)
 	for _, d := range m.incomplete {
-		if err == nil && d.Size > 0 {
+		if err == nil && d.Size > 0 && m.source != nil {
 			err = l.saveCorruptBytes(old.Segment, d)
 		}
 	}

@@ -3,6 +3,7 @@ package commitlog
 import (
 	"errors"
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -23,6 +24,7 @@ const repairSegmentBytes = 1 << 30
 type segmentRepair struct {
 	log       *Log
 	source    RepairSource
+	fillings  func(first, end int64) iter.Seq2[Filling, error] // of Log.Rewrite; set instead of source
 	logStart  int64
 	compacted bool
 
@@ -88,7 +90,7 @@ func (m *segmentRepair) copyIntact(old *segment.Segment, from, to int64) error {
 func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 	size, count, complete := int64(0), int64(0), true
 	mayHaveGrown := false
-	for p, err := range m.source.pieces(max(d.First, m.logStart, m.next), d.End, m.compacted) {
+	for p, err := range m.pieces(max(d.First, m.logStart, m.next), d.End) {
 		switch {
 		case err != nil:
 		case p.lost:
@@ -100,7 +102,7 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 			size, count = size+int64(p.batch.Size()), count+p.recordCount()
 			_, hasHorizon := p.batch.DeleteHorizon()
 			mayHaveGrown = mayHaveGrown || hasHorizon
-			m.producers = m.producers || m.log.changesProducers(p.batch)
+			m.producers = m.producers || !p.replayed && m.log.changesProducers(p.batch)
 			err = m.add(p.batch)
 		}
 		if err != nil {
@@ -108,7 +110,7 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 		}
 	}
 	switch {
-	case m.compacted && d.Size > 0 && size > d.Size && (!mayHaveGrown || count > recordsIn(old, d)): // their tombstones may already be gone here
+	case m.source != nil && m.compacted && d.Size > 0 && size > d.Size && (!mayHaveGrown || count > recordsIn(old, d)): // their tombstones may already be gone here
 		return fmt.Errorf("%w: it has records that compaction has removed from this replica", ErrNotRepaired)
 	case complete:
 		m.repaired = append(m.repaired, d)
@@ -116,6 +118,20 @@ func (m *segmentRepair) fill(old *segment.Segment, d segment.Damage) error {
 		m.incomplete = append(m.incomplete, d)
 	}
 	return nil
+}
+
+// pieces yields what replaces the offsets [first, end).
+func (m *segmentRepair) pieces(first, end int64) iter.Seq2[repairPiece, error] {
+	if m.source != nil {
+		return m.source.pieces(first, end, m.compacted)
+	}
+	return func(yield func(repairPiece, error) bool) {
+		for f, err := range m.fillings(first, end) {
+			if !yield(repairPiece{first: f.First, end: f.End, batch: f.Batch, lost: f.Lost, replayed: f.Replayed}, err) {
+				return
+			}
+		}
+	}
 }
 
 // recordCount returns the number of records in the piece's batch, or an upper limit for a compressed legacy message.

@@ -21,6 +21,7 @@ type repairPiece struct {
 	first, end int64
 	batch      record.Batch // nil if no batch has these offsets
 	lost       bool         // they had batches, which compaction has not removed
+	replayed   bool         // see Filling.Replayed
 }
 
 // pieces yields the pieces that cover the offsets [at, end) in order. The first batch may start below at.

@@ -47,6 +47,9 @@ func (a *applier) run(p *Plan) error {
 	}
 	for i := range p.Actions {
 		a.log(&p.Actions[i])
+		if a.OnAction != nil {
+			a.OnAction(p.Actions[i])
+		}
 		if err := a.perform(&p.Actions[i]); err != nil {
 			return err
 		}

@@ -40,6 +40,7 @@ type Options struct {
 	Meter        *Meter // may be nil
 	Logger       *slog.Logger
 	OnCorruption func(path string, d segment.Damage) // see segment.Segment.OnCorruption
+	OnAction     func(Action)                        // may be nil; it is called before each action is performed
 }
 
 // A Result is a loaded log.
