@@ -16,7 +16,7 @@ import (
 )
 
 // errCorrupt makes gregor check exit with 1. The findings themselves are on standard output.
-const errCorrupt = finding("found corrupt or missing data")
+const errCorrupt = finding("found corrupt or missing data; for a stopped broker, \"gregor repair DIR\" shows what can be repaired")
 
 // checkWait is the delay before a finding is checked again, because a running broker may have been writing that file.
 const checkWait = 2 * time.Second
@@ -39,7 +39,8 @@ directory: files that change during the check are checked again.
 
 Each finding names a file, a byte position and an offset. The severity "damage" means that bytes are
 corrupt or lost. The severity "note" marks the remains of an unclean shutdown, such as a partial batch
-or a stale index, which the broker will truncate or rebuild at its next startup.`,
+or a stale index, which the broker will truncate or rebuild at its next startup. "gregor repair" repairs
+the directories of a stopped broker.`,
 		Example: `  gregor check gregor-data
   gregor check /disk1/kafka /disk2/kafka
   gregor check gregor-data/orders-0 --json`,

@@ -14,7 +14,7 @@ func repairCommand() *cobra.Command {
 
 With gregor.self.repair.enable=true, the active controller re-creates the replicas of a broker that has
 been absent for gregor.self.repair.absence.ms, and moves replicas to a new broker or off a filling disk.
-These commands need gregor's controllers.`
+These commands need gregor's controllers. For corrupt files of a stopped broker, see "gregor repair" instead.`
 	f.add(&cobra.Command{
 		Use: "status", Short: "Show the current plan with its reason and progress, or why repair is waiting or blocked", Args: cobra.NoArgs,
 		Example: "  gregor cluster repair status",

@@ -75,6 +75,7 @@ func rootCommand() *cobra.Command {
 		certsCommand(),
 		dumpCommand(),
 		checkCommand(),
+		repairDirsCommand(),
 		configCommand(),
 		installToolsCommand(),
 		profilesCommand(),
@@ -107,6 +108,7 @@ Troubleshooting:
   gregor explain TOPIC|GROUP        a topic that is not being compacted, a group that keeps rebalancing
   gregor transactions hanging       read_committed consumers that are stuck
   gregor check DIR                  corrupt segments, and indexes that the broker must rebuild
+  gregor repair DIR                 corrupt files of a stopped broker, from a replica or a backup
   gregor dump FILE|DIR              the contents of segments, indexes and the metadata log
   gregor config check FILE          errors and misspelled keys in a server.properties file
   gregor help serve                 startup is rejected after a lost disk or a lost quorum

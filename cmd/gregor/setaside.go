@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
@@ -68,6 +70,9 @@ func (o *setAsideOptions) list(c *call) ([]admin.SetAside, error) {
 	entries, err := logdir.ReadSetAside(vfs.OS, o.data)
 	if err != nil && len(entries) == 0 {
 		return nil, err
+	}
+	if inside, _ := filepath.Glob(filepath.Join(o.data, "*", "*.aside")); len(inside) > 0 { // a bad pattern matches nothing
+		c.notice(human.PrintableLines("these files are set aside within partitions; inspect and delete them yourself:\n  " + strings.Join(inside, "\n  ")))
 	}
 	list := []admin.SetAside{}
 	for _, d := range inspect.SetAside(entries) {

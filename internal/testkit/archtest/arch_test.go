@@ -47,7 +47,7 @@ var order = [][]string{
 	{"internal/controller"},
 	{"internal/tier"},
 	{"internal/offline/check"},
-	{"internal/offline/dump"},
+	{"internal/offline/dump", "internal/offline/repair"},
 	{"internal/replica"},
 	{"internal/inspect"},
 	{"internal/wire"},

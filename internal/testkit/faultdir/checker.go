@@ -240,6 +240,9 @@ func (c *checker) records(id topic.Partition, want, have *PartitionReading, lost
 		if w, ok := baseline[r.Offset]; ok && w.Digest == r.Digest || r.Offset < want.Start && c.scope.Starts[id] {
 			continue
 		}
+		if w := baseline[r.Offset]; c.scope.Markers[id] && lost.has(r.Offset) && r.Control >= 0 && w.Control == r.Control && w.Producer == r.Producer {
+			continue
+		}
 		if _, ok := baseline[r.Offset]; !ok && c.scope.Returned[id] {
 			c.notice("%v: offset %d is there again", id, r.Offset)
 			continue

@@ -26,6 +26,7 @@ type Scope struct {
 	Gaps           map[topic.Partition]bool         // an index says that an empty segment had records
 	Returned       map[topic.Partition]bool         // records that compaction had removed are back
 	Shifted        map[topic.Partition]shift        // a batch has other offsets, and no file contradicts them
+	Markers        map[topic.Partition]bool         // gregor repair has replaced a lost transaction marker, with another timestamp
 	Unclean        bool                             // the clean shutdown marker has changed, so the shutdown may count as a crash
 	MayFailStartup bool                             // startup may fail
 	MaySkip        map[topic.Partition]bool         // it may be skipped, because it is unknown whether files or directories were swapped
@@ -35,6 +36,7 @@ type Scope struct {
 // scopeOf returns the scope of a fault. before and after are the trees without and with it.
 func scopeOf(f Fault, before, after *Tree) *Scope {
 	s := &Scope{Kind: kindOfPath(f.Path, before), Touched: map[topic.Partition]bool{}, Lost: map[topic.Partition]offsetRanges{}, Starts: map[topic.Partition]bool{}, Epochs: map[topic.Partition]bool{}, OtherEpochs: map[topic.Partition]bool{}, MaySkip: map[topic.Partition]bool{}, Longer: map[topic.Partition]bool{}, Foreign: map[topic.Partition]bool{}, Gaps: map[topic.Partition]bool{}, Returned: map[topic.Partition]bool{}, Shifted: map[topic.Partition]shift{}}
+	s.Markers = map[topic.Partition]bool{}
 	s.MayFailStartup, s.Unclean = s.Kind.identity(), s.Kind == CleanShutdown
 	s.MinEnd = minLogEnds(after)
 	was := minLogEnds(before)

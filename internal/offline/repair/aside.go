@@ -1,0 +1,125 @@
+package repair
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/gregor-kafka/gregor/internal/storage/recovery"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const temporarySuffix = ".tmp"
+
+// positionStem names the bytes of a file that start at a position and have no offsets of their own.
+func positionStem(path string, position int64) string { return fmt.Sprintf("%s.%d", path, position) }
+
+// asideName returns the nth name for an .aside file, counted from 1.
+func asideName(stem string, n int) string {
+	if n == 1 {
+		return stem + recovery.AsideSuffix
+	}
+	return fmt.Sprintf("%s.%d%s", stem, n, recovery.AsideSuffix)
+}
+
+func (g *guard) freeAsideName(stem string) string {
+	n := 1
+	for exists(g.FS, asideName(stem, n)) {
+		n++
+	}
+	return asideName(stem, n)
+}
+
+// renameAside durably renames a file to an unused name that ends in .aside, and returns that.
+func (g *guard) renameAside(path string) (string, error) {
+	aside := g.freeAsideName(path)
+	err := g.change(func() error { return g.FS.Rename(path, aside) })
+	if err != nil {
+		return "", err
+	}
+	return aside, g.SyncDir(filepath.Dir(path))
+}
+
+// copyAside durably copies a part of a file to an .aside file with the same permissions, and returns its path. It reuses
+// the copy of an interrupted run, and never replaces another file.
+func (g *guard) copyAside(path string, position, size int64, stem string) (string, error) {
+	from, err := g.FS.OpenFile(path, os.O_RDONLY, 0)
+	if err != nil {
+		return "", err
+	}
+	defer from.Close()
+	part := func() io.Reader { return io.NewSectionReader(from, position, size) }
+	n := 1
+	for ; exists(g.FS, asideName(stem, n)); n++ {
+		same, err := hasContent(g.FS, asideName(stem, n), part())
+		if err != nil {
+			return "", err
+		}
+		if same {
+			return asideName(stem, n), g.SyncDir(filepath.Dir(path))
+		}
+	}
+	aside := asideName(stem, n)
+	info, err := g.FS.Stat(path)
+	if err != nil || g.dryRun {
+		return aside, err
+	}
+	to, err := g.OpenFile(aside+temporarySuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, info.Mode().Perm())
+	if err != nil {
+		return "", err
+	}
+	_, err = io.CopyN(io.NewOffsetWriter(to, 0), part(), size)
+	if err == nil {
+		err = to.Sync()
+	}
+	if err := errors.Join(err, to.Close()); err != nil {
+		return "", errors.Join(err, g.Remove(aside+temporarySuffix))
+	}
+	if err := g.Rename(aside+temporarySuffix, aside); err != nil {
+		return "", err
+	}
+	return aside, g.SyncDir(filepath.Dir(path))
+}
+
+func hasContent(fsys vfs.FS, path string, want io.Reader) (bool, error) {
+	f, err := fsys.OpenFile(path, os.O_RDONLY, 0)
+	if err != nil {
+		return false, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return false, err
+	}
+	got, wanted := sha256.New(), sha256.New()
+	_, gotErr := io.Copy(got, io.NewSectionReader(f, 0, size))
+	_, wantedErr := io.Copy(wanted, want)
+	return string(got.Sum(nil)) == string(wanted.Sum(nil)), errors.Join(gotErr, wantedErr)
+}
+
+// overwrite replaces bytes of a file in place, after it has set the old ones aside. It returns the path of those.
+func (g *guard) overwrite(path string, position int64, data []byte) (string, error) {
+	aside, err := g.copyAside(path, position, int64(len(data)), positionStem(path, position))
+	if err != nil {
+		return "", err
+	}
+	f, err := g.OpenFile(path, os.O_WRONLY, 0)
+	if err != nil {
+		return "", err
+	}
+	_, err = f.WriteAt(data, position)
+	return aside, errors.Join(err, f.Sync(), f.Close())
+}
+
+func readAt(fsys vfs.FS, path string, position, size int64) ([]byte, error) {
+	f, err := fsys.OpenFile(path, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, err
+	}
+	b := make([]byte, size)
+	_, err = f.ReadAt(b, position)
+	return b, errors.Join(err, f.Close())
+}

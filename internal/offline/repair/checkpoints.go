@@ -1,0 +1,175 @@
+package repair
+
+import (
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// writeCheckpoints brings the files at the top of the log directory into agreement with the logs.
+func (d *logDir) writeCheckpoints(g *guard, out *Report) error {
+	d.warnAboutAbsent(out)
+	if err := d.writeOwnLogStarts(g, out); err != nil {
+		return err
+	}
+	truncated := exists(g, d.file(checkpoint.Truncations))
+	for _, name := range checkpointNames {
+		path := d.file(name)
+		entries, outdated := d.entriesFor(name)
+		reason := "it does not match the logs"
+		if i := slices.IndexFunc(d.findings.corruptFiles(), func(f check.Finding) bool { return f.File == path }); i >= 0 {
+			outdated, reason = true, d.findings.corruptFiles()[i].Message
+		}
+		if !outdated && !(truncated && name != checkpoint.CleanerOffsets) {
+			continue
+		}
+		out.step(Rebuild, path, "%s", reason)
+		if err := checkpoint.WriteOffsets(g, path, entries); err != nil {
+			return err
+		}
+	}
+	if truncated {
+		if err := d.remove(g, checkpoint.Truncations); err != nil {
+			return err
+		}
+	}
+	return d.reviseShutdown(g, out)
+}
+
+func (d *logDir) remove(g *guard, name string) error {
+	return errors.Join(readFailure(g.Remove(d.file(name))), g.SyncDir(d.path))
+}
+
+// entriesFor returns the correct entries of a checkpoint, and whether the file is wrong without them. The entries of a
+// partition without a directory stay, because nothing else shows how long its log was.
+func (d *logDir) entriesFor(name string) (entries offsetTable, outdated bool) {
+	entries = offsetTable{}
+	maps.Copy(entries, d.effective[name])
+	maps.DeleteFunc(entries, func(_ topic.Partition, offset int64) bool { return offset < 0 })
+	for _, other := range d.node {
+		for _, p := range other.partitions {
+			if other != d && !d.listed[p.Partition] {
+				delete(entries, p.Partition)
+			}
+		}
+	}
+	for _, p := range d.partitions {
+		if !p.result.loaded {
+			continue
+		}
+		stored, isStored := d.stored[name][p.Partition]
+		offset, listed := p.entryFor(name, entries)
+		if listed {
+			entries[p.Partition] = offset
+		} else {
+			delete(entries, p.Partition)
+		}
+		switch name {
+		case checkpoint.LogStartOffsets:
+			outdated = outdated || listed && (!isStored || stored != offset) || stored > p.result.start.Offset
+		default: // a missing entry only causes work
+			outdated = outdated || isStored && stored != offset || len(p.result.Steps) > 0 && listed && stored != offset
+		}
+	}
+	return entries, outdated
+}
+
+// entryFor returns the partition's entry in a checkpoint, given the entries before the repair.
+func (p *partition) entryFor(name string, old offsetTable) (offset int64, listed bool) {
+	r := &p.result
+	offset, listed = old[p.Partition]
+	switch {
+	case name == checkpoint.LogStartOffsets:
+		return r.start.Offset, r.startListed
+	case name == checkpoint.RecoveryPoints && (p.dir.clean || len(r.Steps) > 0):
+		return r.end, true
+	case name == checkpoint.RecoveryPoints && offset > r.end:
+		return r.recoveryPoint, true
+	case name == checkpoint.HighWatermarks && p.isOnlyReplica() && (!listed && p.dir.clean || len(r.Steps) > 0):
+		return r.end, true
+	case name == checkpoint.CleanerOffsets && offset > r.end:
+		return r.start.Offset, true
+	}
+	return min(offset, r.end), listed
+}
+
+// writeOwnLogStarts rewrites gregor-log-starts if it is corrupt, or has an offset above the start of a log.
+func (d *logDir) writeOwnLogStarts(g *guard, out *Report) error {
+	path := d.file(checkpoint.LogStarts)
+	table, err := checkpoint.ReadLogStarts(g, path)
+	if readFailure(err) != nil || !exists(g, path) {
+		return err
+	}
+	entries, outdated := map[topic.Partition]checkpoint.LogStart{}, err != nil
+	maps.Copy(entries, table.Entries)
+	for _, p := range d.partitions {
+		if !p.result.loaded {
+			continue
+		}
+		outdated = outdated || entries[p.Partition].Offset > p.result.start.Offset
+		delete(entries, p.Partition)
+		if p.result.startListed {
+			entries[p.Partition] = p.result.start
+		}
+	}
+	if !outdated {
+		return nil
+	}
+	out.step(Rebuild, path, "it is corrupt or does not match the logs")
+	_, err = checkpoint.WriteLogStarts(g, path, entries)
+	return err
+}
+
+// reviseShutdown withdraws what a clean shutdown has promised about logs that have changed since.
+func (d *logDir) reviseShutdown(g *guard, out *Report) error {
+	if slices.ContainsFunc(d.partitions, func(p *partition) bool { return p.result.failed }) {
+		return nil // the next run needs the file sizes
+	}
+	if len(d.sizes) > 0 && slices.ContainsFunc(d.partitions, func(p *partition) bool { return p.changedSinceShutdown(g) }) {
+		out.step(Rebuild, d.file(checkpoint.CleanState), "it describes the files before the repair; the next shutdown writes it again")
+		if err := d.remove(g, checkpoint.CleanState); err != nil {
+			return err
+		}
+	}
+	lostReplicated := slices.ContainsFunc(d.partitions, func(p *partition) bool { return len(p.result.Lost) > 0 && !p.isOnlyReplica() })
+	if !lostReplicated || d.brokerEpoch == checkpoint.UnknownBrokerEpoch {
+		return nil
+	}
+	// The controller trusts a broker with the epoch of its last registration to have all its records (KIP-966).
+	path := d.file(checkpoint.CleanShutdown)
+	out.step(Correct, path, "without the broker epoch, the controller prefers other replicas to those that have lost records")
+	return checkpoint.WriteCleanShutdown(g, path, checkpoint.UnknownBrokerEpoch)
+}
+
+func (p *partition) changedSinceShutdown(g *guard) bool {
+	if len(p.result.Steps) > 0 {
+		return true
+	}
+	for base, size := range p.dir.sizes[p.Partition] {
+		info, err := g.Stat(segmentPath(p.Path, base, segment.LogFile))
+		if p.result.loaded && (err != nil || info.Size() != size) {
+			return true
+		}
+	}
+	return false
+}
+
+// warnAboutAbsent names the partitions that had records at a clean shutdown but have no directory, if the metadata cannot
+// tell whether they belong here.
+func (d *logDir) warnAboutAbsent(out *Report) {
+	if !d.clean || d.knowsNode() {
+		return
+	}
+	points := d.stored[checkpoint.RecoveryPoints]
+	for _, p := range slices.SortedFunc(maps.Keys(points), topic.Partition.Compare) {
+		if points[p] > 0 && !slices.ContainsFunc(d.node, func(other *logDir) bool { return other.listed[p] }) {
+			out.warn("%s: the checkpoints list this partition up to offset %d, but it has no directory; if it belongs here, create the empty directory and repeat the command",
+				d.file(p.String()), points[p])
+		}
+	}
+}

@@ -1,0 +1,69 @@
+package repair
+
+import (
+	"math"
+
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+// extend appends the batches that a source has after the log end. After a crash, a log can lose its last records without
+// a trace, and their offsets would be used again. A follower gets such records from its leader, so only the log of a
+// partition's only replica is extended.
+func (j *job) extend() error {
+	end := j.log.Offsets().End
+	endIsKnown := j.dir.clean && j.dir.offset(checkpoint.RecoveryPoints, j.Partition) == end
+	if endIsKnown && !j.missing || !j.isOnlyReplica() && !j.missing {
+		return nil
+	}
+	var longest *Copy
+	for _, c := range j.copies() {
+		if !j.diverged[c] && c.Start <= end && c.End > end && (longest == nil || c.End > longest.End) {
+			longest = c
+		}
+	}
+	if longest == nil {
+		return nil
+	}
+	h, err := j.holeAt(nil, segment.Damage{First: end, End: longest.End})
+	if err != nil {
+		return err
+	}
+	reason, err := j.divergence(longest, &h)
+	if reason != "" {
+		j.out.warn("%s: the records that %s has from offset %d on are not used, because it has another history: %s", j.Path, longest.Name, end, reason)
+	}
+	if err != nil || reason != "" {
+		return err
+	}
+	return j.appendFrom(longest, end)
+}
+
+func (j *job) appendFrom(c *Copy, start int64) error {
+	end := start
+	for f, err := range c.walk(start, c.End, j.config.Compact) {
+		if err != nil {
+			return err
+		}
+		if f.Lost || f.First < start {
+			j.out.warn("%s: %s continues up to offset %d, but has no usable batch at offset %d", j.Path, c.Name, c.End-1, end)
+			break
+		}
+		if f.Batch == nil {
+			continue
+		}
+		end, j.result.bytesAdded = f.End, j.result.bytesAdded+int64(len(f.Batch))
+		if j.fs.dryRun {
+			continue
+		}
+		if _, err := j.log.AppendAsFollower(f.Batch, math.MaxInt32); err != nil {
+			return err
+		}
+	}
+	if end > start {
+		j.result.end = end
+		j.out.step(Restore, j.Path, "%s, after the end of the log, from %s", offsets(start, end), c.Name)
+		j.out.Restored = appendRange(j.out.Restored, j.rangeOf(start, end, c.Name))
+	}
+	return nil
+}

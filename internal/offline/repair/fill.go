@@ -1,0 +1,318 @@
+package repair
+
+import (
+	"fmt"
+	"iter"
+	"math/bits"
+	"path/filepath"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/recovery"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+// A piece is what replaces the offsets [first, end) of a corrupt range. They are lost unless from or batch is set.
+type piece struct {
+	first, end int64
+	from       *Copy
+	batch      record.Batch // reconstructed from the corrupt bytes, or a new marker
+	isMarker   bool
+
+	size          int64 // of its batches
+	transactional bool  // one of them is
+	compacted     bool  // the copy has removed records from these offsets, or has set a delete horizon
+}
+
+func (p *piece) isLost() bool { return p.from == nil && p.batch == nil }
+
+// A rangePlan says how a corrupt range is replaced.
+type rangePlan struct {
+	segment.Damage
+	pieces []piece
+}
+
+func (r *rangePlan) has(match func(*piece) bool) bool {
+	return slices.ContainsFunc(r.pieces, func(p piece) bool { return match(&p) })
+}
+
+// findLostEnds quarantines the gaps between segments that recovery has taken for the result of compaction, if an index,
+// the check or a source shows that they had records.
+func (j *job) findLostEnds() error {
+	segments := j.log.segments()
+	for _, s := range segments[:len(segments)-1] {
+		next, err := s.NextOffset()
+		if segment.IgnoreCorrupt(err) != nil {
+			return err
+		}
+		covered := slices.ContainsFunc(s.CorruptRanges(), func(d segment.Damage) bool { return d.End >= s.Next })
+		if err != nil || covered || max(next, j.log.Offsets().LogStart) >= s.Next {
+			continue
+		}
+		_, lost, err := s.LostEnd()
+		if err == nil && !lost && !j.config.Compact {
+			lost, err = j.gapHadRecords(next, s.Next)
+		}
+		if err != nil {
+			return err
+		}
+		if lost {
+			s.AddLoss(next, s.Next, recovery.ErrLost)
+		}
+	}
+	return nil
+}
+
+func (j *job) gapHadRecords(first, end int64) (bool, error) {
+	for _, c := range j.copies() {
+		if b, err := c.batchAt(end - 1); b != nil || err != nil {
+			return true, err
+		}
+	}
+	return slices.ContainsFunc(j.findings, func(f check.Finding) bool {
+		return f.Severity == check.Damage && f.File == segmentPath(j.Path, end, segment.LogFile) && f.Offset == first
+	}), nil
+}
+
+// fillRanges rewrites the segments that have corrupt ranges.
+func (j *job) fillRanges() error {
+	if len(j.log.Quarantine()) == 0 {
+		return nil
+	}
+	known, err := checkpoint.ReadLosses(j.fs, j.file(checkpoint.Losses))
+	if readFailure(err) != nil {
+		return err
+	}
+	for _, s := range j.log.segments() {
+		var plans []rangePlan
+		for _, d := range s.CorruptRanges() {
+			plan, err := j.planRange(s.Segment, d)
+			if err != nil {
+				return err
+			}
+			plans = append(plans, plan)
+		}
+		snapshots, err := j.planTransactions(s.Segment, plans)
+		if err != nil {
+			return err
+		}
+		if !j.reportPlans(s.Segment, plans, known) {
+			continue
+		}
+		if err := j.rewrite(s.Segment, plans, snapshots); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// planRange takes each batch of a corrupt range from the first copy that has it.
+func (j *job) planRange(s *segment.Segment, d segment.Damage) (rangePlan, error) {
+	plan := rangePlan{Damage: d}
+	at := max(d.First, j.log.Offsets().LogStart)
+	if at >= d.End {
+		return plan, nil
+	}
+	h, err := j.holeAt(s, d)
+	if err != nil {
+		return plan, err
+	}
+	copies, err := j.copiesFor(&h)
+	for at < d.End && err == nil {
+		var p piece
+		p, err = j.nextPiece(copies, &plan, at)
+		if n := len(plan.pieces); n > 0 && p.isLost() && plan.pieces[n-1].isLost() {
+			plan.pieces[n-1].end = p.end
+		} else {
+			plan.pieces = append(plan.pieces, p)
+		}
+		at = p.end
+	}
+	if err != nil {
+		return plan, err
+	}
+	if j.config.Compact {
+		j.checkCompaction(s, &plan)
+	}
+	if !plan.has((*piece).isLost) {
+		return plan, nil
+	}
+	b, err := reconstruct(s, d)
+	if b != nil {
+		plan.pieces = []piece{{first: d.First, end: d.End, batch: b, size: d.Size, transactional: b.IsTransactional()}}
+	}
+	return plan, err
+}
+
+// nextPiece returns the longest piece from an offset on that one copy has, or else the offsets that all of them lack.
+func (j *job) nextPiece(copies []*Copy, plan *rangePlan, at int64) (piece, error) {
+	lowest := at
+	if len(plan.pieces) == 0 {
+		lowest = plan.First // the log may start inside a batch
+	}
+	lost := piece{first: at, end: plan.End}
+	for _, c := range copies {
+		p := piece{first: at, end: at, from: c}
+		for f, err := range c.walk(at, plan.End, j.config.Compact) {
+			if err != nil {
+				return p, err
+			}
+			if f.Lost || f.First < lowest || f.End > plan.End {
+				lost.end = min(lost.end, f.End)
+				break
+			}
+			p.end, p.size = f.End, p.size+int64(len(f.Batch))
+			p.transactional = p.transactional || f.Batch != nil && f.Batch.IsTransactional()
+			p.compacted = p.compacted || f.Batch == nil || hasHorizon(f.Batch) || f.Batch.Magic() == 2 && int64(f.Batch.Count()) < f.End-f.First
+		}
+		if p.end > at {
+			return p, j.fs.failed()
+		}
+	}
+	return lost, nil
+}
+
+// checkCompaction handles copies that were compacted at other times than this log. Records that this log has already
+// removed must not return, because their tombstones may be gone too. That shows only if the size of the range is known.
+func (j *job) checkCompaction(s *segment.Segment, plan *rangePlan) {
+	i := slices.IndexFunc(plan.pieces, func(p piece) bool { return p.from != nil })
+	if i < 0 {
+		return
+	}
+	size, name := int64(0), plan.pieces[i].from.Name
+	for _, p := range plan.pieces {
+		size += p.size
+	}
+	sizeKnown := plan.Size > 0 && plan.Position+plan.Size < s.Size()
+	copyCompacted := plan.has(func(p *piece) bool { return p.compacted })
+	const horizonGrowth = 2 // a delete horizon makes the timestamps of a batch longer
+	switch {
+	case size == plan.Size:
+	case sizeKnown && size > plan.Size && (!copyCompacted || size > horizonGrowth*plan.Size):
+		j.out.warn("%s: %s is not used for %s, because it has records that compaction has removed from this log", j.Path, name, offsets(plan.First, plan.End))
+		plan.pieces = []piece{{first: plan.pieces[0].first, end: plan.End}}
+	case copyCompacted || j.dir.offset(checkpoint.CleanerOffsets, j.Partition) > plan.First:
+		j.out.warn("%s: %s may have compacted %s at another time than this log; a key reappears if its tombstone has expired in only one of them",
+			j.Path, name, offsets(plan.First, plan.End))
+	}
+}
+
+// reconstruct returns the original of a batch in which one bit has flipped, if its checksum confirms the result.
+func reconstruct(s *segment.Segment, d segment.Damage) (record.Batch, error) {
+	remains, err := s.InspectCorruptRange(d)
+	if err != nil || remains.Batch == nil {
+		return nil, err
+	}
+	found := make(record.Batch, d.Size)
+	if err := s.ReadBytes(found, d.Position); err != nil {
+		return nil, err
+	}
+	flips := 0
+	for i, b := range found {
+		flips += bits.OnesCount8(b ^ remains.Batch[i])
+	}
+	misnamed := d.Size == s.Size() && found.BaseOffset() != d.First // the file may be another segment
+	if flips != 1 || misnamed {
+		return nil, nil
+	}
+	return remains.Batch, nil
+}
+
+// reportPlans reports the plans of a segment, and whether they change it. known are the recorded losses.
+func (j *job) reportPlans(s *segment.Segment, plans []rangePlan, known []checkpoint.Loss) (changes bool) {
+	path := s.Path(segment.LogFile)
+	for _, plan := range plans {
+		isKnown := plan.Size == 0 && slices.ContainsFunc(known, func(l checkpoint.Loss) bool { return l.First <= plan.First && plan.End <= l.End })
+		changes = changes || !isKnown && (plan.Size > 0 || len(plan.pieces) > 0) || plan.has(func(p *piece) bool { return !p.isLost() })
+		j.result.bytesAdded += plan.Size
+		for _, p := range plan.pieces {
+			j.result.bytesAdded += p.size
+			switch {
+			case p.isMarker:
+				kind, _ := p.batch.ControlType()
+				j.out.step(WriteMarker, path, "%v for producer %d at offset %d", kind, p.batch.ProducerID(), p.first)
+				j.out.Lost = appendRange(j.out.Lost, j.rangeOf(p.first, p.end, ""))
+			case p.batch != nil:
+				j.out.step(Correct, path, "one flipped bit in the batch with %s", offsets(p.first, p.end))
+				j.out.Restored = appendRange(j.out.Restored, j.rangeOf(p.first, p.end, path))
+			case p.from != nil:
+				j.out.step(Restore, path, "%s from %s", offsets(p.first, p.end), p.from.Name)
+				j.out.Restored = appendRange(j.out.Restored, j.rangeOf(p.first, p.end, p.from.Name))
+			default:
+				j.out.Lost = appendRange(j.out.Lost, j.rangeOf(p.first, p.end, ""))
+			}
+			if p.isLost() && !isKnown {
+				j.out.step(RecordLoss, path, "%s: %v", offsets(p.first, p.end), plan.Err)
+			}
+		}
+	}
+	return changes
+}
+
+// rewrite sets the corrupt bytes of a segment aside, and replaces the segment.
+func (j *job) rewrite(s *segment.Segment, plans []rangePlan, snapshots map[int64][]byte) error {
+	path := s.Path(segment.LogFile)
+	j.result.largestSegment = max(j.result.largestSegment, s.Size())
+	for _, plan := range plans {
+		if plan.Size == 0 {
+			continue
+		}
+		stem := j.corruptStem(plan.Damage)
+		if plan.First >= plan.End {
+			stem = positionStem(path, plan.Position)
+		}
+		aside, err := j.fs.copyAside(path, plan.Position, plan.Size, stem)
+		if err != nil {
+			return err
+		}
+		j.out.step(SetAside, path, "%s at byte %d to %s", human.Bytes(plan.Size), plan.Position, filepath.Base(aside))
+	}
+	if j.fs.dryRun {
+		return nil
+	}
+	if err := j.writeSnapshots(snapshots); err != nil {
+		return err
+	}
+	err := j.log.Rewrite(s.BaseOffset(), func(first, end int64) iter.Seq2[commitlog.Filling, error] { return j.fillings(plans, first, end) })
+	j.log.runTasks()
+	return err
+}
+
+// corruptStem names the bytes of a corrupt range as a running broker does.
+func (j *job) corruptStem(d segment.Damage) string {
+	return j.file(fmt.Sprintf("%020d-%d.corrupt", d.First, d.End-1))
+}
+
+// fillings yields the planned pieces for the offsets [first, end).
+func (j *job) fillings(plans []rangePlan, first, end int64) iter.Seq2[commitlog.Filling, error] {
+	return func(yield func(commitlog.Filling, error) bool) {
+		if first >= end {
+			return
+		}
+		i := slices.IndexFunc(plans, func(p rangePlan) bool { return p.First <= first && p.End == end })
+		if i < 0 {
+			yield(commitlog.Filling{}, fmt.Errorf("%s have become corrupt during the repair; check the disk", offsets(first, end)))
+			return
+		}
+		for _, p := range plans[i].pieces {
+			if p.from == nil {
+				if !yield(commitlog.Filling{First: p.first, End: p.end, Batch: p.batch, Lost: p.isLost(), Replayed: p.isMarker}, nil) {
+					return
+				}
+				continue
+			}
+			for f, err := range p.from.walk(p.first, p.end, j.config.Compact) {
+				if err == nil && (f.Lost || f.End > p.end) {
+					err = fmt.Errorf("%s has changed during the repair", p.from.Name)
+				}
+				if !yield(f, err) {
+					return
+				}
+			}
+		}
+	}
+}

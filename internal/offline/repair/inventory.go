@@ -1,0 +1,214 @@
+package repair
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/ownership"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// A partition is a partition directory, with what the rest of the broker's directories say about it.
+type partition struct {
+	logdir.FoundPartition // with the topic ID that the directory should have
+	dir                   *logDir
+	findings              findings
+	config                commitlog.Config
+	assignment            *metadata.Partition // nil if unknown
+
+	missing  bool   // the metadata assigns the partition to the log directory, which lacks it
+	idReason string // why partition.metadata must be written, or ""
+
+	result result // of the last job
+}
+
+// findPartitions lists the partitions of all directories, and distributes the findings.
+func (r *Repair) findPartitions(report *check.Report) error {
+	byParent := map[string]findings{}
+	for _, f := range report.Findings {
+		byParent[filepath.Dir(f.File)] = append(byParent[filepath.Dir(f.File)], f)
+	}
+	for _, d := range r.dirs {
+		d.image, d.findings = report.Images[d.path], byParent[d.path]
+		d.node = slices.DeleteFunc(slices.Clone(r.dirs), func(other *logDir) bool {
+			return other != d && (d.meta.NodeID == checkpoint.NoNode || other.meta.NodeID != d.meta.NodeID || other.meta.ClusterID != d.meta.ClusterID)
+		})
+		if err := d.list(r.o.FS); err != nil {
+			return err
+		}
+	}
+	for _, d := range r.dirs {
+		d.identify()
+	}
+	for _, d := range r.dirs {
+		d.addMissing(r.o.FS)
+		for _, p := range d.partitions {
+			p.findings = byParent[p.Path]
+			p.configure()
+		}
+	}
+	return nil
+}
+
+func (d *logDir) list(fsys vfs.FS) error {
+	entries, err := fsys.ReadDir(d.path)
+	if err != nil {
+		return err
+	}
+	skipped, err := checkpoint.ReadOffsets(fsys, d.file(checkpoint.LeftAlone))
+	if readFailure(err) != nil {
+		return err
+	}
+	d.listed = map[topic.Partition]bool{}
+	for _, e := range files.Sorted(entries) {
+		path := d.file(e.Name())
+		name, inactive, ok := files.ParseDir(path)
+		if !ok || inactive != "" || name.Topic == topic.ClusterMetadata || name.String() != e.Name() || !files.IsDir(fsys, path, e) {
+			continue
+		}
+		id, err := checkpoint.ReadPartitionMetadata(fsys, filepath.Join(path, checkpoint.PartitionMetadataFile))
+		if readFailure(err) != nil {
+			return err
+		}
+		d.listed[name] = true
+		_, wasSkipped := skipped[name]
+		found := logdir.FoundPartition{Partition: name, Path: path, TopicID: id.TopicID, IDErr: err, Accepted: wasSkipped, HasRecords: true}
+		d.partitions = append(d.partitions, &partition{FoundPartition: found, dir: d})
+	}
+	return nil
+}
+
+// knowsNode reports whether the metadata can be asked about this directory's broker.
+func (d *logDir) knowsNode() bool {
+	return d.image != nil && d.meta.Version > 0 && d.meta.NodeID != checkpoint.NoNode && !d.findings.isCorrupt(d.file(checkpoint.MetaPropertyFile))
+}
+
+// identify finds the partitions whose partition.metadata must be written. It applies the rules of a broker's startup.
+func (d *logDir) identify() {
+	if !d.knowsNode() {
+		d.identifyBySiblings()
+		return
+	}
+	var found []logdir.FoundDir
+	for _, other := range d.node {
+		listed := logdir.FoundDir{Path: other.path}
+		for _, p := range other.partitions {
+			listed.Partitions = append(listed.Partitions, p.FoundPartition)
+		}
+		found = append(found, listed)
+	}
+	decide := ownership.Offline(d.image, d.meta.NodeID, found)
+	for _, p := range d.partitions {
+		decision := decide(p.FoundPartition)
+		switch {
+		case decision.Action == logdir.RewriteTopicID:
+			p.TopicID, p.idReason = decision.TopicID, decision.Reason
+		case decision.Action == logdir.Keep && errors.Is(p.IDErr, fs.ErrNotExist):
+			p.TopicID, p.idReason = d.image.Topic(p.Partition.Topic).ID, "the file is missing"
+		}
+	}
+}
+
+// identifyBySiblings replaces a corrupt topic ID if all other partitions of the topic have the same one.
+func (d *logDir) identifyBySiblings() {
+	for _, p := range d.partitions {
+		if !errors.Is(p.IDErr, checkpoint.ErrCorrupt) {
+			continue
+		}
+		var ids []uuid.UUID
+		for _, other := range d.partitions {
+			if other.Partition.Topic == p.Partition.Topic && other.IDErr == nil && !slices.Contains(ids, other.TopicID) {
+				ids = append(ids, other.TopicID)
+			}
+		}
+		if len(ids) == 1 {
+			p.TopicID, p.idReason = ids[0], "the file is corrupt, and the topic's other partitions have this ID"
+		}
+	}
+}
+
+// addMissing adds the partitions that the metadata assigns to this directory, but that the broker lacks. It does nothing
+// unless all of the broker's directories are known, because the partition may be in another one.
+func (d *logDir) addMissing(fsys vfs.FS) {
+	if !d.knowsNode() || !d.hasWholeNode() {
+		return
+	}
+	present := map[topic.Partition]bool{} // in any form, such as a -stray directory
+	for _, other := range d.node {
+		entries, err := fsys.ReadDir(other.path)
+		if err != nil {
+			return
+		}
+		for _, e := range entries {
+			name, _, _ := files.ParseDir(e.Name())
+			present[name] = true
+		}
+	}
+	for _, name := range d.image.TopicNames() {
+		t := d.image.Topic(name)
+		for i, assignment := range t.Partitions {
+			p := topic.Partition{Topic: name, Partition: int32(i)}
+			if present[p] || assignment == nil {
+				continue
+			}
+			id, assigned := assignment.Directory(d.meta.NodeID)
+			unspecified := id.IsZero() || id == uuid.Unassigned
+			if assigned && (!unspecified && id == d.meta.DirectoryID || unspecified && d.recordedEnd(p) > 0) {
+				found := logdir.FoundPartition{Partition: p, Path: d.file(p.String()), TopicID: t.ID}
+				d.partitions = append(d.partitions, &partition{FoundPartition: found, dir: d, missing: true, idReason: "the directory is missing"})
+			}
+		}
+	}
+}
+
+// hasWholeNode reports whether the repair covers every log directory that the broker has registered.
+func (d *logDir) hasWholeNode() bool {
+	b := d.image.Broker(d.meta.NodeID)
+	return b != nil && !slices.ContainsFunc(b.LogDirs, func(id uuid.UUID) bool {
+		return !slices.ContainsFunc(d.node, func(other *logDir) bool { return other.meta.DirectoryID == id })
+	})
+}
+
+// configure derives the settings that affect recovery. The broker's defaults are unknown, so the checkpoints count too:
+// only a compacted log has a cleaner offset, and only a tiered one has a log start offset of 0.
+func (p *partition) configure() {
+	d, name := p.dir, p.Partition
+	var configs map[string]string
+	if d.image != nil && d.image.Topic(name.Topic) != nil && d.image.Topic(name.Topic).ID == p.TopicID {
+		configs, p.assignment = d.image.TopicConfigs(name.Topic), d.image.Partition(name)
+	}
+	isTrue := func(key string) bool { return strings.EqualFold(strings.TrimSpace(configs[key]), "true") }
+	_, wasCleaned := d.stored[checkpoint.CleanerOffsets][name]
+	start, hasStart := d.effective[checkpoint.LogStartOffsets][name]
+
+	c := commitlog.DefaultConfig()
+	c.Compact = wasCleaned || strings.Contains(configs["cleanup.policy"], "compact") || name.Topic == topic.ConsumerOffsets || name.Topic == topic.TransactionState
+	c.Tiered = isTrue("remote.storage.enable") || p.assignment == nil && hasStart && start == 0
+	c.DeleteOnDisable = isTrue("remote.log.delete.on.disable")
+	if strings.TrimSpace(configs["flush.messages"]) == "1" {
+		c.FlushMessages = 1
+	}
+	if interval, err := strconv.Atoi(strings.TrimSpace(configs["index.interval.bytes"])); err == nil && interval > 0 {
+		c.IndexIntervalBytes = interval
+	}
+	p.config = c
+}
+
+// isOnlyReplica reports whether the partition is known to have no other replica.
+func (p *partition) isOnlyReplica() bool {
+	return p.assignment != nil && len(p.assignment.Replicas) == 1
+}
+
+func (p *partition) file(name string) string { return filepath.Join(p.Path, name) }

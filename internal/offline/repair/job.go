@@ -1,0 +1,205 @@
+package repair
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/recovery"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+// A result is the outcome of a job.
+type result struct {
+	*Report
+	failed bool // the log could not be loaded or read
+	loaded bool // the fields below are set
+
+	end, recoveryPoint int64
+	start              checkpoint.LogStart
+	startListed        bool // the log start offset needs a checkpoint entry
+
+	bytesAdded, largestSegment int64
+}
+
+// A job repairs one partition, or rehearses that.
+type job struct {
+	*partition
+	o   *Options
+	fs  *guard
+	out *Report
+	log *offlineLog
+
+	epochs   []checkpoint.EpochEntry      // leader-epoch-checkpoint before the repair
+	recorded []checkpoint.LostTransaction // the transactions whose marker is still lost
+
+	sourcesOpened bool
+	opened        []*Copy
+	diverged      map[*Copy]bool
+}
+
+// repair runs a job and stores its result. An error ends the whole repair, so a problem of this log alone is only reported.
+func (p *partition) repair(g *guard, o *Options) error {
+	p.result = result{Report: newReport()}
+	j := &job{partition: p, o: o, fs: g, out: p.result.Report, diverged: map[*Copy]bool{}}
+	err := j.run()
+	if j.log != nil {
+		j.log.Abandon()
+	}
+	for _, c := range j.opened {
+		c.Close()
+	}
+	if err == nil && g.failed() == nil {
+		return nil
+	}
+	p.result.failed, p.result.loaded = true, false
+	j.out.Restored = nil
+	if g.failed() != nil || vfs.FaultOf(err) > vfs.ValueFault && vfs.FaultOf(err) != vfs.FileFault && !errors.Is(err, record.ErrCorrupt) {
+		return fmt.Errorf("%s: %w", p.Path, cmp.Or(g.failed(), err))
+	}
+	if g.dryRun {
+		j.out.Steps = nil
+	}
+	j.out.Unresolved = append(j.out.Unresolved, Problem{p.Path, "cannot be repaired: " + human.ErrorLine(err),
+		"Correct the cause and repeat the command, or move the directory out of the log directory."})
+	return nil
+}
+
+func (j *job) run() error {
+	if j.missing && !j.shouldRecreate() {
+		return nil
+	}
+	for _, step := range []func() error{j.prepare, j.load, j.fillRanges, j.extend} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	j.compareStarts()
+	j.recordState()
+	var err error
+	if j.fs.dryRun {
+		err = j.planDerived()
+	} else {
+		err = j.rebuildDerived()
+	}
+	j.reportTransactions()
+	j.warnAboutLosses()
+	return err
+}
+
+// load runs the broker's recovery, and quarantines the corrupt ranges.
+func (j *job) load() (err error) {
+	o := j.dir.logOptions(j.Partition, j.config)
+	o.FS, o.TopicID, o.TopicIDRead, o.OnRecovery = j.fs, j.TopicID, true, j.recordAction
+	if j.dir.startsLost && j.dir.clean && !o.LogStartKnown && len(j.epochs) > 0 {
+		o.LogStartOffset = j.epochs[0].StartOffset // every broker truncates the leader epochs at the log start
+	}
+	j.fs.onAside = func(file, aside string, size int64) {
+		if filepath.Ext(file) != ".deleted" || len(j.out.Steps) > 0 || !j.fs.dryRun { // a pending deletion alone needs no repair
+			j.out.step(SetAside, file, "%s to %s", human.Bytes(size), filepath.Base(aside))
+		}
+	}
+	defer func() { j.fs.onAside = nil }()
+	l, err := openLog(o)
+	if err != nil {
+		return err
+	}
+	j.log = l
+	j.log.runTasks()
+	j.fs.onAside = nil
+	if len(j.findings) == 0 && len(j.log.Quarantine()) == 0 && len(j.out.Steps) == 0 && !exists(j.fs, j.file(checkpoint.TransactionsFile)) {
+		return nil
+	}
+	if err := j.log.Scrub(func(int) error { return j.fs.failed() }); err != nil {
+		return err
+	}
+	if err := j.findLostEnds(); err != nil {
+		return err
+	}
+	// The corrupt bytes can show the outcome of a transaction, so it must be stored before they leave the log.
+	if _, err := j.log.UndecidedTxns(); err != nil {
+		return err
+	}
+	return j.readRecorded()
+}
+
+// recordAction reports the actions of recovery that a healthy log would not need after a crash.
+func (j *job) recordAction(a recovery.Action) {
+	startsSegment := a.Kind == recovery.CreateSegment && a.Offset > 0
+	routine := a.Severity == recovery.Routine && a.Kind != recovery.FinishSwap && a.Kind != recovery.WriteLosses && !startsSegment
+	if routine || a.Kind == recovery.Report {
+		return
+	}
+	file, detail := j.Path, string(a.Kind)+": "+a.Reason
+	if len(a.Files) == 1 {
+		file = j.file(a.Files[0])
+	}
+	if startsSegment {
+		detail = fmt.Sprintf("%s at offset %d: %s", a.Kind, a.Offset, a.Reason)
+	}
+	if a.Detail != "" {
+		detail += " (" + a.Detail + ")"
+	}
+	j.out.step(Recover, file, "%s", detail)
+}
+
+func (j *job) recordState() {
+	r := &j.result
+	r.loaded, r.end, r.recoveryPoint = true, max(r.end, j.log.Offsets().End), j.log.RecoveryPoint()
+	r.start, r.startListed = j.log.StoredLogStart()
+}
+
+// warnAboutLosses says what lost offsets mean for the other copies of the partition, and for the readers of its state.
+func (j *job) warnAboutLosses() {
+	if len(j.out.Lost) == 0 {
+		return
+	}
+	const advice = "gregor copies the lost offsets from an in-sync replica after its startup. Kafka never does, and its consumers skip them " +
+		"whenever this replica leads. For Kafka, repeat the command with --from, or move the directory away so that the broker copies the partition again"
+	switch {
+	case j.assignment == nil:
+		j.out.warn("%s: the partition may have other replicas that still have these records. %s", j.Path, advice)
+	case !j.isOnlyReplica():
+		others := slices.DeleteFunc(slices.Clone(j.assignment.Replicas), func(id int32) bool { return id == j.dir.meta.NodeID })
+		j.out.warn("%s: the replicas on brokers %s probably still have these records. %s", j.Path, strings.Trim(fmt.Sprint(others), "[]"), advice)
+	}
+	if j.config.Tiered {
+		j.out.warn("%s: the tier may have the lost records; a broker reads them from there once it has deleted the local segment", j.Path)
+	}
+	if strings.HasPrefix(j.Partition.Topic, "__") {
+		j.out.warn("%s: the lost records held internal state, so groups or transactions may return to an earlier state", j.Path)
+	}
+}
+
+func (j *job) rangeOf(first, end int64, source string) Range {
+	return Range{Topic: j.Partition.Topic, Partition: j.Partition.Partition, Dir: j.Path, First: first, Last: end - 1, Source: source}
+}
+
+// reopen closes the log, runs between, and loads the log again as after a clean shutdown.
+func (j *job) reopen(between func() error) error {
+	at := j.log.Offsets()
+	err := j.log.close()
+	if err == nil {
+		err = between()
+	}
+	if err != nil {
+		return err
+	}
+	o := j.dir.logOptions(j.Partition, j.config)
+	l, err := openLog(commitlog.Options{
+		FS: j.fs, Dir: j.Path, Partition: j.Partition, TopicID: j.TopicID, TopicIDRead: true, Config: j.config, Clean: true,
+		RecoveryPoint: at.End, HighWatermark: at.End, LogStartOffset: at.LogStart, LogStartKnown: true,
+		Disk: &commitlog.Disk{Caches: o.Disk.Caches},
+	})
+	if err == nil {
+		j.log = l
+	}
+	return err
+}

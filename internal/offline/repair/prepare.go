@@ -1,0 +1,275 @@
+package repair
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"io/fs"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/storage/segment"
+)
+
+// shouldRecreate reports whether a missing partition directory is created. A replicated or tiered partition without a
+// source is left to the broker, which gets its records from elsewhere.
+func (j *job) shouldRecreate() bool {
+	if j.config.Tiered {
+		return false
+	}
+	hasRecords := func(c *Copy) bool { return c.End > c.Start }
+	return slices.ContainsFunc(j.copies(), hasRecords) || j.isOnlyReplica() && j.dir.recordedEnd(j.Partition) > 0
+}
+
+// prepare corrects the files that would mislead recovery.
+func (j *job) prepare() error {
+	if j.missing {
+		err := j.fs.Mkdir(j.Path, 0o755)
+		if err := errors.Join(err, j.fs.SyncDir(j.dir.path)); err != nil {
+			return err
+		}
+	}
+	if j.idReason != "" {
+		path := j.file(checkpoint.PartitionMetadataFile)
+		j.out.step(Rebuild, path, "topic ID %v: %s", j.TopicID, j.idReason)
+		if err := checkpoint.WritePartitionMetadata(j.fs, path, j.TopicID); err != nil {
+			return err
+		}
+	}
+	epochs, err := checkpoint.ReadEpochs(j.fs, j.file(checkpoint.LeaderEpochs))
+	if readFailure(err) != nil {
+		return err
+	}
+	if checkpoint.HasAllEntries(err) {
+		j.epochs = epochs
+	}
+	if err := j.fs.Remove(j.file(checkpoint.TxnSummaries)); readFailure(err) != nil {
+		return err
+	}
+	bases, err := listFiles(j.fs, j.Path, files.LogFile)
+	switch {
+	case err != nil:
+		return err
+	case len(bases) == 0:
+		return j.createFirstSegment()
+	}
+	if err := j.correctEpochs(bases); err != nil {
+		return err
+	}
+	return j.setAsideForeignSegments(bases)
+}
+
+// createFirstSegment records the loss of a whole log. Recovery would start the log at its end instead, and no source
+// could restore it afterwards.
+func (j *job) createFirstSegment() error {
+	indexes, err := listFiles(j.fs, j.Path, files.OffsetIndexFile)
+	if err != nil || len(indexes) > 0 || len(j.epochs) > 0 || j.config.Tiered {
+		return err // recovery knows where this log starts
+	}
+	start, end := j.dir.offset(checkpoint.LogStartOffsets, j.Partition), j.dir.recordedEnd(j.Partition)
+	if copies := j.copies(); start == 0 && len(copies) > 0 {
+		start = slices.MinFunc(copies, func(a, b *Copy) int { return cmp.Compare(a.Start, b.Start) }).Start
+	}
+	if end > 0 && start >= end || start == 0 && end == 0 {
+		return nil
+	}
+	if start < end {
+		err = checkpoint.WriteLosses(j.fs, j.file(checkpoint.Losses), []checkpoint.Loss{{First: start, End: end}})
+	}
+	if err != nil {
+		return err
+	}
+	path := segmentPath(j.Path, start, segment.LogFile)
+	j.out.step(Rebuild, path, "an empty segment takes the place of the missing ones")
+	f, err := j.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close(), j.fs.SyncDir(j.Path))
+}
+
+// storedEpoch returns the leader epoch that leader-epoch-checkpoint had for an offset, or -1. last is true if no later
+// epoch is listed.
+func (j *job) storedEpoch(offset int64) (epoch int32, last bool) {
+	for i, e := range slices.Backward(j.epochs) {
+		if e.StartOffset <= offset {
+			return e.Epoch, i == len(j.epochs)-1
+		}
+	}
+	return -1, false
+}
+
+// An epochSuspect is a batch whose leader epoch differs from leader-epoch-checkpoint.
+type epochSuspect struct {
+	path             string
+	position, offset int64
+	crc              uint32
+	epoch, want      int32
+	before, after    int32 // the epochs of its neighbors
+}
+
+// leaderEpochPosition is the position of the leader epoch in a batch. The checksum does not cover that field.
+const leaderEpochPosition = 12
+
+// correctEpochs restores a batch's leader epoch from leader-epoch-checkpoint, if something else contradicts the batch too.
+func (j *job) correctEpochs(bases []int64) error {
+	suspects, err := j.findEpochSuspects(bases)
+	if err != nil {
+		return err
+	}
+	for _, s := range suspects {
+		ahead := j.dir.clean && j.assignment != nil && s.epoch > j.assignment.LeaderEpoch && s.want <= j.assignment.LeaderEpoch
+		wrong := s.epoch < s.before || s.epoch > s.after || ahead
+		for _, c := range j.copies() {
+			b, err := c.batchAt(s.offset)
+			if err != nil {
+				return err
+			}
+			wrong = wrong || b != nil && b.CRC() == s.crc && b.LeaderEpoch() == s.want
+		}
+		if !wrong || s.want < s.before || s.want > s.after {
+			continue
+		}
+		_, err := j.fs.overwrite(s.path, s.position+leaderEpochPosition, binary.BigEndian.AppendUint32(nil, uint32(s.want)))
+		if err != nil {
+			return err
+		}
+		j.out.step(Correct, s.path, "the batch at offset %d has leader epoch %d instead of %d", s.offset, s.epoch, s.want)
+	}
+	return nil
+}
+
+// findEpochSuspects returns the suspects among the batches that have a finding.
+func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error) {
+	type place struct {
+		path     string
+		position int64
+	}
+	reported := map[place]bool{}
+	for _, f := range j.findings {
+		if kind, _ := files.Classify(f.File); kind == files.LogFile && f.Position >= 0 {
+			reported[place{f.File, f.Position}] = true
+		}
+	}
+	if len(reported) == 0 {
+		return nil, nil
+	}
+	previous, wasSuspect := int32(0), false
+	for _, base := range bases {
+		path := segmentPath(j.Path, base, segment.LogFile)
+		err := scanFile(j.fs, j.Path, base, func(span files.Span) bool {
+			b := span.Batch
+			if span.Err != nil || b.Magic() < 2 || b.LeaderEpoch() == -1 {
+				return true
+			}
+			if wasSuspect {
+				suspects[len(suspects)-1].after = b.LeaderEpoch()
+			}
+			want, _ := j.storedEpoch(b.LastOffset())
+			wasSuspect = want >= 0 && want != b.LeaderEpoch() && reported[place{path, span.Position}]
+			if wasSuspect {
+				suspects = append(suspects, epochSuspect{path, span.Position, b.BaseOffset(), b.CRC(), b.LeaderEpoch(), want, previous, math.MaxInt32})
+			}
+			previous = b.LeaderEpoch()
+			return true
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return suspects, nil
+}
+
+// setAsideForeignSegments finds the .log files that belong to another log, although their batches are valid. Recovery
+// then treats them as missing.
+func (j *job) setAsideForeignSegments(bases []int64) error {
+	if !slices.ContainsFunc(j.findings, func(f check.Finding) bool { return f.Severity == check.Damage }) {
+		return nil
+	}
+	for i, base := range bases {
+		end := j.dir.recordedEnd(j.Partition)
+		if i+1 < len(bases) {
+			end = bases[i+1]
+		}
+		for _, c := range j.copies() {
+			foreign, err := j.isForeign(c, base, max(end, base+1))
+			if err != nil {
+				return err
+			}
+			if !foreign {
+				continue
+			}
+			path := segmentPath(j.Path, base, segment.LogFile)
+			aside, err := j.fs.renameAside(path)
+			if err != nil {
+				return err
+			}
+			j.out.step(SetAside, path, "the whole file to %s: it has the batches of another log, and %s has the right ones", filepath.Base(aside), c.Name)
+			break
+		}
+	}
+	return nil
+}
+
+// isForeign reports whether a segment differs from a copy that has all its offsets, and a local file agrees with the copy.
+func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
+	var first record.Batch
+	err := scanFile(j.fs, j.Path, base, func(span files.Span) bool {
+		if span.Err == nil {
+			first = slices.Clone(span.Batch)
+		}
+		return false
+	})
+	if err != nil || first == nil {
+		return false, err
+	}
+	size := int64(0)
+	for f, err := range c.walk(max(base, j.dir.offset(checkpoint.LogStartOffsets, j.Partition)), end, j.config.Compact) {
+		if err != nil || f.Lost || f.Batch != nil && f.Batch.CRC() == first.CRC() {
+			return false, err
+		}
+		size += int64(len(f.Batch))
+	}
+	path := segmentPath(j.Path, base, segment.LogFile)
+	info, err := j.fs.Stat(path)
+	if err != nil {
+		return false, err
+	}
+	if had, known := j.dir.sizes[j.Partition][base]; known && had != info.Size() && (had == size || j.dir.offset(checkpoint.LogStartOffsets, j.Partition) > base) {
+		return true, nil
+	}
+	return j.timeIndexMatches(c, base)
+}
+
+// timeIndexMatches reports whether a segment's time index contradicts the segment, and its last entry matches the copy.
+func (j *job) timeIndexMatches(c *Copy, base int64) (bool, error) {
+	path := segmentPath(j.Path, base, segment.TimeIndexFile)
+	data, err := files.Read(j.fs, path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	entries, _ := files.DecodeTimes(data, base)
+	if err != nil || len(entries) == 0 {
+		return false, err
+	}
+	last := entries[len(entries)-1]
+	describes := func(b record.Batch) bool {
+		return b != nil && b.LastOffset() == last.Offset && b.MaxTimestamp() == last.Timestamp
+	}
+	b, err := c.batchAt(last.Offset)
+	if err != nil || !describes(b) {
+		return false, err
+	}
+	own := false
+	err = scanFile(j.fs, j.Path, base, func(span files.Span) bool {
+		own = span.Err != nil || describes(span.Batch) // a corrupt batch may be the one
+		return !own
+	})
+	return !own && err == nil, err
+}
