@@ -54,6 +54,9 @@ func (j *job) findLostEnds() error {
 			continue
 		}
 		_, lost, err := s.LostEnd()
+		if err == nil && !lost {
+			lost, err = j.timeIndexShowsLoss(s, next)
+		}
 		if err == nil && !lost && !j.config.Compact {
 			lost, err = j.gapHadRecords(next, s.Next)
 		}
@@ -65,6 +68,26 @@ func (j *job) findLostEnds() error {
 		}
 	}
 	return nil
+}
+
+// timeIndexShowsLoss reports whether a segment's time index ends in the gap after its batches. One index could be a stray
+// file, so the segment must be empty or a source must have that batch.
+func (j *job) timeIndexShowsLoss(s commitlog.CleanSegment, next int64) (bool, error) {
+	last, ok, err := j.lastTimeEntry(s.BaseOffset())
+	if !ok || last.Offset < next || last.Offset >= s.Next {
+		return false, err
+	}
+	for _, c := range j.copies() {
+		b, err := c.batchAt(last.Offset)
+		if err != nil || b != nil && b.MaxTimestamp() == last.Timestamp {
+			return err == nil, err
+		}
+	}
+	if s.Bytes > 0 {
+		j.out.warn("%s: the time index has offset %d, which the segment lacks; either the index is corrupt, or %s may be lost",
+			s.Path(segment.LogFile), last.Offset, offsets(next, s.Next))
+	}
+	return s.Bytes == 0, nil
 }
 
 func (j *job) gapHadRecords(first, end int64) (bool, error) {

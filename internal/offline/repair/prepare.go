@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/binary"
 	"errors"
-	"io/fs"
 	"math"
 	"os"
 	"path/filepath"
@@ -247,18 +246,21 @@ func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
 	return j.timeIndexMatches(c, base)
 }
 
+func (j *job) lastTimeEntry(base int64) (last files.TimeEntry, ok bool, _ error) {
+	data, err := files.Read(j.fs, segmentPath(j.Path, base, segment.TimeIndexFile))
+	entries, _ := files.DecodeTimes(data, base)
+	if err != nil || len(entries) == 0 || entries[len(entries)-1].Timestamp <= 0 {
+		return last, false, readFailure(err)
+	}
+	return entries[len(entries)-1], true, nil
+}
+
 // timeIndexMatches reports whether a segment's time index contradicts the segment, and its last entry matches the copy.
 func (j *job) timeIndexMatches(c *Copy, base int64) (bool, error) {
-	path := segmentPath(j.Path, base, segment.TimeIndexFile)
-	data, err := files.Read(j.fs, path)
-	if errors.Is(err, fs.ErrNotExist) {
-		return false, nil
-	}
-	entries, _ := files.DecodeTimes(data, base)
-	if err != nil || len(entries) == 0 {
+	last, ok, err := j.lastTimeEntry(base)
+	if !ok {
 		return false, err
 	}
-	last := entries[len(entries)-1]
 	describes := func(b record.Batch) bool {
 		return b != nil && b.LastOffset() == last.Offset && b.MaxTimestamp() == last.Timestamp
 	}
