@@ -165,7 +165,7 @@ func (d *logDir) addMissing(fsys vfs.FS) {
 			}
 			id, assigned := assignment.Directory(d.meta.NodeID)
 			unspecified := id.IsZero() || id == uuid.Unassigned
-			if assigned && (!unspecified && id == d.meta.DirectoryID || unspecified && d.recordedEnd(p) > 0) {
+			if assigned && (!unspecified && id == d.meta.DirectoryID || unspecified && d.isCheckpointed(p)) {
 				found := logdir.FoundPartition{Partition: p, Path: d.file(p.String()), TopicID: t.ID}
 				d.partitions = append(d.partitions, &partition{FoundPartition: found, dir: d, missing: true, idReason: "the directory is missing"})
 			}

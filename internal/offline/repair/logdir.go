@@ -116,6 +116,13 @@ func (d *logDir) recordedEnd(p topic.Partition) int64 {
 	return max(d.offset(checkpoint.RecoveryPoints, p), d.offset(checkpoint.HighWatermarks, p))
 }
 
+// isCheckpointed reports whether the checkpoints show that a partition has existed in the directory.
+func (d *logDir) isCheckpointed(p topic.Partition) bool {
+	_, hasPoint := d.stored[checkpoint.RecoveryPoints][p]
+	_, hasMark := d.stored[checkpoint.HighWatermarks][p]
+	return hasPoint || hasMark
+}
+
 // logOptions returns the options with which a broker would load a partition. The log has its own descriptor cache.
 func (d *logDir) logOptions(p topic.Partition, config commitlog.Config) commitlog.Options {
 	start, startKnown := d.effective[checkpoint.LogStartOffsets][p]

@@ -23,11 +23,14 @@ func (j *job) shouldRecreate() bool {
 		return false
 	}
 	hasRecords := func(c *Copy) bool { return c.End > c.Start }
-	return slices.ContainsFunc(j.copies(), hasRecords) || j.isOnlyReplica() && j.dir.recordedEnd(j.Partition) > 0
+	return slices.ContainsFunc(j.copies(), hasRecords) || j.isOnlyReplica() && j.dir.isCheckpointed(j.Partition)
 }
 
 // prepare corrects the files that would mislead recovery.
 func (j *job) prepare() error {
+	if j.missing && !j.dir.clean {
+		j.out.warn("%s: after a crash, the log may have been longer than the checkpoints and sources show", j.Path)
+	}
 	if j.missing {
 		err := j.fs.Mkdir(j.Path, 0o755)
 		if err := errors.Join(err, j.fs.SyncDir(j.dir.path)); err != nil {
