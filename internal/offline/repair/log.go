@@ -21,8 +21,13 @@ type offlineLog struct {
 	buf   []byte
 }
 
+// producerIDExpiration is the default of producer.id.expiration.ms. Without it, a snapshot that omits an expired producer
+// would look corrupt.
+const producerIDExpiration = 24 * time.Hour
+
 func openLog(o commitlog.Options) (_ *offlineLog, err error) {
 	l := &offlineLog{}
+	o.ProducerIDExpiration = producerIDExpiration
 	o.Background = func(task func()) { l.tasks = append(l.tasks, task) }
 	o.DeleteLater = func(_ time.Duration, remove func()) { o.Background(remove) }
 	l.Log, err = commitlog.Open(o)
