@@ -64,7 +64,68 @@ func (j *job) prepare() error {
 	if err := j.correctEpochs(bases); err != nil {
 		return err
 	}
+	if err := j.recordMissingCompacted(bases); err != nil {
+		return err
+	}
 	return j.setAsideForeignSegments(bases)
+}
+
+// recordMissingCompacted records the loss of a compacted segment that has left all of its indexes. After a crash, recovery
+// takes them for the remains of a compaction, which would have left other files too.
+func (j *job) recordMissingCompacted(bases []int64) error {
+	if !j.config.Compact || j.dir.clean {
+		return nil
+	}
+	indexes, err := listFiles(j.fs, j.Path, files.OffsetIndexFile)
+	leftovers, leftoversErr := listFiles(j.fs, j.Path, files.Leftover)
+	if err := errors.Join(err, leftoversErr); err != nil || len(leftovers) > 0 {
+		return err
+	}
+	hasTimeIndex := func(base int64) bool { return exists(j.fs, segmentPath(j.Path, base, segment.TimeIndexFile)) }
+	start := j.dir.offset(checkpoint.LogStartOffsets, j.Partition)
+	for _, base := range indexes {
+		i, found := slices.BinarySearch(bases, base)
+		if found || i == len(bases) || start >= bases[i] || !hasTimeIndex(base) && slices.ContainsFunc(bases, hasTimeIndex) {
+			continue
+		}
+		j.out.step(Recover, segmentPath(j.Path, base, segment.LogFile), "segment file is missing")
+		err := j.recordLoss(base, bases[i])
+		if err == nil && i == 0 {
+			err = j.createEmptySegment(base)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// recordLoss adds offsets to gregor-losses. Recovery ignores those that a segment has.
+func (j *job) recordLoss(first, end int64) error {
+	path := j.file(checkpoint.Losses)
+	known, err := checkpoint.ReadLosses(j.fs, path)
+	if readFailure(err) != nil {
+		return err
+	}
+	known = append(known, checkpoint.Loss{First: first, End: end})
+	slices.SortFunc(known, func(a, b checkpoint.Loss) int { return cmp.Compare(a.First, b.First) })
+	merged := known[:1]
+	for _, l := range known[1:] {
+		if last := &merged[len(merged)-1]; l.First <= last.End {
+			last.End = max(last.End, l.End)
+		} else {
+			merged = append(merged, l)
+		}
+	}
+	return checkpoint.WriteLosses(j.fs, path, merged)
+}
+
+func (j *job) createEmptySegment(base int64) error {
+	f, err := j.fs.OpenFile(segmentPath(j.Path, base, segment.LogFile), os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close(), j.fs.SyncDir(j.Path))
 }
 
 // createFirstSegment records the loss of a whole log. Recovery would start the log at its end instead, and no source
@@ -82,18 +143,13 @@ func (j *job) createFirstSegment() error {
 		return nil
 	}
 	if start < end {
-		err = checkpoint.WriteLosses(j.fs, j.file(checkpoint.Losses), []checkpoint.Loss{{First: start, End: end}})
+		err = j.recordLoss(start, end)
 	}
 	if err != nil {
 		return err
 	}
-	path := segmentPath(j.Path, start, segment.LogFile)
-	j.out.step(Rebuild, path, "an empty segment takes the place of the missing ones")
-	f, err := j.fs.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close(), j.fs.SyncDir(j.Path))
+	j.out.step(Rebuild, segmentPath(j.Path, start, segment.LogFile), "an empty segment takes the place of the missing ones")
+	return j.createEmptySegment(start)
 }
 
 // storedEpoch returns the leader epoch that leader-epoch-checkpoint had for an offset, or -1. last is true if no later
@@ -188,8 +244,8 @@ func (j *job) findEpochSuspects(bases []int64) (suspects []epochSuspect, _ error
 	return suspects, nil
 }
 
-// setAsideForeignSegments finds the .log files that belong to another log, although their batches are valid. Recovery
-// then treats them as missing.
+// setAsideForeignSegments finds the .log files that belong to another log, although their batches are valid. Each is
+// replaced by a loss, which the source then fills.
 func (j *job) setAsideForeignSegments(bases []int64) error {
 	if !slices.ContainsFunc(j.findings, func(f check.Finding) bool { return f.Severity == check.Damage }) {
 		return nil
@@ -208,7 +264,13 @@ func (j *job) setAsideForeignSegments(bases []int64) error {
 				continue
 			}
 			path := segmentPath(j.Path, base, segment.LogFile)
+			if err := j.recordLoss(base, max(end, base+1)); err != nil {
+				return err
+			}
 			aside, err := j.fs.renameAside(path)
+			if err == nil {
+				err = j.createEmptySegment(base)
+			}
 			if err != nil {
 				return err
 			}
@@ -231,12 +293,24 @@ func (j *job) isForeign(c *Copy, base, end int64) (bool, error) {
 	if err != nil || first == nil {
 		return false, err
 	}
-	size := int64(0)
+	index := segmentPath(j.Path, base, segment.IndexFile)
+	data, err := files.Read(j.fs, index)
+	if readFailure(err) != nil {
+		return false, err
+	}
+	entries, _ := files.DecodeOffsets(data, base)
+	size, indexMatches := int64(0), false
 	for f, err := range c.walk(max(base, j.dir.offset(checkpoint.LogStartOffsets, j.Partition)), end, j.config.Compact) {
 		if err != nil || f.Lost || f.Batch != nil && f.Batch.CRC() == first.CRC() {
 			return false, err
 		}
+		if n := len(entries); n > 0 && f.Batch != nil && entries[n-1].Position == size {
+			indexMatches = f.First <= entries[n-1].Offset && entries[n-1].Offset < f.End
+		}
 		size += int64(len(f.Batch))
+	}
+	if indexMatches && j.findings.isCorrupt(index) {
+		return true, nil
 	}
 	path := segmentPath(j.Path, base, segment.LogFile)
 	info, err := j.fs.Stat(path)

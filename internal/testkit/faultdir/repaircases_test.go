@@ -1,0 +1,39 @@
+package faultdir
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/testkit/race"
+)
+
+// TestRepairCases repeats faults that random runs seldom reach, and that recovery alone would take for compaction or for a
+// new partition.
+func TestRepairCases(t *testing.T) {
+	all := allFixtures(t)
+	for _, run := range []string{
+		"compaction-4.4.0/before clean: empty before/c-headers-0/00000000000000000240.log",
+		"compaction-4.4.0/after clean: truncated after/c-txn-open-0/00000000000000000000.log 0",
+		"compaction-4.4.0/after killed: missing after/c-lz4-0/00000000000000000000.log quietly",
+		"compaction-4.4.0/after3 killed: swapped after3/c-1s-0/00000000000000000000.log after3/c-1s-0/00000000000000000601.log",
+		"kafka-0.8.2.2/data killed: missing data/compact-0/00000000000000000487.log quietly",
+		"kafka-4.4.0-old-formats/cleaned killed: swapped cleaned/k0.8.2.2.compact-gzip-0/00000000000000000000.log cleaned/k0.8.2.2.compact-gzip-0/00000000000000000654.log quietly",
+		"kafka-4.4.0-kraft-dynamic/data killed: missing data/meta-grown-1",
+		"kafka-4.4.0-three-nodes/data1 clean: missing data1/__transaction_state-1",
+	} {
+		name, text, _ := strings.Cut(run, ": ")
+		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
+		if i < 0 && (testing.Short() || race.Enabled) {
+			continue // these runs have fewer fixtures
+		}
+		fault, err := ParseFault(text)
+		if err != nil || i < 0 {
+			t.Fatalf("invalid case %q: %v", run, err)
+		}
+		if err := all[i].Prepare(); err != nil {
+			t.Fatal(err)
+		}
+		repairBothWays(t, all[i], Run{Fixture: name, Faults: []Fault{fault}}, all[i].sources)
+	}
+}
