@@ -18,6 +18,7 @@ import (
 const (
 	watchInterval = 1500 * time.Millisecond
 	watchTimeout  = 300 * time.Millisecond
+	storeDelay    = time.Second
 
 	// zeroLagMax is how long a lag of zero may be outdated. An offset of the source counts as known for 15 seconds.
 	zeroLagMax = 18 * time.Second
@@ -30,11 +31,14 @@ type watchedCopy struct {
 	watched  time.Time
 	advanced time.Time     // the earliest time at which the last new record may have arrived
 	stalled  time.Duration // the longest time without a new record, since the mirror last caught up
+
+	// A leader needs up to storeDelay to store that it has caught up, so a crash takes it back to an earlier value of advanced.
+	stored, storedAt time.Time
 }
 
 func (m *mirrorRun) copyOf(p topic.Partition) *watchedCopy {
 	if m.copies[p] == nil {
-		m.copies[p] = &watchedCopy{served: map[entry]bool{}, next: -1, advanced: time.Now()}
+		m.copies[p] = &watchedCopy{served: map[entry]bool{}, next: -1, advanced: time.Now(), stored: time.Now()}
 	}
 	return m.copies[p]
 }
@@ -44,6 +48,9 @@ func (c *watchedCopy) add(v *logView) {
 		c.served[e] = true
 	}
 	c.stalled = max(c.stalled, time.Since(c.advanced))
+	if v.end > c.next && time.Since(c.storedAt) > storeDelay {
+		c.stored, c.storedAt = c.advanced, time.Now()
+	}
 	if v.end > c.next && c.next >= 0 {
 		c.advanced = c.watched
 	}
@@ -51,6 +58,13 @@ func (c *watchedCopy) add(v *logView) {
 		c.advanced = slices.MaxFunc([]time.Time{c.advanced, time.UnixMilli(v.entries[len(v.entries)-1].time)}, time.Time.Compare)
 	}
 	c.next, c.watched = v.end, time.Now()
+}
+
+// forgetProgress is called when a fault hits a node of the target.
+func (m *mirrorRun) forgetProgress() {
+	for _, c := range m.copies {
+		c.advanced = c.stored
+	}
 }
 
 // servedMarker returns the served marker that has ended the transaction of e. Compaction may since have removed both.
