@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -18,32 +19,40 @@ type backupRestoreFlags struct {
 
 func backupRestoreCommand() *cobra.Command {
 	cmd := &cobra.Command{
-		Use: "restore URL", Short: "Build the data directories of a new cluster from a backup", Args: cobra.ExactArgs(1),
+		Use: "restore URL", Short: "Restore a backup as a new cluster, or some of its topics into a running one", Args: cobra.ExactArgs(1),
 		Long: `Build the data directories of a new cluster from the newest backup, another one, or up to a time. The records
 keep their offsets, and groups resume where they were. gregor and Apache Kafka can open the directories.
 
 With several nodes, each gets a subdirectory of --data, as for "gregor serve --cluster". Move each one to its
 node. --data must be empty. If the command is interrupted, run it again; no node starts on an incomplete directory.
 
+With --topics, the command instead creates those topics in a running gregor cluster. It never changes an existing
+topic; --suffix gives the restored ones other names. They are read-only until all are complete.
+
 If retention would delete restored records within an hour, the command needs --keep-all or --allow-expiry.
 See docs/backup.md.`,
 		Example: `  gregor backup restore /mnt/backups --dry-run
   gregor backup restore /mnt/backups --data restored --nodes 1
-  gregor backup restore s3://backups/prod --data restored --time 2026-01-31T09:00:00Z --keep-all`,
+  gregor backup restore s3://backups/prod --data restored --time 2026-01-31T09:00:00Z --keep-all
+  gregor backup restore /mnt/backups --topics orders --suffix .restored`,
 	}
 	r, f := &backupRestoreFlags{restoreFlags: addRestoreFlags(cmd), keys: addBackupKeyFlag(cmd)}, cmd.Flags()
 	f.StringVar(&r.Backup, "backup", "", "`ID` of the backup (default: the newest, or the first after --time)")
 	f.StringVar(&r.time, "time", "", "leave out the records after this `time` (RFC 3339)")
 	f.BoolVar(&r.AllowExpiry, "allow-expiry", false, "restore even if retention will delete restored records")
 	cmd.MarkFlagsMutuallyExclusive("keep-all", "allow-expiry")
+	topics := addTopicRestoreFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if err := r.checkSelection(cmd); err != nil {
+		if err := cmp.Or(r.checkSelection(cmd), topics.check(cmd)); err != nil {
 			return err
 		}
 		if r.Archive, err = r.keys.open(args[0]); err != nil {
 			return err
 		}
 		defer r.Archive.Close()
+		if topics.patterns != nil {
+			return r.toCluster(cmd, topics)
+		}
 		return r.toDirectory(cmd)
 	}
 	setExitCodes(cmd, "0 if the backup was restored, even a partial one; 1 if the restore was rejected or failed; 2 for misuse or a timeout.")
@@ -64,7 +73,7 @@ func (r *backupRestoreFlags) checkSelection(cmd *cobra.Command) (err error) {
 // toDirectory builds a new cluster in --data.
 func (r *backupRestoreFlags) toDirectory(cmd *cobra.Command) error {
 	if r.Dir == "" && !r.DryRun {
-		return usagef("missing flag: want --data or --dry-run")
+		return usagef("missing flag: want --data for a new cluster, --topics for a running one, or --dry-run")
 	}
 	if err := r.checkNodes(); err != nil {
 		return err

@@ -1,0 +1,128 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/client/admin"
+	"github.com/gregor-kafka/gregor/internal/client/admin/render"
+	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+// topicRestoreFlags are the flags with which gregor backup restore writes to a running cluster.
+type topicRestoreFlags struct {
+	admin.TopicRestore
+	patterns []string
+	brokers  admin.Brokers
+}
+
+func addTopicRestoreFlags(cmd *cobra.Command) *topicRestoreFlags {
+	t, f := new(topicRestoreFlags), cmd.Flags()
+	f.StringSliceVar(&t.patterns, "topics", nil, "restore the topics that match these `patterns` into the running cluster; * matches any text")
+	f.StringVar(&t.Suffix, "suffix", "", "with --topics, append this `text` to the name of each topic")
+	f.Int16Var(&t.ReplicationFactor, "replication-factor", 0, "with --topics, the `number` of replicas (default: the cluster's)")
+	addBrokerFlags(cmd, &t.brokers)
+	return t
+}
+
+// check rejects the flags that belong to the other target.
+func (t *topicRestoreFlags) check(cmd *cobra.Command) error {
+	ofCluster := []string{"suffix", "replication-factor", "broker", "profile", "command-config", "tunnel"}
+	ofDirectory := []string{"data", "nodes", "controllers", "cluster-id"}
+	for _, name := range slices.Concat(ofCluster, ofDirectory) {
+		switch {
+		case !cmd.Flag(name).Changed:
+		case !cmd.Flag("topics").Changed && slices.Contains(ofCluster, name):
+			return usagef("--%s applies to a restore into a running cluster; choose its topics with --topics", name)
+		case t.patterns != nil && slices.Contains(ofDirectory, name):
+			return usagef("--topics restores into a running cluster, and --%s applies to a new one; to leave topics out of that, use --exclude", name)
+		}
+	}
+	for _, pattern := range t.patterns {
+		_, err := path.Match(pattern, "")
+		if err != nil {
+			return usagef("--topics %q: %w", pattern, err)
+		}
+	}
+	if t.ReplicationFactor < 0 {
+		return usagef("--replication-factor %d: want at least 1", t.ReplicationFactor)
+	}
+	return rejectEmptyFlags(cmd, "topics", "suffix")
+}
+
+// toCluster restores the chosen topics into the running cluster.
+func (r *backupRestoreFlags) toCluster(cmd *cobra.Command, t *topicRestoreFlags) error {
+	ctx, deadline := r.limit.start(cmd, "the restore to complete")
+	result, err := r.restoreTopics(ctx, t)
+	err = deadline.finish(err)
+	if result == nil {
+		return err
+	}
+	errWrite := render.Write(cmd.OutOrStdout(), r.output.format, result, restoredTopicsText)
+	if err != nil {
+		return err
+	}
+	return errWrite
+}
+
+func (r *backupRestoreFlags) restoreTopics(ctx context.Context, t *topicRestoreFlags) (_ *admin.RestoredTopics, err error) {
+	matched := map[string]bool{}
+	selects := func(name, id string) (selected bool) {
+		matched[name], matched[id] = true, true
+		for _, pattern := range t.patterns {
+			matches, _ := path.Match(pattern, name) // check has validated it
+			if matches && (name != topic.Schemas || pattern == name) {
+				matched[pattern], selected = true, true
+			}
+		}
+		return selected && !slices.Contains(r.Exclude, name) && (id == "" || !slices.Contains(r.Exclude, id))
+	}
+	t.Repository, t.Consent = r.Archive, archive.Consent{KeepAll: r.KeepAll, AllowExpiry: r.AllowExpiry}
+	t.Snapshot, err = r.Archive.Choose(ctx, archive.Selection{Backup: r.Backup, Time: r.Time, Topics: selects})
+	if err != nil {
+		return nil, err
+	}
+	for _, name := range slices.Concat(t.patterns, r.Exclude) {
+		if !matched[name] {
+			return nil, fmt.Errorf("backup %s has no topic %q; if it was deleted before that backup, choose an earlier one with --backup", t.Snapshot.ID, name)
+		}
+	}
+	client, err := admin.Connect(ctx, t.brokers)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	return client.RestoreTopics(ctx, t.TopicRestore, !r.DryRun)
+}
+
+func restoredTopicsText(r *admin.RestoredTopics) string {
+	var b strings.Builder
+	var expiring, topics []string
+	for _, e := range r.Expiring {
+		expiring = append(expiring, fmt.Sprintf("%s-%d offsets %d-%d: %s can delete them within an hour, unless you restore with --keep-all",
+			e.Topic, e.Partition, e.FirstOffset, e.LastOffset, e.Setting))
+	}
+	for _, t := range r.Topics {
+		topics = append(topics, fmt.Sprintf("%s: %s, %s, %s", t.Name, human.Count(t.Partitions, "partition"), human.Count(t.Offsets, "offset"), human.Bytes(t.Bytes)))
+	}
+	writeLines(&b, "warning: ", r.Warnings)
+	writeLines(&b, "expiring: ", expiring)
+	writeLines(&b, "problem: ", r.Problems)
+	if len(r.Problems) > 0 {
+		return b.String()
+	}
+	writeLines(&b, "", topics)
+	verb := "would restore"
+	if r.Executed {
+		verb = "restored"
+	}
+	fmt.Fprintf(&b, "%s %s and the offsets of %s from backup %s\n", verb, human.Count(len(r.Topics), "topic"), human.Count(len(r.Groups), "group"), r.Backup)
+	return b.String()
+}
