@@ -106,6 +106,12 @@ func (j *job) rebuildDerived() error {
 // discardDerived checks the closed log. It rebuilds the corrupt offset and time indexes, and removes the corrupt files that
 // need an open log to be rebuilt. It returns the offsets of the removed producer snapshots.
 func (j *job) discardDerived() (snapshots []int64, _ error) {
+	if j.epochsWrong {
+		err := j.fs.Remove(j.file(checkpoint.LeaderEpochs))
+		if readFailure(err) != nil {
+			return nil, err
+		}
+	}
 	report, err := check.Dirs(j.fs.ctx, []string{j.Path}, check.Options{FS: j.fs, Shallow: true})
 	if err != nil {
 		return nil, err

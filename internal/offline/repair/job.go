@@ -40,6 +40,8 @@ type job struct {
 	epochs   []checkpoint.EpochEntry      // leader-epoch-checkpoint before the repair
 	recorded []checkpoint.LostTransaction // the transactions whose marker is still lost
 
+	epochsWrong bool // the batches contradict leader-epoch-checkpoint
+
 	sourcesOpened bool
 	opened        []*Copy
 	diverged      map[*Copy]bool

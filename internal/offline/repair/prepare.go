@@ -176,6 +176,7 @@ type epochSuspect struct {
 const leaderEpochPosition = 12
 
 // correctEpochs restores a batch's leader epoch from leader-epoch-checkpoint, if something else contradicts the batch too.
+// Otherwise the file counts as wrong.
 func (j *job) correctEpochs(bases []int64) error {
 	suspects, err := j.findEpochSuspects(bases)
 	if err != nil {
@@ -190,6 +191,11 @@ func (j *job) correctEpochs(bases []int64) error {
 				return err
 			}
 			wrong = wrong || b != nil && b.CRC() == s.crc && b.LeaderEpoch() == s.want
+		}
+		lastAlone := len(suspects) == 1 && s.after == math.MaxInt32 && s.epoch > s.want // nothing shows which of the two is right
+		if !wrong && !lastAlone && !j.epochsWrong && !j.config.Tiered && j.findings.isCorrupt(s.path) {
+			j.epochsWrong = true
+			j.out.step(Rebuild, j.file(checkpoint.LeaderEpochs), "it has leader epoch %d at offset %d, but the batches have %d", s.want, s.offset, s.epoch)
 		}
 		if !wrong || s.want < s.before || s.want > s.after {
 			continue

@@ -8,8 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/testkit/race"
 )
 
-// TestRepairCases repeats faults that random runs seldom reach, and that recovery alone would take for compaction or for a
-// new partition.
+// TestRepairCases repeats faults that random runs seldom reach.
 func TestRepairCases(t *testing.T) {
 	all := allFixtures(t)
 	for _, run := range []string{
@@ -19,6 +18,9 @@ func TestRepairCases(t *testing.T) {
 		"compaction-4.4.0/after3 killed: swapped after3/c-1s-0/00000000000000000000.log after3/c-1s-0/00000000000000000601.log",
 		"kafka-0.8.2.2/data killed: missing data/compact-0/00000000000000000487.log quietly",
 		"kafka-4.4.0-old-formats/cleaned killed: swapped cleaned/k0.8.2.2.compact-gzip-0/00000000000000000000.log cleaned/k0.8.2.2.compact-gzip-0/00000000000000000654.log quietly",
+		"kafka-4.4.0-three-nodes/data3 clean: older data3/diverged-0/leader-epoch-checkpoint",
+		"compaction-4.4.0/after3 clean: flip after3/c-delete-0/leader-epoch-checkpoint 10 1",
+		"kafka-4.4.0-three-nodes/data2 clean: missing data2/__transaction_state-0",
 		"kafka-4.4.0-kraft-dynamic/data killed: missing data/meta-grown-1",
 		"kafka-4.4.0-three-nodes/data1 clean: missing data1/__transaction_state-1",
 	} {
