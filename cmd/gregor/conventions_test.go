@@ -301,7 +301,7 @@ func TestStructuredOutputParses(t *testing.T) {
 	// These fail here, so they must print nothing. Their own tests cover their output.
 	fails := []string{
 		"cluster add-voter", "cluster drain", "cluster dynamic-voters", "cluster remove-voter", "tokens create", "tokens expire", "tokens list",
-		"tokens renew", "topics decide", "transactions abort", "transactions describe", "cluster unregister", "log-dirs move",
+		"tokens renew", "topics decide", "topics undelete", "transactions abort", "transactions describe", "cluster unregister", "log-dirs move",
 		"cluster repair status", "cluster repair cancel", "cluster repair resume",
 		"mirror alter", "mirror create", "mirror delete", "mirror describe", "mirror failover", "mirror pause", "mirror promote",
 		"mirror recover", "mirror resume", "mirror verify",

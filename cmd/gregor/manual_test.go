@@ -15,7 +15,7 @@ var taskPages = []string{
 	"docs/recovery.md", "docs/security.md", "docs/groups.md", "docs/records.md", "docs/kafka-tools.md",
 	"docs/share-groups.md", "docs/tiered-storage.md", "docs/tier-recovery.md", "docs/apply.md", "docs/benchmarking.md",
 	"docs/schema-registry.md", "docs/moving-to-gregor.md", "docs/disaster-recovery.md", "docs/backup.md",
-	"docs/read-only.md", "docs/repair.md",
+	"docs/read-only.md", "docs/repair.md", "docs/undelete.md",
 }
 
 // TestManual runs the examples of each task page from top to bottom, so that a page cannot go stale.

@@ -16,14 +16,11 @@ import (
 )
 
 func topicsCommand() *cobra.Command {
-	f := newAdminFamily("topics", "List, create, delete, describe, alter, compact and repair topics")
+	f := newAdminFamily("topics", "List, create, delete, undelete, describe, alter, compact and repair topics")
 	addTopicsList(f)
 	addTopicsDescribe(f)
-	addChangeFlags(f.add(&cobra.Command{
-		Use: "delete TOPIC...", Short: "Delete topics and their data", Args: cobra.MinimumNArgs(1),
-		Example: "  gregor topics delete orders",
-	}, destructive(render.Changes, func(c *call) ([]admin.Change, error) { return c.client.PreviewDeleteTopics(c.ctx, c.args...) },
-		show(render.DeletedTopics, func(c *call) ([]string, error) { return c.client.DeleteTopics(c.ctx, c.args...) }))))
+	addTopicsDelete(f)
+	addTopicsUndelete(f)
 	addTopicsCreate(f)
 	addTopicsAlter(f)
 	addTopicsDeleteRecords(f)
@@ -33,16 +30,21 @@ func topicsCommand() *cobra.Command {
 }
 
 func addTopicsList(f *adminFamily) {
-	var internal, long, names, unhealthy bool
+	var internal, long, names, unhealthy, deleted bool
 	cmd := f.add(&cobra.Command{
 		Use: "list", Short: "List topics with their partitions, replicas, sizes and health", Args: cobra.NoArgs,
 		Long: `List topics. On a terminal or with --long, the list is a table with the number of partitions, the replication
 factor, the size, and the number of partitions that are offline, under-replicated, impaired or unknown. Otherwise
 it has one name per line. "gregor topics describe --help" explains these statuses.
 
-SIZE counts each partition once, and ON DISK counts all replicas. Sizes need Describe on the cluster.`,
-		Example: "  gregor topics list\n  gregor topics list --long --internal\n  gregor topics list --unhealthy",
+SIZE counts each partition once, and ON DISK counts all replicas. Sizes need Describe on the cluster.
+
+--deleted lists the topics that "gregor topics undelete" can bring back instead, always as a table.`,
+		Example: "  gregor topics list\n  gregor topics list --long --internal\n  gregor topics list --unhealthy\n  gregor topics list --deleted",
 	}, func(c *call) error {
+		if deleted {
+			return listDeletedTopics(c, names)
+		}
 		onlyNames := names || c.format == render.Text && !long && !isTerminal(c.out)
 		if onlyNames && !unhealthy {
 			return show(render.TopicNames, func(c *call) ([]string, error) { return c.client.ListTopics(c.ctx, internal) })(c)
@@ -69,7 +71,9 @@ SIZE counts each partition once, and ON DISK counts all replicas. Sizes need Des
 	cmd.Flags().BoolVarP(&long, "long", "l", false, "print the table even if standard output is not a terminal")
 	cmd.Flags().BoolVar(&names, "names", false, "print only the names, even on a terminal")
 	cmd.Flags().BoolVar(&unhealthy, "unhealthy", false, "list only topics with partitions that are not ok, including internal ones")
+	cmd.Flags().BoolVar(&deleted, "deleted", false, "list the deleted topics that are in their grace period")
 	cmd.MarkFlagsMutuallyExclusive("long", "names")
+	cmd.MarkFlagsMutuallyExclusive("deleted", "unhealthy")
 }
 
 func addTopicsDescribe(f *adminFamily) {

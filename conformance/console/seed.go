@@ -68,6 +68,12 @@ func seedTopics(ctx context.Context, kafka *kgo.Client) error {
 			records = append(records, s.record(t.name, start.Add(span/time.Duration(t.records)*time.Duration(i))))
 		}
 	}
+	if _, err := client.CreateTopics(ctx, admin.CreateOptions{Partitions: 2, ReplicationFactor: -1}, "returns-2019"); err != nil {
+		return err
+	}
+	if _, err := client.DeleteTopics(ctx, "returns-2019"); err != nil {
+		return err
+	}
 	return kafka.ProduceSync(ctx, records...).FirstErr()
 }
 

@@ -35,6 +35,10 @@ func (s *Server) describeCluster(ctx context.Context, r *Request, req *kmsg.Desc
 		s.serveMirror(ctx, r, request, resp)
 		return resp, nil
 	}
+	if request, ok := extension.Find(&req.UnknownTags, extension.UndeleteTag); ok && s.DeletedTopics != nil {
+		s.serveDeleted(ctx, r, request, resp)
+		return resp, nil
+	}
 	if err := s.addDiagnostics(ctx, r, req, resp); err != nil {
 		return nil, err
 	}

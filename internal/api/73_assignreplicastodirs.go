@@ -34,6 +34,11 @@ func (s *Server) assignReplicasToDirs(ctx context.Context, _ *Request, req *kmsg
 		resp.UnknownTags.Set(extension.MirrorChangeTag, change)
 		return resp, nil
 	}
+	if change, found := extension.Find(&req.UnknownTags, extension.UndeleteChangeTag); found && len(req.Directories) == 0 {
+		change, resp.ErrorCode = s.changeDeleted(ctx, change)
+		resp.UnknownTags.Set(extension.UndeleteChangeTag, change)
+		return resp, nil
+	}
 	results, err := s.Brokers.AssignDirectories(ctx, req.BrokerID, req.BrokerEpoch, assignmentsOf(req))
 	resp.ErrorCode = errcode.Of(err)
 	if err != nil {

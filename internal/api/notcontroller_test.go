@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/rpc"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // An inactiveController rejects every call with NotController.
@@ -48,6 +49,10 @@ func (e *inactiveController) AlterClientQuotas(context.Context, []controller.Quo
 
 func (e *inactiveController) ChangeMirror(context.Context, state.Change) (state.Result, error) {
 	return state.Result{}, e.reject()
+}
+
+func (e *inactiveController) ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error) {
+	return undeletestate.Result{}, e.reject()
 }
 
 func (e *inactiveController) StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error) {

@@ -19,8 +19,8 @@ import (
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// This file keeps admin requests from breaking an internal topic. Both the broker that forwards a request and the
-// controller that serves it check it, because either of the two may run Apache Kafka or an older release. An item for
+// This file keeps admin requests from breaking an internal topic, or deleting a protected one. Both the broker that
+// forwards a request and the controller that serves it check it, because either of the two may run Apache Kafka or an older release. An item for
 // which the caller has no permission passes, so that it gets the authorization error.
 
 // protectedAPIs are the requests that protectInternalTopics can change.
@@ -89,10 +89,13 @@ func (s *Server) protectFromDeletion(r *Request, req *kmsg.DeleteTopicsRequest) 
 	var rejected []kmsg.DeleteTopicsResponseTopic
 	c, img := s.Config(), s.Metadata()
 	rejects := func(d controller.DeletedTopic) bool {
-		if !c.Protects(d.Name) || !s.allowedOnTopicOrCluster(r, acl.Delete, d.Name) {
+		d.Err = controller.CheckDeletable(img, d.Name)
+		if c.Protects(d.Name) {
+			d.Err = errcode.New(kerr.PolicyViolation, c.InternalTopic(d.Name).Rejection("its deletion cannot be undone").Error())
+		}
+		if d.Err == nil || !s.allowedOnTopicOrCluster(r, acl.Delete, d.Name) {
 			return false
 		}
-		d.Err = errcode.New(kerr.PolicyViolation, c.InternalTopic(d.Name).Rejection("its deletion cannot be undone").Error())
 		if !slices.ContainsFunc(rejected, func(t kmsg.DeleteTopicsResponseTopic) bool { return *t.Topic == d.Name && t.TopicID == d.ID }) {
 			rejected = append(rejected, deletedTopic(d))
 		}

@@ -25,6 +25,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/extension/bestlog"
 	"github.com/gregor-kafka/gregor/internal/extension/history"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
 	"github.com/gregor-kafka/gregor/internal/inspect"
 	"github.com/gregor-kafka/gregor/internal/liveness"
 	"github.com/gregor-kafka/gregor/internal/memlimit"
@@ -45,6 +46,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/telemetry"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/wire"
 )
 
@@ -115,6 +117,9 @@ type Deps struct {
 	// Mirrors serves the commands of gregor mirror. It may be nil.
 	Mirrors func(context.Context, mirroring.Request) mirroring.Response
 
+	// DeletedTopics lists, undeletes and purges deleted topics. It may be nil.
+	DeletedTopics func(context.Context, undeletion.Request) undeletion.Response
+
 	// RebuildTier starts or polls a step of gregor tier rebuild. It may be nil.
 	RebuildTier func(context.Context, extension.RebuildOrder) extension.RebuildReport
 }
@@ -129,6 +134,7 @@ type Controller interface {
 	ReportLogs(ctx context.Context, broker int32, brokerEpoch int64, reports []bestlog.Report) error
 	StoreRegistryProgress(context.Context, extension.RegistryProgress) (extension.RegistryProgress, error)
 	ChangeMirror(context.Context, state.Change) (state.Result, error)
+	ChangeDeleted(context.Context, undeletestate.Change) (undeletestate.Result, error)
 	PendingElections(ctx context.Context, partitions []topic.Partition, withReplicas bool) ([]bestlog.Status, error)
 	AlterReassignments(ctx context.Context, list []controller.Reassignment, mayResize bool) ([]error, error)
 	AlterClientQuotas(ctx context.Context, list []controller.QuotaChange, validateOnly bool) ([]error, error)

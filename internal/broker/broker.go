@@ -46,6 +46,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/cleaner"
 	"github.com/gregor-kafka/gregor/internal/storage/diskspace"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/undelete"
 	"github.com/gregor-kafka/gregor/internal/web"
 	"github.com/gregor-kafka/gregor/internal/wire"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -131,7 +132,8 @@ type Broker struct {
 
 	// Partitions and clients.
 	replicas     *replica.Manager
-	mirrors      *mirror.Manager // nil on a dedicated controller
+	mirrors      *mirror.Manager  // nil on a dedicated controller
+	deleted      *undelete.Keeper // nil on a dedicated controller
 	coordinators *coordinators.Set
 	channels     *channels.Set
 	listeners    []hostenv.Listener
@@ -189,7 +191,7 @@ func startOnce(ctx context.Context, o Options) (*Broker, error) {
 	}
 	if o.Config.IsBroker() {
 		steps = append(steps,
-			b.makeLinks, b.makeTier, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
+			b.makeLinks, b.makeTier, b.makeKeeper, b.makeReplicas, b.makeRegistry, b.makeMirrors, b.register, b.endEarlyAccess, b.loadLogs, b.checkRewind, b.watchSetAside, b.followMetadata,
 			b.tier.RunCatalog, b.awaitUnfenced, b.tier.RunGate, b.tier.StartManager, b.serve, b.serveRegistry, b.tier.StartBackup,
 		)
 	} else {

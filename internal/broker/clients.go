@@ -89,6 +89,9 @@ func (b *Broker) newAPI() *api.Server {
 			BytesMax: b.pools.Limits(b.settings.Now()).Sessions,
 		}),
 	}
+	if b.deleted != nil {
+		d.DeletedTopics = b.serveDeleted
+	}
 	if b.mirrors != nil {
 		d.Mirrors = b.mirrors.Serve
 	}

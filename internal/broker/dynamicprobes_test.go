@@ -116,6 +116,9 @@ func appendProbes() map[string]*probe {
 		"gregor.compressed.validation": {value: "header", static: []string{"log.message.timestamp.before.max.ms=1000"}, scenario: func(l *probeRun) any {
 			return l.send(record.BuilderOptions{Codec: record.Gzip}, record.Record{}, record.Record{Offset: 1, Timestamp: -5000}) // the header does not show the old one
 		}},
+		"gregor.deletion.protection": {value: "true", scenario: func(l *probeRun) any {
+			return call[*kmsg.DeleteTopicsResponse](l.wire(), 5, &kmsg.DeleteTopicsRequest{TopicNames: []string{"t"}, TimeoutMillis: 10_000}).Topics[0].ErrorCode
+		}},
 		"message.downconversion.enable": {value: "false", scenario: func(l *probeRun) any {
 			l.write(1, 1)
 			return call[*kmsg.FetchResponse](l.wire(), 1, fetchRequest("t", 0, 1000)).Topics[0].Partitions[0].ErrorCode

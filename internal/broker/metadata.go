@@ -36,6 +36,7 @@ func (b *Broker) followMetadata(_ context.Context, c *config.Broker) error {
 		Lifecycle: b.lifecycle, Logger: b.logger,
 	}, &b.started)
 	b.startCleaner()
+	b.started.Background("deleted topics", b.deleted.Run)
 	return nil
 }
 
@@ -73,6 +74,7 @@ func (b *Broker) apply(d *metadata.Delta) {
 	b.coordinators.Apply(d)
 	b.registry.Apply(d)
 	b.mirrors.Apply(d)
+	b.deleted.Applied(d)
 	if b.lifecycle != nil {
 		b.lifecycle.ReportFencing(d)
 	}

@@ -38,6 +38,9 @@ type Process struct {
 	// Profile adds profiles of the process to `gregor support-bundle`.
 	Profile web.Profiler
 
+	// KeepDeletedTopics gives deleted topics a grace period even if gregor.undelete.grace.ms is not set.
+	KeepDeletedTopics bool
+
 	// LimitShutdown makes Close limit the shutdown by the number of the broker's replicas, to at most StopTimeoutMax.
 	LimitShutdown bool
 

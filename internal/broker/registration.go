@@ -15,6 +15,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/tier/owner"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -32,6 +33,7 @@ func (b *Broker) register(ctx context.Context, c *config.Broker) error {
 	}
 	r.Features = append(r.Features, b.registry.Features()...)
 	r.Features = append(r.Features, state.Announce())
+	r.Features = append(r.Features, undeletestate.Announce(b.gracePeriod(c))...)
 	if b.timings.DetectsSilence {
 		r.Features = append(r.Features, liveness.Announce(b.timings.HeartbeatInterval))
 	}

@@ -127,7 +127,7 @@ func (b *Broker) makeTier(_ context.Context, c *config.Broker) error {
 
 func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 	b.replicas = replica.NewManager(replica.Options{
-		NodeID: b.logs.NodeID(), Logs: b.logs, Logger: b.logger, OnChange: b.partitionChanged,
+		NodeID: b.logs.NodeID(), Logs: b.logs, Logger: b.logger, OnChange: b.partitionChanged, KeepDeleted: b.deleted.KeepDeleted,
 		LogConfig:    func(name string) commitlog.Config { return b.settings.LogConfig(b.replicas.Image(), name) },
 		LagTimeMaxMs: c.Long("replica.lag.time.max.ms"),
 		Follow:       b.followOptions(c),
@@ -141,7 +141,7 @@ func (b *Broker) makeReplicas(_ context.Context, c *config.Broker) error {
 	b.peers = b.links.NewPeers("transactions", "connections to coordinators")
 	b.coordinators = coordinators.New(c, coordinators.Options{
 		NodeID: b.logs.NodeID(), Mode: b.mode, Env: b.env, Settings: b.settings, Quorum: b.quorum, Image: b.image,
-		Replicas: b.replicas, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
+		Replicas: b.replicas, Deleted: b.deleted, Peers: b.peers, TopicCreator: b.topicCreator, Pools: b.pools, Logger: b.logger, Started: &b.started,
 		ProducerIDs: rewind.UnusedProducerIDs{Tracker: &b.rewind, Controller: b.controller, Replicas: b.replicas, Now: b.env.Now},
 		ReadOnly:    b.isReadOnly(),
 	})
@@ -172,7 +172,7 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 		b.settings.FindRemoteRecords(b.fs, img)
 		b.settings.KeepTiered(rewind.Find(b.rewindOptions(), img))
 	}
-	return b.logs.Load(ctx, logdir.LoadOptions{
+	return b.logs.Load(ctx, b.withDeleted(img, logdir.LoadOptions{
 		LogConfig: func(name string) commitlog.Config { return b.settings.LogConfig(img, name) },
 		Decide:    b.dirs.Decide,
 		Belongs:   func(p topic.Partition) bool { return dircheck.Belongs(img, b.logs.NodeID(), p) },
@@ -186,7 +186,7 @@ func (b *Broker) loadLogs(ctx context.Context, _ *config.Broker) error {
 			}
 			return uuid.Zero
 		},
-	})
+	}))
 }
 
 func (b *Broker) rewindOptions() rewind.Options {

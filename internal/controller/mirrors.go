@@ -167,7 +167,10 @@ func (d *mirrorDecision) delete(withTopics bool) error {
 		d.records = forgetMirrored(d.records, d.img, t)
 	}
 	for _, t := range readOnly {
-		d.records = append(d.records, &metadata.RemoveTopicRecord{TopicID: t.ID})
+		if err := CheckDeletable(d.img, t.Name); err != nil {
+			return err
+		}
+		d.records = append(append(d.records, &metadata.RemoveTopicRecord{TopicID: t.ID}), releaseID(d.img, t.ID)...)
 		d.forgetSchemas(t)
 	}
 	d.records = rememberEpochs(d.records, d.img, readOnly)

@@ -16,6 +16,9 @@ func (s *topicSync) createSchemas(t *state.SourceTopic, local *metadata.Topic) e
 	w := progress.Of(s.img)
 	records := progress.Reset(s.img, extension.RegistryProgress{HighestID: w.HighestID, HighestOtherID: w.HighestOtherID})
 	if local != nil {
+		if err := CheckDeletable(s.img, local.Name); err != nil {
+			return err
+		}
 		records = append(records, &metadata.RemoveTopicRecord{TopicID: local.ID})
 	}
 	before := s.img

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -118,6 +119,9 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 	if id.IsZero() {
 		id = uuid.From(s.random)
 	}
+	if s.mirror.Backup != "" && undeletestate.IsDeleted(s.img, id) { // its logs are newer than any backup
+		return errors.New("a deleted topic has the same topic ID; undelete or purge that one first")
+	}
 	_, factor := s.g.TopicDefaults()
 	if s.mirror.ReplicationFactor > 0 {
 		factor = s.mirror.ReplicationFactor
@@ -141,6 +145,7 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 		Mirror: s.name, State: mirroring.Mirroring, Since: s.g.now.UnixMilli(), OwnID: t.ID.IsZero(), LocalRetention: s.mirror.LocalRetention,
 		Configs: followed,
 	})
+	s.records = append(s.records, releaseID(s.img, id)...)
 	s.names.add(t.Name)
 	s.ids[id] = true
 	return nil

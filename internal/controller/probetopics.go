@@ -55,7 +55,7 @@ func probeTopicsIn(img *metadata.Image) (ids []uuid.UUID) {
 
 func removeProbeTopics(img *metadata.Image, ids []uuid.UUID) (records []metadata.Record) {
 	for _, id := range ids {
-		if t := img.TopicByID(id); t != nil && isProbeTopic(img, t) {
+		if t := img.TopicByID(id); t != nil && isProbeTopic(img, t) && CheckDeletable(img, t.Name) == nil {
 			records = append(records, &metadata.RemoveTopicRecord{TopicID: id})
 		}
 	}

@@ -5,23 +5,10 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/metadata"
-	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
-	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 func topicSets(img *metadata.Image, name, key string) bool {
 	return strings.EqualFold(strings.TrimSpace(img.TopicConfigs(name)[key]), "true")
-}
-
-// recordTieredDeletions returns at most limit records that remember the deleted topics which may have remote segments.
-func recordTieredDeletions(img *metadata.Image, results []DeletedTopic, limit int) []metadata.Record {
-	var ids []uuid.UUID
-	for _, t := range results {
-		if t.Err == nil && (topicSets(img, t.Name, tieredKey) || topicSets(img, t.Name, "remote.log.delete.on.disable")) {
-			ids = append(ids, t.ID)
-		}
-	}
-	return lineage.RecordDeletions(img, ids, limit)
 }
 
 // giveUpLostDisk lets a requested unclean election choose the only replica of a tiered partition although its broker runs

@@ -49,13 +49,16 @@ func deleteTopics(img *metadata.Image, topics []TopicRef, g decisionContext) ([]
 		case count[t.ID] > 1:
 			results[i].Err = reject(InvalidRequest, "duplicate topic id")
 		default:
+			if results[i].Err = CheckDeletable(img, t.Name); results[i].Err != nil {
+				continue
+			}
 			if results[i].Err = g.mutations.use(len(t.Partitions)); results[i].Err == nil {
 				records, deleted = append(forgetMirrored(records, img, t), &metadata.RemoveTopicRecord{TopicID: t.ID}), append(deleted, t)
 			}
 		}
 	}
 	records = rememberEpochs(records, img, deleted)
-	return append(records, recordTieredDeletions(img, results, recordsMax-len(records))...), results, nil
+	return append(records, beginGracePeriods(img, deleted, &g, len(records))...), results, nil
 }
 
 func findTopic(img *metadata.Image, ref TopicRef) (*metadata.Topic, error) {

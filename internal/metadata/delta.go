@@ -12,7 +12,8 @@ type Delta struct {
 	Before, After *Image
 
 	// DeletedTopics are the deleted topics in their last state. A topic that was deleted and recreated under the same
-	// name is listed here with its old id, and in ChangedTopics with its new id.
+	// name is listed here with its old id, and in ChangedTopics with its new id. A topic whose name has changed is in
+	// both lists too.
 	DeletedTopics []*Topic
 
 	// ChangedTopics are the topics that are new or have new or changed partitions.

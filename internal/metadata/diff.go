@@ -50,12 +50,16 @@ func differingKeys[K comparable, V any](a, b cowMap[K, *V], compare func(a, b K)
 
 func (d *Delta) diffTopics() {
 	for t := range d.Before.Topics() {
-		if d.After.TopicByID(t.ID) == nil {
+		if now := d.After.TopicByID(t.ID); now == nil || now.Name != t.Name {
 			d.DeletedTopics = append(d.DeletedTopics, t)
 		}
 	}
 	for t := range d.After.Topics() {
-		if old := d.Before.TopicByID(t.ID); old == nil || !old.equal(t) {
+		old := d.Before.TopicByID(t.ID)
+		if old != nil && old.Name != t.Name { // it was deleted, and undeleted under another name
+			old = nil
+		}
+		if old == nil || !old.equal(t) {
 			d.ChangedTopics = append(d.ChangedTopics, TopicChange{Old: old, New: t})
 		}
 	}

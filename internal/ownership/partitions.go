@@ -11,6 +11,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -97,6 +98,9 @@ func (p *partitions) decide(at logdir.FoundPartition) logdir.Decision {
 
 // byMetadata returns the decision for a partition directory, without regard to the operator's permissions.
 func (p *partitions) byMetadata(at logdir.FoundPartition) logdir.Decision {
+	if state.MissedDeletion(p.image, at.TopicID, at.Partition.Topic) {
+		return logdir.Decision{Action: logdir.Keep} // for an undelete; see logdir.LoadOptions.MissedDeletion
+	}
 	d := p.cautious(at)
 	if p.caughtUp {
 		return p.inCluster(at, d)

@@ -59,6 +59,7 @@ func (m *Manager) topicChange(c metadata.TopicChange) topicChange {
 		change.topic = newTopic(c.New.Name, c.New.ID, m)
 		change.topic.setMirror(state.TopicOf(m.Image(), c.New))
 	}
+	change.topic.setUndeleted(m.Image())
 	for i, p := range c.Partitions() {
 		if slices.Contains(p.New.Replicas, m.o.NodeID) && change.topic.Partition(i) == nil {
 			change.added = append(change.added, newReplica{topic: change.topic, number: i, data: p.New})

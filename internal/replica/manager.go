@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/throttle"
 	"github.com/gregor-kafka/gregor/internal/tier/reader"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -55,6 +56,10 @@ type Options struct {
 	// OnChange, if not nil, is called after a partition's state has changed. Apply calls it in metadata order, and
 	// Resign also calls it. Coordinators use it to load and unload their shards.
 	OnChange func(p topic.Partition, s *PartitionState)
+
+	// KeepDeleted, if not nil, takes over the logs of deleted topics that have a grace period. Apply calls it after it has
+	// stopped their replicas, and before it looks for the logs of new ones.
+	KeepDeleted func(*metadata.Delta)
 
 	Follow FollowOptions
 
@@ -243,11 +248,11 @@ func (m *Manager) Apply(d *metadata.Delta) error {
 	m.failover.beginApply()
 	defer m.failover.endApply(d.After)
 	gone := m.deleteTopics(d.DeletedTopics)
-	m.expireFormerReplicas(d.DeletedTopics)
+	m.expireFormerReplicas(state.Gone(d))
 	m.image.Store(d.After)
 	m.applyMirrors(d)
 	m.countElections(d)
-	errs := []error{m.deleteLogs(gone)}
+	errs := []error{m.deleteOrKeep(d, gone)}
 	var changed []*Partition
 	for _, c := range m.prepare(d.ChangedTopics) {
 		some, err := m.changeTopic(c)

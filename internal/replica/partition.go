@@ -418,6 +418,7 @@ func (p *Partition) change(next func(*PartitionState) *PartitionState) bool {
 	if old != nil && old.Leading {
 		p.recordLeaderChange(old, s)
 	}
+	p.writeMissedMarkers()
 	if log, s, err := p.leading(NoEpoch); err == nil {
 		if old == nil && s.Commits(log.MinInsyncReplicas()) {
 			// The recovery point of a loaded log is that of the last checkpoint. It must not hide what consumers have seen.

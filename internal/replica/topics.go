@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -23,6 +24,8 @@ type Topic struct {
 
 	mirror    atomic.Pointer[state.Topic] // nil unless the topic belongs to a mirror
 	promotion atomic.Int32                // state.Topic.Epoch, which is kept here when the mirror is deleted
+
+	undeleted atomic.Pointer[undeletestate.Undeleted] // nil unless the leaders may have to write missed markers
 
 	leaderThrottled, followerThrottled atomic.Pointer[throttledReplicas] // cached parses of the topic's configuration
 }

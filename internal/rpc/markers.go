@@ -29,6 +29,9 @@ const (
 // markerAttemptsPerWarning is the number of failed attempts after which Send logs a warning.
 const markerAttemptsPerWarning = 60
 
+// outcomeAttemptsPerWarning is the same for RecordOutcome, whose attempts take longer.
+const outcomeAttemptsPerWarning = 10
+
 // A MarkerWriter appends markers to partitions that this broker leads. marker.Writer implements it.
 type MarkerWriter interface {
 	Write(ctx context.Context, entries []marker.Entry) []error
@@ -47,6 +50,9 @@ type MarkerOptions struct {
 	Metadata func() *metadata.Image
 	Changed  func() <-chan struct{} // if set, returns a channel that is closed when Metadata has changed
 	Logger   *slog.Logger
+
+	// RecordOutcome, if set, is called before each attempt, for the partitions of deleted topics. An error postpones the attempt.
+	RecordOutcome func(ctx context.Context, img *metadata.Image, producerID int64, committed bool, partitions []topic.Partition) error
 }
 
 // A MarkerSender delivers the commit and abort markers of this broker's transaction coordinator to partition leaders. Send
@@ -80,8 +86,10 @@ func (s *MarkerSender) Close() { s.batches.close() }
 func (s *MarkerSender) Send(ctx context.Context, m coordinator.Marker, partitions []topic.Partition) {
 	delays := backoff.Exponential(markerBackoffMin, markerBackoffMax)
 	for attempts := 1; ; attempts++ {
-		img := s.Metadata()
-		var err error
+		img, err := s.recordOutcome(ctx, m, partitions)
+		if err != nil {
+			return
+		}
 		if partitions, err = s.sendToLeaders(ctx, img, m, partitions); len(partitions) == 0 {
 			return
 		}
@@ -93,6 +101,27 @@ func (s *MarkerSender) Send(ctx context.Context, m coordinator.Marker, partition
 		}
 		if ctx.Err() != nil {
 			return
+		}
+	}
+}
+
+// recordOutcome calls RecordOutcome until it succeeds, and returns the image of that call. It fails only if ctx is done.
+func (s *MarkerSender) recordOutcome(ctx context.Context, m coordinator.Marker, partitions []topic.Partition) (*metadata.Image, error) {
+	delays := backoff.Exponential(markerBackoffMin, markerBackoffMax)
+	for attempts := 1; ; attempts++ {
+		img := s.Metadata()
+		if s.RecordOutcome == nil {
+			return img, nil
+		}
+		err := s.RecordOutcome(ctx, img, m.ProducerID, m.Commit, partitions)
+		if err == nil {
+			return img, nil
+		}
+		if attempts%outcomeAttemptsPerWarning == 0 {
+			s.Logger.Warn("transaction markers wait for the active controller; retrying", "producer", m.ProducerID, "err", err)
+		}
+		if err := delays.Wait(ctx); err != nil {
+			return nil, err
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -67,4 +68,4 @@ func (l *RemoteLogMetadata) RollTrimmed(partition int32) error {
 }
 
 // TopicExists implements catalog.LocalLog.
-func (l *RemoteLogMetadata) TopicExists(id uuid.UUID) bool { return l.Metadata().TopicByID(id) != nil }
+func (l *RemoteLogMetadata) TopicExists(id uuid.UUID) bool { return state.Holds(l.Metadata(), id) }

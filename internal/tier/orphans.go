@@ -14,6 +14,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
 	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
+	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -45,7 +46,8 @@ func (o *orphan) reason() reason {
 	return noReason
 }
 
-// TopicDeleted tells the Manager that the metadata has deleted a topic. Call it before the replicas are removed.
+// TopicDeleted tells the Manager that the metadata has released the data of a deleted topic, which may be at the end
+// of its grace period. Call it before the replicas are removed.
 func (m *Manager) TopicDeleted(t *metadata.Topic) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -80,7 +82,7 @@ func (m *Manager) findOrphans(views []*catalog.View, complete bool) {
 	m.mu.Lock()
 	for _, v := range views {
 		id := v.Partition()
-		if img.TopicByID(id.TopicID) != nil {
+		if undeletestate.Holds(img, id.TopicID) {
 			continue
 		}
 		p := m.orphanLocked(id)
@@ -166,7 +168,7 @@ func (m *Manager) rank(img *metadata.Image, p remote.Partition) int {
 // that have started.
 func (m *Manager) deleteOrphan(p *partition) error {
 	t := p.tenure.Load()
-	if t == nil {
+	if t == nil || undeletestate.IsDeleted(m.o.Cluster.Image(), p.id.TopicID) {
 		return nil
 	}
 	view, err := m.o.Catalog.Partition(p.id)

@@ -21,6 +21,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/share"
 	"github.com/gregor-kafka/gregor/internal/share/deadletter"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete"
 )
 
 // Options are the parts of a broker that the coordinators use.
@@ -32,6 +33,7 @@ type Options struct {
 	Quorum       *quorum.Quorum
 	Image        func() *metadata.Image // the metadata that clients are served with
 	Replicas     *replica.Manager
+	Deleted      *undelete.Keeper
 	Peers        *rpc.Peers
 	TopicCreator *rpc.TopicCreator
 	ProducerIDs  rpc.ProducerIDSource

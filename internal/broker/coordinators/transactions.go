@@ -22,6 +22,7 @@ func (cs *Set) makeTransactions(c *config.Broker) {
 	}
 	sender := rpc.NewMarkerSender(rpc.MarkerOptions{
 		NodeID: cs.opts.NodeID, Local: cs.Markers, Remote: cs.opts.Peers, Metadata: cs.opts.Quorum.Image, Changed: cs.opts.Peers.Changed, Logger: cs.opts.Logger,
+		RecordOutcome: cs.opts.Deleted.RecordOutcome,
 	})
 	cs.Transactions = txn.New(txn.Options{
 		Log: &coordinatorLog{

@@ -9,6 +9,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -39,9 +40,12 @@ func (k *Checker) DeleteOutdatedLogs(logs *logdir.Manager, img *metadata.Image) 
 	}
 	k.Result.Image = nil
 	var deleted []topic.Partition
+	var kept []logdir.Deletion
 	var errs []error
-	for p := range logs.Logs() {
+	for p, log := range logs.Logs() {
 		switch {
+		case state.MissedDeletion(img, log.TopicID(), p.Topic):
+			kept = append(kept, logdir.Deletion{Partition: p, ClosedIn: -1})
 		case !Belongs(checked, node, p):
 		case img.TopicByID(checked.Topic(p.Topic).ID) == nil:
 			deleted = append(deleted, p)
@@ -49,7 +53,7 @@ func (k *Checker) DeleteOutdatedLogs(logs *logdir.Manager, img *metadata.Image) 
 			errs = append(errs, logs.SetAside(p, discard.Reassigned, "the partition was reassigned during startup"))
 		}
 	}
-	if err := errors.Join(append(errs, logs.Delete(deleted...))...); err != nil {
+	if err := errors.Join(append(errs, logs.Delete(deleted...), logs.KeepDeleted(kept))...); err != nil {
 		k.Logger.Error("cannot delete partitions that were removed during startup", "err", err)
 	}
 }

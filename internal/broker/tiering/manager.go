@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/replica"
 	"github.com/gregor-kafka/gregor/internal/tier"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
@@ -51,7 +52,7 @@ func (ts *Tier) StartManager(context.Context, *config.Broker) error {
 // replicas of deleted topics must still exist.
 func (ts *Tier) Apply(d *metadata.Delta) {
 	m := ts.Manager
-	for _, t := range d.DeletedTopics {
+	for _, t := range state.Gone(d) {
 		m.TopicDeleted(t)
 	}
 	for _, r := range d.Configs {

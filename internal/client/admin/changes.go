@@ -30,6 +30,10 @@ func deletion(resource, old string) Change { return Change{Resource: resource, O
 func (c *Client) PreviewDeleteTopics(ctx context.Context, names ...string) (list []Change, _ error) {
 	topics, err := c.DescribeTopics(ctx, names...)
 	for _, t := range topics {
+		if rejection := checkUnprotected(&t); rejection != nil {
+			err = errors.Join(err, rejection)
+			continue
+		}
 		var records int64
 		known := true
 		for _, p := range t.Partitions {

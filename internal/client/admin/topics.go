@@ -59,6 +59,14 @@ func (c *Client) CreateTopics(ctx context.Context, o CreateOptions, names ...str
 
 // DeleteTopics deletes topics and returns the sorted names of those it deleted.
 func (c *Client) DeleteTopics(ctx context.Context, names ...string) (deleted []string, _ error) {
+	topics, err := c.deleteTopics(ctx, names)
+	for _, t := range topics {
+		deleted = append(deleted, t.Topic)
+	}
+	return deleted, err
+}
+
+func (c *Client) deleteTopics(ctx context.Context, names []string) (deleted []kadm.DeleteTopicResponse, _ error) {
 	responses, err := c.adm().DeleteTopics(ctx, names...)
 	if err != nil {
 		return nil, err
@@ -67,10 +75,12 @@ func (c *Client) DeleteTopics(ctx context.Context, names ...string) (deleted []s
 		if r := responses[name]; r.Err != nil {
 			err = errors.Join(err, topicError(r.Topic, r.Err, r.ErrMessage))
 		} else {
-			deleted = append(deleted, r.Topic)
+			deleted = append(deleted, r)
 		}
 	}
-	c.awaitMetadata(ctx, deleted[:min(1, len(deleted))], func(s *clusterState) bool { return len(s.partitions) == 0 })
+	if len(deleted) > 0 {
+		c.awaitMetadata(ctx, []string{deleted[0].Topic}, func(s *clusterState) bool { return len(s.partitions) == 0 })
+	}
 	return deleted, err
 }
 

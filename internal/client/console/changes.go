@@ -25,6 +25,7 @@ func changeRoutes() (routes []route) {
 		{path: "create-topic", section: "topics", verb: "Create topic", form: createTopicForm, plan: planCreateTopic},
 		{path: "alter-topic", section: "topics", verb: "Alter topic", form: alterTopicForm, plan: planAlterTopic, parents: parentsOfTopic("name")},
 		{path: "delete-topic", section: "topics", verb: "Delete topic", form: deleteTopicForm, plan: planDeleteTopic, parents: parentsOfTopic("name"), destructive: true},
+		{path: "undelete-topic", section: "topics", verb: "Undelete topic", form: undeleteTopicForm, plan: planUndeleteTopic, parents: parentsOfDeletedTopic},
 		{path: "purge-topic", section: "topics", verb: "Purge topic", form: purgeTopicForm, plan: planPurgeTopic, parents: parentsOfTopic("name"), destructive: true},
 		{path: "produce", section: "topics", verb: "Produce record", form: produceForm, plan: planProduce, parents: parentsOfTopic("topic")},
 		{path: "replay", section: "topics", verb: "Replay record", form: replayForm, plan: planReplay, parents: parentsOfTopic("topic")},

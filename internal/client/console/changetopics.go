@@ -194,7 +194,7 @@ func deleteTopicForm(r *request, _ changeInput) (*changeForm, error) {
 	if err != nil {
 		return nil, err
 	}
-	form := &changeForm{Intro: "Deleting a topic deletes its records and the groups' offsets for it. This cannot be undone."}
+	form := &changeForm{Intro: "Deleting a topic deletes its records and the groups' offsets for it. It can be undone only while the topic is listed under Deleted topics."}
 	return form.row(confirm), nil
 }
 
@@ -231,7 +231,7 @@ func planDeleteTopic(r *request, in changeInput, earlier any) (*changePlan, erro
 	if topic.IsBrokerState(t.Name) {
 		plan.Warnings = append(plan.Warnings, "The brokers store their own state in this topic.")
 	}
-	plan.Warnings = append(plan.Warnings, "The records cannot be restored.")
+	plan.Warnings = append(plan.Warnings, "The records can be restored only within the grace period, if the cluster has one.")
 	return plan, nil
 }
 

@@ -38,25 +38,26 @@ func routeProbes() map[string][]routeProbe {
 	const record = "topic=orders&partition=0&offset=0"
 	const binding = "principal=User:bob&host=*&permission=Allow&resourceType=Topic&patternType=Literal&operation=Read&resourceName=other"
 	return map[string][]routeProbe{
-		"./":            {{}},
-		"broker":        {{query: "id=1", markers: "dir"}, {query: "id=1", markers: "host", formats: "html json"}},
-		"disks":         {{markers: "dir"}},
-		"reassignments": {{}},
-		"mirrors":       {{}}, // TestMirrorsPage has the second cluster that markers need
-		"topics":        {{markers: "topic"}},
-		"topic":         {{query: "name=orders", markers: "group", formats: "html events"}},
-		"topic-configs": {{query: "name=orders", markers: "config"}},
-		"topic-schemas": {{query: "name=orders"}}, // no marker, because Describe on a topic also covers its subjects
-		"schemas":       {{markers: "topic context"}},
-		"subject":       {{query: "name=private-value", markers: "schema"}},
-		"groups":        {{markers: "group"}},
-		"group":         {{query: "id=readers", markers: "client topic"}},
-		"transactions":  {{markers: "transaction"}},
-		"acls":          {{markers: "principal"}},
-		"users":         {{markers: "user"}},
-		"quotas":        {{markers: "quota"}},
-		"partition":     {{query: "topic=orders&partition=0", markers: "group"}},
-		"explain":       {{query: record}},
+		"./":             {{}},
+		"broker":         {{query: "id=1", markers: "dir"}, {query: "id=1", markers: "host", formats: "html json"}},
+		"disks":          {{markers: "dir"}},
+		"reassignments":  {{}},
+		"mirrors":        {{}}, // TestMirrorsPage has the second cluster that markers need
+		"topics":         {{markers: "topic"}},
+		"deleted-topics": {{markers: "deleted"}},
+		"topic":          {{query: "name=orders", markers: "group", formats: "html events"}},
+		"topic-configs":  {{query: "name=orders", markers: "config"}},
+		"topic-schemas":  {{query: "name=orders"}}, // no marker, because Describe on a topic also covers its subjects
+		"schemas":        {{markers: "topic context"}},
+		"subject":        {{query: "name=private-value", markers: "schema"}},
+		"groups":         {{markers: "group"}},
+		"group":          {{query: "id=readers", markers: "client topic"}},
+		"transactions":   {{markers: "transaction"}},
+		"acls":           {{markers: "principal"}},
+		"users":          {{markers: "user"}},
+		"quotas":         {{markers: "quota"}},
+		"partition":      {{query: "topic=orders&partition=0", markers: "group"}},
+		"explain":        {{query: record}},
 		"messages": {
 			{query: "topic=orders", markers: "key value"},
 			{query: "topic=orders&q=value&wait=1", markers: "key value"},
@@ -67,20 +68,21 @@ func routeProbes() map[string][]routeProbe {
 		"download": {{query: "topic=orders", markers: "key value header", formats: "jsonl csv"}},
 		"record":   {{query: record, markers: "key value header"}, {query: record + "&raw=value", markers: "value", formats: "html"}},
 
-		"add-acl":       {{form: binding}},
-		"remove-acl":    {{form: binding}},
-		"create-topic":  {{form: "name=created"}},
-		"alter-topic":   {{query: "name=orders", form: "configs=gregor.compaction.strategy.header%3Dother"}},
-		"delete-topic":  {{query: "name=spare", form: "confirm=spare"}},
-		"produce":       {{query: "topic=orders", form: "key=k&value=new"}},
-		"replay":        {{query: record, form: "timestamp=now"}},
-		"reset-offsets": {{query: "id=stopped", form: "to=earliest"}},
-		"purge-topic":   {{query: "name=full", form: "confirm=full"}},
-		"delete-group":  {{query: "id=obsolete", form: "preview=true"}},
-		"alter-broker":  {{query: "id=1", form: "configs=log.cleaner.backoff.ms%3D12345"}},
-		"set-user":      {{form: "user=carol&password=secret&repeat=secret"}},
-		"remove-user":   {{form: "user=retired"}},
-		"set-quota":     {{form: "user=bob&producer_byte_rate=1000000"}},
+		"add-acl":        {{form: binding}},
+		"remove-acl":     {{form: binding}},
+		"create-topic":   {{form: "name=created"}},
+		"alter-topic":    {{query: "name=orders", form: "configs=gregor.compaction.strategy.header%3Dother"}},
+		"delete-topic":   {{query: "name=spare", form: "confirm=spare"}},
+		"undelete-topic": {{query: "name=gone", form: "as=gone"}},
+		"produce":        {{query: "topic=orders", form: "key=k&value=new"}},
+		"replay":         {{query: record, form: "timestamp=now"}},
+		"reset-offsets":  {{query: "id=stopped", form: "to=earliest"}},
+		"purge-topic":    {{query: "name=full", form: "confirm=full"}},
+		"delete-group":   {{query: "id=obsolete", form: "preview=true"}},
+		"alter-broker":   {{query: "id=1", form: "configs=log.cleaner.backoff.ms%3D12345"}},
+		"set-user":       {{form: "user=carol&password=secret&repeat=secret"}},
+		"remove-user":    {{form: "user=retired"}},
+		"set-quota":      {{form: "user=bob&producer_byte_rate=1000000"}},
 	}
 }
 
@@ -123,7 +125,7 @@ func forEachRoute(t *testing.T, test func(route, routeProbe)) {
 // withMarkers runs a test against a broker with an authorizer, whose data contains markers.
 func withMarkers(t *testing.T, settings string, test func(*brokerFixture)) {
 	t.Helper()
-	withBrokerConsole(t, 1, "SASL_PLAINTEXT", registrySetting+" log.dirs=/hidden-dir gregor.console.allowed.hosts=hidden-host "+settings, func(f *brokerFixture) {
+	withBrokerConsole(t, 1, "SASL_PLAINTEXT", registrySetting+" gregor.undelete.grace.ms=18000000 log.dirs=/hidden-dir gregor.console.allowed.hosts=hidden-host "+settings, func(f *brokerFixture) {
 		f.plantMarkers()
 		test(f)
 	})
@@ -141,6 +143,11 @@ func (f *brokerFixture) plantMarkers() {
 	f.addTopic("spare", 1, nil)
 	f.addTopic("hidden-topic", 1, nil)
 	f.addTopic("full", 1, nil)
+	for _, name := range []string{"gone", "hidden-deleted"} {
+		f.addTopic(name, 1, nil)
+		_, err := f.admin.DeleteTopics(ctx, name)
+		f.must(err)
+	}
 	f.setPassword("retired", "password")
 	f.register("hidden-topic-value", schema.Avro, orderV1)
 	f.register("orders-value", schema.Avro, orderV1)
@@ -168,7 +175,7 @@ func (f *brokerFixture) plantMarkers() {
 
 	// alice may describe the topics and the groups that the probes name. bob may do nothing.
 	for name, kind := range map[string]acl.ResourceType{
-		"orders": acl.Topic, "spare": acl.Topic, "full": acl.Topic, "__consumer_offsets": acl.Topic, "stopped": acl.Group, "obsolete": acl.Group,
+		"orders": acl.Topic, "spare": acl.Topic, "full": acl.Topic, "gone": acl.Topic, "__consumer_offsets": acl.Topic, "stopped": acl.Group, "obsolete": acl.Group,
 	} {
 		b := topicACL(acl.Allow, "alice", "*", name)
 		b.Type, b.Operation = kind, acl.Describe

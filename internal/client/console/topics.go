@@ -12,6 +12,7 @@ import (
 func topicRoutes() []route {
 	return []route{
 		{path: "topics", section: "topics", get: topicsPage, live: true},
+		{path: "deleted-topics", section: "topics", get: deletedTopicsPage},
 		{path: "topic", section: "topics", get: topicPage, live: true},
 		{path: "topic-configs", section: "topics", get: topicConfigsPage},
 	}

@@ -43,10 +43,14 @@ func (s *Shard) Commit(step *coordinator.Step, r *CommitRequest, reply func(errs
 		reply(nil, err)
 		return
 	}
+	g := s.groups[r.Group]
+	if err := s.checkMovedOut(g, r.Offsets); err != nil {
+		reply(nil, err)
+		return
+	}
 	errs := make([]error, len(r.Offsets))
 	values := make([]*offset, len(r.Offsets)) // nil for rejected offsets
 	var records []coordinator.Record
-	g := s.groups[r.Group]
 	for i, c := range r.Offsets {
 		if len(c.Metadata) > s.cfg.OffsetMetadataMax {
 			errs[i] = ErrOffsetMetadataTooLarge

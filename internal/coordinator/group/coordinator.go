@@ -17,6 +17,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -107,23 +108,37 @@ func (c *Coordinator) Lead(partition, epoch int32) { c.runtime.Lead(partition, e
 func (c *Coordinator) Resign(partition, epoch int32) { c.runtime.Resign(partition, epoch) }
 
 // Apply handles a metadata change. It records that topics were created, so that regular expressions are resolved again,
-// and starts to delete the offsets of deleted topics. It does not wait for the deletion.
+// and starts to delete or move the offsets of deleted topics. It does not wait for that.
 func (c *Coordinator) Apply(d *metadata.Delta) {
 	c.o.recentTopics.Store(c.o.recentTopics.Load().with(d))
 	if slices.ContainsFunc(d.ChangedTopics, func(t metadata.TopicChange) bool { return t.Old == nil }) {
 		c.o.topicCreated.Store(d.After.Offset)
 	}
-	if len(d.DeletedTopics) == 0 {
-		return
-	}
-	deleted := map[string]uuid.UUID{}
+	deleted, kept := map[string]uuid.UUID{}, map[string]uuid.UUID{}
 	for _, t := range d.DeletedTopics {
-		deleted[t.Name] = t.ID
+		if state.Keeps(d.After, t.ID) {
+			kept[t.Name] = t.ID
+		} else {
+			deleted[t.Name] = t.ID
+		}
 	}
+	if len(deleted) > 0 {
+		c.runOnAllShards(func(s *Shard, step *coordinator.Step) { s.DropTopics(step, deleted) })
+	}
+	if released := state.Released(d); len(released) > 0 {
+		c.runOnAllShards(func(s *Shard, step *coordinator.Step) { s.dropReleased(step, released) })
+	}
+	if names := namesToMove(d); len(names) > 0 {
+		c.runOnAllShards(func(s *Shard, step *coordinator.Step) { s.moveOffsets(step, names, kept) })
+	}
+}
+
+// runOnAllShards queues an exclusive step on each shard, and does not wait for it.
+func (c *Coordinator) runOnAllShards(run func(*Shard, *coordinator.Step)) {
 	for _, p := range c.runtime.Partitions() {
-		// Submit fails only if the shard has stopped. The next coordinator of the partition then deletes the offsets.
+		// Submit fails only if the shard has stopped. The next coordinator of the partition then does the work.
 		_ = c.runtime.Submit(p, coordinator.Event[*Shard]{
-			Run:               func(s *Shard, step *coordinator.Step) { s.DropTopics(step, deleted) },
+			Run:               run,
 			Fail:              func(error) {},
 			Exclusive:         true,
 			QueueWhileLoading: true,

@@ -8,6 +8,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -48,8 +49,11 @@ func (s *Shard) DropTopics(step *coordinator.Step, topics map[string]uuid.UUID) 
 // run exclusively.
 func (s *Shard) dropStale(step *coordinator.Step) {
 	img := s.o.Metadata()
-	s.forgetShareTopics(step, func(_ string, id uuid.UUID) bool { return img.Offset >= 0 && img.TopicByID(id) == nil })
-	s.dropOffsets(step, maps.Keys(s.byTopic), func(name string) filter { return ofTopic(img, name, uuid.Zero) })
+	s.forgetShareTopics(step, func(_ string, id uuid.UUID) bool { return img.Offset >= 0 && !state.Holds(img, id) })
+	s.dropOffsets(step, maps.Keys(s.byTopic), func(name string) filter {
+		valid := ofTopic(img, name, uuid.Zero)
+		return func(o *offset) bool { return valid(o) || state.Keeps(img, o.topicID) }
+	})
 	s.timers.Set(timerKey{kind: timerStale}, step.Now.Add(max(s.cfg.ExpiryInterval, staleGrace)))
 }
 

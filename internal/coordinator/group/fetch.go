@@ -42,11 +42,12 @@ type PartitionOffset struct {
 	Err         error
 }
 
-// checkFetch returns an error if the request names an unknown member or a wrong member epoch.
+// checkFetch returns an error if the request names an unknown member or a wrong member epoch, or must wait for
+// the offsets of an undeleted topic.
 func (s *Shard) checkFetch(r *FetchRequest) error {
 	g := s.groups[r.Group]
-	if g == nil || r.MemberID == nil && r.Epoch < 0 {
-		return nil
+	if err := s.checkMovedIn(g); err != nil || g == nil || r.MemberID == nil && r.Epoch < 0 {
+		return err
 	}
 	return g.checkFetch(r)
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 )
 
 // A Shard holds the groups of one partition of __consumer_offsets. It implements coordinator.StateMachine and is not
@@ -40,6 +41,7 @@ type timerKind int8
 const (
 	timerExpiry   timerKind = iota // periodic expiration of offsets; one per shard
 	timerStale                     // periodic removal of the offsets of deleted topics; one per shard
+	timerMove                      // offsets of deleted or undeleted topics may be under the wrong name; one per shard
 	timerTakeOver                  // a group with copied offsets has changed its members or subscriptions
 	timerJoin                      // end of a group's join phase, or of its initial delay
 	timerSync                      // end of the wait for SyncGroup
@@ -66,6 +68,9 @@ func (o *shared) newShard(newID func() string) *Shard {
 func (s *Shard) Loaded(step *coordinator.Step) {
 	s.timers.Set(timerKey{kind: timerExpiry}, step.Now.Add(s.cfg.ExpiryInterval))
 	s.timers.Set(timerKey{kind: timerStale}, step.Now.Add(staleGrace))
+	if state.Used(s.o.Metadata()) {
+		s.timers.Set(timerKey{kind: timerMove}, step.Now)
+	}
 	for _, g := range s.groups {
 		g.activate(s, step, g)
 	}
@@ -87,6 +92,12 @@ func (s *Shard) Tick(step *coordinator.Step) {
 			s.timers.Set(key, step.Now.Add(s.cfg.ExpiryInterval))
 		case key.kind == timerStale:
 			s.dropStale(step)
+		case key.kind == timerMove && len(step.Writes) > 0: // they may delete offsets
+			s.timers.Set(key, step.Now)
+			return
+		case key.kind == timerMove:
+			s.moveAllOffsets(step)
+			return // the next Tick sees the moved offsets
 		case g != nil && key.kind == timerTakeOver:
 			s.recordTakeover(step, g, mirroredTopics(s.o.Metadata()), s.retryOnError(key))
 		case g != nil && g.timerDue(s, step, g, key):

@@ -12,6 +12,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metrics"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -62,13 +63,14 @@ func (c *Coordinator) Resign(partition, epoch int32) { c.runtime.Resign(partitio
 // Close fails all waiting requests and stops the coordinator.
 func (c *Coordinator) Close() { c.runtime.Close() }
 
-// Apply deletes the state of the topics that a metadata change has deleted. It does not wait for the writes.
+// Apply deletes the state of the topics whose data a metadata change releases. It does not wait for the writes.
 func (c *Coordinator) Apply(d *metadata.Delta) {
-	if len(d.DeletedTopics) == 0 {
+	gone := state.Gone(d)
+	if len(gone) == 0 {
 		return
 	}
 	deleted := map[uuid.UUID]bool{}
-	for _, t := range d.DeletedTopics {
+	for _, t := range gone {
 		deleted[t.ID] = true
 	}
 	for _, p := range c.runtime.Partitions() {

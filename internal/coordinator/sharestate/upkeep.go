@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -65,7 +66,7 @@ func (s *shard) Tick(step *coordinator.Step) {
 	}
 }
 
-func (s *shard) isMissing(id uuid.UUID) bool { return s.c.o.Metadata().TopicByID(id) == nil }
+func (s *shard) isMissing(id uuid.UUID) bool { return !state.Holds(s.c.o.Metadata(), id) }
 
 // keysOf returns the sorted keys of the selected topics.
 func (s *shard) keysOf(selected func(topicID uuid.UUID) bool) (keys []Key) {

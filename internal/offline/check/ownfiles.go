@@ -29,6 +29,7 @@ type ownFile struct {
 var ownFileChecks = map[string]func(ownFile){
 	checkpoint.AppliedMetadata: ownFile.checkApplied,
 	checkpoint.Committed:       ownFile.checkCommitted,
+	checkpoint.DeletedNoteFile: ownFile.checkDeletedNote,
 	checkpoint.Diverged:        ownFile.checkDiverged,
 	checkpoint.RecoveryOrder:   ownFile.checkOrder,
 	checkpoint.Restore:         ownFile.checkRestore,
@@ -131,6 +132,12 @@ func (f ownFile) checkTxnSummaries() {
 func (f ownFile) checkSetAside() {
 	if !json.Valid(f.data) {
 		f.damage("corrupt, so the reason for which the directory was set aside is unknown")
+	}
+}
+
+func (f ownFile) checkDeletedNote() {
+	if _, err := checkpoint.ReadDeletedNote(f.fs, f.path); err != nil {
+		f.note("torn or corrupt; an undelete of the topic does not rely on this replica")
 	}
 }
 

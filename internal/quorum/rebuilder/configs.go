@@ -16,7 +16,7 @@ import (
 
 // isOwnKey reports whether a config holds gregor's own state instead of a user's setting.
 func isOwnKey(key string) bool {
-	return suspension.IsKey(key) || lineage.IsDeletionKey(key) || key == extension.RegistryProgressKey
+	return suspension.IsKey(key) || lineage.IsDeletionKey(key) || key == extension.RegistryProgressKey || strings.HasPrefix(key, extension.UndeleteKeyPrefix)
 }
 
 // lostConfigs names the configs that other sets and that kept lacks or sets differently.

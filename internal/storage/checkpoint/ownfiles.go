@@ -9,6 +9,7 @@ const (
 	CleanerCopy       = "gregor-cleaner-offsets"
 	Committed         = "gregor-committed"
 	CopyMarker        = "gregor-copy"
+	DeletedNoteFile   = "gregor-deleted"
 	DiskProbe         = "gregor-disk-probe"
 	Diverged          = "gregor-diverged"
 	LeftAlone         = "gregor-left-alone"
@@ -42,6 +43,7 @@ const (
 	InMetadataLog Place = "metadata log"
 	InPartition   Place = "partition"
 	InSetAside    Place = "-stray directory"
+	InDeleted     Place = "-delete directory"
 )
 
 // A Role says what the loss of a file means.
@@ -105,6 +107,7 @@ var OwnFiles = []OwnFile{
 	{TxnSummaries, InPartition, Cache, Binary, "the checksums of the verified transaction indexes of sealed segments, and their open transactions; used only for segments whose size and modification time still match"},
 
 	{SetAsideNote, InSetAside, State, Text, "JSON: what the directory holds, and why it was set aside"},
+	{DeletedNoteFile, InDeleted, State, Text, "JSON and a CRC-32C: the offsets of a deleted topic's log, which is kept for an undelete"},
 }
 
 // OwnFileNamed returns the entry of OwnFiles for the base name of a file.

@@ -161,4 +161,9 @@ type LoadOptions struct {
 	// TopicID, if not nil, returns the topic ID for a kept partition whose directory has none. Load writes the ID to
 	// the directory.
 	TopicID func(topicName string) uuid.UUID
+	// KeepsDeleted, if not nil, reports whether the logs that KeepDeleted has closed for a topic must stay.
+	KeepsDeleted func(topicID uuid.UUID) bool
+	// MissedDeletion, if not nil, returns a result for each partition that Load must pass to KeepDeleted instead of Decide,
+	// and otherwise nil. It is called concurrently.
+	MissedDeletion func(FoundPartition) *MissedDeletion
 }

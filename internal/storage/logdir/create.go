@@ -29,6 +29,12 @@ func (m *Manager) Create(p topic.Partition, topicID uuid.UUID, c commitlog.Confi
 		}
 		return l, nil
 	}
+	if k := m.kept.find(topicID, p.Partition); k != nil {
+		err := m.undeleteLocked([]Undeletion{{k, p.Topic, c}})
+		if l := m.Log(p); l != nil || err != nil {
+			return l, err
+		}
+	}
 	if err := m.mayCreate(p, isNew); err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@
 //	gregor-truncations                     limits for checkpoint entries while many logs are truncated; gregor only
 //	gregor-left-alone                      skipped partitions that the metadata does not know; gregor only
 //	orders-0/                              a live log; see package commitlog
-//	orders-1.0c7e...-delete/               a deleted log that awaits removal
+//	orders-1.0c7e...-delete/               a deleted log that awaits removal, or an undelete (see KeptLog)
 //	orders-2.77ab...-stray/                a log that is not assigned to this broker
 //	orders-3.e01d...-future/               the copy of a log that is moving here from another directory
 //	__cluster_metadata-0/                  owned by package quorum

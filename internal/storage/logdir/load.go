@@ -75,6 +75,7 @@ func (m *Manager) Load(ctx context.Context, o LoadOptions) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	l.keepMissed()
 	if err := m.shortage.Load(); err != nil {
 		return *err
 	}
@@ -201,6 +202,11 @@ type loader struct {
 	m     *Manager
 	o     LoadOptions
 	found []listing // of all directories
+
+	missed struct { // the logs that loadMissed has opened
+		sync.Mutex
+		list []Deletion
+	}
 }
 
 // loadDir loads one directory.
@@ -256,7 +262,7 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 	if err := m.readTruncations(d, read); err != nil {
 		return err
 	}
-	if d.startsOutdated, err = m.resolveLogStarts(d, found.live, read, l.o.LogConfig); err != nil {
+	if d.startsOutdated, err = m.resolveLogStarts(d, found.live, read, l.logConfigs(found)); err != nil {
 		return err
 	}
 	for _, path := range found.deleted {
@@ -286,6 +292,9 @@ func (l *loader) prepare(d *dir, found listing) (err error) {
 // takes the directory offline.
 func (l *loader) loadLog(d *dir, at FoundPartition) error {
 	m, p := l.m, at.Partition
+	if missed := l.missedDeletion(at); missed != nil {
+		return l.loadMissed(d, at, missed)
+	}
 	if kept, err := l.applyDecision(d, &at); !kept {
 		return err
 	}
@@ -523,6 +532,9 @@ func shrunk[V any](m map[topic.Partition]V) map[topic.Partition]V {
 // assigned to this broker, was renamed to -delete or -stray, or is in another log directory.
 func (l *loader) isGone(p topic.Partition, found listing) bool {
 	if l.o.Belongs != nil && !l.o.Belongs(p) {
+		return true
+	}
+	if l.o.TopicID != nil && l.m.kept.find(l.o.TopicID(p.Topic), p.Partition) != nil { // an undelete was interrupted
 		return true
 	}
 	return found.hasRetired(p) || slices.ContainsFunc(l.found, func(other listing) bool { return other.hasLive(p) })

@@ -1,16 +1,23 @@
 package logdir
 
 import (
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/discard"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
-// resumeDeletion schedules the removal of a -delete directory. It sets the directory aside instead if this broker should
-// have the partition but has no log of it, as when the target disk of a completed move is lost.
+// resumeDeletion schedules the removal of a -delete directory that is not a KeptLog. It sets the directory aside instead if
+// this broker should have the partition but has no log of it, as when the target disk of a completed move is lost.
 func (l *loader) resumeDeletion(d *dir, path string) error {
+	if l.keepsDeleted(d, path) {
+		return nil
+	}
 	m := l.m
 	_, p := classify(filepath.Base(path))
 	if l.lacksReplica(p) {
@@ -36,4 +43,89 @@ func (l *loader) reasonToKeep(p topic.Partition) discard.Reason {
 func (l *loader) lacksReplica(p topic.Partition) bool {
 	return l.o.Belongs != nil && l.o.TopicID != nil && l.o.Belongs(p) &&
 		!slices.ContainsFunc(l.found, func(other listing) bool { return other.hasLive(p) })
+}
+
+// keepsDeleted lists a -delete directory as a KeptLog, if it has a note and its topic may still be needed.
+func (l *loader) keepsDeleted(d *dir, path string) bool {
+	if l.o.KeepsDeleted == nil {
+		return false
+	}
+	fsys := l.m.cfg.FS
+	n, err := checkpoint.ReadDeletedNote(fsys, filepath.Join(path, checkpoint.DeletedNoteFile))
+	if errors.Is(err, fs.ErrNotExist) || err == nil && n.Dir != filepath.Base(path) {
+		return false
+	}
+	if err != nil {
+		_, p := classify(filepath.Base(path))
+		e := discard.ReadEntry(fsys, path, discard.Note{})
+		n = checkpoint.DeletedNote{Topic: p.Topic, TopicID: e.TopicID, Partition: p.Partition, Size: e.Size}
+	}
+	return l.o.KeepsDeleted(n.TopicID) && l.m.kept.add(&KeptLog{DeletedNote: n, Path: path, Err: err, dir: d})
+}
+
+// A MissedDeletion describes the topic of a log that is left from before the deletion of that topic.
+type MissedDeletion struct {
+	Config      commitlog.Config
+	LeaderEpoch int32 // the highest one that the metadata knows
+}
+
+func (l *loader) missedDeletion(at FoundPartition) *MissedDeletion {
+	if l.o.MissedDeletion == nil || at.TopicID.IsZero() {
+		return nil
+	}
+	return l.o.MissedDeletion(at)
+}
+
+// logConfigs is like LoadOptions.LogConfig, but also knows the deleted topics of a listing.
+func (l *loader) logConfigs(found listing) func(topicName string) commitlog.Config {
+	deleted := map[string]*MissedDeletion{}
+	for _, at := range found.live {
+		if missed := l.missedDeletion(at); missed != nil {
+			deleted[at.Partition.Topic] = missed
+		}
+	}
+	return func(name string) commitlog.Config {
+		if missed := deleted[name]; missed != nil {
+			return missed.Config
+		}
+		return l.o.LogConfig(name)
+	}
+}
+
+// loadMissed opens and recovers a log whose topic was deleted, so that keepMissed can close it with a note.
+func (l *loader) loadMissed(d *dir, at FoundPartition, missed *MissedDeletion) error {
+	p := at.Partition
+	o := l.options(d, p, at.TopicID)
+	o.Config = missed.Config
+	log, err := l.m.openLog(o)
+	switch {
+	case errors.Is(err, commitlog.ErrStopped):
+		return nil // it stays parked
+	case err != nil && isCorruptLog(err):
+		return l.renameToStray(d, at, Decision{Kind: discard.TopicAbsent, Reason: "its topic was deleted, and the log cannot be opened: " + err.Error()})
+	case err != nil:
+		return err
+	case log.HasRecordsAfter(missed.LeaderEpoch): // the end of the grace period must not destroy them
+		if err := closeForReopen(log); err != nil {
+			return err
+		}
+		return l.renameToStray(d, at, Decision{Reason: "the metadata says that its topic is deleted, but the log is newer than the metadata"})
+	}
+	log.SetHighWatermark(o.HighWatermark)
+	if err := l.m.registry.put(p, entry{log, d, -1}); err != nil {
+		return errors.Join(err, log.Close())
+	}
+	d.loaded(log)
+	l.missed.Lock()
+	defer l.missed.Unlock()
+	l.missed.list = append(l.missed.list, Deletion{Partition: p, ClosedIn: -1})
+	return nil
+}
+
+// keepMissed applies the deletions that loadMissed has found.
+func (l *loader) keepMissed() {
+	slices.SortFunc(l.missed.list, func(a, b Deletion) int { return a.Partition.Compare(b.Partition) })
+	if err := l.m.KeepDeleted(l.missed.list); err != nil {
+		l.m.logger.Error("cannot keep the logs of topics that were deleted while this node was down", "err", err)
+	}
 }

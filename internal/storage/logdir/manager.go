@@ -33,6 +33,7 @@ type Manager struct {
 	progress      progress
 	deletions     deletions
 	setAside      inventory
+	kept          keptLogs
 	logTasks      taskQueue
 	callbacks     logCallbacks
 	failedLogs    failedLogs

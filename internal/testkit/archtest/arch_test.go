@@ -19,7 +19,7 @@ var order = [][]string{
 	{"internal/storage/pagecache", "internal/storage/dirmap", "internal/backoff", "internal/extension", "internal/buildinfo", "internal/textfile", "internal/quorum/mode", "internal/neterr", "internal/winfs", "internal/parallel", "internal/metrics", "internal/probetopic"},
 	{"internal/random", "internal/storage/crc32c", "internal/topic", "internal/human", "internal/properties", "vfs", "internal/purgatory", "internal/throttle", "internal/memlimit", "internal/loglevel", "internal/testkit/memnet", "internal/peer", "internal/testkit/race", "internal/testkit/archtest"},
 	{"internal/uuid", "internal/quorum/rebuild", "internal/extension/history", "internal/extension/logview", "internal/objectstore", "internal/storage/diskhealth", "internal/storage/diskqueue", "internal/storage/overlay", "internal/testkit/machine"},
-	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring"},
+	{"internal/security", "internal/balance", "internal/extension/bestlog", "internal/extension/selfrepair", "internal/extension/mirroring", "internal/extension/undeletion"},
 	{"internal/testkit/golden", "internal/testkit/windisk", "internal/testkit/smalldisk", "internal/testkit/cputime", "internal/testkit/planted", "internal/testkit/bubble", "internal/testkit/registrytest"}, // only tests import them
 	{"internal/testkit/cluster"},
 	{"internal/storage/record", "internal/storage/checkpoint", "internal/config"},
@@ -38,7 +38,7 @@ var order = [][]string{
 	{"internal/envconfig", "internal/backup/archive"},
 	{"internal/metadata"},
 	{"internal/registry/store", "internal/registry/progress"},
-	{"internal/mirror/state"},
+	{"internal/mirror/state", "internal/undelete/state"},
 	{"internal/registry/host", "internal/registry/model"},
 	{"internal/quorum/metalog", "internal/quorum/lineage", "internal/quorum/suspension", "internal/testkit/metatest"}, // only tests import metatest
 	{"internal/quorum", "internal/quota", "internal/telemetry", "internal/silentnode", "internal/offline/files", "internal/offline/text"},
@@ -55,7 +55,7 @@ var order = [][]string{
 	{"internal/share", "internal/offline/restore"},
 	{"internal/errcode"},
 	{"internal/rpc"},
-	{"internal/mirror/source"},
+	{"internal/mirror/source", "internal/undelete"},
 	{"internal/mirror/groups", "internal/mirror/access", "internal/backup/create"},
 	{"internal/mirror"},
 	{"internal/api", "internal/lag"},

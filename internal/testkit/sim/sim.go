@@ -65,6 +65,9 @@ type Options struct {
 
 	// Mirror runs a seed of package operator with two clusters and a mirror. No other option applies then.
 	Mirror bool
+
+	// Undelete runs a seed of package operator that deletes and undeletes topics. No other option applies then.
+	Undelete bool
 }
 
 // A simulation is one run. Only the goroutine of Run uses its fields, unless a comment says otherwise.
@@ -116,9 +119,11 @@ type timer struct {
 // Run simulates one seed. It writes the brokers' logs and the injected faults to history. It must be called in a
 // testing/synctest bubble.
 func Run(seed uint64, o Options, history *slog.Logger) Result {
-	if o.Operator || o.Registry || o.Mirror {
+	if o.Operator || o.Registry || o.Mirror || o.Undelete {
 		run := operator.Run
 		switch {
+		case o.Undelete:
+			run = operator.RunUndelete
 		case o.Mirror:
 			run = operator.RunMirror
 		case o.Registry:

@@ -26,6 +26,7 @@ var (
 	withOperator = flag.Bool("operator", false, "run seeds with an operator who makes mistakes")
 	withRegistry = flag.Bool("registry", false, "run seeds with an operator and the schema registry")
 	withMirror   = flag.Bool("mirror", false, "run seeds with an operator, two clusters and a mirror")
+	withUndelete = flag.Bool("undelete", false, "run seeds with an operator who deletes and undeletes topics")
 	maxFailures  = flag.Int("failures", 1, "number of failed seeds after which to stop")
 )
 
@@ -65,6 +66,16 @@ func TestMirrorSeeds(t *testing.T) {
 	}
 }
 
+// TestUndeleteSeeds runs few seeds. TestSeeds runs more with the flag -undelete.
+func TestUndeleteSeeds(t *testing.T) {
+	defer tuneCollector()()
+	for seed := range min(seedCount(), 4) {
+		if r := runSeed(t, *first+seed, Options{Undelete: true}, nil); r.Violation != "" {
+			t.Errorf("seed %d: %s", *first+seed, r.Violation)
+		}
+	}
+}
+
 // In this seed, all controllers and one broker lose their disks, and form an empty cluster beside the surviving brokers.
 func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 	r := runSeed(t, 1197, Options{Operator: true}, nil)
@@ -74,7 +85,7 @@ func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 }
 
 func flagOptions() Options {
-	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator, Registry: *withRegistry, Mirror: *withMirror}
+	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator, Registry: *withRegistry, Mirror: *withMirror, Undelete: *withUndelete}
 }
 
 func seedCount() uint64 {
@@ -168,7 +179,7 @@ func (s *totals) report(t *testing.T, o Options) {
 	if o.Status && s.Faults[statusChecked] == 0 {
 		t.Error("no fault caused an outage")
 	}
-	if o.Operator || o.Registry || o.Mirror || o.Status {
+	if o.Operator || o.Registry || o.Mirror || o.Undelete || o.Status {
 		fmt.Fprintf(t.Output(), "%s%v of virtual time, %d records acknowledged\n%s\n", &b, s.Virtual.Round(time.Second), s.Acknowledged, s.progress())
 		return
 	}

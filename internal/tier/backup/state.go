@@ -79,7 +79,7 @@ func MetadataOf(img *metadata.Image, withSecrets bool) (m Metadata) {
 			if v.ResourceType == metadata.ResourceBroker && (v.Name == selfrepair.StateKey || v.Name == extension.HistoryIDKey || suspension.IsKey(v.Name) || lineage.IsDeletionKey(v.Name)) {
 				continue
 			}
-			if v.ResourceType == metadata.ResourceBroker && v.ResourceName == extension.MirrorBroker { // the tier has no mirrored records
+			if v.ResourceType == metadata.ResourceBroker && (v.ResourceName == extension.MirrorBroker || v.ResourceName == extension.UndeleteBroker) { // the tier lacks their logs
 				continue
 			}
 			if !withSecrets && v.ResourceType == metadata.ResourceBroker && mayBeSecret(v.Name) {

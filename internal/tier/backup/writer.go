@@ -295,6 +295,7 @@ func previousOf(v version, m *Metadata) previous {
 // complete adds the history to m, which is the Metadata of img.
 func (p *previous) complete(m Metadata, img *metadata.Image) *Metadata {
 	m.Deleted, m.Replaces = slices.Clone(p.deleted), p.replaces
+	m.Deleted = slices.DeleteFunc(m.Deleted, func(id ID) bool { return img.TopicByID(uuid.UUID(id)) != nil }) // undeleted
 	for _, id := range p.topics {
 		if img.TopicByID(id) == nil {
 			m.Deleted = append(m.Deleted, ID(id))

@@ -31,7 +31,7 @@ type LocalLog interface {
 	// can delete the file. It does nothing if this broker has no replica.
 	RollTrimmed(partition int32) error
 
-	// TopicExists reports whether the metadata has a topic.
+	// TopicExists reports whether the metadata has a topic, or keeps it for an undelete.
 	TopicExists(uuid.UUID) bool
 }
 

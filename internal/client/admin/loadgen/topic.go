@@ -107,6 +107,7 @@ func (t *temporaryTopic) remove(ctx context.Context) error {
 		return err == nil || rejected && !code.Retriable
 	})
 	if err == nil {
+		_ = admin.NewClient(t.client).PurgeDeletedTopic(ctx, t.Name, t.ID) // otherwise the data goes after the grace period
 		return nil
 	}
 	command := "gregor topics delete " + t.Name + " --broker " + strings.Join(t.o.Brokers.Addresses, ",")

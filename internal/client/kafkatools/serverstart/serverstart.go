@@ -51,7 +51,7 @@ func Main(ctx context.Context, env *tool.Env, args []string) int {
 		o.Environment = os.Environ()
 	}
 	launch.Prepare(ctx, o)
-	o.Process = &broker.Process{Console: console.InBroker}
+	o.Process = &broker.Process{Console: console.InBroker, KeepDeletedTopics: true}
 	supervisor := launch.Supervise(ctx, o.Process, env.Getenv, logger)
 	b, err := launch.Start(ctx, o)
 	defer func() { supervisor.Close(err) }()

@@ -24,5 +24,7 @@
 // it to the other (mirrorcommands.go), through faults (mirrorfaults.go) and mistakes (mirrormistakes.go), until a promotion
 // (mirrorpromote.go). The checks (mirrorwatch.go, mirroraudit.go) use what consumers and disks show (mirrorlogs.go).
 //
+// RunUndelete (undelete.go; make sim UNDELETE=1) deletes, recreates, undeletes and purges topics while nodes are away.
+//
 // RunSchedule applies one timed schedule of faults with fast failover on or off (schedule.go).
 package operator

@@ -26,6 +26,8 @@ type plan struct {
 	tiered, encrypted bool
 	folder            bool // the tier is a folder, and not in S3
 
+	undeletes bool // deleted topics have a grace period
+
 	registry bool
 	compacts bool // _schemas is compacted within seconds
 
@@ -128,6 +130,9 @@ func (p plan) settings(id int32, host string) []string {
 	}
 	if p.site != "" {
 		list = append(list, p.siteSettings()...)
+	}
+	if p.undeletes {
+		list = append(list, "gregor.undelete.grace.ms=18000000")
 	}
 	if p.durable {
 		list = append(list, "log.flush.interval.messages=1")

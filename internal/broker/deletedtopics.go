@@ -1,0 +1,53 @@
+package broker
+
+import (
+	"context"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/undelete"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
+)
+
+// gracePeriod returns how long this broker offers to keep deleted topics, or 0.
+func (b *Broker) gracePeriod(c *config.Broker) time.Duration {
+	switch {
+	case c.IsSet("gregor.undelete.grace.ms"):
+	case !b.process.KeepDeletedTopics:
+		return 0
+	case c.IsSet(state.BrokerDelayKey):
+		return c.Milliseconds(state.BrokerDelayKey)
+	}
+	return c.Milliseconds(state.GraceKey)
+}
+
+// makeKeeper creates the keeper of deleted topics. A broker without a grace period needs one too, because it may have had one.
+func (b *Broker) makeKeeper(context.Context, *config.Broker) error {
+	b.deleted = undelete.NewKeeper(undelete.Options{
+		NodeID: b.logs.NodeID(), Logs: b.logs, LogConfig: b.settings.LogConfig, Controller: b.controller,
+		Peers:    b.links.NewQueryPeers("undelete", "connections for undeletes"),
+		Outdated: func() bool { return b.isReadOnly() || b.standingFacts().Outdated }, Now: b.env.Now, Logger: b.logger,
+	})
+	return nil
+}
+
+// serveDeleted serves the commands about deleted topics.
+func (b *Broker) serveDeleted(ctx context.Context, r undeletion.Request) undeletion.Response {
+	if b.isReadOnly() {
+		return undeletion.Response{Error: "this broker is read-only (gregor serve --read-only), and does not serve deleted topics"}
+	}
+	return b.deleted.Serve(ctx, r)
+}
+
+// withDeleted makes the loading of the logs keep those of deleted topics, according to img and to the image that the ownership
+// check has used.
+func (b *Broker) withDeleted(img *metadata.Image, o logdir.LoadOptions) logdir.LoadOptions {
+	logConfig := func(configs map[string]string) commitlog.Config {
+		return logdir.LogConfig(b.settings.Now().Topic(configs))
+	}
+	return undelete.WithDeleted(o, logConfig, img, b.dirs.Result.Image)
+}

@@ -1,0 +1,170 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	mirrorstate "github.com/gregor-kafka/gregor/internal/mirror/state"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+// This file decides when the data of a deleted topic goes. See docs/decisions/0059-undelete.md.
+
+const (
+	// deletedTopicsMax limits the list of deleted topics. The oldest ones make room for new ones.
+	deletedTopicsMax = 10_000
+	// deletedBytesMax limits what one request stores about its deleted topics, so that its records fit into a batch.
+	deletedBytesMax = 4 << 20
+)
+
+// CheckDeletable returns an error if a topic's config protects it from deletion.
+func CheckDeletable(img *metadata.Image, name string) error {
+	if !topicSets(img, name, undeletion.ProtectionKey) {
+		return nil
+	}
+	return reject(PolicyViolation, "topic %s is protected from deletion; to delete it, first remove its config %s", name, undeletion.ProtectionKey)
+}
+
+// mayHaveRemoteSegments reports whether a topic is tiered, or may not have finished deleting its remote segments.
+func mayHaveRemoteSegments(img *metadata.Image, name string) bool {
+	return topicSets(img, name, tieredKey) || topicSets(img, name, "remote.log.delete.on.disable")
+}
+
+// mayUndelete reports whether a topic could be undeleted. The records of internal topics and of a mirror's copies depend on other
+// state, which does not wait for the grace period.
+func mayUndelete(img *metadata.Image, t *metadata.Topic) bool {
+	return !topic.IsBrokerState(t.Name) && t.Name != topic.Schemas && !isProbeTopic(img, t) && !mirrorstate.TopicOf(img, t).ReadOnly()
+}
+
+// A release collects the records that let the brokers delete the data of topics.
+type release struct {
+	img     *metadata.Image
+	records []metadata.Record
+	tiered  []uuid.UUID
+}
+
+// deleted releases a topic that is deleted without a grace period.
+func (r *release) deleted(t *metadata.Topic) { r.add(t.ID, mayHaveRemoteSegments(r.img, t.Name)) }
+
+// listed ends the grace period of a topic.
+func (r *release) listed(t *state.Topic) {
+	r.records = append(r.records, state.Remove(r.img, t)...)
+	r.add(t.ID, t.Tiered)
+}
+
+func (r *release) add(id uuid.UUID, tiered bool) {
+	r.records = append(r.records, state.RemoveUndeleted(r.img, id)...)
+	if tiered {
+		r.tiered = append(r.tiered, id)
+	}
+}
+
+// finish returns the records. used is the number of the decision's other records.
+func (r *release) finish(used int) []metadata.Record {
+	return append(r.records, lineage.RecordDeletions(r.img, r.tiered, recordsMax-used-len(r.records))...)
+}
+
+// beginGracePeriods returns the records that follow the RemoveTopicRecords of a request, which has used records so far.
+func beginGracePeriods(img *metadata.Image, deleted []*metadata.Topic, g *decisionContext, used int) []metadata.Record {
+	r := release{img: img}
+	kept, size, partitions := 0, 0, 0
+	for _, t := range deleted {
+		grace, err := state.Grace(img, img.TopicConfigs(t.Name))
+		partitions += len(t.Partitions)
+		if err != nil || !mayUndelete(img, t) || kept == deletedTopicsMax || g.checkRoom(t.Name, partitions) != nil {
+			r.deleted(t)
+			continue
+		}
+		records, n := state.Store(state.Topic{
+			ID: t.ID, Name: t.Name, Partitions: len(t.Partitions), Tiered: mayHaveRemoteSegments(img, t.Name),
+			Deletion: g.nextOffset, Deleted: g.now.UnixMilli(), Expires: g.now.Add(grace).UnixMilli(),
+		}, detailsOf(img, t))
+		if size+n > deletedBytesMax {
+			r.deleted(t)
+			continue
+		}
+		r.records, kept, size = append(r.records, records...), kept+1, size+n
+	}
+	if len(img.Configs(state.Resource))/2+kept > deletedTopicsMax { // each topic has at least two keys
+		listed := state.Topics(img)
+		for _, t := range listed[:max(len(listed)+kept-deletedTopicsMax, 0)] {
+			r.listed(t)
+		}
+	}
+	return r.finish(used)
+}
+
+func detailsOf(img *metadata.Image, t *metadata.Topic) *state.Details {
+	d := &state.Details{Configs: img.TopicConfigs(t.Name)}
+	for _, p := range t.Partitions {
+		complete, lastLeader := standingOf(p)
+		stored := state.Partition{
+			Replicas: p.Replicas, Adding: p.AddingReplicas, Removing: p.RemovingReplicas, Complete: complete,
+			LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, CleanEpochs: p.CleanEpochs,
+		}
+		if len(complete) == 0 {
+			stored.Complete, stored.Unverified = lastLeader, true
+		}
+		d.Partitions = append(d.Partitions, stored)
+	}
+	return d
+}
+
+// releaseID returns the records that end the grace period of a topic ID, because a mirror creates a new topic with it.
+func releaseID(img *metadata.Image, id uuid.UUID) []metadata.Record {
+	records := state.RemoveUndeleted(img, id)
+	if t := state.TopicOf(img, id); t != nil {
+		records = append(records, state.Remove(img, t)...)
+	}
+	return records
+}
+
+// ChangeDeleted changes the list of deleted topics. A rejection is part of the result, so an error means that the outcome is
+// unknown.
+func (c *Controller) ChangeDeleted(ctx context.Context, change state.Change) (state.Result, error) {
+	return decide(ctx, c, change.ValidateOnly, func(img *metadata.Image, g decisionContext) ([]metadata.Record, state.Result, error) {
+		records, result, err := changeDeleted(img, &change, &g)
+		if err != nil {
+			return nil, state.Result{Error: err.Error(), Offset: img.Offset}, nil
+		}
+		result.Offset = img.Offset
+		if len(records) > 0 && !change.ValidateOnly {
+			result.Offset = g.nextOffset + int64(len(records)) - 1
+		}
+		return records, result, nil
+	})
+}
+
+func changeDeleted(img *metadata.Image, c *state.Change, g *decisionContext) (_ []metadata.Record, result state.Result, _ error) {
+	r, t := release{img: img}, state.TopicOf(img, c.ID)
+	switch {
+	case c.Kind == state.Sync:
+	case c.Kind == state.Expire:
+		for _, t := range state.Topics(img) {
+			if t.Expires <= g.now.UnixMilli() && len(r.records) < recordsMax/4 {
+				r.listed(t)
+			}
+		}
+	case !slices.Contains([]state.Kind{state.Purge, state.Undelete, state.EndTransaction}, c.Kind):
+		return nil, result, fmt.Errorf("the active controller does not know the change %.40q of a deleted topic; upgrade it", c.Kind)
+	case t == nil || t.Deletion != c.Deletion:
+		result.Unlisted = true
+	case c.Kind == state.Purge:
+		r.listed(t)
+	case c.Kind == state.Undelete:
+		records, undeleted, err := undeleteTopic(img, t, c, g)
+		return records, state.Result{Undeleted: undeleted}, err
+	default:
+		if outcomes := state.OutcomesOf(img, t.ID); outcomes.Wants(c.ProducerID) {
+			outcomes.Add(c.ProducerID, c.Committed)
+			r.records = append(r.records, state.Record(state.OutcomesKey(t.ID), outcomes))
+		}
+	}
+	return r.finish(0), result, nil
+}

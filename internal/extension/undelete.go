@@ -1,0 +1,54 @@
+package extension
+
+// What `gregor topics undelete` adds.
+const (
+	UndeleteTag       = 10_900
+	UndeleteChangeTag = 10_901
+	UndeleteFeature   = "gregor.undelete"
+
+	UndeleteBroker      = "-26484" // no request can change its configs; Kafka requires a number
+	UndeleteKeyPrefix   = "gregor.undelete."
+	UndeleteTopicKey    = UndeleteKeyPrefix + "topic."     // followed by the topic ID
+	UndeleteDetailsKey  = UndeleteKeyPrefix + "details."   // followed by the topic ID, a dot and the number of the part
+	UndeleteOutcomesKey = UndeleteKeyPrefix + "outcomes."  // followed by the topic ID
+	UndeletedKey        = UndeleteKeyPrefix + "undeleted." // followed by the topic ID
+)
+
+const inUndeleteConfigs = "ConfigRecord of broker " + UndeleteBroker
+
+var _ = declare(
+	Entry{
+		Kind: TaggedField, In: "DescribeCluster", Number: UndeleteTag,
+		Permission: "Describe on a topic to list it; Delete to purge it; Delete and Create to undelete it, and Read for another name; " +
+			clusterAction + " between brokers",
+		Codec:   "request: JSON (`undeletion.Request`); response: JSON (`undeletion.Response`)",
+		Purpose: "lists, undeletes and purges deleted topics",
+	},
+	Entry{
+		Kind: TaggedField, In: "AssignReplicasToDirs", Number: UndeleteChangeTag, Permission: clusterAction,
+		Codec:   "request: JSON (`state.Change` of package `undelete/state`); response: JSON (`state.Result`)",
+		Purpose: "changes the list of deleted topics",
+	},
+	Entry{
+		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteTopicKey, Codec: "JSON (`state.Topic`); the key ends with the topic ID",
+		Purpose: "makes the brokers keep the data of a deleted topic",
+	},
+	Entry{
+		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteDetailsKey,
+		Codec:   "a part of JSON (`state.Details`); the key ends with the topic ID and the number of the part",
+		Purpose: "the configs and the partitions of a deleted topic",
+	},
+	Entry{
+		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeleteOutcomesKey, Codec: "JSON (`state.Outcomes`); the key ends with the topic ID",
+		Purpose: "the outcomes of the transactions whose markers a deleted topic has missed",
+	},
+	Entry{
+		Kind: StoredConfig, In: inUndeleteConfigs, Name: UndeletedKey, Codec: "JSON (`state.Undeleted`); the key ends with the topic ID",
+		Purpose: "makes the brokers use the kept logs of an undeleted topic, and lists its former names",
+	},
+	Entry{
+		Kind: Feature, In: "RegisterBrokerRecord", Name: UndeleteFeature,
+		Codec:   "the highest supported level is the grace period: seconds up to 20,000, and above that 20,000 plus hours",
+		Purpose: "the broker keeps the logs of deleted topics",
+	},
+)

@@ -1,0 +1,78 @@
+package replica
+
+import (
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
+)
+
+// deleteOrKeep disposes of the logs of the partitions whose topics a delta deletes. It must run before the delta's new
+// partitions get their logs.
+func (m *Manager) deleteOrKeep(d *metadata.Delta, gone []*Partition) error {
+	if m.o.KeepDeleted == nil {
+		return m.deleteLogs(gone)
+	}
+	err := m.deleteLogs(slices.DeleteFunc(gone, func(p *Partition) bool { return state.Keeps(d.After, p.TopicID()) }))
+	m.o.KeepDeleted(d)
+	return err
+}
+
+// setUndeleted records the transactions that the leaders of an undeleted topic must end.
+func (t *Topic) setUndeleted(img *metadata.Image) {
+	u := state.UndeletedOf(img, t.ID)
+	if u != nil && u.Outcomes.Len() == 0 {
+		u = nil
+	}
+	t.undeleted.Store(u)
+}
+
+// writeMissedMarkers appends the markers that the log has missed while its topic was deleted. Otherwise the producer's next
+// marker would decide those records. The caller must hold p.mu for writing, so that no other append comes first.
+func (p *Partition) writeMissedMarkers() {
+	u := p.topic.undeleted.Load()
+	if u == nil {
+		return
+	}
+	log, s, err := p.online()
+	if err != nil || !s.Leading {
+		return
+	}
+	undeletedAt := endBefore(log.Epochs(), u.Epoch, log.Offsets().End)
+	for _, producer := range log.Producers() {
+		committed, known := u.Outcomes.Of(producer.ProducerID)
+		if !known || producer.TxnStartOffset < 0 || producer.TxnStartOffset >= undeletedAt {
+			continue
+		}
+		marker := record.EndTxn{
+			Type: record.ControlAbort, ProducerID: producer.ProducerID, ProducerEpoch: producer.ProducerEpoch,
+			CoordinatorEpoch: max(producer.CoordinatorEpoch, 0), Timestamp: time.Now().UnixMilli(),
+		}
+		if committed {
+			marker.Type = record.ControlCommit
+		}
+		o := commitlog.AppendOptions{Origin: record.Coordinator, Commits: s.Commits(log.MinInsyncReplicas()), Replicated: s.leadership != nil}
+		info, err := log.AppendAsLeader(record.EndTxnMarker(marker), s.LeaderEpoch, o)
+		if err != nil {
+			p.topic.manager.o.Logger.Error("cannot end a transaction of an undeleted topic; the next change of the partition retries",
+				"partition", p.ID(), "producer", producer.ProducerID, "committed", committed, "err", err)
+		} else if info.FlushTo > 0 {
+			p.flushWanted.Store(true)
+		}
+	}
+}
+
+// endBefore returns the offset after the records from before a leader epoch, or -1 if the log has none.
+func endBefore(epochs []checkpoint.EpochEntry, epoch int32, logEnd int64) int64 {
+	switch i := slices.IndexFunc(epochs, func(e checkpoint.EpochEntry) bool { return e.Epoch >= epoch }); {
+	case i > 0:
+		return epochs[i].StartOffset
+	case i < 0 && len(epochs) > 0:
+		return logEnd
+	}
+	return -1
+}

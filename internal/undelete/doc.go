@@ -1,0 +1,6 @@
+// Package undelete is a broker's part in the grace period of deleted topics (docs/undelete.md). A Keeper makes the broker's logs
+// follow the controller's list of deleted topics, asks the controller to shorten that list when time or disk space runs out,
+// and serves the commands that list, undelete and purge those topics.
+//
+// The controller makes all decisions. Package state has what it stores.
+package undelete

@@ -1,0 +1,113 @@
+package undelete
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backoff"
+	"github.com/gregor-kafka/gregor/internal/storage/logdir"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
+	"github.com/gregor-kafka/gregor/internal/uuid"
+)
+
+const (
+	// checkInterval is how often the clock and the disks are checked while any topic is in its grace period.
+	checkInterval = 500 * time.Millisecond
+	// changeTimeout limits one request to the controller.
+	changeTimeout = 10 * time.Second
+	// headroomMax limits the free space that deleted topics must leave above the disk reserve. It is otherwise a tenth of the disk.
+	headroomMax = 1 << 30
+)
+
+// Run asks the controller to end the grace periods that are over, and those of the topics whose space this broker needs. It does
+// no work while no topic is deleted, and returns when ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	failing := false
+	for ctx.Err() == nil {
+		img := k.applied.Load()
+		if img == nil || len(k.listOf(img).topics) == 0 {
+			select {
+			case <-k.wake:
+			case <-ctx.Done():
+			}
+			continue
+		}
+		err := k.shorten(ctx, k.listOf(img).topics)
+		if err != nil && !failing && ctx.Err() == nil {
+			k.o.Logger.Warn("cannot end the grace period of deleted topics, so their data stays; retrying", "err", err)
+		}
+		failing = err != nil
+		_ = backoff.Sleep(ctx, checkInterval) // the loop checks ctx
+	}
+}
+
+func (k *Keeper) shorten(ctx context.Context, topics []*state.Topic) error {
+	if k.o.Outdated() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
+	defer cancel()
+	now := k.o.Now().UnixMilli()
+	if slices.ContainsFunc(topics, func(t *state.Topic) bool { return t.Expires <= now }) {
+		before := k.applied.Load().Offset
+		result, err := k.change(ctx, state.Change{Kind: state.Expire})
+		if err != nil || result.Offset > before { // the next check sees the space that this has freed
+			return err
+		}
+	}
+	if k.o.Logs.RemovingKept() {
+		return nil
+	}
+	for _, space := range k.o.Logs.Spaces() {
+		if shortfall(space) <= 0 {
+			continue
+		}
+		if chosen := chooseToPurge(topics, keptBytes(k.o.Logs.KeptLogs(), space.Path), shortfall(space)); len(chosen) > 0 {
+			return k.giveWay(ctx, chosen, space) // other directories may share the disk, so they are measured again
+		}
+	}
+	return nil
+}
+
+// shortfall returns how many bytes a disk lacks. Deleted topics give way well before producers are rejected.
+func shortfall(s logdir.Space) int64 { return s.Reserve + min(s.Total/10, headroomMax) - s.Free }
+
+// keptBytes returns the size of each deleted topic in a log directory.
+func keptBytes(logs []*logdir.KeptLog, logDir string) map[uuid.UUID]int64 {
+	sizes := map[uuid.UUID]int64{}
+	for _, log := range logs {
+		if path, _ := log.LogDir(); path == logDir {
+			sizes[log.TopicID] += log.Size
+		}
+	}
+	return sizes
+}
+
+// chooseToPurge returns the earliest deleted topics that free the wanted bytes, or all that free any.
+func chooseToPurge(topics []*state.Topic, sizes map[uuid.UUID]int64, wanted int64) (chosen []*state.Topic) {
+	for _, t := range topics {
+		if wanted > 0 && sizes[t.ID] > 0 {
+			chosen, wanted = append(chosen, t), wanted-sizes[t.ID]
+		}
+	}
+	return chosen
+}
+
+// giveWay purges topics on all brokers, and waits until this one has begun to remove them.
+func (k *Keeper) giveWay(ctx context.Context, topics []*state.Topic, space logdir.Space) error {
+	var offset int64
+	for _, t := range topics {
+		result, err := k.change(ctx, state.Change{Kind: state.Purge, ID: t.ID, Deletion: t.Deletion})
+		if err != nil {
+			return err
+		}
+		offset = result.Offset
+		if !result.Unlisted {
+			k.o.Logger.Warn("purged a deleted topic before the end of its grace period, because disk space is short; it cannot be undeleted",
+				"topic", t.Name, "id", t.ID, "dir", space.Path, "free", space.Free)
+		}
+	}
+	_, err := k.awaitApplied(ctx, offset)
+	return err
+}
