@@ -1,3 +1,4 @@
+# shellcheck shell=bash
 # gregor repair fixes one fault in each of several partitions, and a real Kafka serves the result.
 
 REPAIR_FAULTS='flip zeros truncated missing last index'
