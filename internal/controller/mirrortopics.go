@@ -12,7 +12,6 @@ import (
 	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/mirror/state"
 	"github.com/gregor-kafka/gregor/internal/topic"
-	undeletestate "github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -118,9 +117,6 @@ func (s *topicSync) create(t *state.SourceTopic) error {
 	id := t.ID
 	if id.IsZero() {
 		id = uuid.From(s.random)
-	}
-	if s.mirror.Backup != "" && undeletestate.IsDeleted(s.img, id) { // its logs are newer than any backup
-		return errors.New("a deleted topic has the same topic ID; undelete or purge that one first")
 	}
 	_, factor := s.g.TopicDefaults()
 	if s.mirror.ReplicationFactor > 0 {
