@@ -31,10 +31,10 @@ topic; --suffix gives the restored ones other names. They are read-only until al
 
 If retention would delete restored records within an hour, the command needs --keep-all or --allow-expiry.
 See docs/backup.md.`,
-		Example: `  gregor backup restore /mnt/backups --dry-run
+		Example: `  gregor backup restore /mnt/backups --topics orders --suffix .restored
+  gregor backup restore /mnt/backups --dry-run
   gregor backup restore /mnt/backups --data restored --nodes 1
-  gregor backup restore s3://backups/prod --data restored --time 2026-01-31T09:00:00Z --keep-all
-  gregor backup restore /mnt/backups --topics orders --suffix .restored`,
+  gregor backup restore s3://backups/prod --data restored --time 2026-01-31T09:00:00Z --keep-all`,
 	}
 	r, f := &backupRestoreFlags{restoreFlags: addRestoreFlags(cmd), keys: addBackupKeyFlag(cmd)}, cmd.Flags()
 	f.StringVar(&r.Backup, "backup", "", "`ID` of the backup (default: the newest, or the first after --time)")

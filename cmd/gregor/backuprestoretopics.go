@@ -59,8 +59,18 @@ func (t *topicRestoreFlags) check(cmd *cobra.Command) error {
 
 // toCluster restores the chosen topics into the running cluster.
 func (r *backupRestoreFlags) toCluster(cmd *cobra.Command, t *topicRestoreFlags) error {
-	ctx, deadline := r.limit.start(cmd, "the restore to complete")
-	result, err := r.restoreTopics(ctx, t)
+	ctx, deadline := r.limit.start(cmd, "a response from "+strings.Join(t.brokers.Addresses, ", "))
+	client, err := admin.Connect(ctx, t.brokers)
+	if err != nil {
+		return deadline.finish(err)
+	}
+	defer client.Close()
+	err = client.CheckRestores(ctx)
+	if err != nil {
+		return deadline.finish(err)
+	}
+	deadline.waitFor("the restore to complete")
+	result, err := r.restoreTopics(ctx, client, t)
 	err = deadline.finish(err)
 	if result == nil {
 		return err
@@ -72,7 +82,7 @@ func (r *backupRestoreFlags) toCluster(cmd *cobra.Command, t *topicRestoreFlags)
 	return errWrite
 }
 
-func (r *backupRestoreFlags) restoreTopics(ctx context.Context, t *topicRestoreFlags) (_ *admin.RestoredTopics, err error) {
+func (r *backupRestoreFlags) restoreTopics(ctx context.Context, client *admin.Client, t *topicRestoreFlags) (_ *admin.RestoredTopics, err error) {
 	matched := map[string]bool{}
 	selects := func(name, id string) (selected bool) {
 		matched[name], matched[id] = true, true
@@ -94,11 +104,6 @@ func (r *backupRestoreFlags) restoreTopics(ctx context.Context, t *topicRestoreF
 			return nil, fmt.Errorf("backup %s has no topic %q; if it was deleted before that backup, choose an earlier one with --backup", t.Snapshot.ID, name)
 		}
 	}
-	client, err := admin.Connect(ctx, t.brokers)
-	if err != nil {
-		return nil, err
-	}
-	defer client.Close()
 	return client.RestoreTopics(ctx, t.TopicRestore, !r.DryRun)
 }
 

@@ -61,7 +61,13 @@ func deleteTopics(c *call, purge bool) error {
 		return err
 	}
 	if purge {
-		return show(render.DeletedTopics, func(c *call) ([]string, error) { return c.client.DeleteAndPurgeTopics(c.ctx, c.args...) })(c)
+		return show(render.DeletedTopics, func(c *call) ([]string, error) {
+			deleted, err := c.client.DeleteAndPurgeTopics(c.ctx, c.args...)
+			if len(deleted) > 0 {
+				c.warn(c.client.PurgeDelay(c.ctx))
+			}
+			return deleted, err
+		})(c)
 	}
 	var deleted []string
 	err := show(render.DeletedTopics, func(c *call) (_ []string, err error) {

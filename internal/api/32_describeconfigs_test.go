@@ -34,7 +34,7 @@ func describeOne(t *testing.T, s *Server, kind int8, name string, keys ...string
 }
 
 // topicKeys is the number of topic configs: 37 from Kafka, 4 from Confluent and 4 of gregor's own.
-const topicKeys = 45
+const topicKeys = 46
 
 func TestDescribeConfigs(t *testing.T) {
 	s := imageServer(t, "num.partitions=3", configuredCluster()...)

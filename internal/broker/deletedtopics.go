@@ -29,8 +29,9 @@ func (b *Broker) gracePeriod(c *config.Broker) time.Duration {
 func (b *Broker) makeKeeper(context.Context, *config.Broker) error {
 	b.deleted = undelete.NewKeeper(undelete.Options{
 		NodeID: b.logs.NodeID(), Logs: b.logs, LogConfig: b.settings.LogConfig, Controller: b.controller,
-		Peers:    b.links.NewQueryPeers("undelete", "connections for undeletes"),
-		Outdated: func() bool { return b.isReadOnly() || b.standingFacts().Outdated }, Now: b.env.Now, Logger: b.logger,
+		Peers:         b.links.NewQueryPeers("undelete", "connections for undeletes"),
+		RemoteDeleted: b.tier.DeletedEnd,
+		Outdated:      func() bool { return b.isReadOnly() || b.standingFacts().Outdated }, Now: b.env.Now, Logger: b.logger,
 	})
 	return nil
 }

@@ -244,7 +244,6 @@ func TestMirrorOfMirror(t *testing.T) {
 
 		target.mirror(mirroring.Pause)
 		source.write("t", "late")
-		time.Sleep(10 * time.Second)
 		third.wantObstacle("is itself a copy at the source")
 		target.mirror(mirroring.Resume)
 		target.awaitCaughtUp()

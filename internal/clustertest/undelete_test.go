@@ -305,6 +305,7 @@ func TestNoGracePeriodWithABrokerThatHasNone(t *testing.T) {
 		s.create("t", 2)
 		s.drop("t")
 		s.wantError(s.tryUndelete("t", uuid.Zero, ""), "broker 2 does not keep deleted topics")
+		s.wantOne([]string{s.operator(1).PurgeDelay(s.Context())}, "no grace period that --purge could end")
 		time.Sleep(2 * time.Minute)
 		s.wantNoLeftovers(1, 2)
 	})

@@ -140,8 +140,8 @@ func (l *link) checkChain(ctx context.Context, c command, p *mirroring.Promotion
 	}
 	for _, t := range pending(l.view.Load(), c) {
 		theirs, isCopy := copies[t.Name]
-		if isCopy && (theirs.Lag.Records == nil || *theirs.Lag.Records > 0) {
-			p.Obstacles = append(p.Obstacles, fmt.Sprintf("topic %s is itself a copy at the source, and its mirror %.80q there has not caught up", t.Name, theirs.Mirror))
+		if isCopy && !theirs.Current {
+			p.Obstacles = append(p.Obstacles, fmt.Sprintf("topic %s is itself a copy at the source, and its mirror %.80q there is stopped or behind", t.Name, theirs.Mirror))
 		}
 	}
 }

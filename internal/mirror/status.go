@@ -120,7 +120,8 @@ func (l *link) partitionStatus(v *mirrorView, r *remote, p partitionView, now ti
 	}
 	s.Records, s.Verified = o.HighWatermark-o.LogStart, isFetched(copied, now.UnixMilli())
 	l.explain(v, r, p, copied, &s)
-	outdated := !isRecent(end.at, now.UnixMilli()) || r.err != nil || s.SourceEnd < s.LogEnd || copied.Err != nil && s.SourceEnd == s.LogEnd
+	stopped := !v.Paused && !l.advances(copied, now)
+	outdated := !isRecent(end.at, now.UnixMilli()) || r.err != nil || s.SourceEnd < s.LogEnd || stopped && s.SourceEnd == s.LogEnd
 	if s.State == mirroring.Failed || !s.Verified && outdated {
 		return s // the lag is unknown
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/gregor-kafka/gregor"
 	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
 	"github.com/gregor-kafka/gregor/internal/storage/overlay"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -14,10 +15,9 @@ import (
 
 const (
 	// NodeID is the ID of a read-only broker. It is not that of a former broker, so the partitions that it lacks can keep
-	// their replicas. It lies between the IDs that operators choose and those that brokers generate.
-	NodeID = 999_999
-	// unknownBroker has the partitions that no directory and no metadata describes.
-	unknownBroker = NodeID - 1
+	// their replicas.
+	NodeID        = source.ReadOnlyBroker
+	unknownBroker = source.UnknownBroker
 
 	// VerifiedBytesMax is the size up to which competing replicas are verified without Options.VerifyAll.
 	VerifiedBytesMax = 1 << 30

@@ -129,8 +129,10 @@ func (k *Keeper) undelete(ctx context.Context, r *undeletion.Request) (*undeleti
 	if err != nil {
 		return nil, err
 	}
+	surveys := k.survey(ctx, img, t)
+	warnings := k.checkRemote(t, surveys)
 	result, err := k.commit(ctx, state.Change{
-		Kind: state.Undelete, ID: t.ID, Deletion: t.Deletion, Name: r.As, Surveys: k.survey(ctx, img, t), ValidateOnly: r.ValidateOnly,
+		Kind: state.Undelete, ID: t.ID, Deletion: t.Deletion, Name: r.As, Surveys: surveys, ValidateOnly: r.ValidateOnly,
 	})
 	if err != nil {
 		return nil, err
@@ -141,6 +143,7 @@ func (k *Keeper) undelete(ctx context.Context, r *undeletion.Request) (*undeleti
 	if result.Undeleted == nil {
 		return nil, errNotListed
 	}
+	result.Undeleted.Warnings = append(result.Undeleted.Warnings, warnings...)
 	if !r.ValidateOnly {
 		k.o.Logger.Info("undeleted a topic", "topic", r.As, "former name", t.Name, "id", t.ID, "warnings", result.Undeleted.Warnings)
 	}

@@ -29,6 +29,9 @@ type Options struct {
 	Peers interface {
 		AskDeleted(ctx context.Context, broker int32, r undeletion.Request) (undeletion.Response, error)
 	}
+	// RemoteDeleted returns the offset after the last remote segment of a partition whose deletion has begun, or 0.
+	RemoteDeleted func(topicName string, id uuid.UUID, partition int32) (end int64, _ error)
+
 	// Outdated reports whether the cluster's metadata has gone back, so that a listed topic may have been undeleted. No
 	// grace period is ended meanwhile.
 	Outdated func() bool

@@ -132,6 +132,37 @@ func TestRestoreToTime(t *testing.T) {
 	f(99, "kept:5,5 ")
 }
 
+// The backups are from the times 25 and 55, and share no object. The first one has records of the times 10 and 20.
+func TestRestoreToTimeBetweenTwoHistories(t *testing.T) {
+	f := func(later *testLog, adjust func(*Topic), want, warning string) {
+		t.Helper()
+		r := open(t, storetest.New())
+		write(t, r, 25, map[string]*testLog{"t": logOf(10, 20)})
+		m := &Manifest{ClusterID: "cluster", Time: time.UnixMilli(55), Topics: []*Topic{{Name: "t", Configs: map[string]string{}, Partitions: []*Partition{{}}}}}
+		adjust(m.Topics[0])
+		if err := r.Write(t.Context(), m, func(string, int32) []byte { return later.bytes }); err != nil {
+			t.Fatal(err)
+		}
+		s := must(r.Choose(t.Context(), Selection{Time: time.UnixMilli(35)}))
+		var times []int64
+		for b, err := range r.Batches(t.Context(), s.Partition("t", 0), 0) {
+			times = append(times, must(b, err).MaxTimestamp())
+		}
+		warnings := strings.Join(s.Warnings, "; ")
+		if fmt.Sprint(times) != want || !strings.Contains(warnings, warning) || warning == "" && warnings != "" {
+			t.Errorf("got the timestamps %v and the warnings %q, want %s and %q", times, warnings, want, warning)
+		}
+	}
+	same, recreated := func(*Topic) {}, func(t *Topic) { t.ID = "AQIDBAUGBwgJCgsMDQ4PEA" }
+	f(logOf(10, 20, 30, 40), same, "[10 20 30]", "")
+	f(logOf(5, 40), recreated, "[10 20]", "has the new topic")
+	f(logOf(30, 40), recreated, "[30]", "has the former topic")
+	f(logOf(10), same, "[10 20]", "lost or replaced records before")
+	f(logOf(10, 40, 50), same, "[10 20]", "lost or replaced records before")
+	f(logOf(10, 30, 50), same, "[10 30]", "has the former ones")
+	f((&testLog{end: 2}).add(30, nil).add(40, nil), func(t *Topic) { t.Partitions[0].Start = 2 }, "[10 20 30]", "")
+}
+
 func TestRestoreToTimeKeepsTransactionsWhole(t *testing.T) {
 	for _, step := range []int16{0, 1} { // by which each transaction raises the epoch
 		r, a, b := open(t, storetest.New()), new(testLog), new(testLog)

@@ -20,7 +20,10 @@ const (
 // rewind moves the ends of a snapshot back to a time. earlier is the last backup before that time, or nil.
 func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest, at time.Time) error {
 	if earlier != nil {
-		s.addDeleted(earlier, at.UnixMilli())
+		err := r.addDeleted(ctx, s, interval{earlier, at.UnixMilli()})
+		if err != nil {
+			return err
+		}
 	}
 	var transactional []*Partition
 	for _, t := range s.Topics {
@@ -42,64 +45,6 @@ func (r *Repository) rewind(ctx context.Context, s *Snapshot, earlier *Manifest,
 		}
 	}
 	return r.alignAt(ctx, s, transactional, at.UnixMilli())
-}
-
-// addDeleted adds the topics and records of an earlier backup that were deleted before s was taken.
-func (s *Snapshot) addDeleted(earlier *Manifest, atMs int64) {
-	reaches := func(p *Partition) bool { return len(p.Needed()) > 0 && p.Needed()[0].MinTimestamp <= atMs }
-	when := earlier.Time.UTC().Format(time.RFC3339)
-	for _, old := range earlier.Topics {
-		i, found := s.find(old.Name)
-		switch {
-		case found && s.Topics[i].ID == old.ID:
-			for n, p := range s.Topics[i].Partitions[:min(len(old.Partitions), len(s.Topics[i].Partitions))] {
-				was := old.Partitions[n]
-				switch shared := sharedObject(was, p); {
-				case p.Start <= was.Start:
-				case shared >= 0:
-					p.Start, p.Objects = was.Start, slices.Concat(was.Objects[:shared], p.Objects)
-				case !reaches(p):
-					s.warnf("partition %s-%d ends at %s, because its later records were deleted before the next backup", old.Name, n, when)
-					was.LeaderEpoch = max(was.LeaderEpoch, p.LeaderEpoch)
-					*p = *was
-					s.takeOffsets(earlier, func(o Offset) bool { return o.Topic == old.Name && int(o.Partition) == n })
-				default:
-					s.warnf("partition %s-%d starts at offset %d; backup %s has earlier records", old.Name, n, p.Start, earlier.ID)
-				}
-			}
-			continue
-		case found && slices.ContainsFunc(s.Topics[i].Partitions, reaches):
-			continue // it was recreated before the requested time
-		case found:
-			s.Topics[i] = old
-		default:
-			s.Topics = slices.Insert(s.Topics, i, old)
-		}
-		s.warnf("topic %s ends at %s, because the next backup does not have it", old.Name, when)
-		s.takeOffsets(earlier, func(o Offset) bool { return o.Topic == old.Name })
-	}
-}
-
-// sharedObject returns the position in was of the first object of p, or -1.
-func sharedObject(was, p *Partition) int {
-	return slices.IndexFunc(was.Objects, func(o Object) bool { return len(p.Objects) > 0 && o.Key == p.Objects[0].Key })
-}
-
-// takeOffsets replaces the matching group offsets with those of another backup.
-func (s *Snapshot) takeOffsets(from *Manifest, matches func(Offset) bool) {
-	index := map[string]int{}
-	for i := range s.Groups {
-		s.Groups[i].Offsets, index[s.Groups[i].ID] = slices.DeleteFunc(s.Groups[i].Offsets, matches), i
-	}
-	for _, g := range from.Groups {
-		g.Offsets = slices.DeleteFunc(slices.Clone(g.Offsets), func(o Offset) bool { return !matches(o) })
-		i, found := index[g.ID]
-		if !found {
-			s.Groups = append(s.Groups, g)
-		} else if s.Groups[i].Share == g.Share {
-			s.Groups[i].Offsets = append(s.Groups[i].Offsets, g.Offsets...)
-		}
-	}
 }
 
 // offsetAfter returns the first offset of the first batch that has a timestamp after atMs, or else p.End.

@@ -85,6 +85,10 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	if r.writer, err = o.Repository.Begin(ctx, md.ClusterID, time.Now()); err != nil {
 		return nil, err
 	}
+	previous := new(archive.Manifest)
+	if len(r.writer.Earlier) > 0 {
+		previous = r.writer.Earlier[len(r.writer.Earlier)-1]
+	}
 	if o.Full {
 		r.writer.Earlier = nil
 	}
@@ -99,6 +103,8 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
+	r.compareWithPrevious(m, previous)
+	r.addRescueProblems(ctx, m)
 	result := &Result{URL: o.Repository.URL(), Written: r.written.Load(), Unread: append([]archive.Gap{}, m.Gaps...), Warnings: append([]string{}, m.Notes...)}
 	if result.Summary, err = r.writer.Commit(ctx, m); err != nil {
 		return nil, err
@@ -186,7 +192,7 @@ func (r *run) manifest(ends offsets) *archive.Manifest {
 			m.Topics = append(m.Topics, &copied)
 		}
 	}
-	m.Brokers = slices.Compact(slices.Sorted(slices.Values(m.Brokers)))
+	m.Brokers = slices.DeleteFunc(slices.Compact(slices.Sorted(slices.Values(m.Brokers))), isPlaceholder)
 	return m
 }
 

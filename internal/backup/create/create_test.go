@@ -161,9 +161,24 @@ func TestOtherHistoryIsCopiedAgain(t *testing.T) {
 		m.Topic("orders").Partitions, m.Topic("other").Partitions = m.Topic("other").Partitions, m.Topic("orders").Partitions
 		m.Time = m.Time.Add(time.Millisecond)
 		must(must(f.repo.Begin(f.Context(), m.ClusterID, m.Time)).Commit(f.Context(), m))
-		f.mustBackUp()
+		time.Sleep(time.Second)
+		result := must(f.backUp(f.Context(), create.Options{}))
+		if len(result.Unread) != 1 || result.Unread[0].What != "offsets 2 to 2 of other-0" {
+			t.Errorf("the backup of a log that has become shorter lacks %v", result.Unread)
+		}
 		f.want("orders", "a=1", "b=2", "c=3")
 		f.want("other", "x=1", "y=2")
+	})
+}
+
+func TestVanishedTopicIsNamed(t *testing.T) {
+	run(t, 1, func(f *fixture) {
+		f.createTopic("orders", 1)
+		f.mustBackUp()
+		must(f.admin.DeleteTopic(f.Context(), "orders"))
+		if warnings := f.mustBackUp().Warnings; len(warnings) != 1 || !strings.HasSuffix(warnings[0], "such as orders") {
+			t.Errorf("got the warnings %q", warnings)
+		}
 	})
 }
 

@@ -141,7 +141,7 @@ func (r *run) discover(ctx context.Context) error {
 			}
 			log := &t.partitions[i].log
 			log.LeaderEpoch = max(log.LeaderEpoch, found.Partitions[i].Epoch)
-			log.Replicas = slices.DeleteFunc(slices.Clone(replicas[t.partitions[i].id]), func(id int32) bool { return id < 0 })
+			log.Replicas = slices.DeleteFunc(slices.Clone(replicas[t.partitions[i].id]), isPlaceholder)
 		}
 	}
 	return ctx.Err()

@@ -2,6 +2,7 @@ package tiering
 
 import (
 	"context"
+	"errors"
 	"path/filepath"
 
 	"github.com/gregor-kafka/gregor/internal/api"
@@ -9,9 +10,11 @@ import (
 	"github.com/gregor-kafka/gregor/internal/controller"
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/rpc"
+	"github.com/gregor-kafka/gregor/internal/storage/remote"
 	"github.com/gregor-kafka/gregor/internal/tier/catalog"
 	"github.com/gregor-kafka/gregor/internal/tier/rebuild"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/internal/web"
 )
 
@@ -67,4 +70,20 @@ func (ts *Tier) Rebuild(ctx context.Context, order extension.RebuildOrder) exten
 		return extension.RebuildReport{Finished: true, Error: "tiered storage is not configured; start the broker with --tier"}
 	}
 	return ts.rebuilds.Serve(ctx, order)
+}
+
+// DeletedEnd returns the offset after the last remote segment of a partition whose deletion has begun, or 0. ts may be nil.
+func (ts *Tier) DeletedEnd(topicName string, id uuid.UUID, partition int32) (int64, error) {
+	if ts == nil {
+		return 0, errors.New("this broker has no tier")
+	}
+	view, err := ts.catalog.Partition(remote.Partition{Topic: topicName, TopicID: id, Index: partition})
+	if err != nil {
+		return 0, err
+	}
+	last, found := view.LastDeleted()
+	if !found {
+		return 0, nil
+	}
+	return last.End + 1, nil
 }

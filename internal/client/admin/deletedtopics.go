@@ -164,6 +164,19 @@ func (c *Client) DeleteAndPurgeTopics(ctx context.Context, names ...string) (del
 	return deleted, err
 }
 
+// PurgeDelay explains why purged files may stay on the disks for a while, or returns "".
+func (c *Client) PurgeDelay(ctx context.Context) string {
+	const delay = "the files stay for file.delete.delay.ms or log.segment.delete.delay.ms, a minute by default"
+	l, err := c.ListDeletedTopics(ctx)
+	switch {
+	case errors.Is(err, ErrNoUndelete), err == nil && l.Disabled != "":
+		return "this cluster has no grace period that --purge could end, so " + delay
+	case err != nil:
+		return fmt.Sprintf("cannot tell whether %s: %v", delay, err)
+	}
+	return ""
+}
+
 // checkUnprotected returns the error with which the cluster rejects the deletion of a protected topic.
 func checkUnprotected(t *Topic) error {
 	if !strings.EqualFold(strings.TrimSpace(t.Configs[undeletion.ProtectionKey]), "true") {

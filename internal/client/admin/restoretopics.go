@@ -57,6 +57,15 @@ type topicRestorer struct {
 	result RestoredTopics
 }
 
+// CheckRestores returns an error unless the cluster supports RestoreTopics. It saves reading a backup in vain.
+func (c *Client) CheckRestores(ctx context.Context) error {
+	_, err := c.mirroredTopics(ctx)
+	if errors.Is(err, ErrNoMirroring) {
+		return errors.New("the brokers run Apache Kafka or an earlier release of gregor, and cannot restore topics; use --data to build a new cluster")
+	}
+	return err
+}
+
 // RestoreTopics creates topics with the records, offsets and group offsets of a backup. It changes no existing topic, and the new
 // ones are read-only until all are complete. After an interruption, the same call continues. Without execute it only plans that.
 // The result may come with an error.
@@ -116,9 +125,6 @@ func (r *topicRestorer) begin(ctx context.Context, execute bool) error {
 	r.create.Execute = execute
 	resp, err := r.c.callMirrors(ctx, r.create)
 	plan, err := required(resp.Plan, err)
-	if errors.Is(err, ErrNoMirroring) {
-		return errors.New("the brokers run Apache Kafka or an earlier release of gregor, and cannot restore topics; use --data to build a new cluster")
-	}
 	if err != nil {
 		return err
 	}

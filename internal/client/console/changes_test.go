@@ -173,7 +173,7 @@ func (f *fixture) changeAddACL(permission acl.Permission, user, operations, reso
 	time.Sleep(time.Second)
 }
 
-const changeAuthorizer = "allow.everyone.if.no.acl.found=true authorizer.class.name=" + config.StandardAuthorizer
+const changeAuthorizer = "gregor.undelete.grace.ms=18000000 allow.everyone.if.no.acl.found=true authorizer.class.name=" + config.StandardAuthorizer
 
 type changeSample struct {
 	target string
@@ -188,7 +188,11 @@ func (f *fixture) changeSamples() []changeSample {
 	f.changeAddACL(acl.Allow, "bob", "read", "topic:other")
 	f.changeCommit("obsolete", "orders", 0)
 	f.setPassword("retired", "password")
+	f.createTopic("deleted", 1)
+	_, err := f.admin.DeleteTopics(f.Context(), "deleted")
+	f.must(err)
 	samples := []changeSample{
+		{"undelete-topic?name=deleted", changeFields("as", "deleted")},
 		{"create-topic", changeFields("name", "new")},
 		{"alter-topic?name=orders", changeFields("configs", "retention.ms=86400000")},
 		{"produce?topic=orders", changeFields("value", "b")},

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,8 +17,8 @@ import (
 
 // A Copy is a topic of the source that is itself a read-only copy of another cluster's.
 type Copy struct {
-	Mirror string
-	Lag    mirroring.Lag
+	Mirror  string
+	Current bool // it is being copied, and lacks no record
 }
 
 // Copies returns the source's read-only copies by their names.
@@ -32,7 +33,8 @@ func (c *Cluster) Copies(ctx context.Context) (map[string]Copy, error) {
 		for _, m := range described {
 			for _, t := range m.Topics {
 				if t.State != mirroring.Promoted {
-					copies[t.Name] = Copy{m.Name, t.Lag}
+					stopped := slices.ContainsFunc(t.Partitions, func(p mirroring.Partition) bool { return !p.Verified })
+					copies[t.Name] = Copy{m.Name, t.State == mirroring.Mirroring && !stopped && t.Lag.Records != nil && *t.Lag.Records == 0}
 				}
 			}
 		}

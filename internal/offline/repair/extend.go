@@ -25,6 +25,13 @@ func (j *job) extend() error {
 	if longest == nil {
 		return nil
 	}
+	undone, err := j.precedesRestore(longest, end)
+	if undone {
+		j.out.warn("%s: the records that %s has from offset %d on are not used, because they are from before this directory was restored", j.Path, longest.Name, end)
+	}
+	if undone || err != nil {
+		return err
+	}
 	h, err := j.holeAt(nil, segment.Damage{First: end, End: longest.End})
 	if err != nil {
 		return err
@@ -37,6 +44,23 @@ func (j *job) extend() error {
 		return err
 	}
 	return j.appendFrom(longest, end)
+}
+
+// restoredEpochGap is half of the distance by which a restore raises the leader epochs.
+const restoredEpochGap = 5_000
+
+// precedesRestore reports whether a copy's batch at an offset is one that a restore has left out, perhaps on purpose.
+func (j *job) precedesRestore(c *Copy, offset int64) (bool, error) {
+	note, _ := checkpoint.ReadRestoreNote(j.fs, j.dir.path) // a corrupt note is reported with the directory's other files
+	if note == nil || j.assignment == nil || j.missing {
+		return false, nil
+	}
+	for f, err := range c.walk(offset, c.End, j.config.Compact) {
+		if err != nil || f.Batch != nil {
+			return err == nil && f.Batch.LeaderEpoch() < j.assignment.LeaderEpoch-restoredEpochGap, err
+		}
+	}
+	return false, nil
 }
 
 func (j *job) appendFrom(c *Copy, start int64) error {

@@ -37,7 +37,11 @@ func (r *Repair) addUnresolved(out *Report, list findings) {
 		name := filepath.Base(f.File)
 		_, inactive, _ := files.ParseDir(filepath.Dir(f.File))
 		isKnownLoss := (name == checkpoint.Losses || name == checkpoint.TransactionsFile) && f.Offset >= 0
-		if isKnownLoss || inactive != "" && !strings.HasSuffix(filepath.Dir(f.File), checkpoint.FutureDirSuffix) {
+		if isKnownLoss {
+			continue
+		}
+		if inactive != "" && !strings.HasSuffix(filepath.Dir(f.File), checkpoint.FutureDirSuffix) {
+			out.warn("%s is corrupt, and is not repaired because no broker serves it; to repair a deleted topic, undelete it first", f.File)
 			continue
 		}
 		out.Unresolved = append(out.Unresolved, Problem{f.File, f.Message, r.remedy(f.File)})

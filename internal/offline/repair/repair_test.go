@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/offline/restore"
+	"github.com/gregor-kafka/gregor/internal/random"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/uuid"
@@ -257,5 +259,37 @@ func TestBackupSource(t *testing.T) {
 	report := must(execute(m, Options{Sources: []Source{must(BackupSource(t.Context(), repository, ""))}}))
 	if got := describe(t, m); got != whole || !report.Complete() {
 		t.Errorf("got %s and %+v, want the whole log", got, report)
+	}
+}
+
+func TestRecordsThatARestoreLeftOutStayOut(t *testing.T) {
+	repository := must(archive.Open(archive.Options{URL: filepath.Join(t.TempDir(), "backups")}))
+	defer repository.Close()
+	m := vfs.NewMem()
+	for i, h := range []history{"a b", "a b undone"} {
+		var batches []byte
+		h.batches(func(b record.Batch) { batches = append(batches, b...) })
+		manifest := &archive.Manifest{ClusterID: "cluster", Time: time.Now().Add(time.Duration(i) * time.Second), Topics: []*archive.Topic{
+			{Name: "orders", ID: uuid.UUID{1, 2, 3}.String(), Partitions: []*archive.Partition{{Replicas: []int32{1}}}},
+		}}
+		mustDo(t, repository.Write(t.Context(), manifest, func(string, int32) []byte { return batches }))
+		if i == 0 {
+			must(restore.Run(t.Context(), restore.Options{FS: m, Dir: "data", Archive: repository, Random: random.Host("test"), Now: time.Now}))
+		}
+	}
+	mustDo(t, m.Remove("data/"+checkpoint.CleanShutdown))
+	report := must(execute(m, Options{Sources: []Source{must(BackupSource(t.Context(), repository, ""))}}))
+	if len(report.Restored) > 0 || !strings.Contains(strings.Join(report.Warnings, " "), "before this directory was restored") {
+		t.Errorf("got %+v, want a warning and no restored offset", report)
+	}
+}
+
+func TestCorruptDeletedPartitionIsNamed(t *testing.T) {
+	m := standard.inMemory(t)
+	corrupt(t, m, 0, 1)
+	mustDo(t, m.Rename("data/orders-0", "data/orders-0.0123456789abcdef0123456789abcdef-delete"))
+	report := must(execute(m, Options{}))
+	if !strings.Contains(strings.Join(report.Warnings, " "), "undelete it first") {
+		t.Errorf("got %+v, want a warning about the deleted partition", report)
 	}
 }

@@ -2,6 +2,8 @@ package restore
 
 import (
 	"errors"
+	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,6 +78,14 @@ func TestFailedArchiveRestoreIsIncomplete(t *testing.T) {
 	wantError(t, err, key)
 	wantError(t, checkpoint.CheckRestored(o.FS, o.Dir, ""), "interrupted")
 	store.Set(key, intact)
+	for _, name := range []string{"notes.txt", "rescued/meta.properties", "2/meta.properties"} {
+		path := filepath.Join(o.Dir, name)
+		must(t, errors.Join(vfs.MkdirAll(o.FS, filepath.Dir(path), 0o755), vfs.WriteFileAtomic(o.FS, path, nil)))
+		_, err = Run(t.Context(), o)
+		added := filepath.Join(o.Dir, strings.Split(name, "/")[0])
+		wantError(t, err, added)
+		must(t, errors.Join(o.FS.Remove(path), vfs.RemoveAll(o.FS, added)))
+	}
 	_, err = Run(t.Context(), o)
 	must(t, errors.Join(err, checkpoint.CheckRestored(o.FS, o.Dir, "")))
 }

@@ -6,8 +6,11 @@ import (
 	"io/fs"
 	"path/filepath"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -37,11 +40,33 @@ func checkEmpty(fsys vfs.FS, dir string) error {
 		return occupied
 	}
 	for _, e := range list {
-		if n, _ := checkpoint.ReadRestoreNote(fsys, filepath.Join(dir, e.Name())); n != nil && n.Complete {
-			return occupied
+		path := filepath.Join(dir, e.Name())
+		_, errNode := strconv.ParseUint(e.Name(), 10, 31)
+		switch {
+		case errNode == nil && e.IsDir():
+			err = checkEmpty(fsys, path)
+		case !isOfLogDir(e):
+			err = fmt.Errorf("%s holds an interrupted restore, which did not write %s; move that elsewhere, because the restore empties the directory", dir, path)
+		}
+		if err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// isOfLogDir reports whether a restore writes entries with such a name into a log directory.
+func isOfLogDir(e fs.DirEntry) bool {
+	if e.IsDir() {
+		_, err := topic.ParsePartition(e.Name())
+		return err == nil
+	}
+	name := strings.TrimSuffix(e.Name(), ".tmp")
+	_, isOwn := checkpoint.OwnFileNamed(name)
+	return isOwn || slices.Contains([]string{
+		checkpoint.RecoveryPoints, checkpoint.LogStartOffsets, checkpoint.HighWatermarks, checkpoint.CleanerOffsets, checkpoint.MetaPropertyFile,
+		checkpoint.CleanShutdown, checkpoint.LockFile,
+	}, name)
 }
 
 // prepareDir marks a directory as incomplete, and removes what an interrupted restore has left in it.

@@ -1,0 +1,37 @@
+package source
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/gregor-kafka/gregor/internal/extension"
+	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/rpc"
+)
+
+// The node IDs that gregor serve --read-only shows. They lie between the IDs that operators choose and those that brokers generate.
+const (
+	ReadOnlyBroker = 999_999
+	UnknownBroker  = ReadOnlyBroker - 1 // has the partitions that no directory and no metadata describes
+)
+
+// Problems returns what a gregor broker reports about itself. Other brokers report nothing.
+func (c *Cluster) Problems(ctx context.Context, broker int32) (list []problem.Problem, _ error) {
+	received, err := c.Request(ctx, broker, &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}}, 4)
+	if err != nil {
+		return nil, err
+	}
+	resp := received.(*kmsg.DescribeLogDirsResponse)
+	encoded, found := extension.Find(&resp.UnknownTags, extension.ProblemsTag)
+	if !found {
+		return nil, codeError(resp.ErrorCode, describeClusterRight)
+	}
+	err = json.Unmarshal(encoded, &list)
+	if err != nil {
+		return nil, fmt.Errorf("%w: the problems of broker %d: %w", rpc.ErrMalformed, broker, err)
+	}
+	return list, nil
+}

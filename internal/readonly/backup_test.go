@@ -1,0 +1,37 @@
+package readonly
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/backup/create"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/topic"
+)
+
+func TestBackupShowsMissingGroups(t *testing.T) {
+	t.Parallel()
+	dir := filepath.Join(unpack(t, oneNode), "data")
+	must(t, os.RemoveAll(filepath.Join(dir, topic.ConsumerOffsets+"-0")))
+	s := serve(t, dir)
+	repository, err := archive.Open(archive.Options{URL: "s3://bucket", Store: storetest.New()})
+	must(t, err)
+	cluster := source.New(source.Options{Bootstrap: []string{s.node.Addr()}, Dial: new(net.Dialer).DialContext})
+	defer cluster.Close()
+	result, err := create.Run(t.Context(), create.Options{Cluster: cluster, Repository: repository, Topics: []string{"headers"}})
+	must(t, err)
+	if result.State != archive.Partial || !strings.Contains(fmt.Sprint(result.Unread), "offsets of some groups are unknown") {
+		t.Errorf("the backup is %s and lacks %v, want it to lack some groups", result.State, result.Unread)
+	}
+	m, err := repository.Load(t.Context(), result.ID)
+	must(t, err)
+	if len(m.Brokers) > 0 {
+		t.Errorf("a restore would create the nodes %v", m.Brokers)
+	}
+}
