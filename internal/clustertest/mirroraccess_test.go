@@ -11,8 +11,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/security"
 	"github.com/gregor-kafka/gregor/internal/security/acl"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 )
 
 const (
@@ -255,5 +257,37 @@ func TestMirrorPlanListsMissingUsers(t *testing.T) {
 		add(source, "bob")
 		add(target, "bob")
 		target.wantOne(target.mirrorFrom(source, nil).Warnings, `SCRAM users of the source: "alice"; create`)
+	})
+}
+
+// The mirror knows gregor serve --read-only by its node ID. Here an ordinary broker has that ID, so that the test can take things away.
+func TestReadOnlySourceRemovesNothingFromTheCopy(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		const reader = "Allow a Read Topic t"
+		c := newCluster(t)
+		rescue, target := c.startSite(source.ReadOnlyBroker, 1, withSuperUser), c.startSite(1, 1, withSuperUser)
+		rescue.create("t", 1, "max.message.bytes=5000")
+		rescue.write("t", "a", "b")
+		rescue.changeACLs(true, reader)
+		rescue.setQuota("a", "producer", 100)
+		target.mirrorFrom(rescue, copyAccess)
+		target.wantACLs(reader)
+
+		rescue.Must(rescue.deleteBefore("t", 1))
+		rescue.setTopicConfig("t", "max.message.bytes", "6000")
+		rescue.changeACLs(false, reader)
+		rescue.setQuota("a", "producer", 0)
+		target.wantACLs(reader)
+		target.wantQuotas("a.producer=100")
+		target.want("config", target.topicConfig("t", "max.message.bytes"), "5000")
+		target.want("records", target.committed("t"), "a b")
+
+		target.mirror(mirroring.Pause)
+		rescue.write("t", "c", "d")
+		rescue.Must(rescue.deleteBefore("t", 3))
+		target.mirror(mirroring.Resume)
+		target.awaitFailure("may lack its tier")
+		target.want("records", target.committed("t"), "a b")
 	})
 }

@@ -195,7 +195,7 @@ func (l *link) syncTopics(ctx context.Context, md *source.Metadata, o discoverOp
 		}
 		if c.Err != nil && local == nil {
 			continue // the defaults could delete or compact the wrong records
-		} else if c.Err != nil {
+		} else if c.Err != nil || local != nil && md.IsRescue() {
 			c.Values = local.state.Configs
 		}
 		if s := sourceTopic(t, c.Values); local == nil || local.isBehind(t) || local.lacksConfigs(s.Configs) {

@@ -207,6 +207,9 @@ func (l *link) skip(hosted *replica.Partition, first, end int64) error {
 	switch {
 	case !ok:
 		return errNoPartition
+	case l.remote.Load().md.IsRescue() && offsetsOf(hosted).LogStart < offsetsOf(hosted).End:
+		return &replica.MirrorFailure{CopyAgain: true, Reason: fmt.Sprintf("the source is a read-only broker that starts at offset %d, after this "+
+			"copy's end at %d; it may lack its tier", end, first)}
 	case p.state.OwnID:
 		return &replica.MirrorFailure{CopyAgain: true, Reason: fmt.Sprintf("the source starts at offset %d, after this copy's end at %d; "+
 			"it has no topic IDs, so it may have created the topic again", end, first)}

@@ -36,7 +36,7 @@ func (l *link) report() {
 			change.CaughtUp = state.CaughtUp{Time: s.CaughtUp, End: o.End}
 			changes = append(changes, change)
 		}
-		if o.LogStart < s.SourceStart && !v.LocalRetention {
+		if o.LogStart < s.SourceStart && !v.LocalRetention && !l.remote.Load().md.IsRescue() {
 			behind = append(behind, hosted)
 		}
 	}

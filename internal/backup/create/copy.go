@@ -139,7 +139,11 @@ func (c *copier) checkPrefix(ctx context.Context) error {
 		return err
 	}
 	first, invalid := record.First(set)
-	if err != nil || invalid != nil || headerOf(first) != c.header && archive.Digest(first) != c.digest {
+	if err != nil || invalid != nil {
+		return errNoPrefix
+	}
+	if headerOf(first) != c.header && archive.Digest(first) != c.digest {
+		c.p.replaced = c.p.replaced || c.digest != ""
 		return errNoPrefix
 	}
 	return nil

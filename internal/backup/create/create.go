@@ -105,6 +105,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	}
 	r.compareWithPrevious(m, previous)
 	r.addRescueProblems(ctx, m)
+	r.addOmissions(m)
 	result := &Result{URL: o.Repository.URL(), Written: r.written.Load(), Unread: append([]archive.Gap{}, m.Gaps...), Warnings: append([]string{}, m.Notes...)}
 	if result.Summary, err = r.writer.Commit(ctx, m); err != nil {
 		return nil, err

@@ -163,8 +163,8 @@ func TestOtherHistoryIsCopiedAgain(t *testing.T) {
 		must(must(f.repo.Begin(f.Context(), m.ClusterID, m.Time)).Commit(f.Context(), m))
 		time.Sleep(time.Second)
 		result := must(f.backUp(f.Context(), create.Options{}))
-		if len(result.Unread) != 1 || result.Unread[0].What != "offsets 2 to 2 of other-0" {
-			t.Errorf("the backup of a log that has become shorter lacks %v", result.Unread)
+		if len(result.Unread) != 2 || result.Unread[0].What != "the former records of orders-0 before offset 2" || result.Unread[1].What != "offsets 2 to 2 of other-0" {
+			t.Errorf("the backup of a replaced log and a shorter one lacks %v", result.Unread)
 		}
 		f.want("orders", "a=1", "b=2", "c=3")
 		f.want("other", "x=1", "y=2")
@@ -177,6 +177,17 @@ func TestVanishedTopicIsNamed(t *testing.T) {
 		f.mustBackUp()
 		must(f.admin.DeleteTopic(f.Context(), "orders"))
 		if warnings := f.mustBackUp().Warnings; len(warnings) != 1 || !strings.HasSuffix(warnings[0], "such as orders") {
+			t.Errorf("got the warnings %q", warnings)
+		}
+	})
+}
+
+func TestOmittedSchemasAreNamed(t *testing.T) {
+	run(t, 1, func(f *fixture) {
+		f.createTopic("orders", 1)
+		f.createTopic("_schemas", 1, "cleanup.policy=compact")
+		warnings := must(f.backUp(f.Context(), create.Options{Topics: []string{"orders"}})).Warnings
+		if len(warnings) != 1 || !strings.Contains(warnings[0], "no schemas") {
 			t.Errorf("got the warnings %q", warnings)
 		}
 	})

@@ -17,7 +17,7 @@ import (
 // namesMax limits the topics that a note names.
 const namesMax = 20
 
-// compareWithPrevious adds what the previous backup has and m lacks. A log that has become shorter makes m partial.
+// compareWithPrevious adds what the previous backup has and m lacks. A log that has lost records makes m partial.
 func (r *run) compareWithPrevious(m, previous *archive.Manifest) {
 	var gone []string
 	for _, old := range previous.Topics {
@@ -29,9 +29,8 @@ func (r *run) compareWithPrevious(m, previous *archive.Manifest) {
 			gone = append(gone, old.Name)
 		default:
 			for n, p := range now.Partitions[:min(len(now.Partitions), len(old.Partitions))] {
-				end := old.Partitions[n].End
-				if p.End < end && r.logEnd(old.Name, n) < end {
-					what := fmt.Sprintf("offsets %d to %d of %s-%d", p.End, end-1, old.Name, n)
+				what := r.topics[old.Name].partitions[n].lostSince(old.Partitions[n], p.End)
+				if what != "" {
 					m.Gaps = append(m.Gaps, newGap(old.Name, what, fmt.Errorf("backup %s has them, but the cluster no longer does", previous.ID)))
 				}
 			}
@@ -43,13 +42,31 @@ func (r *run) compareWithPrevious(m, previous *archive.Manifest) {
 	}
 }
 
-// logEnd returns the offset up to which a partition is known to exist. The cut can be lower, to keep a transaction whole.
-func (r *run) logEnd(name string, index int) int64 { return r.topics[name].partitions[index].log.End }
+// lostSince describes the records of an earlier backup that the cluster has lost, or returns "". The cut can be below the objects' end,
+// to keep a transaction whole.
+func (p *partition) lostSince(old *archive.Partition, cut int64) string {
+	switch {
+	case max(cut, p.log.End) < old.End:
+		return fmt.Sprintf("offsets %d to %d of %v", cut, old.End-1, p.id)
+	case p.replaced && !p.compacted:
+		return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End)
+	}
+	return ""
+}
+
+// addOmissions names what a restore will lack although it affects the restored records.
+func (r *run) addOmissions(m *archive.Manifest) {
+	if r.latest().Topics[topic.Schemas] != nil && m.Topic(topic.Schemas) == nil {
+		m.Notes = append(m.Notes, "the backup has no schemas; copy them with their IDs before a restored cluster registers any, or its records may be decoded wrongly")
+	}
+	if slices.ContainsFunc(m.Groups, func(g archive.Group) bool { return g.Share }) {
+		m.Notes = append(m.Notes, "the backup has no group configs, such as share.isolation.level; set them again before the share groups of a restored cluster start")
+	}
+}
 
 // addRescueProblems adds what a read-only broker lacks. It serves missing partitions of the coordinators as empty ones.
 func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
-	_, isReadOnly := r.latest().Brokers[source.ReadOnlyBroker]
-	if !isReadOnly {
+	if !r.latest().IsRescue() {
 		return
 	}
 	list, err := r.Cluster.Problems(ctx, source.ReadOnlyBroker)
@@ -61,9 +78,12 @@ func (r *run) addRescueProblems(ctx context.Context, m *archive.Manifest) {
 		return p.Topic == topic.ConsumerOffsets || p.Topic == topic.ShareGroupState
 	}
 	for _, p := range list {
-		if p.Kind == problem.OfflineReplicas && slices.ContainsFunc(p.Partitions, ofGroups) && !r.SkipGroups {
+		switch {
+		case p.Kind == problem.OfflineReplicas && slices.ContainsFunc(p.Partitions, ofGroups) && !r.SkipGroups:
 			m.Gaps = append(m.Gaps, archive.Gap{What: "some groups", Reason: p.Cause})
-		} else if p.Severity != problem.Notice {
+		case p.Kind == problem.TieredStorage && p.Severity != problem.Notice:
+			m.Gaps = append(m.Gaps, archive.Gap{What: "records in tiered storage", Reason: p.Cause})
+		case p.Severity != problem.Notice:
 			m.Notes = append(m.Notes, "the read-only broker reports: "+p.Cause)
 		}
 	}

@@ -39,6 +39,7 @@ type partition struct {
 
 	readAt    time.Time // when the latest copy began; zero if the objects are from an earlier backup
 	sawGaps   bool      // the latest copy found offsets that compaction has removed
+	replaced  bool      // the cluster has another batch in place of the last one of an earlier backup
 	groupsLog bool      // it belongs to __consumer_offsets, and is not stored
 
 	// The transactions that are open at the offset scanned, so that a long one is read only once.

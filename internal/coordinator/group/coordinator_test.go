@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -58,6 +59,9 @@ func newEmpty(t *testing.T, o Options) *Coordinator {
 	t.Helper()
 	o.Config, o.Log = DefaultConfig(), &emptyLog{}
 	o.Partitions = func() int32 { return 1 }
+	if o.Metadata == nil {
+		o.Metadata = func() *metadata.Image { return metadata.NewImage("") }
+	}
 	c := New(o)
 	t.Cleanup(c.Close)
 	c.Lead(0, 0)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/gregor-kafka/gregor/internal/coordinator"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
 	"github.com/gregor-kafka/gregor/internal/testkit/planted"
 	"github.com/gregor-kafka/gregor/internal/topic"
@@ -24,7 +25,7 @@ func (*stuckLog) Append(_ context.Context, _ topic.Partition, _ int32, _ []byte,
 // Java's admin client does not retry ListGroups after NOT_COORDINATOR.
 func TestListWhileAPartitionMoves(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := New(Options{Config: DefaultConfig(), Log: &stuckLog{}, Partitions: func() int32 { return 1 }})
+		c := New(Options{Config: DefaultConfig(), Log: &stuckLog{}, Partitions: func() int32 { return 1 }, Metadata: func() *metadata.Image { return metadata.NewImage("") }})
 		defer c.Close()
 		c.Lead(0, 0)
 		synctest.Wait()

@@ -37,6 +37,9 @@ func (r *round) wantedACLs(ctx context.Context) (wanted []acl.Binding, _ error) 
 		return nil, errNoLocalAuthorizer
 	}
 	listed, err := r.Source.ACLs(ctx)
+	if err == nil {
+		err = r.checkListing(ctx, len(listed))
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -42,6 +42,9 @@ func (r *round) copyQuotas(ctx context.Context) error {
 // wantedQuotas returns the source's quotas. It drops the limits that this cluster does not have, with a notice.
 func (r *round) wantedQuotas(ctx context.Context) ([]metadata.ClientQuota, error) {
 	listed, err := r.Source.Quotas(ctx)
+	if err == nil {
+		err = r.checkListing(ctx, len(listed))
+	}
 	unknown := map[string]bool{}
 	for _, q := range listed {
 		maps.DeleteFunc(q.Limits, func(key string, value float64) bool {

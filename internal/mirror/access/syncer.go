@@ -91,13 +91,28 @@ type round struct {
 	mirror *state.Mirror
 }
 
+// checkListing returns an error if an empty listing may only mean that the source does not know. It must follow the listing, in case
+// the source has just been replaced.
+func (r *round) checkListing(ctx context.Context, entries int) error {
+	if entries > 0 {
+		return nil
+	}
+	md, err := r.Source.Metadata(ctx, []string{})
+	if md.IsRescue() {
+		return errRescue
+	}
+	return err
+}
+
+var errRescue = errors.New("the source is a read-only broker that has none, perhaps because it lacks the metadata log")
+
 var errNoLocalAuthorizer = errors.New("this cluster has no authorizer, so it allows everything; set authorizer.class.name")
 
 // report adds the outcome of copying ACLs or quotas to the status.
 func (r *round) report(what string, err error) {
 	switch {
 	case err == nil:
-	case errors.Is(err, source.ErrNoAuthorizer), errors.Is(err, source.ErrCannotList), errors.Is(err, errNoLocalAuthorizer):
+	case errors.Is(err, source.ErrNoAuthorizer), errors.Is(err, source.ErrCannotList), errors.Is(err, errNoLocalAuthorizer), errors.Is(err, errRescue):
 		r.notice("%s are not copied, because %v", what, err)
 	default:
 		r.Problems = append(r.Problems, fmt.Sprintf("cannot copy %s: %v", what, err))

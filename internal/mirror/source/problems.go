@@ -18,6 +18,10 @@ const (
 	UnknownBroker  = ReadOnlyBroker - 1 // has the partitions that no directory and no metadata describes
 )
 
+// IsRescue reports whether the cluster is gregor serve --read-only. What it lacks may be unknown to it instead of deleted, so its
+// log start offsets, configs, ACLs and quotas are no reason to remove anything from a copy. md may be nil.
+func (md *Metadata) IsRescue() bool { return md != nil && md.Brokers[ReadOnlyBroker] != "" }
+
 // Problems returns what a gregor broker reports about itself. Other brokers report nothing.
 func (c *Cluster) Problems(ctx context.Context, broker int32) (list []problem.Problem, _ error) {
 	received, err := c.Request(ctx, broker, &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}}, 4)

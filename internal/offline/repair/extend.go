@@ -25,18 +25,14 @@ func (j *job) extend() error {
 	if longest == nil {
 		return nil
 	}
-	undone, err := j.precedesRestore(longest, end)
-	if undone {
-		j.out.warn("%s: the records that %s has from offset %d on are not used, because they are from before this directory was restored", j.Path, longest.Name, end)
-	}
-	if undone || err != nil {
-		return err
-	}
 	h, err := j.holeAt(nil, segment.Damage{First: end, End: longest.End})
 	if err != nil {
 		return err
 	}
 	reason, err := j.divergence(longest, &h)
+	if reason == "" && err == nil && !j.missing {
+		reason, err = j.precedesRestore(longest, end)
+	}
 	if reason != "" {
 		j.out.warn("%s: the records that %s has from offset %d on are not used, because it has another history: %s", j.Path, longest.Name, end, reason)
 	}
@@ -49,18 +45,25 @@ func (j *job) extend() error {
 // restoredEpochGap is half of the distance by which a restore raises the leader epochs.
 const restoredEpochGap = 5_000
 
-// precedesRestore reports whether a copy's batch at an offset is one that a restore has left out, perhaps on purpose.
-func (j *job) precedesRestore(c *Copy, offset int64) (bool, error) {
+// precedesRestore returns a reason not to use a copy if its batch at an offset is from before this directory was restored. The restore
+// may have left it out on purpose.
+func (j *job) precedesRestore(c *Copy, offset int64) (reason string, _ error) {
 	note, _ := checkpoint.ReadRestoreNote(j.fs, j.dir.path) // a corrupt note is reported with the directory's other files
-	if note == nil || j.assignment == nil || j.missing {
-		return false, nil
+	if note == nil || j.assignment == nil {
+		return "", nil
 	}
 	for f, err := range c.walk(offset, c.End, j.config.Compact) {
-		if err != nil || f.Batch != nil {
-			return err == nil && f.Batch.LeaderEpoch() < j.assignment.LeaderEpoch-restoredEpochGap, err
+		switch {
+		case err != nil:
+			return "", err
+		case f.Batch == nil:
+		case f.Batch.LeaderEpoch() < j.assignment.LeaderEpoch-restoredEpochGap:
+			return "it is from before this directory was restored, and may have records that the restore left out", nil
+		default:
+			return "", nil
 		}
 	}
-	return false, nil
+	return "", nil
 }
 
 func (j *job) appendFrom(c *Copy, start int64) error {

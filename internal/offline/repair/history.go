@@ -78,6 +78,12 @@ func hasHorizon(b record.Batch) bool {
 
 // divergence returns why a copy must not fill a hole, or "".
 func (j *job) divergence(c *Copy, h *hole) (string, error) {
+	if j.missing { // no file shows where a restore has ended the log
+		reason, err := j.precedesRestore(c, c.End-1)
+		if reason != "" || err != nil {
+			return reason, err
+		}
+	}
 	before, err := j.compare(h.before, c)
 	if err != nil {
 		return "", err

@@ -278,9 +278,12 @@ func TestRecordsThatARestoreLeftOutStayOut(t *testing.T) {
 		}
 	}
 	mustDo(t, m.Remove("data/"+checkpoint.CleanShutdown))
-	report := must(execute(m, Options{Sources: []Source{must(BackupSource(t.Context(), repository, ""))}}))
-	if len(report.Restored) > 0 || !strings.Contains(strings.Join(report.Warnings, " "), "before this directory was restored") {
-		t.Errorf("got %+v, want a warning and no restored offset", report)
+	for range 2 { // the second time, the partition's directory is missing
+		report := must(execute(m, Options{Sources: []Source{must(BackupSource(t.Context(), repository, ""))}}))
+		if len(report.Restored) > 0 || !strings.Contains(strings.Join(report.Warnings, " "), "before this directory was restored") {
+			t.Errorf("got %+v, want a warning and no restored offset", report)
+		}
+		mustDo(t, vfs.RemoveAll(m, "data/orders-0"))
 	}
 }
 

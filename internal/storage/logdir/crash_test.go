@@ -210,7 +210,13 @@ func (w *world) start() *Manager {
 	}
 	err = m.Load(context.Background(), LoadOptions{
 		LogConfig: func(string) commitlog.Config { return crashConfig() },
-		TopicID:   func(name string) uuid.UUID { return w.logs[topic.Partition{Topic: name}].id },
+		TopicID: func(name string) uuid.UUID {
+			l := w.logs[topic.Partition{Topic: name}]
+			if l == nil {
+				return uuid.Zero
+			}
+			return l.id
+		},
 	})
 	if w.unexpected("load", err) {
 		w.stop(m)
