@@ -120,7 +120,7 @@ func TestPlantedInMirror(t *testing.T) {
 	faults := []planted.Fault{
 		{Name: "last batch not compared", Changes: [][3]string{{"../../replica/mirrorcompare.go", "case likeness == equal:", "case true:"}}},
 		{Name: "missed tombstones ignored", Changes: [][3]string{{fetch, "now-caughtUp > kept.Milliseconds()", "false"}}},
-		{Name: "colliding producers kept", Changes: [][3]string{{end, "mayIssue(p.ProducerID) &&", "false &&"}}},
+		{Name: "colliding producers kept", Changes: [][3]string{{end, "mayIssue(p.ProducerID) &&", "false &&"}, {end, "promotion == 0 ||", "true ||"}}},
 		{Name: "promotion ignores lag", Changes: [][3]string{{"../../mirror/promote.go", "p.Obstacles = partitionObstacles(&s, before)", ""}}},
 		{Name: "outdated lag reported", Changes: [][3]string{{"../../mirror/status.go", "return s // the lag is unknown", ""}}},
 	}
