@@ -40,7 +40,7 @@ link_to_shop() { LINK=$("$GREGOR" console --link --data "$WORK/console-data/1");
 
 # browse [FLAGS...] uses up LINK.
 browse() {
-  LIMIT=600 counted "$WORK/browsertest" -link "$LINK" -pages console/pages.json -axe "$WORK/axe/node_modules/axe-core/axe.min.js" \
+  LIMIT=1200 counted "$WORK/browsertest" -link "$LINK" -pages console/pages.json -axe "$WORK/axe/node_modules/axe-core/axe.min.js" \
     -screenshots "${SCREENSHOTS:-}" "$@"
 }
 

@@ -322,7 +322,6 @@ func (r *repairRun) checkReport(scope *Scope) {
 		default:
 			r.fail("unresolved: %+v", p)
 		}
-		break
 	}
 }
 
