@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -58,6 +59,21 @@ func handleMeasured(ctx context.Context, s *Server, req kmsg.Request) (estimate,
 	return r.Cost, int64(after.TotalAlloc - before.TotalAlloc), err
 }
 
+// awaitIdle waits until the broker has finished its background work, because Go counts allocations only for the whole process.
+func awaitIdle(t *testing.T) {
+	t.Helper()
+	var before, after runtime.MemStats
+	for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); {
+		runtime.ReadMemStats(&before)
+		time.Sleep(200 * time.Millisecond)
+		runtime.ReadMemStats(&after)
+		if after.TotalAlloc-before.TotalAlloc < 32<<10 {
+			return
+		}
+	}
+	t.Fatal("the broker keeps allocating memory although it gets no requests")
+}
+
 // No oversized request allocates more than the server's estimate, plus the cost of describing the broker's state once.
 // The factor allows for garbage, such as slices that were outgrown.
 func TestMemoryPerRequest(t *testing.T) {
@@ -86,7 +102,8 @@ func TestMemoryPerRequest(t *testing.T) {
 					continue // the first would wait for weeks, and the others are like those of the latest version
 				}
 				req := shape.Build(target, entries, length)
-				if check(req) != nil { // the first request may have created state, such as the logs that it appends to
+				if check(req) != nil { // this or an earlier request may have created state, such as a coordinator's topic
+					awaitIdle(t)
 					if err := check(req); err != nil {
 						t.Errorf("%v: %v", shape, err)
 					}
