@@ -159,11 +159,8 @@ var errControllerListener = errors.New("it is a controller listener")
 func isControllerListener(ctx context.Context, client *kgo.Client) bool {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
-	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, client.SeedBrokers()[0])
-	has := func(key kmsg.Key) bool {
-		return slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
-	}
-	return err == nil && has(kmsg.BrokerRegistration) && !has(kmsg.Metadata)
+	resp, err := apiVersions(ctx, client.SeedBrokers()[0])
+	return err == nil && hasRequest(resp, kmsg.BrokerRegistration) && !hasRequest(resp, kmsg.Metadata)
 }
 
 // loadConfig reads ConfigFile and returns the security protocol, the client options that implement it, and the settings

@@ -3,7 +3,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -12,7 +11,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/extension"
 	"github.com/gregor-kafka/gregor/internal/extension/undeletion"
@@ -42,26 +40,12 @@ func (c *Client) callDeleted(ctx context.Context, r undeletion.Request) (respons
 	if err != nil {
 		return response, err
 	}
-	req := kmsg.NewPtrDescribeClusterRequest()
-	encoded, _ := json.Marshal(r) // its types cannot fail
-	req.UnknownTags.Set(extension.UndeleteTag, encoded)
-	resp, err := req.RequestWith(ctx, to.broker)
-	switch {
-	case err != nil && ctx.Err() == nil && lacksRequest(ctx, to, kmsg.DescribeCluster):
-		return response, ErrNoUndelete
-	case err != nil && r.Action != undeletion.List && !r.ValidateOnly:
-		return response, WithUnknownOutcome(err)
-	case err != nil:
-		return response, err
-	case resp.ErrorCode != 0:
-		return response, kerr.ErrorForCode(resp.ErrorCode)
+	req := taggedRequest{tag: extension.UndeleteTag, body: r, subject: "deleted topics", unsupported: ErrNoUndelete}
+	if r.Action != undeletion.List && !r.ValidateOnly {
+		req.unanswered = WithUnknownOutcome
 	}
-	encoded, found := extension.Find(&resp.UnknownTags, extension.UndeleteTag)
-	if !found {
-		return response, ErrNoUndelete
-	}
-	if err := json.Unmarshal(encoded, &response); err != nil {
-		return undeletion.Response{}, fmt.Errorf("the broker's response about deleted topics is not valid: %w", err)
+	if err := req.send(ctx, to, &response); err != nil {
+		return undeletion.Response{}, err
 	}
 	if response.Error != "" {
 		return response, errors.New(response.Error)

@@ -2,14 +2,12 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/backoff"
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -56,26 +54,12 @@ func (c *Client) callMirrors(ctx context.Context, r mirroring.Request) (response
 }
 
 func sendToMirrors(ctx context.Context, to promptBroker, r mirroring.Request) (response mirroring.Response, _ error) {
-	req := kmsg.NewPtrDescribeClusterRequest()
-	encoded, _ := json.Marshal(r) // its types cannot fail
-	req.UnknownTags.Set(extension.MirrorTag, encoded)
-	resp, err := req.RequestWith(ctx, to.broker)
-	switch {
-	case err != nil && ctx.Err() == nil && lacksRequest(ctx, to, kmsg.DescribeCluster):
-		return response, ErrNoMirroring
-	case err != nil && r.Execute:
-		return response, WithUnknownOutcome(err)
-	case err != nil:
-		return response, err
-	case resp.ErrorCode != 0:
-		return response, kerr.ErrorForCode(resp.ErrorCode)
+	req := taggedRequest{tag: extension.MirrorTag, body: r, subject: "mirrors", unsupported: ErrNoMirroring}
+	if r.Execute {
+		req.unanswered = WithUnknownOutcome
 	}
-	encoded, found := extension.Find(&resp.UnknownTags, extension.MirrorTag)
-	if !found {
-		return response, ErrNoMirroring
-	}
-	if err := json.Unmarshal(encoded, &response); err != nil {
-		return mirroring.Response{}, fmt.Errorf("the broker's response about mirrors is not valid: %w", err)
+	if err := req.send(ctx, to, &response); err != nil {
+		return mirroring.Response{}, err
 	}
 	if response.Error != "" {
 		return response, mirrorError{response.Error, response.NotFound}

@@ -2,13 +2,7 @@ package admin
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"slices"
 	"sync"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/client/schemas"
 	"github.com/gregor-kafka/gregor/internal/extension"
@@ -52,31 +46,14 @@ func (c *Client) callRegistry(ctx context.Context, r schemas.Request) (schemas.R
 	if err != nil {
 		return schemas.Response{}, schemas.UnavailableError{Err: err}
 	}
-	req := kmsg.NewPtrDescribeClusterRequest()
-	encoded, _ := json.Marshal(extension.RegistryRequest{Method: r.Method, Target: r.Target, Body: r.Body}) // its types cannot fail
-	req.UnknownTags.Set(extension.RegistryTag, encoded)
-	resp, err := req.RequestWith(ctx, to.broker) // only once, because it may be a write
-	if err != nil {
-		if ctx.Err() == nil && lacksRequest(ctx, to, kmsg.DescribeCluster) {
-			return schemas.Response{}, schemas.UnavailableError{Err: schemas.ErrNoRegistry}
-		}
-		return schemas.Response{}, schemas.UnavailableError{Err: err}
-	}
-	encoded, found := extension.Find(&resp.UnknownTags, extension.RegistryTag)
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return schemas.Response{}, err
-	} else if !found {
-		return schemas.Response{}, schemas.UnavailableError{Err: schemas.ErrNoRegistry}
+	unavailable := func(err error) error { return schemas.UnavailableError{Err: err} }
+	req := taggedRequest{
+		tag: extension.RegistryTag, body: extension.RegistryRequest{Method: r.Method, Target: r.Target, Body: r.Body}, subject: "schemas",
+		unsupported: unavailable(schemas.ErrNoRegistry), unanswered: unavailable,
 	}
 	var response extension.RegistryResponse
-	if err := json.Unmarshal(encoded, &response); err != nil {
-		return schemas.Response{}, fmt.Errorf("the registry's response is not valid: %w", err)
+	if err := req.send(ctx, to, &response); err != nil {
+		return schemas.Response{}, err
 	}
 	return schemas.Response{Status: response.Status, Body: response.Body, Stale: response.Stale}, nil
-}
-
-// lacksRequest reports whether a broker says that it does not know a request.
-func lacksRequest(ctx context.Context, broker kmsg.Requestor, key kmsg.Key) bool {
-	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, broker)
-	return err == nil && !slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key.Int16() })
 }
