@@ -47,7 +47,7 @@ type undeleteRun struct {
 	lives    []*life // without those that are purged
 	periods  int     // in which producers have run
 	comeBack func()  // ends the absence of a node; nil if none is away
-	compared bool    // an undelete has compared logs, so followers may set records aside
+	compared bool    // an undelete or an election has compared logs, so followers may set records aside
 }
 
 // RunUndelete simulates one seed in which topics are deleted, recreated, undeleted and purged while nodes are away. An undelete
@@ -243,7 +243,12 @@ func (r *undeleteRun) bringBack() {
 func (r *undeleteRun) restartAll() {
 	r.bringBack()
 	r.record("restart all nodes")
-	pick(r.rng, []func(...*node){stop, r.crash})(r.nodes...)
+	if pick(r.rng, []bool{false, true}) {
+		r.crash(r.nodes...)
+		r.compared = true // the best logs are elected, and a former leader may have records that were never acknowledged
+	} else {
+		stop(r.nodes...)
+	}
 	r.startInAnyOrder(r.nodes...)
 	r.bringBack()
 }
