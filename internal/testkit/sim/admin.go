@@ -15,8 +15,8 @@ import (
 func (s *simulation) createTopics(replicas int16) bool {
 	at := s.nodes[0]
 	topics := []kmsg.CreateTopicsRequestTopic{
-		{Topic: topicName, NumPartitions: partitions, ReplicationFactor: replicas, Configs: s.plan.tier.topicConfigs()},
-		{Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: replicas, Configs: s.plan.tier.topicConfigs()},
+		{Topic: topicName, NumPartitions: partitions, ReplicationFactor: replicas, Configs: s.plan.tieredConfigs()},
+		{Topic: txnTopic, NumPartitions: transactors, ReplicationFactor: replicas, Configs: s.plan.tieredConfigs()},
 	}
 	if !s.plan.focused {
 		topics = append(topics, []kmsg.CreateTopicsRequestTopic{
@@ -29,7 +29,8 @@ func (s *simulation) createTopics(replicas int16) bool {
 	return s.operate("creating the topics", at, createRequest(topics...)) &&
 		(s.plan.focused || s.prepareShareGroup(at)) &&
 		s.operate("finding a group coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{groupName}}) &&
-		s.operate("finding a transaction coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"x0"}})
+		s.operate("finding a transaction coordinator", at, &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"x0"}}) &&
+		s.secure(at)
 }
 
 func (s *simulation) prepareShareGroup(at *node) bool {
@@ -65,17 +66,25 @@ func reassignRequest(name string, replicas []int32, partitions ...int32) *kmsg.A
 
 // operate repeats an admin request until it has taken effect, and reports whether that happened in time.
 func (s *simulation) operate(what string, at *node, req kmsg.Request) bool {
+	c := s.connect(at)
+	defer c.Close()
+	return s.insist(what, recoveryTimeout, func(ctx context.Context) error {
+		resp, err := c.Request(ctx, req, req.MaxVersion())
+		if err != nil {
+			return err
+		}
+		return adminError(resp)
+	})
+}
+
+// insist calls do in another goroutine until it succeeds, and reports whether that happened in time.
+func (s *simulation) insist(what string, within time.Duration, do func(context.Context) error) bool {
 	ctx, cancel := context.WithCancel(s.ctx)
 	defer cancel()
 	results := make(chan error)
 	s.running.Go(func() {
-		c := s.connect(at)
-		defer c.Close()
 		for {
-			resp, err := c.Request(ctx, req, req.MaxVersion())
-			if err == nil {
-				err = adminError(resp)
-			}
+			err := do(ctx)
 			select {
 			case results <- err:
 			case <-ctx.Done():
@@ -87,7 +96,7 @@ func (s *simulation) operate(what string, at *node, req kmsg.Request) bool {
 		}
 	})
 	last := errors.New("no response")
-	return s.await(what, recoveryTimeout, func() error {
+	return s.await(what, within, func() error {
 		select {
 		case last = <-results:
 		default:
@@ -108,6 +117,10 @@ func adminError(resp kmsg.Response) error {
 	case *kmsg.CreateTopicsResponse:
 		for _, t := range r.Topics {
 			add(t.ErrorCode, kerr.TopicAlreadyExists)
+		}
+	case *kmsg.CreateACLsResponse:
+		for _, result := range r.Results {
+			add(result.ErrorCode, nil)
 		}
 	case *kmsg.DeleteTopicsResponse:
 		add(r.Topics[0].ErrorCode, kerr.UnknownTopicOrPartition)

@@ -20,13 +20,15 @@ const (
 	retryBackoff    = 100 * time.Millisecond
 )
 
-func (s *simulation) connect(n *node) *peer.Client {
+func (s *simulation) connect(n *node) *peer.Client { return s.connectTo(n.address()) }
+
+func (s *simulation) connectTo(address string) *peer.Client {
 	return peer.New(peer.Options{ClientID: "sim", Timeout: 3 * time.Second, Dial: func(ctx context.Context) (net.Conn, error) {
-		nc, err := s.clients.Dial(ctx, "tcp", n.address())
+		nc, err := s.clients.Dial(ctx, "tcp", address)
 		if err != nil {
 			return nil, err
 		}
-		return s.traffic.tap(nc, n.address()), nil
+		return s.traffic.tap(nc, address), nil
 	}})
 }
 
@@ -87,6 +89,7 @@ func (s *simulation) startClients(ctx, sharing context.Context) {
 	if s.plan.tier.enabled {
 		s.startTierClients(ctx)
 	}
+	s.startFeatureClients(ctx)
 }
 
 func (c *client) nextNode() {

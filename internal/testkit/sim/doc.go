@@ -4,6 +4,7 @@
 //	make sim COUNT=10000
 //	make sim COUNT=10000 TIERED=1
 //	make sim COUNT=10000 FOCUSED=1
+//	make sim COUNT=2000 FEATURES=1
 //	make sim COUNT=3000 OPERATOR=1
 //	make sim COUNT=2000 REGISTRY=1
 //	go test ./internal/testkit/sim -run TestSeeds -first 4711 -seeds 1 -count 20 -history
@@ -32,6 +33,10 @@
 // fails, and more invariants (tierchecker.go). At the end, every replica is read across both tiers, and all tiered
 // records are deleted, which must empty the store (tieraudit.go). A focused seed has only the clients and phases that
 // concern tiered storage (focused.go).
+//
+// Some seeds have further features (features.go): backups, a mirror on a standby node, the schema registry, ACLs, and
+// a phase in which a topic is deleted and undeleted. At the end, the restored backups and the promoted mirror are compared
+// with the cluster (contents.go).
 //
 // A status seed has only producers, and faults that last. It checks what the commands and the metrics report (status.go).
 //

@@ -40,12 +40,12 @@ type expiringRecords struct {
 	sent    int64           // an upper limit of the log end
 }
 
-func (p tierPlan) expiringRequest() *kmsg.CreateTopicsRequest {
+func (p plan) expiringRequest() *kmsg.CreateTopicsRequest {
 	limit := kmsg.CreateTopicsRequestTopicConfig{Name: "retention.ms", Value: new(fmt.Sprint(retentionTime.Milliseconds()))}
-	if p.expiresBySize {
+	if p.tier.expiresBySize {
 		limit = kmsg.CreateTopicsRequestTopicConfig{Name: "retention.bytes", Value: new(fmt.Sprint(retentionBytes))}
 	}
-	return createRequest(kmsg.CreateTopicsRequestTopic{Topic: expiringTopic, NumPartitions: 1, ReplicationFactor: replicationFactor, Configs: append(p.topicConfigs(), limit)})
+	return createRequest(kmsg.CreateTopicsRequestTopic{Topic: expiringTopic, NumPartitions: 1, ReplicationFactor: replicationFactor, Configs: append(p.tieredConfigs(), limit)})
 }
 
 // feedExpiring writes to expiringTopic as an idempotent producer, and creates the topic whenever it is missing.
@@ -56,7 +56,7 @@ func (c *client) feedExpiring(ctx context.Context, s *simulation) {
 			c.feedExpiringTopic(ctx, s, t.ID)
 			continue
 		}
-		try(ctx, c, s.plan.tier.expiringRequest(), 7, func(r *kmsg.CreateTopicsResponse) int16 { return r.Topics[0].ErrorCode })
+		try(ctx, c, s.plan.expiringRequest(), 7, func(r *kmsg.CreateTopicsResponse) int16 { return r.Topics[0].ErrorCode })
 		time.Sleep(produceInterval)
 	}
 }

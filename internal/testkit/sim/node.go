@@ -13,6 +13,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/broker"
 	"github.com/gregor-kafka/gregor/internal/config"
+	"github.com/gregor-kafka/gregor/internal/registry"
 	"github.com/gregor-kafka/gregor/internal/testkit/machine"
 	"github.com/gregor-kafka/gregor/internal/topic"
 	"github.com/gregor-kafka/gregor/vfs"
@@ -81,6 +82,9 @@ const (
 // join configures the node to be a cluster member from its next startup on.
 func (n *node) join(roles, quorum string) {
 	listeners := "listeners=PLAINTEXT://" + n.address()
+	if n.s.plan.features.secured {
+		listeners += "," + nodesListener + "://" + n.Name + ":9094"
+	}
 	if roles == bothRoles {
 		listeners += ",C://" + n.Name + ":9093"
 	}
@@ -126,6 +130,7 @@ func (n *node) start() {
 		Random: func(purpose string) io.Reader { return n.s.streams.Stream(n.Name + " " + purpose) },
 		Now:    func() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) },
 	}}
+	o.Process.Registry = registry.New
 	if n.s.bucket != nil {
 		o.Env.TierStore = bucketClient{n.s.bucket, p.killed.Load}
 	}
@@ -144,13 +149,7 @@ func (p *process) run(ctx context.Context, o broker.Options, watch *metadataWatc
 	}
 	b.Quorum().Subscribe(watch.apply)
 	p.broker.Store(b)
-	select {
-	case <-ctx.Done():
-	case <-b.Done():
-	}
-	within, cancel := context.WithTimeout(context.Background(), time.Minute)
-	defer cancel()
-	return b.Close(within)
+	return serve(ctx, b)
 }
 
 // kill acts like SIGKILL. The broker's goroutines end later, but can no longer reach the disk or the network.

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -34,7 +35,8 @@ type plan struct {
 	// faults.
 	falseAlarms float64
 
-	tier tierPlan
+	tier     tierPlan
+	features featurePlan
 }
 
 // A nodeSet has one bit for each node ID.
@@ -97,5 +99,5 @@ func (p plan) settings(id int32) []string {
 	if p.repairs {
 		list = append(list, "gregor.self.repair.enable=true", fmt.Sprint("gregor.self.repair.absence.ms=", repairAbsence.Milliseconds()))
 	}
-	return append(list, p.tier.settings()...)
+	return slices.Concat(list, p.tier.settings(), p.features.settings(fmt.Sprint("n", id)))
 }

@@ -127,6 +127,15 @@ func TestPlantedInMirror(t *testing.T) {
 	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-mirror")
 }
 
+func TestPlantedInFeatures(t *testing.T) {
+	faults := []planted.Fault{
+		{Name: "backup splits transactions", Changes: [][3]string{{"../../backup/create/cut.go", "c.ends[p] = t.End", ""}}},
+		{Name: "undelete aborts committed transactions", Changes: [][3]string{{"../../undelete/transactions.go", "Committed: committed}", "Committed: false}"}}},
+		{Name: "share groups not mirrored", Changes: [][3]string{{"../../mirror/groups/changes.go", "r.findShareChanges(ctx, g)", ""}}},
+	}
+	planted.Find(t, faults, regexp.MustCompile(`seed \d+: [^;\n]*`), "-run=TestSeeds", "-seeds=300", "-features")
+}
+
 func TestPlantedInSchedules(t *testing.T) {
 	fault := planted.Fault{Name: "early fencing lets one replica commit", Changes: [][3]string{{"../../controller/earlyfencing.go", "len(p.ISR) == 2", "false"}}}
 	planted.Find(t, []planted.Fault{fault}, regexp.MustCompile(`seed \d+: .* only with fast failover`), "-run=TestFastFailoverLosesNoMore", "-seeds=300")

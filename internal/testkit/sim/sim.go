@@ -57,6 +57,9 @@ type Options struct {
 	Focused bool // use tiered storage, and only the clients and phases that concern it (focused.go)
 	Status  bool // only check what is reported during and after lasting faults (status.go)
 
+	// Features makes the optional features more frequent (features.go).
+	Features bool
+
 	// Operator runs a seed of package operator instead. Of the other options, only Tiered applies then.
 	Operator bool
 
@@ -89,6 +92,11 @@ type simulation struct {
 	expiring expiringLedger
 	reads    committedReads
 	tier     tierChecker
+
+	// The state of the optional features. The pointers are nil without their feature. Any goroutine may use schemas.
+	backups *backups
+	standby *standalone
+	schemas schemaLedger
 
 	// leadersKnown is closed when a focused run is healthy after its last fault.
 	leadersKnown chan struct{}
@@ -151,6 +159,10 @@ func Run(seed uint64, o Options, history *slog.Logger) Result {
 	}
 	if s.plan.tier.enabled {
 		s.prepareTier()
+	}
+	s.plan.features = drawFeaturePlan(seed, o, s.plan.grows)
+	for _, pair := range s.plan.featurePairs() {
+		s.faults[pair]++
 	}
 	history.Info("PLAN", "seed", seed, "plan", fmt.Sprintf("%+v", s.plan))
 	s.faults["seeds with "+s.plan.timeouts()]++
@@ -223,7 +235,7 @@ func (s *simulation) run(r *Result) {
 	if s.plan.grows {
 		begin = s.grow
 	}
-	if !begin() || !s.await("replication of the new topics", recoveryTimeout, s.healthy) {
+	if !begin() || !s.await("replication of the new topics", recoveryTimeout, s.healthy) || !s.prepareFeatures() {
 		return
 	}
 	producing, stop := context.WithCancel(s.ctx)
@@ -238,7 +250,7 @@ func (s *simulation) run(r *Result) {
 	if ok && s.plan.degrades {
 		r.Degraded, ok = s.degrade()
 	}
-	if !ok || s.plan.repairs && !s.repair() || s.plan.absence && !s.absence() {
+	if !ok || s.plan.repairs && !s.repair() || s.plan.absence && !s.absence() || s.plan.features.undelete && !s.undelete() {
 		return
 	}
 	r.Recovered = s.overlapFaults(faultPhase, func() {
@@ -255,6 +267,7 @@ func (s *simulation) run(r *Result) {
 		s.startShareFeeders(sharing)
 		r.DeadLetters = s.auditShares()
 		stopSharing()
+		s.auditFeatures()
 		s.auditSetAside()
 		s.emptyBucket()
 	}

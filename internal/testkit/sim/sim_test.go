@@ -23,6 +23,7 @@ var (
 	history      = flag.Bool("history", false, "print the faults and broker logs of each failed run")
 	tiered       = flag.Bool("tiered", false, "use tiered storage in all seeds")
 	focused      = flag.Bool("focused", false, "use tiered storage in all seeds, and only the clients and phases that concern it")
+	features     = flag.Bool("features", false, "use each of backups, a mirror, undeletes, the registry and security in half of the seeds")
 	withOperator = flag.Bool("operator", false, "run seeds with an operator who makes mistakes")
 	withRegistry = flag.Bool("registry", false, "run seeds with an operator and the schema registry")
 	withMirror   = flag.Bool("mirror", false, "run seeds with an operator, two clusters and a mirror")
@@ -85,7 +86,7 @@ func TestAccidentalClusterIsUnhealthy(t *testing.T) {
 }
 
 func flagOptions() Options {
-	return Options{Tiered: *tiered, Focused: *focused, Operator: *withOperator, Registry: *withRegistry, Mirror: *withMirror, Undelete: *withUndelete}
+	return Options{Tiered: *tiered, Focused: *focused, Features: *features, Operator: *withOperator, Registry: *withRegistry, Mirror: *withMirror, Undelete: *withUndelete}
 }
 
 func seedCount() uint64 {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -46,13 +47,7 @@ func (s *simulation) compareTables() {
 	s.running.Go(func() {
 		for _, id := range replicas {
 			c := s.clientOf(id)
-			table := map[string]string{}
-			for _, r := range c.readPartition(s.ctx, tableTopic, 0, 12, true) {
-				table[string(r.Key)] = string(r.Value)
-				if r.Value == nil {
-					delete(table, string(r.Key))
-				}
-			}
+			table := tableOf(c.readPartition(s.ctx, tableTopic, 0, 12, true))
 			c.nodes[0].Close()
 			tables <- table
 		}
@@ -72,6 +67,18 @@ func (s *simulation) compareTables() {
 			s.checker.violate("the tables of the compacted topic differ: node %d alone has %q, node %d alone %q", replicas[0], onlyIn(first, other), id, onlyIn(other, first))
 		}
 	}
+}
+
+// tableOf returns the last value of each key that is not deleted.
+func tableOf(records []*kgo.Record) map[string]string {
+	table := map[string]string{}
+	for _, r := range records {
+		table[string(r.Key)] = string(r.Value)
+		if r.Value == nil {
+			delete(table, string(r.Key))
+		}
+	}
+	return table
 }
 
 // describeTable describes what could keep a read_committed consumer from reaching the end of the node's replica.

@@ -82,17 +82,21 @@ func (p tierPlan) settings() []string {
 	}
 }
 
-// topicConfigs returns the configs of a tiered topic, or nil if the plan has no tiered storage.
-func (p tierPlan) topicConfigs() []kmsg.CreateTopicsRequestTopicConfig {
-	if !p.enabled {
+// tieredConfigs returns the configs of a tiered topic, or nil if the plan has no tiered storage.
+func (p plan) tieredConfigs() []kmsg.CreateTopicsRequestTopicConfig {
+	if !p.tier.enabled {
 		return nil
+	}
+	deleteDelay := time.Second
+	if p.features.undelete {
+		deleteDelay = gracePeriod // the topic's delay is its grace period too
 	}
 	return []kmsg.CreateTopicsRequestTopicConfig{
 		{Name: "remote.storage.enable", Value: new("true")},
-		{Name: "internal.segment.bytes", Value: new(fmt.Sprint(p.segmentBytes))},
-		{Name: "segment.ms", Value: new(fmt.Sprint(p.segmentAge.Milliseconds()))},
-		{Name: "local.retention.ms", Value: new(fmt.Sprint(p.localRetention.Milliseconds()))},
-		{Name: "file.delete.delay.ms", Value: new("1000")},
+		{Name: "internal.segment.bytes", Value: new(fmt.Sprint(p.tier.segmentBytes))},
+		{Name: "segment.ms", Value: new(fmt.Sprint(p.tier.segmentAge.Milliseconds()))},
+		{Name: "local.retention.ms", Value: new(fmt.Sprint(p.tier.localRetention.Milliseconds()))},
+		{Name: "file.delete.delay.ms", Value: new(fmt.Sprint(deleteDelay.Milliseconds()))},
 	}
 }
 

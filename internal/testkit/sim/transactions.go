@@ -12,12 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
 const (
 	txnTopic    = "x"
 	transactors = 2 // also the number of partitions of txnTopic
 )
+
+func transactionalID(index int32) string { return fmt.Sprint("x", index) }
 
 // A transactor is a transactional producer. Each of its transactions writes its own number to all partitions, and
 // commits that number as the group's offset for one partition.
@@ -32,7 +35,7 @@ type transactor struct {
 
 // transact runs transactions until busy ends. Then it compares what consumers can read with what was acknowledged.
 func (c *client) transact(busy context.Context, s *simulation) {
-	ctx, x := s.ctx, &transactor{client: c, s: s, id: fmt.Sprint("x", c.partition), committed: map[int64]bool{}}
+	ctx, x := s.ctx, &transactor{client: c, s: s, id: transactionalID(c.partition), committed: map[int64]bool{}}
 	for x.init(ctx) && busy.Err() == nil {
 		for busy.Err() == nil && x.runOne(ctx) {
 			time.Sleep(upTo(c.rng, 2*produceInterval))
@@ -124,32 +127,43 @@ func (x *transactor) audit(ctx context.Context) {
 }
 
 // read returns the numbers of x's committed transactions in a partition. It waits for open transactions to end.
-func (x *transactor) read(ctx context.Context, p int32) (numbers []int64) {
-	for _, r := range x.readPartition(ctx, txnTopic, p, 10, true) {
-		if number, own := bytes.CutPrefix(r.Value, []byte(x.id)); own {
+func (x *transactor) read(ctx context.Context, p int32) []int64 {
+	return numbersOf(x.id, x.readPartition(ctx, txnTopic, p, 10, true))
+}
+
+// numbersOf returns the numbers of a transactor's transactions among the records.
+func numbersOf(id string, records []*kgo.Record) (numbers []int64) {
+	for _, r := range records {
+		if number, own := bytes.CutPrefix(r.Value, []byte(id)); own {
 			numbers = append(numbers, int64(binary.BigEndian.Uint64(number)))
 		}
 	}
 	return numbers
 }
 
-// readPartition reads a partition up to its high watermark. With version 10 of Fetch only the leader responds, with later
+// readPartition is readFrom for a partition that starts at offset 0. It returns nil if the read fails.
+func (c *client) readPartition(ctx context.Context, name string, p int32, version int16, committed bool) []*kgo.Record {
+	records, _ := c.readFrom(ctx, topic.Partition{Topic: name, Partition: p}, 0, version, committed)
+	return records
+}
+
+// readFrom reads a partition from an offset up to its high watermark. With version 10 of Fetch only the leader responds, with later
 // ones any replica does.
-func (c *client) readPartition(ctx context.Context, name string, p int32, version int16, committed bool) (records []*kgo.Record) {
-	req, isolation := fetchRequest(name, p, 0, 1<<20), kgo.ReadUncommitted()
+func (c *client) readFrom(ctx context.Context, p topic.Partition, offset int64, version int16, committed bool) (records []*kgo.Record, ok bool) {
+	req, isolation := fetchRequest(p.Topic, p.Partition, offset, 1<<20), kgo.ReadUncommitted()
 	if committed {
 		req.IsolationLevel, isolation = 1, kgo.ReadCommitted()
 	}
 	for at := &req.Topics[0].Partitions[0].FetchOffset; ; {
 		resp, ok := retry(ctx, c, req, version, fetchCode)
 		if !ok {
-			return nil
+			return nil, false
 		}
 		got, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Offset: *at, IsolationLevel: isolation}, &resp.Topics[0].Partitions[0], nil, nil)
 		records = append(records, got.Records...)
 		*at = next
 		if next >= got.HighWatermark {
-			return records
+			return records, true
 		}
 	}
 }

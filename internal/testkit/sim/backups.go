@@ -1,0 +1,175 @@
+package sim
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/backup/create"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
+	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
+	"github.com/gregor-kafka/gregor/internal/offline/restore"
+	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/vfs"
+)
+
+const (
+	backupInterval = 20 * time.Second // at most
+	backupTimeout  = time.Minute
+)
+
+// backups are the incremental backups of a run. Only the goroutine that takes them uses list, until done is closed.
+type backups struct {
+	repository *archive.Repository
+	done       chan struct{}
+	list       []backup // the complete ones
+}
+
+// A backup is a complete backup, and what was acknowledged before it began.
+type backup struct {
+	*create.Result
+	ends    [partitions]int64
+	schemas map[int32]string
+}
+
+// startBackups takes backups until ctx ends, which interrupts the last one.
+func (s *simulation) startBackups(ctx context.Context) {
+	repository, err := archive.Open(archive.Options{URL: "s3://backups", Store: storetest.New()})
+	if err != nil {
+		panic("BUG: " + err.Error())
+	}
+	s.backups = &backups{repository: repository, done: make(chan struct{})}
+	rng := s.fork()
+	s.running.Go(func() {
+		defer close(s.backups.done)
+		for ; ctx.Err() == nil; time.Sleep(upTo(rng, backupInterval)) {
+			if b, err := s.backUp(ctx); err == nil {
+				s.backups.list = append(s.backups.list, b)
+			}
+		}
+	})
+}
+
+// backUp takes a backup, and returns an error unless it is complete. Any goroutine may call it.
+func (s *simulation) backUp(ctx context.Context) (b backup, err error) {
+	b.schemas = s.schemas.registered()
+	for p := range int32(partitions) {
+		b.ends[p] = s.checker.known(p)
+	}
+	cluster := source.New(source.Options{Bootstrap: s.addresses(), Dial: s.clients.Dial})
+	defer cluster.Close()
+	b.Result, err = create.Run(ctx, create.Options{Cluster: cluster, Repository: s.backups.repository, Patience: faultMax})
+	s.logger.Info("BACKUP", "result", fmt.Sprintf("%+v", b.Result), "err", err)
+	if err == nil && b.State != archive.Complete {
+		err = fmt.Errorf("the backup lacks %v", b.Unread)
+	}
+	return b, err
+}
+
+// auditBackups takes a last backup, which must restore the cluster's contents exactly. It then restores one of the earlier
+// backups, which were taken during faults.
+func (s *simulation) auditBackups() bool {
+	var last backup
+	var original *contents
+	taken := s.insist("the last backup", backupTimeout, func(ctx context.Context) (err error) {
+		<-s.backups.done
+		if original, err = s.readContents(ctx, s.addresses()); err != nil {
+			return err
+		}
+		if last, err = s.backUp(ctx); err != nil {
+			return err
+		}
+		after, err := s.readContents(ctx, s.addresses()) // expiring locks can still cause dead letters
+		if err != nil {
+			return err
+		}
+		return original.difference(after)
+	})
+	if !taken || !s.auditRestore("last", last, original.difference) {
+		return false
+	}
+	if len(s.backups.list) == 0 {
+		return true
+	}
+	s.faults["seeds that restore an earlier backup"]++
+	earlier := pick(s.rng, s.backups.list)
+	return s.auditRestore("earlier", earlier, func(restored *contents) error { return earlier.check(original, restored) })
+}
+
+// auditRestore restores a backup to a new node, and checks its contents.
+func (s *simulation) auditRestore(host string, b backup, check func(*contents) error) bool {
+	disk := vfs.NewMem()
+	restored := s.insist("restoring backup "+b.ID, serviceTimeout, func(ctx context.Context) error {
+		_, err := restore.Run(ctx, restore.Options{
+			Archive: s.backups.repository, Backup: b.ID, FS: disk, Dir: "/data", Brokers: []int32{1}, KeepAll: true, Random: s.streams.Stream("restore " + host), Now: time.Now,
+		})
+		return err
+	})
+	if !restored {
+		return false
+	}
+	n, ok := s.startStandalone(host, disk)
+	defer n.stop()
+	return ok && s.insist("reading the restored backup "+b.ID, serviceTimeout, func(ctx context.Context) error {
+		got, err := s.readContents(ctx, n.addresses)
+		if err != nil {
+			return err
+		}
+		return errors.Join(check(got), s.checkCopy(ctx, n, b.schemas))
+	})
+}
+
+// check compares the restore of an earlier backup with the cluster's final contents. It must have the same records up to
+// its end, including all that were acknowledged before it began, and it must have whole transactions.
+func (b backup) check(final, restored *contents) error {
+	for _, p := range copiedPartitions {
+		got, want := restored.records[p], final.records[p]
+		if p.Topic == topicName && len(got) > 0 && got[len(got)-1].Offset+1 < b.ends[p.Partition] {
+			return fmt.Errorf("%v ends at offset %d, but offset %d was acknowledged before the backup", p, got[len(got)-1].Offset, b.ends[p.Partition]-1)
+		}
+		for len(got) > 0 && p.Topic == topicName && got[0].Offset < want[0].Offset { // the cluster has deleted these since
+			got = got[1:]
+		}
+		if p.Topic != txnTopic && !slices.EqualFunc(got, want[:min(len(got), len(want))], isSameRecord) {
+			return fmt.Errorf("%v has the records %v, but the backup has %v", p, offsetsOf(want), offsetsOf(got))
+		}
+	}
+	for i := range transactors {
+		id := transactionalID(int32(i))
+		all, _ := final.transactions(id)
+		got, err := restored.transactions(id)
+		switch {
+		case !slices.Equal(got, all[:min(len(got), len(all))]):
+			return fmt.Errorf("%s has committed the transactions %v, but the backup has %v", id, all, got)
+		case len(b.Warnings) > 0: // the backup has warned that it may split a transaction
+		case err != nil:
+			return err
+		case len(got) > 0 && restored.offsets[i] != got[len(got)-1]:
+			return fmt.Errorf("the last transaction of %s is %d, but the group's offset is %d", id, got[len(got)-1], restored.offsets[i])
+		}
+	}
+	return nil
+}
+
+// transactions returns the numbers of a transactor's committed transactions in the first partition, and an error unless the other
+// partitions have the same.
+func (c *contents) transactions(id string) ([]int64, error) {
+	first, second := numbersOf(id, c.records[topic.Partition{Topic: txnTopic}]), numbersOf(id, c.records[topic.Partition{Topic: txnTopic, Partition: 1}])
+	var inTable []int64
+	for key := range c.table {
+		if text, own := strings.CutPrefix(key, id+"-"); own {
+			number, _ := strconv.ParseInt(text, 10, 64) // the transactor has formatted it
+			inTable = append(inTable, number)
+		}
+	}
+	slices.Sort(inTable)
+	if !slices.Equal(first, second) || !slices.Equal(first, inTable) {
+		return first, fmt.Errorf("the transactions of %s are not atomic: the partitions have %v and %v, and the compacted topic %v", id, first, second, inTable)
+	}
+	return first, nil
+}
