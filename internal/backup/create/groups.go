@@ -59,11 +59,7 @@ func (r *run) readGroups(ctx context.Context) (*groupOffsets, error) {
 	if g.stable, err = r.offsets(ctx, logs, source.LastStable); err != nil {
 		return nil, err
 	}
-	var list []source.Group
-	err = r.retry(ctx, func() (err error) {
-		list, err = r.Cluster.ListGroups(ctx)
-		return err
-	})
+	list, err := r.listGroups(ctx, slices.Collect(maps.Keys(g.stable)))
 	i := slices.IndexFunc(logs, func(p *partition) bool { return p.err != nil && !isFinal(p.err) })
 	if i >= 0 {
 		err = cmp.Or(err, fmt.Errorf("%v is unavailable: %w", logs[i].id, logs[i].err))
@@ -94,6 +90,40 @@ func (r *run) readGroups(ctx context.Context) (*groupOffsets, error) {
 		g.gaps = append(g.gaps, newGap("", "the offsets of group "+id, failed[id]))
 	}
 	return g, ctx.Err()
+}
+
+// listGroups returns the groups whose offsets to request. Brokers silently omit a group whose coordinator is offline or moving, so
+// a listing counts only if the logs of the coordinators have kept their leaders meanwhile. The principal may be unable to see those
+// logs, so the unlisted groups of the previous backup are added too.
+func (r *run) listGroups(ctx context.Context, logs []*partition) (list []source.Group, _ error) {
+	checkLeaders := func() error {
+		_, failed := r.query(ctx, logs, source.HighWatermark)
+		for p, err := range failed {
+			return fmt.Errorf("%v is changing its leader: %w", p.id, err)
+		}
+		return nil
+	}
+	err := r.retry(ctx, func() error {
+		md, err := r.refresh(ctx)
+		if err != nil {
+			return err
+		}
+		before := checkLeaders()
+		list, err = r.Cluster.ListGroupsOn(ctx, md)
+		return cmp.Or(err, before, checkLeaders())
+	})
+	listed := map[string]bool{}
+	for _, g := range list {
+		listed[g.ID] = true
+	}
+	if earlier := r.writer.Earlier; len(earlier) > 0 {
+		for _, g := range earlier[len(earlier)-1].Groups {
+			if !listed[g.ID] {
+				list = append(list, source.Group{ID: g.ID, Coordinator: source.AnyBroker, Share: g.Share})
+			}
+		}
+	}
+	return list, err
 }
 
 func (g *groupOffsets) apply(c commit) {

@@ -31,6 +31,11 @@ func (c *Cluster) ListGroups(ctx context.Context) ([]Group, error) {
 	if err != nil {
 		return nil, err
 	}
+	return c.ListGroupsOn(ctx, m)
+}
+
+// ListGroupsOn is like ListGroups, for the brokers in m.
+func (c *Cluster) ListGroupsOn(ctx context.Context, m *Metadata) ([]Group, error) {
 	brokers := slices.Sorted(maps.Keys(m.Brokers))
 	if len(brokers) == 0 {
 		return nil, errors.New("cannot list the groups of the source, because it reports no brokers")
