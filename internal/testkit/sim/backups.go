@@ -27,7 +27,7 @@ const (
 type backups struct {
 	repository *archive.Repository
 	done       chan struct{}
-	list       []backup // the complete ones
+	list       []backup // those that are complete and have all topics
 }
 
 // A backup is a complete backup, and what was acknowledged before it began.
@@ -48,11 +48,17 @@ func (s *simulation) startBackups(ctx context.Context) {
 	s.running.Go(func() {
 		defer close(s.backups.done)
 		for ; ctx.Err() == nil; time.Sleep(upTo(rng, backupInterval)) {
-			if b, err := s.backUp(ctx); err == nil {
+			if b, err := s.backUp(ctx); err == nil && s.backups.hasAllTopics(ctx, b) {
 				s.backups.list = append(s.backups.list, b)
 			}
 		}
 	})
+}
+
+// hasAllTopics reports false for a backup that was taken between the deletion of a topic and its undelete.
+func (all *backups) hasAllTopics(ctx context.Context, b backup) bool {
+	m, err := all.repository.Load(ctx, b.ID)
+	return err == nil && m.Topic(txnTopic) != nil && m.Topic(tableTopic) != nil
 }
 
 // backUp takes a backup, and returns an error unless it is complete. Any goroutine may call it.
@@ -96,8 +102,10 @@ func (s *simulation) auditBackups() bool {
 	if len(s.backups.list) == 0 {
 		return true
 	}
-	s.faults["seeds that restore an earlier backup"]++
 	earlier := pick(s.rng, s.backups.list)
+	if !earlier.maySplitTransactions() {
+		s.faults["seeds that restore an earlier backup with whole transactions"]++
+	}
 	return s.auditRestore("earlier", earlier, func(restored *contents) error { return earlier.check(original, restored) })
 }
 
@@ -146,7 +154,7 @@ func (b backup) check(final, restored *contents) error {
 		switch {
 		case !slices.Equal(got, all[:min(len(got), len(all))]):
 			return fmt.Errorf("%s has committed the transactions %v, but the backup has %v", id, all, got)
-		case len(b.Warnings) > 0: // the backup has warned that it may split a transaction
+		case b.maySplitTransactions():
 		case err != nil:
 			return err
 		case len(got) > 0 && restored.offsets[i] != got[len(got)-1]:
@@ -154,6 +162,10 @@ func (b backup) check(final, restored *contents) error {
 		}
 	}
 	return nil
+}
+
+func (b backup) maySplitTransactions() bool {
+	return slices.ContainsFunc(b.Warnings, func(w string) bool { return strings.Contains(w, "transaction") })
 }
 
 // transactions returns the numbers of a transactor's committed transactions in the first partition, and an error unless the other
