@@ -27,12 +27,6 @@ const concurrentPartitions = 4
 
 // runArchive is Run for the archive of gregor backup.
 func runArchive(ctx context.Context, o *Options) (*Report, error) {
-	if err := checkSeparate(o.Dir, o.Archive.Folder()); err != nil {
-		return nil, err
-	}
-	if err := checkEmpty(o.FS, o.Dir); err != nil {
-		return nil, err
-	}
 	p, err := newArchivePlan(ctx, o)
 	if err != nil {
 		return nil, err
@@ -192,7 +186,7 @@ func (p *plan) addInternal(name string) {
 }
 
 func (p *plan) writeFromArchive(ctx context.Context) error {
-	if err := prepareDir(p.o.FS, p.o.Dir); err != nil {
+	if err := p.o.out.prepare(); err != nil {
 		return err
 	}
 	var needed int64

@@ -18,7 +18,7 @@ import (
 const archivedProducer = 1 << 50
 
 // archiveFixture has a partition from offset 6 to 19 with one batch, of an open transaction at the offsets 5 and 6.
-func archiveFixture(t *testing.T) (*storetest.Store, Options) {
+func archiveFixture(t *testing.T, changes ...func(*archive.Manifest)) (*storetest.Store, Options) {
 	store := storetest.New()
 	r, err := archive.Open(archive.Options{URL: "s3://backups", Store: store})
 	must(t, err)
@@ -28,6 +28,9 @@ func archiveFixture(t *testing.T) (*storetest.Store, Options) {
 		ClusterID: "cluster", Time: time.Now(), Brokers: []int32{1},
 		Topics: []*archive.Topic{{Name: "orders", Configs: map[string]string{"retention.ms": "1000"}, Partitions: []*archive.Partition{{Start: 6, End: 20}}}},
 		Groups: []archive.Group{{ID: "billing", Offsets: []archive.Offset{{Topic: "orders", Offset: 99}}}},
+	}
+	for _, change := range changes {
+		change(m)
 	}
 	must(t, r.Write(t.Context(), m, func(string, int32) []byte { return b.Build() }))
 	return store, Options{Archive: r, FS: vfs.NewMem(), Dir: "/data", KeepAll: true, Random: random.Host("restore"), Now: time.Now}

@@ -26,4 +26,5 @@
 //   - Segments of two histories are not mixed, and those that are left out are not deleted; see package fork.
 //   - A failure of the store fails the restore. Only a segment that is corrupt twice, or that has expired, is skipped.
 //   - An interrupted restore can be repeated. A directory is marked as incomplete until all nodes are written.
+//   - A restore locks its directory, and removes only the files that an interrupted one has listed; see outputDir.
 package restore

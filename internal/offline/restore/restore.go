@@ -57,31 +57,43 @@ type Options struct {
 	Progress func(step string, done, total int) // may be nil; not called concurrently
 	Waiting  func(atMost time.Duration)         // see owner.Takeover; may be nil
 
-	generation uuid.UUID // of the new cluster; Run sets it
+	// Run sets these fields.
+	generation uuid.UUID // of the new cluster
+	out        *outputDir
 }
 
 // Run restores a cluster, or with DryRun only reports what it would restore.
-func Run(ctx context.Context, o Options) (*Report, error) {
-	if o.Archive != nil {
-		return runArchive(ctx, &o)
+func Run(ctx context.Context, o Options) (_ *Report, err error) {
+	run := runTier
+	switch {
+	case o.Archive != nil:
+		run, err = runArchive, checkSeparate(o.Dir, o.Archive.Folder())
+	case o.Target != nil && overlap(o.Source.Config, o.Target.Config):
+		err = fmt.Errorf("the new tier %s overlaps with the source %s; choose a separate prefix, or take the source over", o.Target.Config.URL, o.Source.Config.URL)
 	}
-	if o.Target != nil && overlap(o.Source.Config, o.Target.Config) {
-		return nil, fmt.Errorf("the new tier %s overlaps with the source %s; choose a separate prefix, or take the source over", o.Target.Config.URL, o.Source.Config.URL)
+	if err == nil {
+		o.out, err = openOutputDir(o.FS, o.Dir, o.DryRun)
 	}
-	if err := checkEmpty(o.FS, o.Dir); err != nil {
+	if err != nil {
 		return nil, err
 	}
+	defer func() { err = errors.Join(err, o.out.close()) }()
+	return run(ctx, &o)
+}
+
+// runTier is Run for a bucket of tiered storage.
+func runTier(ctx context.Context, o *Options) (*Report, error) {
 	o.generation = uuid.From(o.Random)
 	if o.takesOver() {
 		if err := o.checkStopped(ctx); err != nil {
 			return nil, err
 		}
 	}
-	p, err := prepare(ctx, &o)
+	p, err := prepare(ctx, o)
 	if err == nil && o.takesOver() {
 		err = p.fence(ctx)
 		if err == nil && o.Force { // the owner may have changed the tier until now
-			p, err = prepare(ctx, &o)
+			p, err = prepare(ctx, o)
 		}
 	}
 	if err == nil && !o.DryRun {
@@ -108,7 +120,9 @@ func prepare(ctx context.Context, o *Options) (*plan, error) {
 	for {
 		p, err := newPlan(ctx, o, s)
 		if err == nil && !o.DryRun && c != nil {
-			err = c.copy(ctx, p)
+			if err = o.out.lockDir(o.Dir); err == nil {
+				err = c.copy(ctx, p)
+			}
 		}
 		if !errors.Is(err, errUnusable) {
 			return p, err

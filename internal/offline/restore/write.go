@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"path/filepath"
 	"slices"
 
 	"github.com/gregor-kafka/gregor/internal/config"
@@ -46,8 +45,8 @@ func (c contents) addRecord(p topic.Partition, r record.Record) { c[p] = append(
 
 // write completes the new cluster's tier and writes the log directories.
 func (p *plan) write(ctx context.Context) error {
-	fsys, tier := p.o.FS, p.o.tier()
-	if err := prepareDir(fsys, p.o.Dir); err != nil {
+	tier := p.o.tier()
+	if err := p.o.out.prepare(); err != nil {
 		return err
 	}
 	if err := owner.Record(ctx, tier.Storage, owner.Identity{History: lineage.Of(p.image).ID, Generation: p.o.generation}); err != nil {
@@ -85,19 +84,10 @@ func (p *plan) write(ctx context.Context) error {
 
 // writeDirs writes the log directories below the prepared directory, and then replaces their notes with done.
 func (p *plan) writeDirs(ctx context.Context, records contents, done checkpoint.RestoreNote) error {
-	fsys, nodes := p.o.FS, p.report.Nodes
-	err := p.writeNodes(ctx, records)
-	for _, node := range nodes {
-		if err == nil {
-			err = checkpoint.WriteRestoreNote(fsys, node.Dir, done)
-		}
+	if err := p.writeNodes(ctx, records); err != nil {
+		return err
 	}
-	if err == nil && len(nodes) > 1 {
-		if err = fsys.Remove(filepath.Join(p.o.Dir, checkpoint.Restore)); err == nil {
-			err = fsys.SyncDir(p.o.Dir)
-		}
-	}
-	return err
+	return p.o.out.finish(p.report.Nodes, done)
 }
 
 // addSegments adds the records of __remote_log_metadata for a partition. In a source that is taken over, the spare
@@ -159,11 +149,13 @@ func (p *plan) writeNodes(ctx context.Context, records contents) (err error) {
 		}
 	}()
 	for _, node := range p.report.Nodes {
-		if err := prepareDir(p.o.FS, node.Dir); err != nil {
-			return err
+		if len(p.report.Nodes) > 1 {
+			if err := p.o.out.addNode(node.Dir); err != nil {
+				return err
+			}
 		}
 		c := logdir.DefaultConfig()
-		c.FS, c.Dirs, c.NodeID, c.ClusterID, c.Random, c.Now, c.DiskReserve = p.o.FS, []string{node.Dir}, node.ID, p.image.ClusterID, p.o.Random, p.o.Now, 0
+		c.FS, c.Dirs, c.NodeID, c.ClusterID, c.Random, c.Now, c.DiskReserve = p.o.out, []string{node.Dir}, node.ID, p.image.ClusterID, p.o.Random, p.o.Now, 0
 		c.Caches = caches
 		logs, err := logdir.Open(c)
 		if err != nil {
@@ -171,7 +163,7 @@ func (p *plan) writeNodes(ctx context.Context, records contents) (err error) {
 		}
 		nodes[node.ID] = logs
 		logs.SetBrokerEpoch(brokerEpoch)
-		if err := metalog.WriteRestored(p.o.FS, node.Dir, p.image, p.now.UnixMilli()); err != nil {
+		if err := metalog.WriteRestored(p.o.out, node.Dir, p.image, p.now.UnixMilli()); err != nil {
 			return err
 		}
 		if err := logs.Load(ctx, logdir.LoadOptions{}); err != nil {
