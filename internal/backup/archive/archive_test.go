@@ -163,6 +163,46 @@ func TestRestoreToTimeBetweenTwoHistories(t *testing.T) {
 	f((&testLog{end: 2}).add(30, nil).add(40, nil), func(t *Topic) { t.Partitions[0].Start = 2 }, "[10 20 30]", "")
 }
 
+// The backups are from the times 25 and 55, and the restore is to 35. Topic A has the name t in the first one, and u in the second.
+func TestRestoreToTimeAfterRename(t *testing.T) {
+	const a, b = "AQIDBAUGBwgJCgsMDQ4PEA", "AgIDBAUGBwgJCgsMDQ4PEA"
+	type named struct {
+		name, id string
+		log      *testLog
+	}
+	f := func(earlier, later []named, only, want, warning string) {
+		t.Helper()
+		r := open(t, storetest.New())
+		for i, list := range [][]named{append(earlier, named{"t", a, logOf(10, 20)}), append(later, named{"u", a, logOf(10, 20, 30, 40)})} {
+			m, logs := &Manifest{ClusterID: "cluster", Time: time.UnixMilli(25 + 30*int64(i)), Groups: []Group{{ID: "g"}}}, map[string][]byte{}
+			for _, n := range list {
+				m.Topics, logs[n.name] = append(m.Topics, &Topic{Name: n.name, ID: n.id, Configs: map[string]string{}, Partitions: []*Partition{{}}}), n.log.bytes
+				m.Groups[0].Offsets = append(m.Groups[0].Offsets, Offset{Topic: n.name, Offset: n.log.end})
+			}
+			if err := r.Write(t.Context(), m, func(name string, _ int32) []byte { return logs[name] }); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s := must(r.Choose(t.Context(), Selection{Time: time.UnixMilli(35), Topics: func(name, _ string) bool { return only == "" || name == only }}))
+		var got []string
+		for _, o := range s.Groups[0].Offsets {
+			got = append(got, fmt.Sprintf("%s=%.2s:%d,%d", o.Topic, s.Topic(o.Topic).ID, s.Partition(o.Topic, 0).End, o.Offset))
+		}
+		warnings := strings.Join(s.Warnings, "; ")
+		if err := s.validate(); err != nil || len(got) != len(s.Topics) || fmt.Sprint(got) != want || !strings.Contains(warnings, warning) {
+			t.Errorf("got %v of %d topics (%v) and the warnings %q, want %s and %q", got, len(s.Topics), err, warnings, want, warning)
+		}
+	}
+	f(nil, nil, "", "[t=AQ:3,3]", "renamed to u")
+	f(nil, nil, "u", "[u=AQ:3,3]", "has the name u")
+	f(nil, []named{{"t", b, logOf(50)}}, "", "[t=AQ:3,3]", "a later topic with the name t is left out")
+	f(nil, []named{{"t", b, logOf(50)}}, "t", "[t=AQ:3,3]", "a later topic with the name t is left out")
+	f(nil, []named{{"t", b, logOf(33)}}, "", "[t=Ag:1,1 u=AQ:3,3]", "has the name u")
+	f([]named{{"u", b, logOf(15)}}, nil, "", "[t=AQ:3,3 u=Ag:1,1]", "topic u ends at")
+	f([]named{{"u", b, logOf(15)}}, nil, "u", "[u=AQ:3,3]", "an earlier topic with the name u is left out")
+	f([]named{{"u", b, logOf(15)}}, []named{{"t", b, logOf(15)}}, "", "[t=Ag:1,1 u=AQ:3,3]", "has the name t")
+}
+
 func TestRestoreToTimeKeepsTransactionsWhole(t *testing.T) {
 	for _, step := range []int16{0, 1} { // by which each transaction raises the epoch
 		r, a, b := open(t, storetest.New()), new(testLog), new(testLog)

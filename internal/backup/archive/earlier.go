@@ -37,7 +37,18 @@ func (r *Repository) wasWritten(ctx context.Context, v interval, p *Partition) (
 	return false, nil
 }
 
-// addDeleted adds the topics and records of the earlier backup that the cluster had at the requested time, and that s lacks.
+// topicWasWritten reports whether wasWritten holds for any partition.
+func (r *Repository) topicWasWritten(ctx context.Context, v interval, t *Topic) (bool, error) {
+	for _, p := range t.Partitions {
+		if written, err := r.wasWritten(ctx, v, p); written || err != nil {
+			return written, err
+		}
+	}
+	return false, nil
+}
+
+// addDeleted adds the topics and records of the earlier backup that the cluster had at the requested time, and that s lacks. Each
+// topic must have the same name in both; see unifyNames.
 func (r *Repository) addDeleted(ctx context.Context, s *Snapshot, v interval) error {
 	for _, old := range v.earlier.Topics {
 		i, found := s.find(old.Name)
@@ -64,14 +75,12 @@ func (r *Repository) addDeleted(ctx context.Context, s *Snapshot, v interval) er
 // chooseTopic decides between two topics with one name. No backup shows when the name was taken over, so it always warns.
 func (r *Repository) chooseTopic(ctx context.Context, s *Snapshot, v interval, i int) error {
 	name := s.Topics[i].Name
-	for _, p := range s.Topics[i].Partitions {
-		written, err := r.wasWritten(ctx, v, p)
-		if written {
-			s.warnf("topic %s was recreated, and its timestamps suggest that this was before the requested time; backup %s has the former topic", name, v.earlier.ID)
-		}
-		if written || err != nil {
-			return err
-		}
+	written, err := r.topicWasWritten(ctx, v, s.Topics[i])
+	if written {
+		s.warnf("topic %s was recreated, and its timestamps suggest that this was before the requested time; backup %s has the former topic", name, v.earlier.ID)
+	}
+	if written || err != nil {
+		return err
 	}
 	s.warnf("topic %s ends at %s, because it was recreated before the next backup; backup %s has the new topic", name, v.began(), s.ID)
 	s.Topics[i] = v.earlier.Topic(name)

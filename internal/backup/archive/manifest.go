@@ -162,6 +162,23 @@ func (m *Manifest) Topic(name string) *Topic {
 	return m.Topics[i]
 }
 
+// Index returns a function that finds the same topic as one of another backup, or returns nil. It compares IDs if there are any,
+// because an undelete can change a topic's name. The topics of m must not change afterwards.
+func (m *Manifest) Index() (same func(*Topic) *Topic) {
+	type identity struct{ id, name string }
+	identify := func(t *Topic) identity {
+		if t.ID == "" {
+			return identity{name: t.Name}
+		}
+		return identity{id: t.ID}
+	}
+	topics := make(map[identity]*Topic, len(m.Topics))
+	for _, t := range m.Topics {
+		topics[identify(t)] = t
+	}
+	return func(t *Topic) *Topic { return topics[identify(t)] }
+}
+
 func (m *Manifest) find(name string) (int, bool) {
 	return slices.BinarySearchFunc(m.Topics, &Topic{Name: name}, compareTopics)
 }

@@ -53,7 +53,7 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 	if err != nil {
 		return nil, err
 	}
-	m, err := r.loadSelected(ctx, list[i].ID, want)
+	m, err := r.Load(ctx, list[i].ID)
 	if err != nil {
 		if want.Backup == "" && len(list) > 1 && !errors.Is(err, ErrNoKey) {
 			err = fmt.Errorf("%w; choose another backup with --backup", err)
@@ -64,23 +64,28 @@ func (r *Repository) Choose(ctx context.Context, want Selection) (*Snapshot, err
 	if list[i].Problem != "" {
 		s.warnf("%s; a restore does not need this object", list[i].Problem)
 	}
-	for _, gap := range m.Gaps {
-		if gap.Topic == "" || want.Topics == nil || want.Topics(gap.Topic, "") || m.Topic(gap.Topic) != nil {
+	var earlier *Manifest
+	if !want.Time.IsZero() && !want.Time.After(s.Time) && want.Backup == "" && i > 0 {
+		if earlier, err = r.Load(ctx, list[i-1].ID); err != nil {
+			return nil, fmt.Errorf("%w; add --backup %s to restore without this backup", err, s.ID)
+		}
+		if err := r.unifyNames(ctx, s, interval{earlier, want.Time.UnixMilli()}, want); err != nil {
+			return nil, err
+		}
+		want.filter(earlier)
+	}
+	want.filter(&s.Manifest)
+	for _, gap := range s.Gaps {
+		if gap.Topic == "" || want.selects(gap.Topic, "") || s.Topic(gap.Topic) != nil {
 			s.warnf("the backup lacks %v", gap)
 		}
 	}
-	s.Warnings = append(s.Warnings, m.Notes...)
+	s.Warnings = append(s.Warnings, s.Notes...)
 	switch {
 	case want.Time.IsZero():
-	case want.Time.After(m.Time):
-		s.warnf("backup %s ends at %s, before the requested time", m.ID, m.Time.UTC().Format(time.RFC3339))
+	case want.Time.After(s.Time):
+		s.warnf("backup %s ends at %s, before the requested time", s.ID, s.Time.UTC().Format(time.RFC3339))
 	default:
-		var earlier *Manifest
-		if want.Backup == "" && i > 0 {
-			if earlier, err = r.loadSelected(ctx, list[i-1].ID, want); err != nil {
-				return nil, fmt.Errorf("%w; add --backup %s to restore without this backup", err, m.ID)
-			}
-		}
 		if err := r.rewind(ctx, s, earlier, want.Time); err != nil {
 			return nil, err
 		}
@@ -109,12 +114,13 @@ func (r *Repository) index(all, list []*Entry, want Selection) (int, error) {
 	return i, nil
 }
 
-func (r *Repository) loadSelected(ctx context.Context, id string, want Selection) (*Manifest, error) {
-	m, err := r.Load(ctx, id)
-	if err == nil && want.Topics != nil {
-		m.Topics = slices.DeleteFunc(m.Topics, func(t *Topic) bool { return !want.Topics(t.Name, t.ID) })
-	}
-	return m, err
+func (want Selection) selects(name, id string) bool {
+	return want.Topics == nil || want.Topics(name, id)
+}
+
+// filter removes the topics that are not selected.
+func (want Selection) filter(m *Manifest) {
+	m.Topics = slices.DeleteFunc(m.Topics, func(t *Topic) bool { return !want.selects(t.Name, t.ID) })
 }
 
 // clampGroups keeps the offsets of the restored partitions, and moves them into the restored logs.

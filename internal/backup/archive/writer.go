@@ -22,6 +22,8 @@ type Writer struct {
 	// Earlier has the newest backup and any interrupted ones after it, the newest first. The new manifest may use their
 	// objects. Each partition ends before its first object that is missing, has a wrong size or has other encryption.
 	Earlier []*Manifest
+	// Previous is the newest finished backup that can be read, with all of its objects, or nil.
+	Previous *Manifest
 	// Warnings names what could not be used for Earlier.
 	Warnings []string
 
@@ -42,14 +44,15 @@ func (r *Repository) Begin(ctx context.Context, clusterID string, now time.Time)
 		return nil, err
 	}
 	w := &Writer{ID: newID(now), r: r, clusterID: clusterID}
-	hasBase := false
 	for _, e := range slices.Backward(list) {
 		var m *Manifest
 		switch {
-		case hasBase || e.has(deletingSuffix):
+		case w.Previous != nil || e.has(deletingSuffix):
 		case e.State != Unfinished:
 			m, err = r.Load(ctx, e.ID)
-			hasBase = err == nil
+			if err == nil {
+				w.Previous, m = m, m.withOwnPartitions()
+			}
 		case len(w.Earlier) < 2:
 			m, err = r.load(ctx, e.ID, pendingSuffix)
 		}
@@ -94,6 +97,21 @@ func (r *Repository) dataSizes(ctx context.Context, exclusive bool) (map[string]
 		return nil, foreign
 	}
 	return sizes, err
+}
+
+// withOwnPartitions returns a copy whose partitions can be shortened without changing m.
+func (m *Manifest) withOwnPartitions() *Manifest {
+	own := *m
+	own.Topics = nil
+	for _, t := range m.Topics {
+		copied := *t
+		copied.Partitions = nil
+		for _, p := range t.Partitions {
+			copied.Partitions = append(copied.Partitions, new(*p))
+		}
+		own.Topics = append(own.Topics, &copied)
+	}
+	return &own
 }
 
 func (w *Writer) dropUnusable(m *Manifest, sizes map[string]int64) {

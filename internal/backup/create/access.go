@@ -20,7 +20,9 @@ func (r *run) addGap(what string, reason error) {
 func (r *run) addNote(note string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.notes = append(r.notes, note)
+	if !slices.Contains(r.notes, note) {
+		r.notes = append(r.notes, note)
+	}
 }
 
 // readACLs also records the names of the SCRAM users, whose credentials no client can read.

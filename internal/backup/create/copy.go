@@ -143,7 +143,6 @@ func (c *copier) checkPrefix(ctx context.Context) error {
 		return errNoPrefix
 	}
 	if headerOf(first) != c.header && archive.Digest(first) != c.digest {
-		c.p.replaced = c.p.replaced || c.digest != ""
 		return errNoPrefix
 	}
 	return nil

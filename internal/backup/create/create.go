@@ -56,6 +56,7 @@ type run struct {
 	Options
 	clusterID string
 	writer    *archive.Writer
+	earlier   []func(*archive.Topic) *archive.Topic // the indexes of the manifests whose objects may be used, the newest first
 	throttle  *throttle.Throttler
 	written   atomic.Int64
 	impatient atomic.Bool // a partition has used up the patience, so others without a leader are given up sooner
@@ -85,12 +86,10 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	if r.writer, err = o.Repository.Begin(ctx, md.ClusterID, time.Now()); err != nil {
 		return nil, err
 	}
-	previous := new(archive.Manifest)
-	if len(r.writer.Earlier) > 0 {
-		previous = r.writer.Earlier[len(r.writer.Earlier)-1]
-	}
-	if o.Full {
-		r.writer.Earlier = nil
+	for _, m := range r.writer.Earlier {
+		if !o.Full {
+			r.earlier = append(r.earlier, m.Index())
+		}
 	}
 	if err := r.discover(ctx); err != nil {
 		return nil, err
@@ -103,7 +102,7 @@ func Run(ctx context.Context, o Options) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.compareWithPrevious(m, previous)
+	r.addVanished(m)
 	r.addRescueProblems(ctx, m)
 	r.addOmissions(m)
 	result := &Result{URL: o.Repository.URL(), Written: r.written.Load(), Unread: append([]archive.Gap{}, m.Gaps...), Warnings: append([]string{}, m.Notes...)}
@@ -132,6 +131,9 @@ func (r *run) read(ctx context.Context) (*archive.Manifest, error) {
 		return nil, err
 	}
 	if err := r.copyAll(ctx, r.partitions(func(p *partition) bool { return !p.compacted }), c.ends); err != nil {
+		return nil, err
+	}
+	if err := r.findLosses(ctx); err != nil {
 		return nil, err
 	}
 	acls, quotas := r.readACLs(ctx), r.readQuotas(ctx)
@@ -198,7 +200,11 @@ func (r *run) manifest(ends offsets) *archive.Manifest {
 }
 
 func newGap(topic, what string, reason error) archive.Gap {
-	return archive.Gap{Topic: topic, What: what, Reason: strings.ReplaceAll(reason.Error(), "the mirror's principal", "the backup's principal")}
+	return archive.Gap{Topic: topic, What: what, Reason: reasonOf(reason)}
+}
+
+func reasonOf(err error) string {
+	return strings.ReplaceAll(err.Error(), "the mirror's principal", "the backup's principal")
 }
 
 // retry calls attempt until it succeeds, fails for good, or the patience has passed.

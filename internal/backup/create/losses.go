@@ -1,14 +1,20 @@
 package create
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
 	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/problem"
+	"github.com/gregor-kafka/gregor/internal/replica"
+	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -17,23 +23,154 @@ import (
 // namesMax limits the topics that a note names.
 const namesMax = 20
 
-// compareWithPrevious adds what the previous backup has and m lacks. A log that has lost records makes m partial.
-func (r *run) compareWithPrevious(m, previous *archive.Manifest) {
+// A baseline is a finished backup with which the cluster is compared.
+type baseline struct {
+	id     string
+	same   func(*archive.Topic) *archive.Topic // see archive.Manifest.Index
+	unread map[string]bool                     // the Gap.What of each gap
+}
+
+func newBaseline(m *archive.Manifest) *baseline {
+	b := &baseline{id: m.ID, same: m.Index(), unread: map[string]bool{}}
+	for _, g := range m.Gaps {
+		b.unread[g.What] = true
+	}
+	return b
+}
+
+// hasRead reports whether the backup has read a partition, and thus has reported what that partition had lost until then.
+func (b *baseline) hasRead(t *archive.Topic, index int32) bool {
+	old := b.same(t)
+	if old == nil {
+		return !b.unread["topic "+t.Name]
+	}
+	p := partitionOf(old, index)
+	return p == nil || !b.unread[unreadFrom(topic.Partition{Topic: old.Name, Partition: index}, p.End)]
+}
+
+// lastComplete returns the newest complete backup, which a prune has kept so far, or nil.
+func (r *run) lastComplete(ctx context.Context) (*baseline, error) {
+	list, err := r.Repository.List(ctx)
+	for _, e := range slices.Backward(list) {
+		if e.State != archive.Complete {
+			continue
+		}
+		m, err := r.Repository.Load(ctx, e.ID)
+		if errors.Is(err, archive.ErrNoKey) || errors.Is(err, archive.ErrCorrupt) || errors.Is(err, archive.ErrMissing) {
+			r.addNote(fmt.Sprintf("the cluster was not compared with backup %s: %v", e.ID, err))
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		return newBaseline(m), nil
+	}
+	return nil, err
+}
+
+// findLosses adds a gap for each partition that has lost or replaced records of the previous backup. If that backup could not read
+// a partition, the last complete one counts too. The result does not depend on which objects this backup has reused.
+func (r *run) findLosses(ctx context.Context) (err error) {
+	if r.writer.Previous == nil {
+		return nil
+	}
+	previous, complete := newBaseline(r.writer.Previous), (*baseline)(nil)
+	list := r.partitions(func(*partition) bool { return true })
+	if slices.ContainsFunc(list, func(p *partition) bool { return !previous.hasRead(&r.topics[p.id.Topic].Topic, p.id.Partition) }) {
+		if complete, err = r.lastComplete(ctx); err != nil {
+			return err
+		}
+	}
+	return r.each(ctx, list, func(ctx context.Context, f *fetcher, p *partition) error {
+		t := r.topics[p.id.Topic]
+		found, err := f.compare(ctx, t, p, previous)
+		if !found && err == nil && complete != nil && !previous.hasRead(&t.Topic, p.id.Partition) {
+			_, err = f.compare(ctx, t, p, complete)
+		}
+		return err
+	})
+}
+
+// compare records what a partition has lost since a backup, and reports whether there is anything. The last partition of a topic
+// also stands for any further ones that the backup has.
+func (f *fetcher) compare(ctx context.Context, t *topicCopy, p *partition, b *baseline) (found bool, _ error) {
+	old := b.same(&t.Topic)
+	if partitionOf(old, p.id.Partition) == nil {
+		return false, nil
+	}
+	what, err := f.lostSince(ctx, p, old)
+	if err != nil {
+		return false, err
+	}
+	f.r.mu.Lock()
+	defer f.r.mu.Unlock()
+	add := func(what string) {
+		p.losses = append(p.losses, newGap(t.Name, what, fmt.Errorf("backup %s has them, but the cluster no longer does", b.id)))
+	}
+	if what != "" {
+		add(what)
+	}
+	if int(p.id.Partition) == len(t.partitions)-1 && len(old.Partitions) > len(t.partitions) {
+		add(fmt.Sprintf("partitions %d to %d of topic %s", len(t.partitions), len(old.Partitions)-1, t.Name))
+	}
+	return len(p.losses) > 0, nil
+}
+
+// lostSince describes the records of an earlier backup that a partition has lost, or returns "". The partition must have been copied.
+func (f *fetcher) lostSince(ctx context.Context, p *partition, from *archive.Topic) (string, error) {
+	old := from.Partitions[p.id.Partition]
+	var last *archive.Object // unless the copy has verified it
+	if n := len(old.Objects); n > 0 && !slices.Contains(p.log.Objects, old.Objects[n-1]) {
+		last = &old.Objects[n-1]
+	}
+	if last == nil && p.log.End >= old.End {
+		return "", nil
+	}
+	var start, end int64
+	err := f.request(ctx, p, func(l replica.Leader) (err error) {
+		start, end, err = l.LogOffsets(ctx, p.id.Topic, p.id.Partition, -1)
+		return err
+	})
+	switch {
+	case err != nil:
+		return "", err
+	case end < old.End:
+		return fmt.Sprintf("offsets %d to %d of %v", end, old.End-1, p.id), nil
+	case last == nil || last.Last < start || last.Last >= end:
+		return "", nil
+	}
+	set, err := f.fetch(ctx, p, last.Last, end, 1)
+	if errors.Is(err, commitlog.ErrOffsetOutOfRange) || isCorruption(err) { // it has expired meanwhile, or the copy reports it
+		return "", nil
+	}
+	if err != nil {
+		return "", err
+	}
+	b, err := record.First(set)
+	if err != nil {
+		return "", readError{err}
+	}
+	replaced := archive.Digest(b) != last.LastBatch
+	if p.compacted || from.Compacted() { // the cleaner rewrites and removes batches, but keeps their leader epochs
+		replaced = replaced && b.BaseOffset() <= last.Last && old.LeaderEpoch >= 0 && b.LeaderEpoch() > old.LeaderEpoch
+	}
+	if replaced {
+		return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End), nil
+	}
+	return "", nil
+}
+
+// addVanished names the topics that the previous backup has and m lacks.
+func (r *run) addVanished(m *archive.Manifest) {
+	previous, same := r.writer.Previous, m.Index()
+	if previous == nil {
+		return
+	}
 	var gone []string
 	for _, old := range previous.Topics {
-		now := m.Topic(old.Name)
-		reported := slices.ContainsFunc(m.Gaps, func(g archive.Gap) bool { return g.Topic == old.Name })
-		switch {
-		case !r.selects(old.Name) || reported:
-		case now == nil || now.ID != old.ID:
+		reported := m.Topic(old.Name) == nil && slices.ContainsFunc(m.Gaps, func(g archive.Gap) bool { return g.Topic == old.Name })
+		if r.selects(old.Name) && same(old) == nil && !reported {
 			gone = append(gone, old.Name)
-		default:
-			for n, p := range now.Partitions[:min(len(now.Partitions), len(old.Partitions))] {
-				what := r.topics[old.Name].partitions[n].lostSince(old.Partitions[n], p.End)
-				if what != "" {
-					m.Gaps = append(m.Gaps, newGap(old.Name, what, fmt.Errorf("backup %s has them, but the cluster no longer does", previous.ID)))
-				}
-			}
 		}
 	}
 	if len(gone) > 0 {
@@ -42,16 +179,39 @@ func (r *run) compareWithPrevious(m, previous *archive.Manifest) {
 	}
 }
 
-// lostSince describes the records of an earlier backup that the cluster has lost, or returns "". The cut can be below the objects' end,
-// to keep a transaction whole.
-func (p *partition) lostSince(old *archive.Partition, cut int64) string {
-	switch {
-	case max(cut, p.log.End) < old.End:
-		return fmt.Sprintf("offsets %d to %d of %v", cut, old.End-1, p.id)
-	case p.replaced && !p.compacted:
-		return fmt.Sprintf("the former records of %v before offset %d", p.id, old.End)
+// findRestoring returns, for each topic that gregor backup restore --topics has not completed, the reason why it lacks records.
+// It adds a note if it cannot tell.
+func (r *run) findRestoring(ctx context.Context, names []string) map[string]error {
+	if len(names) == 0 {
+		return nil
 	}
-	return ""
+	request := func(action mirroring.Action) (resp *mirroring.Response, _ error) {
+		err := r.retry(ctx, func() (err error) {
+			if resp, err = r.Cluster.Mirrors(ctx, mirroring.Request{Action: action}); resp != nil && resp.Error != "" {
+				return errors.New(resp.Error)
+			}
+			return err
+		})
+		return cmp.Or(resp, new(mirroring.Response)), err // Kafka has no mirrors
+	}
+	readOnly, err := request(mirroring.Copies)
+	listed := new(mirroring.Response)
+	if err == nil && slices.ContainsFunc(names, func(name string) bool { return readOnly.Copies[name] != "" }) {
+		listed, err = request(mirroring.List)
+	}
+	if err != nil {
+		r.addNote("cannot check for topics whose restore is not complete: " + reasonOf(err))
+		return nil
+	}
+	reasons := map[string]error{}
+	for _, m := range listed.Mirrors {
+		for _, name := range names {
+			if readOnly.Copies[name] == m.Name && m.Definition.Backup != "" {
+				reasons[name] = fmt.Errorf("its restore from backup %.100q is not complete; see gregor mirror describe %s", m.Definition.Backup, m.Name)
+			}
+		}
+	}
+	return reasons
 }
 
 // addOmissions names what a restore will lack although it affects the restored records.

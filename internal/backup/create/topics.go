@@ -33,13 +33,13 @@ type partition struct {
 	tombstonesKept time.Duration
 
 	// These fields are changed with run.mu held.
-	log  archive.Partition // its End is after the last object, or that of the earlier backup
-	err  error             // why the partition was given up
-	lost [][2]int64        // the first and last offsets of corrupt ranges
+	log    archive.Partition // its End is after the last object, or that of the earlier backup
+	err    error             // why the partition was given up
+	lost   [][2]int64        // the first and last offsets of corrupt ranges
+	losses []archive.Gap     // what an earlier backup has, and the cluster no longer does
 
 	readAt    time.Time // when the latest copy began; zero if the objects are from an earlier backup
 	sawGaps   bool      // the latest copy found offsets that compaction has removed
-	replaced  bool      // the cluster has another batch in place of the last one of an earlier backup
 	groupsLog bool      // it belongs to __consumer_offsets, and is not stored
 
 	// The transactions that are open at the offset scanned, so that a long one is read only once.
@@ -54,10 +54,16 @@ func (p *partition) gaps(end int64) (list []archive.Gap) {
 		list = append(list, newGap(p.id.Topic, fmt.Sprintf("offsets %d to %d of %v", lost[0], lost[1], p.id),
 			errors.New("they are corrupt in the cluster; transactions that overlap them may be incomplete")))
 	}
+	list = append(list, p.losses...)
 	if p.err != nil {
-		list = append(list, newGap(p.id.Topic, fmt.Sprintf("the records of %v from offset %d", p.id, end), p.err))
+		list = append(list, newGap(p.id.Topic, unreadFrom(p.id, end), p.err))
 	}
 	return list
+}
+
+// unreadFrom is the Gap.What of a partition that was given up. Later backups recognize it.
+func unreadFrom(id topic.Partition, offset int64) string {
+	return fmt.Sprintf("the records of %v from offset %d", id, offset)
 }
 
 // partitions returns the matching partitions that have not been given up.
@@ -128,11 +134,15 @@ func (r *run) discover(ctx context.Context) error {
 			added = append(added, name)
 		}
 	}
-	configs := r.readConfigs(ctx, added)
+	configs, restoring := r.readConfigs(ctx, added), r.findRestoring(ctx, added)
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for _, name := range added {
-		r.topics[name] = newTopicCopy(md.Topics[name], configs[name])
+		t := newTopicCopy(md.Topics[name], configs[name])
+		if restoring[name] != nil {
+			t.gaps = append(t.gaps, newGap(name, "some records of topic "+name, restoring[name]))
+		}
+		r.topics[name] = t
 	}
 	for name, t := range r.topics {
 		found := md.Topics[name]
@@ -187,9 +197,9 @@ func (r *run) newPartition(t *topicCopy, index int32) *partition {
 	p := &partition{id: topic.Partition{Topic: t.Name, Partition: index}, topicID: t.UUID(), compacted: t.Compacted() || t.Configs == nil}
 	p.log.LeaderEpoch = -1
 	p.tombstonesKept, _ = time.ParseDuration(t.Configs["delete.retention.ms"] + "ms") // 0, the safe value, if it is unknown
-	for _, m := range r.writer.Earlier {
-		old := m.Partition(t.Name, index)
-		if old == nil || len(old.Objects) == 0 || m.Topic(t.Name).ID != t.ID {
+	for _, same := range r.earlier {
+		old := partitionOf(same(&t.Topic), index)
+		if old == nil || len(old.Objects) == 0 {
 			continue
 		}
 		p.log = *old
@@ -198,6 +208,14 @@ func (r *run) newPartition(t *topicCopy, index int32) *partition {
 		break
 	}
 	return p
+}
+
+// partitionOf returns a partition of a topic, or nil. The topic may be nil.
+func partitionOf(t *archive.Topic, index int32) *archive.Partition {
+	if t == nil || int(index) >= len(t.Partitions) {
+		return nil
+	}
+	return t.Partitions[index]
 }
 
 // next returns the offset after the partition's objects.

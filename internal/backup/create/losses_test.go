@@ -1,0 +1,126 @@
+package create_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/backup/create"
+)
+
+// forge takes a backup, and stores a changed copy of its manifest as the newest one.
+func (f *fixture) forge(change func(*archive.Manifest)) {
+	m := must(f.repo.Load(f.Context(), f.mustBackUp().ID))
+	change(m)
+	f.commit(m)
+}
+
+func (f *fixture) commit(m *archive.Manifest) {
+	time.Sleep(time.Second)
+	m.Time = time.Now()
+	must(must(f.repo.Begin(f.Context(), m.ClusterID, m.Time)).Commit(f.Context(), m))
+	time.Sleep(time.Second)
+}
+
+func (f *fixture) wantUnread(o create.Options, want ...string) {
+	f.Helper()
+	time.Sleep(time.Second)
+	var got []string
+	for _, gap := range must(f.backUp(f.Context(), o)).Unread {
+		got = append(got, gap.What)
+	}
+	if !slices.Equal(got, want) {
+		f.Errorf("the backup lacks %q, want %q", got, want)
+	}
+}
+
+func TestLossIsFoundWithoutReuse(t *testing.T) {
+	newest := func(f *fixture) *archive.Manifest {
+		return &must(f.repo.Choose(f.Context(), archive.Selection{})).Manifest
+	}
+	for name, before := range map[string]func(*fixture, *create.Options){
+		"full": func(_ *fixture, o *create.Options) { o.Full = true },
+		"resumed": func(f *fixture, _ *create.Options) {
+			f.createTopic("z", 1)
+			f.produce("z", slices.Repeat([]string{"k=" + strings.Repeat("v", 1000)}, 50)...)
+			ctx, cancel := context.WithTimeout(f.Context(), 10*time.Second)
+			defer cancel()
+			if _, err := f.backUp(ctx, create.Options{BytesPerSecond: 2000}); !errors.Is(err, context.DeadlineExceeded) {
+				f.Fatalf("the backup was not interrupted: %v", err)
+			}
+		},
+		"missing object": func(f *fixture, _ *create.Options) { f.store.Remove(newest(f).Partition("orders", 0).Objects[0].Key) },
+		"renamed": func(f *fixture, _ *create.Options) {
+			m := newest(f)
+			m.Topics[0].Name = "former"
+			f.commit(m)
+		},
+		"unread in the previous backup": func(f *fixture, _ *create.Options) {
+			m := newest(f)
+			m.Topics[0].Partitions[0] = new(archive.Partition)
+			m.Gaps = []archive.Gap{{Topic: "orders", What: "the records of orders-0 from offset 0"}}
+			f.commit(m)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, 1, func(f *fixture) {
+				f.createTopic("orders", 1)
+				f.createTopic("other", 1)
+				f.produce("orders", "a=1", "b=2", "c=3")
+				f.produce("other", "x=1", "y=2")
+				f.forge(func(m *archive.Manifest) { m.Topic("orders").Partitions = m.Topic("other").Partitions })
+				var o create.Options
+				before(f, &o)
+				f.wantUnread(o, "the former records of orders-0 before offset 2")
+				f.wantUnread(create.Options{Full: true})
+			})
+		})
+	}
+}
+
+func TestLostPartitionsAreNamed(t *testing.T) {
+	run(t, 1, func(f *fixture) {
+		f.createTopic("orders", 1)
+		f.forge(func(m *archive.Manifest) {
+			m.Topics[0].Partitions = append(m.Topics[0].Partitions, &archive.Partition{End: 5})
+		})
+		f.wantUnread(create.Options{}, "partitions 1 to 1 of topic orders")
+	})
+}
+
+func TestCompactedLogIsReplacedOnlyInLaterEpoch(t *testing.T) {
+	run(t, 3, func(f *fixture) {
+		f.createTopic("table", 1, "cleanup.policy=compact")
+		leader := must(f.admin.ListTopics(f.Context(), "table"))["table"].Partitions[0].Leader
+		must(f.admin.AlterPartitionAssignments(f.Context(), kadm.AlterPartitionAssignmentsReq{"table": {0: {leader%3 + 1}}}))
+		time.Sleep(time.Minute) // the new leader has a later epoch
+		f.produce("table", "a=1")
+		rewritten := func(m *archive.Manifest) { m.Topics[0].Partitions[0].Objects[0].LastBatch = "other" }
+		f.forge(rewritten)
+		f.wantUnread(create.Options{Full: true})
+		f.forge(func(m *archive.Manifest) {
+			rewritten(m)
+			m.Topics[0].Partitions[0].LeaderEpoch = 0
+		})
+		f.wantUnread(create.Options{Full: true}, "the former records of table-0 before offset 1")
+	})
+}
+
+func TestRenamedTopicIsNotCopiedAgain(t *testing.T) {
+	run(t, 1, func(f *fixture) {
+		f.createTopic("orders", 1)
+		f.produce("orders", "a=1")
+		f.forge(func(m *archive.Manifest) { m.Topics[0].Name = "former" })
+		if result := f.mustBackUp(); fmt.Sprint(result.Written, result.Warnings) != "0 []" {
+			t.Errorf("the backup wrote %d bytes, and has the warnings %q", result.Written, result.Warnings)
+		}
+		f.want("orders", "a=1")
+	})
+}
