@@ -114,8 +114,16 @@ func restoredTopicsText(r *admin.RestoredTopics) string {
 		expiring = append(expiring, fmt.Sprintf("%s-%d offsets %d-%d: %s can delete them within an hour, unless you restore with --keep-all",
 			e.Topic, e.Partition, e.FirstOffset, e.LastOffset, e.Setting))
 	}
+	hasMarkers := false
 	for _, t := range r.Topics {
-		topics = append(topics, fmt.Sprintf("%s: %s, %s, %s", t.Name, human.Count(t.Partitions, "partition"), human.Count(t.Offsets, "offset"), human.Bytes(t.Bytes)))
+		line := fmt.Sprintf("%s: %s, %s, %s", t.Name, human.Count(t.Partitions, "partition"), human.Count(t.Offsets, "offset"), human.Bytes(t.Bytes))
+		if t.Markers > 0 {
+			line, hasMarkers = line+", followed by "+human.Count(t.Markers, "marker"), true
+		}
+		topics = append(topics, line)
+	}
+	if hasMarkers {
+		topics = append(topics, "the markers end the state of the restored producers; each takes an offset, and counts as lag until a group commits a later one")
 	}
 	writeLines(&b, "warning: ", r.Warnings)
 	writeLines(&b, "expiring: ", expiring)

@@ -10,15 +10,20 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/backup/create"
 	"github.com/gregor-kafka/gregor/internal/client/admin"
 	"github.com/gregor-kafka/gregor/internal/extension/mirroring"
+	"github.com/gregor-kafka/gregor/internal/mirror/source"
 	"github.com/gregor-kafka/gregor/internal/objectstore"
 	"github.com/gregor-kafka/gregor/internal/objectstore/storetest"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
+	"github.com/gregor-kafka/gregor/internal/testkit/bubble"
+	"github.com/gregor-kafka/gregor/internal/testkit/cluster"
 	"github.com/gregor-kafka/gregor/internal/topic"
 )
 
@@ -210,6 +215,82 @@ func TestRestoreNoticesEarlyFailover(t *testing.T) {
 		target.write("t", "b", "c")
 		putBack()
 		target.wantRestoreError(b, "made writable too early")
+	})
+}
+
+func TestRestoreReportsMarkersAndProducers(t *testing.T) {
+	withSites(t, 1, 1, func(_, s *site) {
+		s.create("t", 1)
+		s.Must(writeWith(s.Context(), s.kafka(), "t", "a"))
+		b := s.storeTopics(nil, "t")
+		s.admin(func(a *kadm.Client) {
+			_, err := a.DeleteTopic(s.Context(), "t")
+			s.Must(err)
+		})
+		for _, b.restore.Suffix = range []string{"", ".r"} {
+			result, err := s.restoreTopics(b)
+			s.Must(err)
+			s.want("offsets and markers", []int64{result.Topics[0].Offsets, result.Topics[0].Markers}, "[1 2]")
+			s.want("advice to restart producers", strings.Contains(fmt.Sprint(result.Warnings), "OUT_OF_ORDER_SEQUENCE_NUMBER"), b.restore.Suffix == "")
+			r, err := s.kafka().ProduceSync(s.Context(), &kgo.Record{Topic: "t" + b.restore.Suffix}).First()
+			s.Must(err)
+			s.want("the next offset", r.Offset, 3)
+		}
+	})
+}
+
+func TestRestoreChecksPermissionsFirst(t *testing.T) {
+	t.Parallel()
+	bubble.Test(t, func(t *testing.T) {
+		s := newCluster(t).startSite(1, 1, withACLs+" allow.everyone.if.no.acl.found=true")
+		s.create("t", 1)
+		s.write("t", "a")
+		b := s.storeTopics(nil, "t")
+		b.restore.Suffix = ".r"
+		for problem, others := range map[string]*kadm.ACLBuilder{
+			`Describe on topic "t.r"`: kadm.NewACLs().Topics("t.r"), `Read on group "g"`: kadm.NewACLs().Groups("g"),
+		} {
+			others.Allow("User:other").AllowHosts("*").Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral)
+			s.admin(func(a *kadm.Client) {
+				_, err := a.CreateACLs(t.Context(), others)
+				s.Must(err)
+				time.Sleep(time.Second)
+				_, err = s.operator(1).RestoreTopics(t.Context(), b.restore, false)
+				s.wantOne([]string{fmt.Sprint(err)}, problem)
+				s.wantRestoreError(b, problem)
+				s.want("mirrors", s.mirrorNames(), "[]")
+				_, err = a.DeleteACLs(t.Context(), others)
+				s.Must(err)
+				time.Sleep(time.Second)
+			})
+		}
+		result, err := s.restoreTopics(b)
+		s.Must(err)
+		s.want("groups", result.Groups, "[g]")
+	})
+}
+
+func TestBackupOfIncompleteRestoreIsPartial(t *testing.T) {
+	withSites(t, 1, 1, func(from, target *site) {
+		from.create("t", 1)
+		from.write("t", "a")
+		b := from.storeTopics(nil, "t")
+		putBack := b.hideObjects(target, "t")
+		target.wantRestoreError(b, "the restore is not complete")
+		repository, err := archive.Open(archive.Options{URL: "s3://bucket/q", Store: storetest.New()})
+		target.Must(err)
+		backUp := func() *create.Result {
+			c := source.New(source.Options{Bootstrap: []string{cluster.Addr(1)}, Dial: target.Dial})
+			defer c.Close()
+			result, err := create.Run(target.Context(), create.Options{Cluster: c, Repository: repository})
+			target.Must(err)
+			return result
+		}
+		target.wantOne([]string{fmt.Sprint(backUp().Unread)}, "some records of topic t: its restore from backup")
+		putBack()
+		_, err = target.restoreTopics(b)
+		target.Must(err)
+		target.want("state", backUp().State, archive.Complete)
 	})
 }
 

@@ -289,7 +289,7 @@ func (d *mirrorDecision) changePartition(c *state.PartitionChange, repeated bool
 			}
 		}
 		if c.PromotedAt != nil {
-			p.PromotedAt = c.PromotedAt
+			p.PromotedAt, p.Markers = c.PromotedAt, c.Markers
 		}
 	case c.Recover:
 		p.Recovering = p.Failure != ""

@@ -73,8 +73,8 @@ func (l *link) promoteLed() (done bool) {
 		return nil
 	})
 	return listed && l.changeEach(v, promoting, func(_ partitionView, hosted *replica.Partition, c *state.PartitionChange) error {
-		at, err := hosted.EndCopiedProducers(l.ctx, c.LeaderEpoch, func(id int64) bool { return cluster.MayIssue(id, img.NextProducerID) })
-		c.PromotedAt = &at
+		at, markers, err := hosted.EndCopiedProducers(l.ctx, c.LeaderEpoch, func(id int64) bool { return cluster.MayIssue(id, img.NextProducerID) })
+		c.PromotedAt, c.Markers = &at, markers
 		if err != nil {
 			return fmt.Errorf("the log is not committed yet: %w", err)
 		}

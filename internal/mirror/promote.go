@@ -315,7 +315,7 @@ func (l *link) addOutcome(ctx context.Context, c command, p *mirroring.Promotion
 			before, done := &t.Partitions[n], now.Partitions[n]
 			before.State, before.Reason, before.Transactions, before.PromotedAt = done.State, done.Reason, done.Transactions, done.PromotedAt
 			if done.PromotedAt != nil {
-				before.LogEnd = *done.PromotedAt
+				before.LogEnd, before.Markers = *done.PromotedAt, done.Markers
 			}
 		}
 	}

@@ -80,7 +80,7 @@ func storedStatus(v *mirrorView, p partitionView) mirroring.Partition {
 	own := p.own()
 	s := mirroring.Partition{
 		Partition: p.index, Leader: p.Partitions[p.index].Leader, State: p.state.State, LogStart: -1, HighWatermark: -1, LogEnd: -1, SourceEnd: -1,
-		Missed: own.Missed, Transactions: own.Aborted, PromotedAt: own.PromotedAt,
+		Missed: own.Missed, Transactions: own.Aborted, PromotedAt: own.PromotedAt, Markers: own.Markers,
 	}
 	switch {
 	case s.State != mirroring.Mirroring:

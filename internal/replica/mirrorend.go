@@ -90,8 +90,9 @@ func (p *Partition) OpenTransactions() []mirroring.Transaction {
 }
 
 // EndCopiedProducers is a leader's part of a promotion. It aborts the open transactions, and clears the state of the producers
-// whose IDs this cluster may use too. It returns when that is committed, with the first offset that was not copied.
-func (p *Partition) EndCopiedProducers(ctx context.Context, epoch int32, mayIssue func(id int64) bool) (promotedAt int64, _ error) {
+// whose IDs this cluster may use too. It returns when that is committed, with the first offset that was not copied, and the
+// number of markers from there on.
+func (p *Partition) EndCopiedProducers(ctx context.Context, epoch int32, mayIssue func(id int64) bool) (promotedAt, markerCount int64, _ error) {
 	var end int64
 	tenure := p.Tenure()
 	err := p.asIdleMirror(epoch, func(log *commitlog.Log, s *PartitionState) (err error) {
@@ -112,9 +113,9 @@ func (p *Partition) EndCopiedProducers(ctx context.Context, epoch int32, mayIssu
 		return err
 	})
 	if err != nil {
-		return -1, err
+		return -1, 0, err
 	}
-	return promotedAt, p.AwaitCommitted(ctx, tenure, end, time.Now().Add(mirrorCommitTimeout))
+	return promotedAt, end - promotedAt, p.AwaitCommitted(ctx, tenure, end, time.Now().Add(mirrorCommitTimeout))
 }
 
 // forgetCopiedProducers must be called before batches up to the given leader epoch are appended, except by EndCopiedProducers.

@@ -116,7 +116,8 @@ func (s *partitionSender) send(ctx context.Context) error {
 		case err == nil:
 			s.next.After, s.next.Records = end, s.next.Records[:0]
 			return nil
-		case rejected, errors.Is(err, kerr.ClusterAuthorizationFailed), time.Since(began) > restoreStallMax, pause.Wait(ctx) != nil:
+		case rejected, errors.Is(err, kerr.ClusterAuthorizationFailed), errors.Is(err, kerr.TopicAuthorizationFailed),
+			time.Since(began) > restoreStallMax, pause.Wait(ctx) != nil:
 			return err
 		}
 		s.leader = -1
@@ -130,6 +131,9 @@ func (s *partitionSender) try(ctx context.Context) (end int64, _ error) {
 			return 0, err
 		}
 		t := leaders[s.next.Topic]
+		if t != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			return 0, fmt.Errorf("you need Describe on the topic: %w", kerr.TopicAuthorizationFailed)
+		}
 		if t == nil || int(s.next.Partition) >= len(t.Partitions) || t.Partitions[s.next.Partition].Leader < 0 {
 			return 0, errors.New("the partition has no leader, or you lack the Describe permission on its topic")
 		}

@@ -46,6 +46,7 @@ type RestoredTopic struct {
 	Partitions int    `json:"partitions"`
 	Offsets    int64  `json:"offsets"`
 	Bytes      int64  `json:"bytes"`
+	Markers    int64  `json:"markers,omitempty"` // abort markers after those offsets; a dry run does not know them
 	Resumed    bool   `json:"resumed,omitempty"` // an earlier run has created it
 }
 
@@ -116,9 +117,25 @@ func (r *topicRestorer) plan() {
 		r.create.Restored, r.result.Topics = append(r.create.Restored, wanted), append(r.result.Topics, listed)
 	}
 	for _, g := range s.Groups {
-		r.result.Groups = append(r.result.Groups, g.ID)
+		r.result.Groups, r.create.Groups = append(r.result.Groups, g.ID), append(r.create.Groups, g.ID)
 	}
+	r.warnAboutProducers()
 	r.create.Name = fmt.Sprintf("restore-%x", choices.Sum(nil)[:8])
+}
+
+// warnAboutProducers names the topics whose former producers may be rejected. The promotion resets the sequence numbers of each
+// producer ID that this cluster has issued, because it could otherwise take new records for duplicates of restored ones.
+func (r *topicRestorer) warnAboutProducers() {
+	var names []string
+	for _, t := range r.Snapshot.Topics {
+		if r.Suffix == "" && slices.ContainsFunc(t.Partitions, func(p *archive.Partition) bool { return p.ProducerIDMax() >= 0 }) {
+			names = append(names, t.Name)
+		}
+	}
+	if names != nil {
+		r.result.Warnings = append(r.result.Warnings, "restart the idempotent and transactional producers that wrote to these topics and are still "+
+			"running, because they get OUT_OF_ORDER_SEQUENCE_NUMBER, which is fatal in librdkafka: "+strings.Join(names, ", "))
+	}
 }
 
 func (r *topicRestorer) begin(ctx context.Context, execute bool) error {
@@ -161,9 +178,23 @@ func (r *topicRestorer) complete(ctx context.Context) error {
 		err = r.checkEnds(after.Topics)
 	}
 	if err == nil {
+		r.countMarkers(after.Topics)
 		_, err = r.c.DeleteMirror(ctx, r.create.Name, false, true)
 	}
 	return err
+}
+
+// countMarkers adds the markers of a promotion to the result.
+func (r *topicRestorer) countMarkers(promoted []mirroring.Topic) {
+	markers := map[string]int64{}
+	for _, t := range promoted {
+		for _, p := range t.Partitions {
+			markers[t.Name] += p.Markers
+		}
+	}
+	for i, t := range r.result.Topics {
+		r.result.Topics[i].Markers = markers[t.Name]
+	}
 }
 
 // checkEnds returns an error unless the status of a promotion shows that all partitions are complete.
@@ -183,7 +214,8 @@ func (r *topicRestorer) checkEnds(promoted []mirroring.Topic) error {
 	return nil
 }
 
-// restoreGroups commits the offsets of the groups. A group that has members keeps its own.
+// restoreGroups commits the offsets of the groups. A group that has members keeps its own. A missing permission is an error, so that
+// the restore can continue once it is granted.
 func (r *topicRestorer) restoreGroups(ctx context.Context) error {
 	r.result.Groups = []string{}
 	skipped := map[string][]string{}
@@ -195,7 +227,7 @@ func (r *topicRestorer) restoreGroups(ctx context.Context) error {
 			r.result.Groups = append(r.result.Groups, g.ID)
 		case rejection == kerr.UnknownMemberID, rejection == kerr.IllegalGeneration, rejection == kerr.NonEmptyGroup:
 			skipped["they have members"] = append(skipped["they have members"], g.ID)
-		case rejected && !rejection.Retriable:
+		case rejected && !rejection.Retriable && rejection != kerr.GroupAuthorizationFailed && rejection != kerr.TopicAuthorizationFailed:
 			skipped["of "+rejection.Message] = append(skipped["of "+rejection.Message], g.ID)
 		default:
 			return fmt.Errorf("cannot commit the offsets of group %.255q: %w", g.ID, err)

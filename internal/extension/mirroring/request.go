@@ -42,6 +42,7 @@ type Request struct {
 	From []Position `json:"from,omitempty"`
 
 	Restored []RestoredTopic `json:"restored,omitempty"` // for Create with Definition.Backup
+	Groups   []string        `json:"groups,omitempty"`   // with Restored: those whose offsets the client will commit
 	Batches  *Batches        `json:"batches,omitempty"`  // for Append
 
 	// Local asks only about the receiver's own partitions and groups. Brokers send it to each other.

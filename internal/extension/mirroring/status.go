@@ -127,6 +127,9 @@ type Partition struct {
 	// promotion; only a Promotion has it.
 	PromotedAt *int64 `json:"promotedAt,omitempty"`
 	Expiring   int64  `json:"expiring,omitempty"`
+
+	// Markers is the number of abort markers that the promotion has appended at PromotedAt.
+	Markers int64 `json:"markers,omitempty"`
 }
 
 // Missed describes the ranges that a copy lacks. The latest one is [First, End).

@@ -62,6 +62,7 @@ type PartitionChange struct {
 	Missed     *mirroring.Missed       `json:"missed,omitempty"` // one range
 	Aborted    []mirroring.Transaction `json:"aborted,omitempty"`
 	PromotedAt *int64                  `json:"promotedAt,omitempty"`
+	Markers    int64                   `json:"markers,omitempty"` // with PromotedAt
 }
 
 // A Result is the controller's response to a Change.

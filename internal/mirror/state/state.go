@@ -89,6 +89,7 @@ type Partition struct {
 	Aborted []mirroring.Transaction `json:"aborted,omitempty"`
 	// PromotedAt is set once the promotion's markers are committed. It is the first offset that was not copied.
 	PromotedAt *int64 `json:"promotedAt,omitempty"`
+	Markers    int64  `json:"markers,omitempty"` // how many the promotion has appended
 }
 
 // A CaughtUp is a time at which a copy had all of the source's records, or none. It holds only for a log that reaches End, and
