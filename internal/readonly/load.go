@@ -93,9 +93,9 @@ func (v *View) loadDir(ctx context.Context, d *Dir, caches segment.Caches, confi
 		case err != nil:
 			return nil, err
 		case r.topic == nil || r.err != nil:
-			err = v.fs.Hide(r.path())
+			err = v.fs.Hide(r.overlayPath())
 		case r.topicID != r.topic.id:
-			err = checkpoint.WritePartitionMetadata(v.fs, filepath.Join(r.path(), checkpoint.PartitionMetadataFile), r.topic.id)
+			err = checkpoint.WritePartitionMetadata(v.fs, filepath.Join(r.overlayPath(), checkpoint.PartitionMetadataFile), r.topic.id)
 		}
 	}
 	if err != nil {

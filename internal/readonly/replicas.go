@@ -1,6 +1,7 @@
 package readonly
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -23,6 +24,7 @@ type Replica struct {
 
 	dir        *Dir
 	id         topic.Partition
+	formerName string    // the name of its directory on the disk, if its topic was renamed since
 	topicID    uuid.UUID // as found; zero if partition.metadata is missing or corrupt
 	hasSegment bool
 	topic      *servedTopic   // nil if the replica belongs to none
@@ -36,7 +38,10 @@ type Replica struct {
 	openTransaction, lacksRemote bool
 }
 
-func (r *Replica) path() string { return r.dir.file(r.id.String()) }
+// path returns the directory on the disk.
+func (r *Replica) path() string { return r.dir.file(cmp.Or(r.formerName, r.id.String())) }
+
+func (r *Replica) overlayPath() string { return r.dir.file(r.id.String()) }
 
 func (r *Replica) competes() bool { return len(r.topic.replicas[r.id.Partition]) > 1 }
 
@@ -95,7 +100,7 @@ func (v *View) chooseReplicas(context.Context) (err error) {
 			c, differ := Choice{Partition: t.partition(index), Served: best(t.replicas[index])}, false
 			for _, r := range t.replicas[index] {
 				if r != c.Served {
-					c.Others, err = append(c.Others, r), errors.Join(err, v.fs.Hide(r.path()))
+					c.Others, err = append(c.Others, r), errors.Join(err, v.fs.Hide(r.overlayPath()))
 					differ = differ || c.Served != nil && r.contents() != c.Served.contents()
 				}
 			}

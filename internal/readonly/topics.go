@@ -51,7 +51,7 @@ func (v *View) sortedTopics() []*servedTopic {
 // chooseTopics decides which topic each name stands for, and excludes the replicas of others.
 func (v *View) chooseTopics(context.Context) error {
 	found := map[string][]*Replica{}
-	var implausible, otherID, unlisted []string
+	var implausible, sharedID, unlisted []string
 	for t := range v.stored.Topics() {
 		found[t.Name] = nil
 	}
@@ -64,21 +64,27 @@ func (v *View) chooseTopics(context.Context) error {
 			}
 		}
 	}
-	taken := map[uuid.UUID]bool{}
+	taken := map[uuid.UUID]string{}
 	for _, name := range slices.Sorted(maps.Keys(found)) {
 		t := &servedTopic{name: name, replicas: map[int32][]*Replica{}, served: map[int32]*Replica{}}
 		id, ambiguous := chooseID(v.stored.Topic(name), found[name])
 		switch owner := v.stored.TopicByID(id); {
 		case owner != nil && owner.Name == name:
 			t.id, t.stored, t.partitions = id, owner, len(owner.Partitions)
-		case id.IsZero() || id.IsReserved() || owner != nil || taken[id]: // a copy of a directory under another name has its ID
+		case id.IsZero() || id.IsReserved():
 			t.id = derivedID("topic", v.clusterID, name, id.String())
+		case owner != nil || taken[id] != "": // a copy of a directory under another name has its ID
+			other := taken[id]
+			if owner != nil {
+				other = owner.Name
+			}
+			t.id, sharedID = derivedID("topic", v.clusterID, name, id.String()), append(sharedID, name+" and "+other)
 		default:
 			t.id = id
 		}
 		for _, r := range found[name] {
 			if r.topicID != id && (ambiguous || !r.topicID.IsZero()) {
-				otherID = append(otherID, r.path())
+				v.ofOtherTopics = append(v.ofOtherTopics, r.path())
 				continue
 			}
 			r.topic, t.partitions = t, max(t.partitions, int(r.id.Partition)+1)
@@ -87,15 +93,17 @@ func (v *View) chooseTopics(context.Context) error {
 				unlisted = append(unlisted, r.id.String())
 			}
 		}
-		v.topics[name], taken[t.id] = t, true
+		v.topics[name], taken[t.id] = t, name
 	}
 	v.describeTopics()
 	if v.MetadataDir == "" && v.topics[topic.RemoteLogMetadata] != nil {
 		v.warn(problem.TieredStorage, "the cluster used tiered storage, but without its metadata only the local records are served", "see docs/tier-recovery.md")
 	}
 	v.warnOf(implausible, problem.SetAside, "directories are not served, because their partition numbers are implausible", `see "Deleted and stray partitions" in docs/read-only.md`)
-	v.warnOf(otherID, problem.SetAside, fmt.Sprintf("replicas are not served, because they belong to another topic with the same name: %d", len(otherID)),
+	v.warnOf(v.ofOtherTopics, problem.SetAside, fmt.Sprintf("replicas are not served, because they belong to another topic with the same name: %d", len(v.ofOtherTopics)),
 		`see "Topics with the same name" in docs/read-only.md`)
+	v.warnOf(sharedID, problem.Metadata, "topics have the same topic ID, and are served separately because they may be copies of directories",
+		`if an undelete has renamed them, see "Renamed topics" in docs/read-only.md`)
 	v.warnOf(unlisted, problem.Metadata, "topics are served that were deleted before the metadata log ends or created after it, so their configs and partition counts are unknown",
 		"if they were created later, add the directory of a node with newer metadata")
 	return nil

@@ -55,6 +55,8 @@ type View struct {
 	clusterID string
 	stored    *metadata.Image // empty without a metadata log
 	topics    map[string]*servedTopic
+
+	ofOtherTopics []string // the paths of the replicas whose name stands for another topic
 }
 
 // Open reads the directories. It fails if one is in use or is no log directory, if they belong to different clusters, or
@@ -69,7 +71,7 @@ func Open(ctx context.Context, o Options) (*View, error) {
 		"to keep the data, mirror it or back it up (docs/read-only.md)", nil)
 	v.logger.Info("reading the data directories; what recovery changes, it changes only in memory or in a temporary file", "dirs", o.Dirs)
 	steps := []func(context.Context) error{
-		v.listDirs, v.identifyCluster, v.readMetadata, v.chooseTopics, v.loadLogs, v.chooseReplicas, v.writeImage, v.configure,
+		v.listDirs, v.identifyCluster, v.readMetadata, v.followRenames, v.chooseTopics, v.loadLogs, v.chooseReplicas, v.writeImage, v.configure,
 	}
 	for _, step := range steps {
 		if err := errors.Join(step(ctx), ctx.Err()); err != nil {
