@@ -6,9 +6,11 @@ import (
 	"fmt"
 
 	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
 var errLostInBackup = errors.New("the cluster could not serve these offsets to the backup")
@@ -26,9 +28,19 @@ func BackupSource(ctx context.Context, repository *archive.Repository, id string
 			return nil, nil
 		}
 		r := &backupReader{ctx: ctx, repository: repository, partition: stored}
-		return &Copy{Name: name, TopicID: snapshot.Topic(p.Topic).UUID(), Start: stored.Start, End: stored.End, Read: r.read, Close: func() {}}, nil
+		return &Copy{Name: name, TopicID: snapshot.Topic(p.Topic).UUID(), Start: stored.Start, End: stored.End, Epoch: stored.LeaderEpoch, Read: r.read, Close: func() {}}, nil
 	}
-	return Source{Name: name, ClusterID: snapshot.ClusterID, Open: open}, nil
+	byID := map[uuid.UUID][]holding{}
+	for _, t := range snapshot.Topics {
+		for i := range t.Partitions {
+			p := topic.Partition{Topic: t.Name, Partition: int32(i)}
+			byID[t.UUID()] = append(byID[t.UUID()], holding{Partition: p, where: fmt.Sprintf("%v of %s", p, name), verified: true})
+		}
+	}
+	return Source{
+		Name: name, ClusterID: snapshot.ClusterID, Open: open,
+		withID: func(id uuid.UUID) []holding { return byID[id] }, metadata: func() *metadata.Image { return nil },
+	}, nil
 }
 
 // A backupReader keeps the last object that it has read, because a repair reads each range several times.

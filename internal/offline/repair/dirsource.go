@@ -5,11 +5,18 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"path/filepath"
+	"sync"
+	"time"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/offline/files"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
@@ -34,7 +41,11 @@ func DirSources(fsys vfs.FS, path string) (sources []Source, _ error) {
 		open := func(_ context.Context, p topic.Partition) (*Copy, error) {
 			return d.openCopy(fsys, p, d.file(p.String()))
 		}
-		sources = append(sources, Source{Name: dir, ClusterID: d.meta.ClusterID, Open: open, dir: dir})
+		byID := sync.OnceValue(func() map[uuid.UUID][]holding { return d.holdings(fsys) })
+		sources = append(sources, Source{
+			Name: dir, ClusterID: d.meta.ClusterID, Open: open, dir: dir,
+			withID: func(id uuid.UUID) []holding { return byID()[id] }, metadata: d.lazyMetadata(fsys),
+		})
 	}
 	return sources, err
 }
@@ -49,9 +60,15 @@ func partitionSource(fsys vfs.FS, path string) (Source, error) {
 	if err != nil {
 		return Source{}, err
 	}
-	s := Source{Name: path, ClusterID: d.meta.ClusterID, dir: d.path}
-	if inactive != "" { // the checkpoints describe another log
-		d, s.dir = &logDir{path: d.path}, ""
+	s := Source{Name: path, ClusterID: d.meta.ClusterID, dir: d.path, metadata: d.lazyMetadata(fsys)}
+	if inactive != "" { // the checkpoints and the metadata describe another log
+		d, s.dir, s.metadata = &logDir{path: d.path}, "", func() *metadata.Image { return nil }
+	}
+	s.withID = func(id uuid.UUID) []holding {
+		if topicIDIn(fsys, path) != id {
+			return nil
+		}
+		return []holding{{Partition: name, where: path}}
 	}
 	s.Open = func(_ context.Context, p topic.Partition) (*Copy, error) {
 		if p != name {
@@ -60,6 +77,48 @@ func partitionSource(fsys vfs.FS, path string) (Source, error) {
 		return d.openCopy(fsys, p, path)
 	}
 	return s, nil
+}
+
+// holdings lists the directories of partitions by topic ID, including those that no broker serves.
+func (d *logDir) holdings(fsys vfs.FS) map[uuid.UUID][]holding {
+	byID := map[uuid.UUID][]holding{}
+	entries, _ := fsys.ReadDir(d.path) // locate has read it
+	for _, e := range files.Sorted(entries) {
+		path := d.file(e.Name())
+		if p, inactive, ok := files.ParseDir(path); ok && files.IsDir(fsys, path, e) {
+			id := topicIDIn(fsys, path)
+			byID[id] = append(byID[id], holding{Partition: p, where: path, inactive: inactive != ""})
+		}
+	}
+	return byID
+}
+
+// topicIDIn returns the topic ID of a partition directory, or zero if it is unreadable.
+func topicIDIn(fsys vfs.FS, dir string) uuid.UUID {
+	m, err := checkpoint.ReadPartitionMetadata(fsys, filepath.Join(dir, checkpoint.PartitionMetadataFile))
+	if err != nil {
+		return uuid.Zero
+	}
+	return m.TopicID
+}
+
+// lazyMetadata returns a function that replays a source's metadata log at its first call. The result is nil if the log is
+// missing or corrupt.
+func (d *logDir) lazyMetadata(fsys vfs.FS) func() *metadata.Image {
+	return sync.OnceValue(func() *metadata.Image {
+		if !exists(fsys, d.file(metadataPartition.String())) {
+			return nil
+		}
+		view := newOverlay(fsys)
+		defer view.Close()
+		c, err := metalog.ReadCopy(metalog.Options{
+			FS: view, Dir: d.path, NodeID: d.meta.NodeID, ClusterID: d.meta.ClusterID, Logger: slog.New(slog.DiscardHandler), Now: time.Now,
+		})
+		if err != nil {
+			return nil
+		}
+		return c.Image
+	})
 }
 
 // openCopy loads a partition on an overlay, so that recovery finds its losses but changes nothing.
@@ -78,7 +137,7 @@ func (d *logDir) openCopy(fsys vfs.FS, p topic.Partition, path string) (*Copy, e
 		return nil, errors.Join(err, view.Close())
 	}
 	return &Copy{
-		Name: path, TopicID: l.TopicID(), Start: l.Offsets().LocalStart(), End: l.Offsets().End,
+		Name: path, TopicID: l.TopicID(), Start: l.Offsets().LocalStart(), End: l.Offsets().End, Epoch: l.LatestEpoch(),
 		Read: func(offset int64) ([]byte, error) { return l.read(offset, sourceReadSize) },
 		Close: func() {
 			l.Abandon()

@@ -11,8 +11,8 @@
 //
 //  1. prepare.go corrects what would mislead recovery: the topic ID, a leader epoch, a file of another log.
 //  2. The broker's own recovery loads the log, and a scrub quarantines the corrupt ranges.
-//  3. fill.go decides what replaces each range: batches of a Source that has the same history (history.go), a
-//     transaction marker (markers.go), or a recorded loss.
+//  3. fill.go decides what replaces each range: batches of a Source that has the same history (history.go and
+//     restored.go), a transaction marker (markers.go), or a recorded loss.
 //  4. commitlog.Log.Rewrite swaps in the new segments. A rehearsal skips this step and the next.
 //  5. derived.go rebuilds the indexes, producer snapshots and leader epochs.
 //

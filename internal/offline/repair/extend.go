@@ -18,52 +18,25 @@ func (j *job) extend() error {
 	}
 	var longest *Copy
 	for _, c := range j.copies() {
-		if !j.diverged[c] && c.Start <= end && c.End > end && (longest == nil || c.End > longest.End) {
-			longest = c
+		if j.diverged[c] || c.Start > end || c.End <= end {
+			continue
+		}
+		h, err := j.holeAt(nil, segment.Damage{First: end, End: c.End})
+		if err != nil {
+			return err
+		}
+		part, err := j.usablePart(c, &h)
+		if err != nil {
+			return err
+		}
+		if part != nil && (longest == nil || part.End > longest.End) {
+			longest = part
 		}
 	}
 	if longest == nil {
 		return nil
 	}
-	h, err := j.holeAt(nil, segment.Damage{First: end, End: longest.End})
-	if err != nil {
-		return err
-	}
-	reason, err := j.divergence(longest, &h)
-	if reason == "" && err == nil && !j.missing {
-		reason, err = j.precedesRestore(longest, end)
-	}
-	if reason != "" {
-		j.out.warn("%s: the records that %s has from offset %d on are not used, because it has another history: %s", j.Path, longest.Name, end, reason)
-	}
-	if err != nil || reason != "" {
-		return err
-	}
 	return j.appendFrom(longest, end)
-}
-
-// restoredEpochGap is half of the distance by which a restore raises the leader epochs.
-const restoredEpochGap = 5_000
-
-// precedesRestore returns a reason not to use a copy if its batch at an offset is from before this directory was restored. The restore
-// may have left it out on purpose.
-func (j *job) precedesRestore(c *Copy, offset int64) (reason string, _ error) {
-	note, _ := checkpoint.ReadRestoreNote(j.fs, j.dir.path) // a corrupt note is reported with the directory's other files
-	if note == nil || j.assignment == nil {
-		return "", nil
-	}
-	for f, err := range c.walk(offset, c.End, j.config.Compact) {
-		switch {
-		case err != nil:
-			return "", err
-		case f.Batch == nil:
-		case f.Batch.LeaderEpoch() < j.assignment.LeaderEpoch-restoredEpochGap:
-			return "it is from before this directory was restored, and may have records that the restore left out", nil
-		default:
-			return "", nil
-		}
-	}
-	return "", nil
 }
 
 func (j *job) appendFrom(c *Copy, start int64) error {

@@ -12,19 +12,29 @@ import (
 	"testing"
 	"time"
 
+	"github.com/gregor-kafka/gregor/internal/backup/archive"
+	"github.com/gregor-kafka/gregor/internal/metadata"
+	"github.com/gregor-kafka/gregor/internal/quorum"
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/quorum/metalog"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
 
-var orders = topic.Partition{Topic: "orders"}
+var (
+	orders   = topic.Partition{Topic: "orders"}
+	ordersID = uuid.UUID{1, 2, 3}
+)
 
 // A history is the script of a log, with one word for each batch of one offset: "a" is a record, "7:a" one in a
 // transaction of producer 7, and "7+" and "7-" commit and abort that. "|" starts a segment, and "^" a leader epoch.
+// "!" raises the epoch as a restore does.
 type history string
 
 // standard has the segments 0, 4, 9 and 13.
@@ -57,6 +67,9 @@ func (h history) batches(visit func(record.Batch)) {
 		case word == "^":
 			epoch++
 			continue
+		case word == "!":
+			epoch += restoredEpoch
+			continue
 		case word[1:] == "+" || word[1:] == "-":
 			kind := map[string]record.ControlType{"+": record.ControlCommit, "-": record.ControlAbort}[word[1:]]
 			visit(record.EndTxnMarker(record.EndTxn{Type: kind, ProducerID: id, Timestamp: timestamp, BaseOffset: offset, LeaderEpoch: &epoch}))
@@ -76,7 +89,7 @@ func (h history) batches(visit func(record.Batch)) {
 // write creates a log directory with the partition orders-0, as a clean shutdown leaves it.
 func (h history) write(t *testing.T, fsys vfs.FS, dir string) {
 	t.Helper()
-	l := must(openLog(commitlog.Options{FS: fsys, Dir: filepath.Join(dir, "orders-0"), Partition: orders, TopicID: uuid.UUID{1, 2, 3}, Config: commitlog.DefaultConfig(), Clean: true}))
+	l := must(openLog(commitlog.Options{FS: fsys, Dir: filepath.Join(dir, "orders-0"), Partition: orders, TopicID: ordersID, Config: commitlog.DefaultConfig(), Clean: true}))
 	h.batches(func(b record.Batch) {
 		if b == nil {
 			mustDo(t, l.Roll())
@@ -188,4 +201,36 @@ func isSetAside(fsys vfs.FS, data []byte) bool {
 	return slices.ContainsFunc(must(fsys.ReadDir(dir)), func(e os.DirEntry) bool {
 		return strings.HasSuffix(e.Name(), ".aside") && bytes.Contains(readFile(fsys, filepath.Join(dir, e.Name())), data)
 	})
+}
+
+// writeMetadata gives a log directory the metadata of a cluster in which a topic has the ID of orders and one partition.
+func writeMetadata(t *testing.T, fsys vfs.FS, dir, historyID, name string, epoch int32, replicas []int32, formerNames ...string) {
+	t.Helper()
+	records := append(quorum.DefaultRecords(&metadata.RegisterBrokerRecord{BrokerID: 1, BrokerEpoch: 5, Features: metadata.BrokerFeatures()}),
+		&metadata.TopicRecord{Name: name, TopicID: ordersID},
+		&metadata.PartitionRecord{
+			TopicID: ordersID, Replicas: replicas, ISR: replicas, Leader: 1, LeaderEpoch: epoch,
+			Directories: slices.Repeat([]uuid.UUID{uuid.Unassigned}, len(replicas)),
+		},
+		lineage.History{ID: historyID}.Record())
+	if len(formerNames) > 0 {
+		records = append(records, state.Record(state.UndeletedKey(ordersID), &state.Undeleted{FormerNames: formerNames}))
+	}
+	image, _, err := metadata.NewImage("cluster").Apply(records, int64(len(records))-1, 1)
+	mustDo(t, err)
+	mustDo(t, metalog.WriteRestored(fsys, dir, image, 1_700_000_000_000))
+}
+
+// asBackup returns a backup in which the topic has a name, and the partition at least a leader epoch.
+func (h history) asBackup(t *testing.T, name string, epoch int32) []Source {
+	t.Helper()
+	repository := must(archive.Open(archive.Options{URL: filepath.Join(t.TempDir(), "backups")}))
+	t.Cleanup(repository.Close)
+	var batches []byte
+	h.batches(func(b record.Batch) { batches = append(batches, b...) })
+	manifest := &archive.Manifest{ClusterID: "cluster", Time: time.Now(), Topics: []*archive.Topic{
+		{Name: name, ID: ordersID.String(), Partitions: []*archive.Partition{{Replicas: []int32{1}, LeaderEpoch: epoch}}},
+	}}
+	mustDo(t, repository.Write(t.Context(), manifest, func(string, int32) []byte { return batches }))
+	return []Source{must(BackupSource(t.Context(), repository, ""))}
 }

@@ -10,7 +10,8 @@ import (
 
 // A hole is a range of offsets that the log lacks, with the intact batches around it. A source may fill it only if it has
 // the same history. Two replicas that have the same batch with the same leader epoch also agree on all earlier batches,
-// so the batch after the hole is conclusive. Otherwise each batch of the source must fit what the log still knows.
+// so the batch after the hole is conclusive. Otherwise each batch of the source must fit what the log still knows, and
+// across a restore the log must also confirm it (restored.go).
 type hole struct {
 	segment.Damage
 	before, after record.Batch // nil if unreadable
@@ -76,46 +77,57 @@ func hasHorizon(b record.Batch) bool {
 	return ok
 }
 
-// divergence returns why a copy must not fill a hole, or "".
-func (j *job) divergence(c *Copy, h *hole) (string, error) {
-	if j.missing { // no file shows where a restore has ended the log
-		reason, err := j.precedesRestore(c, c.End-1)
-		if reason != "" || err != nil {
-			return reason, err
-		}
-	}
+// sharedEnd returns the offset up to which a copy may fill a hole. If that is less than the end of the hole, it also returns
+// the reason. Every batch that enters a log from a source has passed this function.
+func (j *job) sharedEnd(c *Copy, h *hole) (end int64, reason string, _ error) {
 	before, err := j.compare(h.before, c)
 	if err != nil {
-		return "", err
+		return h.First, "", err
 	}
 	after, err := j.compare(h.after, c)
 	switch {
 	case err != nil:
-		return "", err
+		return h.First, "", err
 	case before == different:
-		return fmt.Sprintf("it has another batch at offset %d", h.before.LastOffset()), nil
-	case after == different:
-		return fmt.Sprintf("it has another batch at offset %d", h.after.LastOffset()), nil
+		return h.First, otherBatch(h.before), nil
 	case after == same:
-		return "", nil
+		return h.End, "", nil
+	}
+	end = h.End
+	fork := j.fork(c)
+	holePrecedesRestore := h.after != nil && j.precedesRestore(h.after.LeaderEpoch())
+	switch {
+	case fork != "" && !holePrecedesRestore:
+		if end, err = j.confirmedEnd(c, h); err != nil {
+			return h.First, "", err
+		}
+		if end < min(h.End, c.End) {
+			reason = fork + ", and no local file shows that this log had the same records"
+		}
+	case after == different:
+		return h.First, otherBatch(h.after), nil
 	}
 	found := false
-	for f, err := range c.walk(h.First, h.End, j.config.Compact) {
+	for f, err := range c.walk(h.First, end, j.config.Compact) {
 		if err != nil {
-			return "", err
+			return h.First, "", err
 		}
 		if f.Batch == nil {
 			continue
 		}
 		found = true
-		if reason := j.misfit(f.Batch, h); reason != "" {
-			return reason, nil
+		if misfit := j.misfit(f.Batch, h); misfit != "" {
+			return h.First, misfit, nil
 		}
 	}
 	if found && before == unknown && (j.TopicID.IsZero() || c.TopicID.IsZero()) {
 		j.out.warn("%s: only its name shows that %s is the same partition, because there is no topic ID and no common batch to compare", j.Path, c.Name)
 	}
-	return "", nil
+	return end, reason, nil
+}
+
+func otherBatch(local record.Batch) string {
+	return fmt.Sprintf("it has another batch at offset %d", local.LastOffset())
 }
 
 // misfit returns why a batch cannot have been in a hole, or "".
@@ -130,7 +142,8 @@ func (j *job) misfit(b record.Batch, h *hole) string {
 	lowest, highest := int32(0), int32(math.MaxInt32)
 	if stored, last := j.storedEpoch(b.LastOffset()); stored >= 0 {
 		lowest = stored
-		if !last || j.dir.clean { // after a crash, the file may lack the newest epochs
+		mayLackRestore := j.precedesRestore(stored) && !j.precedesRestore(epoch) && j.epochMayBeGuessed(b.LastOffset())
+		if (!last || j.dir.clean) && !mayLackRestore { // after a crash, the file may lack the newest epochs
 			highest = stored
 		}
 	}
@@ -160,19 +173,33 @@ func mayBeCorruptFormOf(found, original uint32) bool {
 	return changed <= 1
 }
 
-// copiesFor returns the copies that may fill a hole, and warns about the others.
+// usablePart returns the part of a copy that may fill a hole, or nil. It warns about the rest.
+func (j *job) usablePart(c *Copy, h *hole) (*Copy, error) {
+	end, reason, err := j.sharedEnd(c, h)
+	if reason != "" {
+		j.diverged[c] = true
+		j.out.warn("%s: %s is not used from offset %d on, because it has another history: %s", j.Path, c.Name, end, reason)
+	}
+	if err != nil || end <= h.First {
+		return nil, err
+	}
+	part := *c
+	if end < h.End {
+		part.End = min(c.End, end)
+	}
+	return &part, nil
+}
+
+// copiesFor returns the parts of the copies that may fill a hole.
 func (j *job) copiesFor(h *hole) (usable []*Copy, _ error) {
 	for _, c := range j.copies() {
-		reason, err := j.divergence(c, h)
+		part, err := j.usablePart(c, h)
 		if err != nil {
 			return nil, err
 		}
-		if reason == "" {
-			usable = append(usable, c)
-			continue
+		if part != nil {
+			usable = append(usable, part)
 		}
-		j.diverged[c] = true
-		j.out.warn("%s: %s is not used from offset %d on, because it has another history: %s", j.Path, c.Name, h.First, reason)
 	}
 	return usable, nil
 }

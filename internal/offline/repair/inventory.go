@@ -16,6 +16,7 @@ import (
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/logdir"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -154,6 +155,16 @@ func (d *logDir) addMissing(fsys vfs.FS) {
 		for _, e := range entries {
 			name, _, _ := files.ParseDir(e.Name())
 			present[name] = true
+		}
+		if !state.Used(d.image) {
+			continue
+		}
+		for id, list := range other.holdings(fsys) { // the broker has not yet followed an undelete under another name
+			for _, h := range list {
+				if t := d.image.TopicByID(id); t != nil && state.MissedDeletion(d.image, id, h.Topic) {
+					present[topic.Partition{Topic: t.Name, Partition: h.Partition.Partition}] = true
+				}
+			}
 		}
 	}
 	for _, name := range d.image.TopicNames() {

@@ -37,13 +37,15 @@ type job struct {
 	out *Report
 	log *offlineLog
 
-	epochs   []checkpoint.EpochEntry      // leader-epoch-checkpoint before the repair
-	recorded []checkpoint.LostTransaction // the transactions whose marker is still lost
+	epochs      []checkpoint.EpochEntry      // leader-epoch-checkpoint before the repair
+	knownLosses []checkpoint.Loss            // gregor-losses before the repair
+	recorded    []checkpoint.LostTransaction // the transactions whose marker is still lost
 
 	epochsWrong bool // the batches contradict leader-epoch-checkpoint
 
 	sourcesOpened bool
 	opened        []*Copy
+	lacking       []string // the names of the sources that do not have the partition
 	diverged      map[*Copy]bool
 }
 
@@ -163,6 +165,16 @@ func (j *job) warnAboutLosses() {
 	if len(j.out.Lost) == 0 {
 		return
 	}
+	j.warnAboutAbsentCopies()
+	for _, c := range j.opened {
+		switch {
+		case j.diverged[c]: // usablePart has said why
+		case slices.ContainsFunc(j.out.Lost, func(r Range) bool { return r.First < c.Start || r.Last >= c.End }):
+			j.out.warn("%s: %s has only the offsets from %d to before %d", j.Path, c.Name, c.Start, c.End)
+		default:
+			j.out.warn("%s: %s has no usable batches for the lost offsets", j.Path, c.Name)
+		}
+	}
 	const advice = "gregor copies the lost offsets from an in-sync replica after its startup. Kafka never does, and its consumers skip them " +
 		"whenever this replica leads. For Kafka, repeat the command with --from, or move the directory away so that the broker copies the partition again"
 	switch {
@@ -177,6 +189,13 @@ func (j *job) warnAboutLosses() {
 	}
 	if strings.HasPrefix(j.Partition.Topic, "__") {
 		j.out.warn("%s: the lost records held internal state, so groups or transactions may return to an earlier state", j.Path)
+	}
+}
+
+// warnAboutAbsentCopies names the sources that lack the partition.
+func (j *job) warnAboutAbsentCopies() {
+	if len(j.lacking) > 0 {
+		j.out.warn("%s: this partition is not in %s", j.Path, strings.Join(j.lacking, " or "))
 	}
 }
 

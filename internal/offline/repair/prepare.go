@@ -23,7 +23,16 @@ func (j *job) shouldRecreate() bool {
 		return false
 	}
 	hasRecords := func(c *Copy) bool { return c.End > c.Start }
-	return slices.ContainsFunc(j.copies(), hasRecords) || j.isOnlyReplica() && j.dir.isCheckpointed(j.Partition)
+	if slices.ContainsFunc(j.unforkedCopies(), hasRecords) || j.isOnlyReplica() && j.dir.isCheckpointed(j.Partition) {
+		return true
+	}
+	for _, c := range j.copies() {
+		if hasRecords(c) {
+			j.out.warn("%s: %s is not used, because %s", j.Path, c.Name, j.fork(c))
+		}
+	}
+	j.warnAboutAbsentCopies()
+	return false
 }
 
 // prepare corrects the files that would mislead recovery.
@@ -50,6 +59,9 @@ func (j *job) prepare() error {
 	}
 	if checkpoint.HasAllEntries(err) {
 		j.epochs = epochs
+	}
+	if j.knownLosses, err = checkpoint.ReadLosses(j.fs, j.file(checkpoint.Losses)); readFailure(err) != nil {
+		return err
 	}
 	if err := j.fs.Remove(j.file(checkpoint.TxnSummaries)); readFailure(err) != nil {
 		return err
@@ -136,7 +148,7 @@ func (j *job) createFirstSegment() error {
 		return err // recovery knows where this log starts
 	}
 	start, end := j.dir.offset(checkpoint.LogStartOffsets, j.Partition), j.dir.recordedEnd(j.Partition)
-	if copies := j.copies(); start == 0 && len(copies) > 0 {
+	if copies := j.unforkedCopies(); start == 0 && len(copies) > 0 {
 		start = slices.MinFunc(copies, func(a, b *Copy) int { return cmp.Compare(a.Start, b.Start) }).Start
 	}
 	if end > 0 && start >= end || start == 0 && end == 0 {
@@ -261,7 +273,7 @@ func (j *job) setAsideForeignSegments(bases []int64) error {
 		if i+1 < len(bases) {
 			end = bases[i+1]
 		}
-		for _, c := range j.copies() {
+		for _, c := range j.unforkedCopies() {
 			foreign, err := j.isForeign(c, base, max(end, base+1))
 			if err != nil {
 				return err

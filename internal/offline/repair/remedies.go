@@ -72,6 +72,8 @@ func (r *Repair) remedy(path string) string {
 	case parent == metadataPartition.String() || kind == files.KRaftSnapshot:
 		return "Repeat the command with --from and the metadata directory of another node, or restore the file. Otherwise rebuild the node from its cluster, " +
 			"or copy the records out with gregor serve --read-only; see \"Startup is rejected\" in docs/recovery.md."
+	case filepath.Base(path) == checkpoint.Restore:
+		return "If a broker has run on the directory, or the restore is known to have completed, delete the file. Otherwise repeat the restore into a new directory."
 	case kind == files.MetaProperties:
 		return "Restore the file, or write it with version=1, the broker's node.id, the cluster.id of its other directories or nodes, " +
 			"and the directory.id that gregor dump shows in the broker's registration in the metadata log."

@@ -11,6 +11,7 @@ import (
 
 	"github.com/gregor-kafka/gregor/internal/human"
 	"github.com/gregor-kafka/gregor/internal/offline/check"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/overlay"
 	"github.com/gregor-kafka/gregor/vfs"
 )
@@ -70,6 +71,12 @@ func (r *Repair) open(ctx context.Context, paths []string) error {
 	located, err := locate(r.o.FS, paths)
 	if err != nil {
 		return err
+	}
+	for _, path := range located {
+		if note, _ := checkpoint.ReadRestoreNote(r.o.FS, path); note != nil && !note.Complete { // the check reports a corrupt note
+			return fmt.Errorf("%s cannot be repaired, because its restore is still running or was interrupted; "+
+				"repeat gregor backup restore or gregor tier restore", path)
+		}
 	}
 	for _, path := range located {
 		err := r.lock(path)

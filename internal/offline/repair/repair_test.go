@@ -239,24 +239,19 @@ func TestRejections(t *testing.T) {
 	reject("data", Options{Sources: []Source{{Name: "other", ClusterID: "another"}}}, "belongs to cluster another")
 	reject("data", Options{Sources: must(DirSources(m, "data/"))}, "is being repaired")
 	reject("data", Options{Sources: must(DirSources(m, "data/orders-0"))}, "is being repaired")
+	mustDo(t, errors.Join(m.Mkdir("restored", 0o755), checkpoint.WriteRestoreNote(m, "restored", checkpoint.RestoreNote{})))
+	reject("restored", Options{}, "repeat gregor backup restore")
+	reject("restored", Options{DryRun: true}, "repeat gregor backup restore")
 	defer must(m.Lock("data/" + checkpoint.LockFile)).Close()
 	reject("data", Options{}, "is in use")
 	reject("data", Options{DryRun: true}, "is in use")
 }
 
 func TestBackupSource(t *testing.T) {
-	repository := must(archive.Open(archive.Options{URL: filepath.Join(t.TempDir(), "backups")}))
-	defer repository.Close()
-	var batches []byte
-	standard.batches(func(b record.Batch) { batches = append(batches, b...) })
-	manifest := &archive.Manifest{ClusterID: "cluster", Time: time.Now(), Topics: []*archive.Topic{
-		{Name: "orders", ID: uuid.UUID{1, 2, 3}.String(), Partitions: []*archive.Partition{{Replicas: []int32{1}}}},
-	}}
-	mustDo(t, repository.Write(t.Context(), manifest, func(string, int32) []byte { return batches }))
 	m := standard.inMemory(t)
 	corrupt(t, m, 0, 1)
 	removeSegment(t, m, 9)
-	report := must(execute(m, Options{Sources: []Source{must(BackupSource(t.Context(), repository, ""))}}))
+	report := must(execute(m, Options{Sources: standard.asBackup(t, "orders", 0)}))
 	if got := describe(t, m); got != whole || !report.Complete() {
 		t.Errorf("got %s and %+v, want the whole log", got, report)
 	}

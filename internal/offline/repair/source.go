@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"iter"
 
+	"github.com/gregor-kafka/gregor/internal/metadata"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
 	"github.com/gregor-kafka/gregor/internal/storage/segment"
 	"github.com/gregor-kafka/gregor/internal/topic"
+	"github.com/gregor-kafka/gregor/internal/undelete/state"
 	"github.com/gregor-kafka/gregor/internal/uuid"
 )
 
@@ -22,6 +24,19 @@ type Source struct {
 	Open func(context.Context, topic.Partition) (*Copy, error)
 
 	dir string // the log directory, if the source is one
+
+	// withID lists the source's partitions that have a topic ID, under any name.
+	withID func(uuid.UUID) []holding
+	// metadata returns the cluster metadata of a source that is a directory, or nil.
+	metadata func() *metadata.Image
+}
+
+// A holding is a partition as a source names it.
+type holding struct {
+	topic.Partition
+	where    string
+	inactive bool // it is in a directory such as -delete, which Open does not find
+	verified bool // a cluster has reported this name for the topic ID
 }
 
 // A Copy is a partition of a Source.
@@ -29,11 +44,14 @@ type Copy struct {
 	Name       string
 	TopicID    uuid.UUID // zero if unknown
 	Start, End int64
+	Epoch      int32 // the newest leader epoch that it records, even without a batch; -1 if unknown
 
 	// Read returns batches from the one that contains offset, or else from the next one. The first must be complete. The
 	// bytes are valid until the next call. A *segment.CorruptError means that the copy lacks the offsets up to its End.
 	Read  func(offset int64) ([]byte, error)
 	Close func()
+
+	source *Source
 }
 
 // usableSources rejects a source of another cluster, and drops those that are being repaired themselves.
@@ -125,18 +143,60 @@ func (j *job) copies() []*Copy {
 		return j.opened
 	}
 	j.sourcesOpened = true
-	for _, s := range j.o.Sources {
-		c, err := s.Open(j.fs.ctx, j.Partition)
+	for i := range j.o.Sources {
+		s, warnings := &j.o.Sources[i], len(j.out.Warnings)
+		c, err := j.openCopy(s)
 		switch {
 		case err != nil:
 			j.out.warn("%s: cannot use %s: %v", j.Path, s.Name, err)
-		case c == nil:
-		case c.TopicID != j.TopicID && !c.TopicID.IsZero() && !j.TopicID.IsZero():
-			j.out.warn("%s: %s is not used, because it has the topic ID %v instead of %v", j.Path, c.Name, c.TopicID, j.TopicID)
-			c.Close()
-		default:
-			j.opened = append(j.opened, c)
+		case c != nil:
+			c.source, j.opened = s, append(j.opened, c)
+		case len(j.out.Warnings) == warnings:
+			j.lacking = append(j.lacking, s.Name)
 		}
 	}
 	return j.opened
+}
+
+// openCopy returns a source's copy of the partition, also if an undelete has renamed the topic. Without one, it warns about
+// everything in the source that has the partition's name or its topic ID.
+func (j *job) openCopy(s *Source) (*Copy, error) {
+	named, err := s.Open(j.fs.ctx, j.Partition)
+	if err != nil || named != nil && !differ(named.TopicID, j.TopicID) {
+		return named, err
+	}
+	var rejected []string
+	if named != nil {
+		rejected = append(rejected, fmt.Sprintf("%s is not used, because it has the topic ID %v instead of %v", named.Name, named.TopicID, j.TopicID))
+		named.Close()
+	}
+	// A directory that was copied by hand has the ID too, but may hold any partition of the topic.
+	isName := func(name string) bool {
+		return hasHadName(j.dir.image, j.TopicID, name) || hasHadName(s.metadata(), j.TopicID, name)
+	}
+	for _, h := range s.withID(j.TopicID) {
+		switch {
+		case h.Partition.Partition != j.Partition.Partition || j.TopicID.IsZero():
+		case h.inactive:
+			rejected = append(rejected, h.where+" has the same topic ID, but no broker serves it; to use it, name that directory with --from")
+		case isName(j.Partition.Topic) && (h.verified || isName(h.Topic)):
+			return s.Open(j.fs.ctx, h.Partition)
+		default:
+			rejected = append(rejected, fmt.Sprintf("%s has the same topic ID, but is not used, because no metadata log shows that %s and %s are names of one topic; "+
+				"add the broker's metadata.log.dir, or name a copy of that partition's directory %v", h.where, h.Topic, j.Partition.Topic, j.Partition))
+		}
+	}
+	for _, text := range rejected {
+		j.out.warn("%s: %s", j.Path, text)
+	}
+	return nil, nil
+}
+
+// hasHadName reports whether the metadata, which may be nil, has a name as the current or a former one of a topic.
+func hasHadName(image *metadata.Image, id uuid.UUID, name string) bool {
+	if image == nil {
+		return false
+	}
+	t := image.TopicByID(id)
+	return t != nil && t.Name == name || state.MissedDeletion(image, id, name)
 }

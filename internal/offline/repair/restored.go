@@ -1,0 +1,129 @@
+package repair
+
+import (
+	"slices"
+
+	"github.com/gregor-kafka/gregor/internal/quorum/lineage"
+	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
+	"github.com/gregor-kafka/gregor/internal/storage/record"
+)
+
+// A restore forks a log. The new cluster keeps the cluster ID and the topic ID, and writes other records at the offsets that
+// the restore has left out. A copy from the other branch may therefore supply a batch only if a local file shows that this
+// log had it. That the local files do not contradict the batch is not enough, because they may all be gone.
+
+const (
+	// restoredEpochMin is the lowest leader epoch of a restored partition, because a restore raises the epochs by 10,000.
+	restoredEpochMin = 9_999
+	// restoredEpochGap is half of that distance. Epochs that are further apart have a restore between them.
+	restoredEpochGap = 5_000
+)
+
+// currentEpoch returns the newest leader epoch that the partition is known to have had.
+func (j *job) currentEpoch() int32 {
+	if j.assignment != nil {
+		return j.assignment.LeaderEpoch
+	}
+	epoch := int32(-1)
+	if n := len(j.epochs); n > 0 {
+		epoch = j.epochs[n-1].Epoch
+	}
+	if j.hasRestoreNote() {
+		epoch = max(epoch, restoredEpochMin)
+	}
+	return epoch
+}
+
+func (j *job) hasRestoreNote() bool {
+	return slices.ContainsFunc(j.dir.node, func(d *logDir) bool { return exists(j.fs, d.file(checkpoint.Restore)) })
+}
+
+// precedesRestore reports whether a leader epoch is from before the partition's last restore. It does not depend on the
+// restore's note, which a broker that has joined later lacks.
+func (j *job) precedesRestore(epoch int32) bool {
+	current := j.currentEpoch()
+	return current >= restoredEpochMin && epoch < current-restoredEpochGap
+}
+
+// fork returns why a copy may be from the other branch of a restore, or "".
+func (j *job) fork(c *Copy) string {
+	if j.currentEpoch() < restoredEpochMin {
+		return ""
+	}
+	if j.assignment == nil && j.hasRestoreNote() {
+		return "the metadata log does not show whether it is from before this directory was restored"
+	}
+	epoch := c.Epoch
+	if image := c.source.metadata(); image != nil {
+		if j.dir.image != nil && differ(lineage.Of(image).ID, lineage.Of(j.dir.image).ID) {
+			return "it is from before this directory was restored, or from another restore"
+		}
+		if t := image.TopicByID(c.TopicID); t != nil && int(j.Partition.Partition) < len(t.Partitions) && t.Partitions[j.Partition.Partition] != nil {
+			epoch = max(epoch, t.Partitions[j.Partition.Partition].LeaderEpoch)
+		}
+	}
+	if j.precedesRestore(epoch) {
+		return "it is from before this directory was restored"
+	}
+	return ""
+}
+
+// differ reports whether two values are both known and not equal.
+func differ[T comparable](a, b T) bool {
+	var unknown T
+	return a != b && a != unknown && b != unknown
+}
+
+// unforkedCopies returns the copies that may say something about this log without a batch to compare.
+func (j *job) unforkedCopies() []*Copy {
+	return slices.DeleteFunc(slices.Clone(j.copies()), func(c *Copy) bool { return j.fork(c) != "" })
+}
+
+// confirmedEnd returns the offset up to which the local files show that a hole had the batches of a forked copy.
+func (j *job) confirmedEnd(c *Copy, h *hole) (end int64, _ error) {
+	end = h.First
+	for f, err := range c.walk(h.First, h.End, j.config.Compact) {
+		switch {
+		case err != nil:
+			return h.First, err
+		case f.Batch == nil: // compaction in the other branch says nothing about this one
+		case h.hadBatch(f.Batch) || j.epochsConfirm(f.Batch):
+			end = f.End
+		default:
+			return end, nil
+		}
+	}
+	return end, nil
+}
+
+// hadBatch reports whether the corrupt bytes begin with the header of a batch.
+func (h *hole) hadBatch(b record.Batch) bool {
+	was := h.header
+	if was == nil || b.BaseOffset() != h.First {
+		return false
+	}
+	return was.CRC() == b.CRC() || was.LeaderEpoch() == b.LeaderEpoch() && was.MaxTimestamp() == b.MaxTimestamp() && mayBeCorruptFormOf(was.CRC(), b.CRC())
+}
+
+// epochsConfirm reports whether leader-epoch-checkpoint shows that a batch from before the restore was in the log.
+func (j *job) epochsConfirm(b record.Batch) bool {
+	stored, last := j.storedEpoch(b.LastOffset())
+	if stored < 0 || stored != b.LeaderEpoch() || !j.precedesRestore(stored) {
+		return false
+	}
+	if last && (!j.dir.clean || b.NextOffset() > j.dir.recordedEnd(j.Partition)) {
+		return false // nothing shows where this epoch ends
+	}
+	return !j.epochMayBeGuessed(b.LastOffset())
+}
+
+// epochMayBeGuessed reports whether leader-epoch-checkpoint may have been rebuilt after an offset was lost. Such a file
+// extends the epoch of the batch before the loss, and has no entry inside the loss.
+func (j *job) epochMayBeGuessed(offset int64) bool {
+	for _, l := range j.knownLosses {
+		if l.First <= offset && offset < l.End {
+			return !slices.ContainsFunc(j.epochs, func(e checkpoint.EpochEntry) bool { return l.First <= e.StartOffset && e.StartOffset < l.End })
+		}
+	}
+	return false
+}
