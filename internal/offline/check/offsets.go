@@ -123,6 +123,10 @@ func (p *partition) reportGaps() {
 // reportGap reports the parts of a gap that are not recorded as lost.
 func (p *partition) reportGap(hole gap) {
 	for _, g := range p.losses.unexplained(hole) {
+		if g.to <= p.logStart {
+			p.note(g.path, g.position, g.from, "offsets %d-%d are missing before this batch, but they are below the log start offset", g.from, g.to-1)
+			continue
+		}
 		if g.segment && p.inLogDir() && !p.inactive {
 			p.damage(g.path, g.position, g.from, "offsets %d-%d are missing before this segment; a segment file may have been deleted or truncated", g.from, g.to-1)
 			continue
