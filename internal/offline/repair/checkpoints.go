@@ -25,6 +25,9 @@ func (d *logDir) writeCheckpoints(g *guard, out *Report) error {
 		if i := slices.IndexFunc(d.findings.corruptFiles(), func(f check.Finding) bool { return f.File == path }); i >= 0 {
 			outdated, reason = true, d.findings.corruptFiles()[i].Message
 		}
+		if name == checkpoint.HighWatermarks && !outdated && !exists(g, path) && exists(g, d.file(checkpoint.RecoveryPoints)) {
+			outdated, reason = true, "it is missing, and brokers write it together with the recovery points"
+		}
 		if !outdated && !(truncated && name != checkpoint.CleanerOffsets) {
 			continue
 		}

@@ -55,9 +55,12 @@ func (r *Repair) findPartitions(report *check.Report) error {
 	}
 	for _, d := range r.dirs {
 		d.addMissing(r.o.FS)
+		metadataIsCorrupt := slices.ContainsFunc(d.node, func(other *logDir) bool {
+			return len(byParent[other.file(metadataPartition.String())].corruptFiles()) > 0
+		})
 		for _, p := range d.partitions {
 			p.findings = byParent[p.Path]
-			p.configure()
+			p.configure(metadataIsCorrupt)
 		}
 	}
 	return nil
@@ -194,7 +197,7 @@ func (d *logDir) hasWholeNode() bool {
 
 // configure derives the settings that affect recovery. The broker's defaults are unknown, so the checkpoints count too:
 // only a compacted log has a cleaner offset, and only a tiered one has a log start offset of 0.
-func (p *partition) configure() {
+func (p *partition) configure(metadataIsCorrupt bool) {
 	d, name := p.dir, p.Partition
 	var configs map[string]string
 	if d.image != nil && d.image.Topic(name.Topic) != nil && d.image.Topic(name.Topic).ID == p.TopicID {
@@ -206,6 +209,9 @@ func (p *partition) configure() {
 
 	c := commitlog.DefaultConfig()
 	c.Compact = wasCleaned || strings.Contains(configs["cleanup.policy"], "compact") || name.Topic == topic.ConsumerOffsets || name.Topic == topic.TransactionState
+	if metadataIsCorrupt && p.assignment == nil && len(p.findings.corruptFiles()) == 0 {
+		c.Compact = true // the policy is unknown, and a gap alone must not be recorded as a loss
+	}
 	c.Tiered = isTrue("remote.storage.enable") || p.assignment == nil && hasStart && start == 0
 	c.DeleteOnDisable = isTrue("remote.log.delete.on.disable")
 	if strings.TrimSpace(configs["flush.messages"]) == "1" {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/gregor-kafka/gregor/internal/human"
+	"github.com/gregor-kafka/gregor/internal/offline/files"
 	"github.com/gregor-kafka/gregor/internal/storage/checkpoint"
 	"github.com/gregor-kafka/gregor/internal/storage/commitlog"
 	"github.com/gregor-kafka/gregor/internal/storage/record"
@@ -103,7 +104,9 @@ func (j *job) load() (err error) {
 	o := j.dir.logOptions(j.Partition, j.config)
 	o.FS, o.TopicID, o.TopicIDRead, o.OnRecovery = j.fs, j.TopicID, true, j.recordAction
 	if j.dir.startsLost && j.dir.clean && !o.LogStartKnown && len(j.epochs) > 0 {
-		o.LogStartOffset = j.epochs[0].StartOffset // every broker truncates the leader epochs at the log start
+		if o.LogStartOffset, err = j.startFromEpochs(); err != nil {
+			return err
+		}
 	}
 	j.fs.onAside = func(file, aside string, size int64) {
 		if filepath.Ext(file) != ".deleted" || len(j.out.Steps) > 0 || !j.fs.dryRun { // a pending deletion alone needs no repair
@@ -132,6 +135,29 @@ func (j *job) load() (err error) {
 		return err
 	}
 	return j.readRecorded()
+}
+
+// startFromEpochs returns the log start offset that the leader epochs show, because every broker truncates them there. It
+// returns 0 if they start after batches of an old format, which have no leader epoch.
+func (j *job) startFromEpochs() (int64, error) {
+	start := j.epochs[0].StartOffset
+	bases, err := listFiles(j.fs, j.Path, files.LogFile)
+	found, hasEpoch := false, true // about the last batch that begins below start
+	for _, base := range slices.Backward(bases) {
+		if err != nil || found || base >= start {
+			continue
+		}
+		err = scanFile(j.fs, j.Path, base, func(span files.Span) bool {
+			if span.Err == nil && span.Batch.BaseOffset() < start {
+				found, hasEpoch = true, span.Batch.LeaderEpoch() >= 0
+			}
+			return span.Err != nil || span.Batch.BaseOffset() < start
+		})
+	}
+	if !hasEpoch {
+		return 0, err
+	}
+	return start, err
 }
 
 // recordAction reports the actions of recovery that a healthy log would not need after a crash.

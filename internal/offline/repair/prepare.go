@@ -73,13 +73,13 @@ func (j *job) prepare() error {
 	case len(bases) == 0:
 		return j.createFirstSegment()
 	}
-	if err := j.correctEpochs(bases); err != nil {
-		return err
-	}
 	if err := j.recordMissingCompacted(bases); err != nil {
 		return err
 	}
-	return j.setAsideForeignSegments(bases)
+	if err := j.setAsideForeignSegments(bases); err != nil { // first, so that such a file stays unchanged
+		return err
+	}
+	return j.correctEpochs(bases)
 }
 
 // recordMissingCompacted records the loss of a compacted segment that has left all of its indexes. After a crash, recovery

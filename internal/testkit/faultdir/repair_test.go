@@ -319,6 +319,8 @@ func (r *repairRun) checkReport(scope *Scope) {
 			r.count("left to the operator: transaction")
 		case scope.Kind == PartitionMetadata && r.fault.Kind == Swapped, len(scope.Foreign) > 0, scope.Kind == OtherFile:
 			r.count("left to the operator: " + string(r.fault.Kind) + " " + string(scope.Kind))
+		case scope.Kind == PartitionDir && !r.fromCopy && r.Tree.Files[path.Join(path.Dir(r.fault.Path), checkpoint.RecoveryPoints)].Data == nil:
+			r.count("left to the operator: missing directory of unknown length") // a new log would reuse its offsets
 		default:
 			r.fail("unresolved: %+v", p)
 		}

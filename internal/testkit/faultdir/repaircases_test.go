@@ -23,6 +23,12 @@ func TestRepairCases(t *testing.T) {
 		"kafka-4.4.0-three-nodes/data2 clean: missing data2/__transaction_state-0",
 		"kafka-4.4.0-kraft-dynamic/data killed: missing data/meta-grown-1",
 		"kafka-4.4.0-three-nodes/data1 clean: missing data1/__transaction_state-1",
+		"kafka-1.1.1-mixed/data clean: doubled data/log-start-offset-checkpoint",
+		"kafka-4.4.0-old-formats/cleaned clean: truncated cleaned/log-start-offset-checkpoint 0",
+		"compaction-4.4.0/after3 clean: swapped after3/c-1s-0/00000000000000000000.log after3/c-txn-keep-1/00000000000000000417.log",
+		"kafka-4.4.0-old-formats/data clean: missing data/k1.1.1.v1-none-0",
+		"kafka-4.4.0-old-formats/data killed: flip data/__cluster_metadata-0/00000000000000000000.log 23301 4",
+		"kafka-4.4.0-kraft/data killed: older data/deleted-0/00000000000000000000.log",
 	} {
 		name, text, _ := strings.Cut(run, ": ")
 		i := slices.IndexFunc(all, func(s *Fixture) bool { return s.Name == name })
